@@ -121,11 +121,12 @@ var harmless = []func(difference) bool{
 	// Without the fact, this agent takes over as coordinator, for example because the leader's agent
 	// does not seem to respond.
 	func(x difference) bool { return x.partial.Coordinator && !x.full.Coordinator },
-	// Without the fact, a leaving node first acquires the lock or transfers the leadership. These are
-	// the usual steps before it removes its member.
+	// Without the fact, a leaving node first acquires the lock, marks it as in progress, or transfers
+	// the leadership. These are the usual steps before it removes its member.
 	func(x difference) bool {
 		_, removes := x.full.Action.(policy.RemoveMember)
-		return removes && x.full.Concern == policy.ConcernLeave && (x.reasonPartial == policy.MovingLeader || x.reasonPartial == policy.AcquiringLock)
+		_, marks := x.partial.Action.(policy.MarkInProgress)
+		return removes && x.full.Concern == policy.ConcernLeave && (marks || x.reasonPartial == policy.MovingLeader || x.reasonPartial == policy.AcquiringLock)
 	},
 	// With all facts, this node waits for another healthy voter to leave first. If the health of
 	// that voter is unknown, this node counts that voter as down. It then removes its own member
