@@ -10,7 +10,7 @@ import (
 // checks the quorum, transfers the leadership, and then removes its member.
 func (l *leaver) underLock() Verdict {
 	l.mustQueue = true
-	until := trackSince(l.next.QueuedSince, l.now, true).Add(l.cfg.LockWait)
+	until := l.queuedSince().Add(l.cfg.LockWait)
 	_, held := l.ownLock()
 	if free, _ := l.slotAvailable(true); !held && !l.now.Before(until) && !(free && l.lockIsFresh()) {
 		return l.withoutLock(DeadlineExceeded, DeadlineExceeded)
@@ -32,6 +32,17 @@ func (l *leaver) underLock() Verdict {
 		l.mustQueue = false // the node is not in the queue, so the time for lifecycle.lock_timeout starts again
 	}
 	return ver
+}
+
+// queuedSince returns when this node began to wait for the lock. The agent does not save this time.
+// After a restart, it assumes that the wait began at the latest when the wait for a replacement had
+// to end. Otherwise each restart would delay the removal by lifecycle.lock_timeout.
+func (l *leaver) queuedSince() time.Time {
+	since := trackSince(l.next.QueuedSince, l.now, true)
+	if l.notice.Since.Before(l.v.Started) {
+		return firstOf(since, l.notice.Since.Add(l.cfg.ReplacementWait))
+	}
+	return since
 }
 
 // removeSelf transfers the leadership, and then removes this node's member.

@@ -394,6 +394,12 @@ func TestLeaveWithoutLock(t *testing.T) {
 			v.Lock.Value.Holders = []Holder{{Instance: id, Member: n, Cluster: 9, Reason: LockForReboot, Phase: InProgress}}
 		}
 	}
+	restarted := func(notice time.Duration) func(*View) {
+		return func(v *View) {
+			busy("i-2", 2)(v)
+			v.Started, v.Record.Terminating.Since = t0.Add(-time.Second), t0.Add(-notice)
+		}
+	}
 	waited := State{QueuedSince: t0.Add(-time.Hour)}
 	for name, c := range map[string]struct {
 		state  State
@@ -405,6 +411,8 @@ func TestLeaveWithoutLock(t *testing.T) {
 		"lock_timeout is over, and one of two others reboots":                              {waited, 3, 0, busy("i-2", 2), AwaitLock},
 		"lock_timeout is over, and one of four others reboots":                             {waited, 5, 0, busy("i-2", 2), DeadlineExceeded},
 		"lock_timeout is over, and the lock is unknown":                                    {waited, 5, 0, func(v *View) { v.Lock = Fact[Lock]{Err: "denied"} }, LockUnavailable},
+		"the agent has restarted, and lock_timeout is possibly not over":                   {State{}, 5, 0, restarted(24 * time.Minute), AwaitLock},
+		"the agent has restarted, and lock_timeout is certainly over":                      {State{}, 5, 0, restarted(25 * time.Minute), DeadlineExceeded},
 		"the instance ends soon, and one of two others reboots":                            {State{}, 3, 10 * time.Second, busy("i-2", 2), DeadlineExceeded},
 		"the instance ends soon, and one of two others is down":                            {State{}, 3, 10 * time.Second, func(v *View) { v.Health[2] = Fact[Health]{Err: "refused"} }, WouldLoseQuorum},
 		"two instances end soon":                                                           {State{}, 3, 10 * time.Second, alsoEnds("i-2", 0), DeadlineExceeded},
