@@ -154,20 +154,30 @@ func (g *group) launch() {
 		g.launchOld()
 		return
 	}
-	d := g.w.newDisk()
-	if g.w.chance(g.w.faultRate(g.w.plan.cloned)) && len(g.items) > 0 {
-		from := g.items[g.w.rng.IntN(len(g.items))].m
-		c := *from.disk
-		// etcd's unit starts before the agent. The unit's guard drop-in recognizes that the disk is
-		// from another machine, and prevents etcd from starting.
-		c.allowed, c.volume = false, d.volume
-		d = &c
-		g.w.logf("", "the next instance has a copy of the disk of %s", from.id)
-	}
-	m := g.w.launch(g, d)
+	m := g.w.launch(g, g.nextDisk())
 	i := &item{m: m}
 	g.items = append(g.items, i)
 	g.enter(i)
+}
+
+// nextDisk returns the disk of a new instance. It is empty, or a copy of another instance's disk.
+func (g *group) nextDisk() *disk {
+	d := g.w.newDisk()
+	if !g.w.chance(g.w.faultRate(g.w.plan.cloned)) || len(g.items) == 0 {
+		return d
+	}
+	from := g.items[g.w.rng.IntN(len(g.items))].m
+	c := *from.disk
+	// Do not copy a member whose disk no agent has used yet. Nothing on this disk names its machine,
+	// so the copy looks exactly like a volume that an operator has moved.
+	if c.record.Instance == "" && !c.data.empty() {
+		return d
+	}
+	// etcd's unit starts before the agent. The unit's guard drop-in recognizes that the disk is from
+	// another machine, and prevents etcd from starting.
+	c.allowed, c.volume = false, d.volume
+	g.w.logf("", "the next instance has a copy of the disk of %s", from.id)
+	return &c
 }
 
 // enter puts an instance into service, through the launch hook if there is one.
