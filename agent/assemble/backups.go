@@ -193,7 +193,7 @@ func (b *backupMaker) publish(ctx context.Context, s backup.Snapshot) error {
 
 // backupRate is the maximum speed of a backup, in bytes per second. Without this limit, the backup
 // would use so much CPU time and network that clients wait longer for their writes.
-const backupRate = 50e6
+const backupRate = 30e6
 
 // pace waits if a backup has sent its bytes faster than backupRate.
 func pace(ctx context.Context, began time.Time, sent int64) error {
