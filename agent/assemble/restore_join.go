@@ -1,0 +1,83 @@
+package assemble
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/lifecycle"
+)
+
+// PlanRejoin checks whether this node can join a restored cluster that has replaced the node's old
+// cluster (quorumd restore --join).
+func PlanRejoin(ctx context.Context, cfg config.Config) (*Restore, error) {
+	r, err := openRestore(ctx, cfg, RestoreOptions{})
+	if err != nil {
+		return nil, err
+	}
+	if err := r.planRejoin(ctx); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
+}
+
+func (r *Restore) planRejoin(ctx context.Context) error {
+	if !r.Managed {
+		return errors.New("--join needs quorumd's agent, which is not installed here")
+	}
+	dirs, err := r.unit.etcdDirs().Find(ctx)
+	if err != nil {
+		return err
+	}
+	r.Job.Dirs = dirs
+	data, err := datadir.Inspect(dirs)
+	if err != nil { // the saved record shows which cluster the damaged data belongs to
+		rec, err := r.store.Load()
+		if err != nil {
+			return err
+		}
+		data.Cluster = rec.Cluster
+	}
+	return r.checkReplaced(ctx, data)
+}
+
+// checkReplaced checks that a restored cluster has replaced the cluster of this node's data. The
+// group's tag must name the restored cluster, and one of its members must serve. The tag alone is
+// not enough, because operators sometimes edit it.
+func (r *Restore) checkReplaced(ctx context.Context, data policy.Data) error {
+	if !data.Empty && (r.group.ClusterTag == "" || data.Cluster.String() == r.group.ClusterTag) {
+		return fmt.Errorf("this node's data is from cluster %s, which no restored cluster has replaced: first run \"quorumd restore SNAPSHOT\" on one node", data.Cluster)
+	}
+	client, err := r.client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for _, url := range r.memberURLs {
+		if h, err := client.Probe(ctx, url); err == nil && h.Serves && h.Cluster.String() == r.group.ClusterTag {
+			return nil
+		}
+	}
+	return fmt.Errorf("the group's tag %s names cluster %s, but no member of cluster %[2]s serves: check etcd on the node with the restored snapshot, or correct the tag", lifecycle.ClusterTag, r.group.ClusterTag)
+}
+
+// Rejoin archives this node's old data and starts the agent, which then joins the restored cluster.
+func (r *Restore) Rejoin(ctx context.Context, report func(string)) error {
+	unlock, err := r.stop(ctx, report)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	report("archiving the old data")
+	if _, err := datadir.Archive(r.Job.Dirs, "replaced", time.Now()); err != nil {
+		return err
+	}
+	unlock()
+	report("starting " + agentUnit)
+	return r.conn.Start(ctx, agentUnit)
+}
