@@ -58,6 +58,38 @@ func (e *etcdDirs) Find(ctx context.Context) (datadir.Dirs, error) {
 	return unit, err
 }
 
+// FindForStart returns the directories in which etcd looks for this node's member at its next
+// start. It differs from Find if an adopted member has no data. That member starts with the
+// settings of its unit, not with the configured directory.
+func (e *etcdDirs) FindForStart(ctx context.Context) (datadir.Dirs, error) {
+	dirs, err := e.Find(ctx)
+	if err != nil {
+		return dirs, err
+	}
+	if data, err := datadir.Inspect(dirs); err != nil || !data.Empty {
+		return dirs, nil // damaged data also shows that etcd uses these directories
+	}
+	rec, err := e.store.Load()
+	if err != nil || !rec.Adopted {
+		return dirs, err
+	}
+	unit, err := e.ofUnit(ctx)
+	if err != nil || unit.Data == "" {
+		return dirs, err
+	}
+	return unit, nil
+}
+
+// MissingMount returns the name of an inactive mount unit for etcd's directories, or "" if there is
+// none.
+func (e *etcdDirs) MissingMount(ctx context.Context) (string, error) {
+	dirs, err := e.FindForStart(ctx)
+	if err != nil {
+		return "", err
+	}
+	return units.MissingMount(ctx, e.systemd.State, dirs.LogDir())
+}
+
 // InUse reports whether a process uses the data directory of etcd's unit. For example, a Docker
 // container can still run after its unit has stopped.
 func (e *etcdDirs) InUse(ctx context.Context) (dir string, runs bool, err error) {
@@ -107,7 +139,7 @@ func (d *storage) Data() (policy.Data, error) {
 	}
 	data.Dir, data.LowSpace, data.Volume = dirs.Data, datadir.LowSpace(dirs.Data), datadir.Volume(dirs, d.store.Dir)
 	if data.Empty {
-		if data.Mount, err = units.MissingMount(ctx, d.dirs.systemd.State, dirs.LogDir()); err != nil {
+		if data.Mount, err = d.dirs.MissingMount(ctx); err != nil {
 			return policy.Data{}, err
 		}
 	}

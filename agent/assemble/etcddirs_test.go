@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/units"
@@ -74,6 +75,37 @@ func TestEtcdDirs(t *testing.T) {
 		// lock and never completes its hook.
 		if dir, runs, err := e.InUse(t.Context()); runs || err != nil {
 			t.Errorf("%s: InUse returned the directory %s, in use: %t, error %v; want a directory that no process uses", c.name, dir, runs, err)
+		}
+	}
+}
+
+// unmounted is a stopped unit on a machine whose mount unit for /srv/etcd is not active.
+type unmounted struct{ stoppedUnit }
+
+func (unmounted) State(_ context.Context, unit string) (units.UnitState, error) {
+	if unit == "srv-etcd.mount" {
+		return units.UnitState{LoadState: units.LoadStateLoaded, ActiveState: units.ActiveStateInactive}, nil
+	}
+	return units.UnitState{}, nil
+}
+
+// TestAdoptedWithoutData checks a node without data whose unit names another directory than the
+// configuration. An adopted member starts with the directory of its unit. If restored data were in
+// the configured directory, etcd would start an empty cluster.
+func TestAdoptedWithoutData(t *testing.T) {
+	configured := t.TempDir()
+	for adopted, want := range map[bool]struct{ dir, mount string }{true: {"/srv/etcd/data", "srv-etcd.mount"}, false: {configured, ""}} {
+		store := record.Store{Dir: t.TempDir()}
+		if err := store.Save(policy.Record{Instance: "i-a", Member: 1, Cluster: 9, EtcdStarted: true, Adopted: adopted}); err != nil {
+			t.Fatal(err)
+		}
+		e := &etcdDirs{unit: "etcd.service", configured: configured, proc: "/proc", store: store,
+			systemd: unmounted{stoppedUnit{units.Service{Environment: []string{"ETCD_DATA_DIR=/srv/etcd/data"}}}}}
+		if got, err := e.FindForStart(t.Context()); err != nil || got.Data != want.dir {
+			t.Errorf("adopted: %t: FindForStart returned %+v, error %v; want %s", adopted, got, err, want.dir)
+		}
+		if got, err := (&storage{dirs: e, store: store}).Data(); err != nil || got.Mount != want.mount {
+			t.Errorf("adopted: %t: Data returned the missing mount %q, error %v; want %q", adopted, got.Mount, err, want.mount)
 		}
 	}
 }

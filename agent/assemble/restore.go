@@ -205,7 +205,7 @@ func (r *Restore) plan(ctx context.Context, path string, o RestoreOptions) error
 	} else if rebuild.Newer(r.Contents.Version, installed) {
 		return fmt.Errorf("the snapshot is from etcd %s, but etcd %s is installed: install the newer etcd first", r.Contents.Version, installed)
 	}
-	dirs, err := r.unit.etcdDirs().Find(ctx)
+	dirs, err := r.unit.etcdDirs().FindForStart(ctx)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (s successor) LogEnd(ctx context.Context) (policy.LogEnd, error) {
 // cluster. The work runs in a child process, because it needs much memory, and because etcd's code
 // ends the whole process after some errors.
 func (s successor) Build(ctx context.Context, how policy.BuildSuccessor) error {
-	dirs, err := s.dirs.Find(ctx)
+	dirs, err := s.dirs.FindForStart(ctx)
 	if err != nil {
 		return err
 	}
