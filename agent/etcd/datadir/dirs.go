@@ -31,23 +31,11 @@ func (d Dirs) LogDir() string {
 // the directories on the host. If the unit does not set the data directory, Dirs.Data is empty.
 func UnitDirs(args []string, env map[string]string) (Dirs, error) {
 	c := newCommand(args, env)
-	d := Dirs{Data: c.value("data-dir", "ETCD_DATA_DIR"), WAL: c.value("wal-dir", "ETCD_WAL_DIR")}
-	if file := c.value("config-file", "ETCD_CONFIG_FILE"); file != "" {
-		// With a configuration file, etcd ignores all flags and variables.
-		text, err := os.ReadFile(c.onHost(file))
-		if err != nil {
-			return Dirs{}, fmt.Errorf("read etcd's configuration: %w", err)
-		}
-		var of struct {
-			Data string `yaml:"data-dir"`
-			WAL  string `yaml:"wal-dir"`
-		}
-		if err := yaml.Unmarshal(text, &of); err != nil {
-			return Dirs{}, fmt.Errorf("read etcd's configuration %s: %w", file, err)
-		}
-		d = Dirs(of)
+	setting, err := c.settings()
+	if err != nil {
+		return Dirs{}, err
 	}
-	d.Data, d.WAL = c.onHost(d.Data), c.onHost(d.WAL)
+	d := Dirs{Data: c.onHost(setting("data-dir")), WAL: c.onHost(setting("wal-dir"))}
 	if !filepath.IsAbs(d.Data) || d.WAL != "" && !filepath.IsAbs(d.WAL) {
 		return Dirs{}, nil // the path is relative to the process's working directory, which is unknown
 	}
@@ -57,7 +45,36 @@ func UnitDirs(args []string, env map[string]string) (Dirs, error) {
 // Setting returns the value that a systemd unit sets for one of etcd's flags. For example, the flag
 // "name" is set by --name, or by the environment variable ETCD_NAME.
 func Setting(args []string, env map[string]string, flag string) string {
-	return newCommand(args, env).value(flag, "ETCD_"+strings.ToUpper(strings.ReplaceAll(flag, "-", "_")))
+	return newCommand(args, env).value(flag)
+}
+
+// Settings returns a function that looks up etcd's flags as [Setting] does. But if the unit names a
+// configuration file for etcd, the values come from that file. Settings returns an error if the
+// file cannot be read.
+func Settings(args []string, env map[string]string) (func(flag string) string, error) {
+	return newCommand(args, env).settings()
+}
+
+func (c command) settings() (func(flag string) string, error) {
+	file := c.value("config-file")
+	if file == "" {
+		return c.value, nil
+	}
+	// With a configuration file, etcd ignores all flags and variables.
+	text, err := os.ReadFile(c.onHost(file))
+	if err != nil {
+		return nil, fmt.Errorf("read etcd's configuration: %w", err)
+	}
+	var keys map[string]any
+	if err := yaml.Unmarshal(text, &keys); err != nil {
+		return nil, fmt.Errorf("read etcd's configuration %s: %w", file, err)
+	}
+	return func(flag string) string {
+		if keys[flag] == nil {
+			return ""
+		}
+		return fmt.Sprint(keys[flag])
+	}, nil
 }
 
 // command is the command of a unit, split into words.
@@ -76,10 +93,11 @@ func newCommand(args []string, env map[string]string) command {
 
 // value returns the value of etcd's flag. If the flag is missing, value returns the environment
 // variable, which can also be set by the container's option -e or --env.
-func (c command) value(flag, variable string) string {
+func (c command) value(flag string) string {
 	if v := c.options(flag); len(v) > 0 {
 		return v[len(v)-1]
 	}
+	variable := "ETCD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 	for _, set := range c.options("e", "env") {
 		if name, value, ok := strings.Cut(set, "="); ok && name == variable {
 			return value
