@@ -21,6 +21,8 @@ type Service struct {
 	// EnvironmentFiles are the files of EnvironmentFile=, in the order of the unit file. Their
 	// values override Environment.
 	EnvironmentFiles []string
+	// User is the value of User=: a name or a number. It is empty if the service runs as root.
+	User string
 }
 
 // ErrNoUnit means that systemd knows no unit with that name.
@@ -54,6 +56,7 @@ func parseService(props map[string]any) (out Service) {
 		}
 	}
 	out.Environment, _ = props["Environment"].([]string)
+	out.User, _ = props["User"].(string)
 	files, _ := props["EnvironmentFiles"].([][]any)
 	for _, f := range files {
 		if len(f) == 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -22,8 +23,7 @@ import (
 	"github.com/quorumd/quorumd/units"
 )
 
-// agentUnit is quorumd's own unit. If a machine does not have this unit, quorumd does not manage
-// the machine.
+// agentUnit is quorumd's own unit.
 const agentUnit = "quorumd.service"
 
 // RestoreOptions are the options of `quorumd restore`.
@@ -46,6 +46,9 @@ type Restore struct {
 	Contents rebuild.Contents
 	// Managed is set if quorumd's agent runs etcd on this machine.
 	Managed bool
+	// Unchecked is why Run could not check the health of the restored etcd, for example because of a
+	// missing certificate. It is nil if etcd is healthy.
+	Unchecked error
 
 	cfg   config.Config
 	conn  *units.Conn
@@ -55,6 +58,7 @@ type Restore struct {
 	group policy.Group
 	self  policy.Self
 	// memberURLs are the client URLs of the group's instances and of the members in the saved record.
+	// Without the agent, they are the URLs of the members in the snapshot.
 	memberURLs []string
 }
 
@@ -103,40 +107,31 @@ func openRestore(ctx context.Context, cfg config.Config, o RestoreOptions) (*Res
 	return r, nil
 }
 
+// identify finds out whether the agent manages this machine, and which member runs here. If the
+// agent is installed, but has never run, the operator has installed the package only for this
+// command.
 func (r *Restore) identify(ctx context.Context, o RestoreOptions) error {
 	agent, err := r.conn.State(ctx, agentUnit)
 	if err != nil {
 		return err
 	}
-	if r.Managed = agent.LoadState == units.LoadStateLoaded; r.Managed {
-		return r.identifyInstance(ctx)
-	}
-	s, err := r.conn.Service(ctx, r.cfg.Etcd.Unit)
-	if err != nil {
-		return fmt.Errorf("%w: set etcd.unit in %s, or QUORUMD_ETCD_UNIT", err, config.DefaultPath)
-	}
-	env, err := s.Variables()
+	rec, err := r.store.Load()
 	if err != nil {
 		return err
 	}
-	first := func(value, flag string) string {
-		if value == "" {
-			value, _, _ = strings.Cut(datadir.Setting(s.Args, env, flag), ",")
-		}
-		return value
+	r.Managed = agent.LoadState == units.LoadStateLoaded && (rec.Instance != "" || !agent.Stopped())
+	if !r.Managed {
+		return r.identifyByUnit(ctx, o)
 	}
-	r.self.Instance = policy.InstanceID(first(o.Name, "name"))
-	r.self.PeerURL = first(o.PeerURL, "initial-advertise-peer-urls")
-	r.self.ClientURL = first("", "advertise-client-urls")
-	if r.self.Instance == "" || r.self.PeerURL == "" {
-		return fmt.Errorf("%s does not set the member's name and peer URL: use --name and --peer-url", r.cfg.Etcd.Unit)
+	if err = r.identifyInstance(ctx, rec); err != nil && rec.Instance == "" {
+		err = fmt.Errorf("%w. If this machine is not in an Auto Scaling group, run 'systemctl disable --now quorumd', and repeat this command", err)
 	}
-	return nil
+	return err
 }
 
 // identifyInstance finds this node's instance id, its URLs and its group. For the requests to AWS,
 // it uses the AWS and proxy settings of the agent's unit.
-func (r *Restore) identifyInstance(ctx context.Context) error {
+func (r *Restore) identifyInstance(ctx context.Context, rec policy.Record) error {
 	if err := r.useAgentSettings(ctx); err != nil {
 		return err
 	}
@@ -146,10 +141,6 @@ func (r *Restore) identifyInstance(ctx context.Context) error {
 	}
 	defer metadata.Close()
 	id, err := metadata.Identity(ctx)
-	if err != nil {
-		return err
-	}
-	rec, err := r.store.Load()
 	if err != nil {
 		return err
 	}
@@ -209,6 +200,11 @@ func (r *Restore) plan(ctx context.Context, path string, o RestoreOptions) error
 	if err != nil {
 		return err
 	}
+	if mount, err := r.unit.etcdDirs().MissingMount(ctx); err != nil {
+		return err
+	} else if mount != "" {
+		return fmt.Errorf("the volume for etcd's data is not mounted: run 'systemctl start %s', and repeat this command", mount)
+	}
 	r.Job = newCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
 	r.Job.Snapshot, r.Job.NoChecksum = path, o.NoChecksum
 	if old, err := rebuild.Interrupted(dirs); err != nil {
@@ -220,15 +216,22 @@ func (r *Restore) plan(ctx context.Context, path string, o RestoreOptions) error
 	if err := r.checkCluster(dirs); err != nil && !o.OtherCluster {
 		return err
 	}
-	if err := r.checkLost(ctx); err != nil {
+	check := r.checkWithoutAgent
+	if r.Managed {
+		check = r.checkWithAgent
+	}
+	if err := check(ctx, o); err != nil {
 		return err
 	}
-	if r.Managed && !o.OthersStopped {
-		if err := r.checkOthers(ctx); err != nil {
-			return err
-		}
-	}
 	return r.Job.CheckSpace()
+}
+
+// checkWithAgent returns an error if the old cluster still serves, or could start again.
+func (r *Restore) checkWithAgent(ctx context.Context, o RestoreOptions) error {
+	if err := r.checkLost(ctx); err != nil || o.OthersStopped {
+		return err
+	}
+	return r.checkOthers(ctx)
 }
 
 // checkCluster returns an error if the snapshot contains none of the members that this node knows.
@@ -271,10 +274,10 @@ func (r *Restore) checkLost(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return fmt.Errorf("cluster %s is healthy: a restore would replace its data with older data. If you want that, first run this on each other node: %s. "+
-				"Then run this here: systemctl stop quorumd %s, and repeat this command with --others-stopped", list.Cluster, r.stopCommands(), r.cfg.Etcd.Unit)
+				"Then run this here: %s, and repeat this command with --others-stopped", list.Cluster, r.disableCommands(), r.stopCommand())
 		case etcd.Classify(err) == etcd.Inconclusive:
-			return fmt.Errorf("the cluster may be healthy, because its members reject this request: %w. Correct the certificates or the password in %s. If the cluster is lost, run this on all nodes first: systemctl stop quorumd %s",
-				err, config.DefaultPath, r.cfg.Etcd.Unit)
+			return fmt.Errorf("the cluster may be healthy, because its members reject this request: %w. Correct the certificates or the password in %s. If the cluster is lost, run this on all nodes first: %s",
+				err, config.DefaultPath, r.stopCommand())
 		case time.Now().After(until):
 			return nil
 		}
@@ -303,6 +306,9 @@ func (r *Restore) Run(ctx context.Context, report func(string)) error {
 		return err
 	}
 	defer unlock()
+	if err := r.prepareDirs(ctx); err != nil {
+		return err
+	}
 	if err := rebuild.RunChild(ctx, r.Job, report); err != nil {
 		return err
 	}
@@ -315,11 +321,24 @@ func (r *Restore) Run(ctx context.Context, report func(string)) error {
 	}
 	unlock()
 	report("starting " + start)
+	if err := r.conn.ResetFailed(ctx, start); err != nil {
+		return err
+	}
 	if err := r.conn.Start(ctx, start); err != nil {
 		return err
 	}
 	report("waiting until etcd serves")
 	return r.await(ctx)
+}
+
+// prepareDirs creates etcd's directories, and gives them to the user of etcd's unit. The new data
+// gets the owner of the data directory, and etcd could not read files that belong to root.
+func (r *Restore) prepareDirs(ctx context.Context) error {
+	s, err := r.conn.Service(ctx, r.cfg.Etcd.Unit)
+	if err != nil {
+		return err
+	}
+	return datadir.Prepare(r.Job.Dirs, s.User)
 }
 
 // stop stops the agent and etcd. Until unlock is called, the agent cannot start again.
@@ -391,25 +410,56 @@ func (r *Restore) replaceTag(ctx context.Context, cluster policy.ClusterID) erro
 	}
 }
 
-// await waits until the new member serves.
+// await waits until the new member serves. If this command cannot send requests to etcd, await only
+// waits until etcd uses the new data, and sets r.Unchecked.
 func (r *Restore) await(ctx context.Context) error {
-	if r.self.ClientURL == "" {
-		return nil // etcd's unit sets no client URL, so it is unknown where to check etcd
-	}
 	client, err := r.client()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	for {
-		_, err := client.Probe(ctx, r.self.ClientURL)
-		if err == nil {
-			return nil
+		final, err := r.checkStarted(ctx, client)
+		if final {
+			return err
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the data is restored, but etcd does not serve yet (journalctl -u %s): %w", r.cfg.Etcd.Unit, err)
+			return fmt.Errorf("the data is restored in %s, but etcd does not serve it yet (journalctl -u %s): %w", r.Job.Dirs.Data, r.cfg.Etcd.Unit, err)
 		case <-time.After(time.Second):
 		}
 	}
+}
+
+// checkStarted returns an error if etcd does not serve the restored data. final is false if the
+// result can still change.
+func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final bool, err error) {
+	unit, dir := r.cfg.Etcd.Unit, r.Job.Dirs.Data
+	want, _, err := r.Job.IDs()
+	if err != nil {
+		return true, err
+	}
+	if s, err := r.conn.State(ctx, unit); err == nil && !r.Managed && s.Stopped() && s.JobID == 0 {
+		return true, fmt.Errorf("the data is restored in %s, but etcd has exited: to see why, run: journalctl -u %s", dir, unit)
+	}
+	h, err := policy.Health{}, errors.New(unit+" sets no client URL")
+	if r.self.ClientURL != "" {
+		h, err = client.Probe(ctx, r.self.ClientURL)
+	}
+	switch {
+	case etcd.Classify(err) == etcd.Inconclusive:
+		if runs, _ := datadir.InUse(dir); runs { // after an error, runs is false, and the caller retries
+			r.Unchecked = err
+			return true, nil
+		}
+		return false, err
+	case err != nil:
+		return false, err
+	case h.Cluster != want:
+		return true, fmt.Errorf("the data is restored in %s, but etcd uses another directory, and runs cluster %s instead of %s. Run '%s' now. Then set etcd.data_dir in %s to etcd's directory, and repeat this command with --other-cluster",
+			dir, h.Cluster, want, r.stopCommand(), config.DefaultPath)
+	case !h.Serves:
+		return false, errors.New("the member has no leader")
+	}
+	return true, nil
 }

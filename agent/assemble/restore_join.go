@@ -28,7 +28,7 @@ func PlanRejoin(ctx context.Context, cfg config.Config) (*Restore, error) {
 
 func (r *Restore) planRejoin(ctx context.Context) error {
 	if !r.Managed {
-		return errors.New("--join needs quorumd's agent, which is not installed here")
+		return errors.New("--join needs quorumd's agent, which has never run here: run 'systemctl enable --now quorumd', or add the member with 'etcdctl member add'")
 	}
 	dirs, err := r.unit.etcdDirs().Find(ctx)
 	if err != nil {

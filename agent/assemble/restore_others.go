@@ -65,13 +65,24 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 	return fmt.Errorf("%s may have the old data. If etcd starts there again, the old cluster continues next to the restored one, and both accept writes. "+
 		"If these instances cannot return, terminate them: aws ec2 terminate-instances --instance-ids ID. "+
 		"If you want to keep them, run this on each of them: %s. Then repeat this command with --others-stopped",
-		strings.Join(left, ", "), r.stopCommands())
+		strings.Join(left, ", "), r.disableCommands())
 }
 
-// stopCommands returns the commands that stop etcd and the agent on another node, and prevent both
-// from starting at boot. Without the file etcd-allowed, the guard refuses to start etcd. systemd
-// cannot disable etcd's unit if a generator has written it, as on Fedora CoreOS.
-func (r *Restore) stopCommands() string {
+// stopCommand returns the command that stops etcd, and also the agent if there is one.
+func (r *Restore) stopCommand() string {
+	if r.Managed {
+		return "systemctl stop quorumd " + r.cfg.Etcd.Unit
+	}
+	return "systemctl stop " + r.cfg.Etcd.Unit
+}
+
+// disableCommands returns the commands that stop etcd and the agent on another node, and prevent
+// etcd from starting with its old data. Without the file etcd-allowed, the guard refuses to start
+// etcd. systemd cannot disable etcd's unit if a generator has written it, as on Fedora CoreOS.
+func (r *Restore) disableCommands() string {
+	if !r.Managed {
+		return "systemctl disable --now " + r.cfg.Etcd.Unit
+	}
 	return fmt.Sprintf("systemctl disable --now quorumd; systemctl stop %s; rm %s", r.cfg.Etcd.Unit, filepath.Join(r.cfg.StateDir, "etcd-allowed"))
 }
 

@@ -32,8 +32,9 @@ Nothing is deleted. The old data stays next to the new data, in a directory whos
 in .archive. If a command is interrupted, run it again to continue. The revisions of the new
 cluster are higher by one billion, so that clients notice the change.
 
-If quorumd's agent is not installed, the command reads the member's name and URL from etcd's
-unit. After the restore, add the other members yourself, as etcd's documentation describes.`,
+The command also works without quorumd's agent, for example outside AWS. It then reads the
+member's name, URLs and directories from etcd's unit. After the restore, add the other
+members yourself with 'etcdctl member add'.`,
 		Example: `  quorumd restore snapshot.db
   quorumd restore snapshot.db --yes --output json
   quorumd restore --join`,
@@ -46,8 +47,8 @@ unit. After the restore, add the other members yourself, as etcd's documentation
 	f.BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore or a recovery")
 	f.BoolVar(&o.OthersStopped, "others-stopped", false, "the other nodes with old data are stopped, and do not start again on their own")
 	f.BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
-	f.StringVar(&o.Name, "name", "", "name of the member, if quorumd's agent is not installed (default: from etcd's unit)")
-	f.StringVar(&o.PeerURL, "peer-url", "", "peer URL of the member, if quorumd's agent is not installed (default: from etcd's unit)")
+	f.StringVar(&o.Name, "name", "", "name of the member on a machine without the agent (default: from etcd's unit)")
+	f.StringVar(&o.PeerURL, "peer-url", "", "peer URL of the member on a machine without the agent (default: from etcd's unit)")
 	f.DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time until etcd serves")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if join == (len(args) == 1) {
@@ -69,6 +70,8 @@ type restoreResult struct {
 	Cluster  string `json:"cluster"`
 	Member   string `json:"member"`
 	Revision int64  `json:"snapshot_revision"`
+	// HealthChecked is false if etcd runs with the new data, but the command could not check its health.
+	HealthChecked bool `json:"health_checked"`
 }
 
 func (a *app) restore(ctx context.Context, o assemble.RestoreOptions, yes, asJSON bool) error {
@@ -98,15 +101,20 @@ func (a *app) restore(ctx context.Context, o assemble.RestoreOptions, yes, asJSO
 	if err != nil {
 		return err
 	}
+	state := "is healthy"
+	if r.Unchecked != nil {
+		state = "has started"
+		a.ui.say("warning: this command cannot check etcd's health: %s. To check it, run: etcdctl endpoint health", clean(r.Unchecked.Error()))
+	}
 	if asJSON {
-		err = a.ui.json(restoreResult{cluster.String(), member.String(), r.Contents.Revision})
+		err = a.ui.json(restoreResult{cluster.String(), member.String(), r.Contents.Revision, r.Unchecked == nil})
 	} else {
-		_, err = fmt.Fprintf(a.ui.out, "Restored: member %s of the new cluster %s is healthy.\n", member, cluster)
+		_, err = fmt.Fprintf(a.ui.out, "Restored: member %s of the new cluster %s %s.\n", member, cluster, state)
 	}
 	if r.Managed {
 		a.ui.say("On each other node with old data, run: systemctl enable quorumd; quorumd restore --join")
 	} else {
-		a.ui.say("Now add the other members: etcdctl member add NAME --peer-urls=URL --learner")
+		a.ui.say("On each other machine, move the old data away. Then add one member after the other: etcdctl member add NAME --peer-urls=URL --learner")
 	}
 	return err
 }

@@ -1,0 +1,114 @@
+package assemble
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/units"
+)
+
+// distributionUnit is the name of etcd's unit in the packages of most Linux distributions.
+const distributionUnit = "etcd.service"
+
+// etcd uses these values if its unit sets none.
+const (
+	etcdDefaultName      = "default"
+	etcdDefaultPeerURL   = "http://localhost:2380"
+	etcdDefaultClientURL = "http://localhost:2379"
+)
+
+// identifyByUnit reads the member's name, URLs and data directory from etcd's unit. It is for
+// machines without the agent, which usually have no configuration file of quorumd either.
+func (r *Restore) identifyByUnit(ctx context.Context, o RestoreOptions) error {
+	s, err := r.findUnit(ctx)
+	if err != nil {
+		return err
+	}
+	env, err := s.Variables()
+	if err != nil {
+		return err
+	}
+	setting, err := datadir.Settings(s.Args, env)
+	if err != nil {
+		return err
+	}
+	first := func(flag, etcdDefault string) string {
+		value, _, _ := strings.Cut(setting(flag), ",")
+		if filepath.Base(s.Path) == "etcd" { // a script can add flags, so the defaults possibly do not apply
+			return cmp.Or(value, etcdDefault)
+		}
+		return value
+	}
+	r.self.Instance = policy.InstanceID(cmp.Or(o.Name, first("name", etcdDefaultName)))
+	r.self.PeerURL = cmp.Or(o.PeerURL, first("initial-advertise-peer-urls", etcdDefaultPeerURL))
+	r.self.ClientURL = first("advertise-client-urls", etcdDefaultClientURL)
+	if r.self.Instance == "" || r.self.PeerURL == "" {
+		return fmt.Errorf("%s does not set the member's name and peer URL: use --name and --peer-url", r.cfg.Etcd.Unit)
+	}
+	dirs, err := datadir.UnitDirs(s.Args, env)
+	if dirs.Data != "" && r.cfg.Etcd.DataDir == config.Default().Etcd.DataDir {
+		r.cfg.Etcd.DataDir = dirs.Data // etcd starts with this directory, even if it is empty now
+	}
+	r.unit.cfg = r.cfg.Etcd
+	return err
+}
+
+// findUnit reads etcd's unit. If the default unit does not exist, it uses etcd.service.
+func (r *Restore) findUnit(ctx context.Context) (units.Service, error) {
+	s, err := r.conn.Service(ctx, r.cfg.Etcd.Unit)
+	if errors.Is(err, units.ErrNoUnit) && r.cfg.Etcd.Unit == config.Default().Etcd.Unit {
+		r.cfg.Etcd.Unit = distributionUnit
+		s, err = r.conn.Service(ctx, r.cfg.Etcd.Unit)
+	}
+	if errors.Is(err, units.ErrNoUnit) {
+		err = fmt.Errorf("%w: find etcd's unit with \"systemctl list-unit-files '*etcd*'\", then set etcd.unit in %s, or QUORUMD_ETCD_UNIT", err, config.DefaultPath)
+	}
+	return s, err
+}
+
+// checkWithoutAgent returns an error if the old cluster still serves, or could start again. Without
+// AWS, nothing proves that a machine never returns. So the operator must confirm that.
+func (r *Restore) checkWithoutAgent(ctx context.Context, o RestoreOptions) error {
+	if r.self.ClientURL == "" {
+		if s, err := r.unit.State(ctx); err != nil {
+			return err
+		} else if !s.Stopped() {
+			return fmt.Errorf("etcd runs and may be healthy, but %s sets no client URL to check that. If the cluster is lost, run '%s', and repeat this command", r.cfg.Etcd.Unit, r.stopCommand())
+		}
+	}
+	var names []string
+	for _, m := range r.otherMembers() {
+		names = append(names, cmp.Or(m.Name, m.ID.String()))
+		r.memberURLs = append(r.memberURLs, m.ClientURLs...)
+	}
+	if err := r.checkLost(ctx); err != nil {
+		return err
+	}
+	if o.OthersStopped || len(names) < policy.Quorum(len(names)+1) {
+		return nil
+	}
+	return fmt.Errorf("the members %s may have the old data. If etcd starts there again, the old cluster continues next to the restored one, and both accept writes. "+
+		"Run this on each of their machines that still exists: %s. Then repeat this command with --others-stopped", strings.Join(names, ", "), r.disableCommands())
+}
+
+// otherMembers returns the members in the snapshot without this node's member. The result is empty
+// if the snapshot does not know this node. The restore then makes a copy of another cluster, for
+// example for a test, and that cluster may continue to run.
+func (r *Restore) otherMembers() []policy.Member {
+	data, _ := datadir.Inspect(r.Job.Dirs) // ignore errors, because damaged data is a reason to restore
+	others := slices.DeleteFunc(slices.Clone(r.Contents.Members), func(m policy.Member) bool {
+		return m.ID == data.Member || slices.Contains(m.PeerURLs, r.self.PeerURL)
+	})
+	if len(others) == len(r.Contents.Members) && !r.Contents.Has(data.Member) {
+		return nil
+	}
+	return others
+}
