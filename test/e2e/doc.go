@@ -35,6 +35,8 @@
 //	               hosts with only IPv6 addresses
 //	TestRestore    a cluster that has lost its quorum, and the steps of agent/README.md to restore
 //	               a snapshot
+//	TestRestoreWithoutAgent
+//	               quorumd restore on machines outside AWS, with a unit like Debian's
 //
 // When a test fails, the journals of all hosts and the group's event log are in .cache/e2e/<test>.
 package e2e

@@ -1,0 +1,201 @@
+//go:build e2e && linux
+
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/test/fleet"
+	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/rotation"
+	"github.com/quorumd/quorumd/test/start"
+)
+
+// distributionUnit is a unit for etcd like the one in Debian's package. systemd does not create
+// the data directory, and does not change its owner.
+const distributionUnit = `[Service]
+Type=notify
+User=etcd
+TimeoutStartSec=0
+TimeoutStopSec=20s
+EnvironmentFile=/etc/default/etcd
+ExecStart=/opt/bin/etcd $DAEMON_ARGS
+
+[Install]
+WantedBy=multi-user.target
+`
+
+// TestRestoreWithoutAgent restores snapshots on three machines that have neither AWS nor the
+// agent. It follows the steps of agent/README.md.
+func TestRestoreWithoutAgent(t *testing.T) {
+	rotation.Skip(t, 0, 3)
+	t.Parallel()
+	all := startPlainCluster(t)
+	one := all[0]
+	const restore = "quorumd restore --yes /root/snapshot.db"
+	one.await("etcdctl put saved yes")
+	one.run("etcdctl snapshot save /root/snapshot.db")
+	one.await("etcdctl put later yes")
+	restored := func(output, want string) {
+		t.Helper()
+		if !strings.Contains(output, want) {
+			t.Fatalf("the output of the restore does not contain %q:\n%s", want, output)
+		}
+		t.Log(output)
+		one.await("etcdctl get saved")
+		if got := one.run("etcdctl get --prefix '' --keys-only"); got != "saved" {
+			t.Fatalf("etcd has the keys %q, want only the key from the snapshot", got)
+		}
+	}
+
+	t.Log("the other members still serve, or can start again")
+	one.refuses(restore, "is healthy")
+	one.run("systemctl stop etcd")
+	all[1].await("etcdctl get saved")
+	one.refuses(restore+" --others-stopped", "is healthy")
+	for _, m := range all[1:] {
+		m.run("systemctl disable --now etcd")
+	}
+	one.refuses(restore, "may have the old data")
+
+	t.Log("the data directory is lost, and quorumd's package is installed")
+	one.run(`rm -r /srv/etcd; printf '[Service]\nExecStart=/opt/bin/quorumd agent\n' >/etc/systemd/system/quorumd.service; systemctl daemon-reload`)
+	restored(one.run(restore+" --others-stopped"), "is healthy")
+
+	t.Log("a second member joins")
+	all[1].run(`mv /srv/etcd/data/member /root/old; echo ETCD_INITIAL_CLUSTER_STATE=existing >>/etc/default/etcd`)
+	all[1].run("echo ETCD_INITIAL_CLUSTER=" + initialCluster(all[:2]) + " >>/etc/default/etcd")
+	one.await("etcdctl member add " + all[1].Name() + " --learner --peer-urls=" + all[1].url(2380))
+	all[1].run("systemctl start --no-block etcd")
+	all[1].await("etcdctl get saved --consistency=s | grep -q yes")
+	all[1].run("systemctl stop etcd")
+
+	t.Log("etcd has a configuration file, a separate log and a password")
+	one.run(fmt.Sprintf(`printf '%%s\n' 'name: %s' 'data-dir: /srv/other/data' 'wal-dir: /srv/log/wal' 'listen-peer-urls: %s' 'initial-advertise-peer-urls: %[2]s' \
+		'listen-client-urls: %s' 'advertise-client-urls: %[3]s' >/etc/etcd.yaml`, one.Name(), one.url(2380), one.url(2379)))
+	one.run("etcdctl user add root:secret; etcdctl auth enable; etcdctl --user root:secret snapshot save /root/snapshot.db")
+	one.run("echo DAEMON_ARGS=--config-file=/etc/etcd.yaml >/etc/default/etcd")
+	one.refuses(restore, "may be healthy")
+	one.run("systemctl stop etcd")
+	one.env += " ETCDCTL_USER=root:secret"
+	restored(one.run(restore), "cannot check etcd's health")
+
+	t.Log("etcd does not start")
+	one.run("systemctl stop etcd; echo 'heartbeat-interval: wrong' >>/etc/etcd.yaml")
+	one.refuses(restore+" --other-cluster", "etcd has exited")
+}
+
+// plainMachine is a machine on which an operator has installed etcd without quorumd's agent.
+type plainMachine struct {
+	*lab.Host
+	t   *testing.T
+	env string // variables for etcdctl
+}
+
+// startPlainCluster boots three machines, and starts a cluster on them.
+func startPlainCluster(t *testing.T) (all []*plainMachine) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			result.Fatal(t, err)
+		}
+	}
+	done, err := start.Await(t.Context())
+	must(err)
+	t.Cleanup(done)
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // the first run builds etcd and the file system of the hosts
+	defer cancel()
+	var cfg Config
+	cfg.setDefaults()
+	bin, err := build(ctx, cfg.Etcd)
+	must(err)
+	l, err := lab.New(ctx, lab.Options{Logf: t.Logf})
+	must(err)
+	t.Cleanup(func() { must(l.Close()) })
+	for n := range byte(3) {
+		h, err := l.AddHost(lab.HostSpec{Name: fmt.Sprintf("etcd%d", n), Addr: cfg.address(11 + n)})
+		must(err)
+		h.Bind(bin.quorumd, "/opt/bin/quorumd")
+		h.Bind(bin.etcd, "/opt/bin/etcd")
+		h.Bind(bin.etcdctl, "/opt/bin/etcdctl")
+		must(h.WriteFile("/etc/systemd/system/etcd.service", []byte(distributionUnit), 0o644))
+		must(h.Start(ctx))
+		m := &plainMachine{Host: h, t: t}
+		m.env = "ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s ETCDCTL_ENDPOINTS=" + m.url(2379)
+		all = append(all, m)
+	}
+	for _, m := range all {
+		m.run(fmt.Sprintf(`printf 'ETCD_%%s\n' NAME=%s DATA_DIR=/srv/etcd/data INITIAL_CLUSTER=%s LISTEN_PEER_URLS=%s INITIAL_ADVERTISE_PEER_URLS=%[3]s \
+			LISTEN_CLIENT_URLS=%s ADVERTISE_CLIENT_URLS=%[4]s >/etc/default/etcd`, m.Name(), initialCluster(all), m.url(2380), m.url(2379)))
+		m.run("systemd-sysusers --inline 'u etcd'; install -d -o etcd /srv/etcd; systemctl enable --now --no-block etcd")
+	}
+	return all
+}
+
+// initialCluster returns the value of etcd's flag --initial-cluster for these machines.
+func initialCluster(all []*plainMachine) string {
+	var members []string
+	for _, m := range all {
+		members = append(members, m.Name()+"="+m.url(2380))
+	}
+	return strings.Join(members, ",")
+}
+
+func (m *plainMachine) url(port uint16) string {
+	return "http://" + netip.AddrPortFrom(m.Addr(), port).String()
+}
+
+// try runs a script, and returns its standard output and standard error.
+func (m *plainMachine) try(ctx context.Context, script string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, forOneChange)
+	defer cancel()
+	out, err := m.Exec(ctx, "sh", "-ec", "exec 2>&1; export "+m.env+"; "+script)
+	if err != nil {
+		err = fmt.Errorf("%w\n%s", cmp.Or(ctx.Err(), err), out)
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+// run runs a script that must succeed.
+func (m *plainMachine) run(script string) string {
+	m.t.Helper()
+	out, err := m.try(m.t.Context(), script)
+	if err != nil {
+		result.Fatal(m.t, err)
+	}
+	return out
+}
+
+// await repeats a script until it succeeds.
+func (m *plainMachine) await(script string) {
+	m.t.Helper()
+	ctx, cancel := context.WithTimeout(m.t.Context(), forOneChange)
+	defer cancel()
+	err := fleet.Until(ctx, 200*time.Millisecond, script+" to succeed", func(ctx context.Context) error {
+		_, err := m.try(ctx, script)
+		return err
+	})
+	if err != nil {
+		result.Fatal(m.t, err)
+	}
+}
+
+// refuses runs a script that must fail with the given text in its output.
+func (m *plainMachine) refuses(script, why string) {
+	m.t.Helper()
+	out, err := m.try(m.t.Context(), script)
+	switch {
+	case err == nil:
+		m.t.Fatalf("%s succeeded, want an error with %q:\n%s", script, why, out)
+	case !strings.Contains(out, why):
+		result.Fatal(m.t, fmt.Errorf("want an error with %q, got: %w", why, err))
+	}
+	m.t.Log(out)
+}
