@@ -23,22 +23,22 @@ const WorkName = ".rebuild"
 // directory, Archive moves the log last. If the agent crashes between the two moves, [Inspect]
 // still finds the log, and the agent calls Archive again.
 func Archive(dirs Dirs, why string, now time.Time) (to string, err error) {
-	if to, err = archive(dirs.Data, why, now); err != nil || dirs.WAL == "" {
+	if to, err = archive(dirs.Data, dirs.LogEntry(), why, now); err != nil || dirs.WAL == "" {
 		return to, err
 	}
-	wal, err := archive(dirs.WAL, why, now)
+	wal, err := archive(dirs.WAL, "", why, now)
 	return strings.Trim(to+", "+wal, ", "), err
 }
 
-// archive moves everything in dir to <dir>.archive/<UTC time>-<why>. It returns this path, or "" if
-// dir was empty. The caller must stop etcd first.
+// archive moves everything in dir to <dir>.archive/<UTC time>-<why>, except the entry logEntry. It
+// returns this path, or "" if dir was empty. The caller must stop etcd first.
 //
 // If the files cannot be moved there, for example because dir is a mount point, archive moves them
 // to <dir>/.archive/<UTC time>-<why>. It moves the directory "member" first, which contains all
 // data of etcd. So after a crash, etcd's data is complete in the old or in the new place.
-func archive(dir, why string, now time.Time) (to string, err error) {
+func archive(dir, logEntry, why string, now time.Time) (to string, err error) {
 	dir = filepath.Clean(dir)
-	entries, err := entriesToMove(dir)
+	entries, err := entriesToMove(dir, logEntry)
 	if err != nil || len(entries) == 0 {
 		return "", wrap(err)
 	}
@@ -58,7 +58,7 @@ func wrap(err error) error {
 }
 
 // entriesToMove returns the entries to move, the member directory first.
-func entriesToMove(dir string) ([]string, error) {
+func entriesToMove(dir, logEntry string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -72,6 +72,7 @@ func entriesToMove(dir string) ([]string, error) {
 		case insideName, WorkName, "lost+found": // lost+found belongs to the file system
 		case "member":
 			names = slices.Insert(names, 0, e.Name())
+		case logEntry: // Archive moves the log separately, because its directory can contain new data
 		default:
 			names = append(names, e.Name())
 		}

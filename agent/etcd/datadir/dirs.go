@@ -26,6 +26,25 @@ func (d Dirs) LogDir() string {
 	return filepath.Join(d.Data, "member", "wal")
 }
 
+// withoutDefault returns the directories with an empty WAL if the log is in its default place.
+func (d Dirs) withoutDefault() Dirs {
+	if filepath.Clean(d.WAL) == (Dirs{Data: d.Data}).LogDir() {
+		d.WAL = ""
+	}
+	return d
+}
+
+// LogEntry returns the name of the entry in the data directory that contains the separate log
+// directory. It returns "" if there is no such entry.
+func (d Dirs) LogEntry() string {
+	rel, err := filepath.Rel(d.Data, d.WAL)
+	if d.WAL == "" || err != nil || !filepath.IsLocal(rel) {
+		return ""
+	}
+	name, _, _ := strings.Cut(rel, "/")
+	return name
+}
+
 // UnitDirs finds etcd's directories in the arguments and environment variables of its systemd unit.
 // The unit can also start etcd through a shell or in a container. For a container, UnitDirs returns
 // the directories on the host. If the unit does not set the data directory, Dirs.Data is empty.
@@ -39,7 +58,7 @@ func UnitDirs(args []string, env map[string]string) (Dirs, error) {
 	if !filepath.IsAbs(d.Data) || d.WAL != "" && !filepath.IsAbs(d.WAL) {
 		return Dirs{}, nil // the path is relative to the process's working directory, which is unknown
 	}
-	return d, nil
+	return d.withoutDefault(), nil
 }
 
 // Setting returns the value that a systemd unit sets for one of etcd's flags. For example, the flag
@@ -165,8 +184,5 @@ func ProcessDirs(proc string, pid int) (d Dirs) {
 	if d.Data == "" {
 		return Dirs{}
 	}
-	if d.WAL == (Dirs{Data: d.Data}).LogDir() {
-		d.WAL = ""
-	}
-	return d
+	return d.withoutDefault()
 }

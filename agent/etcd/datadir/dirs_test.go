@@ -33,6 +33,7 @@ func TestUnitDirs(t *testing.T) {
 	}{
 		{"kube-aws", nil, env("ETCD_DATA_DIR=/var/lib/etcd2"), datadir.Dirs{Data: "/var/lib/etcd2"}},
 		{"log on its own disk", nil, env("ETCD_DATA_DIR=/data", "ETCD_WAL_DIR=/wal"), datadir.Dirs{Data: "/data", WAL: "/wal"}},
+		{"the log's default directory", nil, env("ETCD_DATA_DIR=/data", "ETCD_WAL_DIR=/data/member/wal/"), datadir.Dirs{Data: "/data"}},
 		{"flags override variables", []string{"--data-dir=/flag", "--wal-dir", "/wal"}, env("ETCD_DATA_DIR=/env"), datadir.Dirs{Data: "/flag", WAL: "/wal"}},
 		{"one dash", []string{"-data-dir", "/flag"}, nil, datadir.Dirs{Data: "/flag"}},
 		{"variables in flags", []string{"--data-dir=${DIR}/etcd"}, env("DIR=/mnt"), datadir.Dirs{Data: "/mnt/etcd"}},

@@ -83,6 +83,9 @@ func (j Job) run(ctx context.Context, report func(string)) error {
 	if err != nil {
 		return err
 	}
+	if j.Dirs.LogEntry() == "member" {
+		return fmt.Errorf("etcd's log directory %s is inside the directory that is replaced: move it out of %s/member, and change wal-dir in etcd's unit", j.Dirs.WAL, j.Dirs.Data)
+	}
 	runs, err := datadir.InUse(j.Dirs.Data)
 	if err != nil {
 		return err

@@ -196,10 +196,20 @@ func checkJoin(ctx context.Context, t *testing.T, cl *etcdproc.Cluster, first *e
 
 // TestRunAgain interrupts Run at each step and then runs the job again.
 func TestRunAgain(t *testing.T) {
+	for name, logs := range map[string]string{"log next to the data": "log", "log inside the data directory": "data/log"} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			runAgain(t, filepath.Join(dir, "data"), filepath.Join(dir, logs))
+		})
+	}
+}
+
+func runAgain(t *testing.T, data, logs string) {
 	ctx := withTimeout(t)
-	logs := filepath.Join(t.TempDir(), "log")
-	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--wal-dir", logs}})
-	m := cl.Member("i-a")
+	cl := etcdproc.New(t, etcdproc.Options{Args: []string{"--wal-dir", logs}})
+	m := cl.Add("i-a")
+	m.Dir = data
+	cl.StartAll()
 	_, err := client(t, m).Put(ctx, "key", "value")
 	must(t, err)
 	m.Kill()
