@@ -80,6 +80,16 @@ func (e *etcdDirs) FindForStart(ctx context.Context) (datadir.Dirs, error) {
 	return unit, nil
 }
 
+// Prepare creates directories for new data, and gives them to the user of etcd's unit. New data gets
+// the owner of the data directory, and etcd could not read files that belong to root.
+func (e *etcdDirs) Prepare(ctx context.Context, dirs datadir.Dirs) error {
+	s, err := e.systemd.Service(ctx, e.unit)
+	if err != nil {
+		return err
+	}
+	return datadir.Prepare(dirs, s.User)
+}
+
 // MissingMount returns the name of an inactive mount unit for etcd's directories, or "" if there is
 // none.
 func (e *etcdDirs) MissingMount(ctx context.Context) (string, error) {

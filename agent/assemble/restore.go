@@ -306,7 +306,7 @@ func (r *Restore) Run(ctx context.Context, report func(string)) error {
 		return err
 	}
 	defer unlock()
-	if err := r.prepareDirs(ctx); err != nil {
+	if err := r.unit.etcdDirs().Prepare(ctx, r.Job.Dirs); err != nil {
 		return err
 	}
 	if err := rebuild.RunChild(ctx, r.Job, report); err != nil {
@@ -329,16 +329,6 @@ func (r *Restore) Run(ctx context.Context, report func(string)) error {
 	}
 	report("waiting until etcd serves")
 	return r.await(ctx)
-}
-
-// prepareDirs creates etcd's directories, and gives them to the user of etcd's unit. The new data
-// gets the owner of the data directory, and etcd could not read files that belong to root.
-func (r *Restore) prepareDirs(ctx context.Context) error {
-	s, err := r.conn.Service(ctx, r.cfg.Etcd.Unit)
-	if err != nil {
-		return err
-	}
-	return datadir.Prepare(r.Job.Dirs, s.User)
 }
 
 // stop stops the agent and etcd. Until unlock is called, the agent cannot start again.

@@ -8,7 +8,6 @@ import (
 	"os"
 
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/policy"
@@ -42,6 +41,9 @@ func (s successor) Build(ctx context.Context, how policy.BuildSuccessor) error {
 	if err != nil {
 		return err
 	}
+	if err := s.dirs.Prepare(ctx, dirs); err != nil {
+		return err
+	}
 	job := newCluster(dirs, s.self, how.Token, how.Why)
 	job.PeerURL = how.PeerURL
 	if how.Snapshot.Name != "" {
@@ -71,9 +73,6 @@ func (s successor) download(ctx context.Context, dir string, want policy.StoredS
 		return nil, fmt.Errorf("snapshot %s was replaced: its SHA-256 is %s instead of %s", want.Name, snapshot.SHA256, want.SHA256)
 	}
 	if err := datadir.CheckSpace(dir, 2*snapshot.Size+datadir.StartSpace); err != nil {
-		return nil, err
-	}
-	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	f, err := os.CreateTemp(dir, ".snapshot")
