@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"slices"
 
 	"go.etcd.io/bbolt"
@@ -60,12 +61,21 @@ func describe(ctx context.Context, path string, noChecksum bool) (c Contents, er
 	if err != nil {
 		return c, err
 	}
-	c.Size = info.Size()
+	if c.Size = info.Size(); c.Size == 0 {
+		return c, fmt.Errorf("%w (the file is empty)", ErrDamaged)
+	}
 	if !noChecksum {
 		if err := checkSum(ctx, f, c.Size); err != nil {
 			return c, err
 		}
 	}
+	// bbolt panics if a page is damaged, and reads beyond the end of a file that was cut off.
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if cause := recover(); cause != nil {
+			c, err = Contents{}, fmt.Errorf("%w (%v)", ErrDamaged, cause)
+		}
+	}()
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true})
 	if err != nil {
 		return c, fmt.Errorf("%w (%w)", ErrDamaged, err)

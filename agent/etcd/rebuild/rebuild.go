@@ -149,7 +149,11 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 			return err
 		}
 	}
-	if err := j.checkContents(ctx, from); err != nil {
+	contents, err := Describe(ctx, from, true)
+	if err != nil {
+		return err
+	}
+	if err := j.checkContents(contents); err != nil {
 		return err
 	}
 	report("writing the data of the new cluster")
@@ -157,11 +161,11 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	if w.log != "" {
 		log = filepath.Join(w.log, newDir)
 	}
-	err := snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
+	err = snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
 		SnapshotPath: from, SkipHashCheck: j.Snapshot == "" || j.NoChecksum,
 		Name: j.Name, PeerURLs: []string{j.PeerURL}, InitialCluster: j.Name + "=" + j.PeerURL, InitialClusterToken: j.Token,
 		OutputDataDir: part, OutputWALDir: log,
-		RevisionBump: revisionBump, MarkCompacted: true,
+		RevisionBump: j.bump(ctx, contents.Revision), MarkCompacted: true,
 	})
 	if err != nil {
 		return err
@@ -182,6 +186,18 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	}
 	return syncFile(w.dir)
 }
+
+// bump returns what to add to the revision of the new data. The data that is replaced can have a
+// much higher revision, for example if an operator restores a second snapshot. Clients have seen
+// that revision, so the new revision must be higher.
+func (j Job) bump(ctx context.Context, revision int64) uint64 {
+	// Ignore errors, because missing or damaged data is a reason to restore.
+	old, _ := Describe(ctx, j.database(), true)
+	return revisionBump + uint64(max(0, old.Revision-revision))
+}
+
+// database returns the path of the database in the data directory.
+func (j Job) database() string { return filepath.Join(j.Dirs.Data, "member", "snap", "db") }
 
 // clearAlarms removes the alarms of the old cluster's members. With an old NOSPACE alarm, the new
 // cluster would refuse all writes. If the new member also has too little space, it raises its own
@@ -205,11 +221,7 @@ var ErrCorrupt = errors.New("etcd has raised a CORRUPT alarm for the data of thi
 // checkContents returns an error if the data is from a newer etcd than the etcd packages in this
 // program support, or if the data of this node's member is corrupt. It allows any snapshot, because
 // an operator has chosen it.
-func (j Job) checkContents(ctx context.Context, path string) error {
-	c, err := Describe(ctx, path, true)
-	if err != nil {
-		return err
-	}
+func (j Job) checkContents(c Contents) error {
 	if Newer(c.Version, version.Version) {
 		return fmt.Errorf("the data is from etcd %s, but this quorumd only supports etcd up to %s: install a newer quorumd", c.Version, version.Version)
 	}
@@ -238,7 +250,7 @@ func Newer(a, b string) bool {
 func (j Job) CheckSpace() error {
 	from, copies := j.Snapshot, int64(1)
 	if from == "" {
-		from, copies = filepath.Join(j.Dirs.Data, "member", "snap", "db"), 2
+		from, copies = j.database(), 2
 	}
 	info, err := os.Stat(from)
 	if err != nil {

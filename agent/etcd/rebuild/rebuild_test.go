@@ -1,6 +1,7 @@
 package rebuild
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -347,6 +348,13 @@ func TestSnapshot(t *testing.T) {
 		}
 	}
 
+	const headers = 2 * 4096 // the first two pages of the database
+	for name, data := range map[string][]byte{"cut off": data[:headers], "overwritten": slices.Concat(data[:headers], bytes.Repeat([]byte{7}, len(data)))} {
+		if _, err := Describe(ctx, save(name, data), true); !errors.Is(err, ErrDamaged) {
+			t.Errorf("Describe of a damaged database without a checksum (%s) returned %v, want the error %q", name, err, ErrDamaged)
+		}
+	}
+
 	owner := os.Geteuid()
 	if owner == 0 {
 		owner = 4711 // this user has no name
@@ -380,6 +388,12 @@ func TestSnapshot(t *testing.T) {
 	m.StartExisting(m)
 	m.WaitHealthy()
 	checkKeys(ctx, t, m, map[string]string{"key": "value", "later": "value"})
+	// Clients have seen the revisions of the first restored cluster.
+	resp, err := client(t, m).Get(ctx, "key")
+	must(t, err)
+	if resp.Header.Revision < 2*revisionBump {
+		t.Errorf("etcd has revision %d after the second restore, want at least %d", resp.Header.Revision, 2*revisionBump)
+	}
 }
 
 func TestNewer(t *testing.T) {
