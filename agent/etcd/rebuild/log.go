@@ -121,9 +121,10 @@ type logEnd struct {
 }
 
 // position returns where the log ends. Usually, this is the last entry. But if the leader has sent
-// a snapshot, because the member was far behind, the snapshot can be newer.
+// a snapshot, because the member was far behind, the snapshot can be newer. It then also replaces
+// entries of an older term that have a higher index.
 func (l logEnd) position() policy.LogEnd {
-	if s, ok := l.receivedSnapshot(); ok && s.Index > l.last.Index {
+	if s, ok := l.receivedSnapshot(); ok && s.Compare(l.last) > 0 {
 		return s
 	}
 	return l.last

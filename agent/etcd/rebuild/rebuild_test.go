@@ -18,6 +18,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
@@ -112,6 +113,33 @@ func TestRun(t *testing.T) {
 	checkJoin(ctx, t, cl, newest)
 }
 
+// TestDiscardedEntries checks a former leader whose log ends with entries that were never
+// committed. The next leader has sent it a snapshot with a lower index, which replaces these
+// entries. The new cluster must not contain them.
+func TestDiscardedEntries(t *testing.T) {
+	ctx := withTimeout(t)
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	_, err := client(t, m).Put(ctx, "key", "value")
+	must(t, err)
+	m.Stop()
+	job := jobFor(m, "successor")
+	end, err := LastEntry(job.Dirs)
+	must(t, err)
+	must(t, appendLog(m, end, &etcdserverpb.InternalRaftRequest{ID: 1, Put: &etcdserverpb.PutRequest{Key: []byte("discarded")}}))
+	want := policy.LogEnd{Term: end.Term + 1, Index: end.Index}
+	must(t, changeLog(m, func(w *wal.WAL, _ *raftpb.HardState) error {
+		snapshot := &walpb.Snapshot{Term: new(want.Term), Index: new(want.Index), ConfState: &raftpb.ConfState{}}
+		return errors.Join(w.SaveSnapshot(snapshot), w.Save(&raftpb.HardState{Term: new(want.Term), Commit: new(want.Index)}, nil))
+	}))
+	if got, err := LastEntry(job.Dirs); err != nil || got != want {
+		t.Errorf("LastEntry returned %v, error %v; want the position of the snapshot, %v", got, err, want)
+	}
+	must(t, Run(ctx, job, func(string) {}))
+	m.StartExisting(m)
+	m.WaitHealthy()
+	checkKeys(ctx, t, m, map[string]string{"key": "value"})
+}
+
 // appendLog adds requests to the log of a stopped member, without marking them as committed.
 func appendLog(m *etcdproc.Member, last policy.LogEnd, requests ...*etcdserverpb.InternalRaftRequest) error {
 	var entries []*raftpb.Entry
@@ -123,6 +151,11 @@ func appendLog(m *etcdproc.Member, last policy.LogEnd, requests ...*etcdserverpb
 		last.Index++
 		entries = append(entries, &raftpb.Entry{Term: new(last.Term), Index: new(last.Index), Type: raftpb.EntryNormal.Enum(), Data: data})
 	}
+	return changeLog(m, func(w *wal.WAL, state *raftpb.HardState) error { return w.Save(state, entries) })
+}
+
+// changeLog opens the log of a stopped member for writing, and calls change.
+func changeLog(m *etcdproc.Member, change func(*wal.WAL, *raftpb.HardState) error) error {
 	dir := filepath.Join(m.Dir, "member", "wal")
 	snaps, err := wal.ValidSnapshotEntries(zap.NewNop(), dir)
 	if err != nil {
@@ -137,7 +170,7 @@ func appendLog(m *etcdproc.Member, last policy.LogEnd, requests ...*etcdserverpb
 	if err != nil {
 		return err
 	}
-	return w.Save(state, entries)
+	return change(w, state)
 }
 
 func checkKeys(ctx context.Context, t *testing.T, m *etcdproc.Member, want map[string]string) {

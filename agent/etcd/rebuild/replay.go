@@ -56,6 +56,9 @@ func replay(ctx context.Context, dirs datadir.Dirs, path string, report func(str
 		}
 		tail.applied = max(s.Index, c.Applied)
 	}
+	if tail.end.position() != tail.end.last {
+		return nil // the snapshot from the leader has replaced all entries of the log
+	}
 	if tail.first > tail.applied+1 {
 		return fmt.Errorf("etcd's log begins at entry %d, but the database ends at entry %d, so the entries between them are missing", tail.first, tail.applied)
 	}
