@@ -45,7 +45,7 @@ func (s successor) Build(ctx context.Context, how policy.BuildSuccessor) error {
 		return err
 	}
 	job := newCluster(dirs, s.self, how.Token, how.Why)
-	job.PeerURL = how.PeerURL
+	job.PeerURL, job.End = how.PeerURL, how.End
 	if how.Snapshot.Name != "" {
 		snapshot, err := s.download(ctx, dirs.Data, how.Snapshot)
 		if err != nil {

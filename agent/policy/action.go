@@ -113,6 +113,9 @@ type BuildSuccessor struct {
 	Token, PeerURL string
 	// The field Why becomes part of the archive's name.
 	Why string
+	// End is the end of this node's log when the nodes compared their logs. The action fails if the
+	// log is older now, for example because the volume was replaced.
+	End LogEnd
 	// Snapshot is the backup that replaces this node's data. If it is zero, the node keeps its data.
 	Snapshot StoredSnapshot
 }

@@ -46,7 +46,7 @@ func (p *pass) buildData(rec Record, next *Proposal) Verdict {
 	if ver, wait := p.chooseData(rec); wait {
 		return ver
 	}
-	build := BuildSuccessor{Token: next.Token(), PeerURL: next.Members[0].PeerURL, Why: "lost-quorum-" + rec.Recovery.Lost.String()}
+	build := BuildSuccessor{Token: next.Token(), PeerURL: next.Members[0].PeerURL, Why: "lost-quorum-" + rec.Recovery.Lost.String(), End: rec.Recovery.End}
 	if p.v.Data.Value.Empty && p.v.Outcomes[build.Key()].Failures >= saveAttempts {
 		return lostInRecovery()
 	}

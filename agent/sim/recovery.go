@@ -29,7 +29,10 @@ const (
 // recoversWithin is the longest time that a recovery is allowed to take once nothing prevents it.
 const recoversWithin = 10 * time.Minute
 
-var errNoLog = errors.New("no write-ahead log")
+var (
+	errNoLog    = errors.New("no write-ahead log")
+	errOlderLog = errors.New("the log has lost entries since the recovery began")
+)
 
 // Replaced reports that a new cluster replaces a lost one, and continues with the data of a member
 // of the lost cluster. Voters is the number of voters of the lost cluster. Left is how many of them
@@ -146,6 +149,8 @@ func (m *machine) buildSuccessor(act policy.BuildSuccessor) error {
 		return m.restoreSnapshot(act)
 	case m.unmounted || m.disk.data.empty():
 		return errNoLog
+	case m.disk.data.index < act.End.Index:
+		return errOlderLog
 	}
 	m.formSuccessor(m.cluster(), m.disk.data.index, act)
 	return nil

@@ -45,6 +45,28 @@ func (w *world) recovers(old policy.ClusterID, limit time.Duration) bool {
 	return recovered
 }
 
+// lose terminates instances, and switches their machines off at once.
+func lose(all ...*machine) {
+	for _, m := range all {
+		m.terminate()
+		m.powerOff()
+	}
+}
+
+// recoversWithout loses the machines, and ends the test if the others do not recover the cluster.
+func (w *world) recoversWithout(t *testing.T, lost ...*machine) {
+	t.Helper()
+	since, old := len(w.lines), w.current().id
+	lose(lost...)
+	if !w.recovers(old, 5*time.Minute) {
+		t.Errorf("seed %d: the agents did not recover the cluster", w.opt.Seed)
+	}
+	w.checkInvariants(t, since)
+	if t.Failed() {
+		t.FailNow()
+	}
+}
+
 // TestRecoverAfterPromotion checks a cluster that loses its quorum just after a learner was
 // promoted. Only the agent that promoted the learner has read the new member list. The other
 // remaining agent still knows enough voters for a quorum, but must also take part in the recovery.
@@ -58,18 +80,8 @@ func TestRecoverAfterPromotion(t *testing.T) {
 		if _, read := w.until(10*time.Minute, func() bool { return len(leader.agent.View.Members.Value.Voters()) == 4 }); !read {
 			t.Fatalf("seed %d: no learner was promoted", seed)
 		}
-		since, all := len(w.lines), w.notTerminated()
-		for _, m := range []*machine{leaving, all[len(all)-1]} {
-			m.terminate()
-			m.powerOff()
-		}
-		if !w.recovers(c.id, 5*time.Minute) {
-			t.Errorf("seed %d: the agents did not recover the cluster", seed)
-		}
-		w.checkInvariants(t, since)
-		if t.Failed() {
-			return
-		}
+		all := w.notTerminated()
+		w.recoversWithout(t, leaving, all[len(all)-1])
 	}
 }
 
@@ -83,16 +95,7 @@ func TestRecoverOnPromoted(t *testing.T) {
 		if _, promoted := w.until(10*time.Minute, func() bool { return c.voters() == 2 }); !promoted {
 			t.Fatalf("seed %d: the second node did not become a voter", seed)
 		}
-		since := len(w.lines)
-		old.terminate()
-		old.powerOff()
-		if !w.recovers(c.id, 5*time.Minute) {
-			t.Errorf("seed %d: the agent did not recover the cluster", seed)
-		}
-		w.checkInvariants(t, since)
-		if t.Failed() {
-			return
-		}
+		w.recoversWithout(t, old)
 	}
 }
 

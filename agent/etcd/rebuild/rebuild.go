@@ -26,6 +26,8 @@ type Job struct {
 	// Snapshot is the path of the snapshot to restore. Without a path, the new cluster gets the
 	// data in Dirs.
 	Snapshot string
+	// End is the last entry that the log in Dirs must have. It can be zero.
+	End policy.LogEnd `json:",omitzero"`
 	// Name is the name of the new cluster's only member, for example the instance id.
 	Name    string
 	PeerURL string
@@ -143,6 +145,9 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	}
 	from := j.Snapshot
 	if from == "" {
+		if err := j.checkEnd(); err != nil {
+			return err
+		}
 		from = w.path(copyFile)
 		report("copying the database")
 		if err := replay(ctx, j.Dirs, from, report); err != nil {
@@ -185,6 +190,17 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 		return err
 	}
 	return syncFile(w.dir)
+}
+
+// checkEnd returns an error if the log has lost entries since the agents compared their logs. Another
+// node could then have newer data.
+func (j Job) checkEnd() error {
+	end, err := LastEntry(j.Dirs)
+	if err != nil || end.Compare(j.End) >= 0 {
+		return err
+	}
+	return fmt.Errorf("etcd's log ends at entry %s, but it ended at entry %s when the recovery began. If the volume was replaced, attach the original one again. "+
+		"If that is impossible, and another instance has the data, terminate this one", end, j.End)
 }
 
 // bump returns what to add to the revision of the new data. The data that is replaced can have a

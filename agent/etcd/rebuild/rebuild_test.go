@@ -104,6 +104,11 @@ func TestRun(t *testing.T) {
 	want["acknowledged"] = "last"
 
 	job := jobFor(newest, "successor")
+	job.End = policy.LogEnd{Term: last.Term, Index: last.Index + 1}
+	if err := Run(ctx, job, func(string) {}); err == nil || !strings.Contains(err.Error(), "when the recovery began") {
+		t.Fatalf("Run returned %v, want an error, because the log lacks an entry that it had before", err)
+	}
+	job.End = last
 	must(t, Run(ctx, job, func(step string) { t.Log(step) }))
 	cl.SetToken(job.Token)
 	newest.StartExisting(newest)

@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// exactly runs the world until ok returns true, in steps that are shorter than an agent's action.
+// It ends the test if this takes more than ten minutes.
+func (w *world) exactly(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for end := w.now + 10*time.Minute; !ok(); {
+		if !w.advance(w.now+10*time.Millisecond) || w.now > end {
+			t.Errorf("seed %d: timed out while waiting until %s", w.opt.Seed, what)
+			w.checkInvariants(t, 0)
+			t.FailNow()
+		}
+	}
+}
+
+// loseThreeOfFive loses three of five machines. It returns when one of the two survivors has chosen
+// the data of the other one, which is the builder.
+func (w *world) loseThreeOfFive(t *testing.T) (builder, other *machine) {
+	t.Helper()
+	all := w.notTerminated()
+	lose(all[2:]...)
+	w.exactly(t, "a survivor has chosen the other one", func() bool {
+		for i, m := range all[:2] {
+			if r := m.disk.record.Recovery; r != nil && r.LeftTo != "" {
+				builder, other = all[1-i], m
+			}
+		}
+		return builder != nil
+	})
+	return builder, other
+}
+
+// advises fails the test unless the status of a machine's agent contains the text.
+func (m *machine) advises(t *testing.T, text string) {
+	t.Helper()
+	_, d := policy.Next(m.w.cfg, m.agent.State, m.agent.View)
+	if s := d.Summary.Text() + "; do: " + d.Summary.Do + ": " + d.Summary.Command; !strings.Contains(s, text) || strings.Contains(s, "Wait") {
+		t.Errorf("the status of %s is %q, want %q in it, and no advice to wait", m.id, s, text)
+	}
+}
+
+// TestVolumeReplacedInRecovery replaces the builder's data volume with an old copy, after the
+// survivors have compared their logs. The other survivor now has the newest data.
+func TestVolumeReplacedInRecovery(t *testing.T) {
+	w := quietWorldWith(t, Options{Recover: true}, 5)
+	c, copies := w.current(), map[*machine]disk{}
+	c.saveIndex()
+	c.writeRate = 10
+	for _, m := range w.notTerminated() {
+		copies[m] = m.snapshot()
+	}
+	w.run(w.now + time.Hour)
+	builder, _ := w.loseThreeOfFive(t)
+	builder.powerOff()
+	old := copies[builder]
+	old.record, old.allowed = builder.disk.record, builder.disk.allowed // the agent's state is on another volume
+	builder.restore(old)
+	builder.start()
+	if w.recovers(c.id, 10*time.Minute) {
+		t.Fatal("the agents have recovered the cluster with the old copy")
+	}
+	w.recoversWithout(t, builder)
+}
