@@ -17,13 +17,22 @@ func (p *pass) abandonedInstances() []InstanceID {
 	if r := p.record().Recovery; r.Open() {
 		ids = append(ids, r.Abandoned...)
 	}
-	for _, f := range p.v.Peers {
-		if r := f.Value.Recovery; r.Open() && r.Lost == p.v.Record.Cluster && isFresh(p, SourcePeers, f, p.cfg.StaleAfter) {
-			ids = append(ids, r.Abandoned...)
-		}
+	for _, r := range p.othersRecoveries() {
+		ids = append(ids, r.Abandoned...)
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
+}
+
+// othersRecoveries returns the open recoveries of this node's cluster that other agents publish now,
+// in any order.
+func (p *pass) othersRecoveries() (all []*Recovery) {
+	for _, f := range p.v.Peers {
+		if r := f.Value.Recovery; r.Open() && r.Lost == p.v.Record.Cluster && isFresh(p, SourcePeers, f, p.cfg.StaleAfter) {
+			all = append(all, r)
+		}
+	}
+	return all
 }
 
 // abandoned returns the instances in the field Abandon.
@@ -62,15 +71,7 @@ func (p *pass) isAbandonedByOperator(id InstanceID) bool {
 		return false
 	}
 	final := func(r *Recovery) bool { return r.underWay() && slices.Contains(r.Abandoned, id) }
-	if p.responds(id) == "" || final(p.record().Recovery) {
-		return true
-	}
-	for _, f := range p.v.Peers {
-		if r := f.Value.Recovery; final(r) && r.Lost == p.v.Record.Cluster && isFresh(p, SourcePeers, f, p.cfg.StaleAfter) {
-			return true
-		}
-	}
-	return false
+	return p.responds(id) == "" || final(p.record().Recovery) || slices.ContainsFunc(p.othersRecoveries(), final)
 }
 
 // lostByOperator returns the abandoned instances without those that have returned in time.
