@@ -15,7 +15,7 @@ type Backups interface {
 	// Backup uploads a snapshot if a backup is due. If final is set, Backup always uploads a snapshot
 	// of the stopped etcd. It returns the cluster's newest backup, which can be from another node.
 	Backup(ctx context.Context, final bool) (LastBackup, error)
-	// Newest returns the newest backup of a cluster, formatted by [policy.StoredSnapshot.Text]. It
+	// Newest returns the newest backup of a cluster, formatted by [policy.FoundBackup.Text]. It
 	// returns "" if there is none.
 	Newest(ctx context.Context, cluster policy.ClusterID) (string, error)
 }

@@ -92,11 +92,11 @@ func (b *backupMaker) Backup(ctx context.Context, final bool) (agent.LastBackup,
 
 // Newest implements agent.Backups.
 func (b *backupMaker) Newest(ctx context.Context, cluster policy.ClusterID) (string, error) {
-	newest, err := b.store.List(ctx, cluster, 1)
-	if err != nil || len(newest) == 0 {
+	newest, err := b.store.Newest(ctx, cluster)
+	if err != nil || newest.Name == "" {
 		return "", err
 	}
-	return newest[0].Stored().Text(), nil
+	return policy.FoundBackup{StoredSnapshot: newest.Stored(), Index: newest.Index}.Text(), nil
 }
 
 func lastBackup(s backup.Snapshot, err error) (agent.LastBackup, error) {
@@ -130,7 +130,7 @@ func (b *backupMaker) uploadFinal(ctx context.Context) (s backup.Snapshot, err e
 		return s, err
 	}
 	err = rebuild.Export(ctx, dirs, func(r io.Reader, c rebuild.Contents) (err error) {
-		s = backup.Snapshot{Cluster: data.Cluster, Revision: c.Revision, Time: began, Etcd: c.Version, Voters: voters, Final: !c.IsCorrupt(data.Member)}
+		s = backup.Snapshot{Cluster: data.Cluster, Revision: c.Revision, Index: c.Applied, Time: began, Etcd: c.Version, Voters: voters, Final: !c.IsCorrupt(data.Member)}
 		if s, err = b.store.Upload(ctx, r, s); err != nil {
 			return err
 		}
@@ -165,7 +165,7 @@ func (b *backupMaker) upload(ctx context.Context, progress func(sent, total int6
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
-	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Time: began, Etcd: db.Version, Voters: policy.VotersOf(v.Members.Value)}
+	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Index: db.Applied, Time: began, Etcd: db.Version, Voters: policy.VotersOf(v.Members.Value)}
 	err = b.client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
 		sent := int64(0)
 		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {

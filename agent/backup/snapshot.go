@@ -18,6 +18,9 @@ type Snapshot struct {
 	// Revision is etcd's revision just before the snapshot began. The snapshot can also contain a few
 	// newer writes.
 	Revision int64
+	// Index is the raft index of the last entry that etcd had applied at that time. It is 0 in the
+	// snapshots of older agents.
+	Index uint64
 	// Time is when the snapshot began, by the clock of the node that made it.
 	Time time.Time
 	// Size is the size of the whole file in bytes, and SHA256 is its checksum.
@@ -50,6 +53,7 @@ type manifest struct {
 	Name     string           `json:"name"`
 	Cluster  policy.ClusterID `json:"cluster"`
 	Revision int64            `json:"revision"`
+	Index    uint64           `json:"index,omitempty"`
 	Time     time.Time        `json:"time"`
 	Size     int64            `json:"size"`
 	SHA256   string           `json:"sha256"`
@@ -66,7 +70,7 @@ type voter struct {
 
 // MarshalJSON returns the content of the snapshot's .json file.
 func (s Snapshot) MarshalJSON() ([]byte, error) {
-	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision,
+	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index,
 		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final}
 	for _, v := range s.Voters {
 		m.Voters = append(m.Voters, voter(v))
@@ -86,7 +90,7 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 	if m.Cluster == 0 {
 		return errors.New("the cluster id is missing")
 	}
-	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Time: m.Time,
+	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Time: m.Time,
 		Size: m.Size, SHA256: m.SHA256, Etcd: m.Etcd, Final: m.Final}
 	for _, v := range m.Voters {
 		s.Voters = append(s.Voters, policy.Voter(v))

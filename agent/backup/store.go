@@ -135,17 +135,9 @@ func (s *Store) Publish(ctx context.Context, snapshot Snapshot) error {
 // the snapshots of all clusters, the newest first. If limit is positive, List returns at most limit
 // snapshots.
 func (s *Store) List(ctx context.Context, cluster policy.ClusterID, limit int) ([]Snapshot, error) {
-	below := ""
-	if cluster != 0 {
-		below = cluster.String() + "/"
-	}
-	var found []file
-	for _, dir := range []string{regularDir, finalDir} {
-		files, err := s.files.list(ctx, dir+below)
-		if err != nil {
-			return nil, fmt.Errorf("list snapshots: %w", err)
-		}
-		found = append(found, files...)
+	found, err := s.filesOf(ctx, cluster)
+	if err != nil {
+		return nil, err
 	}
 	names := completeSnapshots(found, cluster == 0)
 	if limit > 0 && len(names) > limit {
@@ -163,6 +155,43 @@ func (s *Store) List(ctx context.Context, cluster policy.ClusterID, limit int) (
 	return out, g.Wait()
 }
 
+// Newest returns the snapshot of a cluster that has the most writes. If there is none, the Name of
+// the result is empty.
+//
+// If a snapshot with a lower revision was stored later, the Index of the result is 0. The cluster was
+// then possibly created again by hand with the same id, so its indexes cannot be compared.
+func (s *Store) Newest(ctx context.Context, cluster policy.ClusterID) (Snapshot, error) {
+	found, err := s.filesOf(ctx, cluster)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	names := completeSnapshots(found, false)
+	if len(names) == 0 {
+		return Snapshot{}, nil
+	}
+	snapshot, err := s.Info(ctx, names[0])
+	if names[0] != completeSnapshots(found, true)[0] {
+		snapshot.Index = 0
+	}
+	return snapshot, err
+}
+
+// filesOf returns the files of a cluster's snapshots. For cluster 0, it returns those of all clusters.
+func (s *Store) filesOf(ctx context.Context, cluster policy.ClusterID) (found []file, err error) {
+	below := ""
+	if cluster != 0 {
+		below = cluster.String() + "/"
+	}
+	for _, dir := range []string{regularDir, finalDir} {
+		files, err := s.files.list(ctx, dir+below)
+		if err != nil {
+			return nil, fmt.Errorf("list snapshots: %w", err)
+		}
+		found = append(found, files...)
+	}
+	return found, nil
+}
+
 // completeSnapshots returns the names of the snapshots that have a .json file and a .db file. If
 // byTime is true, the snapshot that was written last comes first. Otherwise the one with the
 // highest revision comes first. If the revisions are the same, the last one is first, because it
@@ -172,7 +201,7 @@ func completeSnapshots(found []file, byTime bool) []string {
 	for _, f := range found {
 		have[f.name] = true
 	}
-	found = slices.DeleteFunc(found, func(f file) bool {
+	found = slices.DeleteFunc(slices.Clone(found), func(f file) bool {
 		name, manifest := strings.CutSuffix(f.name, manifestSuffix)
 		return !manifest || !namePattern.MatchString(name) || !have[name+dataSuffix]
 	})

@@ -67,6 +67,8 @@ type Database struct {
 	Cluster  policy.ClusterID
 	Member   policy.MemberID
 	Revision int64
+	// Applied is the raft index of the last entry that the member has applied.
+	Applied uint64
 	// Size is the size of the database file in bytes, including free space in it.
 	Size int64
 	// Version is the version of etcd.
@@ -81,7 +83,7 @@ func (c *Client) Database(ctx context.Context, clientURL string) (db Database, e
 			return err
 		}
 		db = Database{Cluster: policy.ClusterID(st.Header.ClusterId), Member: policy.MemberID(st.Header.MemberId),
-			Revision: st.Header.Revision, Size: st.DbSize, Version: st.Version}
+			Revision: st.Header.Revision, Applied: st.RaftAppliedIndex, Size: st.DbSize, Version: st.Version}
 		return nil
 	})
 }

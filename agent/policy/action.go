@@ -136,7 +136,7 @@ type SaveReport struct {
 }
 
 // FindBackup finds the newest backup of a lost cluster. The Detail of the action's [Outcome] is the
-// backup, formatted by [StoredSnapshot.Text], or empty if there is none.
+// backup, formatted by [FoundBackup.Text], or empty if there is none.
 type FindBackup struct{ Cluster ClusterID }
 
 // StartEtcd allows systemd to start etcd from now on, and starts etcd.

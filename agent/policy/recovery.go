@@ -23,7 +23,8 @@ type Recovery struct {
 	// returns. Survivors are the other instances that take part in the recovery.
 	Agreed    bool
 	Survivors []InstanceID
-	// End is the last position in the log of this node's etcd, or zero if it has not been read yet.
+	// End is the last position in the log of this node's etcd, or zero if it has not been read yet. If
+	// the node continues with a newer backup, End has the index of that backup.
 	End LogEnd
 	// Committed is the highest index of an entry that a member of the lost cluster had reported as
 	// committed, as far as this node knows. If it is higher than the index in End, entries are
@@ -36,8 +37,9 @@ type Recovery struct {
 	// Allowed reports whether an operator has allowed the recovery (quorumd recover --yes). Survivors
 	// that wait for an operator then take part, too. Allowed is set only until Agreed is set.
 	Allowed bool
-	// Snapshot is the backup that this node restores if no instance has data any more. If it is zero,
-	// the node continues with its own data.
+	// Snapshot is the backup that this node restores, because no instance has data any more, or
+	// because the backup is newer than the data of all survivors. If it is zero, the node continues
+	// with its own data.
 	Snapshot StoredSnapshot
 	// Done is when this node saw that etcd runs with the new data. It is zero if etcd has not started
 	// yet.
@@ -48,7 +50,7 @@ type Recovery struct {
 func (r *Recovery) Open() bool { return r != nil && r.Done.IsZero() }
 
 // Missing returns how many log entries of the lost cluster are missing at least, as far as this
-// node knows. After the restoration of a snapshot, it returns 0, because the number is unknown.
+// node knows. If all members were lost, it returns 0, because the number is unknown.
 func (r *Recovery) Missing() uint64 { return max(r.Committed, r.End.Index) - r.End.Index }
 
 // withoutText names the instances that the recovery continues without, in parentheses.
@@ -65,6 +67,9 @@ func (r *Recovery) withoutText() string {
 	}
 	return " (" + strings.Join(parts, "; ") + ")"
 }
+
+// withoutSurvivor reports whether this node restores a backup because no instance has data any more.
+func (r *Recovery) withoutSurvivor() bool { return r.Snapshot.Name != "" && r.End == (LogEnd{}) }
 
 // underWay reports whether this node's etcd is stopped for the recovery, or is about to be.
 func (r *Recovery) underWay() bool { return r.Open() && r.Agreed }

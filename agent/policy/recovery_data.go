@@ -30,7 +30,7 @@ func (p *pass) replaceCluster(rec Record) Verdict {
 		return Verdict{Reason: AwaitMount, Detail: p.notMounted()}
 	case p.clusterReplaced():
 		return p.dropOldData(rec)
-	case r.Snapshot.Name != "" && data.Value.Cluster != id:
+	case r.withoutSurvivor() && data.Value.Cluster != id:
 		return p.restoreData(rec, next)
 	case r.Snapshot.Name == "" && r.End == (LogEnd{}):
 		return p.saveLogEnd(rec)
@@ -46,11 +46,54 @@ func (p *pass) buildData(rec Record, next *Proposal) Verdict {
 	if ver, wait := p.chooseData(rec); wait {
 		return ver
 	}
-	build := BuildSuccessor{Token: next.Token(), PeerURL: next.Members[0].PeerURL, Why: "lost-quorum-" + rec.Recovery.Lost.String(), End: rec.Recovery.End}
-	if p.v.Data.Value.Empty && p.v.Outcomes[build.Key()].Failures >= saveAttempts {
+	if ver, wait := p.compareBackup(rec); wait {
+		return ver
+	}
+	r := rec.Recovery
+	build := BuildSuccessor{Token: next.Token(), PeerURL: next.Members[0].PeerURL, Why: "lost-quorum-" + r.Lost.String(), End: r.End, Snapshot: r.Snapshot}
+	failures := p.v.Outcomes[build.Key()].Failures
+	if r.Snapshot.Name != "" {
+		ver := p.step(build, "restoring "+r.Snapshot.String()+", which is newer than the data that is left")
+		if failures > 0 {
+			ver.Detail += "; to continue with the older data instead, set recover.snapshot to off in quorumd.yaml, and run: systemctl restart quorumd"
+		}
+		return ver
+	}
+	if p.v.Data.Value.Empty && failures >= saveAttempts {
 		return lostInRecovery()
 	}
 	return p.step(build, "building the data of cluster "+next.ClusterID().String())
+}
+
+// compareBackup returns the next step to find out whether the newest backup has more writes than
+// this node, which has the newest data of all survivors. That happens if the survivors were cut off
+// for a long time. The backup then has all committed entries of their logs, so the node uses it. If
+// the backup store cannot be read, the node continues with its own data.
+func (p *pass) compareBackup(rec Record) (Verdict, bool) {
+	r := *rec.Recovery
+	rec.Recovery = &r
+	find := FindBackup{r.Lost}
+	last, allowed := p.v.Outcomes[find.Key()], p.cfg.BackupEvery != 0 && p.cfg.Restore != RestoreOff
+	switch {
+	case p.v.Data.Value.Cluster != r.Lost: // an interrupted build has already archived the old data
+		return Verdict{}, false
+	case r.Snapshot.Name != "" && !allowed:
+		r.Snapshot, r.End = StoredSnapshot{}, LogEnd{} // the node reads the end of its own log again
+		return p.step(WriteRecord{Why: "backup compared", Record: rec}, "this node continues without the backup"), true
+	case r.Snapshot.Name != "" || p.cfg.BackupEvery == 0 || last.Failures >= failureLimit:
+		return Verdict{}, false
+	case !last.Done() || last.Started.Before(p.next.DownSince):
+		return p.step(find, "looking for a newer backup"), true
+	}
+	s, err := ParseFoundBackup(last.Detail)
+	if err != nil || s.Index <= r.End.Index || !allowed && s.Index <= r.Committed {
+		return Verdict{}, false
+	}
+	r.Committed = max(r.Committed, s.Index) // so the report counts the entries of an unused backup as missing
+	if allowed {
+		r.Snapshot, r.End.Index = s.StoredSnapshot, s.Index
+	}
+	return p.step(WriteRecord{Why: "backup compared", Record: rec}, "the backup "+s.String()+" is newer than the data that is left"), true
 }
 
 // adoptData returns the next step to make this node the first member of the new cluster. The data

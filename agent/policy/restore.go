@@ -26,11 +26,11 @@ func (p *pass) findBackup(cluster ClusterID, since time.Time) (StoredSnapshot, V
 	if last.Detail == "" {
 		return StoredSnapshot{}, Verdict{}
 	}
-	s, err := ParseStoredSnapshot(last.Detail)
+	s, err := ParseFoundBackup(last.Detail)
 	if err != nil {
-		return s, Verdict{Reason: ClusterMissing, Detail: "the backup cannot be used: " + err.Error()}
+		return StoredSnapshot{}, Verdict{Reason: ClusterMissing, Detail: "the backup cannot be used: " + err.Error()}
 	}
-	return s, Verdict{}
+	return s.StoredSnapshot, Verdict{}
 }
 
 // restoreNewest returns the next step of a new node after all members of the group's cluster are

@@ -11,17 +11,18 @@ import (
 
 // found returns the outcome of FindBackup with the given backup.
 func found(s StoredSnapshot) Outcome {
-	return Outcome{Started: t0.Add(-time.Second), Succeeded: t0, Detail: s.Text()}
+	return Outcome{Started: t0.Add(-time.Second), Succeeded: t0, Detail: FoundBackup{StoredSnapshot: s}.Text()}
 }
 
-func TestParseStoredSnapshot(t *testing.T) {
-	for _, want := range []StoredSnapshot{stored, {Name: "final/9/1-a", SHA256: "f0", Taken: t0, Voters: "i-1,i-2", Final: true}} {
-		if got, err := ParseStoredSnapshot(want.Text()); err != nil || !cmp.Equal(got, want) {
-			t.Errorf("ParseStoredSnapshot(%q) = %+v, %v; want %+v", want.Text(), got, err, want)
+func TestParseFoundBackup(t *testing.T) {
+	for _, s := range []StoredSnapshot{stored, {Name: "final/9/1-a", SHA256: "f0", Taken: t0, Voters: "i-1,i-2", Final: true}} {
+		want := FoundBackup{s, 81239}
+		if got, err := ParseFoundBackup(want.Text()); err != nil || !cmp.Equal(got, want) {
+			t.Errorf("ParseFoundBackup(%q) = %+v, %v; want %+v", want.Text(), got, err, want)
 		}
 	}
-	if got, err := ParseStoredSnapshot("final/9/1-a"); err == nil {
-		t.Errorf("ParseStoredSnapshot of a text without all fields returned %+v, want an error", got)
+	if got, err := ParseFoundBackup("final/9/1-a"); err == nil {
+		t.Errorf("ParseFoundBackup of a text without all fields returned %+v, want an error", got)
 	}
 }
 
@@ -122,7 +123,7 @@ func TestRestoreAfterLastMember(t *testing.T) {
 	if st, d = Next(cfg, st, v); d.Action != find {
 		t.Errorf("after i-2 was replaced: got action %+v, want %+v", d.Action, find)
 	}
-	v.Outcomes[find.Key()] = Outcome{Started: t0, Succeeded: t0, Detail: final.Text()}
+	v.Outcomes[find.Key()] = Outcome{Started: t0, Succeeded: t0, Detail: FoundBackup{StoredSnapshot: final}.Text()}
 	if _, d = Next(cfg, st, v); d.Action == nil || d.Action.Kind() != "write-record" {
 		t.Errorf("after the node has looked again: got action %+v, want the restoration to begin", d.Action)
 	}

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,19 +25,28 @@ type StoredSnapshot struct {
 	Final bool `json:"final,omitempty"`
 }
 
-// Text returns all fields of the snapshot, for [ParseStoredSnapshot].
-func (s StoredSnapshot) Text() string {
-	return strings.Join([]string{s.Name, s.SHA256, s.Taken.Format(time.RFC3339Nano), s.Etcd, s.Voters, strconv.FormatBool(s.Final)}, " ")
+// FoundBackup is the result of [FindBackup].
+type FoundBackup struct {
+	StoredSnapshot
+	// Index is the raft index of a log entry that the snapshot contains, or 0 if that is unknown.
+	Index uint64
 }
 
-// ParseStoredSnapshot reads what [StoredSnapshot.Text] has written.
-func ParseStoredSnapshot(text string) (StoredSnapshot, error) {
+// Text returns all fields of the backup, for [ParseFoundBackup].
+func (s FoundBackup) Text() string {
+	return strings.Join([]string{s.Name, s.SHA256, s.Taken.Format(time.RFC3339Nano), s.Etcd, s.Voters, strconv.FormatUint(s.Index, 10), strconv.FormatBool(s.Final)}, " ")
+}
+
+// ParseFoundBackup reads what [FoundBackup.Text] has written.
+func ParseFoundBackup(text string) (FoundBackup, error) {
 	words := strings.Split(text, " ")
-	if len(words) != 6 {
-		return StoredSnapshot{}, fmt.Errorf("invalid description of a backup: %.200q", text)
+	if len(words) != 7 {
+		return FoundBackup{}, fmt.Errorf("invalid description of a backup: %.200q", text)
 	}
 	taken, err := time.Parse(time.RFC3339Nano, words[2])
-	return StoredSnapshot{Name: words[0], SHA256: words[1], Taken: taken, Etcd: words[3], Voters: words[4], Final: words[5] == "true"}, err
+	index, errIndex := strconv.ParseUint(words[5], 10, 64)
+	s := StoredSnapshot{Name: words[0], SHA256: words[1], Taken: taken, Etcd: words[3], Voters: words[4], Final: words[6] == "true"}
+	return FoundBackup{s, index}, errors.Join(err, errIndex)
 }
 
 // String returns the snapshot's name and the time when it was taken.
@@ -108,7 +118,7 @@ func (p *pass) trackNoVoters() {
 // snapshot. The node accepts the request only if no other data of the cluster is left. After that,
 // the node restores the snapshot, and the other nodes join the new cluster.
 func (p *pass) restoreSnapshot(r Request) Verdict {
-	if old := p.record().Recovery; old.underWay() && old.Snapshot == r.Snapshot {
+	if old := p.record().Recovery; old.underWay() && old.withoutSurvivor() && old.Snapshot == r.Snapshot {
 		return p.answerRestore(r, old)
 	}
 	if p.cfg.Restore == RestoreOff {

@@ -182,6 +182,8 @@ func (p *pass) report(r *Recovery) string {
 	switch {
 	case r.Snapshot.Final:
 		return fmt.Sprintf("cluster %s ended; %s its final backup %s, which contains all writes", r.Lost, now, r.Snapshot)
+	case r.Snapshot.Name != "" && !r.withoutSurvivor():
+		return fmt.Sprintf("cluster %s lost its quorum%s; %s the backup %s, which was newer than the data of the remaining members; all later writes are missing", r.Lost, r.withoutText(), now, r.Snapshot)
 	case r.Snapshot.Name != "":
 		return fmt.Sprintf("cluster %s lost all members%s; %s the backup %s; all later writes are missing", r.Lost, r.withoutText(), now, r.Snapshot)
 	}

@@ -224,8 +224,8 @@ func TestFinalBackupWithoutWait(t *testing.T) {
 		c, since := w.current(), len(w.lines)
 		w.group.resize(0)
 		_, ended := w.until(time.Hour, func() bool { return len(w.notTerminated()) == 0 })
-		if last := w.backups.newest(c.id); !ended || !last.Final || last.index < c.index {
-			t.Errorf("seed %d: the group has ended: %t, its newest backup is final: %t, and has %d of %d entries; violations: %v", seed, ended, last.Final, last.index, c.index, w.check.Violations())
+		if last := w.backups.newest(c.id); !ended || !last.Final || last.Index < c.index {
+			t.Errorf("seed %d: the group has ended: %t, its newest backup is final: %t, and has %d of %d entries; violations: %v", seed, ended, last.Final, last.Index, c.index, w.check.Violations())
 			for _, l := range w.lines[since:] {
 				t.Log(l)
 			}

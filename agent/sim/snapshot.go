@@ -27,11 +27,10 @@ type backupStore struct {
 	needed bool
 }
 
-// storedBackup is a backup of a cluster. It contains the log entries up to index.
+// storedBackup is a backup of a cluster. It contains the log entries up to Index.
 type storedBackup struct {
-	policy.StoredSnapshot
-	of    *cluster
-	index uint64
+	policy.FoundBackup
+	of *cluster
 }
 
 // planBackups turns on backups in some of the worlds. It also chooses which backups new nodes
@@ -98,8 +97,8 @@ func (a *agent) endFinalBackup(d policy.Backup, began time.Time, runs func() boo
 }
 
 func (s *backupStore) add(c *cluster, index uint64, final bool) policy.StoredSnapshot {
-	b := storedBackup{of: c, index: index}
-	b.Name, b.Etcd, b.Final = fmt.Sprintf("%s/%d", c.id, len(s.all)), c.minVersion.String(), final
+	b := storedBackup{of: c}
+	b.Name, b.Etcd, b.Index, b.Final = fmt.Sprintf("%s/%d", c.id, len(s.all)), c.minVersion.String(), index, final
 	s.all = append(s.all, b)
 	return b.StoredSnapshot
 }
@@ -118,7 +117,7 @@ func (s *backupStore) find(id policy.ClusterID) (string, error) {
 
 func (s *backupStore) newest(id policy.ClusterID) (newest storedBackup) {
 	for _, b := range s.all {
-		if b.of.id == id && b.index >= newest.index {
+		if b.of.id == id && b.Index >= newest.Index {
 			newest = b
 		}
 	}
@@ -294,13 +293,16 @@ func (m *machine) restoreSnapshot(act policy.BuildSuccessor) error {
 		return errNoLog
 	}
 	b := m.w.backups.all[n]
-	next := m.formSuccessor(b.of, b.index, act)
+	next := m.formSuccessor(b.of, b.Index, act)
+	if act.End != (policy.LogEnd{}) {
+		return nil // this node is a survivor, so reportSuccessor reports the recovery
+	}
 	// If the cluster had a predecessor, reportSuccessor would report a recovery from the data of a
 	// member.
 	next.predecessor = nil
 	is := Restored{Instance: m.id, Old: b.of.id, New: next.id}
 	if b.Final {
-		is.Lacks = b.of.index - min(b.of.index, b.index)
+		is.Lacks = b.of.index - min(b.of.index, b.Index)
 	}
 	for _, o := range m.w.notTerminated() {
 		if o != m && !o.disk.data.empty() && o.disk.data.cluster != next.id {

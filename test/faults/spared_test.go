@@ -40,6 +40,7 @@ var spared = map[point]string{
 	{"link-instance", ""}:                             "the agent repeats this action until it succeeds",
 	{"write-record", "first record on a copied disk"}: "agents are killed at the same action on a new disk",
 	{"write-record", "volume replaced"}:               "the machines in this test have no volumes, so only the simulator tests this action",
+	{"write-record", "backup compared"}:               "a restarted agent looks for the backup again",
 	{"write-record", "quorum returned"}:               "the simulator ends agents at this action",
 	// The following removals are rare or slow. They need no kills, because the tests kill agents at
 	// other removals, which use the same call to etcd.
