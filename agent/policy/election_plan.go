@@ -24,7 +24,7 @@ const (
 // the node recovers the cluster. Otherwise the agents restart etcd, if a majority of them agrees.
 func election(p *pass) Verdict {
 	if ver, ok := p.recoverQuorum(); ok {
-		p.recovering = ver.Detail
+		p.recovering, p.recoveryFails = ver.Detail, p.needsOperator(ver)
 		return ver
 	}
 	f, e := p.diagnosis, p.plan()

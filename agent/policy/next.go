@@ -249,6 +249,8 @@ type pass struct {
 	// recovering describes the current step of a recovery of a lost quorum, or why the recovery waits.
 	// It is empty if there is no recovery.
 	recovering string
+	// recoveryFails reports whether this step probably does not succeed without an operator.
+	recoveryFails bool
 	// allowed reports whether an operator requests the recovery now, see allowRecovery.
 	allowed bool
 	// These fields describe the loss if only an operator can decide how to continue: undecided

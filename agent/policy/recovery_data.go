@@ -60,7 +60,7 @@ func (p *pass) buildData(rec Record, next *Proposal) Verdict {
 		return ver
 	}
 	if p.v.Data.Value.Empty && failures >= saveAttempts {
-		return lostInRecovery()
+		return p.lostInRecovery()
 	}
 	return p.step(build, "building the data of cluster "+next.ClusterID().String())
 }
@@ -128,8 +128,12 @@ func (p *pass) step(a Action, detail string) Verdict {
 }
 
 // lostInRecovery returns the verdict of a node whose data is missing during the recovery.
-func lostInRecovery() Verdict {
-	return Verdict{Reason: DataLost, Detail: "the data was lost during the recovery; restore a snapshot: quorumd restore"}
+func (p *pass) lostInRecovery() Verdict {
+	remedy := "restore a snapshot: quorumd restore"
+	if others := survivorNames(p.survivors(), func(survivor) bool { return true }); others != "" {
+		remedy = fmt.Sprintf("to continue with the data of %s, terminate this instance: aws ec2 terminate-instances --instance-ids %s", others, p.v.Self.Instance)
+	}
+	return Verdict{Reason: DataLost, Detail: "the data was lost during the recovery; " + remedy}
 }
 
 // saveLogEnd reads and saves the last position in the log of the stopped etcd.
@@ -139,7 +143,7 @@ func (p *pass) saveLogEnd(rec Record) Verdict {
 	end, err := ParseLogEnd(last.Detail)
 	switch {
 	case err != nil && p.v.Data.Value.Empty && last.Failures >= saveAttempts:
-		return lostInRecovery()
+		return p.lostInRecovery()
 	case err != nil:
 		return p.step(read, "reading the end of etcd's log")
 	}

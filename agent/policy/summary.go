@@ -270,6 +270,8 @@ func (p *pass) recoveryAdvice() (do, command string) {
 	switch r := p.record().Recovery; {
 	case !p.canRecover():
 		return "To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on this node", "systemctl restart quorumd"
+	case p.recoveryFails:
+		return "The recovery does not advance, so correct the problem in the line above. To read the agent's log, run on this node", "journalctl -u quorumd"
 	case r.Open() && r.Snapshot.Name != "":
 		return "Wait until this node has restored the backup", ""
 	case p.undecided != "":
@@ -278,6 +280,15 @@ func (p *pass) recoveryAdvice() (do, command string) {
 		return "Terminate instances that cannot return. The agents then continue with the data that is left", command
 	}
 	return "Wait a minute: the agents continue with the data that is left. If they do not, run on each remaining node", "quorumd status"
+}
+
+// needsOperator reports whether a step of a recovery probably does not succeed without an operator.
+// A single failure is often temporary.
+func (p *pass) needsOperator(step Verdict) bool {
+	if _, optional := step.Action.(FindBackup); step.Action != nil && !optional {
+		return p.v.Outcomes[step.Action.Key()].Failures > 1
+	}
+	return step.Reason == DataLost || step.Reason == TagConflict
 }
 
 // summarizeDown explains why no voter is healthy. The parameter ver is the verdict of the concern
@@ -289,11 +300,7 @@ func (p *pass) summarizeDown(s *Summary, ver Verdict) {
 	case ForceElectionDisabled, ForceElectionCooldown, AttemptsExhausted:
 		s.Reason = ver.Reason
 	}
-	if p.onlyLearnerLeft() {
-		s.Reason, s.Cause = QuorumLost, "all voters are terminated, and the learner on this node can lack most of the data"
-		// After a recovery, this node has archived its old data, which is newer than most backups.
-		s.Do = fmt.Sprintf("If %s.archive or %[1]s/.archive has newer data than your backup, restore it on this node. If not, terminate this instance, then restore the backup on another node", p.v.Data.Value.Dir)
-		s.Command = "quorumd recover"
+	if p.summarizeNoVoterLeft(s) {
 		return
 	}
 	switch s.Reason {
@@ -331,11 +338,23 @@ func (p *pass) summarizeDown(s *Summary, ver Verdict) {
 	s.Command = "quorumd explain " + string(s.Reason)
 }
 
-// onlyLearnerLeft reports whether this node's member is a learner, and EC2 has terminated the
-// instances of all voters. Such a learner can never become a voter.
-func (p *pass) onlyLearnerLeft() bool {
-	voters := p.lastVoters()
-	return p.own != 0 && len(voters) > 0 && len(p.terminatedVoters()) == len(voters)
+// summarizeNoVoterLeft explains that EC2 has terminated the instances of all voters. It reports
+// whether that is so. If a recovery has just replaced a cluster, the other survivors have archived
+// their old data, which is newer than most backups.
+func (p *pass) summarizeNoVoterLeft(s *Summary) bool {
+	voters := p.summaryVoters()
+	if len(voters) == 0 || slices.ContainsFunc(voters, func(v memberReport) bool { return !p.isCertainlyTerminated(v.Instance) }) {
+		return false
+	}
+	s.Reason, s.Cause, s.Command = QuorumLost, "all voters are terminated", "quorumd recover"
+	s.Do = fmt.Sprintf("If %s.archive or %[1]s/.archive on any node has newer data than your backup, restore it on that node. If not, ", p.v.Data.Value.Dir)
+	if p.own == 0 {
+		s.Do += "restore the backup"
+		return true
+	}
+	s.Cause += ", and the learner on this node can lack most of the data"
+	s.Do += "terminate this instance, then restore the backup on another node"
+	return true
 }
 
 // mayNeedTermination reports whether another voter's agent does not respond although its instance

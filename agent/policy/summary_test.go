@@ -116,7 +116,7 @@ func TestSummary(t *testing.T) {
 			v.Members.Value.Members[0].Learner, v.LocalEtcd.Value.Learner = true, true
 		}), State{Terminated: map[InstanceID]bool{"i-2": true}}, Summary{State: ClusterDown, Voters: 1, Reason: QuorumLost,
 			Cause: "all voters are terminated, and the learner on this node can lack most of the data",
-			Do:    "If /var/lib/etcd.archive or /var/lib/etcd/.archive has newer data than your backup, restore it on this node. If not, terminate this instance, then restore the backup on another node", Command: "quorumd recover"}},
+			Do:    "If /var/lib/etcd.archive or /var/lib/etcd/.archive on any node has newer data than your backup, restore it on that node. If not, terminate this instance, then restore the backup on another node", Command: "quorumd recover"}},
 		{"two machines do not respond", stuckView(leaderless, noReport, noReport), State{}, Summary{State: ClusterDown, Voters: 3, Reason: AgentsUnreachable,
 			Cause: "no report from i-2, i-3", Do: "Check the other machines and the network", Command: explain(AgentsUnreachable)}},
 		{"no member has a leader", stuckView(leaderless, leaderless, leaderless), State{}, Summary{State: ClusterDown, Voters: 3, Reason: NoLeader,
@@ -204,8 +204,8 @@ func TestSummaryOfFailedStep(t *testing.T) {
 	}
 	v.Outcomes[d.Action.Key()] = Outcome{Ended: t0, Failures: 4, LastErr: "enlarge the volume"}
 	_, d = Next(cfg, st, v)
-	if s := d.Summary; s.Reason != QuorumLost || !strings.HasSuffix(s.Cause, ": enlarge the volume") || s.Do != waitForRecovery {
-		t.Errorf("got summary %+v, want the reason %s, the error as the cause, and the advice %q", s, QuorumLost, waitForRecovery)
+	if s := d.Summary; s.Reason != QuorumLost || !strings.HasSuffix(s.Cause, ": enlarge the volume") || !strings.Contains(s.Do, "correct the problem") {
+		t.Errorf("got summary %+v, want the reason %s, the error as the cause, and the advice to correct it", s, QuorumLost)
 	}
 }
 

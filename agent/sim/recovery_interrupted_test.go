@@ -92,3 +92,38 @@ func TestNewerBackup(t *testing.T) {
 		}
 	}
 }
+
+// TestBuilderFails lets the chosen survivor fail at different steps, so that the agents cannot
+// continue without an operator. The status must then say what to do, and this must help.
+func TestBuilderFails(t *testing.T) {
+	t.Run("it loses its data", func(t *testing.T) {
+		w := quietWorldWith(t, Options{Recover: true}, 5)
+		builder, _ := w.loseThreeOfFive(t)
+		builder.powerOff()
+		builder.disk.data = data{}
+		builder.start()
+		w.run(w.now + 5*time.Minute)
+		builder.advises(t, "terminate-instances --instance-ids "+string(builder.id))
+		w.recoversWithout(t, builder)
+	})
+	t.Run("it is terminated after it has changed the tag", func(t *testing.T) {
+		w := quietWorldWith(t, Options{Recover: true}, 5)
+		old := w.group.tag
+		builder, other := w.loseThreeOfFive(t)
+		w.exactly(t, "the tag has changed", func() bool { return w.group.tag != old })
+		lose(builder)
+		w.run(w.now + 5*time.Minute)
+		other.advises(t, "set quorumd:cluster-id to "+old)
+		w.group.tag = old
+		w.group.changed()
+		w.exactly(t, "the other survivor serves", func() bool { return other.cluster().serves(other) })
+	})
+	t.Run("it is terminated after the other survivor has archived its data", func(t *testing.T) {
+		w := quietWorldWith(t, Options{Recover: true}, 5)
+		builder, other := w.loseThreeOfFive(t)
+		w.exactly(t, "the data is archived", func() bool { return other.disk.data.empty() })
+		lose(builder)
+		w.run(w.now + 5*time.Minute)
+		other.advises(t, ".archive on any node")
+	})
+}
