@@ -118,7 +118,7 @@ func (p *pass) stillAbandoned() []InstanceID {
 	}
 	var ids []InstanceID
 	for _, id := range r.Abandoned {
-		if f := p.v.Peers[id]; !p.isTerminated(id) && (!f.Ever() || f.Value.Cluster == r.Lost) {
+		if f := p.v.Peers[id]; !p.isTerminated(id) && (!f.Ever() || f.Value.Cluster != 0 && f.Value.Cluster != p.record().Cluster) {
 			ids = append(ids, id)
 		}
 	}
@@ -132,7 +132,8 @@ func (p *pass) successorOn() (from InstanceID) {
 	lost := p.record().Cluster
 	for id, f := range p.v.Peers {
 		o := f.Value
-		replaced := slices.Contains(o.Replaced, lost) || o.Recovery != nil && o.Recovery.Lost == lost // the report is possibly not in etcd yet
+		theirs := replacedBy(o.Cluster, o.Replaced, o.Recovery)
+		replaced := slices.Contains(theirs, lost) || p.losesTo(o.Cluster, theirs)
 		if lost == 0 || !replaced || o.Cluster == lost || o.Etcd.Leader != LeaderSeenSome || !isFresh(p, SourcePeers, f, p.cfg.StaleAfter) {
 			continue
 		}
@@ -142,6 +143,32 @@ func (p *pass) successorOn() (from InstanceID) {
 		}
 	}
 	return from
+}
+
+// replacedBy returns the clusters that the cluster c has replaced. These are the clusters with a
+// report in etcd, and the cluster in a node's own recovery, whose report is possibly not in etcd yet.
+func replacedBy(c ClusterID, reported []ClusterID, r *Recovery) []ClusterID {
+	if r == nil || r.Lost == c {
+		return reported
+	}
+	return append(slices.Clone(reported), r.Lost)
+}
+
+// losesTo reports whether this node's cluster must give way to another cluster that has replaced the
+// same lost cluster. There are two such clusters if an operator has abandoned the instance that
+// began the first one. The group's tag decides. The parameter theirs has the clusters that the other
+// cluster has replaced.
+func (p *pass) losesTo(other ClusterID, theirs []ClusterID) bool {
+	rec, g := p.record(), p.v.Group.Value
+	if g.ClusterTag != other.String() || g.namesCluster(rec.Cluster) {
+		return false
+	}
+	var reported []ClusterID
+	if p.list.Cluster == rec.Cluster {
+		reported = p.list.Replaced
+	}
+	own := replacedBy(rec.Cluster, reported, rec.Recovery)
+	return !slices.Contains(own, other) && slices.ContainsFunc(own, func(c ClusterID) bool { return slices.Contains(theirs, c) })
 }
 
 // followRecovery returns the next step of a node whose cluster was replaced. When the group's tag

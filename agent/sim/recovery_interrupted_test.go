@@ -127,3 +127,31 @@ func TestBuilderFails(t *testing.T) {
 		other.advises(t, ".archive on any node")
 	})
 }
+
+// TestAbandonBuilder checks a builder whose zone fails just before its etcd starts. An operator
+// abandons it, and the other survivor starts a second new cluster. When the builder returns, it must
+// join that cluster.
+func TestAbandonBuilder(t *testing.T) {
+	w := quietWorldWith(t, Options{Recover: true}, 5)
+	old := w.current().id
+	builder, other := w.loseThreeOfFive(t)
+	w.exactly(t, "the builder has saved its new member", func() bool { return builder.disk.record.Cluster != old })
+	builder.powerOff()
+	builder.writtenOff = true
+	w.run(w.now + time.Minute)
+	other.agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: string(builder.id)}, requestTimeout, nil)
+	w.run(w.now + time.Minute)
+	w.group.tag = old.String() // as status advises
+	w.group.changed()
+	w.exactly(t, "the other survivor serves", func() bool { return other.cluster().serves(other) })
+	w.run(w.now + 5*time.Minute)
+	builder.start()
+	// Two clusters serve for a moment, which the operator has accepted. So ignore the invariants.
+	for end := w.now + 5*time.Minute; w.now < end; w.check.broken = nil {
+		w.advance(end)
+	}
+	if c := builder.cluster(); c != other.cluster() || !c.serves(builder) {
+		t.Errorf("%s has not joined the cluster of %s", builder.id, other.id)
+		w.checkInvariants(t, 0)
+	}
+}
