@@ -86,14 +86,31 @@ func (p *pass) successor(r *Recovery) *Proposal {
 }
 
 // knowsNoLeader reports whether this node's member runs and knows no leader. It also returns true
-// for a learner, which does not vote, but possibly has the newest data.
+// for a learner, which does not vote, but possibly has the newest data. If etcd does not show
+// whether it knows a leader, an operator decides that with the permission for the recovery.
 func (p *pass) knowsNoLeader() bool {
 	w, at := p.ownReport(), p.v.LocalEtcd.At
+	if p.hidesLeader() {
+		allowed := func(r *Recovery) bool { return r.Open() && r.Allowed }
+		return allowed(p.record().Recovery) || slices.ContainsFunc(p.othersRecoveries(), allowed) ||
+			slices.ContainsFunc(p.v.Requests, func(r Request) bool { return r.Kind == AllowRecovery })
+	}
 	if p.own == 0 || p.readRecently() || w.Leader != LeaderSeenNone {
 		return false
 	}
 	state := p.classify(SourceLocalEtcd, at, w)
 	return state == leaderless || state == starting && w.Active && w.Learner
+}
+
+// hidesLeader reports whether this node's etcd runs, but does not show whether it knows a leader.
+// Either etcd hangs, or it has no metrics port and has restarted without a quorum.
+func (p *pass) hidesLeader() bool {
+	w := p.ownReport()
+	if p.own == 0 || w.Leader != LeaderSeenUnknown || p.readRecently() {
+		return false
+	}
+	state := p.classify(SourceLocalEtcd, p.v.LocalEtcd.At, w)
+	return state == unresponsive || state == inconclusive
 }
 
 // canRecover reports whether this node can take part in a recovery. A node that already takes part
@@ -176,9 +193,9 @@ func (p *pass) newerRecovery() bool {
 }
 
 // watchLoss returns the tasks that read the survivors' tags and states from AWS while this node
-// knows no leader. These reads show whether the quorum is permanently lost.
+// sees no leader. These reads show whether the quorum is permanently lost.
 func (p *pass) watchLoss() []Task {
-	if !p.canRecover() || !p.knowsNoLeader() {
+	if !p.canRecover() || !p.knowsNoLeader() && !p.hidesLeader() {
 		return nil
 	}
 	if p.next.LostSince.IsZero() {

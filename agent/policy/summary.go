@@ -303,6 +303,14 @@ func (p *pass) summarizeDown(s *Summary, ver Verdict) {
 	if p.summarizeNoVoterLeft(s) {
 		return
 	}
+	if p.cfg.Recover && p.hidesLeader() && p.quorumLost() {
+		if s.Reason == LeaderUnknown {
+			s.State = ClusterUnknown
+		}
+		s.Reason, s.Cause = QuorumLost, "too few voters are left for a quorum, and this node's etcd does not show whether it has a leader"
+		s.Do, s.Command = "If etcd is down, continue with the data that is left. Run on this node", allowCommand
+		return
+	}
 	switch s.Reason {
 	case NotVoter, HasLeader, EtcdUnresponsive, LeaderStalled:
 		s.Reason, s.Cause = VotersUnhealthy, "no voter responds to this node"

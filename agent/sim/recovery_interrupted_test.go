@@ -38,11 +38,16 @@ func (w *world) loseThreeOfFive(t *testing.T) (builder, other *machine) {
 	return builder, other
 }
 
+// advice returns the first two lines of the status of a machine's agent.
+func (m *machine) advice() string {
+	_, d := policy.Next(m.w.cfg, m.agent.State, m.agent.View)
+	return d.Summary.Text() + "; do: " + d.Summary.Do + ": " + d.Summary.Command
+}
+
 // advises fails the test unless the status of a machine's agent contains the text.
 func (m *machine) advises(t *testing.T, text string) {
 	t.Helper()
-	_, d := policy.Next(m.w.cfg, m.agent.State, m.agent.View)
-	if s := d.Summary.Text() + "; do: " + d.Summary.Do + ": " + d.Summary.Command; !strings.Contains(s, text) || strings.Contains(s, "Wait") {
+	if s := m.advice(); !strings.Contains(s, text) || strings.Contains(s, "Wait") {
 		t.Errorf("the status of %s is %q, want %q in it, and no advice to wait", m.id, s, text)
 	}
 }
@@ -153,5 +158,24 @@ func TestAbandonBuilder(t *testing.T) {
 	if c := builder.cluster(); c != other.cluster() || !c.serves(builder) {
 		t.Errorf("%s has not joined the cluster of %s", builder.id, other.id)
 		w.checkInvariants(t, 0)
+	}
+}
+
+// TestSurvivorHangs checks a survivor whose etcd does not show whether it knows a leader. Its status
+// must ask for an operator's permission, and the recovery must then succeed.
+func TestSurvivorHangs(t *testing.T) {
+	for _, n := range []int{3, 5} {
+		w := quietWorldWith(t, Options{Recover: true}, n)
+		c, all, since := w.current(), w.notTerminated(), len(w.lines)
+		lose(all[n/2:]...)
+		all[0].etcd.paused = true
+		c.settle()
+		all[0].touchLocal()
+		w.exactly(t, "the status asks for the permission", func() bool { return strings.Contains(all[0].advice(), "quorumd recover --yes") })
+		all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery}, requestTimeout, nil)
+		if !w.recovers(c.id, 2*time.Minute) {
+			t.Errorf("%d nodes: the agents did not recover the cluster", n)
+		}
+		w.checkInvariants(t, since)
 	}
 }
