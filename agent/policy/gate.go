@@ -145,7 +145,7 @@ func (p *pass) dataInUse() string {
 		return "the data directory cannot be read"
 	case !p.v.Unit.Known() || !p.v.Unit.Value.Stopped():
 		return "etcd is not stopped"
-	case p.clusterReplaced():
+	case p.clusterReplaced(), p.newDataUnneeded():
 		return ""
 	case p.attachedHere() != "":
 		return p.attachedHere()

@@ -284,6 +284,9 @@ func (p *pass) mayReturn(r *Recovery) bool {
 			chosen = ""
 		}
 	}
+	if f := p.v.Peers[chosen]; chosen != "" && isFresh(p, SourcePeers, f, p.cfg.StaleAfter) && !f.Value.HasData && f.Value.Recovery == nil {
+		return true // the chosen node has archived its new data, see newDataUnneeded
+	}
 	if chosen != "" && p.isLost(chosen) {
 		_, replaced := p.otherSuccessor(r.Lost)
 		return !replaced

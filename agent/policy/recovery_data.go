@@ -30,6 +30,8 @@ func (p *pass) replaceCluster(rec Record) Verdict {
 		return Verdict{Reason: AwaitMount, Detail: p.notMounted()}
 	case p.clusterReplaced():
 		return p.dropOldData(rec)
+	case p.newDataUnneeded():
+		return p.dropNewData(rec)
 	case r.withoutSurvivor() && data.Value.Cluster != id:
 		return p.restoreData(rec, next)
 	case r.Snapshot.Name == "" && r.End == (LogEnd{}):
@@ -225,6 +227,31 @@ func (p *pass) dropOldData(rec Record) Verdict {
 	rec.join(0, 0, Volume{})
 	rec.Proposal, rec.Recovery = nil, nil
 	return p.step(WriteRecord{Why: "replaced", Record: rec}, "this node joins cluster "+p.list.Cluster.String())
+}
+
+// newDataUnneeded reports whether the old cluster serves again after this node has built the data of
+// the new cluster, for example because an abandoned zone has returned. Until the node changes the
+// group's tag, the new cluster has no writes of its own, so the old cluster is the better one.
+func (p *pass) newDataUnneeded() bool {
+	rec, d, g := p.record(), p.v.Data.Value, p.v.Group
+	r := rec.Recovery
+	if !r.underWay() || rec.Cluster != r.Lost || r.withoutSurvivor() || !p.listed || p.list.Cluster != r.Lost {
+		return false
+	}
+	id := p.successor(r).ClusterID()
+	tried := p.v.Outcomes[ReplaceTag{Old: r.Lost, New: id}.Key()] != Outcome{}
+	return (d.Empty || d.Cluster == id) && !tried && isFresh(p, SourceGroup, g, groupFresh) && g.Value.ClusterTag == r.Lost.String()
+}
+
+// dropNewData returns the next step to archive the unused data of the new cluster. After that, this
+// node joins the old cluster again, like any node that has lost its data.
+func (p *pass) dropNewData(rec Record) Verdict {
+	const detail = "the quorum has returned, so no new cluster is needed"
+	if !p.v.Data.Value.Empty {
+		return p.step(ArchiveData{Why: "unused-" + p.v.Data.Value.Cluster.String()}, detail)
+	}
+	rec.Recovery = nil
+	return p.step(WriteRecord{Why: "quorum returned", Record: rec}, detail)
 }
 
 // replaceTag replaces the old cluster's id with the new cluster's id in the tags of all groups. It

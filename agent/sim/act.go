@@ -270,6 +270,10 @@ func (m *machine) effectLocal(act policy.Action, reason policy.Reason, applied f
 		if !m.etcd.unit.Stopped() {
 			return errRunning
 		}
+		if c := m.cluster(); c != nil && c.predecessor != nil { // a new cluster that has never started
+			m.disk.data = data{}
+			m.w.deleteCluster(c)
+		}
 		applied()
 		m.disk.data = data{}
 		m.touchLocal()

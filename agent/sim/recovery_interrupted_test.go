@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -176,6 +178,47 @@ func TestSurvivorHangs(t *testing.T) {
 		if !w.recovers(c.id, 2*time.Minute) {
 			t.Errorf("%d nodes: the agents did not recover the cluster", n)
 		}
+		w.checkInvariants(t, since)
+	}
+}
+
+// TestZoneReturnsInBuild checks an abandoned zone that returns while a survivor builds the new data.
+// The old cluster has all writes, so the nodes must keep it.
+func TestZoneReturnsInBuild(t *testing.T) {
+	for _, n := range []int{3, 5} {
+		w := quietWorldWith(t, Options{Recover: true}, n)
+		c, all, since := w.current(), w.notTerminated(), len(w.lines)
+		// The simulator builds at once. So delay the step after the build.
+		building := true
+		w.opt.Audit = math.MaxInt // the audit would report this changed policy
+		w.decide = func(cfg policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
+			st, d := policy.Next(cfg, st, v)
+			if building && v.Data.Value.Cluster != c.id && v.Record.Recovery.Open() {
+				d.Action = nil
+			}
+			return st, d
+		}
+		var ids []string
+		for _, m := range all[n/2:] {
+			m.side, m.writtenOff = 1, true
+			ids = append(ids, string(m.id))
+		}
+		w.sidesChanged()
+		w.run(w.now + time.Minute)
+		all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: strings.Join(ids, ",")}, requestTimeout, nil)
+		w.exactly(t, "a survivor has built the new data", func() bool { return w.current() != c })
+		for _, m := range all {
+			m.side, m.writtenOff = 0, false
+		}
+		w.sidesChanged()
+		w.advance(w.now + 2*time.Minute)
+		building = false
+		for _, m := range all {
+			m.agent.schedulePass()
+		}
+		w.exactly(t, "all nodes serve the old cluster", func() bool {
+			return c.voters() == n && !slices.ContainsFunc(all, func(m *machine) bool { return m.cluster() != c || !c.serves(m) })
+		})
 		w.checkInvariants(t, since)
 	}
 }
