@@ -384,7 +384,7 @@ func removeStaleLocks(p *pass) (Verdict, bool) {
 			return Verdict{Reason: RemovingStaleLock, Detail: fmt.Sprintf("%s (%s, %s): instance terminated", h.Instance, h.Reason, h.Phase),
 				Action: h.release()}, true
 		}
-		if member || h.Reason != LockForLeave || h.Cluster != p.list.Cluster {
+		if left := !member && h.Reason == LockForLeave && h.Cluster == p.list.Cluster; !left && !p.leftBehind(h) {
 			continue
 		}
 		if !p.lockIsFresh() || p.v.Lock.At.After(p.v.Members.At) {
@@ -402,6 +402,13 @@ func removeStaleLocks(p *pass) (Verdict, bool) {
 			Action: h.release()}, true
 	}
 	return Verdict{}, false
+}
+
+// leftBehind reports whether a holder of the lock belongs to a cluster that this cluster has
+// replaced, and has not followed. That is the case if an operator has abandoned its instance.
+func (p *pass) leftBehind(h Holder) bool {
+	return slices.Contains(p.list.Replaced, h.Cluster) && h.Instance != p.v.Self.Instance && !p.hasVoter(h.Instance) &&
+		!isFresh(p, SourcePeers, p.v.Peers[h.Instance], p.cfg.StaleAfter)
 }
 
 // updateTag writes the tag quorumd:cluster-id of this node's group if it is missing or outdated.

@@ -222,3 +222,21 @@ func TestZoneReturnsInBuild(t *testing.T) {
 		w.checkInvariants(t, since)
 	}
 }
+
+// TestAbandonedHolder abandons an instance that holds the lock. The new cluster must release the
+// lock, because otherwise no node could reboot until EC2 terminates the instance.
+func TestAbandonedHolder(t *testing.T) {
+	w := quietWorldWith(t, Options{Recover: true}, 3)
+	c, all, since := w.current(), w.notTerminated(), len(w.lines)
+	all[1].agent.submit(policy.Request{Kind: policy.LockAcquire}, requestTimeout, nil)
+	w.exactly(t, "a node holds the lock", func() bool { return len(c.lock.holders) == 1 })
+	w.run(w.now + time.Minute)
+	for _, m := range all[1:] {
+		m.powerOff()
+		m.writtenOff = true
+	}
+	w.run(w.now + time.Minute)
+	all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: string(all[1].id + "," + all[2].id)}, requestTimeout, nil)
+	w.exactly(t, "the new cluster has released the lock", func() bool { return w.current() != c && len(w.current().lock.holders) == 0 })
+	w.checkInvariants(t, since)
+}
