@@ -79,7 +79,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *etcdUnit
 	next := successor{dirs: unit.etcdDirs(), self: self, log: n.log}
 	if b := n.backups.Load(); b != nil {
 		next.store, b.dirs = b.store, unit.etcdDirs()
-		unit.endUploads = b.endUploads
+		unit.beforeStart = b.beforeStart
 	}
 	all.Successor = next
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}

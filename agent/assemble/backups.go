@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,8 +16,6 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -28,6 +27,9 @@ type backupMaker struct {
 	view   func() policy.View // returns the newest observations
 	every  time.Duration      // minimum interval between two backups
 	log    *slog.Logger
+
+	finalFile string     // path of the file finalName
+	finalMu   sync.Mutex // held while the final backup is published or withdrawn
 
 	uploads sync.Map // the functions that cancel the current uploads; the key is a function's address
 }
@@ -42,7 +44,7 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self policy.Self
 	if err != nil {
 		return err
 	}
-	b := &backupMaker{store: store, client: p.client, view: n.view(self), every: c.Every, log: n.log}
+	b := &backupMaker{store: store, client: p.client, view: n.view(self), every: c.Every, log: n.log, finalFile: filepath.Join(n.cfg.StateDir, finalName)}
 	all.Backups = b
 	n.backups.Store(b)
 	return nil
@@ -77,8 +79,9 @@ func (b *backupMaker) Backup(ctx context.Context, final bool) (agent.LastBackup,
 		return agent.LastBackup{}, err
 	}
 	if len(newest) > 0 && newest[0].Final {
-		// etcd runs again after the final backup, so this backup soon lacks writes. New nodes must not
-		// restore it without an operator.
+		// etcd runs again after the final backup, so this backup soon lacks writes. Usually, beforeStart
+		// has removed the mark. But the store can apply a canceled request late, or an operator has
+		// started etcd.
 		newest[0].Final = false
 		if err := b.store.Publish(ctx, newest[0]); err != nil {
 			return agent.LastBackup{}, err
@@ -112,31 +115,6 @@ const refreshAfter = 24 * time.Hour
 func isDue(newest backup.Snapshot, revision int64, now time.Time, every time.Duration) bool {
 	age := now.Sub(newest.Time)
 	return age < 0 || age >= refreshAfter || age >= every && newest.Revision != revision
-}
-
-// uploadFinal uploads the last snapshot of a cluster before its last voter leaves. etcd is stopped,
-// so the snapshot contains all writes. If the data is corrupt, the snapshot does not count as
-// final, because only an operator can decide whether to use it.
-func (b *backupMaker) uploadFinal(ctx context.Context) (s backup.Snapshot, err error) {
-	ctx, end := b.beginUpload(ctx)
-	defer end()
-	began, voters := time.Now(), b.view().Record.Voters
-	dirs, err := b.dirs.Find(ctx)
-	if err != nil {
-		return s, err
-	}
-	data, err := datadir.Inspect(dirs)
-	if err != nil {
-		return s, err
-	}
-	err = rebuild.Export(ctx, dirs, func(r io.Reader, c rebuild.Contents) (err error) {
-		s = backup.Snapshot{Cluster: data.Cluster, Revision: c.Revision, Index: c.Applied, Time: began, Etcd: c.Version, Voters: voters, Final: !c.IsCorrupt(data.Member)}
-		if s, err = b.store.Upload(ctx, r, s); err != nil {
-			return err
-		}
-		return b.publish(ctx, s)
-	})
-	return s, err
 }
 
 // beginUpload returns a context that [backupMaker.endUploads] cancels. The caller must call end

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -47,7 +48,8 @@ func TestBackups(t *testing.T) {
 	view := policy.View{Self: policy.Self{Instance: "i-a", ClientURL: "http://127.0.0.1:1"}, Record: policy.Record{Instance: "i-a", Member: 1, Voters: []policy.Voter{{Member: 1, Instance: "i-a"}}},
 		Members: policy.Observed(policy.MemberList{Members: []policy.Member{{ID: 1, Name: "i-a", PeerURLs: []string{m.PeerURL}, ClientURLs: []string{m.ClientURL}}}}, time.Now())}
 	dirs := &etcdDirs{configured: m.Dir, proc: "/proc", store: record.Store{Dir: t.TempDir()}, systemd: stoppedUnit{}}
-	b := &backupMaker{store: store, client: client, dirs: dirs, view: func() policy.View { return view }, every: time.Nanosecond, log: slog.New(slog.DiscardHandler)}
+	b := &backupMaker{store: store, client: client, dirs: dirs, view: func() policy.View { return view }, every: time.Nanosecond,
+		log: slog.New(slog.DiscardHandler), finalFile: filepath.Join(t.TempDir(), finalName)}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	put(t, m.ClientURL, "marker-one")
@@ -106,6 +108,64 @@ func TestBackups(t *testing.T) {
 	}
 }
 
+// makerFor returns a backupMaker with a real S3 server, for a new cluster with one member.
+func makerFor(t *testing.T) (*backupMaker, *etcdproc.Member, policy.ClusterID) {
+	t.Helper()
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	view := policy.View{Self: policy.Self{Instance: "i-a", ClientURL: m.ClientURL}}
+	client, err := etcd.New(etcd.Config{Cluster: "test", Self: view.Self})
+	must(t, err)
+	t.Cleanup(func() { client.Close() })
+	client.SetEndpoints([]string{m.ClientURL})
+	db, err := client.Database(t.Context(), m.ClientURL)
+	must(t, err)
+	view.Record.Cluster = db.Cluster
+	store, err := backup.Open(t.Context(), "s3://"+s3proc.Bucket+"/etcd", backup.Options{})
+	must(t, err)
+	return &backupMaker{store: store, client: client, view: func() policy.View { return view }, every: time.Nanosecond,
+		dirs: &etcdDirs{configured: m.Dir, proc: "/proc", store: record.Store{Dir: t.TempDir()}, systemd: stoppedUnit{}},
+		log:  slog.New(slog.DiscardHandler), finalFile: filepath.Join(t.TempDir(), finalName)}, m, db.Cluster
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestStartAfterFinalBackup checks a store that marks the final backup, and then fails before it
+// responds. etcd must not start again until the mark is removed.
+func TestStartAfterFinalBackup(t *testing.T) {
+	s3 := s3proc.Start(t)
+	b, m, cluster := makerFor(t)
+	m.Stop()
+	var down atomic.Bool
+	s3.Fail(func(r *http.Request) s3proc.Fault {
+		switch {
+		case down.Load():
+			return http.StatusForbidden
+		case strings.HasSuffix(r.URL.Path, ".json"):
+			down.Store(true)
+			return s3proc.Lost
+		}
+		return s3proc.None
+	})
+	if _, err := b.Backup(t.Context(), true); err == nil {
+		t.Fatal("the final backup succeeded although the store did not respond")
+	}
+	if err := b.beforeStart(t.Context()); err == nil || !strings.Contains(err.Error(), "rm "+b.finalFile) {
+		t.Errorf("beforeStart returned %v while the store fails, want an error that says how to start etcd anyway", err)
+	}
+	s3.Fail(func(*http.Request) s3proc.Fault { return s3proc.None })
+	for _, final := range []bool{true, false} {
+		if s, err := b.store.Newest(t.Context(), cluster); err != nil || s.Name == "" || s.Final != final {
+			t.Errorf("the newest backup is %+v, error %v; want one that is final: %t", s, err, final)
+		}
+		must(t, b.beforeStart(t.Context()))
+	}
+}
+
 // raiseCorrupt raises the alarm CORRUPT for the whole cluster.
 func raiseCorrupt(t *testing.T, url string) {
 	t.Helper()
@@ -124,19 +184,7 @@ func raiseCorrupt(t *testing.T, url string) {
 // the member serves no client until then.
 func TestDefragmentEndsUploads(t *testing.T) {
 	s3proc.Start(t)
-	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
-	self := policy.Self{Instance: "i-a", ClientURL: cl.Member("i-a").ClientURL}
-	client, err := etcd.New(etcd.Config{Cluster: "test", Self: self})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	client.SetEndpoints([]string{self.ClientURL})
-	store, err := backup.Open(t.Context(), "s3://"+s3proc.Bucket+"/etcd", backup.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := &backupMaker{store: store, client: client, view: func() policy.View { return policy.View{Self: self} }, log: slog.New(slog.DiscardHandler)}
+	b, m, _ := makerFor(t)
 	var backups atomic.Pointer[backupMaker]
 	backups.Store(b)
 	const uploads = 2
@@ -151,7 +199,7 @@ func TestDefragmentEndsUploads(t *testing.T) {
 	for range uploads {
 		<-begun
 	}
-	if err := (memberChanger{client, &backups}).Defragment(t.Context(), self.ClientURL); err != nil {
+	if err := (memberChanger{b.client, &backups}).Defragment(t.Context(), m.ClientURL); err != nil {
 		t.Fatal(err)
 	}
 	close(defragmented)

@@ -39,9 +39,8 @@ type etcdUnit struct {
 	// accepts any name.
 	peerName string
 	machine  func() (here record.MachineID, boot string, err error) // returns the ids of this machine and its boot
-	// endUploads ends the uploads of backups, or is nil without backups. etcd cannot start during the
-	// final backup, see [rebuild.Export].
-	endUploads func(why error)
+	// beforeStart must succeed before etcd starts. It is nil without backups.
+	beforeStart func(context.Context) error
 }
 
 // Watch reports the unit's state and every change until ctx ends.
@@ -104,14 +103,16 @@ func (u *etcdUnit) Start(ctx context.Context, how policy.StartEtcd) error {
 	if err := u.checkFirstStart(ctx, vars); err != nil {
 		return err
 	}
+	if u.beforeStart != nil {
+		if err := u.beforeStart(ctx); err != nil {
+			return err
+		}
+	}
 	if err := u.Allow(ctx); err != nil {
 		return err
 	}
 	if err := u.conn.ResetFailed(ctx, u.cfg.Unit); err != nil {
 		return err
-	}
-	if u.endUploads != nil {
-		u.endUploads(errStartsAgain)
 	}
 	// Use Restart, because it also works while systemd waits before an automatic restart.
 	if err := u.conn.Restart(ctx, u.cfg.Unit); err != nil {

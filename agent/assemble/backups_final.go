@@ -1,0 +1,92 @@
+package assemble
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+)
+
+// finalName is the file in the state directory that describes this node's final backup. It exists
+// while the store possibly marks this backup as final.
+const finalName = "final-backup.json"
+
+// uploadFinal uploads the last snapshot of a cluster before its last voter leaves. etcd is stopped,
+// so the snapshot contains all writes. If the data is corrupt, the snapshot does not count as
+// final, because only an operator can decide whether to use it.
+func (b *backupMaker) uploadFinal(ctx context.Context) (s backup.Snapshot, err error) {
+	ctx, end := b.beginUpload(ctx)
+	defer end()
+	began, voters := time.Now(), b.view().Record.Voters
+	dirs, err := b.dirs.Find(ctx)
+	if err != nil {
+		return s, err
+	}
+	data, err := datadir.Inspect(dirs)
+	if err != nil {
+		return s, err
+	}
+	err = rebuild.Export(ctx, dirs, func(r io.Reader, c rebuild.Contents) (err error) {
+		s = backup.Snapshot{Cluster: data.Cluster, Revision: c.Revision, Index: c.Applied, Time: began, Etcd: c.Version, Voters: voters, Final: !c.IsCorrupt(data.Member)}
+		if s, err = b.store.Upload(ctx, r, s); err != nil {
+			return err
+		}
+		return b.publishFinal(ctx, s)
+	})
+	return s, err
+}
+
+// publishFinal saves the description of the final backup on this node, and then publishes it. If it
+// cannot be saved, the backup does not count as final, because beforeStart could not withdraw it.
+func (b *backupMaker) publishFinal(ctx context.Context, s backup.Snapshot) error {
+	b.finalMu.Lock()
+	defer b.finalMu.Unlock()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	data, err := json.Marshal(s)
+	if err == nil {
+		err = durable.WriteFile(b.finalFile, data, 0o600)
+	}
+	if err != nil {
+		b.log.Warn("backup not marked as final", "error", err)
+		s.Final = false
+	}
+	return b.publish(ctx, s)
+}
+
+// beforeStart prepares the start of etcd after a final backup. It ends all uploads, because etcd
+// waits for its database until then. It also removes the mark "final" from the backup in the store.
+// Otherwise new nodes could later restore this backup without an operator, although it lacks
+// writes. If beforeStart returns an error, etcd must not start.
+func (b *backupMaker) beforeStart(ctx context.Context) error {
+	b.endUploads(errStartsAgain)
+	b.finalMu.Lock()
+	defer b.finalMu.Unlock()
+	data, err := os.ReadFile(b.finalFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	var s backup.Snapshot
+	if err == nil {
+		err = json.Unmarshal(data, &s)
+	}
+	if err == nil && s.Cluster == b.view().Record.Cluster {
+		s.Final = false
+		err = b.store.Publish(ctx, s)
+	}
+	if err != nil {
+		return fmt.Errorf("start etcd: its last backup must no longer count as final, but the backup store cannot be changed: %w. "+
+			"To start etcd anyway, run: rm %s. If this node is then lost before its next backup, new nodes restore the old backup without a warning", err, b.finalFile)
+	}
+	return os.Remove(b.finalFile)
+}
