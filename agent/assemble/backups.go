@@ -143,7 +143,7 @@ func (b *backupMaker) upload(ctx context.Context, progress func(sent, total int6
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
-	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Index: db.Applied, Time: began, Etcd: db.Version, Voters: policy.VotersOf(v.Members.Value)}
+	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Index: db.Applied, Time: began, Etcd: db.Version, Voters: policy.VotersOf(v.Members.Value), Corrupt: db.Corrupt}
 	err = b.client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
 		sent := int64(0)
 		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {

@@ -36,7 +36,8 @@ func (b *backupMaker) uploadFinal(ctx context.Context) (s backup.Snapshot, err e
 		return s, err
 	}
 	err = rebuild.Export(ctx, dirs, func(r io.Reader, c rebuild.Contents) (err error) {
-		s = backup.Snapshot{Cluster: data.Cluster, Revision: c.Revision, Index: c.Applied, Time: began, Etcd: c.Version, Voters: voters, Final: !c.IsCorrupt(data.Member)}
+		corrupt := c.IsCorrupt(data.Member)
+		s = backup.Snapshot{Cluster: data.Cluster, Revision: c.Revision, Index: c.Applied, Time: began, Etcd: c.Version, Voters: voters, Final: !corrupt, Corrupt: corrupt}
 		if s, err = b.store.Upload(ctx, r, s); err != nil {
 			return err
 		}

@@ -98,13 +98,28 @@ func TestBackups(t *testing.T) {
 	if text, err := b.Newest(ctx, newest.Cluster); err != nil || !strings.HasPrefix(text, newest.Name) || strings.HasSuffix(text, "true") {
 		t.Errorf("after etcd has started again, the newest backup is %q, error %v; want %s, and not as a final one", text, err, newest.Name)
 	}
+}
+
+// TestCorruptBackup makes backups of a member with a CORRUPT alarm. They must not count as the
+// newest backup, because agents restore that one without an operator.
+func TestCorruptBackup(t *testing.T) {
+	s3proc.Start(t)
+	b, m, cluster := makerFor(t)
+	good, err := b.upload(t.Context(), func(int64, int64) {})
+	must(t, err)
+	put(t, m.ClientURL, "later")
 	raiseCorrupt(t, m.ClientURL)
+	_, err = b.upload(t.Context(), func(int64, int64) {})
+	must(t, err)
 	m.Stop()
-	if _, err := b.Backup(ctx, true); err != nil {
-		t.Fatal(err)
+	_, err = b.Backup(t.Context(), true)
+	must(t, err)
+	all, err := b.store.List(t.Context(), cluster, 0)
+	if err != nil || len(all) != 3 || !all[0].Corrupt || !all[1].Corrupt || all[0].Final || all[1].Final {
+		t.Errorf("the store has the backups %+v, error %v; want two corrupt ones that are not final, and an older one", all, err)
 	}
-	if text, err := b.Newest(ctx, newest.Cluster); err != nil || strings.HasPrefix(text, newest.Name) || strings.HasSuffix(text, "true") {
-		t.Errorf("after a CORRUPT alarm, the newest backup is %q, error %v; want a new one, and not as a final one", text, err)
+	if text, err := b.Newest(t.Context(), cluster); err != nil || !strings.HasPrefix(text, good.Name) {
+		t.Errorf("the newest backup is %q, error %v; want %s, which is from before the alarm", text, err, good.Name)
 	}
 }
 

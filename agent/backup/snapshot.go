@@ -32,6 +32,8 @@ type Snapshot struct {
 	// Final reports whether this is the last snapshot of a cluster whose group was scaled to zero
 	// or deleted. It was made after the last voter had stopped etcd, so it contains all writes.
 	Final bool
+	// Corrupt reports whether etcd had raised a CORRUPT alarm for the member, so the data can be wrong.
+	Corrupt bool
 }
 
 // Stored returns the part of the description that the agent's decisions depend on.
@@ -60,6 +62,7 @@ type manifest struct {
 	Etcd     string           `json:"etcd"`
 	Voters   []voter          `json:"voters"`
 	Final    bool             `json:"final"`
+	Corrupt  bool             `json:"corrupt,omitempty"`
 }
 
 type voter struct {
@@ -71,7 +74,7 @@ type voter struct {
 // MarshalJSON returns the content of the snapshot's .json file.
 func (s Snapshot) MarshalJSON() ([]byte, error) {
 	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index,
-		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final}
+		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final, Corrupt: s.Corrupt}
 	for _, v := range s.Voters {
 		m.Voters = append(m.Voters, voter(v))
 	}
@@ -91,7 +94,7 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 		return errors.New("the cluster id is missing")
 	}
 	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Time: m.Time,
-		Size: m.Size, SHA256: m.SHA256, Etcd: m.Etcd, Final: m.Final}
+		Size: m.Size, SHA256: m.SHA256, Etcd: m.Etcd, Final: m.Final, Corrupt: m.Corrupt}
 	for _, v := range m.Voters {
 		s.Voters = append(s.Voters, policy.Voter(v))
 	}

@@ -155,8 +155,8 @@ func (s *Store) List(ctx context.Context, cluster policy.ClusterID, limit int) (
 	return out, g.Wait()
 }
 
-// Newest returns the snapshot of a cluster that has the most writes. If there is none, the Name of
-// the result is empty.
+// Newest returns the snapshot of a cluster that has the most writes. It ignores corrupt snapshots.
+// If there is no snapshot, the Name of the result is empty.
 //
 // If a snapshot with a lower revision was stored later, the Index of the result is 0. The cluster was
 // then possibly created again by hand with the same id, so its indexes cannot be compared.
@@ -165,15 +165,18 @@ func (s *Store) Newest(ctx context.Context, cluster policy.ClusterID) (Snapshot,
 	if err != nil {
 		return Snapshot{}, err
 	}
-	names := completeSnapshots(found, false)
-	if len(names) == 0 {
-		return Snapshot{}, nil
+	for i, name := range completeSnapshots(found, false) {
+		snapshot, err := s.Info(ctx, name)
+		if snapshot.Corrupt {
+			continue
+		}
+		if name != completeSnapshots(found, true)[0] {
+			snapshot.Index = 0
+		}
+		snapshot.Final = snapshot.Final && i == 0 // etcd has run again if there is a newer snapshot
+		return snapshot, err
 	}
-	snapshot, err := s.Info(ctx, names[0])
-	if names[0] != completeSnapshots(found, true)[0] {
-		snapshot.Index = 0
-	}
-	return snapshot, err
+	return Snapshot{}, nil
 }
 
 // filesOf returns the files of a cluster's snapshots. For cluster 0, it returns those of all clusters.

@@ -73,6 +73,8 @@ type Database struct {
 	Size int64
 	// Version is the version of etcd.
 	Version string
+	// Corrupt reports whether etcd has raised a CORRUPT alarm for the member, or for all members.
+	Corrupt bool
 }
 
 // Database reads the state of the member at a client URL. It needs no quorum.
@@ -84,6 +86,10 @@ func (c *Client) Database(ctx context.Context, clientURL string) (db Database, e
 		}
 		db = Database{Cluster: policy.ClusterID(st.Header.ClusterId), Member: policy.MemberID(st.Header.MemberId),
 			Revision: st.Header.Revision, Applied: st.RaftAppliedIndex, Size: st.DbSize, Version: st.Version}
+		for _, line := range st.Errors {
+			alarm, own := alarmOf(line, st.Header.MemberId)
+			db.Corrupt = db.Corrupt || alarm == "CORRUPT" && (own || !strings.Contains(line, "memberID")) // the text omits the id 0
+		}
 		return nil
 	})
 }

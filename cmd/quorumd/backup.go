@@ -96,6 +96,7 @@ cluster whose group was scaled to zero or deleted. This snapshot contains all wr
 		}
 		rows := make([][]string, len(list))
 		for i, s := range list {
+			a.ui.warnIfCorrupt(s)
 			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), yesOrNo(s.Final)}
 		}
 		return table(a.ui.out, []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "FINAL"}, rows)
@@ -180,11 +181,19 @@ func hasIPv4() bool {
 
 // snapshot prints a snapshot's name, size and version of etcd, or all its properties as JSON.
 func (u *ui) snapshot(format string, s backup.Snapshot) error {
+	u.warnIfCorrupt(s)
 	if format == "json" {
 		return u.json(s)
 	}
 	_, err := fmt.Fprintf(u.out, "%s (%s, etcd %s)\n", clean(s.Name), megabytes(s.Size), clean(s.Etcd))
 	return err
+}
+
+// warnIfCorrupt prints a warning if a snapshot is from a member with a CORRUPT alarm.
+func (u *ui) warnIfCorrupt(s backup.Snapshot) {
+	if s.Corrupt {
+		u.say("warning: etcd had raised a CORRUPT alarm when %s was made, so its data can be wrong", clean(s.Name))
+	}
 }
 
 // transferEvery is the interval between two messages about the progress of a transfer.

@@ -111,6 +111,7 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 		}
 		return a.ui.snapshot("text", r.Snapshot)
 	}
+	a.ui.warnIfCorrupt(r.Snapshot)
 	a.ui.say("Sending the request to the agent. This can take a minute.")
 	r.Answer, err = control.NewClient(o.socket).Submit(ctx, request)
 	if err != nil {
@@ -150,14 +151,11 @@ func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, o recoverO
 		return backup.Snapshot{}, err
 	}
 	if o.snapshot == "" {
-		newest, err := store.List(ctx, cluster, 1)
-		if err == nil && len(newest) == 0 {
+		newest, err := store.Newest(ctx, cluster)
+		if err == nil && newest.Name == "" {
 			err = fmt.Errorf("there is no backup of cluster %s; to list the backups of other clusters, run: quorumd backup list", cluster)
 		}
-		if err != nil {
-			return backup.Snapshot{}, err
-		}
-		return newest[0], nil
+		return newest, err
 	}
 	chosen, err := store.Info(ctx, o.snapshot)
 	if err == nil && chosen.Cluster != cluster && !o.otherCluster {
