@@ -28,6 +28,8 @@ type backupMaker struct {
 	every  time.Duration      // minimum interval between two backups
 	log    *slog.Logger
 
+	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
+
 	finalFile string     // path of the file finalName
 	finalMu   sync.Mutex // held while the final backup is published or withdrawn
 
@@ -76,7 +78,7 @@ func (b *backupMaker) Backup(ctx context.Context, final bool) (agent.LastBackup,
 	}
 	newest, err := b.store.List(ctx, db.Cluster, 1)
 	if err != nil {
-		return agent.LastBackup{}, err
+		return lastBackup(b.uploadDespite(ctx, err))
 	}
 	if len(newest) > 0 && newest[0].Final {
 		// etcd runs again after the final backup, so this backup soon lacks writes. Usually, beforeStart
@@ -91,6 +93,23 @@ func (b *backupMaker) Backup(ctx context.Context, final bool) (agent.LastBackup,
 		return lastBackup(newest[0], nil)
 	}
 	return lastBackup(b.upload(ctx, func(int64, int64) {}))
+}
+
+// uploadDespite uploads a snapshot although the newest backup cannot be read, for example because
+// backup.kms_key has changed. Otherwise this one file would prevent all later backups. It returns
+// the error unreadable if the last such upload was less than one interval ago. It also returns an
+// error if the new backup cannot be found, because no node could restore it.
+func (b *backupMaker) uploadDespite(ctx context.Context, unreadable error) (backup.Snapshot, error) {
+	if last := b.uploadedDespite.Load(); last != nil && time.Since(*last) < b.every {
+		return backup.Snapshot{}, unreadable
+	}
+	s, err := b.upload(ctx, func(int64, int64) {})
+	if err != nil {
+		return s, err
+	}
+	b.uploadedDespite.Store(&s.Time)
+	_, err = b.store.List(ctx, s.Cluster, 1)
+	return s, err
 }
 
 // Newest implements agent.Backups.

@@ -123,6 +123,40 @@ func TestCorruptBackup(t *testing.T) {
 	}
 }
 
+// TestUnreadableBackup checks that backups continue if the newest one cannot be read. If no backup
+// can be read, Backup must report that, but must not upload a snapshot at each retry.
+func TestUnreadableBackup(t *testing.T) {
+	s3 := s3proc.Start(t)
+	b, m, cluster := makerFor(t)
+	old, err := b.upload(t.Context(), func(int64, int64) {})
+	must(t, err)
+	deny := func(name string) {
+		s3.Fail(func(r *http.Request) s3proc.Fault {
+			if r.Method == http.MethodGet && strings.Contains(r.URL.Path, name) {
+				return http.StatusForbidden
+			}
+			return s3proc.None
+		})
+	}
+	deny(old.Name)
+	put(t, m.ClientURL, "later")
+	_, err = b.Backup(t.Context(), false)
+	must(t, err)
+	if all, err := b.store.List(t.Context(), cluster, 0); len(all) != 1 || err == nil {
+		t.Errorf("List returned %+v, error %v; want the new backup, and the error of the old one", all, err)
+	}
+	deny(".json")
+	for _, b.every = range []time.Duration{time.Nanosecond, time.Hour} {
+		if _, err := b.Backup(t.Context(), false); err == nil {
+			t.Error("Backup succeeded, although no backup can be read")
+		}
+	}
+	deny("nothing")
+	if all, err := b.store.List(t.Context(), cluster, 0); len(all) != 3 || err != nil {
+		t.Errorf("the store has %d backups, error %v; want 3", len(all), err)
+	}
+}
+
 // makerFor returns a backupMaker with a real S3 server, for a new cluster with one member.
 func makerFor(t *testing.T) (*backupMaker, *etcdproc.Member, policy.ClusterID) {
 	t.Helper()

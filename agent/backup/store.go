@@ -133,7 +133,8 @@ func (s *Store) Publish(ctx context.Context, snapshot Snapshot) error {
 
 // List returns the snapshots of a cluster, the highest revision first. For cluster 0, List returns
 // the snapshots of all clusters, the newest first. If limit is positive, List returns at most limit
-// snapshots.
+// snapshots. If some descriptions cannot be read, List returns the other snapshots, and the first
+// error.
 func (s *Store) List(ctx context.Context, cluster policy.ClusterID, limit int) ([]Snapshot, error) {
 	found, err := s.filesOf(ctx, cluster)
 	if err != nil {
@@ -144,7 +145,7 @@ func (s *Store) List(ctx context.Context, cluster policy.ClusterID, limit int) (
 		names = names[:limit]
 	}
 	out := make([]Snapshot, len(names))
-	g, ctx := errgroup.WithContext(ctx)
+	var g errgroup.Group
 	g.SetLimit(parallelReads)
 	for i, name := range names {
 		g.Go(func() (err error) {
@@ -152,7 +153,8 @@ func (s *Store) List(ctx context.Context, cluster policy.ClusterID, limit int) (
 			return err
 		})
 	}
-	return out, g.Wait()
+	err = g.Wait()
+	return slices.DeleteFunc(out, func(s Snapshot) bool { return s.Name == "" }), err
 }
 
 // Newest returns the snapshot of a cluster that has the most writes. It ignores corrupt snapshots.

@@ -88,18 +88,18 @@ cluster whose group was scaled to zero or deleted. This snapshot contains all wr
 			return err
 		}
 		list, err := store.List(cmd.Context(), id, limit)
-		if err != nil {
+		if err != nil && len(list) == 0 {
 			return err
 		}
 		if output.value == "json" {
-			return a.ui.json(list)
+			return errors.Join(a.ui.json(list), err)
 		}
 		rows := make([][]string, len(list))
 		for i, s := range list {
 			a.ui.warnIfCorrupt(s)
 			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), yesOrNo(s.Final)}
 		}
-		return table(a.ui.out, []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "FINAL"}, rows)
+		return errors.Join(table(a.ui.out, []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "FINAL"}, rows), err)
 	}
 	return cmd
 }
