@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/units"
 )
 
 // backupMaker uploads snapshots of this node's etcd.
@@ -42,7 +43,14 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self policy.Self
 	if c.URL == "" {
 		return nil
 	}
-	store, err := backup.Open(ctx, c.URL, backup.Options{KMSKey: c.KMSKey, Region: p.region, IPv6Only: net.ParseIP(p.address).To4() == nil})
+	mounted := func(ctx context.Context, dir string) error {
+		unit, err := units.MissingMount(ctx, p.conn.State, dir)
+		if unit != "" {
+			return fmt.Errorf("%s is not mounted: to mount it, run: systemctl start %s", dir, unit)
+		}
+		return err
+	}
+	store, err := backup.Open(ctx, c.URL, backup.Options{Mounted: mounted, KMSKey: c.KMSKey, Region: p.region, IPv6Only: net.ParseIP(p.address).To4() == nil})
 	if err != nil {
 		return err
 	}

@@ -1,20 +1,68 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/durable"
 )
 
 // directory keeps the files of a Store in a directory. It also supports a network file system.
-type directory string
+type directory struct {
+	root    string
+	mounted func(ctx context.Context, dir string) error // see Options.Mounted
+	// calls has one element for each call that runs. If a network file system hangs, each call blocks
+	// a thread, and the agent's unit limits the number of threads.
+	calls chan struct{}
+}
+
+// maxCalls is how many calls can run at the same time: parallelReads, and some uploads.
+const maxCalls = 16
+
+// do checks that the directory exists and is mounted, and then calls f. Otherwise the store would
+// look empty, and snapshots would go to the local disk. do returns when ctx ends, even if f still
+// waits for a network file system.
+func (d directory) do(ctx context.Context, f func() error) error {
+	done := make(chan error, 1)
+	select {
+	case d.calls <- struct{}{}:
+		go func() {
+			defer func() { <-d.calls }()
+			err := d.check(ctx)
+			if err == nil {
+				err = f()
+			}
+			done <- err
+		}()
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return durable.ExplainReadOnly(err, d.root)
+	case <-ctx.Done():
+		return fmt.Errorf("wait for %s: %w", d.root, context.Cause(ctx))
+	}
+}
+
+// check returns an error if the directory does not exist, or is not mounted.
+func (d directory) check(ctx context.Context) error {
+	// The dot triggers an automatic mount.
+	if _, err := os.Stat(d.root + "/."); err != nil || d.mounted == nil {
+		return err
+	}
+	dir, err := filepath.EvalSymlinks(d.root) // on Fedora CoreOS, /mnt is a link to /var/mnt
+	if err != nil {
+		return err
+	}
+	return d.mounted(ctx, dir)
+}
 
 // temporarySuffix is in the name of each incomplete file.
 const temporarySuffix = ".tmp"
@@ -24,53 +72,74 @@ const temporarySuffix = ".tmp"
 const leftoverAge = 24 * time.Hour
 
 func (d directory) path(name string) string {
-	return filepath.Join(string(d), filepath.FromSlash(name))
+	return filepath.Join(d.root, filepath.FromSlash(name))
 }
 
 func (d directory) list(ctx context.Context, prefix string) ([]file, error) {
 	var out []file
-	err := filepath.WalkDir(d.path(prefix), func(path string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() {
-			return errors.Join(err, ctx.Err())
-		}
-		info, err := e.Info()
-		if err != nil {
+	err := d.do(ctx, func() error {
+		return filepath.WalkDir(d.path(prefix), func(path string, e fs.DirEntry, err error) error {
+			if errors.Is(err, fs.ErrNotExist) {
+				return nil // the store has no backup of this cluster
+			}
+			if err != nil || e.IsDir() {
+				return errors.Join(err, ctx.Err())
+			}
+			info, err := e.Info()
+			if errors.Is(err, fs.ErrNotExist) {
+				return nil // an upload has just renamed its temporary file
+			}
+			if err != nil {
+				return err
+			}
+			name, err := filepath.Rel(d.root, path)
+			out = append(out, file{name: filepath.ToSlash(name), changed: info.ModTime()})
 			return err
-		}
-		name, err := filepath.Rel(string(d), path)
-		out = append(out, file{name: filepath.ToSlash(name), changed: info.ModTime()})
-		return err
+		})
 	})
-	if _, rootErr := os.Stat(string(d)); errors.Is(err, fs.ErrNotExist) && rootErr == nil {
-		return nil, nil // the store exists, but has no backup of this cluster
+	if err != nil {
+		return nil, err // do not read out, because the call possibly still runs
 	}
-	return out, err
+	return out, nil
 }
 
-func (d directory) open(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(d.path(name))
+// open returns a reader whose first Read reports whether the file exists.
+func (d directory) open(ctx context.Context, name string) (io.ReadCloser, error) {
+	r, w := io.Pipe()
+	go func() {
+		w.CloseWithError(d.do(ctx, func() error {
+			f, err := os.Open(d.path(name))
+			if err != nil {
+				return err
+			}
+			defer f.Close() // ignore the error, because the file was only read
+			_, err = io.Copy(w, f)
+			return err
+		}))
+	}()
+	return r, nil
 }
 
+// write copies through a pipe, so that nothing reads from r after write has returned.
 func (d directory) write(ctx context.Context, name string, r io.Reader) error {
-	return d.store(name, readerFunc(func(p []byte) (int, error) {
-		if err := ctx.Err(); err != nil {
-			return 0, err
-		}
-		return r.Read(p)
-	}), os.Rename)
+	from, to := io.Pipe()
+	stored := make(chan error, 1)
+	go func() {
+		err := d.do(ctx, func() error { return d.store(name, from, os.Rename) })
+		from.CloseWithError(err)
+		stored <- err
+	}()
+	_, err := io.Copy(to, r)
+	to.CloseWithError(err)
+	return <-stored
 }
 
-func (d directory) create(_ context.Context, name string, data []byte) error {
-	return d.store(name, strings.NewReader(string(data)), os.Link)
+func (d directory) create(ctx context.Context, name string, data []byte) error {
+	return d.do(ctx, func() error { return d.store(name, bytes.NewReader(data), os.Link) })
 }
 
-// store writes a temporary file, and then calls publish, which gives the file its final name. If
-// the directory d does not exist, its file system is probably not mounted, so store returns an
-// error. If store created the directory instead, it would write the snapshot to the local disk.
+// store writes a temporary file, and then calls publish, which gives the file its final name.
 func (d directory) store(name string, r io.Reader, publish func(from, to string) error) error {
-	if _, err := os.Stat(string(d)); err != nil {
-		return err
-	}
 	path := d.path(name)
 	dir := filepath.Dir(path)
 	if err := durable.MkdirAll(dir, 0o700); err != nil {
@@ -114,7 +183,3 @@ func sweep(dir string) error {
 	}
 	return nil
 }
-
-type readerFunc func([]byte) (int, error)
-
-func (f readerFunc) Read(p []byte) (int, error) { return f(p) }

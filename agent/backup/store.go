@@ -22,8 +22,11 @@ import (
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
-// Options are the settings of a Store in S3. A store in a directory ignores them.
+// Options are the settings of a Store. Mounted is for a directory, and the others are for S3.
 type Options struct {
+	// Mounted returns an error if a file system should be mounted at the directory, but is not. It can
+	// be nil.
+	Mounted func(ctx context.Context, dir string) error
 	// KMSKey is the KMS key that encrypts new files. Default: the bucket's own encryption.
 	KMSKey string
 	// Region is the region in which the store first looks for the bucket. If the bucket is in another
@@ -72,7 +75,7 @@ func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
 	case u.Scheme == "s3" && u.Host != "":
 		s.files, err = openBucket(ctx, u.Host, strings.Trim(u.Path, "/"), o)
 	case u.Scheme == "file" && u.Host == "" && strings.Trim(u.Path, "/") != "":
-		s.files = directory(u.Path)
+		s.files = directory{root: u.Path, mounted: o.Mounted, calls: make(chan struct{}, maxCalls)}
 	default:
 		err = fmt.Errorf("invalid URL %q: must be s3://BUCKET/PREFIX or file:///DIRECTORY", rawURL)
 	}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -185,18 +187,54 @@ func TestMissingDirectory(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "missing")
 	s, err := Open(t.Context(), "file://"+dir, Options{})
 	must(t, err)
+	failsWith(t, s, fs.ErrNotExist)
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the store created the missing directory, or Stat failed: %v", err)
+	}
+}
+
+// failsWith checks that the store can neither be written nor read.
+func failsWith(t *testing.T, s *Store, want error) {
+	t.Helper()
 	e := snapshotOf(1, 5, 100)
 	_, uploaded := s.Upload(t.Context(), bytes.NewReader(e.file), e.about)
 	_, claimed := s.Claim(t.Context(), 1, []byte("a"))
 	_, listed := s.List(t.Context(), 1, 0)
 	for what, err := range map[string]error{"Upload": uploaded, "Claim": claimed, "List": listed} {
-		if !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("%s in a missing directory returned %v, want fs.ErrNotExist", what, err)
+		if !errors.Is(err, want) {
+			t.Errorf("%s returned %v, want %v", what, err, want)
 		}
 	}
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the store created the missing directory, or Stat failed: %v", err)
+}
+
+// TestNotMounted checks a directory that is an empty mount point. The store must not look empty,
+// and must not write to the local disk.
+func TestNotMounted(t *testing.T) {
+	dir, notMounted := t.TempDir(), errors.New("not mounted")
+	s, err := Open(t.Context(), "file://"+dir, Options{Mounted: func(context.Context, string) error { return notMounted }})
+	must(t, err)
+	failsWith(t, s, notMounted)
+	if left, err := os.ReadDir(dir); len(left) != 0 || err != nil {
+		t.Errorf("the mount point contains %v, error %v; want nothing", left, err)
 	}
+}
+
+// TestHangingDirectory checks that all calls end with their context, even if the file system hangs.
+// A pipe without a writer blocks a reader, as a network file system does.
+func TestHangingDirectory(t *testing.T) {
+	dir := t.TempDir()
+	s, err := Open(t.Context(), "file://"+dir, Options{})
+	must(t, err)
+	path := filepath.Join(dir, save(t, s, snapshotOf(1, 5, 100)).Name+manifestSuffix)
+	must(t, errors.Join(os.Remove(path), syscall.Mkfifo(path, 0o600)))
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if _, err := s.Newest(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Newest returned %v, want a timeout", err)
+	}
+	writer, err := os.OpenFile(path, os.O_RDWR, 0) // ends the blocked call
+	must(t, err)
+	must(t, writer.Close())
 }
 
 // TestSweep checks that sweep removes only old temporary files, because another upload may still be

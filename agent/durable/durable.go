@@ -22,6 +22,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 )
 
 // WriteFile replaces the content of path and sets its permissions to perm, independently of the
@@ -126,4 +128,15 @@ func SyncDir(dir string) error {
 		return fmt.Errorf("sync directory: %w", err)
 	}
 	return nil
+}
+
+// ExplainReadOnly adds a remedy to the error of a write to a read-only file system. The usual cause
+// is that the sandbox of the agent's unit protects the directories. It returns other errors and nil
+// unchanged. It compares the error's text, because the error can come from a child process.
+func ExplainReadOnly(err error, dirs ...string) error {
+	if err == nil || !strings.Contains(err.Error(), syscall.EROFS.Error()) {
+		return err
+	}
+	return fmt.Errorf("%w; if the sandbox of quorumd.service is the cause, run 'systemctl edit quorumd', add ReadWritePaths=%s to the section [Service], and run 'systemctl restart quorumd'",
+		err, strings.TrimSpace(strings.Join(dirs, " ")))
 }
