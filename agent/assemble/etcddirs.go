@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
@@ -167,7 +168,8 @@ func (d *storage) Archive(why string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return datadir.Archive(dirs, why, time.Now())
+	to, err := datadir.Archive(dirs, why, time.Now())
+	return to, durable.ExplainReadOnly(err, dirs.Data, dirs.WAL)
 }
 
 // systemdTimeout limits the requests to systemd about etcd's unit.

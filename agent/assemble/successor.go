@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/policy"
@@ -41,6 +42,10 @@ func (s successor) Build(ctx context.Context, how policy.BuildSuccessor) error {
 	if err != nil {
 		return err
 	}
+	return durable.ExplainReadOnly(s.build(ctx, dirs, how), dirs.Data, dirs.WAL)
+}
+
+func (s successor) build(ctx context.Context, dirs datadir.Dirs, how policy.BuildSuccessor) error {
 	if err := s.dirs.Prepare(ctx, dirs); err != nil {
 		return err
 	}
