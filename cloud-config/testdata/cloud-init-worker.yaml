@@ -117,7 +117,8 @@ write_files:
       RuntimeDirectoryMode=0700
       UMask=0077
       Environment=GOMEMLIMIT=192MiB
-      MemoryMax=256M
+      MemoryMax=75%
+      OOMPolicy=continue
       TasksMax=128
       OOMScoreAdjust=-800
       NoNewPrivileges=yes

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -28,6 +29,9 @@ func RunChild(ctx context.Context, j Job, report func(string)) error {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", ChildCommand)
 	// Ctrl-C must reach only the caller, which then ends the child.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// With the agent's low limit, the child's garbage collector would run all the time. GOGC keeps its
+	// memory near what it really needs.
+	cmd.Env = append(os.Environ(), "GOMEMLIMIT=off", "GOGC=25")
 	cmd.Stdin = bytes.NewReader(job)
 	var failure bytes.Buffer
 	cmd.Stderr = &failure
