@@ -15,6 +15,15 @@ func (p *pass) launchHeartbeat(why Reason) []Task {
 	if s != StatePendingWait && s != StatePending || p.launchHookCompleted(hook) {
 		return nil
 	}
+	// Without a quorum, this node can never complete its launch. If the group was scaled to zero, the
+	// heartbeats would only keep the instance for days.
+	if since := p.next.ZeroSince; !since.IsZero() && !p.listed {
+		end := since.Add(p.cfg.ZeroWait)
+		if !p.now.Before(end) {
+			return nil
+		}
+		p.recheck = firstOf(p.recheck, end)
+	}
 	return []Task{Heartbeat{Hook: hook.Name, Every: HeartbeatInterval(hook)}}
 }
 

@@ -81,7 +81,10 @@ var knownSeeds = []uint64{
 }
 
 // TestKnownSeeds runs the real policy on the seeds that have found a bug before.
-func TestKnownSeeds(t *testing.T) { runSeeds(t, knownSeeds) }
+func TestKnownSeeds(t *testing.T) {
+	runSeeds(t, knownSeeds)
+	runSeedsWith(t, []uint64{950356}, Options{Restore: true})
+}
 
 func seedsFrom(first uint64, n int) []uint64 {
 	all := make([]uint64, n)
