@@ -169,11 +169,14 @@ func (p *pass) beginRestore(s StoredSnapshot) Verdict {
 // has reserved the data of the lost cluster continues with the restore.
 func (p *pass) answerRestore(r Request, old *Recovery) Verdict {
 	have, _, claim := p.dataOwner(old)
+	build := p.v.Outcomes[BuildSuccessor{Token: p.successor(old).Token()}.Key()]
 	switch {
 	// The node has not reserved the data in the backup store yet. restoreData returns the action for
 	// that.
 	case claim != nil:
 		return Verdict{Reason: Recovering, Detail: "reserving the data in the backup store: " + p.v.Outcomes[claim.Key()].LastErr}
+	case have.Instance == p.v.Self.Instance && build.Failures > 0:
+		return refuse(r, RequestRefused, "this node already tries to restore "+r.Snapshot.String()+", but fails: "+build.LastErr+"; to choose another backup, add --snapshot NAME")
 	case have.Instance == p.v.Self.Instance:
 		return accept(r, "this node restores "+r.Snapshot.String()+"; to watch the progress, run: quorumd status --watch")
 	case !p.stateKnown(have.Instance):

@@ -191,3 +191,25 @@ func TestParseSuccessor(t *testing.T) {
 		}
 	}
 }
+
+// TestRestoreFails repeats the request for a restore that has already failed. The answer must have
+// the error, instead of reporting a success.
+func TestRestoreFails(t *testing.T) {
+	cfg, st, v := allLostView()
+	v.Record.Recovery = &Recovery{Lost: 9, Agreed: true, Snapshot: stored}
+	_, d := Next(cfg, st, v)
+	claim, ok := d.Action.(ClaimData)
+	if !ok {
+		t.Fatalf("got action %v, want claim-data", d.Action)
+	}
+	v.Outcomes[claim.Key()] = Outcome{Started: t0, Succeeded: t0, Detail: claim.Successor.String()}
+	requests := v.Requests
+	v.Requests = nil
+	_, d = Next(cfg, st, v)
+	v.Outcomes[d.Action.Key()] = Outcome{Ended: t0, Failures: 1, LastErr: "the snapshot is damaged"}
+	v.Requests = requests
+	_, d = Next(cfg, st, v)
+	if a, ok := d.Action.(AnswerRequest); !ok || a.OK || !strings.Contains(a.Answer, "the snapshot is damaged") {
+		t.Errorf("got action %+v, want a refusal with the error of the restore", d.Action)
+	}
+}

@@ -39,7 +39,8 @@ func TestMain(m *testing.M) {
 //	                             first request, gives this reason, and accepts later requests.
 //	                             The agent appends each request that it gets to the file
 //	                             requests, and reads all locks from the file locks.json
-//	snapshots DIR                make three snapshots of cluster abc in the new directory DIR
+//	snapshots DIR                make three snapshots of cluster abc in the new directory DIR;
+//	                             the name of the final one becomes $FINAL
 //	node NAME STATUS [DIR]       serve the status of another agent; its URL becomes $NAME.
 //	                             With DIR, the server uses mutual TLS, and writes ca.pem,
 //	                             cert.pem and key.pem to DIR
@@ -185,6 +186,7 @@ func snapshots(ts *testscript.TestScript, neg bool, args []string) {
 			Time: time.Date(2026, 1, 2, 3, i, 0, 0, time.UTC), Etcd: "3.6.16", Voters: []policy.Voter{{Member: 1, Instance: "i-a"}}, Final: i == 2})
 		ts.Check(err)
 		ts.Check(store.Publish(context.Background(), s))
+		ts.Setenv("FINAL", s.Name) // the last one
 	}
 }
 

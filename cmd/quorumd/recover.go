@@ -89,7 +89,7 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 		return fmt.Errorf("group %s has no cluster: its tag quorumd:cluster-id is %q", clean(s.Group.Name), s.Group.ClusterTag)
 	}
 	r := recoverOutput{Cluster: cluster, State: s.Cluster.State, Waits: waitsFor(s)}
-	hasData := s.HasData != nil && *s.HasData && s.Record.Cluster == cluster && o.snapshot == ""
+	hasData := isSurvivor(s, cluster) && o.snapshot == ""
 	request, next := control.Request{Kind: string(policy.AllowRecovery), Abandon: o.abandon}, "continue with the data that is left"
 	if !hasData {
 		if r.Snapshot, err = a.backupOf(ctx, cluster, o); err != nil {
@@ -124,13 +124,21 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 	return err
 }
 
+// isSurvivor reports whether a node has data of the group's cluster. During a recovery, the group's
+// tag can already name the new cluster, while this node still has the data of the lost one.
+func isSurvivor(s peer.Status, cluster policy.ClusterID) bool {
+	r := s.Record.Recovery
+	return s.HasData != nil && *s.HasData && (s.Record.Cluster == cluster || r != nil && r.Done.IsZero() && r.LostCluster == s.Record.Cluster)
+}
+
 // waitsFor returns why a node without a cluster waits. While the agents recover a lost quorum, the
 // agent reports this reason for ConcernElection, else for ConcernJoin.
 func waitsFor(s peer.Status) peer.Verdict {
 	var join peer.Verdict
+	recovers := s.Record.Recovery != nil && s.Record.Recovery.Done.IsZero() // the reason can then be any, such as BackOff
 	for _, v := range s.Decision.Concerns {
 		switch {
-		case v.Concern == string(policy.ConcernElection) && (v.Reason == string(policy.QuorumLost) || v.Reason == string(policy.Recovering)):
+		case v.Concern == string(policy.ConcernElection) && (recovers || v.Reason == string(policy.QuorumLost) || v.Reason == string(policy.Recovering)):
 			return v
 		case v.Concern == string(policy.ConcernJoin):
 			join = v
@@ -139,6 +147,9 @@ func waitsFor(s peer.Status) peer.Verdict {
 	return join
 }
 
+// findTimeout limits the search for a backup. A store that works responds within a second.
+const findTimeout = 30 * time.Second
+
 // backupOf returns the backup that --snapshot names. Without --snapshot, it returns the cluster's
 // backup with the highest revision.
 func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, o recoverOptions) (backup.Snapshot, error) {
@@ -146,6 +157,9 @@ func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, o recoverO
 	if url == "" { // the agent also needs backup.url, because it downloads the backup itself
 		return backup.Snapshot{}, usageError{errors.New("no backup URL is configured; to restore a file, run: quorumd restore FILE")}
 	}
+	a.ui.say("Looking for backups in %s.", url)
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
 	store, err := a.backupStore(ctx, url)
 	if err != nil {
 		return backup.Snapshot{}, err
@@ -153,7 +167,7 @@ func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, o recoverO
 	if o.snapshot == "" {
 		newest, err := store.Newest(ctx, cluster)
 		if err == nil && newest.Name == "" {
-			err = fmt.Errorf("there is no backup of cluster %s; to list the backups of other clusters, run: quorumd backup list", cluster)
+			err = fmt.Errorf("there is no backup of cluster %s. If it has just replaced an older cluster, run 'quorumd backup list', and choose a backup of that cluster with --snapshot NAME --other-cluster", cluster)
 		}
 		return newest, err
 	}
@@ -161,6 +175,8 @@ func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, o recoverO
 	if err == nil && chosen.Cluster != cluster && !o.otherCluster {
 		err = usageError{fmt.Errorf("the backup is of cluster %s, and the group's cluster is %s; to restore it anyway, use --other-cluster", chosen.Cluster, cluster)}
 	}
+	// The final backup of an older cluster lacks all writes of the group's cluster.
+	chosen.Final = chosen.Final && chosen.Cluster == cluster
 	return chosen, err
 }
 
