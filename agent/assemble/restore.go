@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -132,7 +131,7 @@ func (r *Restore) identify(ctx context.Context, o RestoreOptions) error {
 // identifyInstance finds this node's instance id, its URLs and its group. For the requests to AWS,
 // it uses the AWS and proxy settings of the agent's unit.
 func (r *Restore) identifyInstance(ctx context.Context, rec policy.Record) error {
-	if err := r.useAgentSettings(ctx); err != nil {
+	if err := useAgentSettings(ctx, r.conn); err != nil {
 		return err
 	}
 	metadata, err := lifecycle.NewMetadata(ctx, lifecycle.MetadataConfig{})
@@ -165,27 +164,6 @@ func (r *Restore) identifyInstance(ctx context.Context, rec policy.Record) error
 	}
 	r.memberURLs = append(r.memberURLs, rec.Endpoints...)
 	return err
-}
-
-// useAgentSettings copies the environment variables for AWS and proxies from the agent's unit to
-// this process. It keeps the variables that this process already has.
-func (r *Restore) useAgentSettings(ctx context.Context) error {
-	s, err := r.conn.Service(ctx, agentUnit)
-	if err != nil {
-		return err
-	}
-	env, err := s.Variables()
-	if err != nil {
-		return err
-	}
-	for name, value := range env {
-		if _, set := os.LookupEnv(name); !set && (strings.HasPrefix(name, "AWS_") || strings.HasSuffix(strings.ToUpper(name), "_PROXY")) {
-			if err := os.Setenv(name, value); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // plan checks everything that could prevent the restore, and prepares the job.

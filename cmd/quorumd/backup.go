@@ -7,10 +7,12 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/policy"
@@ -162,6 +164,9 @@ func (a *app) backupStore(ctx context.Context, url string) (*backup.Store, error
 	}
 	if url == "" {
 		return nil, usageError{errors.New("no backup URL is configured: set backup.url in quorumd.yaml, or use --url")}
+	}
+	if strings.HasPrefix(url, "s3:") {
+		_ = assemble.UseAgentSettings(ctx) // ignore the error, because the commands also work without the agent
 	}
 	return backup.Open(ctx, url, backup.Options{IPv6Only: !hasIPv4()})
 }
