@@ -22,21 +22,7 @@ import (
 // At the end, all three instances are replaced. The agents must remove the members of the old
 // instances, although the names of these members are not instance ids.
 func installedNextToEtcd(w *world) error {
-	older := w.Hosts()
-	for _, h := range older {
-		must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
-	}
-	for i, h := range older {
-		must(w.installByHand(h, fmt.Sprintf("etcd%d", i), filepath.Join(h.Dir, "etcd2"), ""))
-	}
-	pids := w.processes(hosts.EtcdUnit)
-	for _, h := range older {
-		must(h.Machine().StartUnit(hosts.AgentUnit))
-	}
-	for _, h := range older {
-		must(w.await("the member of "+h.ID+" to be adopted", func() error { return w.checkAdopted(h) }))
-	}
-	must(sameProcesses(pids, w.processes(hosts.EtcdUnit)))
+	older := w.adoptAll("")
 	w.hookMayTimeOut[older[0].ID] = true
 	must(w.Lose(older[0].ID))
 	for i, h := range older {
@@ -52,6 +38,50 @@ func installedNextToEtcd(w *world) error {
 		}))
 	}
 	return nil
+}
+
+// adoptAll installs etcd by hand on all machines, and then lets the agents adopt the members. If
+// log is not empty, etcd keeps its write-ahead log in this subdirectory of the data directory.
+func (w *world) adoptAll(log string) []*hosts.Host {
+	all := w.Hosts()
+	for _, h := range all {
+		must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
+	}
+	for i, h := range all {
+		data, wal := filepath.Join(h.Dir, "etcd2"), ""
+		if log != "" {
+			wal = filepath.Join(data, log)
+		}
+		must(w.installByHand(h, fmt.Sprintf("etcd%d", i), data, wal))
+	}
+	pids := w.processes(hosts.EtcdUnit)
+	for _, h := range all {
+		must(h.Machine().StartUnit(hosts.AgentUnit))
+	}
+	for _, h := range all {
+		must(w.await("the member of "+h.ID+" to be adopted", func() error { return w.checkAdopted(h) }))
+	}
+	must(sameProcesses(pids, w.processes(hosts.EtcdUnit)))
+	return all
+}
+
+// adoptedLosesQuorum loses two of three machines of a cluster that existed before quorumd. The
+// remaining member has its own name and directories. At the end, its instance is replaced.
+func adoptedLosesQuorum(w *world) error {
+	all := w.adoptAll("wal")
+	must(w.awaitWrites(w.writer.Acked() + 10))
+	must(errors.Join(w.PowerOff(all[1].ID), w.PowerOff(all[2].ID)))
+	checkKept := w.writesOf(all[0])
+	must(w.awaitRecovery(all[1].ID, all[2].ID))
+	must(checkKept())
+	must(w.await("two new voters", func() error {
+		members, err := w.Members(w.ctx)
+		if err == nil && len(members) < 3 {
+			err = errors.New(members.String())
+		}
+		return err
+	}))
+	return w.Terminate(all[0].ID)
 }
 
 // installByHand restarts the etcd of a host as if an operator had installed it without quorumd. It

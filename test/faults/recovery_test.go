@@ -55,7 +55,9 @@ func recoverySuites() []suite {
 			}
 		}
 	}
-	return all
+	return append(all, suite{name: "a majority of the adopted members terminated", scenarios: []scenario{
+		{name: "two of three machines, with the log in a directory of its own", within: 4 * time.Minute, run: adoptedLosesQuorum},
+	}})
 }
 
 // rotateSettings adds one of four settings to cfg: slow links between the members, TLS with
