@@ -45,6 +45,9 @@ func recoverySuites() []suite {
 		{name: "a majority of the machines terminated, and their disks return in new machines", scenarios: []scenario{
 			{name: "two of three machines", within: 4 * time.Minute, run: oldDisksReturn},
 		}},
+		{name: "a majority of the machines terminated, and the remaining data is older than the backup", cfg: withBackups, scenarios: []scenario{
+			{name: "two of three machines", within: 3 * time.Minute, run: staleSurvivor},
+		}},
 	}
 	for i := range all {
 		all[i].cfg = rotateSettings(i, all[i].cfg)

@@ -70,15 +70,7 @@ func allFromBackup(w *world) error {
 		_, err = client.Get(w.ctx, "writer/", clientv3.WithLimit(1))
 		return err
 	}))
-	have := w.writtenKeys()
-	for key, revision := range saved {
-		if have[key] < revision {
-			return fmt.Errorf("the new cluster has the key %s at revision %d, want at least revision %d, which is in the backup", key, have[key], revision)
-		}
-	}
-	if len(saved) == 0 {
-		return errors.New("the backup contains none of the test's keys, so the test checked nothing")
-	}
+	must(w.hasKeys(saved))
 	w.startWriter()
 	// A second request must fail. The reason depends on whether the new cluster already has a
 	// backup.
@@ -88,6 +80,36 @@ func allFromBackup(w *world) error {
 	}
 	if !strings.Contains(out, "no new cluster is needed") && !strings.Contains(out, "there is no backup of cluster") {
 		return fmt.Errorf("a second call of quorumd recover failed for an unexpected reason: %w", err)
+	}
+	return nil
+}
+
+// staleSurvivor loses two of three machines while the third one is off, and has missed many writes.
+// The new cluster must have the writes of the newer backup.
+func staleSurvivor(w *world) error {
+	ids, leader := w.followers()
+	must(w.PowerOff(ids[0]))
+	must(w.awaitWrites(w.writer.Acked() + 20))
+	saved := w.writtenKeys()
+	get(w.quorumd(w.Host(leader), "backup", "now"))
+	must(errors.Join(w.PowerOff(ids[1]), w.PowerOff(leader), w.PowerOn(ids[0])))
+	must(w.awaitRecovery(ids[1], leader))
+	must(w.hasKeys(saved))
+	w.startWriter()
+	return nil
+}
+
+// hasKeys returns an error if the cluster lacks one of the keys that were saved in a backup, or has
+// an older revision of it.
+func (w *world) hasKeys(saved map[string]int64) error {
+	have := w.writtenKeys()
+	for key, revision := range saved {
+		if have[key] < revision {
+			return fmt.Errorf("the new cluster has the key %s at revision %d, want at least revision %d, which is in the backup", key, have[key], revision)
+		}
+	}
+	if len(saved) == 0 {
+		return errors.New("the backup contains none of the test's keys, so the test checked nothing")
 	}
 	return nil
 }
