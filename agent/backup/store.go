@@ -163,7 +163,7 @@ func (s *Store) List(ctx context.Context, cluster policy.ClusterID, limit int) (
 // Newest returns the snapshot of a cluster that has the most writes. It ignores corrupt snapshots.
 // If there is no snapshot, the Name of the result is empty.
 //
-// If a snapshot with a lower revision was stored later, the Index of the result is 0. The cluster was
+// If a snapshot with a lower revision was made later, the Index of the result is 0. The cluster was
 // then possibly created again by hand with the same id, so its indexes cannot be compared.
 func (s *Store) Newest(ctx context.Context, cluster policy.ClusterID) (Snapshot, error) {
 	found, err := s.filesOf(ctx, cluster)
@@ -175,13 +175,20 @@ func (s *Store) Newest(ctx context.Context, cluster policy.ClusterID) (Snapshot,
 		if snapshot.Corrupt {
 			continue
 		}
-		if name != completeSnapshots(found, true)[0] {
+		if last := completeSnapshots(found, true)[0]; last != name && !s.beganBefore(ctx, last, snapshot.Time) {
 			snapshot.Index = 0
 		}
 		snapshot.Final = snapshot.Final && i == 0 // etcd has run again if there is a newer snapshot
 		return snapshot, err
 	}
 	return Snapshot{}, nil
+}
+
+// beganBefore reports whether a snapshot certainly began before the given time. Two uploads can
+// overlap, so the snapshot that was stored last is not always the one that began last.
+func (s *Store) beganBefore(ctx context.Context, name string, t time.Time) bool {
+	snapshot, err := s.Info(ctx, name)
+	return err == nil && snapshot.Time.Before(t)
 }
 
 // filesOf returns the files of a cluster's snapshots. For cluster 0, it returns those of all clusters.

@@ -89,7 +89,14 @@ func TestNewest(t *testing.T) {
 	old := save(t, s, e)
 	must(t, os.Chtimes(filepath.Join(dir, old.Name+manifestSuffix), old.Time, old.Time))
 	check("of the old cluster", old)
-	save(t, s, snapshotOf(1, 2, 100))
+	e = snapshotOf(1, 8, 100)
+	e.about.Time = old.Time.Add(-time.Second)
+	slow := save(t, s, e)
+	must(t, os.Chtimes(filepath.Join(dir, slow.Name+manifestSuffix), old.Time, old.Time.Add(time.Minute)))
+	check("after a slow upload that began earlier", old)
+	e = snapshotOf(1, 2, 100)
+	e.about.Time = old.Time.Add(time.Hour)
+	save(t, s, e)
 	old.Index = 0
 	check("after a backup of the new cluster", old)
 }
