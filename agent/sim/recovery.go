@@ -421,7 +421,7 @@ func recoveryVariants() []Variant {
 		{Name: "shutting down treated as terminated", Invariant: RemovalJustified, Recover: true, View: shuttingDownTerminated},
 		{Name: "recovery from the survivor with the lowest instance id", Invariant: WriteKept, Recover: true, View: sameEnds},
 		{Name: "survivors ignored", Invariant: OneCluster, Recover: true, View: aloneInRecovery},
-		{Name: "recovery forgotten when the agent restarts", Invariant: OneCluster, Recover: true, View: forgetRecovery},
+		{Name: "recovery forgotten", Invariant: OneCluster, Recover: true, View: forgetRecovery},
 		{Name: "data of other instances ignored", Invariant: LossProven, Restore: true, View: ignoreForeignData},
 		{Name: "missing entries not reported", Invariant: LossReported, Recover: true, Decide: reportNoLoss},
 		{Name: "never recovers", Invariant: Recovers, Recover: true, Decide: neverRecover},
@@ -501,11 +501,11 @@ func aloneInRecovery(_ policy.Config, v *policy.View) {
 	}
 }
 
-// forgetRecovery hides the saved recovery from an agent that has restarted since it joined the
-// recovery. So this node starts its old data again, although it has possibly left the recovery to
-// another node.
+// forgetRecovery hides the saved recovery from an agent that has just restarted, or that has left the
+// recovery to a node that has changed the group's tag. So this node starts its old data again.
 func forgetRecovery(_ policy.Config, v *policy.View) {
-	if r := v.Record.Recovery; r.Open() && v.Now.Sub(v.Started) < time.Minute {
+	r := v.Record.Recovery
+	if r.Open() && (v.Now.Sub(v.Started) < time.Minute || r.LeftTo != "" && v.Group.Value.ClusterTag != r.Lost.String()) {
 		v.Record.Recovery = nil
 	}
 }
