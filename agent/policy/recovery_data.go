@@ -75,7 +75,7 @@ func (p *pass) compareBackup(rec Record) (Verdict, bool) {
 	r := *rec.Recovery
 	rec.Recovery = &r
 	find := FindBackup{r.Lost}
-	last, allowed := p.v.Outcomes[find.Key()], p.cfg.BackupEvery != 0 && p.cfg.Restore != RestoreOff
+	last, allowed := p.sinceStop(find), p.cfg.BackupEvery != 0 && p.cfg.Restore != RestoreOff
 	switch {
 	case p.v.Data.Value.Cluster != r.Lost: // an interrupted build has already archived the old data
 		return Verdict{}, false
@@ -84,7 +84,7 @@ func (p *pass) compareBackup(rec Record) (Verdict, bool) {
 		return p.step(WriteRecord{Why: "backup compared", Record: rec}, "this node continues without the backup"), true
 	case r.Snapshot.Name != "" || p.cfg.BackupEvery == 0 || last.Failures >= failureLimit:
 		return Verdict{}, false
-	case !last.Done() || last.Started.Before(p.next.DownSince):
+	case !last.Done():
 		return p.step(find, "looking for a newer backup"), true
 	}
 	s, err := ParseFoundBackup(last.Detail)
@@ -141,7 +141,7 @@ func (p *pass) lostInRecovery() Verdict {
 // saveLogEnd reads and saves the last position in the log of the stopped etcd.
 func (p *pass) saveLogEnd(rec Record) Verdict {
 	read := ReadLogEnd{Cluster: rec.Recovery.Lost}
-	last := p.v.Outcomes[read.Key()]
+	last := p.sinceStop(read)
 	end, err := ParseLogEnd(last.Detail)
 	switch {
 	case err != nil && p.v.Data.Value.Empty && last.Failures >= saveAttempts:
@@ -152,6 +152,15 @@ func (p *pass) saveLogEnd(rec Record) Verdict {
 	r := *rec.Recovery
 	r.End, rec.Recovery = end, &r
 	return p.step(WriteRecord{Why: "log end", Record: rec}, "the log ends at "+end.String())
+}
+
+// sinceStop returns the outcome of an action, or zero if the action last ran before etcd stopped.
+// Such an outcome is from an earlier recovery, which ended because the quorum returned.
+func (p *pass) sinceStop(a Action) Outcome {
+	if last := p.v.Outcomes[a.Key()]; !last.Started.Before(p.next.DownSince) {
+		return last
+	}
+	return Outcome{}
 }
 
 // chooseData returns the next step to agree on the survivor whose data the new cluster gets. This

@@ -462,7 +462,7 @@ func TestStepsOfRecovery(t *testing.T) {
 		v.Outcomes = map[string]Outcome{}
 		switch a := a.(type) {
 		case ReadLogEnd:
-			v.Outcomes[a.Key()] = Outcome{Succeeded: t0.Add(-time.Minute), Ended: t0.Add(-time.Minute), Detail: "5.100"}
+			v.Outcomes[a.Key()] = Outcome{Started: t0, Succeeded: t0, Ended: t0, Detail: "5.100"}
 		case BuildSuccessor:
 			p := Proposal{GroupARN: "successor of " + old.String(), Members: []ProposedMember{{v.Self.Instance, v.Self.PeerURL}}}
 			if a.Token != p.Token() {
@@ -488,7 +488,7 @@ func TestAdoptedMemberKeepsURL(t *testing.T) {
 	cfg, st, v := lostView()
 	v.Record.Adopted, v.Record.Voters = true, []Voter{{Member: 1, Instance: "i-1", PeerURL: url}, {Member: 2, Instance: "i-2"}, {Member: 3, Instance: "i-3"}}
 	recoverySteps(t, cfg, st, &v, func(a Action) {
-		v.Outcomes = map[string]Outcome{ReadLogEnd{Cluster: 9}.Key(): {Succeeded: t0.Add(-time.Minute), Ended: t0.Add(-time.Minute), Detail: "5.100"}}
+		v.Outcomes = map[string]Outcome{ReadLogEnd{Cluster: 9}.Key(): {Started: t0, Succeeded: t0, Ended: t0, Detail: "5.100"}}
 		if build, ok := a.(BuildSuccessor); ok && build.PeerURL != url {
 			t.Errorf("the new member has the peer URL %s, want %s", build.PeerURL, url)
 		}

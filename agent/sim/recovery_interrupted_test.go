@@ -182,47 +182,6 @@ func TestSurvivorHangs(t *testing.T) {
 	}
 }
 
-// TestZoneReturnsInBuild checks an abandoned zone that returns while a survivor builds the new data.
-// The old cluster has all writes, so the nodes must keep it.
-func TestZoneReturnsInBuild(t *testing.T) {
-	for _, n := range []int{3, 5} {
-		w := quietWorldWith(t, Options{Recover: true}, n)
-		c, all, since := w.current(), w.notTerminated(), len(w.lines)
-		// The simulator builds at once. So delay the step after the build.
-		building := true
-		w.opt.Audit = math.MaxInt // the audit would report this changed policy
-		w.decide = func(cfg policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
-			st, d := policy.Next(cfg, st, v)
-			if building && v.Data.Value.Cluster != c.id && v.Record.Recovery.Open() {
-				d.Action = nil
-			}
-			return st, d
-		}
-		var ids []string
-		for _, m := range all[n/2:] {
-			m.side, m.writtenOff = 1, true
-			ids = append(ids, string(m.id))
-		}
-		w.sidesChanged()
-		w.run(w.now + time.Minute)
-		all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: strings.Join(ids, ",")}, requestTimeout, nil)
-		w.exactly(t, "a survivor has built the new data", func() bool { return w.current() != c })
-		for _, m := range all {
-			m.side, m.writtenOff = 0, false
-		}
-		w.sidesChanged()
-		w.advance(w.now + 2*time.Minute)
-		building = false
-		for _, m := range all {
-			m.agent.schedulePass()
-		}
-		w.exactly(t, "all nodes serve the old cluster", func() bool {
-			return c.voters() == n && !slices.ContainsFunc(all, func(m *machine) bool { return m.cluster() != c || !c.serves(m) })
-		})
-		w.checkInvariants(t, since)
-	}
-}
-
 // TestAbandonedHolder abandons an instance that holds the lock. The new cluster must release the
 // lock, because otherwise no node could reboot until EC2 terminates the instance.
 func TestAbandonedHolder(t *testing.T) {
@@ -239,4 +198,57 @@ func TestAbandonedHolder(t *testing.T) {
 	all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: string(all[1].id + "," + all[2].id)}, requestTimeout, nil)
 	w.exactly(t, "the new cluster has released the lock", func() bool { return w.current() != c && len(w.current().lock.holders) == 0 })
 	w.checkInvariants(t, since)
+}
+
+// returnInBuild abandons a zone with most of the nodes. The zone returns while a survivor builds the
+// new data.
+func (w *world) returnInBuild(t *testing.T) {
+	t.Helper()
+	c, all := w.current(), w.notTerminated()
+	// The simulator builds at once. So delay the step after the build.
+	building := true
+	w.opt.Audit = math.MaxInt // the audit would report this changed policy
+	w.decide = func(cfg policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
+		st, d := policy.Next(cfg, st, v)
+		if building && v.Data.Value.Cluster != c.id && v.Record.Recovery.Open() {
+			d.Action = nil
+		}
+		return st, d
+	}
+	var ids []string
+	for _, m := range all[len(all)/2:] {
+		m.side, m.writtenOff = 1, true
+		ids = append(ids, string(m.id))
+	}
+	w.sidesChanged()
+	w.run(w.now + time.Minute)
+	all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: strings.Join(ids, ",")}, requestTimeout, nil)
+	w.exactly(t, "a survivor has built the new data", func() bool { return w.current() != c })
+	for _, m := range all {
+		m.side, m.writtenOff = 0, false
+	}
+	w.sidesChanged()
+	w.advance(w.now + 2*time.Minute)
+	building = false
+	for _, m := range all {
+		m.agent.schedulePass()
+	}
+}
+
+// TestZoneReturnsInBuild checks that the nodes keep the old cluster, because it has all writes. When
+// this cluster later loses its quorum, the agents must not use what they read for the first
+// recovery.
+func TestZoneReturnsInBuild(t *testing.T) {
+	for _, n := range []int{3, 5} {
+		w := quietWorldWith(t, Options{Seed: 3, Recover: true}, n) // this seed has backups
+		c, all := w.current(), w.notTerminated()
+		c.saveIndex()
+		c.writeRate = 10
+		w.returnInBuild(t)
+		w.exactly(t, "all nodes serve the old cluster", func() bool {
+			return c.voters() == n && !slices.ContainsFunc(all, func(m *machine) bool { return m.cluster() != c || !c.serves(m) })
+		})
+		w.run(w.now + 70*time.Minute)
+		w.recoversWithout(t, all[n/2:]...)
+	}
 }

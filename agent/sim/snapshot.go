@@ -293,6 +293,9 @@ func (m *machine) restoreSnapshot(act policy.BuildSuccessor) error {
 		return errNoLog
 	}
 	b := m.w.backups.all[n]
+	if d := m.disk.data; d.cluster == b.of.id && d.index > b.Index {
+		m.w.check.fail(m.w.now, WriteKept, "%s replaces its log up to index %d with a backup up to index %d", m.id, d.index, b.Index)
+	}
 	next := m.formSuccessor(b.of, b.Index, act)
 	if act.End != (policy.LogEnd{}) {
 		return nil // this node is a survivor, so reportSuccessor reports the recovery
