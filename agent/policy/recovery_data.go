@@ -67,10 +67,10 @@ func (p *pass) buildData(rec Record, next *Proposal) Verdict {
 	return p.step(build, "building the data of cluster "+next.ClusterID().String())
 }
 
-// compareBackup returns the next step to find out whether the newest backup has more writes than
-// this node, which has the newest data of all survivors. That happens if the survivors were cut off
-// for a long time. The backup then has all committed entries of their logs, so the node uses it. If
-// the backup store cannot be read, the node continues with its own data.
+// compareBackup returns the next step to find out whether the newest backup contains writes that
+// all survivors lack. That happens if they were cut off for a long time. The backup then has all
+// committed entries of their logs, so this node uses it. The node continues with its own data if the
+// backup store cannot be read, or if the backup is from a newer version of etcd.
 func (p *pass) compareBackup(rec Record) (Verdict, bool) {
 	r := *rec.Recovery
 	rec.Recovery = &r
@@ -88,6 +88,10 @@ func (p *pass) compareBackup(rec Record) (Verdict, bool) {
 		return p.step(find, "looking for a newer backup"), true
 	}
 	s, err := ParseFoundBackup(last.Detail)
+	if version := p.v.EtcdVersion; s.Index > r.End.Index && !version.Ever() && version.Err == "" {
+		return Verdict{Reason: Recovering, Detail: "reading the version of etcd", Tasks: []Task{WatchVersions{}}}, true
+	}
+	allowed = allowed && !p.isTooNew(s.StoredSnapshot)
 	if err != nil || s.Index <= r.End.Index || !allowed && s.Index <= r.Committed {
 		return Verdict{}, false
 	}

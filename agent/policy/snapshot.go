@@ -190,7 +190,6 @@ func (p *pass) answerRestore(r Request, old *Recovery) Verdict {
 // onlySnapshotLeft does not check the instances in the group. clusterMayExist does that.
 func (p *pass) onlySnapshotLeft(s StoredSnapshot) Verdict {
 	g, t, etcd := p.v.Group, p.v.Tagged, p.v.EtcdVersion
-	theirs, _ := ParseVersion(s.Etcd)
 	lost, _ := ParseID[ClusterID](g.Value.ClusterTag)
 	switch {
 	case lost == 0:
@@ -213,10 +212,18 @@ func (p *pass) onlySnapshotLeft(s StoredSnapshot) Verdict {
 	if ver := p.oldVoters(s); ver.Reason != "" {
 		return ver
 	}
-	if own, known := ParseVersion(etcd.Value); known && !own.sameLine(theirs) && own.Before(theirs) {
+	if p.isTooNew(s) {
 		return refused("the snapshot is of etcd %s, and etcd %s is installed: install the newer etcd first", s.Etcd, etcd.Value)
 	}
 	return p.confirmNoVoters()
+}
+
+// isTooNew reports whether a snapshot is from a newer minor version of etcd than the installed one.
+// The result is false if a version is unknown.
+func (p *pass) isTooNew(s StoredSnapshot) bool {
+	theirs, _ := ParseVersion(s.Etcd)
+	own, known := ParseVersion(p.v.EtcdVersion.Value)
+	return known && !own.sameLine(theirs) && own.Before(theirs)
 }
 
 // confirmNoVoters waits until EC2 has shown for 15 seconds that no instance outside the group can

@@ -78,24 +78,31 @@ func TestVolumeReplacedInRecovery(t *testing.T) {
 }
 
 // TestNewerBackup cuts off a member for hours, and then loses the other two. The newest backup has
-// more writes than the survivor, so the new cluster must have these writes. If the configuration
-// forbids that, the report must count them as missing.
+// more writes than the survivor, so the new cluster must have these writes. If the node must
+// not use the backup, the report must count them as missing.
 func TestNewerBackup(t *testing.T) {
-	for _, mode := range []policy.RestoreMode{policy.RestoreFinal, policy.RestoreOff} {
+	for _, tt := range []struct {
+		mode policy.RestoreMode
+		etcd string // the version of the backup
+		used bool
+	}{{policy.RestoreFinal, "3.5.0", true}, {policy.RestoreOff, "3.5.0", false}, {policy.RestoreFinal, "3.9.0", false}} {
 		w := quietWorldWith(t, Options{Seed: 3, Recover: true}, 3) // this seed has backups
 		c, all := w.current(), w.notTerminated()
-		w.cfg.Restore = mode
+		w.cfg.Restore = tt.mode
 		all[0].crashAgent()
 		all[0].startAgent()
 		c.saveIndex()
 		c.writeRate, all[0].side = 10, 1
 		w.sidesChanged()
 		w.run(w.now + 2*time.Hour)
+		for i := range w.backups.all {
+			w.backups.all[i].Etcd = tt.etcd
+		}
 		backup := w.backups.newest(c.id)
 		w.recoversWithout(t, all[1:]...)
 		r := all[0].disk.record.Recovery
-		if used := r.Snapshot.Name == backup.Name; used != (mode != policy.RestoreOff) || r.End.Index+r.Missing() < backup.Index || used != (w.current().index >= backup.Index) {
-			t.Errorf("recover.snapshot is %s, and the backup has index %d: the new cluster has index %d, and the report is %+v", mode, backup.Index, w.current().index, r)
+		if used := r.Snapshot.Name == backup.Name; used != tt.used || r.End.Index+r.Missing() < backup.Index || used != (w.current().index >= backup.Index) {
+			t.Errorf("%+v, and the backup has index %d: the new cluster has index %d, and the report is %+v", tt, backup.Index, w.current().index, r)
 		}
 	}
 }
