@@ -118,8 +118,8 @@ func TestCorruptBackup(t *testing.T) {
 	if err != nil || len(all) != 3 || !all[0].Corrupt || !all[1].Corrupt || all[0].Final || all[1].Final {
 		t.Errorf("the store has the backups %+v, error %v; want two corrupt ones that are not final, and an older one", all, err)
 	}
-	if text, err := b.Newest(t.Context(), cluster); err != nil || !strings.HasPrefix(text, good.Name) {
-		t.Errorf("the newest backup is %q, error %v; want %s, which is from before the alarm", text, err, good.Name)
+	if got, err := b.store.Newest(t.Context(), cluster); err != nil || got.Name != good.Name || got.Index != good.Index {
+		t.Errorf("the newest backup is %+v, error %v; want %+v, which is from before the alarm", got, err, good)
 	}
 }
 

@@ -175,7 +175,7 @@ func (s *Store) Newest(ctx context.Context, cluster policy.ClusterID) (Snapshot,
 		if snapshot.Corrupt {
 			continue
 		}
-		if last := completeSnapshots(found, true)[0]; last != name && !s.beganBefore(ctx, last, snapshot.Time) {
+		if last := completeSnapshots(found, true)[0]; last != name && s.wentBack(ctx, snapshot, last) {
 			snapshot.Index = 0
 		}
 		snapshot.Final = snapshot.Final && i == 0 // etcd has run again if there is a newer snapshot
@@ -184,11 +184,11 @@ func (s *Store) Newest(ctx context.Context, cluster policy.ClusterID) (Snapshot,
 	return Snapshot{}, nil
 }
 
-// beganBefore reports whether a snapshot certainly began before the given time. Two uploads can
-// overlap, so the snapshot that was stored last is not always the one that began last.
-func (s *Store) beganBefore(ctx context.Context, name string, t time.Time) bool {
-	snapshot, err := s.Info(ctx, name)
-	return err == nil && snapshot.Time.Before(t)
+// wentBack reports whether the named snapshot possibly began after the first one, but has a lower
+// revision. Two uploads can overlap, so it is not enough that the snapshot was stored later.
+func (s *Store) wentBack(ctx context.Context, first Snapshot, name string) bool {
+	second, err := s.Info(ctx, name)
+	return err != nil || second.Revision < first.Revision && !second.Time.Before(first.Time)
 }
 
 // filesOf returns the files of a cluster's snapshots. For cluster 0, it returns those of all clusters.
