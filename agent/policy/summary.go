@@ -271,7 +271,7 @@ func (p *pass) recoveryAdvice() (do, command string) {
 	case !p.canRecover():
 		return "To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on this node", "systemctl restart quorumd"
 	case p.recoveryFails:
-		return "The recovery does not advance, so correct the problem in the line above. To read the agent's log, run on this node", "journalctl -u quorumd"
+		return "The recovery does not advance, so correct the error shown above. To read the agent's log, run on this node", "journalctl -u quorumd"
 	case r.Open() && r.Snapshot.Name != "":
 		return "Wait until this node has restored the backup", ""
 	case p.undecided != "":
@@ -346,22 +346,29 @@ func (p *pass) summarizeDown(s *Summary, ver Verdict) {
 	s.Command = "quorumd explain " + string(s.Reason)
 }
 
-// summarizeNoVoterLeft explains that EC2 has terminated the instances of all voters. It reports
-// whether that is so. If a recovery has just replaced a cluster, the other survivors have archived
-// their old data, which is newer than most backups.
+// summarizeNoVoterLeft explains that no voter with data is left, and reports whether that is so.
+// After an interrupted recovery, a node can have archived data that is newer than most backups.
 func (p *pass) summarizeNoVoterLeft(s *Summary) bool {
 	voters := p.summaryVoters()
-	if len(voters) == 0 || slices.ContainsFunc(voters, func(v memberReport) bool { return !p.isCertainlyTerminated(v.Instance) }) {
+	empty := p.v.Data.Known() && p.v.Data.Value.Empty && p.notMounted() == "" && p.record().EtcdStarted
+	mayHaveData := func(v memberReport) bool {
+		return !p.isCertainlyTerminated(v.Instance) && (v.Member != p.own || !empty)
+	}
+	if len(voters) == 0 || slices.ContainsFunc(voters, mayHaveData) {
 		return false
 	}
 	s.Reason, s.Cause, s.Command = QuorumLost, "all voters are terminated", "quorumd recover"
 	s.Do = fmt.Sprintf("If %s.archive or %[1]s/.archive on any node has newer data than your backup, restore it on that node. If not, ", p.v.Data.Value.Dir)
-	if p.own == 0 {
+	switch {
+	case p.own == 0:
 		s.Do += "restore the backup"
-		return true
+	case empty:
+		s.Cause = "this node has no data, and all other voters are terminated"
+		s.Do += "restore the backup"
+	default:
+		s.Cause += ", and the learner on this node can lack most of the data"
+		s.Do += "terminate this instance, then restore the backup on another node"
 	}
-	s.Cause += ", and the learner on this node can lack most of the data"
-	s.Do += "terminate this instance, then restore the backup on another node"
 	return true
 }
 

@@ -204,7 +204,7 @@ func TestSummaryOfFailedStep(t *testing.T) {
 	}
 	v.Outcomes[d.Action.Key()] = Outcome{Ended: t0, Failures: 4, LastErr: "enlarge the volume"}
 	_, d = Next(cfg, st, v)
-	if s := d.Summary; s.Reason != QuorumLost || !strings.HasSuffix(s.Cause, ": enlarge the volume") || !strings.Contains(s.Do, "correct the problem") {
+	if s := d.Summary; s.Reason != QuorumLost || !strings.HasSuffix(s.Cause, ": enlarge the volume") || !strings.Contains(s.Do, "correct the error") {
 		t.Errorf("got summary %+v, want the reason %s, the error as the cause, and the advice to correct it", s, QuorumLost)
 	}
 }

@@ -259,3 +259,15 @@ func TestZoneReturnsInBuild(t *testing.T) {
 		w.recoversWithout(t, all[n/2:]...)
 	}
 }
+
+// TestZoneFailsAgain loses the zone that has returned, just after the builder has archived its new
+// data. The status must name the archive, because it has the only data that is left.
+func TestZoneFailsAgain(t *testing.T) {
+	w := quietWorldWith(t, Options{Recover: true}, 3)
+	all := w.notTerminated()
+	w.returnInBuild(t)
+	w.exactly(t, "the new data is archived", func() bool { return all[0].disk.data.empty() })
+	lose(all[1:]...)
+	w.advance(w.now + 5*time.Minute)
+	all[0].advises(t, ".archive on any node")
+}
