@@ -105,11 +105,11 @@ func (b *backupMaker) Backup(ctx context.Context, final bool) (agent.LastBackup,
 
 // uploadDespite uploads a snapshot although the newest backup cannot be read, for example because
 // backup.kms_key has changed. Otherwise this one file would prevent all later backups. It returns
-// the error unreadable if the last such upload was less than one interval ago. It also returns an
+// listErr if the last such upload was less than one interval ago. It also returns an
 // error if the new backup cannot be found, because no node could restore it.
-func (b *backupMaker) uploadDespite(ctx context.Context, unreadable error) (backup.Snapshot, error) {
+func (b *backupMaker) uploadDespite(ctx context.Context, listErr error) (backup.Snapshot, error) {
 	if last := b.uploadedDespite.Load(); last != nil && time.Since(*last) < b.every {
-		return backup.Snapshot{}, unreadable
+		return backup.Snapshot{}, listErr
 	}
 	s, err := b.upload(ctx, func(int64, int64) {})
 	if err != nil {

@@ -86,7 +86,7 @@ func (b *backupMaker) beforeStart(ctx context.Context) error {
 		err = b.store.Publish(ctx, s)
 	}
 	if err != nil {
-		return fmt.Errorf("start etcd: its last backup must no longer count as final, but the backup store cannot be changed: %w. "+
+		return fmt.Errorf("start etcd: cannot remove the mark \"final\" from the last backup: %w. "+
 			"To start etcd anyway, run: rm %s. If this node is then lost before its next backup, new nodes restore the old backup without a warning", err, b.finalFile)
 	}
 	return os.Remove(b.finalFile)

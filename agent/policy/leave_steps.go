@@ -35,8 +35,8 @@ func (l *leaver) underLock() Verdict {
 }
 
 // queuedSince returns when this node began to wait for the lock. The agent does not save this time.
-// After a restart, it assumes that the wait began at the latest when the wait for a replacement had
-// to end. Otherwise each restart would delay the removal by lifecycle.lock_timeout.
+// After a restart, it assumes that this wait began no later than the end of the wait for a
+// replacement. Otherwise each restart would delay the removal by lifecycle.lock_timeout.
 func (l *leaver) queuedSince() time.Time {
 	since := trackSince(l.next.QueuedSince, l.now, true)
 	if l.notice.Since.Before(l.v.Started) {

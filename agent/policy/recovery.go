@@ -87,7 +87,7 @@ func (p *pass) successor(r *Recovery) *Proposal {
 
 // knowsNoLeader reports whether this node's member runs and knows no leader. It also returns true
 // for a learner, which does not vote, but possibly has the newest data. If etcd does not show
-// whether it knows a leader, an operator decides that with the permission for the recovery.
+// whether it knows a leader, the result is true only after an operator has allowed the recovery.
 func (p *pass) knowsNoLeader() bool {
 	w, at := p.ownReport(), p.v.LocalEtcd.At
 	if p.hidesLeader() {
