@@ -35,6 +35,9 @@ type RestoreOptions struct {
 	// Name and PeerURL describe the member. If they are empty, they come from instance metadata or
 	// from etcd's unit.
 	Name, PeerURL string
+	// Unit and DataDir are etcd's unit and data directory on a machine without the agent. If they are
+	// empty, the restore finds them itself, or refuses.
+	Unit, DataDir string
 }
 
 // Restore is a planned restore of etcd on this node. PlanRestore prepares a new cluster from a
@@ -170,7 +173,7 @@ func (r *Restore) identifyInstance(ctx context.Context, rec policy.Record) error
 func (r *Restore) plan(ctx context.Context, path string, o RestoreOptions) error {
 	version := &units.EtcdVersion{Unit: r.cfg.Etcd.Unit, Command: r.cfg.Etcd.VersionCommand, Services: r.conn}
 	if installed, err := version.Version(ctx); err != nil {
-		return err
+		return fmt.Errorf("%w. For example, write this line to %s: etcd: {version_command: [/usr/bin/etcd, --version]}", err, config.DefaultPath)
 	} else if rebuild.Newer(r.Contents.Version, installed) {
 		return fmt.Errorf("the snapshot is from etcd %s, but etcd %s is installed: install the newer etcd first", r.Contents.Version, installed)
 	}
@@ -424,10 +427,24 @@ func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final 
 	case err != nil:
 		return false, err
 	case h.Cluster != want:
-		return true, fmt.Errorf("the data is restored in %s, but etcd uses another directory, and runs cluster %s instead of %s. Run '%s' now. Then set etcd.data_dir in %s to etcd's directory, and repeat this command with --other-cluster",
-			dir, h.Cluster, want, r.stopCommand(), config.DefaultPath)
+		return true, r.stopWrongCluster(ctx, h.Cluster)
 	case !h.Serves:
 		return false, errors.New("the member has no leader")
 	}
 	return true, nil
+}
+
+// stopWrongCluster stops an etcd that has started without the restored data, because clients must
+// not write to it. It returns an error that explains this.
+func (r *Restore) stopWrongCluster(ctx context.Context, started policy.ClusterID) error {
+	remedy := "repeat this command with --data-dir and --other-cluster"
+	if r.Managed {
+		remedy = "set etcd.data_dir in " + config.DefaultPath + ", and repeat this command with --other-cluster"
+	}
+	unlock, err := r.stop(ctx, func(string) {})
+	if err == nil {
+		unlock()
+	}
+	return errors.Join(fmt.Errorf("the data is restored in %s, but etcd uses another directory, and has started cluster %s. Keep etcd stopped. Find etcd's directory, then %s",
+		r.Job.Dirs.Data, started, remedy), err)
 }

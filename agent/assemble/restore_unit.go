@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -28,7 +29,7 @@ const (
 // identifyByUnit reads the member's name, URLs and data directory from etcd's unit. It is for
 // machines without the agent, which usually have no configuration file of quorumd either.
 func (r *Restore) identifyByUnit(ctx context.Context, o RestoreOptions) error {
-	s, err := r.findUnit(ctx)
+	s, err := r.findUnit(ctx, o.Unit)
 	if err != nil {
 		return err
 	}
@@ -54,24 +55,55 @@ func (r *Restore) identifyByUnit(ctx context.Context, o RestoreOptions) error {
 		return fmt.Errorf("%s does not set the member's name and peer URL: use --name and --peer-url", r.cfg.Etcd.Unit)
 	}
 	dirs, err := datadir.UnitDirs(s.Args, env)
-	if dirs.Data != "" && r.cfg.Etcd.DataDir == config.Default().Etcd.DataDir {
-		r.cfg.Etcd.DataDir = dirs.Data // etcd starts with this directory, even if it is empty now
+	if err != nil {
+		return err
 	}
+	err = r.chooseDataDir(o.DataDir, dirs.Data)
 	r.unit.cfg = r.cfg.Etcd
 	return err
 }
 
-// findUnit reads etcd's unit. If the default unit does not exist, it uses etcd.service.
-func (r *Restore) findUnit(ctx context.Context) (units.Service, error) {
-	s, err := r.conn.Service(ctx, r.cfg.Etcd.Unit)
-	if errors.Is(err, units.ErrNoUnit) && r.cfg.Etcd.Unit == config.Default().Etcd.Unit {
-		r.cfg.Etcd.Unit = distributionUnit
-		s, err = r.conn.Service(ctx, r.cfg.Etcd.Unit)
+// chooseDataDir sets the directory for the restored data. It prefers the operator's choice to the
+// directory in etcd's unit. It never guesses, because with a wrong directory, etcd would start an
+// empty cluster.
+func (r *Restore) chooseDataDir(option, ofUnit string) (err error) {
+	dir := &r.cfg.Etcd.DataDir
+	switch {
+	case option != "":
+		*dir, err = filepath.Abs(option)
+	case *dir != config.Default().Etcd.DataDir: // set in the configuration
+	case ofUnit != "":
+		*dir = ofUnit // etcd starts with this directory, even if it is empty now
+	default:
+		err = fmt.Errorf("%s does not set etcd's data directory with an absolute path: use --data-dir", r.cfg.Etcd.Unit)
 	}
-	if errors.Is(err, units.ErrNoUnit) {
-		err = fmt.Errorf("%w: find etcd's unit with \"systemctl list-unit-files '*etcd*'\", then set etcd.unit in %s, or QUORUMD_ETCD_UNIT", err, config.DefaultPath)
+	return err
+}
+
+// findUnit reads etcd's unit. If the operator has named no unit, it must be the default unit or
+// etcd.service. The other one must not exist, unless it is an alias.
+func (r *Restore) findUnit(ctx context.Context, option string) (found units.Service, err error) {
+	names := []string{cmp.Or(option, r.cfg.Etcd.Unit)}
+	if option == "" && r.cfg.Etcd.Unit == config.Default().Etcd.Unit {
+		names = append(names, distributionUnit)
 	}
-	return s, err
+	const remedy = "find etcd's unit with \"systemctl list-unit-files '*etcd*'\", and use --unit"
+	r.cfg.Etcd.Unit = ""
+	for _, name := range names {
+		switch s, err := r.conn.Service(ctx, name); {
+		case errors.Is(err, units.ErrNoUnit):
+		case err != nil:
+			return s, err
+		case r.cfg.Etcd.Unit == "":
+			found, r.cfg.Etcd.Unit = s, name
+		case !reflect.DeepEqual(s, found):
+			return s, fmt.Errorf("both %s exist: %s", strings.Join(names, " and "), remedy)
+		}
+	}
+	if r.cfg.Etcd.Unit == "" {
+		return found, fmt.Errorf("there is no unit %s: %s", strings.Join(names, " or "), remedy)
+	}
+	return found, nil
 }
 
 // checkWithoutAgent returns an error if the old cluster still serves, or could start again. Without

@@ -49,6 +49,8 @@ members yourself with 'etcdctl member add'.`,
 	f.BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
 	f.StringVar(&o.Name, "name", "", "name of the member on a machine without the agent (default: from etcd's unit)")
 	f.StringVar(&o.PeerURL, "peer-url", "", "peer URL of the member on a machine without the agent (default: from etcd's unit)")
+	f.StringVar(&o.Unit, "unit", "", "etcd's unit on a machine without the agent (default: etcd-member.service or etcd.service)")
+	f.StringVar(&o.DataDir, "data-dir", "", "etcd's data directory on a machine without the agent (default: from etcd's unit)")
 	f.DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time until etcd serves")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if join == (len(args) == 1) {
@@ -117,7 +119,10 @@ func (a *app) restore(ctx context.Context, o assemble.RestoreOptions, yes, asJSO
 	if r.Managed {
 		a.ui.say("On each other node with old data, run: systemctl enable quorumd; quorumd restore --join")
 	} else {
-		a.ui.say("On each other machine, move the old data away. Then add one member after the other: etcdctl member add NAME --peer-urls=URL --learner")
+		a.ui.say("Now add one member after the other:")
+		a.ui.say("  1. Run: etcdctl member add NAME --peer-urls=URL --learner")
+		a.ui.say("  2. On its machine, move the old data away, use the settings that step 1 prints, and enable and start etcd.")
+		a.ui.say("  3. Run: etcdctl member promote ID")
 	}
 	return err
 }

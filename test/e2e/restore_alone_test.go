@@ -60,7 +60,7 @@ func TestRestoreWithoutAgent(t *testing.T) {
 	one.run("systemctl stop etcd")
 	all[1].await("etcdctl get saved")
 	one.refuses(restore+" --others-stopped", "is healthy")
-	for _, m := range all[1:] {
+	for _, m := range all {
 		m.run("systemctl disable --now etcd")
 	}
 	one.refuses(restore, "may have the old data")
@@ -69,13 +69,14 @@ func TestRestoreWithoutAgent(t *testing.T) {
 	one.run(`rm -r /srv/etcd; printf '[Service]\nExecStart=/opt/bin/quorumd agent\n' >/etc/systemd/system/quorumd.service; systemctl daemon-reload`)
 	restored(one.run(restore+" --others-stopped"), "is healthy")
 
-	t.Log("a second member joins")
-	all[1].run(`mv /srv/etcd/data/member /root/old; echo ETCD_INITIAL_CLUSTER_STATE=existing >>/etc/default/etcd`)
-	all[1].run("echo ETCD_INITIAL_CLUSTER=" + initialCluster(all[:2]) + " >>/etc/default/etcd")
-	one.await("etcdctl member add " + all[1].Name() + " --learner --peer-urls=" + all[1].url(2380))
-	all[1].run("systemctl start --no-block etcd")
-	all[1].await("etcdctl get saved --consistency=s | grep -q yes")
-	all[1].run("systemctl stop etcd")
+	t.Log("the other members join")
+	for i, m := range all[1:] {
+		one.await("etcdctl member list | grep -q " + m.url(2380) + " || etcdctl member add " + m.Name() + " --learner --peer-urls=" + m.url(2380))
+		m.run("mv /srv/etcd/data/member /root/old; echo ETCD_INITIAL_CLUSTER_STATE=existing >>/etc/default/etcd")
+		m.run("echo ETCD_INITIAL_CLUSTER=" + initialCluster(all[:i+2]) + " >>/etc/default/etcd; systemctl enable --now etcd")
+		one.await("for id in $(etcdctl member list | grep 'true$' | cut -d, -f1); do etcdctl member promote $id; done")
+		m.await("etcdctl get saved | grep -q yes")
+	}
 
 	t.Log("etcd has a configuration file, a separate log and a password")
 	one.run(fmt.Sprintf(`printf '%%s\n' 'name: %s' 'data-dir: /srv/other/data' 'wal-dir: /srv/log/wal' 'listen-peer-urls: %s' 'initial-advertise-peer-urls: %[2]s' \
@@ -83,13 +84,23 @@ func TestRestoreWithoutAgent(t *testing.T) {
 	one.run("etcdctl user add root:secret; etcdctl auth enable; etcdctl --user root:secret snapshot save /root/snapshot.db")
 	one.run("echo DAEMON_ARGS=--config-file=/etc/etcd.yaml >/etc/default/etcd")
 	one.refuses(restore, "may be healthy")
-	one.run("systemctl stop etcd")
+	for _, m := range all {
+		m.run("systemctl stop etcd")
+	}
 	one.env += " ETCDCTL_USER=root:secret"
-	restored(one.run(restore), "cannot check etcd's health")
+	restored(one.run(restore+" --others-stopped"), "cannot check etcd's health")
 
 	t.Log("etcd does not start")
 	one.run("systemctl stop etcd; echo 'heartbeat-interval: wrong' >>/etc/etcd.yaml")
-	one.refuses(restore+" --other-cluster", "etcd has exited")
+	one.refuses(restore+" --other-cluster --others-stopped", "etcd has exited")
+
+	t.Log("the unit and the data directory are unclear")
+	one.run("sed -i '/^heartbeat/d; /^wal-dir/d; s,^data-dir.*,data-dir: srv/other/relative,' /etc/etcd.yaml; chown etcd /srv/other")
+	one.run(`printf '[Service]\nExecStart=/opt/bin/etcd\n' >/etc/systemd/system/etcd-member.service; systemctl daemon-reload`)
+	one.refuses(restore, "use --unit")
+	one.refuses(restore+" --unit etcd.service", "use --data-dir")
+	one.refuses(restore+" --unit etcd.service --data-dir /srv/wrong --others-stopped", "etcd uses another directory")
+	one.refuses("systemctl is-active etcd", "inactive")
 }
 
 // plainMachine is a machine on which an operator has installed etcd without quorumd's agent.
