@@ -64,6 +64,10 @@ func (p *pass) trackSpot() {
 		// An earlier process of the agent saw the notice and saved it. The saved time is wrong if the
 		// machine's clock was changed since then, so assume that the interruption is due now.
 		p.next.SpotSince = p.now.Add(-spotNotice)
+	case saved != nil && saved.Since.Before(p.v.Started) && p.now.Before(p.v.Started.Add(lifecycleStale)):
+		// The node was already leaving for another reason, so an earlier process possibly saw the notice
+		// without saving it.
+		p.next.SpotSince = p.now.Add(-spotNotice)
 	default:
 		p.next.SpotSince = p.now
 	}
