@@ -64,9 +64,9 @@ func (p *pass) trackSpot() {
 		// An earlier process of the agent saw the notice and saved it. The saved time is wrong if the
 		// machine's clock was changed since then, so assume that the interruption is due now.
 		p.next.SpotSince = p.now.Add(-spotNotice)
-	case saved != nil && saved.Since.Before(p.v.Started) && p.now.Before(p.v.Started.Add(lifecycleStale)):
-		// The node was already leaving for another reason, so an earlier process possibly saw the notice
-		// without saving it.
+	case p.now.Before(p.v.Started.Add(lifecycleStale)) && (saved != nil && saved.Since.Before(p.v.Started) || s.Value.Time.After(p.now.Add(spotNotice))):
+		// The notice is possibly older than this process. Either the node was already leaving, so that it
+		// has not saved the notice, or this machine's clock is certainly slow.
 		p.next.SpotSince = p.now.Add(-spotNotice)
 	default:
 		p.next.SpotSince = p.now
