@@ -224,7 +224,16 @@ func (l *leaver) releaseThenComplete(reason Reason) Verdict {
 		if l.deadlinePassed {
 			return l.completeHook(DeadlineExceeded)
 		}
-		return Verdict{Reason: LockUnavailable, Detail: l.v.Lock.Err}
+		// If the group is at zero, the last voter has possibly left, so the lock never responds again.
+		end := l.zeroUntil()
+		if !end.IsZero() && !l.now.Before(end) && l.v.Lock.Err != "" {
+			return l.completeHook(ScalingToZero)
+		}
+		ver := Verdict{Reason: LockUnavailable, Detail: l.v.Lock.Err}
+		if l.now.Before(end) {
+			ver.Recheck = end
+		}
+		return ver
 	}
 	if h, ok := l.ownLock(); ok {
 		// If the instance ends soon, do not retry for long, because the hook could expire. The
