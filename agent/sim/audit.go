@@ -128,6 +128,11 @@ var harmless = []func(difference) bool{
 		_, marks := x.partial.Action.(policy.MarkInProgress)
 		return removes && x.full.Concern == policy.ConcernLeave && (marks || x.reasonPartial == policy.MovingLeader || x.reasonPartial == policy.AcquiringLock)
 	},
+	// With all facts, a leaving node knows that its instance ends soon, and only waits for a new probe.
+	// Without the group, it uses the slot that it already holds to leave.
+	func(x difference) bool {
+		return x.without == policy.SourceGroup.String() && x.partial.Concern == policy.ConcernLeave && x.reasonPartial == policy.AcquiringLock && x.reasonFull == policy.HealthUnknown
+	},
 	// With all facts, this node waits for another healthy voter to leave first. If the health of
 	// that voter is unknown, this node counts that voter as down. It then removes its own member
 	// only if the remaining voters are still a quorum.

@@ -219,7 +219,8 @@ func (g *group) scheduleExpiry(i *item, h policy.Hook) {
 		// leaving takes several actions. The hook is also allowed to expire while the node takes
 		// part in a recovery, or if its disk belongs to another instance. Only an operator can
 		// decide what happens to such a disk.
-		foreign := m.disk.record.Instance != m.id && !m.disk.data.empty()
+		unclear := m.disk.record.Member == 0 && !m.w.hasLeader() // no member can say whose data it is
+		foreign := (m.disk.record.Instance != m.id || unclear) && !m.disk.data.empty()
 		last := m.w.lastVoter(m) || m.onlyVoterUntil > 0 && m.w.now-m.onlyVoterUntil < 5*time.Second || m.disk.record.Recovery.Open() || foreign
 		able := m.w.hadTimeForHook(m, i.opened, h.Timeout)
 		g.w.logf(m.id, "hook %s expires (the agent had time to complete it: %t, last voter: %t)", h.Name, able, last)

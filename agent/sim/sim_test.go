@@ -83,8 +83,8 @@ var knownSeeds = []uint64{
 // TestKnownSeeds runs the real policy on the seeds that have found a bug before.
 func TestKnownSeeds(t *testing.T) {
 	runSeeds(t, knownSeeds)
-	runSeedsWith(t, []uint64{960856}, Options{Recover: true})
-	runSeedsWith(t, []uint64{950356}, Options{Restore: true})
+	runSeedsWith(t, []uint64{960856, 962602, 963670}, Options{Recover: true})
+	runSeedsWith(t, []uint64{950356, 962045}, Options{Restore: true})
 }
 
 func seedsFrom(first uint64, n int) []uint64 {
