@@ -1,6 +1,7 @@
 package rebuild
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
 
@@ -79,7 +81,7 @@ func Interrupted(dirs datadir.Dirs) (*Job, error) { return workIn(dirs).savedJob
 
 func (j Job) run(ctx context.Context, report func(string)) error {
 	if j.CopyTo != "" {
-		return replay(ctx, j.Dirs, j.CopyTo, report)
+		return copyWhole(ctx, j.Dirs, j.CopyTo, report)
 	}
 	want, _, err := j.IDs()
 	if err != nil {
@@ -143,22 +145,8 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	if err := w.saveJob(j); err != nil {
 		return err
 	}
-	from := j.Snapshot
-	if from == "" {
-		if err := j.checkEnd(); err != nil {
-			return err
-		}
-		from = w.path(copyFile)
-		report("copying the database")
-		if err := replay(ctx, j.Dirs, from, report); err != nil {
-			return err
-		}
-	}
-	contents, err := Describe(ctx, from, true)
+	from, err := j.source(ctx)
 	if err != nil {
-		return err
-	}
-	if err := j.checkContents(contents); err != nil {
 		return err
 	}
 	report("writing the data of the new cluster")
@@ -167,15 +155,17 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 		log = filepath.Join(w.log, newDir)
 	}
 	err = snapshot.NewV3(zap.NewNop()).Restore(snapshot.RestoreConfig{
-		SnapshotPath: from, SkipHashCheck: j.Snapshot == "" || j.NoChecksum,
+		SnapshotPath: from.path, SkipHashCheck: j.Snapshot == "" || j.NoChecksum,
 		Name: j.Name, PeerURLs: []string{j.PeerURL}, InitialCluster: j.Name + "=" + j.PeerURL, InitialClusterToken: j.Token,
 		OutputDataDir: part, OutputWALDir: log,
-		RevisionBump: j.bump(ctx, contents.Revision), MarkCompacted: true,
 	})
 	if err != nil {
 		return err
 	}
-	if err := clearAlarms(filepath.Join(part, "member", "snap", "db")); err != nil {
+	if err := from.replay(ctx, databaseIn(part), report); err != nil {
+		return err
+	}
+	if err := j.finishDatabase(ctx, databaseIn(part)); err != nil {
 		return err
 	}
 	for _, root := range []string{part, log} {
@@ -203,24 +193,24 @@ func (j Job) checkEnd() error {
 		"If that is impossible, and another instance has the data, terminate this one", end, j.End)
 }
 
-// bump returns what to add to the revision of the new data. The data that is replaced can have a
-// much higher revision, for example if an operator restores a second snapshot. Clients have seen
-// that revision, so the new revision must be higher.
-func (j Job) bump(ctx context.Context, revision int64) uint64 {
-	// Ignore errors, because missing or damaged data is a reason to restore.
-	old, _ := Describe(ctx, j.database(), true)
-	return revisionBump + uint64(max(0, old.Revision-revision))
-}
-
-// database returns the path of the database in the data directory.
-func (j Job) database() string { return filepath.Join(j.Dirs.Data, "member", "snap", "db") }
-
-// clearAlarms removes the alarms of the old cluster's members. With an old NOSPACE alarm, the new
-// cluster would refuse all writes. If the new member also has too little space, it raises its own
-// alarm.
-func clearAlarms(path string) error {
+// finishDatabase checks the database of the new cluster, raises its revision, and removes the alarms
+// of the old cluster's members. With an old NOSPACE alarm, the new cluster would refuse all writes.
+// If the new member also has too little space, it raises its own alarm.
+func (j Job) finishDatabase(ctx context.Context, path string) error {
+	c, err := Describe(ctx, path, true)
+	if err != nil {
+		return err
+	}
+	if err := j.checkCorrupt(c); err != nil {
+		return err
+	}
+	// The data that is replaced can have a much higher revision, for example if an operator restores a
+	// second snapshot. Clients have seen that revision. Ignore errors, because missing or damaged data
+	// is a reason to restore.
+	old, _ := Describe(ctx, databaseIn(j.Dirs.Data), true)
 	be := backend.NewDefaultBackend(zap.NewNop(), path)
 	defer be.Close()
+	raiseRevision(be, max(c.Revision, old.Revision)+revisionBump)
 	store := schema.NewAlarmBackend(zap.NewNop(), be)
 	store.CreateAlarmBucket()
 	alarms, err := store.GetAllAlarms()
@@ -230,17 +220,42 @@ func clearAlarms(path string) error {
 	return err
 }
 
+// raiseRevision sets the revision of a database, and marks all earlier revisions as compacted. This
+// is what etcdutl's --bump-revision and --mark-compacted do. But etcdutl does it while it copies the
+// database, and the log must be applied before. So etcdutl would need a second copy.
+func raiseRevision(be backend.Backend, revision int64) {
+	tx := be.BatchTx()
+	tx.LockOutsideApply()
+	defer tx.Unlock()
+	tx.UnsafePut(schema.Key, mvcc.RevToBytes(mvcc.Revision{Main: revision}, mvcc.NewRevBytes()), []byte{})
+	mvcc.UnsafeSetScheduledCompact(tx, revision)
+}
+
 // ErrCorrupt means that etcd has raised a CORRUPT alarm for the data of this node.
 var ErrCorrupt = errors.New("etcd has raised a CORRUPT alarm for the data of this node, so the data can be wrong. " +
 	"If another instance has the data, terminate this one. If not, restore a backup on this node: quorumd restore FILE")
 
-// checkContents returns an error if the data is from a newer etcd than the etcd packages in this
-// program support, or if the data of this node's member is corrupt. It allows any snapshot, because
-// an operator has chosen it.
-func (j Job) checkContents(c Contents) error {
-	if Newer(c.Version, version.Version) {
-		return fmt.Errorf("the data is from etcd %s, but this quorumd only supports etcd up to %s: install a newer quorumd", c.Version, version.Version)
+// source returns the snapshot, or else the data in Dirs. It returns an error if the data is from a
+// newer etcd than the etcd packages in this program support.
+func (j Job) source(ctx context.Context) (s source, err error) {
+	if s.path = j.Snapshot; s.path == "" {
+		if err := j.checkEnd(); err != nil {
+			return s, err
+		}
+		if s, err = readSource(ctx, j.Dirs); err != nil {
+			return s, err
+		}
 	}
+	c, err := Describe(ctx, s.path, true)
+	if err == nil && Newer(c.Version, version.Version) {
+		err = fmt.Errorf("the data is from etcd %s, but this quorumd only supports etcd up to %s: install a newer quorumd", c.Version, version.Version)
+	}
+	return s, err
+}
+
+// checkCorrupt returns an error if the data of this node's member is corrupt. It allows any snapshot,
+// because the agents choose no corrupt backup on their own.
+func (j Job) checkCorrupt(c Contents) error {
 	if j.Snapshot != "" || len(c.Corrupt) == 0 {
 		return nil
 	}
@@ -261,18 +276,13 @@ func Newer(a, b string) bool {
 }
 
 // CheckSpace returns an error if there is too little disk space for Run. Run keeps the old data and
-// writes a copy of the database. Without a snapshot, it needs a second copy, to which it applies
-// the log.
+// writes a copy of the database.
 func (j Job) CheckSpace() error {
-	from, copies := j.Snapshot, int64(1)
-	if from == "" {
-		from, copies = j.database(), 2
-	}
-	info, err := os.Stat(from)
+	info, err := os.Stat(cmp.Or(j.Snapshot, databaseIn(j.Dirs.Data)))
 	if err != nil {
 		return err
 	}
-	if err := datadir.CheckSpace(j.Dirs.Data, copies*info.Size()+datadir.StartSpace); err != nil {
+	if err := datadir.CheckSpace(j.Dirs.Data, info.Size()+datadir.StartSpace); err != nil {
 		return err
 	}
 	if j.Dirs.WAL == "" {

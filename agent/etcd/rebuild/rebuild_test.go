@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
@@ -110,11 +111,18 @@ func TestRun(t *testing.T) {
 	}
 	job.End = last
 	must(t, Run(ctx, job, func(step string) { t.Log(step) }))
+	// With a higher index, etcd would skip the first entries of its new log.
+	if c, err := Describe(ctx, databaseIn(newest.Dir), true); err != nil || c.Applied != 1 {
+		t.Errorf("the new database has the raft index %d, error %v; want 1, where the new log ends", c.Applied, err)
+	}
 	cl.SetToken(job.Token)
 	newest.StartExisting(newest)
 	newest.WaitHealthy()
 	checkKeys(ctx, t, newest, want)
 	checkIDs(ctx, t, newest, job)
+	if _, err := client(t, newest).Get(ctx, "key-2", clientv3.WithRev(100)); !errors.Is(err, rpctypes.ErrCompacted) {
+		t.Errorf("a read at a revision of the old cluster returned the error %v, want %q", err, rpctypes.ErrCompacted)
+	}
 	checkJoin(ctx, t, cl, newest)
 }
 
@@ -256,8 +264,8 @@ func runAgain(t *testing.T, data, logs string) {
 		job := jobFor(m, fmt.Sprint("token-", step))
 		job.Dirs.WAL = logs
 		if err := runUntil(ctx, job, step); err == nil {
-			if step < 5 {
-				t.Errorf("Run succeeded after %d interruptions, want at least 4", step-1)
+			if step < 4 {
+				t.Errorf("Run succeeded after %d interruptions, want one for each of its 3 steps", step-1)
 			}
 			break
 		}

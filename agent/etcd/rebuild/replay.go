@@ -30,47 +30,69 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 )
 
-// replay copies a member's database to path, and applies the log entries that the database does not
-// contain yet. It also applies entries that are not marked as committed, because the leader may
-// have reported their success to clients.
-func replay(ctx context.Context, dirs datadir.Dirs, path string, report func(string)) error {
-	snapDir := filepath.Join(dirs.Data, "member", "snap")
-	if err := copyTo(ctx, path, filepath.Join(snapDir, "db")); err != nil {
-		return fmt.Errorf("copy the database: %w", err)
-	}
-	c, err := Describe(ctx, path, true)
+// source is the data from which a new cluster is made. The package only reads its files.
+type source struct {
+	path string // of the database or the snapshot
+	tail *tail  // the log entries that the database lacks, or nil if there are none
+}
+
+// readSource finds the database of a stopped member, and the log entries that it does not contain
+// yet. These include entries that are not marked as committed, because the leader may have reported
+// their success to clients.
+func readSource(ctx context.Context, dirs datadir.Dirs) (source, error) {
+	s := source{path: databaseIn(dirs.Data)}
+	c, err := Describe(ctx, s.path, true)
 	if err != nil {
-		return err
+		return s, err
 	}
 	tail, err := readTail(dirs, c.Applied)
 	if err != nil {
-		return fmt.Errorf("read etcd's log: %w", err)
+		return s, fmt.Errorf("read etcd's log: %w", err)
 	}
-	if s, ok := tail.end.receivedSnapshot(); ok && s.Index > tail.applied {
+	if received, ok := tail.end.receivedSnapshot(); ok && received.Index > tail.applied {
 		// etcd has received this snapshot from the leader, but was killed before it used the snapshot.
-		if err := copyTo(ctx, path, filepath.Join(snapDir, fmt.Sprintf("%016x.snap.db", s.Index))); err != nil {
-			return fmt.Errorf("copy the snapshot from the leader: %w", err)
+		s.path = filepath.Join(filepath.Dir(s.path), fmt.Sprintf("%016x.snap.db", received.Index))
+		if c, err = Describe(ctx, s.path, true); err != nil {
+			return s, err
 		}
-		if c, err = Describe(ctx, path, true); err != nil {
-			return err
-		}
-		tail.applied = max(s.Index, c.Applied)
+		tail.applied = max(received.Index, c.Applied)
 	}
-	if tail.end.position() != tail.end.last {
-		return nil // the snapshot from the leader has replaced all entries of the log
+	switch {
+	case tail.end.position() != tail.end.last: // the snapshot from the leader has replaced all entries
+	case tail.first > tail.applied+1:
+		return s, fmt.Errorf("etcd's log begins at entry %d, but the database ends at entry %d, so the entries between them are missing", tail.first, tail.applied)
+	case tail.missingEntries() > 0:
+		s.tail = tail
 	}
-	if tail.first > tail.applied+1 {
-		return fmt.Errorf("etcd's log begins at entry %d, but the database ends at entry %d, so the entries between them are missing", tail.first, tail.applied)
+	return s, nil
+}
+
+// databaseIn returns the path of the database in a data directory.
+func databaseIn(dataDir string) string { return filepath.Join(dataDir, "member", "snap", "db") }
+
+// replay applies the missing log entries to a copy of the database.
+func (s source) replay(ctx context.Context, copyPath string, report func(string)) error {
+	if s.tail == nil {
+		return nil // opening the database would need memory for every key
 	}
-	if tail.missingEntries() == 0 {
-		return nil // nothing to apply, and opening the database would need memory for every key
-	}
-	report(fmt.Sprintf("applying %d log entries that the database does not contain yet", tail.missingEntries()))
-	db, err := openDatabase(path)
+	report(fmt.Sprintf("applying %d log entries that the database does not contain yet", s.tail.missingEntries()))
+	db, err := openDatabase(copyPath)
 	if err != nil {
 		return err
 	}
-	return errors.Join(tail.apply(ctx, db), db.close())
+	return errors.Join(s.tail.apply(ctx, db), db.close())
+}
+
+// copyWhole writes a copy of a member's database that contains all entries of its log.
+func copyWhole(ctx context.Context, dirs datadir.Dirs, path string, report func(string)) error {
+	s, err := readSource(ctx, dirs)
+	if err != nil {
+		return err
+	}
+	if err := copyTo(ctx, path, s.path); err != nil {
+		return fmt.Errorf("copy the database: %w", err)
+	}
+	return s.replay(ctx, path, report)
 }
 
 // tail is the last part of a log, with all entries that are missing in the database. It can also
@@ -160,7 +182,7 @@ func openDatabase(path string) (*database, error) {
 	log := zap.NewNop()
 	cfg := backend.DefaultBackendConfig(log)
 	cfg.Path = path
-	cfg.UnsafeNoFsync = true // faster, and safe because this copy is discarded after a crash
+	cfg.UnsafeNoFsync = true // faster, and safe because a copy is synced before it is used
 	be := backend.New(cfg)
 	cluster := membership.NewCluster(log)
 	lessor := lease.NewLessor(log, be, cluster, lease.LessorConfig{})

@@ -26,7 +26,7 @@ type workDir struct {
 // The files in the work directory.
 const (
 	jobFile  = "job.json" // the job that creates the other files
-	copyFile = "db"       // copy of the old database
+	copyFile = "db"       // a copy of the old database, which only older versions of quorumd made
 	partDir  = "part"     // incomplete new data
 	newDir   = "new"      // complete new data
 )
