@@ -108,6 +108,9 @@ func (a *agent) takeEffect(c *call) {
 	if err == nil {
 		err = a.effect(c.act, c.reason, c.began)
 	}
+	if errors.Is(err, errUnhealthy) { // etcd refuses for some seconds after a member has connected
+		a.m.lastFailedCall = w.now
+	}
 	if c.detail = detail; c.err == nil {
 		c.err = err
 	}

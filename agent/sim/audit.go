@@ -162,6 +162,12 @@ var harmless = []func(difference) bool{
 		_, removes := x.full.Action.(policy.RemoveMember)
 		return removes && x.ofMembers() && x.partial.Concern == policy.ConcernLeave && x.reasonPartial == policy.ReleasingLock
 	},
+	// With all facts, a leaving node first deletes its saved member, because a new cluster has replaced
+	// the member's cluster. Without its data, it first stops the etcd of that member.
+	func(x difference) bool {
+		_, stops := x.partial.Action.(policy.StopEtcd)
+		return stops && x.partial.Concern == policy.ConcernLeave && x.reasonFull == policy.MemberRemoved
+	},
 	// At its deadline, a leaving node releases the lock even if it does not know whether etcd has
 	// stopped. Its member was already removed, so the cluster no longer needs this etcd.
 	func(x difference) bool {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -304,6 +305,10 @@ func (e ClusterIs) check(c *Checker, at time.Duration) {
 			learners++
 		}
 	}
+	// Forget released slots, because revisions occur again after a restore of old data.
+	maps.DeleteFunc(s.lockedSince, func(revision int64, _ time.Duration) bool {
+		return !slices.ContainsFunc(e.Holders, func(h policy.Holder) bool { return h.Revision == revision })
+	})
 	for _, h := range e.Holders {
 		if _, ok := s.lockedSince[h.Revision]; !ok {
 			s.lockedSince[h.Revision] = at

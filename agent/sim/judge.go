@@ -40,6 +40,9 @@ func (w *world) lossReason() string {
 	for _, e := range c.members {
 		for _, m := range w.notTerminated() {
 			holds := m.disk.data.member == e.id && m.disk.data.cluster == c.id && !m.disk.data.restored
+			if owner := m.disk.record.Instance; owner != "" && owner != m.id {
+				continue // only an operator can attach this volume to its own instance
+			}
 			pr := m.disk.record.Proposal
 			unstarted := e.client == "" && m.disk.record.Instance == m.id && m.disk.data.empty() && pr != nil && memberID(m.peerURL(), pr.Token()) == e.id
 			if !e.learner && (holds || unstarted) {

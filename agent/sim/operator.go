@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/policy"
@@ -105,7 +106,7 @@ func (w *world) actsAfterLoss() []string {
 		// instances can stay long, because the group terminates no instance while all its instances
 		// wait in their launch hooks.
 		leave, join := a.Reason(policy.ConcernLeave), a.Reason(policy.ConcernJoin)
-		unsettled := join == policy.AwaitCapacity && len(w.group.items) != w.group.desired
+		unsettled := join == policy.AwaitCapacity && slices.ContainsFunc(w.groups, func(g *group) bool { return len(g.items) != g.desired })
 		if !waits(leave, join, m.disk.data.empty()) && !unsettled {
 			out = append(out, fmt.Sprintf("%s (has data: %t) reports the reasons %s and %s", m.id, !m.disk.data.empty(), leave, join))
 		}

@@ -271,7 +271,10 @@ func (m *machine) reportGivingUp() {
 	is := GivesUp{Instance: m.id, Cluster: c.id, Voters: c.voters()}
 	for _, e := range c.members {
 		h := c.keeper(e)
-		if !e.learner && (h != nil || e.client == "") {
+		if h != nil && h.id != e.instance && c.w.machine(e.instance) != nil && c.w.machine(e.instance).terminatedAt > 0 {
+			continue // the guard never starts this copy of a terminated instance's disk
+		}
+		if !e.learner && (h != nil || c.mayStillStart(e)) {
 			is.Left++
 			others = others || h != m
 			together = together && h != nil && h.disk.record.Recovery.Open()
@@ -280,6 +283,14 @@ func (m *machine) reportGivingUp() {
 	if others && !together { // if no other voter is left, no other quorum can exist
 		m.w.report(is)
 	}
+}
+
+// mayStillStart reports whether a member has never served, but can still start. That is impossible
+// if it has already run on an instance that is terminated now.
+func (c *cluster) mayStillStart(e *member) bool {
+	return e.client == "" && !slices.ContainsFunc(c.w.machines, func(m *machine) bool {
+		return m.terminatedAt > 0 && m.disk.data.member == e.id && m.disk.data.cluster == c.id
+	})
 }
 
 // recoverable returns a survivor that should recover a lost cluster. It returns nil if recovery is
