@@ -27,8 +27,9 @@ type cluster struct {
 	// If wedged is true, etcd elects no leader until all voters have been down at the same time. If
 	// hopeless is also true, even a stop of all voters does not help.
 	wedged, hopeless bool
-	electionsSince   time.Duration // since when elections have been possible again
-	stuckRemovedAt   time.Duration // when a learner that could not catch up was last removed
+	electionsSince   time.Duration     // since when elections have been possible again
+	removedLearners  []policy.MemberID // the members that were learners when they were removed
+	stuckRemovedAt   time.Duration     // when a learner that could not catch up was last removed
 	// unsound has the times at which faulty voters were removed, see noteRemoval.
 	unsound []time.Duration
 

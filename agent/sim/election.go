@@ -2,6 +2,7 @@ package sim
 
 import (
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/policy"
@@ -26,6 +27,7 @@ func (a *agent) observeLocalEtcd(began time.Time) func() bool {
 		if m.etcd.linked >= 0 && c.leader != 0 {
 			p.Leader, p.LeaderID = policy.LeaderSeenSome, c.leaderKnownTo(m)
 		}
+		p.Learner = slices.Contains(c.removedLearners, m.disk.data.member) // it has not learned of its removal
 		if me := c.find(m.disk.data.member); me != nil {
 			p.Learner, p.Applied = me.learner, c.applied(m, me)
 			p.Committed = p.Applied

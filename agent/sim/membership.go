@@ -106,6 +106,9 @@ func (c *cluster) removable(id policy.MemberID) error {
 
 func (c *cluster) remove(id policy.MemberID) {
 	m, h := c.find(id), c.host(id)
+	if m.learner {
+		c.removedLearners = append(c.removedLearners, id)
+	}
 	if m.stuck || m.learner && h == nil {
 		c.stuckRemovedAt = c.w.now
 	}
