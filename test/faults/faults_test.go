@@ -55,10 +55,11 @@ type suite struct {
 }
 
 // TestMain allows all fleets to run in parallel, because start.Await already limits the number of
-// running fleets.
+// running fleets. The limit must be higher than the number of fleets, because a fleet counts while it
+// waits for the one before it.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if err := flag.Set("test.parallel", "64"); err != nil {
+	if err := flag.Set("test.parallel", "1000"); err != nil {
 		panic(err) // cannot happen, because package testing defines this flag
 	}
 	os.Exit(m.Run())
