@@ -188,10 +188,11 @@ var harmless = []func(difference) bool{
 	func(x difference) bool {
 		return x.ofPeer() && x.reasonFull == policy.MemberTerminating && x.reasonPartial == policy.PromotingLearner
 	},
-	// With all facts, the coordinator writes the group's tag before it promotes a learner. The
-	// promotion does not need the tag.
+	// With all facts, the coordinator first writes the group's tag or removes a stale lock. Then it
+	// promotes the learner, or removes it if it is stuck. These steps need neither the tag nor the lock.
 	func(x difference) bool {
-		return x.reasonFull == policy.WritingTag && x.reasonPartial == policy.PromotingLearner
+		return (x.reasonFull == policy.WritingTag || x.reasonFull == policy.RemovingStaleLock) &&
+			(x.reasonPartial == policy.PromotingLearner || x.reasonPartial == policy.LearnerStuck)
 	},
 	// A node that does not know about its Spot interruption tries to join instead of leaving. A
 	// joining node first archives data that is not its own, or removes its member if the member's
@@ -206,11 +207,6 @@ var harmless = []func(difference) bool{
 	// With all facts, the coordinator first removes the member of a terminated instance, and then the
 	// stale lock. The other order is safe, too.
 	func(x difference) bool { return x.reasonPartial == policy.RemovingStaleLock },
-	// With all facts, the coordinator first removes a stale lock, and then promotes a learner. The
-	// promotion needs no lock.
-	func(x difference) bool {
-		return x.reasonFull == policy.RemovingStaleLock && x.reasonPartial == policy.PromotingLearner
-	},
 	// With all facts, the agent first saves which reboot sources require the reboot. If the sources
 	// are unknown, it reboots only because an operator requested the reboot, and has nothing to
 	// save.
