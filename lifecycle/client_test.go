@@ -358,6 +358,21 @@ func TestDetachedInTag(t *testing.T) {
 	}
 }
 
+// TestReplaceTagWhileDetached checks that an instance that is detached during a recovery adds itself
+// to the tag. Otherwise its agent would not find the group after a restart, because its saved state
+// still names the lost cluster.
+func TestReplaceTagWhileDetached(t *testing.T) {
+	r := newRig(t, groupWithoutHooks(2))
+	r.ok(r.client.WriteTag(r.ctx, "c0ffee"))
+	r.ok(r.cloud.DetachInstances(group, []string{string(r.self)}, false))
+	r.ok(r.client.ReplaceTag(r.ctx, 0xc0ffee, 0xbeef))
+	_, restarted := r.newClients(func(c *lifecycle.ClientConfig) { c.Cluster = 0xc0ffee })
+	g, err := restarted.Group(r.ctx)
+	if want := "beef " + string(r.self); err != nil || g.TagValue() != want {
+		t.Errorf("Group after the agent restarted: got tag %q, error %v, want tag %q", g.TagValue(), err, want)
+	}
+}
+
 // TestEditedTag checks that additional spaces in the tag do not hide the cluster's id. Without an
 // id, new nodes would start an empty cluster.
 func TestEditedTag(t *testing.T) {

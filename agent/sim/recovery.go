@@ -119,6 +119,10 @@ func (a *agent) effectRecovery(act policy.Action) (detail string, err error) {
 		for _, g := range a.w.groups {
 			if g.tag == act.Old.String() || g.tag == "" {
 				g.tag = act.New.String()
+				// The AWS client adds its own instance to the tag if the instance is detached.
+				if g == a.ownGroup() && g.find(m.id) == nil && !slices.Contains(g.detached, m.id) {
+					g.detached = append(slices.Clone(g.detached), m.id)
+				}
 				g.changed()
 			}
 		}
