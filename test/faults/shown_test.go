@@ -145,6 +145,7 @@ type watcher struct {
 	clients  map[string]*clientv3.Client // by instance
 	voters   []*etcdserverpb.Member      // from the last member list
 	instance map[uint64]string           // instance id of each member
+	joined   map[string]bool             // groups that have had a voter, by name
 
 	mu    sync.Mutex
 	blind bool
@@ -153,7 +154,7 @@ type watcher struct {
 
 func watchStates(f *hosts.Fleet) *watcher {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &watcher{fleet: f, cancel: cancel, done: make(chan struct{}), clients: map[string]*clientv3.Client{}, instance: map[uint64]string{}}
+	s := &watcher{fleet: f, cancel: cancel, done: make(chan struct{}), clients: map[string]*clientv3.Client{}, instance: map[uint64]string{}, joined: map[string]bool{}}
 	go s.run(ctx)
 	return s
 }
@@ -284,6 +285,7 @@ func (s *watcher) state(ctx context.Context, serves map[uint64]bool) truth {
 		id := cmp.Or(s.instance[m.ID], m.Name)
 		inst, _ := s.fleet.Cloud.Instance(id)
 		exist = exist || inst.State == fakeaws.Running
+		s.joined[inst.Group] = true
 		if serves[m.ID] {
 			healthy++
 			through = s.clients[id]
@@ -292,8 +294,10 @@ func (s *watcher) state(ctx context.Context, serves map[uint64]bool) truth {
 		}
 	}
 	groups := s.fleet.Cloud.Groups()
+	newGroup := false
 	for _, g := range groups {
 		desired += g.Desired
+		newGroup = newGroup || len(groups) > 1 && g.Desired > 0 && !s.joined[g.Name]
 	}
 	slices.Sort(sick)
 	t := truth{unhealthy: strings.Join(sick, " "), suspended: len(groups) == 1 && cannotLaunch(groups[0])}
@@ -302,6 +306,10 @@ func (s *watcher) state(ctx context.Context, serves map[uint64]bool) truth {
 		return truth{}
 	case healthy == 0 || refusesWrites(ctx, through):
 		t.state = policy.ClusterDown
+	case healthy == len(s.voters) && newGroup:
+		// An idle cluster reads its groups only once a minute. So until a node of a new group has
+		// joined, the status may or may not count the capacity of that group.
+		return truth{}
 	case healthy == len(s.voters) && healthy >= desired:
 		t.state = policy.ClusterOK
 	case 2*(healthy-1) > len(s.voters):
