@@ -130,9 +130,7 @@ func (m *machine) replacementDue(waited time.Duration) bool {
 	g, staying, coming := m.group.together(), 0, false
 	for _, i := range g.Instances {
 		o := m.w.machine(i.ID)
-		// The agent of a terminating node reports the termination earlier than the group does. This
-		// node's agent has read that report if both agents ran at the same time.
-		if i.State.Terminating() || o.terminatingSince != 0 && (o.agent != nil || o.agentEnded > m.agentStarted) {
+		if i.State.Terminating() || m.knowsTerminating(o) {
 			continue
 		}
 		if _, e := o.voter(); e != nil {
@@ -142,6 +140,16 @@ func (m *machine) replacementDue(waited time.Duration) bool {
 		}
 	}
 	return staying < g.Desired && !g.LaunchSuspended && (coming || waited < m.w.cfg.NoReplacementAfter)
+}
+
+// knowsTerminating reports whether this node's agent must know that another node is terminating,
+// although the group does not show it yet. The other agent reports its termination, but agents read
+// only the reports of nodes that have a member. A node can remove its member between two such reads.
+func (m *machine) knowsTerminating(o *machine) bool {
+	if _, e := o.voter(); e == nil {
+		return m.agent != nil && m.agent.View.Peers[o.id].Value.Terminating
+	}
+	return o.terminatingSince != 0 && (o.agent != nil || o.agentEnded > m.agentStarted)
 }
 
 // DeadLearnerKept reports that the agents have not removed the learner of a terminated instance.
