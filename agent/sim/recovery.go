@@ -399,6 +399,10 @@ func (w *world) loseAllBut(n int) {
 		old.side, at = 1, w.between(10*time.Second, 5*time.Minute)
 		w.sidesChanged()
 		w.after(at+w.between(0, 5*time.Minute), func() { w.rejoin(old) })
+	} else if n == 1 && w.rng.IntN(3) == 0 {
+		// First the survivor's etcd hangs. Its agent then learns about writes that its log lacks.
+		w.pauseEtcd(old)
+		at = w.between(2*time.Second, 20*time.Second)
 	}
 	for _, m := range all[n:] {
 		w.after(at+w.between(0, 20*time.Second), m.terminate)
