@@ -293,6 +293,8 @@ func (p *pass) clusterTasks(hasAction bool) []Task {
 	}
 	if learning || p.promotedLately() {
 		tasks = append(tasks, WatchTagged{Every: 5 * time.Second})
+	} else if slices.ContainsFunc(p.list.Members, p.listedWithoutTag) {
+		tasks = append(tasks, WatchTagged{Every: 30 * time.Second})
 	}
 	if len(suspects) > 0 || learning || hasAction {
 		tasks = append(tasks, PollFast{})

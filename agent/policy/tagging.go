@@ -129,6 +129,14 @@ func (p *pass) isListed(id InstanceID) bool {
 	return slices.Contains(p.v.Group.Value.ownGroup().Detached, id)
 }
 
+// listedWithoutTag reports whether the group's tag lists the instance of this member, and the agent
+// has not seen the tag quorumd:member on that instance. The instance possibly got its tag after the
+// agent's last read. The group's tag then need not list it any longer.
+func (p *pass) listedWithoutTag(m Member) bool {
+	id := p.list.Instance(m)
+	return p.isListed(id) && p.v.Tagged.Value[id].Cluster != p.list.Cluster
+}
+
 // tagUnread reports whether the agent must read the tags again to know whether the instance of this
 // member has the tag quorumd:member. Until then, the member must not be promoted, and the group's
 // tag must keep all instances that it lists. Otherwise a member that was disconnected for a while

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -71,6 +72,28 @@ func TestUntaggedMemberListed(t *testing.T) {
 		v.Tagged = c.tagged
 		if _, d := Next(DefaultConfig(), State{UntaggedSince: t0.Add(-tagTimeout)}, v); d.Action != c.want {
 			t.Errorf("%s: got action %#v, want %#v", c.name, d.Action, c.want)
+		}
+	}
+}
+
+// TestListedVoterReadAgain checks a coordinator that has not promoted the voter that the group's tag
+// lists, for example because it became the leader later. It must read the tags of the instances
+// again. Otherwise the group's tag would list the instance for an hour after the instance got its tag.
+func TestListedVoterReadAgain(t *testing.T) {
+	for _, c := range []struct {
+		tagged []InstanceID
+		want   bool
+	}{{[]InstanceID{"i-1", "i-2"}, true}, {[]InstanceID{"i-1", "i-2", "i-3"}, false}} {
+		v := steady()
+		v.Group.Value.Detached = []InstanceID{"i-3"}
+		v.Tagged = membersOf(9, c.tagged...)
+		_, d := Next(DefaultConfig(), State{}, v)
+		got := slices.ContainsFunc(d.Tasks, func(task Task) bool {
+			w, ok := task.(WatchTagged)
+			return ok && w.Every <= time.Minute
+		})
+		if got != c.want {
+			t.Errorf("instances with the tag %v: got tasks %v, want a read of the tags within a minute: %t", c.tagged, d.Tasks, c.want)
 		}
 	}
 }
