@@ -137,3 +137,20 @@ func TestResumePaused(t *testing.T) {
 		}
 	}
 }
+
+// TestUnfinishedAttemptCounted checks a plan that ends before this node has done its part. In the
+// first round, nothing was restarted, so the attempt does not count. In the second round, it must
+// count. Otherwise the agents would repeat the first round forever if too few of them join the second.
+func TestUnfinishedAttemptCounted(t *testing.T) {
+	for round, want := range map[Round]int{OneByOne: 1, AllAtOnce: 2} {
+		v := stuckView(leaderless, leaderless, leaderless)
+		long := t0.Add(-time.Hour)
+		plan := RestartPlan{Cluster: 9, Attempt: 2, Round: round, Proposer: 1, At: long, Order: []MemberID{1, 2, 3}}
+		v.Record.Restart = &RestartAttempt{Plan: plan, Step: StepAgreed, By: v.Started, Since: long, Attempts: 2}
+		_, d := Next(DefaultConfig(), State{Leader: LeaderTracking{NoLeaderSince: long, RestartProgress: RestartProgress{Plan: plan.ID(), Since: long}}}, v)
+		w, _ := d.Action.(WriteRecord)
+		if e := w.Record.Restart; e == nil || e.Step != StepClosed || e.Attempts != want {
+			t.Errorf("round %d: got action %+v with the attempt %+v, want a closed plan and %d attempts", round, d.Action, e, want)
+		}
+	}
+}

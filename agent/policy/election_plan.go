@@ -248,8 +248,10 @@ func (p *pass) saveStep(e *RestartAttempt, s Step, why Reason, detail string) Ve
 	r, next := p.record(), *e
 	next.Step, next.By = s, p.v.Started
 	if s == StepClosed {
-		if next.Ended = p.now; e.Step == StepAgreed {
-			next.Attempts-- // do not count this attempt, because this node did not restart etcd
+		// Do not count an attempt in which this node did not restart etcd. If the attempt has reached its
+		// second round, the restarts of the first round have taken place, so it counts.
+		if next.Ended = p.now; e.Step == StepAgreed && e.Plan.Round == OneByOne {
+			next.Attempts--
 		}
 	}
 	r.Restart = &next
