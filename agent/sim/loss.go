@@ -102,14 +102,16 @@ func (m *machine) abandoned() bool {
 const noSuccessor = "no other node could have joined"
 
 // mayWait reports whether a terminating node is still allowed to wait. For a limited time, a node
-// waits for its replacement, or for another node that keeps the lock. If the node's agent does not
-// run, the other agents wait while the lock is held.
+// waits for its replacement, or for another node that keeps the lock. It waits until its deadline if
+// the remaining voters would have no quorum without the holder of the lock. If the node's agent does
+// not run, the other agents wait while the lock is held.
 func (m *machine) mayWait(c *cluster) bool {
 	if m.abandoned() {
 		return m.lockIsHeld(c)
 	}
 	cfg, waited := m.w.cfg, m.w.now-m.terminatingSince
-	return waited < cfg.ReplacementWait+cfg.LockWait && m.lockIsHeld(c) ||
+	holderNeeded := c.voters()-2 < policy.Quorum(c.voters()-1)
+	return (waited < cfg.ReplacementWait+cfg.LockWait || holderNeeded) && m.lockIsHeld(c) ||
 		waited < cfg.ReplacementWait && (m.replacementDue(waited) || m.noAWS || !m.w.awsSound(m.w.now))
 }
 
@@ -295,7 +297,7 @@ func (c *cluster) soundOthers(own *member, since time.Duration) (others, sound i
 // the last voter can leave. No node can join while a learner makes no progress, because etcd allows
 // only one learner.
 func (w *world) successor(c *cluster, since time.Duration) bool {
-	if c.stuckRemovedAt > since || slices.ContainsFunc(c.members, func(e *member) bool { return e.stuck || e.learner && c.host(e.id) == nil }) {
+	if c.electionsSince > since || c.stuckRemovedAt > since || slices.ContainsFunc(c.members, func(e *member) bool { return e.stuck || e.learner && c.host(e.id) == nil }) {
 		return false
 	}
 	return slices.ContainsFunc(w.notTerminated(), func(m *machine) bool {
