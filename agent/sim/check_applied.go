@@ -293,7 +293,9 @@ func (c *Checker) hasLeft(at time.Duration, e Applied, s *clusterSeen) {
 // its terminate hook without removing its member. Nodes do this if the group's desired capacity is
 // 0.
 func (c *Checker) groupEnds(at time.Duration, e Applied) {
-	if zero := c.group.zero; zero < 0 || at-zero < c.cfg.ZeroWait {
+	// The agent cannot know that the capacity has risen again since its last read of the group.
+	unseen := c.group.revived > 0 && c.group.revived > e.Began-c.cfg.FreshWithin
+	if zero := c.group.zero; !unseen && (zero < 0 || at-zero < c.cfg.ZeroWait) {
 		c.fail(at, EndsWithGroup, "%s ends the cluster, but the desired capacity has been 0 for less than %s", e.Instance, c.cfg.ZeroWait)
 	}
 	for _, s := range c.clusters {

@@ -201,6 +201,8 @@ type groupSeen struct {
 	terminating map[policy.InstanceID]time.Duration // when each instance began to terminate
 	// zero is when the desired capacity became 0. It is negative if the capacity is not 0.
 	zero time.Duration
+	// revived is when the desired capacity last rose after it had been 0 for Config.ZeroWait, or zero.
+	revived time.Duration
 }
 
 func (e GroupIs) check(c *Checker, at time.Duration) {
@@ -212,14 +214,16 @@ func (e GroupIs) check(c *Checker, at time.Duration) {
 		}
 		leaving[id] = since
 	}
-	zero := c.group.zero
+	zero, revived := c.group.zero, c.group.revived
 	switch {
+	case e.Desired > 0 && zero >= 0 && at-zero >= c.cfg.ZeroWait:
+		zero, revived = -1, at
 	case e.Desired > 0:
 		zero = -1
 	case zero < 0:
 		zero = at
 	}
-	c.group = groupSeen{e.Desired, leaving, zero}
+	c.group = groupSeen{e.Desired, leaving, zero, revived}
 	for _, s := range c.clusters {
 		c.countVoters(at, s)
 	}

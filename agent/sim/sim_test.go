@@ -84,7 +84,7 @@ var knownSeeds = []uint64{
 func TestKnownSeeds(t *testing.T) {
 	runSeeds(t, knownSeeds)
 	runSeedsWith(t, []uint64{856140, 856291, 856378, 960856, 962602, 963670, 970394, 970427, 970478, 972210, 972296, 972542, 974371}, Options{Recover: true})
-	runSeedsWith(t, []uint64{950356, 962045, 971351, 972773}, Options{Restore: true})
+	runSeedsWith(t, []uint64{857598, 950356, 962045, 971351, 972773}, Options{Restore: true})
 }
 
 func seedsFrom(first uint64, n int) []uint64 {
