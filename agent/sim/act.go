@@ -49,8 +49,8 @@ func (a *agent) begin(d policy.Decision) {
 		Instance: a.m.id, Action: act, Reason: reason, Member: a.m.disk.record.Member != 0,
 		LockKnown: lock.Fresh(a.m.clock(), w.cfg.FreshWithin),
 	})
-	if w.chance(w.faultRate(0.004)) {
-		a.m.restartAgent(w.between(time.Second, 15*time.Second))
+	if a.m.delays.chance(w.faultRate(0.004)) {
+		a.m.restartAgent(a.m.delays.between(time.Second, 15*time.Second))
 		return
 	}
 	effect, result, err := a.drawDelays(act)
@@ -60,7 +60,7 @@ func (a *agent) begin(d policy.Decision) {
 	c := &call{act: act, reason: reason, began: w.now, number: a.action, err: err}
 	w.after(effect, func() {
 		// A suspended machine sometimes sends the request only when it wakes up, long after the timeout.
-		if a.m.suspendedUntil > w.now && (isLocal(act) || w.chance(0.3)) {
+		if a.m.suspendedUntil > w.now && (isLocal(act) || a.m.delays.chance(0.3)) {
 			a.m.whenAwake(func() { a.takeEffect(c) })
 			return
 		}
@@ -114,11 +114,11 @@ func (a *agent) takeEffect(c *call) {
 	if c.detail = detail; c.err == nil {
 		c.err = err
 	}
-	if _, cluster := a.server(0); cluster != nil && w.chance(0.8) {
+	if _, cluster := a.server(0); cluster != nil && a.m.delays.chance(0.8) {
 		c.lock = cluster.readLock()
 	}
-	if w.chance(w.faultRate(0.004)) && a.m.agent == a {
-		a.m.restartAgent(w.between(time.Second, 15*time.Second))
+	if a.m.delays.chance(w.faultRate(0.004)) && a.m.agent == a {
+		a.m.restartAgent(a.m.delays.between(time.Second, 15*time.Second))
 	}
 }
 
@@ -137,29 +137,29 @@ func isLocal(act policy.Action) bool {
 // result (result), and whether that result is an error (err).
 func (a *agent) drawDelays(act policy.Action) (effect, result time.Duration, err error) {
 	w := a.w
-	effect = w.between(2*time.Millisecond, 60*time.Millisecond)
+	effect = a.m.delays.between(2*time.Millisecond, 60*time.Millisecond)
 	switch act.(type) {
 	case policy.StopEtcd, policy.RestartEtcd:
-		effect = w.between(50*time.Millisecond, 3*time.Second)
+		effect = a.m.delays.between(50*time.Millisecond, 3*time.Second)
 	}
 	if a.m.slow && !w.calm {
-		effect += w.between(0, 4*time.Second)
+		effect += a.m.delays.between(0, 4*time.Second)
 	}
-	result = effect + w.between(time.Millisecond, 20*time.Millisecond)
+	result = effect + a.m.delays.between(time.Millisecond, 20*time.Millisecond)
 	if isLocal(act) {
 		return effect, result, nil
 	}
-	switch p := w.rng.Float64(); {
+	switch p := a.m.delays.Float64(); {
 	case p < w.faultRate(0.03): // the request gets lost
 		err = errRefused
 		effect = 1000 * time.Hour
 	case p < w.faultRate(0.05): // the action takes effect, but the response gets lost
 		err = errRefused
 	case p < w.faultRate(0.08): // the action takes effect long after the agent's timeout
-		effect = w.between(actionTimeout, w.maxDelay(act))
+		effect = a.m.delays.between(actionTimeout, w.maxDelay(act))
 		result, err = actionTimeout, errTimeout
 	case p < w.faultRate(0.11):
-		effect += w.between(0, 9*time.Second)
+		effect += a.m.delays.between(0, 9*time.Second)
 		result = effect + time.Millisecond
 	}
 	if result > actionTimeout { // the result arrives after the agent's timeout
@@ -248,7 +248,7 @@ func (m *machine) effectLocal(act policy.Action, reason policy.Reason, applied f
 		m.w.report(is)
 		m.w.touch(policy.SourcePeers)
 	case policy.SaveSnapshot:
-		if m.w.chance(m.w.faultRate(0.2)) {
+		if m.delays.chance(m.w.faultRate(0.2)) {
 			return errRefused
 		}
 	case policy.StartEtcd:

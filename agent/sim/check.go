@@ -26,7 +26,8 @@ const (
 	// allowed to do the same if no data of the first cluster is left.
 	OneCluster Invariant = "OneCluster"
 	// RemovalJustified requires that agents remove a voter only if its instance is terminating or
-	// terminated, or if the voter has lost its data.
+	// terminated, or if the voter has lost its data. After a permanent loss of the quorum, the
+	// instance must be terminated.
 	RemovalJustified Invariant = "RemovalJustified"
 	// OneDisrupted requires that a healthy voter is disrupted only while its node holds the lock,
 	// marked as in progress.
@@ -73,8 +74,7 @@ const (
 	// an incompatible learner, but the agents must not promote this learner.
 	VersionsCompatible Invariant = "VersionsCompatible"
 	// QuietAfterLoss requires that the agents soon stop acting after a permanent loss of the
-	// quorum, and report why they wait. They are allowed to remove a voter only if its instance is
-	// terminated.
+	// quorum, and report why they wait.
 	QuietAfterLoss Invariant = "QuietAfterLoss"
 	// Converges requires that once the faults stop, the cluster becomes healthy and complete.
 	Converges Invariant = "Converges"
@@ -204,7 +204,12 @@ func NewChecker(cfg policy.Config) *Checker {
 // Violations returns all violations so far, oldest first.
 func (c *Checker) Violations() []Violation { return c.broken }
 
+// fail records a violation. A run continues after a violation of progress, so fail records only the
+// first one of each such invariant.
 func (c *Checker) fail(at time.Duration, inv Invariant, format string, args ...any) {
+	if inv.Class() == Progress && slices.ContainsFunc(c.broken, func(v Violation) bool { return v.Invariant == inv }) {
+		return
+	}
 	c.broken = append(c.broken, Violation{inv, at, fmt.Sprintf(format, args...)})
 }
 

@@ -132,7 +132,7 @@ func (c *Checker) removed(at time.Duration, e Applied, a policy.RemoveMember) {
 		return // the member was already removed, or is a learner
 	}
 	if c.lost && !c.instance(m.Instance).Terminated {
-		c.fail(at, QuietAfterLoss, "%s removed member %s of %s after the quorum was lost (%s)", e.Instance, a.Member, m.Instance, e.Reason)
+		c.fail(at, RemovalJustified, "%s removed member %s of %s after the quorum was lost (%s)", e.Instance, a.Member, m.Instance, e.Reason)
 	}
 	observed := e.Began - c.cfg.FreshWithin
 	c.removalJustified(at, e, m, s.promoted[a.Member] > observed)

@@ -282,7 +282,7 @@ func (c *cluster) settle() {
 	c.link(quorum)
 	if quorum && c.leader == 0 && !c.electing {
 		c.electing = true
-		c.w.after(c.w.between(time.Second, 2500*time.Millisecond), c.elect)
+		c.w.after(c.w.etcdDelays.between(time.Second, 2500*time.Millisecond), c.elect)
 	}
 	c.report()
 	c.w.touchEtcd()
@@ -330,7 +330,7 @@ func (c *cluster) link(quorum bool) {
 func (m *machine) stopRemoved(c *cluster) {
 	m.unlink(c)
 	gen := m.etcd.gen
-	c.w.after(c.w.between(0, time.Second), func() {
+	c.w.after(c.w.etcdDelays.between(0, time.Second), func() {
 		if m.etcd.gen == gen && m.etcd.running {
 			m.exit("removed")
 		}
@@ -372,7 +372,7 @@ func (m *machine) join(c *cluster, me *member) {
 		c.report()
 		c.w.touchEtcd()
 	}
-	c.w.after(c.w.between(50*time.Millisecond, joinsWithin), step)
+	c.w.after(c.w.etcdDelays.between(50*time.Millisecond, joinsWithin), step)
 }
 
 // elect chooses a new leader. A majority of the voters must be connected to the new leader, and
@@ -416,7 +416,7 @@ func (c *cluster) moveTo(id policy.MemberID) {
 	c.term++
 	for _, m := range c.members {
 		if h := c.host(m.id); h != nil && m.id != id && m.id != old {
-			late := c.w.between(0, 300*time.Millisecond)
+			late := c.w.etcdDelays.between(0, 300*time.Millisecond)
 			c.learnedAt[h] = c.w.now + late
 			c.w.after(late, c.w.touchEtcd)
 		}

@@ -69,7 +69,7 @@ func (w *world) defragment(m *machine) {
 		}
 	}
 	if m.disk.data.halfFree, m.disk.data.atQuota = false, false; m.etcd.running && !m.etcd.paused {
-		d := w.between(100*time.Millisecond, 20*time.Second)
+		d := m.delays.between(100*time.Millisecond, 20*time.Second)
 		m.defragUntil = w.now + d
 		w.block(m, d)
 	}

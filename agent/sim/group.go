@@ -12,6 +12,7 @@ import (
 // group is an auto scaling group, both its true state and what AWS shows.
 type group struct {
 	w       *world
+	delays  stream
 	name    string
 	ends    bool // the group is being deleted
 	desired int
@@ -41,7 +42,7 @@ type item struct {
 const groupARN = "arn:aws:autoscaling:eu-central-1:1:autoScalingGroup:1:autoScalingGroupName/"
 
 func newGroup(w *world, name string, desired int) *group {
-	g := &group{w: w, name: name, desired: desired}
+	g := &group{w: w, name: name, desired: desired, delays: newStream(w.opt.Seed, forGroup, uint64(len(name)))}
 	w.groups = append(w.groups, g)
 	hook := func(name string, t policy.Transition, timeout time.Duration) {
 		if timeout > 0 {
@@ -70,9 +71,9 @@ func (g *group) changed() {
 	sort.Slice(s.Instances, func(a, b int) bool { return s.Instances[a].ID < s.Instances[b].ID })
 	g.version++
 	v := g.version
-	lag := g.w.between(0, time.Second)
-	if g.w.chance(g.w.faultRate(g.w.plan.staleAWS)) {
-		lag = g.w.between(0, 40*time.Second)
+	lag := g.delays.between(0, time.Second)
+	if g.delays.chance(g.w.faultRate(g.w.plan.staleAWS)) {
+		lag = g.delays.between(0, 40*time.Second)
 	}
 	g.w.after(lag, func() {
 		if v <= g.shownVersion {
@@ -96,7 +97,7 @@ func (g *group) changed() {
 	})
 	if !g.tickScheduled {
 		g.tickScheduled = true
-		g.w.after(g.w.between(time.Second, 15*time.Second), g.tick)
+		g.w.after(g.delays.between(time.Second, 15*time.Second), g.tick)
 	}
 }
 
@@ -142,7 +143,7 @@ func (g *group) tick() {
 	case staying+leaving < g.desired && !g.suspended:
 		g.launch()
 	case staying > g.desired && len(in) > 0:
-		g.terminate(in[g.w.rng.IntN(len(in))])
+		g.terminate(in[g.delays.IntN(len(in))])
 	default:
 		return
 	}
@@ -163,10 +164,10 @@ func (g *group) launch() {
 // nextDisk returns the disk of a new instance. It is empty, or a copy of another instance's disk.
 func (g *group) nextDisk() *disk {
 	d := g.w.newDisk()
-	if !g.w.chance(g.w.faultRate(g.w.plan.cloned)) || len(g.items) == 0 {
+	if !g.delays.chance(g.w.faultRate(g.w.plan.cloned)) || len(g.items) == 0 {
 		return d
 	}
-	from := g.items[g.w.rng.IntN(len(g.items))].m
+	from := g.items[g.delays.IntN(len(g.items))].m
 	c := *from.disk
 	// Do not copy a member whose disk no agent has used yet. Nothing on this disk names its machine,
 	// so the copy looks exactly like a volume that an operator has moved.
@@ -184,7 +185,7 @@ func (g *group) nextDisk() *disk {
 func (g *group) enter(i *item) {
 	i.state = policy.StatePending
 	i.m.setTarget(policy.TargetInService)
-	g.w.after(g.w.between(time.Second, 10*time.Second), func() {
+	g.w.after(g.delays.between(time.Second, 10*time.Second), func() {
 		if i.state != policy.StatePending {
 			return
 		}
@@ -314,12 +315,12 @@ func (g *group) instanceTerminated(m *machine) {
 	}
 	switch {
 	case i.state == policy.StateTerminatingProceed || i.state == policy.StateTerminating:
-		g.w.after(g.w.between(0, 20*time.Second), func() {
+		g.w.after(g.delays.between(0, 20*time.Second), func() {
 			g.items = slices.DeleteFunc(g.items, func(o *item) bool { return o == i })
 			g.changed()
 		})
 	case !i.state.Terminating():
-		g.w.after(g.w.between(20*time.Second, 3*time.Minute), func() {
+		g.w.after(g.delays.between(20*time.Second, 3*time.Minute), func() {
 			g.terminate(i)
 			if i.state == policy.StateTerminating {
 				g.instanceTerminated(m)

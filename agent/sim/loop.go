@@ -146,7 +146,7 @@ func (a *agent) pass() {
 	if d.Action != nil && v.InFlight == nil {
 		a.begin(d)
 	} else if d.Action != nil {
-		a.w.check.fail(a.w.now, FewActions, "%s begins %s while another action is in progress", a.m.id, d.Action.Kind())
+		a.w.check.fail(a.w.now, OneAction, "%s begins %s while another action is in progress", a.m.id, d.Action.Kind())
 	}
 	a.setTimer(d)
 }

@@ -11,6 +11,7 @@ import (
 type machine struct {
 	w              *world
 	group          *group // the group that launched the machine
+	delays         stream // the stream for the delays and the failed calls of this machine
 	id             policy.InstanceID
 	ip             int       // the number from which the machine's address is computed
 	urls           [3]string // peer URL, client URL and IP address
@@ -99,18 +100,19 @@ func (m *machine) clock() time.Time { return epoch.Add(m.w.now + m.skew) }
 func (w *world) launch(g *group, d *disk) *machine {
 	n := len(w.machines) + 1
 	m := &machine{w: w, group: g, id: policy.InstanceID(fmt.Sprintf("i-%02d", n)), state: policy.InstancePending, disk: d, version: w.etcds.template}
+	m.delays = newStream(w.opt.Seed, forMachine, uint64(n))
 	m.ip = w.newAddress()
 	ip := fmt.Sprintf("10.0.%d.%d", m.ip/250, m.ip%250)
 	m.urls = [3]string{"https://" + ip + ":2380", "https://" + ip + ":2379", ip}
 	if w.plan.skewed {
-		m.skew = w.between(-10*time.Minute, 10*time.Minute)
+		m.skew = m.delays.between(-10*time.Minute, 10*time.Minute)
 	}
 	m.zone = w.emptiestZone()
 	w.machines = append(w.machines, m)
 	w.logf(m.id, "launched")
-	boot := w.between(5*time.Second, 40*time.Second)
-	if w.chance(w.plan.lateNodes) {
-		boot = w.between(time.Minute, 8*time.Minute)
+	boot := m.delays.between(5*time.Second, 40*time.Second)
+	if m.delays.chance(w.plan.lateNodes) {
+		boot = m.delays.between(time.Minute, 8*time.Minute)
 	}
 	w.after(boot, func() {
 		if m.state == policy.InstancePending {
@@ -167,9 +169,9 @@ func (m *machine) terminate() {
 	}
 	m.w.logf(m.id, "EC2 terminates it")
 	m.state = policy.InstanceShuttingDown
-	m.w.after(m.w.between(0, 10*time.Second), m.powerOff)
+	m.w.after(m.delays.between(0, 10*time.Second), m.powerOff)
 	m.w.touch(policy.SourceInstances, policy.SourceTagged)
-	m.w.after(m.w.between(10*time.Second, time.Minute), func() {
+	m.w.after(m.delays.between(10*time.Second, time.Minute), func() {
 		m.powerOff()
 		m.state, m.terminatedAt = policy.InstanceTerminated, m.w.now
 		m.watchRemoval()
@@ -205,7 +207,7 @@ func (m *machine) setTarget(t policy.Target) {
 	m.targets++
 	m.setTerminating(t.Terminates() || !m.spot.IsZero())
 	n := m.targets
-	m.w.after(m.w.between(0, 2*time.Second), func() {
+	m.w.after(m.delays.between(0, 2*time.Second), func() {
 		if n != m.targets {
 			return
 		}

@@ -36,8 +36,8 @@ func (c *cluster) add(instance policy.InstanceID, url string) error {
 			return errLearners
 		}
 	}
-	m := &member{id: policy.MemberID(c.w.rng.Uint64() | 1), url: url, learner: true, addedAt: c.w.now, catchUpTime: c.w.between(300*time.Millisecond, 40*time.Second)}
-	if c.w.chance(c.w.plan.stuckLearner) && !c.w.calm {
+	m := &member{id: policy.MemberID(c.w.etcdDelays.Uint64() | 1), url: url, learner: true, addedAt: c.w.now, catchUpTime: c.w.etcdDelays.between(300*time.Millisecond, 40*time.Second)}
+	if c.w.etcdDelays.chance(c.w.plan.stuckLearner) && !c.w.calm {
 		m.stuck = true
 	}
 	c.members = append(c.members, m)

@@ -139,7 +139,7 @@ func storeError[T any](f *policy.Fact[T], err error) bool {
 
 // aws reports whether a call to AWS succeeds.
 func (a *agent) aws() bool {
-	return !a.m.noAWS && !a.w.awsDown && !(a.w.throttled && a.w.chance(0.6))
+	return !a.m.noAWS && !a.w.awsDown && !(a.w.throttled && a.m.delays.chance(0.6))
 }
 
 func (a *agent) observeGroup(began time.Time) func() bool {
@@ -231,13 +231,13 @@ func (a *agent) server(excluded policy.MemberID) (*machine, *cluster) {
 		}
 		found = append(found, o)
 	}
-	if len(found) == 0 && own || own && a.w.chance(0.1) {
+	if len(found) == 0 && own || own && a.m.delays.chance(0.1) {
 		return a.m, a.m.cluster()
 	}
 	if len(found) == 0 {
 		return nil, nil
 	}
-	o := found[a.w.rng.IntN(len(found))]
+	o := found[a.m.delays.IntN(len(found))]
 	return o, o.cluster()
 }
 

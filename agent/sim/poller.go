@@ -185,9 +185,9 @@ func (a *agent) latency(s policy.Source) time.Duration {
 	case s == policy.SourceUnit || s == policy.SourceData || s == policy.SourceLocalEtcd:
 		return 0
 	case a.m.slow && !a.w.calm:
-		return a.w.between(10*time.Millisecond, 2*time.Second)
+		return a.m.delays.between(10*time.Millisecond, 2*time.Second)
 	case a.w.plan.latency:
-		return a.w.between(time.Millisecond, 100*time.Millisecond)
+		return a.m.delays.between(time.Millisecond, 100*time.Millisecond)
 	}
 	return 0
 }

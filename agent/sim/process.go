@@ -34,7 +34,7 @@ func (m *machine) startUnit(fresh bool, token string) {
 	m.etcd.gen++
 	gen := m.etcd.gen
 	m.setUnit("activating", "start")
-	m.w.after(m.w.between(200*time.Millisecond, 2*time.Second), func() {
+	m.w.after(m.delays.between(200*time.Millisecond, 2*time.Second), func() {
 		if m.on && m.etcd.gen == gen {
 			m.runEtcd()
 		}
@@ -47,13 +47,13 @@ func (m *machine) restartUnit() {
 	gen := m.etcd.gen
 	m.endProcess(policy.Unit{Load: "loaded", Active: "deactivating", Sub: "stop-sigterm", Job: true})
 	m.etcd.restarts = true
-	m.w.after(m.w.between(0, 2*time.Second), func() {
+	m.w.after(m.delays.between(0, 2*time.Second), func() {
 		if !m.on || m.etcd.gen != gen {
 			return
 		}
 		m.etcd.unit = policy.Unit{Load: "loaded", Active: "inactive", Sub: "dead", Job: true}
 		m.touchLocal()
-		m.w.after(m.w.between(0, time.Second), func() {
+		m.w.after(m.delays.between(0, time.Second), func() {
 			if m.on && m.etcd.gen == gen {
 				m.startUnit(false, "")
 			}

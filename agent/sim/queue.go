@@ -6,6 +6,7 @@ import "time"
 type event struct {
 	at  time.Duration
 	seq uint64 // the insertion order, for events at the same time
+	rng stream // the stream from which the function draws faults
 	run func()
 }
 
@@ -17,9 +18,9 @@ type queue struct {
 	seq  uint64
 }
 
-func (q *queue) push(at time.Duration, run func()) {
+func (q *queue) push(at time.Duration, rng stream, run func()) {
 	q.seq++
-	q.heap = append(q.heap, event{at, q.seq, run})
+	q.heap = append(q.heap, event{at, q.seq, rng, run})
 	for i := len(q.heap) - 1; i > 0; {
 		up := (i - 1) / 2
 		if !q.heap[i].before(q.heap[up]) {

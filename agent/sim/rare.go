@@ -239,7 +239,7 @@ func (w *world) mixAgents(_ *machine) {
 // address is that of a terminated instance.
 func (w *world) newAddress() int {
 	n := len(w.machines) + 1
-	if !w.reuse || !w.chance(0.7) {
+	if !w.reuse || !w.group.delays.chance(0.7) {
 		return n
 	}
 	for i, m := range slices.Backward(w.machines) {

@@ -104,7 +104,7 @@ func (m *machine) requestReboot() error {
 		return nil
 	}
 	m.recordReboot(s.knownNeeds)
-	m.goDown(m.w.between(time.Second, 30*time.Second))
+	m.goDown(m.delays.between(time.Second, 30*time.Second))
 	return nil
 }
 
@@ -167,14 +167,14 @@ func (m *machine) goDown(in time.Duration) {
 		m.powerOff()
 		if m.sys.dead && !m.w.calm {
 			m.w.logf(m.id, "does not boot again")
-			m.w.after(m.w.between(5*time.Minute, 40*time.Minute), func() {
+			m.w.after(m.delays.between(5*time.Minute, 40*time.Minute), func() {
 				if !m.on && !m.w.calm {
 					m.terminate() // EC2's status checks fail, or an operator terminates the instance
 				}
 			})
 			return
 		}
-		m.w.after(m.w.between(10*time.Second, 2*time.Minute), m.start)
+		m.w.after(m.delays.between(10*time.Second, 2*time.Minute), m.start)
 	})
 }
 
@@ -183,17 +183,17 @@ func (m *machine) goDown(in time.Duration) {
 func (m *machine) booted() {
 	s := &m.sys
 	if s.update && s.release == s.bad {
-		m.repeatNeed(m.w.between(time.Minute, 2*time.Hour), func() { s.update = true })
+		m.repeatNeed(m.delays.between(time.Minute, 2*time.Hour), func() { s.update = true })
 	}
 	if s.sentinel {
 		s.sentinel = false
-		m.repeatNeed(m.w.between(0, time.Minute), func() { s.sentinel = s.sentinelCause != "" })
+		m.repeatNeed(m.delays.between(0, time.Minute), func() { s.sentinel = s.sentinelCause != "" })
 	}
 	s.update, s.user, s.blocked, s.shuttingDown, s.rebootStalled = false, false, false, false, false
 	s.event, s.refusedAt = "", 0
-	if !m.w.calm && m.w.chance(m.w.faultRate(0.1)) {
+	if !m.w.calm && m.delays.chance(m.w.faultRate(0.1)) {
 		s.down = true
-		m.w.after(m.w.between(time.Minute, 20*time.Minute), func() { s.down = false; m.sysChanged() })
+		m.w.after(m.delays.between(time.Minute, 20*time.Minute), func() { s.down = false; m.sysChanged() })
 	}
 	if m.w.plan.fleetlock {
 		m.startClient()
@@ -228,14 +228,14 @@ func (m *machine) startClient() {
 	c := &client{m: m, on: true}
 	m.sys.client = c
 	first := c.sendSteadyState
-	if !m.w.calm && m.w.chance(m.w.faultRate(0.1)) {
+	if !m.w.calm && m.delays.chance(m.w.faultRate(0.1)) {
 		// This client is faulty. It requests the lock for the next update before it has released the lock
 		// of the last reboot.
 		m.sys.update = true
 		m.sysChanged()
 		first = c.checkUpdate
 	}
-	c.runAfter(m.w.between(5*time.Second, time.Minute), first)
+	c.runAfter(m.delays.between(5*time.Second, time.Minute), first)
 }
 
 // runAfter runs the next step after a delay, if the client still runs in this boot.
@@ -255,9 +255,9 @@ func (c *client) sendSteadyState() {
 	c.m.w.report(StaysUp{Instance: c.m.id})
 	c.request(policy.SteadyState, func(ok bool) {
 		if ok {
-			c.runAfter(c.m.w.between(10*time.Second, 2*time.Minute), c.checkUpdate)
+			c.runAfter(c.m.delays.between(10*time.Second, 2*time.Minute), c.checkUpdate)
 		} else {
-			c.runAfter(c.m.w.between(20*time.Second, 3*time.Minute), c.sendSteadyState)
+			c.runAfter(c.m.delays.between(20*time.Second, 3*time.Minute), c.sendSteadyState)
 		}
 	})
 }
@@ -265,12 +265,12 @@ func (c *client) sendSteadyState() {
 // checkUpdate requests the lock if an update is installed.
 func (c *client) checkUpdate() {
 	if !c.m.sys.update {
-		c.runAfter(c.m.w.between(time.Minute, 10*time.Minute), c.checkUpdate)
+		c.runAfter(c.m.delays.between(time.Minute, 10*time.Minute), c.checkUpdate)
 		return
 	}
 	c.request(policy.PreReboot, func(ok bool) {
 		if !ok {
-			c.runAfter(c.m.w.between(time.Minute, 6*time.Minute), c.checkUpdate)
+			c.runAfter(c.m.delays.between(time.Minute, 6*time.Minute), c.checkUpdate)
 			return
 		}
 		c.m.logf("its FleetLock client has the lock")
@@ -278,10 +278,10 @@ func (c *client) checkUpdate() {
 		c.m.w.report(RebootAllowed{Instance: c.m.id, Boot: c.m.bootID()})
 		// The client waits until the user has logged out, and then repeats the request.
 		if c.m.sys.user {
-			c.runAfter(c.m.w.between(time.Minute, 6*time.Minute), c.checkUpdate)
+			c.runAfter(c.m.delays.between(time.Minute, 6*time.Minute), c.checkUpdate)
 			return
 		}
-		c.runAfter(c.m.w.between(0, 20*time.Second), func() { c.m.goDown(c.m.w.between(time.Second, 20*time.Second)) })
+		c.runAfter(c.m.delays.between(0, 20*time.Second), func() { c.m.goDown(c.m.delays.between(time.Second, 20*time.Second)) })
 	})
 }
 

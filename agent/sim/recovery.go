@@ -77,9 +77,9 @@ func (m *machine) setTag(id policy.ClusterID) {
 	m.tag.value = id
 	m.tag.version++
 	version := m.tag.version
-	lag := m.w.between(0, time.Second)
-	if m.w.chance(m.w.faultRate(m.w.plan.staleAWS)) {
-		lag = m.w.between(0, 12*time.Second)
+	lag := m.delays.between(0, time.Second)
+	if m.delays.chance(m.w.faultRate(m.w.plan.staleAWS)) {
+		lag = m.delays.between(0, 12*time.Second)
 	}
 	m.w.after(lag, func() {
 		if m.tag.version == version {

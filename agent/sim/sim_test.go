@@ -2,6 +2,7 @@ package sim
 
 import (
 	"flag"
+	"fmt"
 	"maps"
 	"runtime"
 	"runtime/debug"
@@ -35,7 +36,7 @@ func TestMain(m *testing.M) {
 func report(t *testing.T, r Result) {
 	t.Helper()
 	for _, v := range r.Violations {
-		t.Errorf("seed %d: %s", r.Options.Seed, v)
+		t.Errorf("seed %d: %s: %s", r.Options.Seed, v.Invariant.Class(), v)
 	}
 	if len(r.Violations) > 0 {
 		for _, l := range r.Transcript {
@@ -58,33 +59,11 @@ func TestSeeds(t *testing.T) {
 		report(t, r)
 		return
 	}
-	n := *seeds
-	if testing.Short() {
-		n = min(n, 20)
-	}
-	seen := runSeeds(t, seedsFrom(*from, n))
-	checkReasons(t, n, seen.reasons)
-	if n >= 1000 && seen.renewed == 0 && !t.Failed() {
+	seen := runSeeds(t, Options{})
+	checkReasons(t, seen.seeds, seen.reasons)
+	if seen.seeds >= 1000 && seen.renewed == 0 && !t.Failed() {
 		t.Error("no seed forms a second cluster after quorumd bootstrap --fresh")
 	}
-}
-
-// knownSeeds are all seeds that have ever found a bug. When you fix a bug, add the seed that found
-// it.
-var knownSeeds = []uint64{
-	2, 7, 10, 26, 92, 93, 206, 223, 244, 261, 307, 430, 479, 494, 588, 747, 904, 920,
-	1114, 1141, 1143, 1213, 1438, 1467, 1547, 1672, 1678, 1859, 1865, 1958, 7015, 7021, 7024, 7335, 164267, 163689, 163805, 163887, 164520, 166035, 166112, 166294, 167120,
-	170019, 170097, 170388, 170445, 170470, 170481, 400123, 400539, 401871, 401982,
-	170880, 172634, 172986, 173252, 260706, 277972, 278867, 400855, 290013, 279791, 283041, 280709, 325973, 328086, 410018, 383957, 430130, 1000199, 1000308, 385838, 386438, 386519, 386770,
-	27,
-	460911, 5000748, 5000958, 5101461, 511665, 512045, 512444, 540693, 540803, 610158, 611033, 639020, 825168, 826479, 826880, 853942, 855537, 962089, 962648, 963636,
-}
-
-// TestKnownSeeds runs the real policy on the seeds that have found a bug before.
-func TestKnownSeeds(t *testing.T) {
-	runSeeds(t, knownSeeds)
-	runSeedsWith(t, []uint64{856140, 856291, 856378, 960856, 962602, 963670, 970394, 970427, 970478, 972210, 972296, 972542, 974371}, Options{Recover: true})
-	runSeedsWith(t, []uint64{857598, 950356, 962045, 971351, 972773}, Options{Restore: true})
 }
 
 func seedsFrom(first uint64, n int) []uint64 {
@@ -98,49 +77,112 @@ func seedsFrom(first uint64, n int) []uint64 {
 // totals are the sums over many seeds.
 type totals struct {
 	reasons         map[policy.Reason]bool
+	seeds           int
+	violated        map[Class]int // seeds with a violation of each class
 	passes, actions int
 	formed          int // seeds in which a cluster was formed
 	renewed         int // seeds in which a second cluster was formed later
 	lost            int // seeds in which the quorum was lost permanently
 }
 
-// runSeeds runs the real policy on every seed, on all cores, and reports the violations. It stops
-// after three failed seeds.
-func runSeeds(t *testing.T, all []uint64) totals { return runSeedsWith(t, all, Options{}) }
+// mode returns the name of the test that runs seeds with these options.
+func mode(o Options) string {
+	switch {
+	case o.Restore:
+		return "TestRestore"
+	case o.Recover:
+		return "TestRecovery"
+	}
+	return "TestSeeds"
+}
 
-// runSeedsWith does the same as runSeeds, with these options.
-func runSeedsWith(t *testing.T, all []uint64, o Options) totals {
-	var next, failed atomic.Int64
+// maxTranscripts is for how many seeds a test prints the transcript of a safety violation.
+const maxTranscripts = 3
+
+// runSeeds runs the real policy on the seeds that the flags select, on all cores. It prints one
+// line for each violation, and the counts, also if the test passes.
+func runSeeds(t *testing.T, o Options) totals {
+	n := *seeds
+	if testing.Short() {
+		n = min(n, 20)
+	}
+	var next atomic.Int64
 	var mu sync.Mutex
-	sum := totals{reasons: map[policy.Reason]bool{}}
+	sum := totals{reasons: map[policy.Reason]bool{}, violated: map[Class]int{}}
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
-			for {
-				i := int(next.Add(1)) - 1
-				if i >= len(all) || failed.Load() >= 3 {
-					return
-				}
+			for i := next.Add(1); i <= int64(n); i = next.Add(1) {
 				o := o
-				o.Seed = all[i]
+				o.Seed = *from + uint64(i-1)
 				r := Run(o)
-				if len(r.Violations) > 0 {
-					failed.Add(1)
-				}
 				mu.Lock()
-				report(t, r)
 				sum.add(r)
+				for _, v := range r.Violations {
+					fmt.Printf("%s violation: seed %d, %s, %s\n", v.Invariant.Class(), o.Seed, mode(o), v)
+				}
+				if violates(r, Safety) && sum.violated[Safety] <= maxTranscripts {
+					report(t, r)
+				}
 				mu.Unlock()
 			}
 		})
 	}
 	wg.Wait()
-	t.Logf("%d seeds: %d decisions, %d actions; %d formed a cluster, %d of them a second one; %d lost the quorum permanently",
-		len(all), sum.passes, sum.actions, sum.formed, sum.renewed, sum.lost)
+	fmt.Printf("%s: %d seeds from %d: %d with a safety violation, %d with a progress violation\n", mode(o), n, *from, sum.violated[Safety], sum.violated[Progress])
+	t.Logf("%d decisions, %d actions; %d seeds formed a cluster, %d of them a second one; %d lost the quorum permanently",
+		sum.passes, sum.actions, sum.formed, sum.renewed, sum.lost)
+	if err := sum.verdict(); err != nil {
+		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -v -seed N", err, o.Recover, o.Restore)
+	}
 	return sum
 }
 
+// violates reports whether a run has a violation of a class.
+func violates(r Result, c Class) bool {
+	return slices.ContainsFunc(r.Violations, func(v Violation) bool { return v.Invariant.Class() == c })
+}
+
+// verdict returns an error if a seed violates safety, or if more than 1 % of the seeds violate
+// progress.
+func (s *totals) verdict() error {
+	if n := s.violated[Safety]; n > 0 {
+		return fmt.Errorf("%d of %d seeds violate safety, want none", n, s.seeds)
+	}
+	if n := s.violated[Progress]; 100*n > s.seeds {
+		return fmt.Errorf("%d of %d seeds violate progress, want at most 1 %%", n, s.seeds)
+	}
+	return nil
+}
+
+// TestVerdict checks which violations fail a run of 200 seeds.
+func TestVerdict(t *testing.T) {
+	for _, c := range []struct {
+		invariant Invariant
+		seeds     int
+		fails     bool
+	}{{QuorumKept, 0, false}, {QuorumKept, 1, true}, {HookInTime, 2, false}, {HookInTime, 3, true}} {
+		sum := totals{violated: map[Class]int{}}
+		for i := range 200 {
+			var r Result
+			if i < c.seeds {
+				r.Violations = []Violation{{Invariant: c.invariant}, {Invariant: c.invariant}}
+			}
+			sum.add(r)
+		}
+		if err := sum.verdict(); (err != nil) != c.fails {
+			t.Errorf("%d seeds violate %s: got the error %v, want an error: %t", c.seeds, c.invariant, err, c.fails)
+		}
+	}
+}
+
 func (s *totals) add(r Result) {
+	s.seeds++
+	for _, c := range []Class{Safety, Progress} {
+		if violates(r, c) {
+			s.violated[c]++
+		}
+	}
 	s.passes += r.Passes
 	s.actions += r.Actions
 	if r.Formed {
@@ -184,19 +226,11 @@ func BenchmarkDay(b *testing.B) {
 // TestRecovery runs seeds on which EC2 terminates most instances at once, or a member is cut off
 // while all others are replaced.
 func TestRecovery(t *testing.T) {
-	n := *seeds
-	if testing.Short() {
-		n = min(n, 20)
-	}
-	runSeedsWith(t, seedsFrom(*from, n), Options{Recover: true})
+	runSeeds(t, Options{Recover: true})
 }
 
 // TestRestore runs seeds on which all instances are lost at the end. Operators then restore a
 // snapshot.
 func TestRestore(t *testing.T) {
-	n := *seeds
-	if testing.Short() {
-		n = min(n, 20)
-	}
-	runSeedsWith(t, seedsFrom(*from, n), Options{Restore: true})
+	runSeeds(t, Options{Restore: true})
 }

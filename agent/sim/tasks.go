@@ -20,7 +20,7 @@ func (a *agent) apply(w core.Work) {
 		case policy.Heartbeat:
 			a.w.after(0, func() { a.heartbeat(d, runs) })
 		case policy.KeepQueued:
-			a.w.after(a.w.between(5*time.Millisecond, 50*time.Millisecond), func() { a.keepQueued(d, runs) })
+			a.w.after(a.m.delays.between(5*time.Millisecond, 50*time.Millisecond), func() { a.keepQueued(d, runs) })
 		case policy.RunScripts:
 			a.runScripts(d, runs)
 		case policy.Backup:
@@ -55,7 +55,7 @@ func (a *agent) heartbeat(d policy.Heartbeat, runs func() bool) {
 	if a.aws() {
 		err = a.m.group.heartbeat(a.m)
 	}
-	a.w.after(a.w.between(5*time.Millisecond, 100*time.Millisecond), func() {
+	a.w.after(a.m.delays.between(5*time.Millisecond, 100*time.Millisecond), func() {
 		if runs() {
 			r := a.RecordOutcome(policy.HeartbeatKey(d.Hook), began, a.m.clock(), "", err)
 			a.schedulePass()
@@ -86,9 +86,9 @@ func (a *agent) keepQueued(d policy.KeepQueued, runs func() bool) {
 
 func (a *agent) runScripts(d policy.RunScripts, runs func() bool) {
 	began := a.m.clock()
-	took := a.w.between(50*time.Millisecond, 2*time.Second)
-	if a.w.chance(a.w.faultRate(0.1)) {
-		took = a.w.between(time.Minute, 10*time.Minute)
+	took := a.m.delays.between(50*time.Millisecond, 2*time.Second)
+	if a.m.delays.chance(a.w.faultRate(0.1)) {
+		took = a.m.delays.between(time.Minute, 10*time.Minute)
 	}
 	a.w.after(took, func() {
 		if !runs() {

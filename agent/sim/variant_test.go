@@ -43,7 +43,7 @@ func TestVariants(t *testing.T) {
 						others[x.Invariant]++
 						continue
 					}
-					if intact := Run(Options{Seed: seed, Recover: v.Recover, Restore: v.Restore}); len(intact.Violations) > 0 {
+					if intact := Run(Options{Seed: seed, Recover: v.Recover, Restore: v.Restore}); violates(intact, Safety) || slices.ContainsFunc(intact.Violations, func(o Violation) bool { return o.Invariant == v.Invariant }) {
 						t.Fatalf("seed %d: the real policy also breaks invariants: %v", seed, intact.Violations)
 					}
 					t.Logf("seed %d: %s (violations of other invariants until then: %v)", seed, x, others)

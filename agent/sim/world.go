@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -60,7 +59,9 @@ func Run(o Options) Result {
 		o.Audit = 97
 	}
 	w := newWorld(o)
+	w.planning = true
 	w.scenario()
+	w.planning = false
 	w.run(o.Length + o.Quiet)
 	return w.result()
 }
@@ -68,13 +69,19 @@ func Run(o Options) Result {
 // world is the whole simulation.
 type world struct {
 	opt   Options
-	rng   *rand.Rand
 	now   time.Duration // the virtual time
 	queue queue
 	cfg   policy.Config
 	plan  plan
 	etcds versions // the etcd version of new instances
 	old   existing // on some seeds, a cluster that existed before quorumd was installed
+
+	// rng is the stream of the fault that has scheduled the current event. While planning is true,
+	// each scheduled event begins a stream of its own.
+	rng      stream
+	planning bool
+	// etcdDelays is the stream for elections and replication.
+	etcdDelays stream
 
 	group  *group   // the current group
 	groups []*group // all groups, including one that is being deleted
@@ -126,11 +133,12 @@ const keptLines = 400
 // newWorld creates the world of a seed. Nothing happens in it until run or advance is called.
 func newWorld(o Options) *world {
 	w := &world{
-		opt:     o,
-		rng:     rand.New(rand.NewPCG(o.Seed, 0x71756f72756d64)),
-		cfg:     policy.DefaultConfig(),
-		decide:  policy.Next,
-		reasons: make(map[policy.Reason]bool),
+		opt:        o,
+		rng:        newStream(o.Seed, forPlan, 0),
+		etcdDelays: newStream(o.Seed, forEtcd, 0),
+		cfg:        policy.DefaultConfig(),
+		decide:     policy.Next,
+		reasons:    make(map[policy.Reason]bool),
 	}
 	if v := o.Variant; v != nil {
 		w.opt.Recover, w.opt.Restore = o.Recover || v.Recover, o.Restore || v.Restore
@@ -157,7 +165,13 @@ func newWorld(o Options) *world {
 var epoch = time.Date(2026, 11, 22, 0, 0, 0, 0, time.UTC)
 
 // at runs a function at a given virtual time. after runs a function after a delay.
-func (w *world) at(t time.Duration, f func()) { w.queue.push(max(t, w.now), f) }
+func (w *world) at(t time.Duration, f func()) {
+	rng := w.rng
+	if w.planning {
+		rng = newStream(w.opt.Seed, forFault, uint64(t))
+	}
+	w.queue.push(max(t, w.now), rng, f)
+}
 
 func (w *world) after(d time.Duration, f func()) { w.at(w.now+d, f) }
 
@@ -168,16 +182,17 @@ func (w *world) run(until time.Duration) {
 	}
 }
 
-// advance runs the events until a given virtual time. It reports whether all invariants hold.
+// advance runs the events until a given virtual time. It returns false if it stops earlier. A
+// violation of progress does not stop it, because a violation of safety can follow.
 func (w *world) advance(until time.Duration) bool {
 	for n := 0; len(w.queue.heap) > 0; n++ {
 		if w.queue.heap[0].at > until {
 			break
 		}
 		e := w.queue.pop()
-		w.now = e.at
+		w.now, w.rng = e.at, e.rng
 		e.run()
-		if len(w.check.broken) > 0 {
+		if slices.ContainsFunc(w.check.broken, w.endsRun) {
 			return false
 		}
 		if n > 500_000 || n > 60_000 && w.opt.Variant != nil {
@@ -187,6 +202,11 @@ func (w *world) advance(until time.Duration) bool {
 	}
 	w.now = until
 	return true
+}
+
+// endsRun reports whether a violation ends the run.
+func (w *world) endsRun(v Violation) bool {
+	return v.Invariant.Class() == Safety || w.opt.Variant != nil && v.Invariant == w.opt.Variant.Invariant
 }
 
 // report sends an event to the checker.
@@ -224,18 +244,6 @@ func (w *world) result() Result {
 	}
 	return r
 }
-
-func (w *world) chance(p float64) bool { return p > 0 && w.rng.Float64() < p }
-
-// between returns a random duration between two limits. All durations are equally likely.
-func (w *world) between(lo, hi time.Duration) time.Duration {
-	if hi <= lo {
-		return lo
-	}
-	return lo + time.Duration(w.rng.Int64N(int64(hi-lo)))
-}
-
-func pick[T any](w *world, of ...T) T { return of[w.rng.IntN(len(of))] }
 
 func (w *world) machine(id policy.InstanceID) *machine {
 	i := slices.IndexFunc(w.machines, func(m *machine) bool { return m.id == id })
