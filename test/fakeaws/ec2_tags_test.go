@@ -68,3 +68,20 @@ func TestTagsInTime(t *testing.T) {
 		t.Errorf("state %s, tags %v; want terminated without tags", got[0].State.Name, got[0].Tags)
 	}
 }
+
+// TestGroupTag checks that the tag with the group's name follows an instance's membership in the
+// group, and that it outlasts the termination.
+func TestGroupTag(t *testing.T) {
+	r := newRig(t, Config{}, groupWithoutHooks(1))
+	id := r.id(1)
+	ok(t, r.tag(1, "member", "c0ffee"))
+	ok(t, r.cloud.DetachInstances("etcd", []string{id}, true))
+	r.wantTagged(groupTag, "*", 0)
+	r.wantTagged("member", "c0ffee", 1)
+	ok(t, r.cloud.AttachInstances("etcd", []string{id}))
+	r.wantTagged(groupTag, "etcd", 1)
+	ok(t, r.cloud.SetDesired("etcd", 0))
+	r.wantEC2("#1 terminated")
+	r.wantTagged(groupTag, "etcd", 1)
+	r.wantTagged("member", "c0ffee", 1)
+}

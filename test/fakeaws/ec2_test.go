@@ -154,6 +154,16 @@ func TestTerminatedVisible(t *testing.T) {
 	r.wantEC2("#2 running")
 }
 
+func TestForgetTerminated(t *testing.T) {
+	r := newRig(t, Config{}, groupWithoutHooks(1))
+	id := r.id(1)
+	ok(t, r.ec2Terminate(id))
+	r.cloud.ForgetTerminated()
+	_, err := r.describe(id)
+	wantCode(t, err, "InvalidInstanceID.NotFound", id)
+	r.wantEC2("#2 running")
+}
+
 func TestUnknownInstances(t *testing.T) {
 	r := newRig(t, Config{}, groupWithoutHooks(1))
 	const a, b = "i-00000000000000001", "i-00000000000000002"

@@ -141,6 +141,15 @@ func (c *Cloud) tryTerminated(m *machine) {
 	c.tryLeave(m)
 }
 
+// ForgetTerminated makes EC2 forget all terminated instances at once, instead of after
+// InstancesVisible.
+func (c *Cloud) ForgetTerminated() {
+	c.update(func() {
+		c.instances = slices.DeleteFunc(c.instances, func(m *machine) bool { return m.State == Terminated })
+		c.dirty = true
+	})
+}
+
 // tryLeave removes a terminated instance from its group, if the group has detected the termination
 // and no hook is open.
 func (c *Cloud) tryLeave(m *machine) {

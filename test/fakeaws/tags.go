@@ -85,6 +85,14 @@ func (c *Cloud) SetTag(name, key, value string) error {
 	})
 }
 
+// DeleteTag deletes a tag of a group, as Terraform does with a tag that its file does not list.
+func (c *Cloud) DeleteTag(name, key string) error {
+	return c.changeGroup(name, func(g *group) error {
+		g.Tags = slices.DeleteFunc(g.Tags, func(o Tag) bool { return o.Key == key })
+		return nil
+	})
+}
+
 func (c *Cloud) deleteTags(req *request) (any, error) {
 	return noResult{}, c.changeTags(req, func(g *group, t taggedGroup) {
 		g.Tags = slices.DeleteFunc(g.Tags, func(o Tag) bool {
