@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // txnRecorder records every transaction of a client.
@@ -79,7 +80,7 @@ func TestLateWrites(t *testing.T) {
 			w.mu.Lock()
 			all := w.all
 			w.mu.Unlock()
-			seed := rand.Uint64()
+			seed := rotation.Seed(t.Name())
 			r := rand.New(rand.NewPCG(seed, 1))
 			kv := pb.NewKVClient(lt.admin.ActiveConnection())
 			for range 3 {

@@ -3,11 +3,11 @@
 package faults
 
 import (
-	"math/rand/v2"
 	"strings"
 	"sync"
 
 	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // isChange reports whether an agent's call changes something in AWS or etcd. The names of etcd's
@@ -48,5 +48,6 @@ func loseFirst(c *hosts.Config) {
 
 // loseSome drops a random quarter of the responses to calls that change something.
 func loseSome(c *hosts.Config) {
-	c.Answered = func(a hosts.Answer) (forward bool) { return !isChange(a.Call) || rand.N(4) != 0 }
+	random := rotation.Rand("lost responses")
+	c.Answered = func(a hosts.Answer) (forward bool) { return !isChange(a.Call) || random.IntN(4) != 0 }
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // chaosSuite returns a fleet with random faults. The flag -more sets the number of rounds, and each
@@ -17,7 +18,7 @@ import (
 func chaosSuite(name string, cfg func(*hosts.Config)) suite {
 	s := suite{name: name, cfg: cfg}
 	for round := range *more {
-		seed := rand.Uint64()
+		seed := rotation.Seed(fmt.Sprint(name, round))
 		s.scenarios = append(s.scenarios, scenario{
 			name: fmt.Sprintf("round %d seed %d", round+1, seed), within: 4 * time.Minute,
 			run: func(w *world) error { return (&chaos{world: w, random: rand.New(rand.NewPCG(seed, 0))}).play(15) },

@@ -17,10 +17,11 @@
 //
 // The table shows how long each scenario took, and how long the application waited for a write.
 //
-// Every CI run includes the fleets with core set to true, and a fifth of the other fleets (package
-// rotation). The setting of the fleets in recoverySuites changes with each CI run: no TLS, TLS with
-// authentication, or etcd 3.5. To repeat a CI run with the same fleets and settings, set the
-// environment variable ROTATION to the number of that run.
+// Every round of CI includes the fleets with core set to true, and a fifth of the other fleets
+// (package rotation). The setting of the fleets in recoverySuites changes with each round: no TLS,
+// TLS with authentication, or etcd 3.5. To run the fleets and settings of one round, set the
+// environment variable ROTATION to its number. The random faults are the same in each run of a
+// round. For other random faults, set the environment variable SEED to any text.
 //
 // # Where agents are killed
 //

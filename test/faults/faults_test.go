@@ -48,7 +48,7 @@ type suite struct {
 	// waits reports whether the scenarios spend most of their time waiting. The application then
 	// writes less often, so that many such fleets can run at the same time.
 	waits bool
-	// core reports whether every CI run includes this fleet. If core is false, every fifth CI run
+	// core reports whether every round of CI includes this fleet. If core is false, every fifth round
 	// includes the fleet.
 	core      bool
 	scenarios []scenario
@@ -68,7 +68,7 @@ func TestMain(m *testing.M) {
 // job is a fleet that has not started yet.
 type job struct {
 	name  string
-	core  bool             // every CI run includes this fleet
+	core  bool             // every round of CI includes this fleet
 	lasts time.Duration    // estimated duration; the longest job starts first
 	play  func(*testing.T) // runs the scenarios of the fleet
 }

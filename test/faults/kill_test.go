@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // Each list contains the actions at which a scenario kills agents, in the order of the actions.
@@ -69,7 +69,7 @@ type killSuite struct {
 	results *table
 	forms   bool                             // every round forms the initial cluster of a new fleet
 	waits   bool                             // the rounds spend most of their time waiting
-	core    bool                             // every CI run includes this fleet
+	core    bool                             // every round of CI includes this fleet
 	points  []point                          // actions at which agents are killed
 	round   func(*killer, *world, int) error // runs one round
 	cfg     func(*hosts.Config)              // changes the configuration of the fleet; nil for no changes
@@ -171,17 +171,18 @@ func (s killSuite) checkComplete(k *killer) error {
 // If host is not "", only the agent of this instance is killed. Otherwise, the test kills the first
 // agent that takes the action, but no agent of an instance in excluded.
 func planKills(points []point, round int, host string, excluded map[string]bool) (kills []*plannedKill) {
+	random := rotation.Rand(fmt.Sprint("kills", points, round))
 	for i, p := range points {
 		m := moment((i + round) % 3)
 		if round >= 3 {
-			if m = moment(rand.N(3)); rand.N(2) == 0 {
+			if m = moment(random.IntN(3)); random.IntN(2) == 0 {
 				continue
 			}
 		}
 		if p.why == "announced" {
 			m = between // the agent logs no line when it announces the new member in etcd
 		}
-		kills = append(kills, &plannedKill{point: p, moment: m, host: host, excluded: excluded, power: round >= 3 && rand.N(3) == 0})
+		kills = append(kills, &plannedKill{point: p, moment: m, host: host, excluded: excluded, power: round >= 3 && random.IntN(3) == 0})
 	}
 	return kills
 }

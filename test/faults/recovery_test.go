@@ -64,7 +64,7 @@ func recoverySuites() []suite {
 }
 
 // rotateSettings adds one of four settings to cfg: slow links between the members, TLS with
-// authentication, etcd 3.5, or the default. Each CI run uses the next setting, because one run has
+// authentication, etcd 3.5, or the default. Each round of CI uses the next setting, because one run has
 // no time for all of them. In the same run, fleets with successive values of turn get different
 // settings. The function cfg can be nil.
 func rotateSettings(turn int, cfg func(*hosts.Config)) func(*hosts.Config) {

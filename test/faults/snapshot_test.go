@@ -19,7 +19,7 @@ import (
 	"github.com/quorumd/quorumd/test/s3proc"
 )
 
-// withBackups turns on backups. The agents write them to an S3 server in one CI run, and to a
+// withBackups turns on backups. The agents write them to an S3 server in one round of CI, and to a
 // directory in the next one.
 func withBackups(c *hosts.Config) {
 	c.Backups = true

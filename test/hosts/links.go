@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/test/ports"
+	"github.com/quorumd/quorumd/test/rotation"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -27,9 +28,9 @@ type Links struct {
 const segmentSize = 1448
 
 // deliveryTime returns how long a segment takes to arrive, including repetitions after losses.
-func (l Links) deliveryTime() time.Duration {
+func (l Links) deliveryTime(random *rand.Rand) time.Duration {
 	d := l.Delay
-	for rand.Float64() < l.Loss {
+	for random.Float64() < l.Loss {
 		d += 2*l.Delay + 200*time.Millisecond
 	}
 	return d
@@ -48,12 +49,13 @@ func (f *Fleet) CutLinks(cut bool) {
 // etcd's usual peer port, and etcd listens on another port.
 type link struct {
 	Links
-	ln    net.Listener
-	to    string       // address of etcd
-	cut   *atomic.Bool // while true, the link refuses new connections
-	mu    sync.Mutex
-	conns map[net.Conn]bool // open connections; nil after close
-	tasks sync.WaitGroup
+	ln     net.Listener
+	to     string       // address of etcd
+	cut    *atomic.Bool // while true, the link refuses new connections
+	random *rand.Rand   // selects the lost segments
+	mu     sync.Mutex
+	conns  map[net.Conn]bool // open connections; nil after close
+	tasks  sync.WaitGroup
 }
 
 func (f *Fleet) newLink(h *Host) (*link, error) {
@@ -61,7 +63,7 @@ func (f *Fleet) newLink(h *Host) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{Links: f.cfg.Links, ln: ln, cut: &f.cut, conns: map[net.Conn]bool{},
+	l := &link{Links: f.cfg.Links, ln: ln, cut: &f.cut, random: rotation.Rand("link " + h.ID), conns: map[net.Conn]bool{},
 		to: netip.AddrPortFrom(h.Addr, uint16(f.ports.etcdPeer)).String()}
 	l.tasks.Go(func() {
 		for {
@@ -162,7 +164,7 @@ func (l *link) pump(to, from net.Conn) {
 	for {
 		b := make([]byte, segmentSize)
 		n, err := from.Read(b)
-		if due := time.Now().Add(l.deliveryTime()); due.After(last) {
+		if due := time.Now().Add(l.deliveryTime(l.random)); due.After(last) {
 			last = due // later data must not arrive first
 		}
 		if n > 0 {

@@ -1,6 +1,7 @@
-// Package rotation spreads long tests over successive runs of CI, because one run must end within
-// 25 minutes. The environment variable ROTATION contains the number of a run, and selects its
-// tests. Without ROTATION, a run includes all tests.
+// Package rotation selects the long tests and the random faults of a round of CI. One run cannot
+// include all long tests, because it must end within 25 minutes. Package ci reads the round from
+// the file .ci/round, and passes it to the tests in the environment variable ROTATION. Without
+// ROTATION, a run includes all tests.
 package rotation
 
 import (
@@ -9,29 +10,29 @@ import (
 	"testing"
 )
 
-// Variable is the name of the environment variable with the run's number.
+// Variable is the name of the environment variable with the round's number.
 const Variable = "ROTATION"
 
-// Due reports whether this run of CI includes the given part of the tests. The caller divides its
-// tests into several parts, and each run includes one part. For example, Due(0, 3) is true in every
-// third run.
+// Due reports whether this round includes the given part of the tests. The caller divides its tests
+// into several parts, and each round includes one part. For example, Due(0, 3) is true in every
+// third round.
 func Due(part, parts int) bool {
-	run, err := strconv.Atoi(os.Getenv(Variable))
-	return err != nil || run%parts == part%parts
+	round, err := strconv.Atoi(os.Getenv(Variable))
+	return err != nil || round%parts == part%parts
 }
 
-// Choose returns one of the values, and a different one in the next run of CI. The parameter turn
-// is added to the run's number, so that tests with different turns can use different values in the
-// same run. Without ROTATION, Choose returns the value for run 0.
+// Choose returns one of the values, and a different one in the next round. The parameter turn is
+// added to the round's number, so that tests with different turns can use different values in the
+// same round. Without ROTATION, Choose returns the value for round 0.
 func Choose[T any](turn int, values ...T) T {
-	run, _ := strconv.Atoi(os.Getenv(Variable)) // 0 if ROTATION is not set
-	return values[(run+turn)%len(values)]
+	round, _ := strconv.Atoi(os.Getenv(Variable)) // 0 if ROTATION is not set
+	return values[(round+turn)%len(values)]
 }
 
 // Skip skips the test if Due returns false.
 func Skip(t testing.TB, part, parts int) {
 	t.Helper()
 	if !Due(part, parts) {
-		t.Skipf("only one in %d runs includes this test, and the run with %s=%s does not", parts, Variable, os.Getenv(Variable))
+		t.Skipf("only one in %d rounds includes this test, and the round %s=%s does not", parts, Variable, os.Getenv(Variable))
 	}
 }
