@@ -10,6 +10,7 @@
 #   make etcd-versions   run the tests of agent/etcd with the etcd versions that make test omits
 #   make emulator-check  test the emulated AWS, and compare it with other emulators of AWS
 #   make ci              run the tests that every change must pass, within 25 minutes
+#   make sweep           search for new problems: new seeds, fuzzing, and the next round of long tests
 #   make check           run everything except bench
 
 # All builds use the same flags, so that Go compiles no package twice. Compiling the AWS SDK alone
@@ -28,7 +29,8 @@ LDFLAGS := -s -w -funcalign=16 -X main.version=$(VERSION) -X main.revision=$(COM
 SIZE    := 24000000
 # The number of histories that make lock-histories checks.
 HISTORIES ?= 1000
-# The number of seeds that make sim simulates, and the first seed.
+# The number of seeds that make sim and make sweep simulate in each mode, and the first seed. Without
+# FROM, make sweep derives the first seed from the round.
 SEEDS   ?= 2000
 FROM    ?= 0
 # How long make fuzz runs each fuzz test.
@@ -51,7 +53,7 @@ CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions e
 # in that document.
 REPORT  ?= bin/faults.md
 
-.PHONY: all build ci demo test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check bench check checks fmt vet staticcheck size race clean release etcd etcds etcd-versions
+.PHONY: all build ci sweep demo test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check bench check checks fmt vet staticcheck size race clean release etcd etcds etcd-versions
 
 all: build
 
@@ -152,19 +154,29 @@ release:
 fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted (gofmt -w):"; echo "$$out"; exit 1; }
 
+# vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
+# modules of the test tools.
+TAGS    := e2e,faults
+MODULES := test/ignition test/imdsmock test/s3
 vet:
 	$(GO) vet ./...
-	$(GO) vet -tags e2e,faults ./test/... ./cloud-config
+	$(GO) vet -tags $(TAGS) ./...
+	for m in $(MODULES); do $(GO) -C $$m vet ./... || exit 1; done
 
 staticcheck:
 	$(GO) tool staticcheck ./...
-	$(GO) tool staticcheck -tags e2e,faults ./test/...
+	$(GO) tool staticcheck -tags $(TAGS) ./...
+	tool=$$($(GO) tool -n staticcheck) && for m in $(MODULES); do (cd $$m && "$$tool" ./...) || exit 1; done
 
 size: build
 	$(GO) run ./test/size bin/quorumd $(SIZE)
 
 ci: etcds
 	$(GO) run ./test/ci
+
+# ONLY selects some parts. For example: make sweep ONLY=sim,fuzz
+sweep: etcds
+	$(GO) run ./test/ci -sweep -seeds $(SEEDS) $(if $(filter file,$(origin FROM)),,-from $(FROM)) -only '$(ONLY)'
 
 check: $(CHECKS)
 

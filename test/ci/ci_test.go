@@ -5,9 +5,7 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,6 +25,9 @@ tests: example.test
 	@go tool test2json -p example ./example.test -test.v=test2json $(if $(RUN),-test.run "$$RUN")
 example.test:
 	@go test -c -o $@
+logged: log tests
+log:
+	@echo "$(SIZE) $$ROTATION $$SEED" >>calls
 compiled:
 	@$(TEST) ./...
 broken:
@@ -62,7 +63,6 @@ func TestKinds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	t.Setenv("ROTATION", "7")
 	return filepath.Join(dir, "state", "ci.json")
 }
 
@@ -76,7 +76,8 @@ func setFailures(t *testing.T, fails map[string]int) {
 	}
 }
 
-func tests(int) [][]part { return [][]part{{{name: "tests"}}} }
+// tests is a gate that runs the tests of project.
+var tests = plan{phases: [][]part{{{name: "tests"}}}}
 
 func TestCheck(t *testing.T) {
 	history := project(t)
@@ -124,22 +125,20 @@ func TestCheck(t *testing.T) {
 // of make, the next phase must not start.
 func TestCheckOtherFailures(t *testing.T) {
 	history := project(t)
-	ok, err := check(t.Context(), history, func(int) [][]part {
-		return [][]part{{{name: "broken"}}, {{name: "tests"}}}
-	})
+	ok, err := check(t.Context(), history, plan{phases: [][]part{{{name: "broken"}}, {{name: "tests"}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if ok {
 		t.Error("the run passed although make failed")
 	}
-	if _, err := os.Stat(filepath.Join(logs, "tests.log")); err == nil {
+	if _, err := os.Stat(filepath.Join(tests.logs(), "tests.log")); err == nil {
 		t.Error("the next phase started although make failed")
 	}
 	if err := os.WriteFile("b_test.go", []byte("package example\n\nvar _ = missing\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	ok, err = check(t.Context(), history, func(int) [][]part { return [][]part{{{name: "compiled"}}} })
+	ok, err = check(t.Context(), history, plan{phases: [][]part{{{name: "compiled"}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,46 +147,62 @@ func TestCheckOtherFailures(t *testing.T) {
 	}
 }
 
-// TestCheckReadsHistory checks that the run fails if one test was repeated in three of the last ten
-// runs.
+// TestCheckReadsHistory checks that only a sweep fails if one test was repeated in three of the last
+// ten runs, and that the repetitions of gates count.
 func TestCheckReadsHistory(t *testing.T) {
 	history := project(t)
-	var got []bool
-	for _, late := range []int{1, 0, 1, 0, 1, 0} {
-		setFailures(t, map[string]int{"late": late})
-		ok, err := check(t.Context(), history, tests)
-		if err != nil {
-			t.Fatal(err)
+	for i, c := range []struct {
+		sweep bool
+		late  int
+		ok    bool
+	}{{false, 1, true}, {true, 1, true}, {true, 1, false}, {false, 1, true}, {true, 0, true}} {
+		setFailures(t, map[string]int{"late": c.late})
+		ok, err := check(t.Context(), history, plan{sweep: c.sweep, phases: tests.phases})
+		if err != nil || ok != c.ok {
+			t.Errorf("run %d, %+v: check returned %t, %v", i, c, ok, err)
 		}
-		got = append(got, ok)
-	}
-	if want := []bool{true, true, true, true, false, true}; !slices.Equal(got, want) {
-		t.Errorf("runs that passed: %v, want %v", got, want)
 	}
 }
 
-// TestNumber checks that all runs of a commit have the same number, and that the next commit has
-// another number.
-func TestNumber(t *testing.T) {
+// TestCheckWithBrokenHistory checks that a broken history file stops a sweep, but not the gate.
+func TestCheckWithBrokenHistory(t *testing.T) {
 	project(t)
-	t.Setenv("ROTATION", "")
-	git := func(args ...string) {
-		if out, err := exec.CommandContext(t.Context(), "git", append([]string{"-c", "user.name=t", "-c", "user.email=t@example.com"}, args...)...).CombinedOutput(); err != nil {
-			t.Fatalf("git %v: %v\n%s", args, err, out)
-		}
+	if err := os.WriteFile("ci.json", []byte("{"), 0o644); err != nil {
+		t.Fatal(err)
 	}
-	git("init", "-q")
-	for want := 1; want <= 2; want++ {
-		git("commit", "-q", "--allow-empty", "-m", "x")
-		for range 2 {
-			n, err := number()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if n != want {
-				t.Errorf("the run has the number %d, want %d", n, want)
-			}
-		}
+	if ok, err := check(t.Context(), "ci.json", tests); !ok || err != nil {
+		t.Errorf("the gate returned %t, %v, want true and no error", ok, err)
+	}
+	if _, err := check(t.Context(), "ci.json", plan{sweep: true}); err == nil {
+		t.Error("the sweep returned no error")
+	}
+}
+
+// TestSweepContinues checks that a sweep runs all phases after a failure.
+func TestSweepContinues(t *testing.T) {
+	p := plan{sweep: true, phases: [][]part{{{name: "broken"}}, {{name: "tests"}}}}
+	if ok, err := check(t.Context(), project(t), p); ok || err != nil {
+		t.Errorf("check returned %t, %v, want false and no error", ok, err)
+	}
+	if _, err := os.Stat(filepath.Join(p.logs(), "tests.log")); err != nil {
+		t.Errorf("the next phase did not start: %v", err)
+	}
+}
+
+// TestOnlyThePlanSelects checks that a part and its repetition get the variables of the plan, and
+// that the caller's environment selects no tests and no seeds.
+func TestOnlyThePlanSelects(t *testing.T) {
+	history := project(t)
+	t.Setenv("RUN", "TestNothing")
+	t.Setenv("SEED", "x")
+	setFailures(t, map[string]int{"late": 1})
+	ok, err := check(t.Context(), history, plan{round: 7, phases: [][]part{{{name: "logged", vars: []string{"SIZE=60"}}}}})
+	if !ok || err != nil {
+		t.Errorf("check returned %t, %v, want true and no error", ok, err)
+	}
+	got, err := os.ReadFile("calls")
+	if want := "60 7 \n60 7 \n"; err != nil || string(got) != want {
+		t.Errorf("make got the variables %q (error: %v), want %q", got, err, want)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -59,9 +58,6 @@ func (f *failure) pattern() string {
 	return strings.Join(levels, "/")
 }
 
-// logs is the directory with the complete output of each part.
-const logs = ".cache/ci"
-
 // output contains the test results of one part, which is one target of the Makefile.
 type output struct {
 	tests           map[string]bool // contains the name of each test that passed
@@ -69,11 +65,13 @@ type output struct {
 	failures        []*failure
 }
 
-// run calls make for the part, and saves the output in the directory logs. It returns the test
+// run calls make for the part, and saves the output in logFile. It returns the test
 // results, and the CPU time of make and its child processes. A part with low priority gets the
 // normal priority when the channel raise is closed, because the other parts have ended then.
-func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, vars ...string) (out output, used time.Duration) {
-	argv := append([]string{"make", "-s", p.name, "TEST=go test -json"}, vars...)
+func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, logFile string) (out output, used time.Duration) {
+	// -count=1 turns off Go's cache of test results. The cache does not notice a change in a program
+	// that a test builds or starts, so an earlier run on this machine could hide a failure.
+	argv := append([]string{"make", "-s", p.name, "TEST=go test -json -count=1"}, p.vars...)
 	if p.lowPriority {
 		// With autogroups, Linux applies nice values only within a session. So also lower the
 		// priority of the session.
@@ -82,16 +80,14 @@ func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, vars
 	fail := func(err error) {
 		out.failures = append(out.failures, &failure{part: p, kind: result.Wrong, output: err.Error()})
 	}
-	log, err := os.Create(filepath.Join(logs, p.name+".log"))
+	log, err := os.Create(logFile)
 	if err != nil {
 		fail(err)
 		return out, 0
 	}
 	defer log.Close()
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	// If make has started this program, MAKEFLAGS contains variables that the new make must not
-	// use.
-	cmd.Env = append(append(os.Environ(), "MAKEFLAGS="), env...)
+	cmd.Env = env
 	// If ctx ends, send SIGTERM to the whole process group. The tests need the signal to clean up,
 	// but make does not forward it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}

@@ -12,22 +12,19 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 const (
 	historySize = 10 // number of runs in the history file
-	repeatLimit = 3  // a run fails if the same test was repeated in this many runs of the history
-	fleetLimit  = 3  // a run fails if the repeated tests used more fleets (test clusters) than this
+	repeatLimit = 3  // a sweep fails if the same test was repeated in this many runs of the history
+	fleetLimit  = 3  // a sweep fails if the repeated tests used more fleets (test clusters) than this
 )
 
 // run is an entry of the history file.
 type run struct {
-	Number  int       `json:"number"`
+	Number  int       `json:"number"` // the round
 	Commit  string    `json:"commit"`
 	Began   time.Time `json:"began"`
 	Seconds int       `json:"seconds"`
@@ -63,25 +60,7 @@ func readHistory(file string) (h history, err error) {
 	return h, nil
 }
 
-// number returns the number of this run, which selects its tests (see package rotation). It is the
-// value of ROTATION, or otherwise the number of commits. So all runs of a commit run the same
-// tests, on every machine.
-func number() (int, error) {
-	if text := os.Getenv(rotation.Variable); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 0 {
-			return 0, fmt.Errorf("%s=%s: must be the number of a run, for example 412", rotation.Variable, text)
-		}
-		return n, nil
-	}
-	out, err := exec.Command("git", "rev-list", "--count", "HEAD").Output()
-	if err != nil {
-		return 0, fmt.Errorf("count the commits (set %s to a number instead): %w", rotation.Variable, err)
-	}
-	return strconv.Atoi(strings.TrimSpace(string(out)))
-}
-
-// reasonsToFail returns why a run fails although the repeated tests have passed. A slow machine
+// reasonsToFail returns why a sweep fails although the repeated tests have passed. A slow machine
 // explains a few repeated tests, but not many, and not the same test in several runs.
 func (h history) reasonsToFail(now run) (why []string) {
 	if n := fleets(now.Repeated); n > fleetLimit {
@@ -114,7 +93,12 @@ func fleets(tests []string) int {
 	return len(parents)
 }
 
-func (h history) add(file string, r run) error {
+// record adds a run to the history file.
+func record(file string, r run) error {
+	h, err := readHistory(file)
+	if err != nil {
+		return err
+	}
 	h = append(h, r)
 	text, err := json.MarshalIndent(h[max(0, len(h)-historySize):], "", "\t")
 	if err == nil {
