@@ -132,7 +132,7 @@ fuzz:
 
 # Checks the user data and templates that quorumd cloud-config writes, with the parsers of Ignition,
 # Butane, Terraform and cloud-init. prepare.sh exits with 3 if this machine cannot run cloud-init.
-# The check then skips cloud-init.
+# The check then skips cloud-init. It skips the other parsers if the module proxy refuses them.
 cloud-config-check:
 	@test/cloudinit/prepare.sh || test $$? = 3
 	test/ignition/check.sh
@@ -155,9 +155,9 @@ fmt:
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted (gofmt -w):"; echo "$$out"; exit 1; }
 
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
-# modules of the test tools.
+# modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.
 TAGS    := e2e,faults
-MODULES := test/ignition test/imdsmock test/s3
+MODULES = test/imdsmock test/s3 $$(test/ignition/prepare.sh; test $$? = 3 || echo test/ignition)
 vet:
 	$(GO) vet ./...
 	$(GO) vet -tags $(TAGS) ./...
