@@ -12,7 +12,7 @@ import (
 // state reads a unit, see [Conn.State].
 func MissingMount(ctx context.Context, state func(context.Context, string) (UnitState, error), dir string) (string, error) {
 	for at := filepath.Clean(dir); at != filepath.Dir(at); at = filepath.Dir(at) {
-		name := unit.UnitNamePathEscape(at) + ".mount"
+		name := MountUnit(at)
 		s, err := state(ctx, name)
 		if err != nil {
 			return "", err
@@ -23,3 +23,7 @@ func MissingMount(ctx context.Context, state func(context.Context, string) (Unit
 	}
 	return "", nil
 }
+
+// MountUnit returns the name of the unit for a mount point. systemd has an active unit for each
+// mount of the machine, even if a script has made the mount.
+func MountUnit(point string) string { return unit.UnitNamePathEscape(point) + ".mount" }
