@@ -75,7 +75,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *etcdUnit
 		unit.peerName = issuer.PeerName
 	}
 	all.States, all.Unit = unit, unit
-	all.Storage = &storage{store: n.store, dirs: unit.etcdDirs()}
+	all.Storage = &storage{store: n.store, dirs: unit.etcdDirs(), self: unit.self.Instance}
 	next := successor{dirs: unit.etcdDirs(), self: self, log: n.log}
 	if b := n.backups.Load(); b != nil {
 		next.store, b.dirs = b.store, unit.etcdDirs()

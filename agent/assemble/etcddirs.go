@@ -140,15 +140,28 @@ func (e *etcdDirs) ofUnit(ctx context.Context) (datadir.Dirs, error) {
 func (d *storage) Data() (policy.Data, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout)
 	defer cancel()
+	// Check the mounts before and after the directory is read. If a mount appears or disappears in
+	// between, an empty mount point would look like lost data.
+	before, err := d.unmounted()
+	if err != nil {
+		return policy.Data{}, err
+	}
 	dirs, err := d.dirs.Find(ctx)
 	if err != nil {
 		return policy.Data{}, err
 	}
-	data, err := datadir.Inspect(dirs)
-	if err != nil {
+	data, inspectErr := datadir.Inspect(dirs)
+	volume := datadir.Volume(dirs, d.store.Dir)
+	if volume.Mounts, err = d.dirs.Mounts(ctx, dirs); err != nil {
 		return policy.Data{}, err
 	}
-	data.Dir, data.LowSpace, data.Volume = dirs.Data, datadir.LowSpace(dirs.Data), datadir.Volume(dirs, d.store.Dir)
+	after, err := d.unmounted()
+	if path := cmp.Or(before, after); path != "" {
+		data = policy.Data{Empty: true, Unmounted: path}
+	} else if err := cmp.Or(inspectErr, err); err != nil {
+		return policy.Data{}, err
+	}
+	data.Dir, data.LowSpace, data.Volume = dirs.Data, datadir.LowSpace(dirs.Data), volume
 	if data.Empty {
 		if data.Mount, err = d.dirs.MissingMount(ctx); err != nil {
 			return policy.Data{}, err

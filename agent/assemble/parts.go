@@ -71,9 +71,19 @@ func (a awsCalls) Tagged(ctx context.Context, id policy.ClusterID) (map[policy.I
 type storage struct {
 	store record.Store
 	dirs  *etcdDirs
+	self  policy.InstanceID
+	// saved is the record on disk, or nil until it is first needed.
+	saved atomic.Pointer[policy.Record]
 }
 
-func (d *storage) Save(r policy.Record) error { return d.store.Save(r) }
+// Save writes the record to disk.
+func (d *storage) Save(r policy.Record) error {
+	err := d.store.Save(r)
+	if err == nil {
+		d.saved.Store(&r)
+	}
+	return err
+}
 
 // peerReader reads the status that other agents publish.
 type peerReader struct {

@@ -186,6 +186,9 @@ func (r *Restore) plan(ctx context.Context, path string, o RestoreOptions) error
 	} else if mount != "" {
 		return fmt.Errorf("the volume for etcd's data is not mounted: run 'systemctl start %s', and repeat this command", mount)
 	}
+	if err := r.checkMounted(); err != nil {
+		return err
+	}
 	r.Job = newCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
 	r.Job.Snapshot, r.Job.NoChecksum = path, o.NoChecksum
 	if old, err := rebuild.Interrupted(dirs); err != nil {

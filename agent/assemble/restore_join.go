@@ -30,6 +30,9 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 	if !r.Managed {
 		return errors.New("--join needs quorumd's agent, which has never run here: run 'systemctl enable --now quorumd', or add the member with 'etcdctl member add'")
 	}
+	if err := r.checkMounted(); err != nil {
+		return err
+	}
 	dirs, err := r.unit.etcdDirs().Find(ctx)
 	if err != nil {
 		return err

@@ -121,7 +121,7 @@ func fromRecord(r policy.Record) Record {
 
 func fromSummary(s policy.Summary) Cluster {
 	return Cluster{State: string(s.State), Since: s.Since, Voters: s.Voters, Healthy: s.Healthy, Desired: s.Desired, MayFail: s.MayFail,
-		Text: limitText(s.Text()), Reason: string(s.Reason), Do: limitText(s.Do), Command: limitText(s.Command)}
+		Text: limitText(s.Text()), Reason: string(s.Reason), Do: limitText(s.Do), Command: limitText(s.Command), Local: s.Local}
 }
 
 func fromLifecycle(v policy.View) Lifecycle {

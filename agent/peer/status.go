@@ -166,6 +166,8 @@ type Cluster struct {
 	// Do is what an operator should do, and Command is the command for that. Both can be empty.
 	Do      string `json:"do,omitempty"`
 	Command string `json:"command,omitempty"`
+	// Local reports whether Text and Do are about a fault of this agent's own node.
+	Local bool `json:"local,omitempty"`
 }
 
 // Lifecycle is the instance's target state and its current state in the group.

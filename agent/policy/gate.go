@@ -64,8 +64,8 @@ func (p *pass) workerVotes() string {
 // stopForbidden returns why etcd must not be stopped now, or "" if it can be stopped.
 func (p *pass) stopForbidden(a StopEtcd, ver Verdict) string {
 	switch {
-	case a.Pause && p.volumeReplaced():
-		return volumeForbidsStop
+	case a.Pause && p.cannotStartAgain() != "":
+		return p.cannotStartAgain()
 	case a.Pause:
 		return p.needsPlan(p.plan())
 	case p.record().Recovery.underWay():
@@ -74,8 +74,16 @@ func (p *pass) stopForbidden(a StopEtcd, ver Verdict) string {
 	return p.stillVotes(ver)
 }
 
-// volumeForbidsStop is the reason not to stop or restart etcd after its volume was replaced.
-const volumeForbidsStop = "etcd would not start again, because its volume was replaced"
+// cannotStartAgain returns why etcd would not start after a stop or a restart, or "" if it would.
+func (p *pass) cannotStartAgain() string {
+	switch {
+	case p.unmounted():
+		return "etcd would not start again, because " + p.v.Data.Value.Unmounted + " is not mounted"
+	case p.volumeReplaced():
+		return "etcd would not start again, because its volume was replaced"
+	}
+	return ""
+}
 
 // defragForbidden returns why this node's member must not be defragmented now, or "" if it can be
 // defragmented.
@@ -89,6 +97,9 @@ func (p *pass) defragForbidden() string {
 // startForbidden returns why etcd must not be started now, or "" if it can be started.
 func (p *pass) startForbidden() string {
 	r := p.record()
+	if p.unmounted() {
+		return p.notMounted()
+	}
 	if r.Recovery.underWay() && r.Cluster == r.Recovery.Lost {
 		return fmt.Sprintf("this node's data is of cluster %s, which is being replaced by a new cluster", r.Cluster)
 	}
@@ -105,8 +116,8 @@ func (p *pass) startForbidden() string {
 // restart only its own unresponsive member, this node needs the lock. For any other restart, a
 // majority must publish the restart plan.
 func (p *pass) needsAgreement(a RestartEtcd) string {
-	if p.volumeReplaced() {
-		return volumeForbidsStop
+	if why := p.cannotStartAgain(); why != "" {
+		return why
 	}
 	if a.Plan == singleRestart {
 		return p.needsLock(LockForRestart)
@@ -145,6 +156,8 @@ func (p *pass) dataInUse() string {
 		return "the data directory cannot be read"
 	case !p.v.Unit.Known() || !p.v.Unit.Value.Stopped():
 		return "etcd is not stopped"
+	case p.unmounted():
+		return p.notMounted()
 	case p.clusterReplaced(), p.newDataUnneeded():
 		return ""
 	case p.attachedHere() != "":

@@ -106,6 +106,9 @@ func (p *pass) joinStep() Verdict {
 	if why := p.whyUnclear(); why.Reason != "" {
 		return why
 	}
+	if p.unmounted() {
+		return p.waitOrAbandon(Verdict{Reason: AwaitMount, Detail: p.notMounted()}, Member{})
+	}
 	if !v.Data.Value.Empty {
 		return p.withData()
 	}

@@ -38,18 +38,20 @@ func (p *pass) missingFromList(rec Record) bool {
 	return p.listed && !listed && p.list.Cluster == rec.Cluster && p.list.Via != rec.Member && p.listIsFresh()
 }
 
-// recordData saves that etcd has written data, and on which volume. If the data is lost later, the
-// record shows that this member has run before and must not start again.
+// recordData saves that etcd has written data, on which volume, and behind which mounts. If the
+// data is lost later, the record shows that this member has run before and must not start again.
 func (p *pass) recordData(rec Record) (Verdict, bool) {
-	volume := p.v.Data.Value.Volume
-	moved := volume.ID != "" && volume.ID != rec.Volume.ID && !p.volumeReplaced()
-	if rec.EtcdStarted && !moved {
+	now, volume := p.v.Data.Value.Volume, rec.Volume
+	if now.ID != "" && now.ID != volume.ID && !p.volumeReplaced() {
+		volume.ID, volume.Shared = now.ID, now.Shared
+	}
+	if p.etcdRuns() { // a stopped etcd must start even if the record cannot be saved
+		volume.Mounts = volume.Mounts.with(now.Mounts)
+	}
+	if rec.EtcdStarted && volume == rec.Volume {
 		return Verdict{}, false
 	}
-	rec.EtcdStarted = true
-	if moved {
-		rec.Volume = volume
-	}
+	rec.EtcdStarted, rec.Volume = true, volume
 	return Verdict{Reason: Joining, Detail: "etcd has written data", Action: WriteRecord{Why: "etcd started", Record: rec}}, true
 }
 

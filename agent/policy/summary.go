@@ -63,6 +63,9 @@ type Summary struct {
 	// The field Do says what the operator should do now, and Command is a shell command for that. Both
 	// can be empty.
 	Do, Command string
+	// Local reports whether the cause is a fault of this node that needs an operator. Reason and Cause
+	// are then also set in the state ok.
+	Local bool
 }
 
 // Text describes the state in one sentence. The sentence does not repeat the value of State, such
@@ -70,6 +73,8 @@ type Summary struct {
 func (s Summary) Text() string {
 	healthy := fmt.Sprintf("%d of %d voters are healthy, ", s.Healthy, max(s.Voters, s.Desired))
 	switch {
+	case s.State == ClusterOK && s.Local:
+		return healthy + "but " + s.Cause
 	case s.State == ClusterOK && s.MayFail == 0:
 		return healthy + "and etcd stops if one fails"
 	case s.State == ClusterOK:
@@ -169,6 +174,7 @@ func (p *pass) summarize(verdicts map[Concern]Verdict) Summary {
 	case s.Voters < s.Desired:
 		p.summarizeMissing(&s, c)
 	}
+	p.summarizeLocalFault(&s)
 	s.Since = p.stateSince(s.State)
 	p.next.Cluster = ClusterTracking{s.State, s.Since}
 	return s

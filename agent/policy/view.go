@@ -268,6 +268,10 @@ type Data struct {
 	Volume Volume
 	// Mount is the directory's systemd mount unit if that unit is not active. Otherwise it is empty.
 	Mount string
+	// Unmounted is a path in Record.Volume.Mounts that is missing now, or empty if none is missing.
+	// While a path is missing, Empty is true. The directory can have files, but these are not the
+	// member's data, for example an old copy that the mount usually hides.
+	Unmounted string
 }
 
 // MemberList is etcd's member list, from a linearizable read, together with what quorumd has
@@ -448,6 +452,9 @@ type Record struct {
 	SoloRestarts *SoloRestarts
 	// Recovery is this node's part in the newest recovery of a lost quorum, or nil if there is none.
 	Recovery *Recovery
+	// WrongStart is the etcd that the agent has started by mistake, or nil if there is none. Only an
+	// operator deletes it.
+	WrongStart *WrongStart
 }
 
 // join records this node's new member. The member has the given id in the cluster c, and its data

@@ -15,6 +15,9 @@ type Volume struct {
 	ID string
 	// Shared reports whether the agent's own state is on the same volume.
 	Shared bool
+	// Mounts are the mount points and symbolic links through which the paths of etcd's directories
+	// lead. ID does not show a bind mount from the same disk, or a disk without a serial number.
+	Mounts Mounts
 }
 
 func (v Volume) String() string { return "volume " + v.ID }
@@ -54,6 +57,8 @@ func (p *pass) volumeReplaced() bool { return p.record().Replaced(p.v.Data.Value
 // empty although no data is lost.
 func (r Record) NotMounted(d Data) string {
 	switch {
+	case d.Unmounted != "" && d.Mount == "":
+		return fmt.Sprintf("etcd's data is behind %s, which is not mounted: mount it; if you have moved the data on purpose, run: quorumd explain %s", d.Unmounted, AwaitMount)
 	case !d.Empty && !r.Replaced(d):
 		return ""
 	case d.Mount != "":

@@ -88,6 +88,8 @@ func (s Store) EtcdAllowed(here MachineID, boot string, data policy.Data) error 
 	switch {
 	case p.Machine != here:
 		return fmt.Errorf("this machine is %s, but the permit is for %s: etcd must not start on a copy of the disk", here, p.Machine)
+	case data.Unmounted != "":
+		return fmt.Errorf("the data of member %s is behind %s, which is not mounted: mount it; if you have moved the data on purpose, run: quorumd explain %s", r.Member, data.Unmounted, policy.AwaitMount)
 	case r.Replaced(data):
 		return fmt.Errorf("etcd's data is on %s, but member %s was on %s: if the new volume is from a snapshot, the cluster can lose acknowledged writes", data.Volume, r.Member, r.Volume)
 	case data.Empty && r.EtcdStarted:

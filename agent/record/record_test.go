@@ -32,7 +32,8 @@ func sample() policy.Record {
 		Cluster:     0x1,
 		EtcdStarted: true,
 		Adopted:     true,
-		Volume:      policy.Volume{ID: "vol-0a", Shared: true},
+		Volume:      policy.Volume{ID: "vol-0a", Shared: true, Mounts: policy.MountsOf("/var/lib/etcd", "/wal")},
+		WrongStart:  &policy.WrongStart{Member: 0xfedcba9876543211, Cluster: 0xc, Stopped: true},
 		Proposal: &policy.Proposal{
 			GroupARN:  "arn:aws:autoscaling:g",
 			Members:   []policy.ProposedMember{{Instance: "i-0a", PeerURL: "http://10.0.0.1:2380"}, {Instance: "i-0b", PeerURL: "http://10.0.0.2:2380"}},
@@ -60,7 +61,9 @@ func sample() policy.Record {
 // TestOldestVersion checks that a record has the lowest version that supports its content, so that
 // older agents can read it.
 func TestOldestVersion(t *testing.T) {
-	v10 := sample()
+	v11 := sample()
+	v10 := v11
+	v10.Volume.Mounts, v10.WrongStart = "", nil
 	v9 := v10
 	other := *v10.Recovery
 	other.Snapshot.Final, other.Abandoned = false, nil
@@ -89,11 +92,16 @@ func TestOldestVersion(t *testing.T) {
 	v2.Voters, v2.Restart = nil, nil
 	v1 := v2
 	v1.Reboot, v1.LastReboot = nil, nil
-	for want, r := range map[string]policy.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10} {
+	for want, r := range map[string]policy.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11} {
 		b, err := encode(r)
 		must(t, err)
 		if !strings.Contains(string(b), want) {
 			t.Errorf("encode returned %s, want %s in it", b, want)
+		}
+		got, err := decode(b)
+		must(t, err)
+		if d := cmp.Diff(r, got); d != "" {
+			t.Errorf("the record with %s differs (-saved +loaded):\n%s", want, d)
 		}
 	}
 }
@@ -116,18 +124,18 @@ func TestSaveLoad(t *testing.T) {
 }
 
 // TestVolumeDeleted checks that the file is still valid after an operator has deleted the lines
-// with the volume, as agent/README.md describes.
+// with the volume and the wrong etcd, as agent/README.md describes.
 func TestVolumeDeleted(t *testing.T) {
 	b, err := encode(sample())
 	must(t, err)
 	var rest strings.Builder
 	for line := range strings.Lines(string(b)) {
-		if !strings.Contains(line, `"volume`) {
+		if !strings.Contains(line, `"volume`) && !strings.Contains(line, `"wrong_etcd`) {
 			rest.WriteString(line)
 		}
 	}
 	want := sample()
-	want.Volume = policy.Volume{}
+	want.Volume, want.WrongStart = policy.Volume{}, nil
 	got, err := decode([]byte(rest.String()))
 	must(t, err)
 	if d := cmp.Diff(want, got); d != "" {
@@ -140,7 +148,7 @@ func TestEveryFieldIsKept(t *testing.T) {
 	r := sample()
 	for _, v := range []reflect.Value{reflect.ValueOf(r), reflect.ValueOf(*r.Proposal), reflect.ValueOf(*r.Terminating), reflect.ValueOf(*r.Reboot), reflect.ValueOf(*r.LastReboot),
 		reflect.ValueOf(r.Voters[0]), reflect.ValueOf(*r.Restart), reflect.ValueOf(r.Restart.Plan),
-		reflect.ValueOf(*r.Recovery), reflect.ValueOf(r.Recovery.Snapshot)} {
+		reflect.ValueOf(*r.Recovery), reflect.ValueOf(r.Recovery.Snapshot), reflect.ValueOf(r.Volume), reflect.ValueOf(*r.WrongStart)} {
 		for i := range v.NumField() {
 			if v.Field(i).IsZero() {
 				t.Errorf("%s.%s is zero in the sample record, so no test checks that it is saved", v.Type(), v.Type().Field(i).Name)
@@ -169,6 +177,7 @@ func TestLoadInvalid(t *testing.T) {
 		"no version":                         {`{"instance":"i-0a"}`, "version is missing"},
 		"later version":                      {fmt.Sprintf(`{"version": %d,"shape":"other"}`, version+1), "use the quorumd that wrote it"},
 		"unknown field":                      {strings.Replace(text, `"ran"`, `"run"`, 1), "unknown field"},
+		"bad wrong_etcd":                     {strings.Replace(text, "stopped true", "stopped", 1), "invalid wrong_etcd"},
 		"two records":                        {text + text, "damaged file"},
 		"bad member":                         {strings.Replace(text, "fedcba9876543210", "xyz", 1), "invalid id"},
 		"changed proposal with the old hash": {strings.Replace(text, "10.0.0.2", "10.0.0.3", 1), "hash of the proposal"},

@@ -14,7 +14,7 @@ import (
 // version is the newest version of the file format. Increase it for every new field, so that an
 // older quorumd refuses to read the file. Otherwise the older quorumd would save the file again
 // without the new field.
-const version = 10
+const version = 11
 
 // versionOf returns the oldest version of the format that supports everything in the record. So an
 // older agent can read the file if possible. Each version has added fields:
@@ -28,6 +28,7 @@ const version = 10
 //	8  how many entries are missing after a recovery
 //	9  an operator's permission for a recovery
 //	10 recoveries from a final backup, or without instances that an operator has abandoned
+//	11 the mounts of etcd's directories, and an etcd that has started as the wrong member
 func versionOf(r policy.Record) int {
 	needs := [version + 1]bool{
 		2:  r.Reboot != nil || r.LastReboot != nil,
@@ -39,6 +40,7 @@ func versionOf(r policy.Record) int {
 		8:  r.Recovery != nil && r.Recovery.Committed != 0,
 		9:  r.Recovery != nil && r.Recovery.Allowed,
 		10: r.Recovery != nil && (r.Recovery.Snapshot.Final || len(r.Recovery.Abandoned) > 0),
+		11: r.Volume.Mounts != "" || r.WrongStart != nil,
 	}
 	v := version
 	for v > 1 && !needs[v] {
@@ -59,10 +61,14 @@ func (v laterVersion) Error() string {
 type fileRecord struct {
 	Version int `json:"version"`
 	// Volume and VolumeShared were added in version 5 of this file format. Operators sometimes
-	// delete these two lines, see "Replaced volumes" in agent/README.md. So other fields must
-	// follow, because JSON allows no comma after the last field.
+	// delete the lines of these fields and of the next two, see "Replaced volumes" in agent/README.md.
+	// So each field must be one line. Other fields must follow, because JSON allows no comma after
+	// the last field.
 	Volume       string `json:"volume,omitempty"`
 	VolumeShared bool   `json:"volume_shared,omitempty"`
+	// VolumeMounts and WrongStart were added in version 11 of the file format.
+	VolumeMounts policy.Mounts   `json:"volume_mounts,omitempty"`
+	WrongStart   *fileWrongStart `json:"wrong_etcd,omitempty"`
 
 	Instance    string           `json:"instance"`
 	Member      policy.MemberID  `json:"member,omitempty"`
@@ -148,7 +154,8 @@ type fileTermination struct {
 func encode(r policy.Record) ([]byte, error) {
 	f := fileRecord{
 		Version: versionOf(r),
-		Volume:  r.Volume.ID, VolumeShared: r.Volume.Shared,
+		Volume:  r.Volume.ID, VolumeShared: r.Volume.Shared, VolumeMounts: r.Volume.Mounts,
+		WrongStart:   (*fileWrongStart)(r.WrongStart),
 		Instance:     string(r.Instance),
 		Member:       r.Member,
 		Cluster:      r.Cluster,
@@ -211,7 +218,8 @@ func (f fileRecord) record() (policy.Record, error) {
 		Cluster:      f.Cluster,
 		EtcdStarted:  f.EtcdStarted,
 		Adopted:      f.Adopted,
-		Volume:       policy.Volume{ID: f.Volume, Shared: f.VolumeShared},
+		Volume:       policy.Volume{ID: f.Volume, Shared: f.VolumeShared, Mounts: f.VolumeMounts},
+		WrongStart:   (*policy.WrongStart)(f.WrongStart),
 		Endpoints:    f.Endpoints,
 		Terminating:  (*policy.TerminationNotice)(f.Terminating),
 		Reboot:       (*policy.RebootRequest)(f.Reboot),

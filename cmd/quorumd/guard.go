@@ -11,6 +11,7 @@ import (
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 )
 
@@ -25,6 +26,7 @@ to start if all of these conditions are true:
   - An agent has allowed the start on this machine.
   - etcd's data directory has the data of this node's member. Before the first start of
     etcd, the directory may also be empty, but only until the next reboot of the machine.
+  - Each mount point and symbolic link that has led to this data exists.
   - ETCD_FORCE_NEW_CLUSTER is not set, or there are no other members.
 
 etcd's unit runs this command before every start (10-quorumd-guard.conf). The command
@@ -54,17 +56,31 @@ Exit codes:
 		if dirs.Data == "" {
 			dirs.Data = dataDir
 		}
-		data, err := datadir.Inspect(dirs)
+		data, err := inspectData(store, dirs)
 		if err != nil {
 			return fmt.Errorf("etcd is not allowed to start: %w", err)
 		}
-		data.Volume = datadir.Volume(dirs, stateDir)
 		if err := store.EtcdAllowed(here, boot, data); err != nil {
 			return fmt.Errorf("etcd is not allowed to start: %w", err)
 		}
 		return a.checkForced(store)
 	}
 	return cmd
+}
+
+// inspectData reads etcd's directories. It checks the mounts first. Otherwise a mount that appears
+// between the two steps would make an old copy below the mount point look like the member's data.
+func inspectData(store record.Store, dirs datadir.Dirs) (policy.Data, error) {
+	rec, err := store.Load()
+	if err != nil {
+		return policy.Data{}, err
+	}
+	if path, err := datadir.Unmounted(rec.Volume.Mounts.Paths()); err != nil || path != "" {
+		return policy.Data{Empty: true, Unmounted: path}, err
+	}
+	data, err := datadir.Inspect(dirs)
+	data.Volume = datadir.Volume(dirs, store.Dir)
+	return data, err
 }
 
 // checkForced returns an error if etcd would start with force-new-cluster although the cluster has

@@ -22,18 +22,22 @@ func statusError(c peer.Cluster) error {
 }
 
 // cluster returns the state of the cluster as this node's agent reports it. If that agent is
-// stalled or does not know the state, cluster returns the report of another agent.
+// stalled or does not know the state, cluster returns the report of another agent, unless this
+// node has a fault that only its own agent knows.
 func (r report) cluster() peer.Cluster {
 	known := func(s peer.Status) bool {
 		return s.Cluster.State != "" && s.Cluster.State != string(policy.ClusterUnknown)
 	}
-	if r.Warning == "" && known(r.Self) {
+	if r.Warning == "" && (known(r.Self) || r.Self.Cluster.Local) {
 		return r.Self.Cluster
 	}
 	for _, o := range r.Others {
 		if o.Status != nil && o.Error == "" && known(*o.Status) {
 			c := o.Status.Cluster
 			c.Text += " (reported by " + o.Instance + ")"
+			if c.Local { // its advice is for the other node
+				c.Do, c.Command = "Run on "+o.Instance, "quorumd status"
+			}
 			return c
 		}
 	}
