@@ -31,6 +31,8 @@
 //	               a full disk of a running member
 //	TestGuard      a start of etcd without the agent: after a reboot, on a wiped disk, on a copied
 //	               disk
+//	TestLateBindMount
+//	               a data directory that a script mounts late, above no data or above a copy
 //	TestIssued     certificates that the agents issue, in the agent's sandbox and for etcd's user;
 //	               hosts with only IPv6 addresses
 //	TestRestore    a cluster that has lost its quorum, and the steps of agent/README.md to restore

@@ -1,0 +1,52 @@
+//go:build e2e && linux
+
+package e2e
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/rotation"
+)
+
+const bindData = "mount --bind /data/etcd /var/lib/etcd"
+
+// TestLateBindMount checks a data directory that a script mounts from the same disk, without a
+// mount unit. While the mount is missing, the member must stay in the cluster, and etcd must not
+// start. Settle fails if the node gets a new member.
+func TestLateBindMount(t *testing.T) {
+	rotation.Skip(t, 2, 3)
+	t.Parallel()
+	f := New(t, Config{Booted: func(ctx context.Context, h *lab.Host) error {
+		_, err := h.Exec(ctx, "sh", "-ec", "mkdir -p /data/etcd /var/lib/etcd; "+bindData)
+		return err
+	}})
+	f.Settle(f.Within(forBootstrap))
+	id := f.followers(f.Within(forOneChange))[0]
+	h := f.Host(id)
+	awaitMount := func(ctx context.Context) {
+		f.awaitReason(ctx, id, policy.ConcernJoin, policy.AwaitMount)
+		f.awaitState(ctx, h, etcdUnit, "Result", "exec-condition")
+	}
+
+	f.step("the mount is missing after a boot", time.Minute, func(ctx context.Context) {
+		f.reboot(ctx, h)
+		awaitMount(ctx)
+		head := f.exec(ctx, h, "sh", "-c", "/opt/bin/quorumd status | head -n 2")
+		if !strings.Contains(head, "/var/lib/etcd, which is not mounted") || !strings.Contains(head, "quorumd explain AwaitMount") {
+			t.Errorf("quorumd status begins with %q, want the missing mount and the way forward", head)
+		}
+		f.exec(ctx, h, "sh", "-ec", bindData)
+	})
+	f.step("a copy of the data is below the mount point, and an operator confirms it", time.Minute, func(ctx context.Context) {
+		f.exec(ctx, h, "systemctl", "stop", agentUnit, etcdUnit)
+		f.exec(ctx, h, "sh", "-ec", "umount /var/lib/etcd; cp -a /data/etcd/member /var/lib/etcd/")
+		f.exec(ctx, h, "systemctl", "start", "--no-block", etcdUnit, agentUnit)
+		awaitMount(ctx)
+		f.exec(ctx, h, "sh", "-ec", `systemctl stop quorumd; sed -i '/"volume/d' /var/lib/quorumd/record.json; systemctl start quorumd`)
+	})
+}
