@@ -121,3 +121,11 @@ func backupBucket(bucket, prefix string) object {
 		}},
 	}
 }
+
+// afterBucket returns the attribute that makes CloudFormation create a resource after the bucket.
+// It is a reference in Metadata, because DependsOn cannot have a condition.
+func afterBucket() pair {
+	return pair{key: "Metadata", value: object{{key: "CreatedAfter", value: object{
+		{key: "Fn::If", value: []any{"HasNewBucket", ref("BackupBucket"), "nothing"}}}}},
+		note: "The group needs this role, so no instance starts before the bucket is created. If the bucket\nexists already, nodes could otherwise restore its backup, and the rollback would terminate them."}
+}

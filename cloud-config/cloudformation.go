@@ -36,8 +36,13 @@ func renderCloudFormation(f Format, userData string, c config.Config) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
+	bucket, prefix := backupLocation(c)
+	agents := role(policy)
+	if bucket != "" {
+		agents = append(agents, afterBucket())
+	}
 	resources := object{
-		{key: "Role", value: role(policy)},
+		{key: "Role", value: agents},
 		{key: "InstanceProfile", value: resource("AWS::IAM::InstanceProfile", object{{key: "Roles", value: []any{ref("Role")}}})},
 		{key: "MembersSecurityGroup", value: resource("AWS::EC2::SecurityGroup", object{
 			{key: "GroupDescription", value: "Traffic between etcd members, and between their agents"},
@@ -50,7 +55,7 @@ func renderCloudFormation(f Format, userData string, c config.Config) ([]byte, e
 		pair{key: "LaunchTemplate", value: launchTemplate(userData, c.Image)},
 		pair{key: "Group", value: group(c, rules)})
 	inputs, conditions := parameters(f, c.Image), object(nil)
-	if bucket, prefix := backupLocation(c); bucket != "" {
+	if bucket != "" {
 		inputs = append(inputs, backupParameters()...)
 		conditions = object{{key: "Conditions", value: object{{key: "HasNewBucket", value: object{
 			{key: "Fn::Equals", value: []any{ref("CreateBackupBucket"), "true"}}}}}}}

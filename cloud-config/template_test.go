@@ -246,6 +246,16 @@ func TestGroupDependsOnRules(t *testing.T) {
 	}
 }
 
+// TestRoleWaitsForBucket checks that no instance starts before the bucket is created. A stack whose
+// bucket exists already is rolled back, so its nodes must not restore the bucket's backup.
+func TestRoleWaitsForBucket(t *testing.T) {
+	doc := template(t, cloudconfig.Options{Binary: download(), Config: []byte(optionalFeatures)})
+	want := []any{"HasNewBucket", map[string]any{"Ref": "BackupBucket"}, "nothing"}
+	if d := cmp.Diff(any(want), valueAt(t, doc, "Resources", "Role", "Metadata", "CreatedAfter", "Fn::If")); d != "" {
+		t.Errorf("the role's reference to the bucket (-want +got):\n%s", d)
+	}
+}
+
 // finding is a problem that cfn-lint reports in JSON.
 type finding struct {
 	Filename, Message string

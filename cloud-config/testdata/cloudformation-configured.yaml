@@ -196,6 +196,14 @@ Resources:
                   - kms:Decrypt
                   - kms:Encrypt
                 Resource: arn:aws:kms:eu-central-1:123456789012:key/1234abcd
+    # The group needs this role, so no instance starts before the bucket is created. If the bucket
+    # exists already, nodes could otherwise restore its backup, and the rollback would terminate them.
+    Metadata:
+      CreatedAfter:
+        Fn::If:
+          - HasNewBucket
+          - Ref: BackupBucket
+          - nothing
   InstanceProfile:
     Type: AWS::IAM::InstanceProfile
     Properties:
