@@ -655,6 +655,8 @@ resource "aws_autoscaling_group" "etcd" {
     }
   }
 
+  # Tag blocks apply only when the group is created. To add or change a tag later, use the resource
+  # aws_autoscaling_group_tag, or the command "aws autoscaling create-or-update-tags".
   tag {
     key                 = "Name"
     value               = var.name
@@ -668,8 +670,9 @@ resource "aws_autoscaling_group" "etcd" {
   lifecycle {
     # Terraform must not destroy the group and its data.
     prevent_destroy = true
-    # Without this, Terraform replaces the group if a hook changes.
-    ignore_changes = [initial_lifecycle_hook]
+    # initial_lifecycle_hook: otherwise Terraform replaces the group if a hook changes.
+    # tag: otherwise Terraform deletes quorumd:cluster-id, in which the agents save the cluster's id.
+    ignore_changes = [initial_lifecycle_hook, tag]
   }
 
   # The first members must reach each other and AWS.
