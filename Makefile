@@ -9,6 +9,7 @@
 #   make release         build binaries, packages, checksums and SBOM of the current tag in dist/
 #   make etcd-versions   run the tests of agent/etcd with the etcd versions that make test omits
 #   make emulator-check  test the emulated AWS, and compare it with other emulators of AWS
+#   make terraform-check apply the generated Terraform file to an emulator of AWS
 #   make ci              run the tests that every change must pass, within 25 minutes
 #   make sweep           search for new problems: new seeds, fuzzing, and the next round of long tests
 #   make check           run everything except bench
@@ -48,12 +49,12 @@ ETCDS   := 3.5 3.6 3.7
 FLATCAR := 3.5.16
 # The targets that make check runs, in this order. Quick targets come first, so that they report
 # errors early.
-CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check sim demo fuzz faults e2e
+CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz faults e2e
 # The file to which make faults writes its results. With REPORT=test/README.md, it updates the table
 # in that document.
 REPORT  ?= bin/faults.md
 
-.PHONY: all build ci sweep demo test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check bench check checks fmt vet staticcheck size race clean release etcd etcds etcd-versions
+.PHONY: all build ci sweep demo test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check terraform-check bench check checks fmt vet staticcheck size race clean release etcd etcds etcd-versions
 
 all: build
 
@@ -144,6 +145,11 @@ emulator-check:
 	$(TEST) -count=1 -run 'TestSuite|TestMoto' -v ./test/fakeaws
 	test/imdsmock/check.sh
 
+# Checks that terraform apply keeps what the agents write. Installs Terraform, its AWS provider and
+# moto with micromamba. If micromamba is not installed, the check is skipped.
+terraform-check:
+	test/terraform/check.sh -v
+
 bench: build etcd
 	$(GO) run ./test/bench
 
@@ -156,7 +162,7 @@ fmt:
 
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
 # modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.
-TAGS    := e2e,faults
+TAGS    := e2e,faults,terraform
 MODULES = test/imdsmock test/s3 $$(test/ignition/prepare.sh; test $$? = 3 || echo test/ignition)
 vet:
 	$(GO) vet ./...
