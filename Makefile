@@ -84,10 +84,14 @@ test: etcd
 
 # Tests the packages that use etcd or read its data directory, with every supported version of etcd
 # except 3.6, which make test uses.
+# It skips the version FLATCAR if the module proxy refuses it.
 VERSIONS ?= $(filter-out 3.6,$(ETCDS)) $(FLATCAR)
 etcd-versions:
-	@for v in $(VERSIONS); do test/etcd/build.sh $$v || exit 1; done
-	@for v in $(VERSIONS); do echo "etcd $$v:"; $(TEST) -count=1 -short $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; done
+	@for v in $(VERSIONS); do \
+		[ $$v != $(FLATCAR) ] || test/download.sh test/etcd/$$v || { [ $$? = 3 ] && continue; exit 1; }; \
+		test/etcd/build.sh $$v || exit 1; \
+		echo "etcd $$v:"; $(TEST) -count=1 -short $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; \
+	done
 
 # Checks that the lock is linearizable. In each history, 20 clients use the lock in parallel, while
 # the test kills and pauses members and drops responses. make test checks only 20 histories.
@@ -163,7 +167,7 @@ fmt:
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
 # modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.
 TAGS    := e2e,faults,terraform
-MODULES = test/imdsmock test/s3 $$(test/ignition/prepare.sh; test $$? = 3 || echo test/ignition)
+MODULES = test/imdsmock test/s3 $$(test/download.sh test/ignition; test $$? = 3 || echo test/ignition)
 vet:
 	$(GO) vet ./...
 	$(GO) vet -tags $(TAGS) ./...

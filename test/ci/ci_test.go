@@ -28,6 +28,8 @@ example.test:
 logged: log tests
 log:
 	@echo "$(SIZE) $$ROTATION $$SEED" >>calls
+omits:
+	@echo other; echo "SKIPPED: a check" >&2
 compiled:
 	@$(TEST) ./...
 broken:
@@ -186,6 +188,15 @@ func TestSweepContinues(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(p.logs(), "tests.log")); err != nil {
 		t.Errorf("the next phase did not start: %v", err)
+	}
+}
+
+// TestOmittedChecks checks that the run notices a check that a script has skipped.
+func TestOmittedChecks(t *testing.T) {
+	project(t)
+	out, _ := part{name: "omits"}.run(t.Context(), nil, (&runner{}).env(), "omits.log")
+	if len(out.failures) > 0 || len(out.omitted) != 1 || out.omitted[0] != "SKIPPED: a check" {
+		t.Errorf("got the failures %v and the omitted checks %q, want only the omitted check", out.failures, out.omitted)
 	}
 }
 

@@ -63,6 +63,7 @@ type output struct {
 	tests           map[string]bool // contains the name of each test that passed
 	passed, skipped int
 	failures        []*failure
+	omitted         []string // the lines in which scripts report that they have skipped a check
 }
 
 // run calls make for the part, and saves the output in logFile. It returns the test
@@ -115,6 +116,11 @@ func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, logF
 	}
 	write.Close()
 	<-done
+	for line := range strings.Lines(plain) {
+		if strings.HasPrefix(line, "SKIPPED: ") {
+			out.omitted = append(out.omitted, strings.TrimSpace(line))
+		}
+	}
 	if err != nil && len(out.failures) == 0 {
 		fail(fmt.Errorf("make %s: %w\n%s", p.name, err, plain))
 	}

@@ -28,6 +28,7 @@ type runner struct {
 	passed   int
 	skipped  int
 	failures []*failure
+	omitted  []string // see output.omitted
 }
 
 func (r *runner) say(format string, args ...any) {
@@ -104,6 +105,7 @@ func (r *runner) runPart(ctx context.Context, p part, raise <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.took = append(r.took, took)
+	r.omitted = append(r.omitted, out.omitted...)
 	r.passed, r.skipped, r.failures = r.passed+out.passed, r.skipped+out.skipped, append(r.failures, out.failures...)
 }
 
@@ -153,6 +155,9 @@ func (r *runner) report(why []string) (ok bool) {
 	fmt.Println("\nparts:")
 	for _, line := range r.took {
 		fmt.Println("  " + line)
+	}
+	for _, line := range slices.Compact(slices.Sorted(slices.Values(r.omitted))) {
+		fmt.Println(line)
 	}
 	failed := 0
 	for _, f := range r.failures {

@@ -5,6 +5,6 @@ set -euo pipefail
 cd "$(dirname "$0")"
 # First check that the golden files are current, then parse them.
 (cd ../.. && go test -count=1 -run 'Golden$|Schema$|ByLint$' ./cloud-config)
-./prepare.sh || exit $(($? == 3 ? 0 : 1))
+../download.sh test/ignition || exit $(($? == 3 ? 0 : 1))
 go vet ./...
 go test -count=1 "$@" ./...
