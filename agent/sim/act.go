@@ -22,9 +22,9 @@ var (
 
 // call is an action that has begun.
 type call struct {
-	act    policy.Action
-	reason policy.Reason
-	began  time.Duration
+	act       policy.Action
+	responded Responded
+	began     time.Duration
 	// number is the value of agent.action when this action began. A crash changes agent.action, and
 	// the result is then ignored.
 	number int
@@ -44,11 +44,7 @@ func (a *agent) begin(d policy.Decision) {
 	a.action++
 	a.logf("-> %s (%s) %+v", act.Kind(), reason, act)
 	a.m.recordNeeds(act, a.View.RebootSignals)
-	lock := a.View.Lock
-	w.report(Began{
-		Instance: a.m.id, Action: act, Reason: reason, Member: a.m.disk.record.Member != 0,
-		LockKnown: lock.Fresh(a.m.clock(), w.cfg.FreshWithin),
-	})
+	w.report(Began{Instance: a.m.id, Action: act})
 	if a.m.delays.chance(w.faultRate(0.004)) {
 		a.m.restartAgent(a.m.delays.between(time.Second, 15*time.Second))
 		return
@@ -57,7 +53,8 @@ func (a *agent) begin(d policy.Decision) {
 	if d.Concern == policy.ConcernLeave && result > time.Second {
 		w.slowCalls = append(w.slowCalls, [2]time.Duration{w.now, w.now + result})
 	}
-	c := &call{act: act, reason: reason, began: w.now, number: a.action, err: err}
+	c := a.newCall(act)
+	c.err = err
 	w.after(effect, func() {
 		// A suspended machine sometimes sends the request only when it wakes up, long after the timeout.
 		if a.m.suspendedUntil > w.now && (isLocal(act) || a.m.delays.chance(0.3)) {
@@ -106,7 +103,7 @@ func (a *agent) takeEffect(c *call) {
 	}
 	detail, err := a.effectRecovery(c.act)
 	if err == nil {
-		err = a.effect(c.act, c.reason, c.began)
+		err = a.effect(c)
 	}
 	if errors.Is(err, errUnhealthy) { // etcd refuses for some seconds after a member has connected
 		a.m.lastFailedCall = w.now
@@ -199,15 +196,9 @@ func (a *agent) finish(c *call) {
 }
 
 // effect changes the world as the action would, and returns the error of the action.
-func (a *agent) effect(act policy.Action, reason policy.Reason, began time.Duration) error {
-	m, w := a.m, a.w
-	applied := func() {
-		w.report(Applied{
-			Instance: m.id, Action: act, Reason: reason, Began: began,
-			Wiped: m.disk.data.empty() || m.disk.data.restored, Data: m.disk.data.member, DataCluster: m.disk.data.cluster,
-			Etcd: m.version, Secret: w.etcds.secret, Restarts: m.etcd.restarts,
-		})
-	}
+func (a *agent) effect(c *call) error {
+	m, w, act := a.m, a.w, c.act
+	applied := func() { w.report(a.applied(c)) }
 	switch act := act.(type) {
 	case policy.TagInstance, policy.ReplaceTag, policy.ClaimData, policy.FindBackup: // applied by effectRecovery
 	case policy.Defragment:
@@ -227,7 +218,7 @@ func (a *agent) effect(act policy.Action, reason policy.Reason, began time.Durat
 		a.effectAWS(act)
 	default:
 		if isLocal(act) {
-			return m.effectLocal(act, reason, applied)
+			return m.effectLocal(act, applied)
 		}
 		return a.effectEtcd(act, applied)
 	}
@@ -236,7 +227,7 @@ func (a *agent) effect(act policy.Action, reason policy.Reason, began time.Durat
 
 // effectLocal applies an action that the agent performs on its own machine, such as starting etcd.
 // effectRecovery applies the steps of a recovery.
-func (m *machine) effectLocal(act policy.Action, reason policy.Reason, applied func()) error {
+func (m *machine) effectLocal(act policy.Action, applied func()) error {
 	switch act := act.(type) {
 	case policy.WriteRecord:
 		m.disk.record = act.Record
@@ -263,7 +254,7 @@ func (m *machine) effectLocal(act policy.Action, reason policy.Reason, applied f
 		m.restartUnit()
 	case policy.StopEtcd:
 		applied()
-		if reason == policy.Recovering {
+		if !act.Pause && m.disk.record.Recovery.Open() {
 			m.reportGivingUp()
 		}
 		m.disk.allowed = false

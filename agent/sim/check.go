@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -91,9 +90,6 @@ const (
 	// Decision.Recheck or Decision.Stale, whichever is earlier. An agent without new facts does not
 	// decide again before that time.
 	RecheckCorrect Invariant = "RecheckCorrect"
-	// UnknownCautious forbids a disruptive action that the agent takes only because it lacks a
-	// fact.
-	UnknownCautious Invariant = "UnknownCautious"
 )
 
 // Violation is one broken invariant.
@@ -123,69 +119,34 @@ type Checker struct {
 	lost        bool // the current cluster has lost its quorum permanently
 	broken      []Violation
 	election    electionSeen
-	group       groupSeen
-	cuts        map[[2]policy.InstanceID]time.Duration // when each link was cut (A-B and B-A)
+	desired     history[int] // the desired capacity that AWS shows
+	// leaving has the instances that AWS shows as terminating.
+	leaving history[[]policy.InstanceID]
+	cuts    map[[2]policy.InstanceID]history[bool] // whether a link is cut (A-B and B-A)
 }
 
 // clusterSeen is what a Checker knows about one cluster.
 type clusterSeen struct {
 	ClusterIs
-	// downSince is when each member went down. Members that are up are not listed.
-	downSince map[policy.MemberID]time.Duration
-	// upSince is when each member last came up again.
-	upSince map[policy.MemberID]time.Duration
-	// promoted is when each learner became a voter.
-	promoted map[policy.MemberID]time.Duration
-	// lockedSince is when each slot of the lock last changed. The key is the slot's revision.
-	lockedSince map[int64]time.Duration
-	// removed lists when healthy voters were removed, and for which reason.
-	removed []removedSeen
-	// leaderChangedAt is when the cluster last got another leader, or lost its leader.
-	leaderChangedAt time.Duration
-	// addedAt is when each learner was added.
-	addedAt map[policy.MemberID]time.Duration
-	// tooFewSince is when the cluster began to have fewer voters than the group's desired capacity. It
-	// is negative while there are enough voters.
-	tooFewSince time.Duration
-	// noSpaceEndedAt is when the last NOSPACE alarm ended.
-	noSpaceEndedAt time.Duration
-	// versionRaisedAt is when the cluster version last rose. previousVersion is the version before
-	// that.
-	previousVersion policy.Version
-	versionRaisedAt time.Duration
+	past    history[ClusterIs]
+	removed []removedSeen // the voters that were up when they were removed
 }
 
 type removedSeen struct {
-	at     time.Duration
-	reason policy.Reason
-}
-
-// voters returns the members that are not learners.
-func (s *clusterSeen) voters() []MemberIs {
-	return slices.DeleteFunc(slices.Clone(s.Members), func(m MemberIs) bool { return m.Learner })
-}
-
-// isDownSince reports whether a member is down, and went down at a given time or earlier.
-func (s *clusterSeen) isDownSince(id policy.MemberID, since time.Duration) bool {
-	down, isDown := s.downSince[id]
-	return isDown && down <= since
-}
-
-// isUpSince reports whether a member is up, and came up before a given time.
-func (s *clusterSeen) isUpSince(id policy.MemberID, since time.Duration) bool {
-	_, down := s.downSince[id]
-	return !down && s.upSince[id] < since
+	member policy.MemberID
+	// hurried reports whether the member's node was allowed to leave without the lock.
+	hurried bool
 }
 
 // instanceSeen is what a Checker knows about one instance.
 type instanceSeen struct {
 	InstanceIs
-	canceledAt    time.Duration   // when a termination was canceled
-	terminatingAt time.Duration   // when the last termination began
-	removedAt     time.Duration   // when the last member on this instance left the member list
-	member        policy.MemberID // the member that runs on the instance
-	inProgress    policy.Action   // the action that has begun but not ended
-	reboot        rebootSeen
+	terminating history[bool]
+	deadline    history[DeadlineIs]
+	member      policy.MemberID // the member that runs on the instance
+	ran         policy.MemberID // the member that last ran on the instance
+	inProgress  policy.Action   // the action that has begun but not ended
+	reboot      rebootSeen
 }
 
 // NewChecker returns a checker for agents with this configuration.
@@ -197,7 +158,7 @@ func NewChecker(cfg policy.Config) *Checker {
 		replaced:    make(map[policy.ClusterID]bool),
 		succeededBy: make(map[policy.ClusterID]policy.ClusterID),
 		running:     make(map[policy.MemberID]policy.InstanceID),
-		cuts:        make(map[[2]policy.InstanceID]time.Duration),
+		cuts:        make(map[[2]policy.InstanceID]history[bool]),
 	}
 }
 
@@ -246,20 +207,26 @@ func (e Settled) check(c *Checker, at time.Duration) {
 
 func (e InstanceIs) check(c *Checker, at time.Duration) {
 	i := c.instance(e.ID)
-	if i.Terminating && !e.Terminating {
-		i.canceledAt = at
-	}
-	if !i.Terminating && e.Terminating {
-		i.terminatingAt = at
+	if i.Terminating != e.Terminating {
+		i.terminating.set(at, e.Terminating)
 	}
 	i.Terminating, i.Terminated = e.Terminating, i.Terminated || e.Terminated
 }
 
+func (e DeadlineIs) check(c *Checker, at time.Duration) { c.instance(e.Instance).deadline.set(at, e) }
+
+func (e GroupIs) check(c *Checker, at time.Duration) {
+	if e.Desired != c.desired.now() {
+		c.desired.set(at, e.Desired)
+	}
+	c.leaving.set(at, e.Terminating)
+}
+
 func (e Cut) check(c *Checker, at time.Duration) {
 	for _, pair := range [][2]policy.InstanceID{{e.A, e.B}, {e.B, e.A}} {
-		if c.cuts[pair] = at; !e.On {
-			delete(c.cuts, pair)
-		}
+		h := c.cuts[pair]
+		h.set(at, e.On)
+		c.cuts[pair] = h
 	}
 }
 
@@ -295,68 +262,27 @@ func (e ClusterIs) check(c *Checker, at time.Duration) {
 	}
 	s, ok := c.clusters[e.ID]
 	if !ok {
-		s = &clusterSeen{downSince: make(map[policy.MemberID]time.Duration), upSince: make(map[policy.MemberID]time.Duration), promoted: make(map[policy.MemberID]time.Duration), lockedSince: make(map[int64]time.Duration), addedAt: make(map[policy.MemberID]time.Duration), tooFewSince: -1}
+		s = &clusterSeen{}
 		c.clusters[e.ID] = s
-	}
-	for _, m := range s.Members {
-		if !slices.ContainsFunc(e.Members, func(o MemberIs) bool { return o.ID == m.ID }) {
-			c.instance(m.Instance).removedAt = at
-		}
 	}
 	learners := 0
 	for _, m := range e.Members {
-		c.memberIs(at, s, m)
+		r := &c.instance(m.Instance).reboot
+		if m.Up && r.away {
+			r.away, r.freed = false, ""
+		}
+		if s.inProgress(m.Instance) && !e.inProgress(m.Instance) {
+			r.locked = false
+		}
 		if m.Learner {
 			learners++
-		}
-	}
-	// Forget released slots, because revisions occur again after a restore of old data.
-	maps.DeleteFunc(s.lockedSince, func(revision int64, _ time.Duration) bool {
-		return !slices.ContainsFunc(e.Holders, func(h policy.Holder) bool { return h.Revision == revision })
-	})
-	for _, h := range e.Holders {
-		if _, ok := s.lockedSince[h.Revision]; !ok {
-			s.lockedSince[h.Revision] = at
 		}
 	}
 	if learners > 1 {
 		c.fail(at, OneLearner, "the cluster has %d learners", learners)
 	}
-	if s.NoSpace && !e.NoSpace {
-		s.noSpaceEndedAt = at
-	}
-	if s.Leader != e.Leader {
-		s.leaderChangedAt = at
-	}
-	if s.Version != e.Version {
-		s.previousVersion, s.versionRaisedAt = s.Version, at
-	}
-	members := append(s.Members[:0], e.Members...)
 	s.ClusterIs = e
-	s.Members = members
-	c.countVoters(at, s)
-}
-
-// memberIs records when a member is added, is promoted, goes down or comes up. m is the member's
-// new state, and s still has the previous one.
-func (c *Checker) memberIs(at time.Duration, s *clusterSeen, m MemberIs) {
-	if _, ok := s.addedAt[m.ID]; !ok && m.Learner {
-		s.addedAt[m.ID] = at
-	}
-	if i := slices.IndexFunc(s.Members, func(o MemberIs) bool { return o.ID == m.ID }); !m.Learner && i >= 0 && s.Members[i].Learner {
-		s.promoted[m.ID] = at
-	}
-	if m.Up {
-		if r := &c.instance(m.Instance).reboot; r.away {
-			r.away, r.freed = false, ""
-		}
-		if _, was := s.downSince[m.ID]; was {
-			s.upSince[m.ID] = at
-			delete(s.downSince, m.ID)
-		}
-	} else if _, ok := s.downSince[m.ID]; !ok {
-		s.downSince[m.ID] = at
-	}
+	s.past.set(at, e)
 }
 
 // check records that an agent accepted an operator's request for a new cluster. From then on, the
@@ -395,7 +321,8 @@ func (e EtcdStarted) check(c *Checker, at time.Duration) {
 		c.fail(at, OneProcess, "member %s runs on %s and on %s", e.Member, other, e.Instance)
 	}
 	c.running[e.Member] = e.Instance
-	c.instance(e.Instance).member = e.Member
+	i := c.instance(e.Instance)
+	i.member, i.ran = e.Member, e.Member
 }
 
 func (e Ended) check(c *Checker, _ time.Duration) { c.instance(e.Instance).inProgress = nil }
@@ -403,20 +330,7 @@ func (e Ended) check(c *Checker, _ time.Duration) { c.instance(e.Instance).inPro
 func (e Began) check(c *Checker, at time.Duration) {
 	i := c.instance(e.Instance)
 	if i.inProgress != nil {
-		c.fail(at, OneAction, "%s began %s (%s) while %s is in progress", e.Instance, e.Action.Kind(), e.Reason, i.inProgress.Kind())
+		c.fail(at, OneAction, "%s began %T while %T is in progress", e.Instance, e.Action, i.inProgress)
 	}
 	i.inProgress = e.Action
-	a, ok := e.Action.(policy.CompleteHook)
-	if !ok || a.Result != policy.Continue || !e.Member {
-		return
-	}
-	// A node needs no lock if it joins, if it has no member, or if its group is scaled to zero. At
-	// the deadline, a node completes the hook without waiting for the lock.
-	switch e.Reason {
-	case policy.Joining, policy.ScalingToZero, policy.Left, policy.DeadlineExceeded:
-		return
-	}
-	if !e.LockKnown {
-		c.fail(at, HookAfterRelease, "%s completes the hook %s (%s) while the state of the lock is unknown", e.Instance, a.Hook, e.Reason)
-	}
 }

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/policy"
@@ -25,21 +24,11 @@ const (
 	AttemptsBounded Invariant = "AttemptsBounded"
 )
 
-// planLag is the maximum age of the other agents' reports when a restart takes effect. This time
-// covers two polling intervals and the restart itself.
-const planLag = 12 * time.Second
-
 // electionSeen is what a Checker knows about forced elections.
 type electionSeen struct {
-	leaderSince map[policy.ClusterID]time.Duration // since when each cluster has had a leader
-	plans       map[policy.InstanceID][]planSeen
-	counted     map[policy.MemberID]int // how often each member was restarted or stopped
-}
-
-// planSeen is a restart plan that an instance published, and when it began to publish it.
-type planSeen struct {
-	id string
-	at time.Duration
+	leaderSince map[policy.ClusterID]time.Duration    // since when each cluster has had a leader
+	plans       map[policy.InstanceID]history[string] // the restart plans that each agent has published
+	counted     map[policy.MemberID]int               // how often each member was restarted or stopped
 }
 
 func (c *Checker) leaderIs(at time.Duration, e ClusterIs) {
@@ -62,20 +51,11 @@ func (c *Checker) leaderIs(at time.Duration, e ClusterIs) {
 
 func (e PlanIs) check(c *Checker, at time.Duration) {
 	if c.election.plans == nil {
-		c.election.plans = make(map[policy.InstanceID][]planSeen)
+		c.election.plans = make(map[policy.InstanceID]history[string])
 	}
-	c.election.plans[e.Instance] = append(c.election.plans[e.Instance], planSeen{e.Plan, at})
-}
-
-// publishes reports whether an instance still published a restart plan at a given time or later.
-func (s *electionSeen) publishes(id policy.InstanceID, plan string, since time.Duration) bool {
-	all := s.plans[id]
-	for i, p := range all {
-		if p.id == plan && (i == len(all)-1 || all[i+1].at >= since) {
-			return true
-		}
-	}
-	return false
+	h := c.election.plans[e.Instance]
+	h.set(at, e.Plan)
+	c.election.plans[e.Instance] = h
 }
 
 // restarted checks that an agent is allowed to restart or stop etcd to force an election. The
@@ -91,24 +71,23 @@ func (c *Checker) restarted(at time.Duration, e Applied, plan string) {
 		c.restartedSingle(at, e, cl)
 		return
 	}
-	if since, led := s.leaderSince[e.DataCluster]; led && since < e.Began-planLag {
-		c.fail(at, NoRestartWithLeader, "%s runs %s (%s) while cluster %s has had a leader since %s", e.Instance, e.Action.Kind(), e.Reason, e.DataCluster, since)
+	w := e.window(at, reportAge)
+	if !cl.hadNoLeader(w) {
+		c.fail(at, NoRestartWithLeader, "%s runs %T while cluster %s has a leader", e.Instance, e.Action, e.DataCluster)
 	}
 	if plan == "" {
-		if all := s.plans[e.Instance]; len(all) > 0 {
-			plan = all[len(all)-1].id
-		}
+		plan = s.plans[e.Instance].now()
 	}
 	voters, publishing := cl.voters(), 0
 	for _, m := range voters {
-		if plan != "" && s.publishes(m.Instance, plan, e.Began-planLag) {
+		if plan != "" && s.plans[m.Instance].sometime(w, func(p period[string]) bool { return p.is == plan }) {
 			publishing++
 		}
 	}
 	// An agent's member list can be older and have one voter fewer. So accept a majority of that
 	// list. As in raft, such a majority shares a voter with every majority of the new list.
-	if publishing < policy.Quorum(len(voters)-1) {
-		c.fail(at, MajorityReports, "%s runs %s (%s) although the agents of only %d of %d voters publish the plan %q", e.Instance, e.Action.Kind(), e.Reason, publishing, len(voters), plan)
+	if publishing < majority(len(voters)-1) {
+		c.fail(at, MajorityReports, "%s runs %T although the agents of only %d of %d voters publish the plan %q", e.Instance, e.Action, publishing, len(voters), plan)
 	}
 	if s.counted == nil {
 		s.counted = make(map[policy.MemberID]int)
@@ -124,16 +103,10 @@ func (c *Checker) restarted(at time.Duration, e Applied, plan string) {
 // restartedSingle checks the restart of a single member while the other members have a leader.
 // Before the restart, the member must have stopped serving, and its node must hold the lock.
 func (c *Checker) restartedSingle(at time.Duration, e Applied, cl *clusterSeen) {
-	observed := e.Began - planLag
-	if cl.isUpSince(e.Data, observed) {
+	if !cl.wasDown(e.window(at, reportAge), e.Data) {
 		c.fail(at, NoRestartWithLeader, "%s restarted its member %s although that member serves", e.Instance, e.Data)
 	}
 	if !cl.inProgress(e.Instance) {
 		c.fail(at, OneDisrupted, "%s restarted its member %s without a lock in progress", e.Instance, e.Data)
 	}
-}
-
-// inProgress reports whether an instance holds the lock and the lock is in progress.
-func (s *clusterSeen) inProgress(id policy.InstanceID) bool {
-	return slices.ContainsFunc(s.Holders, func(h policy.Holder) bool { return h.Instance == id && h.Phase == policy.InProgress })
 }

@@ -74,6 +74,8 @@ type Booted struct {
 type rebootSeen struct {
 	boot      string
 	rebooting bool // a reboot has begun or was allowed since the last boot
+	// locked reports whether the node has used its lock in progress to allow a reboot.
+	locked bool
 	// away reports whether the machine went down for a reboot and its member is not up again.
 	away bool
 	// freed is the id of the boot in which an operator released the machine's lock. Until the next
@@ -141,136 +143,65 @@ func (c *Checker) clusterWith(id policy.InstanceID) *clusterSeen {
 
 // decided checks an agent's decision to disrupt its node, for example by a reboot. It checks the
 // invariants RebootKeepsQuorum, RebootWhenComplete and RebootNotLeading.
-func (c *Checker) decided(at, began time.Duration, id policy.InstanceID) {
-	observed := began - c.cfg.FreshWithin
+func (c *Checker) decided(at time.Duration, e Applied) {
 	for _, s := range c.clusters {
-		voters := s.voters()
-		own := slices.IndexFunc(voters, func(m MemberIs) bool { return m.Instance == id })
-		if own < 0 || c.replaced[s.ID] {
+		own, votes := s.voterOn(e.Instance)
+		if !votes || c.replaced[s.ID] {
 			continue
 		}
-		c.keepsQuorum(at, observed, id, s, voters)
-		c.checkComplete(at, began, id, s, len(voters))
-		if len(voters) > 1 && s.Leader == voters[own].ID && s.leaderChangedAt <= observed {
-			c.fail(at, RebootNotLeading, "%s is allowed to reboot while it is the leader", id)
+		c.keepsQuorum(at, e, s)
+		c.checkComplete(at, e, s)
+		if len(s.voters()) > 1 && s.Leader == own.ID && !s.hadOtherLeader(c.fresh(at, e)) {
+			c.fail(at, RebootNotLeading, "%s is allowed to reboot while it is the leader", e.Instance)
 		}
 	}
 }
 
-// keepsQuorum checks that the other voters are a healthy majority while a machine reboots. A member
-// that went down after the agent's observations still counts as healthy.
-func (c *Checker) keepsQuorum(at, observed time.Duration, id policy.InstanceID, s *clusterSeen, voters []MemberIs) {
+// keepsQuorum checks that the other voters are a healthy majority while a machine reboots.
+func (c *Checker) keepsQuorum(at time.Duration, e Applied, s *clusterSeen) {
+	w, voters := c.fresh(at, e), s.voters()
 	var rest []policy.InstanceID
 	for _, m := range voters {
-		if m.Instance != id && !s.isDownSince(m.ID, observed) {
+		if m.Instance != e.Instance && s.wasUp(w, m.ID) {
 			rest = append(rest, m.Instance)
 		}
 	}
-	before := len(voters) // the number of voters that the agent observed
-	for _, r := range s.removed {
-		if r.at > observed {
-			before++
-		}
-	}
-	need := min(policy.Quorum(len(voters)), len(voters)-1)
-	if n := c.mostConnected(rest, observed); n < need || before <= 2 && !c.cfg.Reboot.SmallClusters {
-		c.fail(at, RebootKeepsQuorum, "%s is allowed to reboot although only %d of the other %d voters are healthy and connected", id, n, len(voters)-1)
-	}
-}
-
-// operatorActs reports whether an operator already holds the slot with this revision, marked as in
-// progress. If the operator repeats the request, the agent marks the slot again. That does not
-// count as permission for another disruption.
-func (c *Checker) operatorActs(revision int64) bool {
-	for _, s := range c.clusters {
-		for _, h := range s.Holders {
-			if h.Revision == revision {
-				return h.Reason == policy.LockForOperator && h.Phase == policy.InProgress
-			}
-		}
-	}
-	return false
-}
-
-// groupStale is the maximum age of the group's state that an agent uses in a decision.
-const groupStale = 30 * time.Second
-
-// groupSeen is what a Checker knows about the group.
-type groupSeen struct {
-	desired     int
-	terminating map[policy.InstanceID]time.Duration // when each instance began to terminate
-	// zero is when the desired capacity became 0. It is negative if the capacity is not 0.
-	zero time.Duration
-	// revived is when the desired capacity last rose after it had been 0 for Config.ZeroWait, or zero.
-	revived time.Duration
-}
-
-func (e GroupIs) check(c *Checker, at time.Duration) {
-	leaving := make(map[policy.InstanceID]time.Duration)
-	for _, id := range e.Terminating {
-		since, was := c.group.terminating[id]
-		if !was {
-			since = at
-		}
-		leaving[id] = since
-	}
-	zero, revived := c.group.zero, c.group.revived
-	switch {
-	case e.Desired > 0 && zero >= 0 && at-zero >= c.cfg.ZeroWait:
-		zero, revived = -1, at
-	case e.Desired > 0:
-		zero = -1
-	case zero < 0:
-		zero = at
-	}
-	c.group = groupSeen{e.Desired, leaving, zero, revived}
-	for _, s := range c.clusters {
-		c.countVoters(at, s)
-	}
-}
-
-// countVoters records when a cluster's number of voters falls below the desired capacity.
-func (c *Checker) countVoters(at time.Duration, s *clusterSeen) {
-	voters := 0
-	for _, m := range s.Members {
-		if !m.Learner {
-			voters++
-		}
-	}
-	switch few := voters < c.group.desired; {
-	case !few:
-		s.tooFewSince = -1
-	case s.tooFewSince < 0:
-		s.tooFewSince = at
+	largeEnough := c.cfg.Reboot.SmallClusters || s.was(w, func(is ClusterIs) bool { return len(is.voters()) > 2 })
+	if n := c.mostConnected(w, rest); n < min(majority(len(voters)), len(voters)-1) || !largeEnough {
+		c.fail(at, RebootKeepsQuorum, "%s is allowed to reboot although only %d of the other %d voters are healthy and connected", e.Instance, n, len(voters)-1)
 	}
 }
 
 // checkComplete checks that no machine reboots while a member joins or leaves, or while voters are
 // missing.
-func (c *Checker) checkComplete(at, began time.Duration, id policy.InstanceID, s *clusterSeen, total int) {
-	observed, shown := began-c.cfg.FreshWithin, began-groupStale
+func (c *Checker) checkComplete(at time.Duration, e Applied, s *clusterSeen) {
+	w, shown := c.fresh(at, e), e.window(at, groupAge)
 	for _, m := range s.Members {
-		if m.Learner && s.addedAt[m.ID] <= observed {
-			c.fail(at, RebootWhenComplete, "%s is allowed to reboot while %s (%s) joins", id, m.ID, m.Instance)
+		if m.Learner && !s.was(w, func(is ClusterIs) bool { _, listed := is.member(m.ID); return !listed }) {
+			c.fail(at, RebootWhenComplete, "%s is allowed to reboot while %s (%s) joins", e.Instance, m.ID, m.Instance)
 		}
-		if since, leaves := c.group.terminating[m.Instance]; leaves && m.Instance != id && since <= shown {
-			c.fail(at, RebootWhenComplete, "%s is allowed to reboot while %s (%s) leaves", id, m.ID, m.Instance)
+		stays := func(p period[[]policy.InstanceID]) bool { return !slices.Contains(p.is, m.Instance) }
+		if m.Instance != e.Instance && !c.leaving.sometime(shown, stays) {
+			c.fail(at, RebootWhenComplete, "%s is allowed to reboot while %s (%s) leaves", e.Instance, m.ID, m.Instance)
 		}
 	}
-	if s.tooFewSince >= 0 && s.tooFewSince <= shown {
-		c.fail(at, RebootWhenComplete, "%s is allowed to reboot although the cluster has only %d of %d voters", id, total, c.group.desired)
+	complete := func(is ClusterIs) bool {
+		return c.desired.sometime(shown, func(p period[int]) bool { return len(is.voters()) >= p.is })
+	}
+	if !s.was(w, complete) {
+		c.fail(at, RebootWhenComplete, "%s is allowed to reboot although the cluster has only %d of %d voters", e.Instance, len(s.voters()), c.desired.now())
 	}
 }
 
 // mostConnected counts for each instance in the list how many instances of the list it reaches,
 // including itself. It returns the highest count. An election succeeds only if one member reaches a
-// majority. A link that was cut after the agent's observations still counts.
-func (c *Checker) mostConnected(all []policy.InstanceID, observed time.Duration) int {
+// majority.
+func (c *Checker) mostConnected(w window, all []policy.InstanceID) int {
 	most := 0
 	for _, a := range all {
 		n := 0
 		for _, b := range all {
-			if since, cut := c.cuts[[2]policy.InstanceID{a, b}]; !cut || since > observed {
+			if c.cuts[[2]policy.InstanceID{a, b}].sometime(w, isFalse) {
 				n++
 			}
 		}
@@ -279,41 +210,31 @@ func (c *Checker) mostConnected(all []policy.InstanceID, observed time.Duration)
 	return most
 }
 
-// has reports whether an instance has a member in the cluster.
-func (s *clusterSeen) has(id policy.InstanceID) bool {
-	return slices.ContainsFunc(s.Members, func(m MemberIs) bool { return m.Instance == id })
-}
-
 func (c *Checker) released(at time.Duration, e Applied, a policy.ReleaseLock) {
 	for _, s := range c.clusters {
 		for _, h := range s.Holders {
-			if h.Revision == a.Revision && h.Phase == policy.InProgress && (h.Reason == policy.LockForReboot || h.Reason == policy.LockForFleetLock) {
-				c.releasedAfterReboot(at, e, a, s, h)
+			if h.Revision == a.Revision && h.Phase == policy.InProgress {
+				c.releasedInProgress(at, e, s, h)
 			}
 		}
 	}
 }
 
-// releasedAfterReboot checks that the lock for a reboot is released only after the node is healthy
-// again.
-func (c *Checker) releasedAfterReboot(at time.Duration, e Applied, a policy.ReleaseLock, s *clusterSeen, h policy.Holder) {
+// releasedInProgress checks that a lock in progress is released only if its node can no longer go
+// down. After a reboot, the node's member must be healthy again.
+func (c *Checker) releasedInProgress(at time.Duration, e Applied, s *clusterSeen, h policy.Holder) {
 	i := c.instance(h.Instance)
+	m, votes := s.voterOn(h.Instance)
 	switch {
-	case e.Reason == policy.ReleasingLock && a.Answers != "": // requested by an operator
+	case e.Answers == policy.LockRelease:
 		i.reboot.freed = i.reboot.boot
-		return
 	case i.Terminated, !s.has(h.Instance):
-		return // the holder's instance is terminated, or its member was removed
 	case h.Instance != e.Instance:
-		c.fail(at, LockKept, "%s removed the lock of %s, which is not terminated (%s)", e.Instance, h.Instance, e.Reason)
-		return
+		c.fail(at, LockKept, "%s removed the lock of %s, which is not terminated", e.Instance, h.Instance)
+	case !i.reboot.locked:
 	case h.Boot == i.reboot.boot && i.reboot.rebooting:
-		c.fail(at, LockKept, "%s released its lock during its reboot (%s)", e.Instance, e.Reason)
-		return
-	}
-	for _, m := range s.Members {
-		if m.Instance == h.Instance && s.isDownSince(m.ID, e.Began-c.cfg.FreshWithin) && h.Boot != i.reboot.boot {
-			c.fail(at, LockKept, "%s released its lock while its member is down (%s)", e.Instance, e.Reason)
-		}
+		c.fail(at, LockKept, "%s released its lock during its reboot", e.Instance)
+	case h.Boot != i.reboot.boot && votes && !s.wasUp(c.fresh(at, e), m.ID):
+		c.fail(at, LockKept, "%s released its lock while its member is down", e.Instance)
 	}
 }

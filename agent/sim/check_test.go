@@ -35,7 +35,7 @@ func TestRepeatedOperatorRequest(t *testing.T) {
 			is.Members = append(is.Members, MemberIs{ID: policy.MemberID(i + 1), Instance: id, Up: true})
 		}
 		c.Observe(time.Second, is)
-		c.Observe(time.Hour, Applied{Instance: "i01", Action: policy.MarkInProgress{Revision: 7, Answers: "1"}, Began: time.Hour})
+		c.Observe(time.Hour, Applied{Instance: "i01", Action: policy.MarkInProgress{Revision: 7, Answers: "1"}, Answers: policy.LockAcquire, Began: time.Hour})
 		if got := c.Violations(); len(got) != want || want > 0 && got[0].Invariant != RebootNotLeading {
 			t.Errorf("got violations %v after a request for a lock that was %s, want %d of %s", got, phase, want, RebootNotLeading)
 		}

@@ -260,14 +260,14 @@ func (c *cluster) reach(h *machine, filter func(*machine, *member) bool) int {
 // majority of the voters.
 func (c *cluster) electable(m *member, side int) bool {
 	h := c.linkable(m, side)
-	return !m.learner && h != nil && c.reach(h, nil) >= policy.Quorum(c.voters())
+	return !m.learner && h != nil && c.reach(h, nil) >= majority(c.voters())
 }
 
 // settle updates which side of a network partition has the majority, and whether there is a leader.
 // Call it after every change of processes or links.
 func (c *cluster) settle() {
 	c.unwedgeIfAllDown()
-	need := policy.Quorum(c.voters())
+	need := majority(c.voters())
 	best, side := c.largestSide()
 	quorum := best >= need && need > 0 && !c.wedged &&
 		slices.ContainsFunc(c.members, func(m *member) bool { return c.electable(m, side) })
@@ -391,7 +391,7 @@ func (c *cluster) elect() {
 		h := c.linkable(m, c.side)
 		own := c.applied(h, m)
 		votes := c.reach(h, func(o *machine, v *member) bool { return c.applied(o, v) <= own })
-		if votes >= policy.Quorum(c.voters()) && (lead == nil || own > c.applied(host, lead)) {
+		if votes >= majority(c.voters()) && (lead == nil || own > c.applied(host, lead)) {
 			lead, host = m, h
 		}
 	}
@@ -435,7 +435,7 @@ func (c *cluster) leaderKnownTo(m *machine) policy.MemberID {
 func (c *cluster) report() {
 	e := ClusterIs{ID: c.id, Leader: c.leader, NoSpace: c.noSpace, Version: c.minVersion}
 	for _, m := range c.members {
-		is := MemberIs{ID: m.id, Instance: cmp.Or(m.instance, c.list.Instance(policy.Member{Name: m.name, PeerURLs: []string{m.url}})), Learner: m.learner, Version: m.version}
+		is := MemberIs{ID: m.id, Instance: c.instanceOf(m), Learner: m.learner, Version: m.version}
 		is.Behind = c.committed(c.w.now)
 		if h := c.host(m.id); h != nil {
 			is.Up = h.etcd.linked >= 0
@@ -444,8 +444,20 @@ func (c *cluster) report() {
 		e.Members = append(e.Members, is)
 	}
 	e.Holders = append(e.Holders, c.lock.holders...)
+	for _, p := range c.lock.queue {
+		e.Waiting = append(e.Waiting, p.instance)
+	}
 	c.w.report(e)
 	c.watchIdle()
+}
+
+// instanceOf returns the instance on which a member last ran. If the member has never run, it
+// returns the instance that has added the member, or whose id is the name of an initial member.
+func (c *cluster) instanceOf(m *member) policy.InstanceID {
+	if m.instance == "" && c.w.machine(policy.InstanceID(m.name)) != nil {
+		return policy.InstanceID(m.name)
+	}
+	return cmp.Or(m.instance, c.joins[m.url])
 }
 
 // leaderReachable reports whether there is a leader that this machine reaches.

@@ -79,18 +79,18 @@ func (w *world) defragment(m *machine) {
 // member does not respond during that time.
 func (c *Checker) defragmented(at time.Duration, e Applied) {
 	cl, ok := c.clusters[e.DataCluster]
-	if ok && (cl.NoSpace || cl.noSpaceEndedAt > e.Began-c.cfg.FreshWithin) {
-		return // when the agent decided, etcd refused all writes, including changes of the lock
+	if ok && cl.wasFull(c.fresh(at, e)) {
+		return
 	}
 	if ok && !cl.inProgress(e.Instance) {
 		c.fail(at, OneDisrupted, "%s defragments its member %s without a lock in progress", e.Instance, e.Data)
 	}
-	c.decided(at, e.Began, e.Instance)
+	c.decided(at, e)
 }
 
 // defragAtOnce is a broken policy that defragments a member without the lock.
 func defragAtOnce(cfg policy.Config, v policy.View, d *policy.Decision) {
-	if own := v.Health[v.Record.Member]; cfg.Defrag.FreePercent > 0 && own.Known() && own.Value.DBInUse < dbSize {
+	if own := v.Health[v.Record.Member]; v.InFlight == nil && cfg.Defrag.FreePercent > 0 && own.Known() && own.Value.DBInUse < dbSize {
 		act(d, policy.Defragment{}, policy.ConcernReboot, policy.Defragmenting)
 	}
 }
@@ -98,7 +98,7 @@ func defragAtOnce(cfg policy.Config, v policy.View, d *policy.Decision) {
 // makeRoomAtOnce is a broken policy that defragments a full database without the lock. So two
 // members can be unavailable at the same time.
 func makeRoomAtOnce(_ policy.Config, v policy.View, d *policy.Decision) {
-	if own := v.Health[v.Record.Member]; own.Known() && own.Value.ReadOnly && own.Value.DBSize > dbSize {
+	if own := v.Health[v.Record.Member]; v.InFlight == nil && own.Known() && own.Value.ReadOnly && own.Value.DBSize > dbSize {
 		act(d, policy.Defragment{}, policy.ConcernReboot, policy.Defragmenting)
 	}
 }

@@ -34,12 +34,56 @@
 // The simulator skips polls that would read nothing new (poller.go). So a day of virtual time takes
 // a few thousand decisions, not millions.
 //
+// # Random numbers
+//
+// Each scheduled fault draws from a stream of its own, and so do the delays of each machine
+// (random.go). So a change of the policy does not change which faults happen, or when. It still
+// changes what they hit, so a seed is no regression test. Turn each bug into a named scenario that
+// fails without the fix, as in leave_test.go.
+//
 // # What is checked
 //
-// [Checker] receives events and checks them against the safety rules. Each rule is an [Invariant].
-// audit.go repeats some calls of policy.Next with changed facts, and compares the decisions. In
-// real_test.go three real agents (package agent) run in this world.
+// [Checker] receives events and checks them against the rules. Each rule is an [Invariant], and has
+// a [Class]. One violation of safety ends the run and fails the test. A violation of progress fails
+// a named scenario. It fails TestSeeds, TestRecovery or TestRestore if more than 1 % of the seeds
+// have one. These three tests print the counts of both classes, and one line for each violation.
 //
-// [Variants] are policies that are broken on purpose. Each of them names the invariant that it must
-// violate, and TestVariants checks that it does.
+// The checker judges only by the world (truth.go). It sees no reason of the policy, and neither it
+// nor the simulated etcd calls a function of package policy. TestChecksTrustOnlyTheWorld enforces
+// this. An agent decides on old observations, and its actions take effect late. So a check asks
+// whether a condition was true at some time between the two (check_history.go).
+//
+// On half of the seeds, a fault sometimes hides one fact from an agent (hide.go). The same checks
+// then judge what the agent does. audit.go checks a sample of the calls of policy.Next for changed
+// inputs and wrong timers. In real_test.go three real agents (package agent) run in this world.
+//
+// [Variants] are policies that are broken on purpose. Some of them lie about their reason
+// (variant_lies.go). Each of them names the invariant that it must violate, and TestVariants checks
+// that it does.
+//
+// # How to extend it
+//
+//   - An invariant: declare a constant of the type [Invariant], and call Checker.fail in the check
+//     method of an [Event]. It is a safety invariant unless class.go lists it. TestInvariantsCanFail
+//     requires a broken policy that violates it.
+//   - A fault: add it to a list such as faults, and draw its random numbers with world.between,
+//     world.chance and pick. End it in world.heal at the latest.
+//   - A broken policy: add it to [Variants], and name its scene (scenes_test.go) in caughtIn
+//     (variant_test.go). Without a scene, TestVariants searches 300 seeds.
+//
+// If a safety check fails, first assume that the policy is wrong. A change that relaxes a safety
+// check or removes a fault needs a second reader. List a removed fault below.
+//
+// # Assumptions
+//
+// The world never causes these faults:
+//
+//   - An instance boots from a copy of a member's disk that no agent has used yet (group.nextDisk).
+//     Nothing on that disk names its machine, so the copy looks like a volume that an operator has
+//     moved. If the original member is down, the agent adopts the copy.
+//   - A group is deleted before the group that replaces it has the cluster's tag or an instance in
+//     service (group.delete).
+//   - A snapshot is restored under the cluster's old id while a lock is in progress
+//     (world.restoreLock). No agent can prevent the holder's reboot.
+//   - A fault happens while an operator installs the agents on an existing cluster (existing.go).
 package sim

@@ -124,7 +124,7 @@ func (w *world) pauseVoters(extra int) {
 	if c == nil {
 		return
 	}
-	n := c.voters() - policy.Quorum(c.voters()) + 1 + extra
+	n := c.voters() - majority(c.voters()) + 1 + extra
 	for _, i := range w.rng.Perm(len(c.members)) {
 		if m := c.members[i]; !m.learner && n > 0 {
 			if h := c.host(m.id); h != nil {

@@ -16,11 +16,6 @@ type Event interface {
 type Began struct {
 	Instance policy.InstanceID
 	Action   policy.Action
-	Reason   policy.Reason
-	// LockKnown reports whether the agent had read the disruption lock recently.
-	LockKnown bool
-	// Member reports whether the agent's saved record contains the id of an etcd member.
-	Member bool
 }
 
 // Ended reports that an agent's action has ended, successfully or not. A crash of the agent also
@@ -32,7 +27,6 @@ type Ended struct{ Instance policy.InstanceID }
 type Applied struct {
 	Instance policy.InstanceID
 	Action   policy.Action
-	Reason   policy.Reason
 	// Began is when the agent decided to take the action.
 	Began time.Duration
 	// Wiped reports whether the instance's data is lost, or was replaced by an older copy.
@@ -46,6 +40,17 @@ type Applied struct {
 	Secret bool
 	// Restarts reports whether systemd was already restarting etcd.
 	Restarts bool
+	// Launching reports whether the instance waits for its launch hook.
+	Launching bool
+	// Answers is the kind of the request that a change of the lock answers. It is empty if no client
+	// or operator has sent that request.
+	Answers policy.RequestKind
+	// GivesUp reports whether a stop of etcd belongs to a recovery, which the node has saved to disk.
+	// The event GivesUp then follows.
+	GivesUp bool
+	// ClockAdvanced is how far the machine's clock was set forward since its termination began.
+	ClockAdvanced time.Duration
+	Responded     Responded
 }
 
 // ClusterIs reports the true state of a cluster after a change.
@@ -55,6 +60,8 @@ type ClusterIs struct {
 	ID      policy.ClusterID
 	Members []MemberIs
 	Holders []policy.Holder
+	// Waiting are the instances in the queues of the lock.
+	Waiting []policy.InstanceID
 	NoSpace bool
 	// Version is the cluster version, zero while it is not known.
 	Version policy.Version
@@ -89,6 +96,17 @@ type InstanceIs struct {
 	Terminating bool
 	// Terminated reports whether EC2 has terminated the instance.
 	Terminated bool
+}
+
+// DeadlineIs reports when EC2 can end an instance.
+type DeadlineIs struct {
+	Instance policy.InstanceID
+	// The field At is the deadline, or 0 if there is none. Announced is when the termination began.
+	At, Announced time.Duration
+	// Timeout is the heartbeat timeout of the terminate hook.
+	Timeout time.Duration
+	// Spot reports whether the deadline is that of a Spot interruption.
+	Spot bool
 }
 
 // GroupIs reports the desired capacity and the terminating instances that AWS now shows.

@@ -178,6 +178,7 @@ func (w *world) scenario() {
 	w.scheduleLosses()
 	w.scheduleRare()
 	w.scheduleDelays()
+	w.scheduleHiding()
 	w.at(w.opt.Length, w.heal)
 }
 

@@ -210,6 +210,7 @@ func (g *group) open(i *item, s policy.LifecycleState, h policy.Hook) {
 func (g *group) scheduleExpiry(i *item, h policy.Hook) {
 	gen := i.gen
 	until := i.expiresAt
+	i.m.reportDeadline()
 	g.w.at(until, func() {
 		if i.gen != gen || i.expiresAt != until {
 			return

@@ -35,7 +35,7 @@ var withoutVariant = map[Invariant][]Event{
 // TestInvariantsCanFail checks that each invariant has a broken policy or a test that violates it.
 func TestInvariantsCanFail(t *testing.T) {
 	// TestAudit checks that these invariants can fail.
-	violated := map[Invariant]bool{InputsKept: true, RecheckCorrect: true, UnknownCautious: true}
+	violated := map[Invariant]bool{InputsKept: true, RecheckCorrect: true}
 	for _, v := range Variants() {
 		violated[v.Invariant] = true
 	}
@@ -82,9 +82,8 @@ func invariants(t *testing.T) []Invariant {
 	return all
 }
 
-// TestAudit checks that the audit catches three broken policies: one changes its input, one changes
-// its decision before the decision's Recheck time, and one stops etcd only because a fact is
-// missing.
+// TestAudit checks that the audit catches two broken policies: one changes its input, and one
+// changes its decision before the decision's Recheck time.
 func TestAudit(t *testing.T) {
 	type next = func(policy.Config, policy.State, policy.View) (policy.State, policy.Decision)
 	for want, broken := range map[Invariant]next{
@@ -96,13 +95,6 @@ func TestAudit(t *testing.T) {
 			st, d := policy.Next(cfg, st, v)
 			d.Verdicts = maps.Clone(d.Verdicts)
 			d.Verdicts[policy.ConcernReboot] = policy.Verdict{Reason: policy.Reason(v.Now.String())}
-			return st, d
-		},
-		UnknownCautious: func(cfg policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
-			st, d := policy.Next(cfg, st, v)
-			if !v.Unit.Ever() && v.Unit.Err == "" && v.Members.Known() {
-				act(&d, policy.StopEtcd{}, policy.ConcernJoin, policy.UnexpectedEtcd)
-			}
 			return st, d
 		},
 	} {

@@ -51,7 +51,7 @@ func (w *world) lossReason() string {
 			}
 		}
 	}
-	if need := policy.Quorum(c.voters()); left < need {
+	if need := majority(c.voters()); left < need {
 		return fmt.Sprintf("%d of %d voters are left", left, c.voters())
 	}
 	return ""
@@ -71,7 +71,7 @@ func (w *world) lostBeforeStart() string {
 				left++
 			}
 		}
-		if left < policy.Quorum(len(pr.Members)) {
+		if left < majority(len(pr.Members)) {
 			return "too many instances that agreed to " + pr.String() + " are terminated"
 		}
 	}

@@ -28,6 +28,9 @@ type queueEntry struct {
 	renewed  time.Duration // when the lease was last renewed
 }
 
+// leaves reports whether a node waits in the queue of leaving nodes.
+func leaves(task policy.KeepQueued) bool { return task.Reason == policy.LockForLeave }
+
 // leaseTTL is how long an entry stays in the queue after its agent stops or can no longer reach
 // etcd. renewAfter is the time between two renewals of the lease.
 const (
@@ -88,7 +91,7 @@ func (c *cluster) readLock() policy.Lock {
 	l := policy.Lock{Group: policy.MembersGroup, Revision: c.rev, Slots: c.lock.slots, Holders: slices.Clone(c.lock.holders), LastAcquired: c.lock.lastAcquired}
 	for _, p := range c.lock.queue {
 		w := policy.Waiter{Instance: p.instance, Reason: p.task.Reason, Client: p.task.Client, Boot: p.boot, Revision: p.revision}
-		if p.task.Leaves() {
+		if leaves(p.task) {
 			l.LeaveQueue = append(l.LeaveQueue, w)
 		} else {
 			l.Queue = append(l.Queue, w)
@@ -101,7 +104,7 @@ func (c *cluster) readLock() policy.Lock {
 // is full and accepts no new key.
 func (c *cluster) enqueue(id policy.InstanceID, boot string, task policy.KeepQueued) bool {
 	for i := range c.lock.queue {
-		if p := &c.lock.queue[i]; p.instance == id && p.task.Leaves() == task.Leaves() {
+		if p := &c.lock.queue[i]; p.instance == id && leaves(p.task) == leaves(task) {
 			p.boot, p.task, p.renewed = boot, task, c.w.now
 			c.expire(*p)
 			return true
@@ -141,7 +144,7 @@ func (c *cluster) expire(p queueEntry) {
 
 // dequeue deletes a node's key from one of the two queues.
 func (c *cluster) dequeue(id policy.InstanceID, leaving bool) {
-	c.deleteKeys(func(p queueEntry) bool { return p.instance == id && p.task.Leaves() == leaving })
+	c.deleteKeys(func(p queueEntry) bool { return p.instance == id && leaves(p.task) == leaving })
 }
 
 func (c *cluster) deleteKeys(which func(queueEntry) bool) {
@@ -196,12 +199,12 @@ func (c *cluster) acquire(a *agent, act policy.AcquireLock, applied func()) erro
 // isFirst reports whether a node can acquire the next slot. Leaving nodes come before all others.
 func (c *cluster) isFirst(id policy.InstanceID, leaving bool) bool {
 	for _, p := range c.lock.queue {
-		if p.task.Leaves() && !leaving {
+		if leaves(p.task) && !leaving {
 			return false
 		}
 	}
 	for _, p := range c.lock.queue {
-		if p.task.Leaves() == leaving {
+		if leaves(p.task) == leaving {
 			return p.instance == id
 		}
 	}

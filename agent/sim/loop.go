@@ -39,6 +39,10 @@ type agent struct {
 	calmActions map[string]int
 	// answers has the functions to call when a request ends, by the request's id.
 	answers map[string]func(policy.AnswerRequest, bool)
+	// requests has the kind of each request that clients and operators have sent, by its id.
+	requests map[string]policy.RequestKind
+	// heartbeatAt is when AWS last confirmed a heartbeat.
+	heartbeatAt time.Duration
 	// respondedProcess is the value of etcd.gen for the etcd process that last responded.
 	respondedProcess int
 	// halt stops the real agent that runs instead of this simulated one in TestRealAgents.
@@ -57,7 +61,8 @@ func (m *machine) startAgent() {
 	}
 	a := &agent{Core: core.New(m.w.cfg, time.Second, self, m.disk.record, m.clock()), w: m.w, m: m, alive: true,
 		tasks: map[policy.Task]int{}, queued: map[bool]*cluster{}, calmActions: map[string]int{}, answers: map[string]func(policy.AnswerRequest, bool){}}
-	a.Next = a.decide
+	a.Next, a.requests = a.decide, map[string]policy.RequestKind{}
+	m.lowestSkew = min(m.lowestSkew, m.skew)
 	m.agent, m.agentStarted = a, m.w.now
 	for s := range m.rebootSignals() {
 		a.View.RebootSignals[s] = policy.Fact[policy.RebootSignal]{}

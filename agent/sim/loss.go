@@ -110,7 +110,7 @@ func (m *machine) mayWait(c *cluster) bool {
 		return m.lockIsHeld(c)
 	}
 	cfg, waited := m.w.cfg, m.w.now-m.terminatingSince
-	holderNeeded := c.voters()-2 < policy.Quorum(c.voters()-1)
+	holderNeeded := c.voters()-2 < majority(c.voters()-1)
 	return (waited < cfg.ReplacementWait+cfg.LockWait || holderNeeded) && m.lockIsHeld(c) ||
 		waited < cfg.ReplacementWait && (m.replacementDue(waited) || m.noAWS || !m.w.awsSound(m.w.now))
 }
@@ -371,7 +371,7 @@ func (w *world) checkQuorum() {
 		}
 		lost = append(lost, fmt.Sprintf("%s (%s)", e.instance, cmp.Or(e.kept, "without notice")))
 	}
-	if is.Left < policy.Quorum(is.Voters) {
+	if is.Left < majority(is.Voters) {
 		c.lost = true
 		w.logf("", "the quorum is lost: %d of %d voters are left; lost voters: %s", is.Left, is.Voters, strings.Join(lost, ", "))
 		w.report(is)

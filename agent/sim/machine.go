@@ -21,6 +21,7 @@ type machine struct {
 	on             bool          // powered and booted
 	boot           int           // how often the machine has booted
 	skew           time.Duration // how far the machine's clock is ahead
+	lowestSkew     time.Duration // the lowest skew since the termination began
 	side           int           // the side of a network partition; 0 without a partition
 	noAWS          bool          // cannot reach AWS's endpoints
 	writtenOff     bool          // an operator has abandoned the machine (quorumd recover --abandon)
@@ -58,6 +59,7 @@ type machine struct {
 	// read.
 	certRejected    bool
 	unreadablePeers map[policy.InstanceID]bool
+	hidden          hiddenFact
 }
 
 // disk is the part of a machine's state that survives a reboot.
@@ -68,6 +70,8 @@ type disk struct {
 	allowed bool
 	initial []policy.InitialMember // the initial cluster in etcd's drop-in
 	volume  string                 // the id of the volume with the data
+	// rebootRequests counts the reboots that operators have requested from the agent with this disk.
+	rebootRequests int
 }
 
 // data is etcd's data directory.
@@ -169,6 +173,7 @@ func (m *machine) terminate() {
 	}
 	m.w.logf(m.id, "EC2 terminates it")
 	m.state = policy.InstanceShuttingDown
+	m.reportDeadline()
 	m.w.after(m.delays.between(0, 10*time.Second), m.powerOff)
 	m.w.touch(policy.SourceInstances, policy.SourceTagged)
 	m.w.after(m.delays.between(10*time.Second, time.Minute), func() {
@@ -196,9 +201,10 @@ func (m *machine) setTerminating(on bool) {
 			e.removable = false
 		}
 	case m.terminatingSince == 0:
-		m.terminatingSince = m.w.now
+		m.terminatingSince, m.lowestSkew = m.w.now, m.skew
 		m.watchRemoval()
 	}
+	m.reportDeadline()
 }
 
 // setTarget changes the target state. Instance metadata shows the new state a moment later.

@@ -98,7 +98,7 @@ func (c *cluster) removable(id policy.MemberID) error {
 			active++
 		}
 	}
-	if active-1 < policy.Quorum(c.voters()-1) {
+	if active-1 < majority(c.voters()-1) {
 		return errUnhealthy
 	}
 	return nil

@@ -48,7 +48,10 @@ func (a *agent) submit(r policy.Request, timeout time.Duration, callback func(an
 		callback = func(policy.AnswerRequest, bool) {}
 	}
 	r.ID = a.Request(r)
-	a.answers[r.ID] = callback
+	a.answers[r.ID], a.requests[r.ID] = callback, r.Kind
+	if r.Kind == policy.RequestReboot {
+		a.m.disk.rebootRequests++
+	}
 	a.schedulePass()
 	a.w.after(timeout, func() {
 		if a.alive {

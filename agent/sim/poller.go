@@ -164,6 +164,7 @@ func (a *agent) poll(s policy.Source, gen int) {
 		}
 		p.busy = false
 		changed := store()
+		a.forgetHidden(s)
 		if changed || p.force {
 			p.force = p.dirty && p.force
 			a.schedulePass()

@@ -19,6 +19,7 @@ const (
 	forMachine                    // the delays and the failed calls of one machine
 	forGroup                      // the delays of one group
 	forEtcd                       // elections and replication
+	forHiding                     // the times at which facts are hidden
 )
 
 // newStream returns a seed's stream with the number n for a purpose.

@@ -81,8 +81,7 @@ type parts struct {
 	a      *agent
 	loop   *real.Agent
 	do     func(func())
-	reason policy.Reason // the reason of the action in progress
-	began  time.Duration
+	acting *call       // the action in progress
 	seen   policy.Lock // the lock after the last action
 }
 
@@ -94,11 +93,11 @@ func (p *parts) Handle(_ context.Context, r slog.Record) error {
 		pass := p.loop.Published()
 		d := pass.Decision
 		p.do(func() {
-			p.reason, p.began = d.Verdicts[d.Concern].Reason, p.a.w.now
-			p.a.logf("-> %s (%s) %+v", d.Action.Kind(), p.reason, d.Action)
+			p.acting = p.a.newCall(d.Action)
+			p.acting.responded.Lock = pass.View.Lock.Fresh(pass.At, p.a.w.cfg.FreshWithin)
+			p.a.logf("-> %s (%s) %+v", d.Action.Kind(), d.Verdicts[d.Concern].Reason, d.Action)
 			p.a.w.actions++
-			p.a.w.report(Began{Instance: p.a.m.id, Action: d.Action, Reason: p.reason, Member: pass.View.Record.Member != 0,
-				LockKnown: pass.View.Lock.Fresh(pass.At, p.a.w.cfg.FreshWithin)})
+			p.a.w.report(Began{Instance: p.a.m.id, Action: d.Action})
 		})
 	case "acted", "action failed":
 		p.do(func() { p.a.w.report(Ended{Instance: p.a.m.id}) })
@@ -134,7 +133,9 @@ func observeSource[T any](p *parts, s policy.Source, f *policy.Fact[T]) (v T, er
 
 func (p *parts) act(a policy.Action) error {
 	return p.call(func() error {
-		err := p.a.effect(a, p.reason, p.began)
+		c := *p.acting
+		c.act = a
+		err := p.a.effect(&c)
 		if _, c := p.a.server(0); c != nil {
 			p.seen = c.readLock()
 		}

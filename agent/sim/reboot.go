@@ -128,10 +128,14 @@ func (m *machine) recordNeeds(act policy.Action, signals map[policy.RebootSource
 }
 
 // recordReboot records that the agent reboots the machine for these needs. It reports a violation
-// if the agent has already rebooted for all of them.
+// if the agent has already rebooted for all of them, unless an operator has requested the reboot.
 func (m *machine) recordReboot(needs []string) {
 	isNew := func(need string) bool { return !m.sys.servedNeeds[need] }
-	if len(needs) > 0 && m.disk.record.Reboot == nil && !slices.ContainsFunc(needs, isNew) {
+	switch {
+	case len(needs) == 0 || slices.ContainsFunc(needs, isNew):
+	case m.disk.record.Reboot != nil && m.disk.rebootRequests > 0:
+		m.disk.rebootRequests--
+	default:
 		m.w.check.fail(m.w.now, OneRebootPerNeed, "%s reboots again for %v", m.id, needs)
 	}
 	if m.sys.servedNeeds == nil {

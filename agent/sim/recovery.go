@@ -234,13 +234,13 @@ func (m *machine) knownCommitted(id policy.ClusterID) uint64 {
 }
 
 func (e GivesUp) check(c *Checker, at time.Duration) {
-	if e.Left >= policy.Quorum(e.Voters) {
+	if e.Left >= majority(e.Voters) {
 		c.fail(at, LossProven, "%s gives up cluster %s although %d of its %d voters still have their data", e.Instance, e.Cluster, e.Left, e.Voters)
 	}
 }
 
 func (e Replaced) check(c *Checker, at time.Duration) {
-	if e.Left >= policy.Quorum(e.Voters) {
+	if e.Left >= majority(e.Voters) {
 		c.fail(at, OneCluster, "%s replaces cluster %s although %d of its %d voters still have their data", e.Instance, e.Old, e.Left, e.Voters)
 	}
 	if e.Index < e.Best {

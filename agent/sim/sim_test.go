@@ -66,14 +66,6 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-func seedsFrom(first uint64, n int) []uint64 {
-	all := make([]uint64, n)
-	for i := range all {
-		all[i] = first + uint64(i)
-	}
-	return all
-}
-
 // totals are the sums over many seeds.
 type totals struct {
 	reasons         map[policy.Reason]bool

@@ -57,6 +57,9 @@ func (a *agent) heartbeat(d policy.Heartbeat, runs func() bool) {
 	}
 	a.w.after(a.m.delays.between(5*time.Millisecond, 100*time.Millisecond), func() {
 		if runs() {
+			if err == nil {
+				a.heartbeatAt = a.w.now
+			}
 			r := a.RecordOutcome(policy.HeartbeatKey(d.Hook), began, a.m.clock(), "", err)
 			a.schedulePass()
 			a.w.after(core.HeartbeatPause(d, r), func() { a.heartbeat(d, runs) })

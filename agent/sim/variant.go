@@ -23,7 +23,8 @@ type Variant struct {
 
 // Variants lists the broken policies.
 func Variants() []Variant {
-	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants()), []Variant{
+	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), lyingVariants()), []Variant{
+		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
 		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},
 		{Name: "volumes ignored", Invariant: VotesKept, View: anyVolume},
@@ -72,7 +73,7 @@ func ignoreLock(_ policy.Config, v *policy.View) {
 		return
 	}
 	v.Lock = policy.Observed(policy.Lock{Slots: 1, Holders: []policy.Holder{{
-		Instance: v.Self.Instance, Member: v.Record.Member, Cluster: v.Record.Cluster,
+		Instance: v.Self.Instance, Boot: v.Self.Boot, Member: v.Record.Member, Cluster: v.Record.Cluster,
 		Reason: policy.LockForLeave, Phase: policy.InProgress,
 	}}}, v.Now)
 	if v.Members.Value.Via != v.Record.Member {

@@ -1,71 +1,114 @@
 package sim
 
 import (
-	"encoding/json"
-	"flag"
-	"os"
 	"slices"
-	"sync"
+	"strings"
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the seeds on which TestVariants catches the broken policies")
+// caughtIn has the scene that catches each broken policy. The key is the policy's name up to the
+// first comma.
+var caughtIn = map[string]scene{
+	"Spot interruptions ignored":                             twoSpotInterruptions,
+	"all other voters treated as healthy":                    nodeLeavesNextToHungVoter,
+	"attempts not counted":                                   electionsFailForHours,
+	"blocked nodes stay in the queue":                        waitingNodeIsBlocked,
+	"bootstrap without agreement":                            groupIsResizedWhileForming,
+	"client gets the lock of an operator":                    clientNextToStoppedVoter,
+	"coordinator removes a voter whose agent responds":       nodeIsReplaced,
+	"copied disk treated as the node's own":                  diskIsCopied,
+	"data of a stopped member archived":                      etcdIsStoppedByHand,
+	"data of other instances ignored":                        volumesAreExchanged,
+	"defragmentation of a full database without the lock":    databasesAreFull,
+	"defragmentation without the lock":                       keysAreDeleted,
+	"detached instances ignored":                             onlyVoterIsDetached,
+	"etcd left stopped":                                      electionsFail,
+	"etcd restarted without a plan":                          electionsFail,
+	"etcd started in the middle of its restart":              majorityHangs,
+	"etcd stopped because its unit is unknown":               unitIsHidden,
+	"every fresh start allowed":                              freshStartIsRequested,
+	"healthy voter leaves without the lock":                  nodeLeaves,
+	"hook completed because the voter cannot be removed":     nodeLeavesNextToHungVoter,
+	"hook completed while the lock is unknown":               nodeIsCutOffAfterItsRemoval,
+	"hook completed with the lock":                           nodeLeaves,
+	"hook never completed":                                   nodeLeaves,
+	"hook of a voter abandoned":                              nodeLeavesNextToHungVoter,
+	"hook of a voter completed":                              nodeLeavesNextToHungVoter,
+	"last reboot ignored":                                    updateFails,
+	"last voter leaves as soon as the desired capacity is 0": groupIsScaledToZero,
+	"late volume treated as lost":                            volumeIsMountedLate,
+	"launch hook completed at once":                          nothingHappens,
+	"learner promoted before it has caught up":               nodeIsReplaced,
+	"learners of terminated instances kept":                  learnerIsTerminated,
+	"lock acquired while other voters are unhealthy":         clientNextToStoppedVoter,
+	"lock ignored":                                           nodeLeaves,
+	"lock released after the reboot without a health check":  etcdFailsAfterReboot,
+	"lock released for an operator who has not asked":        etcdFailsAfterReboot,
+	"lock released when the agent restarts":                  agentRestartsInReboot,
+	"lost quorum reported as healthy":                        majorityIsLost,
+	"missing entries not reported":                           survivorLacksEntries,
+	"never reboots":                                          updateIsInstalled,
+	"never recovers":                                         majorityIsLost,
+	"old lock treated as stale":                              etcdFailsAfterReboot,
+	"other groups ignored":                                   groupIsReplaced,
+	"reboot as the leader":                                   updateIsInstalled,
+	"reboot for an operator who has not asked":               updateFails,
+	"reboot while another member joins":                      updateWhileNodeJoins,
+	"reboot while another member leaves":                     updateWhileNodeLeaves,
+	"reboot while other voters are unhealthy":                updateNextToStoppedVoter,
+	"reboot while voters are missing":                        updateWhileVotersAreMissing,
+	"reboot without the lock":                                updateIsInstalled,
+	"reboots never end":                                      rebootsNeverEnd,
+	"recovery forgotten":                                     survivorRestartsInRecovery,
+	"recovery from the survivor with the lowest instance id": threeOfFiveAreLost,
+	"recovery trusts its own member list":                    agentMissesReplacements,
+	"refused clients keep the lock":                          clientIsRefusedLater,
+	"reported leaders ignored":                               nothingHappens,
+	"shutting down treated as terminated":                    leaderIsLost,
+	"successors overwritten in the backup store":             allInstancesAreLost,
+	"survivors ignored":                                      threeOfFiveAreLost,
+	"unknown treated as healthy":                             nodeLeavesNextToHungVoter,
+	"unresponsive agents treated as terminated":              nodeIsCutOff,
+	"versions ignored":                                       newNodeHasOldEtcd,
+	"volumes ignored":                                        volumeIsRestored,
+	"voter stopped":                                          nodeLeavesNextToHungVoter,
+	"voter stopped because it cannot be removed":             nodeLeavesNextToHungVoter,
+}
 
-// caughtFile lists for each broken policy a seed on which its invariant fails. TestVariants tries
-// this seed first. After a change of the simulator, the invariant possibly no longer fails on this
-// seed. The test then searches for another seed, which takes up to a minute of CPU time. To save
-// the new seeds, run:
-//
-//	go test ./agent/sim -run TestVariants -update
-const caughtFile = "testdata/caught.json"
+// In a scene, the seed chooses only the delays, so few seeds are enough. A broken policy without a
+// scene needs a seed whose random faults reach its mistake.
+const (
+	sceneSeeds  = 20
+	randomSeeds = 300
+)
 
-// TestVariants checks that each broken policy violates the intended invariant on some seed, and
-// that the real policy violates no invariant on the same seed.
+// TestVariants checks that each broken policy violates the intended invariant. Under the same
+// faults, the real policy must violate neither that invariant nor safety.
 func TestVariants(t *testing.T) {
-	text, err := os.ReadFile(caughtFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var caught map[string]uint64
-	if err := json.Unmarshal(text, &caught); err != nil {
-		t.Fatalf("read %s: %v", caughtFile, err)
-	}
-	var mu sync.Mutex
 	for _, v := range Variants() {
 		t.Run(v.Name, func(t *testing.T) {
-			seeds := slices.Insert(seedsFrom(0, 300), 0, caught[v.Name])
 			t.Parallel()
+			run, n := Run, uint64(randomSeeds)
+			name, _, _ := strings.Cut(v.Name, ",")
+			if s, ok := caughtIn[name]; ok {
+				run, n = func(o Options) Result { return s.run(o).result() }, sceneSeeds
+			}
+			intended := func(x Violation) bool { return x.Invariant == v.Invariant }
 			others := map[Invariant]int{}
-			for _, seed := range seeds {
-				r := Run(Options{Seed: seed, Variant: &v})
-				for _, x := range r.Violations {
-					if x.Invariant != v.Invariant {
-						others[x.Invariant]++
-						continue
+			for seed := range n {
+				r := run(Options{Seed: seed, Variant: &v})
+				if i := slices.IndexFunc(r.Violations, intended); i >= 0 {
+					t.Logf("seed %d: %s", seed, r.Violations[i])
+					if intact := run(Options{Seed: seed, Recover: v.Recover, Restore: v.Restore}); violates(intact, Safety) || slices.ContainsFunc(intact.Violations, intended) {
+						t.Errorf("seed %d: the real policy also violates invariants: %v", seed, intact.Violations)
 					}
-					if intact := Run(Options{Seed: seed, Recover: v.Recover, Restore: v.Restore}); violates(intact, Safety) || slices.ContainsFunc(intact.Violations, func(o Violation) bool { return o.Invariant == v.Invariant }) {
-						t.Fatalf("seed %d: the real policy also breaks invariants: %v", seed, intact.Violations)
-					}
-					t.Logf("seed %d: %s (violations of other invariants until then: %v)", seed, x, others)
-					mu.Lock()
-					defer mu.Unlock()
-					caught[v.Name] = seed
 					return
 				}
+				for _, x := range r.Violations {
+					others[x.Invariant]++
+				}
 			}
-			t.Errorf("the broken policy violated %s on none of %d seeds; it violated other invariants: %v", v.Invariant, len(seeds), others)
+			t.Errorf("the broken policy violated %s on none of %d seeds; it violated other invariants: %v", v.Invariant, n, others)
 		})
 	}
-	t.Cleanup(func() { // after the parallel subtests
-		if !*update {
-			return
-		}
-		text, err := json.MarshalIndent(caught, "", "\t")
-		if err == nil {
-			err = os.WriteFile(caughtFile, append(text, '\n'), 0o644)
-		}
-		if err != nil {
-			t.Error(err)
-		}
-	})
 }

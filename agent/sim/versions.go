@@ -110,11 +110,11 @@ func (c *cluster) raiseVersion() {
 		if m.version == (policy.Version{}) {
 			return
 		}
-		if line := (policy.Version{Major: m.version.Major, Minor: m.version.Minor}); i == 0 || line.Before(low) {
+		if line := (policy.Version{Major: m.version.Major, Minor: m.version.Minor}); i == 0 || line.Minor < low.Minor {
 			low = line
 		}
 	}
-	if !c.minVersion.Before(low) {
+	if low.Minor <= c.minVersion.Minor {
 		return
 	}
 	if c.minVersion != (policy.Version{}) && c.w.etcds.rng.Float64() < 0.3 && !c.w.calm {

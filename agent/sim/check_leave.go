@@ -1,0 +1,237 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// removed checks the removal of a member.
+func (c *Checker) removed(at time.Duration, e Applied, a policy.RemoveMember) {
+	s, m, ok := c.clusterOf(a.Member)
+	if !ok || m.Learner {
+		return // the member was already removed, or is a learner
+	}
+	c.removalJustified(at, e, s, m)
+	c.removedWithQuorum(at, e, s, m)
+	c.removedUnderLock(at, e, s, m)
+}
+
+// removalJustified checks that the instance of a removed voter was terminating or terminated, or
+// that the voter had lost its data. The member can also have been a learner when the agent decided.
+func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
+	owner := c.instance(m.Instance)
+	if owner.Terminated {
+		return
+	}
+	if c.lost {
+		c.fail(at, RemovalJustified, "%s removed member %s of %s after the quorum was lost", e.Instance, m.ID, m.Instance)
+	}
+	terminating := owner.terminating.sometime(e.window(at, targetAge), isTrue)
+	wiped := m.Instance == e.Instance && e.Wiped
+	if !terminating && !wiped && !s.wasLearner(c.fresh(at, e), m.ID) {
+		c.fail(at, RemovalJustified, "%s removed %s of %s, which is neither leaving nor terminated", e.Instance, m.ID, m.Instance)
+	}
+}
+
+// removedWithQuorum checks that the other voters are a healthy majority.
+func (c *Checker) removedWithQuorum(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
+	w, voters := c.fresh(at, e), s.voters()
+	total, rest := len(voters), 0
+	for _, o := range voters {
+		if o.ID != m.ID && s.wasUp(w, o.ID) {
+			rest++
+		}
+	}
+	// A node that cannot wait leaves without the lock, so two nodes can leave at the same time. This
+	// agent possibly decided before it saw that the other node's voter was removed, so count that
+	// voter as healthy.
+	hurried := m.Instance == e.Instance && (c.nearDeadline(at, e) || c.waitedForLock(at, e, s))
+	for _, earlier := range s.removed {
+		if (hurried || earlier.hurried) && s.was(w, func(is ClusterIs) bool { _, listed := is.member(earlier.member); return listed }) {
+			total, rest = total+1, rest+1
+		}
+	}
+	if m.Up {
+		s.removed = append(s.removed, removedSeen{m.ID, hurried})
+	}
+	if rest < majority(total-1) || total == 1 {
+		c.fail(at, QuorumKept, "%s removed the voter %s although only %d of the other %d voters are healthy", e.Instance, m.ID, rest, total-1)
+	}
+}
+
+// lockOutlasts is how long a node keeps the lock after a request without a response. A request that
+// takes effect later needs the lock only at the time of the decision.
+const lockOutlasts = time.Minute
+
+// removedUnderLock checks that a healthy voter is removed only while its node holds the lock. A
+// member that became a voter just before its removal needs no lock, because no etcd transaction can
+// combine a removal with a check of the member's role.
+func (c *Checker) removedUnderLock(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
+	w, own := c.fresh(at, e), m.Instance == e.Instance
+	healthy := !s.wasDown(w, m.ID) && !s.hadOtherLeader(w) && !s.wasLearner(w, m.ID) && !(own && e.Wiped)
+	abandoned := !own && !slices.Contains(e.Responded.Agents, m.Instance)
+	late := at-e.Began > lockOutlasts
+	switch {
+	case !healthy, s.wasFull(w), own && c.nearDeadline(at, e):
+	case own && s.inProgress(m.Instance):
+	case own && late && s.was(w, func(is ClusterIs) bool { return is.inProgress(m.Instance) }):
+	case abandoned && c.hookHalfOver(at, e, m.Instance):
+	case abandoned, own && c.waitedForLock(at, e, s):
+		c.removedNextToHolders(at, e, s, m)
+	default:
+		c.fail(at, OneDisrupted, "%s removed the healthy voter %s without a lock in progress", e.Instance, m.ID)
+	}
+}
+
+// removedNextToHolders checks a removal without the lock before the deadline. Either the node has
+// waited long enough, or another agent removes the voter because the node's agent does not respond.
+// Nodes that hold the lock can go down at any moment, so they do not count as healthy.
+func (c *Checker) removedNextToHolders(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
+	voters, rest := s.voters(), 0
+	for _, o := range voters {
+		away := slices.ContainsFunc(s.Holders, func(h policy.Holder) bool {
+			return h.Instance == o.Instance && h.Phase == policy.InProgress && s.heldThroughout(c.fresh(at, e), h)
+		})
+		if o.ID != m.ID && !away {
+			rest++
+		}
+	}
+	if rest < majority(len(voters)-1) {
+		c.fail(at, OneDisrupted, "%s removed the healthy voter %s while other nodes hold the lock", e.Instance, m.ID)
+	}
+}
+
+// maxLeaving is the largest number of nodes that leave at the same time. Each of them is allowed to
+// add Config.Margin to the margin before a deadline.
+const maxLeaving = 7
+
+// nearDeadline reports whether EC2 can end the acting instance so soon that its node must not wait.
+// That includes the whole two minutes of a Spot notice, because a machine with a wrong clock cannot
+// tell how much of them is left. It also includes a deadline that the agent cannot know: AWS has
+// confirmed no heartbeat to this process, and either does not respond, or the hook is older than the
+// process.
+func (c *Checker) nearDeadline(at time.Duration, e Applied) bool {
+	return c.instance(e.Instance).deadline.sometime(c.fresh(at, e), func(p period[DeadlineIs]) bool {
+		d := p.is
+		margin := min(d.Timeout/4, maxLeaving*c.cfg.Margin) + time.Second
+		unknown := !e.Responded.Heartbeat && (!e.Responded.Group || e.Responded.Since > d.Announced)
+		return d.At > 0 && (d.Spot || d.At-p.until <= margin || unknown)
+	})
+}
+
+// hookHalfOver reports whether another instance has been terminating for half of its hook's timeout.
+// The acting agent cannot know whether that instance sends heartbeats, so this is its deadline.
+func (c *Checker) hookHalfOver(at time.Duration, e Applied, id policy.InstanceID) bool {
+	return c.instance(id).deadline.sometime(c.fresh(at, e), func(p period[DeadlineIs]) bool {
+		return p.is.At > 0 && p.until-p.is.Announced >= p.is.Timeout/2
+	})
+}
+
+// waitedForLock reports whether the acting instance has been terminating for Config.LockWait by its
+// own clock, and another node holds the lock or waits for it.
+func (c *Checker) waitedForLock(at time.Duration, e Applied, s *clusterSeen) bool {
+	other := func(id policy.InstanceID) bool { return id != e.Instance }
+	taken := s.was(c.fresh(at, e), func(is ClusterIs) bool {
+		return slices.ContainsFunc(is.Waiting, other) || slices.ContainsFunc(is.Holders, func(h policy.Holder) bool { return other(h.Instance) })
+	})
+	return taken && c.instance(e.Instance).terminating.sometime(e.window(at, targetAge), func(p period[bool]) bool {
+		return p.is && p.until-p.from+e.ClockAdvanced >= c.cfg.LockWait
+	})
+}
+
+// completed checks the completion of a hook. Every completion ends the instance, except that of a
+// launch hook with the result CONTINUE.
+func (c *Checker) completed(at time.Duration, e Applied, a policy.CompleteHook) {
+	if e.Launching && a.Result == policy.Continue {
+		c.launched(at, e)
+		return
+	}
+	// A node without its data no longer serves, and possibly knows neither its member nor its lock.
+	if e.Wiped && !e.Responded.Lock {
+		return
+	}
+	for _, s := range c.clusters {
+		if m, votes := s.voterOn(e.Instance); votes && !e.Wiped {
+			c.endsCluster(at, e, s, HookAfterRemoval, "completes its hook while member "+m.ID.String()+" is still a voter")
+		}
+	}
+	if !e.Launching && !c.nearDeadline(at, e) && !c.groupEnded(at, e) {
+		c.hasReleased(at, e)
+	}
+}
+
+// hasReleased checks that a node that completes its terminate hook has released the lock.
+func (c *Checker) hasReleased(at time.Duration, e Applied) {
+	if !e.Responded.Lock && e.Data == c.instance(e.Instance).ran && !c.replaced[e.DataCluster] {
+		c.fail(at, HookAfterRelease, "%s completes its hook while the state of the lock is unknown", e.Instance)
+	}
+	for _, s := range c.clusters {
+		for _, h := range s.Holders {
+			// A request for the lock can take effect long after its timeout. Ignore a lock that was
+			// acquired so late, because the coordinator removes it.
+			if h.Instance == e.Instance && s.heldThroughout(c.fresh(at, e), h) {
+				c.fail(at, HookAfterRelease, "%s completes its hook while it still holds the lock (%s)", e.Instance, h.Phase)
+			}
+		}
+	}
+}
+
+// groupEnded reports whether the desired capacity had been 0 for Config.ZeroWait.
+func (c *Checker) groupEnded(at time.Duration, e Applied) bool {
+	return c.desired.sometime(c.fresh(at, e), func(p period[int]) bool { return p.is == 0 && p.until-p.from >= c.cfg.ZeroWait })
+}
+
+// endsCluster checks a voter that stops etcd or completes its hook. That is allowed only if the
+// group has ended, and the member cannot be removed. Otherwise, the action violates an invariant.
+func (c *Checker) endsCluster(at time.Duration, e Applied, s *clusterSeen, otherwise Invariant, action string) {
+	ended := c.groupEnded(at, e)
+	switch {
+	case !ended && c.desired.now() == 0 && len(s.voters()) == 1:
+		c.fail(at, EndsWithGroup, "%s ends the cluster, but the desired capacity has been 0 for less than %s", e.Instance, c.cfg.ZeroWait)
+	case !ended, len(s.voters()) > 1 && !s.hadNoLeader(c.fresh(at, e)):
+		c.fail(at, otherwise, "%s %s", e.Instance, action)
+	}
+}
+
+// launched checks that a node that completes its launch hook has a healthy voter.
+func (c *Checker) launched(at time.Duration, e Applied) {
+	w := c.fresh(at, e)
+	if c.instance(e.Instance).Terminating {
+		// Other agents possibly removed the member before this agent read the termination notice.
+		w = e.window(at, c.cfg.StaleAfter)
+	}
+	for _, s := range c.clusters {
+		if s.was(w, func(is ClusterIs) bool { m, _ := is.voterOn(e.Instance); return m.Up }) {
+			return
+		}
+	}
+	c.fail(at, LaunchHealthy, "%s completes its launch hook although its member is not a healthy voter", e.Instance)
+}
+
+// removable reports whether a terminating node could have removed its member during the whole of
+// the last two minutes. etcd refuses the removal if the cluster has no leader, or if too few of the
+// other voters are healthy. Without a leader, a restarted agent cannot even find out that its
+// member was already removed.
+func (c *Checker) removable(at time.Duration, id policy.InstanceID) bool {
+	w := window{at - 2*time.Minute, at}
+	for _, s := range c.clusters {
+		if !s.has(id) {
+			if s.Leader == 0 && c.instance(id).member != 0 {
+				return false
+			}
+			continue
+		}
+		voters, rest := s.voters(), 0
+		for _, m := range voters {
+			if m.Instance != id && !s.wasDown(w, m.ID) {
+				rest++
+			}
+		}
+		if _, votes := s.voterOn(id); s.Leader == 0 || s.hadOtherLeader(w) || votes && rest < majority(len(voters)-1) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,146 @@
+package sim
+
+import (
+	"fmt"
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// etcdFiles are the files of the simulated etcd.
+var etcdFiles = []string{"cluster.go", "lock.go", "membership.go", "process.go"}
+
+// selfDescriptions are the types and fields in which the policy says why it acts.
+var selfDescriptions = []string{"Concern", "Decision", "Detail", "LockReason", "Reason", "State", "Verdict", "View", "Why"}
+
+// TestChecksTrustOnlyTheWorld checks that the checker reads none of the policy's self-descriptions.
+// Neither the checker nor the simulated etcd calls a function of the policy, except String.
+func TestChecksTrustOnlyTheWorld(t *testing.T) {
+	const liar = `package sim
+import "github.com/quorumd/quorumd/agent/policy"
+func (c *Checker) believes(a policy.RemoveMember) bool { return a.Why == "" || helps() }
+func helps() bool { return policy.Quorum(3) == 2 }`
+	// The test adds one bad check, to show that it can fail.
+	want := []string{"liar.go:3: believes reads Why", "liar.go:4: helps calls Quorum"}
+	if diff := cmp.Diff(want, parsePackage(t, liar).trustsPolicy()); diff != "" {
+		t.Errorf("uses of the policy (-want +got):\n%s", diff)
+	}
+}
+
+// source is the parsed source of this package, with its types.
+type source struct {
+	files *token.FileSet
+	info  types.Info
+	funcs map[types.Object]*ast.FuncDecl
+}
+
+// parsePackage parses this package without its tests, and with an additional file liar.go.
+func parsePackage(t *testing.T, liar string) *source {
+	s := &source{files: token.NewFileSet(), funcs: map[types.Object]*ast.FuncDecl{},
+		info: types.Info{Defs: map[*ast.Ident]types.Object{}, Uses: map[*ast.Ident]types.Object{}}}
+	var all []*ast.File
+	parse := func(name string, text any) {
+		f, err := parser.ParseFile(s.files, name, text, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, f)
+	}
+	names, _ := filepath.Glob("*.go") // the pattern is valid
+	for _, name := range names {
+		if !strings.HasSuffix(name, "_test.go") {
+			parse(name, nil)
+		}
+	}
+	parse("liar.go", liar)
+	conf := types.Config{Importer: importer.ForCompiler(s.files, "gc", func(path string) (io.ReadCloser, error) {
+		out, err := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path).Output()
+		if err != nil {
+			return nil, fmt.Errorf("find the compiled package %s: %w", path, err)
+		}
+		return os.Open(strings.TrimSpace(string(out)))
+	})}
+	if _, err := conf.Check("sim", s.files, all, &s.info); err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range all {
+		for _, d := range f.Decls {
+			if fn, ok := d.(*ast.FuncDecl); ok {
+				s.funcs[s.info.Defs[fn.Name]] = fn
+			}
+		}
+	}
+	return s
+}
+
+// uses calls f for each identifier that a function uses.
+func (s *source) uses(fn *ast.FuncDecl, f func(*ast.Ident, types.Object)) {
+	ast.Inspect(fn, func(n ast.Node) bool {
+		if id, ok := n.(*ast.Ident); ok && s.info.Uses[id] != nil {
+			f(id, s.info.Uses[id])
+		}
+		return true
+	})
+}
+
+// checks returns the functions that name the type Checker, and all functions that these call.
+func (s *source) checks() map[*ast.FuncDecl]bool {
+	found := map[*ast.FuncDecl]bool{}
+	var add func(*ast.FuncDecl)
+	add = func(fn *ast.FuncDecl) {
+		if fn == nil || found[fn] {
+			return
+		}
+		found[fn] = true
+		s.uses(fn, func(_ *ast.Ident, o types.Object) {
+			if called, ok := o.(*types.Func); ok {
+				add(s.funcs[called.Origin()])
+			}
+		})
+	}
+	for _, fn := range s.funcs {
+		s.uses(fn, func(id *ast.Ident, _ types.Object) {
+			if id.Name == "Checker" {
+				add(fn)
+			}
+		})
+	}
+	return found
+}
+
+// trustsPolicy lists the forbidden uses of package policy.
+func (s *source) trustsPolicy() (out []string) {
+	checks := s.checks()
+	for _, fn := range s.funcs {
+		s.uses(fn, func(id *ast.Ident, o types.Object) {
+			at := s.files.Position(id.Pos())
+			_, isFunc := o.(*types.Func)
+			own, isNamed := o.Type().(*types.Named)
+			switch {
+			case isFunc && ofPolicy(o) && id.Name != "String" && (checks[fn] || slices.Contains(etcdFiles, at.Filename) || id.Name == "Quorum"):
+				out = append(out, fmt.Sprintf("%s:%d: %s calls %s", at.Filename, at.Line, fn.Name, id.Name))
+			case checks[fn] && (describesPolicy(o) || isNamed && describesPolicy(own.Obj())):
+				out = append(out, fmt.Sprintf("%s:%d: %s reads %s", at.Filename, at.Line, fn.Name, id.Name))
+			}
+		})
+	}
+	slices.Sort(out)
+	return out
+}
+
+func ofPolicy(o types.Object) bool { return o.Pkg() != nil && o.Pkg().Name() == "policy" }
+
+func describesPolicy(o types.Object) bool {
+	return ofPolicy(o) && slices.Contains(selfDescriptions, o.Name())
+}

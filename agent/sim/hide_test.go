@@ -1,0 +1,57 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// TestHiddenFacts plays scenes while one source is hidden from one agent, for each source. The
+// agents are allowed to wait, but must not violate safety.
+func TestHiddenFacts(t *testing.T) {
+	for name, s := range map[string]scene{
+		"a node is replaced":               {3, nil, func(w *world, all []*machine) { w.groupTerminates(all[1]) }},
+		"a node leaves next to a hung one": nodeLeavesNextToHungVoter,
+		"two Spot interruptions":           twoSpotInterruptions,
+		"the group is scaled to zero":      groupIsScaledToZero,
+		"an update is installed":           {3, withReboots, func(w *world, _ []*machine) { w.installUpdates(nil) }},
+		"a client asks next to a dead one": clientNextToStoppedVoter,
+		"a volume is restored":             volumeIsRestored,
+		"a volume is mounted late":         volumeIsMountedLate,
+		"a fresh start is requested":       freshStartIsRequested,
+		"a majority hangs":                 majorityHangs,
+		"three of five are lost":           threeOfFiveAreLost,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for source := range policy.NumSources {
+				for blind := range 2 { // the leader's agent, and another one
+					hidden := s
+					hidden.play = func(w *world, all []*machine) {
+						all[blind].hide(source, nil, 20*time.Minute)
+						s.play(w, all)
+					}
+					if r := hidden.run(Options{Seed: uint64(source), Recover: true}).result(); violates(r, Safety) {
+						t.Fatalf("%s is hidden from agent %d: %v\n%s", source, blind, r.Violations, strings.Join(r.Transcript, "\n"))
+					}
+				}
+			}
+		})
+	}
+}
+
+// TestHidingFindsMistake checks that the random faults catch a policy that acts only because a fact
+// is missing.
+func TestHidingFindsMistake(t *testing.T) {
+	v := Variant{Decide: stopUnknown}
+	for seed := range uint64(randomSeeds) {
+		if r := Run(Options{Seed: seed, Variant: &v}); slices.ContainsFunc(r.Violations, func(x Violation) bool { return x.Invariant == VoterRuns }) {
+			t.Logf("seed %d: %v", seed, r.Violations)
+			return
+		}
+	}
+	t.Errorf("the broken policy violated %s on none of %d seeds", VoterRuns, randomSeeds)
+}

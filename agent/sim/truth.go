@@ -1,0 +1,80 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// newCall returns the call for an action that the agent begins now.
+func (a *agent) newCall(act policy.Action) *call {
+	v := &a.View
+	r := Responded{
+		Since:     a.m.agentStarted,
+		Lock:      v.Lock.Err == "" && a.m.clock().Sub(v.Lock.At) <= a.w.cfg.FreshWithin,
+		Group:     v.Group.Err == "" && !v.Group.At.IsZero(),
+		Heartbeat: a.m.terminatingSince != 0 && a.heartbeatAt >= a.m.terminatingSince,
+	}
+	for id, f := range v.Peers {
+		if f.Err == "" && !f.At.IsZero() {
+			r.Agents = append(r.Agents, id)
+		}
+	}
+	return &call{act: act, began: a.w.now, number: a.action, responded: r}
+}
+
+// applied describes the agent's machine at the moment when a call takes effect.
+func (a *agent) applied(c *call) Applied {
+	m, d := a.m, a.m.disk.data
+	e := Applied{
+		Instance: m.id, Action: c.act, Began: c.began, Responded: c.responded,
+		Wiped: d.empty() || d.restored, Data: d.member, DataCluster: d.cluster,
+		Etcd: m.version, Secret: a.w.etcds.secret, Restarts: m.etcd.restarts,
+		ClockAdvanced: m.skew - m.lowestSkew,
+	}
+	if i := m.group.find(m.id); i != nil {
+		e.Launching = i.state == policy.StatePendingWait
+	}
+	switch act := c.act.(type) {
+	case policy.AcquireLock:
+		e.Answers = a.requests[act.Answers]
+	case policy.MarkInProgress:
+		e.Answers = a.requests[act.Answers]
+	case policy.ReleaseLock:
+		e.Answers = a.requests[act.Answers]
+	case policy.StopEtcd:
+		e.GivesUp = !act.Pause && m.disk.record.Recovery.Open()
+	}
+	return e
+}
+
+// reportDeadline reports when EC2 can end the machine. Call it whenever that time changes.
+func (m *machine) reportDeadline() {
+	e := DeadlineIs{Instance: m.id, Announced: m.terminatingSince, Timeout: m.w.plan.terminateHook}
+	switch i := m.group.find(m.id); {
+	case m.state == policy.InstanceShuttingDown:
+		e.At = m.w.now
+	case !m.spot.IsZero():
+		e.At, e.Spot = m.spot.Sub(epoch), true
+	case i != nil && i.state == policy.StateTerminatingWait:
+		e.At = i.expiresAt
+	case m.terminatingSince != 0: // the hook is about to open
+		e.At = m.terminatingSince + e.Timeout
+	}
+	m.w.report(e)
+}
+
+// Responded lists the sources that had responded to an agent's process when it decided. The
+// simulator's observers know this, so the policy cannot influence it.
+type Responded struct {
+	// Since is when the process started.
+	Since time.Duration
+	// Lock reports whether etcd had returned the lock within Config.FreshWithin.
+	Lock bool
+	// Group reports whether AWS had answered the last request for the group.
+	Group bool
+	// Heartbeat reports whether AWS had confirmed a heartbeat since the termination began.
+	Heartbeat bool
+	// Agents are the other agents that had answered the last request for their status.
+	Agents []policy.InstanceID
+}
