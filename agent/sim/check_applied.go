@@ -53,13 +53,14 @@ func (c *Checker) allowsDisruption(e Applied) bool {
 	if s := c.clusterWith(e.Instance); s != nil && e.Answers == policy.LockAcquire && s.inProgress(e.Instance) {
 		return false
 	}
+	asked := e.Answers == policy.PreReboot || e.Answers == policy.LockAcquire
 	switch a := e.Action.(type) {
 	case policy.Reboot:
 		return true
 	case policy.AcquireLock:
-		return a.Claim.Phase == policy.InProgress && a.Answers != ""
+		return a.Claim.Phase == policy.InProgress && asked
 	case policy.MarkInProgress:
-		return a.Answers != ""
+		return asked
 	}
 	return false
 }

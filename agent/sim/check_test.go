@@ -41,3 +41,14 @@ func TestRepeatedOperatorRequest(t *testing.T) {
 		}
 	}
 }
+
+// TestSteadyStateAllowsNothing checks that the answer to a client's steady-state is no permission to
+// reboot, although a leaving node keeps its lock in progress with this answer.
+func TestSteadyStateAllowsNothing(t *testing.T) {
+	keep := policy.AcquireLock{Claim: policy.LockClaim{Phase: policy.InProgress}, Answers: "1"}
+	for kind, want := range map[policy.RequestKind]bool{policy.SteadyState: false, policy.PreReboot: true} {
+		if got := NewChecker(policy.DefaultConfig()).allowsDisruption(Applied{Action: keep, Answers: kind}); got != want {
+			t.Errorf("the answer to %s allows a disruption: got %t, want %t", kind, got, want)
+		}
+	}
+}
