@@ -161,11 +161,11 @@ func (a *Agent) perform(ctx context.Context, act policy.Action) (detail string, 
 	case policy.FindBackup:
 		return a.deps.Backups.Newest(ctx, act.Cluster)
 	case policy.StartEtcd:
-		return "", a.deps.Unit.Start(ctx, act)
+		return a.startEtcd(ctx, act)
 	case policy.StopEtcd:
 		return "", a.deps.Unit.Stop(ctx, act)
 	case policy.RestartEtcd:
-		return "", a.deps.Unit.Start(ctx, policy.StartEtcd{Initial: act.Initial})
+		return a.startEtcd(ctx, policy.StartEtcd{Initial: act.Initial})
 	case policy.SaveSnapshot:
 		return a.deps.Snapshot.Snapshot(ctx)
 	case policy.ArchiveData:
@@ -202,6 +202,15 @@ func (a *Agent) perform(ctx context.Context, act policy.Action) (detail string, 
 		return act.Answer, nil
 	}
 	return "", fmt.Errorf("unknown action %T", act)
+}
+
+// startEtcd starts or restarts etcd. It returns [policy.PortTaken] if a process already listens on
+// the client port, because a later response on this port then proves nothing about the started etcd.
+func (a *Agent) startEtcd(ctx context.Context, how policy.StartEtcd) (detail string, err error) {
+	if a.deps.PortTaken != nil && a.deps.PortTaken(ctx) {
+		detail = policy.PortTaken
+	}
+	return detail, a.deps.Unit.Start(ctx, how)
 }
 
 func resultText(v fmt.Stringer, err error) (string, error) {

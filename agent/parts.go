@@ -35,6 +35,9 @@ type Deps struct {
 	InactiveUnits func(context.Context) ([]string, error)
 	Scripts       Scripts
 	Notify        Notifier
+	// PortTaken reports whether a process possibly listens on this node's client port. If PortTaken is
+	// nil, the port counts as free.
+	PortTaken func(context.Context) bool
 }
 
 // Metadata reads this instance's metadata.

@@ -15,6 +15,8 @@ type Service struct {
 	// Both are empty if the unit has no ExecStart=.
 	Path string
 	Args []string
+	// Commands are all commands of ExecStartPre= and ExecStart=, each with the program's name.
+	Commands [][]string
 	// Environment contains the assignments of Environment=. If a variable occurs twice, the last
 	// value applies.
 	Environment []string
@@ -53,6 +55,17 @@ func parseService(props map[string]any) (out Service) {
 		out.Path, _ = runs[0][0].(string)
 		if argv, ok := runs[0][1].([]string); ok && len(argv) > 0 {
 			out.Args = argv[1:]
+		}
+	}
+	for _, key := range []string{"ExecStartPre", "ExecStart"} {
+		runs, _ := props[key].([][]any)
+		for _, run := range runs {
+			if len(run) < 2 {
+				continue
+			}
+			if argv, ok := run[1].([]string); ok {
+				out.Commands = append(out.Commands, argv)
+			}
 		}
 	}
 	out.Environment, _ = props["Environment"].([]string)

@@ -29,7 +29,8 @@ func TestService(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := units.Service{Path: self, Args: []string{"--some", "argument"}, Environment: []string{"A=1", "ETCD_IMAGE_TAG=v3.6.16"}}
+	want := units.Service{Path: self, Args: []string{"--some", "argument"}, Commands: [][]string{{self, "--some", "argument"}},
+		Environment: []string{"A=1", "ETCD_IMAGE_TAG=v3.6.16"}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("Service (-want +got):\n%s", diff)
 	}

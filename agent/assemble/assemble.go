@@ -74,7 +74,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *etcdUnit
 	if n.cfg.Certificates.CA != "" {
 		unit.peerName = issuer.PeerName
 	}
-	all.States, all.Unit = unit, unit
+	all.States, all.Unit, all.PortTaken = unit, unit, unit.portTaken
 	all.Storage = &storage{store: n.store, dirs: unit.etcdDirs(), self: unit.self.Instance}
 	next := successor{dirs: unit.etcdDirs(), self: self, log: n.log}
 	if b := n.backups.Load(); b != nil {

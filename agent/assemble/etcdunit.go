@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
@@ -124,6 +126,17 @@ func (u *etcdUnit) Start(ctx context.Context, how policy.StartEtcd) error {
 	return nil
 }
 
+// portTaken reports whether a process possibly listens on this node's client port. Only a refused
+// connection shows that the port is free.
+func (u *etcdUnit) portTaken(ctx context.Context) bool {
+	dialer := net.Dialer{Timeout: time.Second}
+	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.address, strconv.Itoa(u.cfg.ClientPort)))
+	if err == nil {
+		conn.Close() // ignore the error, because nothing was sent
+	}
+	return !errors.Is(err, syscall.ECONNREFUSED)
+}
+
 // writeEnvironment writes the drop-ins with etcd's environment, and returns the variables in them.
 func (u *etcdUnit) writeEnvironment(ctx context.Context, how policy.StartEtcd) ([]units.EnvVar, error) {
 	rec, err := u.store.Load()
@@ -183,7 +196,7 @@ func (u *etcdUnit) checkFirstStart(ctx context.Context, vars []units.EnvVar) err
 }
 
 // checkMembership returns an error if etcd's unit overrides one of the variables that decide which
-// cluster etcd joins, for example with an environment file.
+// cluster etcd joins, for example with an environment file, or does not pass it to a container.
 func checkMembership(s units.Service, unit string, vars []units.EnvVar) error {
 	env, err := s.Variables()
 	if err != nil {
@@ -203,7 +216,11 @@ func checkMembership(s units.Service, unit string, vars []units.EnvVar) error {
 		{"ETCD_INITIAL_CLUSTER_STATE", datadir.Setting(s.Args, env, "initial-cluster-state")},
 		{"ETCD_INITIAL_CLUSTER_TOKEN", datadir.Setting(s.Args, env, "initial-cluster-token")},
 	} {
-		if value, set := want[has.name]; set && has.value != value {
+		value, set := want[has.name]
+		if set && s.KeepsFromContainer(env, has.name) {
+			return fmt.Errorf("start etcd: %s does not pass %s to its container, so etcd could start a cluster of its own: add --env NAME to the container for each variable in %s", unit, has.name, permanentDropIn)
+		}
+		if set && has.value != value {
 			return fmt.Errorf("start etcd: %s has %s=%s instead of %s, so etcd could start a cluster of its own: delete this setting from the unit, its drop-ins and its environment files (%s)",
 				unit, has.name, has.value, value, strings.Join(s.EnvironmentFiles, ", "))
 		}

@@ -136,6 +136,8 @@ func TestFirstStartNeedsSettings(t *testing.T) {
 		{"an environment file", units.Service{Environment: env, EnvironmentFiles: []string{file}}, "ETCD_INITIAL_CLUSTER=self=http://10.0.0.7:2380 instead of i-a="},
 		{"a later drop-in", units.Service{Environment: append(env, "ETCD_NAME=etcd0")}, "ETCD_NAME=etcd0 instead of i-a"},
 		{"a container's variable", units.Service{Args: []string{"run", "--name", "etcd", "-e", "ETCD_INITIAL_CLUSTER_STATE=existing", "etcd"}, Environment: env}, "ETCD_INITIAL_CLUSTER_STATE=existing instead of new"},
+		{"a container with its own environment file", units.Service{Args: []string{"logs", "-f", "etcd"}, Environment: env, Commands: [][]string{
+			{"/usr/bin/docker", "run", "-d", "--name", "etcd", "--env-file", file, "etcd"}, {"docker", "logs", "-f", "etcd"}}}, "does not pass ETCD_NAME to its container"},
 		{"a configuration file", units.Service{Args: []string{"--config-file", "/etc/etcd/etcd.yaml"}, Environment: env}, "configuration file /etc/etcd/etcd.yaml"},
 	} {
 		err := checkMembership(tt.unit, "etcd.service", vars)

@@ -150,7 +150,7 @@ func sortFindings(all []Finding) []Finding {
 var keepOutReasons = []policy.Reason{
 	policy.MemberUnclear, policy.MetadataUnavailable, policy.NotInGroup, policy.ClusterMissing, policy.SecondGroup,
 	policy.UnitNotFound, policy.ForeignData, policy.DataDirUnavailable, policy.AwaitMount, policy.LowDiskSpace,
-	policy.PeerURLInUse, policy.EtcdTooOld, policy.EtcdTooNew, policy.WeightedCapacity,
+	policy.PeerURLInUse, policy.WrongEtcd, policy.EtcdTooOld, policy.EtcdTooNew, policy.WeightedCapacity,
 }
 
 // fatalWarnings are the warnings that count as failures, because they keep nodes out of the

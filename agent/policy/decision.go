@@ -121,6 +121,8 @@ type State struct {
 	// DownSince is when the last process of etcd's unit on this node ended, or zero while a process
 	// runs.
 	DownSince time.Time
+	// Start is the check of the etcd that the agent has started last.
+	Start StartCheck
 	// LaunchingSince is when this node began to join. It is zero if the node is a voter, or should not
 	// be in service.
 	LaunchingSince time.Time

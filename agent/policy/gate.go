@@ -68,6 +68,8 @@ func (p *pass) stopForbidden(a StopEtcd, ver Verdict) string {
 		return p.cannotStartAgain()
 	case a.Pause:
 		return p.needsPlan(p.plan())
+	case p.mayStopWrongEtcd():
+		return ""
 	case p.record().Recovery.underWay():
 		return "" // the agent starts a recovery only after a proof that the quorum is permanently lost
 	}
@@ -79,6 +81,8 @@ func (p *pass) cannotStartAgain() string {
 	switch {
 	case p.unmounted():
 		return "etcd would not start again, because " + p.v.Data.Value.Unmounted + " is not mounted"
+	case p.wrongStart() != nil:
+		return p.wrongStartText()
 	case p.volumeReplaced():
 		return "etcd would not start again, because its volume was replaced"
 	}
@@ -99,6 +103,9 @@ func (p *pass) startForbidden() string {
 	r := p.record()
 	if p.unmounted() {
 		return p.notMounted()
+	}
+	if p.wrongStart() != nil {
+		return p.wrongStartText()
 	}
 	if r.Recovery.underWay() && r.Cluster == r.Recovery.Lost {
 		return fmt.Sprintf("this node's data is of cluster %s, which is being replaced by a new cluster", r.Cluster)

@@ -24,7 +24,7 @@ func (i identity) String() string { return fmt.Sprintf("member %s of cluster %s"
 // the operator what is wrong and how to correct it. Until then, the agent leaves this etcd as it
 // is, because it might be a voter.
 func (p *pass) identify() (own identity, problem string) {
-	saved := identity{p.record().Member, p.record().Cluster}
+	saved := p.expected()
 	disk := p.onDisk(saved)
 	runs, answers := p.onPort()
 	switch {
@@ -71,11 +71,11 @@ func (p *pass) identifyByDisk(disk, saved identity) (own identity, problem strin
 }
 
 // onDisk returns the ids in etcd's data directory. It returns no ids if the directory seems to be a
-// copy from another instance.
+// copy from another instance, or if a wrong etcd has written it.
 func (p *pass) onDisk(saved identity) identity {
 	d := p.v.Data.Value
 	id := identity{d.Member, d.Cluster}
-	if p.isCopy() || d.Empty {
+	if p.isCopy() || d.Empty || p.isWrongData(id) {
 		return identity{}
 	}
 	if m, ok := p.list.Find(id.member); ok && id != saved && !p.etcdRuns() && p.belongsElsewhere(m) {

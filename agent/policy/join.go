@@ -11,7 +11,9 @@ func join(p *pass) Verdict {
 		return p.joinWorker()
 	}
 	var ver Verdict
-	if p.v.Group.Known() && p.v.Group.Value.Weighted != "" {
+	if p.wrongStart() != nil {
+		ver = p.afterWrongStart()
+	} else if p.v.Group.Known() && p.v.Group.Value.Weighted != "" {
 		// quorumd refuses groups with weighted capacity. Do not abandon the launch, because a new
 		// instance could not join either.
 		ver = refuseWeights(p.v.Group.Value)

@@ -13,6 +13,10 @@ func Next(cfg Config, st State, v View) (State, Decision) {
 	p := newPass(cfg, st, &v)
 	d := Decision{Verdicts: make(map[Concern]Verdict, 6), Coordinator: p.coordinator}
 	var blocked []Concern
+	urgent := p.stopWrongEtcd()
+	if urgent.Action != nil {
+		urgent, _ = p.gate(urgent, time.Time{})
+	}
 	for _, c := range [...]struct {
 		name     Concern
 		evaluate func(*pass) Verdict
@@ -26,7 +30,11 @@ func Next(cfg Config, st State, v View) (State, Decision) {
 	} {
 		ver := c.evaluate(p)
 		d.Recheck = firstOf(d.Recheck, ver.Recheck)
-		if slices.Contains(blocked, c.name) && ver.Action != nil {
+		waits := slices.Contains(blocked, c.name)
+		if urgent.Action != nil { // join returns this action
+			waits = c.name != ConcernJoin
+		}
+		if waits && ver.Action != nil {
 			ver.Action, ver.Reason = nil, Blocked
 		}
 		blocked = append(blocked, ver.Blocks...)
@@ -287,6 +295,7 @@ func newPass(cfg Config, st State, v *View) *pass {
 	p.own = p.id.member
 	p.coordinator = p.isCoordinator()
 	p.trackDown()
+	p.trackStart()
 	p.trackLock()
 	p.trackClientLock()
 	p.restoreQueue()

@@ -65,6 +65,7 @@ const (
 	ClonedDisk         Reason = "ClonedDisk"
 	ForeignData        Reason = "ForeignData"
 	UnexpectedEtcd     Reason = "UnexpectedEtcd"
+	WrongEtcd          Reason = "WrongEtcd"
 	DataDirUnavailable Reason = "DataDirUnavailable"
 	SystemdUnavailable Reason = "SystemdUnavailable"
 	UnitNotFound       Reason = "UnitNotFound"

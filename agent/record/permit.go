@@ -88,6 +88,8 @@ func (s Store) EtcdAllowed(here MachineID, boot string, data policy.Data) error 
 	switch {
 	case p.Machine != here:
 		return fmt.Errorf("this machine is %s, but the permit is for %s: etcd must not start on a copy of the disk", here, p.Machine)
+	case r.WrongStart != nil:
+		return fmt.Errorf("etcd has started as member %s of cluster %s instead of this node's member: run quorumd explain %s", r.WrongStart.Member, r.WrongStart.Cluster, policy.WrongEtcd)
 	case data.Unmounted != "":
 		return fmt.Errorf("the data of member %s is behind %s, which is not mounted: mount it; if you have moved the data on purpose, run: quorumd explain %s", r.Member, data.Unmounted, policy.AwaitMount)
 	case r.Replaced(data):

@@ -47,6 +47,7 @@ func TestEtcdAllowed(t *testing.T) {
 		{"data on another volume, restored from a snapshot", moved, here, before, at("vol-2"), "member a was on volume vol-1"},
 		{"an old copy of the data, which a missing mount would hide", ran, here, before, policy.Data{Member: 0xa, Cluster: 0xc, Unmounted: "/var/lib/etcd"}, "/var/lib/etcd, which is not mounted"},
 		{"first start while a mount is missing", added, here, now, policy.Data{Empty: true, Unmounted: "/var/lib/etcd"}, "/var/lib/etcd, which is not mounted"},
+		{"after a wrong start", policy.Record{Instance: "i-0a", Member: 0xa, Cluster: 0xc, WrongStart: &policy.WrongStart{Member: 0xb, Cluster: 0xd}}, here, now, data, "has started as member b of cluster d"},
 		{"another member's data", ran, here, before, policy.Data{Member: 0xb, Cluster: 0xc}, "belongs to member b"},
 		{"another cluster's data", ran, here, before, policy.Data{Member: 0xa, Cluster: 0xd}, "of cluster d"},
 		{"data without a record", policy.Record{}, here, before, data, "this node is member 0"},
