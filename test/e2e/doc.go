@@ -33,6 +33,7 @@
 //	               disk
 //	TestLateBindMount
 //	               a data directory that a script mounts late, above no data or above a copy
+//	TestWrongEtcd  units that keep quorumd's settings from etcd
 //	TestIssued     certificates that the agents issue, in the agent's sandbox and for etcd's user;
 //	               hosts with only IPv6 addresses
 //	TestRestore    a cluster that has lost its quorum, and the steps of agent/README.md to restore

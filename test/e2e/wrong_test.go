@@ -1,0 +1,77 @@
+//go:build e2e && linux
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/rotation"
+)
+
+const operatorDropIn = unitDir + "/" + etcdUnit + ".d/99-operator.conf"
+
+// TestWrongEtcd checks a node that joins again with a unit that keeps quorumd's settings from etcd.
+// With the unit's own settings, etcd starts an empty cluster on the node's client address.
+func TestWrongEtcd(t *testing.T) {
+	rotation.Skip(t, 2, 3)
+	t.Parallel()
+	f := New(t, Config{Agent: "etcd: {version_command: [/opt/bin/etcd, --version]}\n"})
+	f.Settle(f.Within(forBootstrap))
+	ctx := f.Within(time.Minute)
+	id := f.followers(ctx)[0]
+	h := f.Host(id)
+	inst, _ := f.Cloud.Instance(id)
+	setUnit := func(commands string) {
+		f.exec(ctx, h, "sh", "-ec", `printf '[Service]\nExecStart=\n%s\n' "$0" >`+operatorDropIn+"; systemctl daemon-reload", commands)
+	}
+	stopped := func() error {
+		if f.hasProcesses(id, etcdUnit) {
+			return errors.New("etcd runs")
+		}
+		return nil
+	}
+	f.Writer.Stop() // the wrong etcd could acknowledge a write in the moment before the agent stops it
+
+	t.Log("a program that drops the variables: the agent stops etcd")
+	setUnit(fmt.Sprintf("ExecStart=/usr/bin/env -i NOTIFY_SOCKET=${NOTIFY_SOCKET} /opt/bin/etcd --data-dir /var/lib/etcd --listen-client-urls %s --advertise-client-urls %[1]s", f.ClientURL(inst)))
+	f.must(f.Remove(ctx, id))
+	f.awaitLog(ctx, h, etcdUnit, `"name":"default"`)
+	f.until(ctx, "the wrong etcd to stop", func(context.Context) error { return stopped() })
+	f.awaitHeadline(ctx, h, "quorumd explain WrongEtcd")
+
+	t.Log("etcd stays stopped after a reboot")
+	f.reboot(ctx, h)
+	f.awaitReason(ctx, id, policy.ConcernJoin, policy.WrongEtcd)
+	f.staysTrue(ctx, 3*time.Second, stopped)
+
+	t.Log("the steps of the manual, and a container that does not get the variables: the agent refuses the start")
+	f.exec(ctx, h, "sh", "-ec", "echo ETCD_NAME=n1 >/etc/etcd.env; ln -s /bin/false /opt/bin/docker")
+	setUnit("ExecStartPre=/opt/bin/docker run -d --name etcd --env-file /etc/etcd.env etcd:v3.6.16\nExecStart=/opt/bin/docker logs -f etcd")
+	f.exec(ctx, h, "sh", "-ec", `mv /var/lib/etcd/member /var/lib/wrong-etcd
+		systemctl stop quorumd; sed -i '/"wrong_etcd/d' /var/lib/quorumd/record.json; systemctl start quorumd`)
+	f.awaitHeadline(ctx, h, "does not pass ETCD_NAME to its container")
+
+	t.Log("a correct unit")
+	f.exec(ctx, h, "sh", "-ec", "rm "+operatorDropIn+"; systemctl daemon-reload; systemctl restart quorumd") // the restart skips the back-off
+	f.startWriter()
+	f.Settle(f.Within(time.Minute))
+}
+
+// awaitHeadline waits until the first two lines of `quorumd status` on a host contain a text.
+func (f *Fleet) awaitHeadline(ctx context.Context, h *lab.Host, text string) {
+	f.t.Helper()
+	f.until(ctx, fmt.Sprintf("quorumd status to begin with %q", text), func(ctx context.Context) error {
+		head, err := h.Exec(ctx, "sh", "-c", "/opt/bin/quorumd status | head -n 2")
+		if err == nil && !strings.Contains(string(head), text) {
+			return fmt.Errorf("it begins with %q", head)
+		}
+		return err
+	})
+}
