@@ -16,7 +16,7 @@ func removeAbandoned(p *pass) (Verdict, bool) {
 		}
 		ver := Verdict{Reason: MemberTerminating, Detail: fmt.Sprintf("%s (%s): its agent does not respond", m.ID, id)}
 		var why Verdict
-		if p.unresponsiveFor(id, p.terminateTimeout()/2) {
+		if p.hookExpiresSoon(id) {
 			ver.Reason = DeadlineExceeded // the terminate hook expires soon, so there is no time to wait for the lock
 		} else {
 			why = p.blockedByHolder(m, "")
@@ -32,6 +32,33 @@ func removeAbandoned(p *pass) (Verdict, bool) {
 		return ver, true
 	}
 	return Verdict{}, false
+}
+
+// trackTerminating records when the group first showed each instance as terminating.
+func (p *pass) trackTerminating() {
+	var next map[InstanceID]time.Time
+	for _, i := range p.v.Group.Value.Instances {
+		if !i.State.Terminates() {
+			continue
+		}
+		if next == nil {
+			next = make(map[InstanceID]time.Time)
+		}
+		next[i.ID] = trackSince(p.next.TerminatingSince[i.ID], p.now, true)
+	}
+	p.next.TerminatingSince = next
+}
+
+// hookExpiresSoon reports whether the terminate hook of another instance has possibly had no
+// heartbeat for half of its timeout. The time before the termination does not count, because the
+// hook was not open then.
+func (p *pass) hookExpiresSoon(id InstanceID) bool {
+	half := p.terminateTimeout() / 2
+	if at := p.next.TerminatingSince[id].Add(half); p.now.Before(at) {
+		p.recheck = firstOf(p.recheck, at)
+		return false
+	}
+	return p.unresponsiveFor(id, half)
 }
 
 // isAbandoned reports whether an instance is terminating while its agent does not respond. The

@@ -44,7 +44,7 @@ func TestRemoveAbandoned(t *testing.T) {
 		for _, change := range c.changes {
 			change(&v)
 		}
-		_, d := Next(DefaultConfig(), State{}, v)
+		_, d := Next(DefaultConfig(), State{TerminatingSince: map[InstanceID]time.Time{"i-3": t0.Add(-time.Hour)}}, v)
 		if ver := d.Verdicts[ConcernCluster]; ver.Reason != c.reason || d.Action != c.action {
 			t.Errorf("case %q: got reason %s (%s) and action %+v, want %s and %+v", c.name, ver.Reason, ver.Detail, d.Action, c.reason, c.action)
 		}

@@ -110,6 +110,8 @@ type State struct {
 	NotFoundSince map[InstanceID]time.Time
 	// Terminated are the instances that EC2 has reported as terminated.
 	Terminated map[InstanceID]bool
+	// TerminatingSince is when the group first showed each instance as terminating.
+	TerminatingSince map[InstanceID]time.Time
 	// KeepsVolume are the instances whose EBS volumes remain after their termination. EC2 shows this
 	// only until the termination.
 	KeepsVolume map[InstanceID]bool

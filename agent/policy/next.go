@@ -301,6 +301,7 @@ func newPass(cfg Config, st State, v *View) *pass {
 	p.restoreQueue()
 	p.trackSources()
 	p.trackTerminated()
+	p.trackTerminating()
 	p.trackNotFound()
 	p.trackZero()
 	p.trackSpot()

@@ -71,7 +71,7 @@ func describe(d policy.Decision) string {
 
 func copyState(s policy.State) policy.State {
 	s.Learners, s.NotFoundSince, s.Terminated = maps.Clone(s.Learners), maps.Clone(s.NotFoundSince), maps.Clone(s.Terminated)
-	s.KeepsVolume = maps.Clone(s.KeepsVolume)
+	s.KeepsVolume, s.TerminatingSince = maps.Clone(s.KeepsVolume), maps.Clone(s.TerminatingSince)
 	if s.Pending != nil {
 		pending := *s.Pending
 		s.Pending = &pending

@@ -46,3 +46,22 @@ func TestLeaveNextToHolder(t *testing.T) {
 		})
 	}
 }
+
+// TestAbandonedNextToHolder terminates an instance whose agent has been down for an hour, while an
+// operator holds the lock on another node. The hook has only just opened, so the coordinator must not
+// remove the voter yet. The two remaining voters would lose their quorum when the holder goes down.
+func TestAbandonedNextToHolder(t *testing.T) {
+	s := scene{3, nil, func(w *world, all []*machine) {
+		w.operatorAcquires(all[2])
+		all[1].crashAgent()
+		w.wait(time.Hour)
+		w.shrink(all[1])
+	}}
+	for seed := range uint64(4) {
+		w := s.run(Options{Seed: seed})
+		if n := w.current().voters(); n != 2 {
+			t.Errorf("seed %d: the cluster has %d voters, want 2", seed, n)
+		}
+		w.checkInvariants(t, 0)
+	}
+}
