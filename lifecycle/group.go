@@ -76,11 +76,7 @@ func (c *Client) Group(ctx context.Context) (policy.Group, error) {
 	if err != nil {
 		return policy.Group{}, err
 	}
-	g = policy.Together(append([]policy.Group{g}, withoutGroup(clusterGroups, g.Name)...)...)
-	if g.ClusterTag == "" {
-		g.Founded, err = c.foundedGroups(ctx)
-	}
-	return g, err
+	return policy.Together(append([]policy.Group{g}, withoutGroup(clusterGroups, g.Name)...)...), nil
 }
 
 // reloadGroup reads which group this instance belongs to now. cached is the group that the client
@@ -240,7 +236,11 @@ func convertTags(tags []types.TagDescription, g *policy.Group) {
 		switch v := aws.ToString(t.Value); aws.ToString(t.Key) {
 		case ClusterTag:
 			words := strings.Fields(v) // ignores spaces that an operator has added
-			if g.NewCluster = v == policy.NewClusterTag; g.NewCluster || len(words) == 0 {
+			if len(words) == 0 {
+				continue
+			}
+			if g.NewCluster = words[0] == policy.NewClusterTag; g.NewCluster {
+				g.Permit = policy.ParsePermit(strings.Join(words[1:], " "))
 				continue
 			}
 			g.ClusterTag = words[0]

@@ -133,6 +133,10 @@ func (c *Client) eachInstance(ctx context.Context, in *ec2.DescribeInstancesInpu
 	return malformed("more than %d pages", maxPages)
 }
 
+// groupTag is the tag that Auto Scaling writes on the instances of a group. It removes the tag from
+// an instance that is detached.
+const groupTag = "aws:autoscaling:groupName"
+
 // convertInstance converts EC2's description of an instance.
 func convertInstance(a *types.Instance) (id string, inst policy.Instance, err error) {
 	id = aws.ToString(a.InstanceId)
@@ -143,7 +147,12 @@ func convertInstance(a *types.Instance) (id string, inst policy.Instance, err er
 	if address == "" { // terminated, or in an IPv6-only subnet
 		address = aws.ToString(a.Ipv6Address)
 	}
-	inst = policy.Instance{State: policy.InstanceState(a.State.Name), Address: address}
+	inst = policy.Instance{State: policy.InstanceState(a.State.Name), Address: address, Launched: aws.ToTime(a.LaunchTime)}
+	for _, t := range a.Tags {
+		if aws.ToString(t.Key) == groupTag {
+			inst.Group = aws.ToString(t.Value)
+		}
+	}
 	if a.Placement != nil {
 		inst.Zone = aws.ToString(a.Placement.AvailabilityZone)
 	}

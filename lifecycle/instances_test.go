@@ -21,6 +21,10 @@ func TestInstances(t *testing.T) {
 		ids[1]: {State: policy.InstanceRunning, Address: "10.0.0.11", Zone: "eu-central-1b"},
 		ids[2]: {State: policy.InstanceTerminated, Zone: "eu-central-1c"},
 	}
+	for id, i := range want {
+		i.Group, i.Launched = group, time.Date(2026, 11, 22, 10, 0, 0, 0, time.UTC)
+		want[id] = i
+	}
 	check := func(name string, request []policy.InstanceID, want map[policy.InstanceID]policy.Instance, calls ...string) {
 		t.Helper()
 		r.calls()

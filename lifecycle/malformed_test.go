@@ -259,7 +259,7 @@ func TestPages(t *testing.T) {
 		t.Errorf("Instances: error %v, result (-want +got):\n%s", err, diff)
 	}
 	want := []string{"DescribeAutoScalingInstances", "DescribeAutoScalingInstances page2", "DescribeAutoScalingGroups",
-		"DescribeAutoScalingGroups page2", "DescribeLifecycleHooks", "DescribeAutoScalingGroups", "DescribeInstances", "DescribeInstances page2"}
+		"DescribeAutoScalingGroups page2", "DescribeLifecycleHooks", "DescribeInstances", "DescribeInstances page2"}
 	if diff := cmp.Diff(want, s.requests); diff != "" {
 		t.Errorf("API calls (-want +got):\n%s", diff)
 	}

@@ -56,10 +56,10 @@ func (c *Client) Tagged(ctx context.Context, cluster policy.ClusterID) (map[poli
 	err := c.eachInstance(ctx, in, func(id policy.InstanceID, i policy.Instance, a *types.Instance) error {
 		tag, err := memberTag(a)
 		if err != nil {
-			return fmt.Errorf("instance %s: %w: correct or delete the tag", id, err)
+			return fmt.Errorf("instance %s: %w: correct the tag", id, err)
 		}
 		if tag == cluster { // another id can begin with the same digits
-			out[id] = policy.TaggedInstance{State: i.State, Address: i.Address, Cluster: tag, KeepsVolume: keepsVolume(a)}
+			out[id] = tagged(i, a, tag)
 		}
 		return nil
 	})
@@ -77,7 +77,7 @@ func (c *Client) Tagged(ctx context.Context, cluster policy.ClusterID) (map[poli
 				// tag is invalid.
 				tag = 0
 			}
-			out[id] = policy.TaggedInstance{State: i.State, Address: i.Address, Cluster: tag, KeepsVolume: keepsVolume(a)}
+			out[id] = tagged(i, a, tag)
 			return nil
 		})
 	if _, found := out[c.cfg.Instance]; err == nil && !found {
@@ -87,6 +87,11 @@ func (c *Client) Tagged(ctx context.Context, cluster policy.ClusterID) (map[poli
 		return nil, fmt.Errorf("read tag %s of this instance: %w", MemberTag, err)
 	}
 	return out, nil
+}
+
+// tagged returns an instance whose tag quorumd:member names a cluster.
+func tagged(i policy.Instance, a *types.Instance, cluster policy.ClusterID) policy.TaggedInstance {
+	return policy.TaggedInstance{State: i.State, Address: i.Address, Group: i.Group, Cluster: cluster, KeepsVolume: keepsVolume(a)}
 }
 
 // memberTag returns the cluster's id in an instance's tag quorumd:member, or 0 without this tag. An

@@ -33,7 +33,7 @@ func TestTagged(t *testing.T) {
 	}
 	running := func(n int, c policy.ClusterID) policy.TaggedInstance {
 		i, _ := r.cloud.Instance(string(ids[n]))
-		return policy.TaggedInstance{State: policy.InstanceRunning, Address: i.PrivateIP.String(), Cluster: c}
+		return policy.TaggedInstance{State: policy.InstanceRunning, Address: i.PrivateIP.String(), Cluster: c, Group: group}
 	}
 	want := map[policy.InstanceID]policy.TaggedInstance{ids[0]: running(0, 0)}
 	check("no tags", want, "DescribeInstances", "DescribeInstances")
@@ -58,7 +58,7 @@ func TestTagged(t *testing.T) {
 	check("one instance keeps its volume", want, "DescribeInstances")
 
 	r.ok(r.cloud.TerminateInstance(string(ids[1])))
-	want[ids[1]] = policy.TaggedInstance{State: policy.InstanceTerminated, Cluster: cluster}
+	want[ids[1]] = policy.TaggedInstance{State: policy.InstanceTerminated, Cluster: cluster, Group: group}
 	check("one tagged instance terminated", want, "DescribeInstances")
 	r.clock.Advance(fakeaws.TagsVisible)
 	delete(want, ids[1])
@@ -67,6 +67,31 @@ func TestTagged(t *testing.T) {
 	r.ok(r.cloud.TagInstance(string(ids[3]), lifecycle.MemberTag, "c0ffee,edited"))
 	if got, err := r.client.Tagged(r.ctx, cluster); err == nil || !strings.Contains(err.Error(), string(ids[3])) {
 		t.Errorf("Tagged with an invalid tag: got %v, error %v, want an error that names the instance", got, err)
+	}
+}
+
+// TestRegion checks that Region returns the members of all clusters with their groups, and that an
+// invalid tag of another cluster is no error.
+func TestRegion(t *testing.T) {
+	r := newRig(t, groupWithoutHooks(4))
+	ids := r.ids()
+	r.ok(r.cloud.Suspend(group, "Launch"))
+	r.ok(r.cloud.AddGroup(groupOf("old", "", "beef")))
+	for i, tag := range []string{"c0ffee", "beef", "invalid"} {
+		r.ok(r.cloud.TagInstance(string(ids[i+1]), lifecycle.MemberTag, tag))
+	}
+	r.ok(r.cloud.TerminateInstance(string(ids[2])))
+	got, err := r.client.Region(r.ctx)
+	r.ok(err)
+	want := map[policy.InstanceID]policy.RegionMember{
+		ids[1]: {TaggedInstance: policy.TaggedInstance{State: policy.InstanceRunning, Address: "10.0.0.11", Cluster: cluster, Group: group}},
+		ids[2]: {TaggedInstance: policy.TaggedInstance{State: policy.InstanceTerminated, Cluster: 0xbeef, Group: group}},
+	}
+	if diff := cmp.Diff(want, got.Members); diff != "" {
+		t.Errorf("members (-want +got):\n%s", diff)
+	}
+	if len(got.Groups) != 1 || got.Groups[0].Name != "old" || got.Groups[0].ClusterTag != "beef" {
+		t.Errorf("got the groups %+v, want only the group old with the cluster beef", got.Groups)
 	}
 }
 

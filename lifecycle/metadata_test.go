@@ -46,7 +46,7 @@ func TestIPv6Only(t *testing.T) {
 	}
 	instances, err := r.client.Instances(r.ctx, r.ids())
 	r.ok(err)
-	if diff := cmp.Diff(map[policy.InstanceID]policy.Instance{r.self: {State: policy.InstanceRunning, Address: "fd00::10", Zone: "eu-central-1a"}}, instances); diff != "" {
+	if diff := cmp.Diff(map[policy.InstanceID]policy.Instance{r.self: {State: policy.InstanceRunning, Address: "fd00::10", Zone: "eu-central-1a", Group: group, Launched: r.clock.Now()}}, instances); diff != "" {
 		t.Errorf("Instances (-want +got):\n%s", diff)
 	}
 	r.ok(r.cloud.SetMetadata(string(r.self), "ipv6", "10.0.0.1"))

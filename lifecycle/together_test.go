@@ -29,16 +29,13 @@ func groupOf(name, cluster, id string) fakeaws.GroupConfig {
 type groupFields struct {
 	Name, Tag        string
 	Desired, Members int
-	Groups, Founded  []string
+	Groups           []string
 }
 
 func fieldsOf(g policy.Group) groupFields {
 	s := groupFields{Name: g.Name, Tag: g.ClusterTag, Desired: g.Desired, Members: len(g.Instances)}
 	for _, o := range g.Groups {
 		s.Groups = append(s.Groups, o.Name)
-	}
-	for _, o := range g.Founded {
-		s.Founded = append(s.Founded, o.Name)
 	}
 	return s
 }
@@ -72,8 +69,8 @@ func TestGroupsOfOneCluster(t *testing.T) {
 	r.ok(r.cloud.DeleteGroup("new", true))
 	both.Desired = 2
 	both.Members = 2
-	both.Groups, both.Tag, both.Founded = nil, "", []string{"orders"}
-	check("other group deleted", both, groups, groups)
+	both.Groups, both.Tag = nil, ""
+	check("other group deleted", both, groups)
 
 	r.ok(r.cloud.SetTag(group, lifecycle.NameTag, "orders"))
 	check("tag names another cluster", groupFields{Name: group, Tag: "beef", Desired: 3, Members: 3, Groups: []string{group, "orders"}}, groups, groups, groups)
@@ -87,8 +84,13 @@ func TestNewClusterAllowed(t *testing.T) {
 	r.ok(r.client.WriteTag(r.ctx, policy.NewClusterTag))
 	g, err := r.client.Group(r.ctx)
 	r.ok(err)
-	if want := (groupFields{Name: group, Desired: 1, Members: 1, Founded: []string{"old"}}); !g.NewCluster || !cmp.Equal(want, fieldsOf(g)) {
+	if want := (groupFields{Name: group, Desired: 1, Members: 1}); !g.NewCluster || !cmp.Equal(want, fieldsOf(g)) {
 		t.Errorf("Group with the tag \"new\": got NewCluster %t, %+v, want true, %+v", g.NewCluster, fieldsOf(g), want)
+	}
+	permit := policy.Permit{Instance: "i-0123456789abcdef0", Unix: 1798257600}
+	r.ok(r.client.WriteTag(r.ctx, policy.WriteTag{Detached: permit.String()}.Value()))
+	if g, err = r.client.Group(r.ctx); err != nil || g.Permit != permit || g.ClusterTag != "" || g.Detached != nil {
+		t.Errorf("Group with a permit: got %+v, error %v, want only the permit %+v", g, err, permit)
 	}
 	r.ok(r.client.WriteTag(r.ctx, "beef"))
 	if g, err = r.client.Group(r.ctx); err != nil || g.NewCluster || g.ClusterTag != "beef" {

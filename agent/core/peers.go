@@ -16,6 +16,13 @@ const groupHistory = 2 * time.Minute
 // sources in this order: EC2, the tags of instances, the member list, the record on disk.
 func Host(v *policy.View, id policy.InstanceID) string {
 	i := v.Instances.Value[id]
+	// If the group's tag is a copy, it leads to the instances of the original. A node without a member
+	// must not look for its cluster there.
+	if g := v.Group.Value; ownRecord(v).Member == 0 && (g.IsOther(i.Group) || g.IsOther(v.Tagged.Value[id].Group)) {
+		if _, listed := g.Find(id); !listed && !v.Members.Value.HasInstance(id) {
+			return ""
+		}
+	}
 	// The agent reads addresses from EC2 only while it needs the group, so they are possibly outdated.
 	// Use them only if the group was read recently, or if no member list is known.
 	if i.Address != "" && i.State != policy.InstanceTerminated && i.State != policy.InstanceNotFound &&

@@ -71,7 +71,7 @@ func (c *Core) FirstIntervals() [policy.NumSources]time.Duration {
 
 // neededIntervals has the observation intervals that the running tasks need. An interval is 0 if no
 // task needs the source.
-type neededIntervals struct{ etcd, peers, group, ec2, tagged, versions time.Duration }
+type neededIntervals struct{ etcd, peers, group, ec2, tagged, versions, store, region time.Duration }
 
 func (r *neededIntervals) add(listed []policy.Task) {
 	for _, d := range listed {
@@ -86,6 +86,10 @@ func (r *neededIntervals) add(listed []policy.Task) {
 			r.group = shorterInterval(r.group, d.Every)
 		case policy.WatchTagged:
 			r.tagged = shorterInterval(r.tagged, d.Every)
+		case policy.WatchStore:
+			r.store = d.Every
+		case policy.WatchRegion:
+			r.region = d.Every
 		case policy.WatchInstances:
 			r.ec2 = shorterInterval(r.ec2, d.Every)
 		}
@@ -133,7 +137,7 @@ func (c *Core) setIntervals(listed []policy.Task, w *Work) {
 		policy.SourceMembers: etcd, policy.SourceHealth: etcd, policy.SourceLock: etcd, policy.SourceData: etcd,
 		policy.SourcePeers: r.peers, policy.SourceVersions: r.versions, policy.SourceLocalEtcd: local,
 		policy.SourceUnit: unitEvery, policy.SourceUnits: units, policy.SourceLogin: idleEvery, policy.SourceRebootSignals: idleEvery,
-		policy.SourceCertificates: certificatesEvery, policy.SourceTagged: r.tagged,
+		policy.SourceCertificates: certificatesEvery, policy.SourceTagged: r.tagged, policy.SourceStore: r.store, policy.SourceRegion: r.region,
 	}
 }
 
@@ -162,7 +166,7 @@ func HeartbeatPause(d policy.Heartbeat, r policy.Outcome) time.Duration {
 func BackupPause(d policy.Backup, r policy.Outcome, newest time.Time, every time.Duration) time.Duration {
 	if r.Failures > 0 {
 		first := time.Minute
-		if d.Final { // the node cannot leave before this backup
+		if d.Once() { // the node cannot leave before this backup
 			first = 5 * time.Second
 		}
 		return min(every, first<<min(r.Failures-1, 10))

@@ -88,6 +88,8 @@ func (p *pass) cannotAbandon(r Request) string {
 		switch {
 		case id == p.v.Self.Instance:
 			return "the command runs on " + string(id) + ", so this instance is not lost"
+		case p.otherGroupOf(id) != "":
+			return fmt.Sprintf("%s is in group %s of another cluster, so leave it as it is; to continue with a copy of that cluster, run without --abandon: %s", id, p.otherGroupOf(id), copyCommand)
 		case p.responds(id) != "":
 			return fmt.Sprintf("%s, so the instance is not lost; to continue without it, terminate it: aws ec2 terminate-instances --instance-ids %s", p.responds(id), id)
 		case !known:
@@ -118,7 +120,7 @@ func (p *pass) stillAbandoned() []InstanceID {
 	}
 	var ids []InstanceID
 	for _, id := range r.Abandoned {
-		if f := p.v.Peers[id]; !p.isTerminated(id) && (!f.Ever() || f.Value.Cluster != 0 && f.Value.Cluster != p.record().Cluster) {
+		if f := p.v.Peers[id]; !p.isTerminated(id) && p.otherGroupOf(id) == "" && (!f.Ever() || f.Value.Cluster != 0 && f.Value.Cluster != p.record().Cluster) {
 			ids = append(ids, id)
 		}
 	}

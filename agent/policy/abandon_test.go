@@ -194,12 +194,14 @@ func TestFindSuccessor(t *testing.T) {
 
 // TestAbandonedWarning checks the warning that asks an operator to terminate abandoned instances.
 // It must not name an instance that has joined the new cluster, because its termination could cost
-// the quorum.
+// the quorum. It must not name an instance of another group either.
 func TestAbandonedWarning(t *testing.T) {
 	v := steady()
 	v.Record.Recovery = &Recovery{Lost: 8, Abandoned: []InstanceID{"i-2", "i-3", "i-7", "i-8"}, Done: t0}
 	v.Peers["i-2"] = Observed(Peer{Instance: "i-2", Cluster: v.Record.Cluster}, t0)
 	v.Peers["i-3"] = Observed(Peer{Instance: "i-3", Cluster: 8}, t0)
+	v.Record.Recovery.Abandoned = append(v.Record.Recovery.Abandoned, "i-9") // a voter of a backup that was copied
+	v.Instances = Observed(map[InstanceID]Instance{"i-3": {State: InstanceRunning}, "i-8": {State: InstanceStopped}, "i-9": {State: InstanceRunning, Group: "production"}}, t0)
 	_, d := Next(DefaultConfig(), State{Terminated: map[InstanceID]bool{"i-7": true}}, v)
 	n := slices.IndexFunc(d.Warnings, func(w Warning) bool { return w.Name == WarnAbandoned })
 	if n < 0 || !strings.HasSuffix(d.Warnings[n].Detail, " --instance-ids i-3 i-8") {

@@ -49,20 +49,19 @@ type WriteRecord struct {
 type WriteTag struct {
 	Cluster ClusterID
 	// Detached lists the ids of detached instances, separated by spaces. In the tag, they follow the
-	// cluster's id, see [Group.Detached].
+	// cluster's id, see [Group.Detached]. If Cluster is 0, Detached has the [Permit].
 	Detached string
 }
 
-// NewClusterTag is a special value of the tag quorumd:cluster-id. It allows a group to form a new,
-// empty cluster, even if the group seems to belong to the cluster of another group. The agent
-// writes it for the command quorumd bootstrap --fresh. Later, the id of the new cluster replaces
-// it.
+// NewClusterTag is a special value of the tag quorumd:cluster-id. With a [Permit] after it, it allows
+// a group to form a new, empty cluster. Later, the id of the new cluster replaces it. Without a
+// permit, it allows that only next to another group with the same launch template or cluster name.
 const NewClusterTag = "new"
 
 // Value returns the tag's value.
 func (a WriteTag) Value() string {
 	if a.Cluster == 0 {
-		return NewClusterTag
+		return strings.TrimSpace(NewClusterTag + " " + a.Detached)
 	}
 	v := strings.TrimSpace(a.Cluster.String() + " " + a.Detached)
 	if len(v) > maxTag { // keep the cluster's id, and as many instances as fit
@@ -124,6 +123,13 @@ type BuildSuccessor struct {
 // restore the same data. If the data is already reserved, ClaimData changes nothing. In both cases,
 // the Detail of the action's [Outcome] is the [Successor] that has reserved the data.
 type ClaimData struct {
+	Lost      ClusterID
+	Successor Successor
+}
+
+// RecordCluster records in the backup store that a new cluster is about to start, and that it is the
+// successor of the lost one.
+type RecordCluster struct {
 	Lost      ClusterID
 	Successor Successor
 }
@@ -294,6 +300,7 @@ func (ReplaceTag) Kind() string     { return "replace-tag" }
 func (ReadLogEnd) Kind() string     { return "read-log-end" }
 func (BuildSuccessor) Kind() string { return "build-successor" }
 func (ClaimData) Kind() string      { return "claim-data" }
+func (RecordCluster) Kind() string  { return "record-cluster" }
 func (FindBackup) Kind() string     { return "find-backup" }
 func (SaveReport) Kind() string     { return "save-report" }
 func (StartEtcd) Kind() string      { return "start-etcd" }
@@ -326,6 +333,7 @@ func (a ReplaceTag) Key() string     { return a.Kind() + "/" + a.New.String() }
 func (a ReadLogEnd) Key() string     { return a.Kind() + "/" + a.Cluster.String() }
 func (a BuildSuccessor) Key() string { return a.Kind() + "/" + a.Token }
 func (a ClaimData) Key() string      { return a.Kind() + "/" + a.Lost.String() }
+func (a RecordCluster) Key() string  { return a.Kind() + "/" + a.Successor.Cluster.String() }
 func (a FindBackup) Key() string     { return a.Kind() + "/" + a.Cluster.String() }
 func (a SaveReport) Key() string     { return a.Kind() + "/" + a.Lost.String() }
 func (a StartEtcd) Key() string      { return a.Kind() }
@@ -394,6 +402,7 @@ func (ReplaceTag) changedSources() Sources     { return SetOf(SourceGroup) }
 func (ReadLogEnd) changedSources() Sources     { return 0 }
 func (BuildSuccessor) changedSources() Sources { return SetOf(SourceData) }
 func (ClaimData) changedSources() Sources      { return 0 }
+func (RecordCluster) changedSources() Sources  { return 0 }
 func (FindBackup) changedSources() Sources     { return 0 }
 func (SaveReport) changedSources() Sources     { return SetOf(SourceMembers) }
 func (StartEtcd) changedSources() Sources      { return SetOf(SourceUnit, SourceData) }

@@ -62,8 +62,10 @@ type Group struct {
 	// ClusterName is the value of the tag quorumd:cluster, or empty if there is no tag. Operators set
 	// the same value on all groups of one cluster.
 	ClusterName string
-	// NewCluster reports whether the group's tag quorumd:cluster-id has the value [NewClusterTag].
+	// NewCluster reports whether the group's tag quorumd:cluster-id begins with [NewClusterTag].
+	// Permit is the rest of that value, or zero.
 	NewCluster bool
+	Permit     Permit
 	// LaunchTemplate is the id of the launch template, or the name of the launch configuration.
 	LaunchTemplate string
 	// Template is the version of the launch template for new instances. It is zero if it was not read
@@ -72,11 +74,7 @@ type Group struct {
 	// Groups are all groups of the cluster, beginning with this instance's group; nil if there is only
 	// one.
 	Groups []Group
-	// Founded lists the groups of this region that already have a cluster. Possibly, this group should
-	// join one of these clusters. The agent reads the list only while its own group lacks the tag
-	// quorumd:cluster-id.
-	Founded []Group
-	Hooks   []Hook
+	Hooks  []Hook
 	// HooksErr is why the hooks could not be read, or empty if they were read. After a failure, Hooks
 	// has the last known hooks.
 	HooksErr string
@@ -207,6 +205,10 @@ type Instance struct {
 	Address string
 	// Zone is the availability zone, or empty if EC2 does not report it.
 	Zone string
+	// Group is the name of the instance's Auto Scaling group, or empty if it is in none.
+	Group string
+	// Launched is when the instance last started, by AWS's clock.
+	Launched time.Time
 }
 
 // InstanceState is EC2's name for an instance's state, or InstanceNotFound.
@@ -235,6 +237,9 @@ type TaggedInstance struct {
 	// KeepsVolume reports whether an EBS volume of the instance remains after its termination
 	// (DeleteOnTermination is false). After the termination, EC2 no longer shows this setting.
 	KeepsVolume bool
+	// Group is the name of the instance's Auto Scaling group, or empty if it is in none. A terminated
+	// instance keeps the name.
+	Group string
 }
 
 // TaggedCluster returns the cluster whose instances the agent reads into [View.Tagged]. It is the

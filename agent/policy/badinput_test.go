@@ -41,7 +41,7 @@ func TestBadInput(t *testing.T) {
 			otherResponds(v)
 			v.Data.Value.Member = 3
 			v.Record, v.Members = Record{Instance: "i-1"}, Fact[MemberList]{Err: "refused"}
-		}, nil, ForeignData, "it is unknown which node this data belongs to, because no member responds"},
+		}, WriteRecord{Why: "data offered", Record: Record{Instance: "i-1", Cluster: 9, Recovery: &Recovery{Lost: 9}}}, ForeignData, "it is unknown which node this data belongs to, because no member responds"},
 		{"another member's data on a node in standby", func(v *View) {
 			otherResponds(v)
 			v.Data.Value.Member = 3
@@ -66,7 +66,13 @@ func TestBadInput(t *testing.T) {
 			foreignVolume(v)
 			stopped(v)
 			v.Members, v.Data.Value.Volume.ID = Fact[MemberList]{Err: "refused"}, "vol-2"
+			v.Instances = Observed(map[InstanceID]Instance{"i-0": {State: InstanceRunning}}, t0)
 		}, ArchiveData{Why: "instance-i-0"}, ClonedDisk, "instance-i-0"},
+		{"a copy of the volume of an instance that is possibly terminated, and no member responds", func(v *View) {
+			foreignVolume(v)
+			stopped(v)
+			v.Members, v.Data.Value.Volume.ID = Fact[MemberList]{Err: "refused"}, "vol-2"
+		}, nil, ClonedDisk, "the cluster may need this data"},
 		{"another instance's saved record, but this node's own data", func(v *View) {
 			stopped(v)
 			v.Record = Record{Instance: "i-2", Member: 2, Cluster: 9, EtcdStarted: true}

@@ -28,6 +28,9 @@ func (p *pass) watchOthers(every time.Duration) []Task {
 			ids = append(ids, m.Instance)
 		}
 	}
+	if p.isCopy() {
+		ids = append(ids, p.v.Record.Instance) // see ownerEnded
+	}
 	if len(ids) == 0 {
 		return nil
 	}
@@ -48,26 +51,10 @@ func (p *pass) firstCluster() Verdict {
 	if !isFresh(p, SourceGroup, g, groupFresh) {
 		return Verdict{Reason: GroupUnavailable, Detail: g.Err}
 	}
-	own := rec.Proposal
-	if tag := g.Value.ClusterTag; tag != "" {
-		if own != nil && own.ClusterID().String() == tag && !rec.EtcdStarted {
-			return p.finishBootstrap(rec)
-		}
-		if ver, missing := p.copyTag(); missing {
-			return ver
-		}
-		ver := p.restoreNewest()
-		ver.Tasks = append(ver.Tasks, WatchTagged{Every: 30 * time.Second}) // to find members on detached instances
-		return ver
-	}
-	if own != nil && own.Committed && !rec.EtcdStarted {
+	if own, tag := rec.Proposal, g.Value.ClusterTag; own != nil && !rec.EtcdStarted && (tag == own.ClusterID().String() || tag == "" && own.Committed) {
 		return p.finishBootstrap(rec)
 	}
-	if rec.Member != 0 {
-		return Verdict{Reason: ClusterMissing, Detail: fmt.Sprintf(
-			"this node was member %s of cluster %s, but no member of that cluster responds; if the cluster is permanently lost and you have a backup: quorumd restore FILE; only if you do not need the data: quorumd bootstrap --fresh", rec.Member, rec.Cluster)}
-	}
-	if ver, wait := p.blockedBySecondGroup(rec); wait {
+	if ver, forbidden := p.forbidsEmptyCluster(); forbidden {
 		return ver
 	}
 	if why, conflict := p.nameConflict(); conflict {
@@ -119,6 +106,11 @@ func (p *pass) candidate() (*Proposal, Verdict, bool) {
 		return nil, ver, false
 	}
 	want := &Proposal{GroupARN: g.ARN}
+	if g.Permit != (Permit{}) {
+		// The same instances possibly had a cluster before. The new one must get another id, because the
+		// backup store would otherwise mix the two.
+		want.GroupARN += " " + g.Permit.String()
+	}
 	var noResponse, data []string
 	for _, i := range g.Instances {
 		if i.State.Terminating() {
@@ -303,30 +295,6 @@ func (p *pass) otherProposer(rec Record) (InstanceID, bool) {
 	return "", false
 }
 
-// freshStart handles the command quorumd bootstrap --fresh. It deletes the group's tag with the id
-// of a cluster that no longer exists. After that, the group's agents form a new, empty cluster.
-func (p *pass) freshStart(r Request) Verdict {
-	ver := p.clusterMayExist()
-	if ver.Reason == "" && !r.Discard {
-		ver = p.backupLeft()
-	}
-	if ver.Reason == "" {
-		ver = p.deleteOldCluster()
-	}
-	switch ver.Reason {
-	case "":
-		return Verdict{Reason: RequestAccepted, Action: AnswerRequest{ID: r.ID, OK: true,
-			Answer: "the agents of the group now agree on a new, empty cluster"}}
-	case RequestRefused:
-		ver.Action = AnswerRequest{ID: r.ID, Answer: ver.Detail}
-		return ver
-	}
-	// Block ConcernJoin until the request is answered. Otherwise ConcernJoin could save a new
-	// proposal, which this request would delete again.
-	ver.Blocks, ver.Tasks = []Concern{ConcernJoin}, []Task{WatchGroup{Every: 2 * time.Second}, WatchTagged{Every: 2 * time.Second}, PollFast{}}
-	return ver
-}
-
 // clusterMayExist returns why the group's cluster possibly still has a member. The Reason is empty
 // if the cluster has no member.
 func (p *pass) clusterMayExist() Verdict {
@@ -338,7 +306,7 @@ func (p *pass) clusterMayExist() Verdict {
 		return refused("a member of cluster %s responds: no new cluster is needed", p.list.Cluster)
 	}
 	for _, id := range g.Value.Fleet() {
-		if id == p.v.Self.Instance || p.isLost(id) {
+		if _, inGroup := g.Value.Find(id); id == p.v.Self.Instance || p.isLost(id) || !inGroup && p.tagIsCopy() {
 			continue
 		}
 		if ver := p.mayHaveMember(id); ver.Reason != "" {
@@ -368,10 +336,14 @@ func (p *pass) mayHaveMember(id InstanceID) Verdict {
 		name += notInEC2 // possibly the instance runs in another region
 	}
 	switch {
+	case p.otherGroupOf(id) != "":
+		return refused("%s", p.outsideText(id, "may have a member of the cluster"))
 	case !isFresh(p, SourcePeers, f, p.cfg.StaleAfter):
 		return refused("the agent of %s does not respond, so that instance may have a member of the cluster", name)
 	case f.Value.Recovery.underWay():
 		return refused("%s is recovering cluster %s, which has lost its quorum", id, f.Value.Recovery.Lost)
+	case f.Value.offersData():
+		return refused("%s has a volume with data of cluster %s, which may be newer than a backup; to continue with it, run there: %s", id, f.Value.Cluster, allowCommand)
 	case f.Value.HasData && f.Value.Etcd.Learner:
 		return refused("%s has a learner of cluster %s, which can lack most of the data; if no voter can return, look for newer data in the archive of that instance, then terminate it: aws ec2 terminate-instances --instance-ids %[1]s", id, f.Value.Cluster)
 	case f.Value.HasData && p.terminatingInstance(id):
@@ -387,68 +359,4 @@ func (p *pass) mayHaveMember(id InstanceID) Verdict {
 // refused returns the verdict that refuses a request for the given reason.
 func refused(format string, args ...any) Verdict {
 	return Verdict{Reason: RequestRefused, Detail: fmt.Sprintf(format, args...)}
-}
-
-// backupLeft refuses a new, empty cluster if there is a backup of the old one, or if the backup
-// store cannot be read. The Reason is empty if there is no backup.
-func (p *pass) backupLeft() Verdict {
-	const discard = "; if you do not need its data, run: quorumd bootstrap --fresh --discard"
-	old, err := ParseID[ClusterID](p.v.Group.Value.ClusterTag)
-	if err != nil || old == 0 || p.cfg.BackupEvery == 0 {
-		return Verdict{}
-	}
-	s, ver := p.findBackup(old, p.now.Add(-time.Minute))
-	switch {
-	case ver.Reason != "" && p.v.Outcomes[FindBackup{old}.Key()].Failures >= failureLimit:
-		return refused("cluster %s may have a backup: %s%s", old, ver.Detail, discard)
-	case ver.Reason != "":
-		ver.Reason = RequestAccepted
-		return ver
-	case s.Name != "":
-		return refused("cluster %s has the backup %s; to continue with it, run: quorumd recover%s", old, s, discard)
-	}
-	return Verdict{}
-}
-
-// detachedData refuses a new, empty cluster if an instance outside the group possibly has data of
-// the old cluster. The Reason is empty if there is no such instance.
-func (p *pass) detachedData() Verdict {
-	t := p.v.Tagged
-	switch id := p.possibleVoter(); {
-	case !isFresh(p, SourceTagged, t, groupFresh) || !p.afterOwnRecord(t.At):
-		return Verdict{Reason: RequestAccepted, Detail: "reading the tags quorumd:member: " + t.Err}
-	case id != "":
-		return Verdict{Reason: RequestRefused, Detail: fmt.Sprintf("%s (%s) is not in the group, but may have data of cluster %s; attach it to the group again, or if you do not need its data, terminate it: aws ec2 terminate-instances --instance-ids %[1]s",
-			id, t.Value[id].State, p.v.Group.Value.ClusterTag)}
-	}
-	return Verdict{}
-}
-
-// deleteOldCluster returns the next step before the group can form a new cluster. The steps delete
-// this node's saved member id, and then the group's tag with the old cluster's id. If this group
-// seems to belong to the cluster of another group, the last step writes the tag value
-// [NewClusterTag]. The Reason is empty when nothing is left to do.
-func (p *pass) deleteOldCluster() Verdict {
-	if rec := p.record(); rec.Member != 0 || rec.Proposal != nil {
-		rec.join(0, 0, Volume{})
-		rec.Proposal, rec.Recovery = nil, nil
-		return Verdict{Reason: RequestAccepted, Detail: "deleting the old member id", Action: WriteRecord{Why: "old member deleted", Record: rec}}
-	}
-	// change returns the verdict with the action a, which changes the tag.
-	change := func(a Action, detail string) Verdict {
-		if ver, wait := p.notShownYet(RequestAccepted, a); wait {
-			return ver
-		}
-		return Verdict{Reason: RequestAccepted, Detail: detail, Action: a}
-	}
-	if tag := p.v.Group.Value.ClusterTag; tag != "" {
-		if ver := p.detachedData(); ver.Reason != "" {
-			return ver
-		}
-		return change(DeleteTag{Value: tag}, "deleting the tag quorumd:cluster-id="+tag)
-	}
-	if o, found := p.secondGroup(); found {
-		return change(WriteTag{}, "allowing a new cluster next to group "+o.Name)
-	}
-	return Verdict{}
 }

@@ -91,11 +91,13 @@ const (
 	SourceLocalEtcd
 	SourceCertificates // for warnings only
 	SourceTagged
+	SourceStore
+	SourceRegion
 	// NumSources is the number of sources.
 	NumSources
 )
 
-var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags"}
+var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region"}
 
 // String returns the source's name.
 func (s Source) String() string { return sourceNames[s] }
@@ -161,6 +163,12 @@ type State struct {
 	// NoMembersSince is when this node, which has no data, first saw that no other instance of the
 	// group can have a member of the lost cluster. It is zero if an instance may have one.
 	NoMembersSince time.Time
+	// NoTagSince is when the agent first read that the group has no tag quorumd:cluster-id, or zero if
+	// the group has the tag.
+	NoTagSince time.Time
+	// StoppedForBackup reports whether this node has stopped its etcd to save its data, because the
+	// group was scaled to zero while etcd had no quorum.
+	StoppedForBackup bool
 	// UntaggedSince is when the agent first saw that this instance lacks the tag quorumd:member. The
 	// instance needs this tag before its member votes. UntaggedSince is zero if the instance has the
 	// tag, or does not need it yet.

@@ -21,10 +21,14 @@ func (p *pass) protectVoter(ver Verdict) string {
 	switch a := ver.Action.(type) {
 	case StopEtcd:
 		return p.stopForbidden(a, ver)
-	case BuildSuccessor, ClaimData:
+	case BuildSuccessor, ClaimData, RecordCluster:
 		return p.needsRecovery()
 	case ReplaceTag:
-		if !p.hasReplaced(a.Old) && p.successorOn() == "" {
+		// A node without data follows the chain of clusters only if no node of the group has a member.
+		if !p.record().Recovery.underWay() && p.clusterMayExist().Reason == "" {
+			return ""
+		}
+		if !p.descendsFrom(a.Old) && p.successorOn() == "" {
 			return p.needsRecovery()
 		}
 	case RestartEtcd:

@@ -24,6 +24,9 @@ func Together(groups ...Group) Group {
 		all.ARN = min(all.ARN, g.ARN)
 		all.ClusterTag = cmp.Or(all.ClusterTag, g.ClusterTag)
 		all.Detached = append(all.Detached, g.Detached...)
+		if g.Permit.Unix > all.Permit.Unix {
+			all.Permit = g.Permit
+		}
 		if !g.Deleting {
 			all.Deleting = false
 			all.Desired += g.Desired
@@ -98,6 +101,9 @@ func (g Group) namesCluster(id ClusterID) bool {
 // ownGroup returns only the group of this instance, without the other groups that [Together] has
 // added.
 func (g Group) ownGroup() Group { return g.allGroups()[0] }
+
+// OwnARN returns the ARN of this instance's own group.
+func (g Group) OwnARN() string { return g.ownGroup().ARN }
 
 // keyName returns the name that the cluster has in the lock's keys in etcd. This is the value of
 // the group's tag quorumd:cluster, or the group's name if there is no tag.
@@ -230,43 +236,4 @@ func (p *pass) nameConflict() (string, bool) {
 			i.ID, otherName, ownName, newName), true
 	}
 	return "", false
-}
-
-// secondGroup returns another group whose cluster this group should probably join, because both
-// groups have the same launch template or cluster name. It returns false if there is no such group.
-// If the tags quorumd:cluster of the two groups have different values, an operator has decided that
-// the groups hold different clusters.
-func (p *pass) secondGroup() (Group, bool) {
-	g := p.v.Group.Value
-	if g.NewCluster {
-		return Group{}, false
-	}
-	for _, o := range g.Founded {
-		if o.Name == g.Name || o.ClusterName != "" && g.ClusterName != "" {
-			continue
-		}
-		if o.LaunchTemplate != "" && o.LaunchTemplate == g.LaunchTemplate || o.keyName() == p.v.Self.ClusterName {
-			return o, true
-		}
-	}
-	return Group{}, false
-}
-
-// blockedBySecondGroup prevents this node from starting a new, empty cluster while another group
-// probably holds the cluster that this node should join.
-func (p *pass) blockedBySecondGroup(rec Record) (Verdict, bool) {
-	o, found := p.secondGroup()
-	if !found {
-		return Verdict{}, false
-	}
-	if rec.Proposal.Active() {
-		return p.withdraw(rec), true
-	}
-	name := cmp.Or(o.ClusterName, o.Name)
-	if configured := p.v.Self.ClusterName; configured != p.v.Group.Value.keyName() {
-		name = configured // keep the name that this agent already uses
-	}
-	return Verdict{Reason: SecondGroup, Detail: fmt.Sprintf(
-		"group %s holds cluster %s, and this node's group seems to belong to the same cluster. To join that cluster, set the tag quorumd:cluster=%s on both groups, %s and %s. To start a new, empty cluster: quorumd bootstrap --fresh",
-		o.Name, o.ClusterTag, name, p.v.Group.Value.Name, o.Name)}, true
 }

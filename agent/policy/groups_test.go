@@ -81,7 +81,7 @@ func newcomer(old Group) View {
 	v.Self.ClusterName = "new"
 	v.Group.Value.Name, v.Group.Value.LaunchTemplate = "new", "lt-1"
 	old.Name, old.ClusterTag = "old", "8"
-	v.Group.Value.Founded = []Group{old}
+	v.Region.Value.Groups = []Group{old}
 	return v
 }
 
@@ -135,10 +135,11 @@ func TestFreshNextToSecondGroup(t *testing.T) {
 	v := newcomer(Group{LaunchTemplate: "lt-1"})
 	v.Requests = []Request{{ID: "1", Kind: FreshStart}}
 	_, d := Next(DefaultConfig(), State{}, v)
-	if want := (WriteTag{}); d.Action != want || want.Value() != "new" {
-		t.Fatalf("got action %v, want %v with the tag value \"new\"", d.Action, want)
+	permit := Permit{"i-1", t0.Unix()}
+	if want := (WriteTag{Detached: permit.String()}); d.Action != want || want.Value() != "new i-1 1795348800" {
+		t.Fatalf("got action %v, want %v with the tag value \"new\" and a permit", d.Action, want)
 	}
-	v.Group.Value.NewCluster = true
+	v.Group.Value.NewCluster, v.Group.Value.Permit = true, permit
 	_, d = Next(DefaultConfig(), State{}, v)
 	if a, ok := d.Action.(AnswerRequest); !ok || !a.OK {
 		t.Errorf("got action %+v, want the request to be accepted", d.Action)

@@ -25,6 +25,9 @@ func (i identity) String() string { return fmt.Sprintf("member %s of cluster %s"
 // is, because it might be a voter.
 func (p *pass) identify() (own identity, problem string) {
 	saved := p.expected()
+	if p.record().offersData() {
+		saved = identity{}
+	}
 	disk := p.onDisk(saved)
 	runs, answers := p.onPort()
 	switch {

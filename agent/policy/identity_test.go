@@ -190,6 +190,7 @@ func TestOlderMemberStopped(t *testing.T) {
 		{"the old member belongs to another instance", func() {
 			v.Members.Value.Instances = map[MemberID]InstanceID{1: "i-4"}
 			v.Members.Value.Members = append(v.Members.Value.Members, Member{ID: 4, Name: "i-5"}, Member{ID: 5, Name: "i-6"})
+			v.Peers["i-4"], v.Peers["i-5"], v.Peers["i-6"] = Fact[Peer]{Err: "refused"}, Fact[Peer]{Err: "refused"}, Fact[Peer]{Err: "refused"}
 			v.Health[4] = Observed(Health{Cluster: 9, Member: 4, Leader: 2, Serves: true}, t0)
 			v.Health[5] = Observed(Health{Cluster: 9, Member: 5, Leader: 2, Serves: true}, t0)
 		}, Joining, add},

@@ -46,11 +46,21 @@ func (p *pass) otherCluster() Verdict {
 	if why := p.conflict(); why != "" && g.Known() {
 		return Verdict{Reason: TagConflict, Detail: why}
 	}
-	if p.v.Record.Cluster != p.list.Cluster && !isFresh(p, SourceGroup, g, 2*time.Minute) {
+	if p.v.Record.Cluster == p.list.Cluster {
+		return Verdict{}
+	}
+	if !isFresh(p, SourceGroup, g, 2*time.Minute) {
 		// Wait until the group's tag can be read, because only the tag shows which cluster this node
 		// belongs to. The members that respond might be of another cluster, because EC2 reuses IP
 		// addresses.
 		return Verdict{Reason: GroupUnavailable, Detail: g.Err}
+	}
+	switch why, wait := p.joinsOtherCluster(); {
+	case why != "":
+		return p.askOperator(OtherCluster, why+", so this node does not join",
+			"Leave that cluster as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. If this group is a copy, see", "quorumd explain "+string(OtherCluster))
+	case wait:
+		return p.awaitWitness("the groups and the agents of the members", p.v.Region.Err)
 	}
 	return Verdict{}
 }

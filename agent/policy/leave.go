@@ -284,8 +284,8 @@ func (p *pass) neverMember() bool {
 // from another instance.
 func (l *leaver) mustStartAgain() bool {
 	u, d := l.v.Unit, l.v.Data
-	return !l.listed && l.own != 0 && l.own == l.record().Member && u.Known() && u.Value.Stopped() && !l.v.Outcomes[StopEtcd{}.Key()].Done() &&
-		d.Known() && !d.Value.Empty && !l.volumeReplaced()
+	return !l.listed && l.own != 0 && l.own == l.record().Member && u.Known() && u.Value.Stopped() &&
+		(!l.v.Outcomes[StopEtcd{}.Key()].Done() || l.neededAgain()) && d.Known() && !d.Value.Empty && !l.volumeReplaced()
 }
 
 // decide returns the next step of a leaving node.
@@ -308,7 +308,7 @@ func (l *leaver) decide() Verdict {
 		return l.startFirst(l.record())
 	case !l.isMember:
 		ver := l.withoutList()
-		if ver.Action == nil && l.mustStartAgain() {
+		if ver.Reason == MembersUnavailable && l.mustStartAgain() {
 			ver = Verdict{Reason: StartingEtcd, Detail: l.own.String() + " starts again, because the other members possibly need its vote", Action: StartEtcd{Initial: l.initialMembers()}}
 		}
 		return ver

@@ -62,6 +62,7 @@ func Next(cfg Config, st State, v View) (State, Decision) {
 	p.trackWaiting()
 	d.Warnings, d.Recovered = p.warnings(), p.recovered()
 	d.Summary = p.summarize(d.Verdicts)
+	d.Tasks = append(d.Tasks, p.watchTasks()...)
 	d.Expires, d.TooOld = p.expires, p.tooOld
 	for _, t := range p.expires {
 		d.Stale = firstOf(d.Stale, t)
@@ -261,9 +262,14 @@ type pass struct {
 	recoveryFails bool
 	// allowed reports whether an operator requests the recovery now, see allowRecovery.
 	allowed bool
-	// These fields describe the loss if only an operator can decide how to continue: undecided
-	// after the loss of the quorum, and missing after the loss of all members.
-	undecided, missing string
+	// undecided describes the loss of the quorum if only an operator can decide how to continue.
+	undecided string
+	// decision is what an operator must decide before this node can get a member, or zero. nextBackup
+	// is the backup that quorumd recover would restore, or zero.
+	decision   Summary
+	nextBackup StoredSnapshot
+	// watch is how often the agent must read the sources that it reads only on demand, see watched.
+	watch [NumSources]time.Duration
 
 	collected []memberReport // the result of allReports, or nil before its first call
 	diagnosis diagnosis      // whether etcd has a leader, see diagnose
@@ -304,6 +310,7 @@ func newPass(cfg Config, st State, v *View) *pass {
 	p.trackTerminating()
 	p.trackNotFound()
 	p.trackZero()
+	p.trackTag()
 	p.trackSpot()
 	p.trackTarget()
 	p.trackLearners()

@@ -22,6 +22,8 @@ func steady() View {
 		Unit:      Observed(Unit{Load: "loaded", Active: "active", Sub: "running"}, t0),
 		Data:      Observed(Data{Dir: "/var/lib/etcd", Member: 1, Cluster: 9}, t0),
 		Lock:      Observed(Lock{Slots: 1}, t0),
+		Region:    Observed(Region{}, t0),
+		Store:     Observed(History{}, t0),
 		Health:    map[MemberID]Fact[Health]{},
 		Peers:     map[InstanceID]Fact[Peer]{},
 		Outcomes:  map[string]Outcome{AcquireLock{}.Key(): {Ended: t0.Add(-time.Minute), Succeeded: t0.Add(-time.Minute)}},

@@ -49,6 +49,10 @@ func (v *View) Observed(s Source) Observation {
 		return &v.Certificates
 	case SourceTagged:
 		return &v.Tagged
+	case SourceStore:
+		return &v.Store
+	case SourceRegion:
+		return &v.Region
 	}
 	return facts[Source, struct{}](nil)
 }

@@ -184,6 +184,9 @@ func (p *pass) newerRecovery() bool {
 		}
 	}
 	return slices.ContainsFunc(p.survivors(), func(s survivor) bool {
+		if p.v.Peers[s.id].Value.offersData() {
+			return false // that node has no member, so it has no member list either
+		}
 		if s.recovery.underWay() {
 			return p.record().Recovery.Open()
 		}
@@ -227,6 +230,9 @@ func (p *pass) recoverQuorum() (Verdict, bool) {
 	}
 	rec := p.record()
 	r := rec.Recovery
+	if ver, offers := p.offerData(rec); offers && p.successorOn() == "" {
+		return ver, true
+	}
 	switch from := p.successorOn(); {
 	case from != "" && !r.underWay():
 		return p.followRecovery(rec, from), true
@@ -320,6 +326,7 @@ func (p *pass) emptyVoters() []InstanceID {
 func (p *pass) proveLoss(rec Record) Verdict {
 	ver := Verdict{Reason: QuorumLost, Detail: "too few voters are left for a quorum; this node recovers the cluster when AWS confirms the loss"}
 	t, g, since := p.v.Tagged, p.v.Group, p.next.LostSince.Add(groupFresh)
+	p.history(p.next.LostSince) // read the backup store during the wait
 	switch {
 	case p.now.Before(since):
 		ver.Recheck = since
@@ -330,9 +337,12 @@ func (p *pass) proveLoss(rec Record) Verdict {
 	case !readSince(p, SourceGroup, g, since):
 		ver.Detail += ": reading the group: " + g.Err
 		return ver
-	case g.Value.ClusterTag != rec.Cluster.String():
-		ver.Detail = p.otherTagText(rec.Cluster)
+	}
+	if ver, wait := p.superseded(rec.Cluster, p.next.LostSince); wait {
 		return ver
+	}
+	if g.Value.ClusterTag != rec.Cluster.String() {
+		return p.tagOwnCluster(rec.Cluster)
 	}
 	if ver, wait := p.tagFirst(rec.Cluster); wait {
 		return ver
@@ -390,6 +400,7 @@ func (p *pass) allowRecovery(r Request) Verdict {
 	switch {
 	case old.underWay():
 		abandoned = p.lostByOperator()
+	case rec.offersData() && old.Open():
 	case p.next.LostSince.IsZero():
 		return refuse(r, RequestRefused, p.notLostText())
 	case p.v.Group.Value.Ends():
@@ -433,7 +444,7 @@ func (p *pass) otherTagText(c ClusterID) string {
 	tag := p.v.Group.Value.ClusterTag
 	switch {
 	case tag == "":
-		return fmt.Sprintf("the group has no tag quorumd:cluster-id; to continue with the data of this node, set the tag to %s", c)
+		return fmt.Sprintf("the group has no tag quorumd:cluster-id; if no later cluster has replaced the cluster of this node, set the tag to %s", c)
 	case p.listed && p.list.Cluster.String() == tag:
 		return fmt.Sprintf("the group's tag names cluster %s, which has replaced the cluster of this node; to join it, run on this node: quorumd restore --join", tag)
 	}

@@ -110,6 +110,9 @@ func (p *pass) adoptData(rec Record, next *Proposal) Verdict {
 	if ver, wait := p.replaceTag(rec.Recovery.Lost, id); wait {
 		return ver
 	}
+	if ver, wait := p.recordSuccessor(rec.Recovery, id); wait {
+		return ver
+	}
 	if ver, wait := p.awaitTag(id); wait {
 		return ver
 	}
@@ -187,7 +190,7 @@ func (p *pass) chooseData(rec Record) (Verdict, bool) {
 		r.LeftTo, rec.Recovery = best, &r
 		return p.step(WriteRecord{Why: "another node continues", Record: rec}, string(best)+" has the newest data"), true
 	}
-	if p.onlyLearner(others) {
+	if p.onlyLearner(others) && !rec.offersData() {
 		return Verdict{Reason: DataLost, Detail: "only a learner is left, which can lack most of the data; restore a snapshot: quorumd restore"}, true
 	}
 	if names := survivorNames(others, func(s survivor) bool { return s.recovery.LeftTo != p.v.Self.Instance }); names != "" {
@@ -288,14 +291,14 @@ func (p *pass) replaceTag(old, id ClusterID) (Verdict, bool) {
 }
 
 // correctTag replaces the id of the lost cluster once more if a group's tag names that cluster
-// again after the recovery. This happens if a node wrote the old id before it was terminated, and
-// AWS processes that request late. Without the correction, new nodes would not know which cluster
+// again after the recovery. This happens if another tool resets the tag, or if AWS processes the
+// request of a terminated node late. Without the correction, new nodes would not know which cluster
 // to join.
 func (p *pass) correctTag() (Verdict, bool) {
 	g := p.v.Group
 	for _, o := range g.Value.allGroups() {
 		lost, err := ParseID[ClusterID](o.ClusterTag)
-		if err != nil || !p.hasReplaced(lost) || !isFresh(p, SourceGroup, g, groupFresh) {
+		if err != nil || lost == 0 || !p.hasReplaced(lost) || !isFresh(p, SourceGroup, g, groupFresh) {
 			continue
 		}
 		write := ReplaceTag{Old: lost, New: p.list.Cluster}
@@ -307,16 +310,9 @@ func (p *pass) correctTag() (Verdict, bool) {
 	return Verdict{}, false
 }
 
-// hasReplaced reports whether this node's cluster is the new cluster in place of the lost one. The
-// cluster's data shows that, see [SaveReport]. The node that has recovered the cluster knows it
-// even before the report is saved.
+// hasReplaced reports whether this node's cluster serves, and has replaced the lost one.
 func (p *pass) hasReplaced(lost ClusterID) bool {
-	rec := p.record()
-	if !p.listed || p.list.Cluster != rec.Cluster || lost == rec.Cluster {
-		return false
-	}
-	r := rec.Recovery
-	return slices.Contains(p.list.Replaced, lost) || r != nil && !r.Open() && r.Lost == lost && p.successor(r).ClusterID() == rec.Cluster
+	return p.listed && p.list.Cluster == p.record().Cluster && p.descendsFrom(lost)
 }
 
 // saveReport returns the next step to write the report about a recovery to etcd. It returns false
@@ -324,7 +320,7 @@ func (p *pass) hasReplaced(lost ClusterID) bool {
 // the report in etcd stays.
 func (p *pass) saveReport() (Verdict, bool) {
 	r := p.record().Recovery
-	if r == nil || slices.Contains(p.list.Replaced, r.Lost) || !p.hasReplaced(r.Lost) || p.noSpace() {
+	if r == nil || r.Open() || slices.Contains(p.list.Replaced, r.Lost) || !p.hasReplaced(r.Lost) || p.noSpace() {
 		return Verdict{}, false
 	}
 	return p.step(SaveReport{Lost: r.Lost, Text: p.report(r)}, "writing the report about the recovery to etcd"), true

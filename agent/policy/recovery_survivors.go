@@ -45,7 +45,7 @@ func (p *pass) survivors() []survivor {
 		if id == p.v.Self.Instance || known || p.isLost(id) {
 			continue
 		}
-		s, f := survivor{id: id, hasVoter: true, isUnknown: p.isTerminated(id)}, p.v.Peers[id]
+		s, f := survivor{id: id, hasVoter: !p.isNewInstance(id), isUnknown: p.isTerminated(id)}, p.v.Peers[id]
 		if isFresh(p, SourcePeers, f, p.cfg.StaleAfter) {
 			if p.withoutVote(f.Value) {
 				continue
@@ -54,7 +54,8 @@ func (p *pass) survivors() []survivor {
 			if r := f.Value.Recovery; r.Open() && r.Lost == p.v.Record.Cluster && (r.Agreed || f.Value.Etcd.Leader != LeaderSeenSome) {
 				s.recovery = r
 			}
-			s.hasVoter = p.mayVote(f.Value) && !s.recovery.underWay() // an instance that has agreed to the recovery stops its etcd
+			// An instance that has agreed to the recovery stops its etcd, and a returned volume never starts.
+			s.hasVoter = p.mayVote(f.Value) && !s.recovery.underWay() && (!f.Value.offersData() || p.knowsVoterOn(id))
 		}
 		all = append(all, s)
 	}
@@ -87,9 +88,10 @@ func (p *pass) mayVote(o Peer) bool {
 // mayHaveData returns the instances that possibly have data of this node's cluster:
 //   - the instances whose tag quorumd:member names this cluster,
 //   - the instances that the group's tag lists,
-//   - the instances of the last known voters, and
+//   - the instances of the last known voters,
 //   - the instances in service in the group, because an operator has possibly added a member there
-//     without the tag.
+//     without the tag, and
+//   - the other instances of the group on which a volume has possibly returned.
 //
 // After all survivors have agreed to the recovery, no other instance can get the data. Then
 // mayHaveData returns only the survivors.
@@ -109,12 +111,37 @@ func (p *pass) mayHaveData(r *Recovery) []InstanceID {
 		}
 	}
 	for _, i := range p.v.Group.Value.Instances {
-		if i.State == StateInService {
+		if i.State == StateInService || p.mayHaveVolume(i) {
 			ids = append(ids, i.ID)
 		}
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
+}
+
+// mayHaveVolume reports whether an instance of the group possibly has a returned volume with data of
+// this node's cluster. If volumes outlive their instances, that is possible until the instance's
+// agent responds. When another survivor has agreed to the recovery, its list decides, so that all
+// survivors compare the same logs.
+func (p *pass) mayHaveVolume(i GroupInstance) bool {
+	for _, r := range p.othersRecoveries() {
+		if r.underWay() && !slices.Contains(r.Survivors, i.ID) && !p.v.Peers[i.ID].Value.Recovery.underWay() {
+			return false
+		}
+	}
+	f := p.v.Peers[i.ID]
+	if !isFresh(p, SourcePeers, f, p.cfg.StaleAfter) {
+		return i.State.Pending() && (p.volumesRemain() || p.record().offersData()) || f.Value.offersData()
+	}
+	o := f.Value
+	return o.HasData && (o.offersData() || i.State.Pending() && o.Member == 0 && (o.DataCluster == 0 || o.DataCluster == p.v.Record.Cluster))
+}
+
+// isNewInstance reports whether an instance is still launching, and has never had a voter.
+func (p *pass) isNewInstance(id InstanceID) bool {
+	g := p.v.Group.Value
+	i, _ := g.Find(id)
+	return i.State.Pending() && p.v.Tagged.Value[id].Cluster == 0 && !p.knowsVoterOn(id) && !slices.Contains(g.Detached, id)
 }
 
 // withoutVote reports whether another node certainly has no data of the lost cluster, and no vote
@@ -154,7 +181,7 @@ func missingSurvivors(others []survivor) string {
 }
 
 // notInEC2 follows the id of an instance that the group's tag lists, but EC2 does not know.
-const notInEC2 = " (EC2 does not know it; if it no longer exists, delete it from the group's tag quorumd:cluster-id)"
+const notInEC2 = " (EC2 does not know it; if it no longer exists, remove its id from the value of the group's tag quorumd:cluster-id, and keep the rest)"
 
 // survivorNames returns the instances of the survivors for which keep returns true, joined by
 // commas. An operator cannot terminate an instance that EC2 does not know, so the result says what

@@ -274,7 +274,7 @@ func TestVotersInAnotherRegion(t *testing.T) {
 		if _, got := d.Action.(WriteRecord); got != c.want {
 			t.Errorf("%s: recovery begins: got %t, want %t; verdict %+v", c.name, got, c.want, ver)
 		}
-		if c.inTag && !strings.Contains(ver.Detail, "delete it from the group's tag") {
+		if c.inTag && !strings.Contains(ver.Detail, "remove its id from the value of the group's tag") {
 			t.Errorf("%s: got detail %q, want the advice to delete the instances from the group's tag", c.name, ver.Detail)
 		}
 	}

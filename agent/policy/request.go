@@ -24,10 +24,13 @@ type Request struct {
 	Slots int
 	// Snapshot is the snapshot to restore.
 	Snapshot StoredSnapshot
+	// Newest reports whether the operator has named no snapshot, and expects the newest one.
+	// OtherCluster allows a snapshot of another cluster.
+	Newest, OtherCluster bool
 	// Abandon lists instances that the recovery treats as terminated, although EC2 cannot terminate
 	// them. Their ids are separated by commas.
 	Abandon string
-	// Discard allows a new, empty cluster although there is a backup of the old one.
+	// Discard allows a new, empty cluster although there is evidence of an old one, such as a backup.
 	Discard bool
 }
 
@@ -41,7 +44,8 @@ const (
 	FreshStart RequestKind = "bootstrap-fresh"
 	// RestoreSnapshot starts a new cluster from a backup after all data of the cluster is lost
 	// (quorumd recover). Before the agent accepts the request, it reserves the lost cluster in the
-	// backup store, so that no other node restores it, too. Fields: Snapshot, Abandon.
+	// backup store, so that no other node restores it, too. Fields: Snapshot, Newest,
+	// OtherCluster, Abandon.
 	RestoreSnapshot RequestKind = "restore-snapshot"
 	// AllowRecovery allows the agents to continue with the data that is left after the cluster has
 	// permanently lost its quorum (quorumd recover, on a node with data). Field: Abandon.

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -79,14 +80,6 @@ func ParseSuccessor(text string) (Successor, error) {
 	return Successor{}, fmt.Errorf("invalid successor %.200q: must be a cluster id, an instance id and the ARN of a group", text)
 }
 
-// region returns the region and the account in the ARN of a group.
-func region(arn string) string {
-	if parts := strings.SplitN(arn, ":", 6); len(parts) == 6 {
-		return parts[3] + ":" + parts[4]
-	}
-	return arn
-}
-
 // possibleVoter returns an instance outside the group that possibly still has a voter of the
 // group's cluster, or "" if there is none.
 func (p *pass) possibleVoter() InstanceID {
@@ -106,6 +99,42 @@ func (p *pass) mayRunOutside(id InstanceID) bool {
 	return id != p.v.Self.Instance && !slices.Contains(p.v.Group.Value.Fleet(), id) && !p.isTerminated(id) && !p.isAbandonedByOperator(id)
 }
 
+// outsideText describes an instance outside the group, with the text what after its id and state. If
+// the instance is in another group, the result says so.
+func (p *pass) outsideText(id InstanceID, what string) string {
+	text := fmt.Sprintf("%s (%s) %s", id, cmp.Or(p.v.Tagged.Value[id].State, p.v.Instances.Value[id].State, p.v.Region.Value.Members[id].State), what)
+	if group := p.otherGroupOf(id); group != "" {
+		text += "; it is in group " + group + ", so leave it as it is; if this group is a copy, run: " + copyCommand
+	}
+	return text
+}
+
+// ifOwn returns advice about an instance, or "" if the instance is in the group of another cluster.
+func (p *pass) ifOwn(id InstanceID, advice string) string {
+	if p.otherGroupOf(id) != "" {
+		return ""
+	}
+	return advice
+}
+
+// voterOutside refuses to give up the cluster in the group's tag while an instance outside the group
+// possibly has a voter of it. The Reason is empty if there is no such instance.
+func (p *pass) voterOutside() Verdict {
+	t, tag := p.v.Tagged, p.v.Group.Value.ClusterTag
+	switch id := p.possibleVoter(); {
+	case !isFresh(p, SourceTagged, t, groupFresh):
+		return Verdict{Reason: Recovering, Detail: "reading the tags quorumd:member: " + t.Err}
+	case id != "":
+		return p.refuseFor(id, "is not terminated, and may have newer data of cluster "+tag)
+	}
+	return Verdict{}
+}
+
+// refuseFor refuses a restore because of an instance outside the group.
+func (p *pass) refuseFor(id InstanceID, what string) Verdict {
+	return refused("%s%s", p.outsideText(id, what), p.ifOwn(id, "; bring it back, or if it cannot return, terminate it: aws ec2 terminate-instances --instance-ids "+string(id)))
+}
+
 // trackNoVoters records since when no instance outside the group can have a voter of the group's
 // cluster, as far as EC2 shows.
 func (p *pass) trackNoVoters() {
@@ -118,7 +147,7 @@ func (p *pass) trackNoVoters() {
 // snapshot. The node accepts the request only if no other data of the cluster is left. After that,
 // the node restores the snapshot, and the other nodes join the new cluster.
 func (p *pass) restoreSnapshot(r Request) Verdict {
-	if old := p.record().Recovery; old.underWay() && old.withoutSurvivor() && old.Snapshot == r.Snapshot {
+	if old := p.record().Recovery; old.underWay() && old.withoutSurvivor() && old.Snapshot.Name == r.Snapshot.Name && old.Snapshot.SHA256 == r.Snapshot.SHA256 {
 		return p.answerRestore(r, old)
 	}
 	if p.cfg.Restore == RestoreOff {
@@ -127,7 +156,12 @@ func (p *pass) restoreSnapshot(r Request) Verdict {
 	if why := p.cannotAbandon(r); why != "" {
 		return refuse(r, RequestRefused, why)
 	}
-	ver := p.beginRestore(r.Snapshot)
+	s, ver := p.prepareRestore(r)
+	if ver.Reason == "" {
+		ver = p.beginRestore(s)
+	} else {
+		ver.Tasks = append(p.watchSurvivors(2*time.Second), PollFast{})
+	}
 	if ver.Reason == RequestRefused {
 		return refuse(r, RequestRefused, ver.Detail)
 	}
@@ -181,6 +215,8 @@ func (p *pass) answerRestore(r Request, old *Recovery) Verdict {
 		return accept(r, "this node restores "+r.Snapshot.String()+"; to watch the progress, run: quorumd status --watch")
 	case !p.stateKnown(have.Instance):
 		return awaitState(have.Instance)
+	case !p.isOwn(StoredCluster{Name: p.v.Self.ClusterName, Group: have.Group}):
+		return refuse(r, RequestRefused, fmt.Sprintf("%s of another group (%s) has reserved the data of cluster %s; to continue with a copy, add --other-cluster", have.Instance, have.Group, old.Lost))
 	}
 	return refuse(r, RequestRefused, fmt.Sprintf("%s (%s) has reserved the data of cluster %s: continue there, or if that instance cannot return, terminate it; if EC2 does not know it, add --abandon %[1]s", have.Instance, have.Group, old.Lost))
 }
@@ -189,7 +225,7 @@ func (p *pass) answerRestore(r Request, old *Recovery) Verdict {
 // outside the group possibly has newer data. The Reason is empty if nothing prevents the restore.
 // onlySnapshotLeft does not check the instances in the group. clusterMayExist does that.
 func (p *pass) onlySnapshotLeft(s StoredSnapshot) Verdict {
-	g, t, etcd := p.v.Group, p.v.Tagged, p.v.EtcdVersion
+	g, etcd := p.v.Group, p.v.EtcdVersion
 	lost, _ := ParseID[ClusterID](g.Value.ClusterTag)
 	switch {
 	case lost == 0:
@@ -202,14 +238,14 @@ func (p *pass) onlySnapshotLeft(s StoredSnapshot) Verdict {
 		// Wait only for the first result. If the version cannot be read, continue without it, because a
 		// wrapper script can hide it.
 		return Verdict{Reason: Recovering, Detail: "reading the version of etcd"}
-	case !isFresh(p, SourceTagged, t, groupFresh):
-		return Verdict{Reason: Recovering, Detail: "reading the tags quorumd:member: " + t.Err}
-	case p.possibleVoter() != "":
-		id := p.possibleVoter()
-		return refused("%s (%s) is not terminated, and may have newer data of cluster %s; bring it back, or if it cannot return, terminate it: aws ec2 terminate-instances --instance-ids %[1]s",
-			id, t.Value[id].State, g.Value.ClusterTag)
 	}
-	if ver := p.oldVoters(s); ver.Reason != "" {
+	if ver := p.voterOutside(); ver.Reason != "" {
+		return ver
+	}
+	if id := p.laterMember(lost); id != "" {
+		return p.refuseFor(id, "may have data of the later cluster "+p.v.Region.Value.Members[id].Cluster.String())
+	}
+	if ver := p.oldVoters(s, lost); ver.Reason != "" {
 		return ver
 	}
 	if p.isTooNew(s) {
@@ -243,8 +279,11 @@ func (p *pass) confirmNoVoters() Verdict {
 // oldVoters checks the instances that had voters when the snapshot was taken, and are not in the
 // group now. If such an instance is not terminated, the snapshot must not be restored.
 // possibleVoter finds such instances only by their tag quorumd:member. The tag is missing if an
-// instance's role had no permission to write it.
-func (p *pass) oldVoters(s StoredSnapshot) Verdict {
+// instance's role had no permission to write it. The voters of another cluster do not matter.
+func (p *pass) oldVoters(s StoredSnapshot, lost ClusterID) Verdict {
+	if !p.ofThisChain(s, lost) {
+		return Verdict{}
+	}
 	for id := range strings.SplitSeq(s.Voters, ",") {
 		id := InstanceID(id)
 		if id == "" || !p.mayRunOutside(id) {
@@ -254,7 +293,7 @@ func (p *pass) oldVoters(s StoredSnapshot) Verdict {
 			return awaitState(id)
 		}
 		if state := p.v.Instances.Value[id].State; state != InstanceTerminated && state != InstanceNotFound {
-			return Verdict{Reason: RequestRefused, Detail: fmt.Sprintf("%s (%s) was a voter when the backup was made; if it cannot return, terminate it: aws ec2 terminate-instances --instance-ids %[1]s", id, state)}
+			return p.refuseFor(id, "was a voter when the backup was made")
 		}
 	}
 	return Verdict{}
@@ -269,16 +308,17 @@ func (p *pass) restoreData(rec Record, next *Proposal) Verdict {
 		return Verdict{Reason: GroupUnavailable, Detail: g.Err}
 	}
 	have, since, claim := p.dataOwner(r)
+	h, read := p.history(since)
 	switch {
 	case claim == nil && have.Instance != p.v.Self.Instance && !p.stateKnown(have.Instance):
 		return awaitState(have.Instance)
-	case p.listed || g.Value.ClusterTag != r.Lost.String() || claim == nil && have.Cluster != next.ClusterID():
+	case p.listed || g.Value.ClusterTag != r.Lost.String() || h.newest(r.Lost) != r.Lost || claim == nil && have.Cluster != next.ClusterID():
 		rec.Recovery = nil
 		return Verdict{Reason: Recovering, Detail: "another node continues with the data of cluster " + r.Lost.String(), Action: WriteRecord{Why: "another node continues", Record: rec}}
 	case claim != nil:
 		return p.step(*claim, "reserving the data of cluster "+claim.Lost.String()+" in the backup store")
-	case !readSince(p, SourceGroup, g, since):
-		return Verdict{Reason: Recovering, Detail: "reading the group again"}
+	case !readSince(p, SourceGroup, g, since) || !read:
+		return Verdict{Reason: Recovering, Detail: "reading the group and the backup store again: " + p.v.Store.Err}
 	}
 	build := BuildSuccessor{Token: next.Token(), PeerURL: next.Members[0].PeerURL, Why: "lost-" + r.Lost.String(), Snapshot: r.Snapshot}
 	ver := p.step(build, "restoring "+r.Snapshot.String())
@@ -305,14 +345,14 @@ func awaitState(id InstanceID) Verdict {
 //
 // If EC2 has terminated the instance of the second cluster, that cluster is lost, too. dataOwner
 // then returns the third cluster, which continues with the data of the second one, and so on. The
-// terminated instance might have served clients. Only the group's tag shows that, so this node must
-// read the group again before it builds the new data. The result since is the earliest time for
-// this read.
+// terminated instance might have served clients. The group's tag and the backup store show that, so
+// this node must read both again before it builds the new data. The result since is the earliest
+// time for these reads.
 func (p *pass) dataOwner(r *Recovery) (have Successor, since time.Time, claim *ClaimData) {
-	mine := Successor{p.successor(r).ClusterID(), p.v.Self.Instance, p.v.Group.Value.ownGroup().ARN}
+	mine := Successor{p.successor(r).ClusterID(), p.v.Self.Instance, p.v.Group.Value.OwnARN()}
 	served := false
 	have.Cluster = r.Lost
-	for {
+	for range len(p.v.Outcomes) + 1 { // the limit ends a circle of successors
 		action := ClaimData{Lost: have.Cluster, Successor: mine}
 		last := p.v.Outcomes[action.Key()]
 		var err error
@@ -327,10 +367,11 @@ func (p *pass) dataOwner(r *Recovery) (have Successor, since time.Time, claim *C
 		case have.Instance == mine.Instance:
 			// This instance has reserved the data for an earlier request, but has never started the
 			// cluster of that request. So the search continues with that cluster.
-		case !p.isAbandonedByOperator(have.Instance) && (region(have.Group) != region(mine.Group) || !p.isTerminated(have.Instance)):
+		case !p.isAbandonedByOperator(have.Instance) && (accountOf(have.Group) != accountOf(mine.Group) || !p.isTerminated(have.Instance)):
 			return have, since, nil
 		default:
 			served = true // this successor has possibly served clients before its instance was terminated
 		}
 	}
+	return have, since, nil
 }

@@ -10,6 +10,9 @@ import (
 
 var stored = StoredSnapshot{Name: "snapshots/9/00000000000000000100-abc", SHA256: "f00", Taken: t0.Add(-time.Hour), Etcd: "3.6.16"}
 
+// ownARN is the ARN of the group in allLostView.
+const ownARN = "arn:aws:autoscaling:eu-west-1:1:autoScalingGroup:7a:autoScalingGroupName/g"
+
 // allLostView returns the view of the first of three new instances, after EC2 has terminated all
 // members of cluster 9. An operator has requested the restore of a snapshot.
 func allLostView() (Config, State, View) {
@@ -19,7 +22,7 @@ func allLostView() (Config, State, View) {
 		f.Value.Proposal = nil
 		v.Peers[id] = f
 	}
-	v.Group.Value.ARN, v.Group.Value.ClusterTag, v.Group.At = "arn:aws:autoscaling:eu-west-1:1:g", "9", t0
+	v.Group.Value.ARN, v.Group.Value.ClusterTag, v.Group.At = ownARN, "9", t0
 	v.EtcdVersion = Observed("3.6.16", t0)
 	v.Tagged = Observed(map[InstanceID]TaggedInstance{
 		"i-1": {State: InstanceRunning}, "i-7": {State: InstanceTerminated, Cluster: 9}, "i-8": {State: InstanceTerminated, Cluster: 9},
@@ -69,7 +72,7 @@ func TestOnlySnapshotLeft(t *testing.T) {
 		{"the tags were read before the members were terminated", func(_ *Config, _ *State, v *View) { v.Tagged.At = t0.Add(-1) }, "checking for 15 seconds"},
 		{"the tags cannot be read", func(_ *Config, _ *State, v *View) { v.Tagged.Err = "denied" }, "reading the tags quorumd:member: denied"},
 		{"this node was a member of another cluster", func(_ *Config, _ *State, v *View) { v.Record.Cluster = 8 }, "this node was a member of cluster 8"},
-		{"the group's tag names no cluster", func(_ *Config, _ *State, v *View) { v.Group.Value.ClusterTag = "" }, `the group's tag quorumd:cluster-id is ""`},
+		{"the group's tag names no cluster", func(_ *Config, _ *State, v *View) { v.Group.Value.ClusterTag = "" }, "writing the tag quorumd:cluster-id=9"},
 		{"a voter of the backup runs without a tag", func(_ *Config, _ *State, v *View) {
 			v.Requests[0].Snapshot.Voters = "i-8,i-9"
 			v.Instances = Observed(map[InstanceID]Instance{"i-8": {State: InstanceNotFound}, "i-9": {State: InstanceRunning}}, t0)
@@ -85,7 +88,7 @@ func TestOnlySnapshotLeft(t *testing.T) {
 			v.Group.Value.Detached = []InstanceID{"i-9"}
 			v.Instances = Observed(map[InstanceID]Instance{"i-1": {State: InstanceRunning}, "i-9": {State: InstanceNotFound}}, t0)
 			st.NotFoundSince = map[InstanceID]time.Time{"i-9": t0.Add(-3 * time.Hour)}
-		}, "delete it from the group's tag"},
+		}, "remove its id from the value of the group's tag"},
 		{"the disk is full", func(_ *Config, _ *State, v *View) { v.Data.Value.LowSpace = "/var/lib/etcd is full" }, "/var/lib/etcd is full"},
 		{"an older etcd is installed", func(_ *Config, _ *State, v *View) { v.EtcdVersion.Value = "3.5.35" }, "install the newer etcd first"},
 		{"a newer etcd is installed", func(_ *Config, _ *State, v *View) { v.EtcdVersion.Value = "3.7.3" }, ""},

@@ -63,6 +63,8 @@ type Summary struct {
 	// The field Do says what the operator should do now, and Command is a shell command for that. Both
 	// can be empty.
 	Do, Command string
+	// Backup is the backup that quorumd recover would restore, or zero if there is none.
+	Backup StoredSnapshot
 	// Local reports whether the cause is a fault of this node that needs an operator. Reason and Cause
 	// are then also set in the state ok.
 	Local bool
@@ -142,19 +144,23 @@ func (p *pass) summarize(verdicts map[Concern]Verdict) Summary {
 	s.State, s.MayFail = StateOf(s.Voters, s.Healthy, s.Desired)
 	full, leaving := p.fullMember(), verdicts[ConcernLeave]
 	switch {
-	case s.Healthy == 0 && p.recovering != "":
+	case s.Healthy == 0 && p.recovering != "" && leaving.Reason != FinalBackup:
 		s.Reason, s.Cause = QuorumLost, cmp.Or(p.undecided, p.recovering)
 		s.Do, s.Command = p.recoveryAdvice()
 	case s.Healthy == 0 && (leaving.Reason == FinalBackup || leaving.Reason == EndsWithoutBackup):
 		s.Reason = leaving.Reason
-		s.Cause = strings.TrimSuffix("the group was scaled to zero, and this node makes the final backup: "+leaving.Detail, ": ")
+		s.Cause = strings.TrimSuffix("the group was scaled to zero, and this node makes its last backup: "+leaving.Detail, ": ")
 		s.Do = "Wait until the instance is terminated. To keep the cluster, set the desired capacity above 0"
 	case s.Healthy == 0 && (leaving.Reason == ScalingToZero || leaving.Reason == Left) && p.v.Outcomes[BackupKey(true)].Done():
 		s.Reason, s.Cause = leaving.Reason, "the group was scaled to zero, and the final backup is complete"
 		s.Do = "Wait until the instance is terminated. When the group needs instances again, they continue with this backup"
-	case s.Voters == 0 && p.missing != "":
-		s.Reason, s.Cause = ClusterMissing, p.missing
-		s.Do, s.Command = "If all members are lost, continue with a backup", "quorumd recover"
+	case s.Healthy == 0 && p.own != 0 && p.next.ZeroSince != (time.Time{}) && p.record().Terminating != nil:
+		p.summarizeZero(&s)
+	case p.decision.Reason != "" && (s.Voters == 0 || p.decision.Reason != ClusterMissing):
+		if s.Healthy > 0 { // these members are of another cluster
+			s = Summary{State: ClusterUnknown, Desired: s.Desired}
+		}
+		s.Reason, s.Cause, s.Do, s.Command = p.decision.Reason, p.decision.Cause, p.decision.Do, p.decision.Command
 	case s.Voters == 0:
 		s.summarizeMissingCluster(verdicts[ConcernJoin])
 	case full != "":
@@ -175,7 +181,7 @@ func (p *pass) summarize(verdicts map[Concern]Verdict) Summary {
 		p.summarizeMissing(&s, c)
 	}
 	p.summarizeLocalFault(&s)
-	s.Since = p.stateSince(s.State)
+	s.Since, s.Backup = p.stateSince(s.State), p.nextBackup
 	p.next.Cluster = ClusterTracking{s.State, s.Since}
 	return s
 }

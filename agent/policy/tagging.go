@@ -61,6 +61,15 @@ func (p *pass) notShownYet(why Reason, change Action) (Verdict, bool) {
 	return Verdict{Reason: why, Detail: "AWS does not show the change of the tag yet", Recheck: again}, p.now.Before(again)
 }
 
+// changeTag returns the verdict with the action change, which changes the group's tag. After the
+// action, the verdict waits until AWS shows the change.
+func (p *pass) changeTag(why Reason, change Action, detail string) Verdict {
+	if ver, wait := p.notShownYet(why, change); wait {
+		return ver
+	}
+	return Verdict{Reason: why, Detail: detail, Action: change}
+}
+
 // awaitTag is like tagFirst, but returns false after 20 seconds (tagTimeout), so that the node
 // continues without the tag.
 func (p *pass) awaitTag(c ClusterID) (Verdict, bool) {

@@ -171,6 +171,10 @@ type View struct {
 	// Tagged are the EC2 instances whose tag quorumd:member names this node's cluster. This node's own
 	// instance is always included. The agent reads Tagged only while a decision depends on it.
 	Tagged Fact[map[InstanceID]TaggedInstance]
+	// Region has the other clusters in this account and region, and Store the clusters in the backup
+	// store. The agent reads them only while a decision depends on them.
+	Region Fact[Region]
+	Store  Fact[History]
 
 	// Unit is etcd's systemd unit on this node.
 	Unit Fact[Unit]
@@ -238,6 +242,9 @@ type Self struct {
 	Address string
 	// PeerURL and ClientURL are the URLs that this node's member advertises; empty on a worker.
 	PeerURL, ClientURL string
+	// CACreated is when an agent created the CA in certificates.ca. It is zero if there is no such CA,
+	// or if an operator has created it.
+	CACreated time.Time
 }
 
 // Certificate is the state of one of this node's certificate files.
@@ -399,6 +406,8 @@ type Peer struct {
 	HasData bool
 	Member  MemberID
 	Cluster ClusterID
+	// DataCluster is the cluster of the data on that node's disk, or 0 if that is unknown.
+	DataCluster ClusterID
 	// Terminating reports whether that node has saved a termination notice.
 	Terminating bool
 	// Etcd is the state of that node's etcd.

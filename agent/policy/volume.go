@@ -96,11 +96,15 @@ func (p *pass) replacedVolume(nextStep string) Verdict {
 // no member responds, the cluster possibly needs it.
 func (p *pass) attachedHere() string {
 	r, d := p.v.Record, p.v.Data.Value
-	if !p.isCopy() || d.Empty || r.Volume.ID == "" || !r.Volume.sharesDisk(d.Volume) || p.listIsFresh() {
+	moved := r.Volume.ID != "" && r.Volume.sharesDisk(d.Volume)
+	switch {
+	case !p.isCopy() || d.Empty || !moved && !p.mayBeReturned() || p.listIsFresh():
 		return ""
+	case !moved:
+		return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds, so the cluster may need this data", d.Dir, r.Instance, r.Member, r.Cluster)
 	}
-	return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds: attach the volume to %s again; if that instance no longer exists, move %s away",
-		r.Volume, r.Instance, r.Member, r.Cluster, r.Instance, d.Dir)
+	return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds: attach the volume to %s again; if that instance is terminated, the data takes part in the recovery",
+		r.Volume, r.Instance, r.Member, r.Cluster, r.Instance)
 }
 
 // removeReplaced removes this node's member, because its volume was replaced. Until the member is

@@ -170,7 +170,9 @@ func (p *pass) recoveredWarning(warn func(name, format string, args ...any)) {
 	if r == nil {
 		return
 	}
-	if ids := p.stillAbandoned(); len(ids) > 0 {
+	// Until EC2 has shown an instance, it can be in the group of another cluster.
+	unseen := func(id InstanceID) bool { return p.v.Instances.Value[id].State == "" && p.v.Instances.Err == "" }
+	if ids := slices.DeleteFunc(p.stillAbandoned(), unseen); len(ids) > 0 {
 		warn(WarnAbandoned, "clients may still write to the old cluster %s, and these writes are lost; terminate its instances as soon as EC2 can do that: aws ec2 terminate-instances --instance-ids %s", r.Lost, joinIDs(ids))
 	}
 	warn(WarnRecovered, "%s", p.report(r))
@@ -288,7 +290,10 @@ func (p *pass) detachedWarnings(warn func(name, format string, args ...any)) {
 		}
 		detached = append(detached, string(v.Instance))
 	}
-	if !p.listed || len(detached) == 0 {
+	if !p.listed || len(detached) == 0 || p.own == 0 && p.decision.Reason == OtherCluster {
+		return
+	}
+	if _, read := p.region(time.Time{}); !read || slices.ContainsFunc(detached, func(id string) bool { return p.otherGroupOf(InstanceID(id)) != "" }) {
 		return
 	}
 	warn(WarnDetached, "group %[1]s does not list the instances with voters (%[2]s), so new nodes cannot find the cluster; attach one of them: "+

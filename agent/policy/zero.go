@@ -39,7 +39,7 @@ func (p *pass) zeroUntil() time.Time {
 // other voter has the cluster's data. So the node leaves only if the group has a desired capacity
 // of zero or is being deleted.
 func (l *leaver) lastVoter() Verdict {
-	ver := Verdict{Reason: LastVoter, Detail: "member " + l.member.ID.String()}
+	ver := Verdict{Reason: LastVoter, Detail: "member " + l.member.ID.String(), Tasks: l.rescueTasks()}
 	end := l.zeroUntil()
 	switch {
 	case end.IsZero():
@@ -60,7 +60,7 @@ func (l *leaver) lastVoter() Verdict {
 
 // endCluster returns the next step after which the cluster no longer exists.
 func (l *leaver) endCluster() Verdict {
-	if ver, wait := l.finalBackup(); wait {
+	if ver, wait := l.lastBackup(Backup{Final: true}); wait {
 		return ver
 	}
 	return l.completeHook(ScalingToZero)
@@ -104,7 +104,7 @@ func (l *leaver) stoppedAlone() Verdict {
 // group was scaled to zero or deleted, the node leaves without removing its member. The node must
 // stay if another voter stays, because the quorum can return.
 func (l *leaver) withoutList() Verdict {
-	ver := Verdict{Reason: MembersUnavailable, Detail: l.v.Members.Err}
+	ver := Verdict{Reason: MembersUnavailable, Detail: l.v.Members.Err, Tasks: l.rescueTasks()}
 	if names := l.inOldCluster(); names != "" && l.groupHasNewCluster() {
 		ver.Detail = fmt.Sprintf("cluster %s has replaced this node's cluster, but these instances may still need this node's member: %s", l.list.Cluster, names)
 	}
@@ -121,14 +121,36 @@ func (l *leaver) withoutList() Verdict {
 	if stays != "" {
 		ver.Detail = stays + " stays and possibly needs this member"
 		if observe != "" {
-			ver.Tasks = []Task{WatchInstances{Every: 30 * time.Second, IDs: observe}}
+			ver.Tasks = append(ver.Tasks, WatchInstances{Every: 30 * time.Second, IDs: observe})
 		}
 		return ver
 	}
 	if l.isAlone() {
 		return l.endCluster()
 	}
+	if ver, wait := l.saveData(); wait {
+		return ver
+	}
 	return l.completeHook(ScalingToZero)
+}
+
+// neededAgain reports whether this node has stopped etcd to save its data, but the group needs
+// instances again. The member must then take part in the recovery of the quorum.
+func (l *leaver) neededAgain() bool {
+	state, _ := l.state()
+	g := l.v.Group
+	return l.next.StoppedForBackup && !l.hookCompleted() && state != StateTerminatingProceed && isFresh(l.pass, SourceGroup, g, groupFresh) &&
+		(!g.Value.Ends() || l.now.Before(l.next.ZeroSince.Add(l.cfg.ZeroWait)))
+}
+
+// summarizeZero explains that etcd is down, and that this node's data ends with its instance.
+func (p *pass) summarizeZero(s *Summary) {
+	s.Reason = ScalingToZero
+	s.Cause = "the group was scaled to zero while etcd has no quorum, so this node's data is about to be lost"
+	if p.cfg.BackupEvery != 0 {
+		s.Cause = "the group was scaled to zero while etcd has no quorum, so this node uploads its data as a backup that may lack writes, and then ends"
+	}
+	s.Do = "To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster"
 }
 
 // stayingVoter returns the instance of a voter that possibly remains after the group was scaled to
