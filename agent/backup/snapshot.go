@@ -21,6 +21,9 @@ type Snapshot struct {
 	// Index is the raft index of the last entry that etcd had applied at that time. It is 0 in the
 	// snapshots of older agents.
 	Index uint64
+	// Term is the raft term of that entry if the snapshot is from a stopped member, and contains that
+	// member's whole log. Otherwise it is 0, as in all snapshots of older agents.
+	Term uint64
 	// Time is when the snapshot began, by the clock of the node that made it.
 	Time time.Time
 	// Size is the size of the whole file in bytes, and SHA256 is its checksum.
@@ -45,6 +48,8 @@ func (s Snapshot) Stored() policy.StoredSnapshot {
 	return policy.StoredSnapshot{Name: s.Name, SHA256: s.SHA256, Taken: s.Time.UTC(), Etcd: s.Etcd, Voters: strings.Join(voters, ","), Final: s.Final}
 }
 
+func (s Snapshot) logEnd() policy.LogEnd { return policy.LogEnd{Term: s.Term, Index: s.Index} }
+
 // manifestVersion is the version of the JSON format. Increase it only if older agents would
 // misunderstand the new format.
 const manifestVersion = 1
@@ -56,6 +61,7 @@ type manifest struct {
 	Cluster  policy.ClusterID `json:"cluster"`
 	Revision int64            `json:"revision"`
 	Index    uint64           `json:"index,omitempty"`
+	Term     uint64           `json:"term,omitempty"`
 	Time     time.Time        `json:"time"`
 	Size     int64            `json:"size"`
 	SHA256   string           `json:"sha256"`
@@ -73,7 +79,7 @@ type voter struct {
 
 // MarshalJSON returns the content of the snapshot's .json file.
 func (s Snapshot) MarshalJSON() ([]byte, error) {
-	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index,
+	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index, Term: s.Term,
 		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final, Corrupt: s.Corrupt}
 	for _, v := range s.Voters {
 		m.Voters = append(m.Voters, voter(v))
@@ -93,7 +99,7 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 	if m.Cluster == 0 {
 		return errors.New("the cluster id is missing")
 	}
-	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Time: m.Time,
+	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Term: m.Term, Time: m.Time,
 		Size: m.Size, SHA256: m.SHA256, Etcd: m.Etcd, Final: m.Final, Corrupt: m.Corrupt}
 	for _, v := range m.Voters {
 		s.Voters = append(s.Voters, policy.Voter(v))

@@ -42,6 +42,7 @@ type Options struct {
 type Store struct {
 	url   string
 	files storage
+	cache historyCache
 }
 
 // storage is where a Store keeps its files. Their names are relative paths with slashes. The error
@@ -70,7 +71,7 @@ func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open backup store: %w", err)
 	}
-	s := &Store{url: strings.TrimRight(rawURL, "/")}
+	s := &Store{url: strings.TrimRight(rawURL, "/"), cache: historyCache{clusters: map[policy.ClusterID]cachedCluster{}}}
 	switch {
 	case u.Scheme == "s3" && u.Host != "":
 		s.files, err = openBucket(ctx, u.Host, strings.Trim(u.Path, "/"), o)
@@ -101,6 +102,7 @@ const (
 	regularDir   = "snapshots/"
 	finalDir     = "final/"
 	successorDir = "successors/"
+	clusterDir   = "clusters/"
 )
 
 var namePattern = regexp.MustCompile(`^(snapshots|final)/[0-9a-f]{1,16}/[0-9]{20}-[a-z0-9]+$`)
@@ -109,7 +111,7 @@ var namePattern = regexp.MustCompile(`^(snapshots|final)/[0-9a-f]{1,16}/[0-9]{20
 // Upload adds the name, the size and the checksum, and returns the result for [Store.Publish].
 func (s *Store) Upload(ctx context.Context, r io.Reader, info Snapshot) (Snapshot, error) {
 	dir := regularDir
-	if info.Final {
+	if info.Final || info.Term != 0 {
 		dir = finalDir
 	}
 	info.Name = fmt.Sprintf("%s%s/%020d-%s", dir, info.Cluster, info.Revision, strings.ToLower(rand.Text()[:8]))
@@ -170,6 +172,15 @@ func (s *Store) Newest(ctx context.Context, cluster policy.ClusterID) (Snapshot,
 	if err != nil {
 		return Snapshot{}, err
 	}
+	return s.newestOf(ctx, found)
+}
+
+// newestOf is like Newest, for the files of one cluster.
+func (s *Store) newestOf(ctx context.Context, found []file) (Snapshot, error) {
+	found, err := s.withoutOlderLogs(ctx, found)
+	if err != nil {
+		return Snapshot{}, err
+	}
 	for i, name := range completeSnapshots(found, false) {
 		snapshot, err := s.Info(ctx, name)
 		if snapshot.Corrupt {
@@ -184,11 +195,38 @@ func (s *Store) Newest(ctx context.Context, cluster policy.ClusterID) (Snapshot,
 	return Snapshot{}, nil
 }
 
+// withoutOlderLogs removes the snapshots of stopped members if another stopped member had a newer
+// log. Such a snapshot can end with entries that the cluster has never committed. So the highest
+// revision does not show the newest one, but raft's rule does.
+func (s *Store) withoutOlderLogs(ctx context.Context, found []file) ([]file, error) {
+	names := slices.DeleteFunc(completeSnapshots(found, false), func(name string) bool { return !strings.HasPrefix(name, finalDir) })
+	if len(names) < 2 {
+		return found, nil
+	}
+	var best Snapshot
+	compared := map[string]bool{}
+	for _, name := range names {
+		one, err := s.Info(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if one.Term == 0 || one.Corrupt {
+			continue
+		}
+		compared[name+manifestSuffix] = true
+		if c := one.logEnd().Compare(best.logEnd()); c > 0 || c == 0 && one.Final {
+			best = one
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(found), func(f file) bool { return compared[f.name] && f.name != best.Name+manifestSuffix }), nil
+}
+
 // wentBack reports whether the named snapshot possibly began after the first one, but has a lower
-// revision. Two uploads can overlap, so it is not enough that the snapshot was stored later.
+// revision. Two uploads can overlap, so it is not enough that the snapshot was stored later. A
+// stopped member can have old data.
 func (s *Store) wentBack(ctx context.Context, first Snapshot, name string) bool {
 	second, err := s.Info(ctx, name)
-	return err != nil || second.Revision < first.Revision && !second.Time.Before(first.Time)
+	return err != nil || second.Term == 0 && max(second.Revision, 1) < first.Revision && !second.Time.Before(first.Time)
 }
 
 // filesOf returns the files of a cluster's snapshots. For cluster 0, it returns those of all clusters.
@@ -225,14 +263,20 @@ func completeSnapshots(found []file, byTime bool) []string {
 		if byTime && later != 0 {
 			return later
 		}
-		const digits = 20 // of the revision, with which both names begin
-		return cmp.Or(cmp.Compare(path.Base(b.name)[:digits], path.Base(a.name)[:digits]), later)
+		return cmp.Or(cmp.Compare(revisionOf(b.name), revisionOf(a.name)), later)
 	})
 	names := make([]string, len(found))
 	for i, f := range found {
 		names[i] = strings.TrimSuffix(f.name, manifestSuffix)
 	}
 	return names
+}
+
+// revisionOf returns the digits of the revision in a snapshot's name. etcd reports the revision 1 for
+// a database to which no key was ever written, but the database itself has the revision 0.
+func revisionOf(name string) string {
+	const first = "00000000000000000001"
+	return max(path.Base(name)[:len(first)], first)
 }
 
 // Info returns the description of the snapshot with this name. The error wraps fs.ErrNotExist if

@@ -1,0 +1,242 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// The files about a cluster in clusterDir have the cluster's id and one of these suffixes.
+const (
+	recordSuffix   = ".json"
+	announceSuffix = ".announced"
+)
+
+// recordVersion is the version of the format of clusterRecord. Increase it only if older agents
+// would misunderstand the new format.
+const recordVersion = 1
+
+// clusterRecord is the file that shows that a cluster has started, and to which group it belongs.
+type clusterRecord struct {
+	Version int              `json:"version"`
+	Cluster policy.ClusterID `json:"cluster"`
+	Name    string           `json:"name"`
+	Group   string           `json:"group"`
+	Started time.Time        `json:"started"`
+}
+
+func parseRecord(data []byte, id policy.ClusterID) (r clusterRecord, err error) {
+	switch err := json.Unmarshal(data, &r); {
+	case err != nil:
+		return r, err
+	case r.Version != recordVersion:
+		return r, fmt.Errorf("format %d is not supported: use a newer quorumd", r.Version)
+	case r.Cluster != id || r.Started.IsZero():
+		return r, errors.New("the cluster's id or its time is wrong")
+	}
+	return r, nil
+}
+
+// Record stores that a cluster has started, or is about to start, with this name and in the group
+// c.Group. If the cluster has moved to another group, Record keeps the time of its start.
+func (s *Store) Record(ctx context.Context, c policy.Successor, name string, now time.Time) error {
+	file := clusterDir + c.Cluster.String() + recordSuffix
+	want := clusterRecord{recordVersion, c.Cluster, name, c.Group, now.UTC()}
+	data, err := s.read(ctx, file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("record cluster %s: %w", c.Cluster, err)
+	}
+	switch have, err := parseRecord(data, c.Cluster); {
+	case have.Version > recordVersion, err == nil && have.Name == name && have.Group == c.Group:
+		return nil
+	case err == nil:
+		want.Started = have.Started
+	}
+	if data, err = json.MarshalIndent(want, "", "  "); err == nil {
+		err = s.files.write(ctx, file, bytes.NewReader(append(data, '\n')))
+	}
+	if err != nil {
+		return fmt.Errorf("record cluster %s: %w", c.Cluster, err)
+	}
+	return nil
+}
+
+// Announce stores that a node wants to restore a backup as this cluster. The node must call
+// [Store.Record] before the cluster starts. Until then, other nodes know that it has never served.
+func (s *Store) Announce(ctx context.Context, id policy.ClusterID) error {
+	if err := s.files.write(ctx, clusterDir+id.String()+announceSuffix, strings.NewReader("announced\n")); err != nil {
+		return fmt.Errorf("announce cluster %s: %w", id, err)
+	}
+	return nil
+}
+
+// Link makes a cluster the successor of a lost one. If the lost cluster already has successors
+// without backups, the cluster follows the last of them. If one of them has a backup, Link changes
+// nothing, because the cluster does not continue with that data.
+func (s *Store) Link(ctx context.Context, lost policy.ClusterID, c policy.Successor) error {
+	for seen := map[policy.ClusterID]bool{}; lost != c.Cluster; {
+		if seen[lost] {
+			return fmt.Errorf("the files in %s/%s form a circle at cluster %s", s.url, successorDir, lost)
+		}
+		seen[lost] = true
+		data, err := s.Claim(ctx, lost, []byte(c.String()))
+		if err != nil {
+			return err
+		}
+		next, err := policy.ParseSuccessor(string(data))
+		if err != nil {
+			return fmt.Errorf("read %s/%s%s: %w", s.url, successorDir, lost, err)
+		}
+		if lost = next.Cluster; lost == c.Cluster {
+			break
+		}
+		if found, err := s.filesOf(ctx, lost); err != nil || len(completeSnapshots(found, false)) > 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// WithoutSuccessor returns those of the clusters for which the store has no successor.
+func (s *Store) WithoutSuccessor(ctx context.Context, ids []policy.ClusterID) ([]policy.ClusterID, error) {
+	found, err := s.files.list(ctx, successorDir)
+	if err != nil {
+		return nil, fmt.Errorf("list successors: %w", err)
+	}
+	have := byCluster(found)
+	return slices.DeleteFunc(slices.Clone(ids), func(id policy.ClusterID) bool { return len(have[id]) > 0 }), nil
+}
+
+// byCluster sorts files by the cluster whose id follows the directory in their names. It ignores
+// all other files.
+func byCluster(files []file) map[policy.ClusterID][]file {
+	all := map[policy.ClusterID][]file{}
+	for _, f := range files {
+		_, rest, _ := strings.Cut(f.name, "/")
+		word, _, _ := strings.Cut(rest, "/")
+		word = strings.TrimSuffix(strings.TrimSuffix(word, recordSuffix), announceSuffix)
+		if id, err := policy.ParseID[policy.ClusterID](word); err == nil && id != 0 && id.String() == word {
+			all[id] = append(all[id], f)
+		}
+	}
+	return all
+}
+
+// historyCache has the clusters that History has read, with the files that they had then. A store
+// can have thousands of clusters, and only the files of the newest one change.
+type historyCache struct {
+	mu       sync.Mutex
+	clusters map[policy.ClusterID]cachedCluster
+}
+
+type cachedCluster struct {
+	files   []file
+	cluster policy.StoredCluster
+}
+
+// History reads what the store knows about all clusters. A file that cannot be read is reported
+// with its cluster, so that it does not hide the other clusters.
+func (s *Store) History(ctx context.Context) (policy.History, error) {
+	// List the successors first. A cluster that starts between two requests then has its record or its
+	// backups in the result.
+	var files []file
+	for _, dir := range []string{successorDir, clusterDir, regularDir, finalDir} {
+		found, err := s.files.list(ctx, dir)
+		if err != nil {
+			return nil, fmt.Errorf("list %s/%s: %w", s.url, dir, err)
+		}
+		files = append(files, found...)
+	}
+	all := byCluster(files)
+	ids := slices.Collect(maps.Keys(all))
+	clusters := make([]policy.StoredCluster, len(ids))
+	var g errgroup.Group
+	g.SetLimit(parallelReads)
+	for i, id := range ids {
+		g.Go(func() error {
+			clusters[i] = s.cachedCluster(ctx, id, all[id])
+			return ctx.Err()
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, fmt.Errorf("read %s: %w", s.url, err)
+	}
+	h := make(policy.History, len(ids))
+	for i, id := range ids {
+		h[id] = clusters[i]
+	}
+	return h, nil
+}
+
+// cachedCluster returns the result of readCluster. It caches the result only for a cluster with a
+// successor. The mark "final" of another cluster's backup can change twice within a second, and the
+// times of files in S3 would not show that.
+func (s *Store) cachedCluster(ctx context.Context, id policy.ClusterID, files []file) policy.StoredCluster {
+	c := &s.cache
+	c.mu.Lock()
+	old, found := c.clusters[id]
+	c.mu.Unlock()
+	if found && slices.EqualFunc(old.files, files, func(a, b file) bool { return a.name == b.name && a.changed.Equal(b.changed) }) {
+		return old.cluster
+	}
+	cluster := s.readCluster(ctx, id, files)
+	if cluster.Damaged == "" && cluster.Successor.Cluster != 0 {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.clusters[id] = cachedCluster{files, cluster}
+	}
+	return cluster
+}
+
+// readCluster reads the small files about one cluster.
+func (s *Store) readCluster(ctx context.Context, id policy.ClusterID, files []file) (c policy.StoredCluster) {
+	damaged := func(name string, err error) {
+		if err != nil {
+			c.Damaged = cmp.Or(c.Damaged, fmt.Sprintf("%s cannot be read: %v", name, err))
+		}
+	}
+	complete := completeSnapshots(files, true)
+	for _, f := range files {
+		switch f.name {
+		case successorDir + id.String():
+			data, err := s.read(ctx, f.name)
+			if err == nil {
+				c.Successor, err = policy.ParseSuccessor(string(data))
+			}
+			damaged(f.name, err)
+		case clusterDir + id.String() + announceSuffix:
+			c.Announced = true
+		case clusterDir + id.String() + recordSuffix:
+			data, err := s.read(ctx, f.name)
+			var r clusterRecord
+			if err == nil {
+				r, err = parseRecord(data, id)
+			}
+			c.Name, c.Group, c.Started = r.Name, r.Group, cmp.Or(r.Started, f.changed)
+			damaged(f.name, err)
+		}
+		if len(complete) > 0 && f.name == complete[0]+manifestSuffix {
+			c.LastBackup = f.changed
+		}
+	}
+	newest, err := s.newestOf(ctx, files)
+	damaged("the newest backup of cluster "+id.String(), err)
+	if err == nil && newest.Name != "" {
+		// Prefer the time in the description, because a copy of the store changes the times of files.
+		c.Backup, c.LastBackup = newest.Stored(), newest.Time
+	}
+	return c
+}
