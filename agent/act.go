@@ -158,6 +158,8 @@ func (a *Agent) perform(ctx context.Context, act policy.Action) (detail string, 
 		return "", a.deps.Successor.Build(ctx, act)
 	case policy.ClaimData:
 		return resultText(a.deps.Successor.Claim(ctx, act.Lost, act.Successor))
+	case policy.RecordCluster:
+		return "", a.deps.Successor.Record(ctx, act)
 	case policy.FindBackup:
 		return a.deps.Backups.Newest(ctx, act.Cluster)
 	case policy.StartEtcd:

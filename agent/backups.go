@@ -12,9 +12,11 @@ import (
 
 // Backups uploads snapshots of this node's etcd, and finds the snapshots of all nodes.
 type Backups interface {
-	// Backup uploads a snapshot if a backup is due. If final is set, Backup always uploads a snapshot
-	// of the stopped etcd. It returns the cluster's newest backup, which can be from another node.
-	Backup(ctx context.Context, final bool) (LastBackup, error)
+	// Backup uploads a snapshot if a backup is due, or if the task uploads only one. It returns the
+	// cluster's newest backup, which can be from another node.
+	Backup(ctx context.Context, task policy.Backup) (LastBackup, error)
+	// History returns what the store knows about all clusters.
+	History(ctx context.Context) (policy.History, error)
 	// Newest returns the newest backup of a cluster, formatted by [policy.FoundBackup.Text]. It
 	// returns "" if there is none.
 	Newest(ctx context.Context, cluster policy.ClusterID) (string, error)
@@ -33,18 +35,18 @@ type LastBackup struct {
 func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task policy.Backup) {
 	for taskCtx.Err() == nil {
 		began := a.now()
-		last, err := a.deps.Backups.Backup(agentCtx, task.Final)
+		last, err := a.deps.Backups.Backup(agentCtx, task)
 		if agentCtx.Err() != nil {
 			return
 		}
 		end := a.now()
 		var r policy.Outcome
-		a.facts.change(func(*policy.View) { r = a.facts.RecordOutcome(policy.BackupKey(task.Final), began, end, "", err) })
+		a.facts.change(func(*policy.View) { r = a.facts.RecordOutcome(task.Key(), began, end, "", err) })
 		a.metrics.backups.update(last, err)
 		if r.Failures == 1 {
 			a.log.Warn("backup failed", "error", err)
 		}
-		if task.Final && err == nil {
+		if task.Once() && err == nil {
 			return
 		}
 		select {

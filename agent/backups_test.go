@@ -24,7 +24,9 @@ type store struct {
 
 func (s *store) Newest(context.Context, policy.ClusterID) (string, error) { return "", nil }
 
-func (s *store) Backup(ctx context.Context, _ bool) (LastBackup, error) {
+func (s *store) History(context.Context) (policy.History, error) { return nil, nil }
+
+func (s *store) Backup(ctx context.Context, _ policy.Backup) (LastBackup, error) {
 	s.mu.Lock()
 	at := time.Now()
 	s.at = append(s.at, at.Sub(s.began).Truncate(time.Minute))

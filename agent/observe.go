@@ -38,6 +38,10 @@ func (a *Agent) createObservers() {
 	add(policy.SourceInstances, a.observeInstances)
 	if a.deps.MemberTags != nil {
 		add(policy.SourceTagged, a.observeTagged)
+		add(policy.SourceRegion, a.observeRegion)
+	}
+	if a.deps.Backups != nil {
+		add(policy.SourceStore, a.observeStore)
 	}
 	add(policy.SourceData, a.observeData)
 	add(policy.SourceMembers, a.observeMembers)

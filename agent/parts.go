@@ -72,6 +72,8 @@ type MemberTagger interface {
 	// Tagged returns the instances whose tag names the given cluster. The result always contains this
 	// node's own instance, with the cluster 0 until AWS shows the instance's tag.
 	Tagged(ctx context.Context, cluster policy.ClusterID) (map[policy.InstanceID]policy.TaggedInstance, error)
+	// Region returns the tagged groups and instances of all clusters.
+	Region(ctx context.Context) (policy.Region, error)
 }
 
 // ImageWriter updates the AMI for new instances, so that they start with the same release of the
@@ -211,6 +213,8 @@ type SuccessorBuilder interface {
 	// has at most one successor. If another node has already registered one, Claim returns that
 	// successor.
 	Claim(ctx context.Context, lost policy.ClusterID, want policy.Successor) (policy.Successor, error)
+	// Record records in the backup store that a new cluster is about to start in place of a lost one.
+	Record(ctx context.Context, c policy.RecordCluster) error
 }
 
 // PeerReader reads the status of another agent. The parameter host is an address without a port.

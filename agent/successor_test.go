@@ -46,6 +46,12 @@ func (s *survivor) Claim(context.Context, policy.ClusterID, policy.Successor) (p
 	return policy.Successor{Cluster: 79, Instance: "i-b", Group: "arn"}, s.note("claim-data")
 }
 
+func (s *survivor) Record(context.Context, policy.RecordCluster) error {
+	return s.note("record-cluster")
+}
+
+func (s *survivor) Region(context.Context) (policy.Region, error) { return policy.Region{}, nil }
+
 // TestRecoveryActions checks that a member tags its instance, and that the loop performs each
 // action of a recovery. If the agent stops while it builds new data, it must cancel the build.
 func TestRecoveryActions(t *testing.T) {
@@ -55,7 +61,7 @@ func TestRecoveryActions(t *testing.T) {
 		a, stop := w.run(t, nil)
 		time.Sleep(time.Second)
 		steps := []policy.Action{policy.ReadLogEnd{}, policy.ClaimData{Lost: 77},
-			policy.ReplaceTag{Old: 77, New: 78}, policy.BuildSuccessor{Token: "t"}}
+			policy.ReplaceTag{Old: 77, New: 78}, policy.RecordCluster{Lost: 77}, policy.BuildSuccessor{Token: "t"}}
 		a.facts.change(func(*policy.View) {
 			a.facts.Next = func(_ policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
 				d := policy.Decision{Tasks: []policy.Task{policy.WatchTagged{Every: time.Second}}}
@@ -77,6 +83,6 @@ func TestRecoveryActions(t *testing.T) {
 			t.Errorf("the successor is %q, want 4f i-b arn (its cluster, instance and group)", got)
 		}
 		stop()
-		w.wantActions(t, "tag-instance", "read-log-end", "claim-data", "replace-tag", "build-successor canceled")
+		w.wantActions(t, "tag-instance", "read-log-end", "claim-data", "replace-tag", "record-cluster", "build-successor canceled")
 	})
 }

@@ -28,7 +28,7 @@ import (
 func (n *node) commonDeps(self policy.Self, p parts) agent.Deps {
 	calls := awsCalls{group: p.aws.Group, instances: p.aws.Instances, heartbeat: p.aws.Heartbeat,
 		complete: p.aws.Complete, writeTag: p.aws.WriteTag, deleteTag: p.aws.DeleteTag,
-		replaceTag: p.aws.ReplaceTag, tagInstance: p.aws.TagInstance, tagged: p.aws.Tagged}
+		replaceTag: p.aws.ReplaceTag, tagInstance: p.aws.TagInstance, tagged: p.aws.Tagged, region: p.aws.Region}
 	all := agent.Deps{
 		Metadata: p.metadata, Group: newTemplateWatch(calls, p.aws.Template), Hooks: calls, Tags: calls, MemberTags: calls,
 		MemberReader: p.client, Members: memberChanger{p.client, &n.backups}, Lock: p.client,

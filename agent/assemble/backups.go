@@ -30,6 +30,7 @@ type backupMaker struct {
 	log    *slog.Logger
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
+	recorded        atomic.Uint64             // the id of the cluster that recordOwnCluster has recorded, or 0
 
 	finalFile string     // path of the file finalName
 	finalMu   sync.Mutex // held while the final backup is published or withdrawn
@@ -73,17 +74,21 @@ func (n *node) view(self policy.Self) func() policy.View {
 	}
 }
 
-// Backup implements agent.Backups. If final is true, it uploads a snapshot of the stopped etcd.
-// Otherwise it uploads a snapshot only if a backup is due.
-func (b *backupMaker) Backup(ctx context.Context, final bool) (agent.LastBackup, error) {
-	if final {
-		return lastBackup(b.uploadFinal(ctx))
+// Backup implements agent.Backups. Unless the task uploads only one snapshot, Backup uploads a
+// snapshot only if a backup is due.
+func (b *backupMaker) Backup(ctx context.Context, task policy.Backup) (agent.LastBackup, error) {
+	switch {
+	case task.Final || task.Stopped:
+		return lastBackup(b.uploadStopped(ctx, task.Final))
+	case task.Rescue:
+		return lastBackup(b.upload(ctx, func(int64, int64) {}))
 	}
 	v := b.view()
 	db, err := b.client.Database(ctx, v.MemberURL())
 	if err != nil {
 		return agent.LastBackup{}, err
 	}
+	b.recordOwnCluster(ctx, db.Cluster)
 	newest, err := b.store.List(ctx, db.Cluster, 1)
 	if err != nil {
 		return lastBackup(b.uploadDespite(ctx, err))
@@ -170,6 +175,7 @@ func (b *backupMaker) upload(ctx context.Context, progress func(sent, total int6
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
+	b.recordOwnCluster(ctx, db.Cluster)
 	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Index: db.Applied, Time: began, Etcd: db.Version, Voters: policy.VotersOf(v.Members.Value), Corrupt: db.Corrupt}
 	err = b.client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
 		sent := int64(0)

@@ -20,10 +20,10 @@ import (
 // while the store possibly marks this backup as final.
 const finalName = "final-backup.json"
 
-// uploadFinal uploads the last snapshot of a cluster before its last voter leaves. etcd is stopped,
-// so the snapshot contains all writes. If the data is corrupt, the snapshot does not count as
+// uploadStopped uploads a snapshot with the whole log of the stopped etcd. If this is the last voter
+// (final), the snapshot contains all writes. If the data is corrupt, the snapshot does not count as
 // final, because only an operator can decide whether to use it.
-func (b *backupMaker) uploadFinal(ctx context.Context) (s backup.Snapshot, err error) {
+func (b *backupMaker) uploadStopped(ctx context.Context, final bool) (s backup.Snapshot, err error) {
 	ctx, end := b.beginUpload(ctx)
 	defer end()
 	began, voters := time.Now(), b.view().Record.Voters
@@ -35,11 +35,22 @@ func (b *backupMaker) uploadFinal(ctx context.Context) (s backup.Snapshot, err e
 	if err != nil {
 		return s, err
 	}
+	last, err := rebuild.LastEntry(dirs)
+	if err != nil {
+		return s, err
+	}
+	if final {
+		b.recordOwnCluster(ctx, data.Cluster)
+	}
 	err = rebuild.Export(ctx, dirs, func(r io.Reader, c rebuild.Contents) (err error) {
 		corrupt := c.IsCorrupt(data.Member)
-		s = backup.Snapshot{Cluster: data.Cluster, Revision: c.Revision, Index: c.Applied, Time: began, Etcd: c.Version, Voters: voters, Final: !corrupt, Corrupt: corrupt}
+		s = backup.Snapshot{Cluster: data.Cluster, Revision: max(c.Revision, 1), Index: max(c.Applied, last.Index), Term: last.Term,
+			Time: began, Etcd: c.Version, Voters: voters, Final: final && !corrupt, Corrupt: corrupt}
 		if s, err = b.store.Upload(ctx, r, s); err != nil {
 			return err
+		}
+		if !final {
+			return b.publish(ctx, s)
 		}
 		return b.publishFinal(ctx, s)
 	})

@@ -67,7 +67,7 @@ func TestBackups(t *testing.T) {
 			put(t, m.ClientURL, "marker-three")
 			m.Stop()
 		}
-		last, err := b.Backup(ctx, i == 3)
+		last, err := b.Backup(ctx, policy.Backup{Final: i == 3})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -85,14 +85,14 @@ func TestBackups(t *testing.T) {
 		t.Errorf("the downloaded snapshot has %d bytes, error %v; want a snapshot with the last write", got.Len(), err)
 	}
 	s3.Fail(func(*http.Request) s3proc.Fault { b.endUploads(errStartsAgain); return s3proc.None })
-	if _, err := b.Backup(ctx, true); err == nil {
+	if _, err := b.Backup(ctx, policy.Backup{Final: true}); err == nil {
 		t.Error("the final backup continued although etcd starts again")
 	}
 	s3.Fail(func(*http.Request) s3proc.Fault { return s3proc.None })
 	m.StartExisting(m)
 	m.WaitHealthy()
 	b.client = connect() // the old client waits before it connects again
-	if _, err := b.Backup(ctx, false); err != nil {
+	if _, err := b.Backup(ctx, policy.Backup{}); err != nil {
 		t.Fatal(err)
 	}
 	if text, err := b.Newest(ctx, newest.Cluster); err != nil || !strings.HasPrefix(text, newest.Name) || strings.HasSuffix(text, "true") {
@@ -112,7 +112,7 @@ func TestCorruptBackup(t *testing.T) {
 	_, err = b.upload(t.Context(), func(int64, int64) {})
 	must(t, err)
 	m.Stop()
-	_, err = b.Backup(t.Context(), true)
+	_, err = b.Backup(t.Context(), policy.Backup{Final: true})
 	must(t, err)
 	all, err := b.store.List(t.Context(), cluster, 0)
 	if err != nil || len(all) != 3 || !all[0].Corrupt || !all[1].Corrupt || all[0].Final || all[1].Final {
@@ -140,14 +140,14 @@ func TestUnreadableBackup(t *testing.T) {
 	}
 	deny(old.Name)
 	put(t, m.ClientURL, "later")
-	_, err = b.Backup(t.Context(), false)
+	_, err = b.Backup(t.Context(), policy.Backup{})
 	must(t, err)
 	if all, err := b.store.List(t.Context(), cluster, 0); len(all) != 1 || err == nil {
 		t.Errorf("List returned %+v, error %v; want the new backup, and the error of the old one", all, err)
 	}
 	deny(".json")
 	for _, b.every = range []time.Duration{time.Nanosecond, time.Hour} {
-		if _, err := b.Backup(t.Context(), false); err == nil {
+		if _, err := b.Backup(t.Context(), policy.Backup{}); err == nil {
 			t.Error("Backup succeeded, although no backup can be read")
 		}
 	}
@@ -200,7 +200,7 @@ func TestStartAfterFinalBackup(t *testing.T) {
 		}
 		return s3proc.None
 	})
-	if _, err := b.Backup(t.Context(), true); err == nil {
+	if _, err := b.Backup(t.Context(), policy.Backup{Final: true}); err == nil {
 		t.Fatal("the final backup succeeded although the store did not respond")
 	}
 	if err := b.beforeStart(t.Context()); err == nil || !strings.Contains(err.Error(), "rm "+b.finalFile) {

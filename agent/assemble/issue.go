@@ -57,8 +57,8 @@ func (n *node) noCluster(ctx context.Context, aws *lifecycle.Client) error {
 		return err
 	}
 	if g.ClusterTag != "" {
-		return fmt.Errorf("the members of cluster %s use the CA; create the parameter again with the CA and its key, "+
-			"or, if all members are lost, delete the tag %s of group %s", g.ClusterTag, lifecycle.ClusterTag, g.Name)
+		return fmt.Errorf("the members and clients of cluster %s use the CA; create the parameter again with the CA and its key; "+
+			"if the key is lost, store a new CA in it (agent/issuer/README.md, Replace the CA)", g.ClusterTag)
 	}
 	return nil
 }

@@ -37,6 +37,7 @@ type awsCalls struct {
 	replaceTag  func(ctx context.Context, old, replacement policy.ClusterID) error
 	tagInstance func(context.Context, policy.ClusterID) error
 	tagged      func(context.Context, policy.ClusterID) (map[policy.InstanceID]policy.TaggedInstance, error)
+	region      func(context.Context) (policy.Region, error)
 }
 
 func (a awsCalls) Group(ctx context.Context) (policy.Group, error) { return a.group(ctx) }
@@ -66,6 +67,8 @@ func (a awsCalls) TagInstance(ctx context.Context, id policy.ClusterID) error {
 func (a awsCalls) Tagged(ctx context.Context, id policy.ClusterID) (map[policy.InstanceID]policy.TaggedInstance, error) {
 	return a.tagged(ctx, id)
 }
+
+func (a awsCalls) Region(ctx context.Context) (policy.Region, error) { return a.region(ctx) }
 
 // storage saves the agent's state, and reads and archives etcd's data.
 type storage struct {

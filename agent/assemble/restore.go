@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
@@ -59,6 +60,8 @@ type Restore struct {
 	aws   *lifecycle.Client // nil if Managed is false
 	group policy.Group
 	self  policy.Self
+	// backups are the options with which the agent opens the backup store.
+	backups backup.Options
 	// memberURLs are the client URLs of the group's instances and of the members in the saved record.
 	// Without the agent, they are the URLs of the members in the snapshot.
 	memberURLs []string
@@ -151,7 +154,7 @@ func (r *Restore) identifyInstance(ctx context.Context, rec policy.Record) error
 	}
 	host := id.PrivateIP.String()
 	r.self = policy.Self{Instance: id.InstanceID, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
-	r.self.PeerURL = rec.PeerURL(r.self)
+	r.self.PeerURL, r.backups = rec.PeerURL(r.self), backup.Options{KMSKey: r.cfg.Backup.KMSKey, Region: id.Region, IPv6Only: id.PrivateIP.Is6()}
 	if r.group, err = r.aws.Group(ctx); err != nil {
 		return err
 	}
@@ -348,6 +351,11 @@ func (r *Restore) prepareAgent(ctx context.Context, report func(string)) error {
 	if err := r.replaceTag(ctx, cluster); err != nil {
 		return err
 	}
+	// Continue even if the backup store is unavailable. The agent records the new cluster later, and
+	// no node restores the old cluster's backup on its own after that.
+	if err := r.recordSuccessor(ctx, cluster); err != nil {
+		report("the backup store does not know yet that this cluster replaces the old one: " + err.Error())
+	}
 	// Continue even if the tag quorumd:member of this instance cannot be written. The agent writes
 	// this tag later, and reports a missing permission.
 	if err := r.aws.TagInstance(ctx, cluster); err != nil {
@@ -367,7 +375,7 @@ func (r *Restore) prepareAgent(ctx context.Context, report func(string)) error {
 func (r *Restore) replaceTag(ctx context.Context, cluster policy.ClusterID) error {
 	old, err := policy.ParseID[policy.ClusterID](cmp.Or(r.group.ClusterTag, cluster.String()))
 	if err != nil {
-		return fmt.Errorf("the group's tag %s is %q, which is not a cluster id: correct or delete the tag", lifecycle.ClusterTag, r.group.ClusterTag)
+		return fmt.Errorf("the group's tag %s is %q, which is not a cluster id: set it to the id of the old cluster, or to 1 if you do not know that id", lifecycle.ClusterTag, r.group.ClusterTag)
 	}
 	for {
 		if err := r.aws.ReplaceTag(ctx, old, cluster); err != nil {

@@ -52,6 +52,9 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 	var left []string
 	for _, id := range slices.Compact(ids) {
 		i, known := instances[id]
+		if _, listed := r.group.Find(id); !listed && r.group.IsOther(i.Group) {
+			continue // the snapshot or the group's tag is a copy, and that group keeps its own cluster
+		}
 		if known && id != r.self.Instance && i.State != policy.InstanceTerminated && i.State != policy.InstanceNotFound && agents.mayHaveData(ctx, i.Address) {
 			left = append(left, string(id))
 		}

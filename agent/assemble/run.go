@@ -132,6 +132,9 @@ func (n *node) waitAndRun(ctx context.Context, rec policy.Record) error {
 	if err != nil {
 		return err
 	}
+	if renewal != nil {
+		self.CACreated = renewal.CACreated()
+	}
 	client, err := n.etcdClient(cluster, self)
 	if err != nil {
 		return err

@@ -97,11 +97,22 @@ func (s successor) Claim(ctx context.Context, lost policy.ClusterID, want policy
 	if s.store == nil {
 		return policy.Successor{}, errNoStore
 	}
+	if err := s.store.Announce(ctx, want.Cluster); err != nil {
+		return policy.Successor{}, err
+	}
 	have, err := s.store.Claim(ctx, lost, []byte(want.String()))
 	if err != nil {
 		return policy.Successor{}, err
 	}
 	return policy.ParseSuccessor(string(have))
+}
+
+// Record implements [agent.SuccessorBuilder].
+func (s successor) Record(ctx context.Context, c policy.RecordCluster) error {
+	if s.store == nil {
+		return errNoStore
+	}
+	return recordCluster(ctx, s.store, c.Successor, s.self.ClusterName, c.Lost)
 }
 
 // newCluster describes a new cluster whose only member is on this node.

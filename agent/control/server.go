@@ -56,6 +56,10 @@ type Request struct {
 	Slots    int    `json:"slots,omitempty"`
 	// Snapshot has the format that 'quorumd backup list --output json' prints.
 	Snapshot *backup.Snapshot `json:"snapshot,omitempty"`
+	// Newest reports whether the operator has named no snapshot. OtherCluster is the flag
+	// --other-cluster.
+	Newest       bool `json:"newest,omitempty"`
+	OtherCluster bool `json:"other_cluster,omitempty"`
 	// Abandon has the ids of instances, separated by commas.
 	Abandon string `json:"abandon,omitempty"`
 	Discard bool   `json:"discard,omitempty"`
@@ -182,7 +186,7 @@ func readRequest(body io.Reader) (policy.Request, error) {
 		if out.Snapshot.Name == "" || out.Snapshot.SHA256 == "" {
 			return out, errors.New("a snapshot is required")
 		}
-		want.Snapshot, want.Abandon = out.Snapshot, out.Abandon
+		want.Snapshot, want.Abandon, want.Newest, want.OtherCluster = out.Snapshot, out.Abandon, out.Newest, out.OtherCluster
 	case policy.LockSlots:
 		want.Slots = out.Slots
 	default:
@@ -197,7 +201,8 @@ func readRequest(body io.Reader) (policy.Request, error) {
 
 // policy converts a request from its JSON format to a [policy.Request].
 func (r Request) policy() policy.Request {
-	out := policy.Request{Kind: policy.RequestKind(r.Kind), Why: r.Why, Waits: r.Waits, Instance: policy.InstanceID(r.Instance), Revision: r.Revision, Slots: r.Slots, Abandon: r.Abandon, Discard: r.Discard}
+	out := policy.Request{Kind: policy.RequestKind(r.Kind), Why: r.Why, Waits: r.Waits, Instance: policy.InstanceID(r.Instance), Revision: r.Revision, Slots: r.Slots, Abandon: r.Abandon, Discard: r.Discard,
+		Newest: r.Newest, OtherCluster: r.OtherCluster}
 	if r.Snapshot != nil {
 		out.Snapshot = r.Snapshot.Stored()
 	}

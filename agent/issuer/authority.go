@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 )
 
@@ -52,7 +53,7 @@ func newAuthority(now time.Time) (string, error) {
 		return "", err
 	}
 	ca := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: "quorumd CA " + now.UTC().Format(time.DateOnly)},
+		Subject:   pkix.Name{CommonName: caName(now)},
 		NotBefore: now.Add(-backdate), NotAfter: now.Add(caLife),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
@@ -62,6 +63,25 @@ func newAuthority(now time.Time) (string, error) {
 	}
 	private, err := keyPEM(key)
 	return string(append(certPEM(der), private...)), err
+}
+
+// caName returns the common name of a CA that an agent creates at the given time.
+func caName(created time.Time) string { return "quorumd CA " + created.UTC().Format(time.DateOnly) }
+
+// CACreated returns when an agent created the CA in this node's CA file. It returns the zero time if
+// an operator has created the CA, or if the file cannot be read.
+func (i *Issuer) CACreated() time.Time {
+	data, _ := os.ReadFile(i.cfg.CAFile) // a node without a member has just written the file
+	a, err := parseAuthority(string(data))
+	if err != nil {
+		return time.Time{}
+	}
+	for _, c := range a.certs {
+		if created := c.NotBefore.Add(backdate); c.Subject.CommonName == caName(created) && c.NotAfter.Sub(created) == caLife {
+			return created
+		}
+	}
+	return time.Time{}
 }
 
 // parseAuthority parses the content of the SSM parameter: the certificates of one or more CAs, and

@@ -28,6 +28,9 @@ const (
 	FactVersion        = "etcd-version"    // the version that this node's unit starts
 	FactClusterVersion = "cluster-version" // etcd's cluster version
 
+	FactStore  = "backup-store" // the clusters in the backup store
+	FactRegion = "region"       // the groups and instances of other clusters
+
 	FactHealth = "health/" // followed by the id of a member, for example health/a1
 	FactAgent  = "agent/"  // followed by the instance of another agent, for example agent/i-0b
 )
@@ -74,6 +77,7 @@ func FromPass(v policy.View, d policy.Decision, about Identity) Status {
 		has := !v.Data.Value.Empty || v.Record.NotMounted(v.Data.Value) != ""
 		s.HasData = &has
 		s.Etcd.DataMember, s.Etcd.DataDir = v.Record.DataMember(v.Data.Value), v.Data.Value.Dir
+		s.Etcd.DataCluster = v.Data.Value.Cluster
 	}
 	if v.Unit.Known() {
 		u := v.Unit.Value
@@ -111,7 +115,7 @@ func fromRecord(r policy.Record) Record {
 		out.Terminating = &TerminationNotice{Since: l.Since, Target: l.Target}
 	}
 	if r := r.Recovery; r != nil {
-		out.Recovery = &Recovery{LostCluster: r.Lost, Terminated: r.Terminated, Abandoned: r.Abandoned, Agreed: r.Agreed, LeftTo: r.LeftTo, Allowed: r.Allowed, Snapshot: r.Snapshot.Name, Done: r.Done}
+		out.Recovery = &Recovery{LostCluster: r.Lost, Terminated: r.Terminated, Abandoned: r.Abandoned, Agreed: r.Agreed, Survivors: r.Survivors, LeftTo: r.LeftTo, Allowed: r.Allowed, Snapshot: r.Snapshot.Name, Done: r.Done}
 		if r.End != (policy.LogEnd{}) {
 			out.Recovery.LogEnd = r.End.String()
 		}
@@ -121,7 +125,8 @@ func fromRecord(r policy.Record) Record {
 
 func fromSummary(s policy.Summary) Cluster {
 	return Cluster{State: string(s.State), Since: s.Since, Voters: s.Voters, Healthy: s.Healthy, Desired: s.Desired, MayFail: s.MayFail,
-		Text: limitText(s.Text()), Reason: string(s.Reason), Do: limitText(s.Do), Command: limitText(s.Command), Local: s.Local}
+		Text: limitText(s.Text()), Reason: string(s.Reason), Do: limitText(s.Do), Command: limitText(s.Command), Local: s.Local,
+		Backup: s.Backup.Name, BackupComplete: s.Backup.Final}
 }
 
 func fromLifecycle(v policy.View) Lifecycle {
@@ -211,6 +216,12 @@ func fromFacts(v policy.View) []Fact {
 	}
 	if v.ClusterVersion.Ever() || v.ClusterVersion.Err != "" {
 		out = append(out, fromFact(FactClusterVersion, v.ClusterVersion, now))
+	}
+	if v.Store.Ever() || v.Store.Err != "" { // these two facts are observed only while there is no cluster
+		out = append(out, fromFact(FactStore, v.Store, now))
+	}
+	if v.Region.Ever() || v.Region.Err != "" {
+		out = append(out, fromFact(FactRegion, v.Region, now))
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Health)) {
 		out = append(out, fromFact(FactHealth+id.String(), v.Health[id], now))

@@ -100,7 +100,7 @@ func TestFromPass(t *testing.T) {
 			Terminating: &TerminationNotice{Since: ago(100), Target: "Terminated"},
 			Recovery:    &Recovery{LostCluster: 0xc0, Terminated: []policy.InstanceID{"i-y"}, Abandoned: []policy.InstanceID{"i-z"}, Agreed: true, LogEnd: "5.100", LeftTo: "i-b", Allowed: true, Snapshot: "s1"}},
 		HasData: &yes,
-		Etcd:    Etcd{Version: "3.6.5", Unit: &Unit{"loaded", "active", "running"}, Health: &Health{Member: 0xa1, Version: "3.6.5"}, DataMember: 0xa1},
+		Etcd:    Etcd{Version: "3.6.5", Unit: &Unit{"loaded", "active", "running"}, Health: &Health{Member: 0xa1, Version: "3.6.5"}, DataMember: 0xa1, DataCluster: 0xc1},
 		Cluster: Cluster{State: "at-risk", Since: now, Voters: 1, Healthy: 1, Desired: 2, Reason: "VotersMissing",
 			Text: "1 of 2 voters are healthy, and etcd stops if one more fails: missing voters: 1", Do: "Wait", Command: "quorumd status"},
 		Lifecycle: Lifecycle{Target: "Terminated", State: "Terminating:Wait"},
@@ -143,7 +143,7 @@ func TestFromPass(t *testing.T) {
 		t.Errorf("the status after encoding and decoding (-want +got):\n%s", d)
 	}
 	peer := policy.Peer{Instance: "i-a", Boot: "b", OS: "Flatcar 1", PeerURL: "http://10.0.0.1:2380", ClientURL: "http://10.0.0.1:2379",
-		Proposal: proposal(), HasData: true, Member: 0xa1, Cluster: 0xc1, Terminating: true, Recovery: recovery(), Replaced: []policy.ClusterID{0xc0},
+		Proposal: proposal(), HasData: true, Member: 0xa1, Cluster: 0xc1, DataCluster: 0xc1, Terminating: true, Recovery: recovery(), Replaced: []policy.ClusterID{0xc0},
 		Etcd: policy.EtcdReport{Active: true, Running: true, Disk: true}, Capacity: &policy.Capacity{Desired: 2, Age: 20 * time.Second}}
 	if d := cmp.Diff(peer, back.Peer()); d != "" {
 		t.Errorf("Status.Peer returned another result (-want +got):\n%s", d)

@@ -14,6 +14,7 @@ func (s Status) Peer() policy.Peer {
 		PeerURL:     s.PeerURL,
 		ClientURL:   s.ClientURL,
 		OS:          s.OS,
+		DataCluster: s.Etcd.DataCluster,
 	}
 	p.Etcd = s.etcdReport()
 	// An etcd that runs has data, even if its agent does not know the directory.
@@ -51,7 +52,7 @@ func (r *Recovery) policy() *policy.Recovery {
 	if r == nil {
 		return nil
 	}
-	out := &policy.Recovery{Lost: r.LostCluster, Terminated: r.Terminated, Abandoned: r.Abandoned, Agreed: r.Agreed, LeftTo: r.LeftTo, Allowed: r.Allowed, Snapshot: policy.StoredSnapshot{Name: r.Snapshot}, Done: r.Done}
+	out := &policy.Recovery{Lost: r.LostCluster, Terminated: r.Terminated, Abandoned: r.Abandoned, Agreed: r.Agreed, Survivors: r.Survivors, LeftTo: r.LeftTo, Allowed: r.Allowed, Snapshot: policy.StoredSnapshot{Name: r.Snapshot}, Done: r.Done}
 	if r.LogEnd != "" {
 		end, err := policy.ParseLogEnd(r.LogEnd)
 		if err != nil {

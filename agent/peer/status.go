@@ -71,6 +71,8 @@ type Recovery struct {
 	// Agreed reports whether this node has seen that all surviving instances take part in the
 	// recovery.
 	Agreed bool `json:"agreed"`
+	// Survivors are the other instances that take part. The list is empty until Agreed is true.
+	Survivors []policy.InstanceID `json:"survivors,omitempty"`
 	// LogEnd is where the log of this node ended, as TERM.INDEX. It is empty if the agent has not read
 	// the log yet.
 	LogEnd string `json:"log_end,omitempty"`
@@ -115,6 +117,8 @@ type Etcd struct {
 	Health *Health `json:"health"`
 	// DataMember is the member whose data is on disk, or 0 if that is unknown.
 	DataMember policy.MemberID `json:"data_member,omitempty"`
+	// DataCluster is the cluster whose data is on disk, or 0 if that is unknown.
+	DataCluster policy.ClusterID `json:"data_cluster,omitempty"`
 	// DataDir is etcd's data directory.
 	DataDir string `json:"data_dir,omitempty"`
 	// LocalEtcd is null if it was not read.
@@ -166,6 +170,10 @@ type Cluster struct {
 	// Do is what an operator should do, and Command is the command for that. Both can be empty.
 	Do      string `json:"do,omitempty"`
 	Command string `json:"command,omitempty"`
+	// Backup is the name of the backup that `quorumd recover` would restore, if all members are lost.
+	// BackupComplete reports whether it contains all writes.
+	Backup         string `json:"backup,omitempty"`
+	BackupComplete bool   `json:"backup_complete,omitempty"`
 	// Local reports whether Text and Do are about a fault of this agent's own node.
 	Local bool `json:"local,omitempty"`
 }

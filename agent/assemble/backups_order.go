@@ -1,0 +1,53 @@
+package assemble
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// History implements agent.Backups.
+func (b *backupMaker) History(ctx context.Context) (policy.History, error) {
+	return b.store.History(ctx)
+}
+
+// recordCluster records a cluster in the backup store, as the successor of the lost clusters.
+func recordCluster(ctx context.Context, store *backup.Store, c policy.Successor, name string, lost ...policy.ClusterID) error {
+	if err := store.Record(ctx, c, name, time.Now()); err != nil {
+		return err
+	}
+	for _, id := range lost {
+		if err := store.Link(ctx, id, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordOwnCluster records the running cluster in the backup store, once for each cluster and
+// process. A recovery does that before etcd starts. But the record is missing for an initial cluster,
+// for a cluster of an earlier release, and if the store was unavailable during the recovery.
+//
+// The backup does not depend on the record, so a failure is only logged. The next backup repeats it.
+func (b *backupMaker) recordOwnCluster(ctx context.Context, id policy.ClusterID) {
+	v := b.view()
+	g := v.Group.Value
+	if policy.ClusterID(b.recorded.Load()) == id || !v.Group.Ever() || g.ClusterTag != "" && g.ClusterTag != id.String() {
+		return
+	}
+	var lost []policy.ClusterID
+	var err error
+	if list := v.Members.Value; list.Cluster == id && len(list.Replaced) > 0 {
+		lost, err = b.store.WithoutSuccessor(ctx, list.Replaced)
+	}
+	if err == nil {
+		err = recordCluster(ctx, b.store, policy.Successor{Cluster: id, Instance: v.Self.Instance, Group: g.OwnARN()}, v.Self.ClusterName, lost...)
+	}
+	if err != nil {
+		b.log.Warn("cannot record the cluster in the backup store", "error", err)
+		return
+	}
+	b.recorded.Store(uint64(id))
+}

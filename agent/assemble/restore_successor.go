@@ -1,0 +1,43 @@
+package assemble
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// storeTimeout limits how long a restore waits for the backup store.
+const storeTimeout = 30 * time.Second
+
+// recordSuccessor records the restored cluster in the backup store, as the successor of the group's
+// old cluster. If the group's tag was a copy, the old cluster belongs to another group, and gets no
+// successor.
+func (r *Restore) recordSuccessor(ctx context.Context, id policy.ClusterID) error {
+	if r.cfg.Backup.URL == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	store, err := backup.Open(ctx, r.cfg.Backup.URL, r.backups)
+	if err != nil {
+		return err
+	}
+	h, err := store.History(ctx)
+	if err != nil {
+		return err
+	}
+	region, err := r.aws.Region(ctx)
+	if err != nil {
+		return err
+	}
+	self := r.self
+	self.ClusterName = cmp.Or(r.cfg.Cluster, keyName(cmp.Or(r.group.ClusterName, r.group.Name)))
+	var lost []policy.ClusterID
+	if old := policy.ReplacedByRestore(self, r.group, region, h); old != 0 && old != id {
+		lost = append(lost, old)
+	}
+	return recordCluster(ctx, store, policy.Successor{Cluster: id, Instance: self.Instance, Group: r.group.OwnARN()}, self.ClusterName, lost...)
+}
