@@ -23,9 +23,12 @@ ClusterMissing. They do not form a new cluster, because the old one could still 
 only be unreachable.
 
 Run 'quorumd bootstrap --fresh' only if the old cluster is permanently lost, and you do not
-need its data. The agent removes the group's tag quorumd:cluster-id, and the nodes form a new,
-EMPTY cluster. If the agent finds a member, any data or a backup of the old cluster, it refuses
-the request. To ignore the backup, add --discard.
+need its data. The agent replaces the old cluster's id in the group's tag quorumd:cluster-id, and
+the nodes form a new, EMPTY cluster. If the agent finds a member or any data on a node of the
+group, it refuses the request.
+
+The agent also refuses if it finds other evidence of a cluster, such as a backup, or if it cannot
+read the backup store. To ignore that, add --discard. No backup is deleted.
 
 To continue with a backup instead, run 'quorumd recover'. If you have only a snapshot file, run
 'quorumd restore FILE'.`,
@@ -33,13 +36,13 @@ To continue with a backup instead, run 'quorumd recover'. If you have only a sna
   quorumd bootstrap --fresh --discard --yes`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().BoolVar(&fresh, "fresh", false, "remove the group's cluster tag, so that a new cluster can form")
-	cmd.Flags().BoolVar(&discard, "discard", false, "start an empty cluster although there is a backup of the old one")
+	cmd.Flags().BoolVar(&fresh, "fresh", false, "give up the cluster in the group's tag, so that a new cluster can form")
+	cmd.Flags().BoolVar(&discard, "discard", false, "start an empty cluster although there is a backup or other evidence of an old one")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if !fresh {
-			return usageError{errors.New("--fresh is required; a group without a cluster tag forms a cluster without this command")}
+			return usageError{errors.New("--fresh is required; a group that has never had a cluster forms a cluster without this command")}
 		}
 		path := a.controlPath(socket)
 		return a.freshStart(cmd.Context(), path, discard, yes)
@@ -76,7 +79,10 @@ func (a *app) explainFresh(s peer.Status) {
 	case g == nil:
 		a.ui.say("The agent has not read the Auto Scaling group: %s", orUnknown(s.Fact(peer.FactGroup).Error))
 	case g.ClusterTag == "":
-		a.ui.say("Group %s has no tag quorumd:cluster-id, so its nodes can form a cluster.", clean(g.Name))
+		a.ui.say("Group %s has no tag quorumd:cluster-id.", clean(g.Name))
+		if s.Cluster.Text != "" {
+			a.ui.say("This node reports: %s", clean(s.Cluster.Text))
+		}
 	default:
 		a.ui.say("Group %s (desired capacity %d) is tagged quorumd:cluster-id=%s. If you continue, the agent removes this tag.", clean(g.Name), g.Desired, clean(g.ClusterTag))
 	}

@@ -34,6 +34,9 @@ EC2 has terminated all old members, and that no node has newer data. If a check 
 refuses the request and names the instance. A final backup contains all writes, so the nodes
 restore it on their own.
 
+To give a group a copy of another cluster's data, add --other-cluster. The other cluster, its
+group and its backups stay as they are.
+
 If EC2 cannot terminate an instance, for example because its zone has failed, name it with
 --abandon. The agents then continue without it. First make sure that no client reaches this
 instance: if it still runs, it may accept writes, and these are lost. When it returns, its node
@@ -41,15 +44,16 @@ archives the old data and joins the new cluster.`,
 		Example: `  quorumd recover
   quorumd recover --yes
   quorumd recover --yes --snapshot snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab
+  quorumd recover --yes --other-cluster
   quorumd recover --yes --abandon i-0123456789abcdef0,i-0123456789abcdef1`,
 		Args: cobra.NoArgs,
 	}
 	output := outputFlag(cmd, "text", "json")
 	socketFlag(cmd, &socket)
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "continue with the data, or restore the backup")
-	cmd.Flags().StringVar(&o.snapshot, "snapshot", "", "name of the backup (default: the one with the highest revision)")
+	cmd.Flags().StringVar(&o.snapshot, "snapshot", "", "name of the backup (default: the newest one of the newest cluster)")
 	cmd.Flags().StringVar(&o.abandon, "abandon", "", "continue without these instances, which EC2 cannot terminate (ids separated by commas)")
-	cmd.Flags().BoolVar(&o.otherCluster, "other-cluster", false, "allow a backup of another cluster")
+	cmd.Flags().BoolVar(&o.otherCluster, "other-cluster", false, "allow a backup of another cluster, and leave that cluster as it is")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		o.socket, o.json = a.controlPath(socket), output.value == "json"
 		return a.recover(cmd.Context(), o)
@@ -77,7 +81,7 @@ type recoverOutput struct {
 }
 
 func (a *app) recover(ctx context.Context, o recoverOptions) error {
-	s, err := localStatus(ctx, o.socket)
+	s, err := statusAfterSearch(ctx, o.socket)
 	if err != nil && !errors.Is(err, peer.ErrStalled) {
 		return err
 	}
@@ -85,17 +89,18 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 		return fmt.Errorf("the agent has not read the Auto Scaling group: %s", orUnknown(s.Fact(peer.FactGroup).Error))
 	}
 	cluster, err := policy.ParseID[policy.ClusterID](s.Group.ClusterTag)
-	if err != nil || cluster == 0 {
-		return fmt.Errorf("group %s has no cluster: its tag quorumd:cluster-id is %q", clean(s.Group.Name), s.Group.ClusterTag)
+	if err != nil || cluster == 0 && s.Cluster.Backup == "" && o.snapshot == "" {
+		return errors.Join(fmt.Errorf("group %s has no cluster: its tag quorumd:cluster-id is %q", clean(s.Group.Name), s.Group.ClusterTag), advice(s))
 	}
 	r := recoverOutput{Cluster: cluster, State: s.Cluster.State, Waits: waitsFor(s)}
 	hasData := isSurvivor(s, cluster) && o.snapshot == ""
 	request, next := control.Request{Kind: string(policy.AllowRecovery), Abandon: o.abandon}, "continue with the data that is left"
 	if !hasData {
-		if r.Snapshot, err = a.backupOf(ctx, cluster, o); err != nil {
+		if r.Snapshot, err = a.backupOf(ctx, cluster, s, o); err != nil {
 			return err
 		}
 		request.Kind, request.Snapshot, next = string(policy.RestoreSnapshot), &r.Snapshot, "restore this backup"
+		request.Newest, request.OtherCluster = o.snapshot == "", o.otherCluster
 	}
 	a.explainRecovery(r, s)
 	if o.abandon != "" {
@@ -124,11 +129,38 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 	return err
 }
 
+// statusAfterSearch returns the agent's status. A new node first reads the backup store to find the
+// newest backup, so statusAfterSearch waits for that, for at most 30 seconds (findTimeout).
+func statusAfterSearch(ctx context.Context, socket string) (peer.Status, error) {
+	for until := time.Now().Add(findTimeout); ; {
+		s, err := localStatus(ctx, socket)
+		failed := s.Fact(peer.FactStore).Error != "" || s.Fact(peer.FactRegion).Error != ""
+		if err != nil || failed || s.Reason(string(policy.ConcernJoin)) != string(policy.WitnessUnavailable) || time.Now().After(until) {
+			return s, err
+		}
+		select {
+		case <-ctx.Done():
+			return s, ctx.Err()
+		case <-time.After(500 * time.Millisecond):
+		}
+	}
+}
+
+// advice returns why the agent cannot choose a backup, and what to do. It returns nil if the agent
+// reports no such reason.
+func advice(s peer.Status) error {
+	switch join := s.Verdict(string(policy.ConcernJoin)); policy.Reason(join.Reason) {
+	case policy.StoreConflict, policy.WitnessUnavailable, policy.OtherCluster:
+		return fmt.Errorf("%s. %s: %s", clean(s.Cluster.Text), clean(s.Cluster.Do), clean(s.Cluster.Command))
+	}
+	return nil
+}
+
 // isSurvivor reports whether a node has data of the group's cluster. During a recovery, the group's
 // tag can already name the new cluster, while this node still has the data of the lost one.
 func isSurvivor(s peer.Status, cluster policy.ClusterID) bool {
 	r := s.Record.Recovery
-	return s.HasData != nil && *s.HasData && (s.Record.Cluster == cluster || r != nil && r.Done.IsZero() && r.LostCluster == s.Record.Cluster)
+	return cluster != 0 && s.HasData != nil && *s.HasData && (s.Record.Cluster == cluster || r != nil && r.Done.IsZero() && r.LostCluster == s.Record.Cluster)
 }
 
 // waitsFor returns why a node without a cluster waits. While the agents recover a lost quorum, the
@@ -150,9 +182,9 @@ func waitsFor(s peer.Status) peer.Verdict {
 // findTimeout limits the search for a backup. A store that works responds within a second.
 const findTimeout = 30 * time.Second
 
-// backupOf returns the backup that --snapshot names. Without --snapshot, it returns the cluster's
-// backup with the highest revision.
-func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, o recoverOptions) (backup.Snapshot, error) {
+// backupOf returns the backup that --snapshot names. Without --snapshot, it returns the backup that
+// the agent has found at the end of the chain of clusters, or else the newest backup of the cluster.
+func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, s peer.Status, o recoverOptions) (backup.Snapshot, error) {
 	url := a.runningConfig().Backup.URL
 	if url == "" { // the agent also needs backup.url, because it downloads the backup itself
 		return backup.Snapshot{}, usageError{errors.New("no backup URL is configured; to restore a file, run: quorumd restore FILE")}
@@ -164,7 +196,15 @@ func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, o recoverO
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
-	if o.snapshot == "" {
+	switch {
+	case o.snapshot != "":
+	case s.Cluster.Backup != "":
+		newest, err := store.Info(ctx, s.Cluster.Backup)
+		newest.Final = newest.Final && s.Cluster.BackupComplete
+		return newest, err
+	case advice(s) != nil:
+		return backup.Snapshot{}, advice(s)
+	default:
 		newest, err := store.Newest(ctx, cluster)
 		if err == nil && newest.Name == "" {
 			err = fmt.Errorf("there is no backup of cluster %s. If it has just replaced an older cluster, run 'quorumd backup list', and choose a backup of that cluster with --snapshot NAME --other-cluster", cluster)
@@ -172,18 +212,20 @@ func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, o recoverO
 		return newest, err
 	}
 	chosen, err := store.Info(ctx, o.snapshot)
-	if err == nil && chosen.Cluster != cluster && !o.otherCluster {
+	if err == nil && cluster != 0 && chosen.Cluster != cluster && chosen.Name != s.Cluster.Backup && !o.otherCluster {
 		err = usageError{fmt.Errorf("the backup is of cluster %s, and the group's cluster is %s; to restore it anyway, use --other-cluster", chosen.Cluster, cluster)}
 	}
 	// The final backup of an older cluster lacks all writes of the group's cluster.
-	chosen.Final = chosen.Final && chosen.Cluster == cluster
+	chosen.Final = chosen.Final && chosen.Name == s.Cluster.Backup && s.Cluster.BackupComplete
 	return chosen, err
 }
 
 // explainRecovery shows what an operator must know before the recovery. If this node still has the
 // cluster's data, the agent's report says which instances are lost, and which must take part.
 func (a *app) explainRecovery(r recoverOutput, s peer.Status) {
-	a.ui.say("The state of cluster %s of group %s is %s.", r.Cluster, clean(s.Group.Name), clean(r.State))
+	if r.Cluster != 0 {
+		a.ui.say("The state of cluster %s of group %s is %s.", r.Cluster, clean(s.Group.Name), clean(r.State))
+	}
 	if r.Waits.Reason != "" {
 		a.ui.say("This node reports %s: %s", clean(r.Waits.Reason), clean(r.Waits.Detail))
 	}
@@ -192,7 +234,7 @@ func (a *app) explainRecovery(r recoverOutput, s peer.Status) {
 	}
 	a.ui.say("Members when the backup was made:")
 	for _, v := range r.Snapshot.Voters {
-		state := "not in the group any more"
+		state := "not in this group"
 		for _, i := range s.Group.Instances {
 			if i.ID == string(v.Instance) {
 				state = "in the group, " + i.State
