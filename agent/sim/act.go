@@ -3,7 +3,6 @@ package sim
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/policy"
@@ -200,7 +199,7 @@ func (a *agent) effect(c *call) error {
 	m, w, act := a.m, a.w, c.act
 	applied := func() { w.report(a.applied(c)) }
 	switch act := act.(type) {
-	case policy.TagInstance, policy.ReplaceTag, policy.ClaimData, policy.FindBackup: // applied by effectRecovery
+	case policy.TagInstance, policy.ReplaceTag, policy.ClaimData, policy.FindBackup, policy.RecordCluster: // applied by effectRecovery
 	case policy.Defragment:
 		if !m.etcd.running {
 			return errNoConnection
@@ -230,6 +229,7 @@ func (a *agent) effect(c *call) error {
 func (m *machine) effectLocal(act policy.Action, applied func()) error {
 	switch act := act.(type) {
 	case policy.WriteRecord:
+		m.noteRecord(act.Record)
 		m.disk.record = act.Record
 		m.disk.allowed = m.disk.allowed || act.AllowEtcd
 		is := PlanIs{Instance: m.id}
@@ -244,6 +244,7 @@ func (m *machine) effectLocal(act policy.Action, applied func()) error {
 		}
 	case policy.StartEtcd:
 		applied()
+		m.w.backups.withdrawFinal(m.disk.data.cluster)
 		m.disk.allowed, m.disk.initial = true, act.Initial
 		if m.etcd.unit.Stopped() || m.etcd.unit.Down() {
 			m.startUnit(act.New, act.Token)
@@ -279,17 +280,30 @@ func (m *machine) effectLocal(act policy.Action, applied func()) error {
 	return nil
 }
 
+// noteRecord notes the moments at which a node commits to an initial cluster, or agrees to a recovery.
+func (m *machine) noteRecord(next policy.Record) {
+	was := m.disk.record
+	if next.Proposal != nil && next.Proposal.Committed && was.Member == 0 {
+		m.w.reportIfNothingLeft()
+	}
+	agreed := func(r *policy.Recovery) bool { return r != nil && r.Agreed && r.Done.IsZero() }
+	if agreed(next.Recovery) && !agreed(was.Recovery) {
+		m.agreedAt = m.w.now
+	}
+}
+
 func (a *agent) effectAWS(act policy.Action) {
 	g := a.m.group
 	switch act := act.(type) {
 	case policy.WriteTag:
-		g.tag, g.detached = act.Cluster.String(), nil
-		for _, id := range strings.Fields(act.Detached) {
-			g.detached = append(g.detached, policy.InstanceID(id))
+		if act.Cluster == 0 {
+			g.setTag(tagValue{permit: policy.ParsePermit(act.Detached)})
+		} else {
+			g.setTag(tagValue{id: act.Cluster.String(), detached: act.Detached})
 		}
-		g.changed()
+		g.noteTag()
 	case policy.DeleteTag:
-		if a.w.tagged(act.Value) {
+		if a.w.tagged(act.Value) && act.Value != originalID.String() {
 			a.reportFreshStart()
 		}
 		for _, g := range a.w.groups {
@@ -299,6 +313,9 @@ func (a *agent) effectAWS(act policy.Action) {
 			}
 		}
 	case policy.CompleteHook:
+		if g.find(a.m.id).state == policy.StateTerminatingWait {
+			a.m.reportVoterEnds()
+		}
 		g.complete(a.m, act)
 	}
 }

@@ -291,6 +291,11 @@ func (e FreshAccepted) check(c *Checker, at time.Duration) {
 	if len(e.Left) > 0 {
 		c.fail(at, OneCluster, "%s accepts the request for a new cluster although %v still have data of the old cluster", e.Instance, e.Left)
 	}
+	c.forgetCurrent()
+}
+
+// forgetCurrent allows a new, empty cluster. From then on, the old cluster must not start again.
+func (c *Checker) forgetCurrent() {
 	if c.current != 0 {
 		c.replaced[c.current] = true
 		c.current, c.lost = 0, false

@@ -67,20 +67,6 @@ var faults = []fault{
 	{"volume from a snapshot", 3, true, (*world).restoreLater},
 	{"volume mounted late", 3, false, (*world).mountLate},
 	{"Spot interruption", 3, true, (*world).spotNotice},
-	{"tag removed", 2, false, func(w *world, _ *machine) {
-		// Remove the tag only while the cluster is healthy. If the tag is missing while no member
-		// responds, the agents are allowed to start a new cluster.
-		if c := w.current(); c != nil && c.leader != 0 && !w.fragile() {
-			w.group.tag = ""
-			w.group.changed()
-			w.after(2*time.Minute, func() {
-				if w.group.tag == "" {
-					w.group.tag = c.id.String()
-					w.group.changed()
-				}
-			})
-		}
-	}},
 	{"move to the warm pool canceled", 2, false, (*world).cancelMove},
 	{"launch suspended", 2, false, func(w *world, _ *machine) {
 		w.suspendLaunches(w.between(time.Minute, 40*time.Minute))
@@ -179,6 +165,7 @@ func (w *world) scenario() {
 	w.scheduleRare()
 	w.scheduleDelays()
 	w.scheduleHiding()
+	w.scheduleTags()
 	w.at(w.opt.Length, w.heal)
 }
 

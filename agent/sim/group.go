@@ -19,7 +19,11 @@ type group struct {
 	tag     string // the cluster id in the tag quorumd:cluster-id
 	// detached are the instances that the tag names in addition to the cluster's id.
 	detached []policy.InstanceID
-	items    []*item
+	permit   policy.Permit // what the tag has in place of an id, after quorumd bootstrap --fresh
+	// wrongTag is the value that a fault has set, if tagIsWrong is true. rightTag is the value before it.
+	wrongTag, rightTag tagValue
+	tagIsWrong         bool
+	items              []*item
 	// shown is the response of DescribeAutoScalingGroups, which lags behind the true state.
 	shown         policy.Group
 	shownVersion  int  // the version of the state that AWS shows
@@ -51,7 +55,7 @@ func newGroup(w *world, name string, desired int) *group {
 	}
 	hook("quorumd-launch", policy.TransitionLaunching, w.plan.launchHook)
 	hook("quorumd-terminate", policy.TransitionTerminating, w.plan.terminateHook)
-	g.shown = policy.Group{Name: name, ARN: groupARN + name, Desired: desired, Hooks: g.hooks}
+	g.shown = policy.Group{Name: name, ARN: groupARN + name, ClusterName: clusterName, Desired: desired, Hooks: g.hooks}
 	w.after(0, g.tick)
 	return g
 }
@@ -60,6 +64,7 @@ func newGroup(w *world, name string, desired int) *group {
 func (g *group) changed() {
 	s := policy.Group{
 		Name: g.name, ARN: groupARN + g.name, Desired: g.desired, Deleting: g.ends, ClusterTag: g.tag, Hooks: g.hooks, LaunchSuspended: g.suspended,
+		ClusterName: clusterName, NewCluster: g.permit != policy.Permit{}, Permit: g.permit,
 		Instances: make([]policy.GroupInstance, 0, len(g.items)),
 	}
 	for _, i := range g.items {
@@ -163,6 +168,9 @@ func (g *group) launch() {
 
 // nextDisk returns the disk of a new instance. It is empty, or a copy of another instance's disk.
 func (g *group) nextDisk() *disk {
+	if d := g.returnedDisk(); d != nil {
+		return d
+	}
 	d := g.w.newDisk()
 	if !g.delays.chance(g.w.faultRate(g.w.plan.cloned)) || len(g.items) == 0 {
 		return d

@@ -39,7 +39,7 @@ func (w *world) lossReason() string {
 	left := 0
 	for _, e := range c.members {
 		for _, m := range w.notTerminated() {
-			holds := m.disk.data.member == e.id && m.disk.data.cluster == c.id && !m.disk.data.restored
+			holds := m.disk.data.member == e.id && m.disk.data.cluster == c.id && !m.disk.data.restored && !m.disk.data.returned
 			if owner := m.disk.record.Instance; owner != "" && owner != m.id {
 				continue // only an operator can attach this volume to its own instance
 			}

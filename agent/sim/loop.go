@@ -56,7 +56,7 @@ func (m *machine) startAgent() {
 		return
 	}
 	self := policy.Self{
-		Instance: m.id, Machine: "machine-" + string(m.id), Boot: m.bootID(),
+		Instance: m.id, ClusterName: clusterName, Machine: "machine-" + string(m.id), Boot: m.bootID(),
 		PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 	}
 	a := &agent{Core: core.New(m.w.cfg, time.Second, self, m.disk.record, m.clock()), w: m.w, m: m, alive: true,

@@ -342,7 +342,7 @@ func (c *cluster) noteRemoval(e *member) {
 // terminated or abandoned, or if the data is from a snapshot.
 func (c *cluster) keeper(e *member) *machine {
 	for _, m := range c.w.machines {
-		if m.disk.data.member == e.id && m.disk.data.cluster == c.id && !m.disk.data.restored && !m.writtenOff && (m.on || m.state == policy.InstanceRunning) {
+		if m.disk.data.member == e.id && m.disk.data.cluster == c.id && !m.disk.data.restored && !m.disk.data.returned && !m.writtenOff && (m.on || m.state == policy.InstanceRunning) {
 			return m
 		}
 	}

@@ -9,6 +9,10 @@ import (
 
 // machine is one EC2 instance, from launch to the end of the simulation.
 type machine struct {
+	// launchedAt is when the instance was launched. agreedAt is when its agent last saved that all
+	// survivors take part in a recovery, or began a restore.
+	launchedAt, agreedAt time.Duration
+
 	w              *world
 	group          *group // the group that launched the machine
 	delays         stream // the stream for the delays and the failed calls of this machine
@@ -76,6 +80,10 @@ type disk struct {
 
 // data is etcd's data directory.
 type data struct {
+	// returned reports whether the data is on the volume of a terminated instance. Its member never
+	// starts again.
+	returned bool
+
 	member  policy.MemberID
 	cluster policy.ClusterID
 	// index is the index of the last log entry in the directory. While the process reaches the
@@ -111,7 +119,7 @@ func (w *world) launch(g *group, d *disk) *machine {
 	if w.plan.skewed {
 		m.skew = m.delays.between(-10*time.Minute, 10*time.Minute)
 	}
-	m.zone = w.emptiestZone()
+	m.zone, m.launchedAt = w.emptiestZone(), w.now
 	w.machines = append(w.machines, m)
 	w.logf(m.id, "launched")
 	boot := m.delays.between(5*time.Second, 40*time.Second)
@@ -175,18 +183,18 @@ func (m *machine) terminate() {
 	m.state = policy.InstanceShuttingDown
 	m.reportDeadline()
 	m.w.after(m.delays.between(0, 10*time.Second), m.powerOff)
-	m.w.touch(policy.SourceInstances, policy.SourceTagged)
+	m.w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
 	m.w.after(m.delays.between(10*time.Second, time.Minute), func() {
 		m.powerOff()
 		m.state, m.terminatedAt = policy.InstanceTerminated, m.w.now
 		m.watchRemoval()
 		m.w.report(InstanceIs{ID: m.id, Terminating: m.target.Terminates(), Terminated: true})
 		m.w.logf(m.id, "terminated")
-		m.w.touch(policy.SourceInstances, policy.SourceTagged)
+		m.w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
 		m.group.instanceTerminated(m)
 		m.w.after(time.Hour, func() {
 			m.state = policy.InstanceNotFound
-			m.w.touch(policy.SourceInstances, policy.SourceTagged)
+			m.w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
 		})
 	})
 }

@@ -82,6 +82,10 @@ func (a *agent) observe(s policy.Source) func() bool {
 		return a.observeVersions(began)
 	case policy.SourceTagged:
 		return a.observeTagged(began)
+	case policy.SourceStore:
+		return a.observeStore(began)
+	case policy.SourceRegion:
+		return a.observeRegion(began)
 	case policy.SourcePeers:
 		return a.observePeers(began)
 	}
@@ -179,7 +183,7 @@ func (a *agent) observeInstances(began time.Time, ids []policy.InstanceID) func(
 	for _, id := range ids {
 		i := policy.Instance{State: policy.InstanceNotFound}
 		if m := a.w.machine(id); m != nil {
-			i.State = m.state
+			i.State, i.Group = m.state, m.groupName()
 			if m.state != policy.InstanceTerminated && m.state != policy.InstanceNotFound {
 				i.Address = m.address()
 			}
@@ -356,7 +360,7 @@ func (a *agent) observePeers(began time.Time) func() bool {
 func (m *machine) publish() policy.Peer {
 	p := policy.Peer{
 		Instance: m.id, Boot: m.agent.View.Self.Boot, PeerURL: m.peerURL(), ClientURL: m.clientURL(),
-		HasData: m.unmounted || !m.disk.data.empty(),
+		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster,
 	}
 	if r := m.disk.record; r.Instance == m.id {
 		p.Proposal, p.Member, p.Cluster, p.Terminating = r.Proposal, r.Member, r.Cluster, r.Terminating != nil

@@ -131,7 +131,7 @@ func waits(leave, join policy.Reason, empty bool) bool {
 	switch join {
 	case policy.StartingEtcd, policy.VolumeReplaced, policy.ClonedDisk:
 		return true
-	case policy.ClusterMissing:
+	case policy.ClusterMissing, policy.StoreConflict:
 		return empty
 	}
 	return false

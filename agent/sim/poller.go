@@ -196,7 +196,7 @@ func (a *agent) latency(s policy.Source) time.Duration {
 // mayDiffer reports whether the next poll can have another result although nothing has changed.
 // This happens while AWS throttles some of the calls.
 func (a *agent) mayDiffer(s policy.Source) bool {
-	return a.w.throttled && (s == policy.SourceGroup || s == policy.SourceInstances)
+	return a.w.throttled && policy.SetOf(policy.SourceGroup, policy.SourceInstances, policy.SourceStore, policy.SourceRegion).Has(s)
 }
 
 // updateTimes updates the time of a source's known facts to the last poll.

@@ -20,6 +20,7 @@ const (
 	forGroup                      // the delays of one group
 	forEtcd                       // elections and replication
 	forHiding                     // the times at which facts are hidden
+	forTags                       // the times at which the group's tag is changed
 )
 
 // newStream returns a seed's stream with the number n for a purpose.

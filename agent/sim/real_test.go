@@ -240,6 +240,10 @@ func (p *parts) Tagged(context.Context, policy.ClusterID) (map[policy.InstanceID
 	return observeSource(p, policy.SourceTagged, &p.a.View.Tagged)
 }
 
+func (p *parts) Region(context.Context) (policy.Region, error) {
+	return observeSource(p, policy.SourceRegion, &p.a.View.Region)
+}
+
 func (p *parts) AddLearner(_ context.Context, id policy.InstanceID, url string) (policy.MemberID, error) {
 	return 0, p.act(policy.AddLearner{Instance: id, PeerURL: url})
 }

@@ -84,7 +84,7 @@ func (m *machine) setTag(id policy.ClusterID) {
 	m.w.after(lag, func() {
 		if m.tag.version == version {
 			m.tag.shown = id
-			m.w.touch(policy.SourceTagged)
+			m.w.touch(policy.SourceTagged, policy.SourceRegion)
 		}
 	})
 }
@@ -96,7 +96,7 @@ func (a *agent) observeTagged(began time.Time) func() bool {
 	is, cluster := map[policy.InstanceID]policy.TaggedInstance{}, policy.TaggedCluster(&a.View)
 	for _, m := range a.w.machines {
 		if m == a.m || m.state != policy.InstanceNotFound && m.tag.shown != 0 && m.tag.shown == cluster {
-			is[m.id] = policy.TaggedInstance{State: m.state, Address: m.address(), Cluster: m.tag.shown}
+			is[m.id] = m.tagged()
 		}
 	}
 	return func() bool { return storeAny(&a.View.Tagged, is, began, nil) }
@@ -118,14 +118,17 @@ func (a *agent) effectRecovery(act policy.Action) (detail string, err error) {
 		}
 		for _, g := range a.w.groups {
 			if g.tag == act.Old.String() || g.tag == "" {
-				g.tag = act.New.String()
+				g.tag, g.permit = act.New.String(), policy.Permit{}
 				// The AWS client adds its own instance to the tag if the instance is detached.
 				if g == a.ownGroup() && g.find(m.id) == nil && !slices.Contains(g.detached, m.id) {
 					g.detached = append(slices.Clone(g.detached), m.id)
 				}
 				g.changed()
+				g.noteTag()
 			}
 		}
+	case policy.RecordCluster:
+		return "", a.recordCluster(act)
 	case policy.ReadLogEnd:
 		if m.unmounted || m.disk.data.empty() {
 			return "", errNoLog
@@ -196,6 +199,7 @@ func (c *cluster) reportSuccessor(m *machine) {
 			is.Best = max(is.Best, d.index)
 		}
 	}
+	is.Best = max(is.Best, c.w.newestReturned(old, m))
 	since := max(m.lastFault, m.agentStarted, m.lastFailedCall, c.w.awsFaultAt, c.w.opt.Length)
 	for _, e := range old.members {
 		if h := old.keeper(e); !e.learner && e.instance != m.id && h != nil && !h.disk.record.Recovery.Open() {
@@ -406,7 +410,9 @@ func (w *world) loseAllBut(n int) {
 	}
 	for _, m := range all[n:] {
 		w.after(at+w.between(0, 20*time.Second), m.terminate)
+		m.keepVolume()
 	}
+	w.changeTagSoon(at + 2*time.Minute)
 }
 
 // replaceOthers cuts off one member from all others, but not from AWS. While this member is cut

@@ -1,13 +1,9 @@
 package sim
 
 import (
-	"errors"
-	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/core"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -16,147 +12,32 @@ import (
 // cluster that has replaced it.
 const OneSuccessor Invariant = "OneSuccessor"
 
-var errConflict = errors.New("409 ConditionalRequestConflict")
-
-// backupStore simulates a bucket for backups with conditional writes.
-type backupStore struct {
-	rng        *rand.Rand
-	all        []storedBackup
-	successors map[policy.ClusterID]policy.Successor // by lost cluster
-	// needed reports whether all instances were lost, so that the cluster must continue with a backup.
-	needed bool
-}
-
-// storedBackup is a backup of a cluster. It contains the log entries up to Index.
-type storedBackup struct {
-	policy.FoundBackup
-	of *cluster
-}
-
-// planBackups turns on backups in some of the worlds. It also chooses which backups new nodes
-// restore without an operator.
-func (w *world) planBackups() {
-	w.backups = backupStore{rng: rand.New(rand.NewPCG(w.opt.Seed, 0x736e6170)), successors: map[policy.ClusterID]policy.Successor{}}
-	if w.opt.Restore {
-		w.cfg.Restore = []policy.RestoreMode{policy.RestoreFinal, policy.RestoreNewest, policy.RestoreAsk}[w.opt.Seed/2%3]
-	}
-	if w.opt.Restore || w.opt.Seed%4 == 3 {
-		w.cfg.BackupEvery = 15 * time.Minute
-	}
-}
-
-// between returns a random duration between two limits.
-func (s *backupStore) between(lo, hi time.Duration) time.Duration {
-	return lo + time.Duration(s.rng.Int64N(int64(hi-lo)))
-}
-
-// backUp stores a backup of the machine's member at the interval Config.BackupEvery.
-func (a *agent) backUp(d policy.Backup, runs func() bool) {
-	store, m := &a.w.backups, a.m
-	if m.suspendedUntil > a.w.now {
-		m.whenAwake(func() { a.backUp(d, runs) })
-		return
-	}
-	if !runs() {
-		return
-	}
-	if d.Final {
-		began := m.clock()
-		a.w.after(store.between(time.Second, time.Minute), func() { a.endFinalBackup(d, began, runs) })
-		return
-	}
-	if c := m.cluster(); c != nil && m.etcd.running && m.etcd.linked >= 0 {
-		store.add(c, c.committed(a.w.now), false)
-	}
-	a.w.after(a.w.cfg.BackupEvery, func() { a.backUp(d, runs) })
-}
-
-// endFinalBackup ends the upload of a final backup. Some uploads fail, and the agent then repeats
-// them.
-func (a *agent) endFinalBackup(d policy.Backup, began time.Time, runs func() bool) {
-	if !runs() {
-		return
-	}
-	store, m := &a.w.backups, a.m
-	var err error
-	c := m.cluster()
-	switch {
-	case store.rng.IntN(3) == 0 && !a.w.calm || !a.aws():
-		err = errAWS
-	case m.etcd.running || c == nil:
-		err = errRunning
-	default:
-		store.add(c, m.disk.data.index, true)
-		a.logf("stores the final backup of cluster %s, up to %d of %d", c.id, m.disk.data.index, c.index)
-	}
-	r := a.RecordOutcome(policy.BackupKey(true), began, m.clock(), "", err)
-	a.schedulePass()
-	if err != nil {
-		a.w.after(core.BackupPause(d, r, time.Time{}, a.w.cfg.BackupEvery), func() { a.backUp(d, runs) })
-	}
-}
-
-func (s *backupStore) add(c *cluster, index uint64, final bool) policy.StoredSnapshot {
-	b := storedBackup{of: c}
-	b.Name, b.Etcd, b.Index, b.Final = fmt.Sprintf("%s/%d", c.id, len(s.all)), c.minVersion.String(), index, final
-	s.all = append(s.all, b)
-	return b.StoredSnapshot
-}
-
-// find returns the newest backup of a cluster, as [policy.FindBackup] does.
-func (s *backupStore) find(id policy.ClusterID) (string, error) {
-	if s.rng.IntN(4) == 0 {
-		return "", errRefused
-	}
-	newest := s.newest(id)
-	if newest.of == nil {
-		return "", nil
-	}
-	return newest.Text(), nil
-}
-
-func (s *backupStore) newest(id policy.ClusterID) (newest storedBackup) {
-	for _, b := range s.all {
-		if b.of.id == id && b.Index >= newest.Index {
-			newest = b
-		}
-	}
-	return newest
-}
+// NewestRestored requires that the agents restore no backup on their own while the store has one with
+// newer data.
+const NewestRestored Invariant = "NewestRestored"
 
 // Restored reports that an instance has restored a snapshot. Others are the instances that still
 // have data of the lost cluster, or of another cluster that has replaced it. Lacks is how many
-// acknowledged writes a final snapshot lacks.
+// acknowledged writes a final snapshot lacks. Newer is the name of a backup with newer data that was
+// stored before the restore began. It is empty if there is none, or if an operator chose the snapshot.
 type Restored struct {
 	Instance policy.InstanceID
 	Old, New policy.ClusterID
 	Others   []policy.InstanceID
 	Lacks    uint64
+	Newer    string
 }
 
 func (e Restored) check(c *Checker, at time.Duration) {
+	if e.Newer != "" {
+		c.fail(at, NewestRestored, "%s restores a snapshot of cluster %s although the store has the newer backup %s", e.Instance, e.Old, e.Newer)
+	}
 	if e.Lacks > 0 {
 		c.fail(at, WriteKept, "%s restores the final snapshot of cluster %s, which lacks %d acknowledged writes", e.Instance, e.Old, e.Lacks)
 	}
 	if len(e.Others) > 0 {
 		c.fail(at, OneSuccessor, "%s restores a snapshot of cluster %s as cluster %s although %v still have data", e.Instance, e.Old, e.New, e.Others)
 	}
-}
-
-// claim records which new cluster continues with the data of a lost cluster, and returns that new
-// cluster. If overwrite is false, a second claim changes nothing. Some requests fail, and some
-// responses are lost.
-func (s *backupStore) claim(c policy.ClaimData, overwrite bool) (policy.Successor, error) {
-	if s.rng.IntN(4) == 0 {
-		return policy.Successor{}, errConflict
-	}
-	if _, found := s.successors[c.Lost]; !found || overwrite {
-		s.successors[c.Lost] = c.Successor
-	}
-	if s.rng.IntN(4) == 0 {
-		return policy.Successor{}, errRefused
-	}
-	return s.successors[c.Lost], nil
 }
 
 // loseAll terminates all instances. Then operators request the restoration of a snapshot, sometimes
@@ -168,8 +49,9 @@ func (w *world) loseAll() {
 		return
 	}
 	store.needed = true
+	w.changeTagSoon(5 * time.Minute)
 	if w.lossReason() == "" && store.rng.IntN(2) == 0 {
-		w.zeroAndBack(w.group.desired)
+		w.zeroAndBack(w.group.desired, store.rng.IntN(2))
 		return
 	}
 	w.logf("", "FAULT: EC2 terminates all instances")
@@ -201,10 +83,12 @@ func (w *world) requestRestore(losses int) {
 				m.terminate() // an operator must terminate a learner whose cluster has no voter left
 				continue
 			}
-			if m.agent == nil || store.rng.IntN(2) == 0 || w.restoresAlone() {
+			if m.agent == nil || store.rng.IntN(2) == 0 || w.restoresAlone() && m.agent.Reason(policy.ConcernJoin) != policy.StoreConflict {
 				continue
 			}
-			m.agent.submit(policy.Request{Kind: policy.RestoreSnapshot, Snapshot: w.snapshot()}, requestTimeout, func(ans policy.AnswerRequest, ok bool) {
+			snapshot := w.snapshot()
+			store.chosen[snapshot.Name] = true
+			m.agent.submit(policy.Request{Kind: policy.RestoreSnapshot, Snapshot: snapshot}, requestTimeout, func(ans policy.AnswerRequest, ok bool) {
 				if ok && ans.OK && losses > 0 && w.timeLeft() {
 					losses--
 					w.after(store.between(0, 10*time.Second), m.terminate)
@@ -221,23 +105,43 @@ func (w *world) requestRestore(losses int) {
 func (w *world) restoresAlone() bool {
 	id, _ := policy.ParseID[policy.ClusterID](w.group.tag)
 	newest := w.backups.newest(id)
-	return newest.of != nil && (w.cfg.Restore == policy.RestoreNewest || w.cfg.Restore == policy.RestoreFinal && newest.Final)
+	if w.cluster(id) == nil {
+		return true // the tag is missing or a copy, so the agents or an operator must correct it first
+	}
+	next := w.backups.clusters[w.backups.clusters[id].Successor.Cluster]
+	complete := newest.Final && next.Started.IsZero()
+	return newest.of != nil && (w.cfg.Restore == policy.RestoreNewest || w.cfg.Restore == policy.RestoreFinal && complete)
 }
 
 // zeroAndBack scales the group to zero. When no instance is left, it scales the group up again. If
 // the last node has made a final backup, the new nodes must continue with it, without an operator.
-func (w *world) zeroAndBack(desired int) {
+// The parameter more is how often this happens again when the new cluster works. Sometimes, EC2
+// terminates most instances first, so that the remaining node has no quorum.
+func (w *world) zeroAndBack(desired, more int) {
 	w.logf("", "the group is scaled to zero")
+	if all := w.notTerminated(); len(all) > 1 && w.opt.plan == nil && w.backups.rng.IntN(4) == 0 {
+		w.logf("", "FAULT: EC2 terminates all instances except one")
+		for _, m := range all[1:] {
+			m.terminate()
+		}
+	}
 	w.group.resize(0)
-	var back func()
+	var back, again func()
 	back = func() {
 		if len(w.notTerminated()) > 0 {
 			w.after(time.Minute, back)
 			return
 		}
 		w.logf("", "the group is scaled to %d again", desired)
+		w.changeTagSoon(time.Minute)
 		w.group.resize(desired)
 		w.after(2*time.Minute, func() { w.requestRestore(0) })
+		w.after(20*time.Minute, again)
+	}
+	again = func() {
+		if more > 0 && w.hasLeader() && w.now < w.opt.Length+w.opt.Quiet/4 {
+			w.zeroAndBack(desired, more-1)
+		}
 	}
 	w.after(time.Minute, back)
 }
@@ -281,7 +185,7 @@ func (w *world) snapshot() policy.StoredSnapshot {
 		return all[store.rng.IntN(len(all))].StoredSnapshot
 	}
 	if c := w.cluster(id); c != nil {
-		return store.add(c, c.index, false)
+		return store.add(c, c.index, false, epoch.Add(w.now))
 	}
 	return policy.StoredSnapshot{Name: "none", Etcd: "3.5.0"}
 }
@@ -307,6 +211,12 @@ func (m *machine) restoreSnapshot(act policy.BuildSuccessor) error {
 	if b.Final {
 		is.Lacks = b.of.index - min(b.of.index, b.Index)
 	}
+	for _, o := range m.w.backups.all {
+		later := o.of == b.of && o.Index > b.Index || slices.Index(m.w.clusters, o.of) > slices.Index(m.w.clusters, b.of)
+		if later && o.at < m.agreedAt && !m.w.backups.chosen[b.Name] {
+			is.Newer = o.Name
+		}
+	}
 	for _, o := range m.w.notTerminated() {
 		if o != m && !o.disk.data.empty() && o.disk.data.cluster != next.id {
 			is.Others = append(is.Others, o.id)
@@ -316,8 +226,8 @@ func (m *machine) restoreSnapshot(act policy.BuildSuccessor) error {
 	// Usually, Recovery.Lost is the cluster of the snapshot. If an instance was terminated after it
 	// had restored the snapshot, Recovery.Lost is the cluster that this instance created.
 	m.w.check.replace(m.disk.record.Recovery.Lost, next.id)
-	for lost, s := range m.w.backups.successors { // its first successor is possibly lost, too
-		if s.Cluster == next.id {
+	for lost, s := range m.w.backups.clusters { // its first successor is possibly lost, too
+		if s.Successor.Cluster == next.id {
 			m.w.check.replace(lost, next.id)
 		}
 	}

@@ -106,6 +106,10 @@ type world struct {
 	drive func(*agent) (halt func())
 
 	backups backupStore
+	tags    tagFaults
+	// kept are the machines whose volumes can return in new instances, see keepsVolumes.
+	kept        []*machine
+	volumesKept bool
 
 	// slowCalls has the start and the end of each slow call of a leaving node.
 	slowCalls [][2]time.Duration

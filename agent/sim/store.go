@@ -1,0 +1,238 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+var errConflict = errors.New("409 ConditionalRequestConflict")
+
+// backupStore simulates a bucket for backups with conditional writes.
+type backupStore struct {
+	w   *world
+	rng *rand.Rand
+	all []storedBackup
+	// clusters has the records, announcements and successors. Their backups are in all.
+	clusters policy.History
+	// chosen has the names of the backups that an operator has chosen.
+	chosen map[string]bool
+	// needed reports whether all instances were lost, so that the cluster must continue with a backup.
+	needed bool
+}
+
+// storedBackup is a backup of a cluster. It contains the log entries up to Index.
+type storedBackup struct {
+	policy.FoundBackup
+	of *cluster
+	at time.Duration // when the backup was stored
+}
+
+// planBackups turns on backups in some of the worlds. It also chooses which backups new nodes
+// restore without an operator.
+func (w *world) planBackups() {
+	w.backups = backupStore{w: w, rng: rand.New(rand.NewPCG(w.opt.Seed, 0x736e6170)), clusters: policy.History{}, chosen: map[string]bool{}}
+	if w.opt.Restore {
+		w.cfg.Restore = []policy.RestoreMode{policy.RestoreFinal, policy.RestoreNewest, policy.RestoreAsk}[w.opt.Seed/2%3]
+	}
+	if w.opt.Restore || w.opt.Seed%4 == 3 {
+		w.cfg.BackupEvery = 15 * time.Minute
+	}
+}
+
+// between returns a random duration between two limits.
+func (s *backupStore) between(lo, hi time.Duration) time.Duration {
+	return lo + time.Duration(s.rng.Int64N(int64(hi-lo)))
+}
+
+// backUp stores a backup of the machine's member at the interval Config.BackupEvery.
+func (a *agent) backUp(d policy.Backup, runs func() bool) {
+	store, m := &a.w.backups, a.m
+	if m.suspendedUntil > a.w.now {
+		m.whenAwake(func() { a.backUp(d, runs) })
+		return
+	}
+	if !runs() {
+		return
+	}
+	if d.Once() {
+		began := m.clock()
+		a.w.after(store.between(time.Second, time.Minute), func() { a.endLastBackup(d, began, runs) })
+		return
+	}
+	if c := m.cluster(); c != nil && m.etcd.running && m.etcd.linked >= 0 {
+		a.recordOwnCluster(c)
+		store.add(c, c.committed(a.w.now), false, m.clock())
+	}
+	a.w.after(a.w.cfg.BackupEvery, func() { a.backUp(d, runs) })
+}
+
+// recordOwnCluster records the running cluster in the store, as the real agent does before a backup.
+func (a *agent) recordOwnCluster(c *cluster) {
+	store, g := &a.w.backups, a.View.Group
+	if !g.Ever() || g.Value.ClusterTag != "" && g.Value.ClusterTag != c.id.String() {
+		return
+	}
+	own := policy.Successor{Cluster: c.id, Instance: a.m.id, Group: groupARN + a.m.group.name}
+	store.record(own, a.m.clock())
+	for _, lost := range c.replaced {
+		if store.clusters[lost].Successor.Cluster == 0 {
+			store.link(lost, own)
+		}
+	}
+}
+
+// endLastBackup ends the upload of a node that is about to end. Some uploads fail, and the agent
+// then repeats them.
+func (a *agent) endLastBackup(d policy.Backup, began time.Time, runs func() bool) {
+	if !runs() {
+		return
+	}
+	store, m := &a.w.backups, a.m
+	var err error
+	c := m.cluster()
+	switch stopped := d.Final || d.Stopped; {
+	case store.rng.IntN(3) == 0 && !a.w.calm || !a.aws():
+		err = errAWS
+	case m.etcd.running == stopped || c == nil:
+		err = errRunning
+	default:
+		if d.Final {
+			a.recordOwnCluster(c)
+		}
+		index := m.snapshot().data.index
+		store.add(c, index, d.Final, began)
+		a.logf("stores a last backup of cluster %s (final: %t), up to %d of %d", c.id, d.Final, index, c.index)
+	}
+	r := a.RecordOutcome(d.Key(), began, m.clock(), "", err)
+	a.schedulePass()
+	if err != nil {
+		a.w.after(core.BackupPause(d, r, time.Time{}, a.w.cfg.BackupEvery), func() { a.backUp(d, runs) })
+	}
+}
+
+// add stores a backup. The time taken is by the clock of the machine that made it.
+func (s *backupStore) add(c *cluster, index uint64, final bool, taken time.Time) policy.StoredSnapshot {
+	b := storedBackup{of: c, at: s.w.now}
+	b.Name, b.Etcd, b.Index, b.Final, b.Taken = fmt.Sprintf("snapshots/%s/%d", c.id, len(s.all)), c.minVersion.String(), index, final, taken
+	s.all = append(s.all, b)
+	s.w.touch(policy.SourceStore)
+	return b.StoredSnapshot
+}
+
+// withdrawFinal removes the mark "final" from the backups of a cluster whose etcd starts again.
+func (s *backupStore) withdrawFinal(id policy.ClusterID) {
+	for i, b := range s.all {
+		if b.of.id == id && b.Final {
+			s.all[i].Final = false
+			s.w.touch(policy.SourceStore)
+		}
+	}
+}
+
+// find returns the newest backup of a cluster, as [policy.FindBackup] does.
+func (s *backupStore) find(id policy.ClusterID) (string, error) {
+	if s.rng.IntN(4) == 0 {
+		return "", errRefused
+	}
+	newest := s.newest(id)
+	if newest.of == nil {
+		return "", nil
+	}
+	return newest.Text(), nil
+}
+
+func (s *backupStore) newest(id policy.ClusterID) (newest storedBackup) {
+	for _, b := range s.all {
+		if b.of.id == id && (b.Index > newest.Index || b.Index == newest.Index && (b.Final || !newest.Final)) {
+			newest = b
+		}
+	}
+	return newest
+}
+
+// observeStore reads what the store knows about clusters.
+func (a *agent) observeStore(began time.Time) func() bool {
+	if !a.aws() {
+		return func() bool { return storeError(&a.View.Store, errAWS) }
+	}
+	s := &a.w.backups
+	h := maps.Clone(s.clusters)
+	for _, b := range s.all {
+		if c := h[b.of.id]; c.Backup.Name == "" {
+			c.Backup = s.newest(b.of.id).StoredSnapshot
+			c.LastBackup = c.Backup.Taken
+			h[b.of.id] = c
+		}
+	}
+	return func() bool { return storeAny(&a.View.Store, h, began, nil) }
+}
+
+// change changes what the store knows about a cluster.
+func (s *backupStore) change(id policy.ClusterID, f func(*policy.StoredCluster)) {
+	c := s.clusters[id]
+	if f(&c); c != s.clusters[id] {
+		s.clusters[id] = c
+		s.w.touch(policy.SourceStore)
+	}
+}
+
+// record stores that a cluster has started, or is about to.
+func (s *backupStore) record(own policy.Successor, now time.Time) {
+	s.change(own.Cluster, func(c *policy.StoredCluster) {
+		if c.Name, c.Group = clusterName, own.Group; c.Started.IsZero() {
+			c.Started = now
+		}
+	})
+}
+
+// link makes a cluster the successor of a lost one, or of its last successor without a backup.
+func (s *backupStore) link(lost policy.ClusterID, own policy.Successor) {
+	for range len(s.clusters) + 1 {
+		next := s.clusters[lost].Successor.Cluster
+		if next == 0 {
+			s.setSuccessor(lost, own)
+		}
+		if lost = next; lost == 0 || lost == own.Cluster || s.newest(lost).of != nil {
+			return
+		}
+	}
+}
+
+func (s *backupStore) setSuccessor(lost policy.ClusterID, next policy.Successor) {
+	s.w.report(SuccessorSet{Lost: lost, By: next.Instance})
+	s.change(lost, func(c *policy.StoredCluster) { c.Successor = next })
+}
+
+// recordCluster applies a [policy.RecordCluster]. Some requests fail.
+func (a *agent) recordCluster(act policy.RecordCluster) error {
+	s := &a.w.backups
+	if !a.aws() || s.rng.IntN(4) == 0 {
+		return errRefused
+	}
+	s.record(act.Successor, a.m.clock())
+	s.link(act.Lost, act.Successor)
+	return nil
+}
+
+// claim records which new cluster continues with the data of a lost cluster, and returns that new
+// cluster. If overwrite is false, a second claim changes nothing. Some requests fail, and some
+// responses are lost.
+func (s *backupStore) claim(c policy.ClaimData, overwrite bool) (policy.Successor, error) {
+	if s.rng.IntN(4) == 0 {
+		return policy.Successor{}, errConflict
+	}
+	s.change(c.Successor.Cluster, func(c *policy.StoredCluster) { c.Announced = true })
+	if s.clusters[c.Lost].Successor.Cluster == 0 || overwrite {
+		s.setSuccessor(c.Lost, c.Successor)
+	}
+	if s.rng.IntN(4) == 0 {
+		return policy.Successor{}, errRefused
+	}
+	return s.clusters[c.Lost].Successor, nil
+}
