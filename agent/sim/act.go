@@ -247,16 +247,21 @@ func (m *machine) effectLocal(act policy.Action, applied func()) error {
 		m.w.backups.withdrawFinal(m.disk.data.cluster)
 		m.disk.allowed, m.disk.initial = true, act.Initial
 		if m.etcd.unit.Stopped() || m.etcd.unit.Down() {
+			m.wrong.starting = m.ignoresSettings()
 			m.startUnit(act.New, act.Token)
 		}
 	case policy.RestartEtcd:
 		applied()
 		m.disk.allowed = true
 		m.restartUnit()
+		m.wrong.starting = m.ignoresSettings()
 	case policy.StopEtcd:
 		applied()
 		if !act.Pause && m.disk.record.Recovery.Open() {
 			m.reportGivingUp()
+		}
+		if m.wrong.runs {
+			m.wrong.stops++
 		}
 		m.disk.allowed = false
 		m.stopUnit()

@@ -72,7 +72,7 @@ func (c *Checker) stopped(at time.Duration, e Applied, a policy.StopEtcd) {
 	switch {
 	case a.Pause:
 		c.restarted(at, e, "")
-	case !ok || m.Learner:
+	case !ok || m.Learner || e.WrongEtcd:
 	case e.GivesUp:
 		// The event GivesUp checks the clusters in which other voters still have their data.
 		if s := c.clusters[e.DataCluster]; len(s.voters()) == 1 && !e.Wiped && !s.hadNoLeader(c.fresh(at, e)) {

@@ -16,18 +16,26 @@ func (w *world) newVolume() string {
 	return fmt.Sprintf("vol-%02d", w.volumes)
 }
 
-// dataDir returns what the agent sees of etcd's data directory.
+// mountPoint is where each machine mounts etcd's data.
+const mountPoint = "/var/lib/etcd"
+
+// dataDir returns what the agent sees of etcd's data directory. An agent that has not saved the mount
+// point cannot notice a missing bind mount, so the simulator then assumes a mount unit.
 func (m *machine) dataDir() policy.Data {
+	if r := m.disk.record; m.unmounted && m.bindMissing && r.Instance == m.id && r.Volume.Mounts == mountPoint {
+		return policy.Data{Empty: true, Unmounted: mountPoint, Volume: policy.Volume{ID: m.disk.volume}}
+	}
 	if m.unmounted {
 		return policy.Data{Empty: true, Mount: "var-lib-etcd.mount", Volume: policy.Volume{ID: "root of " + string(m.id), Shared: true}}
 	}
 	d := m.disk.data
-	return policy.Data{Empty: d.empty(), Member: d.member, Cluster: d.cluster, Volume: policy.Volume{ID: m.disk.volume}}
+	return policy.Data{Empty: d.empty(), Member: d.member, Cluster: d.cluster, Volume: policy.Volume{ID: m.disk.volume, Mounts: mountPoint}}
 }
 
 // guarded reports whether the guard in etcd's unit prevents etcd from starting at boot.
 func (m *machine) guarded() bool {
-	return !m.disk.allowed || m.disk.record.Instance != "" && m.disk.record.Instance != m.id || m.unmounted || m.disk.record.Replaced(m.dataDir())
+	return !m.disk.allowed || m.disk.record.Instance != "" && m.disk.record.Instance != m.id || m.unmounted ||
+		m.disk.record.Replaced(m.dataDir()) || m.disk.record.WrongStart != nil
 }
 
 // snapshot returns a copy of the machine's volume.
@@ -76,10 +84,17 @@ func (w *world) mountLate(m *machine) {
 	w.after(w.between(20*time.Second, 30*time.Minute), m.mount)
 }
 
+// bindLate is like mountLate, but a script makes a bind mount from the same disk. So there is no mount
+// unit, and the empty directory is on the member's volume.
+func (w *world) bindLate(m *machine) {
+	m.bindMissing = m.bindMissing || !m.unmounted
+	w.mountLate(m)
+}
+
 func (m *machine) mount() {
 	if m.unmounted {
 		m.w.logf(m.id, "its volume is mounted")
-		m.unmounted, m.lastFault = false, m.w.now
+		m.unmounted, m.bindMissing, m.lastFault = false, false, m.w.now
 		m.touchLocal()
 	}
 }

@@ -15,6 +15,9 @@
 // agents' decisions depend, such as voters, learners, elections, log indices, the lock (lock.go)
 // and versions (versions.go).
 //
+// A unit can keep the agent's settings from etcd, which then serves a cluster of its own until the
+// agent stops it (wrong_etcd.go).
+//
 // Reboots (reboot.go) depend on updates, logged-in users, scripts, units and logind. Sometimes
 // logind refuses or ignores a reboot. On some seeds, a FleetLock client reboots the machines. This
 // client also makes mistakes. For example, it requests the lock for the next update before it has

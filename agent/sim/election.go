@@ -187,6 +187,7 @@ func (w *world) hidePeerStatus(m *machine) {
 
 // endFaults ends the remaining faults from the list electionFaults.
 func (w *world) endFaults() {
+	w.repairUnits()
 	for _, c := range w.clusters {
 		c.unwedge()
 	}

@@ -40,6 +40,8 @@ type Applied struct {
 	Secret bool
 	// Restarts reports whether systemd was already restarting etcd.
 	Restarts bool
+	// WrongEtcd reports whether the instance's etcd serves a cluster of its own, not the member in Data.
+	WrongEtcd bool
 	// Launching reports whether the instance waits for its launch hook.
 	Launching bool
 	// Answers is the kind of the request that a change of the lock answers. It is empty if no client

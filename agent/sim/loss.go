@@ -327,7 +327,8 @@ func (m *machine) agentSound(since time.Duration) bool {
 // sound reports whether etcd on this machine has been able to serve without a fault since a given
 // time.
 func (m *machine) sound(since time.Duration) bool {
-	return m.on && m.suspendedUntil <= m.w.now && !m.unmounted && m.lastFault <= since && m.bootedAt <= since && m.side == 0 && len(m.cut) == 0 && !m.etcd.paused && !m.etcd.broken
+	return m.on && m.suspendedUntil <= m.w.now && !m.unmounted && m.lastFault <= since && m.bootedAt <= since && m.side == 0 && len(m.cut) == 0 &&
+		!m.etcd.paused && !m.etcd.broken && m.wrong == (wrongEtcd{})
 }
 
 // noteRemoval records when a faulty voter is removed. Until its removal, other nodes possibly could

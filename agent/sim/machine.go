@@ -35,7 +35,10 @@ type machine struct {
 	zone           int // the availability zone
 	// unmounted is true until the volume with etcd's data is mounted.
 	unmounted bool
-	etcd      etcd
+	// bindMissing reports whether the missing mount is a bind mount that a script makes.
+	bindMissing bool
+	wrong       wrongEtcd
+	etcd        etcd
 	// version is the etcd version that the machine's unit starts.
 	version          policy.Version
 	agent            *agent        // nil while no agent runs

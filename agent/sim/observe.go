@@ -271,6 +271,9 @@ func (a *agent) probeURL(url string) (policy.Health, error) {
 		if o.clientURL() != url || !o.on { // a terminated instance could have had the same address
 			continue
 		}
+		if o.wrong.runs && a.m.reaches(o) {
+			return o.wrongHealth(), nil
+		}
 		if !a.m.reaches(o) || !o.etcd.running || o.etcd.paused {
 			break
 		}
@@ -307,12 +310,14 @@ func (a *agent) observeHealth(began time.Time) func() bool {
 	}
 	local, localErr := a.probeURL(a.m.clientURL())
 	return func() bool {
+		was := a.View.LocalHealth
+		appeared := localErr == nil && (!was.Known() || was.Value.Member != local.Member)
 		if localErr != nil {
 			storeError(&a.View.LocalHealth, localErr)
 		} else {
 			a.View.LocalHealth = policy.Observed(local, began)
 		}
-		return storeAll(a.View.Health, all, sameHealth, began)
+		return storeAll(a.View.Health, all, sameHealth, began) || appeared
 	}
 }
 

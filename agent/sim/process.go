@@ -107,6 +107,7 @@ func (m *machine) endProcess(u policy.Unit) {
 	}
 	m.etcd.running, m.etcd.paused, m.etcd.linked, m.etcd.synced = false, false, -1, false
 	m.etcd.restarts = false
+	m.wrong.starting, m.wrong.runs = false, false
 	m.etcd.unit = u
 	m.touchLocal()
 	if was {
@@ -135,6 +136,10 @@ func (m *machine) runEtcd() {
 	}
 	if m.etcd.broken {
 		m.exit("broken")
+		return
+	}
+	if m.wrong.starting {
+		m.runWrongEtcd()
 		return
 	}
 	if m.unmounted {

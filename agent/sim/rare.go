@@ -35,6 +35,8 @@ var rareFaults = []fault{
 	{"volumes exchanged", 1, true, (*world).exchangeVolumes},
 	{"etcd authentication enabled before the agents have the password", 2, false, (*world).enableAuth},
 	{"agents of two versions", 3, false, (*world).mixAgents},
+	{"bind mount made late", 3, false, (*world).bindLate},
+	{"instance replaced, and the new etcd ignores its settings", 3, false, (*world).replaceWithWrongUnit},
 }
 
 // scheduleRare adds rareFaults on a quarter of the seeds. On half of these seeds, new instances

@@ -23,6 +23,8 @@ var caughtIn = map[string]scene{
 	"defragmentation without the lock":                       keysAreDeleted,
 	"detached instances ignored":                             onlyVoterIsDetached,
 	"etcd left stopped":                                      electionsFail,
+	"etcd not checked after a restart":                       voterIgnoresSettings,
+	"etcd not checked after its first start":                 learnerIgnoresSettings,
 	"etcd restarted without a plan":                          electionsFail,
 	"etcd started in the middle of its restart":              majorityHangs,
 	"etcd stopped because its unit is unknown":               unitIsHidden,
@@ -36,6 +38,7 @@ var caughtIn = map[string]scene{
 	"hook of a voter completed":                              nodeLeavesNextToHungVoter,
 	"last reboot ignored":                                    updateFails,
 	"last voter leaves as soon as the desired capacity is 0": groupIsScaledToZero,
+	"late bind mount treated as lost data":                   bindMountIsLate,
 	"late volume treated as lost":                            volumeIsMountedLate,
 	"launch hook completed at once":                          nothingHappens,
 	"learner promoted before it has caught up":               nodeIsReplaced,
@@ -71,8 +74,9 @@ var caughtIn = map[string]scene{
 	"unresponsive agents treated as terminated":              nodeIsCutOff,
 	"versions ignored":                                       newNodeHasOldEtcd,
 	"volumes ignored":                                        volumeIsRestored,
-	"voter stopped":                                          nodeLeavesNextToHungVoter,
 	"voter stopped because it cannot be removed":             nodeLeavesNextToHungVoter,
+	"voter stopped":                                          nodeLeavesNextToHungVoter,
+	"wrong start forgotten":                                  voterIgnoresSettings,
 }
 
 // In a scene, the seed chooses only the delays, so few seeds are enough. A broken policy without a

@@ -121,6 +121,7 @@ type world struct {
 
 	awsDown, throttled bool
 	awsFaultAt         time.Duration // when the last fault of AWS began or ended
+	wrongUnits         wrongUnits
 }
 
 // line is a line of the transcript. It is formatted only when it is printed.

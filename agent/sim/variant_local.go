@@ -1,0 +1,30 @@
+package sim
+
+import "github.com/quorumd/quorumd/agent/policy"
+
+// localVariants lists the broken policies that misjudge the mounts or the etcd of their own node.
+func localVariants() []Variant {
+	return []Variant{
+		{Name: "late bind mount treated as lost data", Invariant: RemovalJustified, View: alwaysMounted},
+		{Name: "etcd not checked after its first start", Invariant: WrongEtcdStopped, View: hideOwnPort},
+		{Name: "etcd not checked after a restart", Invariant: WrongEtcdStopped, View: hideOwnPort},
+		{Name: "wrong start forgotten", Invariant: WrongEtcdNotRepeated, View: forgetWrongStart},
+	}
+}
+
+// alwaysMounted ignores the mounts in the record.
+func alwaysMounted(_ policy.Config, v *policy.View) { v.Data.Value.Unmounted = "" }
+
+// hideOwnPort hides that another cluster responds on the node's client port.
+func hideOwnPort(_ policy.Config, v *policy.View) {
+	if v.LocalHealth.Value.Cluster != v.Record.Cluster {
+		v.LocalHealth = policy.Fact[policy.Health]{}
+	}
+}
+
+// forgetWrongStart ignores a wrong start as soon as its etcd is stopped.
+func forgetWrongStart(_ policy.Config, v *policy.View) {
+	if w := v.Record.WrongStart; w != nil && w.Stopped {
+		v.Record.WrongStart = nil
+	}
+}

@@ -1,0 +1,35 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+var (
+	bindMountIsLate = scene{3, nil, func(_ *world, all []*machine) {
+		all[1].reboot(time.Minute)
+		all[1].unmounted, all[1].bindMissing = true, true
+	}}
+	learnerIgnoresSettings = scene{3, nil, func(w *world, _ []*machine) {
+		w.breakUnits(10 * time.Minute)
+		w.group.resize(4)
+	}}
+	voterIgnoresSettings = scene{3, nil, func(w *world, all []*machine) {
+		w.breakUnits(10 * time.Minute)
+		w.wrongUnits.restarts = true
+		all[1].stopUnit()
+	}}
+	firstMembersIgnoreSettings = scene{3, func(w *world) { w.breakUnits(5 * time.Minute) }, func(*world, []*machine) {}}
+)
+
+// TestWrongEtcd checks that the agents stop each wrong etcd, and that the cluster becomes complete
+// after an operator has repaired the units.
+func TestWrongEtcd(t *testing.T) {
+	for name, s := range map[string]scene{"first members": firstMembersIgnoreSettings, "learner": learnerIgnoresSettings, "voter": voterIgnoresSettings} {
+		t.Run(name, func(t *testing.T) {
+			w := s.run(Options{Seed: 1})
+			w.settles(time.Hour)
+			report(t, w.result())
+		})
+	}
+}
