@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
@@ -36,10 +35,8 @@ func TestLateBindMount(t *testing.T) {
 	f.step("the mount is missing after a boot", time.Minute, func(ctx context.Context) {
 		f.reboot(ctx, h)
 		awaitMount(ctx)
-		head := f.exec(ctx, h, "sh", "-c", "/opt/bin/quorumd status | head -n 2")
-		if !strings.Contains(head, "/var/lib/etcd, which is not mounted") || !strings.Contains(head, "quorumd explain AwaitMount") {
-			t.Errorf("quorumd status begins with %q, want the missing mount and the way forward", head)
-		}
+		f.awaitHeadline(ctx, h, "/var/lib/etcd, which is not mounted")
+		f.awaitHeadline(ctx, h, "quorumd explain AwaitMount")
 		f.exec(ctx, h, "sh", "-ec", bindData)
 	})
 	f.step("a copy of the data is below the mount point, and an operator confirms it", time.Minute, func(ctx context.Context) {
@@ -48,5 +45,15 @@ func TestLateBindMount(t *testing.T) {
 		f.exec(ctx, h, "systemctl", "start", "--no-block", etcdUnit, agentUnit)
 		awaitMount(ctx)
 		f.exec(ctx, h, "sh", "-ec", `systemctl stop quorumd; sed -i '/"volume/d' /var/lib/quorumd/record.json; systemctl start quorumd`)
+	})
+	f.step("the record has no mounts, and the agent learns them while etcd runs", time.Minute, func(ctx context.Context) {
+		f.exec(ctx, h, "systemctl", "stop", agentUnit, etcdUnit)
+		f.exec(ctx, h, "sh", "-ec", "rm -r /data/etcd/member; mv /var/lib/etcd/member /data/etcd/; "+bindData)
+		f.exec(ctx, h, "systemctl", "start", etcdUnit, agentUnit)
+		// /var/lib is a mount point in the agent's sandbox, and must not be in the record.
+		f.until(ctx, "the mount to be saved", func(ctx context.Context) error {
+			_, err := h.Exec(ctx, "grep", "-F", `"volume_mounts": "/var/lib/etcd",`, "/var/lib/quorumd/record.json")
+			return err
+		})
 	})
 }
