@@ -42,10 +42,14 @@ var spared = map[point]string{
 	{"write-record", "volume replaced"}:               "the machines in this test have no volumes, so only the simulator tests this action",
 	{"write-record", "backup compared"}:               "a restarted agent looks for the backup again",
 	{"write-record", "quorum returned"}:               "the simulator ends agents at this action",
+	{"write-record", "wrong etcd"}:                    "TestWrongStartSteps of agent/policy restarts the agent between the steps",
+	{"write-record", "wrong etcd stopped"}:            "TestWrongStartSteps of agent/policy restarts the agent between the steps",
+	{"write-record", "etcd corrected"}:                "the agent repeats this action until it succeeds",
 	// The following removals are rare or slow. They need no kills, because the tests kill agents at
 	// other removals, which use the same call to etcd.
 	{"remove-member", "volume replaced"}:                   "the machines in this test have no volumes, so only the simulator tests this action",
 	{"remove-member", "launch abandoned"}:                  "an agent does this only after lifecycle.launch_timeout",
+	{"remove-member", "wrong etcd"}:                        "this removal needs a unit that keeps the agent's settings from etcd",
 	{"remove-member", "no raft progress"}:                  "an agent does this only after ten minutes without progress",
 	{"remove-member", "learner of a terminating instance"}: "the agent of the leaving instance usually removes this member first",
 	{"remove-member", "leaving without its agent"}:         "the agent of the leaving instance usually removes this member first",
