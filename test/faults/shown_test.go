@@ -293,7 +293,7 @@ func (s *watcher) state(ctx context.Context, serves map[uint64]bool) truth {
 			sick = append(sick, id)
 		}
 	}
-	groups := s.fleet.Cloud.Groups()
+	groups := s.fleet.Groups()
 	newGroup := false
 	for _, g := range groups {
 		desired += g.Desired

@@ -84,6 +84,8 @@ func (o *Observer) judge() func(fakeaws.Event) {
 	return func(e fakeaws.Event) {
 		var ok func(Members) bool
 		switch {
+		case o.Excluded(e.Group):
+			return
 		case isTimeout(e):
 			timedOut[e.Instance] = true
 			return

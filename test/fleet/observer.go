@@ -17,12 +17,14 @@ import (
 )
 
 // Observer checks all groups of the Cloud, and the etcd on their instances. All groups share one
-// etcd cluster. An Observer is safe for concurrent use.
+// etcd cluster, except those passed to Exclude. An Observer is safe for concurrent use.
 type Observer struct {
 	Machines
 	Cloud *fakeaws.Cloud
 	// ClusterName is part of the lock's keys.
 	ClusterName string
+
+	excluded sync.Map // the keys are the groups for which Exclude was called
 
 	mu         sync.Mutex
 	clusterID  uint64 // id of the first cluster seen; any other id is an error
@@ -44,7 +46,7 @@ func (o *Observer) Instances() []fakeaws.Instance {
 
 // allGroups returns the instances of all groups, and the sum of the desired capacities.
 func (o *Observer) allGroups() (all []fakeaws.Instance, desired int) {
-	for _, g := range o.Cloud.Groups() {
+	for _, g := range o.Groups() {
 		all = append(all, g.Instances...)
 		desired += g.Desired
 	}
@@ -54,7 +56,7 @@ func (o *Observer) allGroups() (all []fakeaws.Instance, desired int) {
 // Endpoints returns the client URLs of etcd on all running machines.
 func (o *Observer) Endpoints() (urls []string) {
 	for _, inst := range o.Cloud.Instances() {
-		if inst.State == fakeaws.Running {
+		if inst.State == fakeaws.Running && !o.Excluded(inst.Group) {
 			urls = append(urls, o.ClientURL(inst))
 		}
 	}

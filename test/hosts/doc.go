@@ -35,7 +35,7 @@
 //
 // When the emulated group launches an instance, a host with empty disks starts. When the group
 // terminates the instance, the host is shut down, and its disks are deleted. PowerOff, Host.Cycle
-// and Lose simulate failures of a machine.
+// and Lose simulate failures of a machine. PassVolume gives the data of a lost machine to a new one.
 //
 // # Cleanup
 //

@@ -68,7 +68,7 @@ func (f *Fleet) machine(id string) *fakesystemd.Host {
 
 // ClientURL returns the client URL of an instance's etcd.
 func (f *Fleet) ClientURL(inst fakeaws.Instance) string {
-	return hostURL(f.cfg.Security.clientScheme(), inst.PrivateIP, f.ports.client)
+	return hostURL(f.cfg.Security.clientScheme(), inst.PrivateIP, f.portsOf(inst.Group).client)
 }
 
 // Status returns the status that an instance's agent publishes.

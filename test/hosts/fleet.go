@@ -38,6 +38,8 @@ type Fleet struct {
 	ports   portSet
 	awsURL  string
 
+	isolated sync.Map // the portSet of each isolated group, by name
+
 	ca      *authorities
 	front   *http.Server // proxy in front of AWS, if Config.Answered is set
 	serving sync.WaitGroup
@@ -48,6 +50,7 @@ type Fleet struct {
 	made        int                // number of hosts created so far
 	abrupt      bool               // whether machines stop without a shutdown, because Close was called
 	etcd        string             // path of etcd on new hosts
+	volumes     []string           // data directories for the next hosts, see PassVolume
 	handlers    map[int]func(Line) // the functions that Follow has registered
 	lastHandler int                // last key in handlers
 }
@@ -151,14 +154,18 @@ func (f *Fleet) Launch(desired int) error { return f.AddGroup(Group, desired) }
 
 // AddGroup creates another group with the same launch template.
 func (f *Fleet) AddGroup(name string, desired int, tags ...fakeaws.Tag) error {
-	return f.Cloud.AddGroup(fakeaws.GroupConfig{
+	return f.Cloud.AddGroup(f.groupConfig(name, desired, tags))
+}
+
+func (f *Fleet) groupConfig(name string, desired int, tags []fakeaws.Tag) fakeaws.GroupConfig {
+	return fakeaws.GroupConfig{
 		Name: name, Max: f.cfg.Max, Desired: desired, ReplaceWhen: f.cfg.ReplaceWhen, Overrides: f.cfg.Overrides,
 		LaunchTemplate: Group, Tags: tags,
 		Hooks: []fakeaws.Hook{
 			{Name: LaunchHook, Transition: fakeaws.Launching, HeartbeatTimeout: f.cfg.Hook},
 			{Name: TerminateHook, Transition: fakeaws.Terminating, HeartbeatTimeout: f.cfg.Hook},
 		},
-	})
+	}
 }
 
 // UseEtcd sets the path of etcd for all hosts that launch later, like a new version of the launch
@@ -244,13 +251,13 @@ func (f *Fleet) Host(id string) *Host {
 	return f.hosts[id]
 }
 
-// Hosts returns the hosts that are on, sorted by address.
+// Hosts returns the hosts that are on, sorted by address. It omits those of a [SeparateGroup].
 func (f *Fleet) Hosts() []*Host {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var on []*Host
 	for _, h := range f.hosts {
-		if h.Machine() != nil {
+		if h.Machine() != nil && !f.Excluded(h.group) {
 			on = append(on, h)
 		}
 	}
@@ -263,6 +270,10 @@ func (f *Fleet) newHost(inst fakeaws.Instance) *Host {
 	defer f.mu.Unlock()
 	f.made++
 	h := &Host{ID: inst.ID, Name: fmt.Sprintf("h%d", f.made), Addr: inst.PrivateIP, metadata: inst.MetadataURL, fleet: f, etcd: f.etcd}
+	h.group, h.ports = inst.Group, f.portsOf(inst.Group)
+	if len(f.volumes) > 0 {
+		h.volume, f.volumes = f.volumes[0], f.volumes[1:]
+	}
 	h.Dir = filepath.Join(f.cfg.Dir, h.Name)
 	h.Logs.Agent = filepath.Join(f.cfg.Logs, inst.ID+".quorumd.log")
 	h.Logs.Etcd = filepath.Join(f.cfg.Logs, inst.ID+".etcd.log")

@@ -39,6 +39,9 @@ type Host struct {
 	fleet    *Fleet
 	metadata string // URL of instance metadata
 	etcd     string // path of the host's etcd
+	group    string // the group that has launched the instance
+	ports    portSet
+	volume   string // where the inherited data directory was before the launch, or ""
 
 	// power is locked while the machine boots or is switched off. A power-off waits for the
 	// functions that Fleet.Follow has registered, and these functions can call Machine. So Machine
@@ -56,16 +59,16 @@ type Host struct {
 
 // ClientURL returns the client URL of the host's etcd.
 func (h *Host) ClientURL() string {
-	return hostURL(h.fleet.cfg.Security.clientScheme(), h.Addr, h.fleet.ports.client)
+	return hostURL(h.fleet.cfg.Security.clientScheme(), h.Addr, h.ports.client)
 }
 
 // StatusURL returns the URL at which the host's agent publishes its status.
 func (h *Host) StatusURL() string {
-	return hostURL(h.fleet.cfg.Security.peerScheme(), h.Addr, h.fleet.ports.agentPeer) + "/v1/status"
+	return hostURL(h.fleet.cfg.Security.peerScheme(), h.Addr, h.ports.agentPeer) + "/v1/status"
 }
 
 // FleetLockURL returns the base URL for the host's FleetLock clients.
-func (h *Host) FleetLockURL() string { return httpURL(h.Addr, h.fleet.ports.fleetLock) + "/" }
+func (h *Host) FleetLockURL() string { return httpURL(h.Addr, h.ports.fleetLock) + "/" }
 
 // RebootRequiredFile returns the path of the host's /run/reboot-required. The host requires a
 // reboot while this file exists. A boot deletes the file.
@@ -74,7 +77,7 @@ func (h *Host) RebootRequiredFile() string {
 }
 
 // MetricsURL returns the URL of the agent's metrics.
-func (h *Host) MetricsURL() string { return httpURL(h.Addr, h.fleet.ports.agentMetrics) + "/metrics" }
+func (h *Host) MetricsURL() string { return httpURL(h.Addr, h.ports.agentMetrics) + "/metrics" }
 
 // ControlSocket returns the path of the socket on which the agent accepts an operator's requests.
 func (h *Host) ControlSocket() string { return filepath.Join(h.Dir, "control") }
@@ -124,6 +127,9 @@ func (h *Host) Get(ctx context.Context, url string) ([]byte, error) {
 
 // provision creates the files that user-data would create on a new machine.
 func (h *Host) provision() error {
+	if err := h.mountVolume(); err != nil {
+		return err
+	}
 	for _, dir := range []string{h.Dir, h.StateDir(), h.DataDir()} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
@@ -144,7 +150,7 @@ func (h *Host) provision() error {
 // config returns the agent's configuration. All hosts share one file system and one network, so the
 // configuration sets paths and addresses for which a real machine uses the defaults.
 func (h *Host) config(security string) string {
-	p := h.fleet.ports
+	p := h.ports
 	dirs := h.systemdDirs()
 	var b strings.Builder
 	fmt.Fprintf(&b, "log: {level: debug, format: json}\n")
@@ -153,7 +159,7 @@ func (h *Host) config(security string) string {
 		h.DataDir(), p.client, p.peer, p.metrics)
 	b.WriteString(security)
 	if life := h.fleet.cfg.Security.Issued; life != 0 {
-		fmt.Fprintf(&b, "certificates:\n  ca: %s\n  dir: %s\n  lifetime: %s\n", caParameter, h.CertDir(), life)
+		fmt.Fprintf(&b, "certificates:\n  ca: %s\n  dir: %s\n  lifetime: %s\n", CAParameter, h.CertDir(), life)
 	}
 	fmt.Fprintf(&b, "listen:\n  agents: %q\n  metrics: %q\n  fleetlock: %q\n  control: %s\n",
 		netip.AddrPortFrom(h.Addr, uint16(p.agentPeer)), netip.AddrPortFrom(h.Addr, uint16(p.agentMetrics)),

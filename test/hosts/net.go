@@ -10,7 +10,7 @@ import (
 	"github.com/quorumd/quorumd/test/ports"
 )
 
-// portSet contains the ports of a host. All hosts of a fleet use the same ports, because an agent
+// portSet contains the ports of a host. All hosts of a cluster use the same ports, because an agent
 // connects to the other instances on the ports of its own configuration.
 //
 // If a host has proxies in front of etcd, the proxies listen on etcd's usual ports, and etcd
@@ -44,14 +44,22 @@ func pickNet() (*ports.Net, portSet, error) {
 	if n.Listenable(p.all()...) {
 		return n, p, nil
 	}
+	if p, err = freePorts(n); err != nil {
+		return nil, p, errors.Join(err, n.Return())
+	}
+	return n, p, nil
+}
+
+// freePorts returns ports that are free at every address of a subnet.
+func freePorts(n *ports.Net) (p portSet, err error) {
 	found, err := n.Ports(len(p.each()))
 	if err != nil {
-		return nil, p, errors.Join(err, n.Return())
+		return p, err
 	}
 	for i, port := range p.each() {
 		*port = found[i]
 	}
-	return n, p, nil
+	return p, nil
 }
 
 func httpURL(a netip.Addr, port int) string { return hostURL("http", a, port) }

@@ -68,8 +68,8 @@ func (a *authorities) list() []*testca.CA {
 	return slices.Clone(a.all)
 }
 
-// caParameter is the SSM parameter in which the agents save their CA if Security.Issued is set.
-const caParameter = "/quorumd/etcd/ca"
+// CAParameter is the SSM parameter in which the agents save their CA if Security.Issued is set.
+const CAParameter = "/quorumd/etcd/ca"
 
 // authorities returns the CAs that the test's own clients trust. The first CA issues the
 // certificates of these clients.
@@ -77,7 +77,7 @@ func (f *Fleet) authorities() ([]*testca.CA, error) {
 	if f.cfg.Security.Issued == 0 {
 		return f.ca.list(), nil
 	}
-	ca, err := testca.Parse([]byte(f.Cloud.Parameter(caParameter)))
+	ca, err := testca.Parse([]byte(f.Cloud.Parameter(CAParameter)))
 	if err != nil {
 		return nil, fmt.Errorf("read the CA of the agents: %w", err)
 	}
