@@ -23,6 +23,13 @@
 // environment variable ROTATION to its number. The random faults are the same in each run of a
 // round. For other random faults, set the environment variable SEED to any text.
 //
+// # Where the newest data is at stake
+//
+// The fleets of witnessSuites, badStoreSuites, lastDataSuites and copySuites check that no empty or
+// older cluster serves while newer data exists. They delete, reset and copy the cluster tag, damage
+// the backup store, and leave the newest writes on a single disk. Most of them have one node, and
+// run the commands that `quorumd status` suggests, as an operator does.
+//
 // # Where agents are killed
 //
 // The scenarios in kill_test.go kill agents with SIGKILL at every action of bootstrap, join and

@@ -43,8 +43,10 @@ type suite struct {
 	name string
 	cfg  func(*hosts.Config) // changes the configuration of the fleet; nil for no changes
 	// fresh reports whether each scenario gets a new fleet without instances. Otherwise, all
-	// scenarios use the same cluster of three nodes, one after the other.
+	// scenarios use the same cluster, one after the other.
 	fresh bool
+	// size is the number of nodes in that cluster; default 3.
+	size int
 	// waits reports whether the scenarios spend most of their time waiting. The application then
 	// writes less often, so that many such fleets can run at the same time.
 	waits bool
@@ -152,7 +154,7 @@ func (s suite) play(t *testing.T, bin hosts.Binaries, results *table) {
 			if w == nil || s.fresh {
 				begun := newWorld(t, bin, s.cfg, pause(s.waits))
 				if !s.fresh {
-					begun.form(t, 3)
+					begun.form(t, cmp.Or(s.size, 3))
 				}
 				w = begun // w stays nil if form fails, because form then closes the fleet
 			}

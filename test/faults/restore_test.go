@@ -42,13 +42,14 @@ func restoreSnapshot(w *world) error {
 		must(os.RemoveAll(h.DataDir()))
 		must(w.PowerOn(h.ID))
 	}
+	old := w.clusterID()
 	_, err := w.restore(nodes[0], file)
 	must(err)
 	w.AllowNewCluster()
 	w.startWriter()
 	_, err = w.restore(nodes[2], "--join")
 	must(err)
-	return w.await("the content of the snapshot", func() error {
+	must(w.await("the content of the snapshot", func() error {
 		client, err := w.Client(w.Endpoints()...)
 		if err != nil {
 			return err
@@ -60,7 +61,8 @@ func restoreSnapshot(w *world) error {
 			err = fmt.Errorf("etcd has %d keys from the snapshot and the revision %d, want 1 key and a revision above 1e9", got.Count, got.Header.Revision)
 		}
 		return err
-	})
+	}))
+	return w.awaitSuccessor(old)
 }
 
 // restoreOnNewNode loses all three machines. Then it restores a snapshot on one of the new nodes,
@@ -69,11 +71,11 @@ func restoreOnNewNode(w *world) error {
 	file := filepath.Join(w.Dir(), "new-node.db")
 	must(w.saveSnapshot(file))
 	w.writer.Stop()
-	nodes := w.loseAll()
+	old, nodes := w.clusterID(), w.loseAll()
 	w.AllowNewCluster()
-	_, err := w.restore(nodes[0], file)
+	get(w.restore(nodes[0], file))
 	w.startWriter()
-	return err
+	return w.awaitSuccessor(old)
 }
 
 // loseAll loses all three machines, and returns the new ones. Their nodes wait for an operator,

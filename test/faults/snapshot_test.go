@@ -93,10 +93,11 @@ func staleSurvivor(w *world) error {
 	saved := w.writtenKeys()
 	get(w.quorumd(w.Host(leader), "backup", "now"))
 	must(errors.Join(w.PowerOff(ids[1]), w.PowerOff(leader), w.PowerOn(ids[0])))
+	old := w.clusterID()
 	must(w.awaitRecovery(ids[1], leader))
 	must(w.hasKeys(saved))
 	w.startWriter()
-	return nil
+	return w.awaitSuccessor(old)
 }
 
 // hasKeys returns an error if the cluster lacks one of the keys that were saved in a backup, or has
