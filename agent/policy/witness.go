@@ -57,7 +57,7 @@ func (p *pass) witnesses() (found []witness, unread Verdict) {
 		switch {
 		case !known:
 			unread = p.awaitWitness("the instances of the group", p.v.Instances.Err)
-		case created.Before(launched):
+		case created.Before(launched.Truncate(time.Second)): // a certificate has only whole seconds
 			found = append(found, witness{kind: witnessCA, text: "an earlier node created the CA in certificates.ca on " + created.UTC().Format(time.DateTime) + " UTC"})
 		}
 	}

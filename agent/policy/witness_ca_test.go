@@ -1,0 +1,34 @@
+package policy
+
+import (
+	"testing"
+	"time"
+)
+
+// TestCAAsWitness checks that the CA prevents an empty cluster only if it is older than all
+// instances of the group. The time in a certificate has only whole seconds, but the launch time can
+// have fractions.
+func TestCAAsWitness(t *testing.T) {
+	second := t0.Add(-time.Minute).Truncate(time.Second)
+	for _, tt := range []struct {
+		name    string
+		created time.Time
+		want    Reason
+	}{
+		{"created before the launch", second.Add(-time.Second), ClusterMissing},
+		{"created in the second of the launch", second, Bootstrapping},
+		{"created after the launch", second.Add(time.Second), Bootstrapping},
+	} {
+		v := newcomer(Group{LaunchTemplate: "lt-2"})
+		v.Self.CACreated = tt.created
+		instances := map[InstanceID]Instance{}
+		for _, i := range v.Group.Value.Instances {
+			instances[i.ID] = Instance{State: InstanceRunning, Launched: second.Add(300 * time.Millisecond)}
+		}
+		v.Instances = Observed(instances, t0)
+		_, d := Next(DefaultConfig(), State{}, v)
+		if got := d.Verdicts[ConcernJoin]; got.Reason != tt.want {
+			t.Errorf("case %q: got %s (%s), want %s", tt.name, got.Reason, got.Detail, tt.want)
+		}
+	}
+}
