@@ -59,3 +59,26 @@ func TestCopiedRecord(t *testing.T) {
 		}
 	}
 }
+
+// TestInstanceOfOtherGroup checks that an agent connects to an instance in another cluster's group
+// only if that instance has a voter of this node's cluster. A node that has restored a backup of
+// another cluster knows the instances of that cluster, and must not read their member list.
+func TestInstanceOfOtherGroup(t *testing.T) {
+	voter := []policy.Voter{{Member: 2, Instance: "i-x", PeerURL: "http://10.9.0.1:2380"}}
+	for _, tt := range []struct {
+		name   string
+		record policy.Record
+		want   string
+	}{
+		{"a node without a member", policy.Record{Instance: "i-a"}, ""},
+		{"the only member of a copy", policy.Record{Instance: "i-a", Member: 1}, ""},
+		{"a member with a voter on that instance", policy.Record{Instance: "i-a", Member: 1, Voters: voter}, "10.9.0.1"},
+	} {
+		v := policy.View{Self: policy.Self{Instance: "i-a"}, Record: tt.record}
+		v.Group.Value.Name = "staging"
+		v.Instances.Value = map[policy.InstanceID]policy.Instance{"i-x": {State: policy.InstanceRunning, Address: "10.9.0.1", Group: "production"}}
+		if got := Host(&v, "i-x"); got != tt.want {
+			t.Errorf("%s: Host returned %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}

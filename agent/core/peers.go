@@ -16,10 +16,10 @@ const groupHistory = 2 * time.Minute
 // sources in this order: EC2, the tags of instances, the member list, the record on disk.
 func Host(v *policy.View, id policy.InstanceID) string {
 	i := v.Instances.Value[id]
-	// If the group's tag is a copy, it leads to the instances of the original. A node without a member
-	// must not look for its cluster there.
-	if g := v.Group.Value; ownRecord(v).Member == 0 && (g.IsOther(i.Group) || g.IsOther(v.Tagged.Value[id].Group)) {
-		if _, listed := g.Find(id); !listed && !v.Members.Value.HasInstance(id) {
+	// A copied tag, or the voters in a backup of another cluster, lead to the instances of the original.
+	// A node must not look for its cluster there, unless it knows that they have members of this cluster.
+	if g := v.Group.Value; g.IsOther(i.Group) || g.IsOther(v.Tagged.Value[id].Group) {
+		if _, listed := g.Find(id); !listed && !v.Members.Value.HasInstance(id) && (ownRecord(v).Member == 0 || savedHost(v, id) == "") {
 			return ""
 		}
 	}
