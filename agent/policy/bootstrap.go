@@ -201,7 +201,7 @@ func (p *pass) activeProposer(own *Proposal) (string, bool) {
 			continue
 		}
 		f := p.v.Peers[m.Instance]
-		if !isFresh(p, SourcePeers, f, p.cfg.StaleAfter) || !p.afterOwnRecord(f.At) {
+		if !isFresh(p, SourcePeers, f, p.cfg.StaleAfter) || !p.afterOwnRecord(SourcePeers, f.At) {
 			return string(m.Instance) + " does not respond", true
 		}
 		theirs := f.Value.Proposal
@@ -226,7 +226,7 @@ func (p *pass) notAgreed(own *Proposal) []string {
 		}
 		f := p.v.Peers[i.ID]
 		theirs := f.Value.Proposal
-		if !isFresh(p, SourcePeers, f, p.cfg.FreshWithin) || !p.afterOwnRecord(f.At) || !theirs.Active() || theirs.Hash() != hash {
+		if !isFresh(p, SourcePeers, f, p.cfg.FreshWithin) || !p.afterOwnRecord(SourcePeers, f.At) || !theirs.Active() || theirs.Hash() != hash {
 			missing = append(missing, string(i.ID))
 		}
 	}
@@ -235,8 +235,10 @@ func (p *pass) notAgreed(own *Proposal) []string {
 
 // afterOwnRecord reports whether an observation began after this node last saved its record. An
 // older report of another node is possibly a reaction to this node's previous proposal.
-func (p *pass) afterOwnRecord(at time.Time) bool {
-	return at.After(p.v.Outcomes[WriteRecord{}.Key()].Ended)
+func (p *pass) afterOwnRecord(s Source, at time.Time) bool {
+	after := at.After(p.v.Outcomes[WriteRecord{}.Key()].Ended)
+	p.tooOld[s] = p.tooOld[s] || !after
+	return after
 }
 
 // commit saves that this node is about to start the proposed cluster. The agent saves this before

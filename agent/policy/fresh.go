@@ -123,7 +123,7 @@ func (p *pass) detachedData() Verdict {
 	t := p.v.Tagged
 	switch id := p.possibleVoter(); {
 	case p.tagIsCopy():
-	case !isFresh(p, SourceTagged, t, groupFresh) || !p.afterOwnRecord(t.At):
+	case !isFresh(p, SourceTagged, t, groupFresh) || !p.afterOwnRecord(SourceTagged, t.At):
 		return Verdict{Reason: RequestAccepted, Detail: "reading the tags quorumd:member: " + t.Err}
 	case id != "":
 		return refused("%s%s", p.outsideText(id, "is not in the group, but may have data of cluster "+p.v.Group.Value.ClusterTag),

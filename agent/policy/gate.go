@@ -28,7 +28,7 @@ func (p *pass) protectVoter(ver Verdict) string {
 		if !p.record().Recovery.underWay() && p.clusterMayExist().Reason == "" {
 			return ""
 		}
-		if !p.descendsFrom(a.Old) && p.successorOn() == "" {
+		if !p.isWrongTag(a.Old) && p.successorOn() == "" {
 			return p.needsRecovery()
 		}
 	case RestartEtcd:

@@ -290,22 +290,22 @@ func (p *pass) replaceTag(old, id ClusterID) (Verdict, bool) {
 	return p.step(write, "the group's tag changes from "+old.String()+" to "+id.String()), true
 }
 
-// correctTag replaces the id of the lost cluster once more if a group's tag names that cluster
-// again after the recovery. This happens if another tool resets the tag, or if AWS processes the
-// request of a terminated node late. Without the correction, new nodes would not know which cluster
-// to join.
+// correctTag writes this cluster's id to the tags of its groups if one of them names a cluster that
+// was replaced, or the cluster of another group. This happens if another tool resets the tag, or if
+// AWS processes the request of a terminated node late. Without the correction, new nodes would not
+// know which cluster to join.
 func (p *pass) correctTag() (Verdict, bool) {
 	g := p.v.Group
 	for _, o := range g.Value.allGroups() {
 		lost, err := ParseID[ClusterID](o.ClusterTag)
-		if err != nil || lost == 0 || !p.hasReplaced(lost) || !isFresh(p, SourceGroup, g, groupFresh) {
+		if err != nil || p.list.Cluster != p.record().Cluster || !p.isWrongTag(lost) || !isFresh(p, SourceGroup, g, groupFresh) {
 			continue
 		}
 		write := ReplaceTag{Old: lost, New: p.list.Cluster}
 		if ver, wait := p.notShownYet(WritingTag, write); wait {
 			return ver, true
 		}
-		return p.writeAWS(WritingTag, "a group's tag names the lost cluster "+lost.String()+" again", write), true
+		return p.writeAWS(WritingTag, "a group's tag names cluster "+lost.String()+", which is older or of another group", write), true
 	}
 	return Verdict{}, false
 }

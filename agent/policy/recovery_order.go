@@ -37,15 +37,15 @@ func (p *pass) superseded(lost ClusterID, since time.Time) (Verdict, bool) {
 }
 
 // tagOwnCluster returns the next step of a survivor whose group's tag does not name its cluster. If
-// the tag is missing, or names a cluster that this one has replaced, another tool has changed it.
-// The survivor then writes it again.
+// the tag is missing or certainly wrong, another tool has changed it. The survivor then writes it
+// again.
 func (p *pass) tagOwnCluster(own ClusterID) Verdict {
 	tag := p.v.Group.Value.ClusterTag
 	switch old, _ := ParseID[ClusterID](tag); {
 	case tag == "" && p.isOnlyCluster(own):
 		return p.changeTag(QuorumLost, WriteTag{Cluster: own}, "the group's tag quorumd:cluster-id is missing, so this node writes it again")
-	case old != 0 && p.descendsFrom(old):
-		return p.changeTag(QuorumLost, ReplaceTag{Old: old, New: own}, "the group's tag names the older cluster "+tag+", so this node corrects it")
+	case p.isWrongTag(old):
+		return p.changeTag(QuorumLost, ReplaceTag{Old: old, New: own}, "the group's tag names cluster "+tag+", which is older or of another group, so this node corrects it")
 	}
 	return Verdict{Reason: QuorumLost, Detail: p.otherTagText(own)}
 }
@@ -57,6 +57,21 @@ func (p *pass) isOnlyCluster(own ClusterID) bool {
 	return !p.listed && unread.Reason == "" && !slices.ContainsFunc(found, func(w witness) bool {
 		return w.kind <= witnessInstance && w.cluster != 0 && w.cluster != own && !p.descendsFrom(w.cluster)
 	})
+}
+
+// isWrongTag reports whether a tag with this cluster's id is certainly wrong on this node's group.
+// Either this node's cluster has replaced that cluster, or another group uses it.
+func (p *pass) isWrongTag(tagged ClusterID) bool {
+	own := p.record().Cluster
+	if tagged == 0 || own == 0 || tagged == own {
+		return false
+	}
+	if p.descendsFrom(tagged) {
+		return true
+	}
+	h, storeRead := p.history(time.Time{})
+	_, regionRead := p.region(time.Time{})
+	return storeRead && regionRead && p.ownerOf(tagged).inUse && !h.follows(tagged, own)
 }
 
 // descendsFrom reports whether this node's cluster has replaced the cluster lost, directly or
