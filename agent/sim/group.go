@@ -20,10 +20,7 @@ type group struct {
 	// detached are the instances that the tag names in addition to the cluster's id.
 	detached []policy.InstanceID
 	permit   policy.Permit // what the tag has in place of an id, after quorumd bootstrap --fresh
-	// wrongTag is the value that a fault has set, if tagIsWrong is true. rightTag is the value before it.
-	wrongTag, rightTag tagValue
-	tagIsWrong         bool
-	items              []*item
+	items    []*item
 	// shown is the response of DescribeAutoScalingGroups, which lags behind the true state.
 	shown         policy.Group
 	shownVersion  int  // the version of the state that AWS shows

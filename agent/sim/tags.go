@@ -31,8 +31,9 @@ type tagValue struct {
 
 // tagFaults has what the faults of tags must remember.
 type tagFaults struct {
-	// past has all values that agents have written.
+	// past has all values that agents have written, and last is the last one.
 	past []tagValue
+	last tagValue
 	// changedFor is the cluster whose tag a fault has last changed, or nil.
 	changedFor *cluster
 	// copied reports whether the group with the original of a copied tag exists.
@@ -59,8 +60,12 @@ func (g *group) setTag(v tagValue) {
 
 // noteTag remembers the value that an agent has written, so that a fault can write it again later.
 func (g *group) noteTag() {
-	if v := g.tagValue(); !slices.Contains(g.w.tags.past, v) {
-		g.w.tags.past = append(g.w.tags.past, v)
+	t := &g.w.tags
+	if g.tag == originalID.String() {
+		return
+	}
+	if t.last = g.tagValue(); !slices.Contains(t.past, t.last) {
+		t.past = append(t.past, t.last)
 	}
 }
 
@@ -124,23 +129,23 @@ func (w *world) changeTag(wrong tagValue) {
 		return
 	}
 	w.tags.changedFor = w.current()
+	// The right value is the last one that an agent has written. But an agent also copies a wrong value
+	// to a new group.
+	right := w.tags.last
 	for _, g := range w.groups {
-		if g.tagValue() == wrong {
-			continue
-		}
-		if g.tagValue() != g.wrongTag || !g.tagIsWrong {
-			g.rightTag = g.tagValue()
-		}
-		g.wrongTag, g.tagIsWrong = wrong, true
 		g.setTag(wrong)
-		w.after(w.between(time.Minute, time.Hour), func() {
-			if g.tagIsWrong && g.tagValue() == wrong {
-				w.logf("", "an operator corrects the tag of group %s", g.name)
-				g.tagIsWrong = false
-				g.setTag(g.rightTag)
-			}
-		})
 	}
+	w.after(w.between(time.Minute, time.Hour), func() {
+		if w.tags.last != wrong {
+			right = w.tags.last
+		}
+		for _, g := range w.groups {
+			if g.tagValue() == wrong && wrong != right {
+				w.logf("", "an operator corrects the tag of group %s", g.name)
+				g.setTag(right)
+			}
+		}
+	})
 }
 
 // groupName returns the value of the instance's tag aws:autoscaling:groupName.
