@@ -78,7 +78,7 @@ func (l *leaver) rescueTasks() []Task {
 func (l *leaver) hasDataToSave() bool {
 	d, rec := l.v.Data.Value, l.record()
 	own := d.Cluster == rec.Cluster || d.Cluster.String() == l.v.Group.Value.ClusterTag || rec.Recovery.underWay()
-	return l.cfg.BackupEvery != 0 && !d.Empty && own
+	return l.cfg.BackupEvery != 0 && !d.Empty && own && l.wrongStart() == nil
 }
 
 // saveData makes a node upload its data before it leaves a group that was scaled to zero while etcd
