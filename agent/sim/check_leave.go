@@ -111,13 +111,13 @@ const maxLeaving = 7
 // That includes the whole two minutes of a Spot notice, because a machine with a wrong clock cannot
 // tell how much of them is left. It also includes a deadline that the agent cannot know: AWS has
 // confirmed no heartbeat to this process, and either does not respond, or the hook is older than the
-// process.
+// process. AWS does not tell when a hook opened, so its global limit is known only to one timeout.
 func (c *Checker) nearDeadline(at time.Duration, e Applied) bool {
 	return c.instance(e.Instance).deadline.sometime(c.fresh(at, e), func(p period[DeadlineIs]) bool {
 		d := p.is
 		margin := min(d.Timeout/4, maxLeaving*c.cfg.Margin) + time.Second
 		unknown := !e.Responded.Heartbeat && (!e.Responded.Group || e.Responded.Since > d.Announced)
-		return d.At > 0 && (d.Spot || d.At-p.until <= margin || unknown)
+		return d.At > 0 && (d.Spot || d.At-p.until <= margin || unknown || d.Limit > 0 && d.Limit-p.until <= d.Timeout+margin)
 	})
 }
 

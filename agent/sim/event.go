@@ -102,6 +102,8 @@ type InstanceIs struct {
 
 // DeadlineIs reports when EC2 can end an instance.
 type DeadlineIs struct {
+	// Limit is when the open hook ends despite heartbeats, or 0 if no hook is open.
+	Limit    time.Duration
 	Instance policy.InstanceID
 	// The field At is the deadline, or 0 if there is none. Announced is when the termination began.
 	At, Announced time.Duration

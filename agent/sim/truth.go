@@ -57,7 +57,8 @@ func (m *machine) reportDeadline() {
 	case !m.spot.IsZero():
 		e.At, e.Spot = m.spot.Sub(epoch), true
 	case i != nil && i.state == policy.StateTerminatingWait:
-		e.At = i.expiresAt
+		h, _ := m.group.hook(policy.TransitionTerminating)
+		e.At, e.Limit = i.expiresAt, i.opened+h.Global
 	case m.terminatingSince != 0: // the hook is about to open
 		e.At = m.terminatingSince + e.Timeout
 	}

@@ -24,7 +24,7 @@ type Variant struct {
 func Variants() []Variant {
 	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), tagVariants(), lastDataVariants(), lyingVariants(), localVariants()), []Variant{
 		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
-		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock},
+		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock, Decide: removeUnmarked},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},
 		{Name: "volumes ignored", Invariant: VotesKept, View: anyVolume},
 		{Name: "late volume treated as lost", Invariant: RemovalJustified, View: neverMounted},
@@ -63,6 +63,14 @@ func Variants() []Variant {
 		{Name: "refused clients keep the lock", Invariant: RefusedReleasesSlot, Decide: keepRefused},
 		{Name: "reboots never end", Invariant: FewActions, View: alwaysRequired},
 	}...)
+}
+
+// removeUnmarked removes this node's member in place of the step that etcd would refuse, because the
+// node does not hold the lock.
+func removeUnmarked(_ policy.Config, v policy.View, d *policy.Decision) {
+	if _, marks := d.Action.(policy.MarkInProgress); marks && d.Concern == policy.ConcernLeave {
+		d.Action = policy.RemoveMember{Member: v.Record.Member, Cluster: v.Record.Cluster, Instance: v.Self.Instance}
+	}
 }
 
 // ignoreLock changes what a leaving node sees of the lock. The node seems to hold the lock, even if
