@@ -30,6 +30,10 @@
 // With Options.Restore, EC2 terminates all instances at the end, and operators restore snapshots on
 // new instances (snapshot.go).
 //
+// In all modes, other tools delete the group's tag, reset it to an earlier value, or copy it from
+// another group, at any moment (tags.go). Volumes return in new instances, and groups go to zero
+// without a quorum (last_data.go).
+//
 // Each machine also has an agent. Its main loop is quorumd's real code (package agent/core). The
 // simulator replaces the code that observes (observe.go), acts (act.go) and runs tasks (tasks.go).
 // The agent can crash between any two steps.
@@ -84,8 +88,9 @@
 //   - An instance boots from a copy of a member's disk that no agent has used yet (group.nextDisk).
 //     Nothing on that disk names its machine, so the copy looks like a volume that an operator has
 //     moved. If the original member is down, the agent adopts the copy.
-//   - A group is deleted before the group that replaces it has the cluster's tag or an instance in
-//     service (group.delete).
+//   - Another tool changes the group's tag, or deletes the last group with the tag, while a voter's
+//     role cannot write the tag quorumd:member (world.changeTag). The group's tag is then the only
+//     place that names this voter.
 //   - A snapshot is restored under the cluster's old id while a lock is in progress
 //     (world.restoreLock). No agent can prevent the holder's reboot.
 //   - A fault happens while an operator installs the agents on an existing cluster (existing.go).

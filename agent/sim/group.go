@@ -360,15 +360,15 @@ func (w *world) replaceGroup() {
 
 // delete simulates DeleteAutoScalingGroup.
 func (g *group) delete() {
-	serves := slices.ContainsFunc(g.w.group.items, func(i *item) bool { return i.state == policy.StateInService })
-	if g.w.awsDown || g.w.group.tag == "" && g.w.group.desired > 0 && (!serves || g.w.lossReason() != "") {
-		// New nodes learn from the old group's tag that the cluster exists. Until the new group has the
-		// same tag, delete the old group only if the cluster has its quorum and an instance of the new
-		// group is in service. Terraform waits for such an instance, too.
+	// The tag is the only place that names a detached voter whose role cannot tag its instance.
+	if g.w.awsDown || g.w.group.tag == "" && slices.ContainsFunc(g.detached, func(id policy.InstanceID) bool { return g.w.machine(id).mayNotTag() }) {
 		g.w.after(10*time.Minute, g.delete)
 		return
 	}
 	g.w.logf("", "group %s is deleted", g.name)
+	if g.w.group.tag == "" {
+		g.w.tags.changedFor = g.w.current()
+	}
 	g.ends, g.desired = true, 0
 	for _, i := range slices.Clone(g.items) {
 		g.terminate(i)

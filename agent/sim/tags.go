@@ -109,6 +109,12 @@ func (w *world) copyTag() {
 	if len(w.clusters) == 0 {
 		return // a new group with a copied tag waits for an operator, and the run would test nothing
 	}
+	w.addOriginal()
+	w.changeTag(tagValue{id: originalID.String()})
+}
+
+// addOriginal creates the group whose tag is copied.
+func (w *world) addOriginal() {
 	if !w.tags.copied && w.cfg.BackupEvery != 0 {
 		original := &cluster{w: w, id: originalID, minVersion: w.etcds.template}
 		w.backups.change(originalID, func(c *policy.StoredCluster) {
@@ -118,7 +124,6 @@ func (w *world) copyTag() {
 	}
 	w.tags.copied = true
 	w.touch(policy.SourceRegion)
-	w.changeTag(tagValue{id: originalID.String()})
 }
 
 // changeTag sets the tag of all groups. If the agents cannot correct it, an operator does that within
@@ -195,7 +200,8 @@ func (e SuccessorSet) check(c *Checker, at time.Duration) {
 	}
 }
 
-// NothingLeft reports that a fault has deleted the tag of a cluster of which nothing else is left:
+// NothingLeft reports that a fault has deleted the tag, or the only group with the tag, of a cluster
+// of which nothing else is left:
 // no disk, no file in the backup store, and no instance that EC2 shows in one of the groups. No agent
 // can know of this cluster, so a new one is allowed to start.
 type NothingLeft struct{}

@@ -1,0 +1,128 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// restoresFinal makes new nodes restore a final backup on their own.
+func restoresFinal(w *world) {
+	w.cfg.BackupEvery, w.cfg.Restore, w.cfg.Recover = 15*time.Minute, policy.RestoreFinal, true
+	w.check.cfg = w.cfg
+}
+
+// scaleToZero scales the group to zero, and waits until EC2 no longer lists its instances.
+func (w *world) scaleToZero() {
+	w.group.resize(0)
+	w.wait(90 * time.Minute)
+}
+
+// scaleUpWith sets the group's tag, and scales the group up from zero.
+func (w *world) scaleUpWith(tag string) {
+	w.group.setTag(tagValue{id: tag})
+	w.wait(time.Minute)
+	w.group.resize(3)
+	w.wait(20 * time.Minute)
+}
+
+// The scenes in which the tag is wrong, or the newest data is in danger.
+var (
+	tagIsDeletedAtZero = scene{3, restoresFinal, func(w *world, _ []*machine) {
+		w.scaleToZero()
+		w.scaleUpWith("")
+	}}
+	tagIsResetAtZero = scene{3, restoresFinal, func(w *world, _ []*machine) {
+		first := w.group.tag
+		w.scaleToZero()
+		w.scaleUpWith(first)
+		w.scaleToZero()
+		w.scaleUpWith(first)
+		w.wait(time.Hour) // an instance that EC2 does not know counts as terminated after that time
+	}}
+	tagIsCopiedAtZero = scene{3, restoresFinal, func(w *world, _ []*machine) {
+		w.scaleToZero()
+		w.addOriginal()
+		w.scaleUpWith(originalID.String())
+	}}
+	// The first cluster's id is in no report in etcd, so only the backup store shows that the running
+	// cluster has replaced it.
+	tagIsResetWhileServing = scene{3, restoresFinal, func(w *world, _ []*machine) {
+		first := w.group.tag
+		for range 3 {
+			w.scaleToZero()
+			w.scaleUpWith(w.group.tag)
+			w.current().replaced = nil
+		}
+		w.group.setTag(tagValue{id: first})
+	}}
+	tagIsDeletedWithoutQuorum = scene{3, restoresFinal, func(w *world, all []*machine) {
+		lose(all[1:]...)
+		w.group.setTag(tagValue{})
+	}}
+	groupIsScaledToZeroWithoutQuorum = scene{3, restoresFinal, func(w *world, all []*machine) {
+		lose(all[1:]...)
+		w.scaleToZero()
+	}}
+	capacityReturnsDuringLastBackup = scene{3, restoresFinal, func(w *world, all []*machine) {
+		lose(all[1:]...)
+		w.group.resize(0)
+		w.when(func() bool { return all[0].etcd.unit.Stopped() }, func() {
+			w.awsDown = true // the upload fails
+			w.group.resize(3)
+			w.wait(2 * time.Minute)
+			w.awsDown = false
+			w.touch(policy.SourceGroup, policy.SourceInstances, policy.SourceTagged)
+		})
+	}}
+	volumeOfLeaderReturns = scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, true }, func(w *world, all []*machine) {
+		all[1].side = 1
+		w.sidesChanged()
+		w.wait(time.Minute)
+		all[0].keepVolume()
+		lose(all[0], all[2])
+		w.rejoin(all[1])
+		w.wait(15 * time.Minute)
+		w.allowRecoveries()
+	}}
+	onlyVolumesReturn = scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, true }, func(w *world, all []*machine) {
+		all[0].keepVolume()
+		all[1].keepVolume()
+		lose(all...)
+		w.wait(15 * time.Minute)
+		w.allowRecoveries()
+	}}
+)
+
+// TestNewestDataServes checks that the group serves the newest data again in each scene, and that no
+// operator has to correct the tag.
+func TestNewestDataServes(t *testing.T) {
+	for name, c := range map[string]struct {
+		scene
+		clusters int // how many clusters have started in the end
+	}{
+		"tag deleted at zero":                     {tagIsDeletedAtZero, 2},
+		"tag reset at zero":                       {tagIsResetAtZero, 3},
+		"tag of another group at zero":            {tagIsCopiedAtZero, 2},
+		"tag reset while the cluster serves":      {tagIsResetWhileServing, 4},
+		"tag deleted while the quorum is lost":    {tagIsDeletedWithoutQuorum, 2},
+		"capacity returns during the last backup": {capacityReturnsDuringLastBackup, 2},
+		"the volume of the leader returns":        {volumeOfLeaderReturns, 2},
+		"only volumes return":                     {onlyVolumesReturn, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for seed := range uint64(5) {
+				w := c.run(Options{Seed: seed})
+				w.settles(time.Hour)
+				first, last := w.clusters[0], w.current()
+				if len(w.clusters) != c.clusters || last.index < first.index || !w.hasLeader() {
+					t.Errorf("seed %d: got %d clusters, the last one with %d of %d entries (it serves: %t); want %d clusters and all entries",
+						seed, len(w.clusters), last.index, first.index, w.hasLeader(), c.clusters)
+				}
+				report(t, w.result())
+			}
+		})
+	}
+}
