@@ -111,7 +111,7 @@ func backupBucket(bucket, prefix string) object {
 				{key: "Id", value: "old-backups"},
 				{key: "Status", value: "Enabled"},
 				{key: "Prefix", value: prefix + "snapshots/",
-					note: "Do not delete the objects below successors/. They record which cluster continues with the\ndata of a backup. Without them, two clusters could continue with the same data."},
+					note: "Do not delete the objects below successors/ and clusters/. They record which cluster continues with the\ndata of a backup. Without them, two clusters could continue with the same data."},
 				{key: "ExpirationInDays", value: ref("BackupDays")},
 			}, {
 				{key: "Id", value: "uploads-that-were-cut-off"},

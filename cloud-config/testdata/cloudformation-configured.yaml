@@ -702,7 +702,7 @@ Resources:
         Rules:
           - Id: old-backups
             Status: Enabled
-            # Do not delete the objects below successors/. They record which cluster continues with the
+            # Do not delete the objects below successors/ and clusters/. They record which cluster continues with the
             # data of a backup. Without them, two clusters could continue with the same data.
             Prefix: etcd/snapshots/
             ExpirationInDays:
