@@ -24,7 +24,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 COMMIT  ?= $(shell git rev-parse HEAD 2>/dev/null)
 # -funcalign=16 halves the padding between functions on amd64, which saves 200 kB.
 LDFLAGS := -s -w -funcalign=16 -X main.version=$(VERSION) -X main.revision=$(COMMIT)
-# The maximum size of the binary, in bytes. It is a little below the 25 MB that test/README.md
+# The maximum size of the binary, in bytes. It is a little below the 25 MB that docs/measurements.md
 # documents. To save space, sort short slices with slices.SortStableFunc. For each element type, it
 # adds about 10 kB less to the binary than slices.SortFunc.
 SIZE    := 24000000
@@ -50,8 +50,7 @@ FLATCAR := 3.5.16
 # The targets that make check runs, in this order. Quick targets come first, so that they report
 # errors early.
 CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz faults e2e
-# The file to which make faults writes its results. With REPORT=test/README.md, it updates the table
-# in that document.
+# The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
 
 .PHONY: all build ci sweep demo test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check terraform-check bench check checks fmt vet staticcheck size race clean release etcd etcds etcd-versions

@@ -58,7 +58,7 @@ func (n *node) noCluster(ctx context.Context, aws *lifecycle.Client) error {
 	}
 	if g.ClusterTag != "" {
 		return fmt.Errorf("the members and clients of cluster %s use the CA; create the parameter again with the CA and its key; "+
-			"if the key is lost, store a new CA in it (agent/issuer/README.md, Replace the CA)", g.ClusterTag)
+			"if the key is lost, store a new CA in it (docs/tls.md, Replace the CA)", g.ClusterTag)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -9,14 +10,14 @@ import (
 
 // TestLocksmithTable checks that every row of the table about locksmith is a valid configuration.
 func TestLocksmithTable(t *testing.T) {
-	readme, err := os.ReadFile("../README.md")
+	readme, err := os.ReadFile("../../docs/take-over.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, section, found := strings.Cut(string(readme), "\n## Move from locksmith\n")
-	section, _, end := strings.Cut(section, "\n## ")
-	if !found || !end {
-		t.Fatal("agent/README.md has no section about locksmith")
+	section, _, _ = strings.Cut(section, "\n## ")
+	if !found {
+		t.Fatal("docs/take-over.md has no section about locksmith")
 	}
 	row := regexp.MustCompile("(?m)^ *\\|[^|]+\\| `([^|]+)` \\|[^|]*\\|$")
 	checked := 0
@@ -41,19 +42,24 @@ func TestLocksmithTable(t *testing.T) {
 // TestExamples checks the configurations in the documents.
 func TestExamples(t *testing.T) {
 	example := regexp.MustCompile(`(?m)^    (?:role: worker|(?:etcd|reboot|force_election|recover|backup|image|certificates):)\n(?:    .*\n)*`)
-	for name, want := range map[string]int{"../../README.md": 1, "../README.md": 6, "../issuer/README.md": 1, "../../cloud-config/README.md": 3} {
+	pages, err := filepath.Glob("../../docs/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	checked := 0
+	for _, name := range append(pages, "../../README.md") {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		examples := example.FindAll(text, -1)
-		if len(examples) != want {
-			t.Errorf("%s has %d examples of quorumd.yaml, want %d", name, len(examples), want)
-		}
-		for _, e := range examples {
+		for _, e := range example.FindAll(text, -1) {
+			checked++
 			if _, _, err := Parse(name, e, nil); err != nil {
 				t.Errorf("invalid example in %s: %v\n%s", name, err, e)
 			}
 		}
+	}
+	if checked < 11 {
+		t.Errorf("found %d examples of quorumd.yaml in the documents, want at least 11", checked)
 	}
 }

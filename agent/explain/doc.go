@@ -1,5 +1,5 @@
 // Package explain describes each reason and each warning of package policy to operators, and what
-// to do about it. `quorumd explain` and the tables of README.md use the same text.
+// to do about it. `quorumd explain` and the tables of docs/reasons.md use the same text.
 package explain
 
 // Topic is the heading of a table of reasons.

@@ -25,7 +25,7 @@ var link = regexp.MustCompile(`\]\(([^()\s]+)\)`)
 // code matches inline code in Markdown. Brackets in it are not links.
 var code = regexp.MustCompile("`[^`]*`")
 
-// section matches a reference in an explanation, such as (agent/README.md, Upgrade etcd). Such a
+// section matches a reference in an explanation, such as (docs/upgrade.md, Upgrade etcd). Such a
 // reference is not a Markdown link, because `quorumd explain` also prints the explanation on a
 // terminal.
 var section = regexp.MustCompile(`\(([\w/-]+\.md), ([^()]+)\)`)

@@ -18,7 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var update = flag.Bool("update", false, "write the tables of README.md")
+var update = flag.Bool("update", false, "write the tables of docs/reasons.md")
 
 // words returns all names that need a description:
 //
@@ -97,10 +97,10 @@ func TestEntriesAreInTheOrderOfTheirTopics(t *testing.T) {
 	}
 }
 
-// TestREADME compares the tables of README.md with the entries of this package. With -update, it
+// TestReference compares the tables of docs/reasons.md with the entries of this package. With -update, it
 // writes the tables.
-func TestREADME(t *testing.T) {
-	const path, begin, end = "README.md", "<!-- reasons: go test ./agent/explain -update -->\n", "<!-- end of reasons -->\n"
+func TestReference(t *testing.T) {
+	const path, begin, end = "../../docs/reasons.md", "<!-- reasons: go test ./agent/explain -update -->\n", "<!-- end of reasons -->\n"
 	readme, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
-// Package issuer issues and renews the certificates of etcd and of the agent on one node. README.md
-// describes this for operators.
+// Package issuer issues and renews the certificates of etcd and of the agent on one node.
+// docs/tls.md describes this for operators.
 //
 // # Rules
 //

@@ -175,7 +175,7 @@ func (i *Issuer) Renew(ctx context.Context, now time.Time) error {
 		}
 	}
 	if ca.issuer != nil && ca.issuer.NotAfter.Sub(now) < caWarning {
-		i.cfg.Log.Warn("the CA expires within a year; replace it (agent/issuer/README.md, Replace the CA)", "expires", date(ca.issuer.NotAfter))
+		i.cfg.Log.Warn("the CA expires within a year; replace it (docs/tls.md, Replace the CA)", "expires", date(ca.issuer.NotAfter))
 	}
 	return nil
 }
@@ -288,7 +288,7 @@ func (i *Issuer) check(ca *authority, current []byte) error {
 		return nil
 	case ca.issuer != nil && !known(ca.issuer):
 		return fmt.Errorf("the SSM parameter has the key of a CA that this node does not accept yet (%s). "+
-			"Keep the key of the old CA in the parameter until all nodes accept both CAs (agent/issuer/README.md, Replace the CA)", ca.issuer.Subject)
+			"Keep the key of the old CA in the parameter until all nodes accept both CAs (docs/tls.md, Replace the CA)", ca.issuer.Subject)
 	case !slices.ContainsFunc(ca.certs, known):
 		return errors.New("the SSM parameter has none of the CAs that this node accepts: add the certificate of the old CA to the parameter")
 	}

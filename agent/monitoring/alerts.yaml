@@ -1,5 +1,5 @@
-# Alerting rules for Prometheus. For each alert, `quorumd explain ALERT` shows what to do. README.md
-# describes the labels.
+# Alerting rules for Prometheus. For each alert, `quorumd explain ALERT` shows what to do.
+# docs/metrics.md describes the labels.
 groups:
 - name: quorumd
   rules:

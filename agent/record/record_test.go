@@ -124,7 +124,7 @@ func TestSaveLoad(t *testing.T) {
 }
 
 // TestVolumeDeleted checks that the file is still valid after an operator has deleted the lines
-// with the volume and the wrong etcd, as agent/README.md describes.
+// with the volume and the wrong etcd, as docs/operate.md describes.
 func TestVolumeDeleted(t *testing.T) {
 	b, err := encode(sample())
 	must(t, err)

@@ -61,7 +61,7 @@ func (v laterVersion) Error() string {
 type fileRecord struct {
 	Version int `json:"version"`
 	// Volume and VolumeShared were added in version 5 of this file format. Operators sometimes
-	// delete the lines of these fields and of the next two, see "Replaced volumes" in agent/README.md.
+	// delete the lines of these fields and of the next two, see "Replaced volumes" in docs/operate.md.
 	// So each field must be one line. Other fields must follow, because JSON allows no comma after
 	// the last field.
 	Volume       string `json:"volume,omitempty"`

@@ -36,7 +36,7 @@
 //	TestWrongEtcd  units that keep quorumd's settings from etcd
 //	TestIssued     certificates that the agents issue, in the agent's sandbox and for etcd's user;
 //	               hosts with only IPv6 addresses
-//	TestRestore    a cluster that has lost its quorum, and the steps of agent/README.md to restore
+//	TestRestore    a cluster that has lost its quorum, and the steps of docs/backups.md to restore
 //	               a snapshot
 //	TestRestoreWithoutAgent
 //	               quorumd restore on machines outside AWS, with a unit like Debian's

@@ -33,7 +33,7 @@ WantedBy=multi-user.target
 `
 
 // TestRestoreWithoutAgent restores snapshots on three machines that have neither AWS nor the
-// agent. It follows the steps of agent/README.md.
+// agent. It follows the steps of docs/backups.md.
 func TestRestoreWithoutAgent(t *testing.T) {
 	rotation.Skip(t, 0, 3)
 	t.Parallel()

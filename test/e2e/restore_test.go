@@ -12,7 +12,7 @@ import (
 	"github.com/quorumd/quorumd/test/rotation"
 )
 
-// TestRestore deletes the data of two of three nodes, and follows the steps of agent/README.md to
+// TestRestore deletes the data of two of three nodes, and follows the steps of docs/backups.md to
 // restore a snapshot.
 func TestRestore(t *testing.T) {
 	rotation.Skip(t, 2, 3)

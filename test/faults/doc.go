@@ -1,8 +1,7 @@
 // Package faults tests real agents and real etcd while machines, processes, disks, the network and
 // AWS fail. The machines are groups of processes on one computer (package hosts).
 //
-//	make faults                         # prints the table, and writes it to bin/faults.md
-//	make faults REPORT=test/README.md   # writes the table to test/README.md
+//	make faults   # prints the table, and writes it to bin/faults.md
 //	go test -tags faults -count=1 -v ./test/faults -run TestFaults/matrix/leaving/paused
 //	go test -tags faults -count=1 -v ./test/faults -run TestFaults/matrix/random_faults -more 20
 //

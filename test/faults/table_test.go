@@ -5,10 +5,8 @@ package faults
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"runtime"
 	"slices"
@@ -88,10 +86,7 @@ func (t *table) print(out io.Writer) {
 		len(rows), time.Since(t.began).Seconds(), failed, t.writes, judged)
 }
 
-const reportBegin, reportEnd = "<!-- faults: make faults REPORT=test/README.md -->\n", "<!-- end of faults -->\n"
-
-// writeMarkdown writes the results to a file, between the comments reportBegin and reportEnd. If
-// the file does not exist, it creates the file.
+// writeMarkdown writes the results to a file, as a table.
 func (t *table) writeMarkdown(path string) error {
 	var b bytes.Buffer
 	rows := fold(t.sorted())
@@ -111,19 +106,7 @@ func (t *table) writeMarkdown(path string) error {
 		last = r.fleet
 		fmt.Fprintf(&b, "| %s | %s | %.1f | %.2f |\n", name, r.scenario, r.took.Seconds(), r.stall.Seconds())
 	}
-	old, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		old, err = []byte(reportBegin+reportEnd), nil
-	}
-	if err != nil {
-		return err
-	}
-	before, rest, begins := strings.Cut(string(old), reportBegin)
-	_, after, ends := strings.Cut(rest, reportEnd)
-	if !begins || !ends {
-		return fmt.Errorf("%s must contain the lines %q and %q", path, reportBegin, reportEnd)
-	}
-	return os.WriteFile(path, []byte(before+reportBegin+"\n"+b.String()+"\n"+reportEnd+after), 0o644)
+	return os.WriteFile(path, b.Bytes(), 0o644)
 }
 
 // fold combines all rows in which agents were killed into one row for each fleet, for example "9

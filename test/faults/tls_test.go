@@ -101,7 +101,7 @@ func (w *world) awaitCertificate(h *hosts.Host, serverURL, pair string) error {
 	})
 }
 
-// newAuthority replaces the CA in the three steps that cloud-config/README.md describes. It
+// newAuthority replaces the CA in the three steps that docs/tls.md describes. It
 // restarts each etcd once, because etcd reads the CA files only at its start.
 func newAuthority(w *world) error {
 	must(w.AddAuthority())

@@ -50,14 +50,14 @@ func generate(t *testing.T) string {
 	return string(out)
 }
 
-// advice returns the top-level block of cloud-config/README.md that begins with this text.
-func advice(t *testing.T, begin string) string {
+// advice returns the top-level block of a page in docs that begins with this text.
+func advice(t *testing.T, page, begin string) string {
 	t.Helper()
-	readme, err := os.ReadFile("../../cloud-config/README.md")
+	text, err := os.ReadFile("../../docs/" + page)
 	must(t, err)
-	block := regexp.MustCompile(`(?ms)^    ` + regexp.QuoteMeta(begin) + `.*?^    }\n`).Find(readme)
+	block := regexp.MustCompile(`(?ms)^    ` + regexp.QuoteMeta(begin) + `.*?^    }\n`).Find(text)
 	if block == nil {
-		t.Fatalf("cloud-config/README.md has no block that begins with %s", begin)
+		t.Fatalf("docs/%s has no block that begins with %s", page, begin)
 	}
 	return string(block)
 }
@@ -98,7 +98,7 @@ func TestApply(t *testing.T) {
 		r.write(t, "terraform.tfvars.json", c.variables(t))
 		r.write(t, "etcd.tf", withTag(generated, "quorumd:cluster", "payments"))
 		r.write(t, "user.tf", usersFile)
-		r.write(t, "image.tf", edit(t, advice(t, `resource "aws_ssm_parameter"`), "ami-...", "ami-00000000000000001"))
+		r.write(t, "image.tf", edit(t, advice(t, "install.md", `resource "aws_ssm_parameter"`), "ami-...", "ami-00000000000000001"))
 		r.terraform(t, "init", "-plugin-dir", filepath.Join(*tools, "plugins"))
 		r.terraform(t, "apply", "-auto-approve")
 	})
@@ -114,7 +114,7 @@ func TestApply(t *testing.T) {
 		ssm(t, "PutParameter", parameter{Name: caParameter, Value: "ca", Type: "SecureString"})
 		ssm(t, "PutParameter", parameter{Name: imageParameter, Value: "ami-0123456789abcdef0", Type: "String", DataType: "aws:ec2:image", Overwrite: true})
 		r.write(t, "etcd.tf", generated)
-		r.write(t, "tag.tf", advice(t, `resource "aws_autoscaling_group_tag"`))
+		r.write(t, "tag.tf", advice(t, "install.md", `resource "aws_autoscaling_group_tag"`))
 		r.terraform(t, "apply", "-auto-approve", "-var", "size=5")
 		got := []string{c.memberTag(t, instance), ssm(t, "GetParameter", parameter{Name: imageParameter}), ssm(t, "GetParameter", parameter{Name: caParameter})}
 		if d := cmp.Diff([]string{"member", "ami-0123456789abcdef0", "kms:alias/aws/ssm:ca"}, got); d != "" {
@@ -129,7 +129,7 @@ func TestApply(t *testing.T) {
 		c.writeClusterTag(t, "b2")
 		r.terraform(t, "apply", "saved.plan")
 		if s := c.describe(t).SuspendedProcesses; len(s) > 0 {
-			t.Errorf("%s is still suspended, but cloud-config/README.md says that apply resumes it", *s[0].ProcessName)
+			t.Errorf("%s is still suspended, but docs/install.md says that apply resumes it", *s[0].ProcessName)
 		}
 	})
 	step("an old id in the file", group{3, tags{id: "b2"}}, func(t *testing.T) {
@@ -138,7 +138,7 @@ func TestApply(t *testing.T) {
 	})
 	step("an existing group with ignore_tags", group{5, tags{id: "b2", "team": "search"}}, func(t *testing.T) {
 		r.write(t, "etcd.tf", withTag(unprotected, "team", "search"))
-		r.write(t, "user.tf", advice(t, `provider "aws"`))
+		r.write(t, "user.tf", advice(t, "groups.md", `provider "aws"`))
 		r.terraform(t, "apply", "-auto-approve", "-var", "size=5")
 	})
 	step("a replacement gets the tags of the file, and no copy of the id", group{3, tags{"quorumd:cluster": "payments"}}, func(t *testing.T) {

@@ -24,10 +24,10 @@ import (
 
 var dist = flag.String("dist", "", "directory of a release to check (default: only check the documents)")
 
-// documented returns the files that a package must contain according to cloud-config/README.md.
+// documented returns the files that a package must contain according to docs/install.md.
 func documented(t *testing.T) []string {
 	t.Helper()
-	doc, err := os.ReadFile("../../cloud-config/README.md")
+	doc, err := os.ReadFile("../../docs/install.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func documented(t *testing.T) []string {
 	}
 	slices.Sort(files)
 	if !found || len(files) == 0 {
-		t.Fatal("cloud-config/README.md lists no files of the packages")
+		t.Fatal("docs/install.md lists no files of the packages")
 	}
 	return files
 }
@@ -74,10 +74,10 @@ func staged(t *testing.T) []string {
 	return files
 }
 
-// TestDocuments checks that cloud-config/README.md lists the files that build.sh packs.
+// TestDocuments checks that docs/install.md lists the files that build.sh packs.
 func TestDocuments(t *testing.T) {
 	if d := cmp.Diff(documented(t), staged(t)); d != "" {
-		t.Errorf("files in cloud-config/README.md (-) and in build.sh (+) differ:\n%s", d)
+		t.Errorf("files in docs/install.md (-) and in build.sh (+) differ:\n%s", d)
 	}
 }
 
