@@ -129,19 +129,19 @@ func (p *pass) mayHaveVolume(i GroupInstance) bool {
 			return false
 		}
 	}
-	f := p.v.Peers[i.ID]
-	if !isFresh(p, SourcePeers, f, p.cfg.StaleAfter) {
-		return i.State.Pending() && (p.volumesRemain() || p.record().offersData()) || f.Value.offersData()
-	}
+	f, offers := p.v.Peers[i.ID], p.record().offersData()
 	o := f.Value
-	return o.HasData && (o.offersData() || i.State.Pending() && o.Member == 0 && (o.DataCluster == 0 || o.DataCluster == p.v.Record.Cluster))
+	// A node with a returned volume knows no member list, so it counts the nodes with members, too.
+	hasVolume := o.HasData && (o.Member == 0 || offers) && (o.DataCluster == 0 || o.DataCluster == p.v.Record.Cluster)
+	return hasVolume || o.offersData() || !isFresh(p, SourcePeers, f, p.cfg.StaleAfter) && (offers || p.volumesRemain())
 }
 
-// isNewInstance reports whether an instance is still launching, and has never had a voter.
+// isNewInstance reports whether an instance of the group is not in service, and is not known to have
+// had a voter.
 func (p *pass) isNewInstance(id InstanceID) bool {
 	g := p.v.Group.Value
-	i, _ := g.Find(id)
-	return i.State.Pending() && p.v.Tagged.Value[id].Cluster == 0 && !p.knowsVoterOn(id) && !slices.Contains(g.Detached, id)
+	i, inGroup := g.Find(id)
+	return inGroup && i.State != StateInService && p.v.Tagged.Value[id].Cluster == 0 && !p.knowsVoterOn(id) && !slices.Contains(g.Detached, id)
 }
 
 // withoutVote reports whether another node certainly has no data of the lost cluster, and no vote

@@ -86,6 +86,28 @@ var (
 		w.wait(15 * time.Minute)
 		w.allowRecoveries()
 	}}
+	volumeReturnsOnTerminatingInstance = scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, true }, func(w *world, all []*machine) {
+		all[1].side = 1 // the survivor reaches no new instance either
+		w.sidesChanged()
+		w.wait(time.Minute)
+		all[0].keepVolume()
+		lose(all[0], all[2])
+		w.wait(10 * time.Minute)
+		for _, m := range w.machines[3:] {
+			if m.disk.data.returned {
+				w.groupTerminates(m)
+			} else {
+				m.side = 1
+			}
+		}
+		w.sidesChanged()
+		w.suspendLaunches(20 * time.Minute)
+		w.allowRecoveries()
+		w.wait(15 * time.Minute)
+		for _, m := range w.notTerminated() {
+			w.rejoin(m)
+		}
+	}}
 	onlyVolumesReturn = scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, true }, func(w *world, all []*machine) {
 		all[0].keepVolume()
 		all[1].keepVolume()
@@ -102,14 +124,15 @@ func TestNewestDataServes(t *testing.T) {
 		scene
 		clusters int // how many clusters have started in the end
 	}{
-		"tag deleted at zero":                     {tagIsDeletedAtZero, 2},
-		"tag reset at zero":                       {tagIsResetAtZero, 3},
-		"tag of another group at zero":            {tagIsCopiedAtZero, 2},
-		"tag reset while the cluster serves":      {tagIsResetWhileServing, 4},
-		"tag deleted while the quorum is lost":    {tagIsDeletedWithoutQuorum, 2},
-		"capacity returns during the last backup": {capacityReturnsDuringLastBackup, 2},
-		"the volume of the leader returns":        {volumeOfLeaderReturns, 2},
-		"only volumes return":                     {onlyVolumesReturn, 2},
+		"tag deleted at zero":                             {tagIsDeletedAtZero, 2},
+		"tag reset at zero":                               {tagIsResetAtZero, 3},
+		"tag of another group at zero":                    {tagIsCopiedAtZero, 2},
+		"tag reset while the cluster serves":              {tagIsResetWhileServing, 4},
+		"tag deleted while the quorum is lost":            {tagIsDeletedWithoutQuorum, 2},
+		"capacity returns during the last backup":         {capacityReturnsDuringLastBackup, 2},
+		"the volume of the leader returns":                {volumeOfLeaderReturns, 2},
+		"a volume returns on an instance that terminates": {volumeReturnsOnTerminatingInstance, 2},
+		"only volumes return":                             {onlyVolumesReturn, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
