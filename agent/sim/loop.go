@@ -10,6 +10,9 @@ import (
 // agent is the simulated agent of one machine. Its main loop is quorumd's real code (package core).
 // The simulator replaces the code that observes, acts and runs tasks.
 type agent struct {
+	// taggedFor is the cluster whose instances the agent reads from EC2.
+	taggedFor policy.ClusterID
+
 	*core.Core
 	w     *world
 	m     *machine

@@ -129,7 +129,7 @@ func waits(leave, join policy.Reason, empty bool) bool {
 		return false
 	}
 	switch join {
-	case policy.StartingEtcd, policy.VolumeReplaced, policy.ClonedDisk:
+	case policy.StartingEtcd, policy.VolumeReplaced, policy.ClonedDisk, policy.ForeignData:
 		return true
 	case policy.ClusterMissing, policy.StoreConflict:
 		return empty

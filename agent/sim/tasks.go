@@ -36,6 +36,10 @@ func (a *agent) apply(w core.Work) {
 		a.TaskEnded(s.Task)
 	}
 	a.pace(w.Every)
+	if c := policy.TaggedCluster(&a.View); c != a.taggedFor { // the next request has another filter
+		a.taggedFor = c
+		a.touch(policy.SourceTagged)
+	}
 	a.pollSources(w.Now)
 	if w.Save != nil {
 		a.m.disk.record = *w.Save
