@@ -77,7 +77,7 @@ func tagForgotten(w *world) error {
 	must(errors.Join(w.awaitTag(hosts.Group), w.AddGroup("second", 2)))
 	why := fmt.Sprintf("group etcd holds cluster %x, and this node's group seems to belong to the same cluster. "+
 		"To join that cluster, set the tag quorumd:cluster=etcd on both groups, second and etcd. "+
-		"To start a new, empty cluster: quorumd bootstrap --fresh", w.Cluster())
+		"Set that tag. Or, to start a new, empty cluster, run: quorumd bootstrap --fresh", w.Cluster())
 	tagReported := func() error {
 		g, _ := w.Cloud.Group("second")
 		if len(g.Instances) != 2 {
