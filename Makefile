@@ -22,12 +22,10 @@ export CGO_ENABLED = 0
 GO      ?= go
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 COMMIT  ?= $(shell git rev-parse HEAD 2>/dev/null)
-# -funcalign=16 halves the padding between functions on amd64, which saves 200 kB.
-LDFLAGS := -s -w -funcalign=16 -X main.version=$(VERSION) -X main.revision=$(COMMIT)
-# The maximum size of the binary, in bytes. It is a little below the 25 MB that docs/measurements.md
-# documents. To save space, sort short slices with slices.SortStableFunc. For each element type, it
-# adds about 10 kB less to the binary than slices.SortFunc.
-SIZE    := 24000000
+LDFLAGS := -s -w -X main.version=$(VERSION) -X main.revision=$(COMMIT)
+# make size fails above this number of bytes. It is an alarm: if a client of the AWS SDK becomes an
+# interface value, the linker keeps all of its operations, and the binary grows by 30 MB.
+SIZE    := 40000000
 # The number of histories that make lock-histories checks.
 HISTORIES ?= 1000
 # The number of seeds that make sim and make sweep simulate in each mode, and the first seed. Without

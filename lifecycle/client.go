@@ -10,12 +10,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
-	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	"github.com/aws/aws-sdk-go-v2/service/route53"
+	"github.com/aws/aws-sdk-go-v2/service/ssm"
 
-	"github.com/quorumd/quorumd/agent/awsrequest"
+	"github.com/quorumd/quorumd/agent/awssdk"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -75,11 +75,12 @@ type Client struct {
 	imds *boundedClient // reads the credentials
 	// These fields have concrete types. Interface values would make the binary larger, see "Size"
 	// in the package's documentation.
-	sdk aws.Config
-	asg *autoscaling.Client
-	ec2 *ec2.Client
-	// dualStack reports whether the client uses AWS's dual-stack endpoints.
-	dualStack bool
+	asg     *autoscaling.Client
+	ec2     *ec2.Client
+	route53 *route53.Client
+	ssm     *ssm.Client
+
+	credentials aws.CredentialsProvider
 
 	mu          sync.Mutex
 	group       string // the group's name, or empty if not yet known
@@ -114,22 +115,25 @@ func NewClient(ctx context.Context, cfg ClientConfig) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("load AWS configuration: %w", err)
 	}
-	c.sdk = sdk
-	if c.dualStack, err = awsrequest.DualStack(ctx, sdk, cfg.IPv6Only); err != nil {
-		return nil, err
-	}
-	c.asg = autoscaling.NewFromConfig(sdk, func(o *autoscaling.Options) { c.useDualStack(&o.EndpointOptions.UseDualStackEndpoint, o.BaseEndpoint) })
-	c.ec2 = ec2.NewFromConfig(sdk, func(o *ec2.Options) { c.useDualStack(&o.EndpointOptions.UseDualStackEndpoint, o.BaseEndpoint) })
+	c.credentials = sdk.Credentials
+	c.asg = autoscaling.NewFromConfig(sdk, func(o *autoscaling.Options) {
+		awssdk.ChooseEndpoint(o.BaseEndpoint, cfg.IPv6Only, &o.EndpointOptions.UseDualStackEndpoint, &o.EndpointOptions.UseFIPSEndpoint)
+	})
+	c.ec2 = ec2.NewFromConfig(sdk, func(o *ec2.Options) {
+		awssdk.ChooseEndpoint(o.BaseEndpoint, cfg.IPv6Only, &o.EndpointOptions.UseDualStackEndpoint, &o.EndpointOptions.UseFIPSEndpoint)
+	})
+	c.route53 = route53.NewFromConfig(sdk, func(o *route53.Options) {
+		awssdk.ChooseEndpoint(o.BaseEndpoint, cfg.IPv6Only, &o.EndpointOptions.UseDualStackEndpoint, &o.EndpointOptions.UseFIPSEndpoint)
+	})
+	c.ssm = ssm.NewFromConfig(sdk, func(o *ssm.Options) {
+		awssdk.ChooseEndpoint(o.BaseEndpoint, cfg.IPv6Only, &o.EndpointOptions.UseDualStackEndpoint, &o.EndpointOptions.UseFIPSEndpoint)
+	})
 	return c, nil
 }
 
-// useDualStack selects AWS's dual-stack endpoint for an SDK client if c.dualStack is set. It does
-// not replace an endpoint that an operator has configured (custom).
-func (c *Client) useDualStack(state *aws.DualStackEndpointState, custom *string) {
-	if c.dualStack && custom == nil {
-		*state = aws.DualStackEndpointStateEnabled
-	}
-}
+// Credentials returns the provider of the client's credentials, so that clients of other AWS
+// services can share it.
+func (c *Client) Credentials() aws.CredentialsProvider { return c.credentials }
 
 // Close closes idle connections.
 func (c *Client) Close() {
@@ -145,15 +149,8 @@ func (c *Client) ClockOffset() time.Duration { return time.Duration(c.http.offse
 // load returns the SDK's configuration. The SDK reads credentials from the metadata service, with
 // the same timeouts and limits as [Metadata].
 func (c *Client) load(ctx context.Context) (aws.Config, error) {
-	region := config.WithRegion(c.cfg.Region)
-	bare, err := config.LoadDefaultConfig(ctx, region)
-	if err != nil {
-		return aws.Config{}, err
-	}
-	metadata, hc := newIMDS(bare)
-	c.imds = hc
-	sdk, err := config.LoadDefaultConfig(ctx, region, config.WithAppID("quorumd"),
-		config.WithEC2RoleCredentialOptions(func(o *ec2rolecreds.Options) { o.Client = metadata }))
+	c.imds = newMetadataHTTP()
+	sdk, err := awssdk.Load(ctx, c.cfg.Region, c.imds)
 	if err != nil {
 		return aws.Config{}, err
 	}
@@ -204,4 +201,6 @@ func (c *Client) reportCall(service, operation string, began time.Time, err erro
 const (
 	serviceAutoScaling = "autoscaling"
 	serviceEC2         = "ec2"
+	serviceRoute53     = "route53"
+	serviceSSM         = "ssm"
 )

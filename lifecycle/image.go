@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
 	"github.com/quorumd/quorumd/agent/policy"
 )
@@ -34,48 +34,47 @@ func (c *Client) Template(ctx context.Context) (policy.Template, error) {
 		return policy.Template{}, nil
 	}
 	version := cmp.Or(aws.ToString(spec.Version), "$Default")
-	var found struct {
-		Versions []struct {
-			Number  int       `xml:"versionNumber"`
-			Created time.Time `xml:"createTime"`
-			Image   string    `xml:"launchTemplateData>imageId"`
-		} `xml:"launchTemplateVersionSet>item"`
-	}
-	if err := c.query(ctx, "DescribeLaunchTemplateVersions",
-		url.Values{"LaunchTemplateId": {aws.ToString(spec.LaunchTemplateId)}, "LaunchTemplateVersion.1": {version}}, &found); err != nil {
+	found, err := call(ctx, c, serviceEC2, "DescribeLaunchTemplateVersions", c.ec2.DescribeLaunchTemplateVersions,
+		&ec2.DescribeLaunchTemplateVersionsInput{LaunchTemplateId: spec.LaunchTemplateId, Versions: []string{version}})
+	if err != nil {
 		return policy.Template{}, fmt.Errorf("read launch template: %w", err)
 	}
-	if len(found.Versions) != 1 {
+	if len(found.LaunchTemplateVersions) != 1 {
 		return policy.Template{}, nil
 	}
-	v := found.Versions[0]
-	t := policy.Template{Version: v.Number, Created: v.Created}
-	if p := c.cfg.ImageParameter; p != "" && v.Image == "resolve:ssm:"+p {
-		if v.Image, err = c.Parameter(p, "").readImage(ctx); err != nil {
+	v := found.LaunchTemplateVersions[0]
+	t := policy.Template{Version: int(aws.ToInt64(v.VersionNumber)), Created: aws.ToTime(v.CreateTime)}
+	var image string
+	if v.LaunchTemplateData != nil {
+		image = aws.ToString(v.LaunchTemplateData.ImageId)
+	}
+	if p := c.cfg.ImageParameter; p != "" && image == "resolve:ssm:"+p {
+		if image, err = c.Parameter(p, "").readImage(ctx); err != nil {
 			return policy.Template{}, err
 		}
 	}
-	if strings.HasPrefix(v.Image, "ami-") {
-		t.Image, err = c.image(ctx, v.Image)
+	if strings.HasPrefix(image, "ami-") {
+		t.Image, err = c.image(ctx, image)
 	}
 	return t, err
 }
 
 // image reads whether an image exists, and when the image was created.
 func (c *Client) image(ctx context.Context, id string) (policy.Image, error) {
-	var found struct {
-		Created []time.Time `xml:"imagesSet>item>creationDate"`
-	}
-	err := c.query(ctx, "DescribeImages", url.Values{"ImageId.1": {id}}, &found)
+	found, err := c.images(ctx, &ec2.DescribeImagesInput{ImageIds: []string{id}})
 	switch {
 	case hasCode(err, "InvalidAMIID.NotFound"), hasCode(err, "InvalidAMIID.Unavailable"):
 		return policy.Image{ID: id, Gone: true}, nil
 	case err != nil:
 		return policy.Image{}, fmt.Errorf("read image %s: %w", id, err)
-	case len(found.Created) != 1:
+	case len(found) != 1:
 		return policy.Image{ID: id}, nil
 	}
-	return policy.Image{ID: id, Created: found.Created[0]}, nil
+	created, err := time.Parse(time.RFC3339, aws.ToString(found[0].CreationDate))
+	if err != nil {
+		return policy.Image{}, fmt.Errorf("read image %s: %w", id, malformed("creation date: %v", err))
+	}
+	return policy.Image{ID: id, Created: created}, nil
 }
 
 // templateOf returns the launch template of a group, or nil.

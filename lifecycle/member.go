@@ -3,7 +3,6 @@ package lifecycle
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -26,17 +25,11 @@ func (c *Client) TagInstance(ctx context.Context, id policy.ClusterID) error {
 
 // tagInstance writes the tag. If dryRun is true, it only checks the permission.
 func (c *Client) tagInstance(ctx context.Context, value string, dryRun bool) error {
-	in := url.Values{"ResourceId.1": {string(c.cfg.Instance)}, "Tag.1.Key": {MemberTag}, "Tag.1.Value": {value}}
+	in := &ec2.CreateTagsInput{Resources: []string{string(c.cfg.Instance)}, Tags: []types.Tag{{Key: aws.String(MemberTag), Value: &value}}}
 	if dryRun {
-		in.Set("DryRun", "true")
+		in.DryRun = &dryRun
 	}
-	var out struct {
-		Return bool `xml:"return"`
-	}
-	err := c.query(ctx, "CreateTags", in, &out)
-	if err == nil && !out.Return {
-		err = malformed("no result")
-	}
+	_, err := call(ctx, c, serviceEC2, "CreateTags", c.ec2.CreateTags, in)
 	if err != nil {
 		return fmt.Errorf("write tag %s of this instance: %w", MemberTag, err)
 	}

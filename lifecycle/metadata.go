@@ -6,20 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"regexp"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
-	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 
+	"github.com/quorumd/quorumd/agent/awssdk"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -64,60 +60,16 @@ func NewMetadata(ctx context.Context, cfg MetadataConfig) (*Metadata, error) {
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = defaultTimeout
 	}
-	client, hc := newIMDS(sdk)
-	return &Metadata{cfg: cfg, client: client, http: hc}, nil
+	hc := newMetadataHTTP()
+	return &Metadata{cfg: cfg, client: awssdk.NewMetadata(sdk, hc), http: hc}, nil
 }
 
 // Close closes idle connections.
 func (m *Metadata) Close() { m.http.close() }
 
-// newIMDS creates the SDK's client for the metadata service. The service runs on the same host, so
-// the timeouts are short, and the client retries once without a delay.
-func newIMDS(sdk aws.Config) (*imds.Client, *boundedClient) {
-	hc := newBoundedClient(&http.Transport{
-		Proxy:                 nil, // the address is link-local, so a proxy would reach the metadata of its own machine
-		DialContext:           dialMetadata((&net.Dialer{Timeout: time.Second}).DialContext),
-		ResponseHeaderTimeout: 2 * time.Second,
-		MaxIdleConns:          4,
-		IdleConnTimeout:       30 * time.Second,
-	}, maxMetadataResponse, nil)
-	sdk.HTTPClient = hc
-	sdk.Retryer = nil
-	client := imds.NewFromConfig(sdk, func(o *imds.Options) {
-		o.EnableFallback = aws.FalseTernary
-		o.DisableDefaultMaxBackoff = true
-		o.Retryer = retry.NewStandard(func(o *retry.StandardOptions) {
-			o.MaxAttempts = 2
-			o.RateLimiter = ratelimit.None
-			o.Backoff = retry.BackoffDelayerFunc(func(int, error) (time.Duration, error) { return 0, nil })
-		})
-	})
-	return client, hc
-}
-
-// The addresses of the metadata service. The launch template must enable the IPv6 address
-// (HttpProtocolIpv6).
-const (
-	metadataIPv4 = "169.254.169.254:80"
-	metadataIPv6 = "[fd00:ec2::254]:80"
-)
-
-type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
-
-// dialMetadata returns a function that connects to the metadata service. It uses the service's IPv6
-// address only if the machine has no route to the IPv4 address, for example in an IPv6-only subnet.
-func dialMetadata(dial dialFunc) dialFunc {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := dial(ctx, network, address)
-		if address != metadataIPv4 || !errors.Is(err, syscall.ENETUNREACH) && !errors.Is(err, syscall.EHOSTUNREACH) {
-			return conn, err
-		}
-		conn, other := dial(ctx, network, metadataIPv6)
-		if other != nil {
-			return nil, fmt.Errorf("%w; %w; in an IPv6-only subnet, the launch template needs the metadata option HttpProtocolIpv6=enabled", err, other)
-		}
-		return conn, nil
-	}
+// newMetadataHTTP returns the HTTP client for the metadata service.
+func newMetadataHTTP() *boundedClient {
+	return newBoundedClient(awssdk.MetadataTransport(), maxMetadataResponse, nil)
 }
 
 // Identity reads the identity of this instance.

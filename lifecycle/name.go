@@ -2,15 +2,14 @@ package lifecycle
 
 import (
 	"context"
-	"encoding/xml"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/awsrequest"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/route53"
+	"github.com/aws/aws-sdk-go-v2/service/route53/types"
 )
 
 // Name is a DNS name in a hosted zone of Route 53.
@@ -26,79 +25,63 @@ func (c *Client) Name(name, zone string, ttl time.Duration) *Name {
 	return &Name{c, strings.TrimSuffix(name, "."), zone, ttl}
 }
 
-const serviceRoute53 = "route53"
-
-// recordSet is an A record or an AAAA record in the format of Route 53.
-type recordSet struct {
-	Name      string
-	Type      string
-	TTL       int
-	Addresses []string `xml:"ResourceRecords>ResourceRecord>Value"`
-}
-
 // WriteName sets the addresses of the DNS name: either only IPv4 addresses or only IPv6 addresses.
 // If the record already has these addresses, WriteName writes nothing.
 func (n *Name) WriteName(ctx context.Context, addresses []string) error {
-	want := recordSet{Name: n.name + ".", Type: "A", TTL: int(n.ttl.Seconds()), Addresses: slices.Sorted(slices.Values(addresses))}
-	if strings.Contains(want.Addresses[0], ":") {
-		want.Type = "AAAA"
+	if len(addresses) == 0 {
+		return fmt.Errorf("write the record of %s: no address", n.name)
 	}
-	var found struct {
-		Sets []recordSet `xml:"ResourceRecordSets>ResourceRecordSet"`
+	addresses = slices.Sorted(slices.Values(addresses))
+	kind := types.RRTypeA
+	if strings.Contains(addresses[0], ":") {
+		kind = types.RRTypeAaaa
 	}
-	query := url.Values{"name": {want.Name}, "type": {want.Type}, "maxitems": {"1"}}
-	if err := n.call(ctx, "ListResourceRecordSets", http.MethodGet, query, nil, &found); err != nil {
+	present, ttl, err := n.read(ctx, kind)
+	if err != nil {
 		return fmt.Errorf("read the record of %s: %w", n.name, err)
 	}
-	// If this name has no record, Route 53 returns the record of another name.
-	for _, set := range found.Sets {
-		slices.Sort(set.Addresses)
-		if set.Name == want.Name && set.Type == want.Type && set.TTL == want.TTL && slices.Equal(set.Addresses, want.Addresses) {
-			return nil
-		}
+	if ttl == int64(n.ttl.Seconds()) && slices.Equal(present, addresses) {
+		return nil
 	}
-	change := struct {
-		XMLName xml.Name  `xml:"https://route53.amazonaws.com/doc/2013-04-01/ ChangeResourceRecordSetsRequest"`
-		Action  string    `xml:"ChangeBatch>Changes>Change>Action"`
-		Set     recordSet `xml:"ChangeBatch>Changes>Change>ResourceRecordSet"`
-	}{Action: "UPSERT", Set: want}
-	body, err := xml.Marshal(change)
-	if err != nil {
-		return err
-	}
-	if err := n.call(ctx, "ChangeResourceRecordSets", http.MethodPost, nil, body, nil); err != nil {
+	if err := n.write(ctx, kind, addresses); err != nil {
 		return fmt.Errorf("write the record of %s: %w", n.name, err)
 	}
 	return nil
 }
 
-// call sends a request to Route 53 without the SDK's client, which would add 385 kB to the binary.
-func (n *Name) call(ctx context.Context, operation, method string, query url.Values, body []byte, out any) error {
-	base, region, err := n.endpoint(ctx)
+// read returns the sorted addresses of the record, and its TTL in seconds. A missing record has no
+// addresses.
+func (n *Name) read(ctx context.Context, kind types.RRType) (addresses []string, ttl int64, err error) {
+	out, err := call(ctx, n.client, serviceRoute53, "ListResourceRecordSets", n.client.route53.ListResourceRecordSets,
+		&route53.ListResourceRecordSetsInput{HostedZoneId: &n.zone, StartRecordName: aws.String(n.name + "."), StartRecordType: kind, MaxItems: aws.Int32(1)})
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
-	return n.client.send(ctx, operation, awsrequest.Request{
-		Service: serviceRoute53, Region: region, Method: method,
-		URL: base + "/2013-04-01/hostedzone/" + url.PathEscape(n.zone) + "/rrset", Query: query, Body: body,
-	}, out)
+	for _, set := range out.ResourceRecordSets {
+		// If this name has no record, Route 53 returns the next record of the zone.
+		if !strings.EqualFold(aws.ToString(set.Name), n.name+".") || set.Type != kind {
+			continue
+		}
+		for _, r := range set.ResourceRecords {
+			addresses = append(addresses, aws.ToString(r.Value))
+		}
+		ttl = aws.ToInt64(set.TTL)
+	}
+	slices.Sort(addresses)
+	return addresses, ttl, nil
 }
 
-// endpoint returns the URL of Route 53, and the region for the signature of a request. Route 53 has
-// only one such region in each AWS partition, for example us-east-1.
-func (n *Name) endpoint(ctx context.Context) (base, region string, err error) {
-	custom, err := awsrequest.Endpoint(ctx, n.client.sdk, "Route 53")
-	base, region = "https://route53.amazonaws.com", "us-east-1"
-	switch here := n.client.cfg.Region; {
-	case strings.HasPrefix(here, "cn-"):
-		base, region = "https://route53.amazonaws.com.cn", "cn-northwest-1"
-	case strings.HasPrefix(here, "us-gov-"):
-		base, region = "https://route53.us-gov.amazonaws.com", "us-gov-west-1"
-	case n.client.dualStack:
-		base = "https://route53.global.api.aws"
+// write creates or replaces the record.
+func (n *Name) write(ctx context.Context, kind types.RRType, addresses []string) error {
+	set := &types.ResourceRecordSet{Name: aws.String(n.name + "."), Type: kind, TTL: aws.Int64(int64(n.ttl.Seconds()))}
+	for _, address := range addresses {
+		set.ResourceRecords = append(set.ResourceRecords, types.ResourceRecord{Value: &address})
 	}
-	if custom != "" {
-		base = custom
+	out, err := call(ctx, n.client, serviceRoute53, "ChangeResourceRecordSets", n.client.route53.ChangeResourceRecordSets,
+		&route53.ChangeResourceRecordSetsInput{HostedZoneId: &n.zone,
+			ChangeBatch: &types.ChangeBatch{Changes: []types.Change{{Action: types.ChangeActionUpsert, ResourceRecordSet: set}}}})
+	if err == nil && out.ChangeInfo == nil {
+		err = malformed("no result")
 	}
-	return base, region, err
+	return err
 }

@@ -2,14 +2,13 @@ package lifecycle
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/ssm"
+	"github.com/aws/aws-sdk-go-v2/service/ssm/types"
 	"github.com/aws/smithy-go"
-
-	"github.com/quorumd/quorumd/agent/awsrequest"
 )
 
 // Parameter is a parameter in the Parameter Store of Systems Manager (SSM). It contains a secret or
@@ -23,39 +22,28 @@ type Parameter struct {
 // Create encrypts a secret. If kmsKey is empty, AWS uses its own key.
 func (c *Client) Parameter(name, kmsKey string) *Parameter { return &Parameter{c, name, kmsKey} }
 
-const (
-	serviceSSM = "ssm"
-	// jsonType is the format of SSM's requests and responses.
-	jsonType = "application/x-amz-json-1.1"
-)
-
 // Read returns the secret, or "" if AWS reports that the parameter does not exist. For a short time
 // after the parameter was created, AWS sometimes still reports that it does not exist.
 func (p *Parameter) Read(ctx context.Context) (string, error) {
-	var out struct{ Parameter struct{ Type, Value string } }
-	err := p.call(ctx, "GetParameter", map[string]any{"Name": p.name, "WithDecryption": true}, &out)
+	value, kind, err := p.get(ctx, true)
 	switch {
 	case hasCode(err, "ParameterNotFound"):
 		return "", nil
 	case err != nil:
 		return "", fmt.Errorf("read SSM parameter %s: %w", p.name, err)
-	case out.Parameter.Value == "":
-		return "", fmt.Errorf("read SSM parameter %s: %w", p.name, malformed("no value"))
-	case out.Parameter.Type != secureString:
-		return "", fmt.Errorf("SSM parameter %s has the type %s: create the parameter as SecureString, because it contains a key", p.name, out.Parameter.Type)
+	case kind != types.ParameterTypeSecureString:
+		return "", fmt.Errorf("SSM parameter %s has the type %s: create the parameter as SecureString, because it contains a key", p.name, kind)
 	}
-	return out.Parameter.Value, nil
+	return value, nil
 }
-
-const secureString = "SecureString"
 
 // Create creates the parameter. If it exists already, Create returns nil and changes nothing.
 func (p *Parameter) Create(ctx context.Context, value string) error {
-	in := map[string]any{"Name": p.name, "Value": value, "Type": secureString, "Overwrite": false}
+	in := &ssm.PutParameterInput{Value: &value, Type: types.ParameterTypeSecureString, Overwrite: aws.Bool(false)}
 	if p.kmsKey != "" {
-		in["KeyId"] = p.kmsKey
+		in.KeyId = &p.kmsKey
 	}
-	err := p.call(ctx, "PutParameter", in, nil)
+	err := p.put(ctx, in)
 	if err == nil || hasCode(err, "ParameterAlreadyExists") {
 		return nil
 	}
@@ -67,23 +55,24 @@ func hasCode(err error, code string) bool {
 	return errors.As(err, &api) && api.ErrorCode() == code
 }
 
-func (p *Parameter) call(ctx context.Context, operation string, in map[string]any, out any) error {
-	c := p.client
-	body, err := json.Marshal(in)
+// get returns the value of the parameter, which is never empty, and its type.
+func (p *Parameter) get(ctx context.Context, decrypt bool) (string, types.ParameterType, error) {
+	out, err := call(ctx, p.client, serviceSSM, "GetParameter", p.client.ssm.GetParameter, &ssm.GetParameterInput{Name: &p.name, WithDecryption: &decrypt})
 	if err != nil {
-		return err
+		return "", "", err
 	}
-	to, err := awsrequest.Endpoint(ctx, c.sdk, "SSM")
-	if err != nil {
-		return err
+	if out.Parameter == nil || aws.ToString(out.Parameter.Value) == "" {
+		return "", "", malformed("no value")
 	}
-	if to == "" {
-		if to, err = c.endpoint(ctx, serviceSSM, nil); err != nil {
-			return err
-		}
+	return *out.Parameter.Value, out.Parameter.Type, nil
+}
+
+// put writes the parameter. It adds the name to the request.
+func (p *Parameter) put(ctx context.Context, in *ssm.PutParameterInput) error {
+	in.Name = &p.name
+	out, err := call(ctx, p.client, serviceSSM, "PutParameter", p.client.ssm.PutParameter, in)
+	if err == nil && out.Version == 0 { // the SDK accepts an empty body
+		err = malformed("no version")
 	}
-	return c.send(ctx, operation, awsrequest.Request{
-		Service: serviceSSM, Region: c.cfg.Region, Method: http.MethodPost, URL: to + "/",
-		Header: http.Header{"Content-Type": {jsonType}, "X-Amz-Target": {"AmazonSSM." + operation}}, Body: body,
-	}, out)
+	return err
 }

@@ -3,11 +3,17 @@ package lifecycle
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+	"github.com/aws/aws-sdk-go-v2/service/ssm"
+	ssmtypes "github.com/aws/aws-sdk-go-v2/service/ssm/types"
 )
 
 // releasePattern matches a release number in the name of an operating system or image, for example
@@ -28,63 +34,81 @@ func (c *Client) WriteImage(ctx context.Context, os string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	current, err := c.images(ctx, url.Values{"ImageId.1": {id}})
+	current, err := c.images(ctx, &ec2.DescribeImagesInput{ImageIds: []string{id}})
 	if err != nil {
 		return "", fmt.Errorf("read image %s of SSM parameter %s: %w", id, p.name, err)
 	}
-	want := releasePattern.FindString(os)
-	if want == "" || len(current) != 1 || releasePattern.FindString(current[0].Name) == "" {
+	if len(current) != 1 {
+		return "", fmt.Errorf("image %s of SSM parameter %s no longer exists: write the id of an existing image to the parameter", id, p.name)
+	}
+	name, owner := aws.ToString(current[0].Name), aws.ToString(current[0].OwnerId)
+	old, want := releasePattern.FindString(name), releasePattern.FindString(os)
+	if want == "" || old == "" {
 		return "", fmt.Errorf("no release in the name of the operating system %q or of image %s: remove image.parameter from the configuration", os, id)
 	}
-	name := current[0].Name
-	old := releasePattern.FindString(name)
 	if slices.Compare(numbers(want), numbers(old)) <= 0 {
 		return id, nil
 	}
 	name = strings.Replace(name, old, want, 1)
-	found, err := c.images(ctx, url.Values{"Owner.1": {current[0].Owner}, "Filter.1.Name": {"name"}, "Filter.1.Value.1": {name},
-		"Filter.2.Name": {"state"}, "Filter.2.Value.1": {"available"}})
+	found, err := c.images(ctx, &ec2.DescribeImagesInput{Owners: []string{owner}, Filters: []types.Filter{
+		{Name: aws.String("name"), Values: []string{name}}, {Name: aws.String("state"), Values: []string{"available"}}}})
 	if err != nil {
 		return "", fmt.Errorf("find image %s: %w", name, err)
 	}
 	if len(found) != 1 {
-		return fmt.Sprintf("%s, because image %s of account %s does not exist", id, name, current[0].Owner), nil
+		return fmt.Sprintf("%s, because image %s of account %s does not exist", id, name, owner), nil
 	}
-	// With the data type aws:ec2:image, AWS itself rejects an image that does not exist.
-	err = p.call(ctx, "PutParameter", map[string]any{"Name": p.name, "Value": found[0].ID, "Type": "String", "DataType": imageType, "Overwrite": true}, nil)
-	if err != nil {
-		return "", fmt.Errorf("write SSM parameter %s: %w", p.name, err)
+	id = aws.ToString(found[0].ImageId)
+	if err := p.writeImage(ctx, id); err != nil {
+		return "", err
 	}
-	return found[0].ID, nil
+	return id, nil
 }
 
-const imageType = "aws:ec2:image"
+// imageReads is how often writeImage reads the parameter until it has the new value.
+const imageReads = 3
+
+// writeImage writes the id of an image, and checks that SSM has stored it. SSM accepts the request
+// first and validates the image afterwards. If it rejects the image, the parameter keeps its value.
+func (p *Parameter) writeImage(ctx context.Context, id string) error {
+	err := p.put(ctx, &ssm.PutParameterInput{Value: &id, Type: ssmtypes.ParameterTypeString, DataType: aws.String("aws:ec2:image"), Overwrite: aws.Bool(true)})
+	if err != nil {
+		return fmt.Errorf("write SSM parameter %s: %w", p.name, err)
+	}
+	for n := 1; ; n++ {
+		stored, err := p.readImage(ctx)
+		if err != nil || stored == id {
+			return err
+		}
+		if n == imageReads {
+			return fmt.Errorf("SSM has accepted image %s, but parameter %s still contains %s: if this error repeats, check that this account may use the image", id, p.name, stored)
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("read SSM parameter %s: %w", p.name, ctx.Err())
+		case <-time.After(p.client.cfg.Backoff):
+		}
+	}
+}
 
 // readImage returns the id of the image in the parameter. A missing parameter is an error.
 func (p *Parameter) readImage(ctx context.Context) (string, error) {
-	var out struct{ Parameter struct{ Value string } }
-	err := p.call(ctx, "GetParameter", map[string]any{"Name": p.name}, &out)
-	if err == nil && !strings.HasPrefix(out.Parameter.Value, "ami-") {
-		err = malformed("%.40q is not the id of an image", out.Parameter.Value)
+	id, _, err := p.get(ctx, false)
+	if err == nil && !strings.HasPrefix(id, "ami-") {
+		err = malformed("%.40q is not the id of an image", id)
 	}
 	if err != nil {
 		return "", fmt.Errorf("read SSM parameter %s: %w", p.name, err)
 	}
-	return out.Parameter.Value, nil
+	return id, nil
 }
 
-type namedImage struct {
-	ID    string `xml:"imageId"`
-	Owner string `xml:"imageOwnerId"`
-	Name  string `xml:"name"`
-}
-
-func (c *Client) images(ctx context.Context, which url.Values) ([]namedImage, error) {
-	var found struct {
-		Images []namedImage `xml:"imagesSet>item"`
+func (c *Client) images(ctx context.Context, in *ec2.DescribeImagesInput) ([]types.Image, error) {
+	out, err := call(ctx, c, serviceEC2, "DescribeImages", c.ec2.DescribeImages, in)
+	if err != nil {
+		return nil, err
 	}
-	err := c.query(ctx, "DescribeImages", which, &found)
-	return found.Images, err
+	return out.Images, nil
 }
 
 // numbers returns the numbers of a release: 4081, 2 and 0 for 4081.2.0.

@@ -49,13 +49,18 @@ func (c *boundedClient) Do(r *http.Request) (*http.Response, error) {
 	case int64(len(body)) > c.limit:
 		return nil, malformed("more than %d bytes", c.limit)
 	}
-	if c.check != nil && resp.StatusCode == http.StatusOK && r.Header.Get("Content-Type") != jsonType {
+	if c.check != nil && resp.StatusCode == http.StatusOK && !isJSON(r) {
 		if err := c.check(body); err != nil {
 			return nil, err
 		}
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(body))
 	return resp, nil
+}
+
+// isJSON reports whether the service responds to this request with JSON, as SSM does.
+func isJSON(r *http.Request) bool {
+	return strings.HasPrefix(r.Header.Get("Content-Type"), "application/x-amz-json")
 }
 
 // clockOffset returns how far this machine's clock is ahead of a server's clock, or a negative

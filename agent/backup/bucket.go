@@ -3,15 +3,17 @@ package backup
 import (
 	"bytes"
 	"context"
-	"encoding/xml"
+	"crypto/md5"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 // The IAM permissions that a store in S3 needs. permitAbort is needed only to remove the parts of a
@@ -25,34 +27,27 @@ const (
 
 func (b *bucket) list(ctx context.Context, prefix string) ([]file, error) {
 	var out []file
-	query := url.Values{"list-type": {"2"}, "prefix": {b.key(prefix)}}
+	in := &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: aws.String(b.key(prefix))}
 	for {
-		resp, err := b.send(ctx, request{action: permitList, method: http.MethodGet, query: query})
+		page, err := send(ctx, b, permitList, "", b.s3.ListObjectsV2, in)
 		if err != nil {
 			return nil, err
 		}
-		var page struct {
-			XMLName  xml.Name `xml:"ListBucketResult"`
-			Contents []struct {
-				Key          string
-				LastModified time.Time
-			}
-			IsTruncated           bool
-			NextContinuationToken string
-		}
-		if err := xml.Unmarshal(resp.Body, &page); err != nil {
-			return nil, fmt.Errorf("s3://%s: invalid list: %w", b.name, err)
+		// The SDK reads an empty body or a proxy's HTML page as an empty list. The agents would then
+		// conclude that no backup exists.
+		if page.Name == nil && page.IsTruncated == nil {
+			return nil, fmt.Errorf("s3://%s: invalid list: the response is not a list of objects", b.name)
 		}
 		for _, o := range page.Contents {
-			out = append(out, file{name: strings.TrimPrefix(o.Key, b.key("")), changed: o.LastModified})
+			out = append(out, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified)})
 		}
-		if !page.IsTruncated {
+		if !aws.ToBool(page.IsTruncated) {
 			return out, nil
 		}
-		if page.NextContinuationToken == "" || page.NextContinuationToken == query.Get("continuation-token") {
+		if next := aws.ToString(page.NextContinuationToken); next == "" || next == aws.ToString(in.ContinuationToken) {
 			return nil, fmt.Errorf("s3://%s: invalid list: S3 reports more objects, but no new continuation token", b.name)
 		}
-		query.Set("continuation-token", page.NextContinuationToken)
+		in.ContinuationToken = page.NextContinuationToken
 	}
 }
 
@@ -71,13 +66,13 @@ type object struct {
 	ctx    context.Context
 	bucket *bucket
 	key    string
-	part   []byte // the bytes of the current part that Read has not returned yet
-	at     int64  // where the next part begins
-	size   int64  // size of the whole object
+	part   bytes.Buffer // the bytes of the current part that Read has not returned yet
+	at     int64        // where the next part begins
+	size   int64        // size of the whole object
 }
 
 func (o *object) Read(p []byte) (int, error) {
-	if len(o.part) == 0 {
+	if o.part.Len() == 0 {
 		if o.at >= o.size {
 			return 0, io.EOF
 		}
@@ -85,23 +80,28 @@ func (o *object) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
-	n := copy(p, o.part)
-	o.part = o.part[n:]
-	return n, nil
+	return o.part.Read(p)
 }
 
 func (o *object) nextPart() error {
-	resp, err := o.bucket.send(o.ctx, request{action: permitGet, method: http.MethodGet, key: o.key,
-		header: http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", o.at, o.at+partSize-1)}}})
+	b := o.bucket
+	out, err := send(o.ctx, b, permitGet, o.key, b.s3.GetObject,
+		&s3.GetObjectInput{Bucket: &b.name, Key: &o.key, Range: aws.String(fmt.Sprintf("bytes=%d-%d", o.at, o.at+partSize-1))})
 	if err != nil {
 		return err
 	}
-	of := resp.Header.Get("Content-Range") // "bytes 0-99/1234"
-	var first, last int64
-	if _, err := fmt.Sscanf(of, "bytes %d-%d/%d", &first, &last, &o.size); err != nil || first != o.at || last-first+1 != int64(len(resp.Body)) {
-		return fmt.Errorf("s3://%s/%s: invalid response: %d bytes with Content-Range %q", o.bucket.name, o.key, len(resp.Body), of)
+	defer out.Body.Close() // ignore the error, because the body is in memory
+	n, err := o.part.ReadFrom(out.Body)
+	if err != nil {
+		return fmt.Errorf("s3://%s/%s: %w", b.name, o.key, err)
 	}
-	o.part, o.at = resp.Body, last+1
+	of := aws.ToString(out.ContentRange) // "bytes 0-99/1234"
+	var first, last int64
+	if _, err := fmt.Sscanf(of, "bytes %d-%d/%d", &first, &last, &o.size); err != nil || first != o.at || last-first+1 != n {
+		o.part.Reset()
+		return fmt.Errorf("s3://%s/%s: invalid response: %d bytes with Content-Range %q", b.name, o.key, n, of)
+	}
+	o.at = last + 1
 	return nil
 }
 
@@ -112,91 +112,77 @@ func (b *bucket) write(ctx context.Context, name string, r io.Reader) error {
 	n, err := io.ReadFull(r, part)
 	switch {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		_, err := b.send(ctx, request{action: permitPut, method: http.MethodPut, key: b.key(name), header: b.encryption(), body: part[:n]})
-		return err
+		return b.put(ctx, b.key(name), part[:n], nil)
 	case err != nil:
 		return err
 	}
 	return b.writeParts(ctx, b.key(name), part, r)
 }
 
+func (b *bucket) create(ctx context.Context, name string, data []byte) error {
+	return b.put(ctx, b.key(name), data, aws.String("*"))
+}
+
+// put stores an object with one request. ifNoneMatch is the header If-None-Match, or nil.
+func (b *bucket) put(ctx context.Context, key string, data []byte, ifNoneMatch *string) error {
+	_, err := send(ctx, b, permitPut, key, func(ctx context.Context, in *s3.PutObjectInput, o ...func(*s3.Options)) (*s3.PutObjectOutput, error) {
+		in.Body = bytes.NewReader(data) // send can repeat the call in another region
+		return b.s3.PutObject(ctx, in, o...)
+	}, &s3.PutObjectInput{Bucket: &b.name, Key: &key, ContentMD5: contentMD5(data), IfNoneMatch: ifNoneMatch,
+		ServerSideEncryption: b.encryption, SSEKMSKeyId: b.kmsKey})
+	return err
+}
+
 // writeParts uploads a file in several parts. The parameter part contains the first part, and r the
 // rest of the file. writeParts reads each further part into the same buffer.
 func (b *bucket) writeParts(ctx context.Context, key string, part []byte, r io.Reader) (err error) {
-	resp, err := b.send(ctx, request{action: permitPut, method: http.MethodPost, key: key, query: url.Values{"uploads": {""}}, header: b.encryption()})
+	upload, err := send(ctx, b, permitPut, key, b.s3.CreateMultipartUpload,
+		&s3.CreateMultipartUploadInput{Bucket: &b.name, Key: &key, ServerSideEncryption: b.encryption, SSEKMSKeyId: b.kmsKey})
 	if err != nil {
 		return err
 	}
-	var upload struct {
-		UploadID string `xml:"UploadId"`
+	if aws.ToString(upload.UploadId) == "" {
+		return fmt.Errorf("s3://%s/%s: invalid response: the new upload has no id", b.name, key)
 	}
-	if xml.Unmarshal(resp.Body, &upload) != nil || upload.UploadID == "" {
-		return fmt.Errorf("s3://%s/%s: invalid response to a new upload: %.200q", b.name, key, resp.Body)
-	}
-	query := url.Values{"uploadId": {upload.UploadID}}
 	defer func() {
 		if err != nil {
-			b.abort(ctx, key, query)
+			b.abort(ctx, key, upload.UploadId)
 		}
 	}()
-	type uploaded struct {
-		PartNumber int
-		ETag       string
-	}
-	var list struct {
-		XMLName xml.Name   `xml:"CompleteMultipartUpload"`
-		Part    []uploaded `xml:"Part"`
-	}
+	var parts []types.CompletedPart
 	for n := len(part); n > 0; {
-		number := len(list.Part) + 1
-		resp, err := b.send(ctx, request{action: permitPut, method: http.MethodPut, key: key, body: part[:n],
-			query: url.Values{"uploadId": {upload.UploadID}, "partNumber": {strconv.Itoa(number)}}})
+		number := aws.Int32(int32(len(parts) + 1))
+		out, err := send(ctx, b, permitPut, key, b.s3.UploadPart, &s3.UploadPartInput{Bucket: &b.name, Key: &key, UploadId: upload.UploadId,
+			PartNumber: number, Body: bytes.NewReader(part[:n]), ContentMD5: contentMD5(part[:n])})
 		if err != nil {
 			return err
 		}
-		list.Part = append(list.Part, uploaded{number, resp.Header.Get("ETag")})
+		parts = append(parts, types.CompletedPart{PartNumber: number, ETag: out.ETag})
 		n, err = io.ReadFull(r, part)
 		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 			return err
 		}
 	}
-	body, err := xml.Marshal(list)
-	if err != nil {
-		return err
+	done, err := send(ctx, b, permitPut, key, b.s3.CompleteMultipartUpload, &s3.CompleteMultipartUploadInput{Bucket: &b.name, Key: &key,
+		UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts}})
+	if err == nil && done.Key == nil && done.ETag == nil {
+		err = fmt.Errorf("s3://%s/%s: invalid response: S3 has not confirmed that the upload is complete", b.name, key)
 	}
-	resp, err = b.send(ctx, request{action: permitPut, method: http.MethodPost, key: key, query: query, body: body})
-	if err != nil {
-		return err
-	}
-	// S3 can respond with "200 OK" and still report an error in the body.
-	if !bytes.Contains(resp.Body, []byte("CompleteMultipartUploadResult")) {
-		return fmt.Errorf("s3://%s/%s: the upload was not completed: %.200q", b.name, key, resp.Body)
-	}
-	return nil
+	return err
 }
 
 // abort removes the parts of a failed upload. S3 does not show these parts in the list of objects,
 // but charges for them.
-func (b *bucket) abort(ctx context.Context, key string, query url.Values) {
+func (b *bucket) abort(ctx context.Context, key string, upload *string) {
 	// Use a new timeout, because ctx may have expired during the upload.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	_, _ = b.send(ctx, request{action: permitAbort, method: http.MethodDelete, key: key, query: query})
+	_, _ = send(ctx, b, permitAbort, key, b.s3.AbortMultipartUpload, &s3.AbortMultipartUploadInput{Bucket: &b.name, Key: &key, UploadId: upload})
 }
 
-func (b *bucket) create(ctx context.Context, name string, data []byte) error {
-	header := b.encryption()
-	header.Set("If-None-Match", "*")
-	_, err := b.send(ctx, request{action: permitPut, method: http.MethodPut, key: b.key(name), header: header, body: data})
-	return err
-}
-
-// encryption returns the headers for a new object.
-func (b *bucket) encryption() http.Header {
-	h := http.Header{}
-	if b.kmsKey != "" {
-		h.Set("X-Amz-Server-Side-Encryption", "aws:kms")
-		h.Set("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id", b.kmsKey)
-	}
-	return h
+// contentMD5 returns the header Content-MD5. A bucket with Object Lock requires a checksum for each
+// upload, and this is the only checksum that all S3 servers know.
+func contentMD5(data []byte) *string {
+	sum := md5.Sum(data)
+	return aws.String(base64.StdEncoding.EncodeToString(sum[:]))
 }

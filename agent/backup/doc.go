@@ -21,10 +21,9 @@
 //
 // # S3
 //
-// The package sends plain HTTP requests, signed by AWS's SDK, because the SDK's S3 client would add
-// 5 MB to the binary. Each request transfers at most 8 MiB, and is repeated after an error. So a
-// snapshot needs little memory and no space on the disk.
+// Each request transfers at most 8 MiB, and is repeated after an error. So a snapshot needs little
+// memory and no space on the disk.
 //
-// Credentials, region, proxy and CA bundle come from the SDK's configuration. To use another
-// endpoint, for example a FIPS endpoint, set AWS_ENDPOINT_URL_S3.
+// Credentials, region, endpoint, proxy and CA bundle come from the configuration of AWS's SDK. To
+// use another S3 server, set AWS_ENDPOINT_URL_S3.
 package backup

@@ -1,34 +1,36 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
-	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 
-	"github.com/quorumd/quorumd/agent/awsrequest"
+	"github.com/quorumd/quorumd/agent/awssdk"
 )
 
 // bucket keeps the files of a Store in S3.
 type bucket struct {
-	name, prefix, kmsKey string
-	sdk                  aws.Config
-	// endpoint is a custom endpoint, or empty.
-	endpoint string
-	// dualStack reports whether requests go to the dual-stack endpoint of S3.
-	dualStack bool
+	name, prefix string
+	// encryption and kmsKey are for new objects. If they are empty, the bucket's default applies.
+	encryption types.ServerSideEncryption
+	kmsKey     *string
+	// s3 must never become an interface value. The linker would keep all operations of S3.
+	s3   *s3.Client
+	http *wholeResponses
 	// region is the region of the bucket. If S3 reports another region, send saves it here.
 	region atomic.Pointer[string]
-	// timeout limits one attempt of a request.
-	timeout time.Duration
 }
 
 const (
@@ -37,85 +39,97 @@ const (
 	partSize = 8 << 20
 	// partTimeout is enough for a part at 1 Mbit/s.
 	partTimeout = 70 * time.Second
+	// maxResponse is the maximum size of a response. The largest responses are parts.
+	maxResponse = 2 * partSize
 )
 
 func openBucket(ctx context.Context, name, prefix string, o Options) (*bucket, error) {
-	from := config.WithEC2IMDSRegion()
-	if o.Region != "" {
-		from = config.WithRegion(o.Region)
-	}
-	// Without a custom CA bundle, LoadDefaultConfig sets no HTTP client. So set the client here.
-	sdk, err := config.LoadDefaultConfig(ctx, from, config.WithAppID("quorumd"), config.WithHTTPClient(awshttp.NewBuildableClient()))
+	sdk, err := awssdk.Load(ctx, o.Region, &http.Client{Transport: awssdk.MetadataTransport()})
 	if err != nil {
 		return nil, fmt.Errorf("load AWS configuration (outside EC2, set AWS_REGION): %w", err)
 	}
-	endpoint, err := awsrequest.Endpoint(ctx, sdk, "S3")
-	if err != nil {
-		return nil, err
+	if o.Credentials != nil {
+		sdk.Credentials = o.Credentials
 	}
-	dualStack, err := awsrequest.DualStack(ctx, sdk, o.IPv6Only)
-	if err != nil {
-		return nil, err
-	}
-	b := &bucket{name: name, prefix: prefix, kmsKey: o.KMSKey, sdk: sdk, endpoint: endpoint, dualStack: dualStack, timeout: partTimeout}
-	b.region.Store(&sdk.Region)
-	return b, nil
-}
-
-// base returns the URL of the bucket. Usually, the bucket's name is part of the host name. With a
-// custom endpoint, it is part of the path. A name with a dot is also part of the path, because
-// AWS's certificate would not match the host name.
-func (b *bucket) base() string {
-	region, host := *b.region.Load(), "s3."
-	if b.dualStack {
-		host += "dualstack."
-	}
-	host += region + ".amazonaws.com"
-	if strings.HasPrefix(region, "cn-") {
-		host += ".cn"
+	b := &bucket{name: name, prefix: prefix, http: &wholeResponses{next: sdk.HTTPClient, timeout: partTimeout}}
+	if b.http.next == nil { // the SDK's configuration has a client only with a custom CA bundle
+		b.http.next = awshttp.NewBuildableClient()
 	}
 	switch {
-	case b.endpoint != "":
-		return b.endpoint + "/" + b.name
-	case strings.Contains(b.name, "."):
-		return "https://" + host + "/" + b.name
+	case o.KMSKey != "":
+		b.encryption, b.kmsKey = types.ServerSideEncryptionAwsKms, &o.KMSKey
+	case o.AES256:
+		b.encryption = types.ServerSideEncryptionAes256
 	}
-	return "https://" + b.name + "." + host
+	b.region.Store(&sdk.Region)
+	b.s3 = s3.NewFromConfig(sdk, func(s *s3.Options) {
+		s.HTTPClient = b.http
+		s.UsePathStyle = s.BaseEndpoint != nil && !o.VirtualHosts
+		// Many other S3 servers reject the SDK's default checksums. Uploads have Content-MD5 instead,
+		// and each snapshot has a checksum of its own.
+		s.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
+		s.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		awssdk.ChooseEndpoint(s.BaseEndpoint, o.IPv6Only, &s.EndpointOptions.UseDualStackEndpoint, &s.EndpointOptions.UseFIPSEndpoint)
+	})
+	return b, nil
 }
 
 // key returns the key of a file's object in the bucket.
 func (b *bucket) key(name string) string { return strings.TrimPrefix(b.prefix+"/"+name, "/") }
 
-// request is one call of S3's API.
-type request struct {
-	// action is the IAM permission that the request needs.
-	action string
-	method string
-	key    string
-	query  url.Values
-	header http.Header
-	body   []byte
-}
-
-// send sends a request. If the bucket is in another region, S3 responds with the name of that
-// region, and send repeats the request there.
-func (b *bucket) send(ctx context.Context, r request) (awsrequest.Response, error) {
+// send makes one call. do is a method of b.s3, and action is the IAM permission that it needs. If
+// the bucket is in another region, S3 responds with the name of that region, and send repeats the
+// call there.
+func send[In, Out any](ctx context.Context, b *bucket, action, key string,
+	do func(context.Context, *In, ...func(*s3.Options)) (*Out, error), in *In,
+) (*Out, error) {
 	for first := true; ; first = false {
 		region := *b.region.Load()
-		out, err := awsrequest.Send(ctx, b.sdk, awsrequest.Request{
-			Service: "s3", Region: region, Action: r.action, Method: r.method, URL: b.base() + "/" + r.key, Query: r.query,
-			Header: r.header, Body: r.body, Timeout: b.timeout,
-		})
-		var refused *awsrequest.Error
-		if first && errors.As(err, &refused) {
-			if there := refused.Header.Get("X-Amz-Bucket-Region"); there != "" && there != region {
-				b.region.Store(&there)
-				continue
-			}
+		out, err := do(ctx, in, func(o *s3.Options) { o.Region = region })
+		if err == nil {
+			return out, nil
 		}
-		if err != nil {
-			return out, fmt.Errorf("s3://%s/%s: %w", b.name, r.key, err)
+		if there := bucketRegion(err); first && there != "" && there != region {
+			b.region.Store(&there)
+			continue
 		}
-		return out, nil
+		return nil, fmt.Errorf("s3://%s/%s: %w", b.name, key, explain(action, err))
 	}
+}
+
+// bucketRegion returns the region that an error response of S3 names, or "".
+func bucketRegion(err error) string {
+	var refused *smithyhttp.ResponseError
+	if !errors.As(err, &refused) || refused.Response == nil || refused.Response.Response == nil {
+		return ""
+	}
+	return refused.Response.Header.Get("X-Amz-Bucket-Region")
+}
+
+// wholeResponses is an HTTP client that reads each response completely. The SDK then also repeats a
+// download whose connection breaks in the middle of the body.
+type wholeResponses struct {
+	next aws.HTTPClient
+	// timeout limits one attempt of a request.
+	timeout time.Duration
+}
+
+// Do implements the SDK's interface of an HTTP client.
+func (c *wholeResponses) Do(r *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), c.timeout)
+	defer cancel()
+	resp, err := c.next.Do(r.WithContext(ctx))
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close() // ignore the error, because the body was read completely or is not needed
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read response: %w", err)
+	case len(body) > maxResponse:
+		return nil, fmt.Errorf("the response has more than %d bytes", maxResponse)
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return resp, nil
 }

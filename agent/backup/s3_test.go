@@ -12,9 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/quorumd/quorumd/test/s3proc"
 )
@@ -24,38 +23,14 @@ func inS3(t *testing.T) (*Store, *s3proc.Server) {
 	server := s3proc.Start(t)
 	s, err := Open(t.Context(), "s3://"+s3proc.Bucket+"/etcd/prod", Options{})
 	must(t, err)
-	s.files.(*bucket).sdk.Retryer = func() aws.Retryer {
-		return retry.NewStandard(func(o *retry.StandardOptions) {
-			o.RateLimiter = ratelimit.None
-			o.Backoff = retry.BackoffDelayerFunc(func(int, error) (time.Duration, error) { return time.Millisecond, nil })
-		})
-	}
+	withoutPauses(s)
 	return s, server
 }
 
-// TestBucketURL checks the URL of a bucket on AWS's own S3. Only the dual-stack endpoint has IPv6
-// addresses.
-func TestBucketURL(t *testing.T) {
-	t.Setenv("AWS_CONFIG_FILE", "/nonexistent")
-	for _, name := range []string{"AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AWS_USE_DUALSTACK_ENDPOINT"} {
-		t.Setenv(name, "")
-	}
-	for _, c := range []struct {
-		bucket, region string
-		ipv6Only       bool
-		want           string
-	}{
-		{"backups", "eu-west-1", false, "https://backups.s3.eu-west-1.amazonaws.com"},
-		{"backups", "eu-west-1", true, "https://backups.s3.dualstack.eu-west-1.amazonaws.com"},
-		{"etcd.backups", "eu-west-1", true, "https://s3.dualstack.eu-west-1.amazonaws.com/etcd.backups"},
-		{"backups", "cn-north-1", false, "https://backups.s3.cn-north-1.amazonaws.com.cn"},
-	} {
-		b, err := openBucket(t.Context(), c.bucket, "", Options{Region: c.region, IPv6Only: c.ipv6Only})
-		must(t, err)
-		if got := b.base(); got != c.want {
-			t.Errorf("bucket %s in %s with IPv6Only=%t: the URL is %s, want %s", c.bucket, c.region, c.ipv6Only, got, c.want)
-		}
-	}
+// withoutPauses makes a store in S3 repeat failed requests at once.
+func withoutPauses(s *Store) {
+	b := s.files.(*bucket)
+	b.s3 = s3.New(b.s3.Options(), func(o *s3.Options) { o.Retryer = retry.AddWithMaxBackoffDelay(o.Retryer, time.Millisecond) })
 }
 
 func TestS3(t *testing.T) {
@@ -73,8 +48,8 @@ func TestS3Faults(t *testing.T) {
 		requests int32 // minimum number of requests
 		want     string
 	}{
-		"forbidden":   {http.StatusForbidden, 1, "403 AccessDenied injected 403 (the instance role needs s3:ListBucket)"},
-		"fails":       {http.StatusInternalServerError, 3, "500 InternalError"},
+		"forbidden":   {http.StatusForbidden, 1, "AccessDenied: injected 403 (check that the instance role and the bucket's policy allow s3:ListBucket)"},
+		"fails":       {http.StatusInternalServerError, 3, "InternalError: injected 500"},
 		"no response": {s3proc.Lost, 3, "EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -92,8 +67,8 @@ func TestS3Faults(t *testing.T) {
 	}
 	t.Run("timeout", func(t *testing.T) {
 		server.Fail(func(*http.Request) s3proc.Fault { return s3proc.Silent })
-		s.files.(*bucket).timeout = 50 * time.Millisecond
-		defer func() { s.files.(*bucket).timeout = partTimeout }()
+		s.files.(*bucket).http.timeout = 50 * time.Millisecond
+		defer func() { s.files.(*bucket).http.timeout = partTimeout }()
 		if _, err := s.List(t.Context(), saved.Cluster, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("List from a server that does not respond returned %v, want a timeout", err)
 		}

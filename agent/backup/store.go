@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/policy"
@@ -29,6 +30,14 @@ type Options struct {
 	Mounted func(ctx context.Context, dir string) error
 	// KMSKey is the KMS key that encrypts new files. Default: the bucket's own encryption.
 	KMSKey string
+	// AES256 makes each upload request S3's own encryption with a header, which the policy of a
+	// bucket can require. KMSKey overrides it.
+	AES256 bool
+	// VirtualHosts puts the bucket's name into the host name of a custom endpoint. Default: the name
+	// is in the path.
+	VirtualHosts bool
+	// Credentials signs the requests. Default: the credentials in the SDK's configuration.
+	Credentials aws.CredentialsProvider
 	// Region is the region in which the store first looks for the bucket. If the bucket is in another
 	// region, the store finds it there. Default: the region in the SDK's configuration, or else the
 	// region of this instance.

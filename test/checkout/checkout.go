@@ -70,7 +70,7 @@ func Build(ctx context.Context, pkg string, progress io.Writer) (path string, er
 	}
 	defer os.RemoveAll(dir)
 	built := filepath.Join(dir, "program")
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w -funcalign=16", "-o", built, ".")
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", built, ".")
 	cmd.Dir = filepath.Join(root, pkg)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if text, err := cmd.CombinedOutput(); err != nil {

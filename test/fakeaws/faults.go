@@ -24,7 +24,7 @@ const (
 type Fault struct {
 	ID       string // set by AddFault
 	Kind     FaultKind
-	Service  string        // autoscaling, ec2, ssm or imds; "" matches all services
+	Service  string        // autoscaling, ec2, route53, ssm or imds; "" matches all services
 	Action   string        // API action, for imds a prefix of the path; "" matches all actions
 	Instance string        // the calling instance; "" matches all callers
 	Status   int           // for an outage: 500 (default) or 503

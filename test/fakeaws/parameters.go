@@ -56,7 +56,7 @@ var errSSM = &Error{http.StatusBadRequest, "ValidationException", "the emulator 
 // performSSM reads or writes a parameter. The response is JSON.
 func (c *Cloud) performSSM(req *request) (any, error) {
 	var in ssmInput
-	if err := json.Unmarshal(req.json, &in); err != nil {
+	if err := json.Unmarshal(req.body, &in); err != nil {
 		return nil, &Error{http.StatusBadRequest, "SerializationException", err.Error()}
 	}
 	c.mu.Lock()

@@ -29,7 +29,8 @@ const (
 func (c *Cloud) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/_fake/", c.admin)
-	c.route53(mux)
+	mux.HandleFunc(route53Path, c.serveAPI)
+	mux.HandleFunc(route53Path+"/{$}", c.serveAPI) // boto3 adds a slash
 	mux.HandleFunc("/", c.serveAPI)
 	return mux
 }
@@ -40,7 +41,7 @@ type request struct {
 	action    string
 	id        string
 	form      url.Values
-	json      []byte // the body of a request to SSM, which has no form
+	body      []byte // the body of a request to SSM or Route 53, which is not a form
 	accessKey string
 	instance  string // the calling instance, if its credentials are from metadata
 }
@@ -103,7 +104,10 @@ func (c *Cloud) parse(w http.ResponseWriter, r *http.Request) *request {
 	switch v := r.Form.Get("Version"); {
 	case scope == serviceSSM:
 		req.service, req.action = serviceSSM, ssmAction(r)
-		req.json, _ = io.ReadAll(r.Body) // ignore the error, because performSSM rejects an incomplete body
+		req.body, _ = io.ReadAll(r.Body) // ignore the error, because performSSM rejects an incomplete body
+	case scope == serviceRoute53:
+		req.service, req.action = serviceRoute53, route53Action(r)
+		req.body, _ = io.ReadAll(r.Body) // ignore the error, because changeRecord rejects an incomplete body
 	case v == versionAutoScaling:
 		req.service = serviceAutoScaling
 	case v == versionEC2 || scope == serviceEC2:
@@ -149,6 +153,8 @@ func (c *Cloud) perform(req *request) answer {
 		result, err = c.performEC2(req)
 	case serviceSSM:
 		result, err = c.performSSM(req)
+	case serviceRoute53:
+		result, err = c.performRoute53(req)
 	default:
 		result, err = c.performAutoScaling(req)
 	}
@@ -185,6 +191,9 @@ func formatResult(req *request, result any) answer {
 	var err error
 	if req.service == serviceEC2 {
 		root.Attr = xmlns("http://ec2.amazonaws.com/doc/" + versionEC2 + "/")
+		err = e.EncodeElement(result, root)
+	} else if req.service == serviceRoute53 {
+		root.Attr = xmlns(route53XML)
 		err = e.EncodeElement(result, root)
 	} else {
 		root.Attr = xmlns("http://autoscaling.amazonaws.com/doc/" + versionAutoScaling + "/")

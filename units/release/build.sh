@@ -66,7 +66,7 @@ sysext() { # ROOT ARCHITECTURE FILE
 for arch in amd64 arm64; do
 	binary=$out/quorumd-$version-linux-$arch
 	GOARCH=$arch go build -trimpath -buildvcs=false -tags grpcnotrace \
-		-ldflags "-s -w -funcalign=16 -X main.version=$version -X main.revision=$revision -X main.releaseURL=$releases/$version/${binary##*/}" -o "$binary" ./cmd/quorumd
+		-ldflags "-s -w -X main.version=$version -X main.revision=$revision -X main.releaseURL=$releases/$version/${binary##*/}" -o "$binary" ./cmd/quorumd
 	root=$work/$arch
 	stage "$binary" "$root"
 	for format in deb rpm; do
