@@ -1,0 +1,29 @@
+package policy
+
+import "testing"
+
+// TestTagForOldAgents checks that the group's tag has only the cluster's id while an agent needs
+// that, unless only the tag leads to a voter.
+func TestTagForOldAgents(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		old    bool
+		state  LifecycleState // of i-3, which lacks the tag quorumd:member
+		listed []InstanceID
+		want   Action
+	}{
+		{"no old agent", false, StateInService, nil, WriteTag{9, "i-3"}},
+		{"in service", true, StateInService, nil, nil},
+		{"launching", true, StatePendingWait, nil, nil},
+		{"listed before the old agent responded", true, StateInService, []InstanceID{"i-3"}, WriteTag{9, ""}},
+		{"in Standby", true, StateStandby, nil, WriteTag{9, "i-3"}},
+	} {
+		v := steady()
+		v.Tagged, v.Group.Value.Detached = membersOf(9, "i-1", "i-2"), c.listed
+		v.Group.Value.Instances[2].State = c.state
+		v.Peers = map[InstanceID]Fact[Peer]{"i-3": Observed(Peer{Instance: "i-3", ReadsOnlyID: c.old}, t0)}
+		if _, d := Next(DefaultConfig(), State{}, v); d.Action != c.want {
+			t.Errorf("%s: got action %#v, want %#v", c.name, d.Action, c.want)
+		}
+	}
+}
