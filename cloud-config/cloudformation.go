@@ -17,6 +17,14 @@ const (
 	hookTimeout = 300
 )
 
+// securityGroupDescriptions are the descriptions that the releases have given to the members'
+// security group. The first one is for new stacks. Never change them, because CloudFormation
+// replaces a security group to change its description.
+var securityGroupDescriptions = []string{
+	"Traffic between etcd members, and between their agents",
+	"etcd members and their agents, between themselves",
+}
+
 // Intrinsic functions of CloudFormation.
 func ref(name string) object { return object{{key: "Ref", value: name}} }
 func sub(text string) object { return object{{key: "Fn::Sub", value: text}} }
@@ -45,7 +53,7 @@ func renderCloudFormation(f Format, userData string, c config.Config) ([]byte, e
 		{key: "Role", value: agents},
 		{key: "InstanceProfile", value: resource("AWS::IAM::InstanceProfile", object{{key: "Roles", value: []any{ref("Role")}}})},
 		{key: "MembersSecurityGroup", value: resource("AWS::EC2::SecurityGroup", object{
-			{key: "GroupDescription", value: "Traffic between etcd members, and between their agents"},
+			{key: "GroupDescription", value: ref("SecurityGroupDescription")},
 			{key: "VpcId", value: ref("Vpc")},
 		}), note: "Clients of etcd outside this security group need an additional rule."},
 	}
@@ -111,7 +119,9 @@ func parameters(f Format, i config.Image) object {
 		all = append(all, pair{key: "Image", value: parameter("AWS::EC2::Image::Id", imageDescription(f))})
 	}
 	return append(all, pair{key: "InstanceType", value: parameter("String", "Instance type. etcd needs a disk with fast fsync and a CPU that is not burstable",
-		pair{key: "Default", value: "m7i.large"})})
+		pair{key: "Default", value: "m7i.large"})},
+		pair{key: "SecurityGroupDescription", value: parameter("String", "In an update, this must be the description that the members' security group has. Another text replaces the security group, and new members cannot reach the old ones",
+			pair{key: "Default", value: securityGroupDescriptions[0]}, pair{key: "AllowedValues", value: securityGroupDescriptions})})
 }
 
 func mappings() object {

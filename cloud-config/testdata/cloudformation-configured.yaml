@@ -25,6 +25,13 @@ Parameters:
     Type: String
     Description: Instance type. etcd needs a disk with fast fsync and a CPU that is not burstable
     Default: m7i.large
+  SecurityGroupDescription:
+    Type: String
+    Description: In an update, this must be the description that the members' security group has. Another text replaces the security group, and new members cannot reach the old ones
+    Default: Traffic between etcd members, and between their agents
+    AllowedValues:
+      - Traffic between etcd members, and between their agents
+      - etcd members and their agents, between themselves
   CreateBackupBucket:
     Type: String
     Description: Whether to create the bucket that backup.url names. Use false if the bucket already exists
@@ -213,7 +220,8 @@ Resources:
   MembersSecurityGroup:
     Type: AWS::EC2::SecurityGroup
     Properties:
-      GroupDescription: Traffic between etcd members, and between their agents
+      GroupDescription:
+        Ref: SecurityGroupDescription
       VpcId:
         Ref: Vpc
   ClientIngress:

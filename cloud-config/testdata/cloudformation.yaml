@@ -28,6 +28,13 @@ Parameters:
     Type: String
     Description: Instance type. etcd needs a disk with fast fsync and a CPU that is not burstable
     Default: m7i.large
+  SecurityGroupDescription:
+    Type: String
+    Description: In an update, this must be the description that the members' security group has. Another text replaces the security group, and new members cannot reach the old ones
+    Default: Traffic between etcd members, and between their agents
+    AllowedValues:
+      - Traffic between etcd members, and between their agents
+      - etcd members and their agents, between themselves
 # Surge is the largest number of instances: one more than the size, so that a new member can
 # vote before the old one leaves. Percent is the same number in percent of the size.
 Mappings:
@@ -126,7 +133,8 @@ Resources:
   MembersSecurityGroup:
     Type: AWS::EC2::SecurityGroup
     Properties:
-      GroupDescription: Traffic between etcd members, and between their agents
+      GroupDescription:
+        Ref: SecurityGroupDescription
       VpcId:
         Ref: Vpc
   ClientIngress:
