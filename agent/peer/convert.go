@@ -145,11 +145,12 @@ func fromLifecycle(v policy.View) Lifecycle {
 
 func fromGroup(g policy.Group, ec2 map[policy.InstanceID]policy.Instance) *Group {
 	out := &Group{
-		Name:           g.Name,
-		Desired:        g.Desired,
-		Deleting:       g.Deleting,
-		SuspendedGroup: g.Capacity().Suspended,
-		ClusterTag:     g.ClusterTag,
+		Name:            g.Name,
+		Desired:         g.Desired,
+		Deleting:        g.Deleting,
+		LaunchSuspended: g.LaunchSuspended,
+		SuspendedGroup:  g.Capacity().Suspended,
+		ClusterTag:      g.ClusterTag,
 	}
 	for _, one := range g.Groups {
 		out.Groups = append(out.Groups, one.Name)

@@ -1,27 +1,43 @@
 package peer
 
-// ForPage returns the part of a status that the status page shows. Every client that can read the
-// metrics can also read this part. So it lacks the fields with addresses, directories, the boot id
-// and the machine id. But the texts of the warnings can contain such details.
+import (
+	"slices"
+	"strings"
+)
+
+// ForPage returns the status for the port of the status page, which has no authentication. It lacks
+// the ids of FleetLock clients, because such an id is enough to release the client's lock. It also
+// lacks the machine id, because Zincati derives its id from the machine id.
 func (s *Status) ForPage() *Status {
 	if s == nil {
 		return nil
 	}
-	out := &Status{Version: s.Version, Instance: s.Instance, ClusterName: s.ClusterName, Quorumd: s.Quorumd, Cluster: s.Cluster}
-	out.Decision = Decision{Time: s.Decision.Time, Warnings: s.Decision.Warnings}
-	for _, v := range s.Decision.Concerns {
-		out.Decision.Concerns = append(out.Decision.Concerns, Verdict{Concern: v.Concern, Reason: v.Reason})
+	out := *s
+	out.Machine = ""
+	d := &out.Decision
+	d.Concerns, d.Outcomes = slices.Clone(d.Concerns), slices.Clone(d.Outcomes)
+	for i, v := range d.Concerns {
+		d.Concerns[i].Detail = withoutClient(v.Detail)
 	}
-	if s.Group != nil {
-		f := s.Fact(FactGroup)
-		out.Group = &Group{Name: s.Group.Name, Desired: s.Group.Desired, Instances: s.Group.Instances}
-		out.Facts = []Fact{{Name: f.Name, Observed: f.Observed, AgeSeconds: f.AgeSeconds}}
+	for i, o := range d.Outcomes {
+		d.Outcomes[i].Detail, d.Outcomes[i].Error = withoutClient(o.Detail), withoutClient(o.Error)
 	}
-	if s.Members != nil {
-		out.Members = &Members{}
-		for _, m := range s.Members.List {
-			out.Members.List = append(out.Members.List, Member{ID: m.ID, Instance: m.Instance, Started: m.Started, Learner: m.Learner, Health: m.Health})
+	if s.Lock != nil {
+		lock := *s.Lock
+		lock.Holders = slices.Clone(lock.Holders)
+		for i := range lock.Holders {
+			lock.Holders[i].Client = ""
 		}
+		out.Lock = &lock
 	}
-	return out
+	return &out
+}
+
+// withoutClient cuts a text before the id of a client. The texts name a client as "client ID", and
+// an id can contain spaces.
+func withoutClient(text string) string {
+	if before, _, found := strings.Cut(text, "client "); found {
+		return before + "client ..."
+	}
+	return text
 }

@@ -196,6 +196,8 @@ type Group struct {
 	Name     string `json:"name"`
 	Desired  int    `json:"desired"`
 	Deleting bool   `json:"deleting,omitempty"`
+	// LaunchSuspended reports whether the group's process Launch is suspended.
+	LaunchSuspended bool `json:"launch_suspended,omitempty"`
 	// SuspendedGroup is the name of a group that has too few instances, but cannot launch any,
 	// because its process Launch is suspended. Usually it is empty.
 	SuspendedGroup string `json:"suspended_group,omitempty"`
