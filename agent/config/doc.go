@@ -21,5 +21,6 @@
 // [Load] also returns a [Provenance] with the origin of each value: the default, a line of the
 // file, or a variable. `quorumd config` prints these origins.
 //
-// fields.go contains the table of all keys, in the order in which quorumd prints them.
+// fields.go contains the table of all keys, in the order in which quorumd prints them. old_names.go
+// contains the names of earlier releases, which work, too.
 package config

@@ -43,6 +43,8 @@ type Origin struct {
 	Line int
 	// Env is set if the value comes from this variable.
 	Env string
+	// OldKey is set if the file uses the name that the key had in an earlier release.
+	OldKey bool
 }
 
 // String returns "default", "FILE:LINE" or "env NAME".

@@ -152,15 +152,11 @@ func (l *loader) applyEnviron(environ []string) {
 	slices.Sort(order)
 	for _, name := range order {
 		at := Origin{Env: name}
-		f, ok := byEnv[name]
+		f, ok := byEnv[presentEnv(name)]
 		if !ok {
 			l.fail(at, "", "unknown variable: must be %s and a key in upper case%s", envPrefix, didYouMean(name, names))
 			continue
 		}
-		if err := f.val.fromText(given[name]); err != nil {
-			l.fail(at, f.key, "%v", err)
-			continue
-		}
-		l.from[f.key] = at
+		l.set(f, at, func() error { return f.val.fromText(given[name]) })
 	}
 }

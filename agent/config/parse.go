@@ -34,7 +34,7 @@ func (l *loader) applyYAML(data []byte) {
 	case err != nil:
 		l.addSyntaxError(err)
 	default:
-		l.fail(Origin{l.file, second.Line, ""}, "", "a second YAML document begins here: the file must contain only one")
+		l.fail(Origin{File: l.file, Line: second.Line}, "", "a second YAML document begins here: the file must contain only one")
 	}
 }
 
@@ -46,7 +46,7 @@ func (l *loader) addSyntaxError(err error) {
 	m := syntaxLine.FindStringSubmatch(msg)
 	line, _ := strconv.Atoi(m[1]) // 0 if the message has no line number
 	problem := strings.ReplaceAll(msg[len(m[0]):], "\n", " ")
-	l.fail(Origin{l.file, line, ""}, "", "invalid YAML: %s", problem)
+	l.fail(Origin{File: l.file, Line: line}, "", "invalid YAML: %s", problem)
 }
 
 func (l *loader) applyRoot(n *yaml.Node) {
@@ -55,7 +55,7 @@ func (l *loader) applyRoot(n *yaml.Node) {
 		l.applySection("", n)
 	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null":
 	default:
-		l.fail(Origin{l.file, n.Line, ""}, "", "the file is %s: must contain keys with values", typeName(n))
+		l.fail(Origin{File: l.file, Line: n.Line}, "", "the file is %s: must contain keys with values", typeName(n))
 	}
 }
 
@@ -65,7 +65,7 @@ func (l *loader) applySection(prefix string, n *yaml.Node) {
 	seen := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		k, v := n.Content[i], n.Content[i+1]
-		at := Origin{l.file, k.Line, ""}
+		at := Origin{File: l.file, Line: k.Line}
 		if k.Kind != yaml.ScalarNode {
 			l.fail(at, "", "a key is %s: must be a string", typeName(k))
 			continue
@@ -82,18 +82,15 @@ func (l *loader) applySection(prefix string, n *yaml.Node) {
 
 // applyKey applies one key.
 func (l *loader) applyKey(at Origin, key string, v *yaml.Node) {
-	f, known := l.fields[key]
+	f, known := l.fields[presentKey(key)]
 	switch {
 	case !known && !l.sections[key]:
 		l.fail(at, quoteKey(key), "unknown key%s", didYouMean(key, l.names))
 	case v.Kind == yaml.AliasNode || v.Anchor != "":
 		l.fail(at, key, "anchors and aliases are not supported: write the value")
 	case known:
-		if err := f.val.fromYAML(v); err != nil {
-			l.fail(at, key, "%v", err)
-			return
-		}
-		l.from[key] = at
+		at.OldKey = key != f.key
+		l.set(f, at, func() error { return f.val.fromYAML(v) })
 	case v.Kind == yaml.MappingNode:
 		l.applySection(key+".", v)
 	case v.Kind == yaml.ScalarNode && v.ShortTag() == "!!null":

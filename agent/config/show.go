@@ -24,7 +24,8 @@ func (c Config) Settings() []Setting {
 	return out
 }
 
-// Tree returns the configuration as nested maps of strings, ints and lists, for JSON.
+// Tree returns the configuration as nested maps of strings, ints and lists, for JSON. A key
+// with an old name is there under both names.
 func (c Config) Tree() map[string]any {
 	tree := map[string]any{}
 	for _, f := range fields(&c) {
@@ -37,6 +38,7 @@ func (c Config) Tree() map[string]any {
 		}
 		at[name] = f.val.plainValue()
 	}
+	addOldKeys(tree)
 	return tree
 }
 

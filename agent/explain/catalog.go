@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -29,7 +30,7 @@ func (e Entry) Advice() string {
 // Catalog writes all descriptions as a message catalog for systemd's journal. `journalctl -x` then
 // shows the description below each log entry of the agent.
 func Catalog(w io.Writer) error {
-	for _, e := range entries {
+	for _, e := range slices.Concat(entries, oldEntries()) {
 		_, err := fmt.Fprintf(w, "-- %s\nSubject: quorumd: %s (%s)\nDefined-By: quorumd\n\n%s\n\n%s\n\n",
 			MessageID(e.Name), e.Name, e.Topic, wrap(e.Meaning), wrap("What to do: "+e.Advice()))
 		if err != nil {

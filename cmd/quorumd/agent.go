@@ -22,11 +22,13 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 		Example: "  quorumd agent --config /etc/quorumd/quorumd.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, _, err := a.load()
+			cfg, from, err := loadFrom(a.configPath, a.environ)
 			if err != nil {
 				return err
 			}
-			return assemble.Run(cmd.Context(), cfg, thisBuild(), newLog(a.ui.err, cfg.Log.Format, cfg.Log.Level))
+			log := newLog(a.ui.err, cfg.Log.Format, cfg.Log.Level)
+			logOldNames(log, from)
+			return assemble.Run(cmd.Context(), cfg, thisBuild(), log)
 		},
 	}
 }

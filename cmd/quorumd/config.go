@@ -21,7 +21,7 @@ The service has its own environment. To show it, run 'systemctl show -p Environm
 	}
 	output := outputFlag(cmd, "table", "yaml", "json")
 	cmd.RunE = func(*cobra.Command, []string) error { return a.showConfig(output.value) }
-	cmd.AddCommand(a.configCheckCommand())
+	cmd.AddCommand(a.configCheckCommand(), a.fromLocksmithCommand())
 	return cmd
 }
 
@@ -63,9 +63,11 @@ machine.`,
 		},
 	}
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		if _, _, err := loadFrom(args[0], nil); err != nil {
+		_, from, err := loadFrom(args[0], nil)
+		if err != nil {
 			return err
 		}
+		a.sayOldNames(from)
 		a.ui.say("%s is valid.", args[0])
 		return nil
 	}

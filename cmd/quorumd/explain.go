@@ -35,7 +35,7 @@ cloud-init installs the catalog together with the binaries. To install it manual
 	}
 	output := outputFlag(cmd, "text", "json", "catalog")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		found, err := findEntries(args)
+		found, err := a.findEntries(args)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ cloud-init installs the catalog together with the binaries. To install it manual
 
 // findEntries returns the entries with these names, which can be in upper or lower case. Without
 // names, it returns all entries.
-func findEntries(words []string) ([]explain.Entry, error) {
+func (a *app) findEntries(words []string) ([]explain.Entry, error) {
 	all := explain.All()
 	if len(words) == 0 {
 		return all, nil
@@ -70,6 +70,9 @@ func findEntries(words []string) ([]explain.Entry, error) {
 			if strings.EqualFold(e.Name, w) {
 				found = append(found, e)
 			}
+		}
+		if len(found) == n {
+			found = append(found, a.explainOldWord(w)...)
 		}
 		if len(found) == n {
 			return nil, usageError{fmt.Errorf("no reason or warning is named %q; 'quorumd explain' lists them", w)}

@@ -77,6 +77,7 @@ Exit codes:
   quorumd explain AwaitLock   # meaning of a reason, and what to do
   quorumd config              # every setting and where it comes from
   quorumd config check quorumd.yaml`,
+		Version:       describeBuild(thisBuild()),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRun: func(*cobra.Command, []string) {
@@ -88,11 +89,14 @@ Exit codes:
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	root.AddCommand(a.agentCommand(), a.statusCommand(), a.healthCommand(), a.doctorCommand(), a.configCommand(), a.lockCommand(), a.rebootCommand(), a.defragCommand(), a.bootstrapCommand(), a.forceElectionCommand(), a.backupCommand(), a.certificateCommand(), a.cloudConfigCommand(), a.waitLeaveCommand(), a.guardCommand(), a.explainCommand(), a.versionCommand())
 	root.AddCommand(a.recoverCommand(), a.restoreCommand(), a.rebuildCommand())
+	a.addOldFlags(root)
 	return root
 }
 
 func (a *app) load() (config.Config, config.Provenance, error) {
-	return loadFrom(a.configPath, a.environ)
+	c, from, err := loadFrom(a.configPath, a.environ)
+	a.sayOldNames(from)
+	return c, from, err
 }
 
 // loadFrom reads a configuration file. All errors are usage errors, even if the file cannot be

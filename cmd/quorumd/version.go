@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 
@@ -14,14 +15,26 @@ import (
 // thisBuild returns the version and the revision of this binary. They come from the linker, else
 // from the Go tool.
 func thisBuild() assemble.Build {
-	b := assemble.Build{Version: version, Revision: revision, Go: runtime.Version()}
-	if info, ok := debug.ReadBuildInfo(); ok {
+	info, _ := debug.ReadBuildInfo() // nil if the binary has none
+	return completeBuild(assemble.Build{Version: version, Revision: revision, Go: runtime.Version()}, info)
+}
+
+// pseudoVersion matches the version that Go gives to a commit without a tag, and captures the commit.
+var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(\+|$)`)
+
+// completeBuild adds what the Go tool knows. `go install PATH@VERSION` builds without a repository.
+// It knows the version, but the commit only if the version contains it.
+func completeBuild(b assemble.Build, info *debug.BuildInfo) assemble.Build {
+	if info != nil {
 		b.Version = cmp.Or(b.Version, info.Main.Version)
 		for _, s := range info.Settings {
 			if s.Key == "vcs.revision" {
 				b.Revision = cmp.Or(b.Revision, s.Value)
 			}
 		}
+	}
+	if m := pseudoVersion.FindStringSubmatch(b.Version); m != nil {
+		b.Revision = cmp.Or(b.Revision, m[1])
 	}
 	b.Version = cmp.Or(b.Version, "(devel)")
 	b.Revision = cmp.Or(b.Revision, "unknown")
@@ -37,12 +50,16 @@ func (a *app) versionCommand() *cobra.Command {
 	}
 	output := outputFlag(cmd, "text", "json")
 	cmd.RunE = func(*cobra.Command, []string) error {
-		b := thisBuild()
 		if output.value == "json" {
-			return a.ui.json(b)
+			return a.ui.json(thisBuild())
 		}
-		_, err := fmt.Fprintf(a.ui.out, "quorumd %s (revision %s, %s)\n", b.Version, b.Revision, b.Go)
+		_, err := fmt.Fprintln(a.ui.out, "quorumd", describeBuild(thisBuild()))
 		return err
 	}
 	return cmd
+}
+
+// describeBuild returns the text that follows the program's name in the output of quorumd version.
+func describeBuild(b assemble.Build) string {
+	return fmt.Sprintf("%s (revision %s, %s)", b.Version, b.Revision, b.Go)
 }

@@ -1,0 +1,88 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// oldKeys maps each key that an earlier release had to its present name. The variable of an old key
+// works, too. Never delete a row, because files and units contain these names.
+var oldKeys = map[string]string{
+	"etcd.members_tag":           "etcd.discovery_tag",
+	"lifecycle.poll":             "lifecycle.poll_interval",
+	"lifecycle.replacement_wait": "lifecycle.replacement_timeout",
+	"lifecycle.lock_wait":        "lifecycle.lock_timeout",
+	"lifecycle.margin":           "lifecycle.deadline_margin",
+	"reboot.small_clusters":      "reboot.allow_small_clusters",
+	"reboot.units":               "reboot.required_units",
+	"reboot.required_file":       "reboot.sentinel_file",
+	"reboot.sentinel_every":      "reboot.sentinel_interval",
+	"reboot.scheduled_lead":      "reboot.scheduled_event_lead",
+	"listen.peer":                "listen.agents",
+}
+
+// presentKey returns the present name of a key.
+func presentKey(key string) string { return cmp.Or(oldKeys[key], key) }
+
+// presentEnv returns the present name of a variable.
+func presentEnv(name string) string {
+	for old, key := range oldKeys {
+		if (field{key: old}).env() == name {
+			return field{key: key}.env()
+		}
+	}
+	return name
+}
+
+// set gives a key the value that parse reads. The file, and likewise the environment, can contain
+// both names of a key, but only with the same value.
+func (l *loader) set(f field, at Origin, parse func() error) {
+	before, was := l.from[f.key], f.val.String()
+	if err := parse(); err != nil {
+		l.fail(at, f.key, "%v", err)
+		return
+	}
+	if before != (Origin{}) && before.File == at.File && f.val.String() != was {
+		l.fail(at, f.key, "is already set to another value (%s): set it only once", before)
+		return
+	}
+	l.from[f.key] = at
+}
+
+// OldName is a key or a variable that the configuration sets by the name of an earlier release.
+type OldName struct {
+	Origin   Origin
+	Old, New string
+}
+
+// String returns a line that names the position and the present name.
+func (n OldName) String() string {
+	return fmt.Sprintf("%s: %s is now named %s; both names work", n.Origin, n.Old, n.New)
+}
+
+// OldNames returns the values in effect that were set by an old name, sorted by that name.
+func (p Provenance) OldNames() []OldName {
+	var used []OldName
+	for old, key := range oldKeys {
+		switch at := p[key]; {
+		case at.Env != "" && presentEnv(at.Env) != at.Env:
+			used = append(used, OldName{at, at.Env, presentEnv(at.Env)})
+		case at.OldKey:
+			used = append(used, OldName{at, old, key})
+		}
+	}
+	slices.SortStableFunc(used, func(a, b OldName) int { return strings.Compare(a.Old, b.Old) })
+	return used
+}
+
+// addOldKeys repeats the values of a [Config.Tree] under their old names, for programs that read
+// these names.
+func addOldKeys(tree map[string]any) {
+	for old, key := range oldKeys {
+		oldSection, oldName, _ := strings.Cut(old, ".")
+		section, name, _ := strings.Cut(key, ".")
+		tree[oldSection].(map[string]any)[oldName] = tree[section].(map[string]any)[name]
+	}
+}
