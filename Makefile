@@ -6,6 +6,7 @@
 #   make faults          kill real agents after each action, and inject many other faults
 #   make fuzz            run the fuzz tests of the parsers of data from the network or from disk
 #   make bench           measure speed and cost
+#   make docs            update the tables of keys, metrics and reasons in docs/ from the code
 #   make release         build binaries, packages, checksums and SBOM of the current tag in dist/
 #   make etcd-versions   run the tests of agent/etcd with the etcd versions that make test omits
 #   make emulator-check  test the emulated AWS, and compare it with other emulators of AWS
@@ -51,7 +52,7 @@ CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions e
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
 
-.PHONY: all build ci sweep demo test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check terraform-check bench check checks fmt vet staticcheck size race clean release etcd etcds etcd-versions
+.PHONY: all build ci sweep demo docs test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check terraform-check bench check checks fmt vet staticcheck size race clean release etcd etcds etcd-versions
 
 all: build
 
@@ -150,6 +151,10 @@ emulator-check:
 # moto with micromamba. If micromamba is not installed, the check is skipped.
 terraform-check:
 	test/terraform/check.sh -v
+
+# Writes the generated parts of the pages in docs. make test fails if one of them is out of date.
+docs:
+	$(GO) test -count=1 -vet=off ./agent/config ./agent/assemble ./agent/explain ./test/reference -run '^TestReference' -update-docs
 
 bench: build etcd
 	$(GO) run ./test/bench

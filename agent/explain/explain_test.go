@@ -1,8 +1,6 @@
 package explain
 
 import (
-	"bytes"
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -16,9 +14,9 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-)
 
-var update = flag.Bool("update", false, "write the tables of docs/reasons.md")
+	"github.com/quorumd/quorumd/test/reference"
+)
 
 // words returns all names that need a description:
 //
@@ -97,42 +95,22 @@ func TestEntriesAreInTheOrderOfTheirTopics(t *testing.T) {
 	}
 }
 
-// TestReference compares the tables of docs/reasons.md with the entries of this package. With -update, it
-// writes the tables.
+// TestReference compares the tables of docs/reasons.md with the entries of this package.
 func TestReference(t *testing.T) {
-	const path, begin, end = "../../docs/reasons.md", "<!-- reasons: go test ./agent/explain -update -->\n", "<!-- end of reasons -->\n"
-	readme, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	head, rest, ok := bytes.Cut(readme, []byte(begin))
-	old, tail, ok2 := bytes.Cut(rest, []byte(end))
-	if !ok || !ok2 {
-		t.Fatalf("%s lacks the lines %q and %q", path, begin, end)
-	}
-	want := tables()
-	if *update {
-		out := slices.Concat(head, []byte(begin), want, []byte(end), tail)
-		if err := os.WriteFile(path, out, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if diff := cmp.Diff(string(want), string(old)); diff != "" {
-		t.Errorf("%s differs from the entries; run go test ./agent/explain -update\n%s", path, diff)
-	}
-}
-
-func tables() []byte {
-	var b bytes.Buffer
+	var b strings.Builder
 	for _, topic := range Topics() {
-		fmt.Fprintf(&b, "\n## %s\n\n| word | means | what to do |\n|---|---|---|\n", strings.ToUpper(string(topic[:1]))+string(topic[1:]))
+		fmt.Fprintf(&b, "\n## %s\n\n%s", strings.ToUpper(string(topic[:1]))+string(topic[1:]), reference.Header("word", "means", "what to do"))
 		for _, e := range All() {
 			if e.Topic == topic {
-				fmt.Fprintf(&b, "| `%s` | %s | %s |\n", e.Name, e.Meaning, e.Do)
+				b.WriteString(reference.Row("`"+e.Name+"`", e.Meaning, section.ReplaceAllStringFunc(e.Do, sectionLink)))
 			}
 		}
 	}
-	b.WriteByte('\n')
-	return b.Bytes()
+	reference.Check(t, "../../docs/reasons.md", b.String())
+}
+
+// sectionLink turns a reference to a section of the manual into a link.
+func sectionLink(ref string) string {
+	m := section.FindStringSubmatch(ref)
+	return fmt.Sprintf("([%s](%s#%s))", m[2], strings.TrimPrefix(m[1], "docs/"), anchor(m[2]))
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -76,6 +77,46 @@ func TestLabelsInDocuments(t *testing.T) {
 	if checked < 3 {
 		t.Errorf("found %d places that install the binary, want at least 3", checked)
 	}
+}
+
+// TestStatusFieldsInDocuments checks that `quorumd status --output json` has every field that
+// docs/status-json.md lists.
+func TestStatusFieldsInDocuments(t *testing.T) {
+	page := documents(t)["../../docs/status-json.md"]
+	checked := 0
+	for _, cell := range regexp.MustCompile("(?m)^\\| (`[^|]+`) \\|").FindAllStringSubmatch(page, -1) {
+		for path := range strings.SplitSeq(strings.ReplaceAll(cell[1], "`", ""), ", ") {
+			checked++
+			if !hasJSONField(reflect.TypeFor[report](), path) {
+				t.Errorf("docs/status-json.md lists the field %s, which does not exist", path)
+			}
+		}
+	}
+	if checked < 50 {
+		t.Errorf("found %d fields in docs/status-json.md, want at least 50", checked)
+	}
+}
+
+// hasJSONField reports whether the JSON of a type has a field such as group.instances[].id.
+func hasJSONField(typ reflect.Type, path string) bool {
+	if typ.Kind() == reflect.Pointer {
+		typ = typ.Elem()
+	}
+	if path == "" || typ.Kind() != reflect.Struct {
+		return path == ""
+	}
+	first, rest, _ := strings.Cut(path, ".")
+	first, isList := strings.CutSuffix(first, "[]")
+	for _, f := range reflect.VisibleFields(typ) {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != first {
+			continue
+		}
+		if isList {
+			return f.Type.Kind() == reflect.Slice && hasJSONField(f.Type.Elem(), rest)
+		}
+		return hasJSONField(f.Type, rest)
+	}
+	return false
 }
 
 // unknownInCommand names the first command, flag or reason that does not exist. It returns "" if

@@ -1,0 +1,175 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/quorumd/quorumd/test/reference"
+)
+
+// TestReference compares the tables of docs/configuration.md with the keys, their defaults and
+// their limits.
+func TestReference(t *testing.T) {
+	c := Default()
+	unused := maps.Clone(meanings)
+	order, rows := []string{}, map[string]string{}
+	for _, f := range fields(&c) {
+		if meanings[f.key] == "" {
+			t.Errorf("the key %s has no meaning: add it to meanings in reference_test.go, and run make docs", f.key)
+		}
+		delete(unused, f.key)
+		section, _, nested := strings.Cut(f.key, ".")
+		if !nested {
+			section = "General"
+		}
+		if rows[section] == "" {
+			order = append(order, section)
+		}
+		rows[section] += reference.Row("`"+f.key+"`", shownDefault(f.val), allowedValues(f.val), meanings[f.key])
+	}
+	for key := range unused {
+		t.Errorf("meanings describes the key %s, which does not exist", key)
+	}
+	var b strings.Builder
+	for _, section := range order {
+		fmt.Fprintf(&b, "## %s\n\n%s%s\n", section, reference.Header("key", "default", "values", "meaning"), rows[section])
+	}
+	reference.Check(t, "../../docs/configuration.md", b.String())
+}
+
+func shownDefault(v value) string {
+	if v.String() == "" {
+		return ""
+	}
+	if l, ok := v.(list); ok {
+		return "`[" + strings.Join(*l.p, ", ") + "]`"
+	}
+	return "`" + v.String() + "`"
+}
+
+func allowedValues(v value) string {
+	switch v := v.(type) {
+	case number:
+		return fmt.Sprintf("%d to %d", v.min, v.max)
+	case duration:
+		return shortDuration(v.min) + " to " + shortDuration(v.max)
+	case flag:
+		return "`true`, `false`"
+	case text:
+		if words := allowedWords(v.check); words != "" {
+			return words
+		}
+		return "text"
+	case list:
+		if words := allowedWords(v.check); words != "" {
+			return "list of " + words
+		}
+	}
+	return "list"
+}
+
+// allowedWords returns the words that a check made by oneOf accepts, and "" for any other check.
+func allowedWords(check func(string) error) string {
+	_, words, found := strings.Cut(fmt.Sprint(check("????????????")), "must be one of ")
+	if !found {
+		return ""
+	}
+	return "`" + strings.ReplaceAll(words, ", ", "`, `") + "`"
+}
+
+// meanings describes each key to operators. Links are relative to the directory docs.
+var meanings = map[string]string{
+	"cluster":   "The cluster's name, which is part of quorumd's keys in etcd. Default: the group's tag `quorumd:cluster`, or the name of the group.",
+	"role":      "A `member` runs etcd. A [`worker`](reboots.md#workers) only uses the lock and the lifecycle hooks.",
+	"state_dir": "The directory of the agent's saved state. [The guard](design.md#the-guard) must have the same path.",
+
+	"etcd.unit":             "The systemd unit of etcd.",
+	"etcd.version_command":  "A program, with its arguments, that prints etcd's version. Default: the agent [reads the version from the unit](upgrade.md#upgrade-etcd).",
+	"etcd.endpoints":        "The client URLs to which the agent connects. Default: all members, the local one first. A worker needs this key, or one of the next two.",
+	"etcd.discovery_srv":    "For workers: the domain whose SRV records list the members.",
+	"etcd.discovery_tag":    "For workers: a tag of the members' Auto Scaling group, as `KEY` or `KEY=VALUE`.",
+	"etcd.data_dir":         "etcd's data directory. [The guard](design.md#the-guard) must have the same path.",
+	"etcd.client_port":      "etcd's port for clients. All three ports must be the same on all members.",
+	"etcd.peer_port":        "etcd's port for other members.",
+	"etcd.metrics_port":     "etcd's port for metrics.",
+	"etcd.username":         "The agent's user, if etcd's authentication is on.",
+	"etcd.password_file":    "The file with the password of that user, in one line.",
+	"etcd.ca_file":          "The CA of etcd's client port. This key turns on TLS for that port. See [your own certificates](tls.md#your-own-certificates-and-passwords).",
+	"etcd.cert_file":        "The client certificate that the agent presents to etcd.",
+	"etcd.key_file":         "The key of `cert_file`.",
+	"etcd.server_cert_file": "The certificate that etcd presents to clients. Default: `cert_file`.",
+	"etcd.server_key_file":  "The key of `server_cert_file`. Default: `key_file`.",
+	"etcd.peer_ca_file":     "The CA for connections between members, and between agents. Set all three peer files, or none.",
+	"etcd.peer_cert_file":   "The certificate for these connections.",
+	"etcd.peer_key_file":    "The key of `peer_cert_file`.",
+
+	"lifecycle.poll_interval":       "How often the agent reads instance metadata.",
+	"lifecycle.launch_timeout":      "How long a new node with a problem of its own, such as a full disk, tries to join. Then it abandons the launch.",
+	"lifecycle.launch_hook":         "The launch hook that the agent completes. Default: the group's only launch hook, or the one whose name begins with `quorumd`.",
+	"lifecycle.terminate_hook":      "The terminate hook that the agent completes. The default is chosen in the same way.",
+	"lifecycle.replacement_timeout": "How long a leaving node waits until its replacement is a voter.",
+	"lifecycle.lock_timeout":        "How long a leaving node waits for the lock. Then it leaves without the lock, if a quorum remains.",
+	"lifecycle.zero_wait":           "How long the desired capacity must be zero before the last voter leaves.",
+	"lifecycle.deadline_margin":     "The time that a leaving node reserves for its last steps. This long before its [deadline](design.md#when-an-instance-terminates), it stops waiting for other nodes.",
+
+	"reboot.strategy":             "With `off`, the agent ignores all reboot sources. `quorumd reboot` and FleetLock clients, such as Zincati, still reboot the machine.",
+	"reboot.group":                "For workers: the group of machines that share a lock. It must not be `members`.",
+	"reboot.sources":              "The [sources](reboots.md#sources) that can require a reboot.",
+	"reboot.windows":              "The [windows](reboots.md#windows) in which a reboot may begin. Default: always.",
+	"reboot.pause_between":        "How long a node keeps the lock after it is healthy again.",
+	"reboot.allow_small_clusters": "Also reboot with one or two voters, although etcd is down during the reboot.",
+	"reboot.user_grace":           "The longest time that a reboot waits until users have logged out.",
+	"reboot.required_units":       "Units that must be active, besides etcd, before a node counts as healthy after a reboot.",
+	"reboot.sentinel_file":        "For the source `reboot-required`: a reboot is required while this file exists.",
+	"reboot.sentinel_command":     "For the source `sentinel`: a program with its arguments. The exit code 0 requires a reboot.",
+	"reboot.sentinel_interval":    "How often the agent runs `sentinel_command`.",
+	"reboot.scheduled_event_lead": "For the source `scheduled-events`: how long before a reboot that EC2 has scheduled the agent may reboot the machine.",
+	"reboot.scripts_dir":          "The directory that contains `pre-reboot.d` and `post-reboot.d` with your [scripts](reboots.md#scripts).",
+	"reboot.script_timeout":       "The time limit of each script. All scripts of a directory together may take three times as long.",
+
+	"defrag.free_percent": "The percentage of the database file that must be free before the agent [defragments](operate.md#defragment-etcd) it. With 0, the agent does so only on request.",
+	"defrag.min_free_mib": "How many MiB of the database file must also be free.",
+	"defrag.windows":      "The [windows](reboots.md#windows) in which a defragmentation may begin. Default: always.",
+
+	"endpoint.name": "The [DNS name](clients.md#a-name-for-clients) that the agents point to the voters.",
+	"endpoint.zone": "The id of the Route 53 zone of that name.",
+	"endpoint.ttl":  "The TTL of the record.",
+
+	"image.parameter": "The SSM parameter in which the agents keep the [image of new instances](production.md#image-of-new-instances) up to date.",
+
+	"certificates.ca":       "The SSM parameter with the CA and its key. With this key, the agents [issue all certificates](tls.md#certificates-that-the-agents-issue).",
+	"certificates.kms_key":  "The ARN of the KMS key that encrypts the parameter. Default: the AWS managed key `aws/ssm`.",
+	"certificates.dir":      "Where each node keeps `ca.pem`, `server.pem` and `peer.pem`.",
+	"certificates.lifetime": "How long a node's certificate is valid. The agent renews it after two thirds of this time.",
+	"certificates.names":    "Further DNS names of etcd, such as the name of a load balancer. `endpoint.name` is always included.",
+
+	"force_election.enabled":      "Whether the agents restart an etcd that has [no leader](recovery.md#no-leader) on their own.",
+	"force_election.after":        "How long a majority of the members must have no leader before the agents restart etcd.",
+	"force_election.pause":        "The time between the stop and the start of all members, in round 2 of a restart plan.",
+	"force_election.cooldown":     "The time between two attempts. When a leader has existed for this long, the agents count the attempts from 0 again.",
+	"force_election.max_attempts": "After this many failed attempts, the agents stop restarting etcd.",
+
+	"recover.survivors": "What the remaining nodes do if [a majority is lost](recovery.md#a-majority-is-lost).",
+	"recover.snapshot":  "Which backups new nodes restore on their own if [all nodes are lost](recovery.md#all-nodes-are-lost).",
+
+	"backup.url":     "The place for [backups](backups.md): `s3://BUCKET/PREFIX` or `file:///DIRECTORY`. Default: no backups.",
+	"backup.every":   "How often an agent uploads a snapshot, if the data has changed.",
+	"backup.kms_key": "The ARN, id or alias of the KMS key that encrypts the backups in S3. Default: the bucket's own encryption.",
+
+	"listen.agents":      "The address on which other agents read this agent's status. The port must be the same on all nodes.",
+	"listen.metrics":     "The address of `/metrics`, `/healthz` and the status page. It always uses plain HTTP.",
+	"listen.status_page": "Whether that address also serves the status page, and its data at `/v1/status`.",
+	"listen.fleetlock":   "The loopback address for [FleetLock](reboots.md#fleetlock) clients. An empty text turns FleetLock off.",
+	"listen.control":     "The unix socket through which the commands reach the agent.",
+
+	"systemd.system_dir":      "Where the agent writes permanent drop-ins for etcd's unit.",
+	"systemd.runtime_dir":     "Where the agent writes drop-ins that disappear at the next boot.",
+	"systemd.boot_id_file":    "The file with the boot id, by which the agent recognizes a reboot.",
+	"systemd.machine_id_file": "The file with the machine id, by which the agent recognizes a copied disk.",
+	"systemd.dmi_dir":         "The directory with the machine's ids from its firmware, for the same purpose.",
+
+	"log.level":  "With `info`, the log has finished actions, and reasons that last over 5 s. With `debug`, it has everything.",
+	"log.format": "`auto` selects `journal` under systemd, `text` on a terminal, and otherwise `json`.",
+}
