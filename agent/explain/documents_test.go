@@ -17,7 +17,7 @@ import (
 
 // maxReadme is the maximum number of lines in README.md, so that it takes only a few minutes to
 // read.
-const maxReadme = 180
+const maxReadme = 150
 
 // link matches an inline link of Markdown, and captures its target.
 var link = regexp.MustCompile(`\]\(([^()\s]+)\)`)

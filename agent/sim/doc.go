@@ -83,7 +83,7 @@
 //
 // # Assumptions
 //
-// The world never causes these faults:
+// The world never causes these faults. `make docs` copies the list to docs/design.md.
 //
 //   - An instance boots from a copy of a member's disk that no agent has used yet (group.nextDisk).
 //     Nothing on that disk names its machine, so the copy looks like a volume that an operator has
