@@ -50,12 +50,45 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-func TestSectionsOfExplanations(t *testing.T) {
-	for _, e := range All() {
-		for _, m := range section.FindAllStringSubmatch(e.Meaning+e.Do, -1) {
-			if err := resolve(os.DirFS("../.."), m[1], anchor(m[2])); err != nil {
-				t.Errorf("the text of %s refers to a section that does not exist: %v", e.Name, err)
+// TestSectionsInCode checks the references in explanations, errors and log messages.
+func TestSectionsInCode(t *testing.T) {
+	repo, checked := os.DirFS("../.."), 0
+	for _, dir := range []string{"agent", "cloud-config", "cmd", "lifecycle", "units"} {
+		err := fs.WalkDir(repo, dir, func(name string, _ fs.DirEntry, err error) error {
+			if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+				return err
 			}
+			text, err := fs.ReadFile(repo, name)
+			for _, m := range section.FindAllStringSubmatch(string(text), -1) {
+				checked++
+				if err := resolve(repo, m[1], anchor(m[2])); err != nil {
+					t.Errorf("%s refers to a section that does not exist: %v", name, err)
+				}
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if checked < 10 {
+		t.Errorf("found %d references to sections, want at least 10", checked)
+	}
+}
+
+func TestReadmeListsEveryPage(t *testing.T) {
+	repo := os.DirFS("../..")
+	readme, err := fs.ReadFile(repo, "README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages, err := fs.Glob(repo, "docs/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("found %d pages in docs, error %v", len(pages), err)
+	}
+	for _, page := range pages {
+		if !bytes.Contains(readme, []byte("]("+page+") | ")) {
+			t.Errorf("the table of pages in README.md lacks %s", page)
 		}
 	}
 }
