@@ -81,7 +81,7 @@ func (b *bench) launchLarge(ctx context.Context, change func(*hosts.Config)) (f 
 
 // fill writes n values to etcd. A second call replaces the values of the first call.
 func fill(ctx context.Context, f *hosts.Fleet, n int) error {
-	client, err := hosts.Client(f.Endpoints()...)
+	client, err := f.Client(f.Endpoints()...)
 	if err != nil {
 		return err
 	}

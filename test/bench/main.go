@@ -12,7 +12,8 @@
 //	         the completed hook
 //	stall    how long a client waits for a write while the leader's node leaves, and after the
 //	         leader's etcd is killed
-//	idle     memory, CPU time and AWS calls of idle agents; size of the binary
+//	idle     memory, CPU time and AWS calls of idle agents with backups, a DNS name and
+//	         certificates; size of the binary
 //	replace  how long the replacement of a node takes, compared with a script that replaces an etcd
 //	         process without an agent
 //	lock     the cost of the lock while many nodes wait for it, compared with a lock on one key;
@@ -22,6 +23,7 @@
 //	poll     the cost of status requests between idle agents, in bytes and CPU time
 //	defrag   how long a write to the other members takes while one member is defragmented
 //	backup   how much longer a write takes while an agent uploads a backup
+//	upload   the memory of an agent that uploads 200 MB and 2 GB to S3
 //	recover  how long the remaining member takes to serve clients again after the loss of two of
 //	         three members, compared with an operator who uses etcd's own tools
 //
@@ -101,6 +103,7 @@ var parts = []struct {
 	{"poll", measurePoll},
 	{"defrag", measureDefrag},
 	{"backup", measureBackup},
+	{"upload", measureUpload},
 	{"recover", measureRecover},
 }
 

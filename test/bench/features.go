@@ -1,0 +1,85 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/test/fleet"
+	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/s3proc"
+)
+
+const dnsName = "etcd.example.com"
+
+// allFeatures turns on backups to the S3 server at s3URL, the DNS name, and certificates that the
+// agents issue. The agents log as much as by default, and not as much as in tests.
+func allFeatures(s3URL string) func(*hosts.Config) {
+	return func(c *hosts.Config) {
+		defaults := config.Default()
+		c.Security = hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: defaults.Certificates.Lifetime}
+		c.Backups, c.BackupURL = true, "s3://"+s3proc.Bucket+"/"+rand.Text()
+		c.AgentEnv = append(c.AgentEnv, "AWS_ENDPOINT_URL_S3="+s3URL, "QUORUMD_ENDPOINT_NAME="+dnsName, "QUORUMD_ENDPOINT_ZONE=Z0123",
+			"QUORUMD_LOG_LEVEL="+defaults.Log.Level)
+	}
+}
+
+// awaitFeatures waits until the agents have written the DNS record and a backup. Otherwise the
+// benchmark could measure agents whose features do not work.
+func awaitFeatures(ctx context.Context, f *hosts.Fleet) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	return fleet.Until(ctx, time.Second, "the DNS record and the first backup", func(ctx context.Context) error {
+		if is := f.Cloud.AddressRecord(dnsName); len(is) != len(f.Hosts()) {
+			return fmt.Errorf("the DNS name has the addresses %v", is)
+		}
+		for _, h := range f.Hosts() {
+			s, err := control.NewClient(h.ControlSocket()).Status(ctx)
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(s.Decision.Outcomes, func(o peer.Outcome) bool { return o.Key == policy.BackupKey(false) && o.Failures == 0 }) {
+				return nil
+			}
+		}
+		return errors.New("no agent has made a backup")
+	})
+}
+
+// countedS3 is an S3 server behind a proxy that counts the requests.
+type countedS3 struct {
+	*httptest.Server
+	requests atomic.Int64
+}
+
+// startS3 starts an S3 server. The caller must close it.
+func (b *bench) startS3(ctx context.Context) (*countedS3, error) {
+	at, err := s3proc.Run(ctx, b.progress)
+	if err != nil {
+		return nil, err
+	}
+	to, err := url.Parse(at)
+	if err != nil {
+		return nil, err
+	}
+	s := &countedS3{}
+	s.Server = httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		s.requests.Add(1)
+		r.SetURL(to)
+		r.Out.Host = r.In.Host // the signature includes the host name
+	}})
+	return s, nil
+}
