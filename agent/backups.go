@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -26,6 +27,9 @@ type Backups interface {
 type LastBackup struct {
 	At    time.Time
 	Bytes int64
+	// Unrecorded is why the cluster could not be recorded in the store, or nil. Backups work without
+	// the record, but the agent retries and warns as after a failed backup.
+	Unrecorded error
 }
 
 // makeBackups makes backups until taskCtx ends, for example because another node becomes
@@ -39,11 +43,11 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task policy.Backu
 		if agentCtx.Err() != nil {
 			return
 		}
-		end := a.now()
+		end, failure := a.now(), cmp.Or(err, last.Unrecorded)
 		var r policy.Outcome
-		a.facts.change(func(*policy.View) { r = a.facts.RecordOutcome(task.Key(), began, end, "", err) })
+		a.facts.change(func(*policy.View) { r = a.facts.RecordOutcome(task.Key(), began, end, "", failure) })
 		a.metrics.backups.update(last, err)
-		if r.Failures == 1 {
+		if r.Failures == 1 && err != nil {
 			a.log.Warn("backup failed", "error", err)
 		}
 		if task.Once() && err == nil {
@@ -54,6 +58,12 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task policy.Backu
 		case <-time.After(core.BackupPause(task, r, last.At, a.opts.Policy.BackupEvery)):
 		}
 	}
+}
+
+// BackupMade records that an operator's backup has succeeded. The warning about failed backups then
+// ends on all nodes, and not only after the next retry.
+func (a *Agent) BackupMade(began time.Time) {
+	a.facts.change(func(*policy.View) { a.facts.RecordOutcome(policy.BackupKey(false), began, a.now(), "", nil) })
 }
 
 // backupMetrics exist only if backups are configured, because otherwise an alert on the age of the

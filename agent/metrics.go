@@ -44,6 +44,7 @@ type metrics struct {
 
 	shownDecision map[[3]string]bool
 	shownState    string
+	shownWarnings []policy.Warning
 }
 
 func newMetrics(r prometheus.Registerer, group string, self policy.Self) *metrics {
@@ -115,10 +116,7 @@ func (m *metrics) update(p *Pass, took time.Duration) {
 	m.lastPass.Set(float64(p.At.UnixNano()) / 1e9)
 	m.setDecision(p.Decision)
 	m.state.update(p.Decision, p.View.Certificates.Value)
-	m.warnings.Reset()
-	for _, w := range p.Decision.Warnings {
-		m.warnings.WithLabelValues(w.Name).Set(1)
-	}
+	m.setWarnings(p.Decision.Warnings)
 	v := p.View
 	m.setCluster(v, p.Decision.Coordinator)
 	m.setLock(v)
@@ -162,6 +160,20 @@ func (m *metrics) setDecision(d policy.Decision) {
 		}
 	}
 	m.shownDecision = now
+}
+
+// setWarnings deletes only the series of warnings that have ended. If a scrape missed the series of
+// an active warning, the waiting time of its alert would begin again.
+func (m *metrics) setWarnings(active []policy.Warning) {
+	for _, w := range active {
+		m.warnings.WithLabelValues(w.Name).Set(1)
+	}
+	for _, old := range m.shownWarnings {
+		if !slices.ContainsFunc(active, func(w policy.Warning) bool { return w.Name == old.Name }) {
+			m.warnings.DeleteLabelValues(old.Name)
+		}
+	}
+	m.shownWarnings = active
 }
 
 func (m *metrics) setCluster(v policy.View, coordinator bool) {

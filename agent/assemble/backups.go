@@ -88,7 +88,13 @@ func (b *backupMaker) Backup(ctx context.Context, task policy.Backup) (agent.Las
 	if err != nil {
 		return agent.LastBackup{}, err
 	}
-	b.recordOwnCluster(ctx, db.Cluster)
+	unrecorded := b.recordOwnCluster(ctx, db.Cluster)
+	last, err := b.uploadIfDue(ctx, db)
+	last.Unrecorded = unrecorded
+	return last, err
+}
+
+func (b *backupMaker) uploadIfDue(ctx context.Context, db etcd.Database) (agent.LastBackup, error) {
 	newest, err := b.store.List(ctx, db.Cluster, 1)
 	if err != nil {
 		return lastBackup(b.uploadDespite(ctx, err))
@@ -175,7 +181,7 @@ func (b *backupMaker) upload(ctx context.Context, progress func(sent, total int6
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
-	b.recordOwnCluster(ctx, db.Cluster)
+	_ = b.recordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
 	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Index: db.Applied, Time: began, Etcd: db.Version, Voters: policy.VotersOf(v.Members.Value), Corrupt: db.Corrupt}
 	err = b.client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
 		sent := int64(0)
@@ -257,6 +263,9 @@ func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64))
 	s, err := b.upload(ctx, progress)
 	if err != nil {
 		return s, fmt.Errorf("back up this node's member: %w", err)
+	}
+	if loop := n.loop.Load(); loop != nil && b.recordOwnCluster(ctx, s.Cluster) == nil {
+		loop.BackupMade(s.Time)
 	}
 	return s, nil
 }

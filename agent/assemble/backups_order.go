@@ -2,6 +2,7 @@ package assemble
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
@@ -29,13 +30,11 @@ func recordCluster(ctx context.Context, store *backup.Store, c policy.Successor,
 // recordOwnCluster records the running cluster in the backup store, once for each cluster and
 // process. A recovery does that before etcd starts. But the record is missing for an initial cluster,
 // for a cluster of an earlier release, and if the store was unavailable during the recovery.
-//
-// The backup does not depend on the record, so a failure is only logged. The next backup repeats it.
-func (b *backupMaker) recordOwnCluster(ctx context.Context, id policy.ClusterID) {
+func (b *backupMaker) recordOwnCluster(ctx context.Context, id policy.ClusterID) error {
 	v := b.view()
 	g := v.Group.Value
 	if policy.ClusterID(b.recorded.Load()) == id || !v.Group.Ever() || g.ClusterTag != "" && g.ClusterTag != id.String() {
-		return
+		return nil
 	}
 	var lost []policy.ClusterID
 	var err error
@@ -47,7 +46,8 @@ func (b *backupMaker) recordOwnCluster(ctx context.Context, id policy.ClusterID)
 	}
 	if err != nil {
 		b.log.Warn("cannot record the cluster in the backup store", "error", err)
-		return
+		return fmt.Errorf("record cluster %s: %w", id, err)
 	}
 	b.recorded.Store(uint64(id))
+	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
@@ -99,6 +100,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 		ClientURL: n.cfg.Etcd.ClientURL, Record: rec, Log: n.log}, all)
 	view, decision := once.Examine(ctx)
 	f := doctor.Facts{Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
+	f.AgentWarnings = n.agentWarnings(ctx)
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
 	if !n.cfg.Worker() {
 		f.Address, f.Zone = p.address, id.AZ
@@ -116,6 +118,20 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 		return f, err
 	}
 	return f, nil
+}
+
+// agentWarnings returns the warnings of this node's agent, or none if the agent does not respond.
+func (n *node) agentWarnings(ctx context.Context) (out []policy.Warning) {
+	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
+	defer cancel()
+	s, err := control.NewClient(n.cfg.Listen.Control).Status(ctx)
+	if err != nil {
+		return nil // the examination must also work without the agent
+	}
+	for _, w := range s.Decision.Warnings {
+		out = append(out, policy.Warning(w))
+	}
+	return out
 }
 
 // checkPorts checks the ports between this node and the other nodes, in both directions.

@@ -43,6 +43,9 @@ type Facts struct {
 	Decision     policy.Decision
 	Certificates []policy.Certificate
 	Now          time.Time
+	// AgentWarnings are the warnings of the agent that runs on this node. The examination writes
+	// nothing, so only that agent knows which of its writes fail.
+	AgentWarnings []policy.Warning
 	// Denied are the IAM permissions that are missing.
 	Denied []string
 	// ClockOffset is how far this machine's clock is ahead of AWS.
@@ -81,7 +84,7 @@ func Examine(f Facts) []Finding {
 			add(string(v.Reason), true, "%s", v.Detail)
 		}
 	}
-	for _, w := range f.Decision.Warnings {
+	for _, w := range f.warnings() {
 		add(w.Name, f.isFailure(w), "%s", w.Detail)
 	}
 	addClosedPorts(f.Address, f.Hosts, add)
@@ -106,6 +109,16 @@ func Examine(f Facts) []Finding {
 		add(WarnUnitConflict, false, "%s is active: %s; run: systemctl disable --now %s", u.Name, u.Why, u.Name)
 	}
 	return sortFindings(out)
+}
+
+// warnings returns the warnings of the decision, and those of the running agent about writes. If
+// both have the same warning, it returns only the agent's, because the agent has observed for longer.
+func (f Facts) warnings() []policy.Warning {
+	writes := slices.DeleteFunc(slices.Clone(f.AgentWarnings), func(w policy.Warning) bool { return !w.AboutWrite() })
+	own := slices.DeleteFunc(slices.Clone(f.Decision.Warnings), func(w policy.Warning) bool {
+		return slices.ContainsFunc(writes, func(other policy.Warning) bool { return other.Name == w.Name })
+	})
+	return append(own, writes...)
 }
 
 // crowdedZone returns the availability zone that has so many members that the cluster loses its
@@ -157,7 +170,7 @@ var keepOutReasons = []policy.Reason{
 // cluster, or because data can be lost.
 var fatalWarnings = []string{
 	policy.WarnNoTerminateHook, policy.WarnShortHook, policy.WarnTagConflict, policy.WarnDetached,
-	policy.WarnCorruptAlarm, policy.WarnCertificateInvalid, policy.WarnLowDiskSpace,
+	policy.WarnCorruptAlarm, policy.WarnCertificateInvalid, policy.WarnLowDiskSpace, policy.WarnBackupFailing,
 }
 
 // isFailure reports whether a warning counts as a failure. A certificate that expires soon is only

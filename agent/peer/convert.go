@@ -172,8 +172,9 @@ func fromDecision(v policy.View, d policy.Decision, sequence uint64) Decision {
 		}
 	}
 	for _, w := range d.Warnings {
-		out.Warnings = append(out.Warnings, Warning{Name: w.Name, Detail: limitText(w.Detail)})
+		out.Warnings = append(out.Warnings, Warning{Name: w.Name, Detail: limitTo(w.Detail, maxWarning)})
 	}
+	out.Writes = fromWrites(d.Writes)
 	if f := v.InFlight; f != nil {
 		out.InFlight = &InFlight{Action: f.Action.Kind(), Started: f.Started}
 	}
@@ -352,12 +353,14 @@ func hostOf(rawURL string) string {
 }
 
 // limitText limits the length of a text from another program, without splitting a character.
-func limitText(s string) string {
-	if len(s) <= maxText {
+func limitText(s string) string { return limitTo(s, maxText) }
+
+func limitTo(s string, limit int) string {
+	if len(s) <= limit {
 		return strings.ToValidUTF8(s, "?")
 	}
-	cut := maxText
-	for cut > maxText-utf8.UTFMax && !utf8.RuneStart(s[cut]) {
+	cut := limit
+	for cut > limit-utf8.UTFMax && !utf8.RuneStart(s[cut]) {
 		cut--
 	}
 	return strings.ToValidUTF8(s[:cut], "?") + "…"

@@ -21,6 +21,7 @@ func (s Status) Peer() policy.Peer {
 	// An etcd that runs has data, even if its agent does not know the directory.
 	p.HasData = s.HasData == nil || *s.HasData || s.Etcd.Unit == nil || p.Etcd.Running
 	p.Capacity = s.capacity()
+	p.Writes = s.writes()
 	r := s.Record
 	if r.Instance != s.Instance {
 		return p

@@ -231,6 +231,8 @@ type Decision struct {
 	// InFlight is the running action, even if it began after an earlier decision.
 	InFlight *InFlight `json:"in_flight,omitempty"`
 	Outcomes []Outcome `json:"receipts,omitempty"`
+	// Writes are the agent's recent attempts to write the DNS record, tags, the image and backups.
+	Writes []Write `json:"writes,omitempty"`
 }
 
 // Verdict is the decision about one concern of the agent, such as joining or rebooting.

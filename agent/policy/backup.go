@@ -1,7 +1,5 @@
 package policy
 
-import "time"
-
 // Backup uploads snapshots of this node's etcd, at the interval Config.BackupEvery. It is a task, so
 // that no action waits for a long upload.
 type Backup struct {
@@ -119,22 +117,4 @@ func (l *leaver) lastBackup(task Backup) (ver Verdict, wait bool) {
 		ver.Reason = EndsWithoutBackup
 	}
 	return ver, true
-}
-
-// backupWarnAfter is how many uploads in a row must fail before the agent warns. A single failure
-// is often temporary.
-const backupWarnAfter = 2
-
-// backupWarning warns if this node should upload the cluster's snapshots, but several uploads in a
-// row have failed.
-func (p *pass) backupWarning(warn func(name, format string, args ...any)) {
-	r := p.v.Outcomes[BackupKey(false)]
-	if !p.backups || r.Failures < backupWarnAfter {
-		return
-	}
-	last := "none since the agent started"
-	if !r.Succeeded.IsZero() {
-		last = r.Succeeded.UTC().Format(time.DateTime)
-	}
-	warn(WarnBackupFailing, "%d uploads in a row have failed; last success: %s; last error: %s", r.Failures, last, r.LastErr)
 }

@@ -2,7 +2,6 @@ package policy
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 )
@@ -41,14 +40,6 @@ func TestOneNodeMakesBackups(t *testing.T) {
 					if got, want := slices.Contains(d.Tasks, Task(Backup{})), every > 0 && own == c.want; got != want {
 						t.Errorf("with BackupEvery=%s, the node of member %s has the task Backup: %t, want %t", every, own, got, want)
 					}
-				}
-				// After two failed uploads in a row, the agent must warn, but only on the node that uploads the
-				// snapshots.
-				v.Outcomes = map[string]Outcome{BackupKey(false): {Failures: 2, LastErr: "denied"}}
-				_, d := Next(cfg, State{}, v)
-				warned := slices.ContainsFunc(d.Warnings, func(w Warning) bool { return w.Name == WarnBackupFailing && strings.HasSuffix(w.Detail, "denied") })
-				if warned != (own == c.want) {
-					t.Errorf("after two failed uploads, the node of member %s warns: %t, want %t", own, warned, own == c.want)
 				}
 			}
 		})

@@ -62,6 +62,8 @@ type Decision struct {
 	Coordinator bool
 	// Warnings are for operators. No decision depends on them.
 	Warnings []Warning
+	// Writes are this agent's recent attempts of each [Write], for the warnings of the other agents.
+	Writes []WriteReport
 	// Recovered is the recovery that the warning Recovered describes, or nil if there is no such
 	// warning.
 	Recovered *Recovery
@@ -230,6 +232,9 @@ type State struct {
 	Leader LeaderTracking
 	// Cluster is the cluster's state in the summary, and since when it has had this state.
 	Cluster ClusterTracking
+	// writes has the newest attempt of each [Write] on any node. For MemberTagWrite, it has this
+	// node's own attempt.
+	writes [numWrites]writeAttempt
 }
 
 // Release is a release of the operating system. OS is its name, or empty if the voters run

@@ -60,6 +60,7 @@ func Next(cfg Config, st State, v View) (State, Decision) {
 		d.Tasks = append(d.Tasks, Backup{})
 	}
 	p.trackWaiting()
+	d.Writes = p.trackWrites(d.Tasks)
 	d.Warnings, d.Recovered = p.warnings(), p.recovered()
 	d.Summary = p.summarize(d.Verdicts)
 	d.Tasks = append(d.Tasks, p.watchTasks()...)

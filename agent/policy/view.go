@@ -423,6 +423,8 @@ type Peer struct {
 	// Capacity is what that agent last read about the cluster's groups. It is nil if the agent has
 	// read nothing, or runs on a worker.
 	Capacity *Capacity
+	// Writes are that agent's recent attempts of each [Write].
+	Writes []WriteReport
 }
 
 // Record is the state that a node saves to disk, with fsync. The agent saves a change before it

@@ -45,6 +45,9 @@ const (
 	WarnRecovered           = "Recovered"
 	WarnAbandoned           = "Abandoned"
 	WarnNoMemberTag         = "NoMemberTag"
+	WarnNameFailing         = "NameFailing"
+	WarnGroupTagFailing     = "GroupTagFailing"
+	WarnImageFailing        = "ImageFailing"
 )
 
 // The agent warns about a problem only when the problem reaches one of these limits.
@@ -92,7 +95,7 @@ func (p *pass) warnings() []Warning {
 	p.repeatedWarnings(warn)
 	p.machineWarnings(warn)
 	p.certificateWarnings(warn)
-	p.backupWarning(warn)
+	p.writeWarnings(warn)
 	p.recoveredWarning(warn)
 	return out
 }
@@ -212,10 +215,6 @@ func (p *pass) machineWarnings(warn func(name, format string, args ...any)) {
 		if r := p.v.Outcomes[act.Key()]; r.Failures >= failureLimit {
 			warn(WarnActionFailing, "%s has failed %d times in a row on this node: %s", act.Kind(), r.Failures, r.LastErr)
 		}
-	}
-	if write := (TagInstance{p.id.cluster}); p.isUntagged && p.v.Outcomes[write.Key()].Failures >= failureLimit {
-		warn(WarnNoMemberTag, "the agent cannot write the tag quorumd:member on this instance, so it cannot recover a lost quorum; the instance's role needs ec2:CreateTags: %s",
-			p.v.Outcomes[write.Key()].LastErr)
 	}
 }
 
