@@ -80,3 +80,43 @@ func TestMakeBackups(t *testing.T) {
 		}
 	})
 }
+
+// unrecordedStore stores backups, but cannot record the cluster.
+type unrecordedStore struct{ store }
+
+func (*unrecordedStore) Backup(context.Context, policy.Backup) (LastBackup, error) {
+	return LastBackup{At: time.Now(), Unrecorded: errors.New("denied")}, nil
+}
+
+// TestUnrecordedCluster checks that the agent soon warns if only the record of the cluster fails, and
+// that an operator's backup ends the warning.
+func TestUnrecordedCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		w.leader, w.cfg.BackupEvery = 2, time.Hour
+		w.more = func(p *Deps) { p.Backups = &unrecordedStore{} }
+		a, stop := w.run(t, nil)
+		defer stop()
+		check := func(when string, want bool) {
+			t.Helper()
+			families, err := a.opts.Metrics.(*prometheus.Registry).Gather()
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := false
+			for _, f := range families {
+				for _, m := range f.GetMetric() {
+					got = got || f.GetName() == "quorumd_warning" && m.GetLabel()[0].GetValue() == policy.WarnBackupFailing
+				}
+			}
+			if got != want {
+				t.Errorf("%s, the metrics have the warning: %t, want %t", when, got, want)
+			}
+		}
+		time.Sleep(90 * time.Second)
+		check("after two failures", true)
+		a.BackupMade(time.Now())
+		time.Sleep(time.Second)
+		check("after an operator's backup", false)
+	})
+}

@@ -115,3 +115,17 @@ func TestSyncTime(t *testing.T) {
 		t.Error("SyncTime returned no error for a missing directory")
 	}
 }
+
+// TestFailingWrites checks that the findings have the running agent's warnings about writes, each
+// only once. The examination finds the agent's other warnings itself.
+func TestFailingWrites(t *testing.T) {
+	f := Facts{
+		Decision: policy.Decision{Warnings: []policy.Warning{{Name: policy.WarnNameFailing, Detail: "RequestID: 1"}, {Name: policy.WarnImageFailing, Detail: "RequestID: 2"}}},
+		AgentWarnings: []policy.Warning{{Name: policy.WarnNameFailing, Detail: "RequestID: 3"}, {Name: policy.WarnBackupFailing, Detail: "RequestID: 4"},
+			{Name: policy.WarnNoTerminateHook}},
+	}
+	want := []Finding{{policy.WarnBackupFailing, true, "RequestID: 4"}, {policy.WarnImageFailing, false, "RequestID: 2"}, {policy.WarnNameFailing, false, "RequestID: 3"}}
+	if d := cmp.Diff(want, Examine(f)); d != "" {
+		t.Errorf("findings (-want +got):\n%s", d)
+	}
+}

@@ -110,3 +110,17 @@ tests:
   - eval_time: 6m
     alertname: EtcdStateUnknown
     exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: "off"}, exp_annotations: {summary: "no agent knows whether etcd works", runbook: "quorumd explain EtcdStateUnknown"}}]
+
+- name: the DNS record cannot be written, and the coordinator is replaced before the alert fires
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_warning{job="quorumd",instance="a",name="NameFailing"}', values: '1x10 stale'}
+  - {series: 'quorumd_warning{job="quorumd",instance="b",name="NameFailing"}', values: '1x14 stale'}
+  - {series: 'quorumd_warning{job="quorumd",instance="c",name="NameFailing"}', values: '_x12 1x20 stale'}
+  - {series: 'quorumd_warning{job="quorumd",instance="c",name="BackupFailing"}', values: '_x12 1x8 stale'}
+  alert_rule_test:
+  - {eval_time: 4m, alertname: QuorumdWarning}
+  - eval_time: 5m
+    alertname: QuorumdWarning
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd, name: NameFailing}, exp_annotations: {summary: "an agent warns: NameFailing", runbook: "quorumd explain NameFailing"}}]
+  - {eval_time: 9m, alertname: QuorumdWarning}

@@ -48,6 +48,7 @@ func suites() []suite {
 		refusedSuite(),
 		{name: "a name for clients", cfg: withName, waits: true, scenarios: []scenario{
 			{name: "all three nodes replaced, one after the other", within: 4 * time.Minute, run: replaceAllBehindName},
+			{name: "Route 53 refuses the record", within: 3 * time.Minute, run: nameRefused},
 		}},
 		{name: "disks", cfg: zeroSoon, scenarios: []scenario{
 			{name: "the root volume of a node wiped", run: wipe(true)},

@@ -1,0 +1,36 @@
+package peer
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// TestWritesOverTheWire checks that a long error of AWS arrives whole, and that entries which this
+// release cannot use do not make the status invalid.
+func TestWritesOverTheWire(t *testing.T) {
+	long := strings.Repeat("x", 600) + " RequestID: 4711"
+	d := decision()
+	d.Warnings = []policy.Warning{{Name: policy.WarnBackupFailing, Detail: long}}
+	d.Writes = []policy.WriteReport{
+		{Write: policy.NameWrite, Age: time.Second},
+		{Write: policy.BackupWrite, Age: time.Minute, Err: long, FailingFor: time.Hour, WaitedFor: time.Minute},
+	}
+	s := FromPass(view(), d, Identity{})
+	s.Decision.Writes = append(s.Decision.Writes, Write{What: "of a later release"}, Write{What: "image", AgeSeconds: -1}, Write{What: "backup"})
+	data, err := json.Marshal(s)
+	must(t, err)
+	got, err := Decode(data)
+	must(t, err)
+	if diff := cmp.Diff(d.Writes, got.Peer().Writes); diff != "" {
+		t.Errorf("writes (-want +got):\n%s", diff)
+	}
+	if detail := got.Decision.Warnings[0].Detail; detail != long {
+		t.Errorf("the warning was changed to %q", detail)
+	}
+}
