@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -33,6 +34,9 @@ type Options struct {
 	Log    *slog.Logger
 	// Metrics registers the agent's metrics. Default: a new registry.
 	Metrics prometheus.Registerer
+	// Origin aligns the regular polls: each one begins a multiple of its interval after this time.
+	// Default: the time of New.
+	Origin time.Time
 	// Now is the clock. Default: time.Now.
 	Now func() time.Time
 }
@@ -53,6 +57,7 @@ type Agent struct {
 	deps    Deps
 	facts   *factStore
 	sources [policy.NumSources]*observer // an entry is nil if this node does not observe that source
+	rounds  *rounds
 	metrics *metrics
 	log     *slog.Logger
 	now     func() time.Time
@@ -97,6 +102,7 @@ func New(opts Options, deps Deps) *Agent {
 	a := &Agent{
 		opts: opts, deps: deps, log: opts.Log, now: opts.Now,
 		metrics: newMetrics(opts.Metrics, opts.Policy.LockGroup, opts.Self),
+		rounds:  newRounds(cmp.Or(opts.Origin, time.Now())),
 		ended:   make(chan endedAction, 1),
 		waiting: make(map[string]chan<- policy.AnswerRequest),
 		tasks:   tasks{running: make(map[policy.Task]context.CancelCauseFunc)},
@@ -114,8 +120,17 @@ func New(opts Options, deps Deps) *Agent {
 	}
 	a.status = newThrottle(statusSpacing, a.showStatus)
 	a.createObservers()
+	for s, o := range a.sources {
+		if o != nil && !awsSources.Has(policy.Source(s)) {
+			o.rounds = a.rounds
+		}
+	}
 	return a
 }
+
+// awsSources are not polled in rounds. A round can come sooner than the interval, and AWS limits the
+// rate of requests.
+var awsSources = policy.SetOf(policy.SourceGroup, policy.SourceInstances, policy.SourceTagged, policy.SourceRegion, policy.SourceStore)
 
 // Published returns the newest Pass, or nil before the first decision.
 func (a *Agent) Published() *Pass { return a.published.Load() }
@@ -184,6 +199,7 @@ func (a *Agent) loop(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-a.facts.wakeUps:
+			a.rounds.wait()
 		case <-timer.C:
 		case e := <-a.ended:
 			a.finish(e)

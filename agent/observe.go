@@ -48,7 +48,6 @@ func (a *Agent) createObservers() {
 	add(policy.SourceHealth, a.observeHealth)
 	add(policy.SourceLock, a.observeLock)
 	add(policy.SourcePeers, a.observePeers)
-	a.sources[policy.SourcePeers].jitter = 0.2 // agents that started at the same time must not always poll at the same time
 	add(policy.SourceVersions, a.observeVersions)
 	if a.deps.LocalEtcd != nil {
 		add(policy.SourceLocalEtcd, a.observeLocalEtcd)
@@ -285,7 +284,7 @@ func (a *Agent) probe(ctx context.Context, id policy.MemberID, url string) {
 			v.Health[id] = is
 		}
 		if url == v.Self.ClientURL {
-			changed = serves(v.LocalHealth) != serves(is)
+			changed = serves(v.LocalHealth) || serves(is) // observeLocalEtcd copies a successful probe
 			v.LocalHealth = is
 		}
 	})

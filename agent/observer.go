@@ -2,7 +2,7 @@ package agent
 
 import (
 	"context"
-	"math/rand/v2"
+	"runtime"
 	"sync"
 	"time"
 )
@@ -15,12 +15,11 @@ type observer struct {
 	requests chan struct{}
 	// intervalShortened signals that the interval has become shorter.
 	intervalShortened chan struct{}
+	// rounds is nil if the observer polls independently of the others.
+	rounds *rounds
 
 	mu    sync.Mutex
 	every time.Duration
-	// jitter makes the pauses between polls random. With 0.2, a pause is from 80 % to 120 % of the
-	// interval.
-	jitter float64
 }
 
 func newObserver(every time.Duration, poll func(context.Context)) *observer {
@@ -65,6 +64,7 @@ func (o *observer) run(ctx context.Context) {
 	}
 	var last time.Time // when the last poll began
 	for {
+		regular := false
 		select {
 		case <-ctx.Done():
 			return
@@ -74,18 +74,40 @@ func (o *observer) run(ctx context.Context) {
 			}
 			continue
 		case <-timer.C:
+			regular = true
+			o.dropRequest()
 		case <-o.requests:
 		}
-		if o.interval() != 0 {
+		if every := o.interval(); every != 0 {
 			last = time.Now()
-			o.poll(ctx)
+			if o.inRounds(every) {
+				o.rounds.run(regular, func() { o.poll(ctx) })
+			} else {
+				o.poll(ctx)
+			}
 		}
 		timer.Stop()
-		if every := o.interval(); every != 0 {
-			timer.Reset(every + time.Duration((2*rand.Float64()-1)*o.jitter*float64(every)))
+		if every := o.interval(); o.inRounds(every) {
+			timer.Reset(o.rounds.untilNext(every))
+		} else if every != 0 {
+			timer.Reset(every)
 		}
 	}
 }
+
+// dropRequest discards a pending request, because the poll that is about to begin also serves it.
+// The watches of systemd and logind request a poll in the same round as the regular one.
+func (o *observer) dropRequest() {
+	runtime.Gosched() // let them make their request
+	select {
+	case <-o.requests:
+	default:
+	}
+}
+
+// inRounds reports whether the polls at an interval are part of rounds. An interval of less than a
+// second means that a decision waits for the source, so the loop must not wait for other polls.
+func (o *observer) inRounds(every time.Duration) bool { return o.rounds != nil && every >= time.Second }
 
 // repeat runs a function until ctx ends, with a pause after each run.
 func repeat(ctx context.Context, pause time.Duration, run func()) {

@@ -31,6 +31,9 @@ type Options struct {
 	// Reread is the interval at which Watch and Stop read a unit's state, even without a signal.
 	// Default 5 s.
 	Reread time.Duration
+	// Origin, if set, makes Watch read at multiples of Reread after this time. A program that polls
+	// other sources at the same moments then wakes up less often.
+	Origin time.Time
 
 	// RetryMin and RetryMax limit the pause between attempts to reconnect, which doubles after each
 	// failed attempt. Defaults 100 ms and 5 s.

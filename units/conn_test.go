@@ -35,6 +35,11 @@ func TestStateChanges(t *testing.T) {
 	if got := m.UnitPID(etcd); got != up.MainPID {
 		t.Errorf("State reports the process id %d, but the emulated systemd started process %d", up.MainPID, got)
 	}
+	for unit, want := range map[string]int{etcd: up.MainPID, "missing.service": 0, "missing.mount": 0} {
+		if got, err := m.conn.MainPID(t.Context(), unit); got != want || err != nil {
+			t.Errorf("MainPID of %s returned %d and the error %v, want %d", unit, got, err, want)
+		}
+	}
 
 	m.must(t, m.conn.Restart)
 	again := m.until(t, "running again", func(st units.UnitState) bool {

@@ -152,7 +152,14 @@ func isNoSuchObject(err error) bool {
 // Options.Reread. The caller then reads the new state with [Conn.Login]. See [Conn.Watch] for when
 // WatchLogin returns.
 func (c *Conn) WatchLogin(ctx context.Context, poke func()) error {
-	return watch(ctx, c, loginPath, func(loginState, error) { poke() }, c.login)
+	sub, release := c.listen(loginPath)
+	defer release()
+	for {
+		poke()
+		if err := c.pause(ctx, sub); err != nil {
+			return err
+		}
+	}
 }
 
 // Reboot requests a reboot from logind, and returns before the machine shuts down. It does nothing

@@ -103,6 +103,21 @@ func (c *Conn) State(ctx context.Context, unit string) (UnitState, error) {
 	return st, nil
 }
 
+// MainPID returns the main process of a service, or 0 if there is none. It is much cheaper than
+// [Conn.State], which reads some hundred properties.
+func (c *Conn) MainPID(ctx context.Context, unit string) (int, error) {
+	var pid uint32
+	err := c.callService(ctx, busCall{"org.freedesktop.systemd1", unitPath(unit), "org.freedesktop.DBus.Properties.Get", []any{"org.freedesktop.systemd1.Service", "MainPID"}}, &pid)
+	if errors.As(err, new(dbus.Error)) { // for example, the unit does not exist, or is no service
+		st, err := c.State(ctx, unit)
+		return st.MainPID, err
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read main process of %s: %w", unit, err)
+	}
+	return int(pid), nil
+}
+
 // Inactive returns which of these units are not active, each with the reason.
 func (c *Conn) Inactive(ctx context.Context, units []string) ([]string, error) {
 	var inactive []string

@@ -237,7 +237,11 @@ func watch[T any](ctx context.Context, c *Conn, path dbus.ObjectPath, report fun
 
 // pause returns when the object has possibly changed, or when the next periodic read is due.
 func (c *Conn) pause(ctx context.Context, sub *subscription) error {
-	timer := time.NewTimer(c.opts.Reread)
+	left := c.opts.Reread
+	if !c.opts.Origin.IsZero() {
+		left -= time.Since(c.opts.Origin) % left
+	}
+	timer := time.NewTimer(left)
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():

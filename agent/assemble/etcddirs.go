@@ -25,6 +25,7 @@ type etcdDirs struct {
 	systemd    interface {
 		Service(ctx context.Context, unit string) (units.Service, error)
 		State(ctx context.Context, unit string) (units.UnitState, error)
+		MainPID(ctx context.Context, unit string) (int, error)
 	}
 }
 
@@ -32,11 +33,11 @@ type etcdDirs struct {
 // returns the directories that etcd's unit names. If these contain no member, it returns the
 // configured directories.
 func (e *etcdDirs) Find(ctx context.Context) (datadir.Dirs, error) {
-	state, err := e.systemd.State(ctx, e.unit)
+	pid, err := e.systemd.MainPID(ctx, e.unit)
 	if err != nil {
 		return datadir.Dirs{}, fmt.Errorf("find etcd's data directory: %w", err)
 	}
-	if d := datadir.ProcessDirs(e.proc, state.MainPID); state.MainPID != 0 && d.Data != "" {
+	if d := datadir.ProcessDirs(e.proc, pid); pid != 0 && d.Data != "" {
 		return d, nil
 	}
 	unit, err := e.ofUnit(ctx)

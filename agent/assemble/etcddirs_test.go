@@ -18,6 +18,8 @@ import (
 type stoppedUnit struct{ starts units.Service }
 
 func (u stoppedUnit) Service(context.Context, string) (units.Service, error) { return u.starts, nil }
+func (stoppedUnit) MainPID(context.Context, string) (int, error)             { return 0, nil }
+
 func (u stoppedUnit) State(context.Context, string) (units.UnitState, error) {
 	return units.UnitState{}, nil
 }

@@ -101,11 +101,7 @@ func agentURL(cfg config.Config, host string) string {
 
 // Peer reads the status of the agent on a host.
 func (r *peerReader) Peer(ctx context.Context, host string) (policy.Peer, error) {
-	s, err := peer.Fetch(ctx, r.client, agentURL(r.cfg, host))
-	if err != nil {
-		return policy.Peer{}, err
-	}
-	return s.Peer(), nil
+	return peer.FetchPeer(ctx, r.client, agentURL(r.cfg, host))
 }
 
 // localEtcdReader checks this node's own member.

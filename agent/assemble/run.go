@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -38,7 +40,12 @@ type Build struct {
 
 // Run runs the agent until ctx ends.
 func Run(ctx context.Context, cfg config.Config, b Build, log *slog.Logger) error {
-	n := &node{cfg: cfg, build: b, log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir}}
+	// The agent mostly waits. With more processors, Go wakes further threads for each poll, and these
+	// take CPU time from etcd. A recovery does its heavy work in a child process.
+	if os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(1)
+	}
+	n := &node{cfg: cfg, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir}}
 	err := n.run(ctx)
 	if err != nil && ctx.Err() == nil {
 		n.log.Error("agent stopped", "error", err)
@@ -52,6 +59,7 @@ func Run(ctx context.Context, cfg config.Config, b Build, log *slog.Logger) erro
 type node struct {
 	cfg      config.Config
 	build    Build
+	started  time.Time
 	log      *slog.Logger
 	registry *prometheus.Registry
 	store    record.Store
@@ -141,7 +149,7 @@ func (n *node) waitAndRun(ctx context.Context, rec policy.Record) error {
 	}
 	defer client.Close()
 	n.etcd.Store(client)
-	conn, err := units.Dial(ctx, units.Options{Log: n.log})
+	conn, err := units.Dial(ctx, units.Options{Log: n.log, Origin: n.started})
 	if err != nil {
 		return err
 	}
@@ -183,7 +191,7 @@ func (n *node) runLoop(ctx context.Context, self policy.Self, rec policy.Record,
 	}
 	loop := agent.New(agent.Options{
 		Self: self, Policy: n.cfg.Policy(), Poll: n.cfg.Lifecycle.PollInterval, Endpoints: n.cfg.Etcd.Endpoints,
-		ClientURL: n.cfg.Etcd.ClientURL, Watchdog: watchdog, Record: rec, Log: n.log, Metrics: n.registry,
+		ClientURL: n.cfg.Etcd.ClientURL, Watchdog: watchdog, Record: rec, Log: n.log, Metrics: n.registry, Origin: n.started,
 	}, all)
 	n.loop.Store(loop)
 	g.Go(func() error { return loop.Run(ctx) })
@@ -194,7 +202,7 @@ func (n *node) runLoop(ctx context.Context, self policy.Self, rec policy.Record,
 // agent waits for.
 func (n *node) listen(ctx context.Context, g *errgroup.Group) error {
 	services := []service{
-		{"other agents", tcp(n.cfg.Listen.Agents), peer.NewServer(n.status, n.certs.peer)},
+		{"other agents", tcp(n.cfg.Listen.Agents), peer.WithBrief(peer.NewServer(n.status, n.certs.peer), n.briefStatus)},
 		{forMetrics, tcp(n.cfg.Listen.Metrics), n.metricsServer()},
 		{"control", func() (net.Listener, error) { return control.Listen(n.cfg.Listen.Control) }, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Submit: n.submit, Locks: n.readLocks, Backup: n.makeBackup, Defrags: n.requestDefrags})},
 	}
@@ -309,7 +317,11 @@ func (n *node) timeline() any {
 }
 
 // status returns the agent's status, as other agents read it, or nil before the first decision.
-func (n *node) status() *peer.Status {
+func (n *node) status() *peer.Status { return n.statusBy(peer.FromPass) }
+
+func (n *node) briefStatus() *peer.Status { return n.statusBy(peer.BriefFromPass) }
+
+func (n *node) statusBy(convert func(policy.View, policy.Decision, peer.Identity) peer.Status) *peer.Status {
 	loop := n.loop.Load()
 	if loop == nil {
 		return nil
@@ -318,7 +330,7 @@ func (n *node) status() *peer.Status {
 	if p == nil {
 		return nil
 	}
-	s := peer.FromPass(p.View, p.Decision, peer.Identity{Sequence: p.Seq, Quorumd: n.build.Version,
+	s := convert(p.View, p.Decision, peer.Identity{Sequence: p.Seq, Quorumd: n.build.Version,
 		AgentURL: func(host string) string { return agentURL(n.cfg, host) }})
 	return &s
 }

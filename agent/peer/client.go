@@ -42,17 +42,21 @@ var ErrInconclusive = policy.ErrInconclusive
 // response. After [ErrStalled], Fetch also returns the old status, for display. After any other
 // error, the status is empty.
 func Fetch(ctx context.Context, client *http.Client, baseURL string) (Status, error) {
-	s, err := fetch(ctx, client, baseURL)
+	return fetchAt(ctx, client, baseURL, "")
+}
+
+func fetchAt(ctx context.Context, client *http.Client, baseURL, query string) (Status, error) {
+	s, err := fetch(ctx, client, strings.TrimSuffix(baseURL, "/")+"/v1/status"+query)
 	if err != nil {
 		return s, fmt.Errorf("read status of the agent at %s: %w", baseURL, err)
 	}
 	return s, nil
 }
 
-func fetch(ctx context.Context, client *http.Client, baseURL string) (Status, error) {
+func fetch(ctx context.Context, client *http.Client, statusURL string) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(baseURL, "/")+"/v1/status", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, statusURL, nil)
 	if err != nil {
 		return Status{}, err
 	}
@@ -105,22 +109,17 @@ func Decode(data []byte) (Status, error) {
 	if n := bytes.Count(data, []byte(",")) + bytes.Count(data, []byte("[")) + bytes.Count(data, []byte("{")); n > maxValues {
 		return Status{}, fmt.Errorf("the status has more than %d values", maxValues)
 	}
-	// Check the version first, because another version can have another structure.
-	var head struct {
-		Version int `json:"version"`
-	}
-	if err := json.Unmarshal(data, &head); err != nil {
-		return Status{}, fmt.Errorf("invalid status: %w", err)
-	}
-	switch {
-	case head.Version < 1:
-		return Status{}, errors.New("invalid status: version is missing")
-	case head.Version > Version:
-		return Status{}, fmt.Errorf("the status has version %d, but this quorumd only supports version %d", head.Version, Version)
-	}
+	// Check the version before the types, because another version can have another structure. After a
+	// value of a wrong type, Unmarshal still decodes the other values.
 	var s Status
-	if err := json.NewDecoder(bytes.NewReader(data)).Decode(&s); err != nil {
+	err := json.Unmarshal(data, &s)
+	switch {
+	case s.Version > Version:
+		return Status{}, fmt.Errorf("the status has version %d, but this quorumd only supports version %d", s.Version, Version)
+	case err != nil:
 		return Status{}, fmt.Errorf("invalid status: %w", err)
+	case s.Version < 1:
+		return Status{}, errors.New("invalid status: version is missing")
 	}
 	if err := s.check(); err != nil {
 		return Status{}, fmt.Errorf("invalid status: %w", err)

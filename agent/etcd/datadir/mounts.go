@@ -7,7 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 )
 
 // maxLinks is how many symbolic links Linux follows in one path.
@@ -24,8 +27,13 @@ func Mounts(paths ...string) (points, links []string, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	checked := map[string]bool{} // the paths have most of their ancestors in common
 	for todo, followed := slices.Clone(paths), 0; len(todo) > 0; todo = todo[1:] {
 		for _, at := range ancestors(todo[0]) {
+			if checked[at] {
+				continue
+			}
+			checked[at] = true
 			target, isLink := linkTarget(at)
 			if !isLink {
 				if is, err := table.isMountPoint(at); err != nil {
@@ -146,8 +154,13 @@ func (m mount) repeats(parent mount) bool {
 }
 
 // mountID returns the id of the mount that is visible at a path. The table alone does not show
-// that, because it also lists hidden mounts. statx(2) returns the id only since Linux 5.8.
+// that, because it also lists hidden mounts. statx(2) returns the id only since Linux 5.8, so
+// mountID otherwise reads it from /proc.
 func mountID(path string) (string, error) {
+	var st unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &st); err == nil && st.Mask&unix.STATX_MNT_ID != 0 {
+		return strconv.FormatUint(st.Mnt_id, 10), nil
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err

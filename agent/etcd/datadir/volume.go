@@ -30,7 +30,11 @@ func Volume(dirs Dirs, stateDir string) policy.Volume { return volumeIn("/sys", 
 
 func volumeIn(sysfs string, dirs Dirs, stateDir string) policy.Volume {
 	data, dataDevice := disksOf(sysfs, dirs.Data)
-	log, logDevice := disksOf(sysfs, dirs.LogDir())
+	log := data
+	logDevice, err := deviceOf(dirs.LogDir())
+	if err != nil || logDevice != dataDevice {
+		log, logDevice = disksOf(sysfs, dirs.LogDir())
+	}
 	v := policy.Volume{ID: data}
 	if log != data && log != "" {
 		v.ID += "/" + log

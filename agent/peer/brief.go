@@ -1,0 +1,51 @@
+package peer
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// briefQuery requests only the part of a status that decisions use. An agent that does not know the
+// query ignores it, and sends the whole status. If [Status.Peer] begins to use a field that
+// [BriefFromPass] leaves out, the query needs a new value, because older agents still leave it out.
+const briefQuery = "brief=1"
+
+// FetchPeer is like [Fetch], but returns only what this agent's decisions need. Agents read each
+// other every two seconds, and most of a status is for operators.
+func FetchPeer(ctx context.Context, client *http.Client, baseURL string) (policy.Peer, error) {
+	s, err := fetchAt(ctx, client, baseURL, "?"+briefQuery)
+	if err != nil {
+		return policy.Peer{}, err
+	}
+	return s.Peer(), nil
+}
+
+// BriefFromPass is like [FromPass], but leaves out the large parts that [Status.Peer] does not use.
+func BriefFromPass(v policy.View, d policy.Decision, about Identity) Status {
+	v.Members.Value.Members, v.Health, v.Peers, v.Outcomes, v.Lock = nil, nil, nil, nil, policy.Fact[policy.Lock]{}
+	d.Warnings, about.AgentURL = nil, nil
+	s := FromPass(v, d, about)
+	s.Agents, s.Cluster = nil, Cluster{State: s.Cluster.State}
+	s.Decision.Concerns = []Verdict{s.Verdict(string(policy.ConcernJoin))}
+	s.Facts = []Fact{s.Fact(FactGroup)}
+	if s.Group != nil {
+		s.Group.Instances = nil
+	}
+	return s
+}
+
+// WithBrief makes a server from [NewServer] respond to [FetchPeer] with the status from the function
+// get, which should use [BriefFromPass]. It returns the server.
+func WithBrief(srv *http.Server, get func() *Status) *http.Server {
+	whole, brief := srv.Handler, Handler(get)
+	srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/status" && r.URL.RawQuery == briefQuery {
+			brief.ServeHTTP(w, r)
+			return
+		}
+		whole.ServeHTTP(w, r)
+	})
+	return srv
+}
