@@ -89,14 +89,17 @@ func (p *pass) clusterVersion() (Version, bool) {
 }
 
 // healthyVoterRuns reports whether a healthy voter has the same minor version as v. Then v can run
-// in the cluster.
+// in the cluster, unless another member is too old for v. Only an initial cluster can have such a mix.
 func (p *pass) healthyVoterRuns(v Version) bool {
+	runs := false
 	for _, m := range p.list.Members {
-		if o, ok := ParseVersion(p.v.Health[m.ID].Value.Version); ok && o.sameLine(v) && p.isHealthy(m, p.cfg.StaleAfter) {
-			return true
+		o, ok := ParseVersion(p.v.Health[m.ID].Value.Version)
+		if ok && !m.Learner && CheckVersion(v, o) == EtcdTooNew {
+			return false
 		}
+		runs = runs || ok && o.sameLine(v) && p.isHealthy(m, p.cfg.StaleAfter)
 	}
-	return false
+	return runs
 }
 
 // checkOwnVersion returns why an etcd of version v must not join now, and the details. The Reason

@@ -103,6 +103,11 @@ func TestJoinByVersion(t *testing.T) {
 		{"the cluster's version", "3.6.4", nil, State{}, Joining, add},
 		{"one minor version ahead", "3.7.0", nil, State{}, Joining, add},
 		{"two minor versions ahead", "3.8.0", nil, State{}, EtcdTooNew, nil},
+		{"two minor versions ahead, like one voter of a mixed initial cluster", "3.8.0", func(v *View) {
+			h := v.Health[1]
+			h.Value.Version = "3.8.0"
+			v.Health[1] = h
+		}, State{}, EtcdTooNew, nil},
 		{"an older minor version", "3.5.35", nil, State{}, EtcdTooOld, nil},
 		{"another major version", "4.0.0", nil, State{}, EtcdTooNew, nil},
 		{"the cluster version is unavailable, but a voter runs the same minor version", "3.6.1", func(v *View) {
