@@ -184,7 +184,9 @@ func (p *pass) recoveredWarning(warn func(name, format string, args ...any)) {
 // report describes a recovery. It names the lost instances, and the data that may be missing.
 func (p *pass) report(r *Recovery) string {
 	now := fmt.Sprintf("since %s UTC, cluster %s continues with", r.Done.UTC().Format(time.DateTime), p.record().Cluster)
-	switch {
+	switch of := r.Snapshot.Cluster(); {
+	case of != 0 && of != r.Lost: // a copy, or the lost cluster had no backup of its own yet
+		return fmt.Sprintf("%s the backup %s of cluster %s%s; all later writes are missing", now, r.Snapshot, of, r.withoutText())
 	case r.Snapshot.Final:
 		return fmt.Sprintf("cluster %s ended; %s its final backup %s, which contains all writes", r.Lost, now, r.Snapshot)
 	case r.Snapshot.Name != "" && !r.withoutSurvivor():

@@ -198,6 +198,7 @@ func TestRecoveredWarning(t *testing.T) {
 	abandoned := recovery
 	abandoned.Terminated, abandoned.Abandoned = nil, recovery.Terminated
 	final := Recovery{Lost: recovery.Lost, Done: done, Snapshot: StoredSnapshot{Name: "final/1", Taken: done.Add(-24 * time.Hour), Final: true}}
+	copied := Recovery{Lost: recovery.Lost, Done: done, Snapshot: stored}
 	for _, c := range []struct {
 		recovery *Recovery
 		after    time.Duration
@@ -206,6 +207,7 @@ func TestRecoveredWarning(t *testing.T) {
 		{&recovery, time.Hour, "cluster c0ffee lost its quorum (terminated: i-b i-c); since 2026-11-24 12:00:00 UTC, cluster beef continues with the data of i-a up to log entry 7.81245; later writes may be missing"},
 		{&behind, time.Hour, "cluster c0ffee lost its quorum (terminated: i-b i-c); since 2026-11-24 12:00:00 UTC, cluster beef continues with the data of i-a up to log entry 7.81245; at least 6 later entries are missing"},
 		{&abandoned, time.Hour, "cluster c0ffee lost its quorum (abandoned: i-b i-c); since 2026-11-24 12:00:00 UTC, cluster beef continues with the data of i-a up to log entry 7.81245; later writes may be missing"},
+		{&copied, time.Hour, "since 2026-11-24 12:00:00 UTC, cluster beef continues with the backup " + stored.String() + " of cluster 9; all later writes are missing"},
 		{&final, time.Hour, ""}, // nothing is missing
 		{&recovery, 8 * 24 * time.Hour, ""},
 		{&open, time.Hour, ""},
