@@ -93,5 +93,7 @@
 //     place that names this voter.
 //   - A snapshot is restored under the cluster's old id while a lock is in progress
 //     (world.restoreLock). No agent can prevent the holder's reboot.
+//   - A volume returns in an instance whose etcd is too old for its data (group.returnedDisk). That
+//     etcd would refuse to start until an operator installs a newer one.
 //   - A fault happens while an operator installs the agents on an existing cluster (existing.go).
 package sim

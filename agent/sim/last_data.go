@@ -58,6 +58,9 @@ func (g *group) returnedDisk() *disk {
 	if c := from.cluster(); c == nil || c != w.current() || c.leader != 0 || from.disk.data.restored {
 		return nil // an operator gives a new instance an old volume only while the cluster needs it
 	}
+	if c := from.cluster(); c.refuses(w.etcds.template) != "" {
+		return nil // etcd does not start with the data of a newer version
+	}
 	d := *from.disk
 	if d.allowed, d.data.returned = false, true; g.delays.chance(0.5) {
 		d.record = policy.Record{}
