@@ -67,8 +67,8 @@ func (c *Client) image(ctx context.Context, id string) (policy.Image, error) {
 		return policy.Image{ID: id, Gone: true}, nil
 	case err != nil:
 		return policy.Image{}, fmt.Errorf("read image %s: %w", id, err)
-	case len(found) != 1:
-		return policy.Image{ID: id}, nil
+	case len(found) == 0: // EC2 returns the error only when no instance uses the image
+		return policy.Image{ID: id, Gone: true}, nil
 	}
 	created, err := time.Parse(time.RFC3339, aws.ToString(found[0].CreationDate))
 	if err != nil {

@@ -27,8 +27,8 @@ func (c *Cloud) reconcile(g *group) {
 	}
 	if !g.isSuspended(ProcessReplaceUnhealthy) {
 		for _, m := range slices.Clone(g.members) {
-			if !m.Healthy && m.State == Running && (m.live() || m.readyInPool()) {
-				c.beginTermination(m, "health check: set unhealthy", true, true)
+			if !m.Healthy && m.State == Running && (m.live() || m.readyInPool()) && !g.awaitsReplacement(m) {
+				c.beginTermination(m, "health check: set unhealthy", !g.LaunchFirst, true)
 			}
 		}
 	}
@@ -154,7 +154,7 @@ func (c *Cloud) holdOffLaunches(g *group) {
 	c.callAfter(c.cfg.Timing.Retry, func() { g.holdOff = false })
 }
 
-// pickZone returns the zone with the fewest live instances.
+// pickZone returns the zone with the fewest live instances. It avoids zones with an outage.
 func (c *Cloud) pickZone(g *group) string {
 	best, fewest := "", 0
 	for _, z := range c.cfg.Zones {
@@ -164,7 +164,7 @@ func (c *Cloud) pickZone(g *group) string {
 				n++
 			}
 		}
-		if best == "" || n < fewest {
+		if best == "" || c.zonesDown[best] || n < fewest && !c.zonesDown[z] {
 			best, fewest = z, n
 		}
 	}

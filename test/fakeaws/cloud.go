@@ -34,6 +34,9 @@ type Cloud struct {
 	history   []*view // oldest first, never empty
 	staleness time.Duration
 
+	zonesDown   map[string]bool // see SetZoneOutage
+	omitUnknown bool            // see OmitUnknownInstances
+
 	records    map[string]recordSet // address records in Route 53, by name
 	parameters map[string]parameter // parameters in SSM, by name
 
@@ -54,6 +57,7 @@ func New(cfg Config) (*Cloud, error) {
 	c := &Cloud{
 		cfg:        cfg,
 		ids:        newIDs(cfg.Seed),
+		zonesDown:  map[string]bool{},
 		alarms:     map[*alarm]struct{}{},
 		eventAdded: make(chan struct{}),
 		servers:    map[*http.Server]struct{}{},

@@ -184,6 +184,15 @@ type GroupConfig struct {
 	// out.
 	HookDeadInstance bool
 
+	// LaunchFirst is an instance maintenance policy with a minimum of 100 percent. The group
+	// terminates an unhealthy instance that still runs only when its replacement is in service.
+	LaunchFirst bool
+
+	// Retain is the instance lifecycle policy TerminateHookAbandon: retain. If a terminating hook
+	// ends with ABANDON, the instance keeps running as Terminating:Retained. Retain implies
+	// HookAbandonedLaunch.
+	Retain bool
+
 	// WarmPool is the group's initial warm pool, if any.
 	WarmPool *WarmPool
 

@@ -117,6 +117,9 @@ func (c *Cloud) TerminateInGroup(id string, decrement bool) error {
 		if m == nil || m.Lifecycle == "" {
 			return invalid("Instance Id not found - No managed instance found for instance ID: %s", id)
 		}
+		if m.Lifecycle == m.lifecycleState(LifecycleRetained) && c.openHooks(m, Terminating) {
+			m.Lifecycle = m.lifecycleState(LifecycleTerminatingWait)
+		}
 		if m.terminating {
 			return nil
 		}

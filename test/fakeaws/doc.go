@@ -61,12 +61,14 @@
 // it launches new instances before it terminates old ones. A refresh does not complete while one of
 // its old instances is in standby.
 //
-// A group replaces unhealthy and stopped instances, but not instances in standby.
+// A group replaces unhealthy and stopped instances, but not instances in standby. With
+// GroupConfig.LaunchFirst, it keeps an unhealthy instance until the replacement is in service. With
+// GroupConfig.Retain, it keeps an instance whose terminating hook was abandoned.
 //
 // TerminateInstances of EC2, a Spot interruption and the loss of a machine do not run hooks. The
 // instance changes to shutting-down at once, and the group replaces the instance when it detects
 // this state. EC2 lists a terminated instance for one hour. After one hour, the instance id is
-// unknown.
+// unknown: a request for it fails, or lacks the instance (Cloud.OmitUnknownInstances).
 //
 // GroupConfig.ReplaceWhen determines whether the group replaces a terminating instance at once, or
 // after the instance has terminated. On AWS, either can happen.
@@ -98,6 +100,7 @@
 //
 // Cloud.AddFault injects outages, throttling, denied access, delays, malformed responses and
 // responses that are lost after the call took effect, for one service, action or caller.
+// Cloud.SetZoneOutage makes DescribeInstances fail as it does during the outage of a zone.
 // Cloud.SetStaleness makes Describe calls return an earlier state, including earlier tags. Faults
 // and stale responses can also be controlled over HTTP, for example from a shell (see AdminUsage).
 //
@@ -119,9 +122,9 @@
 // # Not emulated
 //
 //   - Creation and deletion of groups over the API, notifications to queues and topics, health
-//     checks of load balancers, scaling policies, protection from scale-in, cooldowns, maintenance
-//     policies, replacement of root volumes. If a test needs the target state that such a
-//     feature sets, it can use Cloud.SetMetadata.
+//     checks of load balancers, scaling policies, protection from scale-in, cooldowns, replacement
+//     of root volumes. If a test needs the target state that such a feature sets, it can use
+//     Cloud.SetMetadata.
 //   - Instance refresh: checkpoints, rollback, bake time, alarms. Instances of the warm pool are
 //     not refreshed.
 //   - Mixed instances policies: allocation strategies (the first type is launched), Spot,

@@ -53,7 +53,7 @@ func (c *Cloud) describeInstances(req *request) (any, error) {
 			"Value ( " + req.form.Get("MaxResults") + " ) for parameter maxResults is invalid. Expecting a value between 5 and 1000."}
 	}
 	v := c.describedView()
-	if err := noInstances(v.unknownIDs(ids)); err != nil {
+	if err := c.checkDescribed(v, ids); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()

@@ -82,6 +82,9 @@ func (c *Cloud) describeImages(req *request) (any, error) {
 	}
 	for _, id := range req.list("ImageId") {
 		if slices.Contains(c.deregistered, id) {
+			if slices.ContainsFunc(c.instances, func(m *machine) bool { return m.ImageID == id && m.State != Terminated }) {
+				continue // EC2 returns the error only after all instances of the image are terminated
+			}
 			return nil, &Error{http.StatusBadRequest, "InvalidAMIID.NotFound", "The image id '[" + id + "]' does not exist"}
 		}
 		known := slices.IndexFunc(c.images, func(i image) bool { return i.id == id })

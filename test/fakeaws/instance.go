@@ -46,6 +46,7 @@ const (
 	LifecycleTerminating        = "Terminating"
 	LifecycleTerminatingWait    = "Terminating:Wait"
 	LifecycleTerminatingProceed = "Terminating:Proceed"
+	LifecycleRetained           = "Terminating:Retained"
 	LifecycleTerminated         = "Terminated"
 	LifecycleEnteringStandby    = "EnteringStandby"
 	LifecycleStandby            = "Standby"
@@ -200,11 +201,21 @@ func (g *group) isSuspended(process string) bool { return slices.Contains(g.susp
 func (g *group) liveMembers() []*machine {
 	var ms []*machine
 	for _, m := range g.members {
-		if m.live() {
+		if m.live() && !g.awaitsReplacement(m) {
 			ms = append(ms, m)
 		}
 	}
 	return ms
+}
+
+// awaitsReplacement reports whether the group keeps an unhealthy instance until its replacement is
+// in service, see GroupConfig.LaunchFirst.
+func (g *group) awaitsReplacement(m *machine) bool {
+	if !g.LaunchFirst || m.Healthy || m.Lifecycle != LifecycleInService || g.isSuspended(ProcessReplaceUnhealthy) {
+		return false
+	}
+	ready := slices.DeleteFunc(slices.Clone(g.members), func(o *machine) bool { return !o.Healthy || o.Lifecycle != LifecycleInService })
+	return units(ready) < g.Desired
 }
 
 // replacedLater returns the capacity of the terminating instances whose replacements are not

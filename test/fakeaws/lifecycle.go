@@ -232,7 +232,7 @@ func (c *Cloud) finishHook(m *machine, h *openHook, result, by string) {
 	wait := m.lifecycleState(LifecyclePendingWait)
 	switch {
 	case m.Lifecycle == wait && result == Abandon && h.Transition == Launching:
-		c.beginTermination(m, "launch abandoned", true, c.groupOf(m).HookAbandonedLaunch)
+		c.beginTermination(m, "launch abandoned", true, c.groupOf(m).HookAbandonedLaunch || c.groupOf(m).Retain)
 	case m.Lifecycle == wait && result == Abandon:
 		c.beginTermination(m, "return to the warm pool abandoned", false, false)
 	case m.Lifecycle == wait:
@@ -243,6 +243,8 @@ func (c *Cloud) finishHook(m *machine, h *openHook, result, by string) {
 				c.enterServiceOrPool(m)
 			}
 		})
+	case result == Abandon && c.groupOf(m).Retain && m.State == Running:
+		m.Lifecycle, m.replace = m.lifecycleState(LifecycleRetained), false
 	default:
 		m.Lifecycle = m.lifecycleState(LifecycleTerminatingProceed)
 		c.callAfter(c.cfg.Timing.Proceed, func() {

@@ -3,6 +3,7 @@ package fakeaws
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -69,6 +70,9 @@ func (c *Cloud) StartRefresh(name string, cfg RefreshConfig) (id string, err err
 		if g.activeRefresh() != nil {
 			return &Error{http.StatusBadRequest, "InstanceRefreshInProgress",
 				"An Instance Refresh is already in progress and blocks the execution of this Instance Refresh."}
+		}
+		if strings.HasPrefix(g.ImageID, "resolve:ssm:") && (cfg.SkipMatching || cfg.TemplateVersion != "") {
+			return invalid("Skip matching and a desired configuration are not supported if the launch template takes its image from a parameter.")
 		}
 		if cfg.TemplateVersion != "" {
 			g.version = cfg.TemplateVersion
