@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -64,11 +63,7 @@ type Agent struct {
 
 	published atomic.Pointer[Pass]
 
-	awsMu sync.Mutex
-	// awsFailures is how many requests of the observers to AWS have failed in a row. After a failure,
-	// the observers send no request to AWS until awsAgain.
-	awsFailures int
-	awsAgain    time.Time
+	awsPauses [policy.NumSources]awsPause
 
 	ended   chan endedAction // receives the outcome of the running action; capacity 1
 	tasks   tasks

@@ -81,34 +81,37 @@ func observeWith[T any](a *Agent, s policy.Source, name string, read func(contex
 // is short compared with the timeout of a lifecycle hook.
 const awsMaxPause = 10 * time.Second
 
-// awsReady reports whether the observers can send requests to AWS. They pause after a failed
-// request. Actions and heartbeats never pause.
-func (a *Agent) awsReady() bool {
-	a.awsMu.Lock()
-	defer a.awsMu.Unlock()
-	return !a.now().Before(a.awsAgain)
+// awsPause is the pause of one source after failed requests to AWS. Each source has its own, so that
+// an outage of EC2 does not make the group's data stale. Actions and heartbeats never pause. Only the
+// source's observer uses the value, so it needs no lock.
+type awsPause struct {
+	failures int // in a row
+	until    time.Time
 }
 
-func (a *Agent) recordAWSResult(err error) {
-	a.awsMu.Lock()
-	defer a.awsMu.Unlock()
+// awsReady reports whether the observer of a source can send requests to AWS.
+func (a *Agent) awsReady(s policy.Source) bool { return !a.now().Before(a.awsPauses[s].until) }
+
+// recordAWSResult begins or ends the pause of a source.
+func (a *Agent) recordAWSResult(s policy.Source, err error) {
+	p := &a.awsPauses[s]
 	if err == nil {
-		a.awsFailures, a.awsAgain = 0, time.Time{}
+		*p = awsPause{}
 		return
 	}
-	a.awsFailures++
-	a.awsAgain = a.now().Add(min(awsMaxPause, time.Second<<min(a.awsFailures, 4)))
+	p.failures++
+	p.until = a.now().Add(min(awsMaxPause, time.Second<<min(p.failures, 4)))
 }
 
 func (a *Agent) observeGroup(ctx context.Context) {
-	if !a.awsReady() {
+	if !a.awsReady(policy.SourceGroup) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, awsTimeout)
 	defer cancel()
 	began := a.now()
 	v, err := a.deps.Group.Group(ctx)
-	a.recordAWSResult(err)
+	a.recordAWSResult(policy.SourceGroup, err)
 	put(a.facts, "group", &a.facts.View.Group, v, began, err)
 }
 
@@ -116,21 +119,21 @@ func (a *Agent) observeInstances(ctx context.Context) {
 	a.facts.mu.Lock()
 	ids := a.facts.WatchedInstances()
 	a.facts.mu.Unlock()
-	if len(ids) == 0 || !a.awsReady() {
+	if len(ids) == 0 || !a.awsReady(policy.SourceInstances) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, awsTimeout)
 	defer cancel()
 	began := a.now()
 	v, err := a.deps.Group.Instances(ctx, ids)
-	a.recordAWSResult(err)
+	a.recordAWSResult(policy.SourceInstances, err)
 	if put(a.facts, "instances", &a.facts.View.Instances, v, began, err) {
 		a.observe(core.ObserveNext(policy.SourceInstances))
 	}
 }
 
 func (a *Agent) observeTagged(ctx context.Context) {
-	if !a.awsReady() {
+	if !a.awsReady(policy.SourceTagged) {
 		return
 	}
 	v := a.facts.snapshot()
@@ -138,7 +141,7 @@ func (a *Agent) observeTagged(ctx context.Context) {
 	defer cancel()
 	began := a.now()
 	tagged, err := a.deps.MemberTags.Tagged(ctx, policy.TaggedCluster(&v))
-	a.recordAWSResult(err)
+	a.recordAWSResult(policy.SourceTagged, err)
 	put(a.facts, "tags of members", &a.facts.View.Tagged, tagged, began, err)
 }
 

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -25,14 +26,19 @@ func (a *Agent) observeStore(ctx context.Context) {
 
 // observeRegion reads the groups and instances of all clusters in the region.
 func (a *Agent) observeRegion(ctx context.Context) {
-	if !a.awsReady() {
+	if !a.awsReady(policy.SourceRegion) {
 		return
 	}
 	awsCtx, cancel := context.WithTimeout(ctx, awsTimeout)
 	defer cancel()
 	began := a.now()
 	r, err := a.deps.MemberTags.Region(awsCtx)
-	a.recordAWSResult(err)
+	var membersErr error
+	if r.MembersErr != "" {
+		membersErr = errors.New(r.MembersErr)
+	}
+	a.facts.logSource("instances of other clusters", membersErr)
+	a.recordAWSResult(policy.SourceRegion, errors.Join(err, membersErr))
 	if g := a.facts.snapshot().Group; err == nil && g.Ever() && g.Value.ClusterTag == "" {
 		a.addClusterNames(ctx, r.Members)
 	}

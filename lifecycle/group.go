@@ -212,7 +212,8 @@ func convertGroup(a *types.AutoScalingGroup) (policy.Group, error) {
 	convertTags(a.Tags, &g)
 	for _, i := range a.Instances {
 		e := policy.GroupInstance{ID: policy.InstanceID(aws.ToString(i.InstanceId)),
-			State: policy.LifecycleState(i.LifecycleState), TemplateVersion: templateVersion(i.LaunchTemplate)}
+			State: policy.LifecycleState(i.LifecycleState), TemplateVersion: templateVersion(i.LaunchTemplate),
+			Unhealthy: strings.EqualFold(aws.ToString(i.HealthStatus), "Unhealthy")}
 		if !instanceID.MatchString(string(e.ID)) || e.State == "" {
 			return policy.Group{}, malformed("instance %.64q in state %.64q", e.ID, e.State)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/smithy-go"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/policy"
 )
@@ -22,11 +23,13 @@ const maxRounds = 5
 // Instances reads the state of instances from EC2. It ignores names that are not instance ids, such
 // as "infra0".
 //
-// Instances reports [policy.InstanceNotFound] only if EC2 explicitly rejects the id. If a response
-// merely lacks an instance, the instance can still exist, because the response can be truncated or
-// come from the wrong region. So every request also contains the id of this instance, which EC2
-// must return. Do not use the filter instance-id, because EC2 then omits unknown ids without an
-// error.
+// The state is [policy.InstanceNotFound] if EC2 rejects the id, or leaves it out of a complete
+// response. EC2 gives both answers for an instance that was terminated a while ago. Every request
+// also contains the id of this instance, which EC2 must return. Otherwise the response is possibly
+// from the wrong region or account.
+//
+// One instance never fails the read of the others. If EC2 fails only for some ids, their state is
+// [policy.InstanceUnknown].
 func (c *Client) Instances(ctx context.Context, ids []policy.InstanceID) (map[policy.InstanceID]policy.Instance, error) {
 	request := []string{string(c.cfg.Instance)}
 	for _, id := range ids {
@@ -36,7 +39,10 @@ func (c *Client) Instances(ctx context.Context, ids []policy.InstanceID) (map[po
 	}
 	slices.Sort(request)
 	request = slices.Compact(request)
-	found, unknown, err := c.describeInstances(ctx, request)
+	found, err := c.describeInstances(ctx, request)
+	if err != nil && len(request) > 1 && mayDependOnIDs(err) {
+		found, err = c.describeEach(ctx, request)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("read instances: %w", err)
 	}
@@ -44,42 +50,77 @@ func (c *Client) Instances(ctx context.Context, ids []policy.InstanceID) (map[po
 	for _, id := range ids {
 		if i, ok := found[string(id)]; ok {
 			out[id] = i
-		} else if slices.Contains(unknown, string(id)) {
-			out[id] = policy.Instance{State: policy.InstanceNotFound}
 		}
 	}
 	return out, nil
 }
 
-// describeInstances requests ids, and repeats the request without the ids that EC2 does not know.
-// The error is nil only if EC2 has either found or explicitly rejected each id.
-func (c *Client) describeInstances(ctx context.Context, ids []string) (found map[string]policy.Instance, unknown []string, err error) {
+// mayDependOnIDs reports whether a request for other instances can succeed after this error. If AWS
+// throttles or denies calls, more requests do not help.
+func mayDependOnIDs(err error) bool {
+	var denied *MissingPermission
+	return !errors.Is(err, ErrThrottled) && !errors.As(err, &denied)
+}
+
+// parallelReads is how many instances describeEach requests at the same time.
+const parallelReads = 16
+
+// describeEach requests each id on its own. During the outage of a zone, EC2 fails every request that
+// names an instance in this zone. describeEach begins with this instance, so that an outage of the
+// whole API costs only one more request.
+func (c *Client) describeEach(ctx context.Context, ids []string) (map[string]policy.Instance, error) {
+	self := string(c.cfg.Instance)
+	all, err := c.describeInstances(ctx, []string{self})
+	if err != nil {
+		return nil, err
+	}
+	others := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return id == self })
+	results := make([]policy.Instance, len(others))
+	var g errgroup.Group
+	g.SetLimit(parallelReads)
+	for i, id := range others {
+		g.Go(func() error {
+			results[i].State = policy.InstanceUnknown
+			if found, err := c.describeInstances(ctx, []string{self, id}); err == nil {
+				results[i] = found[id]
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // no function returns an error
+	for i, id := range others {
+		all[id] = results[i]
+	}
+	return all, nil
+}
+
+// describeInstances requests ids, and repeats the request without the ids that EC2 rejects. The
+// result has an entry for each id. One of the ids must be that of this instance.
+func (c *Client) describeInstances(ctx context.Context, all []string) (found map[string]policy.Instance, err error) {
+	ids := all
 	for range maxRounds {
-		found, err = c.describePages(ctx, ids)
-		if err == nil {
-			for _, id := range ids {
+		if found, err = c.describePages(ctx, ids); err == nil {
+			if _, ok := found[string(c.cfg.Instance)]; !ok {
+				return nil, malformed("response lacks instance %s", c.cfg.Instance)
+			}
+			for _, id := range all {
 				if _, ok := found[id]; !ok {
-					return nil, nil, malformed("response lacks instance %s", id)
+					found[id] = policy.Instance{State: policy.InstanceNotFound}
 				}
 			}
-			return found, unknown, nil
+			return found, nil
 		}
 		missing := notFound(err)
 		if slices.Contains(missing, string(c.cfg.Instance)) {
-			return nil, nil, fmt.Errorf("EC2 does not know this instance: %w", err)
+			return nil, fmt.Errorf("EC2 does not know this instance: %w", err)
 		}
 		rest := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(missing, id) })
 		if len(rest) == len(ids) {
-			return nil, nil, err
-		}
-		for _, id := range ids {
-			if slices.Contains(missing, id) {
-				unknown = append(unknown, id)
-			}
+			return nil, err
 		}
 		ids = rest
 	}
-	return nil, nil, fmt.Errorf("EC2 rejected instance ids %d times: %w", maxRounds, err)
+	return nil, fmt.Errorf("EC2 rejected instance ids %d times: %w", maxRounds, err)
 }
 
 // quotedIDs matches the ids in EC2's error: The instance IDs 'i-..., i-...' do not exist.
@@ -153,6 +194,8 @@ func convertInstance(a *types.Instance) (id string, inst policy.Instance, err er
 			inst.Group = aws.ToString(t.Value)
 		}
 	}
+	inst.Cluster, _ = memberTag(a) // Tagged reports an invalid tag
+	inst.KeepsVolume = keepsVolume(a)
 	if a.Placement != nil {
 		inst.Zone = aws.ToString(a.Placement.AvailabilityZone)
 	}

@@ -56,6 +56,58 @@ func TestInstances(t *testing.T) {
 	check("request for an instance that was terminated long ago", ids, want, "DescribeInstances InvalidInstanceID.NotFound", "DescribeInstances")
 }
 
+// TestOneInstanceFailsNoOther checks an instance that EC2 leaves out without an error, and an instance
+// in a zone with an outage.
+func TestOneInstanceFailsNoOther(t *testing.T) {
+	r := newRig(t, groupWithoutHooks(3))
+	ids := r.ids()
+	r.ok(r.cloud.Suspend(group, "Launch"))
+	r.ok(r.cloud.TerminateInstance(string(ids[2])))
+	r.cloud.ForgetTerminated()
+	check := func(name string, want ...policy.InstanceState) {
+		t.Helper()
+		all, err := r.client.Instances(r.ctx, ids)
+		r.ok(err)
+		if diff := cmp.Diff(want, []policy.InstanceState{all[ids[0]].State, all[ids[1]].State, all[ids[2]].State}); diff != "" {
+			t.Errorf("%s: states (-want +got):\n%s", name, diff)
+		}
+	}
+	for _, omit := range []bool{false, true} {
+		r.cloud.OmitUnknownInstances(omit)
+		r.cloud.SetZoneOutage("eu-central-1b", false)
+		check("all zones work", policy.InstanceRunning, policy.InstanceRunning, policy.InstanceNotFound)
+		r.cloud.SetZoneOutage("eu-central-1b", true)
+		check("one zone is down", policy.InstanceRunning, policy.InstanceUnknown, policy.InstanceNotFound)
+	}
+	if region, err := r.client.Region(r.ctx); err != nil || region.MembersErr == "" {
+		t.Errorf("Region during the outage: got %+v, error %v, want the field MembersErr", region, err)
+	}
+	_, unknown := r.newClients(asUnknownInstance)
+	if got, err := unknown.Instances(r.ctx, ids); err == nil {
+		t.Errorf("Instances returned %v although EC2 leaves out the client's own instance, want an error", got)
+	}
+}
+
+// TestUnhealthyAndRetained checks a group with a maintenance policy and a lifecycle policy. It keeps an
+// unhealthy instance until the replacement is in service, and retains it after its hook has expired.
+func TestUnhealthyAndRetained(t *testing.T) {
+	r := newRig(t, fakeaws.GroupConfig{Name: group, Desired: 2, LaunchFirst: true, Retain: true, Hooks: []fakeaws.Hook{
+		{Name: "join", Transition: fakeaws.Launching, HeartbeatTimeout: time.Minute, DefaultResult: fakeaws.Continue},
+		{Name: "leave", Transition: fakeaws.Terminating, HeartbeatTimeout: time.Minute},
+	}})
+	hung := r.ids()[1]
+	r.clock.Advance(time.Minute)
+	r.ok(r.cloud.SetHealth(string(hung), false, false))
+	for _, want := range []policy.LifecycleState{policy.StateInService, policy.StateTerminatingWait, "Terminating:Retained"} {
+		g, err := r.client.Group(r.ctx)
+		r.ok(err)
+		if i, _ := g.Find(hung); i.State != want || !i.Unhealthy || len(g.Instances) != 3 {
+			t.Errorf("the group lists %+v, want three instances, and %s as unhealthy in the state %s", g.Instances, hung, want)
+		}
+		r.clock.Advance(time.Minute)
+	}
+}
+
 // TestNotFoundNeedsSuccess checks that the method Instances reports another instance as not found
 // only if EC2 knows the client's own instance.
 func TestNotFoundNeedsSuccess(t *testing.T) {
@@ -75,7 +127,7 @@ func TestNotFoundNeedsSuccess(t *testing.T) {
 }
 
 // TestNotFoundThenOutage checks that Instances returns an error if EC2 rejects an instance id, and
-// then fails at the second request, which contains only the client's own instance id.
+// then fails at the requests that contain only the client's own instance id.
 func TestNotFoundThenOutage(t *testing.T) {
 	n := 0
 	client := clientOf(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -86,8 +138,8 @@ func TestNotFoundThenOutage(t *testing.T) {
 		}
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})
-	if got, err := client.Instances(t.Context(), []policy.InstanceID{"i-00000002"}); err == nil || n != 2 {
-		t.Errorf("Instances: got %v after %d API calls, want an error after 2", got, n)
+	if got, err := client.Instances(t.Context(), []policy.InstanceID{"i-00000002"}); err == nil || n != 3 {
+		t.Errorf("Instances: got %v after %d API calls, want an error after 3", got, n)
 	}
 }
 

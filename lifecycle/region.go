@@ -13,7 +13,7 @@ import (
 
 // Region reads the groups and the instances of all clusters in this account and region. It ignores
 // an instance whose tag quorumd:member is invalid, so that a mistake in one cluster does not stop
-// the others.
+// the others. If it can read only the groups, the result has the field MembersErr.
 func (c *Client) Region(ctx context.Context) (policy.Region, error) {
 	groups, err := c.foundedGroups(ctx)
 	if err != nil {
@@ -28,7 +28,7 @@ func (c *Client) Region(ctx context.Context) (policy.Region, error) {
 		return nil
 	})
 	if err != nil {
-		return policy.Region{}, fmt.Errorf("read instances with tag %s: %w", MemberTag, err)
+		r.Members, r.MembersErr = nil, fmt.Sprintf("read instances with tag %s: %v", MemberTag, err)
 	}
 	return r, nil
 }

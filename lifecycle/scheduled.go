@@ -17,11 +17,10 @@ const (
 	scheduledTime = "2 Jan 2006 15:04:05 GMT"
 )
 
-// These are the codes of the scheduled events in which EC2 reboots the instance. The agent can
-// reboot the instance earlier, at a time that suits the cluster.
+// These are the codes of the scheduled events in which EC2 reboots the instance. An earlier
+// reboot does not cancel them.
 const (
-	// InstanceReboot means that EC2 reboots the instance. EC2 sometimes cancels this reboot if the
-	// instance reboots earlier.
+	// InstanceReboot means that EC2 reboots the instance.
 	InstanceReboot = "instance-reboot"
 	// SystemReboot means that EC2 reboots the host, and the instance with it.
 	SystemReboot = "system-reboot"

@@ -43,7 +43,7 @@ type Reboot struct {
 	SentinelCommand  []string
 	SentinelInterval time.Duration
 	// ScheduledEventLead is for reboots that EC2 has scheduled (source scheduled-events). In this time
-	// before the scheduled reboot, the agent can reboot the machine itself.
+	// before the scheduled reboot, the agent warns about it.
 	ScheduledEventLead time.Duration
 	// ScriptsDir contains the directories pre-reboot.d and post-reboot.d with the operator's
 	// scripts. ScriptTimeout is the time limit of each script.

@@ -116,6 +116,8 @@ type GroupInstance struct {
 	// TemplateVersion is the version of the launch template from which the instance was launched, or 0
 	// if it is unknown.
 	TemplateVersion int
+	// Unhealthy reports whether the instance has failed the group's health check.
+	Unhealthy bool
 }
 
 // Template is the version of the launch template from which the group launches new instances.
@@ -209,9 +211,12 @@ type Instance struct {
 	Group string
 	// Launched is when the instance last started, by AWS's clock.
 	Launched time.Time
+	// Cluster and KeepsVolume are as in [TaggedInstance]. Cluster is 0 without a valid tag.
+	Cluster     ClusterID
+	KeepsVolume bool
 }
 
-// InstanceState is EC2's name for an instance's state, or InstanceNotFound.
+// InstanceState is EC2's name for an instance's state, InstanceNotFound or InstanceUnknown.
 type InstanceState string
 
 // The instance states that this package uses.
@@ -221,8 +226,11 @@ const (
 	InstanceShuttingDown InstanceState = "shutting-down"
 	InstanceTerminated   InstanceState = "terminated"
 	InstanceStopped      InstanceState = "stopped"
-	// InstanceNotFound means that EC2 does not know the id (InvalidInstanceID.NotFound).
+	// InstanceNotFound means that EC2 does not know the id. It has rejected the id, or left it out.
 	InstanceNotFound InstanceState = "not-found"
+	// InstanceUnknown means that EC2 fails for this instance, but answers for others. That happens
+	// during the outage of a zone, and proves nothing about the instance.
+	InstanceUnknown InstanceState = "unknown"
 )
 
 // TaggedInstance is an EC2 instance with the tag quorumd:member. By these tags, the agents find the

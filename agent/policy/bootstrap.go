@@ -112,7 +112,7 @@ func (p *pass) candidate() (*Proposal, Verdict, bool) {
 		want.GroupARN += " " + g.Permit.String()
 	}
 	var noResponse, data []string
-	for _, i := range g.Instances {
+	for _, i := range p.founders() {
 		if i.State.Terminating() {
 			return nil, Verdict{Reason: AwaitCapacity, Detail: string(i.ID) + " is " + string(i.State)}, false
 		}
@@ -150,8 +150,8 @@ func (p *pass) groupIncomplete() Verdict {
 			return refuseWeights(o)
 		}
 	}
-	if len(g.Instances) != g.Desired || g.Desired == 0 {
-		return Verdict{Reason: AwaitCapacity, Detail: fmt.Sprintf("%d instances, %d desired", len(g.Instances), g.Desired)}
+	if n := len(p.founders()); n != g.Desired || g.Desired == 0 {
+		return Verdict{Reason: AwaitCapacity, Detail: fmt.Sprintf("%d instances, %d desired", n, g.Desired)}
 	}
 	if _, ok := g.Find(p.v.Self.Instance); !ok {
 		return Verdict{Reason: NotInGroup, Detail: g.Name}
@@ -161,11 +161,11 @@ func (p *pass) groupIncomplete() Verdict {
 
 // listChanged reports whether the group's instances differ from the proposed list.
 func (p *pass) listChanged(own *Proposal) bool {
-	g := p.v.Group.Value
-	if g.Desired != len(own.Members) || len(g.Instances) != len(own.Members) {
+	all := p.founders()
+	if p.v.Group.Value.Desired != len(own.Members) || len(all) != len(own.Members) {
 		return true
 	}
-	for _, i := range g.Instances {
+	for _, i := range all {
 		if !own.Has(i.ID) || i.State.Terminating() {
 			return true
 		}
@@ -220,7 +220,7 @@ func (p *pass) activeProposer(own *Proposal) (string, bool) {
 func (p *pass) notAgreed(own *Proposal) []string {
 	var missing []string
 	hash := own.Hash()
-	for _, i := range p.v.Group.Value.Instances {
+	for _, i := range p.founders() {
 		if i.ID == p.v.Self.Instance {
 			continue
 		}
@@ -308,7 +308,7 @@ func (p *pass) clusterMayExist() Verdict {
 		return refused("a member of cluster %s responds: no new cluster is needed", p.list.Cluster)
 	}
 	for _, id := range g.Value.Fleet() {
-		if _, inGroup := g.Value.Find(id); id == p.v.Self.Instance || p.isLost(id) || !inGroup && p.tagIsCopy() {
+		if i, inGroup := g.Value.Find(id); id == p.v.Self.Instance || p.isLost(id) || !inGroup && p.tagIsCopy() || p.isSpare(i) && !slices.Contains(g.Value.Detached, id) {
 			continue
 		}
 		if ver := p.mayHaveMember(id); ver.Reason != "" {

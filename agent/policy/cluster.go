@@ -73,7 +73,7 @@ func (p *pass) unresponsiveFor(id InstanceID, d time.Duration) bool {
 }
 
 // trackTerminated records every instance that EC2 has reported as terminated. A terminated instance
-// never comes back, but EC2 stops listing it after about an hour. trackTerminated also records the
+// never comes back, but EC2 lists it for at most about an hour. trackTerminated also records the
 // instances whose volumes remain after a termination.
 func (p *pass) trackTerminated() {
 	for id, i := range p.v.Instances.Value {
@@ -110,11 +110,14 @@ func addInstance(set *map[InstanceID]bool, id InstanceID) {
 //
 // Some instances that EC2 does not find run in another region or account. trackNotFound recognizes
 // such an instance if its agent or its etcd responded less than half an hour before that first
-// report, or has responded since then. If the instance were terminated, EC2 would still list it for
-// about an hour. For such an instance, trackNotFound records the zero time, so that it never counts
-// as terminated. Otherwise each region would start its own cluster when the network between the
-// regions fails.
+// report, or has responded since then. For such an instance, trackNotFound records the zero time, so
+// that it never counts as terminated. Otherwise each region would start its own cluster when the
+// network between the regions fails. EC2 can forget a terminated instance within that half hour. So
+// for an instance that the group has listed, only responses after the first report count.
 func (p *pass) trackNotFound() {
+	for _, i := range p.v.Group.Value.Instances {
+		addInstance(&p.next.InRegion, i.ID)
+	}
 	f := p.v.Instances
 	if !f.Known() {
 		return
@@ -128,7 +131,11 @@ func (p *pass) trackNotFound() {
 		if since, ok := p.next.NotFoundSince[id]; ok {
 			next[id] = since
 		}
-		if p.lastResponse(id).After(next[id].Add(-p.cfg.NotFoundAfter / 2)) {
+		margin := p.cfg.NotFoundAfter / 2
+		if p.next.InRegion[id] {
+			margin = 0
+		}
+		if p.lastResponse(id).After(next[id].Add(-margin)) {
 			next[id] = time.Time{}
 		}
 	}
@@ -210,7 +217,7 @@ func (p *pass) isTerminated(id InstanceID) bool {
 // request has possibly gone to the wrong account or region.
 func (p *pass) otherFound(id InstanceID) bool {
 	for other, o := range p.v.Instances.Value {
-		if other != id && o.State != InstanceNotFound {
+		if other != id && o.State != InstanceNotFound && o.State != InstanceUnknown {
 			return true
 		}
 	}
@@ -220,7 +227,7 @@ func (p *pass) otherFound(id InstanceID) bool {
 // maintainCluster returns the next step of the cluster maintenance, if this agent is the
 // coordinator.
 func maintainCluster(p *pass) Verdict {
-	steps := []clusterStep{removeDeadMembers, removeAbandoned, removeStaleLocks, updateTag, handleLearner, reportMissingVoters, updateClientName, updateImage}
+	steps := []clusterStep{removeDeadMembers, removeAbandoned, removeReplaced, removeStaleLocks, updateTag, handleLearner, reportMissingVoters, updateClientName, updateImage}
 	switch {
 	case p.coordinator:
 	case p.coordinatorElsewhere():

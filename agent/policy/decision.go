@@ -116,6 +116,10 @@ type State struct {
 	Terminated map[InstanceID]bool
 	// TerminatingSince is when the group first showed each instance as terminating.
 	TerminatingSince map[InstanceID]time.Time
+	// ReplacedSince is since when each voter has failed while the group replaces its instance.
+	ReplacedSince map[MemberID]time.Time
+	// InRegion are the instances that the group has listed. They run in no other region or account.
+	InRegion map[InstanceID]bool
 	// KeepsVolume are the instances whose EBS volumes remain after their termination. EC2 shows this
 	// only until the termination.
 	KeepsVolume map[InstanceID]bool

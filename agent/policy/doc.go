@@ -46,8 +46,8 @@
 //     because it is valid only for the old revision.
 //   - A reboot that an operator requests does not wait for a reboot window or for logged-in users.
 //     All other rules apply.
-//   - If EC2 has scheduled a reboot, the node reboots itself in the last two hours before that
-//     time, even outside a reboot window.
+//   - If EC2 has scheduled a reboot, the node only warns, because an earlier reboot does not cancel
+//     that event.
 //
 // The clocks of two machines are never compared. Every time in a View is from this machine's clock,
 // except the deadlines that AWS sets.

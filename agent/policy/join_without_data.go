@@ -147,6 +147,9 @@ func (p *pass) joinAsLearner() Verdict {
 		// had left.
 		return Verdict{Reason: Rebooting, Detail: "this node joins after the reboot"}
 	}
+	if p.yieldsToReplacement() {
+		return Verdict{Reason: NotInService, Detail: "the group reports this instance as unhealthy, and has launched its replacement", Tasks: []Task{WatchGroup{Every: agentDownInterval}}}
+	}
 	if why := p.unclaimedVoter(); why != "" {
 		return Verdict{Reason: MemberUnclear, Detail: why}
 	}

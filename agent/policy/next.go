@@ -301,6 +301,7 @@ func newPass(cfg Config, st State, v *View) *pass {
 	p.id, p.memberUnclear = p.identify()
 	p.own = p.id.member
 	p.coordinator = p.isCoordinator()
+	p.readByID()
 	p.trackDown()
 	p.trackStart()
 	p.trackLock()
@@ -310,6 +311,7 @@ func newPass(cfg Config, st State, v *View) *pass {
 	p.trackTerminated()
 	p.trackTerminating()
 	p.trackNotFound()
+	p.trackReplaced()
 	p.trackZero()
 	p.trackTag()
 	p.trackSpot()

@@ -25,10 +25,6 @@ const (
 	// (steady-state) after the machine has rebooted and is healthy. After that time, the agent
 	// releases the lock itself.
 	steadyWithin = 5 * time.Minute
-	// eventLead applies if EC2 has scheduled a reboot. In the last two hours before the scheduled
-	// time, the agent no longer waits for a reboot window. It reboots the machine as soon as the node
-	// holds the lock, because EC2 would not wait for the lock.
-	eventLead = 2 * time.Hour
 	// blockedLimit is how long a node keeps the lock while it cannot continue, for example because AWS
 	// does not respond.
 	blockedLimit = 3 * time.Minute
@@ -252,13 +248,6 @@ func (p *pass) windowBlocker(w rebootCause) Verdict {
 	p.recheck = firstOf(p.recheck, next)
 	if open {
 		return Verdict{}
-	}
-	if !w.due.IsZero() {
-		lead := w.due.Add(-eventLead)
-		if !p.now.Before(lead) {
-			return Verdict{}
-		}
-		next = firstOf(next, lead)
 	}
 	return Verdict{Reason: AwaitWindow, Detail: "until " + next.UTC().Format(time.DateTime), Recheck: next}
 }

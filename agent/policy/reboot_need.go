@@ -31,12 +31,12 @@ type LastReboot struct {
 type rebootCause struct {
 	requested bool // an operator requested the reboot, so it waits for no window and no user
 	why       string
-	due       time.Time
 	causes    []string // as in LastReboot.For
 }
 
-// sourceOrder is the order in which the agent checks the reboot sources.
-var sourceOrder = [...]RebootSource{RebootSourceScheduledEvents, RebootSourceUpdateEngine, RebootSourceRequiredFile, RebootSourceSentinel}
+// sourceOrder is the order in which the agent checks the reboot sources. It lacks
+// RebootSourceScheduledEvents, see scheduledWarning.
+var sourceOrder = [...]RebootSource{RebootSourceUpdateEngine, RebootSourceRequiredFile, RebootSourceSentinel}
 
 // rebootCauses returns why this machine must reboot. If there is no cause, the verdict says why the
 // machine does not reboot, for example because reboots are disabled.
@@ -65,7 +65,6 @@ func (p *pass) rebootCauses() (rebootCause, Verdict) {
 			continue
 		}
 		w.causes = append(w.causes, causeKey(s, f.Value))
-		w.due = firstOf(w.due, f.Value.Due)
 		if w.why == "" {
 			w.why = strings.TrimSuffix(string(s)+": "+f.Value.Why, ": ")
 		}
@@ -111,17 +110,23 @@ func (p *pass) repeatedSources() []RebootSource {
 }
 
 // repeatedWarnings warns about the sources that still require a reboot after the machine has
-// rebooted for them. It ignores scheduled events, because EC2 still shows such an event for a while
-// after the reboot.
+// rebooted for them.
 func (p *pass) repeatedWarnings(warn func(name, format string, args ...any)) {
 	if p.cfg.Reboot.Strategy == StrategyOff {
 		return
 	}
 	for _, s := range p.repeatedSources() {
-		if s != RebootSourceScheduledEvents {
-			warn(WarnRebootDidNotHelp, "%s requires a reboot again (%s), although this machine has rebooted for it: find out why the reboot did not help; to reboot once more: quorumd reboot --reason TEXT",
-				s, p.v.RebootSignals[s].Value.Why)
-		}
+		warn(WarnRebootDidNotHelp, "%s requires a reboot again (%s), although this machine has rebooted for it: find out why the reboot did not help; to reboot once more: quorumd reboot --reason TEXT",
+			s, p.v.RebootSignals[s].Value.Why)
+	}
+}
+
+// scheduledWarning warns about a reboot that EC2 has scheduled. An earlier reboot of the machine does
+// not cancel the event, so only a replacement of the instance prevents a reboot without the lock.
+func (p *pass) scheduledWarning(warn func(name, format string, args ...any)) {
+	if event := p.v.RebootSignals[RebootSourceScheduledEvents].Value; event.Required && p.record().Terminating == nil {
+		warn(WarnScheduledEvent, "%s: EC2 will not wait for the lock; replace this instance before that time: "+
+			"aws autoscaling terminate-instance-in-auto-scaling-group --instance-id %s --no-should-decrement-desired-capacity", event.Why, p.v.Self.Instance)
 	}
 }
 

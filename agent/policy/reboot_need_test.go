@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -127,5 +128,19 @@ func TestSentinelAlwaysRequiresReboot(t *testing.T) {
 	v.Record.Reboot = &RebootRequest{Boot: "b"}
 	if _, d := Next(DefaultConfig(), s, v); d.Verdicts[ConcernReboot].Reason != AcquiringLock {
 		t.Errorf("when an operator requests a reboot: got %+v, want AcquiringLock", d.Verdicts[ConcernReboot])
+	}
+}
+
+// TestScheduledEvent checks that a reboot that EC2 has scheduled causes a warning, but no reboot.
+func TestScheduledEvent(t *testing.T) {
+	v := updated()
+	setSignal(&v, RebootSourceUpdateEngine, RebootSignal{})
+	setSignal(&v, RebootSourceScheduledEvents, RebootSignal{Required: true, ID: "instance-event-1", Due: v.Now.Add(time.Hour)})
+	_, d := run(State{}, &v)
+	warned := slices.ContainsFunc(d.Warnings, func(w Warning) bool {
+		return w.Name == WarnScheduledEvent && strings.Contains(w.Detail, "--instance-id "+string(v.Self.Instance))
+	})
+	if !warned || d.Action != nil || d.Verdicts[ConcernReboot].Reason != Idle {
+		t.Errorf("got %+v, action %+v, warnings %v; want no reboot, and the warning ScheduledEvent", d.Verdicts[ConcernReboot], d.Action, d.Warnings)
 	}
 }

@@ -29,7 +29,7 @@ func (p *pass) hasReturnedData() bool {
 // result known is false until EC2 has shown that instance.
 func (p *pass) ownerEnded() (ended, known bool) {
 	i, known := p.v.Instances.Value[p.v.Record.Instance]
-	return i.State == InstanceTerminated || i.State == InstanceNotFound, known
+	return i.State == InstanceTerminated || i.State == InstanceNotFound, known && i.State != InstanceUnknown
 }
 
 // mayBeReturned reports whether the data of another instance on this disk is possibly the newest

@@ -14,6 +14,8 @@ type Region struct {
 	Groups []Group
 	// Members are the instances with the tag quorumd:member.
 	Members map[InstanceID]RegionMember
+	// MembersErr is why EC2 did not return Members, or empty if it did. See readByID.
+	MembersErr string
 }
 
 // RegionMember is an instance with the tag quorumd:member, of any cluster.

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,6 +42,7 @@ const (
 	WarnCertificateExpiring = "CertificateExpiring"
 	WarnCertificateRenewal  = "CertificateRenewal"
 	WarnRebootDidNotHelp    = "RebootDidNotHelp"
+	WarnScheduledEvent      = "ScheduledEvent"
 	WarnBackupFailing       = "BackupFailing"
 	WarnRecovered           = "Recovered"
 	WarnAbandoned           = "Abandoned"
@@ -93,6 +95,7 @@ func (p *pass) warnings() []Warning {
 		p.alarmWarnings(warn)
 	}
 	p.repeatedWarnings(warn)
+	p.scheduledWarning(warn)
 	p.machineWarnings(warn)
 	p.certificateWarnings(warn)
 	p.writeWarnings(warn)
@@ -261,8 +264,8 @@ func (p *pass) templateWarnings(warn func(name, format string, args ...any)) {
 	}
 	if old > 0 {
 		warn(WarnTemplateOld, "%d of %d instances of group %[3]s were launched from old versions of launch template %s, but new instances use version %d; to replace the old instances one after another: "+
-			"aws autoscaling start-instance-refresh --auto-scaling-group-name %[3]s --preferences MinHealthyPercentage=100,MaxHealthyPercentage=134,SkipMatching=true",
-			old, len(g.Instances), g.Name, g.LaunchTemplate, t.Version)
+			"aws autoscaling start-instance-refresh --auto-scaling-group-name %[3]s --preferences MinHealthyPercentage=100,MaxHealthyPercentage=134,SkipMatching=%[6]t",
+			old, len(g.Instances), g.Name, g.LaunchTemplate, t.Version, p.cfg.ImageAfter == 0) // AWS refuses skip matching with image.parameter
 	}
 }
 
@@ -270,13 +273,13 @@ func (p *pass) templateWarnings(warn func(name, format string, args ...any)) {
 // has expired. It warns only after the node has left etcd, because the node's agent must run until
 // then.
 func (p *pass) retainedWarnings(warn func(name, format string, args ...any)) {
-	if !p.listed {
-		return
-	}
+	hook, _ := p.hook(TransitionTerminating)
 	for _, i := range p.v.Group.Value.Instances {
-		if i.State.Retained() && !p.list.HasInstance(i.ID) {
-			warn(WarnRetained, "instance %[1]s has left etcd, but its terminate hook had expired before that, so AWS keeps the instance and charges for it; terminate the instance: "+
-				"aws autoscaling terminate-instance-in-auto-scaling-group --instance-id %[1]s --no-should-decrement-desired-capacity", i.ID)
+		if i.State.Retained() && (p.listed && !p.list.HasInstance(i.ID) || !p.listed && p.isSpare(i)) {
+			warn(WarnRetained, "instance %[1]s has no member, but its terminate hook has expired, so AWS keeps the instance and charges for it; terminate the instance: "+
+				"aws autoscaling terminate-instance-in-auto-scaling-group --instance-id %[1]s --no-should-decrement-desired-capacity; if its agent does not run, then complete its hook: "+
+				"aws autoscaling complete-lifecycle-action --instance-id %[1]s --auto-scaling-group-name %[2]s --lifecycle-hook-name %[3]s --lifecycle-action-result CONTINUE",
+				i.ID, p.v.Group.Value.groupOf(i.ID), cmp.Or(hook.Name, "HOOK"))
 		}
 	}
 }

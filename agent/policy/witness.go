@@ -178,14 +178,17 @@ func (p *pass) groupWitnesses(r Region) (found []witness) {
 
 // firstLaunch returns when the oldest instance of the group was launched.
 func (p *pass) firstLaunch() (first time.Time, known bool) {
-	for _, i := range p.v.Group.Value.Instances {
+	for _, i := range p.founders() {
+		if p.v.Instances.Value[i.ID].State == InstanceNotFound {
+			continue // the group can list an instance longer than EC2 does
+		}
 		launched := p.v.Instances.Value[i.ID].Launched
 		if launched.IsZero() {
 			return time.Time{}, false
 		}
 		first = firstOf(first, launched)
 	}
-	return first, true
+	return first, !first.IsZero()
 }
 
 // forbidsEmptyCluster decides whether the nodes may agree on a new, empty cluster. They may only if

@@ -32,3 +32,24 @@ func TestCAAsWitness(t *testing.T) {
 		}
 	}
 }
+
+// TestLaunchTimeUnread checks the CA as a witness while EC2 gives no launch time for one instance of
+// the group. If EC2 no longer knows that instance, the others decide. If EC2 only fails for it, the
+// node waits.
+func TestLaunchTimeUnread(t *testing.T) {
+	for state, want := range map[InstanceState]Reason{InstanceNotFound: ClusterMissing, InstanceUnknown: WitnessUnavailable} {
+		v := newcomer(Group{LaunchTemplate: "lt-2"})
+		v.Self.CACreated = t0.Add(-time.Hour)
+		v.Group.Value.Instances = append(v.Group.Value.Instances, GroupInstance{ID: "i-9", State: StateTerminating})
+		instances := map[InstanceID]Instance{}
+		for _, i := range v.Group.Value.Instances {
+			instances[i.ID] = Instance{State: InstanceRunning, Launched: t0}
+		}
+		instances["i-9"] = Instance{State: state}
+		v.Instances = Observed(instances, t0)
+		_, d := Next(DefaultConfig(), State{}, v)
+		if got := d.Verdicts[ConcernJoin]; got.Reason != want {
+			t.Errorf("state %s: got %s (%s), want %s", state, got.Reason, got.Detail, want)
+		}
+	}
+}
