@@ -25,8 +25,8 @@ const (
 	// allowed to do the same if no data of the first cluster is left.
 	OneCluster Invariant = "OneCluster"
 	// RemovalJustified requires that agents remove a voter only if its instance is terminating or
-	// terminated, or if the voter has lost its data. After a permanent loss of the quorum, the
-	// instance must be terminated.
+	// terminated, or if the voter has lost its data, or if the voter does not serve and its group has
+	// discarded the instance. After a permanent loss of the quorum, the instance must be terminated.
 	RemovalJustified Invariant = "RemovalJustified"
 	// OneDisrupted requires that a healthy voter is disrupted only while its node holds the lock,
 	// marked as in progress.

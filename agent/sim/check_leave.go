@@ -20,6 +20,8 @@ func (c *Checker) removed(at time.Duration, e Applied, a policy.RemoveMember) {
 
 // removalJustified checks that the instance of a removed voter was terminating or terminated, or
 // that the voter had lost its data. The member can also have been a learner when the agent decided.
+// The voter of an instance that its group has discarded can be removed if the voter was down, or cut
+// off from the acting agent.
 func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
 	owner := c.instance(m.Instance)
 	if owner.Terminated {
@@ -30,7 +32,9 @@ func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, 
 	}
 	terminating := owner.terminating.sometime(e.window(at, targetAge), isTrue)
 	wiped := m.Instance == e.Instance && e.Wiped
-	if !terminating && !wiped && !s.wasLearner(c.fresh(at, e), m.ID) {
+	probed := e.window(at, c.cfg.StaleAfter)
+	discarded := e.Discarded && (s.wasDown(probed, m.ID) || c.cuts[[2]policy.InstanceID{e.Instance, m.Instance}].sometime(probed, isTrue))
+	if !terminating && !wiped && !discarded && !s.wasLearner(c.fresh(at, e), m.ID) {
 		c.fail(at, RemovalJustified, "%s removed %s of %s, which is neither leaving nor terminated", e.Instance, m.ID, m.Instance)
 	}
 }

@@ -100,7 +100,7 @@ func (w *world) zone(n int) []*machine {
 func (w *world) emptiestZone() int {
 	best := 0
 	for z := range zones {
-		if len(w.zone(z)) < len(w.zone(best)) {
+		if w.zoneDown(best) || !w.zoneDown(z) && len(w.zone(z)) < len(w.zone(best)) {
 			best = z
 		}
 	}

@@ -34,6 +34,9 @@
 // another group, at any moment (tags.go). Volumes return in new instances, and groups go to zero
 // without a quorum (last_data.go).
 //
+// A group can keep an unhealthy instance until its replacement is in service. During the outage of a
+// zone, EC2 answers only for the ids of instances in other zones (outage.go).
+//
 // Each machine also has an agent. Its main loop is quorumd's real code (package agent/core). The
 // simulator replaces the code that observes (observe.go), acts (act.go) and runs tasks (tasks.go).
 // The agent can crash between any two steps.

@@ -50,6 +50,9 @@ type Applied struct {
 	// GivesUp reports whether a stop of etcd belongs to a recovery, which the node has saved to disk.
 	// The event GivesUp then follows.
 	GivesUp bool
+	// Discarded reports whether the group no longer counts on the instance whose member the action
+	// removes, see machine.discarded.
+	Discarded bool
 	// ClockAdvanced is how far the machine's clock was set forward since its termination began.
 	ClockAdvanced time.Duration
 	Responded     Responded

@@ -166,6 +166,7 @@ func (w *world) scenario() {
 	w.scheduleDelays()
 	w.scheduleHiding()
 	w.scheduleTags()
+	w.scheduleOutages()
 	w.at(w.opt.Length, w.heal)
 }
 

@@ -40,6 +40,8 @@ type item struct {
 	gen               int // changes with each hook; the expiry of an older hook is ignored
 }
 
+const stateRetained policy.LifecycleState = "Terminating:Retained"
+
 const groupARN = "arn:aws:autoscaling:eu-central-1:1:autoScalingGroup:1:autoScalingGroupName/"
 
 func newGroup(w *world, name string, desired int) *group {
@@ -65,7 +67,7 @@ func (g *group) changed() {
 		Instances: make([]policy.GroupInstance, 0, len(g.items)),
 	}
 	for _, i := range g.items {
-		s.Instances = append(s.Instances, policy.GroupInstance{ID: i.m.id, State: i.state})
+		s.Instances = append(s.Instances, policy.GroupInstance{ID: i.m.id, State: i.state, Unhealthy: i.m.unhealthy})
 	}
 	if g.tag != "" {
 		s.Detached = g.detached
@@ -126,9 +128,12 @@ func (g *group) hook(t policy.Transition) (policy.Hook, bool) {
 func (g *group) tick() {
 	g.tickScheduled = false
 	staying, leaving := 0, 0
-	var in []*item
+	var in, unhealthy []*item
 	for _, i := range g.items {
 		switch {
+		case i.state == stateRetained:
+		case i.state == policy.StateInService && i.m.unhealthy:
+			unhealthy = append(unhealthy, i)
 		case i.state.Terminating():
 			if !g.w.plan.launchBefore {
 				leaving++
@@ -144,6 +149,8 @@ func (g *group) tick() {
 	switch {
 	case staying+leaving < g.desired && !g.suspended:
 		g.launch()
+	case len(unhealthy) > 0 && len(in) >= g.desired:
+		g.terminate(unhealthy[0])
 	case staying > g.desired && len(in) > 0:
 		g.terminate(in[g.delays.IntN(len(in))])
 	default:
@@ -288,6 +295,10 @@ func (g *group) ended(i *item, result policy.HookResult) {
 	}
 	i.state = policy.StateTerminatingProceed
 	i.m.setTarget(policy.TargetTerminated)
+	if g.w.plan.retains && result == policy.Abandon {
+		i.state = stateRetained
+		return
+	}
 	i.m.end(early)
 	if i.m.state == policy.InstanceTerminated || i.m.state == policy.InstanceNotFound {
 		g.instanceTerminated(i.m)

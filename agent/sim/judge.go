@@ -116,7 +116,7 @@ func (w *world) connected(m *machine) bool {
 
 // awsSound reports whether AWS has had no fault since a given time.
 func (w *world) awsSound(since time.Duration) bool {
-	return w.awsFaultAt < since && !w.awsDown && !w.throttled
+	return w.awsFaultAt < since && !w.awsDown && !w.throttled && !w.anyZoneDown()
 }
 
 // problems lists what prevents the cluster from being healthy and complete.

@@ -29,6 +29,7 @@ type machine struct {
 	side           int           // the side of a network partition; 0 without a partition
 	noAWS          bool          // cannot reach AWS's endpoints
 	writtenOff     bool          // an operator has abandoned the machine (quorumd recover --abandon)
+	unhealthy      bool          // the instance has failed the health check of its group
 	slow           bool          // the machine's disk and calls are slow
 	onlyVoterUntil time.Duration // when the machine's member last stopped being the only voter
 	disk           *disk
@@ -195,7 +196,11 @@ func (m *machine) terminate() {
 		m.w.logf(m.id, "terminated")
 		m.w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
 		m.group.instanceTerminated(m)
-		m.w.after(time.Hour, func() {
+		listed := time.Hour
+		if m.w.plan.forgetsSoon {
+			listed = time.Minute
+		}
+		m.w.after(listed, func() {
 			m.state = policy.InstanceNotFound
 			m.w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
 		})

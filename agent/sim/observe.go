@@ -176,14 +176,16 @@ func (a *agent) ownGroup() *group {
 }
 
 func (a *agent) observeInstances(began time.Time, ids []policy.InstanceID) func() bool {
-	if !a.aws() {
+	if !a.aws() || a.w.zoneDown(a.m.zone) {
 		return func() bool { return storeError(&a.View.Instances, errAWS) }
 	}
 	is := make(map[policy.InstanceID]policy.Instance)
 	for _, id := range ids {
 		i := policy.Instance{State: policy.InstanceNotFound}
-		if m := a.w.machine(id); m != nil {
-			i.State, i.Group = m.state, m.groupName()
+		if m := a.w.machine(id); m != nil && m.state != policy.InstanceNotFound && a.w.zoneDown(m.zone) {
+			i.State = policy.InstanceUnknown
+		} else if m != nil {
+			i.State, i.Group, i.Cluster, i.KeepsVolume = m.state, m.groupName(), m.tag.shown, a.w.keepsVolumes()
 			if m.state != policy.InstanceTerminated && m.state != policy.InstanceNotFound {
 				i.Address = m.address()
 			}

@@ -16,9 +16,12 @@ type plan struct {
 	// termination.
 	launchBefore bool
 	expiresTo    policy.HookResult // the result of a hook that expires
-	writeRate    float64           // new entries in etcd's log in each second
-	skewed       bool              // clocks differ by minutes
-	latency      bool              // observations take a while
+	// retains reports whether the group keeps an instance whose terminate hook expires, or whose launch
+	// is abandoned. forgetsSoon reports whether EC2 lists a terminated instance for only a minute.
+	retains, forgetsSoon bool
+	writeRate            float64 // new entries in etcd's log in each second
+	skewed               bool    // clocks differ by minutes
+	latency              bool    // observations take a while
 	// level is how frequent small faults are, such as lost responses. 0 means none, and 3 means many.
 	level        float64
 	gap          time.Duration // the mean time between faults

@@ -21,6 +21,7 @@ const (
 	forEtcd                       // elections and replication
 	forHiding                     // the times at which facts are hidden
 	forTags                       // the times at which the group's tag is changed
+	forOutages                    // the times of outageFaults
 )
 
 // newStream returns a seed's stream with the number n for a purpose.

@@ -194,7 +194,7 @@ func (m *machine) booted() {
 		m.repeatNeed(m.delays.between(0, time.Minute), func() { s.sentinel = s.sentinelCause != "" })
 	}
 	s.update, s.user, s.blocked, s.shuttingDown, s.rebootStalled = false, false, false, false, false
-	s.event, s.refusedAt = "", 0
+	s.refusedAt = 0
 	if !m.w.calm && m.delays.chance(m.w.faultRate(0.1)) {
 		s.down = true
 		m.w.after(m.delays.between(time.Minute, 20*time.Minute), func() { s.down = false; m.sysChanged() })
@@ -243,8 +243,8 @@ func (w *world) badRelease(m *machine) {
 	}
 }
 
-// scheduleReboot simulates that EC2 schedules a reboot of the machine. If the machine does not
-// reboot by itself before the scheduled time, EC2 reboots it.
+// scheduleReboot simulates that EC2 schedules a reboot of the machine. An earlier reboot does
+// not cancel it.
 func (w *world) scheduleReboot(m *machine) {
 	if m.sys.event != "" {
 		return

@@ -93,6 +93,9 @@ func (a *agent) observeTagged(began time.Time) func() bool {
 	if !a.aws() {
 		return func() bool { return storeError(&a.View.Tagged, errAWS) }
 	}
+	if a.w.anyZoneDown() {
+		return func() bool { return storeError(&a.View.Tagged, errZone) }
+	}
 	is, cluster := map[policy.InstanceID]policy.TaggedInstance{}, policy.TaggedCluster(&a.View)
 	for _, m := range a.w.machines {
 		if m == a.m || m.state != policy.InstanceNotFound && m.tag.shown != 0 && m.tag.shown == cluster {

@@ -180,6 +180,9 @@ func (a *agent) observeRegion(began time.Time) func() bool {
 		}
 		r.Members[m.id] = member
 	}
+	if a.w.anyZoneDown() {
+		r.Members, r.MembersErr = nil, errZone.Error()
+	}
 	return func() bool { return storeAny(&a.View.Region, r, began, nil) }
 }
 

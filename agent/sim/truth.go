@@ -42,6 +42,10 @@ func (a *agent) applied(c *call) Applied {
 		e.Answers = a.requests[act.Answers]
 	case policy.ReleaseLock:
 		e.Answers = a.requests[act.Answers]
+	case policy.RemoveMember:
+		if o := a.w.machine(act.Instance); o != nil {
+			e.Discarded = o.discarded(c.began)
+		}
 	case policy.StopEtcd:
 		e.GivesUp = !act.Pause && m.disk.record.Recovery.Open()
 	}

@@ -81,6 +81,8 @@ var caughtIn = map[string]scene{
 	"volumes ignored":                                        volumeIsRestored,
 	"voter stopped because it cannot be removed":             nodeLeavesNextToHungVoter,
 	"voter stopped":                                          nodeLeavesNextToHungVoter,
+	"serving voter of an unhealthy instance removed":         workingMachineIsUnhealthy,
+	"failing voter of a healthy instance removed":            groupGrowsNextToHungVoter,
 	"wrong start forgotten":                                  voterIgnoresSettings,
 }
 

@@ -105,6 +105,8 @@ type world struct {
 	// simulated one, and returns a function that stops the real agent.
 	drive func(*agent) (halt func())
 
+	zoneBack [zones]time.Duration // when the last outage of each zone ends, see loseZone
+
 	backups backupStore
 	tags    tagFaults
 	// kept are the machines whose volumes can return in new instances, see keepsVolumes.
