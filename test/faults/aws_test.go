@@ -1,0 +1,124 @@
+//go:build faults && linux
+
+package faults
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/test/fakeaws"
+	"github.com/quorumd/quorumd/test/hosts"
+)
+
+// awsSuites returns fleets in which AWS does not terminate a failed instance, or does not answer for it.
+func awsSuites() []suite {
+	launchFirst := func(c *hosts.Config) { c.LaunchFirst = true }
+	return []suite{
+		{name: "AWS waits for the replacement", cfg: launchFirst, waits: true, scenarios: []scenario{
+			{name: "a machine hangs", within: 2 * time.Minute, run: hungMachine},
+		}},
+		{name: "AWS forgets terminated instances", cfg: zeroSoon, size: 1, core: true, waits: true, scenarios: []scenario{
+			{name: "the group scaled to zero, and back on the next morning", within: 90 * time.Second, run: nextMorning},
+		}},
+		{name: "AWS loses a zone with one node", waits: true, scenarios: []scenario{
+			{name: "the replacement joins", within: 2 * time.Minute, run: replacedInOutage},
+		}},
+		{name: "AWS loses the zones of two nodes", waits: true, scenarios: []scenario{
+			{name: "both nodes abandoned", within: 3 * time.Minute, run: abandonedInOutage},
+		}},
+		{name: "AWS loses the zone of the only node", cfg: zeroSoon, size: 1, waits: true, scenarios: []scenario{
+			{name: "the node abandoned, and its backup restored", within: 3 * time.Minute, run: restoredInOutage},
+		}},
+	}
+}
+
+// hungMachine turns off a machine whose instance stays running. The group terminates it only when the
+// replacement is in service, and the replacement can join only after the old voter was removed.
+func hungMachine(w *world) error {
+	ids, _ := w.followers()
+	w.hookMayTimeOut[ids[0]] = true
+	must(errors.Join(w.PowerOff(ids[0]), w.Cloud.SetHealth(ids[0], false, false)))
+	get(w.awaitEvent(fakeaws.InService, ""))
+	return w.Cloud.TerminateInstance(ids[0]) // do not wait until its hook expires
+}
+
+// nextMorning scales the group up when EC2 leaves the old instance out of its responses.
+func nextMorning(w *world) error {
+	w.scaleToZero()
+	w.Cloud.OmitUnknownInstances(true)
+	w.Cloud.ForgetTerminated()
+	w.scaleToOne()
+	return w.awaitAllKeys()
+}
+
+// loseZones turns off machines, and begins the outage of their zones. The returned function ends the
+// outage, and terminates the instances.
+func (w *world) loseZones(ids ...string) (end func() error) {
+	lost := slices.DeleteFunc(w.Instances(), func(i fakeaws.Instance) bool { return !slices.Contains(ids, i.ID) })
+	for _, i := range lost {
+		w.hookMayTimeOut[i.ID] = true
+		w.Cloud.SetZoneOutage(i.Zone, true)
+		must(w.PowerOff(i.ID))
+	}
+	return func() (err error) {
+		for _, i := range lost {
+			w.Cloud.SetZoneOutage(i.Zone, false)
+			err = errors.Join(err, w.Cloud.TerminateInstance(i.ID))
+		}
+		return err
+	}
+}
+
+// replacedInOutage replaces a node while EC2 fails every request that can concern its zone.
+func replacedInOutage(w *world) error {
+	ids, _ := w.followers()
+	end := w.loseZones(ids[0])
+	must(w.Cloud.TerminateInstance(ids[0]))
+	get(w.awaitEvent(fakeaws.InService, ""))
+	return end()
+}
+
+// abandon runs quorumd recover --abandon on a host, until the agent has noticed the loss and accepts.
+func (w *world) abandon(h *hosts.Host, ids ...string) {
+	w.AllowNewCluster()
+	must(w.await("the agent to accept the request", func() error {
+		_, err := w.command(h, "recover", "--yes", "--abandon", strings.Join(ids, ","))
+		return err
+	}))
+}
+
+// abandonedInOutage continues with one of three nodes while EC2 does not answer for the other two.
+func abandonedInOutage(w *world) error {
+	ids, leader := w.followers()
+	end := w.loseZones(ids...)
+	w.abandon(w.Host(leader), ids...)
+	must(w.awaitWrites(w.writer.Acked() + 10))
+	return end()
+}
+
+// restoredInOutage restores a backup on a new node while EC2 does not answer for the only old one.
+func restoredInOutage(w *world) error {
+	old := w.onlyHost(hosts.Group)
+	saved := w.writtenKeys()
+	get(w.command(old, "backup", "now"))
+	w.writer.Stop() // later writes are lost
+	end := w.loseZones(old.ID)
+	must(w.Cloud.TerminateInstance(old.ID))
+	var heir *hosts.Host
+	must(w.await("a new machine", func() error {
+		on := w.Hosts()
+		if len(on) != 1 || on[0] == old {
+			return fmt.Errorf("%d machines are on", len(on))
+		}
+		heir = on[0]
+		return nil
+	}))
+	w.abandon(heir, old.ID)
+	get(w.awaitEvent(fakeaws.InService, heir.ID))
+	must(w.hasKeys(saved))
+	w.startWriter()
+	return end()
+}
