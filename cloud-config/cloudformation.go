@@ -175,6 +175,10 @@ func ingress(c config.Config) object {
 	return out
 }
 
+// skipMatching reports whether an instance refresh can skip instances that are up to date. AWS refuses
+// such a refresh if the launch template takes its image from an SSM parameter.
+func skipMatching(i config.Image) bool { return i.Parameter == "" }
+
 func launchTemplate(userData string, i config.Image) object {
 	var image any = ref("Image")
 	if i.Parameter != "" {
@@ -221,17 +225,10 @@ func group(c config.Config, rules object) object {
 		{key: "DesiredCapacity", value: ref("Size")},
 		{key: "MaxSize", value: findInMap("Sizes", "Surge")},
 		{key: "HealthCheckType", value: "EC2"},
-		{key: "InstanceMaintenancePolicy", value: object{
-			{key: "MinHealthyPercentage", value: 100},
-			{key: "MaxHealthyPercentage", value: findInMap("Sizes", "Percent")},
-		}},
 		{key: "LifecycleHookSpecificationList", value: []object{
 			hook(cmp.Or(c.Lifecycle.LaunchHook, launchHook), "LAUNCHING"),
 			hook(cmp.Or(c.Lifecycle.TerminateHook, terminateHook), "TERMINATING"),
 		}},
-		{key: "InstanceLifecyclePolicy", value: object{
-			{key: "RetentionTriggers", value: object{{key: "TerminateHookAbandon", value: "retain"}}},
-		}, note: "If the terminate hook times out before the member has left, AWS keeps the machine and its\ndata. This needs the hook's default result ABANDON."},
 		{key: "Tags", value: []object{{
 			{key: "Key", value: "Name"}, {key: "Value", value: ref("ClusterName")}, {key: "PropagateAtLaunch", value: true}}}},
 	}
@@ -247,7 +244,7 @@ func group(c config.Config, rules object) object {
 				{key: "MinHealthyPercentage", value: 100},
 				{key: "MaxHealthyPercentage", value: findInMap("Sizes", "Percent")},
 				{key: "InstanceWarmup", value: 0},
-				{key: "SkipMatching", value: true},
+				{key: "SkipMatching", value: skipMatching(c.Image)},
 			}},
 		}}}, note: "An update replaces one instance at a time and launches the new one first. The launch hook\n" +
 			"completes when the new member votes, so no warmup is necessary. Never use\n" +

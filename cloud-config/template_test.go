@@ -168,10 +168,12 @@ func TestTemplateSettings(t *testing.T) {
 	if d := cmp.Diff(want, hooks); d != "" {
 		t.Errorf("the group's lifecycle hooks (-want +got):\n%s", d)
 	}
-	// AWS keeps the machine after a timeout of the terminating hook, but only if the hook's default
-	// result is ABANDON.
-	if r := valueAt(t, group, "InstanceLifecyclePolicy", "RetentionTriggers", "TerminateHookAbandon"); r != "retain" {
-		t.Errorf("TerminateHookAbandon is %v, want retain", r)
+	// The first policy delays the termination of a hung instance. The second one keeps every instance
+	// that does not boot.
+	for _, key := range []string{"InstanceMaintenancePolicy", "InstanceLifecyclePolicy"} {
+		if p, set := group.(map[string]any)[key]; set {
+			t.Errorf("the group has the %s %v, want none", key, p)
+		}
 	}
 	metadata := valueAt(t, doc, "Resources", "LaunchTemplate", "Properties", "LaunchTemplateData", "MetadataOptions")
 	wantMetadata := map[string]any{"HttpEndpoint": "enabled", "HttpTokens": "required", "HttpPutResponseHopLimit": 1}
@@ -196,11 +198,8 @@ func TestTemplateSettings(t *testing.T) {
 		t.Errorf("the ports that the security group opens (-want +got):\n%s", d)
 	}
 	update := valueAt(t, doc, "Resources", "Group", "UpdatePolicy", "AutoScalingInstanceRefresh", "Preferences")
-	maintenance := valueAt(t, group, "InstanceMaintenancePolicy")
-	for _, key := range []string{"MinHealthyPercentage", "MaxHealthyPercentage"} {
-		if d := cmp.Diff(valueAt(t, maintenance, key), valueAt(t, update, key)); d != "" {
-			t.Errorf("%s must be the same for updates and maintenance (-maintenance +update):\n%s", key, d)
-		}
+	if least := valueAt(t, update, "MinHealthyPercentage"); least != 100 {
+		t.Errorf("MinHealthyPercentage of an update is %v, want 100, so that the new instance launches first", least)
 	}
 	for size, m := range valueAt(t, doc, "Mappings", "Sizes").(map[string]any) {
 		n, surge, percent := 0, valueAt(t, m, "Surge").(int), valueAt(t, m, "Percent").(int)

@@ -645,7 +645,7 @@ Resources:
               - Ref: Size
               - Percent
           InstanceWarmup: 0
-          SkipMatching: true
+          SkipMatching: false
     Properties:
       AutoScalingGroupName:
         Ref: ClusterName
@@ -668,13 +668,6 @@ Resources:
           - Ref: Size
           - Surge
       HealthCheckType: EC2
-      InstanceMaintenancePolicy:
-        MinHealthyPercentage: 100
-        MaxHealthyPercentage:
-          Fn::FindInMap:
-            - Sizes
-            - Ref: Size
-            - Percent
       LifecycleHookSpecificationList:
         - LifecycleHookName: up
           LifecycleTransition: autoscaling:EC2_INSTANCE_LAUNCHING
@@ -684,11 +677,6 @@ Resources:
           LifecycleTransition: autoscaling:EC2_INSTANCE_TERMINATING
           HeartbeatTimeout: 300
           DefaultResult: ABANDON
-      # If the terminate hook times out before the member has left, AWS keeps the machine and its
-      # data. This needs the hook's default result ABANDON.
-      InstanceLifecyclePolicy:
-        RetentionTriggers:
-          TerminateHookAbandon: retain
       Tags:
         - Key: Name
           Value:

@@ -331,13 +331,6 @@ Resources:
           - Ref: Size
           - Surge
       HealthCheckType: EC2
-      InstanceMaintenancePolicy:
-        MinHealthyPercentage: 100
-        MaxHealthyPercentage:
-          Fn::FindInMap:
-            - Sizes
-            - Ref: Size
-            - Percent
       LifecycleHookSpecificationList:
         - LifecycleHookName: quorumd-launch
           LifecycleTransition: autoscaling:EC2_INSTANCE_LAUNCHING
@@ -347,11 +340,6 @@ Resources:
           LifecycleTransition: autoscaling:EC2_INSTANCE_TERMINATING
           HeartbeatTimeout: 300
           DefaultResult: ABANDON
-      # If the terminate hook times out before the member has left, AWS keeps the machine and its
-      # data. This needs the hook's default result ABANDON.
-      InstanceLifecyclePolicy:
-        RetentionTriggers:
-          TerminateHookAbandon: retain
       Tags:
         - Key: Name
           Value:

@@ -641,17 +641,13 @@ resource "aws_autoscaling_group" "etcd" {
     default_result       = "ABANDON"
   }
 
-  instance_maintenance_policy {
-    min_healthy_percentage = 100
-    max_healthy_percentage = local.max_percentage
-  }
   instance_refresh {
     strategy = "Rolling"
     preferences {
       min_healthy_percentage = 100
       max_healthy_percentage = local.max_percentage
       instance_warmup        = 0
-      skip_matching          = true
+      skip_matching          = substr(var.image, 0, 12) != "resolve:ssm:" # AWS refuses it with an image from a parameter.
     }
   }
 
