@@ -125,7 +125,7 @@ var meanings = map[string]string{
 	"reboot.sentinel_file":        "For the source `reboot-required`: a reboot is required while this file exists.",
 	"reboot.sentinel_command":     "For the source `sentinel`: a program with its arguments. The exit code 0 requires a reboot.",
 	"reboot.sentinel_interval":    "How often the agent runs `sentinel_command`.",
-	"reboot.scheduled_event_lead": "For the source `scheduled-events`: how long before a reboot that EC2 has scheduled the agent may reboot the machine.",
+	"reboot.scheduled_event_lead": "For the source `scheduled-events`: how long before a reboot that EC2 has scheduled the agent warns about it.",
 	"reboot.scripts_dir":          "The directory that contains `pre-reboot.d` and `post-reboot.d` with your [scripts](reboots.md#scripts).",
 	"reboot.script_timeout":       "The time limit of each script. All scripts of a directory together may take three times as long.",
 
