@@ -127,8 +127,19 @@ func (a *Agent) observeInstances(ctx context.Context) {
 	began := a.now()
 	v, err := a.deps.Group.Instances(ctx, ids)
 	a.recordAWSResult(policy.SourceInstances, err)
+	keepLastKnown(v, a.facts.snapshot().Instances.Value)
 	if put(a.facts, "instances", &a.facts.View.Instances, v, began, err) {
 		a.observe(core.ObserveNext(policy.SourceInstances))
+	}
+}
+
+// keepLastKnown keeps the address, the zone and the group of each instance for which EC2 has failed.
+// Without the address, the agent could not notice that this instance still responds.
+func keepLastKnown(now, before map[policy.InstanceID]policy.Instance) {
+	for id, i := range now {
+		if old := before[id]; i.State == policy.InstanceUnknown {
+			now[id] = policy.Instance{State: i.State, Address: old.Address, Zone: old.Zone, Group: old.Group}
+		}
 	}
 }
 

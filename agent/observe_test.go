@@ -2,6 +2,7 @@ package agent
 
 import (
 	"errors"
+	"maps"
 	"testing"
 	"time"
 
@@ -23,5 +24,20 @@ func TestPausePerSource(t *testing.T) {
 	}
 	if now = now.Add(awsMaxPause); !a.awsReady(policy.SourceInstances) {
 		t.Errorf("the reads of the instances still pause after %s", awsMaxPause)
+	}
+}
+
+// TestUnknownInstanceKeepsAddress checks that an instance for which EC2 fails keeps its address, but
+// not its state. A terminated instance must lose its address, because EC2 reuses it.
+func TestUnknownInstanceKeepsAddress(t *testing.T) {
+	before := map[policy.InstanceID]policy.Instance{
+		"i-a": {State: policy.InstanceRunning, Address: "10.0.0.1"},
+		"i-b": {State: policy.InstanceRunning, Address: "10.0.0.2"},
+	}
+	now := map[policy.InstanceID]policy.Instance{"i-a": {State: policy.InstanceUnknown}, "i-b": {State: policy.InstanceTerminated}}
+	keepLastKnown(now, before)
+	want := map[policy.InstanceID]policy.Instance{"i-a": {State: policy.InstanceUnknown, Address: "10.0.0.1"}, "i-b": {State: policy.InstanceTerminated}}
+	if !maps.Equal(now, want) {
+		t.Errorf("got %v, want %v", now, want)
 	}
 }
