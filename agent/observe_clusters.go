@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -33,12 +32,12 @@ func (a *Agent) observeRegion(ctx context.Context) {
 	defer cancel()
 	began := a.now()
 	r, err := a.deps.MemberTags.Region(awsCtx)
-	var membersErr error
-	if r.MembersErr != "" {
-		membersErr = errors.New(r.MembersErr)
+	a.recordAWSResult(policy.SourceRegion, err)
+	if r.MembersErr != "" { // the policy decides whether the groups alone are enough
+		put(a.facts, "", &a.facts.View.Region, r, began, nil)
+		a.facts.logSource("other clusters", err)
+		return
 	}
-	a.facts.logSource("instances of other clusters", membersErr)
-	a.recordAWSResult(policy.SourceRegion, errors.Join(err, membersErr))
 	if g := a.facts.snapshot().Group; err == nil && g.Ever() && g.Value.ClusterTag == "" {
 		a.addClusterNames(ctx, r.Members)
 	}

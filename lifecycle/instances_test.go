@@ -79,8 +79,8 @@ func TestOneInstanceFailsNoOther(t *testing.T) {
 		r.cloud.SetZoneOutage("eu-central-1b", true)
 		check("one zone is down", policy.InstanceRunning, policy.InstanceUnknown, policy.InstanceNotFound)
 	}
-	if region, err := r.client.Region(r.ctx); err != nil || region.MembersErr == "" {
-		t.Errorf("Region during the outage: got %+v, error %v, want the field MembersErr", region, err)
+	if region, err := r.client.Region(r.ctx); err == nil || region.MembersErr == "" {
+		t.Errorf("Region during the outage: got %+v, error %v, want an error, and the field MembersErr", region, err)
 	}
 	_, unknown := r.newClients(asUnknownInstance)
 	if got, err := unknown.Instances(r.ctx, ids); err == nil {

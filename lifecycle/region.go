@@ -13,7 +13,8 @@ import (
 
 // Region reads the groups and the instances of all clusters in this account and region. It ignores
 // an instance whose tag quorumd:member is invalid, so that a mistake in one cluster does not stop
-// the others. If it can read only the groups, the result has the field MembersErr.
+// the others. If it can read only the groups, it returns them with the field MembersErr, and the
+// error.
 func (c *Client) Region(ctx context.Context) (policy.Region, error) {
 	groups, err := c.foundedGroups(ctx)
 	if err != nil {
@@ -28,7 +29,8 @@ func (c *Client) Region(ctx context.Context) (policy.Region, error) {
 		return nil
 	})
 	if err != nil {
-		r.Members, r.MembersErr = nil, fmt.Sprintf("read instances with tag %s: %v", MemberTag, err)
+		err = fmt.Errorf("read instances with tag %s: %w", MemberTag, err)
+		return policy.Region{Groups: groups, MembersErr: err.Error()}, err
 	}
 	return r, nil
 }
