@@ -18,6 +18,8 @@ var (
 	ErrNoActiveAction = errors.New("no active lifecycle action")
 	// ErrTagDiffers means that the group's tag contains the id of a different cluster.
 	ErrTagDiffers = errors.New("tag has another value")
+	// ErrNameInUse means that the DNS record has the addresses of another cluster that runs.
+	ErrNameInUse = errors.New("another cluster uses this name")
 	// ErrThrottled means that AWS limits the rate of calls, or still processes another change of
 	// the same resource.
 	ErrThrottled = errors.New("throttled")
@@ -49,6 +51,8 @@ func ErrorKind(err error) string {
 		return "missing permission " + missing.Action
 	case errors.Is(err, ErrNoGroup):
 		return "this instance is in no Auto Scaling group"
+	case errors.Is(err, ErrNameInUse):
+		return ErrNameInUse.Error()
 	case errors.Is(err, ErrThrottled):
 		return "throttled"
 	case errors.Is(err, ErrMalformed):

@@ -26,24 +26,31 @@ func (c *Client) Name(name, zone string, ttl time.Duration) *Name {
 }
 
 // WriteName sets the addresses of the DNS name: either only IPv4 addresses or only IPv6 addresses.
-// If the record already has these addresses, WriteName writes nothing.
+// If the record already has these addresses, WriteName writes nothing. If the name belongs to
+// another cluster that runs, WriteName returns [ErrNameInUse].
 func (n *Name) WriteName(ctx context.Context, addresses []string) error {
 	if len(addresses) == 0 {
 		return fmt.Errorf("write the record of %s: no address", n.name)
 	}
 	addresses = slices.Sorted(slices.Values(addresses))
-	kind := types.RRTypeA
+	kind, otherKind := types.RRTypeA, types.RRTypeAaaa
 	if strings.Contains(addresses[0], ":") {
-		kind = types.RRTypeAaaa
+		kind, otherKind = otherKind, kind
 	}
 	present, ttl, err := n.read(ctx, kind)
+	if err == nil && len(present) == 0 { // another cluster can use the name with the other kind of address
+		present, ttl, err = n.read(ctx, otherKind)
+	}
 	if err != nil {
 		return fmt.Errorf("read the record of %s: %w", n.name, err)
 	}
 	if ttl == int64(n.ttl.Seconds()) && slices.Equal(present, addresses) {
 		return nil
 	}
-	if err := n.write(ctx, kind, addresses); err != nil {
+	if err = n.client.checkNameFree(ctx, present, addresses); err == nil {
+		err = n.write(ctx, kind, addresses)
+	}
+	if err != nil {
 		return fmt.Errorf("write the record of %s: %w", n.name, err)
 	}
 	return nil

@@ -1,0 +1,70 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// checkNameFree returns [ErrNameInUse] if most addresses of a DNS record belong to running members
+// of another cluster in another group. A copied stack with the same endpoint.name would otherwise
+// take over the clients of the original. present are the record's addresses, and own are the
+// addresses of this cluster.
+//
+// A majority is enough, because the original's record can still name an instance that has just
+// ended. One address of three is not enough, because EC2 gives old addresses to new instances.
+func (c *Client) checkNameFree(ctx context.Context, present, own []string) error {
+	unknown := slices.DeleteFunc(slices.Clone(present), func(a string) bool { return slices.Contains(own, a) })
+	if 2*len(unknown) <= len(present) {
+		return nil
+	}
+	others, err := c.otherMembersAt(ctx, unknown)
+	if err != nil {
+		// EC2 cannot list all instances while a zone is down. The survivors of a cluster must still be
+		// able to update the record that names them.
+		if len(unknown) < len(present) {
+			return nil
+		}
+		return fmt.Errorf("check whether another cluster uses this name: %w", err)
+	}
+	for _, members := range others {
+		if 2*len(members) > len(present) {
+			m := members[0]
+			return fmt.Errorf("%w: the record has addresses of cluster %s, which runs in group %s: give this cluster its own endpoint.name, "+
+				"or remove endpoint.name from that cluster and then delete the record", ErrNameInUse, m.Cluster, m.Group)
+		}
+	}
+	return nil
+}
+
+// otherMembersAt returns the running members of other clusters in other groups that have one of
+// these addresses, by cluster.
+func (c *Client) otherMembersAt(ctx context.Context, addresses []string) (map[policy.ClusterID][]policy.RegionMember, error) {
+	region, err := c.Region(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var found []policy.RegionMember
+	for _, m := range region.Members {
+		if m.State == policy.InstanceRunning && m.Cluster != region.Members[c.cfg.Instance].Cluster && slices.Contains(addresses, m.Address) {
+			found = append(found, m)
+		}
+	}
+	if len(found) == 0 {
+		return nil, nil
+	}
+	// After a restore or a recovery, instances of this cluster's groups can still have the old id.
+	group, err := c.Group(ctx)
+	if err != nil {
+		return nil, err
+	}
+	others := map[policy.ClusterID][]policy.RegionMember{}
+	for _, m := range found {
+		if group.IsOther(m.Group) {
+			others[m.Cluster] = append(others[m.Cluster], m)
+		}
+	}
+	return others, nil
+}
