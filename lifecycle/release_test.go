@@ -61,3 +61,26 @@ func TestWriteImage(t *testing.T) {
 		t.Errorf("WriteImage without the current image: got %q, error %v, want an error that names %s", got, err, next)
 	}
 }
+
+// TestImageNotStored checks that WriteImage notices if SSM accepts an image and then rejects it.
+func TestImageNotStored(t *testing.T) {
+	const old, next = "ami-0000000000000001a", "ami-0000000000000002a"
+	r := newRig(t, groupWithoutHooks(1))
+	r.cloud.AddImage(old, "075585003325", "Flatcar-stable-4081.2.0-hvm")
+	r.cloud.AddImage(next, "075585003325", "Flatcar-stable-4081.3.0-hvm")
+	r.cloud.SetParameter("/etcd/image", old)
+	searches := 0
+	_, client := r.newClients(func(c *lifecycle.ClientConfig) {
+		c.ImageParameter, c.Backoff = "/etcd/image", time.Millisecond
+		c.Observe = func(_, operation, _ string, _ time.Duration) {
+			if operation == "DescribeImages" {
+				if searches++; searches == 2 { // the client has just found the new image
+					r.cloud.DeregisterImage(next)
+				}
+			}
+		}
+	})
+	if got, err := client.WriteImage(r.ctx, "Flatcar 4081.3.0"); err == nil || !strings.Contains(err.Error(), "still contains "+old) {
+		t.Errorf("WriteImage: got %q, error %v, want an error that names the old image", got, err)
+	}
+}

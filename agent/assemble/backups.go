@@ -51,7 +51,8 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self policy.Self
 		}
 		return err
 	}
-	store, err := backup.Open(ctx, c.URL, backup.Options{Mounted: mounted, KMSKey: c.KMSKey, Credentials: p.aws.Credentials(), Region: p.region, IPv6Only: net.ParseIP(p.address).To4() == nil})
+	store, err := backup.Open(ctx, c.URL, backup.Options{Mounted: mounted, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts,
+		Credentials: p.aws.Credentials(), Region: p.region, IPv6Only: net.ParseIP(p.address).To4() == nil})
 	if err != nil {
 		return err
 	}

@@ -154,7 +154,8 @@ func (r *Restore) identifyInstance(ctx context.Context, rec policy.Record) error
 	}
 	host := id.PrivateIP.String()
 	r.self = policy.Self{Instance: id.InstanceID, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
-	r.self.PeerURL, r.backups = rec.PeerURL(r.self), backup.Options{KMSKey: r.cfg.Backup.KMSKey, Credentials: r.aws.Credentials(), Region: id.Region, IPv6Only: id.PrivateIP.Is6()}
+	r.self.PeerURL, r.backups = rec.PeerURL(r.self), backup.Options{KMSKey: r.cfg.Backup.KMSKey, AES256: r.cfg.Backup.AES256,
+		VirtualHosts: r.cfg.Backup.VirtualHosts, Credentials: r.aws.Credentials(), Region: id.Region, IPv6Only: id.PrivateIP.Is6()}
 	if r.group, err = r.aws.Group(ctx); err != nil {
 		return err
 	}

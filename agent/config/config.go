@@ -178,6 +178,10 @@ type Backup struct {
 	Every time.Duration
 	// KMSKey encrypts the snapshots in S3. Default: the encryption of the bucket.
 	KMSKey string
+	// AES256 requests S3's own encryption with a header, which the policy of a bucket can require.
+	AES256 bool
+	// VirtualHosts puts the bucket's name into the host name of another S3 server, instead of the path.
+	VirtualHosts bool
 }
 
 // Listen contains the agent's addresses.

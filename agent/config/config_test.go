@@ -91,7 +91,7 @@ certificates: {ca: "", kms_key: "arn:aws:kms:eu-central-1:123456789012:key/1234-
 defrag: {free_percent: 40, min_free_mib: 100, windows: [{start: 02:30, length: 90m}]}
 force_election: {enabled: false, after: 1m, pause: 7s, cooldown: 20m, max_attempts: 5}
 recover: {survivors: "off", snapshot: newest}
-backup: {url: "s3://my.bucket/etcd/prod", every: 1h, kms_key: alias/etcd}
+backup: {url: "s3://my.bucket/etcd/prod", every: 1h, kms_key: alias/etcd, aes256: false, virtual_hosts: true}
 listen: {agents: "10.0.0.1:12382", metrics: "127.0.0.1:19382", status_page: false, fleetlock: "127.0.0.2:12383", control: /tmp/q.sock}
 state_dir: /data/quorumd
 systemd:
@@ -141,7 +141,7 @@ func fullConfig() Config {
 		Defrag:        Defrag{FreePercent: 40, MinFreeMiB: 100, Windows: []Window{{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute, TimeZone: "UTC"}}},
 		ForceElection: policy.ForceElectionConfig{After: time.Minute, Pause: 7 * time.Second, Cooldown: 20 * time.Minute, MaxAttempts: 5},
 		Recover:       Recover{Survivors: "off", Snapshot: "newest"},
-		Backup:        Backup{URL: "s3://my.bucket/etcd/prod", Every: time.Hour, KMSKey: "alias/etcd"},
+		Backup:        Backup{URL: "s3://my.bucket/etcd/prod", Every: time.Hour, KMSKey: "alias/etcd", VirtualHosts: true},
 		Listen:        Listen{Agents: "10.0.0.1:12382", Metrics: "127.0.0.1:19382", FleetLock: "127.0.0.2:12383", Control: "/tmp/q.sock"},
 		StateDir:      "/data/quorumd",
 		Systemd:       Systemd{SystemDir: "/a", RuntimeDir: "/b", BootIDFile: "/c", MachineIDFile: "/d", DMIDir: "/e"},
@@ -329,6 +329,8 @@ func TestErrors(t *testing.T) {
 			`q.yaml:4: backup.kms_key: invalid key "a b": must be the ARN, the id or the alias of a KMS key`}},
 		{"backup in a relative directory", "backup: {url: 'file://backup'}\n", nil, []string{
 			`q.yaml:1: backup.url: invalid path "backup": must begin with /`}},
+		{"two kinds of encryption", "backup:\n  url: s3://backups\n  aes256: true\n  kms_key: abc\n", nil, []string{
+			`q.yaml:3: backup.aes256: selects another encryption than backup.kms_key: remove one of them`}},
 		{"backup next to the data", "backup:\n  url: file:///var/lib/etcd/backup\n  kms_key: abc\n", nil, []string{
 			`q.yaml:2: backup.url: /var/lib/etcd/backup and /var/lib/etcd (etcd.data_dir) must not contain each other`,
 			`q.yaml:3: backup.kms_key: is only for backups in S3, so remove it`}},

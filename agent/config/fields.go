@@ -100,6 +100,8 @@ func fields(c *Config) []field {
 		{"backup.url", text{&c.Backup.URL, backupURL}},
 		{"backup.every", duration{&c.Backup.Every, time.Minute, 24 * time.Hour}},
 		{"backup.kms_key", text{&c.Backup.KMSKey, kmsKey}},
+		{"backup.aes256", flag{&c.Backup.AES256}},
+		{"backup.virtual_hosts", flag{&c.Backup.VirtualHosts}},
 		{"listen.agents", text{&c.Listen.Agents, hostPort}},
 		{"listen.metrics", text{&c.Listen.Metrics, hostPort}},
 		{"listen.status_page", flag{&c.Listen.StatusPage}},

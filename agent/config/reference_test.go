@@ -154,9 +154,11 @@ var meanings = map[string]string{
 	"recover.survivors": "What the remaining nodes do if [a majority is lost](recovery.md#a-majority-is-lost).",
 	"recover.snapshot":  "Which backups new nodes restore on their own if [all nodes are lost](recovery.md#all-nodes-are-lost).",
 
-	"backup.url":     "The place for [backups](backups.md): `s3://BUCKET/PREFIX` or `file:///DIRECTORY`. Default: no backups.",
-	"backup.every":   "How often an agent uploads a snapshot, if the data has changed.",
-	"backup.kms_key": "The ARN, id or alias of the KMS key that encrypts the backups in S3. Default: the bucket's own encryption.",
+	"backup.url":           "The place for [backups](backups.md): `s3://BUCKET/PREFIX` or `file:///DIRECTORY`. Default: no backups.",
+	"backup.every":         "How often an agent uploads a snapshot, if the data has changed.",
+	"backup.kms_key":       "The ARN, id or alias of the KMS key that encrypts the backups in S3. Default: the bucket's own encryption.",
+	"backup.aes256":        "Whether each upload requests S3's own encryption with a header, which the policy of a bucket can require. Not together with `backup.kms_key`.",
+	"backup.virtual_hosts": "Whether the bucket's name is in the host name of another S3 server (`AWS_ENDPOINT_URL_S3`), instead of the path.",
 
 	"listen.agents":      "The address on which other agents read this agent's status. The port must be the same on all nodes.",
 	"listen.metrics":     "The address of `/metrics`, `/healthz` and the status page. It always uses plain HTTP.",

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	_ "time/tzdata" // for systems without a time zone database
 
 	"go.yaml.in/yaml/v3"
 
@@ -258,9 +259,9 @@ func showClock(d time.Duration) string {
 	return fmt.Sprintf("%02d:%02d", int(d.Hours()), int(d.Minutes())%60)
 }
 
-// timeZone looks up a name in the system's time zone database, which Flatcar and Fedora CoreOS
-// have. A copy in the binary would need 0.4 MB. timeZone rejects "Local", because the meaning of
-// that name depends on the machine. It also rejects "", which Go treats as UTC.
+// timeZone looks up a name in the system's time zone database, or else in the binary's copy. It
+// rejects "Local", because the meaning of that name depends on the machine. It also rejects "",
+// which Go treats as UTC.
 func timeZone(s string) error {
 	if _, err := time.LoadLocation(s); err != nil || s == "" || s == "Local" {
 		return fmt.Errorf("invalid time zone %q: must be in the system's time zone database (tzdata), such as Europe/Berlin or UTC", s)

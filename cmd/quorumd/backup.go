@@ -159,8 +159,9 @@ func urlFlag(cmd *cobra.Command, url *string) {
 // backupStore opens the backup store at url. If url is empty, it uses backup.url from the
 // configuration.
 func (a *app) backupStore(ctx context.Context, url string) (*backup.Store, error) {
+	configured := a.runningConfig().Backup
 	if url == "" {
-		url = a.runningConfig().Backup.URL
+		url = configured.URL
 	}
 	if url == "" {
 		return nil, usageError{errors.New("no backup URL is configured: set backup.url in quorumd.yaml, or use --url")}
@@ -168,7 +169,7 @@ func (a *app) backupStore(ctx context.Context, url string) (*backup.Store, error
 	if strings.HasPrefix(url, "s3:") {
 		_ = assemble.UseAgentSettings(ctx) // ignore the error, because the commands also work without the agent
 	}
-	return backup.Open(ctx, url, backup.Options{IPv6Only: !hasIPv4()})
+	return backup.Open(ctx, url, backup.Options{VirtualHosts: configured.VirtualHosts, IPv6Only: !hasIPv4()})
 }
 
 // hasIPv4 reports whether this machine can reach other networks over IPv4. A link-local address is

@@ -3,6 +3,7 @@ package fakeaws
 import (
 	"encoding/json"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -48,7 +49,30 @@ func (c *Cloud) launchImage(g *group) string {
 type ssmInput struct {
 	Name, Value, Type         string
 	DataType                  string
+	KeyID                     *string `json:"KeyId"`
 	Overwrite, WithDecryption bool
+}
+
+var parameterName = regexp.MustCompile(`^([\w.-]+|(/[\w.-]+){1,15})$`)
+
+// check returns the error with which SSM refuses an invalid request, or nil.
+func (in ssmInput) check(action string) *Error {
+	var problem string
+	switch put := action == "PutParameter"; {
+	case in.Name == "" || len(in.Name) > 2048:
+		problem = "'name' must have a length from 1 to 2048"
+	case put && !parameterName.MatchString(in.Name):
+		problem = "'name' must be a word or a path that begins with a slash"
+	case put && in.Value == "":
+		problem = "'value' must not be empty"
+	case put && !slices.Contains([]string{"", "text", "aws:ec2:image", "aws:ssm:integration"}, in.DataType):
+		problem = "'dataType' is not supported"
+	case put && in.KeyID != nil && (*in.KeyID == "" || in.Type != "SecureString"):
+		problem = "'keyId' must not be empty, and is only for a SecureString"
+	default:
+		return nil
+	}
+	return &Error{http.StatusBadRequest, "ValidationException", problem}
 }
 
 var errSSM = &Error{http.StatusBadRequest, "ValidationException", "the emulator only supports GetParameter with decryption, and PutParameter of a new SecureString or of an image"}
@@ -58,6 +82,9 @@ func (c *Cloud) performSSM(req *request) (any, error) {
 	var in ssmInput
 	if err := json.Unmarshal(req.body, &in); err != nil {
 		return nil, &Error{http.StatusBadRequest, "SerializationException", err.Error()}
+	}
+	if err := in.check(req.action); err != nil {
+		return nil, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,7 +107,7 @@ func (c *Cloud) putParameter(in ssmInput) (any, error) {
 	switch {
 	case in.DataType == "aws:ec2:image" && in.Type == "String" && in.Overwrite:
 		// AWS checks the image later. If the image does not exist, the parameter keeps its old value.
-		known = slices.ContainsFunc(c.images, func(i image) bool { return i.id == in.Value })
+		known = slices.ContainsFunc(c.images, func(i image) bool { return i.id == in.Value }) && !slices.Contains(c.deregistered, in.Value)
 	case in.Overwrite || in.Type != "SecureString":
 		return nil, errSSM
 	case exists:
