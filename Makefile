@@ -9,7 +9,7 @@
 #   make docs            update the tables of keys, metrics and reasons in docs/ from the code
 #   make release         build binaries, packages, checksums and SBOM of the current tag in dist/
 #   make etcd-versions   run the tests of agent/etcd with the etcd versions that make test omits
-#   make emulator-check  test the emulated AWS, and compare it with other emulators of AWS
+#   make emulator-check  test the emulated AWS and quorumd's requests against other emulators of AWS
 #   make terraform-check apply the generated Terraform file to an emulator of AWS
 #   make ci              run the tests that every change must pass, within 25 minutes
 #   make sweep           search for new problems: new seeds, fuzzing, and the next round of long tests
@@ -141,10 +141,11 @@ cloud-config-check:
 	test/ignition/check.sh
 
 # Tests the emulated AWS with the SDK for Go, with boto3 and with the aws command. Compares it with
-# moto_server, and with Amazon's own mock of instance metadata. If one of these programs is not
-# installed, the tests skip it.
+# moto, and with Amazon's own mock of instance metadata. Tests quorumd's own requests against moto.
+# Installs moto with micromamba. If one of these programs is not installed, the tests skip it.
 emulator-check:
-	$(TEST) -count=1 -run 'TestSuite|TestMoto' -v ./test/fakeaws
+	@test/moto/prepare.sh >/dev/null || test $$? = 3
+	$(TEST) -count=1 -run 'TestSuite|TestMoto' -v ./test/fakeaws ./test/moto
 	test/imdsmock/check.sh
 
 # Checks that terraform apply keeps what the agents write. Installs Terraform, its AWS provider and

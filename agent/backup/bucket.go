@@ -29,7 +29,7 @@ func (b *bucket) list(ctx context.Context, prefix string) ([]file, error) {
 	var out []file
 	in := &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: aws.String(b.key(prefix))}
 	for {
-		page, err := send(ctx, b, permitList, "", b.s3.ListObjectsV2, in)
+		page, err := send(ctx, b, permitList, *in.Prefix, b.s3.ListObjectsV2, in)
 		if err != nil {
 			return nil, err
 		}

@@ -1,18 +1,12 @@
 package fakeaws
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net"
-	"net/http"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
@@ -21,7 +15,7 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/moto"
 )
 
 // motoStep is a call that moto, another emulator, also supports. Each field in fakeaws's response
@@ -117,7 +111,7 @@ func TestMoto(t *testing.T) {
 	g.Min, g.Max = 1, 5
 	ours := newRig(t, Config{}, g)
 	theirs := &rig{t: t, ctx: t.Context()}
-	theirs.asg, theirs.ec2 = clients(startMoto(t), "eu-central-1", "AKIAOPERATOR", nil)
+	theirs.asg, theirs.ec2 = clients(moto.Start(t).URL, "eu-central-1", "AKIAOPERATOR", nil)
 	theirs.setUpMoto()
 	a, b := ours.emulator(), theirs.emulator()
 	for i, s := range motoSteps {
@@ -220,54 +214,6 @@ func (p parsed) shape() map[string]string {
 	}
 	walk("", p.v)
 	return out
-}
-
-// startMoto runs moto_server on loopback until the test ends.
-func startMoto(t *testing.T) string {
-	t.Helper()
-	path, err := exec.LookPath("moto_server")
-	if err != nil {
-		t.Skip("moto_server is not installed")
-	}
-	ln := listen(t)
-	addr := ln.Addr().(*net.TCPAddr)
-	ok(t, ln.Close()) // free the port, because moto_server opens it itself
-	ctx, cancel := context.WithCancel(t.Context())
-	cmd := exec.CommandContext(ctx, path, "-H", "127.0.0.1", "-p", fmt.Sprint(addr.Port))
-	cmd.Env = awsEnv("http://127.0.0.1:9") // must not connect to AWS
-	var log bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &log, &log
-	if err := cmd.Start(); err != nil {
-		t.Skipf("moto_server does not run: %v", err)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	t.Cleanup(func() {
-		cancel() // stops moto_server
-		<-ended
-		if t.Failed() {
-			t.Logf("moto_server: %s", log.String())
-		}
-	})
-	url := "http://" + addr.String()
-	deadline := time.After(time.Minute)
-	for {
-		req, err := http.NewRequestWithContext(ctx, "GET", url+"/moto-api/data.json", nil)
-		ok(t, err)
-		resp, err := http.DefaultClient.Do(req)
-		if err == nil {
-			_ = resp.Body.Close()
-			return url
-		}
-		select {
-		case err := <-ended:
-			ended <- err
-			t.Fatalf("moto_server exited: %v", err)
-		case <-deadline:
-			result.Fatal(t, result.As(result.Late, fmt.Errorf("moto_server does not respond: %w", err)))
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
 }
 
 // setUpMoto creates the same group in moto that TestMoto creates in fakeaws.

@@ -121,6 +121,8 @@ func TestFaults(t *testing.T) {
 	// The fleet of workers (nodes without etcd) has no row in the table, because nothing writes to
 	// etcd there.
 	jobs = append(jobs, job{"workers", false, time.Minute, func(t *testing.T) { workers(t, bin) }})
+	// This fleet has no row either, because it runs only where moto is installed.
+	jobs = append(jobs, job{"a name in moto", true, nameInMotoWithin, func(t *testing.T) { nameInMoto(t, bin) }})
 	t.Run("matrix", func(t *testing.T) { play(t, jobs) }) // Run returns only when all parallel subtests have ended
 	results.print(os.Stdout)
 	if *report != "" && !t.Failed() { // do not publish the results of a failed run

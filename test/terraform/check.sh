@@ -5,7 +5,7 @@
 # in a network namespace that has only a loopback interface. The namespace ends with the tests.
 set -euo pipefail
 cd "$(dirname "$0")"
-tools=$(./prepare.sh) || exit $(($? == 3 ? 0 : 1))
+tools=$(../moto/prepare.sh terraform terraform=1.15.5 terraform-provider-aws=6.46.0) || exit $(($? == 3 ? 0 : 1))
 isolate="unshare --net"
 [ "$(id -u)" = 0 ] || isolate+=" --map-root-user"
 go test -tags terraform -count=1 -exec "$isolate sh -c 'ip link set lo up && exec \"\$0\" \"\$@\"'" "$@" . -tools "$tools"

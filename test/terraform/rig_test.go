@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-var tools = flag.String("tools", "", "the directory that prepare.sh prints")
+var tools = flag.String("tools", "", "the directory that test/moto/prepare.sh prints")
 
 // The network namespace is empty, so moto's port is always free.
 const (
