@@ -140,7 +140,7 @@ func role(policy object) object {
 			{key: "Version", value: "2012-10-17"},
 			{key: "Statement", value: []object{{
 				{key: "Effect", value: "Allow"},
-				{key: "Principal", value: object{{key: "Service", value: sub("ec2.${AWS::URLSuffix}")}}},
+				{key: "Principal", value: object{{key: "Service", value: "ec2.amazonaws.com"}}},
 				{key: "Action", value: "sts:AssumeRole"},
 			}}},
 		}},

@@ -101,15 +101,22 @@ func onlyTag(key string) object {
 	}
 }
 
+// partitions contains AWS's partitions other than "aws", by the beginning of their regions' names.
+// The SDK has the same list, but does not export it.
+var partitions = map[string]string{
+	"cn-": "aws-cn", "us-gov-": "aws-us-gov", "eusc-": "aws-eusc",
+	"us-iso-": "aws-iso", "us-isob-": "aws-iso-b", "eu-isoe-": "aws-iso-e", "us-isof-": "aws-iso-f",
+}
+
 // partition returns the AWS partition of a region, or "*" if region is empty.
 func partition(region string) string {
-	switch {
-	case strings.HasPrefix(region, "cn-"):
-		return "aws-cn"
-	case strings.HasPrefix(region, "us-gov-"):
-		return "aws-us-gov"
-	case region == "":
+	if region == "" {
 		return "*"
+	}
+	for prefix, name := range partitions {
+		if strings.HasPrefix(region, prefix) {
+			return name
+		}
 	}
 	return "aws"
 }

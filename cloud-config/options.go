@@ -106,7 +106,7 @@ var (
 	// groupPattern excludes characters with a special meaning in a policy, although AWS allows
 	// them.
 	groupPattern  = regexp.MustCompile(`^[A-Za-z0-9._/@=+-]{1,255}$`)
-	regionPattern = regexp.MustCompile(`^[a-z]{2}(-[a-z]+)+-[0-9]$`)
+	regionPattern = regexp.MustCompile(`^[a-z]{2,4}(-[a-z]+)+-[0-9]+$`)
 	// dirPattern excludes characters with a special meaning in a unit file or a shell.
 	dirPattern     = regexp.MustCompile(`^[A-Za-z0-9._/-]+$`)
 	accountPattern = regexp.MustCompile(`^[0-9]{12}$`)

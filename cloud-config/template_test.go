@@ -26,6 +26,16 @@ type policyDoc struct {
 	}
 }
 
+func TestPartitions(t *testing.T) {
+	for region, partition := range map[string]string{"eu-central-1": "aws", "cn-north-1": "aws-cn", "eusc-de-east-1": "aws-eusc",
+		"us-iso-east-1": "aws-iso", "us-isob-east-1": "aws-iso-b", "eu-isoe-west-1": "aws-iso-e", "us-isof-south-1": "aws-iso-f"} {
+		text := render(t, cloudconfig.IAM, cloudconfig.Options{Group: "payments", Region: region})
+		if want := "arn:" + partition + ":autoscaling:" + region + ":"; !strings.Contains(text, want) {
+			t.Errorf("the policy for %s lacks %s:\n%s", region, want, text)
+		}
+	}
+}
+
 // TestPolicyIsMinimal checks that the policy allows exactly what package lifecycle needs. Actions
 // that write must be limited to the group or to the calling instance.
 func TestPolicyIsMinimal(t *testing.T) {

@@ -60,8 +60,7 @@ Resources:
         Statement:
           - Effect: Allow
             Principal:
-              Service:
-                Fn::Sub: ec2.${AWS::URLSuffix}
+              Service: ec2.amazonaws.com
             Action: sts:AssumeRole
       # The policy contains ClusterName instead of a reference to the group. A reference would be
       # circular, because the group needs the launch template, and the launch template needs this role.

@@ -62,7 +62,7 @@ resource "aws_iam_role" "etcd" {
     Version = "2012-10-17"
     Statement = [{
       Effect    = "Allow"
-      Principal = { Service = "ec2.${data.aws_partition.current.dns_suffix}" }
+      Principal = { Service = "ec2.amazonaws.com" }
       Action    = "sts:AssumeRole"
     }]
   })
