@@ -23,8 +23,8 @@ func (c *Client) checkNameFree(ctx context.Context, present, own []string) error
 	others, err := c.otherMembersAt(ctx, unknown)
 	if err != nil {
 		// EC2 cannot list all instances while a zone is down. The survivors of a cluster must still be
-		// able to update the record that names them.
-		if len(unknown) < len(present) {
+		// able to update the record that names them, and so must the only cluster of the region.
+		if len(unknown) < len(present) || c.isOnlyCluster(ctx) {
 			return nil
 		}
 		return fmt.Errorf("check whether another cluster uses this name: %w", err)
@@ -37,6 +37,16 @@ func (c *Client) checkNameFree(ctx context.Context, present, own []string) error
 		}
 	}
 	return nil
+}
+
+// isOnlyCluster reports whether Auto Scaling confirms that no other group has a cluster.
+func (c *Client) isOnlyCluster(ctx context.Context) bool {
+	own, err := c.Group(ctx)
+	if err != nil {
+		return false
+	}
+	all, err := c.foundedGroups(ctx)
+	return err == nil && !slices.ContainsFunc(all, func(g policy.Group) bool { return own.IsOther(g.Name) })
 }
 
 // otherMembersAt returns the running members of other clusters in other groups that have one of

@@ -63,6 +63,7 @@ func TestNameOfAnotherCluster(t *testing.T) {
 			s.ok(s.cloud.SetTag(group, lifecycle.NameTag, "payments"))
 			s.ok(s.cloud.SetTag(original, lifecycle.NameTag, "payments"))
 		}, ""},
+		{"the only cluster is restored while EC2 does not respond", func(s *scene) { s.ok(s.cloud.DeleteGroup(original, true)); outage(s) }, ""},
 		{"one survivor while EC2 does not respond", func(s *scene) { s.record, s.own = s.own, s.own[:1]; outage(s) }, ""},
 		{"one node replaced while EC2 does not respond", func(s *scene) { s.record = []string{s.own[0], s.own[1], "10.9.0.1"}; outage(s) }, ""},
 	} {
@@ -70,7 +71,9 @@ func TestNameOfAnotherCluster(t *testing.T) {
 			s := &scene{rig: newRig(t, groupWithoutHooks(3))}
 			s.ok(s.cloud.AddGroup(fakeaws.GroupConfig{Name: original, Max: 3, Desired: 3}))
 			s.ids, s.record = s.members(original, "beef")
+			s.ok(s.cloud.SetTag(original, lifecycle.ClusterTag, "beef"))
 			_, s.own = s.members(group, cluster.String())
+			s.ok(s.client.WriteTag(s.ctx, cluster.String()))
 			c.change(s)
 			n := s.client.Name(name, "Z0123", time.Second)
 			s.ok(n.WriteName(s.ctx, s.record)) // the first write of a name always succeeds
