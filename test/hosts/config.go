@@ -59,6 +59,10 @@ type Config struct {
 	// safe for concurrent use.
 	Answered func(Answer) (forward bool)
 
+	// Provision is called for each new host before its first boot, like a script in the user data.
+	// It can change the host's files and [Host.Quorumd].
+	Provision func(h *Host, group string) error
+
 	Log *slog.Logger // log of this package; default: discard
 }
 

@@ -23,6 +23,11 @@ func (d driver) Start(_ context.Context, inst fakeaws.Instance) error {
 	if err := h.provision(); err != nil {
 		return err
 	}
+	if provision := d.f.cfg.Provision; provision != nil {
+		if err := provision(h, inst.Group); err != nil {
+			return err
+		}
+	}
 	return h.boot()
 }
 

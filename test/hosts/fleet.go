@@ -270,6 +270,7 @@ func (f *Fleet) newHost(inst fakeaws.Instance) *Host {
 	defer f.mu.Unlock()
 	f.made++
 	h := &Host{ID: inst.ID, Name: fmt.Sprintf("h%d", f.made), Addr: inst.PrivateIP, metadata: inst.MetadataURL, fleet: f, etcd: f.etcd}
+	h.Quorumd = f.cfg.Binaries.Quorumd
 	h.group, h.ports = inst.Group, f.portsOf(inst.Group)
 	if len(f.volumes) > 0 {
 		h.volume, f.volumes = f.volumes[0], f.volumes[1:]

@@ -35,6 +35,8 @@ type Host struct {
 	Addr netip.Addr
 	Dir  string                       // directory with the host's disks
 	Logs struct{ Agent, Etcd string } // paths of the log files
+	// Quorumd is the path of the agent in the host's units.
+	Quorumd string
 
 	fleet    *Fleet
 	metadata string // URL of instance metadata
@@ -182,7 +184,7 @@ func (h *Host) guardDropIn() (units.DropIn, error) {
 		return units.DropIn{}, err
 	}
 	return units.DropIn{Unit: EtcdUnit, Name: "10-quorumd-guard.conf",
-		Content: bytes.ReplaceAll(text, []byte("/opt/bin/quorumd"), []byte(h.fleet.cfg.Binaries.Quorumd))}, nil
+		Content: bytes.ReplaceAll(text, []byte("/opt/bin/quorumd"), []byte(h.Quorumd))}, nil
 }
 
 // FailNextBoot makes the next reboot fail, so that the machine stays off.
@@ -315,7 +317,7 @@ func (h *Host) unitsLocked() ([]fakesystemd.Unit, error) {
 			}, clock...),
 		},
 		{
-			Name: AgentUnit, ExecStart: []string{cfg.Binaries.Quorumd, "agent", "--config", h.ConfigFile()}, Stdout: &journal{host: h, file: out[h.Logs.Agent]},
+			Name: AgentUnit, ExecStart: []string{h.Quorumd, "agent", "--config", h.ConfigFile()}, Stdout: &journal{host: h, file: out[h.Logs.Agent]},
 			// GOMEMLIMIT has the same value as in the shipped unit. The tests that call
 			// Fleet.Follow need the debug lines of the log.
 			Env:         append([]string{"GOMEMLIMIT=192MiB", "QUORUMD_LOG_LEVEL=debug"}, h.AgentEnv()...),
