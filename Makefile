@@ -8,6 +8,8 @@
 #   make bench           measure speed and cost
 #   make docs            update the tables of keys, metrics and reasons in docs/ from the code
 #   make release         build binaries, packages, checksums and SBOM of the current tag in dist/
+#   make upgrade         upgrade a fleet from each earlier release
+#   make record-release  record what RELEASE offers and stores, so that later changes must keep it
 #   make etcd-versions   run the tests of agent/etcd with the etcd versions that make test omits
 #   make emulator-check  test the emulated AWS and quorumd's requests against other emulators of AWS
 #   make terraform-check apply the generated Terraform file to an emulator of AWS
@@ -48,11 +50,11 @@ ETCDS   := 3.5 3.6 3.7
 FLATCAR := 3.5.16
 # The targets that make check runs, in this order. Quick targets come first, so that they report
 # errors early.
-CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz faults e2e
+CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz faults upgrade e2e
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
 
-.PHONY: all build ci sweep demo docs test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check terraform-check bench check checks fmt vet staticcheck size race clean release etcd etcds etcd-versions
+.PHONY: all build ci sweep demo docs test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check terraform-check bench check checks fmt vet staticcheck size race clean release record-release upgrade etcd etcds etcd-versions
 
 all: build
 
@@ -128,6 +130,15 @@ e2e-repeat: build etcd
 # action, and inject many other faults.
 faults: build etcds
 	$(TEST) -tags faults -count=1 -timeout 40m -v $(only) $(or $(PACKAGES),./test/faults) -report $(abspath $(REPORT))
+
+# Builds each release in test/releases/testdata, and upgrades a fleet from it, one node at a time.
+upgrade: etcd
+	$(TEST) -tags faults -count=1 -timeout 30m -v $(or $(only),-run TestUpgrade) ./test/releases
+
+# Adds a tag or a commit to test/releases/testdata. For example: make record-release RELEASE=v1.2.3
+record-release: etcd
+	@test -n "$(RELEASE)" || { echo 'name the tag or the commit, for example: make record-release RELEASE=v1.2.3'; exit 2; }
+	$(GO) test -count=1 -timeout 30m -run TestRecord ./test/releases -record $(RELEASE)
 
 # Runs the fuzz tests, each for FUZZTIME.
 fuzz:

@@ -1,0 +1,98 @@
+//go:build linux
+
+package releases
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/quorumd/quorumd/test/checkout"
+)
+
+var against = flag.String("against", "", "check this commit instead of the checkout")
+
+// build is a binary of quorumd and its source code.
+type build struct{ binary, source string }
+
+// must returns v, or ends the test: must(f())(t).
+func must[T any](v T, err error) func(*testing.T) T {
+	return func(t *testing.T) T {
+		t.Helper()
+		check(t, err)
+		return v
+	}
+}
+
+// released returns the names of the recorded releases.
+func released(t *testing.T) []string {
+	t.Helper()
+	var names []string
+	for _, dir := range must(os.ReadDir("testdata"))(t) {
+		names = append(names, dir.Name())
+	}
+	if len(names) == 0 {
+		t.Fatal("testdata contains no release")
+	}
+	return names
+}
+
+// candidate returns the build that must keep the promises.
+func candidate(t *testing.T) build {
+	t.Helper()
+	if *against != "" {
+		return buildCommit(t, *against)
+	}
+	return build{must(checkout.Build(t.Context(), "./cmd/quorumd", os.Stderr))(t), must(checkout.Root())(t)}
+}
+
+// buildCommit builds a commit or tag, and keeps the result in .cache/releases.
+func buildCommit(t *testing.T, name string) build {
+	t.Helper()
+	root := must(checkout.Root())(t)
+	commit, err := output(t.Context(), root, nil, "git", "rev-parse", "--verify", name+"^{commit}")
+	if err != nil {
+		t.Fatalf("the repository lacks %s; run git fetch --tags, and in a shallow clone git fetch --unshallow: %v", name, err)
+	}
+	dir := filepath.Join(root, ".cache/releases", strings.TrimSpace(commit))
+	b := build{filepath.Join(dir, "bin/quorumd"), dir}
+	if _, err := os.Stat(b.binary); err == nil {
+		return b
+	}
+	check(t, os.MkdirAll(dir, 0o755))
+	archive := filepath.Join(t.TempDir(), "source.tar")
+	must(output(t.Context(), root, nil, "git", "archive", "--output", archive, name))(t)
+	must(output(t.Context(), dir, nil, "tar", "-xf", archive))(t)
+	must(output(t.Context(), dir, []string{"CGO_ENABLED=0"}, "go", "build", "-trimpath", "-buildvcs=false", "-tags=grpcnotrace",
+		"-ldflags=-s -w -X main.version="+name, "-o", b.binary, "./cmd/quorumd"))(t)
+	return b
+}
+
+// output runs a program with additional variables. The error contains what it wrote to stderr.
+func output(ctx context.Context, dir string, env []string, program string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, program, args...)
+	var stderr bytes.Buffer
+	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), env...), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%s %s: %w: %s", filepath.Base(program), strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	return string(out), err
+}
+
+// run runs a command of quorumd that needs no agent. It ignores this machine's configuration.
+func (b build) run(t *testing.T, args ...string) (string, error) {
+	return output(t.Context(), "", []string{"QUORUMD_CONFIG=" + os.DevNull}, b.binary, args...)
+}
+
+// hasKey reports whether the configuration of this build has a key under this very name.
+func (b build) hasKey(t *testing.T, key string) bool {
+	t.Helper()
+	return strings.Contains(must(b.run(t, "config"))(t), "\n"+key+" ")
+}

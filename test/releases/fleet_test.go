@@ -1,0 +1,189 @@
+//go:build linux
+
+package releases
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/lifecycle"
+	"github.com/quorumd/quorumd/test/fleet"
+	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/result"
+)
+
+var logs = flag.String("logs", "", "keep the logs of the hosts in this directory")
+
+// check ends the test after an error. CI repeats the test if the error is only a timeout.
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		result.Fatal(t, err)
+	}
+}
+
+// cluster is a fleet in which each host has its own binary of quorumd.
+type cluster struct {
+	*hosts.Fleet
+	t   *testing.T
+	ctx context.Context
+
+	mu       sync.Mutex
+	template launchTemplate
+}
+
+// launchTemplate is what new hosts get.
+type launchTemplate struct {
+	binary string
+	names  *strings.Replacer // gives the keys of a configuration the names that the binary knows
+}
+
+// launch starts a cluster of the given size, and waits until it has settled.
+func launch(t *testing.T, b build, size int, cfg hosts.Config) *cluster {
+	t.Helper()
+	const limit = 6 * time.Minute
+	ctx, cancel := context.WithTimeoutCause(t.Context(), limit, result.NotWithin(limit))
+	t.Cleanup(cancel)
+	c := &cluster{t: t, ctx: ctx}
+	c.useForNewHosts(b)
+	cfg.Binaries, cfg.Provision = must(hosts.Build(ctx, "3.6", b.binary, os.Stderr))(t), c.provision
+	if *logs != "" {
+		cfg.Logs = filepath.Join(*logs, t.Name())
+	}
+	c.Fleet = must(hosts.New(cfg))(t)
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	check(t, c.Launch(size))
+	c.settle()
+	return c
+}
+
+// useForNewHosts changes the binary in the launch template.
+func (c *cluster) useForNewHosts(b build) {
+	names := strings.NewReplacer()
+	if !b.hasKey(c.t, "listen.agents") {
+		names = strings.NewReplacer(" agents:", " peer:", " sentinel_file:", " required_file:", " discovery_tag:", " members_tag:")
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.template = launchTemplate{b.binary, names}
+}
+
+// provision installs the binary of the launch template. Hosts outside the first group are workers,
+// which find the members by the exact value of the group's tag.
+func (c *cluster) provision(h *hosts.Host, group string) error {
+	c.mu.Lock()
+	template := c.template
+	c.mu.Unlock()
+	data, err := os.ReadFile(h.ConfigFile())
+	if err != nil {
+		return err
+	}
+	text := string(data)
+	if group != hosts.Group {
+		tag := fmt.Sprintf("\netcd:\n  discovery_tag: %s=%x\n", lifecycle.ClusterTag, c.Cluster())
+		text = "role: worker\n" + strings.Replace(text, "\netcd:\n", tag, 1)
+	}
+	h.Quorumd = filepath.Join(h.Dir, "quorumd")
+	return errors.Join(os.Symlink(template.binary, h.Quorumd), os.WriteFile(h.ConfigFile(), []byte(template.names.Replace(text)), 0o600))
+}
+
+// until waits until ok returns nil, for at most two minutes.
+func (c *cluster) until(what string, ok func(context.Context) error) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeoutCause(c.ctx, 2*time.Minute, result.NotWithin(2*time.Minute))
+	defer cancel()
+	check(c.t, fleet.Until(ctx, 200*time.Millisecond, what, ok))
+}
+
+func (c *cluster) settle() {
+	c.t.Helper()
+	must(c.Settle(c.ctx))(c.t)
+}
+
+// command runs a command with the binary of a host.
+func (c *cluster) command(h *hosts.Host, args ...string) (string, error) {
+	return output(c.ctx, "", h.AgentEnv(), h.Quorumd, args...)
+}
+
+// await repeats a command until it succeeds, because an agent refuses requests while it starts.
+func (c *cluster) await(h *hosts.Host, args ...string) (out string) {
+	c.t.Helper()
+	c.until("quorumd "+strings.Join(args, " ")+" on "+h.ID, func(context.Context) (err error) {
+		out, err = c.command(h, args...)
+		return err
+	})
+	return out
+}
+
+// awaitStatus waits until ok accepts the status of a host's agent.
+func (c *cluster) awaitStatus(h *hosts.Host, what string, ok func(peer.Status) bool) {
+	c.t.Helper()
+	c.until(what+" on "+h.ID, func(ctx context.Context) error {
+		s, err := c.Status(ctx, h.ID)
+		if err == nil && !ok(s) {
+			err = fmt.Errorf("the lock is %+v, and the decision is %+v", s.Lock, s.Decision)
+		}
+		return err
+	})
+}
+
+// addWorker launches a group with one worker.
+func (c *cluster) addWorker(group string) (h *hosts.Host) {
+	c.t.Helper()
+	check(c.t, c.AddSeparateGroup(hosts.SeparateGroup{Name: group}))
+	c.until("the worker in "+group, func(context.Context) error {
+		if g, _ := c.Cloud.Group(group); len(g.Instances) > 0 {
+			h = c.Host(g.Instances[0].ID)
+		}
+		if h == nil || h.Machine() == nil {
+			return errors.New("its machine is off")
+		}
+		return nil
+	})
+	return h
+}
+
+// holdAndQueue makes an operator acquire the lock on one member, and another member wait for it.
+func (c *cluster) holdAndQueue() (holder, waiter *hosts.Host) {
+	c.t.Helper()
+	followers, _, err := c.Followers(c.ctx)
+	check(c.t, err)
+	holder, waiter = c.Host(followers[0]), c.Host(followers[1])
+	c.await(holder, "lock", "acquire", "--reason", "moving a volume")
+	c.await(waiter, "reboot", "--reason", "new kernel")
+	c.awaitLock(holder, holder, waiter)
+	return holder, waiter
+}
+
+// awaitLock waits until the agent of h shows the lock of holdAndQueue.
+func (c *cluster) awaitLock(h, holder, waiter *hosts.Host) {
+	c.t.Helper()
+	c.awaitStatus(h, "the holder and the queue", func(s peer.Status) bool {
+		l := s.Lock
+		return l != nil && len(l.Holders) == 1 && l.Holders[0].Instance == holder.ID && len(l.Queue) == 1 && l.Queue[0].Instance == waiter.ID
+	})
+}
+
+// tag returns the value of the group's tag quorumd:cluster-id.
+func (c *cluster) tag() string {
+	g, _ := c.Cloud.Group(hosts.Group)
+	for _, tag := range g.Tags {
+		if tag.Key == lifecycle.ClusterTag {
+			return tag.Value
+		}
+	}
+	return ""
+}

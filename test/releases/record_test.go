@@ -1,0 +1,204 @@
+//go:build linux
+
+package releases
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/test/hosts"
+)
+
+var toRecord = flag.String("record", "", "record this commit or tag as a release")
+
+// recording contains the files of a release's directory, by name.
+type recording map[string][]byte
+
+// TestRecord records a release, if the flag -record names one.
+func TestRecord(t *testing.T) {
+	if *toRecord == "" {
+		t.Skip("to record a release, run: make record-release RELEASE=TAG")
+	}
+	dir := filepath.Join("testdata", *toRecord)
+	if _, err := os.Stat(dir); err == nil {
+		t.Fatalf("%s is already recorded in %s", *toRecord, dir)
+	}
+	b := buildCommit(t, *toRecord)
+	r := recording{"quorumd.yaml": []byte(must(b.run(t, "config", "--output", "yaml"))(t))}
+	r.addFullRecord(t, b)
+	r.addFleet(t, b)
+	if b.hasKey(t, "certificates.ca") {
+		c := launch(t, b, 1, hosts.Config{Security: hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Hour}})
+		r["stored/test-ca.pem"] = []byte(c.Cloud.Parameter(hosts.CAParameter))
+	}
+	for name, data := range r {
+		check(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+		check(t, os.WriteFile(filepath.Join(dir, name), data, 0o644))
+	}
+}
+
+// saveSample is a test for the release's package record. The function sample of that package's own
+// tests sets every field.
+const saveSample = `package record
+
+import ("os"; "testing")
+
+func TestSaveForLaterReleases(t *testing.T) {
+	if err := (Store{Dir: os.Getenv("SAMPLE_DIR")}).Save(sample()); err != nil {
+		t.Fatal(err)
+	}
+}
+`
+
+// addFullRecord adds a record with every field. No single node ever writes all of them.
+func (r recording) addFullRecord(t *testing.T, b build) {
+	dir := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(b.source, "agent/record/later_releases_test.go"), []byte(saveSample), 0o644))
+	must(output(t.Context(), b.source, []string{"SAMPLE_DIR=" + dir}, "go", "test", "-count=1", "-run", "TestSaveForLaterReleases", "./agent/record"))(t)
+	r["stored/full/record.json"] = must(os.ReadFile(filepath.Join(dir, "record.json")))(t)
+}
+
+// addFleet runs a cluster, and adds what its agents offer and store.
+func (r recording) addFleet(t *testing.T, b build) {
+	o, recovers := b.declared(t), b.hasKey(t, "recover.survivors")
+	cfg := hosts.Config{Backups: b.hasKey(t, "backup.url")}
+	if b.hasKey(t, "lifecycle.zero_wait") {
+		cfg.AgentEnv = []string{"QUORUMD_LIFECYCLE_ZERO_WAIT=1s"}
+	}
+	c := launch(t, b, 3, cfg)
+	holder, waiter := c.holdAndQueue()
+	if cfg.Backups {
+		c.await(holder, "backup", "now")
+	}
+	maps.Copy(o, c.alwaysServed(b, holder))
+	r["offers.txt"] = []byte(strings.Join(slices.Sorted(maps.Keys(o)), "\n") + "\n")
+	r["stored/status.json"] = must(holder.Get(c.ctx, holder.StatusURL()))(t)
+	r["stored/tag"] = []byte(c.tag())
+	r.addState(t, "waiting", waiter)
+
+	c.await(c.addWorker("workers"), "lock", "slots", "2")
+	if o["flag defrag --all"] {
+		c.requestDefrags(holder)
+	}
+	keys := c.keys("")
+	c.await(holder, "lock", "release")
+	check(t, c.Scale(4))
+	c.settle()
+	keys = append(keys, c.keys("join/")...)
+	if recovers {
+		c.loseQuorum(holder)
+		keys = append(keys, c.keys("recovered/")...)
+		r.addState(t, "recovered", holder)
+	}
+	r["stored/etcd.json"] = append(must(json.MarshalIndent(keys, "", "  "))(t), '\n')
+	if cfg.Backups {
+		r["stored/backups.zip"] = c.finalBackups()
+	}
+}
+
+// alwaysServed returns the offers that an agent serves in each of several seconds.
+func (c *cluster) alwaysServed(b build, h *hosts.Host) offers {
+	always := c.served(b, h)
+	for range 5 {
+		time.Sleep(time.Second)
+		now := c.served(b, h)
+		maps.DeleteFunc(always, func(line string, _ bool) bool { return !now[line] || volatile.MatchString(line) })
+	}
+	return always
+}
+
+// addState adds the files in a host's state_dir.
+func (r recording) addState(t *testing.T, name string, h *hosts.Host) {
+	for _, file := range []string{"record.json", "etcd-allowed"} {
+		r["stored/"+name+"/"+file] = must(os.ReadFile(filepath.Join(h.StateDir(), file)))(t)
+	}
+}
+
+// storedKey is one of quorumd's keys in etcd. Key lacks the prefix of the cluster.
+type storedKey struct {
+	Key, Value string
+	Leased     bool
+}
+
+const keyPrefix = "/quorumd/" + hosts.Group + "/"
+
+// keys returns the keys with a prefix, the oldest first.
+func (c *cluster) keys(prefix string) (keys []storedKey) {
+	client := must(c.Client(c.Endpoints()...))(c.t)
+	defer client.Close()
+	c.until("a key in "+keyPrefix+prefix, func(ctx context.Context) error {
+		resp, err := client.Get(ctx, keyPrefix+prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+		if err != nil || len(resp.Kvs) == 0 {
+			return errors.Join(errors.New("found none"), err)
+		}
+		for _, kv := range resp.Kvs {
+			keys = append(keys, storedKey{strings.TrimPrefix(string(kv.Key), keyPrefix), string(kv.Value), kv.Lease != 0})
+		}
+		return nil
+	})
+	return keys
+}
+
+// requestDefrags requests the defragmentation of all members, and does not wait for it.
+func (c *cluster) requestDefrags(h *hosts.Host) {
+	ctx, stop := context.WithCancel(c.ctx)
+	ended := make(chan struct{})
+	defer func() { stop(); <-ended }()
+	go func() {
+		defer close(ended)
+		_, _ = output(ctx, "", h.AgentEnv(), h.Quorumd, "defrag", "--all") // awaitStatus reports a failure
+	}()
+	c.awaitStatus(h, "requests to defragment", func(s peer.Status) bool { return s.Lock != nil && len(s.Lock.Defrags) > 0 })
+}
+
+// loseQuorum terminates all members but one, and waits until that member has recovered the cluster.
+func (c *cluster) loseQuorum(survivor *hosts.Host) {
+	c.awaitStatus(survivor, "a free lock", func(s peer.Status) bool {
+		return s.Lock != nil && len(s.Lock.Holders)+len(s.Lock.Queue)+len(s.Lock.Defrags) == 0
+	})
+	c.StopChecks()
+	c.AllowNewCluster()
+	check(c.t, c.Cloud.Suspend(hosts.Group, "Launch"))
+	for _, h := range c.Hosts() {
+		if h != survivor {
+			check(c.t, c.Lose(h.ID))
+		}
+	}
+	c.awaitStatus(survivor, "the recovery", func(s peer.Status) bool { return s.Record.Recovery != nil && !s.Record.Recovery.Done.IsZero() })
+}
+
+// finalBackups scales the group to zero, and lets a new node restore the final backup. It returns the
+// backup store as a ZIP archive.
+func (c *cluster) finalBackups() []byte {
+	check(c.t, c.Scale(0))
+	c.until("the end of the group", func(context.Context) error {
+		if left := len(c.Hosts()); left > 0 {
+			return fmt.Errorf("%d hosts run", left)
+		}
+		return nil
+	})
+	check(c.t, errors.Join(c.Cloud.Resume(hosts.Group, "Launch"), c.Scale(1)))
+	c.until("the restored cluster", func(ctx context.Context) error {
+		_, err := c.Leader(ctx)
+		return err
+	})
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	check(c.t, errors.Join(w.AddFS(os.DirFS(strings.TrimPrefix(c.BackupURL(), "file://"))), w.Close()))
+	return archive.Bytes()
+}

@@ -1,0 +1,222 @@
+//go:build linux
+
+package releases
+
+import (
+	"archive/zip"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/hosts"
+)
+
+// readers contains the check for each name in a release's directory stored.
+var readers = map[string]func(t *testing.T, path string){
+	"full":        opensRecord,
+	"waiting":     opensState,
+	"recovered":   opensState,
+	"status.json": opensStatus,
+	"etcd.json":   opensKeys,
+	"tag":         opensTag,
+	"backups.zip": opensBackups,
+	"test-ca.pem": opensCA,
+}
+
+// TestStored checks that this checkout opens everything that a release has stored, and loses nothing.
+func TestStored(t *testing.T) {
+	for _, release := range released(t) {
+		dir := filepath.Join("testdata", release, "stored")
+		for _, e := range must(os.ReadDir(dir))(t) {
+			t.Run(release+"/"+e.Name(), func(t *testing.T) {
+				if readers[e.Name()] == nil {
+					t.Fatal("the table readers has no check for this sample")
+				}
+				readers[e.Name()](t, filepath.Join(dir, e.Name()))
+			})
+		}
+	}
+}
+
+// keepsAll checks that the JSON document now has every value of the document was.
+func keepsAll(t *testing.T, was, now []byte) {
+	t.Helper()
+	kept := leaves(t, now)
+	for path, want := range leaves(t, was) {
+		if got := kept[path]; got != want && path != ".version" && want != "null" {
+			t.Errorf("%s is %q, want %s", path, got, want)
+		}
+	}
+}
+
+// opensRecord loads a record and saves it again.
+func opensRecord(t *testing.T, dir string) {
+	again := record.Store{Dir: t.TempDir()}
+	check(t, again.Save(must(record.Store{Dir: dir}.Load())(t)))
+	keepsAll(t, must(os.ReadFile(filepath.Join(dir, "record.json")))(t), must(os.ReadFile(filepath.Join(again.Dir, "record.json")))(t))
+}
+
+// opensState also checks that the permit still lets etcd start after a reboot.
+func opensState(t *testing.T, dir string) {
+	opensRecord(t, dir)
+	var permit struct {
+		Machine struct {
+			ID       string `json:"machine_id"`
+			Product  string `json:"product_uuid"`
+			AssetTag string `json:"asset_tag"`
+		}
+		Data string `json:"data_dir"`
+	}
+	check(t, json.Unmarshal(must(os.ReadFile(filepath.Join(dir, "etcd-allowed")))(t), &permit))
+	s := record.Store{Dir: dir}
+	r := must(s.Load())(t)
+	check(t, s.EtcdAllowed(record.MachineID(permit.Machine), "a later boot", policy.Data{Member: r.Member, Cluster: r.Cluster}))
+	if got := s.AllowedDirs().Data; got != permit.Data {
+		t.Errorf("the permit has the directory %q, want %q", got, permit.Data)
+	}
+}
+
+func opensStatus(t *testing.T, file string) {
+	was := must(os.ReadFile(file))(t)
+	s := must(peer.Decode(was))(t)
+	keepsAll(t, was, must(json.Marshal(s))(t))
+	if got := s.Peer().ReadsOnlyID; got != (s.Quorumd == "59c8699") {
+		t.Errorf("ReadsOnlyID is %t for an agent of %s, but must be true only for 59c8699", got, s.Quorumd)
+	}
+}
+
+// opensKeys writes the keys to a real etcd, and reads them as the agent does.
+func opensKeys(t *testing.T, file string) {
+	var keys []storedKey
+	check(t, json.Unmarshal(must(os.ReadFile(file))(t), &keys))
+	urls, ctx := etcdproc.Start(t, []string{"m"}, etcdproc.Options{}).ClientURLs(), t.Context()
+	raw := must(hosts.Client(urls...))(t)
+	defer raw.Close()
+	lease := must(raw.Grant(ctx, 3600))(t).ID
+	for _, k := range keys {
+		var options []clientv3.OpOption
+		if k.Leased {
+			options = append(options, clientv3.WithLease(lease))
+		}
+		must(raw.Put(ctx, keyPrefix+k.Key, k.Value, options...))(t)
+	}
+	client := must(etcd.New(etcd.Config{Cluster: hosts.Group, Self: policy.Self{Instance: "i-reader"}}))(t)
+	defer client.Close()
+	client.SetEndpoints(urls)
+	locks, members := must(client.Locks(ctx))(t), must(client.Members(ctx))(t)
+	for _, k := range keys {
+		if !shows(t, k, locks, members) {
+			t.Errorf("the key %s with the value %s is missing from the locks %+v and the members %+v", k.Key, k.Value, locks, members)
+		}
+	}
+}
+
+// shows reports whether the agent has understood a key.
+func shows(t *testing.T, k storedKey, locks []policy.Lock, members policy.MemberList) bool {
+	parts := strings.Split(k.Key, "/")
+	switch parts[0] {
+	case "join":
+		return members.Joins[k.Value] == policy.InstanceID(parts[1])
+	case "recovered":
+		return slices.Contains(members.Replaced, must(policy.ParseID[policy.ClusterID](parts[1]))(t))
+	case "lock":
+		i := slices.IndexFunc(locks, func(l policy.Lock) bool { return l.Group == parts[1] })
+		return i >= 0 && lockShows(t, locks[i], parts[2:], k)
+	}
+	return false
+}
+
+func lockShows(t *testing.T, l policy.Lock, name []string, k storedKey) bool {
+	if name[0] == "defrag" {
+		return slices.ContainsFunc(l.Defrags, func(d policy.DefragRequest) bool { return string(d.Instance) == name[1] })
+	}
+	var v struct {
+		policy.Holder
+		Slots int
+	}
+	check(t, json.Unmarshal([]byte(k.Value), &v))
+	switch name[0] {
+	case "slots":
+		return l.Slots == v.Slots
+	case "holders":
+		return slices.ContainsFunc(l.Holders, func(h policy.Holder) bool {
+			h.Revision = 0
+			return h == v.Holder
+		})
+	case "queue": // an entry without a lease belongs to a holder
+		return k.Leased == slices.ContainsFunc(l.Queue, func(w policy.Waiter) bool { return w.Instance == v.Instance && w.Reason == v.Reason })
+	}
+	// These keys only order the queue. Reading the lock fails if their values are invalid.
+	return name[0] == "turn" || name[0] == "tail"
+}
+
+// opensBackups downloads each backup, which checks its size and its checksum, and reads the history.
+func opensBackups(t *testing.T, file string) {
+	archive, dir, ctx := must(zip.OpenReader(file))(t), t.TempDir(), t.Context()
+	defer archive.Close()
+	check(t, os.CopyFS(dir, archive))
+	store := must(backup.Open(ctx, "file://"+dir, backup.Options{}))(t)
+	history, found := must(store.History(ctx))(t), must(store.List(ctx, 0, 0))(t)
+	if want := len(must(fs.Glob(archive, "*/*/*.db"))(t)); len(found) != want || want == 0 {
+		t.Errorf("the store lists %d backups, and has the files of %d", len(found), want)
+	}
+	for _, s := range found {
+		check(t, store.Download(ctx, s, io.Discard))
+		if c := history[s.Cluster]; c.Damaged != "" || c.Backup.Name == "" || s.Final != strings.HasPrefix(s.Name, "final/") || len(s.Voters) == 0 {
+			t.Errorf("got the backup %+v of the cluster %+v, want it complete and usable", s, c)
+		}
+	}
+	for _, name := range must(fs.Glob(archive, "successors/*"))(t) {
+		if c := history[must(policy.ParseID[policy.ClusterID](filepath.Base(name)))(t)]; c.Successor == (policy.Successor{}) {
+			t.Errorf("%s: the cluster %+v has no successor", name, c)
+		}
+	}
+}
+
+// storedCA is an SSM parameter that already contains a CA.
+type storedCA string
+
+func (s storedCA) Read(context.Context) (string, error) { return string(s), nil }
+func (s storedCA) Create(context.Context, string) error { return errors.New("the CA already exists") }
+
+// opensCA issues a certificate with the stored CA. No real cluster has ever trusted that CA.
+func opensCA(t *testing.T, file string) {
+	text, dir := must(os.ReadFile(file))(t), t.TempDir()
+	ca := must(tls.X509KeyPair(text, text))(t).Leaf
+	cfg := issuer.Config{
+		CAFile: filepath.Join(dir, "ca.pem"), ServerFile: filepath.Join(dir, "server.pem"), PeerFile: filepath.Join(dir, "peer.pem"),
+		Life: time.Hour, Address: net.IPv4(127, 0, 0, 1), Group: os.Getgid(), Store: storedCA(text),
+		Member: func() bool { return false }, ClockOffset: func() time.Duration { return 0 },
+	}
+	check(t, issuer.New(cfg).Renew(t.Context(), ca.NotBefore.Add(24*time.Hour)))
+	issued := must(tls.LoadX509KeyPair(cfg.PeerFile, cfg.PeerFile))(t).Leaf
+	check(t, issued.CheckSignatureFrom(ca))
+}
+
+// opensTag checks that the group's tag names the cluster of the saved state. TestUpgrade lets real
+// agents read such a tag.
+func opensTag(t *testing.T, file string) {
+	id := must(policy.ParseID[policy.ClusterID](string(must(os.ReadFile(file))(t))))(t)
+	if r := must(record.Store{Dir: filepath.Join(filepath.Dir(file), "waiting")}.Load())(t); r.Cluster != id {
+		t.Errorf("the tag names the cluster %s, and the record names %s", id, r.Cluster)
+	}
+}
