@@ -1,0 +1,144 @@
+package policy
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// arnOf returns the ARN of a group in an account. The group of lostGroup is g in account 1.
+func arnOf(account int, name string) string {
+	return fmt.Sprintf("arn:aws:autoscaling:eu-west-1:%d:autoScalingGroup:7a:autoScalingGroupName/%s", account, name)
+}
+
+// ran returns a cluster whose last backup is in the directory dir, and was made some hours ago. With
+// an empty group, it is a cluster of an earlier release, which wrote no record.
+func ran(id ClusterID, group, dir string, hoursAgo time.Duration) StoredCluster {
+	at := t0.Add(-hoursAgo * time.Hour)
+	c := StoredCluster{LastBackup: at, Backup: StoredSnapshot{Name: fmt.Sprintf("%s/%s/1-a", dir, id), Taken: at, Final: dir == "final"}}
+	if group != "" {
+		c.Name, c.Group, c.Started = groupNameOf(group), group, at.Add(-time.Minute)
+	}
+	return c
+}
+
+// followedBy returns the cluster with a successor.
+func (c StoredCluster) followedBy(id ClusterID) StoredCluster {
+	c.Successor = Successor{id, "i-9", c.Group}
+	return c
+}
+
+// lostGroup describes three new nodes in the group g, which has no member.
+type lostGroup struct {
+	name   string
+	tag    string
+	store  History
+	change func(*Config, *View)
+	// want is how the result of run begins.
+	want string
+}
+
+// runs returns a change in which an operator sends a request.
+func runs(r Request) func(*Config, *View) {
+	r.ID = "1"
+	return func(_ *Config, v *View) { v.Requests = []Request{r} }
+}
+
+// run lets the first node decide for five minutes, and applies its changes of the tag. It returns
+// what the node starts, the answer to the request, or else the reason and the command in the status.
+func (c lostGroup) run() string {
+	cfg, st, v := allLostView()
+	cfg.BackupEvery, v.Requests, v.Self.ClusterName = time.Hour, nil, "g"
+	v.Tagged.Value = map[InstanceID]TaggedInstance{}
+	v.Group.Value.ClusterTag, v.Store.Value = c.tag, c.store
+	if c.change != nil {
+		c.change(&cfg, &v)
+	}
+	var d Decision
+	for ; v.Now.Before(t0.Add(5 * time.Minute)); v.Now = v.Now.Add(5 * time.Second) {
+		for _, at := range []*time.Time{&v.Group.At, &v.Tagged.At, &v.Store.At, &v.Region.At, &v.Instances.At, &v.Lifecycle.At, &v.Data.At, &v.Unit.At, &v.EtcdVersion.At} {
+			*at = v.Now
+		}
+		for id, f := range v.Peers {
+			v.Peers[id] = Observed(f.Value, v.Now)
+		}
+		st, d = Next(cfg, st, v)
+		switch a := d.Action.(type) {
+		case nil:
+			continue
+		case DeleteTag:
+			v.Group.Value.ClusterTag = ""
+		case ReplaceTag:
+			v.Group.Value.ClusterTag = a.New.String()
+		case WriteTag:
+			if a.Cluster == 0 {
+				return "permits an empty cluster"
+			}
+			v.Group.Value.ClusterTag = a.Cluster.String()
+		case AnswerRequest:
+			return "answers: " + a.Answer
+		case WriteRecord:
+			return startedBy(a.Record, c.store)
+		default:
+			return a.Kind()
+		}
+		v.Outcomes[d.Action.Key()] = Outcome{Started: v.Now, Ended: v.Now, Succeeded: v.Now}
+	}
+	return fmt.Sprintf("%s: %s", d.Summary.Reason, d.Summary.Command)
+}
+
+// startedBy describes the cluster that a node is about to start with this record.
+func startedBy(rec Record, h History) string {
+	r := rec.Recovery
+	switch {
+	case rec.Proposal != nil:
+		return "starts an empty cluster"
+	case r == nil:
+		return "starts nothing"
+	case r.Snapshot.Name == "":
+		return "offers the data of " + r.Lost.String()
+	}
+	if _, known := h[r.Lost]; !known {
+		return fmt.Sprintf("restores %s in a new chain", r.Snapshot.Cluster())
+	}
+	return fmt.Sprintf("restores %s after %s", r.Snapshot.Cluster(), r.Lost)
+}
+
+func checkLostGroups(t *testing.T, cases ...lostGroup) {
+	t.Helper()
+	for _, c := range cases {
+		if got := c.run(); !strings.HasPrefix(got, c.want) {
+			t.Errorf("case %q: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// TestWitnessesOfLostGroup checks what new nodes do with each witness and each wrong tag.
+func TestWitnessesOfLostGroup(t *testing.T) {
+	member := func(state InstanceState, group string) func(*Config, *View) {
+		return func(_ *Config, v *View) {
+			v.Region.Value.Members = map[InstanceID]RegionMember{"i-8": {TaggedInstance: TaggedInstance{State: state, Cluster: 0xa, Group: group}}}
+		}
+	}
+	chain := History{0xa: ran(0xa, ownARN, "final", 9).followedBy(0xb), 0xb: ran(0xb, ownARN, "final", 5)}
+	circle := History{0xa: chain[0xa], 0xb: chain[0xb].followedBy(0xa)}
+	old := History{0xa: ran(0xa, "", "final", 9)}
+	const conflict = "StoreConflict: quorumd recover --other-cluster --snapshot NAME"
+	checkLostGroups(t,
+		lostGroup{"no witness", "", nil, nil, "starts an empty cluster"},
+		lostGroup{"a member of another group", "", nil, member(InstanceRunning, "h"), "starts an empty cluster"},
+		lostGroup{"a terminated member of this group", "", nil, member(InstanceTerminated, "g"), "ClusterMissing: " + discardCommand},
+		lostGroup{"a member in no group", "", nil, member(InstanceStopped, ""), "ClusterMissing: " + discardCommand},
+		lostGroup{"the store cannot be read", "", nil, func(_ *Config, v *View) { v.Store.Err = "denied" }, "WitnessUnavailable: quorumd doctor"},
+		lostGroup{"the region cannot be read", "", nil, func(_ *Config, v *View) { v.Region.Err = "denied" }, "WitnessUnavailable: quorumd doctor"},
+		lostGroup{"the tag is missing", "", chain, nil, "restores b after b"},
+		lostGroup{"the tag is old", "a", chain, nil, "restores b after b"},
+		lostGroup{"a backup of an earlier release", "", old, nil, "ClusterMissing: quorumd recover"},
+		lostGroup{"an operator restores that backup", "", old, runs(Request{Kind: RestoreSnapshot, Snapshot: old[0xa].Backup, Newest: true}), "restores a after a"},
+		lostGroup{"an operator discards that backup", "", old, runs(Request{Kind: FreshStart, Discard: true}), "permits an empty cluster"},
+		lostGroup{"a later cluster without a successor file", "a", History{0xa: old[0xa], 0xb: ran(0xb, "", "snapshots", 5)}, nil, conflict},
+		lostGroup{"a circle", "a", circle, nil, conflict},
+		lostGroup{"an operator settles the circle", "a", circle, runs(Request{Kind: RestoreSnapshot, Snapshot: chain[0xb].Backup, OtherCluster: true}), "restores b in a new chain"},
+	)
+}
