@@ -142,3 +142,17 @@ func TestWitnessesOfLostGroup(t *testing.T) {
 		lostGroup{"an operator settles the circle", "a", circle, runs(Request{Kind: RestoreSnapshot, Snapshot: chain[0xb].Backup, OtherCluster: true}), "restores b in a new chain"},
 	)
 }
+
+// TestCopyWithSameName checks a group with the quorumd.yaml of a group at zero. The name in that file
+// makes the cluster its own only if the tag quorumd:cluster has that name, too.
+func TestCopyWithSameName(t *testing.T) {
+	store := History{0xa: ran(0xa, arnOf(1, "payments"), "final", 9)}
+	tagged := func(name string) func(*Config, *View) {
+		return func(_ *Config, v *View) { v.Self.ClusterName, v.Group.Value.ClusterName = "payments", name }
+	}
+	checkLostGroups(t,
+		lostGroup{"no tag", "", store, tagged(""), "OtherCluster: " + copyCommand},
+		lostGroup{"another value", "", store, tagged("staging"), "OtherCluster: " + copyCommand},
+		lostGroup{"the same value", "", store, tagged("payments"), "restores a after a"},
+	)
+}

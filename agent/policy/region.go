@@ -65,13 +65,13 @@ func groupNameOf(arn string) string {
 
 // isOwn reports whether the backup store records a cluster as the cluster of this node's group. A
 // group that was deleted and created again has a new ARN, so only its name counts. The cluster's
-// name alone is not enough, because a copy of quorumd.yaml has the same name.
+// name counts only if the tag quorumd:cluster has it, because a copy of quorumd.yaml has it, too.
 func (p *pass) isOwn(c StoredCluster) bool {
 	g := p.v.Group.Value
 	if c.Group == "" || accountOf(c.Group) != accountOf(g.OwnARN()) {
 		return false
 	}
-	return !g.IsOther(groupNameOf(c.Group)) || g.ClusterName != "" && c.Name == p.v.Self.ClusterName
+	return !g.IsOther(groupNameOf(c.Group)) || g.ClusterName != "" && c.Name == g.keyName() && c.Name == p.v.Self.ClusterName
 }
 
 // otherGroupOf returns the group of another cluster that an instance is in, or "" if there is none.
