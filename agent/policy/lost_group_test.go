@@ -156,3 +156,18 @@ func TestCopyWithSameName(t *testing.T) {
 		lostGroup{"the same value", "", store, tagged("payments"), "restores a after a"},
 	)
 }
+
+// TestCopyInAnotherAccount checks a group with the tag and the store of a cluster that AWS does not
+// show here. That cluster possibly runs, so it must get no successor.
+func TestCopyInAnotherAccount(t *testing.T) {
+	far, old := History{0xa: ran(0xa, arnOf(2, "g"), "snapshots", 1)}, History{0xa: ran(0xa, "", "snapshots", 1)}
+	newest := Request{Kind: RestoreSnapshot, Snapshot: far[0xa].Backup, Newest: true}
+	copies := newest
+	copies.OtherCluster = true
+	checkLostGroups(t,
+		lostGroup{"recover", "a", far, runs(newest), "answers: cluster a belongs to group g (eu-west-1:2), so this group must not replace"},
+		lostGroup{"a copy", "a", far, runs(copies), "restores a in a new chain"},
+		lostGroup{"a copy of an earlier release's cluster", "a", old, runs(copies), "restores a in a new chain"},
+		lostGroup{"a deleted group of this account", "a", History{0xa: ran(0xa, arnOf(1, "h"), "snapshots", 1)}, runs(newest), "restores a after a"},
+	)
+}

@@ -95,6 +95,9 @@ type ownership struct {
 	elsewhere string
 	// inUse reports whether that group exists in this region, and possibly still needs the cluster.
 	inUse bool
+	// hidden reports whether that group is in another account or region. AWS then does not show whether
+	// the cluster still runs.
+	hidden bool
 }
 
 // ownerOf finds out whether a cluster and its successors belong to another group. That happens if a
@@ -106,7 +109,7 @@ func (p *pass) ownerOf(id ClusterID) ownership {
 	same := func(c ClusterID) bool { return c != 0 && h.newest(c) == last }
 	for _, i := range r.ids() {
 		if m := r.Members[i]; m.State != InstanceTerminated && same(m.Cluster) && p.otherGroupOf(i) != "" {
-			return ownership{fmt.Sprintf("cluster %s runs in group %s", m.Cluster, p.otherGroupOf(i)), true}
+			return ownership{elsewhere: fmt.Sprintf("cluster %s runs in group %s", m.Cluster, p.otherGroupOf(i)), inUse: true}
 		}
 	}
 	if p.isOwn(h[last]) {
@@ -114,11 +117,12 @@ func (p *pass) ownerOf(id ClusterID) ownership {
 	}
 	for _, o := range r.Groups {
 		if tag, _ := ParseID[ClusterID](o.ClusterTag); g.IsOther(o.Name) && same(tag) {
-			return ownership{fmt.Sprintf("the tag of group %s names cluster %s", o.Name, tag), true}
+			return ownership{elsewhere: fmt.Sprintf("the tag of group %s names cluster %s", o.Name, tag), inUse: true}
 		}
 	}
 	if c := h[last]; c.Group != "" {
-		return ownership{elsewhere: fmt.Sprintf("cluster %s belongs to group %s (%s)", last, groupNameOf(c.Group), accountOf(c.Group))}
+		account := accountOf(c.Group)
+		return ownership{elsewhere: fmt.Sprintf("cluster %s belongs to group %s (%s)", last, groupNameOf(c.Group), account), hidden: account != accountOf(g.OwnARN())}
 	}
 	return ownership{}
 }

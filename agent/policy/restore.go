@@ -218,6 +218,9 @@ func (p *pass) prepareRestore(r Request) (s StoredSnapshot, ver Verdict) {
 		return s, p.changeTag(Recovering, DeleteTag{Value: tagged.String()}, "this group gets a cluster of its own")
 	case c.broken != "":
 		return s, p.followChain(tagged, p.newChain())
+	case r.OtherCluster && r.Newest && c.backup.Name != "" && p.v.Store.Value[c.lost].Group == "":
+		// The operator asks for a copy, and the store does not show that the cluster is this group's.
+		return s, p.followChain(tagged, p.newChain())
 	case c.lost != tagged:
 		return s, p.followChain(tagged, c.lost)
 	}
@@ -232,7 +235,7 @@ func (p *pass) refuseChoice(r Request, c backupChoice, tagged ClusterID) Verdict
 	case c.disagreement() != "" && (r.Newest || c.broken != ""):
 		return refused("%s; take the name of the right backup from 'quorumd backup list', and add --other-cluster --snapshot NAME", c.disagreement())
 	case r.OtherCluster:
-	case c.inUse || c.elsewhere != "" && tagged == 0:
+	case c.inUse || c.hidden || c.elsewhere != "" && tagged == 0:
 		return refused("%s, so this group must not replace that cluster; to continue with a copy of its data, add --other-cluster", c.elsewhere)
 	case r.Snapshot.Name == c.backup.Name:
 	case r.Newest:
