@@ -171,3 +171,17 @@ func TestCopyInAnotherAccount(t *testing.T) {
 		lostGroup{"a deleted group of this account", "a", History{0xa: ran(0xa, arnOf(1, "h"), "snapshots", 1)}, runs(newest), "restores a after a"},
 	)
 }
+
+// TestCopyWithoutRecord checks the copy of a backup whose cluster has no record. An earlier release
+// has made it, or an operator has copied only its two files.
+func TestCopyWithoutRecord(t *testing.T) {
+	store := History{0xa: ran(0xa, "", "snapshots", 1)}
+	_, _, v := allLostView()
+	begun := (&pass{v: &v}).newChain().String()
+	copies := runs(Request{Kind: RestoreSnapshot, Snapshot: store[0xa].Backup, Newest: true, OtherCluster: true})
+	checkLostGroups(t,
+		lostGroup{"the command", "", store, copies, "restores a in a new chain"},
+		lostGroup{"the status after an interruption", begun, store, nil, "ClusterMissing: " + copyCommand},
+		lostGroup{"the command is repeated", begun, store, copies, "restores a in a new chain"},
+	)
+}

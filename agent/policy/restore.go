@@ -124,6 +124,8 @@ func (p *pass) restoreNewest() Verdict {
 	}
 	c := p.chooseBackup(tagged)
 	switch {
+	case p.beginsChain(tagged):
+		return p.askToRepeatCopy()
 	case c.elsewhere != "" && p.ownChainEnd() != 0:
 		// Another tool has set the tag to that of another group. The store still knows this group's own
 		// cluster, so the node writes the right tag after this step.
@@ -231,7 +233,7 @@ func (p *pass) prepareRestore(r Request) (s StoredSnapshot, ver Verdict) {
 // an older backup which the operator has not named.
 func (p *pass) refuseChoice(r Request, c backupChoice, tagged ClusterID) Verdict {
 	switch {
-	case r.OtherCluster && !r.Newest:
+	case r.OtherCluster && (!r.Newest || p.beginsChain(tagged)):
 	case c.disagreement() != "" && (r.Newest || c.broken != ""):
 		return refused("%s; take the name of the right backup from 'quorumd backup list', and add --other-cluster --snapshot NAME", c.disagreement())
 	case r.OtherCluster:
@@ -274,10 +276,28 @@ func (p *pass) newChain() ClusterID {
 	g, h := p.v.Group.Value, p.v.Store.Value
 	for n := 0; ; n++ {
 		id := ClusterID(computeMemberID(g.ARN, fmt.Sprint("chain ", n)))
-		if _, broken := h.chain(id); broken == "" && h.newest(id) == id && id.String() != g.ClusterTag {
+		if _, broken := h.chain(id); broken == "" && h.newest(id) == id {
 			return id
 		}
 	}
+}
+
+// beginsChain reports whether an operator's request has written this id to the tag, and no node has
+// reserved the data since then.
+func (p *pass) beginsChain(tagged ClusterID) bool {
+	return tagged == p.newChain() && p.v.Store.Value[tagged].Successor.Cluster == 0
+}
+
+// askToRepeatCopy returns the verdict of a node whose group's tag begins a new chain. The request
+// possibly runs on another node, or was interrupted.
+func (p *pass) askToRepeatCopy() Verdict {
+	const cause = "an operator has begun to restore a backup with --other-cluster, but no node restores it yet"
+	c := p.chooseBackup(0)
+	if c.disagreement() != "" || c.backup.Name == "" {
+		return p.askForBackup(c, cause)
+	}
+	p.nextBackup = c.backup
+	return p.askOperator(ClusterMissing, cause, "If that command has ended, repeat it", copyCommand)
 }
 
 // tagIsCopy reports whether the cluster in the group's tag belongs to another group that still
