@@ -185,3 +185,16 @@ func TestCopyWithoutRecord(t *testing.T) {
 		lostGroup{"the command is repeated", begun, store, copies, "restores a in a new chain"},
 	)
 }
+
+// TestTagOfDeletedGroup checks a stack that had the name g, then h, and now has the name g again. An
+// operator has set the tag to the cluster of h, which has the newest data.
+func TestTagOfDeletedGroup(t *testing.T) {
+	store := History{0xa: ran(0xa, ownARN, "final", 9), 0xb: ran(0xb, arnOf(1, "h"), "final", 5)}
+	exists := func(_ *Config, v *View) { v.Region.Value.Groups = []Group{{Name: "h", ClusterTag: "b"}} }
+	checkLostGroups(t,
+		lostGroup{"the nodes wait", "b", store, nil, "OtherCluster: " + copyCommand},
+		lostGroup{"the command", "b", store, runs(Request{Kind: RestoreSnapshot, Snapshot: store[0xb].Backup, Newest: true, OtherCluster: true}), "restores b after a"},
+		lostGroup{"h still exists, so the tag is a copy", "b", store, exists, "restores a after a"},
+		lostGroup{"the cluster of h is older", "b", History{0xa: store[0xa], 0xb: ran(0xb, arnOf(1, "h"), "final", 20)}, nil, "restores a after a"},
+	)
+}

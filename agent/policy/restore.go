@@ -126,7 +126,7 @@ func (p *pass) restoreNewest() Verdict {
 	switch {
 	case p.beginsChain(tagged):
 		return p.askToRepeatCopy()
-	case c.elsewhere != "" && p.ownChainEnd() != 0:
+	case c.elsewhere != "" && p.prefersOwnChain(c):
 		// Another tool has set the tag to that of another group. The store still knows this group's own
 		// cluster, so the node writes the right tag after this step.
 		return p.changeTag(ClusterMissing, DeleteTag{Value: g.ClusterTag}, c.elsewhere+", so this node corrects the group's tag")
@@ -142,6 +142,14 @@ func (p *pass) restoreNewest() Verdict {
 	}
 	p.nextBackup = c.backup
 	return p.restoreAlone(c)
+}
+
+// prefersOwnChain reports whether this group has a cluster that it must continue instead of the other
+// group's cluster in its tag. A later cluster of a deleted group is possibly this stack's under
+// another name, so only an operator can decide about it.
+func (p *pass) prefersOwnChain(c backupChoice) bool {
+	h, own := p.v.Store.Value, p.ownChainEnd()
+	return own != 0 && (c.inUse || c.hidden || h[own].lastSeen().After(h[c.lost].lastSeen()))
 }
 
 // ownChainEnd returns the cluster of this group that ran last, according to the backup store, or 0.
