@@ -198,3 +198,13 @@ func TestTagOfDeletedGroup(t *testing.T) {
 		lostGroup{"the cluster of h is older", "b", History{0xa: store[0xa], 0xb: ran(0xb, arnOf(1, "h"), "final", 20)}, nil, "restores a after a"},
 	)
 }
+
+// TestOldClusterWasKept checks a cluster that has a successor, but has served after it.
+func TestOldClusterWasKept(t *testing.T) {
+	store := History{0xa: ran(0xa, ownARN, "final", 5).followedBy(0xb), 0xb: ran(0xb, ownARN, "final", 9)}
+	checkLostGroups(t,
+		lostGroup{"the tag names it", "a", store, nil, "StoreConflict"},
+		lostGroup{"the tag is missing", "", store, nil, "StoreConflict"},
+		lostGroup{"an operator names its backup", "a", store, runs(Request{Kind: RestoreSnapshot, Snapshot: store[0xa].Backup, OtherCluster: true}), "restores a after b"},
+	)
+}
