@@ -208,3 +208,12 @@ func TestOldClusterWasKept(t *testing.T) {
 		lostGroup{"an operator names its backup", "a", store, runs(Request{Kind: RestoreSnapshot, Snapshot: store[0xa].Backup, OtherCluster: true}), "restores a after b"},
 	)
 }
+
+// TestIncompleteStore checks a store that has files of a cluster, but no record and no complete backup.
+func TestIncompleteStore(t *testing.T) {
+	checkLostGroups(t,
+		lostGroup{"a snapshot without a description", "", History{0xa: {}}, nil, "ClusterMissing: " + discardCommand},
+		lostGroup{"only a successor", "", History{0xa: StoredCluster{}.followedBy(0xb)}, nil, "ClusterMissing: " + discardCommand},
+		lostGroup{"the command", "", History{0xa: {}}, runs(Request{Kind: FreshStart, Discard: true}), "permits an empty cluster"},
+	)
+}

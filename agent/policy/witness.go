@@ -137,6 +137,9 @@ func (p *pass) storeWitnesses(h History) (found []witness) {
 		}
 		found = append(found, w)
 	}
+	if len(found) == 0 && len(h) > 0 { // the store has partly expired, or is still being copied
+		found = append(found, witness{kind: witnessStore, text: "the backup store has files of cluster " + h.ids()[0].String()})
+	}
 	return found
 }
 
