@@ -217,3 +217,28 @@ func TestIncompleteStore(t *testing.T) {
 		lostGroup{"the command", "", History{0xa: {}}, runs(Request{Kind: FreshStart, Discard: true}), "permits an empty cluster"},
 	)
 }
+
+// TestCommandsSettle checks that the agent accepts the command in its status.
+func TestCommandsSettle(t *testing.T) {
+	noBackups := func(cfg *Config, _ *View) { cfg.BackupEvery = 0 }
+	secondGroup := func(caCreated time.Time) func(*Config, *View) {
+		return func(_ *Config, v *View) {
+			v.Self.CACreated, v.Group.Value.LaunchTemplate = caCreated, "lt-1"
+			v.Region.Value.Groups = []Group{{Name: "h", ClusterTag: "a", LaunchTemplate: "lt-1"}}
+			now := Instance{State: InstanceRunning, Launched: t0}
+			v.Instances.Value = map[InstanceID]Instance{"i-1": now, "i-2": now, "i-3": now}
+		}
+	}
+	for _, c := range []lostGroup{
+		{"backups are off", "a", nil, noBackups, "ClusterMissing: " + discardCommand},
+		{"a second group", "", nil, secondGroup(time.Time{}), "SecondGroup: quorumd bootstrap --fresh"},
+		{"a second group with the same CA", "", nil, secondGroup(t0.Add(-time.Hour)), "SecondGroup: " + discardCommand},
+	} {
+		pasted := c
+		pasted.want, pasted.change = "permits an empty cluster", func(cfg *Config, v *View) {
+			c.change(cfg, v)
+			runs(Request{Kind: FreshStart, Discard: strings.HasSuffix(c.run(), "--discard")})(cfg, v)
+		}
+		checkLostGroups(t, c, pasted)
+	}
+}

@@ -66,10 +66,14 @@ func (p *pass) askForBackup(c backupChoice, cause string) Verdict {
 	case c.elsewhere != "":
 		return p.askOperator(OtherCluster, cause+"; "+c.elsewhere+", so this group is probably a copy",
 			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", discardCommand)
-	case c.backup.Name == "" && p.cfg.BackupEvery != 0:
-		return p.askOperator(ClusterMissing, cause+", and backup.url has no backup of it",
+	case c.backup.Name == "":
+		lacks := ", and backup.url has no backup of it"
+		if p.cfg.BackupEvery == 0 {
+			lacks = ", and backup.url is not set"
+		}
+		return p.askOperator(ClusterMissing, cause+lacks,
 			"If all members are lost and you have a snapshot file, run 'quorumd restore FILE'. If you do not need the data, run", discardCommand)
-	case c.backup.Name != "" && !c.backup.Final:
+	case !c.backup.Final:
 		cause += "; the newest backup lacks all writes after " + c.backup.Taken.UTC().Format(time.DateTime) + " UTC"
 	}
 	return p.askOperator(ClusterMissing, cause, "If all members are lost, continue with a backup", recoverCommand)

@@ -48,7 +48,7 @@ func TestRestoreNewest(t *testing.T) {
 		{"a backup that may lack writes", RestoreFinal, storeWith(stored), nil, "the newest backup lacks all writes after"},
 		{"a backup that may lack writes is allowed", RestoreNewest, storeWith(stored), nil, "write-record"},
 		{"an operator must always decide", RestoreAsk, storeWith(final), nil, "continue with a backup: quorumd recover"},
-		{"backups are off", RestoreFinal, storeWith(final), func(cfg *Config, _ *State, v *View) { cfg.BackupEvery, v.Store = 0, Fact[History]{} }, "continue with a backup: quorumd recover"},
+		{"backups are off", RestoreFinal, storeWith(final), func(cfg *Config, _ *State, v *View) { cfg.BackupEvery, v.Store = 0, Fact[History]{} }, "backup.url is not set"},
 		{"no backup", RestoreFinal, Observed(History{}, t0), nil, "backup.url has no backup of it"},
 		{"the agent has not looked for a backup yet", RestoreFinal, Fact[History]{}, nil, "reading the backup store"},
 		{"the backup store cannot be read", RestoreFinal, Fact[History]{Err: "denied"}, nil, "cannot read the backup store: denied"},

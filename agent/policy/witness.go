@@ -271,7 +271,11 @@ func (p *pass) explainWitnesses(found []witness) Verdict {
 		return p.askForBackup(p.chooseBackup(0), "the group has no tag quorumd:cluster-id, but "+found[i].text)
 	}
 	if i := slices.IndexFunc(found, func(w witness) bool { return w.kind == witnessGroup }); i >= 0 {
-		return p.askOperator(SecondGroup, found[i].text, "Set that tag. Or, to start a new, empty cluster, run", "quorumd bootstrap --fresh")
+		command := "quorumd bootstrap --fresh"
+		if slices.ContainsFunc(found, func(w witness) bool { return w.kind != witnessGroup }) {
+			command = discardCommand
+		}
+		return p.askOperator(SecondGroup, found[i].text, "Set that tag. Or, to start a new, empty cluster, run", command)
 	}
 	return p.askOperator(ClusterMissing, "the group has no tag quorumd:cluster-id, but "+found[0].text,
 		"If the group had a cluster, set the tag to its id, or run quorumd restore FILE. To start a new, empty cluster instead, run", discardCommand)
