@@ -242,3 +242,14 @@ func TestCommandsSettle(t *testing.T) {
 		checkLostGroups(t, c, pasted)
 	}
 }
+
+// TestSecondGroupWithStore checks a second group of a cluster whose tag quorumd:cluster was forgotten.
+// It looks like a copy, so the status must also say how to join.
+func TestSecondGroupWithStore(t *testing.T) {
+	cfg, st, v := allLostView()
+	cfg.BackupEvery, v.Requests, v.Group.Value.ClusterTag = time.Hour, nil, ""
+	v.Store.Value = History{0xa: ran(0xa, arnOf(1, "h"), "snapshots", 1)}
+	if _, d := Next(cfg, st, v); !strings.Contains(d.Summary.Do, "the same tag quorumd:cluster") {
+		t.Errorf("got the summary %+v, want one that names the tag quorumd:cluster", d.Summary)
+	}
+}

@@ -62,7 +62,7 @@ func (p *pass) askForBackup(c backupChoice, cause string) Verdict {
 	switch {
 	case c.elsewhere != "" && c.backup.Name != "":
 		return p.askOperator(OtherCluster, cause+"; "+c.elsewhere+", so this group is probably a copy",
-			"Leave the other group as it is. Start an empty cluster with '"+discardCommand+"', or copy that cluster's newest backup", copyCommand)
+			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. Otherwise start an empty cluster with '"+discardCommand+"', or copy that cluster's newest backup", copyCommand)
 	case c.elsewhere != "":
 		return p.askOperator(OtherCluster, cause+"; "+c.elsewhere+", so this group is probably a copy",
 			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", discardCommand)
