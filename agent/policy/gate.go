@@ -28,6 +28,9 @@ func (p *pass) protectVoter(ver Verdict) string {
 		if !p.record().Recovery.underWay() && p.clusterMayExist().Reason == "" {
 			return ""
 		}
+		if p.hasReturnedData() && a.New == p.v.Data.Value.Cluster {
+			return "" // the backup store shows that this cluster is the newest one
+		}
 		if !p.isWrongTag(a.Old) && p.successorOn() == "" {
 			return p.needsRecovery()
 		}

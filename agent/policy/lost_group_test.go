@@ -253,3 +253,23 @@ func TestSecondGroupWithStore(t *testing.T) {
 		t.Errorf("got the summary %+v, want one that names the tag quorumd:cluster", d.Summary)
 	}
 }
+
+// TestReturnedVolumeWithWrongTag checks a new node with the volume of a terminated member of cluster b.
+// That volume can be newer than all backups.
+func TestReturnedVolumeWithWrongTag(t *testing.T) {
+	store := History{0xa: ran(0xa, ownARN, "final", 9).followedBy(0xb), 0xb: ran(0xb, ownARN, "snapshots", 5)}
+	volume := func(_ *Config, v *View) { v.Data.Value = Data{Dir: "/var/lib/etcd", Member: 8, Cluster: 0xb} }
+	withRecord := func(cfg *Config, v *View) {
+		volume(cfg, v)
+		v.Record = Record{Instance: "i-8", Member: 8, Cluster: 0xb, EtcdStarted: true}
+		v.Instances.Value = map[InstanceID]Instance{"i-8": {State: InstanceTerminated}}
+	}
+	checkLostGroups(t,
+		lostGroup{"the tag is missing", "", store, volume, "offers the data of b"},
+		lostGroup{"the tag is old", "a", store, volume, "offers the data of b"},
+		lostGroup{"the tag is missing, and the volume has the record", "", store, withRecord, "offers the data of b"},
+		lostGroup{"the tag is old, and the volume has the record", "a", store, withRecord, "offers the data of b"},
+		lostGroup{"a new group has an image with another group's data", "", nil, withRecord, "archive-data"},
+		lostGroup{"a later cluster has replaced the volume's", "", History{0xb: store[0xb].followedBy(0xc), 0xc: ran(0xc, ownARN, "final", 1)}, volume, "ForeignData"},
+	)
+}

@@ -21,8 +21,54 @@ func (o Peer) offersData() bool { return o.Member == 0 && o.Cluster != 0 && o.Re
 // hasReturnedData reports whether this node has data of the group's cluster, but no member.
 func (p *pass) hasReturnedData() bool {
 	d, u := p.v.Data, p.v.Unit
-	return p.record().Member == 0 && d.Known() && !d.Value.Empty && u.Known() && u.Value.Stopped() &&
-		d.Value.Cluster.String() == p.v.Group.Value.ClusterTag
+	if p.record().Member != 0 || !d.Known() || d.Value.Empty || !u.Known() || !u.Value.Stopped() {
+		return false
+	}
+	is, _ := p.isGroupCluster(d.Value.Cluster)
+	return is
+}
+
+// isGroupCluster reports whether the group's tag names a cluster, or must name it because the tag was
+// deleted or reset. The result known is false until the agent has read the witnesses.
+func (p *pass) isGroupCluster(id ClusterID) (is, known bool) {
+	g := p.v.Group
+	switch tag := g.Value.ClusterTag; {
+	case !g.Ever() || tag == id.String():
+		return g.Ever(), g.Ever()
+	case tag == "":
+		if allowed, known := p.freshStartAllowed(); allowed || !known {
+			return false, known
+		}
+		found, unread := p.witnesses()
+		p.decision = Summary{} // this node waits for a witness only to keep its data
+		return id != 0 && unread.Reason == "" && p.witnessedCluster(found) == id, unread.Reason == ""
+	}
+	tagged, _ := ParseID[ClusterID](g.Value.ClusterTag)
+	h, storeRead := p.history(time.Time{})
+	if !storeRead || tagged == 0 || h.newest(tagged) != id {
+		return false, storeRead
+	}
+	_, regionRead := p.region(time.Time{})
+	return regionRead && p.ownerOf(id).elsewhere == "", regionRead
+}
+
+// tagReturnedCluster returns the next step to write the cluster of a returned volume to the group's
+// tag, which was deleted or reset. Possibly all nodes have such volumes, so that no other one does it.
+func (p *pass) tagReturnedCluster(id ClusterID) Verdict {
+	g := p.v.Group
+	old, _ := ParseID[ClusterID](g.Value.ClusterTag)
+	var ver Verdict
+	switch {
+	case !isFresh(p, SourceGroup, g, groupFresh):
+		ver = Verdict{Reason: GroupUnavailable, Detail: g.Err}
+	case g.Value.ClusterTag == "":
+		found, _ := p.witnesses()
+		ver = p.writeTagAgain(id, found)
+	default:
+		ver = p.changeTag(QuorumLost, ReplaceTag{Old: old, New: id}, "the group's tag names the older cluster "+old.String()+", so this node corrects it")
+	}
+	ver.Tasks = append(p.watchSurvivors(5*time.Second), PollFast{})
+	return ver
 }
 
 // ownerEnded reports whether the instance that saved the record on this disk no longer exists. The
@@ -35,9 +81,11 @@ func (p *pass) ownerEnded() (ended, known bool) {
 // mayBeReturned reports whether the data of another instance on this disk is possibly the newest
 // data of the group's cluster. If that instance still exists, it has the same data or newer data.
 func (p *pass) mayBeReturned() bool {
-	g := p.v.Group
-	ended, known := p.ownerEnded()
-	return p.cfg.Recover && (!g.Ever() || g.Value.ClusterTag == p.v.Data.Value.Cluster.String() && (ended || !known))
+	if ended, known := p.ownerEnded(); !p.cfg.Recover || p.v.Group.Ever() && known && !ended {
+		return false
+	}
+	is, known := p.isGroupCluster(p.v.Data.Value.Cluster)
+	return is || !known
 }
 
 // offerData returns the next step of a node with a returned volume, until all survivors have agreed
@@ -63,6 +111,9 @@ func (p *pass) offerData(rec Record) (Verdict, bool) {
 	if due := p.v.Started.Add(p.cfg.StaleAfter); p.now.Before(due) { // the agent still looks for members
 		p.recheck = firstOf(p.recheck, due)
 		return Verdict{}, false
+	}
+	if id := p.v.Data.Value.Cluster; id.String() != p.v.Group.Value.ClusterTag {
+		return p.tagReturnedCluster(id), true
 	}
 	rec.Cluster, rec.Proposal = p.v.Data.Value.Cluster, nil
 	rec.Recovery = &Recovery{Lost: rec.Cluster}

@@ -117,6 +117,28 @@ var (
 	}}
 )
 
+// allVolumesReturn is a scene in which each new instance has a volume of the second cluster, and a
+// tool has deleted the tag, or reset it to the first cluster.
+func allVolumesReturn(reset bool) scene {
+	return scene{3, restoresFinal, func(w *world, _ []*machine) {
+		var wrong tagValue
+		if reset {
+			wrong.id = w.group.tag
+		}
+		w.scaleToZero()
+		w.scaleUpWith(w.group.tag)
+		w.volumesKept = true
+		all := w.notTerminated()
+		for _, m := range all {
+			m.keepVolume()
+		}
+		lose(all...)
+		w.group.setTag(wrong)
+		w.wait(15 * time.Minute)
+		w.allowRecoveries()
+	}}
+}
+
 // TestNewestDataServes checks that the group serves the newest data again in each scene, and that no
 // operator has to correct the tag.
 func TestNewestDataServes(t *testing.T) {
@@ -133,6 +155,8 @@ func TestNewestDataServes(t *testing.T) {
 		"the volume of the leader returns":                {volumeOfLeaderReturns, 2},
 		"a volume returns on an instance that terminates": {volumeReturnsOnTerminatingInstance, 2},
 		"only volumes return":                             {onlyVolumesReturn, 2},
+		"volumes return, and the tag is deleted":          {allVolumesReturn(false), 3},
+		"volumes return, and the tag is reset":            {allVolumesReturn(true), 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
