@@ -20,12 +20,16 @@ func (w *world) newVolume() string {
 const mountPoint = "/var/lib/etcd"
 
 // dataDir returns what the agent sees of etcd's data directory. An agent that has not saved the mount
-// point cannot notice a missing bind mount, so the simulator then assumes a mount unit.
+// point cannot notice a missing bind mount, so the random faults then assume a mount unit. In a
+// scene, the agent has had the time to save it.
 func (m *machine) dataDir() policy.Data {
-	if r := m.disk.record; m.unmounted && m.bindMissing && r.Instance == m.id && r.Volume.Mounts == mountPoint {
+	r, bind := m.disk.record, m.unmounted && m.bindMissing
+	switch {
+	case bind && r.Instance == m.id && r.Volume.Mounts == mountPoint:
 		return policy.Data{Empty: true, Unmounted: mountPoint, Volume: policy.Volume{ID: m.disk.volume}}
-	}
-	if m.unmounted {
+	case bind && m.w.opt.plan != nil:
+		return policy.Data{Empty: true, Volume: policy.Volume{ID: m.disk.volume}}
+	case m.unmounted:
 		return policy.Data{Empty: true, Mount: "var-lib-etcd.mount", Volume: policy.Volume{ID: "root of " + string(m.id), Shared: true}}
 	}
 	d := m.disk.data

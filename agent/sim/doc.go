@@ -94,6 +94,9 @@
 //   - Another tool changes the group's tag, or deletes the last group with the tag, while a voter's
 //     role cannot write the tag quorumd:member (world.changeTag). The group's tag is then the only
 //     place that names this voter.
+//   - A bind mount is late before the agent has saved the mount point (machine.dataDir).
+//   - An agent crashes just after it has started a member's etcd that ignores its settings
+//     (wrongUnits). The next agent does not check that etcd.
 //   - A snapshot is restored under the cluster's old id while a lock is in progress
 //     (world.restoreLock). No agent can prevent the holder's reboot.
 //   - A volume returns in an instance whose etcd is too old for its data (group.returnedDisk). That

@@ -6,6 +6,7 @@ import "github.com/quorumd/quorumd/agent/policy"
 func localVariants() []Variant {
 	return []Variant{
 		{Name: "late bind mount treated as lost data", Invariant: RemovalJustified, View: alwaysMounted},
+		{Name: "mounts not saved", Invariant: RemovalJustified, View: noMounts},
 		{Name: "etcd not checked after its first start", Invariant: WrongEtcdStopped, View: hideOwnPort},
 		{Name: "etcd not checked after a restart", Invariant: WrongEtcdStopped, View: hideOwnPort},
 		{Name: "wrong start forgotten", Invariant: WrongEtcdNotRepeated, View: forgetWrongStart},
@@ -14,6 +15,9 @@ func localVariants() []Variant {
 
 // alwaysMounted ignores the mounts in the record.
 func alwaysMounted(_ policy.Config, v *policy.View) { v.Data.Value.Unmounted = "" }
+
+// noMounts hides the mounts that lead to the data, so that the agent never saves them.
+func noMounts(_ policy.Config, v *policy.View) { v.Data.Value.Volume.Mounts = "" }
 
 // hideOwnPort hides that another cluster responds on the node's client port.
 func hideOwnPort(_ policy.Config, v *policy.View) {

@@ -39,6 +39,7 @@ var caughtIn = map[string]scene{
 	"last reboot ignored":                                    updateFails,
 	"last voter leaves as soon as the desired capacity is 0": groupIsScaledToZero,
 	"late bind mount treated as lost data":                   bindMountIsLate,
+	"mounts not saved":                                       bindMountIsLate,
 	"late volume treated as lost":                            volumeIsMountedLate,
 	"launch hook completed at once":                          nothingHappens,
 	"learner promoted before it has caught up":               nodeIsReplaced,
