@@ -378,7 +378,7 @@ func (g *group) delete() {
 	}
 	g.w.logf("", "group %s is deleted", g.name)
 	if g.w.group.tag == "" {
-		g.w.tags.changedFor = g.w.current()
+		g.w.noteLostTag()
 	}
 	g.ends, g.desired = true, 0
 	for _, i := range slices.Clone(g.items) {

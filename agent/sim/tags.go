@@ -36,6 +36,8 @@ type tagFaults struct {
 	last tagValue
 	// changedFor is the cluster whose tag a fault has last changed, or nil.
 	changedFor *cluster
+	// changes counts the faults that have set changedFor.
+	changes int
 	// copied reports whether the group with the original of a copied tag exists.
 	copied bool
 }
@@ -133,7 +135,7 @@ func (w *world) changeTag(wrong tagValue) {
 	if slices.ContainsFunc(w.notTerminated(), (*machine).mayNotTag) || w.old.unfinished(w.now) {
 		return
 	}
-	w.tags.changedFor = w.current()
+	w.noteLostTag()
 	// The right value is the last one that an agent has written. But an agent also copies a wrong value
 	// to a new group.
 	right := w.tags.last
@@ -151,6 +153,28 @@ func (w *world) changeTag(wrong tagValue) {
 			}
 		}
 	})
+}
+
+// noteLostTag remembers that a fault has taken the id of the current cluster from the tag. That
+// excuses a new cluster only until the tag has had the id again for so long that all agents know it.
+func (w *world) noteLostTag() {
+	t := &w.tags
+	t.changedFor, t.changes = w.current(), t.changes+1
+	change, wasRight := t.changes, false
+	var check func()
+	check = func() {
+		if t.changes != change || t.changedFor == nil || t.changedFor != w.current() {
+			return
+		}
+		right := w.group.tag == t.changedFor.id.String()
+		if right && wasRight {
+			t.changedFor = nil
+			return
+		}
+		wasRight = right
+		w.after(5*time.Minute, check)
+	}
+	check()
 }
 
 // groupName returns the value of the instance's tag aws:autoscaling:groupName.

@@ -173,3 +173,15 @@ func TestNewestDataServes(t *testing.T) {
 		})
 	}
 }
+
+// TestLostTagExcuseEnds checks that a deleted tag excuses a new cluster only while it is missing.
+func TestLostTagExcuseEnds(t *testing.T) {
+	w := scene{3, nil, func(w *world, _ []*machine) {
+		if w.deleteTag(); w.tags.changedFor != w.current() {
+			t.Error("the deleted tag excuses no new cluster, want an excuse")
+		}
+	}}.run(Options{Seed: 1})
+	if w.group.tag == "" || w.tags.changedFor != nil {
+		t.Errorf("got the tag %q and an excuse: %t; want the cluster's id and no excuse", w.group.tag, w.tags.changedFor != nil)
+	}
+}
