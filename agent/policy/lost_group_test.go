@@ -273,3 +273,16 @@ func TestReturnedVolumeWithWrongTag(t *testing.T) {
 		lostGroup{"a later cluster has replaced the volume's", "", History{0xb: store[0xb].followedBy(0xc), 0xc: ran(0xc, ownARN, "final", 1)}, volume, "ForeignData"},
 	)
 }
+
+// TestVolumeOfAnotherAccount checks a copied group whose node has a copy of a member's volume. The
+// original possibly runs in another account, so no recovery must replace it.
+func TestVolumeOfAnotherAccount(t *testing.T) {
+	allowed := func(_ *Config, v *View) {
+		v.Data.Value = Data{Dir: "/var/lib/etcd", Member: 8, Cluster: 0xa}
+		v.Record.Cluster, v.Record.Recovery = 0xa, &Recovery{Lost: 0xa, Allowed: true}
+	}
+	checkLostGroups(t,
+		lostGroup{"this group's cluster", "a", History{0xa: ran(0xa, ownARN, "snapshots", 1)}, allowed, "offers the data of a"},
+		lostGroup{"another account's cluster", "a", History{0xa: ran(0xa, arnOf(2, "g"), "snapshots", 1)}, allowed, "QuorumLost"},
+	)
+}

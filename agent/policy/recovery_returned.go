@@ -171,7 +171,7 @@ func (p *pass) awaitsMembers(others []survivor) string {
 	switch {
 	case !read:
 		return "reading the tags of other groups and instances: " + p.v.Region.Err
-	case p.tagIsCopy():
+	case p.tagIsCopy() || p.ownerOf(p.v.Record.Cluster).hidden:
 		return p.ownerOf(p.v.Record.Cluster).elsewhere + ", so this data is probably a copy: move " + p.v.Data.Value.Dir + " away"
 	case g.ClusterTag != p.v.Record.Cluster.String():
 		return p.otherTagText(p.v.Record.Cluster)
