@@ -74,7 +74,7 @@ func (p *pass) freshStart(r Request) Verdict {
 
 // dataLeft refuses a new, empty cluster if a witness shows that data of an old cluster may exist, or
 // if a witness cannot be read. The Reason is empty if the new cluster can start. If discard is true,
-// only an instance that certainly belongs to this group's cluster prevents it.
+// no witness prevents it.
 func (p *pass) dataLeft(discard bool) Verdict {
 	const remedy = "; if you do not need its data, run: " + discardCommand
 	found, unread := p.witnesses()
