@@ -9,11 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// found returns the outcome of FindBackup with the given backup.
-func found(s StoredSnapshot) Outcome {
-	return Outcome{Started: t0.Add(-time.Second), Succeeded: t0, Detail: FoundBackup{StoredSnapshot: s}.Text()}
-}
-
 // storeWith returns a backup store in which cluster 9 has the given backup.
 func storeWith(s StoredSnapshot) Fact[History] {
 	return Observed(History{9: {LastBackup: s.Taken, Backup: s}}, t0.Add(-time.Second))
