@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -176,6 +177,8 @@ func (b *backupMaker) endUploads(why error) {
 func (b *backupMaker) upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
 	ctx, end := b.beginUpload(ctx)
 	defer end()
+	// An idle agent allocates little, so Go would keep the buffers of the upload for minutes.
+	defer debug.FreeOSMemory()
 	began, v := time.Now(), b.view()
 	member := v.MemberURL()
 	db, err := b.client.Database(ctx, member)

@@ -108,8 +108,13 @@ func (o *object) nextPart() error {
 // write stores a small file with one request, and a large one in parts. S3 shows the object only
 // after the upload of all parts is completed.
 func (b *bucket) write(ctx context.Context, name string, r io.Reader) error {
-	part := make([]byte, partSize)
+	// Most files are small descriptions, so allocate a whole part only if the file needs it.
+	part := make([]byte, 64<<10)
 	n, err := io.ReadFull(r, part)
+	if err == nil {
+		r, part = io.MultiReader(bytes.NewReader(part), r), make([]byte, partSize)
+		n, err = io.ReadFull(r, part)
+	}
 	switch {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 		return b.put(ctx, b.key(name), part[:n], nil)

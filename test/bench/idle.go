@@ -63,6 +63,7 @@ func measureIdle(ctx context.Context, b *bench) (err error) {
 			imds++
 		} else {
 			aws++
+			b.say("idle: %s called %s:%s", c.Instance, c.Service, c.Action)
 		}
 	}
 	if err := b.addUsage(before, after, took); err != nil {
