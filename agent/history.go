@@ -77,6 +77,9 @@ func (t *history) addChanges(p *Pass) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lastView = now
+	if len(found) == 0 {
+		return
+	}
 	t.events = append(t.events, found...)
 	t.events = slices.Clone(t.events[max(0, len(t.events)-keptEvents):])
 }

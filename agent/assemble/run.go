@@ -7,8 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -40,11 +38,7 @@ type Build struct {
 
 // Run runs the agent until ctx ends.
 func Run(ctx context.Context, cfg config.Config, b Build, log *slog.Logger) error {
-	// The agent mostly waits. With more processors, Go wakes further threads for each poll, and these
-	// take CPU time from etcd. A recovery does its heavy work in a child process.
-	if os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(1)
-	}
+	limitRuntime()
 	n := &node{cfg: cfg, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir}}
 	err := n.run(ctx)
 	if err != nil && ctx.Err() == nil {

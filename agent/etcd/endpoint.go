@@ -39,6 +39,9 @@ type endpoint struct {
 // with more than one ping in 5 s.
 const pingInterval = 10 * time.Second
 
+// flowWindow is how many bytes of a response a member can send before the agent has read them.
+const flowWindow = 1 << 20
+
 // dial creates the endpoint for a URL. gRPC opens the connection later, at the first call. The
 // parameter ping is the interval of gRPC's pings, or 0 for no pings. If the member does not respond
 // to a ping within 3 s, gRPC closes the connection, and its calls fail.
@@ -67,6 +70,9 @@ func (c *Client) dial(rawURL string, ping time.Duration) (*endpoint, error) {
 	opts = append(opts,
 		grpc.WithContextDialer(dialer),
 		grpc.WithNoProxy(),
+		// With a fixed window, gRPC does not send a ping after each response to estimate the bandwidth.
+		// The only large response is a snapshot, and that comes from this node's own member.
+		grpc.WithStaticStreamWindowSize(flowWindow), grpc.WithStaticConnWindowSize(2*flowWindow),
 		// Reconnect within a second when a member responds again. gRPC's default is up to two minutes.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{

@@ -116,7 +116,7 @@ func (b *bench) addUsage(before, after map[string]usage, took time.Duration) err
 	b.add("idle", "CPU time of an agent, in percent of one core", "%", agent)
 	b.add("idle", "CPU time of etcd, in percent of one core", "%", etcd)
 	b.add("idle", "CPU time of an agent, compared with the etcd on its node", "x", share)
-	b.add("idle", "the same, highest of three nodes", "x", []float64{slices.Max(share)}).atMost(1.0 / 3)
+	b.add("idle", "CPU time of an agent, compared with the etcd on its node, highest of three nodes", "x", []float64{slices.Max(share)}).atMost(1.0 / 3)
 	return nil
 }
 

@@ -136,7 +136,7 @@ func newRoot() *cobra.Command {
 	f := cmd.Flags()
 	f.StringSliceVar(&o.parts, "parts", partNames(), "names of the parts to measure")
 	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave" and "stall"; the parts "stuck" and "recover" take half as many`)
-	f.DurationVar(&o.idle, "idle", time.Minute, "how long to measure idle agents")
+	f.DurationVar(&o.idle, "idle", 2*time.Minute, "how long to measure idle agents")
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
 	f.IntVar(&o.mib, "mib", values, `size of the large database for the part "recover", in MiB`)

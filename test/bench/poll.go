@@ -69,7 +69,7 @@ func (b *bench) pollOf(ctx context.Context, size int) (err error) {
 }
 
 // pollRate returns how many status requests each idle agent sends per second, and its CPU usage in
-// percent of one core. It measures for half of the duration in the flag --idle.
+// percent of one core. It measures for a quarter of the duration in the flag --idle.
 func (b *bench) pollRate(ctx context.Context, f *hosts.Fleet) (rate, cpu []float64, err error) {
 	type state struct {
 		polls float64
@@ -88,7 +88,7 @@ func (b *bench) pollRate(ctx context.Context, f *hosts.Fleet) (rate, cpu []float
 			return nil, nil, err
 		}
 	}
-	if err := sleep(ctx, b.idle/2); err != nil {
+	if err := sleep(ctx, b.idle/4); err != nil {
 		return nil, nil, err
 	}
 	took := time.Since(began).Seconds()
@@ -164,7 +164,7 @@ func onePoll(ctx context.Context, h *hosts.Host) (size float64, cpu time.Duratio
 		return 0, 0, err
 	}
 	for range pollRuns {
-		if _, err := peer.Fetch(ctx, client, u.Scheme+"://"+u.Host); err != nil {
+		if _, err := peer.FetchPeer(ctx, client, u.Scheme+"://"+u.Host); err != nil {
 			return 0, 0, err
 		}
 	}

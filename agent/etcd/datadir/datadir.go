@@ -21,7 +21,7 @@ import (
 
 // headLimit is how many bytes of a segment Inspect reads. The ids are in the first two records,
 // which have about 60 bytes.
-const headLimit = 64 << 10
+const headLimit = 4 << 10
 
 // Inspect returns the ids of the member and the cluster to which the data belongs. If the data is
 // invalid or cannot be read, Inspect returns an error, and never reports an empty directory.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,10 +24,7 @@ const maxLinks = 40
 // where the path leads. systemd makes such mounts for ReadWritePaths= in the agent's sandbox, and
 // quorumd guard does not see them.
 func Mounts(paths ...string) (points, links []string, err error) {
-	table, err := readMountTable()
-	if err != nil {
-		return nil, nil, err
-	}
+	table := sync.OnceValues(readMountTable)
 	checked := map[string]bool{} // the paths have most of their ancestors in common
 	for todo, followed := slices.Clone(paths), 0; len(todo) > 0; todo = todo[1:] {
 		for _, at := range ancestors(todo[0]) {
@@ -36,7 +34,7 @@ func Mounts(paths ...string) (points, links []string, err error) {
 			checked[at] = true
 			target, isLink := linkTarget(at)
 			if !isLink {
-				if is, err := table.isMountPoint(at); err != nil {
+				if is, err := isMountPoint(at, table); err != nil {
 					return nil, nil, err
 				} else if is {
 					points = append(points, at)
@@ -59,18 +57,12 @@ func Mounts(paths ...string) (points, links []string, err error) {
 // Unmounted returns the first of the paths that is neither a mount point nor a symbolic link now,
 // or "" if there is none. The paths are earlier results of [Mounts].
 func Unmounted(paths []string) (string, error) {
-	if len(paths) == 0 {
-		return "", nil
-	}
-	table, err := readMountTable()
-	if err != nil {
-		return "", err
-	}
+	table := sync.OnceValues(readMountTable)
 	for _, path := range paths {
 		if _, isLink := linkTarget(path); isLink {
 			continue
 		}
-		if is, err := table.isMountPoint(path); err != nil {
+		if is, err := isMountPoint(path, table); err != nil {
 			return "", err
 		} else if !is {
 			return path, nil
@@ -133,8 +125,8 @@ func parseMountTable(text string) mountTable {
 }
 
 // isMountPoint reports whether a mount shows another directory at the path than the parent
-// directory has there.
-func (t mountTable) isMountPoint(path string) (bool, error) {
+// directory has there. It reads the table only if the path has a mount of its own.
+func isMountPoint(path string, table func() (mountTable, error)) (bool, error) {
 	id, err := mountID(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -143,7 +135,11 @@ func (t mountTable) isMountPoint(path string) (bool, error) {
 	if err := errors.Join(err, parentErr); err != nil {
 		return false, fmt.Errorf("find the mount of %s: %w", path, err)
 	}
-	return id != parentID && !t[id].repeats(t[parentID]), nil
+	if id == parentID {
+		return false, nil
+	}
+	t, err := table()
+	return err == nil && !t[id].repeats(t[parentID]), err
 }
 
 // repeats reports whether m shows the same directory that the parent mount has at m's path. The
