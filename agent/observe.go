@@ -163,7 +163,14 @@ func (a *Agent) watchUnit(ctx context.Context) error {
 			put(a.facts, "unit", &a.facts.View.Unit, u, a.now(), err)
 			return
 		}
-		a.sources[policy.SourceUnit].pollNow()
+		// The watch also reports every few seconds. If it finds the same running process, a second read
+		// would show nothing new.
+		a.facts.mu.Lock()
+		same := a.facts.View.Unit.Known() && a.facts.View.Unit.Value == u
+		a.facts.mu.Unlock()
+		if !same || u.MainPID == 0 || u.Active != "active" {
+			a.sources[policy.SourceUnit].pollNow()
+		}
 	})
 }
 

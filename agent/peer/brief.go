@@ -28,6 +28,7 @@ func BriefFromPass(v policy.View, d policy.Decision, about Identity) Status {
 	d.Warnings, about.AgentURL = nil, nil
 	s := FromPass(v, d, about)
 	s.Agents, s.Cluster = nil, Cluster{State: s.Cluster.State}
+	s.Machine, s.Lifecycle, s.Etcd.Health, s.Etcd.DataDir = "", Lifecycle{}, nil, ""
 	s.Decision.Concerns = []Verdict{s.Verdict(string(policy.ConcernJoin))}
 	s.Facts = []Fact{s.Fact(FactGroup)}
 	if s.Group != nil {

@@ -2,7 +2,8 @@
 //
 // Each agent serves its [Status] at GET /v1/status. Requests cannot change anything. Each agent
 // decides for its own node, based on the status of the others. `quorumd status` reads the same JSON
-// through the control socket.
+// through the control socket. Agents request only the part that their decisions use, see
+// [FetchPeer].
 //
 // # Format
 //

@@ -165,12 +165,22 @@ func (c command) onHost(dir string) string {
 // parameter proc is the path /proc, except in tests.
 func ProcessDirs(proc string, pid int) (d Dirs) {
 	fds := filepath.Join(proc, strconv.Itoa(pid), "fd")
-	entries, err := os.ReadDir(fds)
+	dir, err := os.Open(fds)
 	if err != nil {
 		return Dirs{} // the process has ended
 	}
-	for _, e := range entries {
-		path, err := os.Readlink(filepath.Join(fds, e.Name()))
+	defer dir.Close() // ignore the error, because the directory was only read
+	// The kernel lists the descriptors by number, so etcd's files usually come before the connections
+	// of its clients.
+	names, err := dir.Readdirnames(-1)
+	if err != nil {
+		return Dirs{}
+	}
+	for _, name := range names {
+		if d.Data != "" && d.WAL != "" {
+			break
+		}
+		path, err := os.Readlink(filepath.Join(fds, name))
 		if err != nil {
 			continue
 		}
