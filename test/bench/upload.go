@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"time"
 
+	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/s3proc"
 )
@@ -43,6 +45,9 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 			return err
 		}
 		written += more
+		if err := checkSize(ctx, f, h, size.bytes); err != nil {
+			return err
+		}
 		if out, err := exec.CommandContext(ctx, b.bin.Quorumd, "backup", "now", "--socket", h.ControlSocket()).CombinedOutput(); err != nil {
 			return fmt.Errorf("quorumd backup now: %w\n%s", err, out)
 		}
@@ -53,4 +58,23 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 		b.add("upload", "highest resident memory of an agent that uploads "+size.name, "MiB", []float64{kib / 1024}).atMost(100)
 	}
 	return nil
+}
+
+// checkSize returns an error if the database of a host is smaller than the benchmark claims.
+func checkSize(ctx context.Context, f *hosts.Fleet, h *hosts.Host, bytes int) error {
+	client, err := f.Client(h.ClientURL())
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	// etcd writes to the file some time after it has acknowledged a value.
+	return fleet.Until(ctx, time.Second, "the size of the database", func(ctx context.Context) error {
+		s, err := client.Status(ctx, h.ClientURL())
+		if err == nil && s.DbSize < int64(bytes) {
+			err = fmt.Errorf("the database has %d bytes, want at least %d", s.DbSize, bytes)
+		}
+		return err
+	})
 }
