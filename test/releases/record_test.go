@@ -100,6 +100,10 @@ func (r recording) addFleet(t *testing.T, b build) {
 	check(t, c.Scale(4))
 	c.settle()
 	keys = append(keys, c.keys("join/")...)
+	if bytes.Contains(must(os.ReadFile(filepath.Join(b.source, "agent/etcd/members.go")))(t), []byte(") LinkInstance(")) {
+		c.link(b, holder)
+		keys = append(keys, c.keys("members/")...)
+	}
 	if recovers {
 		c.loseQuorum(holder)
 		keys = append(keys, c.keys("recovered/")...)
@@ -152,6 +156,31 @@ func (c *cluster) keys(prefix string) (keys []storedKey) {
 		return nil
 	})
 	return keys
+}
+
+// linkProgram writes the key that assigns a member to its instance, with the release's own code. The
+// agents write that key only for a member that they adopt.
+const linkProgram = `package main
+
+import ("context"; "github.com/quorumd/quorumd/agent/etcd"; "github.com/quorumd/quorumd/agent/policy")
+
+func main() {
+	c, err := etcd.New(etcd.Config{Cluster: %q, Self: policy.Self{Instance: %[2]q}})
+	if err == nil {
+		c.SetEndpoints([]string{%q})
+		err = c.LinkInstance(context.Background(), %d, %[2]q)
+	}
+	if err != nil {
+		panic(err)
+	}
+}
+`
+
+// link runs linkProgram for the member of a host.
+func (c *cluster) link(b build, h *hosts.Host) {
+	program := fmt.Sprintf(linkProgram, hosts.Group, h.ID, h.ClientURL(), must(c.Members(c.ctx))(c.t)[h.ID].ID)
+	check(c.t, os.WriteFile(filepath.Join(b.source, "link.go"), []byte(program), 0o644))
+	must(output(c.ctx, b.source, nil, "go", "run", "link.go"))(c.t)
 }
 
 // requestDefrags requests the defragmentation of all members, and does not wait for it.

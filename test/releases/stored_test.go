@@ -136,6 +136,8 @@ func shows(t *testing.T, k storedKey, locks []policy.Lock, members policy.Member
 	switch parts[0] {
 	case "join":
 		return members.Joins[k.Value] == policy.InstanceID(parts[1])
+	case "members":
+		return members.Instances[must(policy.ParseID[policy.MemberID](parts[1]))(t)] == policy.InstanceID(k.Value)
 	case "recovered":
 		return slices.Contains(members.Replaced, must(policy.ParseID[policy.ClusterID](parts[1]))(t))
 	case "lock":

@@ -36,7 +36,11 @@ func upgrade(t *testing.T, old, next build) {
 	t.Log("the coordinator is new, and the group launches the old binary")
 	leader := c.Host(must(c.Leader(c.ctx))(t))
 	c.upgrade(leader, next)
-	c.awaitStatus(leader, "the coordinator", func(s peer.Status) bool { return s.Decision.Coordinator })
+	// The coordinator knows that an agent is old only after that agent has responded.
+	c.awaitStatus(leader, "the responses of the old agents", func(s peer.Status) bool {
+		return s.Decision.Coordinator && s.Decision.InFlight == nil && len(s.Agents) == 2 && s.Agents[0].Answers && s.Agents[1].Answers
+	})
+	c.until("a tag that all agents can read", func(context.Context) error { return c.noConflict() })
 	// The coordinator lists an instance without its own tag after at most 20 seconds.
 	check(t, fleet.StaysTrue(c.ctx, 25*time.Second, c.noConflict))
 	c.replaceFollower()
