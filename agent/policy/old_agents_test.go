@@ -27,3 +27,16 @@ func TestTagForOldAgents(t *testing.T) {
 		}
 	}
 }
+
+// TestNewLearnerAndOldAgents checks a member that the last read of the group lacks.
+func TestNewLearnerAndOldAgents(t *testing.T) {
+	for _, learner := range []bool{true, false} {
+		v := steady()
+		v.Members.Value.Members = append(v.Members.Value.Members, Member{ID: 4, Name: "i-4", Learner: learner, ClientURLs: []string{"https://4:2379"}})
+		v.Tagged = membersOf(9, "i-1", "i-2", "i-3")
+		v.Peers = map[InstanceID]Fact[Peer]{"i-3": Observed(Peer{Instance: "i-3", ReadsOnlyID: true}, t0)}
+		if _, d := Next(DefaultConfig(), State{}, v); (d.Action == WriteTag{9, "i-4"}) == learner {
+			t.Errorf("learner %t: got action %#v, want the instance in the tag only for a voter", learner, d.Action)
+		}
+	}
+}

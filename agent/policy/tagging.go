@@ -102,7 +102,7 @@ func (p *pass) watchOwnTag() Task {
 func (p *pass) instancesForTag() []InstanceID {
 	ids := p.detachedVoters()
 	for _, m := range p.list.Members {
-		if id := p.list.Instance(m); id != "" && !slices.Contains(ids, id) && p.lacksTag(id) && !p.leftOutOfTag(id) {
+		if id := p.list.Instance(m); id != "" && !slices.Contains(ids, id) && p.lacksTag(id) && !p.leftOutOfTag(m) {
 			ids = append(ids, id)
 		}
 	}

@@ -44,6 +44,7 @@ func upgrade(t *testing.T, old, next build) {
 	// The coordinator lists an instance without its own tag after at most 20 seconds.
 	check(t, fleet.StaysTrue(c.ctx, 25*time.Second, c.noConflict))
 	c.replaceFollower()
+	check(t, c.noConflict())
 	oldWorker := c.addWorker("old-workers")
 	c.await(oldWorker, "lock", "acquire", "--reason", "old worker")
 
@@ -118,13 +119,23 @@ func (c *cluster) replaceFollower() {
 	check(c.t, c.Terminate(followers[0]))
 	c.settle()
 	check(c.t, c.CheckHooks(seen, func(string) bool { return false }))
-	c.until("a tag that all agents can read", func(context.Context) error { return c.noConflict() })
+	// Without an old agent in the group, the tag can list instances for a while. An old agent that has
+	// read it then keeps its warning, because it does not read the group again after its join.
+	c.until("a tag that all agents can read", func(context.Context) error { return c.onlyID() })
+}
+
+// onlyID returns an error if the group's tag has more than the cluster's id.
+func (c *cluster) onlyID() error {
+	if tag := c.tag(); tag != fmt.Sprintf("%x", c.Cluster()) {
+		return fmt.Errorf("the group's tag is %q, want only the id %x", tag, c.Cluster())
+	}
+	return nil
 }
 
 // noConflict returns an error if the group's tag has more than the id, or an agent rejects it.
 func (c *cluster) noConflict() error {
-	if tag := c.tag(); tag != fmt.Sprintf("%x", c.Cluster()) {
-		return fmt.Errorf("the group's tag is %q, want only the id %x", tag, c.Cluster())
+	if err := c.onlyID(); err != nil {
+		return err
 	}
 	for _, h := range c.Hosts() {
 		s, err := c.Status(c.ctx, h.ID)
