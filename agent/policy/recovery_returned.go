@@ -71,8 +71,11 @@ func (p *pass) tagReturnedCluster(id ClusterID) Verdict {
 	return ver
 }
 
-// ownerEnded reports whether the instance that saved the record on this disk no longer exists. The
-// result known is false until EC2 has shown that instance.
+// ownerEnded reports whether the instance that saved the record on this disk probably no longer
+// exists. The result known is false until EC2 has shown that instance.
+//
+// An id that EC2 does not know counts at once, because the result only makes the node keep and offer
+// its data. A wait could lose the newest writes. The recovery itself needs isLost or an operator.
 func (p *pass) ownerEnded() (ended, known bool) {
 	i, known := p.v.Instances.Value[p.v.Record.Instance]
 	return i.State == InstanceTerminated || i.State == InstanceNotFound, known && i.State != InstanceUnknown

@@ -32,6 +32,10 @@ func TestParseFoundBackup(t *testing.T) {
 func TestRestoreNewest(t *testing.T) {
 	final := stored
 	final.Final = true
+	withVoter := func(s StoredSnapshot) Fact[History] { s.Voters = "i-5"; return storeWith(s) }
+	forgotten := func(_ *Config, _ *State, v *View) {
+		v.Instances = Observed(map[InstanceID]Instance{"i-1": {State: InstanceRunning}, "i-5": {State: InstanceNotFound}}, t0)
+	}
 	for _, c := range []struct {
 		name   string
 		mode   RestoreMode
@@ -42,6 +46,8 @@ func TestRestoreNewest(t *testing.T) {
 		{"a final backup", RestoreFinal, storeWith(final), nil, "write-record"},
 		{"a backup that may lack writes", RestoreFinal, storeWith(stored), nil, "the newest backup lacks all writes after"},
 		{"a backup that may lack writes is allowed", RestoreNewest, storeWith(stored), nil, "write-record"},
+		{"EC2 does not know the voter of a final backup", RestoreFinal, withVoter(final), forgotten, "write-record"},
+		{"EC2 does not know the voter of another backup", RestoreNewest, withVoter(stored), forgotten, "EC2 does not know i-5"},
 		{"an operator must always decide", RestoreAsk, storeWith(final), nil, "continue with a backup: quorumd recover"},
 		{"backups are off", RestoreFinal, storeWith(final), func(cfg *Config, _ *State, v *View) { cfg.BackupEvery, v.Store = 0, Fact[History]{} }, "backup.url is not set"},
 		{"no backup", RestoreFinal, Observed(History{}, t0), nil, "backup.url has no backup of it"},

@@ -280,10 +280,14 @@ func (p *pass) confirmNoVoters() Verdict {
 // group now. If such an instance is not terminated, the snapshot must not be restored.
 // possibleVoter finds such instances only by their tag quorumd:member. The tag is missing if an
 // instance's role had no permission to write it. The voters of another cluster do not matter.
+//
+// An instance that EC2 does not know can still serve, so it counts as terminated only after an hour,
+// see isTerminated. A final snapshot needs no such proof, because its voters have stopped etcd.
 func (p *pass) oldVoters(s StoredSnapshot, lost ClusterID) Verdict {
 	if !p.ofThisChain(s, lost) {
 		return Verdict{}
 	}
+	var unproven []InstanceID
 	for id := range strings.SplitSeq(s.Voters, ",") {
 		id := InstanceID(id)
 		if id == "" || !p.mayRunOutside(id) {
@@ -292,11 +296,21 @@ func (p *pass) oldVoters(s StoredSnapshot, lost ClusterID) Verdict {
 		if !p.stateKnown(id) {
 			return awaitState(id)
 		}
-		if state := p.v.Instances.Value[id].State; state != InstanceTerminated && state != InstanceNotFound {
+		switch p.v.Instances.Value[id].State {
+		case InstanceTerminated:
+		case InstanceNotFound:
+			unproven = append(unproven, id)
+		default:
 			return p.refuseFor(id, "was a voter when the backup was made")
 		}
 	}
-	return Verdict{}
+	// Ask the store, because s.Final is also false if only a later cluster may have more writes.
+	if newest := p.v.Store.Value[s.Cluster()].Backup; len(unproven) == 0 || newest.Name == s.Name && newest.Final {
+		return Verdict{}
+	}
+	abandon := strings.ReplaceAll(joinIDs(slices.Concat(unproven, p.lostByOperator())), " ", ",")
+	return refused("EC2 does not know %s, which had voters when the backup was made, and may still run, for example in another region; "+
+		"if these instances no longer exist, run 'quorumd recover --yes' with --abandon %s", joinIDs(unproven), abandon)
 }
 
 // restoreData builds the data of the new cluster from the snapshot. Before that, it reserves the

@@ -31,6 +31,12 @@ func allLostView() (Config, State, View) {
 	return cfg, State{NoVotersSince: t0.Add(-groupFresh), NoMembersSince: t0.Add(-groupFresh)}, v
 }
 
+// forgetVoters gives the requested snapshot two voters that EC2 does not know.
+func forgetVoters(v *View) {
+	v.Requests[0].Snapshot.Voters = "i-5,i-6"
+	v.Instances = Observed(map[InstanceID]Instance{"i-1": {State: InstanceRunning}, "i-5": {State: InstanceNotFound}, "i-6": {State: InstanceNotFound}}, t0)
+}
+
 // TestOnlySnapshotLeft checks that a snapshot is restored only if no other copy of the cluster's
 // data can exist.
 func TestOnlySnapshotLeft(t *testing.T) {
@@ -80,9 +86,24 @@ func TestOnlySnapshotLeft(t *testing.T) {
 		{"the state of a voter of the backup is unknown", func(_ *Config, _ *State, v *View) {
 			v.Requests[0].Snapshot.Voters = "i-9"
 		}, "reading the state of i-9"},
-		{"EC2 does not know the voters of the backup any more", func(_ *Config, _ *State, v *View) {
-			v.Requests[0].Snapshot.Voters = "i-9"
-			v.Instances = Observed(map[InstanceID]Instance{"i-9": {State: InstanceNotFound}}, t0)
+		{"EC2 has only just left out the voters of the backup", func(_ *Config, _ *State, v *View) { forgetVoters(v) }, "--abandon i-5,i-6"},
+		{"EC2 has left out the voters of the backup for an hour", func(cfg *Config, st *State, v *View) {
+			forgetVoters(v)
+			st.NotFoundSince = map[InstanceID]time.Time{"i-5": t0.Add(-cfg.NotFoundAfter), "i-6": t0.Add(-cfg.NotFoundAfter)}
+		}, ""},
+		{"EC2 does not know the voters of a final backup that may lack the writes of a later cluster", func(_ *Config, _ *State, v *View) {
+			forgetVoters(v)
+			final := v.Requests[0].Snapshot
+			final.Final = true
+			v.Store = storeWith(final)
+		}, ""},
+		{"an operator has abandoned one of the voters that EC2 does not know", func(_ *Config, _ *State, v *View) {
+			forgetVoters(v)
+			v.Requests[0].Abandon = "i-6"
+		}, "--abandon i-5,i-6"},
+		{"an operator has abandoned the voters that EC2 does not know", func(_ *Config, _ *State, v *View) {
+			forgetVoters(v)
+			v.Requests[0].Abandon = "i-5,i-6"
 		}, ""},
 		{"EC2 does not know a voter in the group's tag, which may run in another region", func(_ *Config, st *State, v *View) {
 			v.Group.Value.Detached = []InstanceID{"i-9"}
