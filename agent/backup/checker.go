@@ -45,7 +45,8 @@ func (c *checker) Read(p []byte) (int, error) {
 		c.hash.Write(c.tail[:old])
 		c.tail = append(c.tail[:0], c.tail[old:]...)
 	}
-	if errors.Is(err, io.EOF) {
+	// A caller that uses io.ReadFull would take io.ErrUnexpectedEOF for the regular end.
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = c.finish()
 	}
 	c.end = err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -64,6 +65,8 @@ func openBucket(ctx context.Context, name, prefix string, o Options) (*bucket, e
 	b.region.Store(&sdk.Region)
 	b.s3 = s3.NewFromConfig(sdk, func(s *s3.Options) {
 		s.HTTPClient = b.http
+		// S3 returns this code if two nodes create the same object at once, and expects a retry.
+		s.Retryer = retry.AddWithErrorCodes(s.Retryer, "ConditionalRequestConflict")
 		s.UsePathStyle = s.BaseEndpoint != nil && !o.VirtualHosts
 		// Many other S3 servers reject the SDK's default checksums. Uploads have Content-MD5 instead,
 		// and each snapshot has a checksum of its own.

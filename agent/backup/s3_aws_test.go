@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -288,4 +289,28 @@ func TestUploadMemory(t *testing.T) {
 	if used := after.TotalAlloc - before.TotalAlloc; received != size || used > 2*partSize {
 		t.Errorf("the upload sent %d bytes and allocated %d, want %d and at most %d", received, used, size, 2*partSize)
 	}
+}
+
+// TestSourceBreaks checks that a snapshot whose source ends too early is not stored. io.ReadFull
+// reports the regular end of a file with the same error.
+func TestSourceBreaks(t *testing.T) {
+	for _, size := range []int64{100, partSize + 100} {
+		b := scriptedBucket(t, "backups", Options{}, nil, acceptUpload)
+		source := io.MultiReader(zeros(size), iotest.ErrReader(fmt.Errorf("read from etcd: %w", io.ErrUnexpectedEOF)))
+		if got, err := (&Store{files: b}).Upload(t.Context(), source, Snapshot{Cluster: 1}); !errors.Is(err, ErrDamaged) {
+			t.Errorf("Upload of a source that breaks after %d bytes returned %+v and %v, want ErrDamaged", size, got, err)
+		}
+	}
+}
+
+// TestConflictingCreate checks that the store repeats a conditional write that has met another write
+// of the same object, as S3's reference demands.
+func TestConflictingCreate(t *testing.T) {
+	puts := 0
+	b := scriptedBucket(t, "backups", Options{}, nil, func(w http.ResponseWriter, _ *http.Request) {
+		if puts++; puts == 1 {
+			refuse(w, http.StatusConflict, "ConditionalRequestConflict", "A conflicting operation occurred.")
+		}
+	})
+	must(t, b.create(t.Context(), "file", []byte("a")))
 }
