@@ -46,6 +46,7 @@ func (e *MissingPermission) Unwrap() error { return e.Err }
 // request id, so it differs each time.
 func ErrorKind(err error) string {
 	var missing *MissingPermission
+	var api smithy.APIError
 	switch {
 	case errors.As(err, &missing):
 		return "missing permission " + missing.Action
@@ -57,6 +58,8 @@ func ErrorKind(err error) string {
 		return "throttled"
 	case errors.Is(err, ErrMalformed):
 		return "malformed response"
+	case errors.As(err, &api):
+		return "AWS responds with " + api.ErrorCode()
 	}
 	return "no response"
 }
