@@ -30,6 +30,7 @@ type machine struct {
 	noAWS          bool          // cannot reach AWS's endpoints
 	writtenOff     bool          // an operator has abandoned the machine (quorumd recover --abandon)
 	unhealthy      bool          // the instance has failed the health check of its group
+	unhealthyAt    time.Duration // when that happened first
 	slow           bool          // the machine's disk and calls are slow
 	onlyVoterUntil time.Duration // when the machine's member last stopped being the only voter
 	disk           *disk

@@ -43,7 +43,9 @@ func (w *world) scheduleOutages() {
 func (m *machine) failHealthCheck() {
 	if i := m.group.find(m.id); i != nil && i.state == policy.StateInService && !m.w.calm {
 		m.logf("fails the group's health check")
-		m.unhealthy = true
+		if !m.unhealthy {
+			m.unhealthy, m.unhealthyAt = true, m.w.now
+		}
 		m.group.changed()
 	}
 }
@@ -56,6 +58,7 @@ var errZone = errors.New("EC2 cannot search all zones")
 func (w *world) loseZone(zone int, d time.Duration) {
 	d = min(d, w.opt.Length-w.now)
 	w.zoneBack[zone] = max(w.zoneBack[zone], w.now+d)
+	w.zoneOutages[zone] = append(w.zoneOutages[zone], window{w.now, w.now + d})
 	changed := func() {
 		w.awsFaultAt = w.now
 		w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
@@ -77,8 +80,8 @@ func (w *world) anyZoneDown() bool { return w.now < slices.Max(w.zoneBack[:]) }
 // terminated, when an agent decided at the given time. Either the instance has failed the health check,
 // or it is in no group and in a zone for which EC2 did not answer.
 func (m *machine) discarded(decided time.Duration) bool {
-	back := m.w.zoneBack[m.zone]
-	return m.unhealthy || m.group.find(m.id) == nil && back > 0 && decided < back+groupAge
+	unanswered := slices.ContainsFunc(m.w.zoneOutages[m.zone], func(o window) bool { return o.from <= decided && decided < o.until+groupAge })
+	return m.unhealthy && m.unhealthyAt <= decided || unanswered && m.group.find(m.id) == nil
 }
 
 // outageVariants lists the broken policies that remove a voter although only one of the two conditions

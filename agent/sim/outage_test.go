@@ -126,3 +126,20 @@ func TestRetainedAtFirstStart(t *testing.T) {
 	}
 	w.checkInvariants(t, 0)
 }
+
+// TestDiscardedWhenDecided checks that a fault justifies only the removals that an agent decides after
+// the fault has begun. A removal can take effect much later than its decision.
+func TestDiscardedWhenDecided(t *testing.T) {
+	w := &world{}
+	w.zoneOutages[1], w.zoneBack[1] = []window{{time.Minute, 2 * time.Minute}, {10 * time.Minute, 11 * time.Minute}}, 11*time.Minute
+	unhealthy := &machine{w: w, group: &group{}, unhealthy: true, unhealthyAt: 10 * time.Minute}
+	inZone := &machine{w: w, group: &group{}, zone: 1}
+	for _, c := range []struct {
+		decided           time.Duration
+		unhealthy, inZone bool
+	}{{0, false, false}, {time.Minute, false, true}, {5 * time.Minute, false, false}, {10 * time.Minute, true, true}, {time.Hour, true, false}} {
+		if u, z := unhealthy.discarded(c.decided), inZone.discarded(c.decided); u != c.unhealthy || z != c.inZone {
+			t.Errorf("decided at %s: got %t for the unhealthy instance and %t for the one in the zone, want %t and %t", c.decided, u, z, c.unhealthy, c.inZone)
+		}
+	}
+}

@@ -105,7 +105,8 @@ type world struct {
 	// simulated one, and returns a function that stops the real agent.
 	drive func(*agent) (halt func())
 
-	zoneBack [zones]time.Duration // when the last outage of each zone ends, see loseZone
+	zoneBack    [zones]time.Duration // when the last outage of each zone ends, see loseZone
+	zoneOutages [zones][]window      // all outages of each zone
 
 	backups backupStore
 	tags    tagFaults
