@@ -55,7 +55,9 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 		if _, listed := r.group.Find(id); !listed && r.group.IsOther(i.Group) {
 			continue // the snapshot or the group's tag is a copy, and that group keeps its own cluster
 		}
-		if known && id != r.self.Instance && i.State != policy.InstanceTerminated && i.State != policy.InstanceNotFound && agents.mayHaveData(ctx, i.Address) {
+		// The group's tag lists the voters in other regions and accounts, which EC2 does not know here.
+		gone := i.State == policy.InstanceTerminated || i.State == policy.InstanceNotFound && !slices.Contains(r.group.Fleet(), id)
+		if known && id != r.self.Instance && !gone && agents.mayHaveData(ctx, id, i.Address) {
 			left = append(left, string(id))
 		}
 	}
@@ -89,11 +91,14 @@ func (r *Restore) disableCommands() string {
 	return fmt.Sprintf("systemctl disable --now quorumd; systemctl stop %s; rm %s", r.cfg.Etcd.Unit, filepath.Join(r.cfg.StateDir, "etcd-allowed"))
 }
 
-// mayHaveData reports whether the instance with this address may have etcd data. The result is false
-// only if its agent responds and reports that there is no data.
-func (r *peerReader) mayHaveData(ctx context.Context, address string) bool {
+// mayHaveData reports whether an instance may have etcd data. The result is false only if its own
+// agent responds and reports that there is no data. address is empty if EC2 has not shown it.
+func (r *peerReader) mayHaveData(ctx context.Context, id policy.InstanceID, address string) bool {
+	if address == "" {
+		return true
+	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	p, err := r.Peer(ctx, address)
-	return err != nil || p.HasData
+	return err != nil || p.Instance != id || p.HasData
 }
