@@ -79,6 +79,18 @@ func TestLabelsInDocuments(t *testing.T) {
 	}
 }
 
+// TestConfigurationStaysInDocuments checks that no step redirects output to the agent's
+// configuration. The shell empties the file even if the command fails, and an empty file turns
+// reboots on. The file can also have the settings of an earlier step.
+func TestConfigurationStaysInDocuments(t *testing.T) {
+	redirect := regexp.MustCompile(`.*> */etc/quorumd/quorumd\.yaml`)
+	for file, text := range documents(t) {
+		for _, line := range redirect.FindAllString(text, -1) {
+			t.Errorf("%s: this step can destroy the configuration: %s", file, strings.TrimSpace(line))
+		}
+	}
+}
+
 // TestStatusFieldsInDocuments checks that `quorumd status --output json` has every field that
 // docs/status-json.md lists.
 func TestStatusFieldsInDocuments(t *testing.T) {
