@@ -84,7 +84,7 @@ func (a *app) explainFresh(s peer.Status) {
 			a.ui.say("This node reports: %s", clean(s.Cluster.Text))
 		}
 	default:
-		a.ui.say("Group %s (desired capacity %d) is tagged quorumd:cluster-id=%s. If you continue, the agent removes this tag.", clean(g.Name), g.Desired, clean(g.ClusterTag))
+		a.ui.say("Group %s (desired capacity %d) is tagged quorumd:cluster-id=%s. If you continue, the agent replaces this value.", clean(g.Name), g.Desired, clean(g.ClusterTag))
 	}
 	a.ui.say("Known members and agents:")
 	found := 0

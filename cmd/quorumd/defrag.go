@@ -28,9 +28,9 @@ is defragmented.
 With --all, the agents defragment all members, one after the other. The command shows which
 members are done. If you interrupt the command, the agents continue.
 
-While the member is defragmented (about 3 s per GB), it does not respond. Clients of
-the other members can continue to read and write. 'quorumd status' shows what the node
-waits for.
+While the member is defragmented, it does not respond. That time grows with the size of
+the database. Clients of the other members can continue to read and write.
+'quorumd status' shows what the node waits for.
 
 To do this automatically, set defrag.free_percent in the configuration.`,
 		Example: `  quorumd defrag
