@@ -58,6 +58,21 @@ func (c cloud) writeClusterTag(t *testing.T, id string) {
 	must(t, err)
 }
 
+func (c cloud) createKeyPair(t *testing.T, name string) {
+	t.Helper()
+	_, err := c.ec2.CreateKeyPair(t.Context(), &ec2.CreateKeyPairInput{KeyName: &name})
+	must(t, err)
+}
+
+// launchTemplate returns the content of the group's launch template.
+func (c cloud) launchTemplate(t *testing.T) ec2types.ResponseLaunchTemplateData {
+	t.Helper()
+	out, err := c.ec2.DescribeLaunchTemplateVersions(t.Context(), &ec2.DescribeLaunchTemplateVersionsInput{
+		LaunchTemplateId: c.describe(t).LaunchTemplate.LaunchTemplateId})
+	must(t, err)
+	return *out.LaunchTemplateVersions[0].LaunchTemplateData
+}
+
 func (c cloud) scale(t *testing.T, capacity int32) {
 	t.Helper()
 	_, err := c.asg.SetDesiredCapacity(t.Context(), &autoscaling.SetDesiredCapacityInput{AutoScalingGroupName: aws.String(groupName), DesiredCapacity: &capacity})

@@ -99,8 +99,14 @@ func TestApply(t *testing.T) {
 		r.write(t, "etcd.tf", withTag(generated, "quorumd:cluster", "payments"))
 		r.write(t, "user.tf", usersFile)
 		r.write(t, "image.tf", edit(t, advice(t, "install.md", `resource "aws_ssm_parameter"`), "ami-...", "ami-00000000000000001"))
+		r.write(t, "login_override.tf", advice(t, "production.md", "resource \"aws_launch_template\" \"etcd\" {\n      key_name"))
+		r.write(t, "disk_override.tf", advice(t, "production.md", "resource \"aws_launch_template\" \"etcd\" {\n      block_device"))
+		c.createKeyPair(t, "my-key")
 		r.terraform(t, "init", "-plugin-dir", filepath.Join(*tools, "plugins"))
 		r.terraform(t, "apply", "-auto-approve")
+		if l := c.launchTemplate(t); l.KeyName == nil || len(l.BlockDeviceMappings) != 1 || l.UserData == nil {
+			t.Errorf("the launch template lacks the key pair, the disk or the user data: %+v", l)
+		}
 	})
 	// This step proves that the other steps can fail.
 	step("without ignore_changes, apply deletes the tag", group{3, tags{}}, func(t *testing.T) {
