@@ -223,7 +223,11 @@ func fromFacts(v policy.View) []Fact {
 		out = append(out, fromFact(FactStore, v.Store, now))
 	}
 	if v.Region.Ever() || v.Region.Err != "" {
-		out = append(out, fromFact(FactRegion, v.Region, now))
+		region := v.Region
+		if region.Err == "" {
+			region.Err = region.Value.MembersErr
+		}
+		out = append(out, fromFact(FactRegion, region, now))
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Health)) {
 		out = append(out, fromFact(FactHealth+id.String(), v.Health[id], now))

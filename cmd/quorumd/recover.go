@@ -202,7 +202,9 @@ func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, s peer.Sta
 		newest, err := store.Info(ctx, s.Cluster.Backup)
 		newest.Final = newest.Final && s.Cluster.BackupComplete
 		return newest, err
-	case advice(s) != nil:
+	// During the outage of a zone, the agent can choose a backup only after it has received --abandon. It
+	// then refuses the request if another backup is newer, or if a witness is still unavailable.
+	case advice(s) != nil && (o.abandon == "" || s.Reason(string(policy.ConcernJoin)) != string(policy.WitnessUnavailable)):
 		return backup.Snapshot{}, advice(s)
 	default:
 		newest, err := store.Newest(ctx, cluster)

@@ -116,6 +116,7 @@ func restoredInOutage(w *world) error {
 		heir = on[0]
 		return nil
 	}))
+	must(w.awaitOperatorNeeded(heir, namesDoctor)) // an operator comes later than the agent's first reads
 	w.abandon(heir, old.ID)
 	get(w.awaitEvent(fakeaws.InService, heir.ID))
 	must(w.hasKeys(saved))
