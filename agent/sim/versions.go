@@ -3,7 +3,6 @@ package sim
 import (
 	"errors"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/policy"
@@ -154,7 +153,7 @@ func (a *agent) observeVersions(began time.Time) func() bool {
 	own, cluster, err := a.m.version.String(), "", errNoClusterVersion
 	for _, o := range a.w.machines {
 		// The agent asks only the members in its list. An etcd of a replaced cluster can still run.
-		listed := slices.ContainsFunc(a.View.Members.Value.Members, func(m policy.Member) bool { return slices.Contains(m.PeerURLs, o.peerURL()) })
+		_, listed := a.View.Members.Value.Find(o.disk.data.member)
 		if o.etcd.running && !o.etcd.paused && a.m.reaches(o) && listed {
 			cluster, err = "3.0.0", nil
 			if v := o.cluster().minVersion; v != (policy.Version{}) {
