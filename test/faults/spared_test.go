@@ -56,6 +56,7 @@ var spared = map[point]string{
 	{"remove-member", "no raft progress"}:                  "an agent does this only after ten minutes without progress",
 	{"remove-member", "learner of a terminating instance"}: "the agent of the leaving instance usually removes this member first",
 	{"remove-member", "leaving without its agent"}:         "the agent of the leaving instance usually removes this member first",
+	{"remove-member", "replaced by its group"}:             "an agent does this only after a machine has hung for half a minute",
 	{"remove-member", "(r)"}:                               "this removal needs a learner with an incompatible version of etcd",
 }
 
