@@ -58,6 +58,15 @@ type WriteTag struct {
 // permit, it allows that only next to another group with the same launch template or cluster name.
 const NewClusterTag = "new"
 
+// Key separates the write of a [Permit] from the write of a cluster's id. Otherwise a node that has
+// just written the permit would wait for AWS to show an id that it has not written yet.
+func (a WriteTag) Key() string {
+	if a.Cluster == 0 && a.Detached != "" {
+		return a.Kind() + "/permit"
+	}
+	return a.Kind()
+}
+
 // Value returns the tag's value.
 func (a WriteTag) Value() string {
 	if a.Cluster == 0 {
@@ -324,7 +333,6 @@ func (CompleteHook) Kind() string   { return "complete-hook" }
 func (AnswerRequest) Kind() string  { return "answer-request" }
 
 func (a WriteRecord) Key() string    { return a.Kind() }
-func (a WriteTag) Key() string       { return a.Kind() }
 func (a WriteName) Key() string      { return a.Kind() }
 func (a WriteImage) Key() string     { return a.Kind() }
 func (a DeleteTag) Key() string      { return a.Kind() }
