@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -40,6 +41,9 @@ const (
 	partSize = 8 << 20
 	// partTimeout is enough for a part at 1 Mbit/s.
 	partTimeout = 70 * time.Second
+	// completeFactor extends partTimeout for the request that joins the parts. S3 can need several
+	// minutes for it.
+	completeFactor = 10
 	// maxResponse is the maximum size of a response. The largest responses are parts.
 	maxResponse = 2 * partSize
 )
@@ -119,7 +123,11 @@ type wholeResponses struct {
 
 // Do implements the SDK's interface of an HTTP client.
 func (c *wholeResponses) Do(r *http.Request) (*http.Response, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), c.timeout)
+	timeout := c.timeout
+	if awsmiddleware.GetOperationName(r.Context()) == "CompleteMultipartUpload" {
+		timeout *= completeFactor
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	resp, err := c.next.Do(r.WithContext(ctx))
 	if err != nil {
