@@ -57,7 +57,7 @@ func (n *Name) WriteName(ctx context.Context, addresses []string) error {
 }
 
 // read returns the sorted addresses of the record, and its TTL in seconds. A missing record has no
-// addresses.
+// addresses. An alias is an error, because the agents write none and must not replace it.
 func (n *Name) read(ctx context.Context, kind types.RRType) (addresses []string, ttl int64, err error) {
 	out, err := call(ctx, n.client, serviceRoute53, "ListResourceRecordSets", n.client.route53.ListResourceRecordSets,
 		&route53.ListResourceRecordSetsInput{HostedZoneId: &n.zone, StartRecordName: aws.String(n.name + "."), StartRecordType: kind, MaxItems: aws.Int32(1)})
@@ -68,6 +68,9 @@ func (n *Name) read(ctx context.Context, kind types.RRType) (addresses []string,
 		// If this name has no record, Route 53 returns the next record of the zone.
 		if !strings.EqualFold(aws.ToString(set.Name), n.name+".") || set.Type != kind {
 			continue
+		}
+		if set.AliasTarget != nil {
+			return nil, 0, fmt.Errorf("the name is an alias of %s; delete that record, or change endpoint.name", aws.ToString(set.AliasTarget.DNSName))
 		}
 		for _, r := range set.ResourceRecords {
 			addresses = append(addresses, aws.ToString(r.Value))

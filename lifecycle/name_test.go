@@ -36,3 +36,18 @@ func TestWriteNameDenied(t *testing.T) {
 		t.Errorf("WriteName without permission: got error %v, want a MissingPermission for route53:ListResourceRecordSets", err)
 	}
 }
+
+// TestAliasKept checks that the agents do not replace an alias, such as that of a load balancer.
+func TestAliasKept(t *testing.T) {
+	client := clientOf(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet {
+			t.Errorf("got the request %s %s, want only reads", r.Method, r.URL.Path)
+		}
+		_, _ = w.Write([]byte(`<ListResourceRecordSetsResponse><ResourceRecordSets><ResourceRecordSet><Name>etcd.example.com.</Name><Type>A</Type>` +
+			`<AliasTarget><DNSName>lb.example.com.</DNSName></AliasTarget></ResourceRecordSet></ResourceRecordSets></ListResourceRecordSetsResponse>`))
+	})
+	err := client.Name("etcd.example.com", "Z0123", time.Second).WriteName(t.Context(), []string{"10.0.0.1"})
+	if err == nil || !strings.Contains(err.Error(), "alias of lb.example.com") {
+		t.Errorf("WriteName for an alias: got error %v, want one that names the alias", err)
+	}
+}
