@@ -78,8 +78,9 @@ func (p *pass) isCertainlyTerminated(id InstanceID) bool {
 
 // mayVote reports whether the member of another survivor possibly votes. If the member is missing
 // from the last known voters, it was either removed, or added since this node read the list. The
-// agents remove a voter that still has its data only if its instance is terminating. So such a
-// member does not count as a voter if its instance is terminating, and it knows no leader.
+// agents usually remove a voter that still has its data only if its instance is terminating. So
+// such a member does not count as a voter if its instance is terminating, and it knows no leader.
+// In any other case it counts, which can only delay a recovery.
 func (p *pass) mayVote(o Peer) bool {
 	removed := !p.knowsVoterOn(o.Instance) && o.Etcd.Leader == LeaderSeenNone && p.terminatingInstance(o.Instance)
 	return !o.Etcd.Learner && !removed
