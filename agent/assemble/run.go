@@ -201,7 +201,9 @@ func (n *node) listen(ctx context.Context, g *errgroup.Group) error {
 		{"control", func() (net.Listener, error) { return control.Listen(n.cfg.Listen.Control) }, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Submit: n.submit, Locks: n.readLocks, Backup: n.makeBackup, Defrags: n.requestDefrags})},
 	}
 	if addr := n.cfg.Listen.FleetLock; addr != "" {
-		services = append(services, service{forFleetLock, tcp(addr), fleetlock.NewServer(fleetLock{&n.loop})})
+		srv := fleetlock.NewServer(fleetLock{&n.loop})
+		srv.Handler = fleetlock.Restrict(srv.Handler, n.cfg.Listen.FleetLockUsers, n.log)
+		services = append(services, service{forFleetLock, tcp(addr), srv})
 	}
 	for _, s := range services {
 		ln, err := s.listen()

@@ -194,6 +194,9 @@ type Listen struct {
 	// FleetLock is the loopback host:port for the FleetLock clients of this machine. If it is empty,
 	// the agent serves no FleetLock clients.
 	FleetLock string
+	// FleetLockUsers are the names or numeric ids of the local users that may use FleetLock. Default:
+	// all users.
+	FleetLockUsers []string
 	// Control is the path of the unix socket for operators.
 	Control string
 }

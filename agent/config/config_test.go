@@ -92,7 +92,7 @@ defrag: {free_percent: 40, min_free_mib: 100, windows: [{start: 02:30, length: 9
 force_election: {enabled: false, after: 1m, pause: 7s, cooldown: 20m, max_attempts: 5}
 recover: {survivors: "off", snapshot: newest}
 backup: {url: "s3://my.bucket/etcd/prod", every: 1h, kms_key: alias/etcd, aes256: false, virtual_hosts: true}
-listen: {agents: "10.0.0.1:12382", metrics: "127.0.0.1:19382", status_page: false, fleetlock: "127.0.0.2:12383", control: /tmp/q.sock}
+listen: {agents: "10.0.0.1:12382", metrics: "127.0.0.1:19382", status_page: false, fleetlock: "127.0.0.2:12383", fleetlock_users: [root, zincati, "981"], control: /tmp/q.sock}
 state_dir: /data/quorumd
 systemd:
   system_dir: /a
@@ -142,7 +142,7 @@ func fullConfig() Config {
 		ForceElection: policy.ForceElectionConfig{After: time.Minute, Pause: 7 * time.Second, Cooldown: 20 * time.Minute, MaxAttempts: 5},
 		Recover:       Recover{Survivors: "off", Snapshot: "newest"},
 		Backup:        Backup{URL: "s3://my.bucket/etcd/prod", Every: time.Hour, KMSKey: "alias/etcd", VirtualHosts: true},
-		Listen:        Listen{Agents: "10.0.0.1:12382", Metrics: "127.0.0.1:19382", FleetLock: "127.0.0.2:12383", Control: "/tmp/q.sock"},
+		Listen:        Listen{Agents: "10.0.0.1:12382", Metrics: "127.0.0.1:19382", FleetLock: "127.0.0.2:12383", FleetLockUsers: []string{"root", "zincati", "981"}, Control: "/tmp/q.sock"},
 		StateDir:      "/data/quorumd",
 		Systemd:       Systemd{SystemDir: "/a", RuntimeDir: "/b", BootIDFile: "/c", MachineIDFile: "/d", DMIDir: "/e"},
 		Log:           Log{Level: "debug", Format: "json"},
@@ -369,6 +369,8 @@ func TestErrors(t *testing.T) {
 			`q.yaml:2: reboot.sentinel_command: is set, but reboot.sources does not contain sentinel: set both or neither`}},
 		{"fleetlock on all addresses", "listen:\n  fleetlock: \":2383\"\n", nil, []string{
 			`q.yaml:2: listen.fleetlock: invalid address ":2383": must be a loopback address such as 127.0.0.1:2383, or empty to turn it off`}},
+		{"two users in one entry", "listen:\n  fleetlock_users: [root zincati]\n", nil, []string{
+			`q.yaml:2: listen.fleetlock_users: entry 1 (line 2): invalid user "root zincati": must be one name such as zincati, or one numeric id`}},
 		{"fleetlock's port", "listen:\n  fleetlock: 127.0.0.1:2382\n", nil, []string{
 			`q.yaml:2: listen.fleetlock: port 2382 is already used by listen.agents`}},
 		{"SRV", "role: worker\ncluster: a\netcd: {discovery_srv: \"a b\"}\n", nil, []string{

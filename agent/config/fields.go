@@ -106,6 +106,7 @@ func fields(c *Config) []field {
 		{"listen.metrics", text{&c.Listen.Metrics, hostPort}},
 		{"listen.status_page", flag{&c.Listen.StatusPage}},
 		{"listen.fleetlock", text{&c.Listen.FleetLock, loopbackAddress}},
+		{"listen.fleetlock_users", list{&c.Listen.FleetLockUsers, localUser}},
 		{"listen.control", text{&c.Listen.Control, socketPath}},
 		{"state_dir", text{&c.StateDir, directory}},
 		{"systemd.system_dir", text{&c.Systemd.SystemDir, directory}},

@@ -131,6 +131,17 @@ func loopbackAddress(s string) error {
 	return nil
 }
 
+// userPattern matches the names of users that Linux systems commonly allow, and numeric ids.
+var userPattern = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.@-]{0,254}\$?$`)
+
+// localUser does not check that the user exists, because one file serves several systems.
+func localUser(s string) error {
+	if !userPattern.MatchString(s) {
+		return fmt.Errorf("invalid user %q: must be one name such as zincati, or one numeric id", s)
+	}
+	return nil
+}
+
 var domainPattern = regexp.MustCompile(`^([a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?\.)*[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?\.?$`)
 
 func domain(s string) error {

@@ -166,6 +166,8 @@ var meanings = map[string]string{
 	"listen.fleetlock":   "The loopback address for [FleetLock](reboots.md#fleetlock) clients. An empty text turns FleetLock off.",
 	"listen.control":     "The unix socket through which the commands reach the agent.",
 
+	"listen.fleetlock_users": "The local users that may use FleetLock, by name or as a numeric id in quotes, such as `[root, zincati]`. A name that the system does not know has no effect. Without entries, every user may.",
+
 	"systemd.system_dir":      "Where the agent writes permanent drop-ins for etcd's unit.",
 	"systemd.runtime_dir":     "Where the agent writes drop-ins that disappear at the next boot.",
 	"systemd.boot_id_file":    "The file with the boot id, by which the agent recognizes a reboot.",

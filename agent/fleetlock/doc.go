@@ -16,4 +16,9 @@
 //
 // A refused client repeats its request. The agent keeps the node's position in the queue until the
 // client no longer repeats the request.
+//
+// # Users
+//
+// The protocol has no authentication. But all clients run on this machine, so the kernel knows which
+// user has opened a connection. [Restrict] refuses the requests of other users than the given ones.
 package fleetlock

@@ -55,6 +55,7 @@ type Lock interface {
 // Values of "kind" for invalid requests.
 const (
 	kindBadRequest = "bad_request"
+	kindForbidden  = "forbidden"
 	kindMethod     = "method_not_allowed"
 	kindPath       = "not_found"
 	kindTooLarge   = "request_too_large"
@@ -81,7 +82,8 @@ func refuse(status int, kind, value string) *failure {
 
 func malformed(value string) *failure { return refuse(http.StatusBadRequest, kindBadRequest, value) }
 
-// NewServer creates the server. The caller provides the listener.
+// NewServer creates the server, which accepts all local users. To accept only some of them, see
+// [Restrict]. The caller provides the listener.
 func NewServer(lock Lock) *http.Server {
 	return &http.Server{
 		Handler:           Handler(lock),
@@ -99,16 +101,24 @@ func NewServer(lock Lock) *http.Server {
 // Handler serves pre-reboot and steady-state, and refuses all other requests.
 func Handler(lock Lock) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		status, body := http.StatusOK, []byte(success) // this is the only 2xx response
 		if f := serve(w, r, lock); f != nil {
-			status = f.status
-			body, _ = json.Marshal(f) // ignore the error, because strings can always be encoded
+			f.write(w)
+			return
 		}
-		w.Header().Set("Content-Type", "application/json")
-		w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-		w.WriteHeader(status)
-		_, _ = w.Write(body) // ignore the error, because it only means that the client has disconnected
+		respond(w, http.StatusOK, []byte(success)) // this is the only 2xx response
 	})
+}
+
+func (f *failure) write(w http.ResponseWriter) {
+	body, _ := json.Marshal(f) // ignore the error, because strings can always be encoded
+	respond(w, f.status, body)
+}
+
+func respond(w http.ResponseWriter, status int, body []byte) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // ignore the error, because it only means that the client has disconnected
 }
 
 // serve passes the request to the lock. It returns nil if the lock was acquired or released.
