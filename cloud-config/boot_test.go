@@ -209,6 +209,10 @@ func TestUserDataBoots(t *testing.T) {
 	if _, err := h.Exec(within(t, 10*time.Second), "id", "etcd"); err != nil {
 		t.Errorf("the user data did not create the user etcd: %v", err)
 	}
+	// certificates.dir can be below /etc/etcd, which the image lacks.
+	if _, err := h.Exec(within(t, 10*time.Second), "nsenter", "--mount", "--target", show(t, h, "quorumd.service", "MainPID"), "mkdir", "/etc/etcd/tls"); err != nil {
+		t.Errorf("the agent's sandbox allows no certificates below /etc/etcd: %v", err)
+	}
 	out, err = h.Exec(within(t, 10*time.Second), "journalctl", "--no-pager", "--dump-catalog", explain.MessageID("NoLeader"))
 	if err != nil || !strings.Contains(string(out), "Subject: quorumd: NoLeader") {
 		t.Errorf("the journal's catalog does not contain the agent's messages; error: %v\n%s", err, out)

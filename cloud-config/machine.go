@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -29,6 +30,8 @@ type machine struct {
 	dirs  []string
 	files []file
 	units []unit
+	// commands run once, after the files were written. Ignition cannot run them.
+	commands [][]string
 }
 
 // file is one file that belongs to root. Exactly one of content and from is set.
@@ -194,16 +197,24 @@ func (b *builder) quadlet() {
 // anyLinux adds units/etcd-member.service, which runs etcd's binary.
 func (b *builder) anyLinux() {
 	b.installer()
+	if b.options.Binary.Present {
+		b.machine.commands = append(b.machine.commands, []string{"sh", "-c", usePackage})
+	}
 	b.configuration()
 	b.anyEtcd()
 	b.agent()
 }
+
+// usePackage lets the units start the binary of quorumd's package, if the image has no other one.
+const usePackage = "if [ ! -e " + unitsBin + "/quorumd ] && [ -x /usr/bin/quorumd ]; then mkdir -p " + unitsBin +
+	" && ln -s /usr/bin/quorumd " + unitsBin + "/quorumd; fi"
 
 func (b *builder) anyEtcd() {
 	if b.config.Worker() {
 		return
 	}
 	b.file(sysusers, 0o644, b.readUnit("sysusers-etcd.conf"))
+	b.machine.commands = append(b.machine.commands, []string{"systemd-sysusers", sysusers})
 	etcd := unit{name: b.config.Etcd.Unit, content: b.readUnit("etcd-member.service"), enabled: true, dropIns: []dropIn{b.guard()}}
 	if dir := b.config.Etcd.DataDir; dir != config.Default().Etcd.DataDir {
 		// The empty assignment removes the unit's own value.
@@ -227,17 +238,21 @@ func zincati(c config.Config) string {
 enabled = false
 `
 	}
-	group := ""
+	group, enabled := "", ""
+	if c.Reboot.Strategy == string(policy.StrategyOff) {
+		// The lock stays configured, so that it is safe to enable updates by hand.
+		enabled = "# reboot.strategy is off, and Zincati cannot update without a reboot.\nenabled = false\n"
+	}
 	if c.Worker() && c.Reboot.Group != config.Default().Reboot.Group {
 		group = fmt.Sprintf("\n# The same as quorumd's reboot.group.\n[identity]\ngroup = %q\n", c.Reboot.Group)
 	}
 	return fmt.Sprintf(`# Zincati reboots only with quorumd's lock, which protects etcd's quorum.
 [updates]
-strategy = "fleet_lock"
+%sstrategy = "fleet_lock"
 
 [updates.fleet_lock]
 base_url = "http://%s/"
-`, c.Listen.FleetLock) + group
+`, enabled, c.Listen.FleetLock) + group
 }
 
 // quadlet returns podman's unit file for etcd. --env=ETCD_* passes the variables from quorumd's
@@ -276,6 +291,8 @@ TimeoutStopSec=20s
 StateDirectory=%[5]s
 StateDirectoryMode=0700
 CPUWeight=500
+# The container inherits this value, so the kernel kills other processes first if memory is short.
+OOMScoreAdjust=-900
 Environment=ETCD_NAME=%%m
 Environment=ETCD_DATA_DIR=%[4]s
 

@@ -126,6 +126,9 @@ func fromCloudInit(t *testing.T, text string) provided {
 	return got
 }
 
+// classicDir is where the classic format writes its files, before its script copies them.
+const classicDir = "/run/quorumd-user-data"
+
 func fromClassic(t *testing.T, text string) (provided, classicDoc) {
 	t.Helper()
 	var doc classicDoc
@@ -134,15 +137,7 @@ func fromClassic(t *testing.T, text string) (provided, classicDoc) {
 	}
 	got := provided{}
 	for _, f := range doc.WriteFiles {
-		got[f.Path] = f.Content
-	}
-	for _, u := range doc.CoreOS.Units {
-		if u.Content != "" {
-			got[systemDir+u.Name] = u.Content
-		}
-		for _, d := range u.DropIns {
-			got[systemDir+u.Name+".d/"+d.Name] = d.Content
-		}
+		got[strings.TrimPrefix(f.Path, classicDir)] = f.Content
 	}
 	return got, doc
 }
@@ -197,6 +192,9 @@ func TestFormatsAgree(t *testing.T) {
 		}
 		if !strings.Contains(etcd, "\nTimeoutStopSec=20s\n") {
 			t.Errorf("%s: etcd's unit lacks TimeoutStopSec=20s, so an etcd that hangs stops too late", name)
+		}
+		if !strings.Contains(etcd, "\nOOMScoreAdjust=-900\n") && !strings.Contains(etcd, "echo -900 >/proc/") {
+			t.Errorf("%s: etcd has no OOM score of -900, so the kernel kills it first if memory is short", name)
 		}
 	}
 	if d := cmp.Diff(settings(t, "etcd-member.service"), significant(cloudInit[systemDir+"etcd-member.service"])); d != "" {
@@ -261,18 +259,31 @@ func TestWorkerWithoutEtcd(t *testing.T) {
 }
 
 // TestZincati checks that Zincati requests its lock at the agent's address. If the agent serves no
-// locks, Zincati must install no updates.
+// locks, or reboots are off, Zincati must install no updates.
 func TestZincati(t *testing.T) {
 	for _, tt := range []struct{ config, want string }{
 		{"", "[updates]\nstrategy = \"fleet_lock\"\n\n[updates.fleet_lock]\nbase_url = \"http://127.0.0.1:2383/\"\n"},
 		{"listen: {fleetlock: \"[::1]:99\"}\n", "base_url = \"http://[::1]:99/\"\n"},
 		{"listen: {fleetlock: \"\"}\n", "[updates]\nenabled = false\n"},
+		{"reboot: {strategy: \"off\"}\n", "enabled = false\nstrategy = \"fleet_lock\"\n\n[updates.fleet_lock]\nbase_url = \"http://127.0.0.1:2383/\"\n"},
 		{worker, "[identity]\ngroup = \"web.blue\"\n"},
 	} {
 		got := fromIgnition(t, render(t, cloudconfig.FCOS, cloudconfig.Options{Binary: download(), Config: []byte(tt.config)}))
 		if toml := got["/etc/zincati/config.d/55-quorumd.toml"]; !strings.HasSuffix(toml, tt.want) {
 			t.Errorf("with the configuration %q, Zincati's configuration is\n%s\nbut must end with\n%s", tt.config, toml, tt.want)
 		}
+	}
+}
+
+// TestZincatiByHand checks that the file for an installation by hand equals the one in the user data.
+func TestZincatiByHand(t *testing.T) {
+	byHand, err := os.ReadFile("../units/55-quorumd.toml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := fromIgnition(t, render(t, cloudconfig.FCOS, cloudconfig.Options{Binary: download()}))
+	if d := cmp.Diff(string(byHand), got["/etc/zincati/config.d/55-quorumd.toml"]); d != "" {
+		t.Errorf("Zincati's configuration (-units/55-quorumd.toml +user data):\n%s", d)
 	}
 }
 
@@ -296,38 +307,38 @@ func significant(text string) (lines []string) {
 	return lines
 }
 
-// TestUnknownKeys checks that decodeUserData rejects the key "drop-ins", which Flatcar silently
-// ignores. Without its drop-ins, a machine would start etcd before the agent allows it.
+// TestUnknownKeys checks that decodeUserData rejects the key "write-files". Tests must not accept a
+// key that coreos-cloudinit possibly ignores.
 func TestUnknownKeys(t *testing.T) {
 	text := render(t, cloudconfig.CloudConfig, cloudconfig.Options{Binary: download()})
-	old := strings.Replace(text, "drop_ins:", "drop-ins:", 1)
-	if old == text {
-		t.Fatalf("the user data has no key drop_ins:\n%s", text)
-	}
-	if err := decodeUserData(old, new(classicDoc)); err == nil || !strings.Contains(err.Error(), "drop-ins") {
-		t.Errorf("decodeUserData with the key drop-ins: got error %v, want one that names the key", err)
+	wrong := strings.Replace(text, "write_files:", "write-files:", 1)
+	if err := decodeUserData(wrong, new(classicDoc)); err == nil || !strings.Contains(err.Error(), "write-files") {
+		t.Errorf("decodeUserData with the key write-files: got error %v, want one that names the key", err)
 	}
 }
 
-// TestClassicUnits checks which units coreos-cloudinit starts, stops, enables and masks.
+// TestClassicUnits checks which units the classic format masks, enables and starts. coreos-cloudinit
+// itself must change only files below /run, because it applies the user data at every boot.
 func TestClassicUnits(t *testing.T) {
-	_, doc := fromClassic(t, render(t, cloudconfig.CloudConfig, cloudconfig.Options{Binary: download()}))
-	var got []string
-	for _, u := range doc.CoreOS.Units {
-		line := u.Name + " " + u.Command
-		if u.Mask {
-			line += " mask"
+	files, doc := fromClassic(t, render(t, cloudconfig.CloudConfig, cloudconfig.Options{Binary: download()}))
+	for _, f := range doc.WriteFiles {
+		if !strings.HasPrefix(f.Path, "/run/") {
+			t.Errorf("coreos-cloudinit overwrites %s at every boot", f.Path)
 		}
-		if u.Enable {
-			line += " enable"
-		}
-		got = append(got, line)
 	}
-	want := []string{"quorumd-install.service start enable", "locksmithd.service stop mask",
-		"systemd-sysupdate-reboot.service stop mask", "systemd-sysupdate-reboot.timer stop mask", "etcd-member.service  enable",
-		"quorumd.service start enable", "quorumd-shutdown.service start enable", "quorumd-doctor.service start enable"}
+	for _, u := range doc.CoreOS.Units {
+		if !u.Runtime || u.Enable || u.Mask {
+			t.Errorf("coreos-cloudinit changes the unit %s in /etc at every boot", u.Name)
+		}
+	}
+	got := slices.DeleteFunc(significant(files["/apply.sh"]), func(line string) bool { return !strings.HasPrefix(line, "systemctl ") })
+	want := []string{
+		"systemctl mask --now locksmithd.service systemd-sysupdate-reboot.service systemd-sysupdate-reboot.timer",
+		"systemctl daemon-reload",
+		"systemctl enable quorumd-install.service etcd-member.service quorumd.service quorumd-shutdown.service quorumd-doctor.service",
+		"systemctl start --no-block quorumd-install.service quorumd.service quorumd-shutdown.service quorumd-doctor.service"}
 	if d := cmp.Diff(want, got); d != "" {
-		t.Errorf("what coreos-cloudinit does with the units (-want +got):\n%s", d)
+		t.Errorf("what the script does with the units (-want +got):\n%s", d)
 	}
 }
 

@@ -93,6 +93,7 @@ write_files:
 
       [Service]
       Type=notify
+      ExecStartPre=-+/bin/mkdir -p -m 0755 /etc/etcd
       ExecStart=/opt/bin/quorumd agent --config /etc/quorumd/quorumd.yaml
       Restart=always
       RestartSec=2
@@ -208,6 +209,9 @@ write_files:
       [Install]
       WantedBy=multi-user.target
 runcmd:
+  - - sh
+    - -c
+    - if [ ! -e /opt/bin/quorumd ] && [ -x /usr/bin/quorumd ]; then mkdir -p /opt/bin && ln -s /usr/bin/quorumd /opt/bin/quorumd; fi
   - - systemd-sysusers
     - /etc/sysusers.d/etcd.conf
   - - systemctl

@@ -106,6 +106,7 @@ write_files:
 
       [Service]
       Type=notify
+      ExecStartPre=-+/bin/mkdir -p -m 0755 /etc/etcd
       ExecStart=/opt/bin/quorumd agent --config /etc/quorumd/quorumd.yaml
       Restart=always
       RestartSec=2

@@ -487,6 +487,7 @@ Resources:
 
                   [Service]
                   Type=notify
+                  ExecStartPre=-+/bin/mkdir -p -m 0755 /etc/etcd
                   ExecStart=/opt/bin/quorumd agent --config /etc/quorumd/quorumd.yaml
                   Restart=always
                   RestartSec=2

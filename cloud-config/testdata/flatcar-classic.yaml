@@ -1,6 +1,6 @@
 #cloud-config
 write_files:
-  - path: /etc/quorumd/install.sh
+  - path: /run/quorumd-user-data/etc/quorumd/install.sh
     owner: root:root
     permissions: "0755"
     content: |
@@ -60,194 +60,223 @@ write_files:
       }
 
       install_one quorumd 'https://downloads.example.com/quorumd-1.0?os=linux&arch=amd64' '1111111111111111111111111111111111111111111111111111111111111111'
-  - path: /etc/quorumd/quorumd.yaml
+  - path: /run/quorumd-user-data/etc/quorumd/quorumd.yaml
     owner: root:root
     permissions: "0644"
     content: |
       # All defaults apply. 'quorumd config' shows them.
+  - path: /run/quorumd-user-data/etc/systemd/system/quorumd-install.service
+    owner: root:root
+    permissions: "0644"
+    content: |
+      [Unit]
+      Description=Download the binaries of quorumd and etcd
+      Wants=network-online.target
+      After=network-online.target
+      Before=quorumd.service etcd-member.service
+      StartLimitIntervalSec=0
+
+      [Service]
+      Type=oneshot
+      RemainAfterExit=yes
+      ExecStart=/bin/sh /etc/quorumd/install.sh
+      ExecStartPost=-/bin/sh -c 'test -w /usr/local || exit 0; mkdir -p /usr/local/lib/systemd/catalog && /opt/bin/quorumd explain --output catalog >/usr/local/lib/systemd/catalog/quorumd.catalog && journalctl --update-catalog'
+      Restart=on-failure
+      RestartSec=5s
+
+      [Install]
+      WantedBy=multi-user.target
+  - path: /run/quorumd-user-data/etc/systemd/system/etcd-member.service.d/10-quorumd-guard.conf
+    owner: root:root
+    permissions: "0644"
+    content: |
+      # The comments of this file are in quorumd's repository, in units/10-quorumd-guard.conf.
+
+      [Unit]
+      ConditionPathExists=/var/lib/quorumd/etcd-allowed
+
+      [Service]
+      ExecCondition=+/bin/sh -c 'test ! -x /opt/bin/quorumd || /opt/bin/quorumd guard --state-dir /var/lib/quorumd --data-dir /var/lib/etcd; case $$? in 0|126|127) ;; *) exit 1;; esac'
+  - path: /run/quorumd-user-data/etc/systemd/system/etcd-member.service.d/20-quorumd-image.conf
+    owner: root:root
+    permissions: "0644"
+    content: |
+      [Service]
+      Environment=ETCD_IMAGE_TAG=v3.6.16
+  - path: /run/quorumd-user-data/etc/systemd/system/etcd-member.service.d/20-quorumd-stop.conf
+    owner: root:root
+    permissions: "0644"
+    content: |
+      # The comments of this file are in quorumd's repository, in units/20-quorumd-stop.conf.
+
+      [Unit]
+      After=docker.service
+
+      [Service]
+      ExecStartPost=-/usr/bin/timeout 5 /bin/sh -c 'echo -900 >/proc/$$(/usr/bin/docker inspect --format {{.State.Pid}} etcd-member)/oom_score_adj'
+      ExecStopPost=
+      ExecStopPost=-/usr/bin/docker stop etcd-member
+      ExecStopPost=-/usr/bin/docker rm -f etcd-member
+      TimeoutStopSec=20s
+  - path: /run/quorumd-user-data/etc/systemd/system/quorumd.service
+    owner: root:root
+    permissions: "0644"
+    content: |
+      # The comments of this file are in quorumd's repository, in units/quorumd.service.
+
+      [Unit]
+      Description=quorumd, keeps etcd in step with its Auto Scaling group
+      Documentation=https://github.com/quorumd/quorumd
+      Wants=network-online.target
+      After=network-online.target
+      StartLimitIntervalSec=0
+
+      [Service]
+      Type=notify
+      ExecStartPre=-+/bin/mkdir -p -m 0755 /etc/etcd
+      ExecStart=/opt/bin/quorumd agent --config /etc/quorumd/quorumd.yaml
+      Restart=always
+      RestartSec=2
+      WatchdogSec=30
+      TimeoutStopSec=30
+      StateDirectory=quorumd
+      StateDirectoryMode=0700
+      RuntimeDirectory=quorumd
+      RuntimeDirectoryMode=0700
+      UMask=0077
+      Environment=GOMEMLIMIT=192MiB
+      MemoryMax=75%
+      OOMPolicy=continue
+      TasksMax=128
+      OOMScoreAdjust=-800
+      NoNewPrivileges=yes
+      CapabilityBoundingSet=CAP_DAC_OVERRIDE CAP_CHOWN CAP_FOWNER
+      AmbientCapabilities=
+      ProtectSystem=strict
+      ReadWritePaths=/etc/systemd/system /run/systemd/system /var/lib -/etc/etcd -/etc/ssl/certs
+      ProtectHome=yes
+      PrivateTmp=yes
+      PrivateDevices=yes
+      DevicePolicy=closed
+      PrivateIPC=yes
+      PrivateMounts=yes
+      ProtectClock=yes
+      ProtectControlGroups=yes
+      ProtectHostname=yes
+      ProtectKernelLogs=yes
+      ProtectKernelModules=yes
+      ProtectKernelTunables=yes
+      ProtectProc=invisible
+      ProcSubset=all
+      KeyringMode=private
+      LockPersonality=yes
+      MemoryDenyWriteExecute=yes
+      RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
+      RestrictNamespaces=yes
+      RestrictRealtime=yes
+      RestrictSUIDSGID=yes
+      SystemCallArchitectures=native
+      SystemCallFilter=@system-service
+      SystemCallFilter=~@privileged @resources
+      SystemCallFilter=@chown prlimit64 setrlimit
+      SystemCallErrorNumber=EPERM
+
+      [Install]
+      WantedBy=multi-user.target
+  - path: /run/quorumd-user-data/etc/systemd/system/quorumd-shutdown.service
+    owner: root:root
+    permissions: "0644"
+    content: |
+      # The comments of this file are in quorumd's repository, in units/quorumd-shutdown.service.
+
+      [Unit]
+      Description=quorumd, wait at shutdown until this node has left etcd
+      Documentation=https://github.com/quorumd/quorumd
+      After=quorumd.service dbus.service network-online.target
+
+      [Service]
+      Type=oneshot
+      RemainAfterExit=yes
+      ExecStop=-/opt/bin/quorumd wait-leave --config /etc/quorumd/quorumd.yaml --timeout 90s
+      TimeoutStopSec=105
+      NoNewPrivileges=yes
+      CapabilityBoundingSet=
+      ProtectSystem=strict
+      ProtectHome=yes
+      PrivateTmp=yes
+      PrivateDevices=yes
+      ProtectClock=yes
+      ProtectControlGroups=yes
+      ProtectHostname=yes
+      ProtectKernelLogs=yes
+      ProtectKernelModules=yes
+      ProtectKernelTunables=yes
+      LockPersonality=yes
+      MemoryDenyWriteExecute=yes
+      RestrictAddressFamilies=AF_UNIX
+      RestrictNamespaces=yes
+      RestrictRealtime=yes
+      RestrictSUIDSGID=yes
+      SystemCallArchitectures=native
+      SystemCallFilter=@system-service
+
+      [Install]
+      WantedBy=multi-user.target
+  - path: /run/quorumd-user-data/etc/systemd/system/quorumd-doctor.service
+    owner: root:root
+    permissions: "0644"
+    content: |
+      # The comments of this file are in quorumd's repository, in units/quorumd-doctor.service.
+
+      [Unit]
+      Description=quorumd, show why this node does not join etcd
+      Documentation=https://github.com/quorumd/quorumd
+      Wants=network-online.target
+      After=quorumd.service network-online.target
+
+      [Service]
+      Type=exec
+      ExecStart=-/opt/bin/quorumd doctor --config /etc/quorumd/quorumd.yaml --wait 5m
+      StandardOutput=journal+console
+      StandardError=journal+console
+      Nice=19
+      NoNewPrivileges=yes
+      ProtectSystem=strict
+      ReadWritePaths=/var/lib
+      ProtectHome=yes
+      PrivateTmp=yes
+
+      [Install]
+      WantedBy=multi-user.target
+  - path: /run/quorumd-user-data/apply.sh
+    owner: root:root
+    permissions: "0755"
+    content: |
+      #!/bin/sh
+      # This script runs at every boot. It applies new user data once, so later changes on the machine stay.
+      set -eu
+      cd /run/quorumd-user-data
+      applied=/etc/quorumd/user-data.sha256
+      sum=$(find . -type f -exec sha256sum {} + | LC_ALL=C sort | sha256sum)
+      if [ "$(cat $applied 2>/dev/null)" = "$sum" ]; then exit 0; fi
+      find . -mindepth 2 -type f | while read -r file; do install -D -m "$(stat -c %a "$file")" "$file" "${file#.}"; done
+      systemctl mask --now locksmithd.service systemd-sysupdate-reboot.service systemd-sysupdate-reboot.timer
+      systemctl daemon-reload
+      systemctl enable quorumd-install.service etcd-member.service quorumd.service quorumd-shutdown.service quorumd-doctor.service
+      systemctl start --no-block quorumd-install.service quorumd.service quorumd-shutdown.service quorumd-doctor.service
+      sync
+      echo "$sum" >$applied
 coreos:
   units:
-    - name: quorumd-install.service
-      enable: true
+    - name: quorumd-user-data.service
+      runtime: true
       command: start
       content: |
         [Unit]
-        Description=Download the binaries of quorumd and etcd
-        Wants=network-online.target
-        After=network-online.target
-        Before=quorumd.service etcd-member.service
-        StartLimitIntervalSec=0
+        Description=Apply quorumd's user data if it is new
 
         [Service]
         Type=oneshot
-        RemainAfterExit=yes
-        ExecStart=/bin/sh /etc/quorumd/install.sh
-        ExecStartPost=-/bin/sh -c 'test -w /usr/local || exit 0; mkdir -p /usr/local/lib/systemd/catalog && /opt/bin/quorumd explain --output catalog >/usr/local/lib/systemd/catalog/quorumd.catalog && journalctl --update-catalog'
+        ExecStart=/bin/sh /run/quorumd-user-data/apply.sh
         Restart=on-failure
         RestartSec=5s
-
-        [Install]
-        WantedBy=multi-user.target
-    - name: locksmithd.service
-      mask: true
-      command: stop
-    - name: systemd-sysupdate-reboot.service
-      mask: true
-      command: stop
-    - name: systemd-sysupdate-reboot.timer
-      mask: true
-      command: stop
-    - name: etcd-member.service
-      enable: true
-      drop_ins:
-        - name: 10-quorumd-guard.conf
-          content: |
-            # The comments of this file are in quorumd's repository, in units/10-quorumd-guard.conf.
-
-            [Unit]
-            ConditionPathExists=/var/lib/quorumd/etcd-allowed
-
-            [Service]
-            ExecCondition=+/bin/sh -c 'test ! -x /opt/bin/quorumd || /opt/bin/quorumd guard --state-dir /var/lib/quorumd --data-dir /var/lib/etcd; case $$? in 0|126|127) ;; *) exit 1;; esac'
-        - name: 20-quorumd-image.conf
-          content: |
-            [Service]
-            Environment=ETCD_IMAGE_TAG=v3.6.16
-        - name: 20-quorumd-stop.conf
-          content: |
-            # The comments of this file are in quorumd's repository, in units/20-quorumd-stop.conf.
-
-            [Service]
-            ExecStopPost=
-            ExecStopPost=-/usr/bin/docker stop etcd-member
-            ExecStopPost=-/usr/bin/docker rm -f etcd-member
-            TimeoutStopSec=20s
-    - name: quorumd.service
-      enable: true
-      command: start
-      content: |
-        # The comments of this file are in quorumd's repository, in units/quorumd.service.
-
-        [Unit]
-        Description=quorumd, keeps etcd in step with its Auto Scaling group
-        Documentation=https://github.com/quorumd/quorumd
-        Wants=network-online.target
-        After=network-online.target
-        StartLimitIntervalSec=0
-
-        [Service]
-        Type=notify
-        ExecStart=/opt/bin/quorumd agent --config /etc/quorumd/quorumd.yaml
-        Restart=always
-        RestartSec=2
-        WatchdogSec=30
-        TimeoutStopSec=30
-        StateDirectory=quorumd
-        StateDirectoryMode=0700
-        RuntimeDirectory=quorumd
-        RuntimeDirectoryMode=0700
-        UMask=0077
-        Environment=GOMEMLIMIT=192MiB
-        MemoryMax=75%
-        OOMPolicy=continue
-        TasksMax=128
-        OOMScoreAdjust=-800
-        NoNewPrivileges=yes
-        CapabilityBoundingSet=CAP_DAC_OVERRIDE CAP_CHOWN CAP_FOWNER
-        AmbientCapabilities=
-        ProtectSystem=strict
-        ReadWritePaths=/etc/systemd/system /run/systemd/system /var/lib -/etc/etcd -/etc/ssl/certs
-        ProtectHome=yes
-        PrivateTmp=yes
-        PrivateDevices=yes
-        DevicePolicy=closed
-        PrivateIPC=yes
-        PrivateMounts=yes
-        ProtectClock=yes
-        ProtectControlGroups=yes
-        ProtectHostname=yes
-        ProtectKernelLogs=yes
-        ProtectKernelModules=yes
-        ProtectKernelTunables=yes
-        ProtectProc=invisible
-        ProcSubset=all
-        KeyringMode=private
-        LockPersonality=yes
-        MemoryDenyWriteExecute=yes
-        RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6
-        RestrictNamespaces=yes
-        RestrictRealtime=yes
-        RestrictSUIDSGID=yes
-        SystemCallArchitectures=native
-        SystemCallFilter=@system-service
-        SystemCallFilter=~@privileged @resources
-        SystemCallFilter=@chown prlimit64 setrlimit
-        SystemCallErrorNumber=EPERM
-
-        [Install]
-        WantedBy=multi-user.target
-    - name: quorumd-shutdown.service
-      enable: true
-      command: start
-      content: |
-        # The comments of this file are in quorumd's repository, in units/quorumd-shutdown.service.
-
-        [Unit]
-        Description=quorumd, wait at shutdown until this node has left etcd
-        Documentation=https://github.com/quorumd/quorumd
-        After=quorumd.service dbus.service network-online.target
-
-        [Service]
-        Type=oneshot
-        RemainAfterExit=yes
-        ExecStop=-/opt/bin/quorumd wait-leave --config /etc/quorumd/quorumd.yaml --timeout 90s
-        TimeoutStopSec=105
-        NoNewPrivileges=yes
-        CapabilityBoundingSet=
-        ProtectSystem=strict
-        ProtectHome=yes
-        PrivateTmp=yes
-        PrivateDevices=yes
-        ProtectClock=yes
-        ProtectControlGroups=yes
-        ProtectHostname=yes
-        ProtectKernelLogs=yes
-        ProtectKernelModules=yes
-        ProtectKernelTunables=yes
-        LockPersonality=yes
-        MemoryDenyWriteExecute=yes
-        RestrictAddressFamilies=AF_UNIX
-        RestrictNamespaces=yes
-        RestrictRealtime=yes
-        RestrictSUIDSGID=yes
-        SystemCallArchitectures=native
-        SystemCallFilter=@system-service
-
-        [Install]
-        WantedBy=multi-user.target
-    - name: quorumd-doctor.service
-      enable: true
-      command: start
-      content: |
-        # The comments of this file are in quorumd's repository, in units/quorumd-doctor.service.
-
-        [Unit]
-        Description=quorumd, show why this node does not join etcd
-        Documentation=https://github.com/quorumd/quorumd
-        Wants=network-online.target
-        After=quorumd.service network-online.target
-
-        [Service]
-        Type=exec
-        ExecStart=-/opt/bin/quorumd doctor --config /etc/quorumd/quorumd.yaml --wait 5m
-        StandardOutput=journal+console
-        StandardError=journal+console
-        Nice=19
-        NoNewPrivileges=yes
-        ProtectSystem=strict
-        ReadWritePaths=/var/lib
-        ProtectHome=yes
-        PrivateTmp=yes
-
-        [Install]
-        WantedBy=multi-user.target
