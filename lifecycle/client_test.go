@@ -377,9 +377,9 @@ func TestReplaceTagWhileDetached(t *testing.T) {
 // id, new nodes would start an empty cluster.
 func TestEditedTag(t *testing.T) {
 	r := newRig(t, groupWithoutHooks(1))
-	for _, value := range []string{" c0ffee", "c0ffee\n", " c0ffee  " + string(r.self) + " "} {
+	for _, value := range []string{" c0ffee", "c0ffee\n", " c0ffee  " + string(r.self) + " ", "c0ffee i-0;ls"} {
 		r.ok(r.cloud.SetTag(group, lifecycle.ClusterTag, value))
-		if g, err := r.client.Group(r.ctx); err != nil || g.ClusterTag != "c0ffee" || slices.Contains(g.Detached, "") {
+		if g, err := r.client.Group(r.ctx); err != nil || g.ClusterTag != "c0ffee" || slices.ContainsFunc(g.Detached, func(id policy.InstanceID) bool { return id != r.self }) {
 			t.Errorf("Group with tag %q: got cluster %q, detached instances %q, error %v, want cluster c0ffee", value, g.ClusterTag, g.Detached, err)
 		}
 	}

@@ -246,7 +246,9 @@ func convertTags(tags []types.TagDescription, g *policy.Group) {
 			}
 			g.ClusterTag = words[0]
 			for _, id := range words[1:] {
-				g.Detached = append(g.Detached, policy.InstanceID(id))
+				if id := policy.InstanceID(id); id.Valid() { // other tools can edit the tag
+					g.Detached = append(g.Detached, id)
+				}
 			}
 		case NameTag:
 			g.ClusterName = v

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -48,7 +49,7 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self policy.Self
 	mounted := func(ctx context.Context, dir string) error {
 		unit, err := units.MissingMount(ctx, p.conn.State, dir)
 		if unit != "" {
-			return fmt.Errorf("%s is not mounted: to mount it, run: systemctl start %s", dir, unit)
+			return fmt.Errorf("%s is not mounted: to mount it, run: %s", dir, shell.Command("systemctl start", unit))
 		}
 		return err
 	}

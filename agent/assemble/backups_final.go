@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // finalName is the file in the state directory that describes this node's final backup. It exists
@@ -98,7 +99,7 @@ func (b *backupMaker) beforeStart(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("start etcd: cannot remove the mark \"final\" from the last backup: %w. "+
-			"To start etcd anyway, run: rm %s. If this node is then lost before its next backup, new nodes restore the old backup without a warning", err, b.finalFile)
+			"To start etcd anyway, run: %s. If this node is then lost before its next backup, new nodes restore the old backup without a warning", err, shell.Command("rm", b.finalFile))
 	}
 	return os.Remove(b.finalFile)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -246,7 +247,7 @@ func (u *etcdUnit) removeFirstDropIn(ctx context.Context) error {
 		}
 	})
 	if skipped {
-		err := fmt.Errorf("start etcd: quorumd guard refused the start; journalctl -u %s shows why", u.cfg.Unit)
+		err := fmt.Errorf("start etcd: quorumd guard refused the start; %s shows why", shell.Command("journalctl -u", u.cfg.Unit))
 		return errors.Join(err, u.RemoveNewState(ctx))
 	}
 	if !up {

@@ -19,6 +19,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
 )
@@ -188,7 +189,7 @@ func (r *Restore) plan(ctx context.Context, path string, o RestoreOptions) error
 	if mount, err := r.unit.etcdDirs().MissingMount(ctx); err != nil {
 		return err
 	} else if mount != "" {
-		return fmt.Errorf("the volume for etcd's data is not mounted: run 'systemctl start %s', and repeat this command", mount)
+		return fmt.Errorf("the volume for etcd's data is not mounted: mount it, and repeat this command; to mount it, run: %s", shell.Command("systemctl start", mount))
 	}
 	if err := r.checkMounted(); err != nil {
 		return err
@@ -408,7 +409,7 @@ func (r *Restore) await(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the data is restored in %s, but etcd does not serve it yet (journalctl -u %s): %w", r.Job.Dirs.Data, r.cfg.Etcd.Unit, err)
+			return fmt.Errorf("the data is restored in %s, but etcd does not serve it yet (%s): %w", r.Job.Dirs.Data, shell.Command("journalctl -u", r.cfg.Etcd.Unit), err)
 		case <-time.After(time.Second):
 		}
 	}
@@ -423,7 +424,7 @@ func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final 
 		return true, err
 	}
 	if s, err := r.conn.State(ctx, unit); err == nil && !r.Managed && s.Stopped() && s.JobID == 0 {
-		return true, fmt.Errorf("the data is restored in %s, but etcd has exited: to see why, run: journalctl -u %s", dir, unit)
+		return true, fmt.Errorf("the data is restored in %s, but etcd has exited: to see why, run: %s", dir, shell.Command("journalctl -u", unit))
 	}
 	h, err := policy.Health{}, errors.New(unit+" sets no client URL")
 	if r.self.ClientURL != "" {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // checkOthers returns an error if other instances can start the old cluster again. This is possible
@@ -76,9 +77,9 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 // stopCommand returns the command that stops etcd, and also the agent if there is one.
 func (r *Restore) stopCommand() string {
 	if r.Managed {
-		return "systemctl stop quorumd " + r.cfg.Etcd.Unit
+		return shell.Command("systemctl stop quorumd", r.cfg.Etcd.Unit)
 	}
-	return "systemctl stop " + r.cfg.Etcd.Unit
+	return shell.Command("systemctl stop", r.cfg.Etcd.Unit)
 }
 
 // disableCommands returns the commands that stop etcd and the agent on another node, and prevent
@@ -86,9 +87,9 @@ func (r *Restore) stopCommand() string {
 // etcd. systemd cannot disable etcd's unit if a generator has written it, as on Fedora CoreOS.
 func (r *Restore) disableCommands() string {
 	if !r.Managed {
-		return "systemctl disable --now " + r.cfg.Etcd.Unit
+		return shell.Command("systemctl disable --now", r.cfg.Etcd.Unit)
 	}
-	return fmt.Sprintf("systemctl disable --now quorumd; systemctl stop %s; rm %s", r.cfg.Etcd.Unit, filepath.Join(r.cfg.StateDir, "etcd-allowed"))
+	return shell.Command("systemctl disable --now quorumd; systemctl stop", r.cfg.Etcd.Unit) + "; " + shell.Command("rm", filepath.Join(r.cfg.StateDir, "etcd-allowed"))
 }
 
 // mayHaveData reports whether an instance may have etcd data. The result is false only if its own

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // The findings of this package's own checks. Package explain describes each one.
@@ -106,7 +107,7 @@ func Examine(f Facts) []Finding {
 			add(WarnUnitConflict, true, "%s is active: %s; if it runs this node's member, set etcd.unit: %s in quorumd.yaml, and do not stop it", u.Name, u.Why, u.Name)
 			continue
 		}
-		add(WarnUnitConflict, false, "%s is active: %s; run: systemctl disable --now %s", u.Name, u.Why, u.Name)
+		add(WarnUnitConflict, false, "%s is active: %s; run: %s", u.Name, u.Why, shell.Command("systemctl disable --now", u.Name))
 	}
 	return sortFindings(out)
 }

@@ -111,6 +111,9 @@ func (c *Client) addJoins(r *roster, keys []*mvccpb.KeyValue) {
 	newest := map[string]int64{}
 	for _, kv := range keys {
 		id := policy.InstanceID(strings.TrimPrefix(string(kv.Key), c.joinPrefix()))
+		if !id.Valid() {
+			continue // quorumd has not written this key
+		}
 		url := string(kv.Value)
 		r.joins[id] = join{url: url, mod: kv.ModRevision}
 		// AWS reuses IP addresses, so a terminated instance may have written the same URL. Use the newest
@@ -129,11 +132,16 @@ func (c *Client) addLinks(r *roster, keys []*mvccpb.KeyValue) {
 		if err != nil || id == 0 {
 			continue // quorumd has not written this key
 		}
+		// Any client of etcd may have written the value. Keep the revision of an invalid one, so that
+		// the member's agent can correct the key.
+		r.links[id] = kv.ModRevision
+		if !policy.InstanceID(kv.Value).Valid() {
+			continue
+		}
 		if r.Instances == nil {
 			r.Instances = map[policy.MemberID]policy.InstanceID{}
 		}
 		r.Instances[id] = policy.InstanceID(kv.Value)
-		r.links[id] = kv.ModRevision
 	}
 }
 

@@ -269,6 +269,31 @@ func TestLearnerAddedDuringRead(t *testing.T) {
 	}
 }
 
+// TestInvalidInstances checks that the member list omits values in quorumd's keys that are no instance
+// ids, and that LinkInstance corrects them.
+func TestInvalidInstances(t *testing.T) {
+	t.Parallel()
+	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
+	m, ctx := cl.Member("i-a"), testContext(t)
+	c := clientOf(t, m, cl.ClientURLs())
+	id := idOf(t, c, m)
+	for _, text := range []policy.InstanceID{"i-0; echo x #", "--help", "i-", ""} {
+		must(t, errOf(admin(t, m).Put(ctx, c.linkKey(id), string(text))))
+		must(t, errOf(admin(t, m).Put(ctx, c.joinKey(text), m.PeerURL)))
+		l, err := c.Members(ctx)
+		must(t, err)
+		if got := l.Instance(l.Members[0]); got != "i-a" || len(l.Joins) > 0 {
+			t.Errorf("with %q in the keys, the member has the instance %q, and the joins are %q; want i-a from its name, and no joins", text, got, l.Joins)
+		}
+		must(t, c.LinkInstance(ctx, id, "i-b"))
+		l, err = c.Members(ctx)
+		must(t, err)
+		if got := l.Instances[id]; got != "i-b" {
+			t.Errorf("after LinkInstance has replaced %q, the member has the instance %q, want i-b", text, got)
+		}
+	}
+}
+
 // TestLinkInstance checks that LinkInstance can assign a member to another instance, and that
 // Remove deletes this assignment.
 func TestLinkInstance(t *testing.T) {

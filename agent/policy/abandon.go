@@ -91,7 +91,7 @@ func (p *pass) cannotAbandon(r Request) string {
 		case p.otherGroupOf(id) != "":
 			return fmt.Sprintf("%s is in group %s of another cluster, so leave it as it is; to continue with a copy of that cluster, run without --abandon: %s", id, p.otherGroupOf(id), copyCommand)
 		case p.responds(id) != "":
-			return fmt.Sprintf("%s, so the instance is not lost; to continue without it, terminate it: aws ec2 terminate-instances --instance-ids %s", p.responds(id), id)
+			return fmt.Sprintf("%s, so the instance is not lost; to continue without it, terminate it: %s", p.responds(id), terminateCommand(id))
 		case !known:
 			return fmt.Sprintf("this node does not know the instance %s; run 'quorumd recover' to see which instances are missing", id)
 		}

@@ -347,7 +347,7 @@ func (p *pass) mayHaveMember(id InstanceID) Verdict {
 	case f.Value.offersData():
 		return refused("%s has a volume with data of cluster %s, which may be newer than a backup; to continue with it, run there: %s", id, f.Value.Cluster, allowCommand)
 	case f.Value.HasData && f.Value.Etcd.Learner:
-		return refused("%s has a learner of cluster %s, which can lack most of the data; if no voter can return, look for newer data in the archive of that instance, then terminate it: aws ec2 terminate-instances --instance-ids %[1]s", id, f.Value.Cluster)
+		return refused("%s has a learner of cluster %s, which can lack most of the data; if no voter can return, look for newer data in the archive of that instance, then terminate it: %s", id, f.Value.Cluster, terminateCommand(id))
 	case f.Value.HasData && p.terminatingInstance(id):
 		return refused("%s has etcd data of cluster %s, and is terminating; wait until it is terminated, or run quorumd status there", id, f.Value.Cluster)
 	case f.Value.HasData:

@@ -364,7 +364,7 @@ func removeDeadMembers(p *pass) (Verdict, bool) {
 			if !m.Learner && m.ID != p.own && !p.isHealthy(m, p.cfg.StaleAfter) {
 				waiting = Verdict{Reason: MemberUnhealthy, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}
 				if id == "" { // no agent has linked the member to an instance
-					waiting.Detail = fmt.Sprintf("%s (%s): the instance of this member is unknown; if its machine no longer exists, run etcdctl member remove %s", m.ID, m.Name, m.ID)
+					waiting.Detail = fmt.Sprintf("%s (%s): the instance of this member is unknown; if its machine no longer exists, run %s", m.ID, m.Name, removeMemberCommand(m.ID))
 				}
 			}
 			continue

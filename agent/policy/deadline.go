@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"fmt"
 	"strings"
 	"time"
 )
@@ -179,8 +178,7 @@ func (p *pass) hookWarnings(warn func(name, format string, args ...any)) {
 	for _, h := range p.v.Group.Value.Hooks {
 		if h.endsInstance() && h.Name != own.Name && h.Timeout < p.cfg.ReplacementWait+p.cfg.Margin {
 			warn(WarnShortHook, "terminate hook %s ends an instance after %s, even if its member has not left etcd; to let the node leave first, run: %s",
-				h.Name, h.Timeout, fmt.Sprintf("aws autoscaling put-lifecycle-hook --auto-scaling-group-name %s --lifecycle-hook-name %s --default-result CONTINUE",
-					p.v.Group.Value.Name, h.Name))
+				h.Name, h.Timeout, continueHookCommand(p.v.Group.Value.Name, h.Name))
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (p *pass) detachedData() Verdict {
 		return Verdict{Reason: RequestAccepted, Detail: "reading the tags quorumd:member: " + t.Err}
 	case id != "":
 		return refused("%s%s", p.outsideText(id, "is not in the group, but may have data of cluster "+p.v.Group.Value.ClusterTag),
-			p.ifOwn(id, "; attach it to the group again, or if you do not need its data, terminate it: aws ec2 terminate-instances --instance-ids "+string(id)))
+			p.ifOwn(id, "; attach it to the group again, or if you do not need its data, terminate it: "+terminateCommand(id)))
 	}
 	return Verdict{}
 }

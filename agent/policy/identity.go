@@ -34,8 +34,8 @@ func (p *pass) identify() (own identity, problem string) {
 	case answers && p.etcdRuns():
 		return p.identifyByPort(runs, disk, saved)
 	case answers && disk.isZero() && saved.isZero(): // for example a static pod of Kubernetes
-		return identity{}, fmt.Sprintf("etcd responds at %s as %s, but its unit does not run: set etcd.unit to the unit that runs etcd; if no unit runs etcd, and this instance is terminating, run: etcdctl member remove %s",
-			p.v.Self.ClientURL, runs, runs.member)
+		return identity{}, fmt.Sprintf("etcd responds at %s as %s, but its unit does not run: set etcd.unit to the unit that runs etcd; if no unit runs etcd, and this instance is terminating, run: %s",
+			p.v.Self.ClientURL, runs, removeMemberCommand(runs.member))
 	}
 	return p.identifyByDisk(disk, saved)
 }
@@ -194,7 +194,7 @@ func (p *pass) unclaimedVoter() string {
 			p.tooOld[SourceHealth] = true
 		}
 		return fmt.Sprintf("member %[1]s (%[2]s) does not respond, and may be this node's member, although its data is not in %[3]s: "+
-			"set etcd.data_dir to the directory that has its data, or, if the member no longer exists, run: etcdctl member remove %[1]s", m.ID, m.Name, p.v.Data.Value.Dir)
+			"set etcd.data_dir to the directory that has its data, or, if the member no longer exists, run: %[4]s", m.ID, m.Name, p.v.Data.Value.Dir, removeMemberCommand(m.ID))
 	}
 	return ""
 }

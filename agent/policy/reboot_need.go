@@ -125,8 +125,7 @@ func (p *pass) repeatedWarnings(warn func(name, format string, args ...any)) {
 // not cancel the event, so only a replacement of the instance prevents a reboot without the lock.
 func (p *pass) scheduledWarning(warn func(name, format string, args ...any)) {
 	if event := p.v.RebootSignals[RebootSourceScheduledEvents].Value; event.Required && p.record().Terminating == nil {
-		warn(WarnScheduledEvent, "%s: EC2 will not wait for the lock; replace this instance before that time: "+
-			"aws autoscaling terminate-instance-in-auto-scaling-group --instance-id %s --no-should-decrement-desired-capacity", event.Why, p.v.Self.Instance)
+		warn(WarnScheduledEvent, "%s: EC2 will not wait for the lock; replace this instance before that time: %s", event.Why, replaceCommand(p.v.Self.Instance))
 	}
 }
 

@@ -140,7 +140,7 @@ func (p *pass) step(a Action, detail string) Verdict {
 func (p *pass) lostInRecovery() Verdict {
 	remedy := "restore a snapshot: quorumd restore"
 	if others := survivorNames(p.survivors(), func(survivor) bool { return true }); others != "" {
-		remedy = fmt.Sprintf("to continue with the data of %s, terminate this instance: aws ec2 terminate-instances --instance-ids %s", others, p.v.Self.Instance)
+		remedy = fmt.Sprintf("to continue with the data of %s, terminate this instance: %s", others, terminateCommand(p.v.Self.Instance))
 	}
 	return Verdict{Reason: DataLost, Detail: "the data was lost during the recovery; " + remedy}
 }

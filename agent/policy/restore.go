@@ -175,7 +175,7 @@ func (p *pass) restoreAlone(c backupChoice) (ver Verdict) {
 		ver = awaitState(have.Instance) // if EC2 has terminated it, another node must continue
 		ver.Reason, ver.Detail = ClusterMissing, string(have.Instance)+" continues with a backup, and this node then joins; to see its progress, run quorumd status there"
 		if p.v.Instances.Value[have.Instance].State == InstanceNotFound && p.isOwn(StoredCluster{Name: p.v.Self.ClusterName, Group: have.Group}) {
-			ver.Detail = string(have.Instance) + " has begun to restore a backup, but EC2 does not know this instance; if it no longer exists, run: quorumd recover --yes --abandon " + string(have.Instance)
+			ver.Detail = string(have.Instance) + " has begun to restore a backup, but EC2 does not know this instance; if it no longer exists, run: quorumd recover --yes " + abandonFlag(have.Instance)
 		}
 		return ver
 	}

@@ -73,7 +73,7 @@ func ParseSuccessor(text string) (Successor, error) {
 	words := strings.SplitN(text, " ", 3) // the ARN has the group's name, which can have spaces
 	if len(words) == 3 {
 		id, err := ParseID[ClusterID](words[0])
-		if s := (Successor{id, InstanceID(words[1]), words[2]}); err == nil && id != 0 && s.String() == text {
+		if s := (Successor{id, InstanceID(words[1]), words[2]}); err == nil && id != 0 && s.Instance.Valid() && s.String() == text {
 			return s, nil
 		}
 	}
@@ -132,7 +132,7 @@ func (p *pass) voterOutside() Verdict {
 
 // refuseFor refuses a restore because of an instance outside the group.
 func (p *pass) refuseFor(id InstanceID, what string) Verdict {
-	return refused("%s%s", p.outsideText(id, what), p.ifOwn(id, "; bring it back, or if it cannot return, terminate it: aws ec2 terminate-instances --instance-ids "+string(id)))
+	return refused("%s%s", p.outsideText(id, what), p.ifOwn(id, "; bring it back, or if it cannot return, terminate it: "+terminateCommand(id)))
 }
 
 // trackNoVoters records since when no instance outside the group can have a voter of the group's
@@ -218,7 +218,7 @@ func (p *pass) answerRestore(r Request, old *Recovery) Verdict {
 	case !p.isOwn(StoredCluster{Name: p.v.Self.ClusterName, Group: have.Group}):
 		return refuse(r, RequestRefused, fmt.Sprintf("%s of another group (%s) has reserved the data of cluster %s; to continue with a copy, add --other-cluster", have.Instance, have.Group, old.Lost))
 	}
-	return refuse(r, RequestRefused, fmt.Sprintf("%s (%s) has reserved the data of cluster %s: continue there, or if that instance cannot return, terminate it; if EC2 does not know it, add --abandon %[1]s", have.Instance, have.Group, old.Lost))
+	return refuse(r, RequestRefused, fmt.Sprintf("%s (%s) has reserved the data of cluster %s: continue there, or if that instance cannot return, terminate it; if EC2 does not know it, add %s", have.Instance, have.Group, old.Lost, abandonFlag(have.Instance)))
 }
 
 // onlySnapshotLeft returns why the snapshot must not be restored, for example because a voter
@@ -308,9 +308,9 @@ func (p *pass) oldVoters(s StoredSnapshot, lost ClusterID) Verdict {
 	if newest := p.v.Store.Value[s.Cluster()].Backup; len(unproven) == 0 || newest.Name == s.Name && newest.Final {
 		return Verdict{}
 	}
-	abandon := strings.ReplaceAll(joinIDs(slices.Concat(unproven, p.lostByOperator())), " ", ",")
+	abandon := abandonFlag(slices.Concat(unproven, p.lostByOperator())...)
 	return refused("EC2 does not know %s, which had voters when the backup was made, and may still run, for example in another region; "+
-		"if these instances no longer exist, run 'quorumd recover --yes' with --abandon %s", joinIDs(unproven), abandon)
+		"if these instances no longer exist, run 'quorumd recover --yes' with %s", joinIDs(unproven), abandon)
 }
 
 // restoreData builds the data of the new cluster from the snapshot. Before that, it reserves the

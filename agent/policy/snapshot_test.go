@@ -209,7 +209,7 @@ func TestParseSuccessor(t *testing.T) {
 	if got, err := ParseSuccessor(good.String()); err != nil || got != good {
 		t.Errorf("ParseSuccessor(%q) = %+v, %v; want %+v", good, got, err, good)
 	}
-	for _, text := range []string{"", "a1", "a1 i-1", "x i-1 arn", "0 i-1 arn", "A1 i-1 arn"} {
+	for _, text := range []string{"", "a1", "a1 i-1", "x i-1 arn", "0 i-1 arn", "A1 i-1 arn", "a1 i-1;ls arn"} {
 		if got, err := ParseSuccessor(text); err == nil {
 			t.Errorf("ParseSuccessor(%q) = %+v, want an error", text, got)
 		}

@@ -446,7 +446,7 @@ func (p *pass) explainUnhealthy(v memberReport) (cause, do, command string) {
 			return "rejects the certificates of this node", "Check the certificates of " + v.name(), "quorumd explain " + string(LeaderUnknown)
 		}
 		return "does not respond", "Check that " + v.name() + " runs. If it is lost, replace it",
-			"aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id " + string(v.Instance)
+			replaceCommand(v.Instance)
 	case unresponsive:
 		return "has an etcd that does not respond", "Wait a minute: its agent restarts etcd. If that does not help, run on " + v.name(), journal
 	case starting:

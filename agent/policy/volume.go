@@ -62,7 +62,7 @@ func (r Record) NotMounted(d Data) string {
 	case !d.Empty && !r.Replaced(d):
 		return ""
 	case d.Mount != "":
-		return fmt.Sprintf("%s is not active: systemctl status %s", d.Mount, d.Mount)
+		return fmt.Sprintf("%s is not active: %s", d.Mount, unitStatusCommand(d.Mount))
 	case d.Volume.Shared && !r.Volume.Shared && r.Replaced(d):
 		return fmt.Sprintf("etcd's data is on %s, which is not mounted: mount it, or terminate this instance if the volume is lost", r.Volume)
 	}

@@ -179,7 +179,7 @@ func (p *pass) recoveredWarning(warn func(name, format string, args ...any)) {
 	// Until EC2 has shown an instance, it can be in the group of another cluster.
 	unseen := func(id InstanceID) bool { return p.v.Instances.Value[id].State == "" && p.v.Instances.Err == "" }
 	if ids := slices.DeleteFunc(p.stillAbandoned(), unseen); len(ids) > 0 {
-		warn(WarnAbandoned, "clients may still write to the old cluster %s, and these writes are lost; terminate its instances as soon as EC2 can do that: aws ec2 terminate-instances --instance-ids %s", r.Lost, joinIDs(ids))
+		warn(WarnAbandoned, "clients may still write to the old cluster %s, and these writes are lost; terminate its instances as soon as EC2 can do that: %s", r.Lost, terminateCommand(ids...))
 	}
 	warn(WarnRecovered, "%s", p.report(r))
 }
@@ -263,9 +263,8 @@ func (p *pass) templateWarnings(warn func(name, format string, args ...any)) {
 		}
 	}
 	if old > 0 {
-		warn(WarnTemplateOld, "%d of %d instances of group %[3]s were launched from old versions of launch template %s, but new instances use version %d; to replace the old instances one after another: "+
-			"aws autoscaling start-instance-refresh --auto-scaling-group-name %[3]s --preferences MinHealthyPercentage=100,MaxHealthyPercentage=134,SkipMatching=%[6]t",
-			old, len(g.Instances), g.Name, g.LaunchTemplate, t.Version, p.cfg.ImageAfter == 0) // AWS refuses skip matching with image.parameter
+		warn(WarnTemplateOld, "%d of %d instances of group %s were launched from old versions of launch template %s, but new instances use version %d; to replace the old instances one after another: %s",
+			old, len(g.Instances), g.Name, g.LaunchTemplate, t.Version, refreshCommand(g.Name, p.cfg.ImageAfter == 0)) // AWS refuses skip matching with image.parameter
 	}
 }
 
@@ -276,10 +275,9 @@ func (p *pass) retainedWarnings(warn func(name, format string, args ...any)) {
 	hook, _ := p.hook(TransitionTerminating)
 	for _, i := range p.v.Group.Value.Instances {
 		if i.State.Retained() && (p.listed && !p.list.HasInstance(i.ID) || !p.listed && p.isSpare(i)) {
-			warn(WarnRetained, "instance %[1]s has no member, but its terminate hook has expired, so AWS keeps the instance and charges for it; terminate the instance: "+
-				"aws autoscaling terminate-instance-in-auto-scaling-group --instance-id %[1]s --no-should-decrement-desired-capacity; if its agent does not run, then complete its hook: "+
-				"aws autoscaling complete-lifecycle-action --instance-id %[1]s --auto-scaling-group-name %[2]s --lifecycle-hook-name %[3]s --lifecycle-action-result CONTINUE",
-				i.ID, p.v.Group.Value.groupOf(i.ID), cmp.Or(hook.Name, "HOOK"))
+			warn(WarnRetained, "instance %s has no member, but its terminate hook has expired, so AWS keeps the instance and charges for it; terminate the instance: "+
+				"%s; if its agent does not run, then complete its hook: %s",
+				i.ID, replaceCommand(i.ID), completeHookCommand(i.ID, p.v.Group.Value.groupOf(i.ID), cmp.Or(hook.Name, "HOOK")))
 		}
 	}
 }
@@ -300,8 +298,8 @@ func (p *pass) detachedWarnings(warn func(name, format string, args ...any)) {
 	if _, read := p.region(time.Time{}); !read || slices.ContainsFunc(detached, func(id string) bool { return p.otherGroupOf(InstanceID(id)) != "" }) {
 		return
 	}
-	warn(WarnDetached, "group %[1]s does not list the instances with voters (%[2]s), so new nodes cannot find the cluster; attach one of them: "+
-		"aws autoscaling attach-instances --auto-scaling-group-name %[1]s --instance-ids %[3]s", p.v.Group.Value.Name, strings.Join(detached, ", "), detached[0])
+	warn(WarnDetached, "group %s does not list the instances with voters (%s), so new nodes cannot find the cluster; attach one of them: %s",
+		p.v.Group.Value.Name, strings.Join(detached, ", "), attachCommand(p.v.Group.Value.Name, detached[0]))
 }
 
 // capacityWarning warns if the number of voters has differed from the desired capacity for 15
@@ -317,11 +315,6 @@ func (p *pass) capacityWarning(warn func(name, format string, args ...any)) {
 	case p.now.Sub(since) > capacityAfter:
 		warn(WarnVoterCountMismatch, "%d voters, desired capacity %d", voters, g.Desired)
 	}
-}
-
-// ResumeLaunch returns the command that lets a group launch instances again.
-func ResumeLaunch(group string) string {
-	return "aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name " + group
 }
 
 // trackCapacity records since when the number of voters has differed from the desired capacity.

@@ -114,7 +114,7 @@ func TestRetainedWarning(t *testing.T) {
 		t.Errorf("while the instance's member is in the cluster: got warnings %q, want none", got)
 	}
 	v.Members.Value.Members = v.Members.Value.Members[1:]
-	if got := retained(); len(got) != 1 || !strings.Contains(got[0], "terminate-instance-in-auto-scaling-group --instance-id "+string(v.Self.Instance)+" ") {
+	if got := retained(); len(got) != 1 || !strings.Contains(got[0], "terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id "+string(v.Self.Instance)+";") {
 		t.Errorf("after the instance's member has left: got warnings %q, want one with the command that terminates %s", got, v.Self.Instance)
 	}
 }

@@ -84,8 +84,8 @@ var impureCalls = map[string][]string{
 // use no I/O, clock or randomness.
 func TestPure(t *testing.T) {
 	all := list(t)
-	policy, core := module+"/agent/policy", module+"/agent/core"
-	for path, allowed := range map[string][]string{policy: purePackages, core: append(slices.Clone(purePackages), policy)} {
+	policy, core, shell := module+"/agent/policy", module+"/agent/core", module+"/agent/shell"
+	for path, allowed := range map[string][]string{shell: purePackages, policy: append(slices.Clone(purePackages), shell), core: append(slices.Clone(purePackages), policy)} {
 		p, ok := all[path]
 		if !ok {
 			t.Errorf("package %s does not exist", path)
