@@ -101,6 +101,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 	view, decision := once.Examine(ctx)
 	f := doctor.Facts{Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
 	f.AgentWarnings = n.agentWarnings(ctx)
+	f.FleetLock = n.fleetLockFacts()
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
 	if !n.cfg.Worker() {
 		f.Address, f.Zone = p.address, id.AZ

@@ -5,23 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"net/http"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/fleetlock"
 	"github.com/quorumd/quorumd/agent/issuer"
-	"github.com/quorumd/quorumd/agent/page"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
@@ -192,35 +186,6 @@ func (n *node) runLoop(ctx context.Context, self policy.Self, rec policy.Record,
 	return g.Wait()
 }
 
-// listen starts the agent's servers. They start before the loop, so that operators can see what the
-// agent waits for.
-func (n *node) listen(ctx context.Context, g *errgroup.Group) error {
-	services := []service{
-		{"other agents", tcp(n.cfg.Listen.Agents), peer.WithBrief(peer.NewServer(n.status, n.certs.peer), n.briefStatus)},
-		{forMetrics, tcp(n.cfg.Listen.Metrics), n.metricsServer()},
-		{"control", func() (net.Listener, error) { return control.Listen(n.cfg.Listen.Control) }, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Submit: n.submit, Locks: n.readLocks, Backup: n.makeBackup, Defrags: n.requestDefrags})},
-	}
-	if addr := n.cfg.Listen.FleetLock; addr != "" {
-		srv := fleetlock.NewServer(fleetLock{&n.loop})
-		srv.Handler = fleetlock.Restrict(srv.Handler, n.cfg.Listen.FleetLockUsers, n.log)
-		services = append(services, service{forFleetLock, tcp(addr), srv})
-	}
-	for _, s := range services {
-		ln, err := s.listen()
-		if err != nil && (s.what == forMetrics || s.what == forFleetLock) {
-			// Without metrics or FleetLock, the node must still be able to leave the cluster.
-			n.log.Error("cannot listen", "for", s.what, "error", err)
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("listen for %s: %w", s.what, err)
-		}
-		s.server.ErrorLog = slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)
-		g.Go(func() error { return serveUntil(ctx, s.what, ln, s.server) })
-	}
-	return nil
-}
-
 // waitsFor returns what the agent waits for before it makes its first decision.
 func (n *node) waitsFor() string {
 	if w := n.waitingFor.Load(); w != nil {
@@ -257,52 +222,6 @@ func (n *node) requestDefrags(ctx context.Context) ([]policy.InstanceID, error) 
 }
 
 var errTooEarly = errors.New("the agent is still starting: it waits for instance metadata, the cluster's name or its first certificates (see journalctl -u quorumd)")
-
-// service is one of the agent's servers.
-type service struct {
-	what   string
-	listen func() (net.Listener, error)
-	server *http.Server
-}
-
-// These are the names of two services that the agent can do without. If the port of one of them
-// cannot be opened, the agent logs an error and continues.
-const (
-	forMetrics   = "metrics"
-	forFleetLock = "FleetLock clients"
-)
-
-func tcp(addr string) func() (net.Listener, error) {
-	return func() (net.Listener, error) { return net.Listen("tcp", addr) }
-}
-
-// serveUntil serves until ctx ends. Then it gives open requests two seconds to finish.
-func serveUntil(ctx context.Context, what string, ln net.Listener, srv *http.Server) error {
-	stop := context.AfterFunc(ctx, func() {
-		// ctx has ended, so Shutdown needs another context.
-		end, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-		defer cancel()
-		if srv.Shutdown(end) != nil {
-			srv.Close()
-		}
-	})
-	defer stop()
-	if err := peer.Serve(srv, ln); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve %s: %w", what, err)
-	}
-	return nil
-}
-
-func (n *node) metricsServer() *http.Server {
-	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(withOldMetrics(n.registry), promhttp.HandlerOpts{}))
-	mux.Handle("GET /healthz", peer.Handler(n.status))
-	if n.cfg.Listen.StatusPage {
-		mux.Handle("GET /", page.Handler(n.timeline))
-		mux.Handle("GET /v1/status", peer.Handler(func() *peer.Status { return n.status().ForPage() }))
-	}
-	return &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second}
-}
 
 // timeline returns the events for the status page.
 func (n *node) timeline() any {

@@ -51,6 +51,8 @@ type Facts struct {
 	Denied []string
 	// ClockOffset is how far this machine's clock is ahead of AWS.
 	ClockOffset time.Duration
+	// FleetLock describes the users of the FleetLock server.
+	FleetLock FleetLock
 	// Address and Zone are this machine's address and availability zone. Hosts are the other instances
 	// of the group, with the ports that do not respond.
 	Address, Zone string
@@ -89,6 +91,7 @@ func Examine(f Facts) []Finding {
 		add(w.Name, f.isFailure(w), "%s", w.Detail)
 	}
 	addClosedPorts(f.Address, f.Hosts, add)
+	out = append(out, f.FleetLock.findings()...)
 	if zone, in, all := f.crowdedZone(); zone != "" {
 		add(WarnQuorumInOneZone, false, "%d of %d members are in %s, so etcd stops if that zone fails; give the group subnets in three zones", in, all, zone)
 	}

@@ -58,7 +58,7 @@ func deniedDoctor(w *world) error {
 // doctor returns what `quorumd doctor` finds on a host.
 func (w *world) doctor(h *hosts.Host) ([]doctor.Finding, error) {
 	cmd := exec.CommandContext(w.ctx, w.Binaries().Quorumd, "doctor", "--output", "json")
-	cmd.Env = append(append(os.Environ(), h.AgentEnv()...), "DBUS_SYSTEM_BUS_ADDRESS="+h.Machine().Address())
+	cmd.Env = append(append(os.Environ(), h.AgentEnv()...), "DBUS_SYSTEM_BUS_ADDRESS="+h.Machine().Address(), "QUORUMD_LISTEN_FLEETLOCK_USERS=root,zincati")
 	out, err := cmd.Output() // the command fails if it finds a problem
 	var found []doctor.Finding
 	if invalid := json.Unmarshal(out, &found); invalid != nil {
