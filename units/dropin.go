@@ -91,6 +91,11 @@ type EnvVar struct {
 	Name, Value string
 }
 
+// Line returns the line of a drop-in that sets the variable.
+func (v EnvVar) Line() string {
+	return `Environment="` + v.Name + "=" + quoteEnv.Replace(v.Value) + "\"\n"
+}
+
 // RenderEnvironment returns the content of a drop-in that sets these environment variables.
 //
 // RenderEnvironment returns an error if a name or a value is invalid. systemd would only log the
@@ -109,7 +114,7 @@ func RenderEnvironment(vars []EnvVar) ([]byte, error) {
 		if err := validEnvValue(v.Value); err != nil {
 			return nil, fmt.Errorf("render environment: value of %s: %w", v.Name, err)
 		}
-		b.WriteString(`Environment="` + v.Name + "=" + quoteEnv.Replace(v.Value) + "\"\n")
+		b.WriteString(v.Line())
 	}
 	return b.Bytes(), nil
 }

@@ -57,19 +57,24 @@ func (n *node) commonDeps(self policy.Self, p parts) agent.Deps {
 
 // addMemberDeps adds the dependencies that control etcd on this node. It also removes
 // initial-cluster-state=new from etcd's unit, in case an earlier agent process crashed before it
-// removed this setting.
+// removed this setting. Then it writes etcd's own settings for the next start of etcd.
 func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self policy.Self, p parts) error {
 	if err := n.addBackups(ctx, all, self, p); err != nil {
 		return err
 	}
-	return n.addEtcdDeps(all, self, p).RemoveNewState(ctx)
+	unit := n.addEtcdDeps(all, self, p)
+	if err := unit.RemoveNewState(ctx); err != nil {
+		return err
+	}
+	unit.updateSettings(ctx)
+	return nil
 }
 
 // addEtcdDeps adds the dependencies that observe and control etcd on this node. It changes nothing
 // on the node.
 func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *etcdUnit {
 	unit := &etcdUnit{conn: p.conn, dirs: units.Dirs{System: n.cfg.Systemd.SystemDir, Runtime: n.cfg.Systemd.RuntimeDir},
-		cfg: n.cfg.Etcd, self: self, address: p.address, store: n.store,
+		cfg: n.cfg.Etcd, self: self, address: p.address, store: n.store, log: n.log,
 		machine: func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }}
 	if n.cfg.Certificates.CA != "" {
 		unit.peerName = issuer.PeerName
@@ -83,6 +88,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *etcdUnit
 	}
 	all.Successor = next
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
+	unit.version = all.Version
 	all.Snapshot = snapshotSaver{client: p.client, view: n.view(self), to: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
 	all.LocalEtcd = localEtcdReader{client: p.client, ports: etcdPorts(n.cfg.Etcd, self, p.address)}
 	return unit

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/policy"
@@ -42,6 +44,9 @@ type etcdUnit struct {
 	// accepts any name.
 	peerName string
 	machine  func() (here record.MachineID, boot string, err error) // returns the ids of this machine and its boot
+	// version reads the version of etcd that the unit starts. If it is nil, the version is unknown.
+	version agent.VersionReader
+	log     *slog.Logger
 	// beforeStart must succeed before etcd starts. It is nil without backups.
 	beforeStart func(context.Context) error
 }
@@ -103,6 +108,7 @@ func (u *etcdUnit) Start(ctx context.Context, how policy.StartEtcd) error {
 	if err := u.conn.Reload(ctx); err != nil {
 		return err
 	}
+	u.updateSettings(ctx)
 	if err := u.checkFirstStart(ctx, vars); err != nil {
 		return err
 	}

@@ -91,6 +91,18 @@ type Etcd struct {
 	// PeerCAFile, PeerCertFile and PeerKeyFile turn on TLS between the members, and between the
 	// agents. Either all three are set, or all three are empty.
 	PeerCAFile, PeerCertFile, PeerKeyFile string
+
+	// The following fields are etcd's own settings, see [Etcd.Settings]. With the zero value, etcd
+	// keeps its default.
+
+	// Compaction is how long etcd keeps old revisions.
+	Compaction time.Duration
+	// Quota is the size of the database, in bytes, at which etcd refuses writes.
+	Quota int64
+	// CorruptionChecks makes the leader compare the data of all members regularly.
+	CorruptionChecks bool
+	// Environment has further variables for etcd.
+	Environment map[string]string
 }
 
 // ClientScheme returns the scheme of client URLs: https with client TLS, else http.

@@ -58,6 +58,10 @@ etcd:
   peer_ca_file: /tls/pca
   peer_cert_file: /tls/pcert
   peer_key_file: /tls/pkey
+  compaction: 1h
+  quota: 8GiB
+  corruption_checks: true
+  environment: {ETCD_SNAPSHOT_COUNT: 10000}
 lifecycle:
   poll_interval: 500ms
   launch_timeout: 1h
@@ -119,6 +123,7 @@ func fullConfig() Config {
 			CAFile: "/tls/ca", CertFile: "/tls/cert", KeyFile: "/tls/key",
 			ServerCertFile: "/tls/scert", ServerKeyFile: "/tls/skey",
 			PeerCAFile: "/tls/pca", PeerCertFile: "/tls/pcert", PeerKeyFile: "/tls/pkey",
+			Compaction: time.Hour, Quota: 8 << 30, CorruptionChecks: true, Environment: map[string]string{"ETCD_SNAPSHOT_COUNT": "10000"},
 		},
 		Lifecycle: Lifecycle{
 			PollInterval: 500 * time.Millisecond, LaunchTimeout: time.Hour, LaunchHook: "in", TerminateHook: "out",

@@ -49,6 +49,10 @@ func fields(c *Config) []field {
 		{"etcd.peer_ca_file", text{&e.PeerCAFile, optionalFile}},
 		{"etcd.peer_cert_file", text{&e.PeerCertFile, optionalFile}},
 		{"etcd.peer_key_file", text{&e.PeerKeyFile, optionalFile}},
+		{"etcd.compaction", duration{&e.Compaction, 0, 365 * 24 * time.Hour}},
+		{"etcd.quota", size{&e.Quota, 16 << 20, 1 << 40}},
+		{"etcd.corruption_checks", flag{&e.CorruptionChecks}},
+		{"etcd.environment", variables{&e.Environment}},
 		// EC2 announces a Spot interruption only two minutes ahead, so an interval of more than 30
 		// seconds would be too long.
 		{"lifecycle.poll_interval", duration{&l.PollInterval, 10 * time.Millisecond, 30 * time.Second}},

@@ -55,6 +55,10 @@ func allowedValues(v value) string {
 		return fmt.Sprintf("%d to %d", v.min, v.max)
 	case duration:
 		return shortDuration(v.min) + " to " + shortDuration(v.max)
+	case size:
+		return "0, or " + shortSize(v.min) + " to " + shortSize(v.max)
+	case variables:
+		return "map"
 	case flag:
 		return "`true`, `false`"
 	case text:
@@ -104,6 +108,11 @@ var meanings = map[string]string{
 	"etcd.peer_ca_file":     "The CA for connections between members, and between agents. Set all three peer files, or none.",
 	"etcd.peer_cert_file":   "The certificate for these connections.",
 	"etcd.peer_key_file":    "The key of `peer_cert_file`.",
+
+	"etcd.compaction":        "How long etcd keeps old revisions, at least `1m`. With 0, etcd never compacts. See [etcd's settings](operate.md#settings-of-etcd).",
+	"etcd.quota":             "The size of the database at which etcd refuses writes, such as `8GiB`. With 0, it is etcd's default of 2 GiB.",
+	"etcd.corruption_checks": "Whether etcd's leader regularly compares the data of all members.",
+	"etcd.environment":       "Further variables for etcd, such as `{ETCD_SNAPSHOT_COUNT: 10000}`. The agent refuses those that it manages itself.",
 
 	"lifecycle.poll_interval":       "How often the agent reads instance metadata.",
 	"lifecycle.launch_timeout":      "How long a new node with a problem of its own, such as a full disk, tries to join. Then it abandons the launch.",

@@ -1,0 +1,131 @@
+package assemble
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/units"
+)
+
+// settingsDropIn has etcd's own settings from quorumd.yaml, such as the quota. It is separate from
+// permanentDropIn, because the agent must write it while etcd runs, when it has no list of members.
+// Its number is low, so that the drop-ins of operators override it.
+const settingsDropIn = "15-quorumd-settings.conf"
+
+// updateSettings writes etcd's own settings for the next start of etcd. It never restarts etcd. A
+// failure is only logged, because a member with old settings is better than a stopped one.
+func (u *etcdUnit) updateSettings(ctx context.Context) {
+	changed, err := u.writeSettings(ctx)
+	if err == nil && changed {
+		err = u.conn.Reload(ctx)
+	}
+	switch {
+	case err != nil:
+		u.log.Warn("cannot write etcd's settings", "error", err)
+	case changed:
+		u.log.Info("etcd's settings changed for its next start", "file", u.dirs.Path(u.dropIn(settingsDropIn, false)))
+	}
+}
+
+// writeSettings writes settingsDropIn, or removes it if it would be empty.
+func (u *etcdUnit) writeSettings(ctx context.Context) (changed bool, err error) {
+	plan, err := u.planSettings(ctx)
+	if err != nil {
+		return false, err
+	}
+	d := u.dropIn(settingsDropIn, false)
+	if len(plan.variables) == 0 {
+		return u.dirs.RemoveDropIn(d)
+	}
+	var vars []units.EnvVar
+	for _, name := range slices.Sorted(maps.Keys(plan.variables)) {
+		vars = append(vars, units.EnvVar{Name: name, Value: plan.variables[name]})
+	}
+	if d.Content, err = units.RenderEnvironment(vars); err != nil {
+		return false, err
+	}
+	return u.dirs.WriteDropIn(d)
+}
+
+// settingsPlan says which of the configured settings etcd gets.
+type settingsPlan struct {
+	// variables are the content of settingsDropIn.
+	variables map[string]string
+	// ignored has the cause for each setting that etcd does not get, by key.
+	ignored map[string]string
+}
+
+// planSettings returns the settings that are safe for etcd's unit. A member that the agent has not
+// configured gets none, because a script or a file can set the same options, and etcd would then
+// refuse to start. The saved state cannot tell that, because it is empty before an adoption.
+func (u *etcdUnit) planSettings(ctx context.Context) (settingsPlan, error) {
+	plan := settingsPlan{variables: map[string]string{}, ignored: map[string]string{}}
+	if len(u.cfg.Settings(policy.Version{})) == 0 {
+		return plan, nil
+	}
+	_, err := os.Stat(u.dirs.Path(u.dropIn(permanentDropIn, false)))
+	managed := err == nil
+	if !managed && !errors.Is(err, fs.ErrNotExist) {
+		return plan, err
+	}
+	sets, err := u.ownOptions(ctx)
+	if err != nil {
+		return plan, err
+	}
+	for _, s := range u.cfg.Settings(u.etcdVersion(ctx)) {
+		if !managed {
+			plan.ignored[s.Key] = "this member ran before quorumd was installed, and keeps the settings of its unit; replace the node"
+		} else if i := slices.IndexFunc(s.Options, sets); i >= 0 {
+			plan.ignored[s.Key] = u.cfg.Unit + " itself sets etcd's option " + s.Options[i] + "; remove it from the unit, and restart the agent"
+		} else {
+			maps.Copy(plan.variables, s.Variables)
+		}
+	}
+	return plan, nil
+}
+
+// etcdVersion returns the version of etcd that the unit starts. It returns zero if the version is
+// unknown, or if no setting depends on it.
+func (u *etcdUnit) etcdVersion(ctx context.Context) (v policy.Version) {
+	if u.version != nil && u.cfg.CorruptionChecks {
+		text, _ := u.version.Version(ctx) // ignore the error, because the settings also work without a version
+		v, _ = policy.ParseVersion(text)
+	}
+	return v
+}
+
+// ownOptions returns a function that reports whether etcd's unit sets an option without
+// settingsDropIn: as a flag or as a variable, and under its old or its new name.
+func (u *etcdUnit) ownOptions(ctx context.Context) (func(option string) bool, error) {
+	s, err := u.conn.Service(ctx, u.cfg.Unit)
+	if err != nil {
+		return nil, err
+	}
+	written, err := os.ReadFile(u.dirs.Path(u.dropIn(settingsDropIn, false)))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	s.Environment = slices.DeleteFunc(s.Environment, func(assignment string) bool {
+		name, value, _ := strings.Cut(assignment, "=")
+		return bytes.Contains(written, []byte(units.EnvVar{Name: name, Value: value}.Line()))
+	})
+	env, err := s.Variables()
+	args := append(s.Args, "true") // the value of a last flag that has none, such as --pre-vote
+	return func(option string) bool { return optionValue(args, env, option) != "" }, err
+}
+
+// optionValue returns the value of an option of etcd, under its new or its old name.
+func optionValue(args []string, env map[string]string, option string) string {
+	if v := datadir.Setting(args, env, option); v != "" {
+		return v
+	}
+	return datadir.Setting(args, env, "experimental-"+option)
+}
