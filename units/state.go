@@ -59,6 +59,9 @@ type UnitState struct {
 	// the unit was false. systemd reports such a start as successful.
 	ConditionResult bool
 
+	// ConditionStatus is the exit status of the last ExecCondition=, or 0 if it is unknown.
+	ConditionStatus int
+
 	// JobID is the id of the unit's running or queued job, or 0. etcd has a start job until it has
 	// a leader.
 	JobID uint32
@@ -152,6 +155,7 @@ func parseState(unit string, props map[string]any) (UnitState, error) {
 	st.Result, _ = props["Result"].(string)
 	st.StatusText, _ = props["StatusText"].(string)
 	st.ConditionResult, _ = props["ConditionResult"].(bool)
+	st.ConditionStatus = conditionStatus(props)
 	if v, ok := props["ExecMainStatus"].(int32); ok {
 		st.ExecMainStatus = int(v)
 	}

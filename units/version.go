@@ -118,8 +118,10 @@ func imageVersion(s Service, env map[string]string) (version string, ok bool, er
 	tag := ""
 	switch base := filepath.Base(s.Path); {
 	case base == "podman" || base == "docker":
-		for _, arg := range s.Args {
-			if name, t, found := strings.Cut(arg[strings.LastIndexByte(arg, '/')+1:], ":"); found && name == "etcd" {
+		for i, arg := range s.Args {
+			// In a mirror, the image can have another name. It is then the argument before etcd's program.
+			runsEtcd := i+1 < len(s.Args) && s.Args[i+1] == "/usr/local/bin/etcd"
+			if name, t, found := strings.Cut(arg[strings.LastIndexByte(arg, '/')+1:], ":"); found && (name == "etcd" || runsEtcd) {
 				tag = t
 			}
 		}

@@ -50,6 +50,8 @@ func TestEtcdVersion(t *testing.T) {
 		{name: "Flatcar, the whole image reference", unit: loadedUnit{service: units.Service{Path: wrapper, Environment: []string{"ETCD_IMAGE_TAG=v3.5.16", "ETCD_IMAGE=registry:5000/etcd:v3.7.3@sha256:0"}}}, want: "3.7.3"},
 		{name: "an environment file overrides", unit: loadedUnit{service: units.Service{Path: wrapper, Environment: []string{"ETCD_IMAGE_TAG=v3.5.16"}, EnvironmentFiles: []string{filepath.Join(dir, "none"), file}}}, want: "3.6.4"},
 		{name: "a quadlet", unit: loadedUnit{service: units.Service{Path: podman, Args: []string{"run", "--name", "etcd", "--env=ETCD_*", "quay.io/coreos/etcd:v3.7.3"}}}, want: "3.7.3"},
+		{name: "a mirror with another name, and a digest", unit: loadedUnit{service: units.Service{Path: podman, Args: []string{"run", "-v", "/etc/etcd:/etc/etcd:ro,z",
+			"mirror:5000/store:v3.5.35@sha256:0a", "/usr/local/bin/etcd"}}}, want: "3.5.35"},
 		{name: "a tag without a version", unit: loadedUnit{service: units.Service{Path: podman, Args: []string{"run", "quay.io/coreos/etcd:latest"}}}, want: `tag "latest" is not a version`},
 		{name: "an unknown wrapper", unit: loadedUnit{service: units.Service{Path: "/opt/bin/start-etcd"}}, want: "set etcd.version_command"},
 		{name: "no such unit", unit: loadedUnit{err: units.ErrNoUnit}, want: "unit does not exist"},

@@ -65,7 +65,11 @@ func Examine(ctx context.Context, cfg config.Config, b Build) ([]doctor.Finding,
 		return nil, err
 	}
 	f.Denied = denied.all()
-	return doctor.Examine(f), nil
+	found := doctor.Examine(f)
+	for i := range found {
+		found[i].Journal = JournalOf(ctx, cfg, found[i].Word)
+	}
+	return found, nil
 }
 
 // examine collects the facts for [doctor.Examine].
@@ -91,10 +95,11 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 	ctx, stop := context.WithCancel(ctx)
 	all := n.commonDeps(self, p)
 	all.Group = &templateWatch{GroupReader: all.Group, read: p.aws.Template} // read the template now, and not only after an hour
+	var unit *etcdUnit
 	if n.cfg.Worker() {
 		n.addWorkerDeps(ctx, g, &all, p)
 	} else {
-		n.addEtcdDeps(&all, self, p)
+		unit = n.addEtcdDeps(&all, self, p)
 	}
 	once := agent.New(agent.Options{Self: self, Policy: n.cfg.Policy(), Endpoints: n.cfg.Etcd.Endpoints,
 		ClientURL: n.cfg.Etcd.ClientURL, Record: rec, Log: n.log}, all)
@@ -104,6 +109,9 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 	f.FleetLock = n.fleetLockFacts()
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
 	if !n.cfg.Worker() {
+		h := view.LocalHealth
+		f.Unhealthy = !h.Known() || !h.Value.Serves || h.Value.Learner
+		unit.examineSettings(ctx, n.cfg, &f)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, p, view)
 		// Ignore an error, because SyncTime does not work on some file systems.

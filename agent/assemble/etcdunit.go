@@ -49,18 +49,22 @@ type etcdUnit struct {
 	log     *slog.Logger
 	// beforeStart must succeed before etcd starts. It is nil without backups.
 	beforeStart func(context.Context) error
+	failures    unitFailures
 }
 
 // Watch reports the unit's state and every change until ctx ends.
 func (u *etcdUnit) Watch(ctx context.Context, report func(policy.Unit, error)) error {
-	return u.conn.Watch(ctx, u.cfg.Unit, func(s units.UnitState, err error) { report(unitState(s), err) })
+	return u.conn.Watch(ctx, u.cfg.Unit, func(s units.UnitState, err error) { report(u.unitState(s, err), err) })
 }
 
 // State reads the unit's current state. A Docker container can outlive its unit. If etcd still runs
 // after its unit has stopped, State reports that the unit is stopping.
 func (u *etcdUnit) State(ctx context.Context) (policy.Unit, error) {
 	s, err := u.conn.State(ctx, u.cfg.Unit)
-	state := unitState(s)
+	state := u.unitState(s, err)
+	if err == nil && s.ActiveState != units.ActiveStateActive { // an active etcd has its image
+		state.Download = u.download(ctx)
+	}
 	if err != nil || !state.Stopped() {
 		return state, err
 	}
@@ -75,8 +79,13 @@ func (u *etcdUnit) etcdDirs() *etcdDirs {
 	return &etcdDirs{unit: u.cfg.Unit, configured: filepath.Clean(u.cfg.DataDir), proc: "/proc", store: u.store, systemd: u.conn}
 }
 
-func unitState(s units.UnitState) policy.Unit {
-	return policy.Unit{Load: s.LoadState, Active: s.ActiveState, Sub: s.SubState, MainPID: s.MainPID, Job: s.JobID != 0}
+// unitState converts the result of a read of the unit, and counts the unit's failures.
+func (u *etcdUnit) unitState(s units.UnitState, err error) policy.Unit {
+	if err != nil {
+		return policy.Unit{}
+	}
+	return policy.Unit{Load: s.LoadState, Active: s.ActiveState, Sub: s.SubState, MainPID: s.MainPID, Job: s.JobID != 0,
+		Failure: u.failures.observe(s, time.Now())}
 }
 
 // Allow permits systemd to start etcd without the agent, for example at boot. Stop withdraws this
@@ -156,7 +165,7 @@ func (u *etcdUnit) writeEnvironment(ctx context.Context, how policy.StartEtcd) (
 		if err != nil {
 			return nil, err
 		}
-		with := *u
+		with := etcdUnit{cfg: u.cfg, self: u.self, address: u.address, peerName: u.peerName}
 		with.cfg.DataDir = dirs.Data
 		vars = with.environment(how)
 		if err := u.write(permanentDropIn, false, vars); err != nil {
@@ -240,20 +249,24 @@ func checkMembership(s units.Service, unit string, vars []units.EnvVar) error {
 func (u *etcdUnit) removeFirstDropIn(ctx context.Context) error {
 	watch, cancel := context.WithCancel(ctx)
 	defer cancel()
-	up, skipped := false, false
+	up, skipped := false, units.UnitState{}
 	err := u.conn.Watch(watch, u.cfg.Unit, func(s units.UnitState, err error) {
 		switch {
 		case err != nil:
 		case s.MainPID != 0:
 			up = true
 			cancel()
-		case s.Stopped() && s.JobID == 0 && s.Result == "exec-condition":
-			skipped = true
+		case s.Skipped():
+			skipped = s
 			cancel()
 		}
 	})
-	if skipped {
+	if skipped.Skipped() {
 		err := fmt.Errorf("start etcd: quorumd guard refused the start; %s shows why", shell.Command("journalctl -u", u.cfg.Unit))
+		if skipped.SetupFailed() {
+			u.failures.observe(skipped, time.Now()) // the following reload deletes the exit status
+			err = fmt.Errorf("start etcd: systemd cannot run the commands of %s: %s", u.cfg.Unit, skipped.Cause())
+		}
 		return errors.Join(err, u.RemoveNewState(ctx))
 	}
 	if !up {
@@ -283,6 +296,7 @@ func (u *etcdUnit) Stop(ctx context.Context, how policy.StopEtcd) error {
 	if err := u.conn.Stop(ctx, u.cfg.Unit); err != nil {
 		return err
 	}
+	u.failures.forget()
 	dir, runs, err := u.etcdDirs().InUse(ctx)
 	if err != nil || !runs {
 		return err

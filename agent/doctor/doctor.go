@@ -20,12 +20,15 @@ import (
 
 // The findings of this package's own checks. Package explain describes each one.
 const (
-	WarnPortClosed        = "PortClosed"
-	WarnMissingPermission = "MissingPermission"
-	WarnClockWrong        = "ClockWrong"
-	WarnDiskSlow          = "DiskSlow"
-	WarnQuorumInOneZone   = "QuorumInOneZone"
-	WarnUnitConflict      = "UnitConflict"
+	WarnPortClosed          = "PortClosed"
+	WarnMissingPermission   = "MissingPermission"
+	WarnClockWrong          = "ClockWrong"
+	WarnDiskSlow            = "DiskSlow"
+	WarnQuorumInOneZone     = "QuorumInOneZone"
+	WarnUnitConflict        = "UnitConflict"
+	WarnNotHealthy          = "NotHealthy"
+	WarnEtcdSettings        = "EtcdSettings"
+	WarnProductionChecklist = "ProductionChecklist"
 )
 
 // Finding is a problem that an operator should solve. Failed is set if the problem keeps the node
@@ -36,6 +39,8 @@ type Finding struct {
 	Word   string `json:"word"`
 	Failed bool   `json:"failed"`
 	Detail string `json:"detail"`
+	// Journal has the last lines of the journal, if the finding is about a unit that fails.
+	Journal []string `json:"journal,omitempty"`
 }
 
 // Facts are the observations of one examination.
@@ -60,6 +65,11 @@ type Facts struct {
 	// Disk is the result of [SyncTime] for etcd's disk, or 0 if it is unknown.
 	Disk  time.Duration
 	Units []Unit
+	// Unhealthy reports whether this node should have a healthy voter, but has none.
+	Unhealthy bool
+	// Settings describe the configured settings that etcd runs without. Lacks is the result of
+	// [Checklist].
+	Settings, Lacks []string
 }
 
 // Unit is an active systemd unit that conflicts with quorumd or etcd. Blocks reports whether the
@@ -112,13 +122,30 @@ func Examine(f Facts) []Finding {
 		}
 		add(WarnUnitConflict, false, "%s is active: %s; run: %s", u.Name, u.Why, shell.Command("systemctl disable --now", u.Name))
 	}
+	f.addMemberFindings(add)
 	return sortFindings(out)
 }
 
-// warnings returns the warnings of the decision, and those of the running agent about writes. If
+// addMemberFindings adds the warnings about the health and the settings of this node's member.
+func (f Facts) addMemberFindings(add func(word string, failed bool, format string, args ...any)) {
+	if v := f.Decision.Verdicts[policy.ConcernJoin]; f.Unhealthy && v.Reason != policy.NotInService {
+		add(WarnNotHealthy, false, "this node has no healthy voter (%s)", strings.TrimSuffix(string(v.Reason)+": "+v.Detail, ": "))
+	}
+	for _, text := range f.Settings {
+		add(WarnEtcdSettings, false, "%s", text)
+	}
+	for _, text := range f.Lacks {
+		add(WarnProductionChecklist, false, "%s", text)
+	}
+}
+
+// warnings returns the warnings of the decision, and those of the running agent about writes and
+// etcd's unit. If
 // both have the same warning, it returns only the agent's, because the agent has observed for longer.
 func (f Facts) warnings() []policy.Warning {
-	writes := slices.DeleteFunc(slices.Clone(f.AgentWarnings), func(w policy.Warning) bool { return !w.AboutWrite() })
+	writes := slices.DeleteFunc(slices.Clone(f.AgentWarnings), func(w policy.Warning) bool {
+		return !w.AboutWrite() && w.Name != policy.WarnEtcdFailing
+	})
 	own := slices.DeleteFunc(slices.Clone(f.Decision.Warnings), func(w policy.Warning) bool {
 		return slices.ContainsFunc(writes, func(other policy.Warning) bool { return other.Name == w.Name })
 	})
@@ -149,18 +176,20 @@ func aheadOf(offset time.Duration) string {
 	return "behind AWS"
 }
 
-// sortFindings returns the findings without duplicates. Failures are first.
+// sortFindings returns the findings without duplicates. Failures are first, and the checklist is
+// last.
 func sortFindings(all []Finding) []Finding {
-	slices.SortStableFunc(all, func(a, b Finding) int {
+	rank := func(f Finding) int {
 		switch {
-		case a.Failed == b.Failed:
-			return cmp.Compare(a.Word, b.Word)
-		case a.Failed:
-			return -1
+		case f.Failed:
+			return 0
+		case f.Word == WarnProductionChecklist:
+			return 2
 		}
 		return 1
-	})
-	return slices.Compact(all)
+	}
+	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Word, b.Word)) })
+	return slices.CompactFunc(all, func(a, b Finding) bool { return a.Word == b.Word && a.Detail == b.Detail })
 }
 
 // keepOutReasons are reasons for which a node neither joins nor leaves until an operator acts.
@@ -175,6 +204,7 @@ var keepOutReasons = []policy.Reason{
 var fatalWarnings = []string{
 	policy.WarnNoTerminateHook, policy.WarnShortHook, policy.WarnTagConflict, policy.WarnDetached,
 	policy.WarnCorruptAlarm, policy.WarnCertificateInvalid, policy.WarnLowDiskSpace, policy.WarnBackupFailing,
+	policy.WarnEtcdFailing, policy.WarnEtcdImageFailing,
 }
 
 // isFailure reports whether a warning counts as a failure. A certificate that expires soon is only

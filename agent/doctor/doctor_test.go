@@ -124,7 +124,8 @@ func TestFailingWrites(t *testing.T) {
 		AgentWarnings: []policy.Warning{{Name: policy.WarnNameFailing, Detail: "RequestID: 3"}, {Name: policy.WarnBackupFailing, Detail: "RequestID: 4"},
 			{Name: policy.WarnNoTerminateHook}},
 	}
-	want := []Finding{{policy.WarnBackupFailing, true, "RequestID: 4"}, {policy.WarnImageFailing, false, "RequestID: 2"}, {policy.WarnNameFailing, false, "RequestID: 3"}}
+	want := []Finding{{Word: policy.WarnBackupFailing, Failed: true, Detail: "RequestID: 4"}, {Word: policy.WarnImageFailing, Detail: "RequestID: 2"},
+		{Word: policy.WarnNameFailing, Detail: "RequestID: 3"}}
 	if d := cmp.Diff(want, Examine(f)); d != "" {
 		t.Errorf("findings (-want +got):\n%s", d)
 	}

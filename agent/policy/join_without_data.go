@@ -156,6 +156,10 @@ func (p *pass) joinAsLearner() Verdict {
 	if ver, ok := p.awaitVersion(); ok {
 		return ver
 	}
+	if p.v.Unit.Value.Download.Pending {
+		// A learner that cannot start would keep all other nodes from joining.
+		return p.waitOrAbandon(Verdict{Reason: AwaitEtcdImage, Detail: "the download of etcd's image is not complete"}, Member{})
+	}
 	if ver, wait := p.awaitTag(p.list.Cluster); wait {
 		return ver
 	}

@@ -169,11 +169,11 @@ func (p *pass) waitOrAbandon(ver Verdict, learner Member) Verdict {
 	return Verdict{Reason: AbandoningLaunch, Detail: hook.Name, Action: CompleteHook{Hook: hook.Name, Result: Abandon}}
 }
 
-// atFault reports whether this node has one of these faults: etcd fails or was the wrong one,
-// the disk is full or not mounted, or the node could not add its learner.
+// atFault reports whether this node has one of these faults: etcd fails or was the wrong one, its
+// image cannot be downloaded, the disk is full or not mounted, or the node could not add its learner.
 func (p *pass) atFault(learner Member) bool {
 	u := p.v.Unit
-	failing := u.Known() && u.Value.Failing()
+	failing := u.Known() && (u.Value.Failing() || u.Value.Download.Failing && learner.ID == 0)
 	return failing || p.wrongStart() != nil || p.v.Data.Value.LowSpace != "" || p.notMounted() != "" || p.v.Outcomes[StartEtcd{}.Key()].Failures > 0 ||
 		(learner.ID == 0 && p.v.Outcomes[AddLearner{}.Key()].Failures > 0)
 }

@@ -93,6 +93,7 @@ const (
 	EtcdTooOld         Reason = "EtcdTooOld"
 	EtcdTooNew         Reason = "EtcdTooNew"
 	EtcdVersionUnknown Reason = "EtcdVersionUnknown"
+	AwaitEtcdImage     Reason = "AwaitEtcdImage"
 	TaggingInstance    Reason = "TaggingInstance"
 	Joining            Reason = "Joining"
 	AbandoningLaunch   Reason = "AbandoningLaunch"

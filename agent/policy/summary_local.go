@@ -6,6 +6,7 @@ import "time"
 // The other agents only see that a voter is missing, so their advice is to wait.
 func (p *pass) summarizeLocalFault(s *Summary) {
 	var cause string
+	unit, unitFails := p.unitFault()
 	switch start := p.v.Outcomes[StartEtcd{}.Key()]; {
 	case p.wrongStart() != nil:
 		s.Reason, cause = WrongEtcd, p.wrongStartText()+", so the agent keeps it stopped"
@@ -16,6 +17,9 @@ func (p *pass) summarizeLocalFault(s *Summary) {
 		s.Reason, cause = AwaitMount, "etcd's data on this node is behind "+path+", which is not mounted"
 		s.Do = "Mount " + path + " on this node. If you have moved etcd's data on purpose, follow the steps in"
 		s.Command = "quorumd explain " + string(AwaitMount)
+	case unitFails && s.Reason != QuorumLost: // the advice for a lost quorum is more important
+		s.Reason, cause = Reason(unit.Name), unit.Detail
+		s.Do, s.Command = unitAdvice(unit)
 	case p.startFails(start):
 		s.Reason, cause = StartingEtcd, "the agent cannot start etcd on this node ("+start.LastErr+")"
 		s.Do, s.Command = "Correct this error, and the agent starts etcd. To read the agent's log, run on this node", "journalctl -u quorumd"

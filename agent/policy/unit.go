@@ -9,6 +9,10 @@ type Unit struct {
 	// Job reports whether systemd has a job for the unit, queued or running. The job of a restart
 	// lasts from before the stop until etcd is ready.
 	Job bool
+	// Failure is the cause of the last failure while the unit keeps failing, and otherwise empty. Only
+	// warnings and the summary use it.
+	Failure  string
+	Download Download
 }
 
 // Stopped reports whether no process of the unit runs, and none is about to start.

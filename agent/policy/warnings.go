@@ -216,6 +216,9 @@ func (p *pass) machineWarnings(warn func(name, format string, args ...any)) {
 	if at := p.v.Data.Value.LowSpace; at != "" {
 		warn(WarnLowDiskSpace, "%s: etcd stops when its disk is full, and cannot start until there is free space; free some space or enlarge the disk, and etcd starts again", at)
 	}
+	if w, ok := p.unitFault(); ok {
+		warn(w.Name, "%s", w.Detail)
+	}
 	for _, act := range []Action{WriteRecord{}, StartEtcd{}, StopEtcd{}, ArchiveData{}} {
 		if r := p.v.Outcomes[act.Key()]; r.Failures >= failureLimit {
 			warn(WarnActionFailing, "%s has failed %d times in a row on this node: %s", act.Kind(), r.Failures, r.LastErr)

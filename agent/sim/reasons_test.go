@@ -12,6 +12,7 @@ var unreached = map[policy.Reason]string{
 	policy.UnitNotFound:             "every machine has etcd's unit",
 	policy.PeerURLInUse:             "an old member is removed before a new instance with its address joins",
 	policy.LowDiskSpace:             "disks are never full",
+	policy.AwaitEtcdImage:           "no machine downloads an image",
 	policy.WeightedCapacity:         "no group gives weights to its instance types",
 	policy.Worker:                   "every node runs a member",
 	policy.WrongGroup:               "only workers report this reason, and every node runs a member",

@@ -32,7 +32,9 @@ etcd nor the agent.
 
 FAIL means that the node stays out of the cluster, or that data can be lost. Everything
 else is a warning. The second column is the name of the finding. 'quorumd explain NAME'
-describes the finding.
+describes the finding. If etcd's unit or the download of its image keeps failing, the last
+lines of the unit's journal follow. The warnings ProductionChecklist name what this cluster
+lacks for production.
 
 quorumd-doctor.service runs this command after each boot, so that the console log of an
 instance shows why its node does not join.
@@ -47,7 +49,7 @@ Exit codes:
 		Args: cobra.NoArgs,
 	}
 	output := outputFlag(cmd, "text", "json")
-	cmd.Flags().DurationVar(&wait, "wait", 0, "repeat until no check fails, for at most this time")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "repeat until the member is healthy and no check fails, for at most this time")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		cfg, _, err := a.load()
 		if err != nil {
@@ -71,13 +73,15 @@ Exit codes:
 	return cmd
 }
 
-// examineFor repeats an examination until no check fails, or until the time of --wait has passed.
+// examineFor repeats an examination until the member is healthy and no check fails, or until the
+// time of --wait has passed. Right after a boot, no check fails yet, because etcd has not started.
 func examineFor(ctx context.Context, wait time.Duration, examine func(context.Context) ([]doctor.Finding, error)) ([]doctor.Finding, error) {
 	for end := time.Now().Add(wait); ; {
 		once, cancel := context.WithTimeout(ctx, doctorTimeout)
 		found, err := examine(once)
 		cancel()
-		if err == nil && failedChecks(found) == nil || time.Until(end) < doctorPause {
+		waits := slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Failed || f.Word == doctor.WarnNotHealthy })
+		if err == nil && !waits || time.Until(end) < doctorPause {
 			return found, err
 		}
 		select {
@@ -107,10 +111,19 @@ func (u *ui) printFindings(found []doctor.Finding) {
 			level = u.paint(red, "FAIL")
 		}
 		fmt.Fprintf(u.out, "%s  %-18s %s\n", level, f.Word, clean(f.Detail))
+		u.printJournal(f.Journal)
 	}
-	if len(found) == 0 {
+	if !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Word != doctor.WarnProductionChecklist }) {
 		fmt.Fprintln(u.out, "ok    ports, hooks, permissions, zones, disk, clock, mounts, certificates, versions, units")
-		return
 	}
-	fmt.Fprintf(u.out, "failures: %d, warnings: %d. Details: quorumd explain %s\n", failed, len(found)-failed, found[0].Word)
+	if len(found) > 0 {
+		fmt.Fprintf(u.out, "failures: %d, warnings: %d. Details: quorumd explain %s\n", failed, len(found)-failed, found[0].Word)
+	}
+}
+
+// printJournal writes lines of a unit's journal below a finding or a warning.
+func (u *ui) printJournal(lines []string) {
+	for _, line := range lines {
+		fmt.Fprintf(u.out, "      | %s\n", clean(line))
+	}
 }

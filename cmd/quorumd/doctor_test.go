@@ -15,9 +15,9 @@ import (
 func TestFindings(t *testing.T) {
 	var out bytes.Buffer
 	u := &ui{out: &out}
-	u.printFindings([]doctor.Finding{{Word: "PortClosed", Failed: true, Detail: "10.0.0.7\x1b"}, {Word: "ClockWrong", Detail: "5s"}})
+	u.printFindings([]doctor.Finding{{Word: "PortClosed", Failed: true, Detail: "10.0.0.7\x1b", Journal: []string{"a\x1b"}}, {Word: "ClockWrong", Detail: "5s"}})
 	u.printFindings(nil)
-	want := "FAIL  PortClosed         10.0.0.7?\nwarn  ClockWrong         5s\nfailures: 1, warnings: 1. Details: quorumd explain PortClosed\n" +
+	want := "FAIL  PortClosed         10.0.0.7?\n      | a?\nwarn  ClockWrong         5s\nfailures: 1, warnings: 1. Details: quorumd explain PortClosed\n" +
 		"ok    ports, hooks, permissions, zones, disk, clock, mounts, certificates, versions, units\n"
 	if d := cmp.Diff(want, out.String()); d != "" {
 		t.Errorf("the printed findings (-want +got):\n%s", d)
@@ -50,4 +50,21 @@ func TestExamineFor(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestWaitForHealthyMember checks a node that has just booted. No check fails yet, but --wait must
+// continue, because etcd can still fail.
+func TestWaitForHealthyMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		runs := 0
+		found, err := examineFor(t.Context(), time.Hour, func(context.Context) ([]doctor.Finding, error) {
+			if runs++; runs < 4 {
+				return []doctor.Finding{{Word: doctor.WarnNotHealthy}}, nil
+			}
+			return []doctor.Finding{{Word: doctor.WarnProductionChecklist}}, nil
+		})
+		if err != nil || runs != 4 {
+			t.Errorf("got %d examinations, findings %+v, error %v; want 4, because the member is healthy in the fourth", runs, found, err)
+		}
+	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -91,7 +92,7 @@ The certificate of an agent must be valid for the address in its URL.`,
 		if f.output.value == "json" {
 			err = a.ui.json(r)
 		} else {
-			err = a.ui.report(r, f.verbose)
+			err = a.ui.report(a.withJournals(cmd.Context(), f, r), f.verbose)
 		}
 		if err != nil {
 			return err
@@ -196,6 +197,21 @@ type report struct {
 	// Group is the newest observation of the group by any agent. It is null if Self knows no group.
 	Group  *groupFact   `json:"group"`
 	Others []remoteNode `json:"others"`
+	// journals has the last lines of each failing unit, by the name of its warning.
+	journals map[string][]string
+}
+
+// withJournals adds the journals of failing units to the report of this node's agent. The command
+// reads them itself, because the agent must not publish them.
+func (a *app) withJournals(ctx context.Context, f statusFlags, r report) report {
+	if f.endpoint != "" {
+		return r
+	}
+	r.journals = map[string][]string{}
+	for _, w := range r.Self.Decision.Warnings {
+		r.journals[w.Name] = assemble.JournalOf(ctx, a.runningConfig(), w.Name)
+	}
+	return r
 }
 
 // remoteNode is the report of another node's agent.
@@ -285,7 +301,7 @@ func (a *app) watch(ctx context.Context, f statusFlags, read statusFunc, client 
 		if ctx.Err() != nil {
 			return nil
 		}
-		if err := a.show(f, r, err); err != nil {
+		if err := a.show(ctx, f, r, err); err != nil {
 			return err
 		}
 		select {
@@ -298,7 +314,7 @@ func (a *app) watch(ctx context.Context, f statusFlags, read statusFunc, client 
 
 // show prints one update of --watch. If the status could not be read, it prints the error err
 // instead.
-func (a *app) show(f statusFlags, r report, err error) error {
+func (a *app) show(ctx context.Context, f statusFlags, r report, err error) error {
 	switch {
 	case f.output.value == "json":
 		if err != nil {
@@ -315,7 +331,7 @@ func (a *app) show(f statusFlags, r report, err error) error {
 			a.ui.fail(err)
 			return nil
 		}
-		return a.ui.report(r, f.verbose)
+		return a.ui.report(a.withJournals(ctx, f, r), f.verbose)
 	case err != nil:
 		a.ui.fail(err)
 		return nil

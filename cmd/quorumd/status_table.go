@@ -28,6 +28,7 @@ func (u *ui) report(r report, verbose bool) error {
 			continue // the headline already shows this problem and its command
 		}
 		fmt.Fprintf(u.out, "%s: %s: %s\n", u.paint(red, "warning"), clean(w.Name), clean(w.Detail))
+		u.printJournal(r.journals[w.Name])
 	}
 	u.failedActions(r.Self)
 	if verbose {

@@ -17,7 +17,8 @@ import (
 )
 
 // healthyDoctor runs `quorumd doctor` on every node of a healthy fleet. The command must report no
-// problem, except that the disk of the test machine may be slow.
+// problem, except that the disk of the test machine may be slow, and that the fleet is not set up for
+// production.
 func healthyDoctor(w *world) error {
 	for _, h := range w.Hosts() {
 		found, err := w.doctor(h)
@@ -25,7 +26,7 @@ func healthyDoctor(w *world) error {
 			return err
 		}
 		for _, f := range found {
-			if f.Word != doctor.WarnDiskSlow {
+			if f.Word != doctor.WarnDiskSlow && f.Word != doctor.WarnProductionChecklist {
 				return fmt.Errorf("quorumd doctor on %s: %s: %s", h.ID, f.Word, f.Detail)
 			}
 		}

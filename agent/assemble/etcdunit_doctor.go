@@ -1,0 +1,95 @@
+package assemble
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/units"
+)
+
+// examineSettings adds what quorumd doctor reports about etcd's settings. If systemd does not
+// respond, it adds nothing, because the agent's rules report that.
+func (u *etcdUnit) examineSettings(ctx context.Context, cfg config.Config, f *doctor.Facts) {
+	s, err := u.conn.Service(ctx, u.cfg.Unit)
+	if err != nil {
+		return
+	}
+	env, err := s.Variables()
+	if err != nil {
+		return
+	}
+	f.Lacks = doctor.Checklist(cfg, func(option string) bool {
+		value := optionValue(append(s.Args, "true"), env, option)
+		if setting, err := datadir.Settings(s.Args, env); value == "" && err == nil { // etcd's configuration file
+			value = setting(option) + setting("experimental-"+option)
+		}
+		return !slices.Contains([]string{"", "0", "0s", "false"}, value)
+	})
+	f.Settings = u.settingsNotInEffect(ctx)
+}
+
+// settingsNotInEffect describes each configured setting that the running etcd does not have.
+func (u *etcdUnit) settingsNotInEffect(ctx context.Context) (out []string) {
+	running := u.runningEnvironment(ctx)
+	plan, err := u.planSettings(ctx)
+	if running == nil || err != nil {
+		return nil
+	}
+	for _, key := range slices.Sorted(maps.Keys(plan.ignored)) {
+		out = append(out, key+" has no effect, because "+plan.ignored[key])
+	}
+	if running["ETCD_NAME"] == "" {
+		return out // the main process has not kept the unit's environment, so etcd's is unknown
+	}
+	var differ []string
+	for _, name := range slices.Sorted(maps.Keys(plan.variables)) {
+		if running[name] != plan.variables[name] {
+			differ = append(differ, name)
+		}
+	}
+	if len(differ) > 0 {
+		out = append(out, "etcd runs without the configured value of "+strings.Join(differ, ", ")+"; to apply it under the lock, run: systemctl restart quorumd; then: quorumd reboot --reason settings")
+	}
+	return out
+}
+
+// runningEnvironment returns the variables with which the unit's main process has started, or nil
+// if they are unknown. That process can be etcd, or the program that runs its container.
+func (u *etcdUnit) runningEnvironment(ctx context.Context) map[string]string {
+	pid, err := u.conn.MainPID(ctx, u.cfg.Unit)
+	if err != nil || pid == 0 {
+		return nil
+	}
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+	if err != nil {
+		return nil
+	}
+	env := map[string]string{}
+	for assignment := range strings.SplitSeq(string(text), "\x00") {
+		name, value, _ := strings.Cut(assignment, "=")
+		env[name] = value
+	}
+	return env
+}
+
+// JournalOf returns the last lines of the journal of the unit that a warning is about, or nil if
+// the warning is about no unit. The lines can contain secrets, see [units.LastLines].
+func JournalOf(ctx context.Context, cfg config.Config, warning string) []string {
+	unit := map[string]string{policy.WarnEtcdFailing: cfg.Etcd.Unit, policy.WarnEtcdImageFailing: units.ImageUnit}[warning]
+	if unit == "" {
+		return nil
+	}
+	lines, err := units.LastLines(ctx, unit)
+	if err != nil {
+		return []string{fmt.Sprintf("cannot read the journal of %s: %v", unit, err)}
+	}
+	return lines
+}

@@ -1,0 +1,36 @@
+package doctor
+
+import "github.com/quorumd/quorumd/agent/config"
+
+// Checklist returns the parts of docs/production.md that a member lacks, each with the consequence
+// and the remedy. The function sets reports whether etcd runs with one of its options, because
+// etcd's unit can set them, too. No part is a failure, because a cluster also works without it.
+//
+// The list has nothing that a node cannot see, such as a way to log in, and nothing that is only a
+// choice, such as reboot windows.
+func Checklist(c config.Config, sets func(option string) bool) (lacks []string) {
+	if c.Worker() {
+		return nil
+	}
+	e := c.Etcd
+	for _, part := range []struct {
+		has  bool
+		text string
+	}{
+		{e.CAFile != "" && e.PeerCAFile != "",
+			"no TLS for clients or between the members, so the network alone protects etcd; only a new cluster can get it, with certificates.ca"},
+		{c.Backup.URL != "", "no backups, so the data ends with the last instance; set backup.url"},
+		{e.Compaction != 0 || sets("auto-compaction-retention"),
+			"no compaction, so the database grows until etcd refuses writes; set etcd.compaction, unless your application compacts"},
+		{e.CorruptionChecks || sets("corrupt-check-time") || sets("compact-hash-check-enabled"),
+			"no corruption checks, so a member with wrong data can become the source of a backup; set etcd.corruption_checks"},
+		{c.Defrag.FreePercent != 0, "no automatic defragmentation, so a full database needs an operator; set defrag.free_percent"},
+		{c.Endpoint.Name != "", "no DNS name, so clients can lose the cluster when its nodes are replaced; set endpoint.name, unless clients use a load balancer"},
+		{c.Image.Parameter != "", "no update of the machine image, so the group cannot launch instances once that image is deleted; set image.parameter, unless you update the launch template"},
+	} {
+		if !part.has {
+			lacks = append(lacks, part.text)
+		}
+	}
+	return lacks
+}
