@@ -18,7 +18,6 @@ const (
 	unitDir     = "/etc/systemd/system"
 	sysusers    = "/etc/sysusers.d/etcd.conf"
 	flatcarUnit = "etcd-member.service"
-	etcdImage   = "quay.io/coreos/etcd"
 
 	agentUnit    = "quorumd.service"
 	shutdownUnit = "quorumd-shutdown.service"
@@ -168,7 +167,7 @@ func (b *builder) flatcarEtcd() {
 	}
 	// Without this drop-in, the operating system chooses the version of etcd, so a system update
 	// could also update etcd.
-	image := dropIn{"20-quorumd-image.conf", "[Service]\nEnvironment=ETCD_IMAGE_TAG=v" + b.options.etcdVersion() + "\n"}
+	image := dropIn{"20-quorumd-image.conf", "[Service]\n" + b.downloadImage("docker").flatcarVariables()}
 	const stop = "20-quorumd-stop.conf"
 	b.unit(unit{name: b.config.Etcd.Unit, enabled: true, dropIns: []dropIn{b.guard(), image, {stop, b.readUnit(stop)}}})
 }
@@ -190,7 +189,7 @@ func (b *builder) quadlet() {
 		return
 	}
 	name := strings.TrimSuffix(b.config.Etcd.Unit, ".service")
-	b.file("/etc/containers/systemd/"+name+".container", 0o644, quadlet(name, b.options.etcdVersion(), b.config.Etcd.DataDir))
+	b.file("/etc/containers/systemd/"+name+".container", 0o644, quadlet(name, b.downloadImage("podman"), b.config.Etcd.DataDir))
 	b.unit(unit{name: b.config.Etcd.Unit, dropIns: []dropIn{b.guard()}})
 }
 
@@ -258,7 +257,7 @@ base_url = "http://%s/"
 // quadlet returns podman's unit file for etcd. --env=ETCD_* passes the variables from quorumd's
 // drop-in to the container. The container's root user has no capabilities, so it can read a private
 // key only if the file belongs to root.
-func quadlet(name, version, dataDir string) string {
+func quadlet(name string, i image, dataDir string) string {
 	return fmt.Sprintf(`[Unit]
 Description=etcd member
 Documentation=https://etcd.io/docs/
@@ -268,7 +267,7 @@ StartLimitIntervalSec=0
 
 [Container]
 ContainerName=%[1]s
-Image=%[2]s:v%[3]s
+Image=%[2]s:%[3]s
 Exec=/usr/local/bin/etcd
 Network=host
 # etcd itself reports READY=1.
@@ -298,7 +297,7 @@ Environment=ETCD_DATA_DIR=%[4]s
 
 [Install]
 WantedBy=multi-user.target
-`, name, etcdImage, version, dataDir, stateDirectory(dataDir))
+`, name, i.repository, i.tag, dataDir, stateDirectory(dataDir))
 }
 
 // withoutComments removes the comments from a unit file, because EC2 accepts at most 16 KiB of user

@@ -88,6 +88,9 @@ type Options struct {
 	// EtcdVersion is the version of etcd's container image, such as 3.6.16. Default
 	// DefaultEtcdVersion.
 	EtcdVersion string
+	// EtcdImage is the repository of etcd's container image, such as a mirror. It can have a tag, which
+	// replaces EtcdVersion, and a digest. Default DefaultEtcdImage.
+	EtcdImage string
 	// Config is the content of /etc/quorumd/quorumd.yaml. If it is empty, all defaults apply.
 	Config []byte
 	// ConfigName is the name of the configuration file in error messages. Default quorumd.yaml.
@@ -159,13 +162,13 @@ func (o Options) etcdVersion() string {
 
 func (o Options) checkEtcd(f Format, c config.Config) error {
 	if c.Worker() {
-		if o.Etcd != (Download{}) || o.EtcdVersion != "" {
-			return errors.New("a worker runs no etcd (role: worker): remove --etcd-url, --etcd-sha256, --etcd-present and --etcd-version")
+		if o.Etcd != (Download{}) || o.EtcdVersion != "" || o.EtcdImage != "" {
+			return errors.New("a worker runs no etcd (role: worker): remove --etcd-url, --etcd-sha256, --etcd-present, --etcd-image and --etcd-version")
 		}
 		return nil
 	}
 	if f == CloudInit {
-		return errors.Join(o.Etcd.check("etcd", f), unusedFlags(f, map[string]string{"--etcd-version": o.EtcdVersion}))
+		return errors.Join(o.Etcd.check("etcd", f), unusedFlags(f, map[string]string{"--etcd-version": o.EtcdVersion, "--etcd-image": o.EtcdImage}))
 	}
 	if o.Etcd != (Download{}) {
 		return fmt.Errorf("%s runs etcd's container image: use --etcd-version instead of --etcd-url, --etcd-sha256 and --etcd-present", f)
@@ -173,7 +176,8 @@ func (o Options) checkEtcd(f Format, c config.Config) error {
 	if !versionPattern.MatchString(o.etcdVersion()) {
 		return fmt.Errorf("invalid --etcd-version %q: must be a version such as %s", o.EtcdVersion, DefaultEtcdVersion)
 	}
-	return nil
+	_, err := o.etcdImage()
+	return err
 }
 
 // check validates a download. name is "binary" or "etcd", so that error messages can contain the
@@ -251,7 +255,7 @@ func checkPaths(file string, c config.Config, f Format) error {
 
 func (o Options) checkIAM() error {
 	var errs []error
-	if o.Binary != (Download{}) || o.Etcd != (Download{}) || o.EtcdVersion != "" || o.UserData != "" {
+	if o.Binary != (Download{}) || o.Etcd != (Download{}) || o.EtcdVersion != "" || o.EtcdImage != "" || o.UserData != "" {
 		errs = append(errs, errors.New("iam only accepts --group, --region, --account and --config"))
 	}
 	for _, p := range []struct {

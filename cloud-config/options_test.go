@@ -114,7 +114,7 @@ func TestUnitName(t *testing.T) {
 			paths = append(paths, path)
 		}
 	}
-	want := map[string]bool{"/etc/containers/systemd/etcd.container": true, systemDir + "etcd.service.d/10-quorumd-guard.conf": true}
+	want := map[string]bool{"/etc/containers/systemd/etcd.container": true, systemDir + "quorumd-etcd-image.service": true, systemDir + "etcd.service.d/10-quorumd-guard.conf": true}
 	got := map[string]bool{}
 	for _, p := range paths {
 		got[p] = true

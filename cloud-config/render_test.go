@@ -335,8 +335,8 @@ func TestClassicUnits(t *testing.T) {
 	want := []string{
 		"systemctl mask --now locksmithd.service systemd-sysupdate-reboot.service systemd-sysupdate-reboot.timer",
 		"systemctl daemon-reload",
-		"systemctl enable quorumd-install.service etcd-member.service quorumd.service quorumd-shutdown.service quorumd-doctor.service",
-		"systemctl start --no-block quorumd-install.service quorumd.service quorumd-shutdown.service quorumd-doctor.service"}
+		"systemctl enable quorumd-install.service quorumd-etcd-image.service etcd-member.service quorumd.service quorumd-shutdown.service quorumd-doctor.service",
+		"systemctl start --no-block quorumd-install.service quorumd-etcd-image.service quorumd.service quorumd-shutdown.service quorumd-doctor.service"}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("what the script does with the units (-want +got):\n%s", d)
 	}

@@ -248,6 +248,11 @@ Resources:
                     "mask": true
                   },
                   {
+                    "name": "quorumd-etcd-image.service",
+                    "enabled": true,
+                    "contents": "[Unit]\nDescription=quorumd, download etcd's image\nWants=network-online.target\nAfter=network-online.target docker.service\nStartLimitIntervalSec=0\n\n[Service]\nType=exec\nRemainAfterExit=yes\nExecStart=/usr/bin/timeout 5m /bin/sh -c '/usr/bin/docker image inspect quay.io/coreos/etcd:v3.6.16 >/dev/null 2>&1 || exec /usr/bin/docker pull --quiet quay.io/coreos/etcd:v3.6.16'\nRestart=on-failure\nRestartSec=10s\n\n[Install]\nWantedBy=multi-user.target\n"
+                  },
+                  {
                     "name": "etcd-member.service",
                     "enabled": true,
                     "dropins": [

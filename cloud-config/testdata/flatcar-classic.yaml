@@ -86,6 +86,25 @@ write_files:
 
       [Install]
       WantedBy=multi-user.target
+  - path: /run/quorumd-user-data/etc/systemd/system/quorumd-etcd-image.service
+    owner: root:root
+    permissions: "0644"
+    content: |
+      [Unit]
+      Description=quorumd, download etcd's image
+      Wants=network-online.target
+      After=network-online.target docker.service
+      StartLimitIntervalSec=0
+
+      [Service]
+      Type=exec
+      RemainAfterExit=yes
+      ExecStart=/usr/bin/timeout 5m /bin/sh -c '/usr/bin/docker image inspect quay.io/coreos/etcd:v3.6.16 >/dev/null 2>&1 || exec /usr/bin/docker pull --quiet quay.io/coreos/etcd:v3.6.16'
+      Restart=on-failure
+      RestartSec=10s
+
+      [Install]
+      WantedBy=multi-user.target
   - path: /run/quorumd-user-data/etc/systemd/system/etcd-member.service.d/10-quorumd-guard.conf
     owner: root:root
     permissions: "0644"
@@ -262,8 +281,8 @@ write_files:
       find . -mindepth 2 -type f | while read -r file; do install -D -m "$(stat -c %a "$file")" "$file" "${file#.}"; done
       systemctl mask --now locksmithd.service systemd-sysupdate-reboot.service systemd-sysupdate-reboot.timer
       systemctl daemon-reload
-      systemctl enable quorumd-install.service etcd-member.service quorumd.service quorumd-shutdown.service quorumd-doctor.service
-      systemctl start --no-block quorumd-install.service quorumd.service quorumd-shutdown.service quorumd-doctor.service
+      systemctl enable quorumd-install.service quorumd-etcd-image.service etcd-member.service quorumd.service quorumd-shutdown.service quorumd-doctor.service
+      systemctl start --no-block quorumd-install.service quorumd-etcd-image.service quorumd.service quorumd-shutdown.service quorumd-doctor.service
       sync
       echo "$sum" >$applied
 coreos:

@@ -65,6 +65,7 @@ this binary.`,
 	flags.StringVar(&o.Etcd.SHA256, "etcd-sha256", "", "cloud-init: SHA-256 of the file at --etcd-url, required unless the URL is file://")
 	flags.BoolVar(&o.Etcd.Present, "etcd-present", false, "cloud-init: do not download etcd, because the image has /opt/bin/etcd")
 	flags.StringVar(&o.EtcdVersion, "etcd-version", "", "Flatcar, Fedora CoreOS: version of etcd's image (default "+cloudconfig.DefaultEtcdVersion+")")
+	flags.StringVar(&o.EtcdImage, "etcd-image", "", "Flatcar, Fedora CoreOS: etcd's image as HOST/PATH[:TAG][@DIGEST], for example in a mirror (default "+cloudconfig.DefaultEtcdImage+")")
 	flags.Var(userData, "user-data", "cloudformation, terraform: format of the user-data (default ignition)")
 	flags.StringVar(&o.Group, "group", "", "iam: name of the Auto Scaling group (required)")
 	flags.StringVar(&o.Region, "region", "", "iam: region of the group (default: any)")
