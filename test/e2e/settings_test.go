@@ -1,0 +1,89 @@
+//go:build e2e && linux
+
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/rotation"
+)
+
+// TestEtcdSettings checks what an operator sees when a setting of etcd changes, and when etcd cannot
+// start.
+func TestEtcdSettings(t *testing.T) {
+	rotation.Skip(t, 1, 3)
+	t.Parallel()
+	f := New(t, Config{Agent: "etcd: {compaction: 1h, corruption_checks: true, quota: 1GiB}\n"})
+	f.Settle(f.Within(forBootstrap))
+	id := f.followers(f.Within(time.Minute))[0]
+	h := f.Host(id)
+	configure := func(ctx context.Context, from, to string) {
+		f.exec(ctx, h, "sed", "-i", "s/"+from+"/"+to+"/", "/etc/quorumd/quorumd.yaml")
+		f.exec(ctx, h, "systemctl", "restart", agentUnit)
+	}
+
+	f.step("a new quota takes effect at a reboot", 3*time.Minute, func(ctx context.Context) {
+		f.expectStarts(ctx, map[string]int{}, func() {
+			configure(ctx, "1GiB", "3GiB")
+			f.awaitOutput(ctx, h, "doctor", "without the configured value of ETCD_QUOTA_BACKEND_BYTES;", "no backups")
+		})
+		boot := h.BootID()
+		f.exec(ctx, h, "/opt/bin/quorumd", "reboot", "--reason", "new settings")
+		_, err := h.WaitReboot(ctx, boot)
+		f.must(err)
+		f.must(h.WaitBooted(ctx))
+		f.awaitLog(ctx, h, etcdUnit, `"quota-backend-bytes":3221225472`)
+		out := f.awaitOutput(ctx, h, "doctor --wait 1m", "failures: 0")
+		for _, word := range []string{"EtcdSettings", "NotHealthy", "no compaction", "no corruption checks"} {
+			if strings.Contains(out, word) {
+				t.Errorf("quorumd doctor --wait reports %q after the reboot:\n%s", word, out)
+			}
+		}
+	})
+
+	f.step("an invalid value", 3*time.Minute, func(ctx context.Context) {
+		configure(ctx, "quota: 3GiB", "environment: {ETCD_SNAPSHOT_COUNT: plenty}")
+		f.awaitOutput(ctx, h, "doctor", "ETCD_SNAPSHOT_COUNT")
+		f.exec(ctx, h, "systemctl", "restart", "--no-block", etcdUnit)
+		f.awaitHeadline(ctx, h, "etcd's unit keeps failing on this node (exit status 1)")
+		f.awaitOutput(ctx, h, "status", "warning: EtcdFailing", "plenty")
+		f.awaitOutput(ctx, h, "doctor", "FAIL  EtcdFailing", "plenty")
+		status, err := f.Status(ctx, id)
+		f.must(err)
+		if text, err := json.Marshal(status); err != nil || strings.Contains(string(text), "plenty") {
+			t.Errorf("the agent publishes a line of etcd's journal, or error %v: %s", err, text)
+		}
+		configure(ctx, "plenty", "10000")
+	})
+
+	f.step("a missing user", 3*time.Minute, func(ctx context.Context) {
+		f.exec(ctx, h, "sh", "-ec", "systemctl stop quorumd etcd-member; systemctl disable etcd-member; userdel etcd; systemctl start quorumd")
+		f.awaitHeadline(ctx, h, "run systemd-sysusers")
+		f.awaitOutput(ctx, h, "doctor", "FAIL  EtcdFailing", "user credentials")
+		f.exec(ctx, h, "sh", "-ec", "systemd-sysusers; systemctl enable etcd-member")
+	})
+}
+
+// awaitOutput repeats a command of quorumd on a host until its output contains all texts, and
+// returns that output.
+func (f *Fleet) awaitOutput(ctx context.Context, h *lab.Host, command string, texts ...string) (output string) {
+	f.t.Helper()
+	f.until(ctx, fmt.Sprintf("quorumd %s to print %q", command, texts), func(ctx context.Context) error {
+		out, err := h.Exec(ctx, "sh", "-c", "AWS_ENDPOINT_URL=http://"+f.cfg.awsAddress().String()+" /opt/bin/quorumd "+command+" 2>&1 || true")
+		output = string(out)
+		for _, text := range texts {
+			if err == nil && !strings.Contains(output, text) {
+				err = fmt.Errorf("it prints %q", output)
+			}
+		}
+		return err
+	})
+	f.t.Logf("quorumd %s:\n%s", command, output)
+	return output
+}
