@@ -74,33 +74,36 @@ func backupKeyRights(key string, a arns) []object {
 	return []object{out}
 }
 
-func backupParameters() object {
-	return object{
-		{key: "CreateBackupBucket", value: object{
-			{key: "Type", value: "String"},
-			{key: "Description", value: "Whether to create the bucket that backup.url names. Use false if the bucket already exists"},
-			{key: "Default", value: "true"},
-			{key: "AllowedValues", value: []string{"true", "false"}},
-		}},
-		{key: "BackupDays", value: object{
-			{key: "Type", value: "Number"},
-			{key: "Description", value: "Days after which the new bucket deletes regular backups. It never deletes the final backup of a cluster"},
-			{key: "Default", value: 30},
-			{key: "MinValue", value: 2},
-		}},
-	}
+const (
+	// backupDays is the default age at which a bucket deletes a regular backup.
+	backupDays = 30
+	// oldVersionDays is how long a bucket keeps a regular backup that was deleted or overwritten.
+	oldVersionDays = 7
+)
+
+func createBucketParameter() pair {
+	return pair{key: "CreateBackupBucket", value: parameter("String", "Whether to create the bucket that backup.url names. Use false if the bucket already exists",
+		pair{key: "Default", value: "true"}, pair{key: "AllowedValues", value: []string{"true", "false"}})}
+}
+
+func backupDaysParameter() pair {
+	return pair{key: "BackupDays", value: parameter("Number", "Days after which the new bucket deletes regular backups. It never deletes the final backup of a cluster",
+		pair{key: "Default", value: backupDays}, pair{key: "MinValue", value: 2})}
 }
 
 // backupBucket returns the template's resource for the bucket. AWS keeps the bucket when the stack
-// is deleted.
-func backupBucket(bucket, prefix string) object {
+// is deleted. deletion is Retain or RetainExceptOnCreate. The second is only for a stack without a
+// group, because nodes can write to the bucket before the creation of their stack fails.
+func backupBucket(bucket, prefix, deletion string) object {
 	return object{
 		{key: "Type", value: "AWS::S3::Bucket"},
 		{key: "Condition", value: "HasNewBucket"},
-		{key: "DeletionPolicy", value: "Retain"},
+		{key: "DeletionPolicy", value: deletion},
 		{key: "UpdateReplacePolicy", value: "Retain"},
 		{key: "Properties", value: object{
 			{key: "BucketName", value: bucket},
+			{key: "VersioningConfiguration", value: object{{key: "Status", value: "Enabled"}},
+				note: "The nodes cannot delete a backup, but they can overwrite one."},
 			{key: "PublicAccessBlockConfiguration", value: object{
 				{key: "BlockPublicAcls", value: true},
 				{key: "BlockPublicPolicy", value: true},
@@ -113,6 +116,7 @@ func backupBucket(bucket, prefix string) object {
 				{key: "Prefix", value: prefix + "snapshots/",
 					note: "Do not delete the objects below successors/ and clusters/. They record which cluster continues with the\ndata of a backup. Without them, two clusters could continue with the same data."},
 				{key: "ExpirationInDays", value: ref("BackupDays")},
+				{key: "NoncurrentVersionExpiration", value: object{{key: "NoncurrentDays", value: oldVersionDays}}},
 			}, {
 				{key: "Id", value: "uploads-that-were-cut-off"},
 				{key: "Status", value: "Enabled"},

@@ -31,57 +31,105 @@ func sub(text string) object { return object{{key: "Fn::Sub", value: text}} }
 func getAtt(name, attr string) object {
 	return object{{key: "Fn::GetAtt", value: []string{name, attr}}}
 }
+func equals(parameter, value string) object {
+	return object{{key: "Fn::Equals", value: []any{ref(parameter), value}}}
+}
+func differs(parameter, value string) object {
+	return object{{key: "Fn::Not", value: []any{equals(parameter, value)}}}
+}
+func onlyIf(condition string, value any) object {
+	return object{{key: "Fn::If", value: []any{condition, value, ref("AWS::NoValue")}}}
+}
 func findInMap(m, second string) object {
 	return object{{key: "Fn::FindInMap", value: []any{m, ref("Size"), second}}}
 }
 
+// stack contains the sections of a CloudFormation template.
+type stack struct {
+	description                                          string
+	parameters, mappings, conditions, resources, outputs object
+}
+
+// render returns the template as YAML, below the comment head.
+func (s stack) render(head string) ([]byte, error) {
+	doc := object{{key: "AWSTemplateFormatVersion", value: "2010-09-09"}, {key: "Description", value: s.description}}
+	for _, section := range []struct {
+		key, note string
+		value     object
+	}{
+		{"Parameters", "", s.parameters},
+		{"Mappings", "Surge is the largest number of instances: one more than the size, so that a new member can\nvote before the old one leaves. Percent is the same number in percent of the size.", s.mappings},
+		{"Conditions", "", s.conditions}, {"Resources", "", s.resources}, {"Outputs", "", s.outputs},
+	} {
+		if len(section.value) > 0 {
+			doc = append(doc, pair{key: section.key, value: section.value, note: section.note})
+		}
+	}
+	out, err := yamlOf(doc)
+	return slices.Concat([]byte(head), out), err
+}
+
 // renderCloudFormation returns a template that creates a complete etcd cluster in an existing VPC.
-// Do not put the user data into Fn::Sub, because Fn::Sub would replace each ${...} in it.
-func renderCloudFormation(f Format, userData string, c config.Config) ([]byte, error) {
-	a := arns{"${AWS::Partition}", "${AWS::Region}", "${AWS::AccountId}", func(s string) any { return sub(s) }}
-	policy, err := rolePolicy(a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${ClusterName}"),
-		a.regionalARN("ec2", "instance/*"), ref("AWS::Region"), configRights(c, a)...)
+func renderCloudFormation(o Options, userData string, c config.Config) ([]byte, error) {
+	bucket, prefix := backupLocation(c)
+	var roleAttributes object
+	if bucket != "" {
+		roleAttributes = object{afterBucket()}
+	}
+	s, err := groupStack(o, userData, c, stackARNs(), roleAttributes)
 	if err != nil {
 		return nil, err
 	}
-	bucket, prefix := backupLocation(c)
-	agents := role(policy)
 	if bucket != "" {
-		agents = append(agents, afterBucket())
+		s.parameters = append(s.parameters, createBucketParameter(), backupDaysParameter())
+		s.conditions = append(s.conditions, pair{key: "HasNewBucket", value: equals("CreateBackupBucket", "true")})
+		s.resources = append(s.resources, pair{key: "BackupBucket", value: backupBucket(bucket, prefix, "Retain")})
 	}
-	resources := object{
-		{key: "Role", value: agents},
-		{key: "InstanceProfile", value: resource("AWS::IAM::InstanceProfile", object{{key: "Roles", value: []any{ref("Role")}}})},
-		{key: "MembersSecurityGroup", value: resource("AWS::EC2::SecurityGroup", object{
-			{key: "GroupDescription", value: ref("SecurityGroupDescription")},
-			{key: "VpcId", value: ref("Vpc")},
-		}), note: "Clients of etcd outside this security group need an additional rule."},
+	return s.render("# aws cloudformation deploy --capabilities CAPABILITY_IAM --template-file ...\n")
+}
+
+// groupStack returns the group with its role, security group and launch template. userData is a
+// string, or a function of CloudFormation that returns one. Do not put the user data into Fn::Sub,
+// because Fn::Sub would replace each ${...} in it.
+func groupStack(o Options, userData any, c config.Config, a arns, roleAttributes object) (stack, error) {
+	policy, err := rolePolicy(a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${ClusterName}"),
+		a.regionalARN("ec2", "instance/*"), ref("AWS::Region"), optionalRights(o, c, a)...)
+	if err != nil {
+		return stack{}, err
 	}
 	rules := ingress(c)
-	resources = append(resources, rules...)
-	resources = append(resources,
-		pair{key: "LaunchTemplate", value: launchTemplate(userData, c.Image)},
-		pair{key: "Group", value: group(c, rules)})
-	inputs, conditions := parameters(f, c.Image), object(nil)
-	if bucket != "" {
-		inputs = append(inputs, backupParameters()...)
-		conditions = object{{key: "Conditions", value: object{{key: "HasNewBucket", value: object{
-			{key: "Fn::Equals", value: []any{ref("CreateBackupBucket"), "true"}}}}}}}
-		resources = append(resources, pair{key: "BackupBucket", value: backupBucket(bucket, prefix)})
-	}
-	out, err := yamlOf(slices.Concat(object{
-		{key: "AWSTemplateFormatVersion", value: "2010-09-09"},
-		{key: "Description", value: "An etcd cluster in an Auto Scaling group, managed by quorumd"},
-		{key: "Parameters", value: inputs},
-		{key: "Mappings", value: mappings(), note: "Surge is the largest number of instances: one more than the size, so that a new member can\nvote before the old one leaves. Percent is the same number in percent of the size."},
-	}, conditions, object{
-		{key: "Resources", value: resources},
-		{key: "Outputs", value: object{
+	return stack{
+		description: "An etcd cluster in an Auto Scaling group, managed by quorumd",
+		parameters:  slices.Concat(parameters(o.userData(), c.Image), diskParameters(), loginParameters()),
+		mappings:    mappings(),
+		conditions:  slices.Concat(diskConditions(), loginConditions()),
+		resources: slices.Concat(object{
+			{key: "Role", value: append(role(policy), roleAttributes...)},
+			{key: "InstanceProfile", value: resource("AWS::IAM::InstanceProfile", object{{key: "Roles", value: []any{ref("Role")}}})},
+			{key: "MembersSecurityGroup", value: resource("AWS::EC2::SecurityGroup", object{
+				{key: "GroupDescription", value: ref("SecurityGroupDescription")},
+				{key: "VpcId", value: ref("Vpc")},
+			}), note: "Clients of etcd outside this security group need an additional rule."},
+		}, rules, loginResources(), object{
+			{key: "LaunchTemplate", value: launchTemplate(userData, c.Image)},
+			{key: "Group", value: group(c, rules)},
+		}),
+		outputs: object{
 			{key: "GroupName", value: object{{key: "Value", value: ref("Group")}}},
-			{key: "SecurityGroup", value: object{{key: "Value", value: getAtt("MembersSecurityGroup", "GroupId")}}},
-		}},
-	}))
-	return slices.Concat([]byte("# aws cloudformation deploy --capabilities CAPABILITY_IAM --template-file ...\n"), out), err
+			{key: "SecurityGroup", value: object{{key: "Value", value: members()}}},
+		},
+	}, nil
+}
+
+func stackARNs() arns {
+	return arns{partition: "${AWS::Partition}", region: "${AWS::Region}", account: "${AWS::AccountId}", text: func(s string) any { return sub(s) }}
+}
+
+// members returns the id of the members' security group.
+func members() object { return getAtt("MembersSecurityGroup", "GroupId") }
+
+func parameter(kind, words string, more ...pair) object {
+	return append(object{{key: "Type", value: kind}, {key: "Description", value: words}}, more...)
 }
 
 func resource(kind string, properties object) object {
@@ -104,14 +152,12 @@ func imageDescription(f Format) string {
 func imageReference(i config.Image) string { return "resolve:ssm:" + i.Parameter }
 
 func parameters(f Format, i config.Image) object {
-	parameter := func(kind, words string, more ...pair) object {
-		return append(object{{key: "Type", value: kind}, {key: "Description", value: words}}, more...)
-	}
 	all := object{
 		{key: "ClusterName", value: parameter("String", "Name of the group and of its cluster. DO NOT CHANGE IT LATER, because another name creates another group",
 			pair{key: "AllowedPattern", value: groupPattern.String()})},
-		{key: "Size", value: parameter("Number", "Number of members, which must be odd. An even number tolerates no more failures than the odd number below it",
-			pair{key: "Default", value: 3}, pair{key: "AllowedValues", value: []int{1, 3, 5, 7}})},
+		// The size is a string, because it is a key of the mappings.
+		{key: "Size", value: parameter("String", "Number of members, which must be odd. An even number tolerates no more failures than the odd number below it",
+			pair{key: "Default", value: "3"}, pair{key: "AllowedValues", value: []string{"1", "3", "5", "7"}})},
 		{key: "Vpc", value: parameter("AWS::EC2::VPC::Id", "VPC of the members")},
 		{key: "Subnets", value: parameter("List<AWS::EC2::Subnet::Id>", "Subnets in three availability zones, so that etcd survives the loss of one. They need access to the AWS APIs")},
 	}
@@ -163,23 +209,28 @@ func ingress(c config.Config) object {
 		{"PeerIngress", "etcd peers", c.Etcd.PeerPort},
 		{"AgentIngress", "quorumd agents, read-only", c.Listen.AgentPort()},
 	} {
-		out = append(out, pair{key: p.name, value: resource("AWS::EC2::SecurityGroupIngress", object{
-			{key: "Description", value: p.words},
-			{key: "GroupId", value: getAtt("MembersSecurityGroup", "GroupId")},
-			{key: "SourceSecurityGroupId", value: getAtt("MembersSecurityGroup", "GroupId")},
-			{key: "IpProtocol", value: "tcp"},
-			{key: "FromPort", value: p.port},
-			{key: "ToPort", value: p.port},
-		})})
+		out = append(out, pair{key: p.name, value: openPort(p.words, members(), p.port)})
 	}
 	return out
+}
+
+// openPort returns the rule that opens a port of the members for the security group source.
+func openPort(words string, source object, port int) object {
+	return resource("AWS::EC2::SecurityGroupIngress", object{
+		{key: "Description", value: words},
+		{key: "GroupId", value: members()},
+		{key: "SourceSecurityGroupId", value: source},
+		{key: "IpProtocol", value: "tcp"},
+		{key: "FromPort", value: port},
+		{key: "ToPort", value: port},
+	})
 }
 
 // skipMatching reports whether an instance refresh can skip instances that are up to date. AWS refuses
 // such a refresh if the launch template takes its image from an SSM parameter.
 func skipMatching(i config.Image) bool { return i.Parameter == "" }
 
-func launchTemplate(userData string, i config.Image) object {
+func launchTemplate(userData any, i config.Image) object {
 	var image any = ref("Image")
 	if i.Parameter != "" {
 		image = imageReference(i)
@@ -188,7 +239,9 @@ func launchTemplate(userData string, i config.Image) object {
 		{key: "ImageId", value: image},
 		{key: "InstanceType", value: ref("InstanceType")},
 		{key: "IamInstanceProfile", value: object{{key: "Arn", value: getAtt("InstanceProfile", "Arn")}}},
-		{key: "SecurityGroupIds", value: []any{getAtt("MembersSecurityGroup", "GroupId")}},
+		{key: "SecurityGroupIds", value: []any{members()}},
+		{key: "KeyName", value: onlyIf("HasKeyPair", ref("KeyPair"))},
+		{key: "BlockDeviceMappings", value: onlyIf("HasDisk", []object{rootVolume()})},
 		{key: "MetadataOptions", value: object{
 			{key: "HttpEndpoint", value: "enabled"},
 			{key: "HttpTokens", value: "required"},

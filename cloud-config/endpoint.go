@@ -13,7 +13,10 @@ func endpointRights(e config.Endpoint, a arns) []object {
 	if e.Name == "" {
 		return nil
 	}
-	zone := a.globalARN("route53", "hostedzone/"+e.Zone)
+	zone := a.zone
+	if zone == nil {
+		zone = a.globalARN("route53", "hostedzone/"+e.Zone)
+	}
 	only := func(key string, value any) pair {
 		return pair{key: "route53:ChangeResourceRecordSets" + key, value: value}
 	}

@@ -66,7 +66,7 @@ func (f Format) byIgnition() bool {
 
 // Download is the source of a file.
 type Download struct {
-	// URL is https://, http:// or file://.
+	// URL is https://, http://, s3:// (only for Ignition) or file:// (not for Ignition).
 	URL string
 	// SHA256 is the file's checksum in lower-case hexadecimal. Only a file:// URL needs none.
 	SHA256 string
@@ -115,6 +115,9 @@ var (
 	accountPattern = regexp.MustCompile(`^[0-9]{12}$`)
 	// urlPattern excludes characters with a special meaning in a shell script's single quotes.
 	urlPattern = regexp.MustCompile(`^[A-Za-z0-9._~:/?#@!$&()*+,;=%-]+$`)
+	// objectPattern matches an object in S3. It excludes characters with a special meaning in a policy
+	// or a URL.
+	objectPattern = regexp.MustCompile(`^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9._+=@-]+)+$`)
 )
 
 // check parses the configuration, and validates all options for the format f.
@@ -208,16 +211,27 @@ func (d Download) checkURL(name string, f Format) error {
 	switch {
 	case err != nil || !urlPattern.MatchString(d.URL):
 		return fmt.Errorf("invalid --%s-url %q: must be a URL such as https://host/path", name, d.URL)
+	case u.Scheme == "s3" && !f.byIgnition():
+		return fmt.Errorf("invalid --%s-url %q: only Ignition reads from S3, so %s needs https://, http:// or file://", name, d.URL, f)
+	case u.Scheme == "s3":
+		return d.checkObject(name)
 	case u.Scheme != "https" && u.Scheme != "http" && u.Scheme != "file":
-		return fmt.Errorf("invalid --%s-url %q: must begin with https://, http:// or file://", name, d.URL)
+		return fmt.Errorf("invalid --%s-url %q: must begin with https://, http://, s3:// or file://", name, d.URL)
 	case u.User != nil:
 		return fmt.Errorf("invalid --%s-url: must not contain a user name, because user data is not secret", name)
 	case u.Scheme == "file" && (u.Host != "" || !strings.HasPrefix(u.Path, "/")):
 		return fmt.Errorf("invalid --%s-url %q: must be a local file such as file:///srv/quorumd", name, d.URL)
 	case u.Scheme == "file" && f.byIgnition():
-		return fmt.Errorf("invalid --%s-url %q: Ignition needs https:// or http://", name, d.URL)
+		return fmt.Errorf("invalid --%s-url %q: Ignition needs https://, http:// or s3://", name, d.URL)
 	case u.Scheme != "file" && u.Host == "":
 		return fmt.Errorf("invalid --%s-url %q: must have a host, such as https://host/path", name, d.URL)
+	}
+	return nil
+}
+
+func (d Download) checkObject(name string) error {
+	if !objectPattern.MatchString(d.URL) {
+		return fmt.Errorf("invalid --%s-url %q: must be s3://BUCKET/KEY, with only letters, digits and ._+=@/- in the key", name, d.URL)
 	}
 	return nil
 }
@@ -255,8 +269,12 @@ func checkPaths(file string, c config.Config, f Format) error {
 
 func (o Options) checkIAM() error {
 	var errs []error
+	if strings.HasPrefix(o.Binary.URL, "s3:") {
+		errs = append(errs, o.Binary.checkObject("binary"))
+		o.Binary = Download{}
+	}
 	if o.Binary != (Download{}) || o.Etcd != (Download{}) || o.EtcdVersion != "" || o.EtcdImage != "" || o.UserData != "" {
-		errs = append(errs, errors.New("iam only accepts --group, --region, --account and --config"))
+		errs = append(errs, errors.New("iam only accepts --group, --region, --account and --config, and --binary-url with s3://"))
 	}
 	for _, p := range []struct {
 		flag, value string

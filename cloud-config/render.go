@@ -37,9 +37,9 @@ func Render(f Format, o Options) ([]byte, error) {
 			return nil, err
 		}
 		if f == Terraform {
-			return renderTerraform(o.userData(), string(data), c)
+			return renderTerraform(o, string(data), c)
 		}
-		return renderCloudFormation(o.userData(), string(data), c)
+		return renderCloudFormation(o, string(data), c)
 	case Butane, FCOSButane:
 		m, err := newMachine(f, o, c)
 		if err != nil {
@@ -75,8 +75,8 @@ func userData(f Format, o Options, c config.Config) ([]byte, error) {
 
 // renderIAM writes the policy as JSON for IAM.
 func renderIAM(o Options, c config.Config) ([]byte, error) {
-	a := arns{partition(o.Region), cmp.Or(o.Region, "*"), cmp.Or(o.Account, "*"), plainText}
-	policy, err := rolePolicy(a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/"+o.Group), a.regionalARN("ec2", "instance/*"), o.Region, configRights(c, a)...)
+	a := arns{partition: partition(o.Region), region: cmp.Or(o.Region, "*"), account: cmp.Or(o.Account, "*"), text: plainText}
+	policy, err := rolePolicy(a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/"+o.Group), a.regionalARN("ec2", "instance/*"), o.Region, optionalRights(o, c, a)...)
 	if err != nil {
 		return nil, err
 	}

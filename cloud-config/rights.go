@@ -2,6 +2,7 @@ package cloudconfig
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/config"
 )
@@ -12,6 +13,9 @@ type arns struct {
 	partition, region, account string
 	// text converts an ARN for the output format. For example, CloudFormation needs Fn::Sub.
 	text func(string) any
+	// zone is the ARN of a hosted zone that the template creates or imports. If it is nil, the
+	// configuration names the zone.
+	zone any
 }
 
 func plainText(s string) any { return s }
@@ -27,9 +31,23 @@ func (a arns) regionalARN(service, resource string) any {
 	return a.text("arn:" + a.partition + ":" + service + ":" + a.region + ":" + a.account + ":" + resource)
 }
 
-// configRights returns the IAM statements that only some configurations need.
-func configRights(c config.Config, a arns) []object {
-	return slices.Concat(backupRights(c, a), endpointRights(c.Endpoint, a), imageRights(c.Image, a), certificateRights(c.Certificates, a))
+// optionalRights returns the IAM statements that only some options and configurations need.
+func optionalRights(o Options, c config.Config, a arns) []object {
+	return slices.Concat(backupRights(c, a), endpointRights(c.Endpoint, a), imageRights(c.Image, a), certificateRights(c.Certificates, a), binaryRights(o.Binary, a))
+}
+
+// binaryRights returns the IAM statement with which Ignition reads the agent's binary from S3.
+func binaryRights(d Download, a arns) []object {
+	location, ok := strings.CutPrefix(d.URL, "s3://")
+	if !ok {
+		return nil
+	}
+	return []object{{
+		{key: "Sid", value: "ReadBinary"},
+		{key: "Effect", value: "Allow"},
+		{key: "Action", value: "s3:GetObject"},
+		{key: "Resource", value: a.globalARN("s3", location)},
+	}}
 }
 
 // imageRights returns the IAM statements with which agents change the image of new instances.

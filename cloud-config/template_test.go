@@ -133,7 +133,7 @@ func walk(v any, visit func(map[string]any)) {
 // TestTemplateReferences checks that every Ref, GetAtt and FindInMap has a target.
 func TestTemplateReferences(t *testing.T) {
 	doc := template(t, cloudconfig.Options{Binary: download(), Config: []byte(optionalFeatures)})
-	known := map[string]bool{"AWS::Region": true}
+	known := map[string]bool{"AWS::Region": true, "AWS::NoValue": true}
 	for _, section := range []string{"Parameters", "Resources"} {
 		for name := range valueAt(t, doc, section).(map[string]any) {
 			known[name] = true
@@ -195,7 +195,7 @@ func TestTemplateSettings(t *testing.T) {
 	}
 	var open []string
 	walk(doc, func(m map[string]any) {
-		if m["Type"] == "AWS::EC2::SecurityGroupIngress" {
+		if m["Type"] == "AWS::EC2::SecurityGroupIngress" && m["Condition"] == nil { // see TestDiskAndLoginAreOptional
 			p := m["Properties"].(map[string]any)
 			if !cmp.Equal(p["GroupId"], p["SourceSecurityGroupId"]) || p["CidrIp"] != nil {
 				t.Errorf("the ingress rule %q must only allow traffic between members", p["Description"])
@@ -245,7 +245,7 @@ func TestGroupDependsOnRules(t *testing.T) {
 	resources := valueAt(t, template(t, cloudconfig.Options{Binary: download()}), "Resources").(map[string]any)
 	var rules []any
 	for name, r := range resources {
-		if valueAt(t, r, "Type") == "AWS::EC2::SecurityGroupIngress" {
+		if valueAt(t, r, "Type") == "AWS::EC2::SecurityGroupIngress" && name != "LoginIngress" {
 			rules = append(rules, name)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -19,14 +20,36 @@ var terraformText string
 // it.
 const userDataEnd = "END_OF_USER_DATA"
 
+// terraformGroup contains what differs between the Terraform files of a group.
+type terraformGroup struct {
+	// userData is the content of a heredoc, see heredoc.
+	userData string
+	// zone is the expression for the id of a hosted zone that another file creates, or empty.
+	zone string
+	// defaults contains the default of a variable as an expression, by the variable's name.
+	defaults map[string]string
+	// templateTail and groupTail are further lines of the launch template and of the group.
+	templateTail, groupTail string
+}
+
 // renderTerraform writes the template of a whole group for Terraform. It describes the same group
 // as the template that renderCloudFormation writes.
-func renderTerraform(f Format, userData string, c config.Config) ([]byte, error) {
-	if strings.Contains(userData, userDataEnd) {
+func renderTerraform(o Options, userData string, c config.Config) ([]byte, error) {
+	return terraformGroup{userData: heredoc(userData)}.render(o, c)
+}
+
+// heredoc escapes the sequences that Terraform would replace in text.
+func heredoc(text string) string { return strings.NewReplacer("${", "$${", "%{", "%%{").Replace(text) }
+
+func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
+	if strings.Contains(g.userData, userDataEnd) {
 		return nil, Error{fmt.Errorf("the configuration must not contain %s, because that ends the user data in Terraform's file", userDataEnd)}
 	}
-	a := arns{"${data.aws_partition.current.partition}", "${data.aws_region.current.id}", "${data.aws_caller_identity.current.account_id}", plainText}
-	policy, err := rolePolicy(a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${var.name}"), a.regionalARN("ec2", "instance/*"), a.region, configRights(c, a)...)
+	a := arns{partition: "${data.aws_partition.current.partition}", region: "${data.aws_region.current.id}", account: "${data.aws_caller_identity.current.account_id}", text: plainText}
+	if g.zone != "" {
+		a.zone = a.globalARN("route53", "hostedzone/"+g.zone)
+	}
+	policy, err := rolePolicy(a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${var.name}"), a.regionalARN("ec2", "instance/*"), a.region, optionalRights(o, c, a)...)
 	if err != nil {
 		return nil, err
 	}
@@ -38,15 +61,20 @@ func renderTerraform(f Format, userData string, c config.Config) ([]byte, error)
 	if err := json.Indent(&indented, compact, "  ", "  "); err != nil {
 		return nil, err
 	}
-	imageDefault := ""
+	text := terraformText
 	if c.Image.Parameter != "" {
-		imageDefault = fmt.Sprintf("\n  default     = %q", imageReference(c.Image))
+		text = withDefault(text, "image", strconv.Quote(imageReference(c.Image)))
+	}
+	for name, value := range g.defaults {
+		text = withDefault(text, name, value)
 	}
 	// Do not use text/template. It can call any method by name, so the linker would keep all methods
 	// of all types, and the binary would be much larger.
 	return []byte(strings.NewReplacer(
-		"{{.Image}}", imageDescription(f),
-		"{{.ImageDefault}}", imageDefault,
+		"{{.Image}}", imageDescription(o.userData()),
+		"{{.TemplateTail}}", g.templateTail,
+		"{{.GroupTail}}", g.groupTail,
+		"{{.SessionActions}}", strings.Join(quoted(sessionActions), ",\n        "),
 		// Terraform accepts JSON as an expression. The space before each colon is the style of
 		// "terraform fmt".
 		"{{.Policy}}", strings.NewReplacer(`": `, `" : `, changedInstance, "$"+changedInstance).Replace(indented.String()),
@@ -54,9 +82,22 @@ func renderTerraform(f Format, userData string, c config.Config) ([]byte, error)
 		"{{.PeerPort}}", strconv.Itoa(c.Etcd.PeerPort),
 		"{{.AgentPort}}", strconv.Itoa(c.Listen.AgentPort()),
 		"{{.End}}", userDataEnd,
-		"{{.UserData}}", strings.NewReplacer("${", "$${", "%{", "%%{").Replace(userData),
+		"{{.UserData}}", g.userData,
 		"{{.LaunchHook}}", cmp.Or(c.Lifecycle.LaunchHook, launchHook),
 		"{{.TerminateHook}}", cmp.Or(c.Lifecycle.TerminateHook, terminateHook),
 		"{{.HookTimeout}}", strconv.Itoa(hookTimeout),
-	).Replace(terraformText)), nil
+	).Replace(text)), nil
+}
+
+// withDefault sets the default of a variable in the text of group.tf.tmpl.
+func withDefault(text, name, value string) string {
+	head := regexp.MustCompile(`(variable "` + name + `" \{\n  description .*\n  type .*\n)(  default .*\n)?`)
+	return head.ReplaceAllString(text, "${1}  default     = "+strings.ReplaceAll(value, "$", "$$")+"\n")
+}
+
+func quoted(words []string) (out []string) {
+	for _, w := range words {
+		out = append(out, strconv.Quote(w))
+	}
+	return out
 }

@@ -7,14 +7,14 @@ Parameters:
     Description: Name of the group and of its cluster. DO NOT CHANGE IT LATER, because another name creates another group
     AllowedPattern: ^[A-Za-z0-9._/@=+-]{1,255}$
   Size:
-    Type: Number
+    Type: String
     Description: Number of members, which must be odd. An even number tolerates no more failures than the odd number below it
-    Default: 3
+    Default: "3"
     AllowedValues:
-      - 1
-      - 3
-      - 5
-      - 7
+      - "1"
+      - "3"
+      - "5"
+      - "7"
   Vpc:
     Type: AWS::EC2::VPC::Id
     Description: VPC of the members
@@ -32,6 +32,30 @@ Parameters:
     AllowedValues:
       - Traffic between etcd members, and between their agents
       - etcd members and their agents, between themselves
+  DiskSize:
+    Type: String
+    Description: GiB of an encrypted gp3 root volume, which has etcd's data. With 0, the image decides the size and the type
+    Default: "0"
+    AllowedPattern: ^(0|[1-9][0-9]*)$
+  DiskDevice:
+    Type: String
+    Description: The image's root device. With a wrong name, AWS adds a second volume and reports no error
+    Default: /dev/xvda
+  SessionManager:
+    Type: String
+    Description: Whether operators can log in with Session Manager. The image must contain the SSM agent
+    Default: "false"
+    AllowedValues:
+      - "true"
+      - "false"
+  KeyPair:
+    Type: String
+    Description: Name of an EC2 key pair for SSH, or empty
+    Default: ""
+  LoginSecurityGroup:
+    Type: String
+    Description: Security group from which operators can reach port 22, or empty
+    Default: ""
   CreateBackupBucket:
     Type: String
     Description: Whether to create the bucket that backup.url names. Use false if the bucket already exists
@@ -61,6 +85,25 @@ Mappings:
       Surge: 8
       Percent: 115
 Conditions:
+  HasDisk:
+    Fn::Not:
+      - Fn::Equals:
+          - Ref: DiskSize
+          - "0"
+  HasSessionManager:
+    Fn::Equals:
+      - Ref: SessionManager
+      - "true"
+  HasKeyPair:
+    Fn::Not:
+      - Fn::Equals:
+          - Ref: KeyPair
+          - ""
+  HasLoginSecurityGroup:
+    Fn::Not:
+      - Fn::Equals:
+          - Ref: LoginSecurityGroup
+          - ""
   HasNewBucket:
     Fn::Equals:
       - Ref: CreateBackupBucket
@@ -268,6 +311,38 @@ Resources:
       IpProtocol: tcp
       FromPort: 2382
       ToPort: 2382
+  SessionManagerPolicy:
+    Type: AWS::IAM::Policy
+    Condition: HasSessionManager
+    Properties:
+      PolicyName: quorumd-session-manager
+      Roles:
+        - Ref: Role
+      PolicyDocument:
+        Version: "2012-10-17"
+        Statement:
+          - Effect: Allow
+            Action:
+              - ssm:UpdateInstanceInformation
+              - ssmmessages:CreateControlChannel
+              - ssmmessages:CreateDataChannel
+              - ssmmessages:OpenControlChannel
+              - ssmmessages:OpenDataChannel
+            Resource: '*'
+  LoginIngress:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HasLoginSecurityGroup
+    Properties:
+      Description: SSH
+      GroupId:
+        Fn::GetAtt:
+          - MembersSecurityGroup
+          - GroupId
+      SourceSecurityGroupId:
+        Ref: LoginSecurityGroup
+      IpProtocol: tcp
+      FromPort: 22
+      ToPort: 22
   LaunchTemplate:
     Type: AWS::EC2::LaunchTemplate
     Properties:
@@ -284,6 +359,23 @@ Resources:
           - Fn::GetAtt:
               - MembersSecurityGroup
               - GroupId
+        KeyName:
+          Fn::If:
+            - HasKeyPair
+            - Ref: KeyPair
+            - Ref: AWS::NoValue
+        BlockDeviceMappings:
+          Fn::If:
+            - HasDisk
+            - - DeviceName:
+                  Ref: DiskDevice
+                Ebs:
+                  VolumeType: gp3
+                  VolumeSize:
+                    Ref: DiskSize
+                  Encrypted: true
+                  DeleteOnTermination: true
+            - Ref: AWS::NoValue
         # Metadata contains the role's credentials. So only IMDSv2 is allowed, and containers with
         # their own network cannot read metadata.
         MetadataOptions:
@@ -689,6 +781,9 @@ Resources:
     UpdateReplacePolicy: Retain
     Properties:
       BucketName: payments-backups
+      # The nodes cannot delete a backup, but they can overwrite one.
+      VersioningConfiguration:
+        Status: Enabled
       PublicAccessBlockConfiguration:
         BlockPublicAcls: true
         BlockPublicPolicy: true
@@ -703,6 +798,8 @@ Resources:
             Prefix: etcd/snapshots/
             ExpirationInDays:
               Ref: BackupDays
+            NoncurrentVersionExpiration:
+              NoncurrentDays: 7
           - Id: uploads-that-were-cut-off
             Status: Enabled
             AbortIncompleteMultipartUpload:

@@ -7,14 +7,14 @@ Parameters:
     Description: Name of the group and of its cluster. DO NOT CHANGE IT LATER, because another name creates another group
     AllowedPattern: ^[A-Za-z0-9._/@=+-]{1,255}$
   Size:
-    Type: Number
+    Type: String
     Description: Number of members, which must be odd. An even number tolerates no more failures than the odd number below it
-    Default: 3
+    Default: "3"
     AllowedValues:
-      - 1
-      - 3
-      - 5
-      - 7
+      - "1"
+      - "3"
+      - "5"
+      - "7"
   Vpc:
     Type: AWS::EC2::VPC::Id
     Description: VPC of the members
@@ -35,6 +35,30 @@ Parameters:
     AllowedValues:
       - Traffic between etcd members, and between their agents
       - etcd members and their agents, between themselves
+  DiskSize:
+    Type: String
+    Description: GiB of an encrypted gp3 root volume, which has etcd's data. With 0, the image decides the size and the type
+    Default: "0"
+    AllowedPattern: ^(0|[1-9][0-9]*)$
+  DiskDevice:
+    Type: String
+    Description: The image's root device. With a wrong name, AWS adds a second volume and reports no error
+    Default: /dev/xvda
+  SessionManager:
+    Type: String
+    Description: Whether operators can log in with Session Manager. The image must contain the SSM agent
+    Default: "false"
+    AllowedValues:
+      - "true"
+      - "false"
+  KeyPair:
+    Type: String
+    Description: Name of an EC2 key pair for SSH, or empty
+    Default: ""
+  LoginSecurityGroup:
+    Type: String
+    Description: Security group from which operators can reach port 22, or empty
+    Default: ""
 # Surge is the largest number of instances: one more than the size, so that a new member can
 # vote before the old one leaves. Percent is the same number in percent of the size.
 Mappings:
@@ -51,6 +75,26 @@ Mappings:
     "7":
       Surge: 8
       Percent: 115
+Conditions:
+  HasDisk:
+    Fn::Not:
+      - Fn::Equals:
+          - Ref: DiskSize
+          - "0"
+  HasSessionManager:
+    Fn::Equals:
+      - Ref: SessionManager
+      - "true"
+  HasKeyPair:
+    Fn::Not:
+      - Fn::Equals:
+          - Ref: KeyPair
+          - ""
+  HasLoginSecurityGroup:
+    Fn::Not:
+      - Fn::Equals:
+          - Ref: LoginSecurityGroup
+          - ""
 Resources:
   Role:
     Type: AWS::IAM::Role
@@ -181,6 +225,38 @@ Resources:
       IpProtocol: tcp
       FromPort: 2382
       ToPort: 2382
+  SessionManagerPolicy:
+    Type: AWS::IAM::Policy
+    Condition: HasSessionManager
+    Properties:
+      PolicyName: quorumd-session-manager
+      Roles:
+        - Ref: Role
+      PolicyDocument:
+        Version: "2012-10-17"
+        Statement:
+          - Effect: Allow
+            Action:
+              - ssm:UpdateInstanceInformation
+              - ssmmessages:CreateControlChannel
+              - ssmmessages:CreateDataChannel
+              - ssmmessages:OpenControlChannel
+              - ssmmessages:OpenDataChannel
+            Resource: '*'
+  LoginIngress:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HasLoginSecurityGroup
+    Properties:
+      Description: SSH
+      GroupId:
+        Fn::GetAtt:
+          - MembersSecurityGroup
+          - GroupId
+      SourceSecurityGroupId:
+        Ref: LoginSecurityGroup
+      IpProtocol: tcp
+      FromPort: 22
+      ToPort: 22
   LaunchTemplate:
     Type: AWS::EC2::LaunchTemplate
     Properties:
@@ -198,6 +274,23 @@ Resources:
           - Fn::GetAtt:
               - MembersSecurityGroup
               - GroupId
+        KeyName:
+          Fn::If:
+            - HasKeyPair
+            - Ref: KeyPair
+            - Ref: AWS::NoValue
+        BlockDeviceMappings:
+          Fn::If:
+            - HasDisk
+            - - DeviceName:
+                  Ref: DiskDevice
+                Ebs:
+                  VolumeType: gp3
+                  VolumeSize:
+                    Ref: DiskSize
+                  Encrypted: true
+                  DeleteOnTermination: true
+            - Ref: AWS::NoValue
         # Metadata contains the role's credentials. So only IMDSv2 is allowed, and containers with
         # their own network cannot read metadata.
         MetadataOptions:

@@ -46,6 +46,36 @@ variable "instance_type" {
   default     = "m7i.large"
 }
 
+variable "disk_gib" {
+  description = "Size of an encrypted gp3 root volume, which has etcd's data. With 0, the image decides the size and the type"
+  type        = number
+  default     = 0
+}
+
+variable "disk_device" {
+  description = "The image's root device. With a wrong name, AWS adds a second volume and reports no error"
+  type        = string
+  default     = "/dev/xvda"
+}
+
+variable "login_session_manager" {
+  description = "Whether operators can log in with Session Manager. The image must contain the SSM agent"
+  type        = bool
+  default     = false
+}
+
+variable "login_key_pair" {
+  description = "Name of an EC2 key pair for SSH"
+  type        = string
+  default     = null
+}
+
+variable "login_security_groups" {
+  description = "Security groups from which operators can reach port 22"
+  type        = list(string)
+  default     = []
+}
+
 locals {
   # The group may have one instance more than its size, so that a new member can vote before the old one leaves.
   max_size       = var.size + 1
@@ -232,6 +262,27 @@ resource "aws_iam_role_policy" "etcd" {
   })
 }
 
+# AWS's policy AmazonSSMManagedInstanceCore would also let the nodes read every SSM parameter.
+resource "aws_iam_role_policy" "etcd_session_manager" {
+  count = var.login_session_manager ? 1 : 0
+  name  = "quorumd-session-manager"
+  role  = aws_iam_role.etcd.id
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [{
+      Effect   = "Allow"
+      Resource = "*"
+      Action = [
+        "ssm:UpdateInstanceInformation",
+        "ssmmessages:CreateControlChannel",
+        "ssmmessages:CreateDataChannel",
+        "ssmmessages:OpenControlChannel",
+        "ssmmessages:OpenDataChannel",
+      ]
+    }]
+  })
+}
+
 resource "aws_iam_instance_profile" "etcd" {
   name_prefix = "quorumd-"
   role        = aws_iam_role.etcd.name
@@ -258,6 +309,16 @@ resource "aws_vpc_security_group_ingress_rule" "etcd" {
   to_port                      = each.value
 }
 
+resource "aws_vpc_security_group_ingress_rule" "etcd_login" {
+  count                        = length(var.login_security_groups)
+  description                  = "SSH"
+  security_group_id            = aws_security_group.etcd.id
+  referenced_security_group_id = var.login_security_groups[count.index]
+  ip_protocol                  = "tcp"
+  from_port                    = 22
+  to_port                      = 22
+}
+
 resource "aws_vpc_security_group_egress_rule" "etcd" {
   for_each          = { ipv4 = ["0.0.0.0/0", null], ipv6 = [null, "::/0"] }
   security_group_id = aws_security_group.etcd.id
@@ -270,9 +331,22 @@ resource "aws_launch_template" "etcd" {
   name_prefix            = "quorumd-"
   image_id               = var.image
   instance_type          = var.instance_type
+  key_name               = var.login_key_pair
   vpc_security_group_ids = [aws_security_group.etcd.id]
   iam_instance_profile {
     arn = aws_iam_instance_profile.etcd.arn
+  }
+  dynamic "block_device_mappings" {
+    for_each = var.disk_gib > 0 ? [var.disk_device] : []
+    content {
+      device_name = block_device_mappings.value
+      ebs {
+        volume_type           = "gp3"
+        volume_size           = var.disk_gib
+        encrypted             = true
+        delete_on_termination = true
+      }
+    }
   }
   # Metadata contains the role's credentials. So only IMDSv2 is allowed, and containers with their
   # own network cannot read metadata.
@@ -675,6 +749,7 @@ resource "aws_autoscaling_group" "etcd" {
   # The first members must reach each other and AWS.
   depends_on = [
     aws_iam_role_policy.etcd,
+    aws_iam_role_policy.etcd_session_manager,
     aws_vpc_security_group_ingress_rule.etcd,
     aws_vpc_security_group_egress_rule.etcd,
   ]

@@ -46,9 +46,11 @@ requests the lock from the agent before it reboots. With role: worker in the
 configuration, the output contains nothing for etcd.
 
 Each download needs its SHA-256. Only a file:// URL, which is a file on the new machine,
-needs none. Ignition does not support file:// URLs. Without --binary-url, the machines
-download the same release as this binary. The machines must then have the architecture of
-this binary.`,
+needs none. Ignition does not support file:// URLs. Only Ignition supports s3:// URLs, which
+it reads with the role of the instance. Without --binary-url, the machines download the same
+release as this binary. The machines must then have the architecture of this binary.
+
+For a new cluster, 'quorumd init' writes a complete deployment.`,
 		Example: `  quorumd cloud-config --format ignition --config quorumd.yaml \
     --binary-url https://example.com/quorumd --binary-sha256 "$(sha256sum <quorumd | cut -d' ' -f1)"
   quorumd cloud-config --format cloud-init --binary-present --etcd-present
@@ -58,7 +60,7 @@ this binary.`,
 	}
 	flags := cmd.Flags()
 	flags.VarP(format, "format", "f", "output `format`, see above (required)")
-	flags.StringVar(&o.Binary.URL, "binary-url", "", "URL of the agent's binary (https, http or file; default: the release of this binary)")
+	flags.StringVar(&o.Binary.URL, "binary-url", "", "URL of the agent's binary (https, http, s3 or file; default: the release of this binary)")
 	flags.StringVar(&o.Binary.SHA256, "binary-sha256", "", "SHA-256 of the agent's binary, required unless the URL is file://")
 	flags.BoolVar(&o.Binary.Present, "binary-present", false, "do not download the agent, because the image has /opt/bin/quorumd (Fedora CoreOS: /usr/local/bin/quorumd)")
 	flags.StringVar(&o.Etcd.URL, "etcd-url", "", "cloud-init: URL of etcd's binary or release archive (.tar.gz)")
