@@ -284,7 +284,8 @@ func TestTemplateByLint(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A non-zero exit code only means that there are findings.
-	out, _ := exec.CommandContext(t.Context(), lint, "--format", "json", "testdata/cloudformation.yaml", "testdata/cloudformation-configured.yaml").Output()
+	out, _ := exec.CommandContext(t.Context(), lint, append([]string{"--format", "json", "testdata/cloudformation.yaml", "testdata/cloudformation-configured.yaml"},
+		deploymentTemplates(t)...)...).Output()
 	var all []finding
 	if err := json.Unmarshal(out, &all); err != nil {
 		t.Fatalf("read the output of cfn-lint: %v: %q", err, out)

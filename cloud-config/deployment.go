@@ -1,0 +1,246 @@
+package cloudconfig
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/config"
+)
+
+// System is the operating system of a [Deployment].
+type System string
+
+// Both systems use Ignition, which reads the agent's binary from S3 with the instance's role.
+const (
+	SystemFlatcar System = "flatcar"
+	SystemFCOS    System = "fcos"
+)
+
+func (s System) format() Format {
+	if s == SystemFCOS {
+		return FCOS
+	}
+	return Ignition
+}
+
+// Deployment describes a cluster for production, with everything that it needs in AWS. quorumd init
+// saves it as JSON, so later releases must be able to read each field.
+type Deployment struct {
+	// Name is the name of the cluster and of its group.
+	Name string `json:"name"`
+	// Format is Terraform or CloudFormation.
+	Format  Format   `json:"format"`
+	System  System   `json:"system"`
+	Region  string   `json:"region"`
+	Account string   `json:"account"`
+	VPC     string   `json:"vpc"`
+	Subnets []string `json:"subnets"`
+	// DNSName is the name for clients. Zone is the id of its hosted zone. If Zone is empty, the
+	// deployment creates a private zone for this name alone.
+	DNSName string `json:"dns_name"`
+	Zone    string `json:"zone"`
+
+	Size         int    `json:"size"`
+	InstanceType string `json:"instance_type"`
+	// Image is the first image (AMI). The agents later replace it in the SSM parameter. Architecture
+	// (x86_64 or arm64) and DiskDevice are properties of this image.
+	Image          string `json:"image"`
+	Architecture   string `json:"architecture"`
+	DiskDevice     string `json:"disk_device"`
+	DiskGiB        int    `json:"disk_gib"`
+	SessionManager bool   `json:"session_manager"`
+	KeyPair        string `json:"key_pair"`
+
+	// If BinaryURL is empty, the deployment uploads [BinaryFile] to its bucket.
+	BinaryURL    string `json:"binary_url"`
+	BinarySHA256 string `json:"binary_sha256"`
+	EtcdVersion  string `json:"etcd_version"`
+	EtcdImage    string `json:"etcd_image"`
+}
+
+// Names of files in the directory of a deployment.
+const (
+	ConfigFile = "quorumd.yaml"
+	BinaryFile = "quorumd"
+	// DeployScript deploys the templates of CloudFormation.
+	DeployScript = "deploy.sh"
+	waitScript   = "wait.sh"
+)
+
+// zoneMark stands in the configuration for the id of a zone that the deployment creates. It has the
+// greatest length of an id, so the user data cannot grow when the deployment replaces it.
+const zoneMark = "THEDEPLOYMENTINSERTSTHEIDOFAZONE"
+
+// backupPrefix is the beginning of the backups' keys. The nodes can write only there, so they cannot
+// change the binary.
+const backupPrefix = "backups/"
+
+// Bucket returns the name of the bucket for the backups and the binary. A cluster that is deployed
+// again gets the same name, so that its nodes find the backups.
+func (d Deployment) Bucket() string { return "quorumd-" + d.Name + "-" + d.Account + "-" + d.Region }
+
+// BinarySource returns the URL from which the instances read the agent's binary.
+func (d Deployment) BinarySource() string {
+	return cmp.Or(d.BinaryURL, "s3://"+d.Bucket()+"/"+d.binaryKey())
+}
+
+func (d Deployment) binaryKey() string      { return "bin/quorumd-" + d.BinarySHA256 }
+func (d Deployment) caParameter() string    { return "/quorumd/" + d.Name + "/ca" }
+func (d Deployment) imageParameter() string { return "/quorumd/" + d.Name + "/image" }
+func (d Deployment) backupURL() string {
+	return "s3://" + d.Bucket() + "/" + strings.TrimSuffix(backupPrefix, "/")
+}
+
+// Config returns the quorumd.yaml of a new deployment.
+func (d Deployment) Config() []byte {
+	dir := ""
+	if d.System == SystemFCOS {
+		dir = "  dir: /etc/etcd/tls\n"
+	}
+	return fmt.Appendf(nil, `# After an edit, run 'quorumd init %s --update', and deploy again.
+etcd:
+  compaction: 1h
+  corruption_checks: true
+defrag:
+  free_percent: 50
+listen:
+  fleetlock_users: [root, zincati]
+certificates:
+  ca: %s
+%sbackup:
+  url: %s
+endpoint:
+  name: %s
+  zone: %s
+image:
+  parameter: %s
+`, d.Name, d.caParameter(), dir, d.backupURL(), d.DNSName, cmp.Or(d.Zone, zoneMark), d.imageParameter())
+}
+
+// PinEtcd sets etcd's version if nothing names one, so that the default of a later release does not
+// upgrade the cluster.
+func (d *Deployment) PinEtcd() {
+	if !d.ImageFixesEtcd() {
+		d.EtcdVersion = d.options(nil).etcdVersion()
+	}
+}
+
+// ImageFixesEtcd reports whether EtcdImage has a tag or a digest.
+func (d Deployment) ImageFixesEtcd() bool { return strings.Contains(path.Base(d.EtcdImage), ":") }
+
+func (d Deployment) options(configuration []byte) Options {
+	return Options{Binary: Download{URL: d.BinarySource(), SHA256: d.BinarySHA256}, Config: configuration,
+		EtcdVersion: d.EtcdVersion, EtcdImage: d.EtcdImage, UserData: d.System.format()}
+}
+
+// UserData returns the user data of the deployment's instances. configuration is the content of
+// quorumd.yaml.
+func (d Deployment) UserData(configuration []byte) ([]byte, error) {
+	o := d.options(configuration)
+	o.UserData = ""
+	return Render(d.System.format(), o)
+}
+
+// File is a generated file of a deployment.
+type File struct {
+	Name    string
+	Mode    fs.FileMode
+	Content []byte
+}
+
+// Files returns the templates and scripts of the deployment. configuration is the content of
+// quorumd.yaml, and source is its path for error messages. Invalid input results in an [Error].
+func (d Deployment) Files(configuration []byte, source string) ([]File, error) {
+	if err := d.checkComplete(); err != nil {
+		return nil, Error{err}
+	}
+	p := plan{Deployment: d, options: d.options(configuration)}
+	p.options.ConfigName = source
+	var err error
+	if p.config, err = p.options.check(d.Format); err == nil {
+		err = d.checkOwnKeys(p.config, source)
+	}
+	if err != nil {
+		return nil, Error{err}
+	}
+	data, err := userData(d.System.format(), p.options, p.config)
+	if err != nil {
+		return nil, err
+	}
+	p.userData = string(data)
+	if d.Format == Terraform {
+		return p.terraformFiles()
+	}
+	return p.cloudFormationFiles()
+}
+
+// plan is a valid deployment with its configuration.
+type plan struct {
+	Deployment
+	options  Options
+	config   config.Config
+	userData string
+}
+
+// aroundConfig returns the user data before and after the configuration, which Ignition gets in
+// base64. The templates encode the configuration themselves, after they have inserted the zone.
+func (p plan) aroundConfig() (before, after string, err error) {
+	parts := strings.Split(p.userData, base64.StdEncoding.EncodeToString(p.options.Config))
+	if len(parts) != 2 {
+		return "", "", errors.New("the user data does not contain the configuration exactly once")
+	}
+	return parts[0], parts[1], nil
+}
+
+// checksums returns the SHA-256 of each file that the templates were generated from, by name.
+func (p plan) checksums() [][2]string {
+	sums := [][2]string{{ConfigFile, fmt.Sprintf("%x", sha256.Sum256(p.options.Config))}}
+	if p.BinaryURL == "" {
+		sums = append(sums, [2]string{BinaryFile, p.BinarySHA256})
+	}
+	return sums
+}
+
+// access is a security group that other machines attach to reach some ports of the members.
+type access struct {
+	// name is in lower case. Never change it or words, because that replaces the security group.
+	name, words string
+	ports       []port
+}
+
+type port struct {
+	name   string
+	number int
+}
+
+func (p plan) accesses() []access {
+	monitoring := []port{{"Etcd", p.config.Etcd.MetricsPort}}
+	if number, reachable := portForOthers(p.config.Listen.Metrics); reachable {
+		monitoring = append(monitoring, port{"Agent", number})
+	}
+	return []access{
+		{"client", "Attach it to the clients of etcd", []port{{"Etcd", p.config.Etcd.ClientPort}}},
+		{"monitoring", "Attach it to the machines that read the metrics", monitoring},
+		{"ssh", "Attach it to the machines from which operators log in with a key pair", []port{{"Login", sshPort}}},
+	}
+}
+
+// output is a result of the deployment that is known in advance.
+type output struct{ terraform, cloudFormation, words, value string }
+
+func (p plan) outputs() []output {
+	ca, _, _ := p.config.Certificates.Files()
+	return []output{
+		{"endpoint", "Endpoint", "The URL for clients", fmt.Sprintf("https://%s:%d", p.DNSName, p.config.Etcd.ClientPort)},
+		{"client_certificate", "ClientCertificate", "On a node, this command prints a certificate and its key for the client NAME",
+			"sudo " + p.System.format().system().binDir() + "/quorumd certificate NAME"},
+		{"client_ca", "ClientCA", "On a node, this command prints the CA that clients must trust", "sudo cat " + ca},
+		{"backups", "Backups", "The place of the backups", p.backupURL()},
+	}
+}

@@ -1,0 +1,146 @@
+package cloudconfig
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/quorumd/quorumd/agent/config"
+)
+
+// Limits of the root volume in GiB. The smallest has room for the system, and for a database of
+// 2 GiB with its copies. The largest is a limit of gp3.
+const (
+	minDiskGiB = 20
+	maxDiskGiB = 16384
+)
+
+// The values of a deployment go into shell scripts and templates, so no pattern allows a character
+// that has a meaning within quotes.
+var (
+	// The name is a part of a DNS name, and of the bucket's name, which has at most 63 characters.
+	namePattern    = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,24}[a-z0-9])?$`)
+	vpcPattern     = regexp.MustCompile(`^vpc-[0-9a-f]{8,17}$`)
+	subnetPattern  = regexp.MustCompile(`^subnet-[0-9a-f]{8,17}$`)
+	amiPattern     = regexp.MustCompile(`^ami-[0-9a-f]{8,17}$`)
+	typePattern    = regexp.MustCompile(`^[a-z0-9-]+\.[a-z0-9-]+$`)
+	keyPairPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9 ._@+=:/-]{0,254}$`)
+	dnsNamePattern = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	zoneIDPattern  = regexp.MustCompile(`^[A-Z0-9]{1,32}$`)
+	devicePattern  = regexp.MustCompile(`^[a-z0-9/]+$`)
+)
+
+// rule is the valid form of one value of a deployment.
+type rule struct {
+	name, value string
+	pattern     *regexp.Regexp
+	valid       string
+}
+
+func (r rule) check(required bool) error {
+	switch {
+	case r.value == "" && required:
+		return fmt.Errorf("%s is required: %s", r.name, r.valid)
+	case r.value != "" && !r.pattern.MatchString(r.value):
+		return fmt.Errorf("invalid %s %q: must be %s", r.name, r.value, r.valid)
+	}
+	return nil
+}
+
+// Check returns all mistakes that can be known without AWS. The values that quorumd init reads from
+// AWS can still be empty.
+func (d Deployment) Check() error { return d.check(false) }
+
+func (d Deployment) checkComplete() error { return d.check(true) }
+
+func (d Deployment) check(complete bool) error {
+	errs := []error{
+		rule{"name", d.Name, namePattern, "a word such as etcd, of at most 26 lower-case letters, digits and hyphens"}.check(true),
+		rule{"--vpc", d.VPC, vpcPattern, "the id of a VPC, such as vpc-0123456789abcdef0"}.check(true),
+		d.checkSubnets(),
+		rule{"--region", d.Region, regionPattern, "a region such as eu-central-1"}.check(complete),
+		rule{"account", d.Account, accountPattern, "12 digits"}.check(complete),
+		rule{"--image", d.Image, amiPattern, "the id of an image, such as ami-0123456789abcdef0"}.check(complete),
+		rule{"root device", d.DiskDevice, devicePattern, "a device such as /dev/xvda"}.check(complete),
+		rule{"--instance-type", d.InstanceType, typePattern, "a type such as m7i.large"}.check(complete),
+		rule{"--dns-name", d.DNSName, dnsNamePattern, "a name in lower case, such as etcd.example.com"}.check(complete),
+		rule{"--zone", d.Zone, zoneIDPattern, "the id of a hosted zone, such as Z0123456789ABCDEFGHIJ"}.check(false),
+		rule{"--key-pair", d.KeyPair, keyPairPattern, "the name of a key pair, of letters, digits, spaces and ._@+=:/-"}.check(false),
+		d.checkLogin(),
+		Download{URL: cmp.Or(d.BinaryURL, "s3://bucket/key"), SHA256: d.BinarySHA256}.check("binary", d.System.format()),
+		d.options(nil).checkEtcd(d.System.format(), config.Default()),
+	}
+	if !d.Format.wholeGroup() {
+		errs = append(errs, fmt.Errorf("invalid --format %q: must be %s or %s", d.Format, Terraform, CloudFormation))
+	}
+	if !slices.Contains([]int{3, 5, 7}, d.Size) {
+		errs = append(errs, fmt.Errorf("invalid --size %d: must be 3, 5 or 7", d.Size))
+	}
+	if d.DiskGiB < minDiskGiB || d.DiskGiB > maxDiskGiB {
+		errs = append(errs, fmt.Errorf("invalid --disk-size %d: must be between %d and %d (GiB)", d.DiskGiB, minDiskGiB, maxDiskGiB))
+	}
+	return errors.Join(errs...)
+}
+
+func (d Deployment) checkSubnets() error {
+	for i, s := range d.Subnets {
+		if !subnetPattern.MatchString(s) {
+			return fmt.Errorf("invalid subnet %q in --subnets: must be an id such as subnet-0123456789abcdef0", s)
+		}
+		if slices.Contains(d.Subnets[:i], s) {
+			return fmt.Errorf("--subnets contains %s twice", s)
+		}
+	}
+	if len(d.Subnets) < 3 {
+		return fmt.Errorf("--subnets needs subnets in three availability zones, separated by commas, but has %d", len(d.Subnets))
+	}
+	return nil
+}
+
+func (d Deployment) checkLogin() error {
+	switch {
+	case d.System != SystemFlatcar && d.System != SystemFCOS:
+		return fmt.Errorf("invalid --system %q: must be %s or %s", d.System, SystemFlatcar, SystemFCOS)
+	case d.System == SystemFCOS && (d.SessionManager || d.KeyPair == ""):
+		return errors.New("the system fcos has no agent for Session Manager, so operators need a key pair to log in: set --key-pair NAME, and not --session-manager")
+	case !d.SessionManager && d.KeyPair == "":
+		return errors.New("no operator could log in, not even to recover the cluster: set --key-pair NAME or --session-manager")
+	}
+	return nil
+}
+
+// checkOwnKeys rejects a configuration that does not name the resources of the deployment. Without
+// its CA and its backups, a cluster would also lose the evidence that it has existed.
+func (d Deployment) checkOwnKeys(c config.Config, file string) error {
+	var errs config.Errors
+	for _, k := range []struct{ key, got, want string }{
+		{"certificates.ca", c.Certificates.CA, d.caParameter()},
+		{"backup.url", c.Backup.URL, d.backupURL()},
+		{"endpoint.name", c.Endpoint.Name, d.DNSName},
+		{"endpoint.zone", c.Endpoint.Zone, cmp.Or(d.Zone, zoneMark)},
+		{"image.parameter", c.Image.Parameter, d.imageParameter()},
+	} {
+		if k.got != k.want {
+			errs = append(errs, config.Error{Origin: config.Origin{File: file}, Key: k.key,
+				Problem: fmt.Sprintf("must stay %s, because it belongs to the deployment", k.want)})
+		}
+	}
+	if errs == nil {
+		return nil
+	}
+	return errs
+}
+
+// portForOthers returns the port of a listen address, and whether other machines can reach it.
+func portForOthers(address string) (int, bool) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || net.ParseIP(host).IsLoopback() {
+		return 0, false
+	}
+	number, err := strconv.Atoi(port)
+	return number, err == nil && number > 0
+}

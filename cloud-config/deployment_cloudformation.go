@@ -1,0 +1,155 @@
+package cloudconfig
+
+import (
+	_ "embed"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/shell"
+)
+
+//go:embed deployment/deploy.sh.tmpl
+var deployText string
+
+// readZone is the script's command that reads the id of the zone from the first stack.
+const readZone = `zone=$(aws cloudformation describe-stack-resource --region "$region" --stack-name "$base" --logical-resource-id Zone \
+	--output text --query StackResourceDetail.PhysicalResourceId)
+`
+
+// cloudFormationFiles returns two templates, and the script that deploys them. The bucket needs its
+// own stack, because the binary must be in it before the first instance starts. Also, the rollback
+// of the group could delete neither a bucket nor a zone to which the agents have written.
+func (p plan) cloudFormationFiles() ([]File, error) {
+	base, err := p.baseStack().render(generatedHead)
+	if err != nil {
+		return nil, err
+	}
+	s, err := p.groupStack()
+	if err != nil {
+		return nil, err
+	}
+	group, err := s.render(generatedHead)
+	if err != nil {
+		return nil, err
+	}
+	var sums, values []string
+	for _, s := range p.checksums() {
+		sums = append(sums, s[1]+"  "+s[0])
+	}
+	for _, v := range p.stackParameters() {
+		values = append(values, shell.Quote(v[0]+"="+v[1]))
+	}
+	between := ""
+	if p.Zone == "" {
+		between = readZone
+		values = append(values, `"Zone=$zone"`)
+	}
+	if p.BinaryURL == "" {
+		between += shell.Command("aws s3 cp --only-show-errors --region", p.Region, BinaryFile, p.BinarySource()) + "\n"
+	}
+	return []File{
+		{"base.yaml", 0o644, base},
+		{"group.yaml", 0o644, group},
+		{DeployScript, 0o755, p.fill(deployText, "{{.Checksums}}", strings.Join(sums, "\n"), "{{.Between}}\n", between,
+			"{{.Parameters}}", strings.Join(values, " \\\n\t"))},
+		p.waitFile(),
+	}, nil
+}
+
+// stackParameters returns the names and values of the parameters of the group's stack. The script
+// passes each of them, because an update would otherwise keep the old value.
+func (p plan) stackParameters() [][2]string {
+	return [][2]string{
+		{"ClusterName", p.Name}, {"Size", strconv.Itoa(p.Size)}, {"Vpc", p.VPC}, {"Subnets", strings.Join(p.Subnets, ",")},
+		{"InstanceType", p.InstanceType}, {"DiskSize", strconv.Itoa(p.DiskGiB)}, {"DiskDevice", p.DiskDevice},
+		{"SessionManager", strconv.FormatBool(p.SessionManager)}, {"KeyPair", p.KeyPair},
+	}
+}
+
+// baseStack returns the resources that outlive the group.
+func (p plan) baseStack() stack {
+	s := stack{
+		description: "What outlives the group of an etcd cluster: its backups, its image and its DNS zone",
+		parameters:  object{createBucketParameter(), backupDaysParameter()},
+		conditions:  object{{key: "HasNewBucket", value: equals("CreateBackupBucket", "true")}},
+		resources: object{
+			{key: "BackupBucket", value: backupBucket(p.Bucket(), backupPrefix, "RetainExceptOnCreate")},
+			{key: "Image", value: resource("AWS::SSM::Parameter", object{
+				{key: "Name", value: p.imageParameter()},
+				{key: "Type", value: "String"},
+				{key: "DataType", value: "aws:ec2:image"},
+				{key: "Value", value: p.Image},
+			}), note: "The agents write newer images to this parameter. A change of this resource would write the\nfirst image again."},
+		},
+	}
+	if p.Zone == "" {
+		s.resources = append(s.resources, pair{key: "Zone", value: resource("AWS::Route53::HostedZone", object{
+			{key: "Name", value: p.DNSName},
+			{key: "VPCs", value: []object{{{key: "VPCId", value: p.VPC}, {key: "VPCRegion", value: ref("AWS::Region")}}}},
+		})})
+		s.outputs = object{{key: "Zone", value: object{{key: "Value", value: ref("Zone")}}}}
+	}
+	return s
+}
+
+func (p plan) groupStack() (stack, error) {
+	userData, err := p.stackUserData()
+	if err != nil {
+		return stack{}, err
+	}
+	a := stackARNs()
+	if p.Zone == "" {
+		a.zone = a.globalARN("route53", "hostedzone/${Zone}")
+	}
+	s, err := groupStack(p.options, userData, p.config, a, nil)
+	if err != nil {
+		return s, err
+	}
+	if p.Zone == "" {
+		s.parameters = append(s.parameters, pair{key: "Zone", value: parameter("String", "The output Zone of base.yaml",
+			pair{key: "AllowedPattern", value: zoneIDPattern.String()})})
+	}
+	for _, o := range p.outputs() {
+		s.outputs = append(s.outputs, pair{key: o.cloudFormation, value: object{{key: "Description", value: o.words}, {key: "Value", value: o.value}}})
+	}
+	for _, a := range p.accesses() {
+		name := strings.ToUpper(a.name[:1]) + a.name[1:]
+		s.resources = append(s.resources, accessResources(name, a)...)
+		s.outputs = append(s.outputs, pair{key: name + "SecurityGroup", value: object{
+			{key: "Description", value: a.words}, {key: "Value", value: getAtt(name+"Access", "GroupId")}}})
+	}
+	return s, nil
+}
+
+func join(parts ...any) object { return object{{key: "Fn::Join", value: []any{"", parts}}} }
+
+// stackUserData returns the expression for the user data, with the id of the zone.
+func (p plan) stackUserData() (object, error) {
+	if p.Zone != "" {
+		return join(p.userData), nil
+	}
+	var configuration []any
+	for text := range strings.SplitSeq(string(p.options.Config), zoneMark) {
+		configuration = append(configuration, ref("Zone"), text)
+	}
+	before, after, err := p.aroundConfig()
+	return join(before, object{{key: "Fn::Base64", value: join(configuration[1:]...)}}, after), err
+}
+
+// accessResources returns a security group that reaches some ports of the members. Its own rules
+// replace the default rule, which would let its machines connect to every address.
+func accessResources(name string, a access) object {
+	var egress []object
+	var rules object
+	for _, p := range a.ports {
+		egress = append(egress, object{{key: "DestinationSecurityGroupId", value: members()},
+			{key: "IpProtocol", value: "tcp"}, {key: "FromPort", value: p.number}, {key: "ToPort", value: p.number}})
+		rules = append(rules, pair{key: name + "To" + p.name, value: openPort(a.name, getAtt(name+"Access", "GroupId"), p.number)})
+	}
+	return slices.Concat(object{{key: name + "Access", value: resource("AWS::EC2::SecurityGroup", object{
+		{key: "GroupDescription", value: a.words},
+		{key: "VpcId", value: ref("Vpc")},
+		{key: "SecurityGroupEgress", value: egress},
+	})}}, rules)
+}
