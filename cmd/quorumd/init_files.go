@@ -1,0 +1,158 @@
+package main
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"debug/buildinfo"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
+)
+
+// deploymentFile is the file in which init saves its flags and what it has read from AWS.
+const deploymentFile = "init.json"
+
+// savedDeployment is the content of deploymentFile.
+type savedDeployment struct {
+	Version int `json:"version"`
+	cloudconfig.Deployment
+}
+
+// deploymentVersion must increase when an older release would write wrong templates from the file.
+const deploymentVersion = 1
+
+// architectures contains EC2's name for each of Go's architectures.
+var architectures = map[string]string{"amd64": "x86_64", "arm64": "arm64"}
+
+// agentBinary is the binary that a deployment uploads. It is empty if the binary comes from a URL.
+type agentBinary struct {
+	path, sum string
+	// architecture is EC2's name, such as x86_64.
+	architecture string
+	content      []byte
+}
+
+// readAgentBinary reads a binary of quorumd for Linux. An empty path means this binary.
+func readAgentBinary(path string) (b agentBinary, err error) {
+	if path == "" {
+		if path, err = os.Executable(); err != nil {
+			return b, fmt.Errorf("find this binary: %w; name it with --binary FILE", err)
+		}
+	}
+	info, err := buildinfo.ReadFile(path)
+	if err != nil {
+		return b, fmt.Errorf("read the agent's binary %s: %w", path, err)
+	}
+	if !strings.HasPrefix(filepath.Base(info.Path), "quorumd") || strings.HasSuffix(info.Path, "-demo") {
+		return b, fmt.Errorf("%s is not quorumd, but the program %s", path, info.Path)
+	}
+	settings := map[string]string{}
+	for _, s := range info.Settings {
+		settings[s.Key] = s.Value
+	}
+	b = agentBinary{path: path, architecture: architectures[settings["GOARCH"]]}
+	if settings["GOOS"] != "linux" || b.architecture == "" {
+		return b, fmt.Errorf("%s is for %s/%s, but the instances need linux/amd64 or linux/arm64: name such a binary with --binary FILE", path, settings["GOOS"], settings["GOARCH"])
+	}
+	if b.content, err = os.ReadFile(path); err != nil {
+		return b, fmt.Errorf("read the agent's binary: %w", err)
+	}
+	b.sum = fmt.Sprintf("%x", sha256.Sum256(b.content))
+	return b, nil
+}
+
+// checkRunsOn returns an error if the binary does not run on this architecture. what names the image
+// or the instance type that has it.
+func (b agentBinary) checkRunsOn(architecture, what string) error {
+	if b.architecture == "" || b.architecture == architecture {
+		return nil
+	}
+	return fmt.Errorf("%s is for %s, but the binary %s is for %s: name a binary for %[2]s with --binary FILE", what, architecture, b.path, b.architecture)
+}
+
+// deploymentFiles returns all files of the directory except quorumd.yaml. deploymentFile is the first
+// one, so that an update that was cut off can be repeated.
+func deploymentFiles(d cloudconfig.Deployment, configuration []byte, source string, b agentBinary) ([]cloudconfig.File, error) {
+	templates, err := d.Files(configuration, source)
+	if errors.As(err, new(cloudconfig.Error)) {
+		return nil, usageError{err}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("write the templates: %w", err)
+	}
+	saved, err := json.MarshalIndent(savedDeployment{deploymentVersion, d}, "", "  ")
+	files := []cloudconfig.File{{Name: deploymentFile, Mode: 0o644, Content: append(saved, '\n')}}
+	if b.content != nil {
+		files = append(files, cloudconfig.File{Name: cloudconfig.BinaryFile, Mode: 0o755, Content: b.content})
+	}
+	return append(files, templates...), err
+}
+
+func checkNewDirectory(dir string) error {
+	switch _, err := os.Lstat(dir); {
+	case err == nil:
+		return fmt.Errorf("%s exists already: choose a new directory with --dir, or change the cluster in it with --update", dir)
+	case !errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("invalid --dir: %w", err)
+	}
+	return nil
+}
+
+// createDirectory writes the files to a new directory. After an error, the directory does not exist.
+func createDirectory(dir string, files []cloudconfig.File) error {
+	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return err
+	}
+	if err := replaceFiles(dir, files); err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	return nil
+}
+
+// replaceFiles writes all files before it replaces the first one, so a full disk changes nothing.
+func replaceFiles(dir string, files []cloudconfig.File) error {
+	staged, err := os.MkdirTemp(dir, ".init-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(staged)
+	for _, f := range files {
+		if err := os.WriteFile(filepath.Join(staged, f.Name), f.Content, f.Mode); err != nil {
+			return err
+		}
+	}
+	for _, f := range files {
+		if err := os.Rename(filepath.Join(staged, f.Name), filepath.Join(dir, f.Name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readDirectory returns the deployment in a directory, and the content of its quorumd.yaml.
+func readDirectory(dir string) (cloudconfig.Deployment, []byte, error) {
+	var saved savedDeployment
+	file := filepath.Join(dir, deploymentFile)
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return saved.Deployment, nil, fmt.Errorf("%w; --update needs a directory that init has written, so name it with --dir", err)
+	}
+	// An editor can have added a byte order mark.
+	if err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), &saved); err != nil {
+		return saved.Deployment, nil, fmt.Errorf("read %s: %w", file, err)
+	}
+	if saved.Version != deploymentVersion {
+		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only version %d: use the release that has written it", file, saved.Version, deploymentVersion)
+	}
+	configuration, err := os.ReadFile(filepath.Join(dir, cloudconfig.ConfigFile))
+	return saved.Deployment, configuration, err
+}
