@@ -12,7 +12,7 @@
 #   make record-release  record what RELEASE offers and stores, so that later changes must keep it
 #   make etcd-versions   run the tests of agent/etcd with the etcd versions that make test omits
 #   make emulator-check  test the emulated AWS and quorumd's requests against other emulators of AWS
-#   make terraform-check apply the generated Terraform file to an emulator of AWS
+#   make terraform-check deploy the generated templates to an emulator of AWS
 #   make ci              run the tests that every change must pass, within 25 minutes
 #   make sweep           search for new problems: new seeds, fuzzing, and the next round of long tests
 #   make check           run everything except bench
@@ -160,9 +160,9 @@ emulator-check:
 	$(TEST) -count=1 -run 'TestSuite|TestMoto' -v ./test/fakeaws ./test/moto
 	test/imdsmock/check.sh
 
-# Checks that terraform apply keeps what the agents write. Installs Terraform, its AWS provider and
+# Deploys what init and cloud-config write. Installs Terraform, its AWS provider, the AWS CLI and
 # moto with micromamba. If micromamba is not installed, the check is skipped.
-terraform-check:
+terraform-check: build
 	test/terraform/check.sh -v
 
 # Writes the generated parts of the pages in docs. make test fails if one of them is out of date.

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Runs the tests of this directory. Arguments are passed to go test.
+# Runs the tests of this directory, after make build. Arguments are passed to go test.
 #
 # Terraform and its provider contact instance metadata and other hosts by default. So the tests run
 # in a network namespace that has only a loopback interface. The namespace ends with the tests.
 set -euo pipefail
 cd "$(dirname "$0")"
-tools=$(../moto/prepare.sh terraform terraform=1.15.5 terraform-provider-aws=6.46.0) || exit $(($? == 3 ? 0 : 1))
+tools=$(../moto/prepare.sh terraform terraform=1.15.5 terraform-provider-aws=6.46.0 awscli=2.36.47) || exit $(($? == 3 ? 0 : 1))
 isolate="unshare --net"
 [ "$(id -u)" = 0 ] || isolate+=" --map-root-user"
-go test -tags terraform -count=1 -exec "$isolate sh -c 'ip link set lo up && exec \"\$0\" \"\$@\"'" "$@" . -tools "$tools"
+go test -tags terraform -count=1 -timeout 30m -exec "$isolate sh -c 'ip link set lo up && exec \"\$0\" \"\$@\"'" "$@" . -tools "$tools" -quorumd "$PWD/../../bin/quorumd"

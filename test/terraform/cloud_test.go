@@ -68,7 +68,7 @@ func (c cloud) createKeyPair(t *testing.T, name string) {
 func (c cloud) launchTemplate(t *testing.T) ec2types.ResponseLaunchTemplateData {
 	t.Helper()
 	out, err := c.ec2.DescribeLaunchTemplateVersions(t.Context(), &ec2.DescribeLaunchTemplateVersionsInput{
-		LaunchTemplateId: c.describe(t).LaunchTemplate.LaunchTemplateId})
+		LaunchTemplateId: c.describe(t).LaunchTemplate.LaunchTemplateId, Versions: []string{"$Latest"}})
 	must(t, err)
 	return *out.LaunchTemplateVersions[0].LaunchTemplateData
 }

@@ -1,6 +1,6 @@
-// Package terraform checks that `terraform apply` keeps what the agents write. It applies the file
-// that quorumd cloud-config generates, and the advice in docs/install.md and docs/groups.md.
-// Terraform and its AWS provider are the real programs, and moto emulates AWS.
+// Package terraform deploys what quorumd init and quorumd cloud-config write, with the commands of
+// the manual. It checks that a deployment keeps what the agents write. Terraform, its AWS provider
+// and the AWS CLI are the real programs. moto emulates AWS with CloudFormation, but boots no machine.
 //
 // Run the tests with `make terraform-check`, which installs these programs.
 package terraform

@@ -4,18 +4,23 @@ package terraform
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
 
-var tools = flag.String("tools", "", "the directory that test/moto/prepare.sh prints")
+var (
+	tools   = flag.String("tools", "", "the directory that test/moto/prepare.sh prints")
+	quorumd = flag.String("quorumd", "", "the binary that make build writes")
+)
 
 // The network namespace is empty, so moto's port is always free.
 const (
@@ -28,6 +33,8 @@ const (
 // rig is a directory for Terraform, with its own emulated AWS.
 type rig struct {
 	dir string
+	// env contains further variables for the programs.
+	env []string
 }
 
 func must(t *testing.T, err error) {
@@ -46,7 +53,12 @@ func newRig(t *testing.T) rig {
 		t.Fatal("this test needs its programs, and a network with only a loopback interface: run make terraform-check")
 	}
 	r := rig{dir: t.TempDir()}
+	must(t, os.Mkdir(filepath.Join(r.dir, "bin"), 0o755))
+	must(t, os.Symlink(*quorumd, filepath.Join(r.dir, "bin/quorumd")))
 	moto := r.command(t, "moto_server", "-H", motoHost, "-p", motoPort)
+	images, err := filepath.Abs("testdata/images.json")
+	must(t, err)
+	moto.Env = append(moto.Env, "MOTO_AMIS_PATH="+images)
 	var log bytes.Buffer
 	moto.Stdout, moto.Stderr = &log, &log
 	must(t, moto.Start())
@@ -68,14 +80,21 @@ func newRig(t *testing.T) rig {
 // command returns a call of an installed program. The program inherits no environment variable, so
 // it finds no real credentials.
 func (r rig) command(t *testing.T, program string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(t.Context(), filepath.Join(*tools, "bin", program), args...)
+	if !filepath.IsAbs(program) {
+		program = filepath.Join(*tools, "bin", program)
+	}
+	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Dir = r.dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Env = []string{
 		"HOME=" + r.dir, "PATH=" + filepath.Join(*tools, "bin") + ":/usr/bin:/bin",
 		"AWS_ENDPOINT_URL=" + motoURL, "AWS_REGION=" + region, "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test",
 		"AWS_EC2_METADATA_DISABLED=true", "CHECKPOINT_DISABLE=1", "TF_INPUT=0", "TF_CLI_ARGS=-no-color",
+		// For S3 Control, the provider puts the account's id before the host's name. moto also answers as a proxy.
+		"HTTP_PROXY=" + motoURL, "NO_PROXY=" + motoHost,
+		"TF_CLI_ARGS_init=-plugin-dir=" + filepath.Join(*tools, "plugins"),
 	}
+	cmd.Env = append(cmd.Env, r.env...)
 	return cmd
 }
 
@@ -84,6 +103,43 @@ func (r rig) terraform(t *testing.T, args ...string) {
 	if out, err := r.command(t, "terraform", args...).CombinedOutput(); err != nil {
 		t.Fatalf("terraform %q: %v\n%s", args, err, out)
 	}
+}
+
+// try runs a command line as an operator types it, and returns its output and its exit code.
+func (r rig) try(t *testing.T, line string) (string, int) {
+	t.Helper()
+	cmd := r.command(t, "/bin/sh", "-ec", line)
+	cmd.Stdin = strings.NewReader("yes\n") // for Terraform's question
+	out, err := cmd.CombinedOutput()
+	if !errors.As(err, new(*exec.ExitError)) {
+		must(t, err)
+	}
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// sh runs a command line that must succeed.
+func (r rig) sh(t *testing.T, line string) string {
+	t.Helper()
+	out, code := r.try(t, line)
+	if code != 0 {
+		t.Fatalf("%s: exit code %d\n%s", line, code, out)
+	}
+	return out
+}
+
+// fails runs a command line that must end with this exit code, and print this text.
+func (r rig) fails(t *testing.T, line string, code int, text string) {
+	t.Helper()
+	if out, got := r.try(t, line); got != code || !strings.Contains(out, text) {
+		t.Fatalf("%s: got exit code %d, want %d and the text %q in:\n%s", line, got, code, text, out)
+	}
+}
+
+func (r rig) read(t *testing.T, name string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(r.dir, name))
+	must(t, err)
+	return data
 }
 
 func (r rig) write(t *testing.T, name, text string) {

@@ -4,7 +4,6 @@ package terraform
 
 import (
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -33,6 +32,17 @@ output "names" {
     keys(aws_vpc_security_group_ingress_rule.etcd), keys(aws_vpc_security_group_egress_rule.etcd),
     aws_launch_template.etcd.id, aws_autoscaling_group.etcd.id,
   ]
+}
+`
+
+// usersOverride sets the key pair and the disk without the variables, which earlier files lack.
+const usersOverride = `
+resource "aws_launch_template" "etcd" {
+  key_name = "my-key"
+  block_device_mappings {
+    device_name = "/dev/xvda"
+    ebs { volume_size = 50 }
+  }
 }
 `
 
@@ -99,10 +109,9 @@ func TestApply(t *testing.T) {
 		r.write(t, "etcd.tf", withTag(generated, "quorumd:cluster", "payments"))
 		r.write(t, "user.tf", usersFile)
 		r.write(t, "image.tf", edit(t, advice(t, "install.md", `resource "aws_ssm_parameter"`), "ami-...", "ami-00000000000000001"))
-		r.write(t, "login_override.tf", advice(t, "production.md", "resource \"aws_launch_template\" \"etcd\" {\n      key_name"))
-		r.write(t, "disk_override.tf", advice(t, "production.md", "resource \"aws_launch_template\" \"etcd\" {\n      block_device"))
+		r.write(t, "user_override.tf", usersOverride)
 		c.createKeyPair(t, "my-key")
-		r.terraform(t, "init", "-plugin-dir", filepath.Join(*tools, "plugins"))
+		r.terraform(t, "init")
 		r.terraform(t, "apply", "-auto-approve")
 		if l := c.launchTemplate(t); l.KeyName == nil || len(l.BlockDeviceMappings) != 1 || l.UserData == nil {
 			t.Errorf("the launch template lacks the key pair, the disk or the user data: %+v", l)
