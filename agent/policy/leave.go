@@ -251,7 +251,7 @@ func (l *leaver) findMembership() {
 	// The member list cannot be read. If there is neither a saved member nor data, etcd has never run
 	// on this node, so the node can leave. If the cluster already has a learner for this node, the
 	// coordinator removes it.
-	l.notMember = neverMember && l.v.Data.Known() && l.v.Data.Value.Empty
+	l.notMember = neverMember && l.hasNoData()
 }
 
 // findInList looks for this node's member in the current member list. If the node has had a member
@@ -268,8 +268,7 @@ func (l *leaver) findInList(neverMember bool) {
 // case if this node has lost its data, the group's tag names a new cluster, and a member of the new
 // cluster responds.
 func (l *leaver) clusterGone() bool {
-	d := l.v.Data
-	return l.listIsFresh() && l.groupHasNewCluster() && l.otherCluster().Reason == "" && d.Known() && d.Value.Empty && l.notMounted() == ""
+	return l.listIsFresh() && l.groupHasNewCluster() && l.otherCluster().Reason == "" && l.hasNoData()
 }
 
 // neverMember reports whether this node has no member, and has not committed to an initial cluster.

@@ -362,7 +362,7 @@ func (p *pass) summarizeDown(s *Summary, ver Verdict) {
 // After an interrupted recovery, a node can have archived data that is newer than most backups.
 func (p *pass) summarizeNoVoterLeft(s *Summary) bool {
 	voters := p.summaryVoters()
-	empty := p.v.Data.Known() && p.v.Data.Value.Empty && p.notMounted() == "" && p.record().EtcdStarted
+	empty := p.hasNoData() && p.record().EtcdStarted
 	mayHaveData := func(v memberReport) bool {
 		return !p.isCertainlyTerminated(v.Instance) && (v.Member != p.own || !empty)
 	}

@@ -72,6 +72,11 @@ func (r Record) NotMounted(d Data) string {
 // notMounted returns [Record.NotMounted] for the current facts.
 func (p *pass) notMounted() string { return p.record().NotMounted(p.v.Data.Value) }
 
+// hasNoData reports whether the data directory is empty, and no volume is still to be mounted there.
+func (p *pass) hasNoData() bool {
+	return p.v.Data.Known() && p.v.Data.Value.Empty && p.notMounted() == ""
+}
+
 // DataMember returns the member whose data is in the data directory, or on a volume that is not
 // mounted yet. It returns 0 if there is no such member, or if the volume was replaced.
 func (r Record) DataMember(d Data) MemberID {

@@ -60,3 +60,21 @@ func TestLateMount(t *testing.T) {
 	}
 	report(t, w.result())
 }
+
+// TestLateMountOfExchangedVolume checks that a node does not forget whose data it has, and does not
+// take itself for a node without data, while the volume of another instance is not mounted yet.
+func TestLateMountOfExchangedVolume(t *testing.T) {
+	var late, owner *machine
+	w := scene{2, nil, func(w *world, all []*machine) {
+		late, owner = all[0], all[1]
+		w.exchange(late, owner)
+		late.unmounted = true
+		w.wait(10 * time.Minute)
+		if got := late.disk.record.Instance; got != owner.id {
+			t.Errorf("the record on the volume names %s, want still %s", got, owner.id)
+		}
+		w.groupTerminates(late)
+		w.wait(2 * time.Minute)
+	}}.run(Options{Seed: 1})
+	report(t, w.result())
+}
