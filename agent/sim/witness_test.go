@@ -185,3 +185,18 @@ func TestLostTagExcuseEnds(t *testing.T) {
 		t.Errorf("got the tag %q and an excuse: %t; want the cluster's id and no excuse", w.group.tag, w.tags.changedFor != nil)
 	}
 }
+
+// TestTagOfNodeWithoutData checks that no empty cluster starts if the only witness is the tag of an
+// instance that began to join just before all members were lost.
+func TestTagOfNodeWithoutData(t *testing.T) {
+	w := scene{1, nil, func(w *world, all []*machine) {
+		w.group.resize(2)
+		w.when(func() bool { return len(w.machines) == 2 && w.machines[1].tag.value != 0 }, func() { lose(all...) })
+		w.wait(2 * time.Hour) // EC2 no longer lists the member's instance
+		w.group.setTag(tagValue{})
+	}}.run(Options{Seed: 1})
+	if len(w.clusters) != 1 || w.group.tag != w.clusters[0].id.String() {
+		t.Errorf("got %d clusters and the tag %q, want only cluster %s, and its id in the tag", len(w.clusters), w.group.tag, w.clusters[0].id)
+	}
+	report(t, w.result())
+}
