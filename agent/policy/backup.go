@@ -73,10 +73,10 @@ func (l *leaver) rescueTasks() []Task {
 }
 
 // hasDataToSave reports whether backups are on, and this node has data of its own cluster.
-func (l *leaver) hasDataToSave() bool {
-	d, rec := l.v.Data.Value, l.record()
-	own := d.Cluster == rec.Cluster || d.Cluster.String() == l.v.Group.Value.ClusterTag || rec.Recovery.underWay()
-	return l.cfg.BackupEvery != 0 && !d.Empty && own && l.wrongStart() == nil
+func (p *pass) hasDataToSave() bool {
+	d, rec := p.v.Data.Value, p.record()
+	own := d.Cluster == rec.Cluster || d.Cluster.String() == p.v.Group.Value.ClusterTag || rec.Recovery.underWay()
+	return p.cfg.BackupEvery != 0 && !d.Empty && own && p.wrongStart() == nil
 }
 
 // saveData makes a node upload its data before it leaves a group that was scaled to zero while etcd

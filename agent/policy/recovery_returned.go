@@ -104,6 +104,10 @@ func (p *pass) offerData(rec Record) (Verdict, bool) {
 	case offers:
 		ver := p.joinRecovery(rec)
 		ver.Tasks = append(p.watchSurvivors(5*time.Second), PollFast{})
+		// In a group at zero, the launch hook expires, and no terminate hook gives time for an upload.
+		if _, read := p.region(time.Time{}); read && p.v.Group.Value.Ends() && p.hasDataToSave() && !p.isCopiedCluster() {
+			ver.Tasks = append(ver.Tasks, Backup{Rescue: true, Stopped: true})
+		}
 		return ver, true
 	case !p.cfg.Recover || p.listed || !p.hasReturnedData():
 		return Verdict{}, false
@@ -174,7 +178,7 @@ func (p *pass) awaitsMembers(others []survivor) string {
 	switch {
 	case !read:
 		return "reading the tags of other groups and instances: " + p.v.Region.Err
-	case p.tagIsCopy() || p.ownerOf(p.v.Record.Cluster).hidden:
+	case p.isCopiedCluster():
 		return p.ownerOf(p.v.Record.Cluster).elsewhere + ", so this data is probably a copy: move " + p.v.Data.Value.Dir + " away"
 	case g.ClusterTag != p.v.Record.Cluster.String():
 		return p.otherTagText(p.v.Record.Cluster)
@@ -187,3 +191,6 @@ func (p *pass) awaitsMembers(others []survivor) string {
 	}
 	return ""
 }
+
+// isCopiedCluster reports whether the cluster of the offered data probably belongs to another group.
+func (p *pass) isCopiedCluster() bool { return p.tagIsCopy() || p.ownerOf(p.v.Record.Cluster).hidden }

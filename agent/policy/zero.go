@@ -181,9 +181,13 @@ func (l *leaver) stayingVoter() (stays, toObserve string) {
 
 // voterInstances returns the instances of the last known voters. If none are known, it returns the
 // instances of the proposed initial cluster. If there is no proposal either, it returns a single
-// empty id, which stands for an unknown instance.
+// empty id, which stands for an unknown instance. A node with a returned volume knows no member list,
+// so it uses the tags.
 func (l *leaver) voterInstances() []InstanceID {
 	r := l.record()
+	if r.offersData() && isFresh(l.pass, SourceTagged, l.v.Tagged, groupFresh) {
+		return l.mayHaveData(nil)
+	}
 	voters := r.Voters
 	if l.v.Members.Ever() {
 		voters = VotersOf(l.list)

@@ -200,3 +200,27 @@ func TestTagOfNodeWithoutData(t *testing.T) {
 	}
 	report(t, w.result())
 }
+
+// TestReturnedVolumeAtZero checks that a node with a returned volume saves the data and ends when the
+// group is scaled to zero, whether its instance waits in the launch hook or in the terminate hook.
+func TestReturnedVolumeAtZero(t *testing.T) {
+	for _, terminating := range []bool{false, true} {
+		w := scene{3, func(w *world) { restoresFinal(w); w.volumesKept = true }, func(w *world, all []*machine) {
+			all[0].keepVolume()
+			lose(all...)
+			w.wait(15 * time.Minute)
+			if w.group.resize(0); terminating {
+				w.groupTerminates(w.machines[3])
+			}
+		}}.run(Options{Seed: 1})
+		m := w.machines[3]
+		if !m.disk.data.returned {
+			t.Fatalf("%s has no returned volume", m.id)
+		}
+		if saved := w.backups.newest(m.disk.data.cluster).Index; m.terminatedAt == 0 || saved < m.disk.data.index {
+			t.Errorf("terminate hook: %t: %s is terminated: %t, and the backups have %d of its %d entries; want a terminated instance and all entries",
+				terminating, m.id, m.terminatedAt != 0, saved, m.disk.data.index)
+		}
+		report(t, w.result())
+	}
+}
