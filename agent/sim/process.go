@@ -151,6 +151,10 @@ func (m *machine) runEtcd() {
 		return
 	}
 	c := m.cluster()
+	if c.predecessor != nil && c.refuses(m.version) != "" { // the data still has the lost cluster's version
+		m.exit("invalid downgrade")
+		return
+	}
 	if c.removed[m.disk.data.member] && c.leaderReachable(m) {
 		m.exit("the member has been permanently removed")
 		return

@@ -206,3 +206,15 @@ func TestRecoverWithPermission(t *testing.T) {
 		}
 	}
 }
+
+// TestOlderEtcdOnRecoveredData checks that the simulated etcd, like the real one, does not start with
+// data that a recovery has taken from a cluster of a newer version.
+func TestOlderEtcdOnRecoveredData(t *testing.T) {
+	w := scene{3, func(w *world) { w.cfg.Recover = true }, func(w *world, all []*machine) {
+		all[0].version.Minor--
+		lose(all[1:]...)
+	}}.run(Options{Seed: 1})
+	if len(w.clusters) != 2 || w.hasLeader() {
+		t.Errorf("got %d clusters and a leader: %t; want the data of a second cluster, and no leader", len(w.clusters), w.hasLeader())
+	}
+}
