@@ -77,7 +77,8 @@ const awaitedFor = time.Minute
 // waited for. The parameter builder is the machine that starts the new cluster.
 func (w *world) newestReturned(c *cluster, builder *machine) (index uint64) {
 	for _, m := range w.notTerminated() {
-		if d := m.disk.data; d.returned && d.cluster == c.id && m.launchedAt+awaitedFor < builder.agreedAt && m.terminatingSince == 0 {
+		d := m.disk.data
+		if offered := !d.restored && m.disk.record.Recovery.Open(); (d.returned || offered) && d.cluster == c.id && m.launchedAt+awaitedFor < builder.agreedAt && m.terminatingSince == 0 {
 			index = max(index, d.index)
 		}
 	}

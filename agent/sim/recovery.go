@@ -198,7 +198,9 @@ func (c *cluster) reportSuccessor(m *machine) {
 		is.Missing = r.Missing()
 	}
 	for _, o := range c.w.notTerminated() {
-		if d := o.disk.data; d.cluster == old.id && !d.restored && o.disk.record.Recovery.Open() {
+		// A node without a member takes part only after the agreement. For its offer, see newestReturned.
+		d, r := o.disk.data, o.disk.record
+		if d.cluster == old.id && !d.restored && r.Recovery.Open() && (r.Member != 0 || r.Recovery.Agreed) {
 			is.Best = max(is.Best, d.index)
 		}
 	}
@@ -297,10 +299,11 @@ func (m *machine) reportGivingUp() {
 }
 
 // mayStillStart reports whether a member has never served, but can still start. That is impossible
-// if it has already run on an instance that is terminated now.
+// if its instance is terminated. Only that instance has saved that the member is its own.
 func (c *cluster) mayStillStart(e *member) bool {
 	return e.client == "" && !slices.ContainsFunc(c.w.machines, func(m *machine) bool {
-		return m.terminatedAt > 0 && m.disk.data.member == e.id && m.disk.data.cluster == c.id
+		d, r := m.disk.data, m.disk.record
+		return m.terminatedAt > 0 && (d.member == e.id && d.cluster == c.id || r.Instance == m.id && r.Member == e.id && r.Cluster == c.id)
 	})
 }
 
