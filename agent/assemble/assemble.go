@@ -81,13 +81,13 @@ func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *etcdUnit
 	}
 	all.States, all.Unit, all.PortTaken = unit, unit, unit.portTaken
 	all.Storage = &storage{store: n.store, dirs: unit.etcdDirs(), self: unit.self.Instance}
-	next := successor{dirs: unit.etcdDirs(), self: self, log: n.log}
+	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
+	next := successor{dirs: unit.etcdDirs(), self: self, etcd: all.Version, log: n.log}
 	if b := n.backups.Load(); b != nil {
 		next.store, b.dirs = b.store, unit.etcdDirs()
 		unit.beforeStart = b.beforeStart
 	}
 	all.Successor = next
-	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
 	unit.version = all.Version
 	all.Snapshot = snapshotSaver{client: p.client, view: n.view(self), to: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
 	all.LocalEtcd = localEtcdReader{client: p.client, ports: etcdPorts(n.cfg.Etcd, self, p.address)}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
@@ -18,6 +19,7 @@ import (
 type successor struct {
 	dirs  *etcdDirs
 	self  policy.Self
+	etcd  agent.VersionReader
 	store *backup.Store // nil without backups
 	log   *slog.Logger
 }
@@ -51,6 +53,7 @@ func (s successor) build(ctx context.Context, dirs datadir.Dirs, how policy.Buil
 	}
 	job := newCluster(dirs, s.self, how.Token, how.Why)
 	job.PeerURL, job.End = how.PeerURL, how.End
+	job.Etcd, _ = s.etcd.Version(ctx) // an unknown version must not prevent the recovery
 	if how.Snapshot.Name != "" {
 		snapshot, err := s.download(ctx, dirs.Data, how.Snapshot)
 		if err != nil {

@@ -151,16 +151,17 @@ func (m *machine) runEtcd() {
 		return
 	}
 	c := m.cluster()
-	if c.predecessor != nil && c.refuses(m.version) != "" { // the data still has the lost cluster's version
-		m.exit("invalid downgrade")
-		return
-	}
 	if c.removed[m.disk.data.member] && c.leaderReachable(m) {
 		m.exit("the member has been permanently removed")
 		return
 	}
 	if e := c.find(m.disk.data.member); e != nil {
 		e.instance = m.id
+		if c.refuses(m.version) != "" { // the data of a recovery still has the lost cluster's version
+			c.reportSuccessor(m)
+			m.exit("invalid downgrade")
+			return
+		}
 	}
 	m.etcd.running, m.etcd.linked, m.etcd.synced, m.etcd.why = true, -1, false, ""
 	started := EtcdStarted{Instance: m.id, Member: m.disk.data.member, Cluster: c.id, New: m.etcd.fresh}

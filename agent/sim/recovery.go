@@ -30,8 +30,9 @@ const (
 const recoversWithin = 10 * time.Minute
 
 var (
-	errNoLog    = errors.New("no write-ahead log")
-	errOlderLog = errors.New("the log has lost entries since the recovery began")
+	errNoLog     = errors.New("no write-ahead log")
+	errOlderLog  = errors.New("the log has lost entries since the recovery began")
+	errOlderEtcd = errors.New("the data is from a newer etcd")
 )
 
 // Replaced reports that a new cluster replaces a lost one, and continues with the data of a member
@@ -161,6 +162,8 @@ func (m *machine) buildSuccessor(act policy.BuildSuccessor) error {
 		return errNoLog
 	case m.disk.data.index < act.End.Index:
 		return errOlderLog
+	case !m.w.etcds.secret && m.cluster().refuses(m.version) != "":
+		return errOlderEtcd
 	}
 	m.formSuccessor(m.cluster(), m.disk.data.index, act)
 	return nil

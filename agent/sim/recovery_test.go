@@ -207,14 +207,19 @@ func TestRecoverWithPermission(t *testing.T) {
 	}
 }
 
-// TestOlderEtcdOnRecoveredData checks that the simulated etcd, like the real one, does not start with
-// data that a recovery has taken from a cluster of a newer version.
+// TestOlderEtcdOnRecoveredData checks that no new cluster replaces the lost one while the survivor's etcd
+// is too old for the data, and that the recovery continues after an upgrade.
 func TestOlderEtcdOnRecoveredData(t *testing.T) {
-	w := scene{3, func(w *world) { w.cfg.Recover = true }, func(w *world, all []*machine) {
+	w := scene{3, func(w *world) { w.cfg.Recover, w.etcds.secret = true, false }, func(w *world, all []*machine) {
 		all[0].version.Minor--
 		lose(all[1:]...)
+		if w.wait(10 * time.Minute); len(w.clusters) != 1 {
+			t.Errorf("got %d clusters before the upgrade, want only the lost one", len(w.clusters))
+		}
+		all[0].version.Minor++
 	}}.run(Options{Seed: 1})
-	if len(w.clusters) != 2 || w.hasLeader() {
-		t.Errorf("got %d clusters and a leader: %t; want the data of a second cluster, and no leader", len(w.clusters), w.hasLeader())
+	if len(w.clusters) != 2 || !w.hasLeader() {
+		t.Errorf("got %d clusters and a leader: %t; want a second cluster with a leader", len(w.clusters), w.hasLeader())
 	}
+	report(t, w.result())
 }

@@ -13,6 +13,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -219,16 +220,24 @@ func tail(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
 // WaitHealthy waits until the member serves clients, which requires a leader.
 func (m *Member) WaitHealthy() {
 	m.cluster.tb.Helper()
-	m.waitFor("healthy", "/health")
+	m.waitFor("healthy", m.MetricsURL+"/health", "")
 }
 
 // WaitServing waits until the member's process responds, even as a learner or without a leader.
 func (m *Member) WaitServing() {
 	m.cluster.tb.Helper()
-	m.waitFor("serving", "/livez")
+	m.waitFor("serving", m.MetricsURL+"/livez", "")
 }
 
-func (m *Member) waitFor(what, path string) {
+// WaitClusterVersion waits until the members have agreed on the cluster's version.
+func (m *Member) WaitClusterVersion() {
+	m.cluster.tb.Helper()
+	line := strings.Join(strings.Split(m.cluster.opts.Version, ".")[:2], ".")
+	m.waitFor("in a cluster of version "+line, m.ClientURL+"/version", `"etcdcluster":"`+line)
+}
+
+// waitFor waits until a request to the URL succeeds, and the response contains the text.
+func (m *Member) waitFor(what, url, text string) {
 	tb := m.cluster.tb
 	tb.Helper()
 	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -238,10 +247,11 @@ func (m *Member) waitFor(what, path string) {
 			_ = m.proc.wait() // sets ProcessState
 			tb.Fatalf("etcdproc: %s ended before it was %s: %s", m.Name, what, m.proc.cmd.ProcessState)
 		}
-		resp, err := client.Get(m.MetricsURL + path)
+		resp, err := client.Get(url)
 		if err == nil {
+			body, _ := io.ReadAll(resp.Body)
 			_ = resp.Body.Close()
-			if resp.StatusCode == http.StatusOK {
+			if resp.StatusCode == http.StatusOK && strings.Contains(string(body), text) {
 				return
 			}
 		}

@@ -41,6 +41,8 @@ type Job struct {
 	// Why is the reason for the new cluster. The archive with the old data gets this reason in its
 	// name.
 	Why string
+	// Etcd is the version of etcd that starts the new cluster, or empty if it is unknown.
+	Etcd string `json:",omitzero"`
 	// CopyTo is the path for a copy of the database that contains all entries of the log. If it is
 	// set, Run only writes this copy, and makes no new cluster.
 	CopyTo string
@@ -236,7 +238,7 @@ var ErrCorrupt = errors.New("etcd has raised a CORRUPT alarm for the data of thi
 	"If another instance has the data, terminate this one. If not, restore a backup on this node: quorumd restore FILE")
 
 // source returns the snapshot, or else the data in Dirs. It returns an error if the data is from a
-// newer etcd than the etcd packages in this program support.
+// newer etcd than the installed one, or than the etcd packages in this program support.
 func (j Job) source(ctx context.Context) (s source, err error) {
 	if s.path = j.Snapshot; s.path == "" {
 		if err := j.checkEnd(); err != nil {
@@ -247,7 +249,11 @@ func (j Job) source(ctx context.Context) (s source, err error) {
 		}
 	}
 	c, err := Describe(ctx, s.path, true)
-	if err == nil && Newer(c.Version, version.Version) {
+	switch {
+	case err != nil:
+	case Newer(c.Version, j.Etcd):
+		err = fmt.Errorf("the data is from etcd %s, but etcd %s is installed: install the newer etcd on this node", c.Version, j.Etcd)
+	case Newer(c.Version, version.Version):
 		err = fmt.Errorf("the data is from etcd %s, but this quorumd only supports etcd up to %s: install a newer quorumd", c.Version, version.Version)
 	}
 	return s, err

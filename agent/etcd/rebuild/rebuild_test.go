@@ -320,6 +320,24 @@ func TestCorrupt(t *testing.T) {
 	}
 }
 
+// TestOlderEtcd checks that a node keeps its data if its etcd could not start the new cluster.
+func TestOlderEtcd(t *testing.T) {
+	ctx := withTimeout(t)
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	m.WaitClusterVersion()
+	m.Stop()
+	job := jobFor(m, "successor")
+	job.Etcd = "3.4.37"
+	old, err := datadir.Inspect(job.Dirs)
+	must(t, err)
+	if err := Run(ctx, job, func(string) {}); err == nil || !strings.Contains(err.Error(), "but etcd 3.4.37 is installed") {
+		t.Errorf("Run returned %v for an older etcd, want an error that names its version", err)
+	}
+	if data, err := datadir.Inspect(job.Dirs); err != nil || data.Cluster != old.Cluster {
+		t.Errorf("the node has data of cluster %s (%v), want its old data of cluster %s", data.Cluster, err, old.Cluster)
+	}
+}
+
 // TestNoSpace checks a disk with too little space for a copy of the database. Run must report how
 // much space is missing, and must not change the old data.
 func TestNoSpace(t *testing.T) {
