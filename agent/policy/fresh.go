@@ -104,7 +104,7 @@ func (p *pass) dataLeft(discard bool) Verdict {
 		}
 	}
 	for _, w := range found {
-		withoutData := w.kind == witnessFormer || w.kind == witnessCA || w.kind == witnessStore && !h.mayHaveBackups()
+		withoutData := w.kind == witnessTerminated || w.kind == witnessJoining || w.kind == witnessCA || w.kind == witnessStore && !h.mayHaveBackups()
 		if w.kind > witnessNode && w.kind != witnessGroup && !(withoutData && knows) {
 			return refused("an old cluster may exist: %s%s", w.text, remedy)
 		}

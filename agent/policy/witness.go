@@ -27,13 +27,14 @@ type witness struct {
 type witnessKind int
 
 const (
-	witnessTag      witnessKind = iota // the group's tag quorumd:cluster-id
-	witnessNode                        // this node's saved state, or the report of another agent in the group
-	witnessInstance                    // the tag quorumd:member of an instance that still exists
-	witnessStore                       // the backup store
-	witnessFormer                      // the tag quorumd:member of an instance that is terminated, or possibly has no data
-	witnessGroup                       // another group
-	witnessCA                          // the SSM parameter with the CA
+	witnessTag        witnessKind = iota // the group's tag quorumd:cluster-id
+	witnessNode                          // this node's saved state, or the report of another agent in the group
+	witnessInstance                      // the tag quorumd:member of an instance that still exists
+	witnessStore                         // the backup store
+	witnessTerminated                    // the tag quorumd:member of a terminated instance
+	witnessJoining                       // the tag quorumd:member of an instance in the group, which possibly has no data
+	witnessGroup                         // another group
+	witnessCA                            // the SSM parameter with the CA
 )
 
 // witnesses returns all evidence of an existing cluster, sorted by kind. If a witness cannot be
@@ -113,10 +114,10 @@ func (p *pass) instanceWitnesses(r Region) (found []witness) {
 		case listed && m.State != InstanceTerminated, id == p.v.Self.Instance:
 			// The agent of this instance reports whether it has data, see nodeWitnesses. Without data,
 			// the tag still shows that the node once began to join a cluster.
-			found = append(found, witness{witnessFormer, text, m.Cluster})
+			found = append(found, witness{witnessJoining, text, m.Cluster})
 		case m.State == InstanceTerminated:
 			if wasHere {
-				found = append(found, witness{witnessFormer, text, m.Cluster})
+				found = append(found, witness{witnessTerminated, text, m.Cluster})
 			}
 		case g.IsOther(m.Group) || p.ownerOf(m.Cluster).elsewhere != "":
 		case wasHere || m.ClusterName == p.v.Self.ClusterName && m.ClusterName != "":
