@@ -141,7 +141,7 @@ func (p *pass) replaceRecord() Verdict {
 		if !p.v.Data.Known() {
 			return Verdict{Reason: DataDirUnavailable, Detail: p.v.Data.Err}
 		}
-		if why := p.notMounted(); why != "" { // only this record shows that the data is another instance's
+		if why := p.foreignUnmounted(); why != "" {
 			return Verdict{Reason: AwaitMount, Detail: why}
 		}
 		if why := p.attachedHere(); why != "" {

@@ -32,7 +32,7 @@ func leave(p *pass) Verdict {
 	switch {
 	case notice == nil && !terminating:
 		return p.notTerminating()
-	case notice == nil && p.v.Outcomes[WriteRecord{}.Key()].Failures < saveAttempts && p.attachedHere() == "":
+	case notice == nil && p.v.Outcomes[WriteRecord{}.Key()].Failures < saveAttempts && p.attachedHere()+p.foreignUnmounted() == "":
 		return p.saveNotice(target)
 	case notice == nil:
 		// Keep the notice only in memory, because it cannot or must not be saved. Either the disk is not
@@ -251,7 +251,7 @@ func (l *leaver) findMembership() {
 	// The member list cannot be read. If there is neither a saved member nor data, etcd has never run
 	// on this node, so the node can leave. If the cluster already has a learner for this node, the
 	// coordinator removes it.
-	l.notMember = neverMember && l.hasNoData()
+	l.notMember = neverMember && l.v.Data.Known() && l.v.Data.Value.Empty && l.foreignUnmounted() == ""
 }
 
 // findInList looks for this node's member in the current member list. If the node has had a member

@@ -112,6 +112,16 @@ func (p *pass) attachedHere() string {
 		r.Volume, r.Instance, r.Member, r.Cluster, r.Instance)
 }
 
+// foreignUnmounted returns why the data of another instance's member is probably not mounted yet, or
+// "". Only the record on this disk shows whose data that is, so the node must keep the record while
+// no member responds.
+func (p *pass) foreignUnmounted() string {
+	if r := p.v.Record; r.Instance == p.v.Self.Instance || r.Member == 0 || p.listIsFresh() {
+		return ""
+	}
+	return p.notMounted()
+}
+
 // removeReplaced removes this node's member, because its volume was replaced. Until the member is
 // removed, the node does not start etcd.
 func (p *pass) removeReplaced() Verdict {

@@ -188,7 +188,7 @@ func (l *leaver) voterInstances() []InstanceID {
 	if r.offersData() && isFresh(l.pass, SourceTagged, l.v.Tagged, groupFresh) {
 		return l.mayHaveData(nil)
 	}
-	voters := r.Voters
+	voters := l.v.Record.Voters // also if the volume is another instance's
 	if l.v.Members.Ever() {
 		voters = VotersOf(l.list)
 	}

@@ -70,11 +70,15 @@ func TestLateMountOfExchangedVolume(t *testing.T) {
 		w.exchange(late, owner)
 		late.unmounted = true
 		w.wait(10 * time.Minute)
+		w.groupTerminates(late)
+		w.wait(2 * time.Minute)
 		if got := late.disk.record.Instance; got != owner.id {
 			t.Errorf("the record on the volume names %s, want still %s", got, owner.id)
 		}
-		w.groupTerminates(late)
-		w.wait(2 * time.Minute)
+		w.group.resize(0)
+		if w.wait(10 * time.Minute); late.terminatedAt == 0 {
+			t.Errorf("%s still runs ten minutes after the group was scaled to zero", late.id)
+		}
 	}}.run(Options{Seed: 1})
 	report(t, w.result())
 }
