@@ -230,8 +230,8 @@ func (m *machine) effectLocal(act policy.Action, applied func()) error {
 	switch act := act.(type) {
 	case policy.WriteRecord:
 		m.noteRecord(act.Record)
-		m.disk.record = act.Record
-		m.disk.allowed = m.disk.allowed || act.AllowEtcd
+		foreign := m.disk.record.Instance != "" && m.disk.record.Instance != m.id // the permit names its machine
+		m.disk.record, m.disk.allowed = act.Record, m.disk.allowed && !foreign || act.AllowEtcd
 		is := PlanIs{Instance: m.id}
 		if e := act.Record.Restart; e.Open() {
 			is.Plan = e.Plan.ID()
@@ -293,7 +293,10 @@ func (m *machine) noteRecord(next policy.Record) {
 	}
 	agreed := func(r *policy.Recovery) bool { return r != nil && r.Agreed && r.Done.IsZero() }
 	if agreed(next.Recovery) && !agreed(was.Recovery) {
-		m.agreedAt = m.w.now
+		m.agreedAt, m.agreedWith = m.w.now, nil
+		if m.agent != nil {
+			m.agreedWith = m.agent.View.Group.Value.Fleet()
+		}
 	}
 }
 

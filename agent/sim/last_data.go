@@ -77,8 +77,9 @@ const awaitedFor = time.Minute
 // waited for. The parameter builder is the machine that starts the new cluster.
 func (w *world) newestReturned(c *cluster, builder *machine) (index uint64) {
 	for _, m := range w.notTerminated() {
-		d := m.disk.data
-		if offered := !d.restored && m.disk.record.Recovery.Open(); (d.returned || offered) && d.cluster == c.id && m.launchedAt+awaitedFor < builder.agreedAt && m.terminatingSince == 0 {
+		d, shown := m.disk.data, m.launchedAt+awaitedFor < builder.agreedAt
+		offered := !d.restored && m.disk.record.Recovery.Open() && (shown || slices.Contains(builder.agreedWith, m.id))
+		if d.cluster == c.id && (offered || d.returned && shown && m.terminatingSince == 0) {
 			index = max(index, d.index)
 		}
 	}

@@ -12,6 +12,8 @@ type machine struct {
 	// launchedAt is when the instance was launched. agreedAt is when its agent last saved that all
 	// survivors take part in a recovery, or began a restore.
 	launchedAt, agreedAt time.Duration
+	// agreedWith has the instances that the agent saw in the group at agreedAt.
+	agreedWith []policy.InstanceID
 
 	w              *world
 	group          *group // the group that launched the machine
