@@ -120,7 +120,7 @@ func (c *Cloud) launchInstance(g *group, pool bool) {
 			m.Tags[t.Key] = t.Value
 		}
 	}
-	m.meta = newMetadata()
+	m.meta = newMetadata(g.UserData)
 	c.instances = append(c.instances, m)
 	g.members = append(g.members, m)
 	c.dirty = true

@@ -206,6 +206,7 @@ type GroupConfig struct {
 
 	ImageID      string // default ami-0fa4eaa5000000001
 	InstanceType string // default m7g.medium
+	UserData     string // what metadata returns as user-data; default none
 
 	// Overrides are the instance types of a mixed instances policy. The group launches the first
 	// type.

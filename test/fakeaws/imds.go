@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,11 +25,12 @@ const (
 type metadata struct {
 	tokens    map[string]time.Time // expiry time of each token
 	overrides map[string]*string   // by path below meta-data; nil returns 404
+	userData  string
 	servers   []*http.Server
 }
 
-func newMetadata() *metadata {
-	return &metadata{tokens: map[string]time.Time{}, overrides: map[string]*string{}}
+func newMetadata(userData string) *metadata {
+	return &metadata{tokens: map[string]time.Time{}, overrides: map[string]*string{}, userData: userData}
 }
 
 // SetMetadata sets the value of a path below /latest/meta-data/, for example a scheduled event or a
@@ -102,8 +104,12 @@ func (c *Cloud) metadataAnswer(w http.ResponseWriter, r *http.Request, id string
 	if expires, ok := m.meta.tokens[r.Header.Get(tokenHeader)]; !ok || !c.now().Before(expires) {
 		return http.StatusUnauthorized, "401 - Unauthorized\n"
 	}
-	return lookUp(c.metadataTree(m), strings.TrimPrefix(r.URL.Path, "/latest/"))
+	return lookUp(c.metadataTree(m), apiVersion.ReplaceAllString(r.URL.Path, ""))
 }
+
+// apiVersion matches the first part of a path. Ignition and cloud-init name a date instead of
+// "latest". All versions have the same content here.
+var apiVersion = regexp.MustCompile(`^/(latest|\d{4}-\d\d-\d\d)/`)
 
 func (c *Cloud) issueToken(w http.ResponseWriter, r *http.Request, m *machine) (int, string) {
 	if r.Method != http.MethodPut {
@@ -142,6 +148,11 @@ func (c *Cloud) metadataTree(m *machine) map[string]string {
 		tree["meta-data/local-ipv4"] = m.PrivateIP.String()
 	} else {
 		tree["meta-data/ipv6"] = m.PrivateIP.String()
+	}
+	// cloud-init warns if an instance has no network interface.
+	tree["meta-data/network/interfaces/macs/02:00:00:00:00:01/device-number"] = "0"
+	if m.meta.userData != "" {
+		tree["user-data"] = m.meta.userData
 	}
 	if m.Target != "" {
 		tree["meta-data/autoscaling/target-lifecycle-state"] = m.Target

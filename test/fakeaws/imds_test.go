@@ -104,6 +104,22 @@ func TestMetadata(t *testing.T) {
 	}
 }
 
+// TestUserData reads the user data by the paths of the SDK, of Ignition and of cloud-init.
+func TestUserData(t *testing.T) {
+	g := groupWithoutHooks(1)
+	g.UserData = "#cloud-config\n"
+	r := newRig(t, Config{}, g)
+	url := r.serveMetadata(1)
+	token := tokenHeader + ": " + r.wantStatus(http.StatusOK, http.MethodPut, url+"/latest/api/token", ttlHeader+": 60")
+	for _, version := range []string{"latest", "2019-10-01", "2021-03-23"} {
+		if got := r.wantStatus(http.StatusOK, http.MethodGet, url+"/"+version+"/user-data", token); got != g.UserData {
+			t.Errorf("%s: got %q, want %q", version, got, g.UserData)
+		}
+	}
+	r.wantStatus(http.StatusUnauthorized, http.MethodGet, url+"/2019-10-01/user-data")
+	r.wantStatus(http.StatusNotFound, http.MethodGet, url+"/newest/user-data", token)
+}
+
 func TestTargetState(t *testing.T) {
 	g := groupWithHooks(1)
 	r := newRig(t, Config{Timing: Timing{TargetFilled: 3 * time.Second}}, g)
