@@ -13,6 +13,8 @@
 //	├─ qlab-3f2a-h1                 10.77.0.11, and 169.254.169.254 on lo
 //	└─ qlab-3f2a-h2                 10.77.0.12, and 169.254.169.254 on lo
 //
+// With [Options.Full], the hosts share a larger root file system, and can run containers.
+//
 // Servers for the hosts, such as the emulated AWS, run in the process of the test. Only their
 // sockets are in the lab (see [Lab.Listen]).
 //

@@ -23,6 +23,9 @@ type Options struct {
 	// Logf gets one line for each event of a host (boot, reboot, power-off). nil disables the
 	// log.
 	Logf func(format string, args ...any)
+	// Full selects a second root file system: Debian 13 with Docker, podman, Ignition, cloud-init and
+	// sshd. Its hosts get the privileges that containers need.
+	Full bool
 }
 
 // Lab is one network of hosts. It is safe for concurrent use.
@@ -30,6 +33,7 @@ type Lab struct {
 	id   string // the prefix of every name: qlab-3f2a
 	dir  string // disks and console logs of the hosts
 	base string // the root file system that all hosts share
+	full bool   // see Options.Full
 	say  func(string, ...any)
 
 	locks []*os.File // prevent other processes from removing this lab or its root file system
@@ -71,10 +75,10 @@ func New(ctx context.Context, opts Options) (_ *Lab, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := prepare(ctx, repo); err != nil {
+	if err := prepare(ctx, repo, opts.Full); err != nil {
 		return nil, err
 	}
-	l := &Lab{say: opts.Logf, silent: opts.Logf == nil, nets: map[string]*Net{}}
+	l := &Lab{full: opts.Full, say: opts.Logf, silent: opts.Logf == nil, nets: map[string]*Net{}}
 	if err := l.claim(repo); err != nil {
 		return nil, err
 	}
@@ -192,8 +196,11 @@ func cacheDir(repo string) string {
 
 // prepare runs prepare.sh, which installs the programs that a lab needs, and builds the root file
 // system of the hosts.
-func prepare(ctx context.Context, repo string) error {
+func prepare(ctx context.Context, repo string, full bool) error {
 	cmd := exec.CommandContext(ctx, filepath.Join(repo, "test/lab/prepare.sh"))
+	if full {
+		cmd.Args = append(cmd.Args, "--full")
+	}
 	cmd.Stderr = os.Stderr // the first preparation takes minutes, so show its progress
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("prepare the lab: %w", err)

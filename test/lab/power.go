@@ -12,8 +12,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -184,8 +186,11 @@ func (h *Host) wait(ctx context.Context, what string, want func(hostState) bool)
 	}
 }
 
+// Console returns what the host has written to its console during all boots.
+func (h *Host) Console() ([]byte, error) { return os.ReadFile(filepath.Join(h.dir, "console.log")) }
+
 func (h *Host) consoleTail() string {
-	data, err := os.ReadFile(filepath.Join(h.dir, "console.log"))
+	data, err := h.Console()
 	if err != nil {
 		return err.Error()
 	}
@@ -232,19 +237,41 @@ mount -t overlay overlay -o "lowerdir=$base,upperdir=$dir/upper,workdir=$dir/wor
 exec "$@"
 `
 
-func (h *Host) command(boot int, notify string) *exec.Cmd {
+// nspawn returns the command that runs the host. The arguments say what runs in it.
+func (h *Host) nspawn(ctx context.Context, boot int, args ...string) *exec.Cmd {
 	argv := []string{"--mount", "--propagation=private", "sh", "-c", spawn, "sh",
 		fmt.Sprintf("%s/%s-%d", h.lab.id, filepath.Base(h.dir), boot), h.dir, h.lab.base,
 		"systemd-nspawn", "--quiet", "--directory=" + filepath.Join(h.dir, "root"),
 		"--machine=" + h.namespace(), "--hostname=" + h.Spec.Hostname,
 		"--network-namespace-path=" + h.path(),
-		"--register=no", "--keep-unit", "--notify-ready=yes",
-		"--resolv-conf=off", "--timezone=off", "--link-journal=no", "--console=read-only"}
-	argv = append(append(argv, h.binds...), "--boot")
-	cmd := exec.Command("unshare", argv...)
-	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+notify, "LANG=C.UTF-8")
+		"--register=no", "--keep-unit",
+		"--resolv-conf=off", "--timezone=off", "--link-journal=no"}
+	env := append(os.Environ(), "LANG=C.UTF-8")
+	if h.lab.full {
+		// Container runtimes need bpf and keyctl, which nspawn's filter refuses, and cgroup v2. The
+		// clock, the modules and the devices still belong to this machine.
+		argv = append(argv, "--capability=all", "--drop-capability=CAP_SYS_TIME,CAP_SYS_MODULE,CAP_SYS_RAWIO")
+		env = append(env, "SYSTEMD_SECCOMP=0", "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1")
+	}
+	cmd := exec.CommandContext(ctx, "unshare", slices.Concat(argv, h.binds, args)...)
+	cmd.Env = env
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // only the test process handles Ctrl-C
 	return cmd
+}
+
+// BeforeBoot runs a shell script on a host that is off, as an initramfs does. The script has the
+// host's network and programs, but no systemd. The host's disk is both / and /sysroot. An error
+// contains the script's output.
+func (h *Host) BeforeBoot(ctx context.Context, script string) error {
+	if h.Running() {
+		return fmt.Errorf("%s is on already", h.name)
+	}
+	cmd := h.nspawn(ctx, 0, "--console=pipe", "--as-pid2", "--bind=+/:/sysroot:norbind", "--", "sh", "-ec", script)
+	cmd.WaitDelay = 2 * time.Second // if nspawn is killed, the script runs until the lab closes
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("before the boot of %s: %w: %s", h.name, err, bytes.TrimSpace(out))
+	}
+	return nil
 }
 
 // bootOnce runs one boot to its end and returns nspawn's exit code.
@@ -275,7 +302,8 @@ func (h *Host) bootOnce(begin time.Time) (int, error) {
 		<-listened
 	}()
 
-	cmd := h.command(boot, path)
+	cmd := h.nspawn(context.Background(), boot, "--notify-ready=yes", "--console=read-only", "--boot")
+	cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+path)
 	cmd.Stdout, cmd.Stderr = console, console
 	h.mu.Lock() // PowerOff must not run between this check and the start of nspawn
 	if h.state.powerCut {
@@ -305,6 +333,7 @@ func (h *Host) reap(cmd *exec.Cmd) error {
 // listen reads what nspawn and the host's systemd report about the boot.
 func (h *Host) listen(notify *net.UnixConn, begin time.Time) {
 	buf := make([]byte, 4096)
+	var up sync.Once
 	for {
 		n, err := notify.Read(buf)
 		if err != nil {
@@ -316,7 +345,8 @@ func (h *Host) listen(notify *net.UnixConn, begin time.Time) {
 			case "X_NSPAWN_LEADER_PID":
 				h.recordBoot(value)
 			case "READY":
-				h.lab.logf("%s is up, %.2fs after power-on or reboot", h.name, time.Since(begin).Seconds())
+				// Newer versions of systemd repeat the message, for example after a reload.
+				up.Do(func() { h.lab.logf("%s is up, %.2fs after power-on or reboot", h.name, time.Since(begin).Seconds()) })
 				h.setState(func(s *hostState) { s.ready = s.leader != 0 })
 			}
 		}

@@ -5,6 +5,8 @@
 #
 #   test/lab/prepare.sh            install and build what is missing
 #   test/lab/prepare.sh --check    only report what is missing; exit with 1 if anything is missing
+#   test/lab/prepare.sh --full     the same for a second, large tree in .cache/lab/full/base, with
+#                                  Docker, podman, Ignition, cloud-init and sshd; --check may follow
 #
 # QUORUMD_LAB_CACHE   directory of the base tree (default: <repo>/.cache/lab)
 # QUORUMD_LAB_MIRROR  Debian mirror              (default: debootstrap's own)
@@ -17,6 +19,15 @@ include=systemd,systemd-sysv,dbus,iproute2,ca-certificates,procps,curl
 # If this key changes, the script builds the tree again. Increase the number after a change of
 # trim().
 key="1 $suite $include ${QUORUMD_LAB_MIRROR:-}"
+# The packages that apt adds to the tree. debootstrap cannot resolve their dependencies.
+more=
+if [ "${1:-}" = --full ]; then
+	shift
+	cache=$cache/full
+	suite=trixie # the podman of Debian 12 has no quadlets
+	more="docker.io docker-cli podman crun cloud-init openssh-server openssh-client sudo"
+	key="1 $suite $include $more ignition ${QUORUMD_LAB_MIRROR:-}"
+fi
 
 # command:package for every program that the lab runs.
 needs="systemd-nspawn:systemd-container debootstrap:debootstrap dbus-daemon:dbus
@@ -52,6 +63,28 @@ trim() {
 	mkdir -p "$root/opt/bin"
 }
 
+# add_packages installs $more in the tree. Of the package ignition it takes only the program, because
+# the rest of it needs a kernel and an initramfs. The mounts end with their namespace.
+add_packages() {
+	local root=$1
+	[ -n "$more" ] || return 0
+	printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d" # no package starts its service
+	chmod 755 "$root/usr/sbin/policy-rc.d"
+	cp /etc/hosts "$root/etc/hosts"
+	# shellcheck disable=SC2016 # the inner shell expands the variables
+	unshare --mount --pid --fork --mount-proc="$root/proc" chroot "$root" \
+		env -i PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive more="$more" \
+		${http_proxy:+"http_proxy=$http_proxy"} sh -ec '
+		apt-get update -q
+		apt-get install -y -q --no-install-recommends -o Dpkg::Options::=--force-unsafe-io $more
+		cd /tmp
+		apt-get download -q ignition
+		dpkg-deb -x ignition_*.deb ignition
+		install "$(find ignition -type f -name ignition -perm -u+x)" /usr/sbin/ignition
+		rm -r ignition ignition_*.deb' || return
+	rm "$root/usr/sbin/policy-rc.d" "$root/etc/hosts"
+}
+
 # build_base builds a new tree, and renames it when the tree is complete. So $cache/base always
 # contains a complete tree. build_base first waits until no lab uses the old tree.
 build_base() {
@@ -66,8 +99,8 @@ build_base() {
 	old=$cache/base.old.$$
 	chmod 755 "$new"
 	# shellcheck disable=SC2086 # without a mirror, debootstrap must not get an empty argument
-	if ! debootstrap --variant=minbase --include="$include" "$suite" "$new/root" \
-		${QUORUMD_LAB_MIRROR:-} >"$cache/debootstrap.log" 2>&1; then
+	if ! { debootstrap --variant=minbase --include="$include" "$suite" "$new/root" \
+		${QUORUMD_LAB_MIRROR:-} && add_packages "$new/root"; } >"$cache/debootstrap.log" 2>&1; then
 		tail -20 "$cache/debootstrap.log" >&2
 		say "debootstrap failed; its output is in $cache/debootstrap.log"
 		rm -rf "$new"

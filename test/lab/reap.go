@@ -78,6 +78,9 @@ func (l *Lab) claim(repo string) error {
 	if err != nil {
 		return err
 	}
+	if l.full {
+		cache = filepath.Join(cache, "full")
+	}
 	l.base = filepath.Join(cache, "base/root")
 	temp, err := filepath.EvalSymlinks(os.TempDir())
 	if err != nil {
