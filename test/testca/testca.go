@@ -63,6 +63,7 @@ func Parse(data []byte) (*CA, error) {
 type Leaf struct {
 	Name string // common name, which etcd uses as the user name
 	IPs  []net.IP
+	DNS  []string // names in addition to localhost
 	// NotBefore and NotAfter default to an hour ago and a day from now.
 	NotBefore, NotAfter time.Time
 }
@@ -84,7 +85,7 @@ func (ca *CA) Issue(l Leaf) (cert, key []byte, err error) {
 		NotBefore: l.NotBefore, NotAfter: l.NotAfter,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-		IPAddresses: l.IPs, DNSNames: []string{"localhost"},
+		IPAddresses: l.IPs, DNSNames: append([]string{"localhost"}, l.DNS...),
 	}
 	signed, err := sign(template, ca.cert, &private.PublicKey, ca.key)
 	if err != nil {

@@ -1,0 +1,75 @@
+//go:build e2e && linux
+
+package systems
+
+import (
+	"context"
+	"embed"
+	"fmt"
+	"os"
+	"sync"
+
+	"github.com/quorumd/quorumd/test/checkout"
+	"github.com/quorumd/quorumd/test/lab"
+)
+
+// System is an operating system.
+type System struct {
+	// Name is the value of quorumd init --system, if that command supports the system.
+	Name string
+	// Quorumd is the path at which the user data installs the agent.
+	Quorumd string
+	// Engine is the command that runs containers, or "" if etcd runs without a container.
+	Engine string
+
+	// scripts are the files in testdata that run before the first boot.
+	scripts []string
+}
+
+// These are the systems for which quorumd writes user data.
+var (
+	Flatcar = &System{Name: "flatcar", Quorumd: "/opt/bin/quorumd", Engine: "docker",
+		scripts: []string{"common.sh", "flatcar.sh", "ignition.sh"}}
+	FedoraCoreOS = &System{Name: "fcos", Quorumd: "/usr/local/bin/quorumd", Engine: "podman",
+		scripts: []string{"common.sh", "fcos.sh", "ignition.sh"}}
+	CloudInit = &System{Name: "cloud-init", Quorumd: "/opt/bin/quorumd",
+		scripts: []string{"common.sh", "cloud-init.sh"}}
+)
+
+//go:embed testdata/*.sh
+var scripts embed.FS
+
+var buildWrapper = sync.OnceValues(func() (string, error) {
+	return checkout.Build(context.Background(), "./test/systems/wrapper", os.Stderr)
+})
+
+// Boot installs the system on a new host of a lab with [lab.Options.Full], and boots it. The host's
+// instance metadata must already serve the user data. Boot returns when systemd accepts commands.
+func (s *System) Boot(ctx context.Context, h *lab.Host, in *Internet) error {
+	if err := in.connect(h); err != nil {
+		return err
+	}
+	if s == Flatcar {
+		wrapper, err := buildWrapper()
+		if err != nil {
+			return err
+		}
+		h.Bind(wrapper, "/usr/lib/flatcar/etcd-wrapper")
+		h.Bind(in.etcdctl, "/usr/bin/etcdctl")
+	}
+	var script []byte
+	for _, name := range s.scripts {
+		text, err := scripts.ReadFile("testdata/" + name)
+		if err != nil {
+			return err
+		}
+		script = append(script, text...)
+	}
+	if err := h.BeforeBoot(ctx, string(script)); err != nil {
+		return fmt.Errorf("install %s: %w", s.Name, err)
+	}
+	if err := h.Boot(); err != nil {
+		return err
+	}
+	return h.WaitBooted(ctx)
+}
