@@ -3,6 +3,7 @@
 #   make demo            run a three-node cluster in an emulated Auto Scaling group, without root
 #   make test            run the unit tests, the tests against a real etcd, and the simulator
 #   make e2e             test on booted systemd hosts in network namespaces, as root
+#   make systems-check   boot the user data with Ignition, Docker, podman and cloud-init, as root
 #   make faults          kill real agents after each action, and inject many other faults
 #   make fuzz            run the fuzz tests of the parsers of data from the network or from disk
 #   make bench           measure speed and cost
@@ -50,7 +51,7 @@ ETCDS   := 3.5 3.6 3.7
 FLATCAR := 3.5.16
 # The targets that make check runs, in this order. Quick targets come first, so that they report
 # errors early.
-CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz faults upgrade e2e
+CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz faults upgrade e2e systems-check
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
 
@@ -127,6 +128,13 @@ N ?= 10
 e2e-repeat: build etcd
 	$(GO) test -tags e2e -count=$(N) -run TestFleet -timeout 60m -v ./test/e2e
 
+# Boots the user data with the real Ignition and cloud-init, and runs etcd with Docker and podman. The
+# first run builds a second file system for the hosts, with 750 MB of Debian's packages.
+.PHONY: systems-check
+systems-check: etcd
+	test/lab/prepare.sh --full
+	$(TEST) -tags e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e
+
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
 # action, and inject many other faults.
 faults: build etcds
@@ -181,7 +189,7 @@ fmt:
 
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
 # modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.
-TAGS    := e2e,faults,terraform
+TAGS    := e2e,faults,systems,terraform
 MODULES = test/imdsmock test/s3 $$(test/download.sh test/ignition; test $$? = 3 || echo test/ignition)
 vet:
 	$(GO) vet ./...

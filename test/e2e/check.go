@@ -121,6 +121,8 @@ func (f *Fleet) dump() {
 	hosts := maps.Clone(f.hosts)
 	f.mu.Unlock()
 	for id, h := range hosts {
+		console, err := h.Console()
+		save(id+".console", console, err)
 		for _, unit := range []string{"quorumd.service", "etcd-member.service", ""} {
 			data, err := h.Journal(ctx, unit)
 			save(id+"."+strings.TrimSuffix("journal."+unit, "."), data, err)

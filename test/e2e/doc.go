@@ -41,5 +41,8 @@
 //	TestRestoreWithoutAgent
 //	               quorumd restore on machines outside AWS, with a unit like Debian's
 //
+// The tests with the build tag systems (make systems-check) boot hosts that resemble the supported
+// operating systems, see package systems.
+//
 // When a test fails, the journals of all hosts and the group's event log are in .cache/e2e/<test>.
 package e2e

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"testing"
@@ -24,6 +25,7 @@ import (
 	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/result"
 	"github.com/quorumd/quorumd/test/start"
+	"github.com/quorumd/quorumd/test/systems"
 )
 
 // Config configures a fleet. The zero value is a group of three instances.
@@ -32,6 +34,13 @@ type Config struct {
 	Agent string        // lines for /etc/quorumd/quorumd.yaml
 	Hook  time.Duration // heartbeat timeout of the launch hook and the terminate hook; default 1 min
 	IPv6  bool          // whether the hosts have only IPv6 addresses
+	Size  int           // desired capacity; default 3
+	// System is the operating system of the hosts. It reads UserData from instance metadata. Without
+	// a system, the hosts are small, and the test applies the user-data.
+	System *systems.System
+	// UserData returns the user-data for System. It is called once, and can upload files to
+	// Fleet.Internet.
+	UserData func(*Fleet) []byte
 	// Provision changes a new host's disk. Booted is called after the boot, before the host gets
 	// its user-data.
 	Provision func(*lab.Host) error
@@ -45,6 +54,9 @@ func (c *Config) setDefaults() {
 	if c.Etcd == "" {
 		c.Etcd = "3.6"
 	}
+	if c.Size == 0 {
+		c.Size = 3
+	}
 	if c.Hook == 0 {
 		c.Hook = time.Minute
 	}
@@ -57,7 +69,7 @@ const (
 )
 
 // address returns the address in the lab's network whose last byte is number. The emulated AWS has
-// the number 2, and the hosts have the numbers from 11 to 250.
+// the number 2, Fleet.Internet has 3, and the hosts have the numbers from 11 to 250.
 func (c *Config) address(number byte) netip.Addr {
 	subnet := lab.Subnet
 	if c.IPv6 {
@@ -79,6 +91,8 @@ type Fleet struct {
 	*fleet.Observer
 	Lab    *lab.Lab
 	Writer *fleet.Writer
+	// Internet has the servers that the hosts know by name. It is nil without Config.System.
+	Internet *systems.Internet
 
 	t   *testing.T
 	cfg Config
@@ -106,7 +120,7 @@ func New(t *testing.T, cfg Config) *Fleet {
 	if f.bin, err = build(ctx, cfg.Etcd); err != nil {
 		result.Fatal(t, err)
 	}
-	if f.Lab, err = lab.New(ctx, lab.Options{Logf: t.Logf}); err != nil {
+	if f.Lab, err = lab.New(ctx, lab.Options{Logf: t.Logf, Full: cfg.System != nil}); err != nil {
 		result.Fatal(t, err)
 	}
 	t.Cleanup(func() {
@@ -115,6 +129,13 @@ func New(t *testing.T, cfg Config) *Fleet {
 		}
 	})
 	f.startCloud()
+	var userData []byte
+	if cfg.System != nil {
+		if f.Internet, err = systems.NewInternet(ctx, f.Lab, cfg.address(3), f.Cloud, filepath.Dir(f.bin.etcd)); err != nil {
+			result.Fatal(t, err)
+		}
+		userData = cfg.UserData(f)
+	}
 	t.Cleanup(f.dump) // runs before the cleanups above, while the hosts are on
 	f.startWriter()
 	t.Cleanup(func() {
@@ -122,7 +143,7 @@ func New(t *testing.T, cfg Config) *Fleet {
 		t.Logf("the writer had %d acknowledged writes, and the longest time between two of them was %.2fs", f.Writer.Acked(), f.Writer.LongestStall().Seconds())
 	})
 	if err := f.Cloud.AddGroup(fakeaws.GroupConfig{
-		Name: group, Max: 7, Desired: 3,
+		Name: group, Max: 7, Desired: cfg.Size, UserData: string(userData),
 		Hooks: []fakeaws.Hook{
 			{Name: "quorumd-launch", Transition: fakeaws.Launching, HeartbeatTimeout: cfg.Hook},
 			{Name: "quorumd-terminate", Transition: fakeaws.Terminating, HeartbeatTimeout: cfg.Hook},
@@ -197,11 +218,14 @@ func (d driver) Start(ctx context.Context, inst fakeaws.Instance) error {
 	if err := f.prepareDisk(h); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, bootWithin)
+	defer cancel()
+	if f.cfg.System != nil {
+		return f.bootSystem(ctx, h)
+	}
 	if err := h.Boot(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, bootWithin)
-	defer cancel()
 	if err := h.WaitBooted(ctx); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ package e2e
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/test/checkout"
 	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/result"
 )
 
 // binaries are the paths of the programs that every host of a fleet gets.
@@ -69,12 +71,26 @@ func sum(path string) (string, error) {
 	return s, nil
 }
 
+// bootSystem boots a new host with Config.System. The group would silently replace a host that
+// fails, so bootSystem also fails the test.
+func (f *Fleet) bootSystem(ctx context.Context, h *lab.Host) error {
+	err := f.cfg.System.Boot(ctx, h, f.Internet)
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		result.Error(f.t, err)
+	}
+	return err
+}
+
 // prepareDisk writes to a new host's disk what a machine on EC2 gets from its image. It also writes
 // the address of the emulated AWS. Everything else comes from user-data.
 func (f *Fleet) prepareDisk(h *lab.Host) error {
-	h.Bind(f.bin.quorumd, "/srv/quorumd")
-	h.Bind(f.bin.etcd, "/srv/etcd")
-	h.Bind(f.bin.etcdctl, "/opt/bin/etcdctl")
+	endpoint := "" // a system finds the emulated AWS by the names of the real one
+	if f.cfg.System == nil {
+		endpoint = "AWS_ENDPOINT_URL=http://" + f.cfg.awsAddress().String()
+		h.Bind(f.bin.quorumd, "/srv/quorumd")
+		h.Bind(f.bin.etcd, "/srv/etcd")
+		h.Bind(f.bin.etcdctl, "/opt/bin/etcdctl")
+	}
 	if f.cfg.Provision != nil {
 		if err := f.cfg.Provision(h); err != nil {
 			return err
@@ -86,7 +102,7 @@ func (f *Fleet) prepareDisk(h *lab.Host) error {
 	// In the agent's sandbox, /proc shows the boot id of the real machine instead of the host's
 	// boot id. So a unit copies the host's boot id to this file at boot.
 	const boot = "/run/boot-id"
-	dropIn := []byte("[Service]\nEnvironment=AWS_ENDPOINT_URL=http://" + f.cfg.awsAddress().String() +
+	dropIn := []byte("[Service]\nEnvironment=" + endpoint +
 		" QUORUMD_SYSTEMD_DMI_DIR=" + firmware + " QUORUMD_SYSTEMD_BOOT_ID_FILE=" + boot + "\n")
 	for path, text := range map[string][]byte{
 		"/etc/systemd/system/quorumd.service.d/50-lab.conf": dropIn,
