@@ -34,6 +34,8 @@
 //	TestLateBindMount
 //	               a data directory that a script mounts late, above no data or above a copy
 //	TestWrongEtcd  units that keep quorumd's settings from etcd
+//	TestEtcdSettings
+//	               a missing user; a new quota; a value with which etcd does not start
 //	TestIssued     certificates that the agents issue, in the agent's sandbox and for etcd's user;
 //	               hosts with only IPv6 addresses
 //	TestRestore    a cluster that has lost its quorum, and the steps of docs/backups.md to restore

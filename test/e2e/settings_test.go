@@ -19,7 +19,9 @@ import (
 func TestEtcdSettings(t *testing.T) {
 	rotation.Skip(t, 1, 3)
 	t.Parallel()
-	f := New(t, Config{Agent: "etcd: {compaction: 1h, corruption_checks: true, quota: 1GiB}\n"})
+	f := New(t, Config{Agent: "etcd: {compaction: 1h, corruption_checks: true, quota: 1GiB}\n",
+		Provision: func(h *lab.Host) error { return h.WriteFile(operatorDropIn, []byte("[Service]\nUser=absent\n"), 0o644) }})
+	f.formWithoutUser(f.Within(forBootstrap))
 	f.Settle(f.Within(forBootstrap))
 	id := f.followers(f.Within(time.Minute))[0]
 	h := f.Host(id)
@@ -61,13 +63,6 @@ func TestEtcdSettings(t *testing.T) {
 		}
 		configure(ctx, "plenty", "10000")
 	})
-
-	f.step("a missing user", 3*time.Minute, func(ctx context.Context) {
-		f.exec(ctx, h, "sh", "-ec", "systemctl stop quorumd etcd-member; systemctl disable etcd-member; userdel etcd; systemctl start quorumd")
-		f.awaitHeadline(ctx, h, "run systemd-sysusers")
-		f.awaitOutput(ctx, h, "doctor", "FAIL  EtcdFailing", "user credentials")
-		f.exec(ctx, h, "sh", "-ec", "systemd-sysusers; systemctl enable etcd-member")
-	})
 }
 
 // awaitOutput repeats a command of quorumd on a host until its output contains all texts, and
@@ -86,4 +81,29 @@ func (f *Fleet) awaitOutput(ctx context.Context, h *lab.Host, command string, te
 	})
 	f.t.Logf("quorumd %s:\n%s", command, output)
 	return output
+}
+
+// formWithoutUser checks an initial cluster whose units name a user that does not exist. systemd
+// reports that like a refusal of the guard, but the agent must name the real cause.
+func (f *Fleet) formWithoutUser(ctx context.Context) {
+	f.until(ctx, "three agents that respond", func(ctx context.Context) error {
+		all := f.Instances()
+		if len(all) != 3 {
+			return fmt.Errorf("the group has %d instances", len(all))
+		}
+		for _, inst := range all {
+			if _, err := f.Status(ctx, inst.ID); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	first := f.Host(f.Instances()[0].ID)
+	f.awaitLog(ctx, first, agentUnit, "systemd cannot run the commands")
+	if out := f.awaitOutput(ctx, first, "status", "EtcdFailing", "run systemd-sysusers"); strings.Contains(out, "guard refused") {
+		f.t.Errorf("quorumd status blames the guard:\n%s", out)
+	}
+	for _, inst := range f.Instances() {
+		f.exec(ctx, f.Host(inst.ID), "rm", operatorDropIn) // the agent reloads the units before its next attempt
+	}
 }
