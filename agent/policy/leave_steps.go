@@ -164,14 +164,19 @@ const leaveTurn = 10 * time.Second
 // earlierNode returns a verdict if another node must leave before this node. Without the lock,
 // several nodes could leave at the same time and break the quorum, so they leave in the order of
 // their instance ids. If this instance ends soon, the node waits at most 10 seconds (leaveTurn) for
-// each earlier node.
+// each earlier node. Until then, a node that holds the lock counts as down, as in blockedByHolder.
 func (l *leaver) earlierNode() Verdict {
-	total, rest := l.countVoters(l.cfg.FreshWithin, func(m Member) bool { return m.ID != l.member.ID })
+	away := func(m Member) bool {
+		return !l.deadlinePassed && slices.ContainsFunc(l.v.Lock.Value.Holders, func(h Holder) bool {
+			return h.Phase == InProgress && h.Instance == l.list.Instance(m)
+		})
+	}
+	total, rest := l.countVoters(l.cfg.FreshWithin, func(m Member) bool { return m.ID != l.member.ID && !away(m) })
 	var first InstanceID
 	ahead, safe := 0, true
 	for _, m := range l.list.Members {
 		id := l.list.Instance(m)
-		if m.ID == l.member.ID || !l.isHealthy(m, l.cfg.FreshWithin) || !l.terminatingInstance(id) || l.agentUnresponsive(id) {
+		if m.ID == l.member.ID || !l.isHealthy(m, l.cfg.FreshWithin) || !l.terminatingInstance(id) || l.agentUnresponsive(id) || away(m) {
 			continue
 		}
 		// This voter might leave at the same time.

@@ -469,6 +469,25 @@ func TestLeaveInTurn(t *testing.T) {
 	}
 }
 
+// TestLeaveInTurnNextToHolder checks two of four voters whose wait for the lock has timed out. If both
+// left at once, the holder of the lock would be one of two voters.
+func TestLeaveInTurnNextToHolder(t *testing.T) {
+	for other, want := range map[InstanceID]Reason{"i-0": AwaitLock, "i-2": DeadlineExceeded} {
+		_, v := atZero(0, 1, StateInService)
+		v.Group.Value.Desired = 2
+		for i := range v.Group.Value.Instances[1:] {
+			v.Group.Value.Instances[i+1].State = StateInService
+		}
+		v.Health[1] = Observed(Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
+		alsoEnds(other, 0)(&v)
+		v.Members.Value.Members[1].Name = string(other)
+		v.Lock.Value.Holders = []Holder{{Instance: "i-4", Member: 4, Cluster: 9, Reason: LockForReboot, Phase: InProgress}}
+		if r, a := leaveDecision(State{QueuedSince: t0.Add(-time.Hour)}, v); r != want {
+			t.Errorf("%s terminates, too: got reason %s and action %#v, want reason %s", other, r, a, want)
+		}
+	}
+}
+
 // TestLeaveWithoutStop checks a node whose member was removed, but whose etcd does not stop, for
 // example because its container hangs. The node must still release the lock and complete its hook.
 func TestLeaveWithoutStop(t *testing.T) {
