@@ -229,6 +229,8 @@ func (c *Checker) releasedInProgress(at time.Duration, e Applied, s *clusterSeen
 	case e.Answers == policy.LockRelease:
 		i.reboot.freed = i.reboot.boot
 	case i.Terminated, !s.has(h.Instance):
+	case h.Instance != e.Instance && !votes && s.was(c.fresh(at, e), func(is ClusterIs) bool { return !is.has(h.Instance) }):
+		// The node had no member at the decision, and has only a learner when the request takes effect.
 	case h.Instance != e.Instance:
 		c.fail(at, LockKept, "%s removed the lock of %s, which is not terminated", e.Instance, h.Instance)
 	case !i.reboot.locked:
