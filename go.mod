@@ -6,6 +6,8 @@ go 1.26.0
 tool honnef.co/go/tools/cmd/staticcheck
 
 require (
+	// Reads Zincati's settings.
+	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c
 	// Tests: checks that histories of the lock are linearizable.
 	github.com/anishathalye/porcupine v1.3.1
 	// AWS's own SDK: all requests to AWS. Keep its clients as concrete types, so that the
@@ -61,7 +63,6 @@ require (
 )
 
 require (
-	github.com/BurntSushi/toml v1.4.1-0.20240526193622-a339e1f7089c // indirect
 	github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream v1.7.26 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.10 // indirect
 	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.10 // indirect

@@ -58,6 +58,9 @@ func (a *Agent) createObservers() {
 	if a.deps.InactiveUnits != nil {
 		add(observeWith(a, policy.SourceUnits, "required units", a.deps.InactiveUnits, &v.InactiveUnits))
 	}
+	if a.deps.Rebooters != nil {
+		add(observeWith(a, policy.SourceRebooters, "units that reboot", a.deps.Rebooters, &v.Rebooters))
+	}
 	if a.deps.Certs != nil {
 		add(policy.SourceCertificates, a.observeCertificates)
 	}

@@ -35,6 +35,8 @@ type Deps struct {
 	InactiveUnits func(context.Context) ([]string, error)
 	Scripts       Scripts
 	Notify        Notifier
+	// Rebooters returns the other units that can reboot this machine without the lock. It can be nil.
+	Rebooters func(context.Context) ([]policy.Rebooter, error)
 	// PortTaken reports whether a process possibly listens on this node's client port. If PortTaken is
 	// nil, the port counts as free.
 	PortTaken func(context.Context) bool

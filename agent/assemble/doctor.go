@@ -209,20 +209,15 @@ func existingDir(dir string) string {
 	return dir
 }
 
-// conflictingUnits returns the active units that must not run next to quorumd.
+// conflictingUnits returns the active units that prevent etcd's unit from starting.
 func conflictingUnits(ctx context.Context, conn *units.Conn, cfg config.Config) (out []doctor.Unit) {
 	active := func(name string) bool {
 		s, err := conn.State(ctx, name)
 		return err == nil && s.LoadState == units.LoadStateLoaded && s.ActiveState == units.ActiveStateActive
 	}
-	for _, name := range units.Rebooters() {
-		if active(name) {
-			out = append(out, doctor.Unit{Name: name, Why: "it reboots this machine without checking etcd's quorum"})
-		}
-	}
 	for _, name := range []string{"etcd.service", "etcd2.service", "etcd-member.service"} {
 		if !cfg.Worker() && name != cfg.Etcd.Unit && active(name) {
-			out = append(out, doctor.Unit{Name: name, Blocks: true, Why: fmt.Sprintf("it uses the ports of %s", cfg.Etcd.Unit)})
+			out = append(out, doctor.Unit{Name: name, Why: fmt.Sprintf("it uses the ports of %s", cfg.Etcd.Unit)})
 		}
 	}
 	return out

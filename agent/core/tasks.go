@@ -19,6 +19,7 @@ const (
 	localEtcdEvery    = time.Second            // until this node's member is healthy
 	unitEvery         = 30 * time.Second       // systemd also signals changes immediately
 	certificatesEvery = 10 * time.Second       // for warnings only
+	rebootersEvery    = 30 * time.Second       // for warnings only
 	workerIdleEvery   = time.Minute            // for workers, of which there can be thousands
 )
 
@@ -138,6 +139,7 @@ func (c *Core) setIntervals(listed []policy.Task, w *Work) {
 		policy.SourcePeers: r.peers, policy.SourceVersions: r.versions, policy.SourceLocalEtcd: local,
 		policy.SourceUnit: unitEvery, policy.SourceUnits: units, policy.SourceLogin: idleEvery, policy.SourceRebootSignals: idleEvery,
 		policy.SourceCertificates: certificatesEvery, policy.SourceTagged: r.tagged, policy.SourceStore: r.store, policy.SourceRegion: r.region,
+		policy.SourceRebooters: rebootersEvery,
 	}
 }
 

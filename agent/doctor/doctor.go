@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/policy"
-	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // The findings of this package's own checks. Package explain describes each one.
@@ -25,7 +24,7 @@ const (
 	WarnClockWrong          = "ClockWrong"
 	WarnDiskSlow            = "DiskSlow"
 	WarnQuorumInOneZone     = "QuorumInOneZone"
-	WarnUnitConflict        = "UnitConflict"
+	WarnUnitConflict        = policy.WarnUnitConflict
 	WarnNotHealthy          = "NotHealthy"
 	WarnEtcdSettings        = "EtcdSettings"
 	WarnProductionChecklist = "ProductionChecklist"
@@ -72,11 +71,9 @@ type Facts struct {
 	Settings, Lacks []string
 }
 
-// Unit is an active systemd unit that conflicts with quorumd or etcd. Blocks reports whether the
-// unit prevents etcd from starting.
+// Unit is an active systemd unit that prevents etcd from starting.
 type Unit struct {
 	Name, Why string
-	Blocks    bool
 }
 
 const (
@@ -116,11 +113,8 @@ func Examine(f Facts) []Finding {
 			f.Disk.Round(time.Millisecond), maxSync)
 	}
 	for _, u := range f.Units {
-		if u.Blocks { // this is possibly the etcd of this node, so never advise to stop it
-			add(WarnUnitConflict, true, "%s is active: %s; if it runs this node's member, set etcd.unit: %s in quorumd.yaml, and do not stop it", u.Name, u.Why, u.Name)
-			continue
-		}
-		add(WarnUnitConflict, false, "%s is active: %s; run: %s", u.Name, u.Why, shell.Command("systemctl disable --now", u.Name))
+		// This is possibly the etcd of this node, so never advise to stop it.
+		add(WarnUnitConflict, true, "%s is active: %s; if it runs this node's member, set etcd.unit: %s in quorumd.yaml, and do not stop it", u.Name, u.Why, u.Name)
 	}
 	f.addMemberFindings(add)
 	return sortFindings(out)

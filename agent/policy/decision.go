@@ -95,11 +95,12 @@ const (
 	SourceTagged
 	SourceStore
 	SourceRegion
+	SourceRebooters // for warnings only
 	// NumSources is the number of sources.
 	NumSources
 )
 
-var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region"}
+var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters"}
 
 // String returns the source's name.
 func (s Source) String() string { return sourceNames[s] }

@@ -47,6 +47,8 @@ func (v *View) Observed(s Source) Observation {
 		return &v.LocalEtcd
 	case SourceCertificates:
 		return &v.Certificates
+	case SourceRebooters:
+		return &v.Rebooters
 	case SourceTagged:
 		return &v.Tagged
 	case SourceStore:

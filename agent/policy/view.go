@@ -205,6 +205,8 @@ type View struct {
 	Login Fact[Login]
 	// InactiveUnits are the systemd units that must be active (RebootConfig.CheckUnits), but are not.
 	InactiveUnits Fact[[]string]
+	// Rebooters are the other units that can reboot this machine, for warnings only.
+	Rebooters Fact[[]Rebooter]
 	// Certificates are this node's certificate files, for warnings only.
 	Certificates Fact[[]Certificate]
 

@@ -96,6 +96,7 @@ func (p *pass) warnings() []Warning {
 	}
 	p.repeatedWarnings(warn)
 	p.scheduledWarning(warn)
+	p.rebooterWarnings(warn)
 	p.machineWarnings(warn)
 	p.certificateWarnings(warn)
 	p.writeWarnings(warn)

@@ -13,6 +13,7 @@ const unitInterval = 100 * time.Millisecond
 // pace changes how often the sources are polled.
 func (a *agent) pace(every [policy.NumSources]time.Duration) {
 	every[policy.SourceUnit], every[policy.SourceCertificates] = unitInterval, 0
+	every[policy.SourceRebooters] = 0
 	for s, e := range every {
 		a.setPace(policy.Source(s), e)
 	}

@@ -1,0 +1,90 @@
+package assemble
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"path/filepath"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/host"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/units"
+)
+
+const (
+	zincatiUnit = "zincati.service"
+	zincatiFile = "/etc/zincati/config.d/55-quorumd.toml"
+)
+
+// rebooters finds the units that can reboot this machine without quorumd's lock.
+type rebooters struct {
+	state func(ctx context.Context, unit string) (units.UnitState, error)
+	// fleetLock is the value of listen.fleetlock.
+	fleetLock string
+	// root is the directory that contains Zincati's directories.
+	root string
+}
+
+// find returns the units that are active now.
+func (r rebooters) find(ctx context.Context) (found []policy.Rebooter, err error) {
+	for _, name := range append(units.Rebooters(), zincatiUnit) {
+		s, err := r.state(ctx, name)
+		switch {
+		case err != nil:
+			return nil, err
+		case s.ActiveState != units.ActiveStateActive: // a unit that is masked can still be active
+		case name != zincatiUnit:
+			// "disable" is not enough, because Flatcar enables these units with links below /usr.
+			found = append(found, policy.Rebooter{Unit: name, Why: "it reboots this machine without checking etcd's quorum",
+				Do: "run: " + shell.Command("systemctl mask --now", name)})
+		default:
+			if why, do := r.zincati(s.StateChange); why != "" {
+				found = append(found, policy.Rebooter{Unit: name, Why: why, Do: do})
+			}
+		}
+	}
+	return found, nil
+}
+
+// zincati returns why a Zincati that has started at the given time can reboot without the lock, and
+// what to do. It returns "" if Zincati uses the lock, or installs no updates.
+func (r rebooters) zincati(started time.Time) (why, do string) {
+	const restart = "run: systemctl restart zincati"
+	z, err := host.ReadZincati(r.root)
+	if err != nil {
+		return "it is unknown whether it uses quorumd's lock: " + err.Error(), "correct the file, then " + restart
+	}
+	switch {
+	case z.Enabled && z.Strategy != "fleet_lock":
+		why = fmt.Sprintf("with the strategy %q, it reboots this machine without checking etcd's quorum", z.Strategy)
+	case z.Enabled && !r.serves(z.LockURL):
+		why = fmt.Sprintf("it requests its lock from %q, not from this agent", z.LockURL)
+	case !started.IsZero() && z.Changed.After(started):
+		return "its settings have changed since its start, so it possibly reboots this machine without checking etcd's quorum", restart
+	default:
+		return "", ""
+	}
+	settings := fmt.Sprintf(`updates.strategy = "fleet_lock" and updates.fleet_lock.base_url = "http://%s/"`, r.fleetLock)
+	if r.fleetLock == "" {
+		settings = "updates.enabled = false"
+	}
+	file := zincatiFile
+	if filepath.Base(z.File) > filepath.Base(file) { // that file would override quorumd's file
+		file = filepath.Join(filepath.Dir(file), filepath.Base(z.File))
+	}
+	return why, fmt.Sprintf("set %s in %s, then %s", settings, file, restart)
+}
+
+// serves reports whether a URL leads to this agent's FleetLock port.
+func (r rebooters) serves(lockURL string) bool {
+	address, port, err := net.SplitHostPort(r.fleetLock)
+	if err != nil {
+		return false // listen.fleetlock is empty
+	}
+	u, err := url.Parse(lockURL)
+	return err == nil && cmp.Or(u.Port(), "80") == port && (u.Hostname() == address || u.Hostname() == "localhost" || address == "localhost" && net.ParseIP(u.Hostname()).IsLoopback())
+}
