@@ -7,6 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -22,13 +25,42 @@ type Marker struct {
 	Reread time.Duration
 }
 
-// Required returns a signal that requires a reboot if the file exists.
+// Required returns a signal that requires a reboot if the file exists. Its id lists the
+// packages that require the reboot, if they are known.
 func (m Marker) Required() (policy.RebootSignal, error) {
 	_, err := os.Stat(m.Path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return policy.RebootSignal{}, fmt.Errorf("check %s: %w", m.Path, err)
 	}
-	return policy.RebootSignal{Required: err == nil, Why: m.Path}, nil
+	signal := policy.RebootSignal{Required: err == nil, Why: m.Path}
+	if signal.Required {
+		signal.ID = strings.Join(m.packages(), policy.PackageSeparator)
+	}
+	if signal.ID != "" {
+		signal.Why += " for " + signal.ID
+	}
+	return signal, nil
+}
+
+// maxPackagesSize limits the list of packages, because the agent saves and publishes it.
+const maxPackagesSize = 4 << 10
+
+var packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9+.:_-]*$`)
+
+// packages returns the sorted names of the packages that require the reboot. Debian and Ubuntu append
+// them to a second file. If that file is missing or is no such list, the cause is unknown.
+func (m Marker) packages() []string {
+	path := m.Path + ".pkgs"
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxPackagesSize {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	names := strings.Fields(string(text))
+	if err != nil || slices.ContainsFunc(names, func(name string) bool { return !packageName.MatchString(name) }) {
+		return nil
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Watch reports whether the file exists: immediately, after each change, and at the interval
@@ -75,8 +107,9 @@ func (m Marker) follow(ctx context.Context, events <-chan struct{}, report func(
 	}
 }
 
-// watchDir sends an event when a file in a directory is created, deleted or renamed. It closes the
-// channel when the directory itself is deleted or moved. The function stop ends the watch.
+// watchDir sends an event when a file in a directory is created, written, deleted or renamed. It
+// closes the channel when the directory itself is deleted or moved. The function stop ends the
+// watch.
 func watchDir(dir string) (events <-chan struct{}, stop func(), err error) {
 	stop = func() {}
 	fd, err := unix.InotifyInit1(unix.IN_CLOEXEC | unix.IN_NONBLOCK)
@@ -84,7 +117,7 @@ func watchDir(dir string) (events <-chan struct{}, stop func(), err error) {
 		return nil, stop, fmt.Errorf("inotify: %w", err)
 	}
 	f := os.NewFile(uintptr(fd), "inotify") // the file is non-blocking, so that Close ends a running Read
-	const names = unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO
+	const names = unix.IN_CREATE | unix.IN_CLOSE_WRITE | unix.IN_DELETE | unix.IN_MOVED_FROM | unix.IN_MOVED_TO
 	if _, err := unix.InotifyAddWatch(fd, dir, names|unix.IN_DELETE_SELF|unix.IN_MOVE_SELF|unix.IN_ONLYDIR); err != nil {
 		return nil, stop, errors.Join(fmt.Errorf("inotify %s: %w", dir, err), f.Close())
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,6 +59,23 @@ func ok(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestMarkerPackages checks that the id lists the packages, but only if the file is such a list.
+func TestMarkerPackages(t *testing.T) {
+	m := host.Marker{Path: filepath.Join(t.TempDir(), "reboot-required")}
+	ok(t, os.WriteFile(m.Path, nil, 0o600))
+	for text, want := range map[string]string{
+		"libc6\nlinux-image-6.8.0-45-generic\ndbus\nlibc6\n": "dbus,libc6,linux-image-6.8.0-45-generic",
+		"":                               "",
+		"libc6\n../a,b\n":                "",
+		strings.Repeat("libc6\n", 10000): "",
+	} {
+		ok(t, os.WriteFile(m.Path+".pkgs", []byte(text), 0o600))
+		if got, err := m.Required(); err != nil || !got.Required || got.ID != want {
+			t.Errorf("with the packages %.50q: got %+v, error %v; want a required reboot with the id %q", text, got, err, want)
+		}
 	}
 }
 

@@ -7,11 +7,14 @@ import (
 	"time"
 )
 
-// sameCause applies to reboot sources that do not name a cause, such as the file
-// /run/reboot-required. After a reboot for such a source, the agent ignores the source until the
-// source has required no reboot for 12 hours. Otherwise an update that always fails, and is
-// installed again within hours, would cause one reboot after another.
+// sameCause applies to causes that do not identify an update: a source without an id, and the
+// packages of /run/reboot-required, which have no versions. After a reboot for such a cause, the
+// agent ignores the cause until its source has required no reboot for 12 hours. Otherwise an update
+// that always fails, and is installed again within hours, would cause one reboot after another.
 const sameCause = 12 * time.Hour
+
+// PackageSeparator separates the names of packages in the id of [RebootSourceRequiredFile].
+const PackageSeparator = ","
 
 // causesKept is how many causes are saved in LastReboot.Earlier.
 const causesKept = 16
@@ -93,20 +96,41 @@ func (p *pass) repeatedSources() []RebootSource {
 	if done == nil {
 		return nil
 	}
+	known := done.Earlier
+	if done.Boot != p.v.Self.Boot { // with the same boot id, the saved reboot has not happened yet
+		known = slices.Concat(done.For, known)
+	}
 	var out []RebootSource
 	for _, s := range sourceOrder {
 		f := p.v.RebootSignals[s]
 		if !f.Known() || !f.Value.Required {
 			continue
 		}
-		key := causeKey(s, f.Value)
 		// update_engine also writes the file /run/reboot-required, so both sources report the same cause.
-		same := s == RebootSourceRequiredFile && slices.Contains(out, RebootSourceUpdateEngine)
-		if same || slices.Contains(done.Earlier, key) || done.Boot != p.v.Self.Boot && slices.Contains(done.For, key) {
+		same := s == RebootSourceRequiredFile && (slices.Contains(out, RebootSourceUpdateEngine) || noNewPackage(known, f.Value))
+		if same || slices.Contains(known, causeKey(s, f.Value)) {
 			out = append(out, s)
 		}
 	}
 	return out
+}
+
+// noNewPackage reports whether the known causes possibly contain each package for which
+// /run/reboot-required exists now. It compares single packages, because the list grows during an
+// update. A cause without a list can be any package.
+func noNewPackage(known []string, now RebootSignal) bool {
+	var old []string
+	for _, key := range known {
+		source, list, _ := strings.Cut(key, "/")
+		if RebootSource(source) != RebootSourceRequiredFile {
+			continue
+		}
+		if list == "" || now.ID == "" {
+			return true
+		}
+		old = append(old, strings.Split(list, PackageSeparator)...)
+	}
+	return !slices.ContainsFunc(strings.Split(now.ID, PackageSeparator), func(name string) bool { return !slices.Contains(old, name) })
 }
 
 // repeatedWarnings warns about the sources that still require a reboot after the machine has
@@ -173,14 +197,14 @@ func (p *pass) updateReboots() (Verdict, bool) {
 }
 
 // stillKnown returns the causes that must stay in the record, so that the agent does not reboot for
-// them again. A cause with an id always stays. A cause that names only its source, such as
-// "sentinel", is dropped in two cases: the source has required no reboot for 12 hours (sameCause),
-// or the agent no longer observes the source.
+// them again. A cause that identifies an update always stays. Any other cause, such as "sentinel",
+// is dropped in two cases: the source has required no reboot for 12 hours (sameCause), or the agent
+// no longer observes the source.
 func (p *pass) stillKnown(causes []string) []string {
 	var out []string
 	for _, key := range causes {
-		if !strings.Contains(key, "/") {
-			s := RebootSource(key)
+		source, id, _ := strings.Cut(key, "/")
+		if s := RebootSource(source); id == "" || s == RebootSourceRequiredFile {
 			since, quiet := p.next.NotRequiredSince[s]
 			until := since.Add(sameCause)
 			if _, observed := p.v.RebootSignals[s]; !observed || quiet && !p.now.Before(until) {

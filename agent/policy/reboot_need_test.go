@@ -106,6 +106,39 @@ func TestCauseReturnsAfterReboot(t *testing.T) {
 	}
 }
 
+// TestPackagesAfterReboot checks the file /run/reboot-required with a list of packages. Another package
+// is another update, even hours after a reboot. The same package is another update after 12 hours.
+func TestPackagesAfterReboot(t *testing.T) {
+	for _, tt := range []struct {
+		saved, now string
+		quiet      time.Duration
+		want       Reason
+	}{
+		{"reboot-required/dbus,libc6", "linux-base", 4 * time.Hour, AcquiringLock},
+		{"reboot-required/dbus,libc6", "libc6,linux-base", 4 * time.Hour, AcquiringLock},
+		{"reboot-required/dbus,libc6", "dbus,libc6", 4 * time.Hour, RebootDidNotHelp},
+		{"reboot-required/dbus,libc6", "dbus", 4 * time.Hour, RebootDidNotHelp},
+		{"reboot-required/dbus,libc6", "", 4 * time.Hour, RebootDidNotHelp},
+		{"reboot-required", "dbus", 4 * time.Hour, RebootDidNotHelp},
+		{"reboot-required/dbus,libc6", "dbus,libc6", 12 * time.Hour, AcquiringLock},
+		{"update-engine/4487.0.0", "", time.Hour, AcquiringLock},
+	} {
+		v := updated()
+		v.RebootSignals = map[RebootSource]Fact[RebootSignal]{}
+		v.Record.LastReboot = &LastReboot{Boot: "a", For: []string{tt.saved}}
+		var s State
+		for _, wait := range []time.Duration{0, tt.quiet} {
+			v.advance(wait)
+			setSignal(&v, RebootSourceRequiredFile, RebootSignal{})
+			s, _ = run(s, &v)
+		}
+		setSignal(&v, RebootSourceRequiredFile, RebootSignal{Required: true, ID: tt.now})
+		if _, d := run(s, &v); d.Verdicts[ConcernReboot].Reason != tt.want {
+			t.Errorf("packages %q, %s after a reboot for %s: got %+v, want %s", tt.now, tt.quiet, tt.saved, d.Verdicts[ConcernReboot], tt.want)
+		}
+	}
+}
+
 // TestSentinelAlwaysRequiresReboot checks a sentinel program that always requires a reboot. The
 // agent must reboot only once for this program. After that, the agent must warn, because it cannot
 // see whether another reboot is needed.
