@@ -19,8 +19,9 @@ and metrics show a reason for every decision, even for a decision to wait. Witho
 argument, the command explains all reasons and warnings.
 
 With --output catalog, the command writes a message catalog for systemd's journal.
-'journalctl -x' then shows the explanation below the agent's log lines. User data for
-cloud-init installs the catalog together with the binaries. To install it manually, run:
+'journalctl -x' then shows the explanation below the agent's log lines. The packages
+and user data for cloud-init install the catalog. To install it manually, run:
+  mkdir -p /usr/local/lib/systemd/catalog
   quorumd explain --output catalog >/usr/local/lib/systemd/catalog/quorumd.catalog
   journalctl --update-catalog`,
 		Example: `  quorumd explain AwaitLock
