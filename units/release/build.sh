@@ -5,10 +5,19 @@
 #
 #   units/release/build.sh            # the tag of the current commit, in a clean checkout
 #   units/release/build.sh v0.0.0     # any checkout, to try the build
+#   units/release/build.sh --test v0.0.0
+#                                     # for tests: only this machine's architecture, without an SBOM,
+#                                     # into .cache/dist/VERSION
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 exec 3>&1 >&2 # stdout must only contain the directory, so the output of all tools goes to stderr
 
+native=$(go env GOHOSTARCH)
+architectures="amd64 arm64" sbom=github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod dist=dist
+if [ "${1:-}" = --test ]; then
+	architectures=$native sbom='' dist=.cache/dist
+	shift
+fi
 version=${1:-}
 if [ -z "$version" ]; then
 	version=$(git describe --tags --exact-match) || { echo "release: the current commit has no tag: add one, for example with git tag v1.2.3" >&2; exit 2; }
@@ -23,16 +32,27 @@ export SOURCE_DATE_EPOCH CGO_ENABLED=0 GOOS=linux
 revision=$(git rev-parse HEAD)
 releases=https://github.com/quorumd/quorumd/releases/download
 umask 022
-out=$PWD/dist/$version
+out=$PWD/$dist/$version
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 rm -rf "$out"
 mkdir -p "$out"
 
 # Build the tools for the architecture of this machine, because they run here.
-for tool in github.com/goreleaser/nfpm/v2/cmd/nfpm github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod; do
+for tool in github.com/goreleaser/nfpm/v2/cmd/nfpm $sbom; do
 	(cd units/release/tools && GOFLAGS=-buildvcs=false go build -trimpath -o "$work/" "$tool")
 done
+
+build() { # ARCHITECTURE FILE
+	GOARCH=$1 go build -trimpath -buildvcs=false -tags grpcnotrace \
+		-ldflags "-s -w -X main.version=$version -X main.revision=$revision -X main.releaseURL=$releases/$version/${2##*/}" -o "$2" ./cmd/quorumd
+}
+
+# The program itself writes the files that describe its commands and messages.
+build "$native" "$work/quorumd"
+for shell in bash zsh fish; do "$work/quorumd" completion $shell >"$work/$shell"; done
+"$work/quorumd" manual | gzip -9 --no-name >"$work/manual"
+"$work/quorumd" explain --output catalog >"$work/catalog"
 
 # stage copies the files that every package contains to the directory ROOT. Packages use /usr/bin,
 # because /opt belongs to the machine's administrator.
@@ -44,29 +64,35 @@ stage() { # BINARY ROOT
 	done
 	# systemd does not read files in /usr/share, so these files are only examples. As an active
 	# drop-in, the guard would prevent the start of an etcd that quorumd does not manage yet.
-	for file in 10-quorumd-guard.conf 20-quorumd-stop.conf etcd-member.service sysusers-etcd.conf; do
+	for file in 10-quorumd-guard.conf 20-quorumd-stop.conf etcd-member.service sysusers-etcd.conf 55-quorumd.toml; do
 		install -D -m 0644 "units/$file" "$2/usr/share/quorumd/$file"
 	done
+	install -D -m 0644 "$work/manual" "$2/usr/share/man/man8/quorumd.8.gz"
+	install -D -m 0644 "$work/catalog" "$2/usr/lib/systemd/catalog/quorumd.catalog"
+	install -D -m 0644 "$work/bash" "$2/usr/share/bash-completion/completions/quorumd"
+	install -D -m 0644 "$work/fish" "$2/usr/share/fish/vendor_completions.d/quorumd.fish"
+	install -D -m 0644 "$work/zsh" "$2/usr/share/zsh/site-functions/_quorumd"
+	install -D -m 0644 "$work/zsh" "$2/usr/share/zsh/vendor-completions/_quorumd"
 	install -D -m 0644 LICENSE "$2/usr/share/doc/quorumd/copyright"
 	sed -i 's,/opt/bin/quorumd,/usr/bin/quorumd,g' "$2"/usr/lib/systemd/system/* "$2"/usr/share/quorumd/*
 	find "$2" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 }
 
 # sysext turns the files below ROOT into a system extension. systemd only accepts an extension that
-# contains the file extension-release.quorumd. Upholds= starts the agent, because an extension
-# cannot enable a unit.
+# contains the file extension-release.quorumd. quorumd-extension.service explains how the agent
+# starts.
 sysext() { # ROOT ARCHITECTURE FILE
 	mkdir -p "$1/usr/lib/extension-release.d" "$1/usr/lib/systemd/system/multi-user.target.d"
 	printf 'ID=_any\nARCHITECTURE=%s\n' "$2" >"$1/usr/lib/extension-release.d/extension-release.quorumd"
-	printf '[Unit]\nUpholds=quorumd.service quorumd-shutdown.service\n' >"$1/usr/lib/systemd/system/multi-user.target.d/10-quorumd.conf"
+	install -m 0644 units/release/quorumd-extension.service "$1/usr/lib/systemd/system/"
+	printf '[Unit]\nUpholds=quorumd-extension.service\n' >"$1/usr/lib/systemd/system/multi-user.target.d/10-quorumd.conf"
 	find "$1" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 	mksquashfs "$1" "$3" -all-root -noappend -comp zstd -no-progress -quiet
 }
 
-for arch in amd64 arm64; do
+for arch in $architectures; do
 	binary=$out/quorumd-$version-linux-$arch
-	GOARCH=$arch go build -trimpath -buildvcs=false -tags grpcnotrace \
-		-ldflags "-s -w -X main.version=$version -X main.revision=$revision -X main.releaseURL=$releases/$version/${binary##*/}" -o "$binary" ./cmd/quorumd
+	build "$arch" "$binary"
 	root=$work/$arch
 	stage "$binary" "$root"
 	for format in deb rpm; do
@@ -74,6 +100,7 @@ for arch in amd64 arm64; do
 	done
 	case $arch in amd64) machine=x86-64 ;; *) machine=$arch ;; esac
 	sysext "$root" "$machine" "$out/quorumd-$version-$machine.raw"
+	[ -n "$sbom" ] || continue
 	"$work/cyclonedx-gomod" bin -json -noserial -version "$version" -output "$binary.cdx.json" "$binary"
 	sed -i "s/\"timestamp\": \"[^\"]*\"/\"timestamp\": \"$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)\"/" "$binary.cdx.json"
 done

@@ -11,3 +11,7 @@ license: Apache-2.0
 rpm: {buildhost: localhost} # so that builds on different machines give the same file
 contents:
 - {src: "${ROOT}", dst: /, type: tree, expand: true}
+scripts:
+  postinstall: units/release/after-install.sh
+  preremove: units/release/before-remove.sh
+  postremove: units/release/after-remove.sh
