@@ -14,6 +14,7 @@
 #   make etcd-versions   run the tests of agent/etcd with the etcd versions that make test omits
 #   make emulator-check  test the emulated AWS and quorumd's requests against other emulators of AWS
 #   make terraform-check deploy the generated templates to an emulator of AWS
+#   make package-check   install, upgrade and remove the packages on booted hosts, as root
 #   make ci              run the tests that every change must pass, within 25 minutes
 #   make sweep           search for new problems: new seeds, fuzzing, and the next round of long tests
 #   make check           run everything except bench
@@ -51,7 +52,7 @@ ETCDS   := 3.5 3.6 3.7
 FLATCAR := 3.5.16
 # The targets that make check runs, in this order. Quick targets come first, so that they report
 # errors early.
-CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz faults upgrade e2e systems-check
+CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz faults upgrade e2e systems-check package-check
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
 
@@ -123,6 +124,14 @@ e2e: build etcd
 	@test "$$(id -u)" = 0 || { echo 'make e2e needs root: it boots real systemd hosts in network namespaces (try: sudo make e2e)'; exit 1; }
 	$(TEST) -tags e2e -count=1 -p 3 -parallel 64 -timeout 40m -v $(only) $(or $(PACKAGES),./test/lab ./test/e2e ./cloud-config)
 
+# Runs the manual's commands for the .deb, the system extension and an installation by hand. It builds
+# the packages only for this machine's architecture.
+.PHONY: package-check
+package-check: etcd
+	@test "$$(id -u)" = 0 || { echo 'make package-check needs root: it boots real systemd hosts (try: sudo make package-check)'; exit 1; }
+	@command -v mksquashfs >/dev/null || { apt-get update -q && apt-get install -y -q --no-install-recommends squashfs-tools; }
+	$(TEST) -tags e2e,packages -count=1 -timeout 40m -v $(or $(only),-run '^Test(Package|Extension|ByHand)') ./test/e2e
+
 # Runs TestFleet N times, to find out whether it fails sometimes.
 N ?= 10
 e2e-repeat: build etcd
@@ -189,7 +198,7 @@ fmt:
 
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
 # modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.
-TAGS    := e2e,faults,systems,terraform
+TAGS    := e2e,faults,packages,systems,terraform
 MODULES = test/imdsmock test/s3 $$(test/download.sh test/ignition; test $$? = 3 || echo test/ignition)
 vet:
 	$(GO) vet ./...

@@ -46,5 +46,8 @@
 // The tests with the build tag systems (make systems-check) boot hosts that resemble the supported
 // operating systems, see package systems.
 //
+// The tests with the build tag packages (make package-check) install the agent without user-data.
+// They read their commands from the manual.
+//
 // When a test fails, the journals of all hosts and the group's event log are in .cache/e2e/<test>.
 package e2e

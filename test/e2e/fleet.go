@@ -45,6 +45,8 @@ type Config struct {
 	// its user-data.
 	Provision func(*lab.Host) error
 	Booted    func(context.Context, *lab.Host) error
+	// Install sets up a booted host, instead of user-data.
+	Install func(context.Context, *lab.Host) error
 	// TLS configures the test's etcd clients. PeerTLS configures the test's clients that read the
 	// status of an agent. nil disables TLS.
 	TLS, PeerTLS *tls.Config
@@ -233,6 +235,9 @@ func (d driver) Start(ctx context.Context, inst fakeaws.Instance) error {
 		if err := f.cfg.Booted(ctx, h); err != nil {
 			return err
 		}
+	}
+	if f.cfg.Install != nil {
+		return f.cfg.Install(ctx, h)
 	}
 	data, err := f.userData()
 	if err != nil {
