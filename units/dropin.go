@@ -46,17 +46,13 @@ func (dirs Dirs) WriteDropIn(d DropIn) (changed bool, err error) {
 		return false, fmt.Errorf("write drop-in: %w", err)
 	}
 	path := dirs.Path(d)
-	old, err := os.ReadFile(path)
-	if err == nil && bytes.Equal(old, d.Content) {
-		return false, nil
-	}
 	if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return false, fmt.Errorf("write drop-in %s: %w", path, err)
 	}
-	if err := durable.WriteFile(path, d.Content, 0o644); err != nil {
+	if changed, err = durable.Update(path, d.Content, 0o644); err != nil {
 		return false, fmt.Errorf("write drop-in %s: %w", path, err)
 	}
-	return true, nil
+	return changed, nil
 }
 
 // RemoveDropIn deletes the file of d. If the file does not exist, RemoveDropIn reports no change.

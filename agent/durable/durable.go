@@ -17,6 +17,7 @@
 package durable
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -44,6 +45,17 @@ func WriteFile(path string, data []byte, perm os.FileMode) error {
 		return errors.Join(fmt.Errorf("rename temporary file: %w", err), discard(tmp.Name()))
 	}
 	return SyncDir(dir)
+}
+
+// Update is like [WriteFile], but does not write a file that already has this content. It reports
+// whether it has written the file. In both cases, the content then survives a power failure, also if
+// the process that wrote it was killed before step 4.
+func Update(path string, data []byte, perm os.FileMode) (changed bool, err error) {
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
+		return false, SyncDir(filepath.Dir(path))
+	}
+	err = WriteFile(path, data, perm)
+	return err == nil, err
 }
 
 // fill writes data to f, syncs and closes it. It closes f even after an error.

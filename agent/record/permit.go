@@ -50,11 +50,7 @@ func (s Store) AllowEtcd(here MachineID, boot string, dirs EtcdDirs) error {
 	if err != nil {
 		return fmt.Errorf("allow etcd to start: %w", err)
 	}
-	data = append(data, '\n')
-	if old, err := os.ReadFile(s.path(permitFile)); err == nil && bytes.Equal(old, data) {
-		return nil
-	}
-	if err := durable.WriteFile(s.path(permitFile), data, 0o644); err != nil {
+	if _, err := durable.Update(s.path(permitFile), append(data, '\n'), 0o644); err != nil {
 		return fmt.Errorf("allow etcd to start: %w", err)
 	}
 	return nil

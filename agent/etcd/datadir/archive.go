@@ -39,8 +39,15 @@ func Archive(dirs Dirs, why string, now time.Time) (to string, err error) {
 func archive(dir, logEntry, why string, now time.Time) (to string, err error) {
 	dir = filepath.Clean(dir)
 	entries, err := entriesToMove(dir, logEntry)
-	if err != nil || len(entries) == 0 {
+	if err != nil {
 		return "", wrap(err)
+	}
+	if len(entries) == 0 {
+		// An earlier call may have been killed after it moved the files, and before it synced dir.
+		if err := syncDir(dir); !errors.Is(err, fs.ErrNotExist) {
+			return "", wrap(err)
+		}
+		return "", nil
 	}
 	name := now.UTC().Format("20060102T150405Z") + "-" + slug(why)
 	to, err = moveAll(dir, entries, dir+".archive", name)
