@@ -110,6 +110,10 @@ func (j Job) run(ctx context.Context, report func(string)) error {
 	}
 	data, err := datadir.Inspect(j.Dirs)
 	if err == nil && data.Cluster == want {
+		// The attempt that has installed the data may have been killed before it synced them.
+		if err := errors.Join(syncFile(j.Dirs.Data), syncFile(j.Dirs.LogDir())); err != nil {
+			return err
+		}
 		return w.removeDir()
 	}
 	if !w.isComplete() {

@@ -92,7 +92,19 @@ func (w workDir) saveJob(j Job) error {
 // removeFiles removes all files from the work directory. It removes the job file last, because
 // Interrupted needs it as long as the other files exist.
 func (w workDir) removeFiles() error {
-	for _, path := range []string{w.path(newDir), w.path(partDir), w.path(copyFile), w.log, w.path(jobFile)} {
+	// A crash during the removal must not leave a part of the data under the name for complete data.
+	if w.isComplete() {
+		if err := os.RemoveAll(w.path(partDir)); err != nil {
+			return err
+		}
+		if err := os.Rename(w.path(newDir), w.path(partDir)); err != nil {
+			return err
+		}
+		if err := syncFile(w.dir); err != nil {
+			return err
+		}
+	}
+	for _, path := range []string{w.path(partDir), w.path(copyFile), w.log, w.path(jobFile)} {
 		if path == "" {
 			continue
 		}
@@ -103,8 +115,14 @@ func (w workDir) removeFiles() error {
 	return nil
 }
 
+// removeDir ends the job. Without the sync, the job could return after a power failure, and a later
+// restore of a file with the same name would count as already done.
 func (w workDir) removeDir() error {
-	return errors.Join(w.removeFiles(), os.Remove(w.dir))
+	if err := w.removeFiles(); err != nil {
+		return err
+	}
+	// A crash in saveJob can have left a temporary file.
+	return errors.Join(os.RemoveAll(w.dir), syncFile(w.dirs.Data))
 }
 
 // isComplete reports whether the new data is complete, but not yet in use.
@@ -124,12 +142,10 @@ func (w workDir) install(why string, report func(string)) error {
 		if err := os.Rename(member, filepath.Join(w.dirs.Data, "member")); err != nil {
 			return err
 		}
-		if err := syncFile(w.dirs.Data); err != nil {
-			return err
-		}
 	}
-	if w.log == "" {
-		return nil
+	// Also sync the rename of an attempt that was killed. A separate log must not be installed first.
+	if err := syncFile(w.dirs.Data); err != nil || w.log == "" {
+		return err
 	}
 	segments, err := segmentsOf(filepath.Join(w.log, newDir))
 	if err != nil {
