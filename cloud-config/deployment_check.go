@@ -8,8 +8,10 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/policy"
 )
 
 // Limits of the root volume in GiB. The smallest has room for the system, and for a database of
@@ -17,6 +19,12 @@ import (
 const (
 	minDiskGiB = 20
 	maxDiskGiB = 16384
+)
+
+// The oldest and the newest minor version of etcd 3 that quorumd supports.
+const (
+	oldestEtcd = 5
+	newestEtcd = 7
 )
 
 // The values of a deployment go into shell scripts and templates, so no pattern allows a character
@@ -74,6 +82,9 @@ func (d Deployment) check(complete bool) error {
 		Download{URL: cmp.Or(d.BinaryURL, "s3://bucket/key"), SHA256: d.BinarySHA256}.check("binary", d.System.format()),
 		d.options(nil).checkEtcd(d.System.format(), config.Default()),
 	}
+	if v, known := d.etcd(); known && (v.Minor < oldestEtcd || v.Minor > newestEtcd) {
+		errs = append(errs, fmt.Errorf("quorumd supports etcd 3.%d to 3.%d, not %s: choose another --etcd-version", oldestEtcd, newestEtcd, v))
+	}
 	if !d.Format.wholeGroup() {
 		errs = append(errs, fmt.Errorf("invalid --format %q: must be %s or %s", d.Format, Terraform, CloudFormation))
 	}
@@ -84,6 +95,27 @@ func (d Deployment) check(complete bool) error {
 		errs = append(errs, fmt.Errorf("invalid --disk-size %d: must be between %d and %d (GiB)", d.DiskGiB, minDiskGiB, maxDiskGiB))
 	}
 	return errors.Join(errs...)
+}
+
+// etcd returns the version of etcd's image. It returns false if the image is invalid.
+func (d Deployment) etcd() (policy.Version, bool) {
+	i, _ := d.options(nil).etcdImage()
+	tag, _, _ := strings.Cut(i.tag, "@")
+	return policy.ParseVersion(tag)
+}
+
+// CheckEtcdAfter returns an error if new instances could not join a cluster that runs the etcd of the
+// deployment before. An older etcd only gets a warning, because it also undoes an unfinished upgrade.
+func (d Deployment) CheckEtcdAfter(before Deployment) (warning string, err error) {
+	from, _ := before.etcd()
+	to, _ := d.etcd()
+	switch policy.CheckVersion(to, from) {
+	case policy.EtcdTooNew:
+		return "", fmt.Errorf("etcd %s cannot join a cluster of %s: first upgrade to 3.%d, and wait until all members are replaced", to, from.Line(), from.Minor+1)
+	case policy.EtcdTooOld:
+		return fmt.Sprintf("If all members run etcd %s already, new instances with %s cannot join. Deploy this only to undo an unfinished upgrade.", from.Line(), to), nil
+	}
+	return "", nil
 }
 
 func (d Deployment) checkSubnets() error {
@@ -114,10 +146,19 @@ func (d Deployment) checkLogin() error {
 }
 
 // checkOwnKeys rejects a configuration that does not name the resources of the deployment. Without
-// its CA and its backups, a cluster would also lose the evidence that it has existed.
+// its CA and its backups, a cluster would also lose the evidence that it has existed. The name, the
+// ports and the hooks must be the same for old and new instances, so an update cannot change them.
 func (d Deployment) checkOwnKeys(c config.Config, file string) error {
 	var errs config.Errors
+	usual := config.Default()
 	for _, k := range []struct{ key, got, want string }{
+		{"cluster", cmp.Or(c.Cluster, d.Name), d.Name},
+		{"etcd.client_port", strconv.Itoa(c.Etcd.ClientPort), strconv.Itoa(usual.Etcd.ClientPort)},
+		{"etcd.peer_port", strconv.Itoa(c.Etcd.PeerPort), strconv.Itoa(usual.Etcd.PeerPort)},
+		{"etcd.metrics_port", strconv.Itoa(c.Etcd.MetricsPort), strconv.Itoa(usual.Etcd.MetricsPort)},
+		{"listen.agents", c.Listen.Agents, usual.Listen.Agents},
+		{"lifecycle.launch_hook", cmp.Or(c.Lifecycle.LaunchHook, launchHook), launchHook},
+		{"lifecycle.terminate_hook", cmp.Or(c.Lifecycle.TerminateHook, terminateHook), terminateHook},
 		{"certificates.ca", c.Certificates.CA, d.caParameter()},
 		{"backup.url", c.Backup.URL, d.backupURL()},
 		{"endpoint.name", c.Endpoint.Name, d.DNSName},

@@ -2,6 +2,7 @@ package cloudconfig_test
 
 import (
 	"encoding/base64"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -134,5 +135,50 @@ func TestLongestBucketName(t *testing.T) {
 	}
 	if len(d.Name) != 27 {
 		t.Errorf("the shortest invalid name has %d characters, want 27", len(d.Name))
+	}
+}
+
+// TestDeploymentKeepsSharedKeys checks the keys whose change would separate new instances from the
+// running members, or from the hooks of their group.
+func TestDeploymentKeepsSharedKeys(t *testing.T) {
+	d, _ := deployments(cloudconfig.Terraform)
+	for key, value := range map[string]string{"cluster": "other", "etcd.client_port": "12379", "etcd.peer_port": "12380", "etcd.metrics_port": "12381",
+		"listen.agents": ":12382", "lifecycle.launch_hook": "mine", "lifecycle.terminate_hook": "mine"} {
+		text := string(d.Config())
+		switch section, name, nested := strings.Cut(key, "."); {
+		case !nested:
+			text += key + ": " + value + "\n"
+		case strings.Contains(text, section+":\n"):
+			text = strings.Replace(text, section+":\n", section+":\n  "+name+": "+value+"\n", 1)
+		default:
+			text += section + ":\n  " + name + ": " + value + "\n"
+		}
+		if _, err := d.Files([]byte(text), cloudconfig.ConfigFile); err == nil || !strings.Contains(err.Error(), key+": must stay") {
+			t.Errorf("got the error %v for %s: %s, want a refusal of this key", err, key, value)
+		}
+	}
+}
+
+// TestDeploymentEtcdVersion checks the versions to which a deployment of etcd 3.5 or 3.6 can change.
+func TestDeploymentEtcdVersion(t *testing.T) {
+	for _, c := range []struct {
+		from, to, image string
+		warns, fails    bool
+	}{
+		{from: "3.5.35", to: "3.6.16"},
+		{from: "3.6.16", to: "3.6.4"},
+		{from: "3.6.16", to: "3.5.35", warns: true},
+		{from: "3.5.35", to: "3.7.3", fails: true},
+		{from: "3.5.35", image: "mirror.example.com/etcd:v3.7.3@sha256:" + agentSum, fails: true},
+		{from: "3.4.30", to: "3.4.30", fails: true},
+		{from: "3.7.3", to: "3.8.0", fails: true},
+	} {
+		before, _ := deployments(cloudconfig.Terraform)
+		d := before
+		before.EtcdVersion, d.EtcdVersion, d.EtcdImage = c.from, c.to, c.image
+		warning, err := d.CheckEtcdAfter(before)
+		if err = errors.Join(err, d.Check()); (warning != "") != c.warns || (err != nil) != c.fails {
+			t.Errorf("%+v: got the warning %q and the error %v", c, warning, err)
+		}
 	}
 }

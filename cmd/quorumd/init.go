@@ -170,6 +170,10 @@ func (a *app) updateDeployment(ctx context.Context, o initOptions) error {
 	if err != nil {
 		return usageError{err}
 	}
+	warning, err := d.CheckEtcdAfter(saved)
+	if err != nil {
+		return usageError{err}
+	}
 	files, err := deploymentFiles(d, configuration, filepath.Join(o.dir, cloudconfig.ConfigFile), b)
 	if err != nil {
 		return err
@@ -185,6 +189,9 @@ func (a *app) updateDeployment(ctx context.Context, o initOptions) error {
 	}
 	if err := replaceFiles(o.dir, files); err != nil {
 		return err
+	}
+	if warning != "" {
+		a.ui.say("%s", warning)
 	}
 	if own, err := ownSum(); err == nil && own != d.BinarySHA256 && d.BinarySHA256 == saved.BinarySHA256 {
 		a.ui.say("The instances keep their binary, which differs from this one. To upgrade them, add --binary FILE.")

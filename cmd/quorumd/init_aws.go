@@ -124,8 +124,17 @@ func (a account) chooseDNSName(ctx context.Context, d *cloudconfig.Deployment) e
 	if err != nil {
 		return a.readError("--zone", err)
 	}
-	zone := aws.ToString(cmp.Or(out.HostedZone, &dnstypes.HostedZone{}).Name)
-	zone = strings.ToLower(strings.TrimSuffix(zone, "."))
+	hosted := cmp.Or(out.HostedZone, &dnstypes.HostedZone{})
+	zone := strings.ToLower(strings.TrimSuffix(aws.ToString(hosted.Name), "."))
+	if hosted.Config != nil && hosted.Config.PrivateZone {
+		if !slices.ContainsFunc(out.VPCs, func(v dnstypes.VPC) bool { return aws.ToString(v.VPCId) == d.VPC }) {
+			return mistake("%s cannot resolve the private zone %s: choose another --zone, or run: %s", d.VPC, zone,
+				shell.Command("aws route53 associate-vpc-with-hosted-zone", "--hosted-zone-id", d.Zone, "--vpc", "VPCRegion="+a.region+",VPCId="+d.VPC))
+		}
+		if err := a.checkPrivateDNS(ctx, d.VPC); err != nil {
+			return err
+		}
+	}
 	d.DNSName = cmp.Or(d.DNSName, d.Name+"."+zone)
 	if !strings.HasSuffix("."+d.DNSName, "."+zone) {
 		return mistake("invalid --dns-name %q: must be a name in the zone %s, such as %s.%[2]s", d.DNSName, zone, d.Name)
@@ -154,7 +163,7 @@ func (a account) checkPrivateDNS(ctx context.Context, vpc string) error {
 			return a.readError("--vpc", err)
 		}
 		if on := cmp.Or(out.EnableDnsSupport, out.EnableDnsHostnames); on != nil && !aws.ToBool(on.Value) {
-			return mistake("%s cannot resolve a private zone, because %s is off: name an existing zone with --zone, or run: %s", vpc, attribute.name,
+			return mistake("%s cannot resolve a private zone, because %s is off: name a public zone with --zone, or run: %s", vpc, attribute.name,
 				shell.Command("aws ec2 modify-vpc-attribute", "--region", a.region, "--vpc-id", vpc, attribute.flag))
 		}
 	}

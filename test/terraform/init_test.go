@@ -235,6 +235,8 @@ func TestInitBadInput(t *testing.T) {
 	zone := filepath.Base(create("aws route53 create-hosted-zone --name example.com --caller-reference 1 --query HostedZone.Id"))
 	create("aws route53 change-resource-record-sets --hosted-zone-id " + zone +
 		" --change-batch 'Changes=[{Action=UPSERT,ResourceRecordSet={Name=www.example.com,Type=A,TTL=10,ResourceRecords=[{Value=10.0.0.1}]}}]'")
+	private := filepath.Base(create("aws route53 create-hosted-zone --name example.net --caller-reference 2 --query HostedZone.Id " +
+		"--hosted-zone-config Comment=other,PrivateZone=true --vpc VPCRegion=" + region + ",VPCId=" + vpc))
 	create("aws autoscaling create-auto-scaling-group --auto-scaling-group-name taken --min-size 0 --max-size 0 --vpc-zone-identifier subnet-a --instance-id " +
 		create("aws ec2 run-instances --image-id ami-... --query 'Instances[0].InstanceId'"))
 
@@ -252,6 +254,7 @@ func TestInitBadInput(t *testing.T) {
 		"etcd" + network + "--instance-type m7g.large --image " + oldFlatcar:    "is for arm64, but the image",
 		"etcd" + network + "--instance-type m99.large":                          "--instance-type",
 		"etcd" + network + "--key-pair nobody":                                  "invalid --key-pair for account",
+		"etcd" + network + "--zone " + private:                                  "cannot resolve the private zone example.net",
 		"etcd" + network + "--zone Z0":                                          "invalid --zone for account",
 		"etcd" + network + "--zone " + zone + " --dns-name etcd.notexample.com": "must be a name in the zone example.com",
 		"etcd" + network + "--zone " + zone + " --dns-name www.example.com":     "has a record of the type A already",
@@ -266,4 +269,6 @@ func TestInitBadInput(t *testing.T) {
 	r.sh(t, "bin/quorumd init etcd"+network+"--zone "+zone+" --instance-type m7g.large --binary-url s3://tools/quorumd --binary-sha256 "+strings.Repeat("1", 64))
 	r.sh(t, "grep -F "+armFlatcar+" etcd/cluster.tf\ngrep -F etcd.example.com etcd/quorumd.yaml\nterraform -chdir=etcd init\nterraform -chdir=etcd plan")
 	r.fails(t, "bin/quorumd init etcd --update --instance-type m7i.large", 2, "is for x86_64, but the image")
+	r.sh(t, "bin/quorumd init etcd --update --etcd-version 3.5.35 2>&1 | grep -F 'undo an unfinished upgrade'")
+	r.fails(t, "bin/quorumd init etcd --update --etcd-version 3.7.3", 2, "first upgrade to 3.6")
 }
