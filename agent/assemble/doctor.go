@@ -109,8 +109,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 	f.FleetLock = n.fleetLockFacts()
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
 	if !n.cfg.Worker() {
-		h := view.LocalHealth
-		f.Unhealthy = !h.Known() || !h.Value.Serves || h.Value.Learner
+		f.Unhealthy = !isHealthyVoter(ctx, p.client, view)
 		unit.examineSettings(ctx, n.cfg, &f)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, p, view)

@@ -7,13 +7,35 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/units"
 )
+
+// isHealthyVoter reports whether this node's member is a healthy voter. A single probe can fail on
+// a busy member, so isHealthyVoter repeats it for as long as etcdctl would wait.
+func isHealthyVoter(ctx context.Context, client *etcd.Client, v policy.View) bool {
+	if h := v.LocalHealth; h.Known() && h.Value.Serves {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	for {
+		if h, err := client.Probe(ctx, v.Self.ClientURL); err == nil && h.Serves { // a learner never serves
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(500 * time.Millisecond):
+		}
+	}
+}
 
 // examineSettings adds what quorumd doctor reports about etcd's settings. If systemd does not
 // respond, it adds nothing, because the agent's rules report that.
