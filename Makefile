@@ -5,6 +5,7 @@
 #   make e2e             test on booted systemd hosts in network namespaces, as root
 #   make systems-check   boot the user data with Ignition, Docker, podman and cloud-init, as root
 #   make faults          kill real agents after each action, and inject many other faults
+#   make power           cut the power of nodes in QEMU while they archive, rebuild and save their state
 #   make fuzz            run the fuzz tests of the parsers of data from the network or from disk
 #   make bench           measure speed and cost
 #   make docs            update the tables of keys, metrics and reasons in docs/ from the code
@@ -52,7 +53,7 @@ ETCDS   := 3.5 3.6 3.7
 FLATCAR := 3.5.16
 # The targets that make check runs, in this order. Quick targets come first, so that they report
 # errors early.
-CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz faults upgrade e2e systems-check package-check
+CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz power faults upgrade e2e systems-check package-check
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
 
@@ -149,6 +150,11 @@ systems-check: etcd
 faults: build etcds
 	$(TEST) -tags faults -count=1 -timeout 40m -v $(only) $(or $(PACKAGES),./test/faults) -report $(abspath $(REPORT))
 
+# Cuts the power of nodes in QEMU. The first run installs QEMU from Debian, which needs root.
+.PHONY: power
+power: etcd
+	$(TEST) -tags power -count=1 -timeout 60m -v $(only) ./test/power
+
 # Builds each release in test/releases/testdata, and upgrades a fleet from it, one node at a time.
 upgrade: etcd
 	$(TEST) -tags faults -count=1 -timeout 30m -v $(or $(only),-run TestUpgrade) ./test/releases
@@ -198,7 +204,7 @@ fmt:
 
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
 # modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.
-TAGS    := e2e,faults,packages,systems,terraform
+TAGS    := e2e,faults,power,packages,systems,terraform
 MODULES = test/imdsmock test/s3 $$(test/download.sh test/ignition; test $$? = 3 || echo test/ignition)
 vet:
 	$(GO) vet ./...
