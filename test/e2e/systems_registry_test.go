@@ -13,7 +13,6 @@ import (
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/systems"
 )
 
@@ -58,16 +57,28 @@ func (f *Fleet) joinWithoutRegistry(ctx context.Context) {
 	f.must(err)
 	h := f.Host(launched.Instance)
 	f.awaitReason(ctx, launched.Instance, policy.ConcernJoin, policy.AwaitEtcdImage)
-	for what, read := range map[string]func(context.Context, *lab.Host) error{
-		"status": f.statusShowsOutage, "doctor": f.doctorShowsOutage, "the console": consoleShowsOutage,
-	} {
-		f.must(fleet.Until(ctx, time.Second, what+" to show the outage", func(ctx context.Context) error {
-			if members, err := f.Members(ctx); err == nil && len(members) != 1 {
-				f.t.Fatalf("a node without etcd's image has changed the members to %s", members)
-			}
-			return read(ctx, h)
-		}))
-	}
+	f.awaitOutage(ctx, "status", policy.WarnEtcdImageFailing, func() (string, error) {
+		out, _ := f.quorumd(ctx, h, "status") // the exit code depends on the cluster, not on this node
+		if first, _, _ := strings.Cut(out, "\n"); !strings.Contains(first, "image") {
+			return out, errors.New("the first line does not name the image")
+		}
+		return out, nil
+	})
+	const failure = "FAIL  " + policy.WarnEtcdImageFailing
+	f.awaitOutage(ctx, "doctor", failure, func() (string, error) {
+		out, err := f.quorumd(ctx, h, "doctor")
+		if err == nil {
+			return out, errors.New("the exit code is 0")
+		}
+		return out, nil
+	})
+	f.awaitOutage(ctx, "the console", failure, func() (string, error) {
+		out, err := h.Console()
+		if i := strings.Index(string(out), failure); i >= 0 {
+			out = out[i:] // without the messages of the boot
+		}
+		return string(out), err
+	})
 	f.Internet.Registry.SetDown(false)
 	began := time.Now()
 	_, err = f.AwaitEvent(ctx, seen, fakeaws.InService, launched.Instance)
@@ -75,36 +86,24 @@ func (f *Fleet) joinWithoutRegistry(ctx context.Context) {
 	f.t.Logf("the node was in service %.1fs after the registry", time.Since(began).Seconds())
 }
 
-// showsOutage checks that a text has a headline and the registry's error.
-func showsOutage(text, headline string) error {
-	if !strings.Contains(text, headline) || !strings.Contains(text, "503 Service Unavailable") {
-		return fmt.Errorf("want %q and the status 503, got:\n%s", headline, text[max(0, len(text)-3000):])
-	}
-	return nil
-}
-
-const failedImage = "FAIL  " + policy.WarnEtcdImageFailing
-
-func (f *Fleet) statusShowsOutage(ctx context.Context, h *lab.Host) error {
-	out, err := f.quorumd(ctx, h, "status")
-	if first, _, _ := strings.Cut(out, "\n"); !strings.Contains(first, "image") {
-		return errors.Join(err, fmt.Errorf("the first line does not name the image:\n%s", out))
-	}
-	return showsOutage(out, policy.WarnEtcdImageFailing)
-}
-
-func (f *Fleet) doctorShowsOutage(ctx context.Context, h *lab.Host) error {
-	out, err := f.quorumd(ctx, h, "doctor")
-	if err == nil {
-		return fmt.Errorf("the exit code is 0:\n%s", out)
-	}
-	return showsOutage(out, failedImage)
-}
-
-func consoleShowsOutage(_ context.Context, h *lab.Host) error {
-	out, err := h.Console()
-	if err != nil {
-		return err
-	}
-	return showsOutage(string(out), failedImage)
+// awaitOutage waits until a text has a finding and the registry's error. The cluster must keep its
+// only member during that time.
+func (f *Fleet) awaitOutage(ctx context.Context, what, finding string, read func() (string, error)) {
+	f.t.Helper()
+	const cause = "503 Service Unavailable"
+	f.must(fleet.Until(ctx, time.Second, what+" to show the outage", func(ctx context.Context) error {
+		members, err := f.Members(ctx)
+		if err != nil {
+			return err
+		}
+		if len(members) != 1 {
+			f.t.Fatalf("a node without etcd's image has changed the members to %s", members)
+		}
+		text, err := read()
+		if err != nil || !strings.Contains(text, finding) || !strings.Contains(text, cause) {
+			return errors.Join(err, fmt.Errorf("want %q and %q, got:\n%s", finding, cause, text))
+		}
+		f.t.Logf("%s:\n%s", what, text)
+		return nil
+	}))
 }
