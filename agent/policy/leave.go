@@ -162,13 +162,21 @@ func (p *pass) keepForReboot(h Holder) (Verdict, bool) {
 }
 
 // isCanceled reports whether AWS has canceled the termination. Both the metadata and the group must
-// show that, and there must be no Spot interruption.
+// show that, and there must be no Spot interruption. An operator can have put the instance in
+// standby or detached it since then.
 func (p *pass) isCanceled(notice *TerminationNotice) bool {
-	if !isFresh(p, SourceTarget, p.v.Lifecycle, lifecycleStale) || p.v.Lifecycle.Value != TargetInService || !p.v.Spot.Known() {
+	if !isFresh(p, SourceTarget, p.v.Lifecycle, lifecycleStale) || !p.v.Spot.Known() || !p.v.Group.Known() || !p.v.Group.At.After(notice.Since) {
 		return false
 	}
-	s, ok := p.state()
-	return ok && p.v.Group.Known() && p.v.Group.At.After(notice.Since) && (s == StateInService || s.Pending())
+	switch s, listed := p.state(); p.v.Lifecycle.Value {
+	case TargetInService:
+		return s == StateInService || s.Pending()
+	case TargetStandby:
+		return s == StateStandby
+	case TargetDetached:
+		return !listed
+	}
+	return false
 }
 
 // mayBeCanceled reports whether AWS might have canceled the termination. If so, the node must not

@@ -488,6 +488,33 @@ func TestLeaveInTurnNextToHolder(t *testing.T) {
 	}
 }
 
+// TestCanceledOutOfService checks an instance that goes to standby or is detached before its agent has
+// seen that AWS canceled the termination. With the old notice, the deadline of the next termination
+// would have passed at once, and the node would leave without the lock.
+func TestCanceledOutOfService(t *testing.T) {
+	for _, c := range []struct {
+		target   Target
+		state    LifecycleState // empty if the group does not list the instance
+		canceled bool
+	}{
+		{TargetStandby, StateStandby, true},
+		{TargetDetached, "", true},
+		{TargetStandby, StateTerminatingWait, false},
+		{TargetDetached, StateTerminatingWait, false},
+		{TargetInService, "", false},
+	} {
+		v := terminatingNode()
+		v.Lifecycle.Value, v.Group.Value.Instances[0].State = c.target, c.state
+		if c.state == "" {
+			v.Group.Value.Instances = v.Group.Value.Instances[1:]
+		}
+		_, a := leaveDecision(State{}, v)
+		if w, writes := a.(WriteRecord); (writes && w.Record.Terminating == nil) != c.canceled {
+			t.Errorf("%+v: got the action %#v", c, a)
+		}
+	}
+}
+
 // TestLeaveWithoutStop checks a node whose member was removed, but whose etcd does not stop, for
 // example because its container hangs. The node must still release the lock and complete its hook.
 func TestLeaveWithoutStop(t *testing.T) {
