@@ -3,15 +3,9 @@
 package terraform
 
 import (
-	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,27 +20,6 @@ import (
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/lifecycle"
 )
-
-// whileJoining returns a rig whose programs see each instance in its launch hook, as if etcd did not
-// form. moto puts an instance in service at once.
-func (r rig) whileJoining(t *testing.T) rig {
-	t.Helper()
-	target, err := url.Parse(motoURL)
-	must(t, err)
-	proxy := httputil.NewSingleHostReverseProxy(target)
-	proxy.Transport = direct.Transport
-	proxy.ModifyResponse = func(resp *http.Response) error {
-		body, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		resp.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(">InService<"), []byte(">Pending:Wait<"))))
-		resp.Header.Del("Content-Length")
-		return err
-	}
-	server := httptest.NewServer(proxy)
-	t.Cleanup(server.Close)
-	r.env = []string{"AWS_ENDPOINT_URL_AUTO_SCALING=" + server.URL, "WAIT_SECONDS=0"}
-	return r
-}
 
 // printPolicies prints the policies of the only role.
 const printPolicies = `role=$(aws iam list-roles --output text --query 'Roles[0].RoleName')
@@ -170,7 +143,17 @@ func TestInitTerraform(t *testing.T) {
 
 	r.write(t, "etcd/quorumd.yaml", string(r.read(t, "etcd/quorumd.yaml"))+"log: {level: debug}\n")
 	r.fails(t, apply, 1, "has changed")
-	r.sh(t, m.command(t, production, "bin/quorumd init etcd --update")+"\n"+apply)
+	refreshing, refreshes := r.withRefreshes(t)
+	refreshing.sh(t, m.command(t, production, "bin/quorumd init etcd --update")+"\n"+apply)
+	select {
+	case form := <-refreshes:
+		// AWS refuses skip matching and a desired configuration with an image from a parameter.
+		if text := form.Encode(); form.Get("Preferences.MinHealthyPercentage") != "100" || strings.Contains(text, "SkipMatching=true") || strings.Contains(text, "DesiredConfiguration") {
+			t.Errorf("the refresh must keep all members, without skip matching and a desired configuration: %s", text)
+		}
+	default:
+		t.Error("the new user data has started no instance refresh")
+	}
 	if diff := cmp.Diff(group{5, map[string]string{"Name": groupName, lifecycle.ClusterTag: "a1"}}, c.group(t)); diff != "" || *c.describe(t).AutoScalingGroupARN != created {
 		t.Errorf("the group must be the one of the first apply, with another size (-want +got):\n%s", diff)
 	}

@@ -1,0 +1,70 @@
+//go:build terraform && linux
+
+package terraform
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"testing"
+)
+
+// motoProxy returns a handler that passes each request on to moto.
+func motoProxy(t *testing.T) *httputil.ReverseProxy {
+	t.Helper()
+	target, err := url.Parse(motoURL)
+	must(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	proxy.Transport = direct.Transport
+	return proxy
+}
+
+// withAutoScaling returns a rig whose programs send their requests for Auto Scaling to a handler.
+func (r rig) withAutoScaling(t *testing.T, h http.Handler) rig {
+	server := httptest.NewServer(h)
+	t.Cleanup(server.Close)
+	r.env = []string{"AWS_ENDPOINT_URL_AUTO_SCALING=" + server.URL}
+	return r
+}
+
+// whileJoining returns a rig whose programs see each instance in its launch hook, as if etcd did not
+// form. moto puts an instance in service at once.
+func (r rig) whileJoining(t *testing.T) rig {
+	t.Helper()
+	proxy := motoProxy(t)
+	proxy.ModifyResponse = func(resp *http.Response) error {
+		body, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		resp.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(">InService<"), []byte(">Pending:Wait<"))))
+		resp.Header.Del("Content-Length")
+		return err
+	}
+	r = r.withAutoScaling(t, proxy)
+	r.env = append(r.env, "WAIT_SECONDS=0")
+	return r
+}
+
+// withRefreshes returns a rig that accepts StartInstanceRefresh, which moto lacks. The channel gets the
+// parameters of the first request. No instance is replaced.
+func (r rig) withRefreshes(t *testing.T) (rig, <-chan url.Values) {
+	t.Helper()
+	proxy, requests := motoProxy(t), make(chan url.Values, 1)
+	return r.withAutoScaling(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		body, _ := io.ReadAll(req.Body) // moto rejects an incomplete request
+		form, _ := url.ParseQuery(string(body))
+		if form.Get("Action") != "StartInstanceRefresh" {
+			req.Body = io.NopCloser(bytes.NewReader(body))
+			proxy.ServeHTTP(w, req)
+			return
+		}
+		select {
+		case requests <- form:
+		default:
+		}
+		_, _ = io.WriteString(w, "<StartInstanceRefreshResponse><StartInstanceRefreshResult><InstanceRefreshId>1</InstanceRefreshId>"+
+			"</StartInstanceRefreshResult></StartInstanceRefreshResponse>")
+	})), requests
+}
