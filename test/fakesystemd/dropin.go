@@ -134,7 +134,7 @@ func (s *settings) set(key, value string, spec specifiers) error {
 		}
 		s.conditions = append(s.conditions, condition{path, negate})
 		return nil
-	case "Unit.Description", "Unit.Documentation", "Unit.Wants", "Unit.After":
+	case "Unit.Description", "Unit.Documentation", "Unit.Wants", "Unit.After", "Service.ExecStartPost":
 		return nil // the emulator ignores these settings
 	}
 	return fmt.Errorf("unknown setting %s", key)
