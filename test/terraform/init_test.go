@@ -141,10 +141,13 @@ func TestInitTerraform(t *testing.T) {
 	checkKept := c.writeAsAgents(t, r, d)
 	r.sh(t, "terraform -chdir=etcd plan -detailed-exitcode")
 
+	// The size changes first, because moto cannot launch instances from a template's second version.
+	update := m.command(t, production, "bin/quorumd init etcd --update") + "\n" + apply
+	r.sh(t, update)
 	r.write(t, "etcd/quorumd.yaml", string(r.read(t, "etcd/quorumd.yaml"))+"log: {level: debug}\n")
 	r.fails(t, apply, 1, "has changed")
 	refreshing, refreshes := r.withRefreshes(t)
-	refreshing.sh(t, m.command(t, production, "bin/quorumd init etcd --update")+"\n"+apply)
+	refreshing.sh(t, update)
 	select {
 	case form := <-refreshes:
 		// AWS refuses skip matching and a desired configuration with an image from a parameter.
