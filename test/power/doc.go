@@ -20,5 +20,5 @@
 // and etcd do not run in the guest. A filter of the kernel (seccomp) stops a node before a system
 // call, so the product has no code for this test. The filter can also omit an fsync, which the test
 // must notice. The emulated disk keeps all writes that it has received, so the test does not cover a
-// disk that reorders or tears writes.
+// disk that reorders or tears writes. On XFS, it notices only missing syncs of directories.
 package power

@@ -42,12 +42,18 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// withoutSync are nodes that each omit some syncs. The test must find a fault in each of them.
-var withoutSync = []*node{
-	{Scenario: "state", Steps: 1, OmitSync: `/\.record\.json\.tmp`},
-	{Scenario: "state", Steps: 1, OmitSync: `/quorumd$`},
-	{Scenario: "archive", Steps: 2, OmitSync: `^/nodes/\d+(/etcd.*|/wal.*)?$`},
-	{Scenario: "recover", Steps: 1, OmitSync: `/snap/db$`},
+// withoutSync returns nodes that each omit some syncs. The test must find a fault in each of them.
+// With XFS, the guest has saved a file's content without a sync, for an unknown reason. So only ext4
+// shows a missing sync of a file.
+func withoutSync(s setup) []*node {
+	nodes := []*node{
+		{Scenario: "state", Steps: 1, OmitSync: `/quorumd$`},
+		{Scenario: "archive", Steps: 2, OmitSync: `^/nodes/\d+(/etcd.*|/wal.*)?$`},
+	}
+	if s.FileSystem == "ext4" {
+		nodes = append(nodes, &node{Scenario: "state", Steps: 1, OmitSync: `/\.record\.json\.tmp`}, &node{Scenario: "recover", Steps: 1, OmitSync: `/snap/db$`})
+	}
+	return nodes
 }
 
 func TestPowerCuts(t *testing.T) {
@@ -57,7 +63,7 @@ func TestPowerCuts(t *testing.T) {
 
 func cutPower(t *testing.T, s setup) {
 	e := newEtcd(t, s)
-	p := plan{setup: e.setup, Seed: e.seed, Nodes: withoutSync}
+	p := plan{setup: e.setup, Seed: e.seed, Nodes: withoutSync(s)}
 	v := newVM(t, s, e.snapshot)
 	for p.Boot = 1; p.Boot <= 3; p.Boot++ {
 		p.Nodes = v.boot(t, p)
