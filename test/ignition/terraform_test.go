@@ -15,7 +15,8 @@ import (
 
 var sorted = cmpopts.SortSlices(func(a, b string) bool { return a < b })
 
-// terraform parses the golden file with Terraform's parser, and returns its resources by type.
+// terraform parses the golden file with Terraform's parser, and returns its resources by type. It
+// omits the optional ones for the login, which have other names than "etcd".
 func terraform(t *testing.T) map[string]*hclsyntax.Body {
 	t.Helper()
 	const name = "terraform-configured.tf"
@@ -25,7 +26,7 @@ func terraform(t *testing.T) map[string]*hclsyntax.Body {
 	}
 	resources := map[string]*hclsyntax.Body{}
 	for _, b := range file.Body.(*hclsyntax.Body).Blocks {
-		if b.Type == "resource" {
+		if b.Type == "resource" && b.Labels[1] == "etcd" {
 			resources[b.Labels[0]] = b.Body
 		}
 	}
@@ -84,6 +85,7 @@ func cloudFormation(t *testing.T) (out []string) {
 	var doc struct {
 		Resources map[string]struct {
 			Type       string `yaml:"Type"`
+			Condition  string `yaml:"Condition"`
 			Properties struct {
 				Hooks []struct {
 					Name       string `yaml:"LifecycleHookName"`
@@ -103,7 +105,7 @@ func cloudFormation(t *testing.T) (out []string) {
 		for _, h := range r.Properties.Hooks {
 			out = append(out, fmt.Sprint(h.Name, " ", h.Transition, " ", h.Timeout, " ", h.Result))
 		}
-		if r.Type == "AWS::EC2::SecurityGroupIngress" {
+		if r.Type == "AWS::EC2::SecurityGroupIngress" && r.Condition == "" {
 			out = append(out, fmt.Sprint(names[name], " ", r.Properties.Port))
 		}
 	}
