@@ -116,12 +116,13 @@ const maxLeaving = 7
 // tell how much of them is left. It also includes a deadline that the agent cannot know: AWS has
 // confirmed no heartbeat to this process, and either does not respond, or the hook is older than the
 // process. AWS does not tell when a hook opened, so its global limit is known only to one timeout.
+// The node counts that limit from its saved notice, so a clock that was set forward brings it nearer.
 func (c *Checker) nearDeadline(at time.Duration, e Applied) bool {
 	return c.instance(e.Instance).deadline.sometime(c.fresh(at, e), func(p period[DeadlineIs]) bool {
 		d := p.is
 		margin := min(d.Timeout/4, maxLeaving*c.cfg.Margin) + time.Second
 		unknown := !e.Responded.Heartbeat && (!e.Responded.Group || e.Responded.Since > d.Announced)
-		return d.At > 0 && (d.Spot || d.At-p.until <= margin || unknown || d.Limit > 0 && d.Limit-p.until <= d.Timeout+margin)
+		return d.At > 0 && (d.Spot || d.At-p.until <= margin || unknown || d.Limit > 0 && d.Limit-p.until <= d.Timeout+margin+e.ClockAdvanced)
 	})
 }
 
