@@ -94,9 +94,11 @@ func (p *pass) dataLeft(discard bool) Verdict {
 	case unread.Reason != "":
 		return Verdict{Reason: RequestAccepted, Detail: unread.Detail}
 	}
-	// If the tag names the old cluster, the operator knows of that cluster. Then only data matters.
+	// If the tag names the old cluster, or has a permit, the operator knows of that cluster. Then only
+	// data matters.
 	deleted := p.v.Outcomes[DeleteTag{}.Key()].Ended
-	knows := len(found) > 0 && found[0].kind == witnessTag || p.now.Before(deleted.Add(lateLimit))
+	permitted, _ := p.freshStartAllowed()
+	knows := len(found) > 0 && found[0].kind == witnessTag || permitted || p.now.Before(deleted.Add(lateLimit))
 	h := p.v.Store.Value
 	for _, id := range h.ids() {
 		if s := h[id].Backup; s.Name != "" {
@@ -104,8 +106,13 @@ func (p *pass) dataLeft(discard bool) Verdict {
 		}
 	}
 	for _, w := range found {
-		withoutData := w.kind == witnessTerminated || w.kind == witnessJoining || w.kind == witnessCA || w.kind == witnessStore && !h.mayHaveBackups()
-		if w.kind > witnessNode && w.kind != witnessGroup && !(withoutData && knows) {
+		// The agents of this group have reported that they have no data (clusterMayExist), and another
+		// group keeps its cluster.
+		if w.kind <= witnessNode || w.kind == witnessJoining || w.kind == witnessGroup {
+			continue
+		}
+		withoutData := w.kind == witnessTerminated || w.kind == witnessCA || w.kind == witnessStore && !h.mayHaveBackups()
+		if !withoutData || !knows {
 			return refused("an old cluster may exist: %s%s", w.text, remedy)
 		}
 	}

@@ -165,3 +165,37 @@ func TestFreshWithBackup(t *testing.T) {
 		})
 	}
 }
+
+// TestFreshAgain checks that quorumd bootstrap --fresh can continue after an earlier attempt has
+// changed the group's tag. The operator runs the command on each node, and repeats it after a crash.
+func TestFreshAgain(t *testing.T) {
+	running := RegionMember{TaggedInstance: TaggedInstance{State: InstanceRunning, Cluster: 9}}
+	for _, c := range []struct {
+		name     string
+		permit   Permit
+		caExists bool
+		want     Reason
+	}{
+		{"the agent was killed after it deleted the tag", Permit{}, false, RequestAccepted},
+		{"another node has written the permit", Permit{"i-2", t0.Unix()}, true, RequestAccepted},
+		{"no permit, and an earlier node has created the CA", Permit{}, true, RequestRefused},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cfg, st, v := allLostView()
+			v.Group.Value.ClusterTag, v.Group.Value.Permit = "", c.permit
+			v.Region = Observed(Region{Members: map[InstanceID]RegionMember{"i-1": running, "i-2": running}}, t0)
+			instances := map[InstanceID]Instance{}
+			for _, i := range v.Group.Value.Instances {
+				instances[i.ID] = Instance{State: InstanceRunning, Launched: t0.Add(-time.Hour)}
+			}
+			v.Instances = Observed(instances, t0)
+			if c.caExists {
+				v.Self.CACreated = t0.Add(-24 * time.Hour)
+			}
+			v.Requests = []Request{{ID: "1", Kind: FreshStart}}
+			if _, d := Next(cfg, st, v); d.Verdicts[ConcernRequest].Reason != c.want || d.Action == nil {
+				t.Errorf("got verdict %+v and action %+v, want %s and an action", d.Verdicts[ConcernRequest], d.Action, c.want)
+			}
+		})
+	}
+}
