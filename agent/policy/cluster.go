@@ -416,7 +416,7 @@ func removeStaleLocks(p *pass) (Verdict, bool) {
 // leftBehind reports whether a holder of the lock belongs to a cluster that this cluster has
 // replaced, and has not joined this cluster. That happens if an operator has abandoned its instance.
 func (p *pass) leftBehind(h Holder) bool {
-	return slices.Contains(p.list.Replaced, h.Cluster) && h.Instance != p.v.Self.Instance && !p.hasVoter(h.Instance) &&
+	return slices.Contains(p.list.Replaced, h.Cluster) && h.Instance != p.v.Self.Instance && !p.list.HasInstance(h.Instance) &&
 		!isFresh(p, SourcePeers, p.v.Peers[h.Instance], p.cfg.StaleAfter)
 }
 

@@ -475,6 +475,24 @@ func TestStaleLockOfReboot(t *testing.T) {
 	}
 }
 
+// TestLockOfRejoiningNode checks a lock from before a recovery, while the holder's agent does not
+// respond. If the holder has a learner in the new cluster, it was not abandoned, and keeps the lock.
+func TestLockOfRejoiningNode(t *testing.T) {
+	for learner, want := range map[bool]bool{false: true, true: false} {
+		v := steady()
+		v.Members.Value.Replaced = []ClusterID{8}
+		if learner {
+			v.Members.Value.Members = append(v.Members.Value.Members, Member{ID: 6, Name: "i-9", Learner: true})
+		}
+		v.Lock.Value.Holders = []Holder{{Instance: "i-9", Member: 5, Cluster: 8, Reason: LockForReboot, Phase: InProgress, Revision: 7}}
+		v.Instances = Observed(map[InstanceID]Instance{"i-9": {State: InstanceRunning}}, t0)
+		_, d := Next(DefaultConfig(), State{}, v)
+		if _, got := d.Action.(ReleaseLock); got != want {
+			t.Errorf("the holder has a learner: %t; got action %+v, want a release: %t", learner, d.Action, want)
+		}
+	}
+}
+
 // TestStaleHolderOfOldCluster checks a cluster that was restored from a snapshot. When the snapshot
 // was taken, a node of the old cluster held the lock to leave. So the new cluster has this lock,
 // too. The coordinator must remove it as soon as that node's instance is terminated.
