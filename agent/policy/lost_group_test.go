@@ -138,6 +138,12 @@ func TestWitnessesOfLostGroup(t *testing.T) {
 		lostGroup{"an operator restores that backup", "", old, runs(Request{Kind: RestoreSnapshot, Snapshot: old[0xa].Backup, Newest: true}), "restores a after a"},
 		lostGroup{"an operator discards that backup", "", old, runs(Request{Kind: FreshStart, Discard: true}), "permits an empty cluster"},
 		lostGroup{"a later cluster without a successor file", "a", History{0xa: old[0xa], 0xb: ran(0xb, "", "snapshots", 5)}, nil, conflict},
+		lostGroup{"the store lacks the cluster in the tag", "b", old, nil, conflict},
+		lostGroup{"another node is starting that cluster", "b", old, func(_ *Config, v *View) {
+			f := v.Peers["i-2"]
+			f.Value.HasData, f.Value.Cluster, f.Value.Member = true, 0xb, 2
+			v.Peers["i-2"] = f
+		}, "ClusterMissing: quorumd explain ClusterMissing"},
 		lostGroup{"a circle", "a", circle, nil, conflict},
 		lostGroup{"an operator settles the circle", "a", circle, runs(Request{Kind: RestoreSnapshot, Snapshot: chain[0xb].Backup, OtherCluster: true}), "restores b in a new chain"},
 	)

@@ -134,6 +134,9 @@ func (p *pass) restoreNewest() Verdict {
 		// Another tool has set the tag to that of another group. The store still knows this group's own
 		// cluster, so the node writes the right tag after this step.
 		return p.changeTag(ClusterMissing, DeleteTag{Value: g.ClusterTag}, c.elsewhere+", so this node corrects the group's tag")
+	case c.elsewhere == "" && c.rival != 0 && p.builderOf(tagged) != "":
+		// A recovery changes the tag before it records the new cluster in the store.
+		return Verdict{Reason: ClusterMissing, Detail: missing + " yet, but " + string(p.builderOf(tagged)) + " is starting it"}
 	case c.elsewhere != "" || c.disagreement() != "":
 		return p.askForBackup(c, missing)
 	case c.lost != tagged:
@@ -146,6 +149,21 @@ func (p *pass) restoreNewest() Verdict {
 	}
 	p.nextBackup = c.backup
 	return p.restoreAlone(c)
+}
+
+// builderOf returns the other node of the group that is about to start the cluster id after a
+// recovery, or "". The backup store does not know this cluster yet.
+func (p *pass) builderOf(id ClusterID) InstanceID {
+	if p.v.Store.Value[id].served() {
+		return ""
+	}
+	for _, i := range p.v.Group.Value.Instances {
+		f := p.v.Peers[i.ID]
+		if (f.Value.Recovery.underWay() || f.Value.HasData && f.Value.Cluster == id) && isFresh(p, SourcePeers, f, p.cfg.StaleAfter) {
+			return i.ID
+		}
+	}
+	return ""
 }
 
 // prefersOwnChain reports whether this group has a cluster that it must continue instead of the other
