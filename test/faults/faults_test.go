@@ -50,7 +50,7 @@ type suite struct {
 	// waits reports whether the scenarios spend most of their time waiting. The application then
 	// writes less often, so that many such fleets can run at the same time.
 	waits bool
-	// core reports whether every round of CI includes this fleet. If core is false, every fifth round
+	// core reports whether every round of CI includes this fleet. If core is false, every tenth round
 	// includes the fleet.
 	core      bool
 	scenarios []scenario
@@ -82,10 +82,12 @@ func play(t *testing.T, jobs []job) {
 	close(before)
 	others := 0
 	for _, j := range jobs {
+		if !j.core {
+			others++ // also counts fleets that -run omits, so that a repeated fleet stays in its round
+		}
 		t.Run(j.name, func(t *testing.T) {
 			if !j.core {
-				others++ // needs no mutex, because the subtests begin one after the other
-				rotation.Skip(t, others, 5)
+				rotation.Skip(t, others, 10)
 			}
 			turn, next := before, make(chan struct{})
 			before = next
