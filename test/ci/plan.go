@@ -56,13 +56,13 @@ func gatePlan(round int) plan {
 			// The part faults needs these two versions, too, so the gate builds no additional etcd.
 			{name: "etcd-versions", vars: []string{"VERSIONS=" + []string{"3.5", "3.7"}[round%2]}},
 			{name: "demo"},
+			histories, // the next phase begins with builds, and these would delay the start of etcd
 			{name: "vet", lowPriority: true},
 			{name: "staticcheck", lowPriority: true},
 		},
 		{
 			faults,
 			e2e,
-			histories,
 			{name: "cloud-config-check", lowPriority: true},
 			simulate(0, gateSeeds),
 			{name: "emulator-check"},
