@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/explain"
+	"github.com/quorumd/quorumd/agent/nearest"
 )
 
 func (a *app) explainCommand() *cobra.Command {
@@ -76,8 +78,17 @@ func (a *app) findEntries(words []string) ([]explain.Entry, error) {
 			found = append(found, a.explainOldWord(w)...)
 		}
 		if len(found) == n {
-			return nil, usageError{fmt.Errorf("no reason or warning is named %q; 'quorumd explain' lists them", w)}
+			return nil, unknownReason(w, all)
 		}
 	}
 	return found, nil
+}
+
+// unknownReason returns the error for a word that no entry has as its name.
+func unknownReason(word string, all []explain.Entry) error {
+	var names []string
+	for _, e := range all {
+		names = append(names, e.Name)
+	}
+	return usageError{fmt.Errorf("no reason or warning is named %q%s", word, cmp.Or(nearest.Hint(word, names), "; 'quorumd explain' lists them"))}
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -30,7 +29,10 @@ func run(ctx context.Context, args, environ []string, u *ui) int {
 	root.SetIn(u.in)
 	root.SetOut(u.out)
 	root.SetErr(u.err)
-	cmd, err := root.ExecuteContextC(ctx)
+	cmd, err := findCommand(root, args)
+	if err == nil {
+		cmd, err = root.ExecuteContextC(ctx)
+	}
 	if err != nil && !a.parsed {
 		err = usageError{err}
 	}
@@ -90,6 +92,7 @@ Exit codes:
 	root.AddCommand(a.agentCommand(), a.statusCommand(), a.healthCommand(), a.doctorCommand(), a.configCommand(), a.lockCommand(), a.rebootCommand(), a.defragCommand(), a.bootstrapCommand(), a.forceElectionCommand(), a.backupCommand(), a.certificateCommand(), a.cloudConfigCommand(), a.waitLeaveCommand(), a.guardCommand(), a.explainCommand(), a.versionCommand())
 	root.AddCommand(a.initCommand(), a.recoverCommand(), a.restoreCommand(), a.rebuildCommand())
 	root.AddCommand(a.manualCommand())
+	root.SetFlagErrorFunc(suggestFlag)
 	a.addOldFlags(root)
 	return root
 }
@@ -129,30 +132,6 @@ func (a *app) controlPath(flag string) string {
 	}
 	return a.runningConfig().Listen.Control
 }
-
-// choice is the value of a flag that accepts only a few words.
-type choice struct {
-	value   string
-	allowed []string
-}
-
-func (c *choice) String() string { return c.value }
-func (c *choice) Type() string   { return strings.Join(c.allowed, "|") }
-
-// Set implements pflag.Value.
-func (c *choice) Set(s string) error {
-	for _, w := range c.allowed {
-		if s == w {
-			c.value = s
-			return nil
-		}
-	}
-	return usageError{choiceError(c.allowed)}
-}
-
-type choiceError []string
-
-func (e choiceError) Error() string { return "allowed: " + strings.Join(e, ", ") }
 
 // outputFlag adds the flag --output with the formats of a command. The first format is the default.
 func outputFlag(cmd *cobra.Command, formats ...string) *choice {
