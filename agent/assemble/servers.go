@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -32,17 +33,17 @@ const (
 // agent waits for.
 func (n *node) listen(ctx context.Context, g *errgroup.Group) error {
 	services := []service{
-		{"other agents", tcp(n.cfg.Listen.Agents), peer.WithBrief(peer.NewServer(n.status, n.certs.peer), n.briefStatus)},
-		{forMetrics, tcp(n.cfg.Listen.Metrics), n.metricsServer()},
-		{"control", func() (net.Listener, error) { return control.Listen(n.cfg.Listen.Control) }, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Submit: n.submit, Locks: n.readLocks, Backup: n.makeBackup, Defrags: n.requestDefrags})},
+		{"other agents", "listen.agents", tcp(n.cfg.Listen.Agents), peer.WithBrief(peer.NewServer(n.status, n.certs.peer), n.briefStatus)},
+		{forMetrics, "listen.metrics", tcp(n.cfg.Listen.Metrics), n.metricsServer()},
+		{"control", "listen.control", func() (net.Listener, error) { return control.Listen(n.cfg.Listen.Control) }, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Submit: n.submit, Locks: n.readLocks, Backup: n.makeBackup, Defrags: n.requestDefrags})},
 	}
 	if addr := n.cfg.Listen.FleetLock; addr != "" {
 		srv := fleetlock.NewServer(fleetLock{&n.loop})
 		srv.Handler = fleetlock.Restrict(srv.Handler, n.cfg.Listen.FleetLockUsers, n.log)
-		services = append(services, service{forFleetLock, tcp(addr), srv})
+		services = append(services, service{forFleetLock, "listen.fleetlock", tcp(addr), srv})
 	}
 	for _, s := range services {
-		ln, err := s.listen()
+		ln, err := s.open()
 		if err != nil && (s.what == forMetrics || s.what == forFleetLock) {
 			// Without metrics or FleetLock, the node must still be able to leave the cluster.
 			n.log.Error("cannot listen", "for", s.what, "error", err)
@@ -62,8 +63,23 @@ func (n *node) listen(ctx context.Context, g *errgroup.Group) error {
 // service is one of the agent's servers.
 type service struct {
 	what   string
+	key    string // the key of the configuration that sets the address
 	listen func() (net.Listener, error)
 	server *http.Server
+}
+
+// open begins to listen. Its error names the key with which an operator can choose another address.
+func (s service) open() (net.Listener, error) {
+	ln, err := s.listen()
+	switch {
+	case err == nil:
+		return ln, nil
+	case !errors.Is(err, syscall.EADDRINUSE):
+		return nil, fmt.Errorf("%w; check %s in quorumd.yaml", err, s.key)
+	case s.key == "listen.agents": // each agent expects the others on its own port
+		return nil, fmt.Errorf("%w; set %s in quorumd.yaml to a free port, the same on all nodes", err, s.key)
+	}
+	return nil, fmt.Errorf("%w; set %s in quorumd.yaml to a free port", err, s.key)
 }
 
 // These are the names of two services that the agent can do without. If the port of one of them

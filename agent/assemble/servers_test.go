@@ -109,3 +109,27 @@ func TestServerLimits(t *testing.T) {
 		})
 	}
 }
+
+// TestAddressInUse starts a second agent that has one address of the first one. The error or the log
+// must name the key of this address.
+func TestAddressInUse(t *testing.T) {
+	used := startServers(t)
+	for key, take := range map[string]func(*config.Listen){
+		"listen.agents":    func(l *config.Listen) { l.Agents = used.Agents },
+		"listen.metrics":   func(l *config.Listen) { l.Metrics = used.Metrics },
+		"listen.fleetlock": func(l *config.Listen) { l.FleetLock = used.FleetLock },
+		"listen.control":   func(l *config.Listen) { l.Control = used.Control },
+	} {
+		var log strings.Builder
+		n := &node{log: slog.New(slog.NewTextHandler(&log, nil)), registry: prometheus.NewRegistry()}
+		n.cfg.Listen = config.Listen{Agents: "127.0.0.1:0", Metrics: "127.0.0.1:0", Control: filepath.Join(t.TempDir(), "s")}
+		take(&n.cfg.Listen)
+		ctx, stop := context.WithCancel(t.Context())
+		var g errgroup.Group
+		err := n.listen(ctx, &g)
+		stop()
+		if got := fmt.Sprint(errors.Join(err, g.Wait()), log.String()); !strings.Contains(got, " "+key+" in quorumd.yaml") {
+			t.Errorf("got the error and the log %q, want that they name %s", got, key)
+		}
+	}
+}
