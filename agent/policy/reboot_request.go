@@ -160,9 +160,20 @@ func (p *pass) answerClaim(r Request, ver Verdict) Verdict {
 		ver.Tasks = append(ver.Tasks, PollFast{})
 		return ver
 	case ver.Reason == AwaitLock:
-		ver.Detail += "; the position in the queue is kept for " + positionKept.String()
+		ver.Detail += "; " + positionText(r)
 	}
 	return refuse(r, ver.Reason, ver.Detail)
+}
+
+// positionText tells a refused client whether this node keeps a position in the queue for it.
+func positionText(r Request) string {
+	switch {
+	case r.Kind != LockAcquire:
+		return "the position in the queue is kept for " + positionKept.String()
+	case r.Waits:
+		return "this node stays in the queue while the command waits"
+	}
+	return "this node is not in the queue: to wait for the lock, use --wait with enough time"
 }
 
 // otherUser returns why this node cannot acquire the lock for the claim a. For example, the node
