@@ -3,7 +3,6 @@ package policy
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 )
@@ -83,6 +82,8 @@ func (s Summary) Text() string {
 		return healthy + fmt.Sprintf("%d can fail without an outage", s.MayFail)
 	case s.State == ClusterDegraded:
 		return healthy + fmt.Sprintf("%d more can fail without an outage: %s", s.MayFail, s.Cause)
+	case s.State == ClusterAtRisk && s.Healthy < Quorum(s.Voters):
+		return "etcd still has a quorum, but only " + healthy + "so it can stop at any moment: " + s.Cause
 	case s.State == ClusterAtRisk:
 		return healthy + "and etcd stops if one more fails: " + s.Cause
 	case s.State == ClusterDown:
@@ -133,12 +134,13 @@ func (p *pass) summarize(verdicts map[Concern]Verdict) Summary {
 	var unhealthy []memberReport
 	for _, v := range p.summaryVoters() {
 		s.Voters++
-		if p.isServing(v) {
+		if _, serves := p.lastServed(v); serves {
 			s.Healthy++
 		} else {
 			unhealthy = append(unhealthy, v)
 		}
 	}
+	p.trackUnhealthy(s, unhealthy)
 	c := p.capacity()
 	s.Desired = c.Desired
 	s.State, s.MayFail = StateOf(s.Voters, s.Healthy, s.Desired)
@@ -175,6 +177,10 @@ func (p *pass) summarize(verdicts map[Concern]Verdict) Summary {
 	case len(unhealthy) > 0 && p.cannotCheck(unhealthy):
 		s.State, s.MayFail, s.Reason, s.Cause = ClusterUnknown, 0, VotersUnhealthy, "this node cannot check the members of etcd"
 		s.Do, s.Command = "Check the certificates and the network of this node", "quorumd doctor"
+	case p.quorumUnproven():
+		p.summarizeUnhealthy(&s, unhealthy)
+		s.State, s.Cause = ClusterUnknown, "too few voters are healthy, so etcd is probably down: "+s.Cause
+		s.Do, s.Command = "Wait some seconds, and terminate no instance. Then run", "quorumd status"
 	case len(unhealthy) > 0:
 		p.summarizeUnhealthy(&s, unhealthy)
 	case s.Voters < s.Desired:
@@ -182,7 +188,7 @@ func (p *pass) summarize(verdicts map[Concern]Verdict) Summary {
 	}
 	p.summarizeLocalFault(&s)
 	s.Since, s.Backup = p.stateSince(s.State), p.nextBackup
-	p.next.Cluster = ClusterTracking{s.State, s.Since}
+	p.next.Cluster.State, p.next.Cluster.Since = s.State, s.Since
 	return s
 }
 
@@ -195,10 +201,16 @@ func (p *pass) stateSince(state ClusterState) time.Time {
 	return p.now
 }
 
-// ClusterTracking is the cluster's state, and when it entered that state.
+// ClusterTracking is what the summary must remember. No decision depends on it.
 type ClusterTracking struct {
+	// State is the cluster's state, and Since is when the cluster entered it.
 	State ClusterState
 	Since time.Time
+	// MinoritySince is since when the healthy voters have been fewer than a quorum, or zero.
+	MinoritySince time.Time
+	// UnhealthySince is since when each unhealthy voter has failed. It is zero while the voter's node
+	// holds the lock.
+	UnhealthySince map[MemberID]time.Time
 }
 
 // summaryVoters returns a report about each voter. If this node has no member, the reports have no
@@ -216,14 +228,15 @@ func (p *pass) summaryVoters() []memberReport {
 	return all
 }
 
-// isServing reports whether a linearizable read through a voter has succeeded recently. If this
-// agent's own probe failed, isServing uses a newer report of the voter's agent instead.
-func (p *pass) isServing(v memberReport) bool {
+// lastServed reports whether a linearizable read through a voter has succeeded recently, and returns
+// the time of that read. If this agent's own probe failed, lastServed uses a newer report of the
+// voter's agent instead.
+func (p *pass) lastServed(v memberReport) (at time.Time, serves bool) {
 	h := p.v.Health[v.Member]
 	if p.probedNow(h) {
-		return h.Value.Serves && !h.Value.Corrupt && h.Value.Member == v.Member
+		return h.At, h.Value.Serves && !h.Value.Corrupt && h.Value.Member == v.Member
 	}
-	return v.state == serving && v.at.After(h.At.Add(evidenceAge))
+	return v.at, v.state == serving && v.at.After(h.At.Add(evidenceAge))
 }
 
 // probedNow reports whether the health h is from a recent and successful probe. On a worker, the
@@ -273,188 +286,6 @@ func (s *Summary) summarizeMissingCluster(joinVerdict Verdict) {
 		s.Cause += fmt.Sprintf(" (%s)", strings.TrimSuffix(string(joinVerdict.Reason)+": "+joinVerdict.Detail, ": "))
 	}
 	s.Do, s.Command = "See what this node waits for", "quorumd explain "+string(s.Reason)
-}
-
-// recoveryAdvice returns what an operator must do while the agents recover a lost quorum, and the
-// command for that.
-func (p *pass) recoveryAdvice() (do, command string) {
-	command = "quorumd explain " + string(QuorumLost)
-	switch r := p.record().Recovery; {
-	case !p.canRecover():
-		return "To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on this node", "systemctl restart quorumd"
-	case p.recoveryFails:
-		return "The recovery does not advance, so correct the error shown above. To read the agent's log, run on this node", "journalctl -u quorumd"
-	case r.Open() && r.Snapshot.Name != "":
-		return "Wait until this node has restored the backup", ""
-	case p.undecided != "":
-		return "Decide whether to continue with the data that is left. To continue, run on this node", allowCommand
-	case p.mayNeedTermination():
-		return "Terminate instances that cannot return. The agents then continue with the data that is left", command
-	}
-	return "Wait a minute: the agents continue with the data that is left. If they do not, run on each remaining node", "quorumd status"
-}
-
-// needsOperator reports whether a step of a recovery probably does not succeed without an operator.
-// A single failure is often temporary.
-func (p *pass) needsOperator(step Verdict) bool {
-	if _, optional := step.Action.(FindBackup); step.Action != nil && !optional {
-		return p.v.Outcomes[step.Action.Key()].Failures > 1
-	}
-	return step.Reason == DataLost || step.Reason == TagConflict
-}
-
-// summarizeDown explains why no voter is healthy. The parameter ver is the verdict of the concern
-// election.
-func (p *pass) summarizeDown(s *Summary, ver Verdict) {
-	s.Reason, s.Cause = p.diagnosis.Reason, p.diagnosis.Detail
-	s.Do = "Find the cause"
-	switch ver.Reason {
-	case ForceElectionDisabled, ForceElectionCooldown, AttemptsExhausted:
-		s.Reason = ver.Reason
-	}
-	if p.summarizeNoVoterLeft(s) {
-		return
-	}
-	if p.cfg.Recover && p.hidesLeader() && p.quorumLost() {
-		if s.Reason == LeaderUnknown {
-			s.State = ClusterUnknown
-		}
-		s.Reason, s.Cause = QuorumLost, "too few voters are left for a quorum, and this node's etcd does not show whether it has a leader"
-		s.Do, s.Command = "If etcd is down, continue with the data that is left. Run on this node", allowCommand
-		return
-	}
-	switch s.Reason {
-	case NotVoter, HasLeader, EtcdUnresponsive, LeaderStalled:
-		s.Reason, s.Cause = VotersUnhealthy, "no voter responds to this node"
-		if !p.allProbed() {
-			s.State = ClusterUnknown
-		}
-		s.Do, s.Command = "Wait a minute, and terminate no instance. If that does not help, run on each member", "journalctl -u etcd-member"
-		return
-	case LeaderUnknown:
-		s.State = ClusterUnknown
-	case Electing:
-		s.Cause, s.Do = "no leader is known", "Wait some seconds, because etcd elects a leader"
-	case NoLeader:
-		s.Do = "Wait a minute: the agents restart etcd"
-	case QuorumLost:
-		if p.cfg.Recover {
-			if ver.Reason == QuorumLost { // this detail also names the instances that are not terminated
-				s.Cause = ver.Detail
-			}
-			s.Do, s.Command = p.recoveryAdvice()
-			return
-		}
-		s.Do = "Bring a lost machine back, or let the agents continue with the data that is left"
-	case AgentsUnreachable:
-		s.Do = "Check the other machines and the network"
-		if p.v.Record.Restart.Open() { // a member that restarts cannot report its state
-			s.Reason, s.Do = RestartingEtcd, "Wait a minute: the agents restart etcd"
-		}
-	case ForceElectionDisabled, ForceElectionCooldown:
-		s.Do, s.Command = "Let the agents restart etcd", "quorumd force-election"
-		return
-	}
-	s.Command = "quorumd explain " + string(s.Reason)
-}
-
-// summarizeNoVoterLeft explains that no voter with data is left, and reports whether that is so.
-// After an interrupted recovery, a node can have archived data that is newer than most backups.
-func (p *pass) summarizeNoVoterLeft(s *Summary) bool {
-	voters := p.summaryVoters()
-	empty := p.hasNoData() && p.record().EtcdStarted
-	mayHaveData := func(v memberReport) bool {
-		return !p.isCertainlyTerminated(v.Instance) && (v.Member != p.own || !empty)
-	}
-	if len(voters) == 0 || slices.ContainsFunc(voters, mayHaveData) {
-		return false
-	}
-	s.Reason, s.Cause, s.Command = QuorumLost, "all voters are terminated", "quorumd recover"
-	s.Do = fmt.Sprintf("If %s.archive or %[1]s/.archive on any node has newer data than your backup, restore it on that node. If not, ", p.v.Data.Value.Dir)
-	switch {
-	case p.own == 0:
-		s.Do += "restore the backup"
-	case empty:
-		s.Cause = "this node has no data, and all other voters are terminated"
-		s.Do += "restore the backup"
-	default:
-		s.Cause += ", and the learner on this node can lack most of the data"
-		s.Do += "terminate this instance, then restore the backup on another node"
-	}
-	return true
-}
-
-// mayNeedTermination reports whether another voter's agent does not respond although its instance
-// is not lost. If that instance cannot return, an operator must terminate it.
-func (p *pass) mayNeedTermination() bool {
-	return slices.ContainsFunc(p.allReports(), func(v memberReport) bool {
-		return v.state == noReport && v.Member != p.own && !p.isLost(v.Instance)
-	})
-}
-
-// allProbed reports whether this agent has recently probed every voter, with or without success. An
-// agent that has just started has not probed every voter, so it does not know yet whether any voter
-// is healthy.
-func (p *pass) allProbed() bool {
-	for _, v := range p.summaryVoters() {
-		if h := p.v.Health[v.Member]; h.Err == "" && !p.probedNow(h) {
-			return false
-		}
-	}
-	return true
-}
-
-// cannotCheck reports whether this agent reaches no voter, although the other agents report no
-// fault. Then the cause is on this node, for example an expired certificate.
-func (p *pass) cannotCheck(unhealthy []memberReport) bool {
-	reached := func(v memberReport) bool { return p.probedNow(p.v.Health[v.Member]) }
-	return !slices.ContainsFunc(p.summaryVoters(), reached) && !slices.ContainsFunc(unhealthy, func(v memberReport) bool {
-		return !v.vetoesRestart() && v.state != inconclusive && !p.next.Terminated[v.Instance]
-	})
-}
-
-// summarizeUnhealthy names the unhealthy voters. It describes what an operator should do about the
-// first voter that needs a command.
-func (p *pass) summarizeUnhealthy(s *Summary, unhealthy []memberReport) {
-	s.Reason = VotersUnhealthy
-	var causes []string
-	for _, v := range unhealthy {
-		cause, do, command := p.explainUnhealthy(v)
-		causes = append(causes, v.name()+" "+cause)
-		if s.Do == "" || s.Command == "" && command != "" {
-			s.Do, s.Command = do, command
-		}
-	}
-	s.Cause = strings.Join(causes, ", ")
-}
-
-// explainUnhealthy returns why a voter is unhealthy, what an operator should do, and the command
-// for that.
-func (p *pass) explainUnhealthy(v memberReport) (cause, do, command string) {
-	if p.next.Terminated[v.Instance] {
-		return "is terminated", "Wait. The agents remove the dead member, and the group replaces the instance", ""
-	}
-	for _, h := range p.v.Lock.Value.Holders {
-		if h.Instance == v.Instance && h.Phase == InProgress {
-			return fmt.Sprintf("holds the lock (%s)", h.Reason), "Wait until " + v.name() + " has released the lock", ""
-		}
-	}
-	journal := "journalctl -u etcd-member"
-	switch v.state {
-	case noReport:
-		if v.authFailed {
-			return "rejects the certificates of this node", "Check the certificates of " + v.name(), "quorumd explain " + string(LeaderUnknown)
-		}
-		return "does not respond", "Check that " + v.name() + " runs. If it is lost, replace it",
-			replaceCommand(v.Instance)
-	case unresponsive:
-		return "has an etcd that does not respond", "Wait a minute: its agent restarts etcd. If that does not help, run on " + v.name(), journal
-	case starting:
-		return "has an etcd that is starting or stopped", "Wait a minute. If etcd does not start, run on " + v.name(), journal
-	case leaderless:
-		return "has an etcd without a leader", "Check its network to port 2380 of the other members. Run on " + v.name(), journal
-	}
-	return "has an etcd that does not respond to this node", "Wait some seconds. If that does not help, run on " + v.name(), journal
 }
 
 // joinsWithin is how long operators are told to wait for a missing voter. A new instance usually

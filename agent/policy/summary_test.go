@@ -47,6 +47,7 @@ func TestSummary(t *testing.T) {
 	}
 	unresponsiveVoter := func(v *View) {
 		v.Health[3] = Fact[Health]{Value: v.Health[3].Value, At: t0.Add(-5 * time.Second), Err: "timed out"}
+		delete(v.Peers, "i-3")
 	}
 	missingVoter := func(v *View) { v.Members.Value.Members = v.Members.Value.Members[:2] }
 	for _, c := range []struct {
@@ -57,8 +58,11 @@ func TestSummary(t *testing.T) {
 	}{
 		{"healthy", steady(), State{}, Summary{State: ClusterOK, Voters: 3, Healthy: 3, MayFail: 1}},
 		{"a machine does not respond", changed(unresponsiveVoter), State{}, Summary{State: ClusterAtRisk, Voters: 3, Healthy: 2,
-			Reason: VotersUnhealthy, Cause: "i-3 does not respond", Do: "Check that i-3 runs. If it is lost, replace it",
-			Command: "aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id i-3"}},
+			Reason: VotersUnhealthy, Cause: "i-3 does not respond",
+			Do: "Wait some minutes, because i-3 may be rebooting. The group replaces an instance that fails its health checks"}},
+		{"a machine has not responded for longer than a reboot takes", changed(unresponsiveVoter), State{Cluster: ClusterTracking{UnhealthySince: map[MemberID]time.Time{3: t0.Add(-rebootWithin)}}},
+			Summary{State: ClusterAtRisk, Voters: 3, Healthy: 2, Reason: VotersUnhealthy, Cause: "i-3 does not respond", Do: "Check that i-3 runs. If it is lost, replace it",
+				Command: "aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id i-3"}},
 		{"the certificate of this node has expired", changed(func(v *View) {
 			for id, h := range v.Health {
 				v.Health[id] = Fact[Health]{Value: h.Value, At: t0.Add(-time.Minute), Err: "expired"}

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
@@ -46,6 +48,17 @@ func (r report) cluster() peer.Cluster {
 		c = peer.Cluster{Text: r.Warning, Do: "Find out why the agent hangs", Command: "journalctl -u quorumd"}
 	}
 	c.State = string(policy.ClusterUnknown)
+	return c
+}
+
+// withoutTermination replaces the advice to terminate an instance whose agent has just responded to
+// this command. The agent that gave the advice has not seen yet that the instance is back.
+func (r report) withoutTermination(c peer.Cluster) peer.Cluster {
+	for _, o := range r.Others {
+		if o.Status != nil && c.Reason == string(policy.VotersUnhealthy) && slices.Contains(strings.Fields(c.Command), o.Instance) {
+			c.Do, c.Command = "Wait some seconds, because "+o.Instance+" responds again", ""
+		}
+	}
 	return c
 }
 

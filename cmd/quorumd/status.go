@@ -250,7 +250,7 @@ func readReport(ctx context.Context, read statusFunc, client *http.Client) (repo
 	err = g.Wait()
 	r.Group = r.newestGroup()
 	r.Others = slices.DeleteFunc(r.Others, r.hasLeft)
-	r.Cluster = r.cluster()
+	r.Cluster = r.withoutTermination(r.cluster())
 	return r, err
 }
 
