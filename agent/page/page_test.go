@@ -28,7 +28,7 @@ const status = `{"instance": "i-0a", "quorumd": "v1", "cluster_name": "prod", "a
   "group": {"instances": [{"id": "i-0a", "state": "InService"}, {"id": "i-0b", "state": "InService"}, {"id": "i-0d", "state": "Pending"}]},
   "facts": [{"name": "group", "observed": true, "age_seconds": %d}],
   "members": {"list": [{"id": "a1", "instance": "i-0a", "health": {"serves": true, "leader": "b2", "term": 3, "alarms": ["NOSPACE"]}},
-    {"id": "b2", "instance": "i-0b", "health": {"serves": true, "leader": "b2", "term": 3}}, {"id": "c3", "instance": "i-0c", "health": null}]},
+    {"id": "b2", "instance": "i-0b", "health": {"serves": true, "leader": "b2", "term": 3, "version": "3.6.16"}}, {"id": "c3", "instance": "i-0c", "health": null}]},
   "decision": {"concerns": [{"concern": "join", "reason": "Healthy"}], "warnings": [{"name": "TagConflict", "detail": "<img src=x onerror=alert(1)>"}]}}`
 
 func serve(t *testing.T, groupAge int) *httptest.Server {
@@ -101,7 +101,7 @@ func TestInBrowser(t *testing.T) {
 		`<div class="node ok"><b>i-0b</b><div><span>leader</span><span>healthy</span><span>InService</span></div></div>`,
 		`<div class="node down"><b>i-0c</b><div><span>voter</span><span>not healthy</span></div></div>`,
 		`<div class="node unknown"><b>i-0d</b><div><span>no member</span><span>Pending</span></div></div>`,
-		"<b>TagConflict</b> &lt;img src=x onerror=alert(1)&gt;", "etcd AT RISK: <i>i-0123456789abcdef0</i> does not respond", "i-0b is the leader", "observed by i-0a",
+		"<b>TagConflict</b> &lt;img src=x onerror=alert(1)&gt;", "etcd AT RISK: <i>i-0123456789abcdef0</i> does not respond", "i-0b is the leader", "observed by i-0a", "etcd 3.6.16",
 	} {
 		if !strings.Contains(dom, want) {
 			t.Errorf("the page does not show %s", want)

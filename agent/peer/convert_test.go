@@ -108,7 +108,7 @@ func TestFromPass(t *testing.T) {
 			Instances: []Instance{{ID: "i-a", State: "Terminating:Wait"}, {ID: "i-b", State: "InService", EC2: "running"}}},
 		Decision: Decision{
 			Sequence: 7, Time: now, Action: "move-leader", Concern: "leave", Coordinator: true,
-			Concerns: []Verdict{{"leave", "MovingLeader", "to b2"}, {"join", "NotInService", ""}},
+			Concerns: []Verdict{{Concern: "leave", Reason: "MovingLeader", Detail: "to b2"}, {Concern: "join", Reason: "NotInService", Detail: ""}},
 			InFlight: &InFlight{Action: "move-leader", Started: ago(1)},
 			Outcomes: []Outcome{{Key: "move-leader", Ended: ago(5), Failures: 2, Error: "no"}},
 		},

@@ -3,6 +3,8 @@ package peer
 import (
 	"slices"
 	"strings"
+
+	"github.com/quorumd/quorumd/agent/policy"
 )
 
 // ForPage returns the status for the port of the status page, which has no authentication. It lacks
@@ -18,6 +20,9 @@ func (s *Status) ForPage() *Status {
 	d.Concerns, d.Outcomes = slices.Clone(d.Concerns), slices.Clone(d.Outcomes)
 	for i, v := range d.Concerns {
 		d.Concerns[i].Detail = withoutClient(v.Detail)
+		if topic, reason := s.Label(policy.Concern(v.Concern)); topic != v.Concern || reason != s.Reason(v.Concern) {
+			d.Concerns[i].Label = topic + ": " + reason
+		}
 	}
 	for i, o := range d.Outcomes {
 		d.Outcomes[i].Detail, d.Outcomes[i].Error = withoutClient(o.Detail), withoutClient(o.Error)

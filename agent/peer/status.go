@@ -240,6 +240,9 @@ type Verdict struct {
 	Concern string `json:"concern"`
 	Reason  string `json:"reason"`
 	Detail  string `json:"detail,omitempty"`
+	// Label is set only for the status page, and only if [Status.Label] differs from the concern and
+	// its reason.
+	Label string `json:"label,omitempty"`
 }
 
 // Warning is a problem that an operator should check.

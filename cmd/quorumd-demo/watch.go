@@ -86,13 +86,25 @@ func (p *picture) agentLine(l hosts.Line) {
 	case hosts.Acted:
 		p.recordResult(l, false)
 		if l.Action != "write-record" { // do not show that the agent saves its own state
-			p.screen.sayAt(l.At, l.Host.Name, "%s: %s (%s, %.0f ms)", l.Concern, l.Action, l.Reason, l.Seconds*1000)
+			p.screen.sayAt(l.At, l.Host.Name, "%s: %s (%s, %.0f ms)", topic(l), l.Action, l.Reason, l.Seconds*1000)
 		}
 	case hosts.Failed:
 		if p.recordResult(l, true) {
-			p.screen.sayAt(l.At, l.Host.Name, "%s: %s failed, will retry (%s): %s", l.Concern, l.Action, l.Reason, gist(l.Error))
+			p.screen.sayAt(l.At, l.Host.Name, "%s: %s failed, will retry (%s): %s", topic(l), l.Action, l.Reason, gist(l.Error))
 		}
 	}
+}
+
+// topic returns the word in front of an action. The concern reboot handles each use of the lock, so
+// its name is right only for the reboot itself.
+func topic(l hosts.Line) string {
+	switch {
+	case l.Concern != "reboot" || l.Action == "reboot":
+		return l.Concern
+	case l.Action == "defragment":
+		return "defrag"
+	}
+	return "lock"
 }
 
 // recordResult records whether an action failed, and reports whether this is the first failure in a

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,7 +53,7 @@ func (u *ui) printDetails(r report) error {
 	fmt.Fprintln(u.out)
 	u.lock(r.Self)
 	fmt.Fprintln(u.out)
-	return table(u.out, []string{"FACT", "AGE", "PROBLEM"}, facts(r.Self))
+	return table(u.out, []string{"FACT", "AGE", "PROBLEM"}, r.facts())
 }
 
 // printSummary prints this node, its group and its last decision.
@@ -169,10 +170,16 @@ func (u *ui) lock(s peer.Status) {
 	fmt.Fprintf(u.out, "%s %s\n", u.paint(bold, "lock    "), clean(strings.Join(words, "; ")))
 }
 
-// facts returns a row for each observation, with its current age.
-func facts(s peer.Status) [][]string {
+// facts returns a row for each observation of this node's agent, with its current age. It leaves out
+// the agents of instances that are terminated, or have left.
+func (r report) facts() [][]string {
+	s := r.Self
 	var rows [][]string
 	for _, f := range s.Facts {
+		id, ofAgent := strings.CutPrefix(f.Name, peer.FactAgent)
+		if ofAgent && !slices.ContainsFunc(r.Others, func(o remoteNode) bool { return o.Instance == id }) {
+			continue
+		}
 		age := "never"
 		if f.Observed {
 			age = seconds(f.AgeSeconds + s.AgeSeconds)
@@ -365,10 +372,10 @@ func (r report) activity(id string) string {
 	default:
 		words = append(words, p)
 	}
-	switch reason := s.Reason(string(policy.ConcernReboot)); policy.Reason(reason) {
+	switch topic, reason := s.Label(policy.ConcernReboot); policy.Reason(reason) {
 	case "", policy.Idle:
 	default:
-		words = append(words, "reboot: "+reason)
+		words = append(words, topic+": "+reason)
 	}
 	return strings.Join(words, ", ")
 }
@@ -385,7 +392,8 @@ func phase(s peer.Status) string {
 	leave := s.Reason(string(policy.ConcernLeave))
 	switch policy.Reason(leave) {
 	case "", policy.Idle, policy.MetadataUnavailable:
-		return orUnknown(s.Reason(string(policy.ConcernJoin)))
+		_, join := s.Label(policy.ConcernJoin)
+		return orUnknown(join)
 	}
 	return leave
 }
