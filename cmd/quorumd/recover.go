@@ -102,12 +102,19 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 		request.Kind, request.Snapshot, next = string(policy.RestoreSnapshot), &r.Snapshot, "restore this backup"
 		request.Newest, request.OtherCluster = o.snapshot == "", o.otherCluster
 	}
+	if !o.yes && needsNoRecovery(s) {
+		return a.sayNoRecovery(r, s, o.json)
+	}
 	a.explainRecovery(r, s)
 	if o.abandon != "" {
 		a.ui.say("WARNING: The new cluster continues without %s. If these instances still run, they may accept writes, and these writes are lost. First make sure that no client reaches them.", clean(strings.ReplaceAll(o.abandon, ",", ", ")))
 	}
 	if !o.yes {
-		a.ui.say("Nothing was changed. To %s, repeat the command with --yes.", next)
+		if hasData && !seesLoss(r, s) && o.abandon == "" {
+			a.ui.say("Nothing was changed. The agent does not see that the quorum is permanently lost. To see what to do, run: quorumd status")
+		} else {
+			a.ui.say("Nothing was changed. To %s, repeat the command with --yes.", next)
+		}
 		switch {
 		case o.json:
 			return a.ui.json(r)
@@ -127,6 +134,32 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 	}
 	_, err = fmt.Fprintln(a.ui.out, clean(r.Answer))
 	return err
+}
+
+// needsNoRecovery reports whether etcd has a quorum, and this node takes part in no recovery.
+func needsNoRecovery(s peer.Status) bool {
+	switch policy.ClusterState(s.Cluster.State) {
+	case policy.ClusterOK, policy.ClusterDegraded, policy.ClusterAtRisk:
+		return s.Record.Recovery == nil || !s.Record.Recovery.Done.IsZero()
+	}
+	return false
+}
+
+// sayNoRecovery is the result of the command without --yes for a cluster that has a quorum.
+func (a *app) sayNoRecovery(r recoverOutput, s peer.Status, json bool) error {
+	a.ui.say("Cluster %s has a quorum, so there is nothing to recover: %s.", r.Cluster, clean(s.Cluster.Text))
+	switch {
+	case json:
+		return a.ui.json(r)
+	case r.Snapshot.Name != "":
+		return a.ui.snapshot("text", r.Snapshot)
+	}
+	return nil
+}
+
+// seesLoss reports whether the agent considers the quorum lost, or already recovers it.
+func seesLoss(r recoverOutput, s peer.Status) bool {
+	return r.Waits.Concern == string(policy.ConcernElection) || s.Cluster.Reason == string(policy.QuorumLost)
 }
 
 // statusAfterSearch returns the agent's status. A new node first reads the backup store to find the
