@@ -1,6 +1,7 @@
 package assemble
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,18 +9,30 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // finalName is the file in the state directory that describes this node's final backup. It exists
 // while the store possibly marks this backup as final.
 const finalName = "final-backup.json"
+
+// exactVersion returns the version of the etcd that has written stopped data. The data itself has
+// only the cluster's version, which always ends with .0.
+func exactVersion(cluster string, v policy.View) string {
+	minor, ok := strings.CutSuffix(cluster, ".0")
+	if ran := cmp.Or(v.LocalHealth.Value.Version, v.EtcdVersion.Value); ok && strings.HasPrefix(ran, minor+".") {
+		return ran
+	}
+	return cluster
+}
 
 // uploadStopped uploads a snapshot with the whole log of the stopped etcd. If this is the last voter
 // (final), the snapshot contains all writes. If the data is corrupt, the snapshot does not count as
@@ -46,7 +59,7 @@ func (b *backupMaker) uploadStopped(ctx context.Context, final bool) (s backup.S
 	err = rebuild.Export(ctx, dirs, func(r io.Reader, c rebuild.Contents) (err error) {
 		corrupt := c.IsCorrupt(data.Member)
 		s = backup.Snapshot{Cluster: data.Cluster, Revision: max(c.Revision, 1), Index: max(c.Applied, last.Index), Term: last.Term,
-			Time: began, Etcd: c.Version, Voters: voters, Final: final && !corrupt, Corrupt: corrupt}
+			Time: began, Etcd: exactVersion(c.Version, b.view()), Voters: voters, Final: final && !corrupt, Corrupt: corrupt}
 		if s, err = b.store.Upload(ctx, r, s); err != nil {
 			return err
 		}
