@@ -36,7 +36,7 @@ func (m manual) command(t *testing.T, page, begin string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../" + page)
 	must(t, err)
-	line := regexp.MustCompile(`(?m)^    ` + regexp.QuoteMeta(begin) + `(.*\\\n)*.*`).Find(text)
+	line := regexp.MustCompile(`(?m)^    +` + regexp.QuoteMeta(begin) + `(.*\\\n)*.*`).Find(text)
 	if line == nil {
 		t.Fatalf("%s has no command that begins with %s", page, begin)
 	}
