@@ -3,13 +3,13 @@ package certs
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
-)
+	"strings"
+	"unicode/utf8"
 
-// maxFile limits the size of a file, in bytes. CA files are much smaller.
-const maxFile = 1 << 20
+	"github.com/quorumd/quorumd/agent/smallfile"
+)
 
 // file contains the last content of a small file.
 type file struct {
@@ -31,17 +31,9 @@ func (f *file) read() (changed bool, err error) {
 	if !info.Mode().IsRegular() {
 		return false, fmt.Errorf("%s is not a regular file", f.path)
 	}
-	in, err := os.Open(f.path)
+	data, err := smallfile.Read(f.path, smallfile.MaxText)
 	if err != nil {
 		return false, err
-	}
-	defer in.Close() // ignore the error, because the file was only read
-	data, err := io.ReadAll(io.LimitReader(in, maxFile+1))
-	if err != nil {
-		return false, err
-	}
-	if len(data) > maxFile {
-		return false, fmt.Errorf("%s is longer than %d bytes", f.path, maxFile)
 	}
 	changed = f.data == nil || !bytes.Equal(data, f.data)
 	f.info, f.data = info, data
@@ -57,12 +49,31 @@ func NewSecret(path string) *Secret { return &Secret{file{path: path}} }
 
 // Read returns the current line.
 func (s *Secret) Read() (string, error) {
-	if _, err := s.file.read(); err != nil {
+	all, err := s.Readings()
+	if err != nil {
 		return "", err
 	}
-	line := string(bytes.TrimRight(s.file.data, "\r\n"))
-	if line == "" {
-		return "", fmt.Errorf("%s is empty", s.file.path)
-	}
-	return line, nil
+	return all[0], nil
 }
+
+// Readings returns the first line of the file, without a byte order mark. If the file has more, the
+// whole content follows, because releases have sent that, and the user can have been created with it.
+func (s *Secret) Readings() ([]string, error) {
+	if _, err := s.file.read(); err != nil {
+		return nil, err
+	}
+	lines := strings.FieldsFunc(string(smallfile.UTF8(s.file.data)), func(r rune) bool { return r == '\r' || r == '\n' })
+	switch {
+	case len(lines) == 0:
+		return nil, fmt.Errorf("%s is empty", s.file.path)
+	case !utf8.ValidString(lines[0]):
+		return nil, fmt.Errorf("%s is in an unknown encoding: save it as UTF-8", s.file.path)
+	}
+	if whole := strings.TrimRight(string(s.file.data), "\r\n"); whole != lines[0] && utf8.ValidString(whole) {
+		return []string{lines[0], whole}, nil
+	}
+	return lines[:1], nil
+}
+
+// Path returns the path of the file.
+func (s *Secret) Path() string { return s.file.path }

@@ -34,6 +34,8 @@ type Set struct {
 	// rootsErr and pairErr describe why the current files cannot be used. They are empty if the files
 	// are valid.
 	rootsErr, pairErr string
+	// rootsNote and pairNote are set while the agent can read the files, but etcd cannot.
+	rootsNote, pairNote string
 }
 
 // New returns a Set. The files need not exist yet. The Set logs when a file becomes invalid, and
@@ -151,10 +153,16 @@ func (s *Set) readRootsLocked() {
 		return
 	}
 	pool, last, err := parseRoots(s.ca.data)
+	note := ""
 	if err != nil {
-		s.setProblem(&s.rootsErr, fmt.Sprintf("%s: %v", s.files.CA, err), s.roots != nil)
+		pool, last, err = parseRoots(plainPEM(s.ca.data))
+		note = s.ca.notPlain()
+	}
+	if err != nil {
+		s.setProblem(&s.rootsErr, cmp.Or(s.ca.otherFormat(), fmt.Sprintf("%s: %v", s.files.CA, err)), s.roots != nil)
 		return
 	}
+	s.setNote(&s.rootsNote, note)
 	s.roots, s.rootsNotAfter = pool, last
 	s.setProblem(&s.rootsErr, "", true)
 }
@@ -214,12 +222,18 @@ func (s *Set) readPairLocked() {
 		return
 	}
 	pair, err := tls.X509KeyPair(s.cert.data, s.key.data)
+	note := ""
+	if err != nil {
+		pair, err = tls.X509KeyPair(plainPEM(s.cert.data), plainPEM(s.key.data))
+		note = cmp.Or(s.cert.notPlain(), s.key.notPlain())
+	}
 	if err != nil {
 		// An operator replaces certificate and key one after the other. Between these two steps the
 		// files do not match, and the old pair stays in use.
-		s.setProblem(&s.pairErr, fmt.Sprintf("%s and %s: %v", s.files.Cert, s.files.Key, err), s.pair != nil)
+		s.setProblem(&s.pairErr, cmp.Or(s.cert.otherFormat(), s.key.otherFormat(), fmt.Sprintf("%s and %s: %v", s.files.Cert, s.files.Key, err)), s.pair != nil)
 		return
 	}
+	s.setNote(&s.pairNote, note)
 	s.pair = &pair
 	s.setProblem(&s.pairErr, "", true)
 }
@@ -239,4 +253,13 @@ func (s *Set) setProblem(saved *string, problem string, hasOld bool) {
 	default:
 		s.log.Warn("invalid certificate files", "problem", problem)
 	}
+}
+
+// setNote saves and logs why etcd cannot read the files, or saves "". The parameter saved is
+// &s.rootsNote or &s.pairNote.
+func (s *Set) setNote(saved *string, note string) {
+	if note != "" && note != *saved {
+		s.log.Warn("etcd and etcdctl cannot read a certificate file", "problem", note)
+	}
+	*saved = note
 }

@@ -211,7 +211,7 @@ func TestInvalidFiles(t *testing.T) {
 		{b.Cert, []byte("nothing"), "failed to find any PEM data"}, {b.Cert, good[b.Cert][:100], "PEM"},
 		{b.CA, nil, "no such file"}, {b.CA, []byte{}, "contains no certificate"}, {b.CA, good[b.Key], "PRIVATE KEY"},
 		{b.CA, append(bytes.Clone(good[b.CA]), good[b.CA][:60]...), "the last certificate is incomplete"},
-		{b.CA, make([]byte, maxFile+1), "longer than"},
+		{b.CA, make([]byte, 1<<20+1), "at most 1048576 bytes"},
 	} {
 		b.log.Reset()
 		if tt.data == nil {
@@ -304,7 +304,8 @@ func TestSecret(t *testing.T) {
 	if _, err := s.Read(); err == nil {
 		t.Error("Read returned no error for a missing file")
 	}
-	for _, tt := range []struct{ content, want string }{{"a\n", "a"}, {"b\r\n", "b"}, {"", ""}, {"c", "c"}} {
+	for _, tt := range []struct{ content, want string }{{"a\n", "a"}, {"b\r\n", "b"}, {"", ""}, {"c", "c"},
+		{"\ufeffd\r\n", "d"}, {"\xff\xfee\x00\r\x00\n\x00", "e"}, {"\nf \n# comment\n", "f "}, {"\ufeff\n", ""}, {"g\xfc", ""}} {
 		if err := testca.Replace(path, []byte(tt.content)); err != nil {
 			t.Fatal(err)
 		}

@@ -67,5 +67,10 @@ func (s *Set) ownProblems(now time.Time) string {
 			}
 		}
 	}
+	for _, note := range []string{s.rootsNote, s.pairNote} {
+		if note != "" {
+			wrong = append(wrong, note)
+		}
+	}
 	return strings.Join(wrong, "; ")
 }

@@ -60,6 +60,27 @@ func TestAuth(t *testing.T) {
 	}
 }
 
+// TestPasswordFiles logs in with files as editors save them. The user bom has a password that was
+// taken from such a file byte by byte, which has worked with earlier releases.
+func TestPasswordFiles(t *testing.T) {
+	t.Parallel()
+	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--bcrypt-cost", "4"}})
+	m, ctx := cl.Member("i-a"), testContext(t)
+	root := enableAuth(t, m, "secret", map[string]string{"root": "root", "bom": "root"}, "")
+	must(t, errOf(root.UserChangePassword(ctx, "bom", "\ufeffsecret")))
+	for _, tt := range []struct{ user, file, refusal string }{
+		{"root", "\ufeffsecret\r", ""},
+		{"root", "secret\n# changed in May", ""},
+		{"bom", "\ufeffsecret", ""},
+		{"root", "secret ", "password, which begins or ends with a space: etcdserver: authentication failed"},
+	} {
+		_, err := clientOf(t, m, cl.ClientURLs(), withPassword(t, tt.user, tt.file)).Lock(ctx)
+		if (err == nil) != (tt.refusal == "") || err != nil && !strings.Contains(err.Error(), tt.refusal) {
+			t.Errorf("log in as %s with the file %q: got the error %v, want %q", tt.user, tt.file, err, tt.refusal)
+		}
+	}
+}
+
 // enableAuth creates users with the same password and enables authentication. The role root is
 // etcd's administrator. Any other role can read and write only keys with the given prefix.
 // enableAuth returns etcd's own client, logged in as root.

@@ -87,12 +87,20 @@ func (l *login) logIn(ctx context.Context, cl *clientv3.Client) error {
 // renewHere logs in to this member. All its errors are inconclusive, because they do not show
 // whether the password is wrong or the cluster has lost quorum.
 func (l *login) renewHere(ctx context.Context, cl *clientv3.Client) error {
-	pw, err := l.password.read()
+	words, err := l.password.read()
 	if err != nil {
 		return &InconclusiveError{Err: err}
 	}
 	l.set("") // etcd refuses every call with an invalid token, even a login
-	resp, err := cl.Authenticate(ctx, l.user, pw)
+	var resp *clientv3.AuthenticateResponse
+	for _, word := range words {
+		if resp, err = cl.Authenticate(ctx, l.user, word); !errors.Is(err, rpctypes.ErrAuthFailed) {
+			break
+		}
+	}
+	if errors.Is(err, rpctypes.ErrAuthFailed) {
+		return &InconclusiveError{Err: fmt.Errorf("log in as %s with %s: %w", l.user, l.password.describe(words[0]), err)}
+	}
 	if errors.Is(err, rpctypes.ErrAuthNotEnabled) {
 		return nil
 	}

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/quorumd/quorumd/agent/certs"
@@ -12,12 +13,21 @@ type password struct {
 	file *certs.Secret
 }
 
-func (p *password) read() (string, error) {
+// read returns the passwords that the file can mean, the most likely one first.
+func (p *password) read() ([]string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	word, err := p.file.Read()
+	words, err := p.file.Readings()
 	if err != nil {
-		return "", fmt.Errorf("read password file: %w", err)
+		return nil, fmt.Errorf("read password file: %w", err)
 	}
-	return word, nil
+	return words, nil
+}
+
+// describe returns where a refused password comes from. It never contains the password.
+func (p *password) describe(word string) string {
+	if word != strings.TrimSpace(word) {
+		return "the first line of " + p.file.Path() + ", which begins or ends with a space"
+	}
+	return "the first line of " + p.file.Path()
 }
