@@ -12,8 +12,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
+	"strings"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 const (
@@ -71,7 +73,7 @@ func caName(created time.Time) string { return "quorumd CA " + created.UTC().For
 // CACreated returns when an agent created the CA in this node's CA file. It returns the zero time if
 // an operator has created the CA, or if the file cannot be read.
 func (i *Issuer) CACreated() time.Time {
-	data, _ := os.ReadFile(i.cfg.CAFile) // a node without a member has just written the file
+	data, _ := smallfile.Read(i.cfg.CAFile, smallfile.MaxText) // a node without a member has just written the file
 	a, err := parseAuthority(string(data))
 	if err != nil {
 		return time.Time{}
@@ -88,6 +90,7 @@ func (i *Issuer) CACreated() time.Time {
 // the private key of at most one of them.
 func parseAuthority(text string) (*authority, error) {
 	a := &authority{}
+	text = strings.ReplaceAll(text, "\ufeff", "") // pem.Decode would skip a block after a byte order mark
 	for rest := bytes.TrimSpace([]byte(text)); len(rest) > 0; {
 		block, after := pem.Decode(rest)
 		if block == nil {

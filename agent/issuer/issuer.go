@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // Config configures an [Issuer]. Only Group, Names and Log are optional.
@@ -30,7 +31,7 @@ type Config struct {
 	Life time.Duration
 	// Address is this node's private address.
 	Address net.IP
-	// Names are further DNS names under which clients connect to etcd.
+	// Names are further DNS names and IP addresses under which clients connect to etcd.
 	Names []string
 	// Group is the id of the Unix group that can read the keys. If it is 0, only root can read them.
 	Group int
@@ -141,8 +142,17 @@ func (i *Issuer) targets() []target {
 	if local := net.IPv4(127, 0, 0, 1); !c.Address.Equal(local) {
 		ips = append(ips, local)
 	}
+	// Clients compare an address only with the addresses of a certificate, never with its DNS names.
+	server := leaf{name: NodeName, ips: slices.Clone(ips), hosts: []string{"localhost"}, life: c.Life}
+	for _, name := range c.Names {
+		if ip := net.ParseIP(name); ip == nil {
+			server.hosts = append(server.hosts, name)
+		} else if !slices.ContainsFunc(server.ips, ip.Equal) {
+			server.ips = append(server.ips, ip)
+		}
+	}
 	return []target{
-		{c.ServerFile, leaf{name: NodeName, ips: ips, hosts: append([]string{"localhost"}, c.Names...), life: c.Life}},
+		{c.ServerFile, server},
 		// The peer certificate contains no host names. If it contained one, etcd would look up the
 		// name, and accept the certificate from each address that it finds.
 		{c.PeerFile, leaf{name: PeerName, ips: ips, life: c.Life}},
@@ -152,7 +162,7 @@ func (i *Issuer) targets() []target {
 // Renew issues the certificates that must be replaced, for example because they expire soon. It
 // reads the CA from the store only if a file must be written, and once after the agent has started.
 func (i *Issuer) Renew(ctx context.Context, now time.Time) error {
-	current, _ := os.ReadFile(i.cfg.CAFile) // ignore the error, because a file that cannot be read is written again
+	current, _ := smallfile.Read(i.cfg.CAFile, smallfile.MaxText) // ignore the error, because a file that cannot be read is written again
 	due := i.dueFiles(now)
 	if len(due) == 0 && len(i.acceptedCAs) > 0 && bytes.Equal(current, i.acceptedCAs) {
 		return nil
@@ -307,7 +317,7 @@ func (i *Issuer) hasGroup(path string) bool {
 }
 
 func (t target) read() (*x509.Certificate, error) {
-	data, err := os.ReadFile(t.file)
+	data, err := smallfile.Read(t.file, smallfile.MaxText)
 	if err != nil {
 		return nil, err
 	}

@@ -461,3 +461,26 @@ func TestInvalidCA(t *testing.T) {
 		}
 	}
 }
+
+// TestAddressesAsNames checks that clients accept the certificate for each of the further names.
+func TestAddressesAsNames(t *testing.T) {
+	created, err := newAuthority(epoch)
+	must(t, err)
+	n := newNode(t, &store{value: "\ufeff" + created}, "10.0.0.1", 24*time.Hour) // as from a file that an editor has saved
+	n.cfg.Names = []string{"10.0.0.200", "fd00::1", "*.example.com", "10.0.0.1"}
+	n.issuer = New(n.cfg)
+	n.mustRenew(epoch)
+	server, err := n.issuer.targets()[0].read()
+	must(t, err)
+	for _, host := range []string{"10.0.0.200", "fd00::1", "lb.example.com", "10.0.0.1"} {
+		must(t, server.VerifyHostname(host))
+	}
+	peer, err := n.issuer.targets()[1].read()
+	must(t, err)
+	if peer.VerifyHostname("10.0.0.200") == nil {
+		t.Error("the peer certificate is valid for an address that is only for clients")
+	}
+	if due := n.issuer.dueFiles(epoch); len(due) > 0 {
+		t.Errorf("the new certificates are due again: %v", due)
+	}
+}
