@@ -18,6 +18,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // finalName is the file in the state directory that describes this node's final backup. It exists
@@ -98,7 +99,7 @@ func (b *backupMaker) beforeStart(ctx context.Context) error {
 	b.endUploads(errStartsAgain)
 	b.finalMu.Lock()
 	defer b.finalMu.Unlock()
-	data, err := os.ReadFile(b.finalFile)
+	data, err := smallfile.Read(b.finalFile, smallfile.MaxState)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

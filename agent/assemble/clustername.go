@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/smallfile"
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
@@ -32,7 +32,7 @@ func (n *node) clusterName(ctx context.Context, aws *lifecycle.Client, id policy
 		return n.cfg.Cluster, nil
 	}
 	path := filepath.Join(n.cfg.StateDir, nameFile)
-	if b, err := os.ReadFile(path); err == nil && (n.cfg.Worker() || n.hasMember()) {
+	if b, err := smallfile.Read(path, smallfile.MaxState); err == nil && (n.cfg.Worker() || n.hasMember()) {
 		if owner, name, ok := strings.Cut(strings.TrimSpace(string(b)), " "); ok && owner == string(id) && name != "" {
 			return name, nil
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // MachineID identifies the machine for which a permit is valid. If another machine starts with a
@@ -119,7 +120,7 @@ func (s Store) AllowedDirs() EtcdDirs {
 // readPermit reads a permit. It returns an error if there is none, or if it is invalid.
 func (s Store) readPermit(file string) (permit, error) {
 	var p permit
-	data, err := os.ReadFile(s.path(file))
+	data, err := smallfile.Read(s.path(file), smallfile.MaxState)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, errors.New("the agent has not given permission yet")
 	}

@@ -241,3 +241,11 @@ func TestLock(t *testing.T) {
 	must(t, err)
 	l.Close()
 }
+
+func TestLoadTooLarge(t *testing.T) {
+	s := Store{Dir: t.TempDir()}
+	must(t, os.Symlink("/dev/zero", s.path(recordFile)))
+	if _, err := s.Load(); err == nil || !strings.Contains(err.Error(), "record.json is too large: must have at most 16777216 bytes") {
+		t.Errorf("Load of a file without an end returned %v, want an error with the limit", err)
+	}
+}

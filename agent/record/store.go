@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 const (
@@ -29,7 +29,7 @@ type Store struct {
 // of a later version, is an error.
 func (s Store) Load() (policy.Record, error) {
 	path := s.path(recordFile)
-	data, err := os.ReadFile(path)
+	data, err := smallfile.Read(path, smallfile.MaxState)
 	if errors.Is(err, fs.ErrNotExist) {
 		return policy.Record{}, nil
 	}
@@ -52,6 +52,9 @@ func (s Store) Load() (policy.Record, error) {
 // Save replaces the record. When it returns nil, the record survives a power failure.
 func (s Store) Save(r policy.Record) error {
 	data, err := encode(r)
+	if len(data) > smallfile.MaxState { // Load would refuse the file, so keep the old one
+		err = smallfile.TooLargeError{Path: s.path(recordFile), Limit: smallfile.MaxState}
+	}
 	if err != nil {
 		return fmt.Errorf("write record: %w", err)
 	}

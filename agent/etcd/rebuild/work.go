@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // workDir is the directory in which Run creates the new data. It is inside the data directory, so
@@ -58,7 +59,7 @@ func (w workDir) lock() (unlock func(), err error) {
 
 // savedJob returns the job in the work directory, or nil if there is none.
 func (w workDir) savedJob() (*Job, error) {
-	data, err := os.ReadFile(w.path(jobFile))
+	data, err := smallfile.Read(w.path(jobFile), smallfile.MaxState)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
