@@ -188,6 +188,13 @@ func TestInvalidRequests(t *testing.T) {
 	}
 }
 
+func TestRequestTooLarge(t *testing.T) {
+	_, err := NewClient(serve(t, nil)).Submit(t.Context(), Request{Kind: string(policy.RequestReboot), Why: strings.Repeat("x", 4096)})
+	if err == nil || !strings.Contains(err.Error(), "at most 4096 bytes, and a reason at most 500") {
+		t.Errorf("Submit of a large request returned %v, want an error with the limits", err)
+	}
+}
+
 func TestListen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run", "q.sock")
 	l, err := Listen(path)

@@ -163,8 +163,11 @@ func readRequest(body io.Reader) (policy.Request, error) {
 	dec := json.NewDecoder(body)
 	dec.DisallowUnknownFields()
 	var req Request
-	if err := dec.Decode(&req); err != nil {
-		return policy.Request{}, errors.New("invalid request: " + err.Error())
+	switch err := dec.Decode(&req); {
+	case errors.As(err, new(*http.MaxBytesError)):
+		return policy.Request{}, fmt.Errorf("invalid request: must have at most %d bytes, and a reason at most %d", maxRequest, maxWhy)
+	case err != nil:
+		return policy.Request{}, fmt.Errorf("invalid request: %.200s", err)
 	}
 	out := req.policy()
 	var want policy.Request // has only the fields that are valid for the kind
@@ -190,7 +193,7 @@ func readRequest(body io.Reader) (policy.Request, error) {
 	case policy.LockSlots:
 		want.Slots = out.Slots
 	default:
-		return out, errors.New("unknown request " + req.Kind)
+		return out, fmt.Errorf("unknown request %.120s", req.Kind)
 	}
 	want.Kind = out.Kind
 	if out != want {
