@@ -76,7 +76,7 @@ type file struct {
 // Open returns the store at a URL: s3://bucket/prefix or file:///directory. It sends no request to
 // the store.
 func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
-	u, err := url.Parse(rawURL)
+	u, err := parseURL(rawURL)
 	if err != nil {
 		return nil, fmt.Errorf("open backup store: %w", err)
 	}
@@ -93,6 +93,19 @@ func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("open backup store: %w", err)
 	}
 	return s, nil
+}
+
+// parseURL is like url.Parse, but ?, # and a single % are plain characters in the prefix of a bucket.
+func parseURL(raw string) (*url.URL, error) {
+	location, isBucket := strings.CutPrefix(raw, "s3://")
+	if !isBucket {
+		return url.Parse(raw)
+	}
+	bucket, prefix, _ := strings.Cut(location, "/")
+	if decoded, err := url.PathUnescape(prefix); err == nil {
+		prefix = decoded
+	}
+	return url.Parse("s3://" + bucket + "/" + url.PathEscape(prefix))
 }
 
 // URL returns the URL of a snapshot's file.

@@ -269,3 +269,12 @@ func TestOpenInvalid(t *testing.T) {
 		}
 	}
 }
+
+func TestPrefixWithSpecialCharacters(t *testing.T) {
+	for written, want := range map[string]string{"": "", "env=prod/a b/": "env=prod/a b", "50%/a?b#c+ä": "50%/a?b#c+ä", "a%20b": "a b"} {
+		b := scriptedBucket(t, "backups/"+written, Options{}, nil, nil)
+		if b.name != "backups" || b.prefix != want {
+			t.Errorf("s3://backups/%s is the bucket %q with the prefix %q, want backups and %q", written, b.name, b.prefix, want)
+		}
+	}
+}
