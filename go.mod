@@ -26,6 +26,8 @@ require (
 	// Units over D-Bus, and sd_notify.
 	github.com/coreos/go-systemd/v22 v22.7.0
 	github.com/godbus/dbus/v5 v5.2.4
+	// Reads sizes such as 8GiB. etcd uses it, too.
+	github.com/dustin/go-humanize v1.0.1
 	// Tests: compares whole values.
 	github.com/google/go-cmp v0.7.0
 	// Metrics.
@@ -77,7 +79,6 @@ require (
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/coreos/go-semver v0.3.1 // indirect
-	github.com/dustin/go-humanize v1.0.1 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
 	github.com/golang-jwt/jwt/v5 v5.3.1 // indirect

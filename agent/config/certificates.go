@@ -1,9 +1,7 @@
 package config
 
 import (
-	"fmt"
 	"path/filepath"
-	"regexp"
 	"time"
 )
 
@@ -19,8 +17,8 @@ type Certificates struct {
 	// Lifetime is how long a certificate is valid. The agent renews a certificate after two thirds
 	// of this time.
 	Lifetime time.Duration
-	// Names are further DNS names under which clients connect to etcd, for example the name of a load
-	// balancer.
+	// Names are further DNS names and IP addresses under which clients connect to etcd, for example
+	// those of a load balancer.
 	Names []string
 }
 
@@ -69,22 +67,4 @@ func (l *loader) setCertificateFiles(c *Config) {
 			l.addConflict("must not be set together with certificates.ca: remove it, or remove certificates.ca to use your own certificates", f.key, "certificates.ca")
 		}
 	}
-}
-
-var parameterPattern = regexp.MustCompile(`^(/[a-zA-Z0-9_.-]+)+$`)
-
-func ssmParameter(s string) error {
-	if s != "" && (len(s) > 900 || !parameterPattern.MatchString(s)) {
-		return fmt.Errorf("invalid parameter %q: must be the name of an SSM parameter such as /quorumd/etcd/ca, or empty", s)
-	}
-	return nil
-}
-
-var kmsARNPattern = regexp.MustCompile(`^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[a-zA-Z0-9-]+$`)
-
-func kmsARN(s string) error {
-	if s != "" && !kmsARNPattern.MatchString(s) {
-		return fmt.Errorf("invalid key %q: must be the ARN of a KMS key, such as arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab, or empty", s)
-	}
-	return nil
 }

@@ -28,9 +28,6 @@ func (l *loader) checkCombinations(c Config) {
 				"etcd.endpoints", "etcd.ca_file")
 		}
 	}
-	if cmd := e.VersionCommand; len(cmd) > 0 && !filepath.IsAbs(cmd[0]) {
-		l.addConflict(fmt.Sprintf("invalid program %q: must begin with /", cmd[0]), "etcd.version_command")
-	}
 	l.checkEtcdSettings(c)
 	l.checkPorts(c)
 	l.checkRole(c)

@@ -328,19 +328,19 @@ func TestErrors(t *testing.T) {
 		{"key with newline", "\"a\\nb\": 1\n", nil, []string{`q.yaml:1: "a\nb": unknown key`}},
 		{"force_election", "force_election: {after: 1s}\n", nil, []string{
 			`q.yaml:1: force_election.after: invalid duration 1s: must be from 10s to 24h`}},
-		{"backup", "backup:\n  url: /backup\n  every: 1s\n  kms_key: a b\n", nil, []string{
-			`q.yaml:2: backup.url: invalid URL "/backup": must be s3://BUCKET/PREFIX or file:///DIRECTORY, or empty for no backups`,
+		{"backup", "backup:\n  url: backup\n  every: 1s\n  kms_key: a b\n", nil, []string{
+			`q.yaml:2: backup.url: invalid URL "backup": must be s3://BUCKET/PREFIX or file:///DIRECTORY, or empty for no backups`,
 			`q.yaml:3: backup.every: invalid duration 1s: must be from 1m to 24h`,
-			`q.yaml:4: backup.kms_key: invalid key "a b": must be the ARN, the id or the alias of a KMS key`}},
+			`q.yaml:4: backup.kms_key: invalid key "a b": must be the ARN, the id or the alias of a KMS key, such as alias/etcd`}},
 		{"backup in a relative directory", "backup: {url: 'file://backup'}\n", nil, []string{
-			`q.yaml:1: backup.url: invalid path "backup": must begin with /`}},
+			`q.yaml:1: backup.url: invalid URL "file://backup": the directory must begin with a third slash, such as file:///srv/backups`}},
 		{"two kinds of encryption", "backup:\n  url: s3://backups\n  aes256: true\n  kms_key: abc\n", nil, []string{
 			`q.yaml:3: backup.aes256: selects another encryption than backup.kms_key: remove one of them`}},
 		{"backup next to the data", "backup:\n  url: file:///var/lib/etcd/backup\n  kms_key: abc\n", nil, []string{
 			`q.yaml:2: backup.url: /var/lib/etcd/backup and /var/lib/etcd (etcd.data_dir) must not contain each other`,
 			`q.yaml:3: backup.kms_key: is only for backups in S3, so remove it`}},
 		{"certificates", "certificates:\n  ca: quorumd/ca\n  kms_key: alias/etcd\n  lifetime: 10s\n", nil, []string{
-			`q.yaml:2: certificates.ca: invalid parameter "quorumd/ca": must be the name of an SSM parameter such as /quorumd/etcd/ca, or empty`,
+			`q.yaml:2: certificates.ca: invalid parameter "quorumd/ca": must begin with / and not end with it, so write /quorumd/ca`,
 			`q.yaml:3: certificates.kms_key: invalid key "alias/etcd": must be the ARN of a KMS key, such as arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab, or empty`,
 			`q.yaml:4: certificates.lifetime: invalid duration 10s: must be from 1m to 8760h`}},
 		{"issued and own certificates", "certificates: {ca: /ca}\netcd:\n  ca_file: /ca.pem\n", nil, []string{
@@ -348,7 +348,7 @@ func TestErrors(t *testing.T) {
 		{"worker with issued certificates", "role: worker\netcd: {discovery_tag: a}\ncertificates: {ca: /ca}\n", nil, []string{
 			"q.yaml:3: certificates.ca: is only for members: issue a certificate for the workers with `quorumd certificate`, and set etcd.ca_file, cert_file and key_file"}},
 		{"role", "role: membre\n", nil, []string{
-			`q.yaml:1: role: invalid role "membre": must be member or worker; did you mean member?`}},
+			`q.yaml:1: role: invalid value "membre": must be one of member, worker; did you mean member?`}},
 		{"worker without etcd", "role: worker\n", nil, []string{
 			`q.yaml:1: role: a worker needs one of etcd.endpoints, etcd.discovery_srv, etcd.discovery_tag`}},
 		{"worker with two sources", "role: worker\ncluster: a\netcd:\n  discovery_srv: example.com\n  discovery_tag: a=b\n", nil, []string{
@@ -360,13 +360,13 @@ func TestErrors(t *testing.T) {
 		{"member with a worker's keys", "etcd: {discovery_tag: a}\nreboot: {group: b}\n", nil, []string{
 			`q.yaml:1: etcd.discovery_tag: is only for workers, so remove it; a member always uses its own etcd and the lock group "members"`,
 			`q.yaml:2: reboot.group: is only for workers, so remove it; a member always uses its own etcd and the lock group "members"`}},
-		{"reboot", "reboot:\n  strategy: etcd-lock\n  group: a_b\n  sources: [update_engine]\n  allow_small_clusters: \"yes\"\n  required_units: [docker]\n  pause_between: 5\n  sentinel_command: [check]\n", nil, []string{
+		{"reboot", "reboot:\n  strategy: etcd-lock\n  group: a_b\n  sources: [update-engin]\n  allow_small_clusters: maybe\n  required_units: [docker.servce]\n  pause_between: 5\n  sentinel_command: [check]\n", nil, []string{
 			`q.yaml:2: reboot.strategy: invalid value "etcd-lock": must be one of lock, off`,
-			`q.yaml:3: reboot.group: invalid group "a_b": must contain only letters, digits, dots and dashes`,
-			`q.yaml:4: reboot.sources: entry 1 (line 4): invalid value "update_engine": must be one of update-engine, reboot-required, sentinel, scheduled-events; did you mean update-engine?`,
-			`q.yaml:5: reboot.allow_small_clusters: "yes" is a string: must be true or false`,
-			`q.yaml:6: reboot.required_units: entry 1 (line 6): invalid unit "docker": must end in one of .service, .target, .socket, .mount, .timer`,
-			`q.yaml:7: reboot.pause_between: 5 is a number: must be a duration with its unit, such as 500ms, 30s, 10m or 1h30m`,
+			`q.yaml:3: reboot.group: invalid group "a_b": must have 1 to 128 letters, digits, dots and dashes`,
+			`q.yaml:4: reboot.sources: entry 1 (line 4): invalid value "update-engin": must be one of update-engine, reboot-required, sentinel, scheduled-events; did you mean update-engine?`,
+			`q.yaml:5: reboot.allow_small_clusters: invalid value "maybe": must be true or false`,
+			`q.yaml:6: reboot.required_units: entry 1 (line 6): invalid unit "docker.servce": ".servce" is no type of unit; did you mean docker.service?`,
+			`q.yaml:7: reboot.pause_between: invalid duration "5": the unit is missing, so write 5s or 5m or 5h`,
 			`q.yaml:8: reboot.sentinel_command: invalid program "check": must begin with /`}},
 		{"sentinel without command", "reboot:\n  sources: [sentinel]\n", nil, []string{
 			`q.yaml:2: reboot.sources: contains sentinel, but reboot.sentinel_command is not set: set both or neither`}},
@@ -379,26 +379,26 @@ func TestErrors(t *testing.T) {
 		{"fleetlock's port", "listen:\n  fleetlock: 127.0.0.1:2382\n", nil, []string{
 			`q.yaml:2: listen.fleetlock: port 2382 is already used by listen.agents`}},
 		{"SRV", "role: worker\ncluster: a\netcd: {discovery_srv: \"a b\"}\n", nil, []string{
-			`q.yaml:3: etcd.discovery_srv: invalid domain "a b": must be a domain such as etcd.example.com, or empty`}},
-		{"types", "cluster: 5\netcd:\n  client_port: \"1\"\n  unit: [a]\n  endpoints: x\n  peer_port: 1.5\nlog: yes\nstate_dir:\n", nil, []string{
-			`q.yaml:1: cluster: 5 is a number: must be a string, so put it in quotes: "5"`,
-			`q.yaml:3: etcd.client_port: "1" is a string: must be an integer from 1 to 65535`,
+			`q.yaml:3: etcd.discovery_srv: invalid name "a b": must have only letters from a to z, digits, dashes and single dots, such as etcd.example.com`}},
+		{"types", "cluster: false\netcd:\n  client_port: !Ref Port\n  unit: [a]\n  endpoints: {x: y}\n  peer_port: 1.5\nlog: yes\nstate_dir:\n", nil, []string{
+			`q.yaml:1: cluster: false is a boolean: must be a string, or remove the key to use the default`,
+			`q.yaml:3: etcd.client_port: has the tag "!Ref", which is not supported: must be a number`,
 			`q.yaml:4: etcd.unit: is a list: must be a string`,
-			`q.yaml:5: etcd.endpoints: is a string: must be a list such as [a, b]`,
-			`q.yaml:6: etcd.peer_port: "1.5" is a number: must be an integer from 1 to 65535`,
+			`q.yaml:5: etcd.endpoints: is a section: must be a list`,
+			`q.yaml:6: etcd.peer_port: invalid value "1.5": must be an integer from 1 to 65535`,
 			`q.yaml:7: log: is a string: must be a section with keys`,
 			`q.yaml:8: state_dir: has no value: must be a string, or remove the key to use the default`}},
 		{"durations", "lifecycle:\n  poll_interval: 1\n  deadline_margin: -5s\n  lock_timeout: soon\n  launch_timeout: 1000h\n", nil, []string{
-			`q.yaml:2: lifecycle.poll_interval: 1 is a number: must be a duration with its unit, such as 500ms, 30s, 10m or 1h30m`,
+			`q.yaml:2: lifecycle.poll_interval: invalid duration "1": the unit is missing, so write 1s`,
 			`q.yaml:3: lifecycle.deadline_margin: invalid duration -5s: must be from 0s to 48h`,
-			`q.yaml:4: lifecycle.lock_timeout: invalid duration "soon": must be a number with its unit, such as 500ms, 30s, 10m or 1h30m`,
+			`q.yaml:4: lifecycle.lock_timeout: invalid duration "soon": must be a number with the unit ms, s, m, h, d, w or y, from 0s to 48h`,
 			`q.yaml:5: lifecycle.launch_timeout: invalid duration 1000h: must be from 1s to 48h`}},
 		{"range", "etcd: {client_port: 70000, peer_port: 0, metrics_port: 99999999999999999999}\nlisten: {agents: \":0\", metrics: nonsense}\n", nil, []string{
 			`q.yaml:1: etcd.client_port: invalid value 70000: must be from 1 to 65535`,
 			`q.yaml:1: etcd.peer_port: invalid value 0: must be from 1 to 65535`,
-			`q.yaml:1: etcd.metrics_port: "99999999999999999999" is a number: must be an integer from 1 to 65535`,
+			`q.yaml:1: etcd.metrics_port: invalid value 99999999999999999999: must be from 1 to 65535`,
 			`q.yaml:2: listen.agents: invalid port "0": must be from 1 to 65535`,
-			`q.yaml:2: listen.metrics: invalid address "nonsense": must be host:port or :port, such as :2382 or 10.0.0.1:2382`}},
+			`q.yaml:2: listen.metrics: invalid address "nonsense": must be PORT or HOST:PORT, with an IPv6 address in brackets`}},
 		{"duplicates", "cluster: a\nlog: {level: info}\ncluster: b\nlog: {level: warn}\n", nil, []string{
 			`q.yaml:3: cluster: is already set at line 1`,
 			`q.yaml:4: log: is already set at line 2`}},
@@ -407,14 +407,14 @@ func TestErrors(t *testing.T) {
 		{"aliases", "cluster: &c a\nrole: *c\n", nil, []string{
 			`q.yaml:1: cluster: anchors and aliases are not supported: write the value`,
 			`q.yaml:2: role: anchors and aliases are not supported: write the value`}},
-		{"log", "log: {level: warning, format: xml}\n", nil, []string{
-			`q.yaml:1: log.level: invalid value "warning": must be one of debug, info, warn, error; did you mean warn?`,
+		{"log", "log: {level: wran, format: xml}\n", nil, []string{
+			`q.yaml:1: log.level: invalid value "wran": must be one of debug, info, warn, error; did you mean warn?`,
 			`q.yaml:1: log.format: invalid value "xml": must be one of auto, journal, text, json`}},
-		{"paths", "state_dir: lib\netcd: {data_dir: /, ca_file: ca.pem, unit: etcd}\nlisten: {control: /" + strings.Repeat("x", 110) + "}\n", nil, []string{
+		{"paths", "state_dir: lib\netcd: {data_dir: /, ca_file: ca.pem, unit: etcd.socket}\nlisten: {control: /" + strings.Repeat("x", 110) + "}\n", nil, []string{
 			`q.yaml:1: state_dir: invalid path "lib": must begin with /`,
 			`q.yaml:2: etcd.data_dir: invalid path "/": must not be the root directory`,
 			`q.yaml:2: etcd.ca_file: invalid path "ca.pem": must begin with / or be empty`,
-			`q.yaml:2: etcd.unit: invalid unit "etcd": must end in .service`,
+			`q.yaml:2: etcd.unit: invalid unit "etcd.socket": must be one name without spaces or slashes, of the type .service`,
 			`q.yaml:3: listen.control: path has 111 bytes: must have at most 103 for a unix socket`}},
 		{"environment", "", []string{"QUORUMD_ETCD_DATADIR=/x", "QUORUMD_ETCD_CLIENT_PORT=x"}, []string{
 			`env QUORUMD_ETCD_CLIENT_PORT: etcd.client_port: invalid value "x": must be an integer from 1 to 65535`,
@@ -438,23 +438,23 @@ func TestErrors(t *testing.T) {
 		{"scheme", "etcd:\n  ca_file: /ca\n  endpoints: [\"http://a:1\"]\n", nil, []string{
 			`q.yaml:3: etcd.endpoints: invalid URL http://a:1: must be https, because etcd.ca_file is set`}},
 		{"endpoint", "etcd:\n  endpoints:\n  - a:1\n", nil, []string{
-			`q.yaml:2: etcd.endpoints: entry 1 (line 3): invalid client URL "a:1": must be a URL such as http://10.0.0.1:2379`}},
+			`q.yaml:2: etcd.endpoints: entry 1 (line 3): invalid client URL "a:1": must have only a scheme, a host and a port, such as http://10.0.0.1:2379`}},
 		{"same port, from a default", "listen: {agents: \":2380\"}\n", nil, []string{
 			`q.yaml:1: listen.agents: port 2380 is already used by etcd.peer_port`}},
 		{"directories", "state_dir: /var/lib/etcd/quorumd\n", nil, []string{
 			`q.yaml:1: state_dir: /var/lib/etcd/quorumd and /var/lib/etcd (etcd.data_dir) must not contain each other`}},
-		{"window", "reboot:\n  windows:\n  - {days: [mo-fr], start: \"23:00\", length: 4h}\n", nil, []string{
-			`q.yaml:2: reboot.windows: entry 1 (line 3): days: invalid day "mo-fr": must be mon, tue, wed, thu, fri, sat, sun, or a span such as mon-fri`}},
+		{"window", "reboot:\n  windows:\n  - {days: [m-f], start: \"23:00\", length: 4h}\n", nil, []string{
+			`q.yaml:2: reboot.windows: entry 1 (line 3): days: invalid day "m-f": must be mon, tue, wed, thu, fri, sat, sun, or a span such as mon-fri`}},
 		{"window's start", "reboot:\n  windows:\n  - {start: \"24:00\", length: 4h}\n", nil, []string{
 			`q.yaml:2: reboot.windows: entry 1 (line 3): start: invalid time "24:00": must be from "00:00" to "23:59"`}},
 		{"window's length", "reboot:\n  windows:\n  - {start: \"23:00\", length: 8d}\n", nil, []string{
-			`q.yaml:2: reboot.windows: entry 1 (line 3): length: invalid duration "8d": must be a number with its unit, such as 500ms, 30s, 10m or 1h30m`}},
+			`q.yaml:2: reboot.windows: entry 1 (line 3): length: invalid duration 8d: must be from 1m to 168h`}},
 		{"window is too long", "reboot:\n  windows:\n  - {start: \"23:00\", length: 169h}\n", nil, []string{
 			`q.yaml:2: reboot.windows: entry 1 (line 3): length: invalid duration 169h: must be from 1m to 168h`}},
 		{"window's zone", "reboot:\n  windows:\n  - {start: \"23:00\", length: 4h}\n  - {start: \"23:00\", length: 4h, time_zone: Mars/Olympus}\n", nil, []string{
-			`q.yaml:2: reboot.windows: entry 2 (line 4): time_zone: invalid time zone "Mars/Olympus": must be in the system's time zone database (tzdata), such as Europe/Berlin or UTC`}},
+			`q.yaml:2: reboot.windows: entry 2 (line 4): time_zone: invalid time zone "Mars/Olympus": must be written as in the time zone database (tzdata), such as Europe/Berlin or UTC`}},
 		{"window's local zone", "", []string{"QUORUMD_REBOOT_WINDOWS=23:00 1h Local"}, []string{
-			`env QUORUMD_REBOOT_WINDOWS: reboot.windows: entry 1: invalid time zone "Local": must be in the system's time zone database (tzdata), such as Europe/Berlin or UTC`}},
+			`env QUORUMD_REBOOT_WINDOWS: reboot.windows: entry 1: invalid time zone "Local": must be written as in the time zone database (tzdata), such as Europe/Berlin or UTC`}},
 		{"window's key", "reboot:\n  windows:\n  - {begin: \"23:00\", length: 4h}\n", nil, []string{
 			`q.yaml:2: reboot.windows: entry 1 (line 3): begin: unknown key: must be days, start, length or time_zone`}},
 		{"window without length", "reboot:\n  windows:\n  - {start: \"23:00\"}\n", nil, []string{
@@ -462,7 +462,7 @@ func TestErrors(t *testing.T) {
 		{"no days", "reboot:\n  windows:\n  - {days: [], start: \"23:00\", length: 1h}\n", nil, []string{
 			`q.yaml:2: reboot.windows: entry 1 (line 3): days: empty list: must be a list such as [mon-fri], or remove it for every day`}},
 		{"windows from the environment", "", []string{"QUORUMD_REBOOT_WINDOWS=mon-fri"}, []string{
-			`env QUORUMD_REBOOT_WINDOWS: reboot.windows: entry 1: invalid window: must be DAYS START LENGTH TIME_ZONE, such as mon-fri 23:00 4h Europe/Berlin`}},
+			`env QUORUMD_REBOOT_WINDOWS: reboot.windows: entry 1: invalid window: must be DAYS START LENGTH TIME_ZONE, such as "mon-fri 23:00 4h Europe/Berlin"`}},
 		{"combination from the environment", "", []string{"QUORUMD_ETCD_CERT_FILE=/c", "QUORUMD_ETCD_CA_FILE=/ca"}, []string{
 			`env QUORUMD_ETCD_CERT_FILE: etcd.cert_file: is set without etcd.key_file: set both or neither`}},
 	}
@@ -488,7 +488,6 @@ func TestSyntaxErrors(t *testing.T) {
 		{"cluster: a\nrole: [member\n", "q.yaml:"},
 		{"cluster: a\n\trole: b\n", "q.yaml:2: invalid YAML: "},
 		{"cluster: a\n---\n{", "q.yaml:"},
-		{"cluster: \xff\n", "q.yaml: invalid YAML: "},
 	} {
 		_, _, err := Parse("q.yaml", []byte(tt.yaml), nil)
 		if err == nil || !strings.HasPrefix(err.Error(), tt.prefix) || !strings.Contains(err.Error(), "invalid YAML: ") {
@@ -524,9 +523,9 @@ func TestLoad(t *testing.T) {
 func TestLoadValid(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "q.yaml")
 	for content, want := range map[string]string{
-		"listen: {control: /run/other.sock}\nreboot: {strategy: never}\n": "/run/other.sock",
-		"listen: {control: relative.sock}\n":                              Default().Listen.Control,
-		"listen:\n\tcontrol: /run/other.sock\n":                           Default().Listen.Control, // not YAML
+		"listen: {control: /run/other.sock}\nreboot: {strategy: sometimes}\n": "/run/other.sock",
+		"listen: {control: relative.sock}\n":                                  Default().Listen.Control,
+		"listen:\n\tcontrol: /run/other.sock\n":                               Default().Listen.Control, // not YAML
 	} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)

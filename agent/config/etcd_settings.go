@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/policy"
 )
@@ -79,9 +78,6 @@ func (e Etcd) corruptionVariables(v policy.Version) map[string]string {
 	return map[string]string{"ETCD_CORRUPT_CHECK_TIME": corruptCheckEvery, featureGates: gates}
 }
 
-// minCompaction prevents a typo such as 1ms, with which each watch would fail after a reconnect.
-const minCompaction = time.Minute
-
 // checkEtcdSettings checks that etcd gets no option twice, and that a worker has no settings.
 func (l *loader) checkEtcdSettings(c Config) {
 	const environment = "etcd.environment"
@@ -93,9 +89,6 @@ func (l *loader) checkEtcdSettings(c Config) {
 			}
 		}
 		return
-	}
-	if e.Compaction != 0 && e.Compaction < minCompaction {
-		l.addConflict(fmt.Sprintf("invalid duration %s: must be at least %s, or 0 for no compaction", e.Compaction, shortDuration(minCompaction)), "etcd.compaction")
 	}
 	setBy := map[string]string{}
 	for _, s := range e.keySettings(policy.Version{}) {

@@ -51,12 +51,12 @@ func TestEtcdSettings(t *testing.T) {
 
 func TestEtcdSettingsErrors(t *testing.T) {
 	for yaml, want := range map[string]string{
-		"etcd: {compaction: 1}":                               "etcd.compaction: 1 is a number: must be a duration with its unit",
-		"etcd: {compaction: 1ms}":                             "etcd.compaction: invalid duration 1ms: must be at least 1m, or 0",
+		"etcd: {compaction: 1}":                               "the unit is missing, so write 1m or 1h or 1d, or 0",
+		"etcd: {compaction: 1ms}":                             "etcd.compaction: invalid duration 1ms: must be from 1m to 8760h, or 0",
 		"etcd: {quota: 8}":                                    `etcd.quota: invalid size "8": must be 0, or from 16MiB to 1024GiB`,
 		"etcd: {quota: -1}":                                   `invalid size "-1": must be 0, or from`,
 		"etcd: {quota: 17179869185GiB}":                       "must be 0, or from", // 1 GiB after an overflow
-		"etcd: {quota: 8GB}":                                  `invalid size "8GB": must be an integer with the unit MiB or GiB`,
+		"etcd: {quota: '1,5GiB'}":                             `invalid size "1,5GiB": must be 0, or from`,
 		"etcd: {environment: [ETCD_A=1]}":                     "etcd.environment: is a list: must be a map",
 		"etcd: {environment: {ETCD_A: [1]}}":                  "line 1: is a list: must be a text",
 		"etcd: {environment: {ETCD_A: ''}}":                   "ETCD_A has no value",

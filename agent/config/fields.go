@@ -29,11 +29,11 @@ func fields(c *Config) []field {
 	e, l, r := &c.Etcd, &c.Lifecycle, &c.Reboot
 	return []field{
 		{"cluster", text{&c.Cluster, clusterName}},
-		{"role", text{&c.Role, role}},
+		{"role", text{&c.Role, oneOf(RoleMember, RoleWorker)}},
 		{"etcd.unit", text{&e.Unit, serviceUnit}},
-		{"etcd.version_command", list{&e.VersionCommand, anyText}},
+		{"etcd.version_command", commandValue{&e.VersionCommand, ","}},
 		{"etcd.endpoints", list{&e.Endpoints, endpoint}},
-		{"etcd.discovery_srv", text{&e.DiscoverySRV, domain}},
+		{"etcd.discovery_srv", text{&e.DiscoverySRV, searchDomain}},
 		{"etcd.discovery_tag", text{&e.DiscoveryTag, groupTag}},
 		{"etcd.data_dir", text{&e.DataDir, directory}},
 		{"etcd.client_port", number{&e.ClientPort, 1, 65535}},
@@ -49,7 +49,8 @@ func fields(c *Config) []field {
 		{"etcd.peer_ca_file", text{&e.PeerCAFile, optionalFile}},
 		{"etcd.peer_cert_file", text{&e.PeerCertFile, optionalFile}},
 		{"etcd.peer_key_file", text{&e.PeerKeyFile, optionalFile}},
-		{"etcd.compaction", duration{&e.Compaction, 0, 365 * 24 * time.Hour}},
+		// The minimum prevents a typo such as 1ms, with which each watch would fail after a reconnect.
+		{"etcd.compaction", durationOrOff{duration{&e.Compaction, time.Minute, 365 * 24 * time.Hour}}},
 		{"etcd.quota", size{&e.Quota, 16 << 20, 1 << 40}},
 		{"etcd.corruption_checks", flag{&e.CorruptionChecks}},
 		{"etcd.environment", variables{&e.Environment}},
@@ -72,18 +73,18 @@ func fields(c *Config) []field {
 		{"reboot.user_grace", duration{&r.UserGrace, 0, 24 * time.Hour}},
 		{"reboot.required_units", list{&r.RequiredUnits, unitName}},
 		{"reboot.sentinel_file", text{&r.SentinelFile, directory}},
-		{"reboot.sentinel_command", commandValue{&r.SentinelCommand}},
+		{"reboot.sentinel_command", commandValue{&r.SentinelCommand, " "}},
 		// The minimum limits the load that the command causes.
 		{"reboot.sentinel_interval", duration{&r.SentinelInterval, 5 * time.Second, 24 * time.Hour}},
 		{"reboot.scheduled_event_lead", duration{&r.ScheduledEventLead, 0, 60 * 24 * time.Hour}},
 		{"reboot.scripts_dir", text{&r.ScriptsDir, directory}},
 		{"reboot.script_timeout", duration{&r.ScriptTimeout, time.Second, 24 * time.Hour}},
-		{"defrag.free_percent", number{&c.Defrag.FreePercent, 0, 99}},
-		{"defrag.min_free_mib", number{&c.Defrag.MinFreeMiB, 0, 1 << 20}},
+		{"defrag.free_percent", spelled{number{&c.Defrag.FreePercent, 0, 99}, percent}},
+		{"defrag.min_free_mib", spelled{number{&c.Defrag.MinFreeMiB, 0, 1 << 20}, mebibytes}},
 		{"defrag.windows", windows{&c.Defrag.Windows}},
 		{"endpoint.name", text{&c.Endpoint.Name, domain}},
 		{"endpoint.zone", text{&c.Endpoint.Zone, zone}},
-		{"endpoint.ttl", duration{&c.Endpoint.TTL, time.Second, 5 * time.Minute}},
+		{"endpoint.ttl", spelled{duration{&c.Endpoint.TTL, time.Second, 5 * time.Minute}, seconds}},
 		{"image.parameter", text{&c.Image.Parameter, ssmParameter}},
 		{"certificates.ca", text{&c.Certificates.CA, ssmParameter}},
 		{"certificates.kms_key", text{&c.Certificates.KMSKey, kmsARN}},
@@ -91,7 +92,7 @@ func fields(c *Config) []field {
 		// With a lifetime of less than a minute, certificates could expire before the agent has
 		// renewed them.
 		{"certificates.lifetime", duration{&c.Certificates.Lifetime, time.Minute, 365 * 24 * time.Hour}},
-		{"certificates.names", list{&c.Certificates.Names, domain}},
+		{"certificates.names", list{&c.Certificates.Names, certificateName}},
 		{"force_election.enabled", flag{&c.ForceElection.Enabled}},
 		// The minimum is enough for a normal election, which takes a few seconds even over a slow
 		// network.

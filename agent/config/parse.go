@@ -70,7 +70,7 @@ func (l *loader) applySection(prefix string, n *yaml.Node) {
 			l.fail(at, "", "a key is %s: must be a string", typeName(k))
 			continue
 		}
-		key := prefix + k.Value
+		key := prefix + foldKey(k.Value)
 		if line, twice := seen[key]; twice {
 			l.fail(at, quoteKey(key), "is already set at line %d", line)
 			continue
@@ -108,3 +108,6 @@ func quoteKey(key string) string {
 	}
 	return key
 }
+
+// foldKey returns a key in lower case, and with underscores instead of dashes.
+func foldKey(key string) string { return strings.ReplaceAll(strings.ToLower(key), "-", "_") }

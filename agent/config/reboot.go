@@ -2,14 +2,9 @@ package config
 
 import (
 	"fmt"
-	"net"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/quorumd/quorumd/agent/policy"
 )
@@ -91,111 +86,6 @@ func rebootSources() []string {
 	return []string{string(policy.RebootSourceUpdateEngine), string(policy.RebootSourceRequiredFile),
 		string(policy.RebootSourceSentinel), string(policy.RebootSourceScheduledEvents)}
 }
-
-// The functions below validate single values.
-
-// groupPattern matches the names of groups that the FleetLock protocol allows.
-var groupPattern = regexp.MustCompile(`^[a-zA-Z0-9.-]{1,128}$`)
-
-func groupName(s string) error {
-	if !groupPattern.MatchString(s) {
-		return fmt.Errorf("invalid group %q: must contain only letters, digits, dots and dashes", s)
-	}
-	return nil
-}
-
-// unitTypes are the types of units that reboot.required_units can contain.
-var unitTypes = []string{".service", ".target", ".socket", ".mount", ".timer"}
-
-func unitName(s string) error {
-	ext := filepath.Ext(s)
-	if !slices.Contains(unitTypes, ext) || s == ext || strings.ContainsAny(s, "/ ") {
-		return fmt.Errorf("invalid unit %q: must end in one of %s", s, strings.Join(unitTypes, ", "))
-	}
-	return nil
-}
-
-// loopbackAddress requires a loopback address, because FleetLock has no authentication. On any
-// other address, other machines could acquire the lock for this machine.
-func loopbackAddress(s string) error {
-	if s == "" {
-		return nil
-	}
-	if err := hostPort(s); err != nil {
-		return err
-	}
-	host, _, _ := net.SplitHostPort(s) // hostPort has checked the address
-	if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {
-		return fmt.Errorf("invalid address %q: must be a loopback address such as 127.0.0.1:2383, or empty to turn it off", s)
-	}
-	return nil
-}
-
-// userPattern matches the names of users that Linux systems commonly allow, and numeric ids.
-var userPattern = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.@-]{0,254}\$?$`)
-
-// localUser does not check that the user exists, because one file serves several systems.
-func localUser(s string) error {
-	if !userPattern.MatchString(s) {
-		return fmt.Errorf("invalid user %q: must be one name such as zincati, or one numeric id", s)
-	}
-	return nil
-}
-
-var domainPattern = regexp.MustCompile(`^([a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?\.)*[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?\.?$`)
-
-func domain(s string) error {
-	if s != "" && (len(s) > 253 || !domainPattern.MatchString(s)) {
-		return fmt.Errorf("invalid domain %q: must be a domain such as etcd.example.com, or empty", s)
-	}
-	return nil
-}
-
-// groupTag accepts KEY or KEY=VALUE. AWS allows 128 characters for the key and 256 for the value.
-func groupTag(s string) error {
-	key, value, _ := strings.Cut(s, "=")
-	if s != "" && (key == "" || len(key) > 128 || len(value) > 256) {
-		return fmt.Errorf("invalid tag %q: must be KEY or KEY=VALUE, such as quorumd:cluster-id, or empty", s)
-	}
-	return nil
-}
-
-// commandValue is a program with its arguments.
-type commandValue struct{ p *[]string }
-
-func (v commandValue) fromYAML(n *yaml.Node) error {
-	out, err := entries(n, "a list of the program and its arguments, such as [/opt/bin/check, --quiet]", textEntry(anyText))
-	if err != nil {
-		return err
-	}
-	return v.set(out)
-}
-
-// fromText separates words at spaces. An argument that contains spaces can only be set in the
-// configuration file.
-func (v commandValue) fromText(s string) error {
-	out := strings.Fields(s)
-	for _, w := range out {
-		if err := (text{new(string), anyText}).fromText(w); err != nil {
-			return err
-		}
-	}
-	return v.set(out)
-}
-
-func (v commandValue) set(out []string) error {
-	if len(out) > 0 && !filepath.IsAbs(out[0]) {
-		return fmt.Errorf("invalid program %q: must begin with /", out[0])
-	}
-	if len(out) == 0 {
-		out = nil
-	}
-	*v.p = out
-	return nil
-}
-
-func (v commandValue) String() string  { return strings.Join(*v.p, " ") }
-func (v commandValue) plainValue() any { return append([]string{}, *v.p...) }
 
 // checkRole checks that keys are only set for the role that uses them, and that a worker has the
 // keys that it needs.

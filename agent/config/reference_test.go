@@ -55,6 +55,10 @@ func allowedValues(v value) string {
 		return fmt.Sprintf("%d to %d", v.min, v.max)
 	case duration:
 		return shortDuration(v.min) + " to " + shortDuration(v.max)
+	case durationOrOff:
+		return "0, or " + allowedValues(v.duration)
+	case spelled:
+		return allowedValues(v.value)
 	case size:
 		return "0, or " + shortSize(v.min) + " to " + shortSize(v.max)
 	case variables:
@@ -62,21 +66,22 @@ func allowedValues(v value) string {
 	case flag:
 		return "`true`, `false`"
 	case text:
-		if words := allowedWords(v.check); words != "" {
+		if words := allowedWords(v.rule); words != "" {
 			return words
 		}
 		return "text"
 	case list:
-		if words := allowedWords(v.check); words != "" {
+		if words := allowedWords(v.rule); words != "" {
 			return "list of " + words
 		}
 	}
 	return "list"
 }
 
-// allowedWords returns the words that a check made by oneOf accepts, and "" for any other check.
-func allowedWords(check func(string) error) string {
-	_, words, found := strings.Cut(fmt.Sprint(check("????????????")), "must be one of ")
+// allowedWords returns the words that a rule made by oneOf accepts, and "" for any other rule.
+func allowedWords(r rule) string {
+	_, err := r("????????????")
+	_, words, found := strings.Cut(fmt.Sprint(err), "must be one of ")
 	if !found {
 		return ""
 	}
@@ -109,7 +114,7 @@ var meanings = map[string]string{
 	"etcd.peer_cert_file":   "The certificate for these connections.",
 	"etcd.peer_key_file":    "The key of `peer_cert_file`.",
 
-	"etcd.compaction":        "How long etcd keeps old revisions, at least `1m`. With 0, etcd never compacts. See [etcd's settings](operate.md#settings-of-etcd).",
+	"etcd.compaction":        "How long etcd keeps old revisions. With 0, etcd never compacts. See [etcd's settings](operate.md#settings-of-etcd).",
 	"etcd.quota":             "The size of the database at which etcd refuses writes, such as `8GiB`. With 0, it is etcd's default of 2 GiB.",
 	"etcd.corruption_checks": "Whether etcd's leader regularly compares the data of all members.",
 	"etcd.environment":       "Further variables for etcd, such as `{ETCD_SNAPSHOT_COUNT: 10000}`. The agent refuses those that it manages itself.",
@@ -152,7 +157,7 @@ var meanings = map[string]string{
 	"certificates.kms_key":  "The ARN of the KMS key that encrypts the parameter. Default: the AWS managed key `aws/ssm`.",
 	"certificates.dir":      "Where each node keeps `ca.pem`, `server.pem` and `peer.pem`.",
 	"certificates.lifetime": "How long a node's certificate is valid. The agent renews it after two thirds of this time.",
-	"certificates.names":    "Further DNS names of etcd, such as the name of a load balancer. `endpoint.name` is always included.",
+	"certificates.names":    "Further DNS names and IP addresses of etcd, such as those of a load balancer. A wildcard needs quotes: `\"*.example.com\"`. `endpoint.name` is always included.",
 
 	"force_election.enabled":      "Whether the agents restart an etcd that has [no leader](recovery.md#no-leader) on their own.",
 	"force_election.after":        "How long a majority of the members must have no leader before the agents restart etcd.",
@@ -165,17 +170,17 @@ var meanings = map[string]string{
 
 	"backup.url":           "The place for [backups](backups.md): `s3://BUCKET/PREFIX` or `file:///DIRECTORY`. Default: no backups.",
 	"backup.every":         "How often an agent uploads a snapshot, if the data has changed.",
-	"backup.kms_key":       "The ARN, id or alias of the KMS key that encrypts the backups in S3. Default: the bucket's own encryption.",
+	"backup.kms_key":       "The KMS key that encrypts the backups in S3: its ARN, its id, `alias/NAME`, or `aws/s3` for the AWS managed key. Default: the bucket's own encryption.",
 	"backup.aes256":        "Whether each upload requests S3's own encryption with a header, which the policy of a bucket can require. Not together with `backup.kms_key`.",
 	"backup.virtual_hosts": "Whether the bucket's name is in the host name of another S3 server (`AWS_ENDPOINT_URL_S3`), instead of the path.",
 
 	"listen.agents":      "The address on which other agents read this agent's status. The port must be the same on all nodes.",
 	"listen.metrics":     "The address of `/metrics`, `/healthz` and the status page. It always uses plain HTTP.",
 	"listen.status_page": "Whether that address also serves the status page, and its data at `/v1/status`.",
-	"listen.fleetlock":   "The loopback address for [FleetLock](reboots.md#fleetlock) clients. An empty text turns FleetLock off.",
+	"listen.fleetlock":   "The loopback address for [FleetLock](reboots.md#fleetlock) clients. `off` or an empty text turns FleetLock off.",
 	"listen.control":     "The unix socket through which the commands reach the agent.",
 
-	"listen.fleetlock_users": "The local users that may use FleetLock, by name or as a numeric id in quotes, such as `[root, zincati]`. A name that the system does not know has no effect. Without entries, every user may.",
+	"listen.fleetlock_users": "The local users that may use FleetLock, by name or as a numeric id, such as `[root, zincati]`. A name that the system does not know has no effect. Without entries, every user may.",
 
 	"systemd.system_dir":      "Where the agent writes permanent drop-ins for etcd's unit.",
 	"systemd.runtime_dir":     "Where the agent writes drop-ins that disappear at the next boot.",

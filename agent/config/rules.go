@@ -2,126 +2,127 @@ package config
 
 import (
 	"fmt"
-	"net"
-	"net/url"
 	"path/filepath"
 	"regexp"
-	"strconv"
+	"slices"
 	"strings"
+
+	"github.com/quorumd/quorumd/agent/nearest"
 )
 
-// The functions in this file validate single values. Their errors say what is valid.
+// The functions in this file are of the type [rule].
 
-func anyText(string) error { return nil }
+func anyText(s string) (string, error) { return s, nil }
 
 // clusterName rejects slashes, because the name becomes a part of keys in etcd.
-func clusterName(s string) error {
+func clusterName(s string) (string, error) {
 	if strings.Contains(s, "/") || len(s) > 255 {
-		return fmt.Errorf("invalid cluster name %q: must have at most 255 characters and no slash", s)
+		return "", fmt.Errorf("invalid cluster name %q: must have at most 255 characters and no slash", s)
 	}
-	return nil
+	return s, nil
 }
 
-func role(s string) error {
-	if s == RoleMember || s == RoleWorker {
-		return nil
-	}
-	return fmt.Errorf("invalid role %q: must be member or worker%s", s, didYouMean(s, []string{RoleMember, RoleWorker}))
-}
-
-func oneOf(words ...string) func(string) error {
-	return func(s string) error {
-		for _, w := range words {
-			if s == w {
-				return nil
-			}
+// oneOf accepts the words in any letter case. Tools for YAML 1.1 write false instead of off.
+func oneOf(words ...string) rule {
+	return func(s string) (string, error) {
+		word := strings.ReplaceAll(fold(s), "_", "-")
+		switch {
+		case meansOff(word):
+			word = "off"
+		case word == "warning":
+			word = "warn"
 		}
-		return fmt.Errorf("invalid value %q: must be one of %s%s", s, strings.Join(words, ", "), didYouMean(s, words))
+		if !slices.Contains(words, word) {
+			return "", fmt.Errorf("invalid value %q: must be one of %s%s", s, strings.Join(words, ", "), nearest.Hint(s, words))
+		}
+		return word, nil
 	}
 }
 
-func serviceUnit(s string) error {
-	if !strings.HasSuffix(s, ".service") || s == ".service" || strings.ContainsAny(s, "/ ") {
-		return fmt.Errorf("invalid unit %q: must end in .service", s)
-	}
-	return nil
-}
-
-func directory(s string) error {
+func directory(s string) (string, error) {
 	switch {
 	case !filepath.IsAbs(s):
-		return fmt.Errorf("invalid path %q: must begin with /", s)
+		return "", fmt.Errorf("invalid path %q: must begin with /", s)
 	case filepath.Clean(s) == "/":
-		return fmt.Errorf("invalid path %q: must not be the root directory", s)
+		return "", fmt.Errorf("invalid path %q: must not be the root directory", s)
 	}
-	return nil
+	return s, nil
 }
 
 // optionalFile does not check whether the file exists, because certificates can arrive later, and
 // the configuration is sometimes checked on another machine.
-func optionalFile(s string) error {
+func optionalFile(s string) (string, error) {
 	if s != "" && !filepath.IsAbs(s) {
-		return fmt.Errorf("invalid path %q: must begin with / or be empty", s)
+		return "", fmt.Errorf("invalid path %q: must begin with / or be empty", s)
 	}
-	return nil
+	return s, nil
 }
 
 // maxSocketPath is the maximum length of the socket's path. The kernel allows 107 bytes, and the
 // agent first creates the socket with the suffix ".new".
 const maxSocketPath = 103
 
-func socketPath(s string) error {
-	if err := directory(s); err != nil {
-		return err
-	}
+func socketPath(s string) (string, error) {
 	if len(s) > maxSocketPath {
-		return fmt.Errorf("path has %d bytes: must have at most %d for a unix socket", len(s), maxSocketPath)
+		return "", fmt.Errorf("path has %d bytes: must have at most %d for a unix socket", len(s), maxSocketPath)
 	}
-	return nil
+	return directory(s)
 }
 
-func hostPort(s string) error {
-	_, port, err := net.SplitHostPort(s)
-	if err != nil {
-		return fmt.Errorf("invalid address %q: must be host:port or :port, such as :2382 or 10.0.0.1:2382", s)
+// These are all types of systemd's units. A node's health can depend on the first ones.
+var (
+	requirableTypes = []string{".service", ".target", ".socket", ".mount", ".timer"}
+	unitTypes       = append([]string{".automount", ".device", ".path", ".scope", ".slice", ".swap"}, requirableTypes...)
+)
+
+var bareUnit = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9:_.@\\-]*$`)
+
+func serviceUnit(s string) (string, error) { return unitOfType(s, []string{".service"}) }
+func unitName(s string) (string, error)    { return unitOfType(s, requirableTypes) }
+
+// unitOfType adds .service to a name without a type, as systemctl does. It does not add it to a
+// misspelled type, because a unit such as etcd.servce.service would never be active.
+func unitOfType(s string, types []string) (string, error) {
+	ext := filepath.Ext(s)
+	name, meant := strings.TrimSuffix(s, ext), nearest.Word(ext, unitTypes)
+	validName := name != "" && !strings.ContainsAny(s, "/ ")
+	switch {
+	case validName && slices.Contains(types, strings.ToLower(ext)):
+		return name + strings.ToLower(ext), nil
+	case validName && slices.Contains(types, meant):
+		return "", fmt.Errorf("invalid unit %q: %q is no type of unit; did you mean %s?", s, ext, name+meant)
+	case meant == "" && bareUnit.MatchString(s) && ext != "." && !meansOff(s):
+		return s + ".service", nil
 	}
-	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
-		return fmt.Errorf("invalid port %q: must be from 1 to 65535", port)
-	}
-	return nil
+	return "", fmt.Errorf("invalid unit %q: must be one name without spaces or slashes, of the type %s", s, strings.Join(types, " or "))
 }
 
-func endpoint(s string) error {
-	u, err := url.Parse(s)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.Port() == "" ||
-		u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
-		return fmt.Errorf("invalid client URL %q: must be a URL such as http://10.0.0.1:2379", s)
+// userPattern matches the names of users that Linux systems commonly allow, and numeric ids.
+var userPattern = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.@-]{0,254}\$?$`)
+
+// localUser does not check that the user exists, because one file serves several systems.
+func localUser(s string) (string, error) {
+	if !userPattern.MatchString(s) {
+		return "", fmt.Errorf("invalid user %q: must be one name such as zincati, or one numeric id", s)
 	}
-	return nil
+	return s, nil
 }
 
-// bucketPattern allows valid names of buckets, and prefixes that need no escaping in a URL.
-var bucketPattern = regexp.MustCompile(`^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[a-zA-Z0-9._-]+)*/?$`)
+// groupPattern matches the names of groups that the FleetLock protocol allows.
+var groupPattern = regexp.MustCompile(`^[a-zA-Z0-9.-]{1,128}$`)
 
-func backupURL(s string) error {
-	switch dir, file := strings.CutPrefix(s, "file://"); {
-	case s == "":
-		return nil
-	case !file && !bucketPattern.MatchString(s):
-		return fmt.Errorf("invalid URL %q: must be s3://BUCKET/PREFIX or file:///DIRECTORY, or empty for no backups", s)
-	case file && strings.ContainsAny(dir, "%?#"):
-		return fmt.Errorf("invalid URL %q: the directory must not contain %%, ? or #", s)
-	case file:
-		return directory(dir)
+func groupName(s string) (string, error) {
+	if !groupPattern.MatchString(s) {
+		return "", fmt.Errorf("invalid group %q: must have 1 to 128 letters, digits, dots and dashes", s)
 	}
-	return nil
+	return s, nil
 }
 
-var kmsPattern = regexp.MustCompile(`^[a-zA-Z0-9:/_-]*$`)
-
-func kmsKey(s string) error {
-	if !kmsPattern.MatchString(s) {
-		return fmt.Errorf("invalid key %q: must be the ARN, the id or the alias of a KMS key", s)
+// groupTag accepts KEY or KEY=VALUE. AWS allows 128 characters for the key and 256 for the value.
+func groupTag(s string) (string, error) {
+	key, value, _ := strings.Cut(s, "=")
+	if s != "" && (key == "" || len(key) > 128 || len(value) > 256) {
+		return "", fmt.Errorf("invalid tag %q: must be KEY or KEY=VALUE, such as quorumd:cluster-id, or empty", s)
 	}
-	return nil
+	return s, nil
 }

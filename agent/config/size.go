@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 
+	"github.com/dustin/go-humanize"
 	"go.yaml.in/yaml/v3"
 )
 
-// size is 0, or a number of bytes from min to max. It can have the unit MiB or GiB.
+// size is 0, or a number of bytes from min to max. It can have a unit, such as GiB (2³⁰) or GB (10⁹).
 type size struct {
 	p        *int64
 	min, max int64
@@ -27,19 +29,26 @@ func (v size) fromYAML(n *yaml.Node) error {
 }
 
 func (v size) fromText(s string) error {
-	for _, unit := range sizeUnits {
-		digits, ok := strings.CutSuffix(s, unit.name)
-		n, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64)
-		if !ok || err != nil {
-			continue
-		}
-		if n < 0 || n > v.max/unit.bytes || n != 0 && n*unit.bytes < v.min {
-			return fmt.Errorf("invalid size %q: must be 0, or from %s to %s", s, shortSize(v.min), shortSize(v.max))
-		}
-		*v.p = n * unit.bytes
-		return nil
+	n, ok := parseBytes(s)
+	if !ok || n > uint64(v.max) || n != 0 && n < uint64(v.min) {
+		return fmt.Errorf("invalid size %q: must be 0, or from %s to %s", s, shortSize(v.min), shortSize(v.max))
 	}
-	return fmt.Errorf("invalid size %q: must be an integer with the unit MiB or GiB, such as 8GiB, or a number of bytes", s)
+	*v.p = int64(n)
+	return nil
+}
+
+// parseBytes refuses a comma, because the library would read 1,5GiB as 15GiB.
+func parseBytes(s string) (uint64, bool) {
+	n, err := humanize.ParseBytes(strings.Join(strings.Fields(s), " "))
+	return n, err == nil && !strings.Contains(s, ",")
+}
+
+// mebibytes converts a size with a unit to a number of MiB.
+func mebibytes(s string) string {
+	if n, ok := parseBytes(s); ok && strings.ContainsFunc(s, unicode.IsLetter) {
+		return strconv.FormatUint(n>>20, 10)
+	}
+	return s
 }
 
 func (v size) String() string  { return shortSize(*v.p) }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -24,32 +23,46 @@ type value interface {
 	plainValue() any
 }
 
-// text is a string. The function check returns an error if the string is not valid.
+// rule checks a string, and returns its one form that the rest of the program knows. For example,
+// it turns the unit etcd into etcd.service. Its error says what is valid.
+type rule func(string) (string, error)
+
+// text is a string that follows a rule.
 type text struct {
-	p     *string
-	check func(string) error
+	p    *string
+	rule rule
 }
 
+// fromYAML takes a number as it is written. It takes true or false only if the rule gives the word
+// a meaning, because "launch_hook: false" is not meant as the name of a hook.
 func (v text) fromYAML(n *yaml.Node) error {
 	if err := scalar(n, "a string"); err != nil {
 		return err
 	}
-	if n.ShortTag() != "!!str" {
-		return fmt.Errorf("%s is %s: must be a string, so put it in quotes: %q",
-			n.Value, typeName(n), n.Value)
+	if s, err := v.rule(n.Value); n.ShortTag() == "!!bool" && err == nil && strings.EqualFold(s, n.Value) {
+		return fmt.Errorf("%s is a boolean: must be a string, or remove the key to use the default", n.Value)
 	}
 	return v.fromText(n.Value)
 }
 
+// fromText removes surrounding spaces only if the value is invalid with them, because releases have
+// kept them in names and paths.
 func (v text) fromText(s string) error {
-	if i := strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f }); i >= 0 {
-		return fmt.Errorf("invalid value %q: must not contain control characters", s)
+	out, err := v.read(s)
+	if err != nil {
+		out, err = v.read(strings.TrimSpace(s))
 	}
-	if err := v.check(s); err != nil {
-		return err
+	if err == nil {
+		*v.p = out
 	}
-	*v.p = s
-	return nil
+	return err
+}
+
+func (v text) read(s string) (string, error) {
+	if strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+		return "", fmt.Errorf("invalid value %q: must not contain control characters", s)
+	}
+	return v.rule(s)
 }
 
 func (v text) String() string  { return *v.p }
@@ -65,17 +78,14 @@ func (v number) fromYAML(n *yaml.Node) error {
 	if err := scalar(n, "a number"); err != nil {
 		return err
 	}
-	if n.ShortTag() != "!!int" {
-		return fmt.Errorf("%q is %s: must be an integer from %d to %d", n.Value, typeName(n), v.min, v.max)
-	}
 	return v.fromText(n.Value)
 }
 
 func (v number) fromText(s string) error {
-	i, err := strconv.Atoi(s)
+	i, err := strconv.Atoi(strings.TrimSpace(s))
 	switch {
 	case errors.Is(err, strconv.ErrRange) || err == nil && (i < v.min || i > v.max):
-		return fmt.Errorf("invalid value %s: must be from %d to %d", s, v.min, v.max)
+		return fmt.Errorf("invalid value %s: must be from %d to %d", strings.TrimSpace(s), v.min, v.max)
 	case err != nil:
 		return fmt.Errorf("invalid value %q: must be an integer from %d to %d", s, v.min, v.max)
 	}
@@ -86,24 +96,21 @@ func (v number) fromText(s string) error {
 func (v number) String() string  { return strconv.Itoa(*v.p) }
 func (v number) plainValue() any { return *v.p }
 
-// flag is a boolean, written true or false.
+// flag is a boolean.
 type flag struct{ p *bool }
 
 func (v flag) fromYAML(n *yaml.Node) error {
 	if err := scalar(n, "true or false"); err != nil {
 		return err
 	}
-	if n.ShortTag() != "!!bool" {
-		return fmt.Errorf("%q is %s: must be true or false", n.Value, typeName(n))
-	}
 	return v.fromText(n.Value)
 }
 
 func (v flag) fromText(s string) error {
-	switch strings.ToLower(s) {
-	case "true":
+	switch {
+	case meansOn(s):
 		*v.p = true
-	case "false":
+	case meansOff(s):
 		*v.p = false
 	default:
 		return fmt.Errorf("invalid value %q: must be true or false", s)
@@ -114,67 +121,61 @@ func (v flag) fromText(s string) error {
 func (v flag) String() string  { return strconv.FormatBool(*v.p) }
 func (v flag) plainValue() any { return *v.p }
 
-// duration is a duration from min to max, in Go's notation.
-type duration struct {
-	p        *time.Duration
-	min, max time.Duration
+func meansOn(s string) bool {
+	return slices.Contains([]string{"true", "yes", "y", "on", "enabled", "1"}, fold(s))
 }
 
-func (v duration) fromYAML(n *yaml.Node) error {
-	if err := scalar(n, "a duration"); err != nil {
-		return err
-	}
-	// Every duration except 0 needs a unit.
-	if n.ShortTag() != "!!str" && n.Value != "0" {
-		return fmt.Errorf("%s is %s: must be a duration with its unit, such as 500ms, 30s, 10m or 1h30m", n.Value, typeName(n))
-	}
-	return v.fromText(n.Value)
+func meansOff(s string) bool {
+	return slices.Contains([]string{"false", "no", "n", "off", "disabled", "none", "never", "0"}, fold(s))
 }
 
-func (v duration) fromText(s string) error {
-	d, err := time.ParseDuration(s)
-	switch {
-	case err != nil:
-		return fmt.Errorf("invalid duration %q: must be a number with its unit, such as 500ms, 30s, 10m or 1h30m", s)
-	case d < v.min || d > v.max:
-		return fmt.Errorf("invalid duration %s: must be from %s to %s", s, shortDuration(v.min), shortDuration(v.max))
-	}
-	*v.p = d
-	return nil
+// fold returns a word without surrounding spaces and in lower case.
+func fold(s string) string { return strings.ToLower(strings.TrimSpace(s)) }
+
+// spelled is a value for which one key knows further spellings, such as 50% for 50. The function
+// usual returns the spelling that the inner value reads.
+type spelled struct {
+	value
+	usual func(string) string
 }
 
-func (v duration) String() string  { return shortDuration(*v.p) }
-func (v duration) plainValue() any { return shortDuration(*v.p) }
-
-// shortDuration returns Go's notation without zero parts: 10m instead of 10m0s.
-func shortDuration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = s[:len(s)-2]
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = s[:len(s)-2]
-	}
-	return s
+func (v spelled) fromYAML(n *yaml.Node) error {
+	changed := *n
+	changed.Value = v.usual(n.Value)
+	return v.value.fromYAML(&changed)
 }
 
-// list is a list of strings. The function check returns an error if one of them is not valid.
+func (v spelled) fromText(s string) error { return v.value.fromText(v.usual(s)) }
+
+// percent removes a percent sign.
+func percent(s string) string { return strings.TrimSuffix(strings.TrimSpace(s), "%") }
+
+// list is a set of strings that follow a rule. It keeps their order.
 type list struct {
-	p     *[]string
-	check func(string) error
+	p    *[]string
+	rule rule
 }
 
 func (v list) fromYAML(n *yaml.Node) error {
-	out, err := entries(n, "a list such as [a, b]", textEntry(v.check))
-	if err != nil {
-		return err
+	if single(n) {
+		return v.fromText(n.Value)
 	}
-	return v.set(out)
+	out, err := entries(n, "a list", textEntry(v.rule))
+	if err == nil {
+		v.set(out)
+	}
+	return err
 }
 
+// single reports whether n is one value. In the place of a list, it is read like a variable.
+func single(n *yaml.Node) bool { return scalar(n, "") == nil }
+
 // entries reads a YAML list. It calls the function read for each entry. The parameter want is for
-// the error message if n is not a list, for example "a list such as [a, b]".
+// the error message if n is not a list, for example "a list".
 func entries[T any](n *yaml.Node, want string, read func(*yaml.Node) (T, error)) ([]T, error) {
+	if n.ShortTag() == "!!null" {
+		return nil, errors.New("has no value: remove the key to use the default, or for an empty list write []")
+	}
 	if n.Kind != yaml.SequenceNode {
 		return nil, fmt.Errorf("is %s: must be %s", typeName(n), want)
 	}
@@ -191,36 +192,37 @@ func entries[T any](n *yaml.Node, want string, read func(*yaml.Node) (T, error))
 
 // textEntry returns a function that reads and checks one string of a list, for the parameter read
 // of the function entries.
-func textEntry(check func(string) error) func(*yaml.Node) (string, error) {
+func textEntry(r rule) func(*yaml.Node) (string, error) {
 	return func(n *yaml.Node) (s string, err error) {
-		err = text{&s, check}.fromYAML(n)
+		err = text{&s, r}.fromYAML(n)
 		return s, err
 	}
 }
 
 func (v list) fromText(s string) error {
 	var out []string
-	if strings.TrimSpace(s) == "" {
-		return v.set(out)
-	}
 	for i, e := range strings.Split(s, ",") {
-		var one string
-		if err := (text{&one, v.check}).fromText(strings.TrimSpace(e)); err != nil {
+		if e = strings.TrimSpace(e); e == "" {
+			continue
+		}
+		if err := (text{&e, v.rule}).fromText(e); err != nil {
 			return fmt.Errorf("entry %d: %w", i+1, err)
 		}
-		out = append(out, one)
+		out = append(out, e)
 	}
-	return v.set(out)
+	v.set(out)
+	return nil
 }
 
-func (v list) set(out []string) error {
-	for i, s := range out {
-		if slices.Contains(out[:i], s) {
-			return fmt.Errorf("duplicate entry %q", s)
+// set drops empty entries and repetitions, because two spellings can result in the same entry.
+func (v list) set(all []string) {
+	*v.p = nil
+	seen := map[string]bool{"": true}
+	for _, s := range all {
+		if !seen[s] {
+			*v.p, seen[s] = append(*v.p, s), true
 		}
 	}
-	*v.p = out
-	return nil
 }
 
 func (v list) String() string  { return strings.Join(*v.p, ",") }
@@ -234,6 +236,8 @@ func scalar(n *yaml.Node, want string) error {
 		return fmt.Errorf("is %s: must be %s", typeName(n), want)
 	case n.ShortTag() == "!!null":
 		return fmt.Errorf("has no value: must be %s, or remove the key to use the default", want)
+	case !slices.Contains([]string{"!!str", "!!int", "!!float", "!!bool", "!!timestamp"}, n.ShortTag()):
+		return fmt.Errorf("has the tag %q, which is not supported: must be %s", n.ShortTag(), want)
 	}
 	return nil
 }

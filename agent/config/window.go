@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"time"
-	_ "time/tzdata" // for systems without a time zone database
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/quorumd/quorumd/agent/nearest"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -68,7 +68,13 @@ func policyWindows(all []Window) (out policy.Windows) {
 type windows struct{ p *[]Window }
 
 func (v windows) fromYAML(n *yaml.Node) error {
-	out, err := entries(n, `a list such as [{days: [mon-fri], start: "23:00", length: 4h, time_zone: Europe/Berlin}]`, windowYAML)
+	switch {
+	case single(n):
+		return v.fromText(n.Value)
+	case n.Kind == yaml.MappingNode:
+		n = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{n}}
+	}
+	out, err := entries(n, "a list of windows", windowYAML)
 	if err != nil {
 		return err
 	}
@@ -110,8 +116,13 @@ func (v windows) plainValue() any {
 	return out
 }
 
+var windowKeys = []string{"days", "start", "length", "time_zone"}
+
 // windowYAML parses one entry of the list. Start and length are required.
 func windowYAML(n *yaml.Node) (Window, error) {
+	if single(n) {
+		return windowText(strings.Fields(n.Value))
+	}
 	if n.Kind != yaml.MappingNode {
 		return Window{}, fmt.Errorf("is %s: must have the keys days, start, length and time_zone", typeName(n))
 	}
@@ -126,11 +137,11 @@ func windowYAML(n *yaml.Node) (Window, error) {
 	}
 	given := map[string]bool{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		k, val := n.Content[i].Value, n.Content[i+1]
+		k, val := foldKey(n.Content[i].Value), n.Content[i+1]
 		v, known := keys[k]
 		switch {
 		case !known:
-			return Window{}, fmt.Errorf("%s: unknown key: must be days, start, length or time_zone%s", quoteKey(k), didYouMean(k, []string{"days", "start", "length", "time_zone"}))
+			return Window{}, fmt.Errorf("%s: unknown key: must be days, start, length or time_zone%s", quoteKey(k), nearest.Hint(k, windowKeys))
 		case given[k]:
 			return Window{}, fmt.Errorf("%s: duplicate key", k)
 		case val.Kind == yaml.AliasNode || val.Anchor != "":
@@ -154,22 +165,26 @@ func windowYAML(n *yaml.Node) (Window, error) {
 // has already split the text into words.
 func windowText(words []string) (Window, error) {
 	w := Window{TimeZone: defaultZone}
-	var days []string
-	if len(words) > 0 && !strings.Contains(words[0], ":") {
-		days, words = strings.Split(words[0], ","), words[1:]
+	at := slices.IndexFunc(words, func(word string) bool { return word[0] >= '0' && word[0] <= '9' })
+	if at < 0 || at == len(words)-1 {
+		return Window{}, errors.New(`invalid window: must be DAYS START LENGTH TIME_ZONE, such as "mon-fri 23:00 4h Europe/Berlin"`)
 	}
-	if len(words) < 2 || len(words) > 3 {
-		return Window{}, errors.New("invalid window: must be DAYS START LENGTH TIME_ZONE, such as mon-fri 23:00 4h Europe/Berlin")
+	days := strings.FieldsFunc(strings.Join(words[:at], " "), func(r rune) bool { return r == ',' })
+	start, rest := words[at], words[at+1:]
+	if half := fold(rest[0]); half == "am" || half == "pm" {
+		start, rest = start+half, rest[1:]
 	}
-	if err := (duration{&w.Length, time.Minute, policy.MaxWindow}).fromText(words[1]); err != nil {
-		return Window{}, err
-	}
-	if len(words) == 3 {
-		if err := (text{&w.TimeZone, timeZone}).fromText(words[2]); err != nil {
+	// The length can have several words, so the last word is a time zone unless it belongs to them.
+	if _, err := parseDuration(strings.Join(rest, " ")); err != nil && len(rest) > 1 {
+		if err := (text{&w.TimeZone, timeZone}).fromText(rest[len(rest)-1]); err != nil {
 			return Window{}, err
 		}
+		rest = rest[:len(rest)-1]
 	}
-	return w.setOpening(days, words[0])
+	if err := (duration{&w.Length, time.Minute, policy.MaxWindow}).fromText(strings.Join(rest, " ")); err != nil {
+		return Window{}, err
+	}
+	return w.setOpening(days, start)
 }
 
 // setOpening sets the days on which the window opens, and the time at which it opens. Without days,
@@ -186,85 +201,4 @@ func (w Window) setOpening(days []string, start string) (Window, error) {
 		return Window{}, fmt.Errorf("days: %w", err)
 	}
 	return w, nil
-}
-
-// week lists the days of the week, starting with Monday.
-var week = []time.Weekday{time.Monday, time.Tuesday, time.Wednesday, time.Thursday, time.Friday, time.Saturday, time.Sunday}
-
-func dayWord(d time.Weekday) string { return strings.ToLower(d.String()[:3]) }
-
-// readDays parses days and spans of days, such as sat-mon.
-func readDays(in []string) ([]time.Weekday, error) {
-	index := func(s string) int {
-		return slices.IndexFunc(week, func(d time.Weekday) bool { return dayWord(d) == s })
-	}
-	on := make([]bool, len(week))
-	for _, s := range in {
-		first, last, isSpan := strings.Cut(s, "-")
-		if !isSpan {
-			last = first
-		}
-		from, to := index(first), index(last)
-		if from < 0 || to < 0 {
-			return nil, fmt.Errorf("invalid day %q: must be mon, tue, wed, thu, fri, sat, sun, or a span such as mon-fri", s)
-		}
-		for i := from; ; i = (i + 1) % len(week) {
-			on[i] = true
-			if i == to {
-				break
-			}
-		}
-	}
-	var out []time.Weekday
-	for i, d := range week {
-		if on[i] {
-			out = append(out, d)
-		}
-	}
-	return out, nil
-}
-
-// showDays returns the shortest list of days and spans, such as mon-fri. The given days must be in
-// the order from Monday to Sunday.
-func showDays(days []time.Weekday) []string {
-	var out []string
-	for i := 0; i < len(days); {
-		j := i
-		for j+1 < len(days) && days[j+1] == (days[j]+1)%7 {
-			j++
-		}
-		switch first, last := dayWord(days[i]), dayWord(days[j]); {
-		case j-i >= 2:
-			out = append(out, first+"-"+last)
-		case j > i:
-			out = append(out, first, last)
-		default:
-			out = append(out, first)
-		}
-		i = j + 1
-	}
-	return out
-}
-
-// readClock parses a time of day.
-func readClock(s string) (time.Duration, error) {
-	t, err := time.Parse("15:04", s)
-	if err != nil {
-		return 0, fmt.Errorf("invalid time %q: must be from \"00:00\" to \"23:59\"", s)
-	}
-	return time.Duration(t.Hour())*time.Hour + time.Duration(t.Minute())*time.Minute, nil
-}
-
-func showClock(d time.Duration) string {
-	return fmt.Sprintf("%02d:%02d", int(d.Hours()), int(d.Minutes())%60)
-}
-
-// timeZone looks up a name in the system's time zone database, or else in the binary's copy. It
-// rejects "Local", because the meaning of that name depends on the machine. It also rejects "",
-// which Go treats as UTC.
-func timeZone(s string) error {
-	if _, err := time.LoadLocation(s); err != nil || s == "" || s == "Local" {
-		return fmt.Errorf("invalid time zone %q: must be in the system's time zone database (tzdata), such as Europe/Berlin or UTC", s)
-	}
-	return nil
 }
