@@ -386,7 +386,7 @@ func TestErrors(t *testing.T) {
 			`q.yaml:4: etcd.unit: is a list: must be a string`,
 			`q.yaml:5: etcd.endpoints: is a section: must be a list`,
 			`q.yaml:6: etcd.peer_port: invalid value "1.5": must be an integer from 1 to 65535`,
-			`q.yaml:7: log: is a string: must be a section with keys`,
+			`q.yaml:7: log: is a string: must be a section with the keys format, level`,
 			`q.yaml:8: state_dir: has no value: must be a string, or remove the key to use the default`}},
 		{"durations", "lifecycle:\n  poll_interval: 1\n  deadline_margin: -5s\n  lock_timeout: soon\n  launch_timeout: 1000h\n", nil, []string{
 			`q.yaml:2: lifecycle.poll_interval: invalid duration "1": the unit is missing, so write 1s`,

@@ -8,6 +8,15 @@
 // the wrong type, a duplicate key or a second YAML document. Each error names the file, the line,
 // the key, the value and what is valid. [Errors] contains all errors of a file.
 //
+// A file that a release has accepted keeps its meaning. If such a file cannot work as it is written,
+// [Result] reports that, and the agent still starts.
+//
+// # Spellings
+//
+// Most values have several usual spellings, such as 30d and 720h. The package converts each value to
+// one form when it reads it, so no other package needs to know the others. It never guesses: an
+// ambiguous value is an error.
+//
 // # Environment
 //
 // Each key has one variable: QUORUMD_ and the key in upper case, with underscores instead of dots.

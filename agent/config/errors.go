@@ -1,8 +1,11 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+	"unicode/utf8"
 )
 
 // Error is one error in the configuration.
@@ -15,23 +18,47 @@ type Error struct {
 	Problem string
 }
 
-// Error returns the message in one line.
+// These limits keep the messages about a wrong file on one screen.
+const (
+	maxErrors  = 20
+	maxValue   = 120 // characters of a value or a key
+	maxMessage = 600 // characters
+)
+
+// valueInMessage matches a quoted text or a word.
+var valueInMessage = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|[^ "]+`)
+
+// Error returns the message in one line. It cuts long values.
 func (e Error) Error() string {
-	parts := []string{e.Origin.String()}
+	message := valueInMessage.ReplaceAllStringFunc(e.Problem, func(value string) string { return cut(value, maxValue) })
 	if e.Key != "" {
-		parts = append(parts, e.Key)
+		message = cut(e.Key, maxValue) + ": " + message
 	}
-	return strings.Join(append(parts, e.Problem), ": ")
+	return e.Origin.String() + ": " + cut(message, maxMessage)
+}
+
+// cut replaces the middle of s with three dots, if s has more than limit characters.
+func cut(s string, limit int) string {
+	const dots, tail = "...", 10
+	if utf8.RuneCountInString(s) <= limit {
+		return s
+	}
+	r := []rune(s)
+	return string(r[:limit-len(dots)-tail]) + dots + string(r[len(r)-tail:])
 }
 
 // Errors contains all errors of a configuration. The errors in the file are first, sorted by line.
 // Then follow the errors in the environment, and the errors in combinations of keys.
 type Errors []Error
 
+// Error returns one line for each of the first errors, and the number of the others.
 func (e Errors) Error() string {
-	lines := make([]string, len(e))
-	for i, one := range e {
-		lines[i] = one.Error()
+	var lines []string
+	for _, one := range e[:min(len(e), maxErrors)] {
+		lines = append(lines, one.Error())
+	}
+	if len(e) > maxErrors {
+		lines = append(lines, fmt.Sprintf("and %d more", len(e)-maxErrors))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -63,51 +90,15 @@ func (o Origin) String() string {
 // Provenance contains the origin of each key's value.
 type Provenance map[string]Origin
 
-// didYouMean returns a suggestion after a typo, such as "; did you mean etcd.data_dir?". It returns
-// "" if no candidate is similar.
-func didYouMean(s string, candidates []string) string {
-	// Look for the same name in another section.
-	if last := s[strings.LastIndexByte(s, '.')+1:]; len(last) > 2 {
-		for _, c := range candidates {
-			if strings.HasSuffix(c, "."+last) {
-				return fmt.Sprintf("; did you mean %s?", c)
+// Locate adds the line to each error in err that names only a file and a key. It returns err.
+func (p Provenance) Locate(err error) error {
+	var all Errors
+	if errors.As(err, &all) {
+		for i, e := range all {
+			if at := p[e.Key]; e.Origin.Line == 0 && at.Line != 0 {
+				all[i].Origin = at
 			}
 		}
 	}
-	best, bestAt := "", min(len(s)/3+1, 3)
-	for _, c := range candidates {
-		if d := distance(s, c); d <= bestAt && (best == "" || d < bestAt) {
-			best, bestAt = c, d
-		}
-	}
-	if best == "" {
-		return ""
-	}
-	return fmt.Sprintf("; did you mean %s?", best)
-}
-
-// distance returns how many bytes must be inserted, deleted or replaced to turn a into b. To save
-// time, it returns 100 if one of the strings is longer than 100 bytes.
-func distance(a, b string) int {
-	const long = 100
-	if len(a) > long || len(b) > long {
-		return long
-	}
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			next := min(diagonal+cost, row[j]+1, row[j+1]+1)
-			diagonal, row[j+1] = row[j+1], next
-		}
-	}
-	return row[len(b)]
+	return err
 }

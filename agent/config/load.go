@@ -4,13 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
-)
 
-// maxFile limits the size of the configuration file, in bytes.
-const maxFile = 1 << 20
+	"github.com/quorumd/quorumd/agent/nearest"
+	"github.com/quorumd/quorumd/agent/smallfile"
+)
 
 // Load reads the configuration from path. Then it applies the QUORUMD_ variables in environ, which
 // has the form of os.Environ. If path is empty, Load reads the file that the variable
@@ -20,12 +19,29 @@ const maxFile = 1 << 20
 // The error is an [Errors] if the configuration is invalid. Any other error means that the file
 // could not be read.
 func Load(path string, environ []string) (Config, Provenance, error) {
+	r, err := LoadResult(path, environ)
+	return r.Config, r.From, err
+}
+
+// Result is a configuration with which the agent starts, and what an operator should know about it.
+type Result struct {
+	Config Config
+	From   Provenance
+	// Mistakes are settings that cannot work as they are written. A release has accepted them, so
+	// the agent still starts. Otherwise an upgrade would leave the node without an agent.
+	Mistakes Errors
+	// Warnings are settings that can work, but are probably not meant.
+	Warnings Errors
+}
+
+// LoadResult is like Load, but also returns the mistakes and warnings.
+func LoadResult(path string, environ []string) (Result, error) {
 	path = Path(path, environ)
 	data, err := read(path)
 	if err != nil {
-		return Config{}, nil, err
+		return Result{}, err
 	}
-	return Parse(path, data, environ)
+	return ParseResult(path, data, environ)
 }
 
 // LoadValid is like Load, but also returns a configuration if the file is invalid or cannot be
@@ -41,15 +57,23 @@ func LoadValid(path string, environ []string) (Config, error) {
 	return c, err
 }
 
+// read is like ReadFile, but the default file can be missing.
 func read(path string) ([]byte, error) {
-	data, err := os.ReadFile(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist) && path == DefaultPath:
+	data, err := ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) && path == DefaultPath {
 		return nil, nil
+	}
+	return data, err
+}
+
+// ReadFile returns the content of a configuration file, unless the file is too large.
+func ReadFile(path string) ([]byte, error) {
+	data, err := smallfile.Read(path, smallfile.MaxText)
+	switch {
+	case errors.As(err, new(smallfile.TooLargeError)):
+		return nil, Errors{{Origin: Origin{File: path}, Problem: fmt.Sprintf("is too large for a configuration: must have at most %d bytes", smallfile.MaxText)}}
 	case err != nil:
 		return nil, fmt.Errorf("read configuration: %w", err)
-	case len(data) > maxFile:
-		return nil, Errors{{Origin: Origin{File: path}, Problem: fmt.Sprintf("has %d bytes: must have at most %d", len(data), maxFile)}}
 	}
 	return data, nil
 }
@@ -70,20 +94,45 @@ func Path(path string, environ []string) string {
 // Parse is like Load, but the caller has already read the file. The file's name is only for
 // messages.
 func Parse(file string, data []byte, environ []string) (Config, Provenance, error) {
-	c, l := parse(file, data, environ)
-	if len(l.errs) > 0 {
-		return Config{}, nil, l.errs
-	}
-	return c, l.from, nil
+	r, err := ParseResult(file, data, environ)
+	return r.Config, r.From, err
 }
 
+// ParseResult is like Parse, but also returns the mistakes and warnings.
+func ParseResult(file string, data []byte, environ []string) (Result, error) {
+	c, l := parse(file, data, environ)
+	if len(l.errs) > 0 {
+		return Result{}, l.errs
+	}
+	return Result{Config: c, From: l.from, Mistakes: l.mistakes, Warnings: l.warnings}, nil
+}
+
+// parse reads a configuration. If a slip such as a tab has caused errors, it reports the slip
+// instead, because the parser's errors often name another line and never the cause.
 func parse(file string, data []byte, environ []string) (Config, *loader) {
+	content := string(smallfile.UTF8(data))
+	c, l := apply(file, content, environ)
+	if len(l.errs) == 0 || checkText(file, content) != nil {
+		return c, l
+	}
+	if corrected, slips := l.correctSlips(content); len(slips) > 0 {
+		if _, without := apply(file, corrected, environ); !slices.Equal(without.errs, l.errs) {
+			l.errs = append(slips, without.errs...)
+		}
+	}
+	return c, l
+}
+
+func apply(file, content string, environ []string) (Config, *loader) {
 	c := Default()
 	l := newLoader(&c, file)
-	l.applyYAML(data)
+	if l.errs = checkText(file, content); l.errs == nil {
+		l.applyYAML(content)
+	}
 	l.applyEnviron(environ)
 	l.setCertificateFiles(&c)
 	l.checkCombinations(c)
+	l.checkDoubtful(c)
 	return c, l
 }
 
@@ -97,6 +146,8 @@ type loader struct {
 	from     Provenance
 	failed   map[string]bool // keys with an invalid value
 	errs     Errors
+	// mistakes and warnings are those of the [Result].
+	mistakes, warnings Errors
 }
 
 func newLoader(c *Config, file string) *loader {
@@ -129,6 +180,15 @@ func (l *loader) fail(at Origin, key, format string, args ...any) {
 	l.errs = append(l.errs, Error{Origin: at, Key: key, Problem: fmt.Sprintf(format, args...)})
 }
 
+// tolerate adds a mistake with which the agent still starts.
+func (l *loader) tolerate(at Origin, key, format string, args ...any) {
+	l.mistakes = append(l.mistakes, Error{Origin: at, Key: key, Problem: fmt.Sprintf(format, args...)})
+}
+
+func (l *loader) warn(at Origin, key, format string, args ...any) {
+	l.warnings = append(l.warnings, Error{Origin: at, Key: key, Problem: fmt.Sprintf(format, args...)})
+}
+
 // applyEnviron applies the variables. If a variable occurs twice, the last value wins, as in a
 // shell.
 func (l *loader) applyEnviron(environ []string) {
@@ -154,7 +214,7 @@ func (l *loader) applyEnviron(environ []string) {
 		at := Origin{Env: name}
 		f, ok := byEnv[presentEnv(name)]
 		if !ok {
-			l.fail(at, "", "unknown variable: must be %s and a key in upper case%s", envPrefix, didYouMean(name, names))
+			l.fail(Origin{Env: cut(quoteKey(name), maxValue)}, "", "unknown variable: must be %s and a key in upper case%s", envPrefix, nearest.Hint(name, names))
 			continue
 		}
 		l.set(f, at, func() error { return f.val.fromText(given[name]) })

@@ -37,14 +37,21 @@ func presentEnv(name string) string {
 }
 
 // set gives a key the value that parse reads. The file, and likewise the environment, can contain
-// both names of a key, but only with the same value.
+// both names of a key, but only with the same value. A file can also contain one name twice, in its
+// section and with a dot. The last value then applies, as in all releases.
 func (l *loader) set(f field, at Origin, parse func() error) {
 	before, was := l.from[f.key], f.val.String()
 	if err := parse(); err != nil {
 		l.fail(at, f.key, "%v", err)
 		return
 	}
-	if before != (Origin{}) && before.File == at.File && f.val.String() != was {
+	again, same := before != (Origin{}) && before.File == at.File, f.val.String() == was
+	switch oneName := before.Env == at.Env && before.OldKey == at.OldKey; {
+	case again && oneName && same:
+		l.warn(at, f.key, "is already set at line %d: remove one of the two lines", before.Line)
+	case again && oneName:
+		l.tolerate(at, f.key, "is already set at line %d, and that value has no effect: remove one of the two lines", before.Line)
+	case again && !same:
 		l.fail(at, f.key, "is already set to another value (%s): set it only once", before)
 		return
 	}

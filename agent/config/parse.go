@@ -1,52 +1,45 @@
 package config
 
 import (
-	"bytes"
 	"errors"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/quorumd/quorumd/agent/nearest"
 )
 
 // applyYAML applies the file. It walks the YAML nodes instead of decoding into a struct, because
 // decoding would lose the line numbers, stop at the first error, and accept duplicate keys.
-func (l *loader) applyYAML(data []byte) {
-	dec := yaml.NewDecoder(bytes.NewReader(data))
+func (l *loader) applyYAML(content string) {
+	dec := yaml.NewDecoder(strings.NewReader(content))
 	var doc yaml.Node
 	err := dec.Decode(&doc)
 	if errors.Is(err, io.EOF) {
 		return // the file contains only comments
 	}
 	if err != nil {
-		l.addSyntaxError(err)
+		l.addSyntaxError(content, err)
 		return
 	}
 	for _, n := range doc.Content {
 		l.applyRoot(n)
 	}
-	var second yaml.Node
-	err = dec.Decode(&second)
-	switch {
-	case errors.Is(err, io.EOF):
-	case err != nil:
-		l.addSyntaxError(err)
-	default:
-		l.fail(Origin{File: l.file, Line: second.Line}, "", "a second YAML document begins here: the file must contain only one")
+	for {
+		var next yaml.Node
+		switch err := dec.Decode(&next); {
+		case errors.Is(err, io.EOF):
+		case err != nil:
+			l.addSyntaxError(content, err)
+		case len(next.Content) == 1 && next.Content[0].ShortTag() == "!!null":
+			continue // templates often end with ---
+		default:
+			l.fail(Origin{File: l.file, Line: next.Line}, "", "a second YAML document begins here: the file must contain only one")
+		}
+		return
 	}
-}
-
-var syntaxLine = regexp.MustCompile(`^(?:yaml: )?(?:line (\d+): )?`)
-
-// addSyntaxError reports an error of the YAML parser in the format of the other errors.
-func (l *loader) addSyntaxError(err error) {
-	msg := err.Error()
-	m := syntaxLine.FindStringSubmatch(msg)
-	line, _ := strconv.Atoi(m[1]) // 0 if the message has no line number
-	problem := strings.ReplaceAll(msg[len(m[0]):], "\n", " ")
-	l.fail(Origin{File: l.file, Line: line}, "", "invalid YAML: %s", problem)
 }
 
 func (l *loader) applyRoot(n *yaml.Node) {
@@ -85,7 +78,7 @@ func (l *loader) applyKey(at Origin, key string, v *yaml.Node) {
 	f, known := l.fields[presentKey(key)]
 	switch {
 	case !known && !l.sections[key]:
-		l.fail(at, quoteKey(key), "unknown key%s", didYouMean(key, l.names))
+		l.fail(at, quoteKey(key), "unknown key%s", l.hintForKey(key))
 	case v.Kind == yaml.AliasNode || v.Anchor != "":
 		l.fail(at, key, "anchors and aliases are not supported: write the value")
 	case known:
@@ -96,8 +89,43 @@ func (l *loader) applyKey(at Origin, key string, v *yaml.Node) {
 	case v.Kind == yaml.ScalarNode && v.ShortTag() == "!!null":
 		// All keys of the section are commented out.
 	default:
-		l.fail(at, key, "is %s: must be a section with keys", typeName(v))
+		l.fail(at, key, "is %s: must be a section with the keys %s", typeName(v), strings.Join(l.keysOf(key), ", "))
 	}
+}
+
+// foldKey returns a key in lower case, and with underscores instead of dashes.
+func foldKey(key string) string { return strings.ReplaceAll(strings.ToLower(key), "-", "_") }
+
+// keysOf returns the names of the keys in a section.
+func (l *loader) keysOf(section string) (names []string) {
+	for _, key := range l.names {
+		if name, ok := strings.CutPrefix(key, section+"."); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// hintForKey returns the end of the message about an unknown key. It prefers a similar key of the
+// same section, then the same name in another section, then any similar key.
+func (l *loader) hintForKey(key string) string {
+	if len(l.errs) >= maxErrors {
+		return "" // the message is not shown, and a wrong file can have 100,000 keys
+	}
+	section, _, _ := strings.Cut(key, ".")
+	name, siblings := key[strings.LastIndexByte(key, '.')+1:], l.keysOf(section)
+	if similar := nearest.Word(name, siblings); similar != "" {
+		return "; did you mean " + section + "." + similar + "?"
+	}
+	for _, other := range l.names {
+		if other == name || strings.HasSuffix(other, "."+name) {
+			return "; did you mean " + other + "?"
+		}
+	}
+	if len(siblings) > 0 {
+		return "; this section has the keys " + strings.Join(siblings, ", ")
+	}
+	return nearest.Hint(key, l.names)
 }
 
 // quoteKey returns an unknown key as text for a message. It quotes the key if it is empty or has
@@ -108,6 +136,3 @@ func quoteKey(key string) string {
 	}
 	return key
 }
-
-// foldKey returns a key in lower case, and with underscores instead of dashes.
-func foldKey(key string) string { return strings.ReplaceAll(strings.ToLower(key), "-", "_") }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 const unit = "locksmithd.service"
@@ -74,7 +76,7 @@ func Inspect(root string) (Machine, error) {
 // read adds the files that exist to the machine's settings.
 func (t tree) read(m *Machine, names []string) error {
 	for _, name := range names {
-		data, err := os.ReadFile(t.path(name))
+		data, err := smallfile.Read(t.path(name), smallfile.MaxText)
 		if name == "" || errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
