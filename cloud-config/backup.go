@@ -20,6 +20,17 @@ func backupLocation(c config.Config) (bucket, prefix string) {
 	return bucket, prefix
 }
 
+// checkBackupPrefix rejects a prefix that would change the meaning of a policy. IAM reads * and ? as
+// wildcards, and the templates replace ${...}.
+func checkBackupPrefix(file string, c config.Config, f Format) error {
+	_, prefix := backupLocation(c)
+	if f != IAM && !f.wholeGroup() || !strings.ContainsAny(prefix, `*?{"\`) {
+		return nil
+	}
+	return config.Errors{{Origin: config.Origin{File: file}, Key: "backup.url",
+		Problem: `a generated policy cannot name a prefix with one of the characters * ? { " \: choose another prefix, or use a policy of your own`}}
+}
+
 // backupRights returns the IAM statements for backups. None of them allows deleting a backup.
 func backupRights(c config.Config, a arns) []object {
 	bucket, prefix := backupLocation(c)

@@ -164,7 +164,9 @@ func (d Deployment) Files(configuration []byte, source string) ([]File, error) {
 	p.options.ConfigName = source
 	var err error
 	if p.config, err = p.options.check(d.Format); err == nil {
-		err = d.checkOwnKeys(p.config, source)
+		err = cmp.Or(checkEncoding(configuration, source), d.checkOwnKeys(p.config, source))
+		_, from, _ := config.Parse(source, configuration, nil) // check has parsed it without an error
+		err = from.Locate(err)
 	}
 	if err != nil {
 		return nil, Error{err}

@@ -1,6 +1,7 @@
 package cloudconfig
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -143,6 +144,14 @@ func (d Deployment) checkLogin() error {
 		return errors.New("no operator could log in, not even to recover the cluster: set --key-pair NAME or --session-manager")
 	}
 	return nil
+}
+
+// checkEncoding rejects UTF-16, because the templates read the file as text to replace zoneMark.
+func checkEncoding(configuration []byte, file string) error {
+	if bytes.IndexByte(configuration, 0) < 0 {
+		return nil
+	}
+	return config.Errors{{Origin: config.Origin{File: file}, Problem: "is in UTF-16, which the templates cannot read: save it as UTF-8"}}
 }
 
 // checkOwnKeys rejects a configuration that does not name the resources of the deployment. Without

@@ -129,9 +129,12 @@ func (o Options) check(f Format) (config.Config, error) {
 	if name == "" {
 		name = "quorumd.yaml"
 	}
-	c, _, err := config.Parse(name, o.Config, nil)
+	c, from, err := config.Parse(name, o.Config, nil)
 	if err != nil {
 		return c, err
+	}
+	if err := checkBackupPrefix(name, c, f); err != nil {
+		return c, from.Locate(err)
 	}
 	if f == IAM {
 		return c, o.checkIAM()
@@ -145,7 +148,7 @@ func (o Options) check(f Format) (config.Config, error) {
 	} else if f = o.userData(); !slices.Contains(UserDataFormats(), f) {
 		return c, fmt.Errorf("invalid --user-data %q: must be one of %s", f, formatNames(UserDataFormats()))
 	}
-	errs = append(errs, o.Binary.check("binary", f), o.checkEtcd(f, c), checkPaths(name, c, f))
+	errs = append(errs, o.Binary.check("binary", f), o.checkEtcd(f, c), from.Locate(checkPaths(name, c, f)))
 	return c, errors.Join(errs...)
 }
 

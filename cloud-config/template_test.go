@@ -74,6 +74,7 @@ func TestBackupKeyInPolicy(t *testing.T) {
 		"arn:aws-cn:kms:cn-north-1:210987654321:key/" + id:      {"arn:aws-cn:kms:cn-north-1:210987654321:key/" + id, ""},
 		"arn:aws-cn:kms:cn-north-1:210987654321:alias/etcd/new": {"arn:aws-cn:kms:cn-north-1:210987654321:key/*", "alias/etcd/new"},
 		id:           {"arn:aws-cn:kms:*:123456789012:key/" + id, ""},
+		"aws/s3":     {"arn:aws-cn:kms:*:123456789012:key/*", "alias/aws/s3"},
 		"alias/etcd": {"arn:aws-cn:kms:*:123456789012:key/*", "alias/etcd"},
 	} {
 		o := cloudconfig.Options{Group: "payments", Region: "cn-north-1", Account: "123456789012",
