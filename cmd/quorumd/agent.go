@@ -22,13 +22,14 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 		Example: "  quorumd agent --config /etc/quorumd/quorumd.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, from, err := loadFrom(a.configPath, a.environ)
+			r, err := loadFrom(a.configPath, a.environ)
 			if err != nil {
 				return err
 			}
-			log := newLog(a.ui.err, cfg.Log.Format, cfg.Log.Level)
-			logOldNames(log, from)
-			return assemble.Run(cmd.Context(), cfg, thisBuild(), log)
+			log := newLog(a.ui.err, r.Config.Log.Format, r.Config.Log.Level)
+			logOldNames(log, r.From)
+			logWarnings(log, r)
+			return assemble.Run(cmd.Context(), r.Config, thisBuild(), log)
 		},
 	}
 }

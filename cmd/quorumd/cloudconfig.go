@@ -12,6 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // maxConfig is the maximum size of a configuration file in user-data.
@@ -90,14 +93,16 @@ For a new cluster, 'quorumd init' writes a complete deployment.`,
 // ignores QUORUMD_CONFIG and the default path, because they configure this machine.
 func (a *app) cloudConfig(f cloudconfig.Format, o cloudconfig.Options) error {
 	if a.configPath != "" {
-		data, err := os.ReadFile(a.configPath)
+		data, err := config.ReadFile(a.configPath)
+		data = smallfile.UTF8(data) // user data is text in UTF-8
 		switch {
 		case err != nil:
-			return usageError{fmt.Errorf("read configuration: %w", err)}
+			return usageError{err}
 		case len(data) > maxConfig:
 			return usageError{fmt.Errorf("%s has %d bytes: user-data can have at most %d", a.configPath, len(data), maxConfig)}
 		}
 		o.Config, o.ConfigName = append([]byte{}, data...), a.configPath
+		a.sayWarningsOf(a.configPath, data)
 	}
 	if f != cloudconfig.IAM && o.Binary == (cloudconfig.Download{}) && releaseURL != "" {
 		sum, err := ownSum()

@@ -2,8 +2,13 @@ package main
 
 import (
 	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/config"
 )
 
 func (a *app) configCommand() *cobra.Command {
@@ -52,9 +57,12 @@ func (a *app) configCheckCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Check a configuration file",
-		Long: `Check a configuration file and list all errors, each with file, line and key. The check
+		Long: `Check a configuration file and list its errors, each with file, line and key. The check
 ignores QUORUMD_ variables and reads nothing else on this machine, so it works on any
-machine.`,
+machine.
+
+The exit code is 2 after an error. It is also 2 after a warning about a setting that cannot
+work as it is written, although the agent starts with such a file.`,
 		Example: "  quorumd config check quorumd.yaml",
 		Args:    cobra.ExactArgs(1),
 		// In the shell, the Tab key completes only the names of YAML files.
@@ -63,13 +71,41 @@ machine.`,
 		},
 	}
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		_, from, err := loadFrom(args[0], nil)
+		r, err := loadFrom(args[0], nil)
 		if err != nil {
 			return err
 		}
-		a.sayOldNames(from)
+		a.sayOldNames(r.From)
+		a.sayWarnings(r)
+		if len(r.Mistakes) > 0 {
+			return usageError{fmt.Errorf("the agent starts with %s, but the file does not work as it is written", args[0])}
+		}
 		a.ui.say("%s is valid.", args[0])
 		return nil
 	}
 	return cmd
+}
+
+// warnings returns the lines about the mistakes and warnings of a configuration.
+func warnings(r config.Result) []string {
+	return strings.FieldsFunc(slices.Concat(r.Mistakes, r.Warnings).Error(), func(r rune) bool { return r == '\n' })
+}
+
+func (a *app) sayWarnings(r config.Result) {
+	for _, line := range warnings(r) {
+		a.ui.say("warning: %s", clean(line))
+	}
+}
+
+// sayWarningsOf prints the warnings about a configuration for other machines.
+func (a *app) sayWarningsOf(file string, data []byte) {
+	r, _ := config.ParseResult(file, data, nil) // package cloudconfig reports the error
+	a.sayWarnings(r)
+}
+
+// logWarnings is like sayWarnings, but for the agent's log.
+func logWarnings(log *slog.Logger, r config.Result) {
+	for _, line := range warnings(r) {
+		log.Warn("problem in the configuration", "problem", line)
+	}
 }

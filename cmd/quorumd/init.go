@@ -174,7 +174,9 @@ func (a *app) updateDeployment(ctx context.Context, o initOptions) error {
 	if err != nil {
 		return usageError{err}
 	}
-	files, err := deploymentFiles(d, configuration, filepath.Join(o.dir, cloudconfig.ConfigFile), b)
+	source := filepath.Join(o.dir, cloudconfig.ConfigFile)
+	a.sayWarningsOf(source, configuration)
+	files, err := deploymentFiles(d, configuration, source, b)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"debug/buildinfo"
 	"encoding/json"
@@ -13,6 +12,9 @@ import (
 	"strings"
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // deploymentFile is the file in which init saves its flags and what it has read from AWS.
@@ -142,17 +144,17 @@ func replaceFiles(dir string, files []cloudconfig.File) error {
 func readDirectory(dir string) (cloudconfig.Deployment, []byte, error) {
 	var saved savedDeployment
 	file := filepath.Join(dir, deploymentFile)
-	data, err := os.ReadFile(file)
+	data, err := smallfile.Read(file, smallfile.MaxText)
 	if err != nil {
 		return saved.Deployment, nil, fmt.Errorf("%w; --update needs a directory that init has written, so name it with --dir", err)
 	}
 	// An editor can have added a byte order mark.
-	if err := json.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), &saved); err != nil {
+	if err := json.Unmarshal(smallfile.UTF8(data), &saved); err != nil {
 		return saved.Deployment, nil, fmt.Errorf("read %s: %w", file, err)
 	}
 	if saved.Version != deploymentVersion {
 		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only version %d: use the release that has written it", file, saved.Version, deploymentVersion)
 	}
-	configuration, err := os.ReadFile(filepath.Join(dir, cloudconfig.ConfigFile))
+	configuration, err := config.ReadFile(filepath.Join(dir, cloudconfig.ConfigFile))
 	return saved.Deployment, configuration, err
 }

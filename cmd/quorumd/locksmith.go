@@ -3,12 +3,12 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/config/locksmith"
+	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 func (a *app) fromLocksmithCommand() *cobra.Command {
@@ -67,7 +67,7 @@ func fromLocksmith(root string, files []string, o locksmith.Options) (out []byte
 	}
 	var old locksmith.Settings
 	for _, f := range files {
-		data, err := os.ReadFile(f)
+		data, err := smallfile.Read(f, smallfile.MaxText)
 		if err == nil {
 			err = old.Read(f, string(data))
 		}

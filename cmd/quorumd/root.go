@@ -98,19 +98,20 @@ Exit codes:
 }
 
 func (a *app) load() (config.Config, config.Provenance, error) {
-	c, from, err := loadFrom(a.configPath, a.environ)
-	a.sayOldNames(from)
-	return c, from, err
+	r, err := loadFrom(a.configPath, a.environ)
+	a.sayOldNames(r.From)
+	a.sayWarnings(r)
+	return r.Config, r.From, err
 }
 
 // loadFrom reads a configuration file. All errors are usage errors, even if the file cannot be
 // read, so that the exit code is 2.
-func loadFrom(path string, environ []string) (config.Config, config.Provenance, error) {
-	c, from, err := config.Load(path, environ)
+func loadFrom(path string, environ []string) (config.Result, error) {
+	r, err := config.LoadResult(path, environ)
 	if err != nil {
-		return c, from, usageError{err}
+		return r, usageError{err}
 	}
-	return c, from, nil
+	return r, nil
 }
 
 // runningConfig reads the configuration for a command that connects to the running agent. An error
