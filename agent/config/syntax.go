@@ -53,6 +53,8 @@ func slipOf(r rune) (name, meant string) {
 		name, meant = "a no-break space", " "
 	case r != ' ' && unicode.Is(unicode.Zs, r):
 		name, meant = "a special space", " "
+	case r >= '！' && r <= '～':
+		name, meant = "a full-width character", string(r-'！'+'!')
 	case unicode.Is(unicode.Cf, r):
 		name = "an invisible character"
 	default:
@@ -77,7 +79,7 @@ var (
 func (l *loader) correctSlips(content string) (corrected string, slips Errors) {
 	lines := splitLines(content)
 	for i := range lines {
-		for _, correct := range []func(string) (string, string){correctCharacters, correctTabs, l.correctAssignment} {
+		for _, correct := range []func(string) (string, string){correctFence, correctCharacters, correctTabs, l.correctAssignment} {
 			var problem string
 			if lines[i], problem = correct(lines[i]); problem != "" {
 				slips = append(slips, Error{Origin: Origin{File: l.file, Line: i + 1}, Problem: problem})
@@ -85,6 +87,13 @@ func (l *loader) correctSlips(content string) (corrected string, slips Errors) {
 		}
 	}
 	return strings.Join(lines, ""), slips
+}
+
+func correctFence(line string) (corrected, problem string) {
+	if !strings.HasPrefix(strings.TrimSpace(line), "```") {
+		return line, ""
+	}
+	return "\n", "invalid YAML: this line marks a block of code in Markdown: remove it"
 }
 
 func correctCharacters(line string) (corrected, problem string) {
@@ -104,7 +113,7 @@ func correctCharacters(line string) (corrected, problem string) {
 		case meant == " ":
 			problem = fmt.Sprintf("column %d has %s: replace it with a plain space", i+1, name)
 		default:
-			problem = fmt.Sprintf("column %d has %s: replace each one with %s", i+1, name, meant)
+			problem = fmt.Sprintf("column %d has %s: replace it with %s, and likewise the others in this line", i+1, name, meant)
 		}
 		b.WriteString(meant)
 	}
