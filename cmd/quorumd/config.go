@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 
@@ -79,6 +80,9 @@ work as it is written, although the agent starts with such a file.`,
 		a.sayWarnings(r)
 		if len(r.Mistakes) > 0 {
 			return usageError{fmt.Errorf("the agent starts with %s, but the file does not work as it is written", args[0])}
+		}
+		if !slices.ContainsFunc(slices.Collect(maps.Values(r.From)), func(at config.Origin) bool { return at.Line != 0 }) {
+			a.ui.say("note: %s sets no key, so all defaults apply", args[0])
 		}
 		a.ui.say("%s is valid.", args[0])
 		return nil
