@@ -110,7 +110,7 @@ var durationUnits = []struct {
 var (
 	durationTerm = regexp.MustCompile(`^ ?([0-9]*\.?[0-9]+) ?([a-zA-Z]+)`)
 	// errCapitalM prevents a guess, because systemd reads 1M as a month.
-	errCapitalM   = errors.New("M can mean minutes or months")
+	errCapitalM   = errors.New("a capital M can mean minutes or months")
 	errNoDuration = errors.New("not a duration")
 )
 
