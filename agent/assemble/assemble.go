@@ -80,6 +80,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *etcdUnit
 	if n.cfg.Certificates.CA != "" {
 		unit.peerName = issuer.PeerName
 	}
+	all.Certs = n.checkMemberCertificates(all.Certs, unit)
 	all.States, all.Unit, all.PortTaken = unit, unit, unit.portTaken
 	all.Storage = &storage{store: n.store, dirs: unit.etcdDirs(), self: unit.self.Instance}
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}

@@ -110,6 +110,9 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
 	if !n.cfg.Worker() {
 		f.Unhealthy = !isHealthyVoter(ctx, p.client, view)
+		if view.LocalEtcd.Value.Client.Answer == policy.PortInconclusive {
+			f.Refused = view.LocalHealth.Err
+		}
 		unit.examineSettings(ctx, n.cfg, &f)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, p, view)

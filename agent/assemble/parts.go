@@ -150,10 +150,12 @@ func newCertificates(c config.Etcd, log *slog.Logger) (out certificates, err err
 	if c.PeerCAFile != "" {
 		out.peer, err = certs.New(certs.Files{CA: c.PeerCAFile, Cert: c.PeerCertFile, Key: c.PeerKeyFile}, log)
 	}
+	out.client.AddMemberNames(c.MemberNames...)
+	out.peer.AddMemberNames(c.MemberNames...)
 	return out, err
 }
 
-// Certificates returns the current state of all files.
+// Certificates returns the current state of all files, and the rejected certificates of servers.
 func (c certificates) Certificates() []policy.Certificate {
 	var out []policy.Certificate
 	seen := map[string]bool{}
@@ -167,6 +169,9 @@ func (c certificates) Certificates() []policy.Certificate {
 				out = append(out, policy.Certificate{File: f.File, NotAfter: f.NotAfter, Problem: f.Problem})
 			}
 		}
+	}
+	for _, why := range c.rejected() {
+		out = append(out, policy.Certificate{Rejected: why})
 	}
 	return out
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -154,7 +153,7 @@ func (r *Restore) identifyInstance(ctx context.Context, rec policy.Record) error
 		return err
 	}
 	host := id.PrivateIP.String()
-	r.self = policy.Self{Instance: id.InstanceID, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
+	r.self = policy.Self{Instance: id.InstanceID, Address: host, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
 	r.self.PeerURL, r.backups = rec.PeerURL(r.self), backup.Options{KMSKey: r.cfg.Backup.KMSKey, AES256: r.cfg.Backup.AES256,
 		VirtualHosts: r.cfg.Backup.VirtualHosts, Credentials: r.aws.Credentials(), Region: id.Region, IPv6Only: id.PrivateIP.Is6()}
 	if r.group, err = r.aws.Group(ctx); err != nil {
@@ -279,7 +278,7 @@ func (r *Restore) checkLost(ctx context.Context) error {
 }
 
 func (r *Restore) client() (*etcd.Client, error) {
-	certs, err := newCertificates(r.cfg.Etcd, slog.New(slog.DiscardHandler))
+	certs, err := r.certificates()
 	if err != nil {
 		return nil, err
 	}

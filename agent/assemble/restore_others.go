@@ -3,7 +3,6 @@ package assemble
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -45,7 +44,7 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	certs, err := newCertificates(r.cfg.Etcd, slog.New(slog.DiscardHandler))
+	certs, err := r.certificates()
 	if err != nil {
 		return err
 	}

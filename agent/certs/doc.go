@@ -14,6 +14,12 @@
 //  2. Install certificates from the new CA.
 //  3. Install a CA file with only the new CA, and restart etcd.
 //
+// # Host names
+//
+// The agent connects to IP addresses, and a server's certificate must be valid for the address. It
+// can instead be valid for a host name that a member advertises, if this name leads to the address.
+// See [Set.AddMemberNames] and [Set.SetOwnURLs].
+//
 // # Certificate errors
 //
 // The cause of a failed handshake can be on either side. [Set.Explain] adds the known problems of

@@ -24,6 +24,9 @@ type Set struct {
 	files Files
 	log   *slog.Logger
 
+	names    names
+	rejected rejections
+
 	mu            sync.Mutex
 	ca            file
 	cert          file
@@ -105,18 +108,34 @@ func (s *Set) verify(cs tls.ConnectionState, host string) error {
 		return errors.New("tls: the server presents no certificate")
 	}
 	leaf := cs.PeerCertificates[0]
-	opts := x509.VerifyOptions{Roots: roots, DNSName: host, Intermediates: x509.NewCertPool()}
+	opts := x509.VerifyOptions{Roots: roots, DNSName: s.names.expected(leaf, host), Intermediates: x509.NewCertPool()}
 	for _, c := range cs.PeerCertificates[1:] {
 		opts.Intermediates.AddCert(c)
 	}
 	_, err = leaf.Verify(opts)
-	if invalid := (x509.CertificateInvalidError{}); errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert == leaf {
-		return fmt.Errorf("the certificate of %s %s; renew it there: %w", host, invalidReason(leaf.NotBefore, leaf.NotAfter, time.Now()), err)
+	if err == nil {
+		s.rejected.set(host, "")
+		return nil
 	}
-	if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
-		return fmt.Errorf("the certificate of %s is not from a CA in %s: %w", host, s.files.CA, err)
+	why := "the certificate of " + host + " " + s.rejection(leaf, err)
+	s.rejected.set(host, why)
+	return fmt.Errorf("%s: %w", why, err)
+}
+
+// rejection describes why the verification of a server's certificate has failed with err.
+func (s *Set) rejection(leaf *x509.Certificate, err error) string {
+	var invalid x509.CertificateInvalidError
+	switch {
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert == leaf:
+		return invalidReason(leaf.NotBefore, leaf.NotAfter, time.Now()) + "; renew it there"
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return "is not from a CA in " + s.files.CA
+	case errors.As(err, new(x509.HostnameError)):
+		return validFor(leaf) + ", but not for this host"
+	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
+		return "is not valid for servers"
 	}
-	return err
+	return "is not valid"
 }
 
 // invalidReason returns why a certificate is not valid now, or "" if it is valid.

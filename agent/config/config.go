@@ -76,7 +76,10 @@ type Etcd struct {
 	// DiscoveryTag is the tag KEY or KEY=VALUE of the members' Auto Scaling group. Only for
 	// workers.
 	DiscoveryTag string
-	DataDir      string
+	// MemberNames are host names that members advertise. At the address of such a name, the agent
+	// accepts a certificate that has only the name.
+	MemberNames []string
+	DataDir     string
 	// ClientPort, PeerPort and MetricsPort are etcd's ports.
 	ClientPort, PeerPort, MetricsPort int
 	// Username and PasswordFile are for etcd's authentication. Both are set or both are empty.

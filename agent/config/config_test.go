@@ -48,6 +48,7 @@ etcd:
   metrics_port: 12381
   discovery_srv: ""
   discovery_tag: ""
+  member_names: [a.example.com]
   username: quorumd
   password_file: /etc/quorumd/password
   ca_file: /tls/ca
@@ -117,6 +118,7 @@ func fullConfig() Config {
 			Unit:           "etcd.service",
 			VersionCommand: []string{"/opt/bin/etcd-version", "--short"},
 			Endpoints:      []string{"https://10.0.0.1:2379", "https://[fd00::1]:2379"},
+			MemberNames:    []string{"a.example.com"},
 			DataDir:        "/data/etcd",
 			ClientPort:     12379, PeerPort: 12380, MetricsPort: 12381,
 			Username: "quorumd", PasswordFile: "/etc/quorumd/password",

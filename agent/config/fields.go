@@ -35,6 +35,7 @@ func fields(c *Config) []field {
 		{"etcd.endpoints", list{&e.Endpoints, endpoint}},
 		{"etcd.discovery_srv", text{&e.DiscoverySRV, searchDomain}},
 		{"etcd.discovery_tag", text{&e.DiscoveryTag, groupTag}},
+		{"etcd.member_names", list{&e.MemberNames, domain}},
 		{"etcd.data_dir", text{&e.DataDir, directory}},
 		{"etcd.client_port", number{&e.ClientPort, 1, 65535}},
 		{"etcd.peer_port", number{&e.PeerPort, 1, 65535}},

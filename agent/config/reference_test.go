@@ -99,6 +99,7 @@ var meanings = map[string]string{
 	"etcd.endpoints":        "The client URLs to which the agent connects. Default: all members, the local one first. A worker needs this key, or one of the next two.",
 	"etcd.discovery_srv":    "For workers: the domain whose SRV records list the members.",
 	"etcd.discovery_tag":    "For workers: a tag of the members' Auto Scaling group, as `KEY` or `KEY=VALUE`.",
+	"etcd.member_names":     "The host names of members that existed before quorumd, if their [certificates have no addresses](take-over.md#certificates-with-only-host-names).",
 	"etcd.data_dir":         "etcd's data directory. [The guard](design.md#the-guard) must have the same path.",
 	"etcd.client_port":      "etcd's port for clients. All three ports must be the same on all members.",
 	"etcd.peer_port":        "etcd's port for other members.",

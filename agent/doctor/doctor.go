@@ -66,6 +66,8 @@ type Facts struct {
 	Units []Unit
 	// Unhealthy reports whether this node should have a healthy voter, but has none.
 	Unhealthy bool
+	// Refused is the error of a request to this node's etcd, if certificates or a password caused it.
+	Refused string
 	// Settings describe the configured settings that etcd runs without. Lacks is the result of
 	// [Checklist].
 	Settings, Lacks []string
@@ -122,7 +124,10 @@ func Examine(f Facts) []Finding {
 
 // addMemberFindings adds the warnings about the health and the settings of this node's member.
 func (f Facts) addMemberFindings(add func(word string, failed bool, format string, args ...any)) {
-	if v := f.Decision.Verdicts[policy.ConcernJoin]; f.Unhealthy && v.Reason != policy.NotInService {
+	switch v := f.Decision.Verdicts[policy.ConcernJoin]; {
+	case f.Unhealthy && f.Refused != "":
+		add(WarnNotHealthy, true, "certificates or a password prevent requests to this node's etcd: %s", f.Refused)
+	case f.Unhealthy && v.Reason != policy.NotInService:
 		add(WarnNotHealthy, false, "this node has no healthy voter (%s)", strings.TrimSuffix(string(v.Reason)+": "+v.Detail, ": "))
 	}
 	for _, text := range f.Settings {
@@ -198,7 +203,7 @@ var keepOutReasons = []policy.Reason{
 var fatalWarnings = []string{
 	policy.WarnNoTerminateHook, policy.WarnShortHook, policy.WarnTagConflict, policy.WarnDetached,
 	policy.WarnCorruptAlarm, policy.WarnCertificateInvalid, policy.WarnLowDiskSpace, policy.WarnBackupFailing,
-	policy.WarnEtcdFailing, policy.WarnEtcdImageFailing,
+	policy.WarnEtcdFailing, policy.WarnEtcdImageFailing, policy.WarnCertificateRejected,
 }
 
 // isFailure reports whether a warning counts as a failure. A certificate that expires soon is only

@@ -53,6 +53,10 @@ func (c *Client) Members(ctx context.Context) (policy.MemberList, error) {
 	if err != nil {
 		return policy.MemberList{}, fmt.Errorf("list members: %w", err)
 	}
+	for _, m := range r.Members { // the agent also connects to these URLs, so it already trusts their names
+		c.cfg.TLS.AddMemberURLs(m.ClientURLs...)
+		c.cfg.PeerTLS.AddMemberURLs(m.PeerURLs...)
+	}
 	return r.MemberList, nil
 }
 

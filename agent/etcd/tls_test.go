@@ -72,6 +72,20 @@ func TestServerTLSOtherHost(t *testing.T) {
 	wantClass(t, "read the members, with etcd's certificate for another address", errOf(c.Members(testContext(t))), Inconclusive)
 }
 
+// TestServerTLSHostName connects to the address of a member whose certificate has only the host name
+// that the member advertises.
+func TestServerTLSHostName(t *testing.T) {
+	t.Parallel()
+	ca := etcdproc.NewCA(t)
+	cert, key := ca.IssueLeaf(testca.Leaf{Name: "a", DNS: []string{"a.etcd.test"}})
+	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{ClientTLS: &etcdproc.ServerTLS{CertFile: cert, KeyFile: key}})
+	m := cl.Member("i-a")
+	c := clientOf(t, m, cl.ClientURLs(), withTLS(t, certs.Files{CA: ca.File}))
+	wantClass(t, "read the members without the name", errOf(c.Members(testContext(t))), Inconclusive, "is valid for localhost, a.etcd.test, but not for this host")
+	c.cfg.TLS.SetOwnURLs(etcdproc.IPs(t)[1].String(), []string{"https://a.etcd.test:2379"})
+	eventually(t, "the certificate is accepted", func() bool { return errOf(c.Members(testContext(t))) == nil })
+}
+
 // TestMutualTLS checks that etcd accepts only clients with a certificate from its CA. The client
 // must read its certificate files again when they have changed.
 func TestMutualTLS(t *testing.T) {

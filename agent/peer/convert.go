@@ -3,6 +3,7 @@ package peer
 import (
 	"cmp"
 	"maps"
+	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -304,7 +305,8 @@ func fromWaiters(ws []policy.Waiter) (out []Waiter) {
 
 // agentHosts returns the address of every instance that may run an agent, or "" if the address is
 // unknown. If there are several addresses, it prefers the agent's own report, then the member list,
-// then EC2.
+// then EC2. But it keeps the host name in an https peer URL, because the node's certificate can lack
+// its address.
 func agentHosts(v policy.View) map[policy.InstanceID]string {
 	hosts := map[policy.InstanceID]string{}
 	for _, i := range v.Group.Value.Instances {
@@ -315,18 +317,23 @@ func agentHosts(v policy.View) map[policy.InstanceID]string {
 			hosts[id] = i.Address
 		}
 	}
+	named := map[policy.InstanceID]bool{}
+	advertises := func(id policy.InstanceID, peerURL string) {
+		hosts[id] = hostOf(peerURL)
+		named[id] = strings.HasPrefix(peerURL, "https://") && net.ParseIP(hosts[id]) == nil
+	}
 	for _, m := range v.Members.Value.Members {
 		if id := v.Members.Value.Instance(m); id != "" && len(m.PeerURLs) > 0 {
-			hosts[id] = hostOf(m.PeerURLs[0])
+			advertises(id, m.PeerURLs[0])
 		}
 	}
 	if !v.Members.Ever() && v.Record.Instance == v.Self.Instance {
 		for _, m := range v.Record.Voters {
-			hosts[m.Instance] = hostOf(m.PeerURL)
+			advertises(m.Instance, m.PeerURL)
 		}
 	}
 	for id, f := range v.Peers {
-		if h := hostOf(f.Value.PeerURL); h != "" || hosts[id] == "" {
+		if h := hostOf(f.Value.PeerURL); h != "" && !named[id] || hosts[id] == "" {
 			hosts[id] = h
 		}
 	}

@@ -2,11 +2,12 @@ package policy
 
 import "time"
 
-// summarizeLocalFault puts a fault first that keeps this node's etcd down until an operator acts.
+// summarizeLocalFault puts a fault first that keeps this node out until an operator acts.
 // The other agents only see that a voter is missing, so their advice is to wait.
 func (p *pass) summarizeLocalFault(s *Summary) {
 	var cause string
 	unit, unitFails := p.unitFault()
+	certificate := p.certificateFault(*s)
 	switch start := p.v.Outcomes[StartEtcd{}.Key()]; {
 	case p.wrongStart() != nil:
 		s.Reason, cause = WrongEtcd, p.wrongStartText()+", so the agent keeps it stopped"
@@ -17,6 +18,8 @@ func (p *pass) summarizeLocalFault(s *Summary) {
 		s.Reason, cause = AwaitMount, "etcd's data on this node is behind "+path+", which is not mounted"
 		s.Do = "Mount " + path + " on this node. If you have moved etcd's data on purpose, follow the steps in"
 		s.Command = "quorumd explain " + string(AwaitMount)
+	case certificate.Cause != "" && !unitFails:
+		s.Reason, cause, s.Do, s.Command = certificate.Reason, certificate.Cause, certificate.Do, certificate.Command
 	case unitFails && s.Reason != QuorumLost: // the advice for a lost quorum is more important
 		s.Reason, cause = Reason(unit.Name), unit.Detail
 		s.Do, s.Command = unitAdvice(unit)

@@ -259,6 +259,11 @@ type Certificate struct {
 	// Renewal explains why the certificate was not renewed in time. It is empty if no renewal is
 	// overdue, or if the agent does not issue this certificate.
 	Renewal string
+	// Rejected describes a certificate that is not valid for its host. It can be that of another
+	// node, and the fields above are then empty. OnlyIfJoined reports whether it is a file of this node
+	// that lacks only the node's address, which an adopted member does not need.
+	Rejected     string
+	OnlyIfJoined bool
 }
 
 // Data is the state of etcd's data directory.

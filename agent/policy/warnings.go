@@ -33,6 +33,7 @@ const (
 	WarnNoSpaceAlarm        = "NoSpaceAlarm"
 	WarnCorruptAlarm        = "CorruptAlarm"
 	WarnCertificateInvalid  = "CertificateInvalid"
+	WarnCertificateRejected = "CertificateRejected"
 	WarnEtcdOutdated        = "EtcdOutdated"
 	WarnUpgradeUnsafe       = "UpgradeUnsafe"
 	WarnDataDir             = "DataDir"
@@ -229,8 +230,12 @@ func (p *pass) machineWarnings(warn func(name, format string, args ...any)) {
 
 // certificateWarnings warns about certificates that cannot be used or renewed, or that expire soon.
 func (p *pass) certificateWarnings(warn func(name, format string, args ...any)) {
+	if why, _ := p.rejectedCertificate(); why != "" {
+		warn(WarnCertificateRejected, "%s", why)
+	}
 	for _, c := range p.v.Certificates.Value {
 		switch left := c.NotAfter.Sub(p.now); {
+		case c.Rejected != "":
 		case c.Problem != "" && c.NotAfter.IsZero():
 			warn(WarnCertificateInvalid, "%s cannot be used: %s", c.File, c.Problem)
 		case c.Problem != "":

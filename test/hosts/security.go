@@ -143,6 +143,15 @@ func (h *Host) CertifyAs(pair string, expiry time.Time) error {
 	if !expiry.IsZero() {
 		l.NotBefore = expiry.Add(-time.Hour)
 	}
+	return h.install(pair, l)
+}
+
+// CertifyName replaces one certificate with one that has a host name, but no IP address.
+func (h *Host) CertifyName(pair, name string) error {
+	return h.install(pair, testca.Leaf{Name: h.fleet.cfg.Security.User, DNS: []string{name}})
+}
+
+func (h *Host) install(pair string, l testca.Leaf) error {
 	cert, key, err := h.fleet.ca.list()[0].Issue(l)
 	if err != nil {
 		return err

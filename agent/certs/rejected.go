@@ -1,0 +1,99 @@
+package certs
+
+import (
+	"crypto/x509"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// rejectionKept is how long a rejection counts without another attempt. The agent connects to each
+// member much more often.
+const rejectionKept = 30 * time.Second
+
+// rejections has the hosts whose certificate was rejected in their last handshake.
+type rejections struct {
+	mu     sync.Mutex
+	byHost map[string]rejection
+}
+
+type rejection struct {
+	why string
+	at  time.Time
+}
+
+// set records why the certificate of a host was rejected, or "" if it was accepted.
+func (r *rejections) set(host, why string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if why == "" {
+		delete(r.byHost, host)
+		return
+	}
+	if r.byHost == nil {
+		r.byHost = map[string]rejection{}
+	}
+	r.byHost[host] = rejection{why, time.Now()}
+}
+
+func (r *rejections) clear() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	clear(r.byHost)
+}
+
+// Rejected describes each certificate of a server that the Set has rejected recently, sorted by
+// host. This node's address is first, because the names of the other members can be unknown only for
+// that reason. A nil Set has rejected none.
+func (s *Set) Rejected() (out []string) {
+	if s == nil {
+		return nil
+	}
+	s.names.mu.Lock()
+	self := s.names.address
+	s.names.mu.Unlock()
+	r := &s.rejected
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.byHost, func(_ string, one rejection) bool { return time.Since(one.at) > rejectionKept })
+	for _, host := range slices.Sorted(maps.Keys(r.byHost)) {
+		if why := r.byHost[host].why; host == self {
+			out = slices.Insert(out, 0, why)
+		} else {
+			out = append(out, why)
+		}
+	}
+	return out
+}
+
+// NotValidFor describes why this node's certificate is not valid for its address. It returns "" if
+// the certificate is valid for the address, or cannot be read. A nil Set has no certificate.
+func (s *Set) NotValidFor(address string) string {
+	if s == nil || s.files.Cert == "" {
+		return ""
+	}
+	pair, err := s.currentPair()
+	if err != nil || pair.Leaf.VerifyHostname(address) == nil {
+		return ""
+	}
+	return fmt.Sprintf("the certificate %s %s, but not for this node's address %s", s.files.Cert, validFor(pair.Leaf), address)
+}
+
+// validFor describes the first names and addresses of a certificate.
+func validFor(c *x509.Certificate) string {
+	const shown = 3
+	all := slices.Clone(c.DNSNames)
+	for _, ip := range c.IPAddresses {
+		all = append(all, ip.String())
+	}
+	switch {
+	case len(all) == 0:
+		return "is valid for no name (it has no subject alternative name)"
+	case len(all) > shown:
+		all = append(all[:shown], "...")
+	}
+	return "is valid for " + strings.Join(all, ", ")
+}
