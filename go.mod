@@ -62,6 +62,8 @@ require (
 	// Dial options and error codes of etcd's client.
 	google.golang.org/grpc v1.83.2
 	google.golang.org/protobuf v1.36.12
+	// The parser of shfmt: reads the script of "sh -c" in etcd's unit. Only its package syntax is linked.
+	mvdan.cc/sh/v3 v3.14.1
 )
 
 require (

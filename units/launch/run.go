@@ -49,6 +49,7 @@ func (r *reader) run(p process, argv []string) {
 			r.offer(start{p, program, args, etcdItself})
 		}
 	case name == "env" && r.envCommand(p, args):
+	case isShell(name) && r.shellCommand(p, args):
 	case isEngine(name) && p.box == nil && r.engine(p, argv):
 	default:
 		r.wrapper(p, argv)
@@ -92,6 +93,9 @@ func (r *reader) wrapper(p process, argv []string) {
 	name := filepath.Base(argv[0])
 	if !slices.Contains(fileCommands, name) {
 		for i := 1; i < len(argv); i++ {
+			if argv[i-1] == "-c" && strings.Contains(argv[i], " ") && r.shellCommand(p, argv[i-1:i+1]) {
+				return
+			}
 			if isCommand(argv[i:]) {
 				r.run(p, argv[i:])
 				return
