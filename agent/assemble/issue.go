@@ -120,6 +120,7 @@ func overdueFiles(all []policy.Certificate, c config.Certificates, problem strin
 
 // ClientCertificate issues a certificate for an application that connects to etcd.
 func ClientCertificate(ctx context.Context, cfg config.Config, name string, life time.Duration) ([]byte, error) {
+	_ = UseAgentSettings(ctx) // ignore the error, because the command also works without the agent
 	metadata, err := lifecycle.NewMetadata(ctx, lifecycle.MetadataConfig{})
 	if err != nil {
 		return nil, err
