@@ -4,25 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
+	"slices"
+
+	"github.com/quorumd/quorumd/units/launch"
 )
 
-// Service contains the command and the environment of a service, as systemd has loaded them from
-// the unit file and all drop-ins.
+// Service contains the commands and the environment of a service, as systemd has loaded them from
+// the unit file and all drop-ins. [launch.Read] finds etcd's settings in it.
 type Service struct {
-	// Path is the program of ExecStart=, and Args are its arguments without the program's name.
-	// Both are empty if the unit has no ExecStart=.
-	Path string
-	Args []string
-	// Commands are all commands of ExecStartPre= and ExecStart=, each with the program's name.
-	Commands [][]string
-	// Environment contains the assignments of Environment=. If a variable occurs twice, the last
-	// value applies.
-	Environment []string
-	// EnvironmentFiles are the files of EnvironmentFile=, in the order of the unit file. Their
-	// values override Environment.
-	EnvironmentFiles []string
+	launch.Unit
 	// User is the value of User=: a name or a number. It is empty if the service runs as root.
 	User string
 }
@@ -45,68 +35,58 @@ func (c *Conn) Service(ctx context.Context, unit string) (Service, error) {
 	if err != nil {
 		return Service{}, fmt.Errorf("read command of %s: %w", unit, err)
 	}
-	return parseService(props), nil
+	// These are the variables of DefaultEnvironment= and of "systemctl set-environment".
+	var common []string
+	err = c.callService(ctx, busCall{"org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.DBus.Properties.Get", []any{managerInterface, "Environment"}}, &common)
+	if err != nil {
+		return Service{}, fmt.Errorf("read environment of %s: %w", unit, err)
+	}
+	service := parseService(props)
+	service.Environment = append(common, service.Environment...)
+	return service, nil
 }
 
-// parseService converts D-Bus properties. Each command in ExecStart begins with the path and the
-// arguments, and each entry in EnvironmentFiles begins with the path.
+// parseService converts D-Bus properties.
 func parseService(props map[string]any) (out Service) {
-	if runs, ok := props["ExecStart"].([][]any); ok && len(runs) > 0 && len(runs[0]) > 1 {
-		out.Path, _ = runs[0][0].(string)
-		if argv, ok := runs[0][1].([]string); ok && len(argv) > 0 {
-			out.Args = argv[1:]
-		}
+	out.Name, _ = props["Id"].(string)
+	if file, _ := props["FragmentPath"].(string); file != "" {
+		out.Sources = []string{file}
 	}
-	for _, key := range []string{"ExecStartPre", "ExecStart"} {
-		runs, _ := props[key].([][]any)
-		for _, run := range runs {
-			if len(run) < 2 {
-				continue
-			}
-			if argv, ok := run[1].([]string); ok {
-				out.Commands = append(out.Commands, argv)
-			}
-		}
-	}
+	dropIns, _ := props["DropInPaths"].([]string)
+	out.Sources = append(out.Sources, dropIns...)
+	out.StartPre, out.Start = parseCommands(props, "ExecStartPre"), parseCommands(props, "ExecStart")
 	out.Environment, _ = props["Environment"].([]string)
+	out.UnsetEnvironment, _ = props["UnsetEnvironment"].([]string)
+	out.WorkingDirectory, _ = props["WorkingDirectory"].(string)
+	out.StateDirectory, _ = props["StateDirectory"].([]string)
 	out.User, _ = props["User"].(string)
 	files, _ := props["EnvironmentFiles"].([][]any)
 	for _, f := range files {
-		if len(f) == 0 {
-			continue
-		}
-		if path, ok := f[0].(string); ok {
-			out.EnvironmentFiles = append(out.EnvironmentFiles, path)
+		if len(f) == 2 {
+			path, _ := f[0].(string)
+			optional, _ := f[1].(bool)
+			out.EnvironmentFiles = append(out.EnvironmentFiles, launch.EnvironmentFile{Path: path, Optional: optional})
 		}
 	}
 	return out
 }
 
-// Variables returns the environment variables of the service. A value in EnvironmentFiles overrides
-// the value in Environment, as in systemd.
-func (s Service) Variables() (map[string]string, error) {
-	env := map[string]string{}
-	add := func(assignment string) {
-		if name, value, ok := strings.Cut(assignment, "="); ok {
-			env[strings.TrimSpace(name)] = strings.Trim(strings.TrimSpace(value), `"'`)
-		}
+// parseCommands converts a property such as ExecStart. Each command begins with the path and the
+// arguments. Since systemd 243, a second property also has the command's prefixes.
+func parseCommands(props map[string]any, key string) (commands []launch.Command) {
+	runs, ok := props[key+"Ex"].([][]any)
+	if !ok {
+		runs, _ = props[key].([][]any)
 	}
-	for _, a := range s.Environment {
-		add(a)
+	for _, run := range runs {
+		if len(run) < 3 {
+			continue
+		}
+		path, _ := run[0].(string)
+		argv, _ := run[1].([]string)
+		prefixes, _ := run[2].([]string)
+		// With the prefix "@", the first argument is not the program.
+		commands = append(commands, launch.Command{Argv: append([]string{path}, argv[min(1, len(argv)):]...), Literal: slices.Contains(prefixes, "no-env-expand")})
 	}
-	for _, path := range s.EnvironmentFiles {
-		text, err := os.ReadFile(path)
-		if errors.Is(err, os.ErrNotExist) {
-			continue // the file is optional, or systemd does not start the service without it
-		}
-		if err != nil {
-			return nil, err
-		}
-		for line := range strings.Lines(string(text)) {
-			if line = strings.TrimSpace(line); line != "" && line[0] != '#' && line[0] != ';' {
-				add(line)
-			}
-		}
-	}
-	return env, nil
+	return commands
 }

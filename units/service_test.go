@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/units"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // TestService checks that Service includes the unit's drop-ins.
@@ -29,8 +30,8 @@ func TestService(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := units.Service{Path: self, Args: []string{"--some", "argument"}, Commands: [][]string{{self, "--some", "argument"}},
-		Environment: []string{"A=1", "ETCD_IMAGE_TAG=v3.6.16"}}
+	want := units.Service{Unit: launch.Unit{Name: etcd, Sources: []string{m.Dirs().Path(d)}, Start: []launch.Command{{Argv: []string{self, "--some", "argument"}}},
+		Environment: []string{"A=1", "ETCD_IMAGE_TAG=v3.6.16"}}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("Service (-want +got):\n%s", diff)
 	}

@@ -1,10 +1,12 @@
 package units
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -12,15 +14,16 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // EtcdVersion reads the version of etcd that a unit starts, even while etcd does not run. It uses
 // the first source that is available:
 //
 //  1. the output of Command, if it is set;
-//  2. the tag of the container image that the unit runs. podman and docker get the image as an
-//     argument in ExecStart=. On Flatcar, ETCD_IMAGE or ETCD_IMAGE_TAG contains the tag;
-//  3. the output of the program in ExecStart= with --version, if its name is etcd.
+//  2. the tag of the container image that the unit runs. If a script starts the container, as on
+//     Flatcar, ETCD_IMAGE or ETCD_IMAGE_TAG contains the tag;
+//  3. the output of the program that the unit starts with --version, if its name is etcd.
 //
 // If no source is available, EtcdVersion returns an error. It does not guess, because after a wrong
 // guess a node with an unsuitable version could join the cluster.
@@ -56,17 +59,18 @@ func (e *EtcdVersion) Version(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read etcd's version: %w", err)
 	}
-	env, err := s.Variables()
-	if err != nil {
-		return "", fmt.Errorf("read etcd's version: %w", err)
+	etcd := launch.Read(s.Unit)
+	if !etcd.InContainer && filepath.Base(etcd.Program) == "etcd" && filepath.IsAbs(etcd.Program) {
+		return e.run(ctx, etcd.Program)
 	}
-	if v, ok, err := imageVersion(s, env); ok || err != nil {
-		return v, err
+	tag, err := imageTag(s, etcd)
+	if err == nil {
+		if v, ok := policy.ParseVersion(tag); ok {
+			return v.String(), nil
+		}
+		err = fmt.Errorf("the image tag %q is not a version", tag)
 	}
-	if filepath.Base(s.Path) == "etcd" {
-		return e.run(ctx, s.Path)
-	}
-	return "", fmt.Errorf("read etcd's version: %s starts %q, which is neither etcd nor a container; set etcd.version_command to a program that prints the version", e.Unit, s.Path)
+	return "", fmt.Errorf("read etcd's version: %w; set etcd.version_command to a program that prints the version", err)
 }
 
 // run returns the version that "etcd --version" prints. With --version, etcd reads no configuration
@@ -111,32 +115,31 @@ func runForVersion(ctx context.Context, program string, args ...string) (string,
 	return "", fmt.Errorf("read etcd's version: the output of %s contains no version", program)
 }
 
-// imageVersion reads the version from the tag of the container image that a unit runs. ok is false
-// if the unit runs no container. If the tag is not a version, such as "latest", imageVersion
-// returns an error.
-func imageVersion(s Service, env map[string]string) (version string, ok bool, err error) {
-	tag := ""
-	switch base := filepath.Base(s.Path); {
-	case base == "podman" || base == "docker":
-		for i, arg := range s.Args {
-			// In a mirror, the image can have another name. It is then the argument before etcd's program.
-			runsEtcd := i+1 < len(s.Args) && s.Args[i+1] == "/usr/local/bin/etcd"
-			if name, t, found := strings.Cut(arg[strings.LastIndexByte(arg, '/')+1:], ":"); found && (name == "etcd" || runsEtcd) {
-				tag = t
-			}
+// imageTag returns the tag of the container image that a unit runs.
+func imageTag(s Service, etcd *launch.Etcd) (string, error) {
+	if etcd.Image.Text != "" {
+		// In a mirror, the image can have another name. Its tag counts only if it runs etcd's program.
+		name, tag := splitImage(etcd.Image.Text)
+		if name != "etcd" && filepath.Base(etcd.Program) != "etcd" {
+			return "", fmt.Errorf("%s: the image %q is not called etcd, so its tag can be the version of something else", etcd.Image.Origin, name)
 		}
-	case base == "etcd": // etcd itself, so the variables of Flatcar's wrapper have no effect
-		return "", false, nil
+		return tag, nil
+	}
+	env, err := s.Variables()
+	switch {
 	case env["ETCD_IMAGE"] != "": // Flatcar's wrapper: the whole image reference
-		_, tag, _ = strings.Cut(env["ETCD_IMAGE"][strings.LastIndexByte(env["ETCD_IMAGE"], '/')+1:], ":")
+		_, tag := splitImage(env["ETCD_IMAGE"])
+		return tag, nil
 	case env["ETCD_IMAGE_TAG"] != "":
-		tag = env["ETCD_IMAGE_TAG"]
-	default:
-		return "", false, nil
+		tag, _, _ := strings.Cut(env["ETCD_IMAGE_TAG"], "@")
+		return tag, nil
 	}
-	tag, _, _ = strings.Cut(tag, "@") // remove the digest
-	if v, parsed := policy.ParseVersion(tag); parsed {
-		return v.String(), true, nil
-	}
-	return "", true, fmt.Errorf("read etcd's version: the image tag %q is not a version; set etcd.version_command to a program that prints the version", tag)
+	return "", cmp.Or(etcd.Image.Err, err, etcd.Unseen, fmt.Errorf("%s starts %q, which is neither the path of etcd nor a container", s.Name, etcd.Program))
+}
+
+// splitImage returns the last part of an image's name, and its tag.
+func splitImage(image string) (name, tag string) {
+	image, _, _ = strings.Cut(image, "@") // remove the digest
+	name, tag, _ = strings.Cut(path.Base(image), ":")
+	return name, cmp.Or(tag, "latest")
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/units"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // loadedUnit returns prepared settings of etcd's unit, instead of those that systemd has loaded.
@@ -18,6 +19,12 @@ type loadedUnit struct {
 }
 
 func (l *loadedUnit) Service(context.Context, string) (units.Service, error) { return l.service, l.err }
+
+// starting returns a service with this command in ExecStart=.
+func starting(u launch.Unit, argv ...string) units.Service {
+	u.Start = []launch.Command{{Argv: argv}}
+	return units.Service{Unit: u}
+}
 
 func TestEtcdVersion(t *testing.T) {
 	dir := t.TempDir()
@@ -45,20 +52,25 @@ func TestEtcdVersion(t *testing.T) {
 		unit    loadedUnit
 		want    string // the expected version, or a part of the expected error if it contains a space
 	}{
-		{name: "etcd itself", unit: loadedUnit{service: units.Service{Path: good, Environment: []string{"ETCD_IMAGE_TAG=v3.5.0"}}}, want: "3.6.16"},
-		{name: "Flatcar", unit: loadedUnit{service: units.Service{Path: wrapper, Environment: []string{"ETCD_IMAGE_TAG=v3.5.16", "ETCD_IMAGE_TAG=v3.6.16-arm64"}}}, want: "3.6.16"},
-		{name: "Flatcar, the whole image reference", unit: loadedUnit{service: units.Service{Path: wrapper, Environment: []string{"ETCD_IMAGE_TAG=v3.5.16", "ETCD_IMAGE=registry:5000/etcd:v3.7.3@sha256:0"}}}, want: "3.7.3"},
-		{name: "an environment file overrides", unit: loadedUnit{service: units.Service{Path: wrapper, Environment: []string{"ETCD_IMAGE_TAG=v3.5.16"}, EnvironmentFiles: []string{filepath.Join(dir, "none"), file}}}, want: "3.6.4"},
-		{name: "a quadlet", unit: loadedUnit{service: units.Service{Path: podman, Args: []string{"run", "--name", "etcd", "--env=ETCD_*", "quay.io/coreos/etcd:v3.7.3"}}}, want: "3.7.3"},
-		{name: "a mirror with another name, and a digest", unit: loadedUnit{service: units.Service{Path: podman, Args: []string{"run", "-v", "/etc/etcd:/etc/etcd:ro,z",
-			"mirror:5000/store:v3.5.35@sha256:0a", "/usr/local/bin/etcd"}}}, want: "3.5.35"},
-		{name: "a tag without a version", unit: loadedUnit{service: units.Service{Path: podman, Args: []string{"run", "quay.io/coreos/etcd:latest"}}}, want: `tag "latest" is not a version`},
-		{name: "an unknown wrapper", unit: loadedUnit{service: units.Service{Path: "/opt/bin/start-etcd"}}, want: "set etcd.version_command"},
+		{name: "etcd itself", unit: loadedUnit{service: starting(launch.Unit{Environment: []string{"ETCD_IMAGE_TAG=v3.5.0"}}, good)}, want: "3.6.16"},
+		{name: "Flatcar", unit: loadedUnit{service: starting(launch.Unit{Environment: []string{"ETCD_IMAGE_TAG=v3.5.16", "ETCD_IMAGE_TAG=v3.6.16-arm64"}}, wrapper)}, want: "3.6.16"},
+		{name: "Flatcar, the whole image reference", unit: loadedUnit{service: starting(launch.Unit{Environment: []string{"ETCD_IMAGE_TAG=v3.5.16", "ETCD_IMAGE=registry:5000/etcd:v3.7.3@sha256:0"}}, wrapper)}, want: "3.7.3"},
+		{name: "an environment file overrides", unit: loadedUnit{service: starting(launch.Unit{Environment: []string{"ETCD_IMAGE_TAG=v3.5.16"}, EnvironmentFiles: []launch.EnvironmentFile{{Path: filepath.Join(dir, "none"), Optional: true}, {Path: file}}}, wrapper)}, want: "3.6.4"},
+		{name: "a quadlet", unit: loadedUnit{service: starting(launch.Unit{}, podman, "run", "--name", "etcd", "--env=ETCD_*", "quay.io/coreos/etcd:v3.7.3")}, want: "3.7.3"},
+		{name: "a mirror with another name, and a digest", unit: loadedUnit{service: starting(launch.Unit{}, podman, "run", "-v", "/etc/etcd:/etc/etcd:ro,z",
+			"mirror:5000/store:v3.5.35@sha256:0a", "/usr/local/bin/etcd")}, want: "3.5.35"},
+		{name: "an image in a variable", unit: loadedUnit{service: starting(launch.Unit{Environment: []string{"IMAGE=quay.io/coreos/etcd:v3.6.16"},
+			StartPre: []launch.Command{{Argv: []string{"docker", "run", "-d", "--name", "etcd", "${IMAGE}"}}}}, "docker", "logs", "-f", "etcd")}, want: "3.6.16"},
+		{name: "an argument that resembles an image", unit: loadedUnit{service: starting(launch.Unit{}, podman, "run", "etcd:v3.5.35", "etcd", "--log-outputs", "/etcd:x")}, want: "3.5.35"},
+		{name: "a shell", unit: loadedUnit{service: starting(launch.Unit{}, "/bin/bash", "-c", "GOMAXPROCS=$(nproc) "+good)}, want: "3.6.16"},
+		{name: "an image of something else", unit: loadedUnit{service: starting(launch.Unit{}, podman, "run", "store:v3.5.0")}, want: "is not called etcd"},
+		{name: "a tag without a version", unit: loadedUnit{service: starting(launch.Unit{}, podman, "run", "quay.io/coreos/etcd:latest")}, want: `tag "latest" is not a version`},
+		{name: "an unknown wrapper", unit: loadedUnit{service: starting(launch.Unit{}, "/opt/bin/start-etcd")}, want: "set etcd.version_command"},
 		{name: "no such unit", unit: loadedUnit{err: units.ErrNoUnit}, want: "unit does not exist"},
-		{name: "no such program", unit: loadedUnit{service: units.Service{Path: filepath.Join(dir, "none", "etcd")}}, want: "no such file"},
-		{name: "a program that prints something else", unit: loadedUnit{service: units.Service{Path: program("bad", "echo hello")}}, want: "contains no version"},
-		{name: "a program that fails", unit: loadedUnit{service: units.Service{Path: program("failing", "exit 3")}}, want: "exit status 3"},
-		{name: "a command", command: []string{"/bin/sh", "-c", "echo v3.6.1"}, unit: loadedUnit{service: units.Service{Path: good}}, want: "3.6.1"},
+		{name: "no such program", unit: loadedUnit{service: starting(launch.Unit{}, filepath.Join(dir, "none", "etcd"))}, want: "no such file"},
+		{name: "a program that prints something else", unit: loadedUnit{service: starting(launch.Unit{}, program("bad", "echo hello"))}, want: "contains no version"},
+		{name: "a program that fails", unit: loadedUnit{service: starting(launch.Unit{}, program("failing", "exit 3"))}, want: "exit status 3"},
+		{name: "a command", command: []string{"/bin/sh", "-c", "echo v3.6.1"}, unit: loadedUnit{service: starting(launch.Unit{}, good)}, want: "3.6.1"},
 	} {
 		e := &units.EtcdVersion{Unit: "etcd.service", Command: c.command, Services: &c.unit}
 		got, err := e.Version(t.Context())
@@ -74,7 +86,7 @@ func TestEtcdVersion(t *testing.T) {
 	// A program runs again only after its file has changed.
 	count := filepath.Join(dir, "count")
 	path := program("counting", "echo x >>"+count+"; echo etcd Version: 3.6.1")
-	e := &units.EtcdVersion{Unit: "etcd.service", Services: &loadedUnit{service: units.Service{Path: path}}}
+	e := &units.EtcdVersion{Unit: "etcd.service", Services: &loadedUnit{service: starting(launch.Unit{}, path)}}
 	for i, want := range []string{"3.6.1", "3.6.1", "3.7.10"} {
 		if i == 2 {
 			program("counting", "echo x >>"+count+"; echo etcd Version: 3.7.10")

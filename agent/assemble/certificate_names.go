@@ -8,8 +8,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // This file lets the agent work with members that existed before quorumd, and whose certificates have
@@ -51,15 +51,8 @@ func (u *etcdUnit) advertisedURLs(ctx context.Context) (client, peer string, err
 	if err != nil {
 		return "", "", err
 	}
-	env, err := s.Variables()
-	if err != nil {
-		return "", "", err
-	}
-	setting, err := datadir.Settings(s.Args, env)
-	if err != nil {
-		return "", "", err
-	}
-	return setting("advertise-client-urls"), setting("initial-advertise-peer-urls"), nil
+	etcd := launch.Read(s.Unit) // an unknown value is empty, and does not affect the other one
+	return etcd.Option("advertise-client-urls").Text, etcd.Option("initial-advertise-peer-urls").Text, nil
 }
 
 // rejected describes the certificates of servers that this node has rejected recently.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/durable"
@@ -12,6 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/units"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // etcdDirs finds the directories that etcd on this node uses. The configuration only has the
@@ -20,6 +22,7 @@ import (
 type etcdDirs struct {
 	unit       string
 	configured string // etcd.data_dir
+	assumed    bool   // configured is only the default
 	proc       string // mount point of procfs
 	store      record.Store
 	systemd    interface {
@@ -40,11 +43,17 @@ func (e *etcdDirs) Find(ctx context.Context) (datadir.Dirs, error) {
 	if d := datadir.ProcessDirs(e.proc, pid); pid != 0 && d.Data != "" {
 		return d, nil
 	}
-	unit, err := e.ofUnit(ctx)
+	unit, unclear, err := e.ofUnit(ctx)
 	if err != nil {
 		return datadir.Dirs{}, fmt.Errorf("find etcd's data directory: %w", err)
 	}
 	configured := datadir.Dirs{Data: e.configured, WAL: unit.WAL}
+	// A missing file is no error, because the start of the unit can create it.
+	if unclear != nil && e.assumed && !errors.Is(unclear, fs.ErrNotExist) {
+		if data, err := datadir.Inspect(configured); err == nil && data.Empty {
+			return configured, fmt.Errorf("find etcd's data directory: %w. Write the directory on the host into %s, or set etcd.data_dir to it", unclear, e.unit)
+		}
+	}
 	if unit.Data == "" || unit.Data == e.configured {
 		return configured, nil
 	}
@@ -75,7 +84,7 @@ func (e *etcdDirs) FindForStart(ctx context.Context) (datadir.Dirs, error) {
 	if err != nil || !rec.Adopted {
 		return dirs, err
 	}
-	unit, err := e.ofUnit(ctx)
+	unit, _, err := e.ofUnit(ctx)
 	if err != nil || unit.Data == "" {
 		return dirs, err
 	}
@@ -105,7 +114,7 @@ func (e *etcdDirs) MissingMount(ctx context.Context) (string, error) {
 // InUse reports whether a process uses the data directory of etcd's unit. For example, a Docker
 // container can still run after its unit has stopped.
 func (e *etcdDirs) InUse(ctx context.Context) (dir string, runs bool, err error) {
-	unit, err := e.ofUnit(ctx)
+	unit, _, err := e.ofUnit(ctx)
 	if err != nil {
 		return "", false, fmt.Errorf("find etcd's data directory: %w", err)
 	}
@@ -118,23 +127,34 @@ func (e *etcdDirs) InUse(ctx context.Context) (dir string, runs bool, err error)
 // script, the settings do not name the directories. Then ofUnit returns the directories that were
 // saved when the agent last allowed etcd to start. Without these directories, the agent would treat
 // the data of a stopped member as lost, and would remove the member.
-func (e *etcdDirs) ofUnit(ctx context.Context) (datadir.Dirs, error) {
+//
+// If the unit sets a directory in a form that is not understood, and none was saved, unclear is the
+// cause.
+func (e *etcdDirs) ofUnit(ctx context.Context) (d datadir.Dirs, unclear, err error) {
 	s, err := e.systemd.Service(ctx, e.unit)
 	if errors.Is(err, units.ErrNoUnit) {
-		return datadir.Dirs{}, nil
+		return datadir.Dirs{}, nil, nil
 	}
 	if err != nil {
-		return datadir.Dirs{}, err
+		return datadir.Dirs{}, nil, err
 	}
-	env, err := s.Variables()
-	if err != nil {
-		return datadir.Dirs{}, err
-	}
-	d, err := datadir.UnitDirs(s.Args, env)
-	if err == nil && d.Data == "" {
+	if d, unclear = unitDirs(launch.Read(s.Unit)); d.Data == "" {
 		d = datadir.Dirs(e.store.AllowedDirs())
 	}
-	return d, err
+	if d.Data != "" {
+		return d, nil, nil
+	}
+	return d, unclear, nil
+}
+
+// unitDirs returns the directories on the host that etcd's unit sets. They are empty if it sets no
+// data directory.
+func unitDirs(etcd *launch.Etcd) (datadir.Dirs, error) {
+	data, wal := etcd.Path("data-dir"), etcd.Path("wal-dir")
+	if data.Text == "" || wal.Err != nil {
+		return datadir.Dirs{}, cmp.Or(data.Err, wal.Err, etcd.Fault)
+	}
+	return datadir.Dirs{Data: data.Text, WAL: wal.Text}.WithoutDefault(), nil
 }
 
 // Data reads the state of etcd's data directory, for example the ids of the member and its cluster.

@@ -12,6 +12,7 @@ import (
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/units"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // stoppedUnit is a loaded unit without a process.
@@ -61,7 +62,7 @@ func TestEtcdDirs(t *testing.T) {
 			t.Fatal(err)
 		}
 		e := &etcdDirs{unit: "etcd.service", configured: c.configured, proc: "/proc", store: store,
-			systemd: stoppedUnit{units.Service{Environment: []string{"ETCD_DATA_DIR=" + c.unit}}}}
+			systemd: stoppedUnit{units.Service{Unit: launch.Unit{Environment: []string{"ETCD_DATA_DIR=" + c.unit}}}}}
 		// The agent forbids the start of etcd before it stops etcd for the final backup or for a
 		// recovery. After that, it must still find the data.
 		for range 2 {
@@ -102,12 +103,56 @@ func TestAdoptedWithoutData(t *testing.T) {
 			t.Fatal(err)
 		}
 		e := &etcdDirs{unit: "etcd.service", configured: configured, proc: "/proc", store: store,
-			systemd: unmounted{stoppedUnit{units.Service{Environment: []string{"ETCD_DATA_DIR=/srv/etcd/data"}}}}}
+			systemd: unmounted{stoppedUnit{units.Service{Unit: launch.Unit{Environment: []string{"ETCD_DATA_DIR=/srv/etcd/data"}}}}}}
 		if got, err := e.FindForStart(t.Context()); err != nil || got.Data != want.dir {
 			t.Errorf("adopted: %t: FindForStart returned %+v, error %v; want %s", adopted, got, err, want.dir)
 		}
 		if got, err := (&storage{dirs: e, store: store}).Data(); err != nil || got.Mount != want.mount {
 			t.Errorf("adopted: %t: Data returned the missing mount %q, error %v; want %q", adopted, got.Mount, err, want.mount)
+		}
+	}
+}
+
+// TestUnclearDirectory checks a unit whose data directory is known only when the unit starts. That is
+// an error only if no other source names a directory.
+func TestUnclearDirectory(t *testing.T) {
+	segment, err := os.ReadFile("../etcd/datadir/testdata/segment.wal")
+	must(t, err)
+	member, empty := t.TempDir(), t.TempDir()
+	must(t, os.MkdirAll(filepath.Join(member, "member/wal"), 0o700))
+	must(t, os.WriteFile(filepath.Join(member, "member/wal/0.wal"), segment, 0o600))
+	const unclear = "etcd --data-dir $(cat /etc/dir)"
+	for _, c := range []struct {
+		name, script, configured, saved string
+		assumed                         bool
+		want                            string // a directory, or a part of the error
+	}{
+		{"another setting is unclear", "etcd --name $(hostname) --data-dir " + member, empty, "", true, member},
+		{"the default directory has a member", unclear, member, "", true, member},
+		{"a directory is saved", unclear, empty, member, true, member},
+		{"the operator has set etcd.data_dir", unclear, empty, "", false, empty},
+		{"no other source", unclear, empty, "", true, `ExecStart= of etcd.service: only the shell can work out the value of "$(cat ..."`},
+		{"a named volume", "docker run -v etcd:/data etcd --data-dir /data", empty, "", true, "or set etcd.data_dir"},
+	} {
+		store := record.Store{Dir: t.TempDir()}
+		must(t, store.AllowEtcd(record.MachineID{ID: "1"}, "boot", record.EtcdDirs{Data: c.saved}))
+		unit := launch.Unit{Name: "etcd.service", Start: []launch.Command{{Argv: []string{"/bin/sh", "-c", c.script}}}}
+		e := &etcdDirs{unit: unit.Name, configured: c.configured, assumed: c.assumed, proc: "/proc", store: store, systemd: stoppedUnit{units.Service{Unit: unit}}}
+		if got, err := e.Find(t.Context()); err == nil && got.Data != c.want || err != nil && (filepath.IsAbs(c.want) || !strings.Contains(err.Error(), c.want)) {
+			t.Errorf("%s: Find returned %+v, error %v; want %s", c.name, got, err, c.want)
+		}
+		if _, _, err := e.InUse(t.Context()); err != nil {
+			t.Errorf("%s: InUse returned %v, want no error, because the node must be able to leave", c.name, err)
+		}
+	}
+}
+
+// TestUnitDirs checks the directory of the log.
+func TestUnitDirs(t *testing.T) {
+	for wal, want := range map[string]datadir.Dirs{"": {Data: "/data"}, "/data/member/wal/": {Data: "/data"}, "/wal": {Data: "/data", WAL: "/wal"}, "relative": {}} {
+		got, err := unitDirs(launch.Read(launch.Unit{Environment: []string{"ETCD_DATA_DIR=/data", "ETCD_WAL_DIR=" + wal}}))
+		if got != want || (err != nil) != (want.Data == "") {
+			t.Errorf("ETCD_WAL_DIR=%s: got %+v, error %v; want %+v, or an error if that is empty", wal, got, err, want)
 		}
 	}
 }

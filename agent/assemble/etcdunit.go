@@ -20,6 +20,7 @@ import (
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // quorumd writes these drop-ins for etcd's unit. permanentDropIn has the settings for every start.
@@ -50,6 +51,8 @@ type etcdUnit struct {
 	// beforeStart must succeed before etcd starts. It is nil without backups.
 	beforeStart func(context.Context) error
 	failures    unitFailures
+	// dirChosen is set if an operator has named cfg.DataDir, even if it equals the default.
+	dirChosen bool
 }
 
 // Watch reports the unit's state and every change until ctx ends.
@@ -76,7 +79,8 @@ func (u *etcdUnit) State(ctx context.Context) (policy.Unit, error) {
 }
 
 func (u *etcdUnit) etcdDirs() *etcdDirs {
-	return &etcdDirs{unit: u.cfg.Unit, configured: filepath.Clean(u.cfg.DataDir), proc: "/proc", store: u.store, systemd: u.conn}
+	assumed := !u.dirChosen && u.cfg.DataDir == config.Default().Etcd.DataDir
+	return &etcdDirs{unit: u.cfg.Unit, configured: filepath.Clean(u.cfg.DataDir), assumed: assumed, proc: "/proc", store: u.store, systemd: u.conn}
 }
 
 // unitState converts the result of a read of the unit, and counts the unit's failures.
@@ -208,40 +212,7 @@ func (u *etcdUnit) checkFirstStart(ctx context.Context, vars []units.EnvVar) err
 	if err != nil {
 		return err
 	}
-	return checkMembership(s, u.cfg.Unit, vars)
-}
-
-// checkMembership returns an error if etcd's unit overrides one of the variables that decide which
-// cluster etcd joins, for example with an environment file, or does not pass it to a container.
-func checkMembership(s units.Service, unit string, vars []units.EnvVar) error {
-	env, err := s.Variables()
-	if err != nil {
-		return err
-	}
-	if file := datadir.Setting(s.Args, env, "config-file"); file != "" {
-		return fmt.Errorf("start etcd: %s uses the configuration file %s, so etcd would ignore quorumd's settings and start a cluster of its own: remove the option config-file from the unit", unit, file)
-	}
-	want := map[string]string{}
-	for _, v := range vars {
-		want[v.Name] = v.Value
-	}
-	for _, has := range [...]struct{ name, value string }{
-		{"ETCD_NAME", env["ETCD_NAME"]}, // not the flag --name, because docker run has a flag with the same name
-		{"ETCD_INITIAL_ADVERTISE_PEER_URLS", datadir.Setting(s.Args, env, "initial-advertise-peer-urls")},
-		{"ETCD_INITIAL_CLUSTER", datadir.Setting(s.Args, env, "initial-cluster")},
-		{"ETCD_INITIAL_CLUSTER_STATE", datadir.Setting(s.Args, env, "initial-cluster-state")},
-		{"ETCD_INITIAL_CLUSTER_TOKEN", datadir.Setting(s.Args, env, "initial-cluster-token")},
-	} {
-		value, set := want[has.name]
-		if set && s.KeepsFromContainer(env, has.name) {
-			return fmt.Errorf("start etcd: %s does not pass %s to its container, so etcd could start a cluster of its own: add --env NAME to the container for each variable in %s", unit, has.name, permanentDropIn)
-		}
-		if set && has.value != value {
-			return fmt.Errorf("start etcd: %s has %s=%s instead of %s, so etcd could start a cluster of its own: delete this setting from the unit, its drop-ins and its environment files (%s)",
-				unit, has.name, has.value, value, strings.Join(s.EnvironmentFiles, ", "))
-		}
-	}
-	return nil
+	return checkMembership(launch.Read(s.Unit), u.cfg.Unit, vars)
 }
 
 // removeFirstDropIn removes initial-cluster-state=new as soon as etcd's process runs. The running

@@ -12,9 +12,9 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/units"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // isHealthyVoter reports whether this node's member is a healthy voter. A single probe can fail on
@@ -44,18 +44,28 @@ func (u *etcdUnit) examineSettings(ctx context.Context, cfg config.Config, f *do
 	if err != nil {
 		return
 	}
-	env, err := s.Variables()
-	if err != nil {
-		return
-	}
+	read := launch.Read(s.Unit)
 	f.Lacks = doctor.Checklist(cfg, func(option string) bool {
-		value := optionValue(append(s.Args, "true"), env, option)
-		if setting, err := datadir.Settings(s.Args, env); value == "" && err == nil { // etcd's configuration file
-			value = setting(option) + setting("experimental-"+option)
-		}
-		return !slices.Contains([]string{"", "0", "0s", "false"}, value)
+		value := optionValue(read, option)
+		return value.Err != nil || !slices.Contains([]string{"", "0", "0s", "false"}, value.Text)
 	})
-	f.Settings = u.settingsNotInEffect(ctx)
+	f.Settings = append(unitProblems(read, u.etcdDirs().assumed), u.settingsNotInEffect(ctx)...)
+}
+
+// unitProblems describes the lines of etcd's unit and its files that an operator should correct.
+// needsDirs is false if the operator has set etcd.data_dir.
+func unitProblems(read *launch.Etcd, needsDirs bool) (out []string) {
+	if read.Fault != nil {
+		out = append(out, read.Fault.Error())
+	}
+	if _, err := unitDirs(read); err != nil && needsDirs && read.Fault == nil {
+		out = append(out, "the agent cannot read etcd's directories from its unit: "+err.Error())
+	}
+	const maxNotes = 5
+	for _, note := range read.Notes[:min(len(read.Notes), maxNotes)] {
+		out = append(out, note.Error())
+	}
+	return out
 }
 
 // settingsNotInEffect describes each configured setting that the running etcd does not have.

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/units"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // settingsDropIn has etcd's own settings from quorumd.yaml, such as the quota. It is separate from
@@ -117,15 +117,14 @@ func (u *etcdUnit) ownOptions(ctx context.Context) (func(option string) bool, er
 		name, value, _ := strings.Cut(assignment, "=")
 		return bytes.Contains(written, []byte(units.EnvVar{Name: name, Value: value}.Line()))
 	})
-	env, err := s.Variables()
-	args := append(s.Args, "true") // the value of a last flag that has none, such as --pre-vote
-	return func(option string) bool { return optionValue(args, env, option) != "" }, err
+	etcd := launch.Read(s.Unit)
+	return func(option string) bool { return optionValue(etcd, option).IsSet() }, etcd.Fault
 }
 
 // optionValue returns the value of an option of etcd, under its new or its old name.
-func optionValue(args []string, env map[string]string, option string) string {
-	if v := datadir.Setting(args, env, option); v != "" {
+func optionValue(etcd *launch.Etcd, option string) launch.Setting {
+	if v := etcd.Option(option); v.IsSet() {
 		return v
 	}
-	return datadir.Setting(args, env, "experimental-"+option)
+	return etcd.Option("experimental-" + option)
 }

@@ -3,6 +3,8 @@ package assemble
 import (
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -122,7 +124,9 @@ func TestSettingsApplyAtNextStart(t *testing.T) {
 // TestSettingsOfTheUnitStay checks that etcd gets no option twice, because it would not start again.
 func TestSettingsOfTheUnitStay(t *testing.T) {
 	const keys = "compaction: 1h, quota: 1GiB, corruption_checks: true"
-	h := newUnitHost(t, fakesystemd.Unit{ExecStart: append(sleeper, "$ETCD_OPTS"),
+	wrapper := filepath.Join(t.TempDir(), "wrapper")
+	must(t, os.WriteFile(wrapper, []byte("exec /bin/sleep 1000\n"), 0o600))
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sh", wrapper, "$ETCD_OPTS"},
 		Settings: "[Service]\nEnvironment=\"ETCD_OPTS=--quota-backend-bytes=5 --experimental-compact-hash-check-enabled\"\n"})
 	h.restartAgent(keys)
 	h.wantNext("before the agent has configured etcd", map[string]string{})

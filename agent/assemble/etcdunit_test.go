@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/units"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // TestEtcdEnvironmentTLS checks that etcd's environment contains the certificate files that the
@@ -126,21 +127,37 @@ func TestFirstStartNeedsSettings(t *testing.T) {
 	for _, v := range vars {
 		env = append(env, v.Name+"="+v.Value)
 	}
+	const passAll = "-e ETCD_NAME -e ETCD_INITIAL_ADVERTISE_PEER_URLS -e ETCD_INITIAL_CLUSTER -e ETCD_INITIAL_CLUSTER_STATE "
 	for _, tt := range []struct {
-		name string
-		unit units.Service
-		want string // part of the error; empty: no error
+		name     string
+		commands string // for a shell
+		unit     launch.Unit
+		want     string // part of the error; empty: no error
 	}{
-		{"only quorumd's settings", units.Service{Environment: env}, ""},
-		{"a setting of the operator", units.Service{Environment: append([]string{"ETCD_QUOTA_BACKEND_BYTES=8000000000"}, env...)}, ""},
-		{"an environment file", units.Service{Environment: env, EnvironmentFiles: []string{file}}, "ETCD_INITIAL_CLUSTER=self=http://10.0.0.7:2380 instead of i-a="},
-		{"a later drop-in", units.Service{Environment: append(env, "ETCD_NAME=etcd0")}, "ETCD_NAME=etcd0 instead of i-a"},
-		{"a container's variable", units.Service{Args: []string{"run", "--name", "etcd", "-e", "ETCD_INITIAL_CLUSTER_STATE=existing", "etcd"}, Environment: env}, "ETCD_INITIAL_CLUSTER_STATE=existing instead of new"},
-		{"a container with its own environment file", units.Service{Args: []string{"logs", "-f", "etcd"}, Environment: env, Commands: [][]string{
-			{"/usr/bin/docker", "run", "-d", "--name", "etcd", "--env-file", file, "etcd"}, {"docker", "logs", "-f", "etcd"}}}, "does not pass ETCD_NAME to its container"},
-		{"a configuration file", units.Service{Args: []string{"--config-file", "/etc/etcd/etcd.yaml"}, Environment: env}, "configuration file /etc/etcd/etcd.yaml"},
+		{"only quorumd's settings", "etcd", launch.Unit{}, ""},
+		{"settings of the operator", "GOMAXPROCS=$(nproc) etcd --quota-backend-bytes $(cat /etc/quota)", launch.Unit{}, ""},
+		{"a script", "/usr/lib/flatcar/etcd-wrapper $ETCD_OPTS", launch.Unit{}, ""},
+		{"an environment file", "etcd", launch.Unit{EnvironmentFiles: []launch.EnvironmentFile{{Path: file}}}, "ETCD_INITIAL_CLUSTER=self=http://10.0.0.7:2380 instead of i-a="},
+		{"the line of the file", "etcd", launch.Unit{EnvironmentFiles: []launch.EnvironmentFile{{Path: file}}}, "delete this setting from " + file + ":2"},
+		{"a file that cannot be read", "etcd", launch.Unit{EnvironmentFiles: []launch.EnvironmentFile{{Path: "/"}}}, "not a regular file"},
+		{"a later drop-in", "etcd", launch.Unit{Environment: []string{"ETCD_NAME=etcd0"}}, "ETCD_NAME=etcd0 instead of i-a"},
+		{"a flag", "etcd --name etcd0", launch.Unit{}, "ETCD_NAME=etcd0 instead of i-a"},
+		{"an unknown value", "ETCD_NAME=$(hostname) etcd", launch.Unit{}, "it is unknown which ETCD_NAME"},
+		{"a cleared environment", "env -i etcd", launch.Unit{}, "does not pass ETCD_NAME to etcd"},
+		{"a configuration file", "etcd --config-file /etc/etcd/etcd.yaml", launch.Unit{}, "configuration file /etc/etcd/etcd.yaml"},
+		{"a container with all variables", "docker run --name etcd --env-file " + file + " " + passAll + "etcd", launch.Unit{}, ""},
+		{"a quadlet", "podman run --env=ETCD_* etcd", launch.Unit{}, ""},
+		{"a pattern for Docker", "docker run --env=ETCD_* etcd", launch.Unit{}, "does not pass ETCD_NAME to its container"},
+		{"a container's variable", "docker run " + passAll + "-e ETCD_INITIAL_CLUSTER_STATE=existing etcd", launch.Unit{}, "sets it to existing"},
+		{"a container with its own file", "docker run -d --name etcd --env-file " + file + " etcd; docker logs -f etcd", launch.Unit{}, "does not pass ETCD_NAME to its container"},
+		{"a file that overrides --env-host", "podman run --env-host --env-file " + file + " etcd", launch.Unit{}, file + ":2 sets it"},
+		{"a missing file", "docker run --env-file /none etcd", launch.Unit{}, "/none: no such file"},
+		{"a file that each start writes", "env >" + file + "; docker run --env-file " + file + " etcd", launch.Unit{}, ""},
+		{"a container of another unit", "docker start -a etcd", launch.Unit{}, "does not create the container"},
 	} {
-		err := checkMembership(tt.unit, "etcd.service", vars)
+		tt.unit.Environment = slices.Concat(env, tt.unit.Environment)
+		tt.unit.Start = []launch.Command{{Argv: []string{"/bin/sh", "-c", tt.commands}}}
+		err := checkMembership(launch.Read(tt.unit), "etcd.service", vars)
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: checkMembership returned %v, want an error that contains %q, or no error if this text is empty", tt.name, err, tt.want)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/units"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // distributionUnit is the name of etcd's unit in the packages of most Linux distributions.
@@ -33,51 +34,63 @@ func (r *Restore) identifyByUnit(ctx context.Context, o RestoreOptions) error {
 	if err != nil {
 		return err
 	}
-	env, err := s.Variables()
-	if err != nil {
-		return err
+	etcd := launch.Read(s.Unit)
+	if etcd.Fault != nil {
+		return fmt.Errorf("read the settings of %s: %w", r.cfg.Etcd.Unit, etcd.Fault)
 	}
-	setting, err := datadir.Settings(s.Args, env)
-	if err != nil {
-		return err
+	var lacks []string // one refusal names everything that the operator must add
+	need := func(what, flag string, cause error) {
+		lacks = append(lacks, fmt.Sprintf("%s: use %s (%v)", what, flag, cmp.Or(cause, etcd.Unseen, errors.New("the unit does not set it"))))
 	}
-	first := func(flag, etcdDefault string) string {
-		value, _, _ := strings.Cut(setting(flag), ",")
-		if filepath.Base(s.Path) == "etcd" { // a script can add flags, so the defaults possibly do not apply
-			return cmp.Or(value, etcdDefault)
-		}
-		return value
+	name, err := firstValue(etcd, "name", etcdDefaultName)
+	if r.self.Instance = policy.InstanceID(cmp.Or(o.Name, name)); r.self.Instance == "" {
+		need("the member's name", "--name", err)
 	}
-	r.self.Instance = policy.InstanceID(cmp.Or(o.Name, first("name", etcdDefaultName)))
-	r.self.PeerURL = cmp.Or(o.PeerURL, first("initial-advertise-peer-urls", etcdDefaultPeerURL))
-	r.self.ClientURL = first("advertise-client-urls", etcdDefaultClientURL)
-	if r.self.Instance == "" || r.self.PeerURL == "" {
-		return fmt.Errorf("%s does not set the member's name and peer URL: use --name and --peer-url", r.cfg.Etcd.Unit)
+	peerURL, err := firstValue(etcd, "initial-advertise-peer-urls", etcdDefaultPeerURL)
+	if r.self.PeerURL = cmp.Or(o.PeerURL, peerURL); r.self.PeerURL == "" {
+		need("the member's peer URL", "--peer-url", err)
 	}
-	dirs, err := datadir.UnitDirs(s.Args, env)
-	if err != nil {
-		return err
+	r.self.ClientURL, _ = firstValue(etcd, "advertise-client-urls", etcdDefaultClientURL) // a restore works without it
+	dirs, err := unitDirs(etcd)
+	if wal := etcd.Path("wal-dir"); wal.Err != nil && etcd.Path("data-dir").Err == nil {
+		lacks = append(lacks, fmt.Sprintf("the directory of etcd's log: write its absolute path into the unit (%v)", wal.Err))
+	} else if !r.chooseDataDir(o.DataDir, dirs.Data) {
+		need("etcd's data directory", "--data-dir", err)
 	}
-	err = r.chooseDataDir(o.DataDir, dirs.Data)
-	r.unit.cfg = r.cfg.Etcd
-	return err
+	r.unit.cfg, r.unit.dirChosen = r.cfg.Etcd, true
+	if len(lacks) == 0 {
+		return nil
+	}
+	version := &units.EtcdVersion{Unit: r.cfg.Etcd.Unit, Command: r.cfg.Etcd.VersionCommand, Services: r.conn}
+	if _, err := version.Version(ctx); err != nil {
+		lacks = append(lacks, err.Error())
+	}
+	return fmt.Errorf("cannot read these settings from %s:\n  %s", r.cfg.Etcd.Unit, strings.Join(lacks, "\n  "))
 }
 
-// chooseDataDir sets the directory for the restored data. It prefers the operator's choice to the
-// directory in etcd's unit. It never guesses, because with a wrong directory, etcd would start an
-// empty cluster.
-func (r *Restore) chooseDataDir(option, ofUnit string) (err error) {
+// firstValue returns the first entry of one of etcd's options. It returns "" if the unit does not set
+// the option, and a script or an image possibly does.
+func firstValue(etcd *launch.Etcd, option, etcdDefault string) (string, error) {
+	v := etcd.Option(option)
+	if !v.IsSet() && etcd.UsesDefaults() {
+		return etcdDefault, nil
+	}
+	first, _, _ := strings.Cut(v.Text, ",")
+	return first, v.Err
+}
+
+// chooseDataDir sets the directory for the restored data, and reports whether it is known. It prefers
+// the operator's choice to the directory in etcd's unit. It never guesses, because with a wrong
+// directory, etcd would start an empty cluster.
+func (r *Restore) chooseDataDir(option, ofUnit string) bool {
 	dir := &r.cfg.Etcd.DataDir
 	switch {
 	case option != "":
-		*dir, err = filepath.Abs(option)
-	case *dir != config.Default().Etcd.DataDir: // set in the configuration
-	case ofUnit != "":
+		*dir, _ = filepath.Abs(option) // empty if the working directory is unknown
+	case *dir == config.Default().Etcd.DataDir: // not set in the configuration
 		*dir = ofUnit // etcd starts with this directory, even if it is empty now
-	default:
-		err = fmt.Errorf("%s does not set etcd's data directory with an absolute path: use --data-dir", r.cfg.Etcd.Unit)
 	}
-	return err
+	return *dir != ""
 }
 
 // findUnit reads etcd's unit. If the operator has named no unit, it must be the default unit or

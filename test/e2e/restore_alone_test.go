@@ -66,8 +66,11 @@ func TestRestoreWithoutAgent(t *testing.T) {
 	one.refuses(restore, "may have the old data")
 
 	t.Log("the data directory is lost, and quorumd's package is installed")
+	// etcd gets its name and its directory from a value over several lines.
+	one.run(`sed -i '/^ETCD_NAME/d; /^ETCD_DATA_DIR/d' /etc/default/etcd; printf '%s\n' 'DAEMON_ARGS="--data-dir /srv/etcd/data \' '  --name etcd0"' >>/etc/default/etcd`)
 	one.run(`rm -r /srv/etcd; printf '[Service]\nExecStart=/opt/bin/quorumd agent\n' >/etc/systemd/system/quorumd.service; systemctl daemon-reload`)
 	restored(one.run(restore+" --others-stopped"), "is healthy")
+	one.run("etcdctl member list | grep -q 'etcd0, " + one.url(2380) + "'")
 
 	t.Log("the other members join")
 	for i, m := range all[1:] {

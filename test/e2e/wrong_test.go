@@ -39,8 +39,10 @@ func TestWrongEtcd(t *testing.T) {
 	}
 	f.Writer.Stop() // the wrong etcd could acknowledge a write in the moment before the agent stops it
 
-	t.Log("a program that drops the variables: the agent stops etcd")
-	setUnit(fmt.Sprintf("ExecStart=/usr/bin/env -i NOTIFY_SOCKET=${NOTIFY_SOCKET} /opt/bin/etcd --data-dir /var/lib/etcd --listen-client-urls %s --advertise-client-urls %[1]s", f.ClientURL(inst)))
+	t.Log("a script that drops the variables: the agent stops etcd")
+	f.exec(ctx, h, "sh", "-ec", `echo "$0" >/opt/bin/start-etcd`,
+		fmt.Sprintf("exec env -i NOTIFY_SOCKET=$NOTIFY_SOCKET /opt/bin/etcd --data-dir /var/lib/etcd --listen-client-urls %s --advertise-client-urls %[1]s", f.ClientURL(inst)))
+	setUnit("ExecStart=/bin/sh /opt/bin/start-etcd")
 	f.must(f.Remove(ctx, id))
 	f.awaitLog(ctx, h, etcdUnit, `"name":"default"`)
 	f.until(ctx, "the wrong etcd to stop", func(context.Context) error { return stopped() })

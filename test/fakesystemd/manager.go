@@ -260,7 +260,7 @@ func (m *methodCall) runProperties() ([]any, *dbus.Error) {
 	var all map[string]map[string]dbus.Variant
 	switch name, isUnit := unitName(m.path); {
 	case m.path == managerPath:
-		all = map[string]map[string]dbus.Variant{managerIface: {"Version": dbus.MakeVariant("fakesystemd")}}
+		all = map[string]map[string]dbus.Variant{managerIface: {"Version": dbus.MakeVariant("fakesystemd"), "Environment": dbus.MakeVariant([]string{})}}
 	case isUnit:
 		all = m.client.bus.host.properties(name)
 	default:
