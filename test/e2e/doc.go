@@ -34,6 +34,7 @@
 //	TestLateBindMount
 //	               a data directory that a script mounts late, above no data or above a copy
 //	TestWrongEtcd  units that keep quorumd's settings from etcd
+//	TestUnitReader generated units and environment files, read by quorumd and run by systemd
 //	TestEtcdSettings
 //	               a missing user; a new quota; a value with which etcd does not start
 //	TestIssued     certificates that the agents issue, in the agent's sandbox and for etcd's user;
