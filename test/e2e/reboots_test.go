@@ -55,6 +55,8 @@ func addUpdateService(h *lab.Host) error {
 	script := func(when, wait string) string {
 		return "#!/bin/sh\necho " + when + " $(cat /run/boot-id) >>" + scriptsLog + "\nwhile test -e " + wait + "; do sleep 0.1; done\n"
 	}
+	// The pre-reboot script leaves the agent's sandbox as docs/reboots.md advises.
+	const drain = "#!/bin/sh\nsystemctl start --wait drain.service\n"
 	err = errors.Join(
 		h.WriteFile("/etc/dbus-1/system.d/com.coreos.update1.conf", []byte(`<busconfig>
   <policy user="root">
@@ -64,7 +66,9 @@ func addUpdateService(h *lab.Host) error {
 </busconfig>
 `), 0o644),
 		h.WriteFile(unitDir+"/"+unit, []byte("[Service]\nType=dbus\nBusName=com.coreos.update1\nExecStart=/srv/updateengine\n"), 0o644),
-		h.WriteFile("/etc/quorumd/pre-reboot.d/10-lab", []byte(script("before", waitBefore)), 0o755),
+		h.WriteFile("/etc/lab/drain", []byte(script("before", waitBefore)), 0o755),
+		h.WriteFile(unitDir+"/drain.service", []byte("[Service]\nType=oneshot\nExecStart=/etc/lab/drain\n"), 0o644),
+		h.WriteFile("/etc/quorumd/pre-reboot.d/10-lab", []byte(drain), 0o755),
 		h.WriteFile("/etc/quorumd/post-reboot.d/10-lab", []byte(script("after", waitAfter)), 0o755))
 	return errors.Join(err, h.Enable(unit))
 }
