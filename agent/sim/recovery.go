@@ -196,6 +196,9 @@ func (c *cluster) reportSuccessor(m *machine) {
 		return
 	}
 	c.predecessor = nil
+	for old.predecessor != nil { // that cluster was built, but has never started
+		old = old.predecessor
+	}
 	is := Replaced{Instance: m.id, Old: old.id, New: c.id, Voters: old.voters(), Index: c.index, Best: c.index, Committed: m.knownCommitted(old.id)}
 	if r := m.disk.record.Recovery; r != nil {
 		is.Missing = r.Missing()

@@ -115,6 +115,16 @@ var (
 		w.wait(15 * time.Minute)
 		w.allowRecoveries()
 	}}
+	// The survivor has built a new cluster and changed the tag, but its etcd has not started.
+	volumeOfBuilderReturns = scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, true }, func(w *world, all []*machine) {
+		old := w.group.tag
+		lose(all[1:]...)
+		w.allowRecoveries()
+		w.when(func() bool { return w.group.tag != old }, func() {
+			all[0].keepVolume()
+			lose(all[0])
+		})
+	}}
 )
 
 // allVolumesReturn is a scene in which each new instance has a volume of the second cluster, and a
@@ -155,6 +165,7 @@ func TestNewestDataServes(t *testing.T) {
 		"the volume of the leader returns":                {volumeOfLeaderReturns, 2},
 		"a volume returns on an instance that terminates": {volumeReturnsOnTerminatingInstance, 2},
 		"only volumes return":                             {onlyVolumesReturn, 2},
+		"the volume of a recovery's builder returns":      {volumeOfBuilderReturns, 3},
 		"volumes return, and the tag is deleted":          {allVolumesReturn(false), 3},
 		"volumes return, and the tag is reset":            {allVolumesReturn(true), 3},
 	} {
