@@ -60,6 +60,8 @@ func parseService(props map[string]any) (out Service) {
 	out.WorkingDirectory, _ = props["WorkingDirectory"].(string)
 	out.StateDirectory, _ = props["StateDirectory"].([]string)
 	out.User, _ = props["User"].(string)
+	out.PassEnvironment, _ = props["PassEnvironment"].([]string)
+	parseMounts(props, &out.Unit)
 	files, _ := props["EnvironmentFiles"].([][]any)
 	for _, f := range files {
 		if len(f) == 2 {
@@ -69,6 +71,30 @@ func parseService(props map[string]any) (out Service) {
 		}
 	}
 	return out
+}
+
+// parseMounts converts the properties that give a unit its own view of the files.
+func parseMounts(props map[string]any, u *launch.Unit) {
+	u.RootDirectory, _ = props["RootDirectory"].(string)
+	u.RootImage, _ = props["RootImage"].(string)
+	writable, _ := props["BindPaths"].([][]any)
+	readOnly, _ := props["BindReadOnlyPaths"].([][]any)
+	for _, fields := range slices.Concat(writable, readOnly) {
+		if len(fields) >= 3 {
+			var b launch.Bind
+			b.Source, _ = fields[0].(string)
+			b.Target, _ = fields[1].(string)
+			b.Optional, _ = fields[2].(bool)
+			u.Binds = append(u.Binds, b)
+		}
+	}
+	temporary, _ := props["TemporaryFileSystem"].([][]any)
+	for _, fields := range temporary {
+		if len(fields) > 0 {
+			dir, _ := fields[0].(string)
+			u.TemporaryFileSystems = append(u.TemporaryFileSystems, dir)
+		}
+	}
 }
 
 // parseCommands converts a property such as ExecStart. Each command begins with the path and the

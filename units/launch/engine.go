@@ -49,6 +49,10 @@ func (r *reader) engine(p process, argv []string) bool {
 func (r *reader) create(host process, podman, detached bool, args []string) {
 	options, rest, hidden := r.engineOptions(host.origin, args)
 	p := process{env: map[string]variable{}, box: &container{otherMounts: hidden}, origin: host.origin, unseen: hidden, wrapped: host.wrapped}
+	mounter := host
+	if !podman {
+		mounter.view = nil // Docker's daemon is outside the unit's namespace
+	}
 	var entrypoint []string
 	for _, o := range options {
 		switch o.name {
@@ -63,7 +67,7 @@ func (r *reader) create(host process, podman, detached bool, args []string) {
 				entrypoint = slices.DeleteFunc([]string{o.value}, func(s string) bool { return s == "" })
 			}
 		default:
-			r.addMount(host, p.box, o)
+			r.addMount(mounter, p.box, o)
 		}
 	}
 	r.passVariables(host, &p, podman, options)

@@ -3,6 +3,7 @@ package launch
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -58,6 +59,7 @@ func Read(u Unit) *Etcd {
 	p := r.environment(u)
 	r.commands(p, u.StartPre, r.origins(u, "ExecStartPre", len(u.StartPre)))
 	r.found = nil
+	r.afterPreparation(u, &p)
 	r.commands(p, u.Start, r.origins(u, "ExecStart", len(u.Start)))
 	if n := len(r.detached); n > 0 && (len(r.found) == 0 || r.found[0].rank == anyProgram) && r.detached[n-1][0].rank == etcdItself {
 		r.found = r.detached[n-1] // the main process only waits
@@ -69,6 +71,9 @@ func Read(u Unit) *Etcd {
 	s := r.found[0]
 	e := &Etcd{Wrapped: s.wrapped, InContainer: s.box != nil, Unseen: s.unseen, Fault: r.fault, Notes: r.notes, r: r, starts: r.found, configs: map[string]configFile{}}
 	e.Program = e.agreed(func(s start) Setting { return r.setting(variable{text: s.program}) }).Text
+	if s.view != nil && filepath.IsAbs(e.Program) {
+		e.Program, _ = r.onHost(s.process, e.Program) // empty if it is unknown
+	}
 	for _, arg := range s.args {
 		if opaque(arg) {
 			e.Unseen = cmp.Or(e.Unseen, r.doubt(arg))

@@ -44,6 +44,20 @@ var unitCases = []unitCase{
 	{"variables in the command", "", "Environment=A=/mnt\nExecStart=etcd -data-dir=${A}/etcd --name=$A$$ --wal-dir=${HOME}", options{"dir": "/mnt/etcd", "name": "$A$", "wal-dir": "?$HOME"}},
 	{"a flag and a variable", "", "Environment=ETCD_DATA_DIR=/env\nExecStart=etcd --data-dir=/a --data-dir /b", options{"dir": "/b"}},
 	{"a working directory", "", "WorkingDirectory=/srv\nExecStart=etcd --data-dir=data", options{"dir": "/srv/data"}},
+	{"PassEnvironment", "ETCD_DATA_DIR=/a", "PassEnvironment=ETCD_NAME ETCD_DATA_DIR\n" + withFile, options{"name": "?PassEnvironment=", "dir": "/a"}},
+	{"a file that the unit writes", "", "EnvironmentFile=-DIR/none\nExecStartPre=sh -c hostname -i >DIR/none\nExecStart=etcd --name ${NAME} --data-dir /a", options{"name": "?does not exist yet", "dir": "/a"}},
+	{"set-environment", "", "ExecStartPre=sh -c systemctl set-environment ETCD_NAME=$(hostname)\nExecStart=etcd --data-dir /a", options{"name": "?systemctl sets ETCD_NAME", "dir": "/a"}},
+
+	{"BindPaths", "data-dir: /var/lib/etcd/a", "BindPaths=/data:/var/lib/etcd\nBindPaths=DIR/file:/etc/etcd.yaml\nExecStart=etcd --config-file /etc/etcd.yaml", options{"dir": "/data/a"}},
+	{"BindPaths of other directories", "", "BindPaths=/data:/var/lib/e\nBindPaths=-DIR/none:/var\nExecStart=etcd --data-dir /var/lib/etcd", options{"dir": "/var/lib/etcd"}},
+	{"BindPaths and Docker", "", "BindPaths=/data:/srv\nExecStart=docker run -v /srv:/a etcd --data-dir /a", options{"dir": "/srv"}},
+	{"BindPaths and podman", "", "BindPaths=/data:/srv\nExecStart=podman run -v /srv:/a etcd --data-dir /a", options{"dir": "/data"}},
+	{"two mounts at one place", "", "BindPaths=/data:/var/lib/etcd\nStateDirectory=etcd\nExecStart=etcd --data-dir /var/lib/etcd", options{"dir": "?two directories"}},
+	{"RootDirectory", "", "RootDirectory=/jail\nWorkingDirectory=/srv\nExecStart=/bin/etcd --data-dir data", options{"dir": "/jail/srv/data", "program": "/jail/bin/etcd"}},
+	{"RootImage", "", "RootImage=/etcd.raw\nExecStart=/bin/etcd --data-dir /a", options{"dir": "?RootImage=", "program": ""}},
+	{"RootImage and StateDirectory", "", "RootImage=/etcd.raw\nStateDirectory=etcd\nExecStart=etcd --data-dir ${STATE_DIRECTORY}", options{"dir": "/var/lib/etcd"}},
+	{"TemporaryFileSystem", "", "TemporaryFileSystem=/var\nExecStart=etcd --data-dir /var/lib/etcd", options{"dir": "?TemporaryFileSystem="}},
+	{"containerd", "", "ExecStart=ctr run --mount type=bind,src=/srv,dst=/a etcd:v3.6.16 etcd /usr/local/bin/etcd --data-dir /a --name n1", options{"dir": "?the mounts of ctr", "name": "n1"}},
 
 	{"a configuration file", "name: a\nname: b\ndata-dir: /srv\nwal-dir:\n", "Environment=ETCD_WAL_DIR=/wal\nExecStart=etcd --data-dir=/flag --config-file=DIR/file", options{"name": "b", "dir": "/srv", "wal-dir": ""}},
 	{"a broken configuration file", "name: a\n\tb", "Environment=ETCD_CONFIG_FILE=DIR/file\nExecStart=etcd", options{"name": "?DIR/file: yaml: line 2"}},
@@ -100,6 +114,20 @@ func load(t testing.TB, dir, file, unit string) launch.Unit {
 			u.EnvironmentFiles = append(u.EnvironmentFiles, launch.EnvironmentFile{Path: path, Optional: optional})
 		case "WorkingDirectory":
 			u.WorkingDirectory = value
+		case "PassEnvironment":
+			u.PassEnvironment = strings.Fields(value)
+		case "StateDirectory":
+			u.StateDirectory = strings.Fields(value)
+		case "TemporaryFileSystem":
+			u.TemporaryFileSystems = strings.Fields(value)
+		case "RootDirectory":
+			u.RootDirectory = value
+		case "RootImage":
+			u.RootImage = value
+		case "BindPaths":
+			paths, optional := strings.CutPrefix(value, "-")
+			source, target, _ := strings.Cut(paths, ":")
+			u.Binds = append(u.Binds, launch.Bind{Source: source, Target: target, Optional: optional})
 		case "ExecStartPre":
 			u.StartPre = append(u.StartPre, command)
 		case "ExecStart":
@@ -118,6 +146,8 @@ func TestRead(t *testing.T) {
 			switch name {
 			case "dir":
 				got = etcd.Path("data-dir")
+			case "program":
+				got = launch.Setting{Text: etcd.Program}
 			case "unseen":
 				got = launch.Setting{Err: etcd.Unseen}
 			}
@@ -132,7 +162,14 @@ func TestRead(t *testing.T) {
 // TestUsesDefaults checks that etcd's defaults apply only if no setting can be hidden.
 func TestUsesDefaults(t *testing.T) {
 	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/etcd", []byte("#!/bin/sh\ndocker run --env-file /etc/etcd.env etcd\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for unit, want := range map[string]bool{
+		"EnvironmentFile=-DIR/none\nExecStartPre=mkdir /a\nExecStart=etcd":                   true,
+		"EnvironmentFile=-/run/none/etcd.env\nExecStartPre=/opt/bin/prepare\nExecStart=etcd": false,
+
+		"ExecStart=DIR/etcd":                        false,
 		"ExecStart=etcd $OPTS":                      true,
 		"EnvironmentFile=-DIR/none\nExecStart=etcd": true,
 		"ExecStart=sh -c A=$(nproc) etcd":           true,

@@ -77,17 +77,18 @@ func (r *reader) onHost(p process, path string) (string, error) {
 		}
 		path = filepath.Join(p.dir, path)
 	}
-	if path = filepath.Clean(path); p.box == nil {
+	box := cmp.Or(p.box, p.view)
+	if path = filepath.Clean(path); box == nil {
 		return path, nil
 	}
 	var best mount
-	for _, m := range p.box.mounts { // the deepest mount hides the others
+	for _, m := range box.mounts { // the deepest mount hides the others
 		if len(m.target) > len(best.target) && strings.HasPrefix(path+"/", strings.TrimSuffix(m.target, "/")+"/") {
 			best = m
 		}
 	}
 	if best.target == "" {
-		return "", cmp.Or(p.box.otherMounts, fmt.Errorf("%s: the container has no mount for %q", p.origin, short(path)))
+		return "", cmp.Or(box.otherMounts, fmt.Errorf("%s: the container has no mount for %q", p.origin, short(path)))
 	}
 	if err := r.doubt(best.source); err != nil {
 		return "", err

@@ -56,6 +56,8 @@ type process struct {
 	dir    string     // the working directory, or "" if it is unknown
 	box    *container // nil on the host
 	origin string     // the file and the line of the command
+	// view has the mounts of a process on the host that has a mount namespace or a root of its own.
+	view *container
 	// unseen is why the process can have variables that env lacks.
 	unseen error
 	// wrapped is set below a program that this package does not know.

@@ -1,6 +1,7 @@
 package launch
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -45,6 +46,9 @@ func (r *reader) run(p process, argv []string) {
 	program, args := argv[0], argv[1:]
 	switch name := filepath.Base(program); {
 	case name == "etcd":
+		if p.unseen == nil && r.isScript(p, program) { // as kubespray installs it for Docker
+			p.unseen = fmt.Errorf("%s: %s is a script, which can set further options", p.origin, program)
+		}
 		if !slices.Contains(args, "--version") {
 			r.offer(start{p, program, args, etcdItself})
 		}
@@ -91,6 +95,9 @@ func (r *reader) envCommand(p process, args []string) bool {
 func (r *reader) wrapper(p process, argv []string) {
 	p.wrapped = true
 	name := filepath.Base(argv[0])
+	if slices.Contains(otherRoots, name) {
+		p.view = unknownRoot(p, name)
+	}
 	if !slices.Contains(fileCommands, name) {
 		for i := 1; i < len(argv); i++ {
 			if argv[i-1] == "-c" && strings.Contains(argv[i], " ") && r.shellCommand(p, argv[i-1:i+1]) {

@@ -27,6 +27,12 @@ type Unit struct {
 	WorkingDirectory string
 	// StateDirectory has the directories of StateDirectory=, relative to /var/lib.
 	StateDirectory []string
+	// PassEnvironment has the names of variables that the unit gets from systemd's own process.
+	PassEnvironment []string
+	// RootDirectory, RootImage, Binds and TemporaryFileSystems change which file a path names.
+	RootDirectory, RootImage string
+	Binds                    []Bind
+	TemporaryFileSystems     []string
 }
 
 // Command is one command of a unit.
@@ -58,12 +64,16 @@ func (u Unit) Variables() (map[string]string, error) {
 
 // environment returns the process in which systemd runs each command of the unit.
 func (r *reader) environment(u Unit) process {
-	p := process{env: map[string]variable{}}
+	p := process{env: map[string]variable{}, view: r.namespace(u)}
 	if dir := strings.TrimPrefix(u.WorkingDirectory, "!"); filepath.IsAbs(dir) { // "!" marks an optional directory
 		p.dir = dir
 	}
 	if len(u.StateDirectory) > 0 {
 		p.env["STATE_DIRECTORY"] = variable{text: "/var/lib/" + strings.Join(u.StateDirectory, ":/var/lib/"), origin: u.Name}
+	}
+	for _, name := range u.PassEnvironment {
+		origin := "PassEnvironment= of " + u.Name
+		p.env[name] = variable{text: r.unknownf(origin, "systemd does not report the value of %s", short(name)), origin: origin}
 	}
 	for _, assignment := range u.Environment {
 		name, text, _ := strings.Cut(assignment, "=")
