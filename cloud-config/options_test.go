@@ -74,11 +74,11 @@ func TestMistakes(t *testing.T) {
 			"state_dir: invalid path \"/srv/x\"\netcd.data_dir: invalid path \"/data/etcd\"\nsystemd: is only for tests"},
 		{"paths with an unusual form", cloudconfig.FCOS,
 			with(func(o *cloudconfig.Options) {
-				o.Config = []byte("state_dir: /var/lib/x/\netcd: {data_dir: '/var/lib/a b'}\ncertificates: {ca: /ca, dir: /etc/etcd//tls}\n")
+				o.Config = []byte("state_dir: /var/lib/y/../x\netcd: {data_dir: '/var/lib/a b'}\ncertificates: {ca: /ca, dir: /etc/etcd/../etcd/tls}\n")
 			}),
-			"state_dir: invalid path \"/var/lib/x/\": must be written as /var/lib/x\n" +
+			"state_dir: invalid path \"/var/lib/y/../x\": must be written as /var/lib/x\n" +
 				"etcd.data_dir: invalid path \"/var/lib/a b\": must contain only letters\n" +
-				"certificates.dir: invalid path \"/etc/etcd//tls\": must be written as /etc/etcd/tls"},
+				"certificates.dir: invalid path \"/etc/etcd/../etcd/tls\": must be written as /etc/etcd/tls"},
 		{"worker with etcd", cloudconfig.CloudInit,
 			with(func(o *cloudconfig.Options) { o.Etcd.Present = true; o.Config = []byte(worker) }), "a worker runs no etcd"},
 		{"worker with a version of etcd", cloudconfig.FCOS,

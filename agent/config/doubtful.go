@@ -24,13 +24,31 @@ func (l *loader) checkDoubtful(c Config) {
 			l.tolerate(l.from["certificates.names"], "certificates.names", "invalid address %s: must have four numbers up to 255, without leading zeros", name)
 		}
 	}
-	if cmd := c.Etcd.VersionCommand; len(cmd) == 1 && strings.Contains(cmd[0], " -") {
-		l.warn(l.from["etcd.version_command"], "etcd.version_command", "%q is read as the name of one program: put commas between the words", cmd[0])
+	l.checkWords("etcd.version_command", c.Etcd.VersionCommand)
+	l.checkWords("reboot.sentinel_command", c.Reboot.SentinelCommand)
+	l.checkParameter("image.parameter", c.Image.Parameter)
+	l.checkParameter("certificates.ca", c.Certificates.CA)
+	if ca := c.Certificates.CA; strings.HasPrefix(ca, "/etc/") && (strings.HasSuffix(ca, ".pem") || strings.HasSuffix(ca, ".crt")) {
+		l.warn(l.from["certificates.ca"], "certificates.ca", "%s is read as an SSM parameter, in which the agents create a new CA: for a file, set etcd.ca_file instead", ca)
 	}
+	l.checkEtcdValues(c.Etcd.Environment)
 	for _, key := range l.names {
 		if f, ok := l.fields[key]; ok {
 			l.checkCharacters(f)
 		}
+	}
+}
+
+func (l *loader) checkWords(key string, cmd []string) {
+	if len(cmd) == 1 && (strings.Contains(cmd[0], " -") || strings.Contains(cmd[0], " /")) {
+		l.warn(l.from[key], key, "%q is read as the name of one program: put commas between the words", cmd[0])
+	}
+}
+
+// checkParameter reports an SSM parameter that only AWS can write, such as that of a public image.
+func (l *loader) checkParameter(key, name string) {
+	if lower := strings.ToLower(name); strings.HasPrefix(lower, "/aws") || strings.HasPrefix(lower, "/ssm") {
+		l.tolerate(l.from[key], key, "the agents cannot create or change %s, because AWS reserves names that begin with aws or ssm: use a name below /quorumd", name)
 	}
 }
 

@@ -46,7 +46,16 @@ func directory(s string) (string, error) {
 	case filepath.Clean(s) == "/":
 		return "", fmt.Errorf("invalid path %q: must not be the root directory", s)
 	}
-	return s, nil
+	return cleanPath(s), nil
+}
+
+// cleanPath removes needless slashes and dots. It keeps a path with "..", whose meaning depends on
+// symbolic links.
+func cleanPath(s string) string {
+	if s == "" || slices.Contains(strings.Split(s, "/"), "..") {
+		return s
+	}
+	return filepath.Clean(s)
 }
 
 // optionalFile does not check whether the file exists, because certificates can arrive later, and
@@ -55,7 +64,7 @@ func optionalFile(s string) (string, error) {
 	if s != "" && !filepath.IsAbs(s) {
 		return "", fmt.Errorf("invalid path %q: must begin with / or be empty", s)
 	}
-	return s, nil
+	return cleanPath(s), nil
 }
 
 // maxSocketPath is the maximum length of the socket's path. The kernel allows 107 bytes, and the
