@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/durable"
@@ -40,7 +43,7 @@ func (e *etcdDirs) Find(ctx context.Context) (datadir.Dirs, error) {
 	if err != nil {
 		return datadir.Dirs{}, fmt.Errorf("find etcd's data directory: %w", err)
 	}
-	if d := datadir.ProcessDirs(e.proc, pid); pid != 0 && d.Data != "" {
+	if d := datadir.ProcessDirs(e.proc, pid); pid != 0 && d.Data != "" && !e.elsewhere(pid, d.Data) && !e.elsewhere(pid, d.LogDir()) {
 		return d, nil
 	}
 	unit, unclear, err := e.ofUnit(ctx)
@@ -67,6 +70,17 @@ func (e *etcdDirs) Find(ctx context.Context) (datadir.Dirs, error) {
 			e.configured, inConfigured.Member, unit.Data, e.unit, inUnit.Member)
 	}
 	return unit, err
+}
+
+// elsewhere reports whether a path names another directory for a process than for the agent, as with
+// BindPaths=. Only the unit then shows the path on the host.
+func (e *etcdDirs) elsewhere(pid int, dir string) bool {
+	inside, err := os.Stat(filepath.Join(e.proc, strconv.Itoa(pid), "root", dir))
+	if err != nil {
+		return false
+	}
+	outside, err := os.Stat(dir)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(inside, outside)
 }
 
 // FindForStart returns the directories in which etcd looks for this node's member at its next

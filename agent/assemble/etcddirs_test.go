@@ -156,3 +156,31 @@ func TestUnitDirs(t *testing.T) {
 		}
 	}
 }
+
+// runningUnit is a unit whose main process has the id 7.
+type runningUnit struct{ stoppedUnit }
+
+func (runningUnit) MainPID(context.Context, string) (int, error) { return 7, nil }
+
+// TestBoundDirectory checks a running etcd with BindPaths=. The kernel reports its open files under
+// their paths in etcd's mount namespace, where the host has an empty directory.
+func TestBoundDirectory(t *testing.T) {
+	segment, err := os.ReadFile("../etcd/datadir/testdata/segment.wal")
+	must(t, err)
+	source, target := t.TempDir(), t.TempDir()
+	must(t, os.MkdirAll(filepath.Join(source, "member/wal"), 0o700))
+	must(t, os.WriteFile(filepath.Join(source, "member/wal/0.wal"), segment, 0o600))
+	unit := launch.Unit{Environment: []string{"ETCD_DATA_DIR=" + target}, Binds: []launch.Bind{{Source: source, Target: target}}}
+	for _, seen := range []string{source, target} { // with target, etcd has started before the unit got the bind
+		proc := t.TempDir()
+		inside := filepath.Join(proc, "7/root", target)
+		must(t, os.MkdirAll(filepath.Dir(inside), 0o700))
+		must(t, os.Symlink(seen, inside))
+		must(t, os.Mkdir(filepath.Join(proc, "7/fd"), 0o700))
+		must(t, os.Symlink(filepath.Join(target, "member/snap/db"), filepath.Join(proc, "7/fd/3")))
+		e := &etcdDirs{unit: "etcd.service", configured: target, proc: proc, store: record.Store{Dir: t.TempDir()}, systemd: runningUnit{stoppedUnit{units.Service{Unit: unit}}}}
+		if got, err := e.Find(t.Context()); got.Data != seen || err != nil {
+			t.Errorf("Find returned %+v, error %v; want %s", got, err, seen)
+		}
+	}
+}
