@@ -171,7 +171,8 @@ func (r *reader) pass(host process, p *process, podman bool, entry variable) {
 // line literally, with its quotes, backslashes and spaces.
 func (r *reader) loadEngineFile(host process, p *process, podman bool, name string) {
 	path, err := r.onHost(host, name)
-	if err != nil || strings.HasPrefix(path, "/dev/") { // as in: env | docker run --env-file /dev/stdin
+	isStream := strings.HasPrefix(path, "/dev/") && !strings.HasPrefix(path, "/dev/shm/")
+	if err != nil || isStream { // as in: env | docker run --env-file /dev/stdin
 		p.unseen, p.box.regenerated = cmp.Or(err, fmt.Errorf("%s: the container gets its variables from %s", host.origin, path)), len(r.earlier) > 0 || opaque(name)
 		return
 	}
