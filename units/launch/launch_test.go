@@ -46,7 +46,7 @@ var unitCases = []unitCase{
 	{"a working directory", "", "WorkingDirectory=/srv\nExecStart=etcd --data-dir=data", options{"dir": "/srv/data"}},
 	{"PassEnvironment", "ETCD_DATA_DIR=/a", "PassEnvironment=ETCD_NAME ETCD_DATA_DIR\n" + withFile, options{"name": "?PassEnvironment=", "dir": "/a"}},
 	{"a file that the unit writes", "", "EnvironmentFile=-DIR/none\nExecStartPre=sh -c hostname -i >DIR/none\nExecStart=etcd --name ${NAME} --data-dir /a", options{"name": "?does not exist yet", "dir": "/a"}},
-	{"set-environment", "", "ExecStartPre=sh -c systemctl set-environment ETCD_NAME=$(hostname)\nExecStart=etcd --data-dir /a", options{"name": "?systemctl sets ETCD_NAME", "dir": "/a"}},
+	{"set-environment", "", "ExecStartPre=sh -c systemctl set-environment ETCD_NAME=$(hostname)\nExecStart=etcd --data-dir /a", options{"name": "?set-environment sets ETCD_NAME", "dir": "/a"}},
 
 	{"BindPaths", "data-dir: /var/lib/etcd/a", "BindPaths=/data:/var/lib/etcd\nBindPaths=DIR/file:/etc/etcd.yaml\nExecStart=etcd --config-file /etc/etcd.yaml", options{"dir": "/data/a"}},
 	{"BindPaths of other directories", "", "BindPaths=/data:/var/lib/e\nBindPaths=-DIR/none:/var\nExecStart=etcd --data-dir /var/lib/etcd", options{"dir": "/var/lib/etcd"}},

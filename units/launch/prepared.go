@@ -28,7 +28,7 @@ func (r *reader) afterPreparation(u Unit, p *process) {
 			name, _, assigns := strings.Cut(arg, "=")
 			if _, set := p.env[name]; assigns && validName(name) && !set {
 				origin := "ExecStartPre= of " + u.Name
-				p.env[name] = variable{text: r.unknownf(origin, "systemctl sets %s only when the unit starts", short(name)), origin: origin}
+				p.env[name] = variable{text: r.unknownf(origin, "the command set-environment sets %s only when the unit starts", short(name)), origin: origin}
 			}
 		}
 	}
