@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"time"
 
@@ -79,14 +78,4 @@ func (a *Agent) PreReboot(ctx context.Context, client, group string) (policy.Ans
 // SteadyState releases the lock that this node holds for a FleetLock client.
 func (a *Agent) SteadyState(ctx context.Context, client, group string) (policy.AnswerRequest, error) {
 	return a.submit(ctx, policy.Request{Kind: policy.SteadyState, Client: client, Group: group}, fleetLockTimeout)
-}
-
-// Submit passes an operator's request to the loop and waits for the answer. If there is no answer
-// after a minute, it returns the reason for the delay as an error.
-func (a *Agent) Submit(ctx context.Context, r policy.Request) (policy.AnswerRequest, error) {
-	ans, err := a.submit(ctx, r, requestTimeout)
-	if err == nil && !ans.OK && ans.Undecided {
-		err = fmt.Errorf("%s: %s", ans.Reason, ans.Answer)
-	}
-	return ans, err
 }

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -11,6 +12,16 @@ import (
 
 // requestTimeout is how long an operator's request waits for its answer.
 const requestTimeout = time.Minute
+
+// Submit passes an operator's request to the loop and waits for the answer. If there is no answer
+// after a minute, it returns the reason for the delay as an error.
+func (a *Agent) Submit(ctx context.Context, r policy.Request) (policy.AnswerRequest, error) {
+	ans, err := a.submit(ctx, r, requestTimeout)
+	if err == nil && !ans.OK && ans.Undecided {
+		err = fmt.Errorf("%s: %s", ans.Reason, ans.Answer)
+	}
+	return ans, err
+}
 
 // submit passes a request to the loop and waits for the answer. If the loop has not decided before
 // the timeout, the answer has Undecided set, and contains the reason for the delay. An error means

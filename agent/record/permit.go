@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/policy"
@@ -140,4 +143,22 @@ func (m MachineID) String() string {
 		return m.AssetTag + " (machine id " + m.ID + ")"
 	}
 	return "machine id " + m.ID
+}
+
+// CheckForced returns an error if etcd would start with force-new-cluster although the cluster has
+// other members. etcd would then remove these members, and their writes would be lost. Operators
+// set force-new-cluster to recover a cluster, and sometimes forget to delete the setting. environ is the
+// environment of etcd's unit.
+func (s Store) CheckForced(environ []string) error {
+	forced := slices.ContainsFunc(environ, func(v string) bool {
+		value, is := strings.CutPrefix(v, "ETCD_FORCE_NEW_CLUSTER=")
+		on, err := strconv.ParseBool(value)
+		return is && on && err == nil
+	})
+	r, err := s.Load()
+	if !forced || err != nil || len(r.Voters) < 2 {
+		return err
+	}
+	return fmt.Errorf("etcd is not allowed to start: its unit sets ETCD_FORCE_NEW_CLUSTER, so this start would remove the %d other members and lose their writes; "+
+		"delete the setting, then run: systemctl daemon-reload", len(r.Voters)-1)
 }

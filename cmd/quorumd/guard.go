@@ -2,9 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -63,7 +60,7 @@ Exit codes:
 		if err := store.EtcdAllowed(here, boot, data); err != nil {
 			return fmt.Errorf("etcd is not allowed to start: %w", err)
 		}
-		return a.checkForced(store)
+		return store.CheckForced(a.environ)
 	}
 	return cmd
 }
@@ -81,21 +78,4 @@ func inspectData(store record.Store, dirs datadir.Dirs) (policy.Data, error) {
 	data, err := datadir.Inspect(dirs)
 	data.Volume = datadir.Volume(dirs, store.Dir)
 	return data, err
-}
-
-// checkForced returns an error if etcd would start with force-new-cluster although the cluster has
-// other members. etcd would then remove these members, and their writes would be lost. Operators
-// set force-new-cluster to recover a cluster, and sometimes forget to delete the setting.
-func (a *app) checkForced(store record.Store) error {
-	forced := slices.ContainsFunc(a.environ, func(v string) bool {
-		value, is := strings.CutPrefix(v, "ETCD_FORCE_NEW_CLUSTER=")
-		on, err := strconv.ParseBool(value)
-		return is && on && err == nil
-	})
-	r, err := store.Load()
-	if !forced || err != nil || len(r.Voters) < 2 {
-		return err
-	}
-	return fmt.Errorf("etcd is not allowed to start: its unit sets ETCD_FORCE_NEW_CLUSTER, so this start would remove the %d other members and lose their writes; "+
-		"delete the setting, then run: systemctl daemon-reload", len(r.Voters)-1)
 }
