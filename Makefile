@@ -94,7 +94,7 @@ etcd-versions:
 		[ $$v != $(FLATCAR) ] || test/download.sh test/etcd/$$v || { [ $$? = 3 ] && continue; exit 1; }; \
 		test/etcd/build.sh $$v || exit 1; \
 		echo "etcd $$v:"; $(TEST) -count=1 -short $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; \
-		$(TEST) -count=1 ./agent/assemble -run TestSettingsWithEtcd -etcd-upgrade $$v,3.6 || exit 1; \
+		$(TEST) -count=1 ./agent/member -run TestSettingsWithEtcd -etcd-upgrade $$v,3.6 || exit 1; \
 	done
 
 # Checks that the lock is linearizable. In each history, 20 clients use the lock in parallel, while

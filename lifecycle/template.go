@@ -1,23 +1,22 @@
-package assemble
+package lifecycle
 
 import (
 	"context"
 	"sync"
 	"time"
 
-	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
-// templateEvery is how often the agent reads the launch template and its image. The first read is
+// TemplateEvery is how often the agent reads the launch template and its image. The first read is
 // an hour after the start of the agent. That is soon enough, because Flatcar and Fedora CoreOS
 // delete their images only after about a year.
-const templateEvery = time.Hour
+const TemplateEvery = time.Hour
 
-// templateWatch adds the launch template to the group that GroupReader returns. The agent needs the
+// TemplateWatch adds the launch template to the group that it reads. The agent needs the
 // template for warnings, for example if its image was deleted.
-type templateWatch struct {
-	agent.GroupReader
+type TemplateWatch struct {
+	Calls
 	read func(context.Context) (policy.Template, error)
 
 	mu   sync.Mutex
@@ -25,21 +24,22 @@ type templateWatch struct {
 	last policy.Template
 }
 
-func newTemplateWatch(r agent.GroupReader, read func(context.Context) (policy.Template, error)) *templateWatch {
-	return &templateWatch{GroupReader: r, read: read, next: time.Now().Add(templateEvery)}
+// NewTemplateWatch returns a watch that first reads the template after the given delay.
+func NewTemplateWatch(calls Calls, read func(context.Context) (policy.Template, error), delay time.Duration) *TemplateWatch {
+	return &TemplateWatch{Calls: calls, read: read, next: time.Now().Add(delay)}
 }
 
 // Group reads the group, and once an hour its launch template. If the template cannot be read,
 // Group returns the group with the last known template, because only warnings depend on it.
-func (w *templateWatch) Group(ctx context.Context) (policy.Group, error) {
-	g, err := w.GroupReader.Group(ctx)
+func (w *TemplateWatch) Group(ctx context.Context) (policy.Group, error) {
+	g, err := w.Calls.Group(ctx)
 	if err != nil {
 		return g, err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if now := time.Now(); !now.Before(w.next) {
-		w.next = now.Add(templateEvery)
+		w.next = now.Add(TemplateEvery)
 		if t, err := w.read(ctx); err == nil {
 			w.last = t
 		}

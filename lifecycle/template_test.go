@@ -1,4 +1,4 @@
-package assemble
+package lifecycle
 
 import (
 	"context"
@@ -15,14 +15,14 @@ import (
 func TestTemplateWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reads, version, fails := 0, 7, false
-		w := newTemplateWatch(awsCalls{group: func(context.Context) (policy.Group, error) { return policy.Group{Name: "etcd"}, nil }},
+		w := NewTemplateWatch(Calls{group: func(context.Context) (policy.Group, error) { return policy.Group{Name: "etcd"}, nil }},
 			func(context.Context) (policy.Template, error) {
 				reads++
 				if fails {
 					return policy.Template{}, errors.New("throttled")
 				}
 				return policy.Template{Version: version}, nil
-			})
+			}, TemplateEvery)
 		after := func(d time.Duration, wantReads, wantVersion int) {
 			t.Helper()
 			time.Sleep(d)

@@ -64,3 +64,6 @@ func conditionStatus(props map[string]any) (highest int) {
 	}
 	return highest
 }
+
+// AgentUnit is quorumd's own unit.
+const AgentUnit = "quorumd.service"

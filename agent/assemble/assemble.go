@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
@@ -26,13 +27,11 @@ import (
 
 // commonDeps returns the dependencies that members and workers share.
 func (n *node) commonDeps(self policy.Self, p parts) agent.Deps {
-	calls := awsCalls{group: p.aws.Group, instances: p.aws.Instances, heartbeat: p.aws.Heartbeat,
-		complete: p.aws.Complete, writeTag: p.aws.WriteTag, deleteTag: p.aws.DeleteTag,
-		replaceTag: p.aws.ReplaceTag, tagInstance: p.aws.TagInstance, tagged: p.aws.Tagged, region: p.aws.Region}
+	calls := p.aws.Calls()
 	all := agent.Deps{
-		Metadata: p.metadata, Group: newTemplateWatch(calls, p.aws.Template), Hooks: calls, Tags: calls, MemberTags: calls,
-		MemberReader: p.client, Members: memberChanger{p.client, &n.backups}, Lock: p.client,
-		Peers:         &peerReader{client: peer.NewClient(n.certs.peer), cfg: n.cfg},
+		Metadata: p.metadata, Group: lifecycle.NewTemplateWatch(calls, p.aws.Template, lifecycle.TemplateEvery), Hooks: calls, Tags: calls, MemberTags: calls,
+		MemberReader: p.client, Members: member.Changer{Client: p.client, Backups: &n.backups}, Lock: p.client,
+		Peers:         &peerReader{client: peer.NewClient(n.certs.Peer), cfg: n.cfg},
 		Certs:         n.certs,
 		Machine:       p.conn,
 		RebootSources: n.rebootSources(p),
@@ -48,7 +47,7 @@ func (n *node) commonDeps(self policy.Self, p parts) agent.Deps {
 		all.Image = p.aws
 	}
 	if c := n.cfg.Certificates; c.CA != "" {
-		all.Certs = issuedCertificates{certificates: n.certs, files: c, issuer: p.issuer}
+		all.Certs = issuedCertificates{CertSets: n.certs, files: c, issuer: p.issuer}
 	}
 	if u := n.cfg.Reboot.RequiredUnits; len(u) > 0 {
 		all.InactiveUnits = func(ctx context.Context) ([]string, error) { return p.conn.Inactive(ctx, u) }
@@ -67,32 +66,32 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self policy.S
 	if err := unit.RemoveNewState(ctx); err != nil {
 		return err
 	}
-	unit.updateSettings(ctx)
+	unit.UpdateSettings(ctx)
 	return nil
 }
 
 // addEtcdDeps adds the dependencies that observe and control etcd on this node. It changes nothing
 // on the node.
-func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *etcdUnit {
-	unit := &etcdUnit{conn: p.conn, dirs: units.Dirs{System: n.cfg.Systemd.SystemDir, Runtime: n.cfg.Systemd.RuntimeDir},
-		cfg: n.cfg.Etcd, self: self, address: p.address, store: n.store, log: n.log,
-		machine: func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }}
+func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *member.Unit {
+	unit := &member.Unit{Conn: p.conn, DropIns: units.Dirs{System: n.cfg.Systemd.SystemDir, Runtime: n.cfg.Systemd.RuntimeDir},
+		Config: n.cfg.Etcd, Self: self, Address: p.address, Store: n.store, Log: n.log,
+		Machine: func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }}
 	if n.cfg.Certificates.CA != "" {
-		unit.peerName = issuer.PeerName
+		unit.PeerName = issuer.PeerName
 	}
-	all.Certs = n.checkMemberCertificates(all.Certs, unit)
-	all.States, all.Unit, all.PortTaken = unit, unit, unit.portTaken
-	all.Storage = &storage{store: n.store, dirs: unit.etcdDirs(), self: unit.self.Instance}
+	all.Certs = n.certs.CheckMember(all.Certs, n.cfg.Certificates.CA != "", unit)
+	all.States, all.Unit, all.PortTaken = unit, unit, unit.PortTaken
+	all.Storage = &member.Storage{Store: n.store, Dirs: unit.Dirs(), Self: unit.Self.Instance}
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
-	next := successor{dirs: unit.etcdDirs(), self: self, etcd: all.Version, log: n.log}
+	next := member.Successor{Dirs: unit.Dirs(), Self: self, Etcd: all.Version, Log: n.log}
 	if b := n.backups.Load(); b != nil {
-		next.store, b.dirs = b.store, unit.etcdDirs()
-		unit.beforeStart = b.beforeStart
+		next.Store, b.Dirs = b.Store, unit.Dirs()
+		unit.BeforeStart = b.BeforeStart
 	}
 	all.Successor = next
-	unit.version = all.Version
-	all.Snapshot = snapshotSaver{client: p.client, view: n.view(self), to: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
-	all.LocalEtcd = localEtcdReader{client: p.client, ports: etcdPorts(n.cfg.Etcd, self, p.address)}
+	unit.Version = all.Version
+	all.Snapshot = member.SnapshotSaver{Client: p.client, View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
+	all.LocalEtcd = member.LocalEtcdReader{Client: p.client, Ports: etcdPorts(n.cfg.Etcd, self, p.address)}
 	return unit
 }
 
@@ -100,7 +99,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *etcdUnit
 // endpoints, addWorkerDeps also starts the discovery of the members.
 func (n *node) addWorkerDeps(ctx context.Context, g *errgroup.Group, all *agent.Deps, p parts) {
 	all.States, all.Unit, all.Version = noEtcd{}, noEtcd{}, noEtcd{}
-	all.Storage = workerStorage{&storage{store: n.store}}
+	all.Storage = workerStorage{&member.Storage{Store: n.store}}
 	if len(n.cfg.Etcd.Endpoints) > 0 {
 		return
 	}

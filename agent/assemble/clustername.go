@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"path/filepath"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/smallfile"
 	"github.com/quorumd/quorumd/lifecycle"
@@ -19,9 +19,6 @@ import (
 // request to AWS. The file also has the id of this instance. If another instance finds the file on
 // a copied disk, its agent ignores the file.
 const nameFile = "cluster-name"
-
-// keyName escapes a cluster's name for etcd's keys, in which a slash is a separator.
-func keyName(name string) string { return url.PathEscape(name) }
 
 // clusterName returns the cluster's name from the configuration, else from the group's tag
 // quorumd:cluster, else the name of the group. If the name comes from AWS, clusterName saves it to
@@ -42,7 +39,7 @@ func (n *node) clusterName(ctx context.Context, aws *lifecycle.Client, id policy
 	if err != nil {
 		return "", err
 	}
-	name := keyName(found)
+	name := etcd.KeyName(found)
 	if err := durable.WriteFile(path, []byte(string(id)+" "+name+"\n"), 0o600); err != nil {
 		// The next start reads the name from AWS again.
 		n.log.Warn("cannot save the cluster's name", "error", err)
@@ -88,7 +85,7 @@ func (w *nameWatch) Group(ctx context.Context) (policy.Group, error) {
 	if err != nil {
 		return g, err
 	}
-	if name := keyName(cmp.Or(g.ClusterName, g.Name)); name != w.name && !w.hasMember() {
+	if name := etcd.KeyName(cmp.Or(g.ClusterName, g.Name)); name != w.name && !w.hasMember() {
 		select {
 		case w.changed <- name:
 		default: // an earlier change already stops the agent

@@ -23,8 +23,7 @@ func TestNameWatch(t *testing.T) {
 		{"tagged", policy.Group{Name: "etcd/1", ClusterName: "pay/ments"}, false, "is now pay%2Fments, not etcd%2F1"},
 		{"tagged, a member", policy.Group{Name: "etcd/1", ClusterName: "payments"}, true, ""},
 	} {
-		var calls agent.GroupReader = awsCalls{group: func(context.Context) (policy.Group, error) { return tt.group, nil }}
-		w := newNameWatch(calls, "etcd%2F1", func() bool { return tt.member })
+		w := newNameWatch(fixedGroup{group: tt.group}, "etcd%2F1", func() bool { return tt.member })
 		for range 2 { // the second read must not block
 			if g, err := w.Group(t.Context()); err != nil || g.Name != tt.group.Name {
 				t.Fatalf("%s: Group returned %+v, error %v; want the group of the test", tt.name, g, err)
@@ -41,3 +40,11 @@ func TestNameWatch(t *testing.T) {
 		}
 	}
 }
+
+// fixedGroup always reads the same group.
+type fixedGroup struct {
+	agent.GroupReader
+	group policy.Group
+}
+
+func (f fixedGroup) Group(context.Context) (policy.Group, error) { return f.group, nil }

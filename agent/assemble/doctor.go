@@ -19,6 +19,8 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
@@ -35,32 +37,25 @@ func Examine(ctx context.Context, cfg config.Config, b Build) ([]doctor.Finding,
 	if err != nil {
 		return nil, err
 	}
-	if n.certs, err = newCertificates(cfg.Etcd, n.log); err != nil {
+	if n.certs, err = member.NewCertSets(cfg.Etcd, n.log); err != nil {
 		return nil, err
-	}
-	metadata, err := lifecycle.NewMetadata(ctx, lifecycle.MetadataConfig{})
-	if err != nil {
-		return nil, err
-	}
-	defer metadata.Close()
-	id, err := metadata.Identity(ctx)
-	if err != nil { // without the instance id, nothing else can be examined
-		return []doctor.Finding{{Word: string(policy.MetadataUnavailable), Failed: true, Detail: err.Error()}}, nil
 	}
 	var denied denials
-	aws, err := lifecycle.NewClient(ctx, lifecycle.ClientConfig{Instance: id.InstanceID, Region: id.Region, IPv6Only: id.PrivateIP.Is6(), Cluster: rec.Cluster,
-		LaunchHook: cfg.Lifecycle.LaunchHook, TerminateHook: cfg.Lifecycle.TerminateHook, ImageParameter: cfg.Image.Parameter, Observe: denied.observe})
+	on, err := openPlatform(ctx, platformOptions{client: n.clientConfig(rec, denied.observe)})
+	if errors.As(err, new(unidentifiedError)) { // without the instance id, nothing else can be examined
+		return []doctor.Finding{{Word: string(policy.MetadataUnavailable), Failed: true, Detail: err.Error()}}, nil
+	}
 	if err != nil {
 		return nil, err
 	}
-	defer aws.Close()
+	defer on.close()
 	conn, err := units.Dial(ctx, units.Options{Log: n.log})
 	if err != nil {
 		return []doctor.Finding{{Word: string(policy.SystemdUnavailable), Failed: true, Detail: err.Error()}}, nil
 	}
 	defer conn.Close()
-	p := parts{metadata: metadata, aws: aws, conn: conn, address: id.PrivateIP.String()}
-	f, err := n.examine(ctx, id, rec, p)
+	p := parts{metadata: on.metadata, aws: on.aws, conn: conn, address: on.id.PrivateIP.String()}
+	f, err := n.examine(ctx, on.id, rec, p)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +76,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 			// Continue with a name that no cluster has, so that the examination finds no lock.
 			found = "unknown-cluster-of-" + string(id.InstanceID)
 		}
-		p.cluster = keyName(found)
+		p.cluster = etcd.KeyName(found)
 	}
 	self, err := n.self(id, p.cluster)
 	if err != nil {
@@ -94,8 +89,8 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 	g, ctx := errgroup.WithContext(ctx)
 	ctx, stop := context.WithCancel(ctx)
 	all := n.commonDeps(self, p)
-	all.Group = &templateWatch{GroupReader: all.Group, read: p.aws.Template} // read the template now, and not only after an hour
-	var unit *etcdUnit
+	all.Group = lifecycle.NewTemplateWatch(p.aws.Calls(), p.aws.Template, 0) // read the template now, and not only after an hour
+	var unit *member.Unit
 	if n.cfg.Worker() {
 		n.addWorkerDeps(ctx, g, &all, p)
 	} else {
@@ -113,7 +108,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 		if view.LocalEtcd.Value.Client.Answer == policy.PortInconclusive {
 			f.Refused = view.LocalHealth.Err
 		}
-		unit.examineSettings(ctx, n.cfg, &f)
+		unit.ExamineSettings(ctx, n.cfg, &f)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, p, view)
 		// Ignore an error, because SyncTime does not work on some file systems.
@@ -179,15 +174,15 @@ const pollAgainAfter = 11 * time.Second
 // whether its last request to this node succeeded. A single failure can be a short delay, or can be
 // older than this node's boot. So checkInbound checks again after 11 seconds (pollAgainAfter).
 func (n *node) checkInbound(ctx context.Context, address, self string, hosts []doctor.Host) {
-	client := peer.NewClient(n.certs.peer)
+	client := peer.NewClient(n.certs.Peer)
 	fails := func(h doctor.Host) bool {
-		s, err := peer.Fetch(ctx, client, agentURL(n.cfg, h.Address))
+		s, err := peer.Fetch(ctx, client, n.cfg.AgentURL(h.Address))
 		f := s.Fact(peer.FactAgent + self)
 		return err == nil && (strings.Contains(f.Error, "deadline exceeded") || strings.Contains(f.Error, "timeout"))
 	}
 	// If this node's agent does not run, no other agent can poll it, and the failed polls show nothing
 	// about the network.
-	if _, err := peer.Fetch(ctx, client, agentURL(n.cfg, address)); err != nil || !slices.ContainsFunc(hosts, fails) {
+	if _, err := peer.Fetch(ctx, client, n.cfg.AgentURL(address)); err != nil || !slices.ContainsFunc(hosts, fails) {
 		return
 	}
 	select {
@@ -245,4 +240,38 @@ func (d *denials) all() []string {
 	defer d.mu.Unlock()
 	slices.Sort(d.actions)
 	return slices.Compact(d.actions)
+}
+
+// isHealthyVoter reports whether this node's member is a healthy voter. A single probe can fail on
+// a busy member, so isHealthyVoter repeats it for as long as etcdctl would wait.
+func isHealthyVoter(ctx context.Context, client *etcd.Client, v policy.View) bool {
+	if h := v.LocalHealth; h.Known() && h.Value.Serves {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	for {
+		if h, err := client.Probe(ctx, v.Self.ClientURL); err == nil && h.Serves { // a learner never serves
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(500 * time.Millisecond):
+		}
+	}
+}
+
+// JournalOf returns the last lines of the journal of the unit that a warning is about, or nil if
+// the warning is about no unit. The lines can contain secrets, see [units.LastLines].
+func JournalOf(ctx context.Context, cfg config.Config, warning string) []string {
+	unit := map[string]string{policy.WarnEtcdFailing: cfg.Etcd.Unit, policy.WarnEtcdImageFailing: units.ImageUnit}[warning]
+	if unit == "" {
+		return nil
+	}
+	lines, err := units.LastLines(ctx, unit)
+	if err != nil {
+		return []string{fmt.Sprintf("cannot read the journal of %s: %v", unit, err)}
+	}
+	return lines
 }

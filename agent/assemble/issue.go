@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/lifecycle"
 )
@@ -86,7 +87,7 @@ func etcdGroup(ctx context.Context) (int, error) {
 
 // issuedCertificates has the certificates that the agent itself issues and renews.
 type issuedCertificates struct {
-	certificates
+	member.CertSets
 	files  config.Certificates
 	issuer *issuer.Issuer // nil in quorumd doctor, which does not renew certificates
 }
@@ -98,7 +99,7 @@ func (c issuedCertificates) Certificates() []policy.Certificate {
 	if c.issuer != nil {
 		problem = c.issuer.Problem()
 	}
-	return overdueFiles(c.certificates.Certificates(), c.files, problem, time.Now())
+	return overdueFiles(c.CertSets.Certificates(), c.files, problem, time.Now())
 }
 
 // overdueFiles returns the files that an operator may have to correct: the CA file, damaged or
@@ -121,19 +122,10 @@ func overdueFiles(all []policy.Certificate, c config.Certificates, problem strin
 // ClientCertificate issues a certificate for an application that connects to etcd.
 func ClientCertificate(ctx context.Context, cfg config.Config, name string, life time.Duration) ([]byte, error) {
 	_ = UseAgentSettings(ctx) // ignore the error, because the command also works without the agent
-	metadata, err := lifecycle.NewMetadata(ctx, lifecycle.MetadataConfig{})
+	on, err := openPlatform(ctx, platformOptions{})
 	if err != nil {
 		return nil, err
 	}
-	defer metadata.Close()
-	id, err := metadata.Identity(ctx)
-	if err != nil {
-		return nil, err
-	}
-	aws, err := lifecycle.NewClient(ctx, lifecycle.ClientConfig{Instance: id.InstanceID, Region: id.Region, IPv6Only: id.PrivateIP.Is6()})
-	if err != nil {
-		return nil, err
-	}
-	defer aws.Close()
-	return issuer.ClientCertificate(ctx, aws.Parameter(cfg.Certificates.CA, ""), name, life, time.Now())
+	defer on.close()
+	return issuer.ClientCertificate(ctx, on.aws.Parameter(cfg.Certificates.CA, ""), name, life, time.Now())
 }

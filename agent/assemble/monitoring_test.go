@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/reference"
 )
@@ -58,7 +59,7 @@ func exportedMetrics(t *testing.T) map[string]metric {
 	var p parts // can be empty, because the test only reads the metrics
 	all := n.commonDeps(policy.Self{}, p)
 	n.addEtcdDeps(&all, policy.Self{}, p)
-	all.Backups = &backupMaker{}
+	all.Backups = &member.Backups{}
 	recorder := histogramRecorder{n.registry, map[string]bool{}}
 	agent.New(agent.Options{Policy: n.cfg.Policy(), Metrics: recorder}, all)
 	exported := map[string]metric{}

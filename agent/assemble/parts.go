@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent"
-	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/fleetlock"
@@ -23,109 +22,15 @@ import (
 	"github.com/quorumd/quorumd/units"
 )
 
-// awsCalls implements the agent's interfaces for AWS. Its fields are single methods of a
-// *lifecycle.Client. If an interface contained the client itself, the linker would keep every
-// operation of the AWS SDK's clients, and the binary would be twice as large.
-type awsCalls struct {
-	group     func(context.Context) (policy.Group, error)
-	instances func(context.Context, []policy.InstanceID) (map[policy.InstanceID]policy.Instance, error)
-	heartbeat func(context.Context, string) error
-	complete  func(context.Context, string, policy.HookResult) error
-	writeTag  func(context.Context, string) error
-	deleteTag func(context.Context, string) error
-
-	replaceTag  func(ctx context.Context, old, replacement policy.ClusterID) error
-	tagInstance func(context.Context, policy.ClusterID) error
-	tagged      func(context.Context, policy.ClusterID) (map[policy.InstanceID]policy.TaggedInstance, error)
-	region      func(context.Context) (policy.Region, error)
-}
-
-func (a awsCalls) Group(ctx context.Context) (policy.Group, error) { return a.group(ctx) }
-
-func (a awsCalls) Instances(ctx context.Context, ids []policy.InstanceID) (map[policy.InstanceID]policy.Instance, error) {
-	return a.instances(ctx, ids)
-}
-
-func (a awsCalls) Heartbeat(ctx context.Context, hook string) error { return a.heartbeat(ctx, hook) }
-
-func (a awsCalls) Complete(ctx context.Context, hook string, r policy.HookResult) error {
-	return a.complete(ctx, hook, r)
-}
-
-func (a awsCalls) WriteTag(ctx context.Context, v string) error { return a.writeTag(ctx, v) }
-
-func (a awsCalls) DeleteTag(ctx context.Context, v string) error { return a.deleteTag(ctx, v) }
-
-func (a awsCalls) ReplaceTag(ctx context.Context, old, replacement policy.ClusterID) error {
-	return a.replaceTag(ctx, old, replacement)
-}
-
-func (a awsCalls) TagInstance(ctx context.Context, id policy.ClusterID) error {
-	return a.tagInstance(ctx, id)
-}
-
-func (a awsCalls) Tagged(ctx context.Context, id policy.ClusterID) (map[policy.InstanceID]policy.TaggedInstance, error) {
-	return a.tagged(ctx, id)
-}
-
-func (a awsCalls) Region(ctx context.Context) (policy.Region, error) { return a.region(ctx) }
-
-// storage saves the agent's state, and reads and archives etcd's data.
-type storage struct {
-	store record.Store
-	dirs  *etcdDirs
-	self  policy.InstanceID
-	// saved is the record on disk, or nil until it is first needed.
-	saved atomic.Pointer[policy.Record]
-}
-
-// Save writes the record to disk.
-func (d *storage) Save(r policy.Record) error {
-	err := d.store.Save(r)
-	if err == nil {
-		d.saved.Store(&r)
-	}
-	return err
-}
-
 // peerReader reads the status that other agents publish.
 type peerReader struct {
 	client *http.Client
 	cfg    config.Config
 }
 
-// agentURL returns the URL on which the agent of a host serves other agents.
-func agentURL(cfg config.Config, host string) string {
-	return cfg.Etcd.PeerScheme() + "://" + net.JoinHostPort(host, strconv.Itoa(cfg.Listen.AgentPort()))
-}
-
 // Peer reads the status of the agent on a host.
 func (r *peerReader) Peer(ctx context.Context, host string) (policy.Peer, error) {
-	return peer.FetchPeer(ctx, r.client, agentURL(r.cfg, host))
-}
-
-// localEtcdReader checks this node's own member.
-type localEtcdReader struct {
-	client *etcd.Client
-	ports  etcd.Ports
-}
-
-// LocalEtcd returns the member's current state.
-func (r localEtcdReader) LocalEtcd(ctx context.Context) policy.LocalEtcd {
-	return r.client.LocalEtcd(ctx, r.ports)
-}
-
-// snapshotSaver saves snapshots of this node's member.
-type snapshotSaver struct {
-	client *etcd.Client
-	view   func() policy.View // returns the newest observations
-	to     etcd.Snapshots
-}
-
-// Snapshot saves a snapshot and returns its path.
-func (s snapshotSaver) Snapshot(ctx context.Context) (string, error) {
-	v := s.view()
-	return s.client.Snapshot(ctx, v.MemberURL(), s.to, time.Now())
+	return peer.FetchPeer(ctx, r.client, r.cfg.AgentURL(host))
 }
 
 // keepSnapshots is how many snapshots stay in state_dir.
@@ -135,45 +40,6 @@ const keepSnapshots = 3
 func etcdPorts(c config.Etcd, self policy.Self, address string) etcd.Ports {
 	return etcd.Ports{Client: self.ClientURL, Peer: self.PeerURL,
 		Metrics: "http://" + net.JoinHostPort(address, strconv.Itoa(c.MetricsPort))}
-}
-
-// certificates contains the certificate files for etcd's client port and for its peer port. A field
-// is nil if the configuration names no CA for the port.
-type certificates struct{ client, peer *certs.Set }
-
-func newCertificates(c config.Etcd, log *slog.Logger) (out certificates, err error) {
-	if c.CAFile != "" {
-		if out.client, err = certs.New(certs.Files{CA: c.CAFile, Cert: c.CertFile, Key: c.KeyFile}, log); err != nil {
-			return out, err
-		}
-	}
-	if c.PeerCAFile != "" {
-		out.peer, err = certs.New(certs.Files{CA: c.PeerCAFile, Cert: c.PeerCertFile, Key: c.PeerKeyFile}, log)
-	}
-	out.client.AddMemberNames(c.MemberNames...)
-	out.peer.AddMemberNames(c.MemberNames...)
-	return out, err
-}
-
-// Certificates returns the current state of all files, and the rejected certificates of servers.
-func (c certificates) Certificates() []policy.Certificate {
-	var out []policy.Certificate
-	seen := map[string]bool{}
-	for _, set := range []*certs.Set{c.client, c.peer} {
-		if set == nil {
-			continue
-		}
-		for _, f := range set.Certificates() {
-			if !seen[f.File] {
-				seen[f.File] = true
-				out = append(out, policy.Certificate{File: f.File, NotAfter: f.NotAfter, Problem: f.Problem})
-			}
-		}
-	}
-	for _, why := range c.rejected() {
-		out = append(out, policy.Certificate{Rejected: why})
-	}
-	return out
 }
 
 // scheduledEvery is how often the agent reads EC2's scheduled events. That is often enough, because

@@ -16,6 +16,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
@@ -55,7 +56,7 @@ type node struct {
 	// awsRequests counts the requests to AWS.
 	awsRequests *prometheus.CounterVec
 
-	certs certificates
+	certs member.CertSets
 
 	// waitingFor is what the agent waits for before its first decision, or nil.
 	waitingFor atomic.Pointer[string]
@@ -63,7 +64,7 @@ type node struct {
 	// backups is also nil if no backups are configured.
 	loop    atomic.Pointer[agent.Agent]
 	etcd    atomic.Pointer[etcd.Client]
-	backups atomic.Pointer[backupMaker]
+	backups atomic.Pointer[member.Backups]
 }
 
 func (n *node) run(ctx context.Context) error {
@@ -79,7 +80,7 @@ func (n *node) run(ctx context.Context) error {
 	if l := rec.Terminating; l != nil && l.Since.After(time.Now()) {
 		l.Since = time.Now() // the clock was set back after the termination notice was saved
 	}
-	if n.certs, err = newCertificates(n.cfg.Etcd, n.log); err != nil {
+	if n.certs, err = member.NewCertSets(n.cfg.Etcd, n.log); err != nil {
 		return err
 	}
 	n.register()
@@ -99,22 +100,16 @@ func (n *node) run(ctx context.Context) error {
 
 // waitAndRun reads the instance's identity and the cluster's name, then runs the loop.
 func (n *node) waitAndRun(ctx context.Context, rec policy.Record) error {
-	metadata, err := lifecycle.NewMetadata(ctx, lifecycle.MetadataConfig{Observe: n.observeAWS})
+	on, err := openPlatform(ctx, platformOptions{metadata: lifecycle.MetadataConfig{Observe: n.observeAWS}, client: n.clientConfig(rec, n.observeAWS),
+		// After a boot, it can take a while until instance metadata responds.
+		identify: func(ctx context.Context, m *lifecycle.Metadata) (lifecycle.Identity, error) {
+			return await(ctx, n, "instance metadata", m.Identity)
+		}})
 	if err != nil {
 		return err
 	}
-	defer metadata.Close()
-	// After a boot, it can take a while until instance metadata responds.
-	id, err := await(ctx, n, "instance metadata", metadata.Identity)
-	if err != nil {
-		return err
-	}
-	aws, err := lifecycle.NewClient(ctx, lifecycle.ClientConfig{Instance: id.InstanceID, Region: id.Region, IPv6Only: id.PrivateIP.Is6(), Cluster: rec.Cluster,
-		LaunchHook: n.cfg.Lifecycle.LaunchHook, TerminateHook: n.cfg.Lifecycle.TerminateHook, ImageParameter: n.cfg.Image.Parameter, Observe: n.observeAWS})
-	if err != nil {
-		return err
-	}
-	defer aws.Close()
+	defer on.close()
+	id, aws := on.id, on.aws
 	cluster, err := n.clusterName(ctx, aws, id.InstanceID)
 	if err != nil {
 		return err
@@ -142,7 +137,7 @@ func (n *node) waitAndRun(ctx context.Context, rec policy.Record) error {
 		return err
 	}
 	defer conn.Close()
-	return n.runLoop(ctx, self, rec, parts{metadata: metadata, aws: aws, client: client, conn: conn, address: id.PrivateIP.String(), region: id.Region, cluster: cluster, issuer: renewal})
+	return n.runLoop(ctx, self, rec, parts{metadata: on.metadata, aws: aws, client: client, conn: conn, address: id.PrivateIP.String(), region: id.Region, cluster: cluster, issuer: renewal})
 }
 
 // parts has the clients for AWS, etcd and systemd, and the properties of this instance.
@@ -246,7 +241,7 @@ func (n *node) statusBy(convert func(policy.View, policy.Decision, peer.Identity
 		return nil
 	}
 	s := convert(p.View, p.Decision, peer.Identity{Sequence: p.Seq, Quorumd: n.build.Version,
-		AgentURL: func(host string) string { return agentURL(n.cfg, host) }})
+		AgentURL: n.cfg.AgentURL})
 	return &s
 }
 
@@ -319,6 +314,6 @@ func (n *node) self(id lifecycle.Identity, cluster string) (policy.Self, error) 
 }
 
 func (n *node) etcdClient(cluster string, self policy.Self) (*etcd.Client, error) {
-	return etcd.New(etcd.Config{Cluster: cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.client, PeerTLS: n.certs.peer,
+	return etcd.New(etcd.Config{Cluster: cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.Client, PeerTLS: n.certs.Peer,
 		Username: n.cfg.Etcd.Username, PasswordFile: n.cfg.Etcd.PasswordFile, Log: n.log})
 }

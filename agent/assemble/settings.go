@@ -5,13 +5,14 @@ import (
 	"os"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/units"
 )
 
 // UseAgentSettings lets a command reach AWS in the same way as the agent, for example through a
 // proxy or another endpoint. It returns an error if systemd or the agent's unit is missing.
 func UseAgentSettings(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, systemdTimeout)
+	ctx, cancel := context.WithTimeout(ctx, member.SystemdTimeout)
 	defer cancel()
 	conn, err := units.Dial(ctx, units.Options{})
 	if err != nil {
@@ -24,7 +25,7 @@ func UseAgentSettings(ctx context.Context) error {
 // useAgentSettings copies the environment variables for AWS and proxies from the agent's unit to
 // this process. It keeps the variables that this process already has.
 func useAgentSettings(ctx context.Context, conn *units.Conn) error {
-	s, err := conn.Service(ctx, agentUnit)
+	s, err := conn.Service(ctx, units.AgentUnit)
 	if err != nil {
 		return err
 	}

@@ -11,12 +11,13 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/test/fakesystemd"
+	"github.com/quorumd/quorumd/units"
 )
 
 // TestUseAgentSettings checks that a command gets the agent's settings for AWS, unless the operator
 // has set another value.
 func TestUseAgentSettings(t *testing.T) {
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: agentUnit, ExecStart: []string{"/bin/true"},
+	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: units.AgentUnit, ExecStart: []string{"/bin/true"},
 		Settings: "[Service]\nEnvironment=AWS_ENDPOINT_URL_S3=http://127.0.0.1:9 AWS_PROFILE=agent OTHER=1\n"}}})
 	must(t, err)
 	t.Cleanup(host.PowerOff)
@@ -48,7 +49,7 @@ func TestCertificateUsesAgentSettings(t *testing.T) {
 		}
 	}))
 	t.Cleanup(server.Close)
-	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: agentUnit, ExecStart: []string{"/bin/true"},
+	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: units.AgentUnit, ExecStart: []string{"/bin/true"},
 		Settings: "[Service]\nEnvironment=AWS_ENDPOINT_URL_SSM=" + server.URL + "/agent\n"}}})
 	must(t, err)
 	t.Cleanup(host.PowerOff)
@@ -61,5 +62,12 @@ func TestCertificateUsesAgentSettings(t *testing.T) {
 	cfg.Certificates.CA = "/ca"
 	if _, err := ClientCertificate(t.Context(), cfg, "billing", time.Hour); err == nil || !strings.Contains(err.Error(), "asked /agent") {
 		t.Errorf("got the error %v, want the one from the agent's endpoint", err)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

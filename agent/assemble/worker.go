@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -38,7 +39,7 @@ func (noEtcd) Version(context.Context) (string, error) { return "", errWorker }
 var errWorker = errors.New("this node is a worker and runs no etcd")
 
 // workerStorage stores a worker's record. A worker has no etcd data.
-type workerStorage struct{ *storage }
+type workerStorage struct{ *member.Storage }
 
 // Data returns an empty data directory.
 func (workerStorage) Data() (policy.Data, error) { return policy.Data{Empty: true}, nil }

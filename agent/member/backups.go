@@ -1,13 +1,10 @@
-package assemble
+package member
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
-	"net"
-	"path/filepath"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -15,128 +12,88 @@ import (
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/policy"
-	"github.com/quorumd/quorumd/agent/shell"
-	"github.com/quorumd/quorumd/units"
 )
 
-// backupMaker uploads snapshots of this node's etcd.
-type backupMaker struct {
-	store  *backup.Store
-	client *etcd.Client
-	dirs   *etcdDirs          // etcd's directories, for the final backup
-	view   func() policy.View // returns the newest observations
-	every  time.Duration      // minimum interval between two backups
-	log    *slog.Logger
+// Backups uploads snapshots of this node's etcd.
+type Backups struct {
+	Store  *backup.Store
+	Client *etcd.Client
+	Dirs   *Dirs              // etcd's directories, for the final backup
+	View   func() policy.View // returns the newest observations
+	Every  time.Duration      // minimum interval between two backups
+	Log    *slog.Logger
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
-	recorded        atomic.Uint64             // the id of the cluster that recordOwnCluster has recorded, or 0
+	recorded        atomic.Uint64             // the id of the cluster that RecordOwnCluster has recorded, or 0
 
-	finalFile string     // path of the file finalName
+	FinalFile string     // path of the file FinalName
 	finalMu   sync.Mutex // held while the final backup is published or withdrawn
 
 	uploads sync.Map // the functions that cancel the current uploads; the key is a function's address
 }
 
-// addBackups sets all.Backups if the configuration has a URL for backups.
-func (n *node) addBackups(ctx context.Context, all *agent.Deps, self policy.Self, p parts) error {
-	c := n.cfg.Backup
-	if c.URL == "" {
-		return nil
-	}
-	mounted := func(ctx context.Context, dir string) error {
-		unit, err := units.MissingMount(ctx, p.conn.State, dir)
-		if unit != "" {
-			return fmt.Errorf("%s is not mounted: to mount it, run: %s", dir, shell.Command("systemctl start", unit))
-		}
-		return err
-	}
-	store, err := backup.Open(ctx, c.URL, backup.Options{Mounted: mounted, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts,
-		Credentials: p.aws.Credentials(), Region: p.region, IPv6Only: net.ParseIP(p.address).To4() == nil})
-	if err != nil {
-		return err
-	}
-	b := &backupMaker{store: store, client: p.client, view: n.view(self), every: c.Every, log: n.log, finalFile: filepath.Join(n.cfg.StateDir, finalName)}
-	all.Backups = b
-	n.backups.Store(b)
-	return nil
-}
-
-// view returns a function that reads the observations on which the agent's newest decision is
-// based.
-func (n *node) view(self policy.Self) func() policy.View {
-	return func() policy.View {
-		if loop := n.loop.Load(); loop != nil {
-			if p := loop.Published(); p != nil {
-				return p.View
-			}
-		}
-		return policy.View{Self: self}
-	}
-}
-
 // Backup implements agent.Backups. Unless the task uploads only one snapshot, Backup uploads a
 // snapshot only if a backup is due.
-func (b *backupMaker) Backup(ctx context.Context, task policy.Backup) (agent.LastBackup, error) {
+func (b *Backups) Backup(ctx context.Context, task policy.Backup) (agent.LastBackup, error) {
 	switch {
 	case task.Final || task.Stopped:
 		return lastBackup(b.uploadStopped(ctx, task.Final))
 	case task.Rescue:
-		return lastBackup(b.upload(ctx, func(int64, int64) {}))
+		return lastBackup(b.Upload(ctx, func(int64, int64) {}))
 	}
-	v := b.view()
-	db, err := b.client.Database(ctx, v.MemberURL())
+	v := b.View()
+	db, err := b.Client.Database(ctx, v.MemberURL())
 	if err != nil {
 		return agent.LastBackup{}, err
 	}
-	unrecorded := b.recordOwnCluster(ctx, db.Cluster)
+	unrecorded := b.RecordOwnCluster(ctx, db.Cluster)
 	last, err := b.uploadIfDue(ctx, db)
 	last.Unrecorded = unrecorded
 	return last, err
 }
 
-func (b *backupMaker) uploadIfDue(ctx context.Context, db etcd.Database) (agent.LastBackup, error) {
-	newest, err := b.store.List(ctx, db.Cluster, 1)
+func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.LastBackup, error) {
+	newest, err := b.Store.List(ctx, db.Cluster, 1)
 	if err != nil {
 		return lastBackup(b.uploadDespite(ctx, err))
 	}
 	if len(newest) > 0 && newest[0].Final {
-		// etcd runs again after the final backup, so this backup soon lacks writes. Usually, beforeStart
+		// etcd runs again after the final backup, so this backup soon lacks writes. Usually, BeforeStart
 		// has removed the mark. But the store can apply a canceled request late, or an operator has
 		// started etcd.
 		newest[0].Final = false
-		if err := b.store.Publish(ctx, newest[0]); err != nil {
+		if err := b.Store.Publish(ctx, newest[0]); err != nil {
 			return agent.LastBackup{}, err
 		}
 	}
-	if len(newest) > 0 && !isDue(newest[0], db.Revision, time.Now(), b.every) {
+	if len(newest) > 0 && !isDue(newest[0], db.Revision, time.Now(), b.Every) {
 		return lastBackup(newest[0], nil)
 	}
-	return lastBackup(b.upload(ctx, func(int64, int64) {}))
+	return lastBackup(b.Upload(ctx, func(int64, int64) {}))
 }
 
 // uploadDespite uploads a snapshot although the newest backup cannot be read, for example because
 // backup.kms_key has changed. Otherwise this one file would prevent all later backups. It returns
 // listErr if the last such upload was less than one interval ago. It also returns an
 // error if the new backup cannot be found, because no node could restore it.
-func (b *backupMaker) uploadDespite(ctx context.Context, listErr error) (backup.Snapshot, error) {
-	if last := b.uploadedDespite.Load(); last != nil && time.Since(*last) < b.every {
+func (b *Backups) uploadDespite(ctx context.Context, listErr error) (backup.Snapshot, error) {
+	if last := b.uploadedDespite.Load(); last != nil && time.Since(*last) < b.Every {
 		return backup.Snapshot{}, listErr
 	}
-	s, err := b.upload(ctx, func(int64, int64) {})
+	s, err := b.Upload(ctx, func(int64, int64) {})
 	if err != nil {
 		return s, err
 	}
 	b.uploadedDespite.Store(&s.Time)
-	_, err = b.store.List(ctx, s.Cluster, 1)
+	_, err = b.Store.List(ctx, s.Cluster, 1)
 	return s, err
 }
 
 // Newest implements agent.Backups.
-func (b *backupMaker) Newest(ctx context.Context, cluster policy.ClusterID) (string, error) {
-	newest, err := b.store.Newest(ctx, cluster)
+func (b *Backups) Newest(ctx context.Context, cluster policy.ClusterID) (string, error) {
+	newest, err := b.Store.Newest(ctx, cluster)
 	if err != nil || newest.Name == "" {
 		return "", err
 	}
@@ -158,44 +115,44 @@ func isDue(newest backup.Snapshot, revision int64, now time.Time, every time.Dur
 	return age < 0 || age >= refreshAfter || age >= every && newest.Revision != revision
 }
 
-// beginUpload returns a context that [backupMaker.endUploads] cancels. The caller must call end
+// beginUpload returns a context that [Backups.endUploads] cancels. The caller must call end
 // after the upload.
-func (b *backupMaker) beginUpload(ctx context.Context) (_ context.Context, end func()) {
+func (b *Backups) beginUpload(ctx context.Context) (_ context.Context, end func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	b.uploads.Store(&cancel, cancel)
 	return ctx, func() { b.uploads.Delete(&cancel); cancel(nil) }
 }
 
 // endUploads cancels the current uploads. The parameter why becomes their error.
-func (b *backupMaker) endUploads(why error) {
+func (b *Backups) endUploads(why error) {
 	for _, cancel := range b.uploads.Range {
 		cancel.(context.CancelCauseFunc)(why)
 	}
 }
 
-// upload uploads a snapshot. It calls the function progress with the number of bytes sent so far,
+// Upload uploads a snapshot. It calls the function progress with the number of bytes sent so far,
 // and with the approximate size of the whole snapshot.
-func (b *backupMaker) upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
+func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
 	ctx, end := b.beginUpload(ctx)
 	defer end()
 	// An idle agent allocates little, so Go would keep the buffers of the upload for minutes.
 	defer debug.FreeOSMemory()
-	began, v := time.Now(), b.view()
+	began, v := time.Now(), b.View()
 	member := v.MemberURL()
-	db, err := b.client.Database(ctx, member)
+	db, err := b.Client.Database(ctx, member)
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
-	_ = b.recordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
+	_ = b.RecordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
 	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Index: db.Applied, Time: began, Etcd: db.Version, Voters: policy.VotersOf(v.Members.Value), Corrupt: db.Corrupt}
-	err = b.client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
+	err = b.Client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
 		sent := int64(0)
 		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {
 			sent += int64(len(p))
 			progress(sent, db.Size)
 			return len(p), pace(ctx, began, sent)
 		}))
-		s, err = b.store.Upload(ctx, counted, s)
+		s, err = b.Store.Upload(ctx, counted, s)
 		return err
 	})
 	if err != nil {
@@ -205,11 +162,11 @@ func (b *backupMaker) upload(ctx context.Context, progress func(sent, total int6
 }
 
 // publish stores the description of an uploaded snapshot. Only then the upload counts as a backup.
-func (b *backupMaker) publish(ctx context.Context, s backup.Snapshot) error {
-	if err := b.store.Publish(ctx, s); err != nil {
+func (b *Backups) publish(ctx context.Context, s backup.Snapshot) error {
+	if err := b.Store.Publish(ctx, s); err != nil {
 		return err
 	}
-	b.log.Info("uploaded backup", "backup", s.Name, "bytes", s.Size, "final", s.Final, "seconds", time.Since(s.Time).Seconds())
+	b.Log.Info("uploaded backup", "backup", s.Name, "bytes", s.Size, "final", s.Final, "seconds", time.Since(s.Time).Seconds())
 	return nil
 }
 
@@ -236,15 +193,16 @@ var (
 	errStartsAgain = errors.New("the upload has ended, because etcd starts again")
 )
 
-// memberChanger ends all uploads of backups before a defragmentation. Otherwise etcd would serve no
+// Changer ends all uploads of backups before a defragmentation. Otherwise etcd would serve no
 // client until the uploads are complete.
-type memberChanger struct {
+type Changer struct {
 	*etcd.Client
-	backups *atomic.Pointer[backupMaker]
+	Backups *atomic.Pointer[Backups]
 }
 
-func (m memberChanger) Defragment(ctx context.Context, clientURL string) error {
-	if b := m.backups.Load(); b != nil {
+// Defragment ends the uploads, and then defragments the member.
+func (m Changer) Defragment(ctx context.Context, clientURL string) error {
+	if b := m.Backups.Load(); b != nil {
 		b.endUploads(errDefragments)
 	}
 	return m.Client.Defragment(ctx, clientURL)
@@ -253,24 +211,3 @@ func (m memberChanger) Defragment(ctx context.Context, clientURL string) error {
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
-
-// makeBackup uploads a backup for an operator (quorumd backup now).
-func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
-	b := n.backups.Load()
-	switch {
-	case n.cfg.Worker():
-		return backup.Snapshot{}, control.Refusal{Text: "this node is a worker and runs no etcd; run the command on a member"}
-	case n.cfg.Backup.URL == "":
-		return backup.Snapshot{}, control.Refusal{Text: "no backup URL is configured: set backup.url in quorumd.yaml and run 'systemctl restart quorumd'"}
-	case b == nil:
-		return backup.Snapshot{}, errTooEarly
-	}
-	s, err := b.upload(ctx, progress)
-	if err != nil {
-		return s, fmt.Errorf("back up this node's member: %w", err)
-	}
-	if loop := n.loop.Load(); loop != nil && b.recordOwnCluster(ctx, s.Cluster) == nil {
-		loop.BackupMade(s.Time)
-	}
-	return s, nil
-}

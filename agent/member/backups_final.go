@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"cmp"
@@ -21,9 +21,9 @@ import (
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
-// finalName is the file in the state directory that describes this node's final backup. It exists
+// FinalName is the file in the state directory that describes this node's final backup. It exists
 // while the store possibly marks this backup as final.
-const finalName = "final-backup.json"
+const FinalName = "final-backup.json"
 
 // exactVersion returns the version of the etcd that has written stopped data. The data itself has
 // only the cluster's version, which always ends with .0.
@@ -38,11 +38,11 @@ func exactVersion(cluster string, v policy.View) string {
 // uploadStopped uploads a snapshot with the whole log of the stopped etcd. If this is the last voter
 // (final), the snapshot contains all writes. If the data is corrupt, the snapshot does not count as
 // final, because only an operator can decide whether to use it.
-func (b *backupMaker) uploadStopped(ctx context.Context, final bool) (s backup.Snapshot, err error) {
+func (b *Backups) uploadStopped(ctx context.Context, final bool) (s backup.Snapshot, err error) {
 	ctx, end := b.beginUpload(ctx)
 	defer end()
-	began, voters := time.Now(), b.view().Record.Voters
-	dirs, err := b.dirs.Find(ctx)
+	began, voters := time.Now(), b.View().Record.Voters
+	dirs, err := b.Dirs.Find(ctx)
 	if err != nil {
 		return s, err
 	}
@@ -55,13 +55,13 @@ func (b *backupMaker) uploadStopped(ctx context.Context, final bool) (s backup.S
 		return s, err
 	}
 	if final {
-		b.recordOwnCluster(ctx, data.Cluster)
+		b.RecordOwnCluster(ctx, data.Cluster)
 	}
 	err = rebuild.Export(ctx, dirs, func(r io.Reader, c rebuild.Contents) (err error) {
 		corrupt := c.IsCorrupt(data.Member)
 		s = backup.Snapshot{Cluster: data.Cluster, Revision: max(c.Revision, 1), Index: max(c.Applied, last.Index), Term: last.Term,
-			Time: began, Etcd: exactVersion(c.Version, b.view()), Voters: voters, Final: final && !corrupt, Corrupt: corrupt}
-		if s, err = b.store.Upload(ctx, r, s); err != nil {
+			Time: began, Etcd: exactVersion(c.Version, b.View()), Voters: voters, Final: final && !corrupt, Corrupt: corrupt}
+		if s, err = b.Store.Upload(ctx, r, s); err != nil {
 			return err
 		}
 		if !final {
@@ -73,8 +73,8 @@ func (b *backupMaker) uploadStopped(ctx context.Context, final bool) (s backup.S
 }
 
 // publishFinal saves the description of the final backup on this node, and then publishes it. If it
-// cannot be saved, the backup does not count as final, because beforeStart could not withdraw it.
-func (b *backupMaker) publishFinal(ctx context.Context, s backup.Snapshot) error {
+// cannot be saved, the backup does not count as final, because BeforeStart could not withdraw it.
+func (b *Backups) publishFinal(ctx context.Context, s backup.Snapshot) error {
 	b.finalMu.Lock()
 	defer b.finalMu.Unlock()
 	if ctx.Err() != nil {
@@ -82,24 +82,24 @@ func (b *backupMaker) publishFinal(ctx context.Context, s backup.Snapshot) error
 	}
 	data, err := json.Marshal(s)
 	if err == nil {
-		err = durable.WriteFile(b.finalFile, data, 0o600)
+		err = durable.WriteFile(b.FinalFile, data, 0o600)
 	}
 	if err != nil {
-		b.log.Warn("backup not marked as final", "error", err)
+		b.Log.Warn("backup not marked as final", "error", err)
 		s.Final = false
 	}
 	return b.publish(ctx, s)
 }
 
-// beforeStart prepares the start of etcd after a final backup. It ends all uploads, because etcd
+// BeforeStart prepares the start of etcd after a final backup. It ends all uploads, because etcd
 // waits for its database until then. It also removes the mark "final" from the backup in the store.
 // Otherwise new nodes could later restore this backup without an operator, although it lacks
-// writes. If beforeStart returns an error, etcd must not start.
-func (b *backupMaker) beforeStart(ctx context.Context) error {
+// writes. If BeforeStart returns an error, etcd must not start.
+func (b *Backups) BeforeStart(ctx context.Context) error {
 	b.endUploads(errStartsAgain)
 	b.finalMu.Lock()
 	defer b.finalMu.Unlock()
-	data, err := smallfile.Read(b.finalFile, smallfile.MaxState)
+	data, err := smallfile.Read(b.FinalFile, smallfile.MaxState)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -107,13 +107,13 @@ func (b *backupMaker) beforeStart(ctx context.Context) error {
 	if err == nil {
 		err = json.Unmarshal(data, &s)
 	}
-	if err == nil && s.Cluster == b.view().Record.Cluster {
+	if err == nil && s.Cluster == b.View().Record.Cluster {
 		s.Final = false
-		err = b.store.Publish(ctx, s)
+		err = b.Store.Publish(ctx, s)
 	}
 	if err != nil {
 		return fmt.Errorf("start etcd: cannot remove the mark \"final\" from the last backup: %w. "+
-			"To start etcd anyway, run: %s. If this node is then lost before its next backup, new nodes restore the old backup without a warning", err, shell.Command("rm", b.finalFile))
+			"To start etcd anyway, run: %s. If this node is then lost before its next backup, new nodes restore the old backup without a warning", err, shell.Command("rm", b.FinalFile))
 	}
-	return os.Remove(b.finalFile)
+	return os.Remove(b.FinalFile)
 }

@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"context"
@@ -10,12 +10,12 @@ import (
 )
 
 // History implements agent.Backups.
-func (b *backupMaker) History(ctx context.Context) (policy.History, error) {
-	return b.store.History(ctx)
+func (b *Backups) History(ctx context.Context) (policy.History, error) {
+	return b.Store.History(ctx)
 }
 
-// recordCluster records a cluster in the backup store, as the successor of the lost clusters.
-func recordCluster(ctx context.Context, store *backup.Store, c policy.Successor, name string, lost ...policy.ClusterID) error {
+// RecordCluster records a cluster in the backup store, as the successor of the lost clusters.
+func RecordCluster(ctx context.Context, store *backup.Store, c policy.Successor, name string, lost ...policy.ClusterID) error {
 	if err := store.Record(ctx, c, name, time.Now()); err != nil {
 		return err
 	}
@@ -27,11 +27,11 @@ func recordCluster(ctx context.Context, store *backup.Store, c policy.Successor,
 	return nil
 }
 
-// recordOwnCluster records the running cluster in the backup store, once for each cluster and
+// RecordOwnCluster records the running cluster in the backup store, once for each cluster and
 // process. A recovery does that before etcd starts. But the record is missing for an initial cluster,
 // for a cluster of an earlier release, and if the store was unavailable during the recovery.
-func (b *backupMaker) recordOwnCluster(ctx context.Context, id policy.ClusterID) error {
-	v := b.view()
+func (b *Backups) RecordOwnCluster(ctx context.Context, id policy.ClusterID) error {
+	v := b.View()
 	g := v.Group.Value
 	if policy.ClusterID(b.recorded.Load()) == id || !v.Group.Ever() || g.ClusterTag != "" && g.ClusterTag != id.String() {
 		return nil
@@ -39,13 +39,13 @@ func (b *backupMaker) recordOwnCluster(ctx context.Context, id policy.ClusterID)
 	var lost []policy.ClusterID
 	var err error
 	if list := v.Members.Value; list.Cluster == id && len(list.Replaced) > 0 {
-		lost, err = b.store.WithoutSuccessor(ctx, list.Replaced)
+		lost, err = b.Store.WithoutSuccessor(ctx, list.Replaced)
 	}
 	if err == nil {
-		err = recordCluster(ctx, b.store, policy.Successor{Cluster: id, Instance: v.Self.Instance, Group: g.OwnARN()}, v.Self.ClusterName, lost...)
+		err = RecordCluster(ctx, b.Store, policy.Successor{Cluster: id, Instance: v.Self.Instance, Group: g.OwnARN()}, v.Self.ClusterName, lost...)
 	}
 	if err != nil {
-		b.log.Warn("cannot record the cluster in the backup store", "error", err)
+		b.Log.Warn("cannot record the cluster in the backup store", "error", err)
 		return fmt.Errorf("record cluster %s: %w", id, err)
 	}
 	b.recorded.Store(uint64(id))

@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"bytes"
@@ -47,13 +47,13 @@ func TestBackups(t *testing.T) {
 	// Backups must use the URL in the member list.
 	view := policy.View{Self: policy.Self{Instance: "i-a", ClientURL: "http://127.0.0.1:1"}, Record: policy.Record{Instance: "i-a", Member: 1, Voters: []policy.Voter{{Member: 1, Instance: "i-a"}}},
 		Members: policy.Observed(policy.MemberList{Members: []policy.Member{{ID: 1, Name: "i-a", PeerURLs: []string{m.PeerURL}, ClientURLs: []string{m.ClientURL}}}}, time.Now())}
-	dirs := &etcdDirs{configured: m.Dir, proc: "/proc", store: record.Store{Dir: t.TempDir()}, systemd: stoppedUnit{}}
-	b := &backupMaker{store: store, client: client, dirs: dirs, view: func() policy.View { return view }, every: time.Nanosecond,
-		log: slog.New(slog.DiscardHandler), finalFile: filepath.Join(t.TempDir(), finalName)}
+	dirs := &Dirs{configured: m.Dir, proc: "/proc", store: record.Store{Dir: t.TempDir()}, systemd: stoppedUnit{}}
+	b := &Backups{Store: store, Client: client, Dirs: dirs, View: func() policy.View { return view }, Every: time.Nanosecond,
+		Log: slog.New(slog.DiscardHandler), FinalFile: filepath.Join(t.TempDir(), FinalName)}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	put(t, m.ClientURL, "marker-one")
-	file, err := snapshotSaver{client: client, view: b.view, to: etcd.Snapshots{Dir: t.TempDir(), Keep: 1}}.Snapshot(ctx)
+	file, err := SnapshotSaver{Client: client, View: b.View, To: etcd.Snapshots{Dir: t.TempDir(), Keep: 1}}.Snapshot(ctx)
 	if err != nil || file == "" {
 		t.Fatalf("save a local snapshot: got the file %q, error %v; want a file", file, err)
 	}
@@ -63,7 +63,7 @@ func TestBackups(t *testing.T) {
 		case 2:
 			put(t, m.ClientURL, "marker-two")
 		case 3:
-			b.every = time.Hour // a final backup must not wait for this interval
+			b.Every = time.Hour // a final backup must not wait for this interval
 			put(t, m.ClientURL, "marker-three")
 			m.Stop()
 		}
@@ -91,7 +91,7 @@ func TestBackups(t *testing.T) {
 	s3.Fail(func(*http.Request) s3proc.Fault { return s3proc.None })
 	m.StartExisting(m)
 	m.WaitHealthy()
-	b.client = connect() // the old client waits before it connects again
+	b.Client = connect() // the old client waits before it connects again
 	if _, err := b.Backup(ctx, policy.Backup{}); err != nil {
 		t.Fatal(err)
 	}
@@ -105,20 +105,20 @@ func TestBackups(t *testing.T) {
 func TestCorruptBackup(t *testing.T) {
 	s3proc.Start(t)
 	b, m, cluster := makerFor(t)
-	good, err := b.upload(t.Context(), func(int64, int64) {})
+	good, err := b.Upload(t.Context(), func(int64, int64) {})
 	must(t, err)
 	put(t, m.ClientURL, "later")
 	raiseCorrupt(t, m.ClientURL)
-	_, err = b.upload(t.Context(), func(int64, int64) {})
+	_, err = b.Upload(t.Context(), func(int64, int64) {})
 	must(t, err)
 	m.Stop()
 	_, err = b.Backup(t.Context(), policy.Backup{Final: true})
 	must(t, err)
-	all, err := b.store.List(t.Context(), cluster, 0)
+	all, err := b.Store.List(t.Context(), cluster, 0)
 	if err != nil || len(all) != 3 || !all[0].Corrupt || !all[1].Corrupt || all[0].Final || all[1].Final {
 		t.Errorf("the store has the backups %+v, error %v; want two corrupt ones that are not final, and an older one", all, err)
 	}
-	if got, err := b.store.Newest(t.Context(), cluster); err != nil || got.Name != good.Name || got.Index != good.Index {
+	if got, err := b.Store.Newest(t.Context(), cluster); err != nil || got.Name != good.Name || got.Index != good.Index {
 		t.Errorf("the newest backup is %+v, error %v; want %+v, which is from before the alarm", got, err, good)
 	}
 }
@@ -128,7 +128,7 @@ func TestCorruptBackup(t *testing.T) {
 func TestUnreadableBackup(t *testing.T) {
 	s3 := s3proc.Start(t)
 	b, m, cluster := makerFor(t)
-	old, err := b.upload(t.Context(), func(int64, int64) {})
+	old, err := b.Upload(t.Context(), func(int64, int64) {})
 	must(t, err)
 	deny := func(name string) {
 		s3.Fail(func(r *http.Request) s3proc.Fault {
@@ -142,23 +142,23 @@ func TestUnreadableBackup(t *testing.T) {
 	put(t, m.ClientURL, "later")
 	_, err = b.Backup(t.Context(), policy.Backup{})
 	must(t, err)
-	if all, err := b.store.List(t.Context(), cluster, 0); len(all) != 1 || err == nil {
+	if all, err := b.Store.List(t.Context(), cluster, 0); len(all) != 1 || err == nil {
 		t.Errorf("List returned %+v, error %v; want the new backup, and the error of the old one", all, err)
 	}
 	deny(".json")
-	for _, b.every = range []time.Duration{time.Nanosecond, time.Hour} {
+	for _, b.Every = range []time.Duration{time.Nanosecond, time.Hour} {
 		if _, err := b.Backup(t.Context(), policy.Backup{}); err == nil {
 			t.Error("Backup succeeded, although no backup can be read")
 		}
 	}
 	deny("nothing")
-	if all, err := b.store.List(t.Context(), cluster, 0); len(all) != 3 || err != nil {
+	if all, err := b.Store.List(t.Context(), cluster, 0); len(all) != 3 || err != nil {
 		t.Errorf("the store has %d backups, error %v; want 3", len(all), err)
 	}
 }
 
-// makerFor returns a backupMaker with a real S3 server, for a new cluster with one member.
-func makerFor(t *testing.T) (*backupMaker, *etcdproc.Member, policy.ClusterID) {
+// makerFor returns a Backups with a real S3 server, for a new cluster with one member.
+func makerFor(t *testing.T) (*Backups, *etcdproc.Member, policy.ClusterID) {
 	t.Helper()
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	view := policy.View{Self: policy.Self{Instance: "i-a", ClientURL: m.ClientURL}}
@@ -171,9 +171,9 @@ func makerFor(t *testing.T) (*backupMaker, *etcdproc.Member, policy.ClusterID) {
 	view.Record.Cluster = db.Cluster
 	store, err := backup.Open(t.Context(), "s3://"+s3proc.Bucket+"/etcd", backup.Options{})
 	must(t, err)
-	return &backupMaker{store: store, client: client, view: func() policy.View { return view }, every: time.Nanosecond,
-		dirs: &etcdDirs{configured: m.Dir, proc: "/proc", store: record.Store{Dir: t.TempDir()}, systemd: stoppedUnit{}},
-		log:  slog.New(slog.DiscardHandler), finalFile: filepath.Join(t.TempDir(), finalName)}, m, db.Cluster
+	return &Backups{Store: store, Client: client, View: func() policy.View { return view }, Every: time.Nanosecond,
+		Dirs: &Dirs{configured: m.Dir, proc: "/proc", store: record.Store{Dir: t.TempDir()}, systemd: stoppedUnit{}},
+		Log:  slog.New(slog.DiscardHandler), FinalFile: filepath.Join(t.TempDir(), FinalName)}, m, db.Cluster
 }
 
 func must(t *testing.T, err error) {
@@ -203,15 +203,15 @@ func TestStartAfterFinalBackup(t *testing.T) {
 	if _, err := b.Backup(t.Context(), policy.Backup{Final: true}); err == nil {
 		t.Fatal("the final backup succeeded although the store did not respond")
 	}
-	if err := b.beforeStart(t.Context()); err == nil || !strings.Contains(err.Error(), "rm "+b.finalFile) {
-		t.Errorf("beforeStart returned %v while the store fails, want an error that says how to start etcd anyway", err)
+	if err := b.BeforeStart(t.Context()); err == nil || !strings.Contains(err.Error(), "rm "+b.FinalFile) {
+		t.Errorf("BeforeStart returned %v while the store fails, want an error that says how to start etcd anyway", err)
 	}
 	s3.Fail(func(*http.Request) s3proc.Fault { return s3proc.None })
 	for _, final := range []bool{true, false} {
-		if s, err := b.store.Newest(t.Context(), cluster); err != nil || s.Name == "" || s.Final != final {
+		if s, err := b.Store.Newest(t.Context(), cluster); err != nil || s.Name == "" || s.Final != final {
 			t.Errorf("the newest backup is %+v, error %v; want one that is final: %t", s, err, final)
 		}
-		must(t, b.beforeStart(t.Context()))
+		must(t, b.BeforeStart(t.Context()))
 	}
 }
 
@@ -234,21 +234,21 @@ func raiseCorrupt(t *testing.T, url string) {
 func TestDefragmentEndsUploads(t *testing.T) {
 	s3proc.Start(t)
 	b, m, _ := makerFor(t)
-	var backups atomic.Pointer[backupMaker]
+	var backups atomic.Pointer[Backups]
 	backups.Store(b)
 	const uploads = 2
 	begun, ended, defragmented := make(chan struct{}), make(chan error), make(chan struct{})
 	for range uploads {
 		go func() {
 			begin := sync.OnceFunc(func() { begun <- struct{}{}; <-defragmented })
-			_, err := b.upload(t.Context(), func(int64, int64) { begin() })
+			_, err := b.Upload(t.Context(), func(int64, int64) { begin() })
 			ended <- err
 		}()
 	}
 	for range uploads {
 		<-begun
 	}
-	if err := (memberChanger{b.client, &backups}).Defragment(t.Context(), m.ClientURL); err != nil {
+	if err := (Changer{b.Client, &backups}).Defragment(t.Context(), m.ClientURL); err != nil {
 		t.Fatal(err)
 	}
 	close(defragmented)

@@ -1,53 +1,84 @@
-package assemble
+package member
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
-// This file lets the agent work with members that existed before quorumd, and whose certificates have
-// only their host names.
+// CertSets contains the certificate files for etcd's client port and for its peer port. A field
+// is nil if the configuration names no CA for the port.
+type CertSets struct{ Client, Peer *certs.Set }
 
-// learnNames tells the certificates the names that the members advertise, as far as this node knows
-// them before it has read the member list. The parameter address is this node's IP address.
-func (c certificates) learnNames(u *etcdUnit, address string) {
-	if c.client == nil && c.peer == nil {
+// NewCertSets reads the files that the configuration names. log can be nil.
+func NewCertSets(c config.Etcd, log *slog.Logger) (out CertSets, err error) {
+	if c.CAFile != "" {
+		if out.Client, err = certs.New(certs.Files{CA: c.CAFile, Cert: c.CertFile, Key: c.KeyFile}, log); err != nil {
+			return out, err
+		}
+	}
+	if c.PeerCAFile != "" {
+		out.Peer, err = certs.New(certs.Files{CA: c.PeerCAFile, Cert: c.PeerCertFile, Key: c.PeerKeyFile}, log)
+	}
+	out.Client.AddMemberNames(c.MemberNames...)
+	out.Peer.AddMemberNames(c.MemberNames...)
+	return out, err
+}
+
+// Certificates returns the current state of all files, and the rejected certificates of servers.
+func (c CertSets) Certificates() []policy.Certificate {
+	var out []policy.Certificate
+	seen := map[string]bool{}
+	for _, set := range []*certs.Set{c.Client, c.Peer} {
+		if set == nil {
+			continue
+		}
+		for _, f := range set.Certificates() {
+			if !seen[f.File] {
+				seen[f.File] = true
+				out = append(out, policy.Certificate{File: f.File, NotAfter: f.NotAfter, Problem: f.Problem})
+			}
+		}
+	}
+	for _, why := range c.rejected() {
+		out = append(out, policy.Certificate{Rejected: why})
+	}
+	return out
+}
+
+// LearnNames tells the certificates the names that the members advertise, as far as this node knows
+// them before it has read the member list. Members that existed before quorumd can have certificates
+// with only their host names. The parameter address is this node's IP address.
+func (c CertSets) LearnNames(u *Unit, address string) {
+	if c.Client == nil && c.Peer == nil {
 		return
 	}
-	if rec, err := u.store.Load(); err == nil { // the caller reports a record that cannot be read
-		c.client.AddMemberURLs(rec.Endpoints...)
+	if rec, err := u.Store.Load(); err == nil { // the caller reports a record that cannot be read
+		c.Client.AddMemberURLs(rec.Endpoints...)
 		for _, v := range rec.Voters {
-			c.peer.AddMemberURLs(v.PeerURL)
+			c.Peer.AddMemberURLs(v.PeerURL)
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	// After an error, the names stay unknown. If a certificate needs them, its rejection is reported.
 	if client, peer, err := u.advertisedURLs(ctx); err == nil {
-		c.client.SetOwnURLs(address, strings.Split(client, ","))
-		c.peer.SetOwnURLs(address, strings.Split(peer, ","))
+		c.Client.SetOwnURLs(address, strings.Split(client, ","))
+		c.Peer.SetOwnURLs(address, strings.Split(peer, ","))
 	}
-}
-
-// certificates returns the certificates with which a restore connects to members and agents.
-func (r *Restore) certificates() (certificates, error) {
-	c, err := newCertificates(r.cfg.Etcd, nil)
-	if err == nil {
-		c.learnNames(r.unit, r.self.Address)
-	}
-	return c, err
 }
 
 // advertisedURLs returns the URLs that etcd's unit advertises, separated by commas.
-func (u *etcdUnit) advertisedURLs(ctx context.Context) (client, peer string, err error) {
-	s, err := u.conn.Service(ctx, u.cfg.Unit)
+func (u *Unit) advertisedURLs(ctx context.Context) (client, peer string, err error) {
+	s, err := u.Conn.Service(ctx, u.Config.Unit)
 	if err != nil {
 		return "", "", err
 	}
@@ -56,28 +87,28 @@ func (u *etcdUnit) advertisedURLs(ctx context.Context) (client, peer string, err
 }
 
 // rejected describes the certificates of servers that this node has rejected recently.
-func (c certificates) rejected() []string {
-	return slices.Concat(c.client.Rejected(), c.peer.Rejected())
+func (c CertSets) rejected() []string {
+	return slices.Concat(c.Client.Rejected(), c.Peer.Rejected())
 }
 
 // memberCertificates adds the checks that only a node with etcd needs to the state of the files.
 type memberCertificates struct {
 	agent.CertificateFiles
-	sets certificates
-	unit *etcdUnit
+	sets CertSets
+	unit *Unit
 	// presented are the operator's certificates that etcd presents if the agent configures it.
 	presented []*certs.Set
 }
 
-// checkMemberCertificates prepares the certificates for the connections to the members, and returns
-// files with the additional checks.
-func (n *node) checkMemberCertificates(files agent.CertificateFiles, u *etcdUnit) agent.CertificateFiles {
-	n.certs.learnNames(u, u.address)
-	m := memberCertificates{CertificateFiles: files, sets: n.certs, unit: u}
-	if n.cfg.Certificates.CA == "" {
-		cert, key := n.cfg.Etcd.ServerPair()
-		server, _ := certs.New(certs.Files{CA: n.cfg.Etcd.CAFile, Cert: cert, Key: key}, nil) // nil without TLS
-		m.presented = []*certs.Set{server, n.certs.peer}
+// CheckMember prepares the certificates for the connections to the members, and returns
+// files with the additional checks. issued says whether the agents issue the certificates.
+func (c CertSets) CheckMember(files agent.CertificateFiles, issued bool, u *Unit) agent.CertificateFiles {
+	c.LearnNames(u, u.Address)
+	m := memberCertificates{CertificateFiles: files, sets: c, unit: u}
+	if !issued {
+		cert, key := u.Config.ServerPair()
+		server, _ := certs.New(certs.Files{CA: u.Config.CAFile, Cert: cert, Key: key}, nil) // nil without TLS
+		m.presented = []*certs.Set{server, c.Peer}
 	}
 	return m
 }
@@ -85,11 +116,11 @@ func (n *node) checkMemberCertificates(files agent.CertificateFiles, u *etcdUnit
 // Certificates implements [agent.CertificateFiles].
 func (m memberCertificates) Certificates() []policy.Certificate {
 	if len(m.sets.rejected()) > 0 { // an operator has possibly corrected etcd's unit
-		m.sets.learnNames(m.unit, m.unit.address)
+		m.sets.LearnNames(m.unit, m.unit.Address)
 	}
 	out := m.CertificateFiles.Certificates()
 	for _, set := range m.presented {
-		if why := set.NotValidFor(m.unit.address); why != "" {
+		if why := set.NotValidFor(m.unit.Address); why != "" {
 			out = append(out, policy.Certificate{Rejected: why, OnlyIfJoined: true})
 		}
 	}

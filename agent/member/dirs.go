@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"cmp"
@@ -11,18 +11,16 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
-// etcdDirs finds the directories that etcd on this node uses. The configuration only has the
+// Dirs finds the directories that etcd on this node uses. The configuration only has the
 // directory for a new member. A member that ran before quorumd was installed can use other
 // directories.
-type etcdDirs struct {
+type Dirs struct {
 	unit       string
 	configured string // etcd.data_dir
 	assumed    bool   // configured is only the default
@@ -38,7 +36,7 @@ type etcdDirs struct {
 // Find returns the directories that the running etcd process uses. If etcd does not run, Find
 // returns the directories that etcd's unit names. If these contain no member, it returns the
 // configured directories.
-func (e *etcdDirs) Find(ctx context.Context) (datadir.Dirs, error) {
+func (e *Dirs) Find(ctx context.Context) (datadir.Dirs, error) {
 	pid, err := e.systemd.MainPID(ctx, e.unit)
 	if err != nil {
 		return datadir.Dirs{}, fmt.Errorf("find etcd's data directory: %w", err)
@@ -74,7 +72,7 @@ func (e *etcdDirs) Find(ctx context.Context) (datadir.Dirs, error) {
 
 // elsewhere reports whether a path names another directory for a process than for the agent, as with
 // BindPaths=. Only the unit then shows the path on the host.
-func (e *etcdDirs) elsewhere(pid int, dir string) bool {
+func (e *Dirs) elsewhere(pid int, dir string) bool {
 	inside, err := os.Stat(filepath.Join(e.proc, strconv.Itoa(pid), "root", dir))
 	if err != nil {
 		return false
@@ -86,7 +84,7 @@ func (e *etcdDirs) elsewhere(pid int, dir string) bool {
 // FindForStart returns the directories in which etcd looks for this node's member at its next
 // start. It differs from Find if an adopted member has no data. That member starts with the
 // settings of its unit, not with the configured directory.
-func (e *etcdDirs) FindForStart(ctx context.Context) (datadir.Dirs, error) {
+func (e *Dirs) FindForStart(ctx context.Context) (datadir.Dirs, error) {
 	dirs, err := e.Find(ctx)
 	if err != nil {
 		return dirs, err
@@ -107,7 +105,7 @@ func (e *etcdDirs) FindForStart(ctx context.Context) (datadir.Dirs, error) {
 
 // Prepare creates directories for new data, and gives them to the user of etcd's unit. New data gets
 // the owner of the data directory, and etcd could not read files that belong to root.
-func (e *etcdDirs) Prepare(ctx context.Context, dirs datadir.Dirs) error {
+func (e *Dirs) Prepare(ctx context.Context, dirs datadir.Dirs) error {
 	s, err := e.systemd.Service(ctx, e.unit)
 	if err != nil {
 		return err
@@ -117,7 +115,7 @@ func (e *etcdDirs) Prepare(ctx context.Context, dirs datadir.Dirs) error {
 
 // MissingMount returns the name of an inactive mount unit for etcd's directories, or "" if there is
 // none.
-func (e *etcdDirs) MissingMount(ctx context.Context) (string, error) {
+func (e *Dirs) MissingMount(ctx context.Context) (string, error) {
 	dirs, err := e.FindForStart(ctx)
 	if err != nil {
 		return "", err
@@ -127,7 +125,7 @@ func (e *etcdDirs) MissingMount(ctx context.Context) (string, error) {
 
 // InUse reports whether a process uses the data directory of etcd's unit. For example, a Docker
 // container can still run after its unit has stopped.
-func (e *etcdDirs) InUse(ctx context.Context) (dir string, runs bool, err error) {
+func (e *Dirs) InUse(ctx context.Context) (dir string, runs bool, err error) {
 	unit, _, err := e.ofUnit(ctx)
 	if err != nil {
 		return "", false, fmt.Errorf("find etcd's data directory: %w", err)
@@ -144,7 +142,7 @@ func (e *etcdDirs) InUse(ctx context.Context) (dir string, runs bool, err error)
 //
 // If the unit sets a directory in a form that is not understood, and none was saved, unclear is the
 // cause.
-func (e *etcdDirs) ofUnit(ctx context.Context) (d datadir.Dirs, unclear, err error) {
+func (e *Dirs) ofUnit(ctx context.Context) (d datadir.Dirs, unclear, err error) {
 	s, err := e.systemd.Service(ctx, e.unit)
 	if errors.Is(err, units.ErrNoUnit) {
 		return datadir.Dirs{}, nil, nil
@@ -152,7 +150,7 @@ func (e *etcdDirs) ofUnit(ctx context.Context) (d datadir.Dirs, unclear, err err
 	if err != nil {
 		return datadir.Dirs{}, nil, err
 	}
-	if d, unclear = unitDirs(launch.Read(s.Unit)); d.Data == "" {
+	if d, unclear = UnitDirs(launch.Read(s.Unit)); d.Data == "" {
 		d = datadir.Dirs(e.store.AllowedDirs())
 	}
 	if d.Data != "" {
@@ -161,9 +159,9 @@ func (e *etcdDirs) ofUnit(ctx context.Context) (d datadir.Dirs, unclear, err err
 	return d, unclear, nil
 }
 
-// unitDirs returns the directories on the host that etcd's unit sets. They are empty if it sets no
+// UnitDirs returns the directories on the host that etcd's unit sets. They are empty if it sets no
 // data directory.
-func unitDirs(etcd *launch.Etcd) (datadir.Dirs, error) {
+func UnitDirs(etcd *launch.Etcd) (datadir.Dirs, error) {
 	data, wal := etcd.Path("data-dir"), etcd.Path("wal-dir")
 	if data.Text == "" || wal.Err != nil {
 		return datadir.Dirs{}, cmp.Or(data.Err, wal.Err, etcd.Fault)
@@ -171,54 +169,5 @@ func unitDirs(etcd *launch.Etcd) (datadir.Dirs, error) {
 	return datadir.Dirs{Data: data.Text, WAL: wal.Text}.WithoutDefault(), nil
 }
 
-// Data reads the state of etcd's data directory, for example the ids of the member and its cluster.
-func (d *storage) Data() (policy.Data, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout)
-	defer cancel()
-	// Check the mounts before and after the directory is read. If a mount appears or disappears in
-	// between, an empty mount point would look like lost data.
-	before, err := d.unmounted()
-	if err != nil {
-		return policy.Data{}, err
-	}
-	dirs, err := d.dirs.Find(ctx)
-	if err != nil {
-		return policy.Data{}, err
-	}
-	data, inspectErr := datadir.Inspect(dirs)
-	volume := datadir.Volume(dirs, d.store.Dir)
-	if volume.Mounts, err = d.dirs.Mounts(ctx, dirs); err != nil {
-		return policy.Data{}, err
-	}
-	after, err := d.unmounted()
-	if path := cmp.Or(before, after); path != "" {
-		data = policy.Data{Empty: true, Unmounted: path}
-	} else if err := cmp.Or(inspectErr, err); err != nil {
-		return policy.Data{}, err
-	}
-	data.Dir, data.LowSpace, data.Volume = dirs.Data, datadir.LowSpace(dirs.Data), volume
-	if data.Empty {
-		if data.Mount, err = d.dirs.MissingMount(ctx); err != nil {
-			return policy.Data{}, err
-		}
-	}
-	if dirs.Data != d.dirs.configured {
-		data.Configured = d.dirs.configured
-	}
-	return data, nil
-}
-
-// Archive archives etcd's data and returns the new path.
-func (d *storage) Archive(why string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout)
-	defer cancel()
-	dirs, err := d.dirs.Find(ctx)
-	if err != nil {
-		return "", err
-	}
-	to, err := datadir.Archive(dirs, why, time.Now())
-	return to, durable.ExplainReadOnly(err, dirs.Data, dirs.WAL)
-}
-
-// systemdTimeout limits the requests to systemd about etcd's unit.
-const systemdTimeout = 5 * time.Second
+// SystemdTimeout limits the requests to systemd about etcd's unit.
+const SystemdTimeout = 5 * time.Second

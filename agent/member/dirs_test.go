@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"context"
@@ -61,7 +61,7 @@ func TestEtcdDirs(t *testing.T) {
 		if err := store.AllowEtcd(record.MachineID{ID: "1"}, "boot", record.EtcdDirs{Data: c.allowed}); err != nil {
 			t.Fatal(err)
 		}
-		e := &etcdDirs{unit: "etcd.service", configured: c.configured, proc: "/proc", store: store,
+		e := &Dirs{unit: "etcd.service", configured: c.configured, proc: "/proc", store: store,
 			systemd: stoppedUnit{units.Service{Unit: launch.Unit{Environment: []string{"ETCD_DATA_DIR=" + c.unit}}}}}
 		// The agent forbids the start of etcd before it stops etcd for the final backup or for a
 		// recovery. After that, it must still find the data.
@@ -102,12 +102,12 @@ func TestAdoptedWithoutData(t *testing.T) {
 		if err := store.Save(policy.Record{Instance: "i-a", Member: 1, Cluster: 9, EtcdStarted: true, Adopted: adopted}); err != nil {
 			t.Fatal(err)
 		}
-		e := &etcdDirs{unit: "etcd.service", configured: configured, proc: "/proc", store: store,
+		e := &Dirs{unit: "etcd.service", configured: configured, proc: "/proc", store: store,
 			systemd: unmounted{stoppedUnit{units.Service{Unit: launch.Unit{Environment: []string{"ETCD_DATA_DIR=/srv/etcd/data"}}}}}}
 		if got, err := e.FindForStart(t.Context()); err != nil || got.Data != want.dir {
 			t.Errorf("adopted: %t: FindForStart returned %+v, error %v; want %s", adopted, got, err, want.dir)
 		}
-		if got, err := (&storage{dirs: e, store: store}).Data(); err != nil || got.Mount != want.mount {
+		if got, err := (&Storage{Dirs: e, Store: store}).Data(); err != nil || got.Mount != want.mount {
 			t.Errorf("adopted: %t: Data returned the missing mount %q, error %v; want %q", adopted, got.Mount, err, want.mount)
 		}
 	}
@@ -137,7 +137,7 @@ func TestUnclearDirectory(t *testing.T) {
 		store := record.Store{Dir: t.TempDir()}
 		must(t, store.AllowEtcd(record.MachineID{ID: "1"}, "boot", record.EtcdDirs{Data: c.saved}))
 		unit := launch.Unit{Name: "etcd.service", Start: []launch.Command{{Argv: []string{"/bin/sh", "-c", c.script}}}}
-		e := &etcdDirs{unit: unit.Name, configured: c.configured, assumed: c.assumed, proc: "/proc", store: store, systemd: stoppedUnit{units.Service{Unit: unit}}}
+		e := &Dirs{unit: unit.Name, configured: c.configured, assumed: c.assumed, proc: "/proc", store: store, systemd: stoppedUnit{units.Service{Unit: unit}}}
 		if got, err := e.Find(t.Context()); err == nil && got.Data != c.want || err != nil && (filepath.IsAbs(c.want) || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: Find returned %+v, error %v; want %s", c.name, got, err, c.want)
 		}
@@ -150,7 +150,7 @@ func TestUnclearDirectory(t *testing.T) {
 // TestUnitDirs checks the directory of the log.
 func TestUnitDirs(t *testing.T) {
 	for wal, want := range map[string]datadir.Dirs{"": {Data: "/data"}, "/data/member/wal/": {Data: "/data"}, "/wal": {Data: "/data", WAL: "/wal"}, "relative": {}} {
-		got, err := unitDirs(launch.Read(launch.Unit{Environment: []string{"ETCD_DATA_DIR=/data", "ETCD_WAL_DIR=" + wal}}))
+		got, err := UnitDirs(launch.Read(launch.Unit{Environment: []string{"ETCD_DATA_DIR=/data", "ETCD_WAL_DIR=" + wal}}))
 		if got != want || (err != nil) != (want.Data == "") {
 			t.Errorf("ETCD_WAL_DIR=%s: got %+v, error %v; want %+v, or an error if that is empty", wal, got, err, want)
 		}
@@ -178,7 +178,7 @@ func TestBoundDirectory(t *testing.T) {
 		must(t, os.Symlink(seen, inside))
 		must(t, os.Mkdir(filepath.Join(proc, "7/fd"), 0o700))
 		must(t, os.Symlink(filepath.Join(target, "member/snap/db"), filepath.Join(proc, "7/fd/3")))
-		e := &etcdDirs{unit: "etcd.service", configured: target, proc: proc, store: record.Store{Dir: t.TempDir()}, systemd: runningUnit{stoppedUnit{units.Service{Unit: unit}}}}
+		e := &Dirs{unit: "etcd.service", configured: target, proc: proc, store: record.Store{Dir: t.TempDir()}, systemd: runningUnit{stoppedUnit{units.Service{Unit: unit}}}}
 		if got, err := e.Find(t.Context()); got.Data != seen || err != nil {
 			t.Errorf("Find returned %+v, error %v; want %s", got, err, seen)
 		}

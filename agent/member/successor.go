@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"context"
@@ -15,21 +15,21 @@ import (
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
-// successor builds a new cluster from the data of this node's stopped etcd, or from a snapshot.
-type successor struct {
-	dirs  *etcdDirs
-	self  policy.Self
-	etcd  agent.VersionReader
-	store *backup.Store // nil without backups
-	log   *slog.Logger
+// Successor builds a new cluster from the data of this node's stopped etcd, or from a snapshot.
+type Successor struct {
+	Dirs  *Dirs
+	Self  policy.Self
+	Etcd  agent.VersionReader
+	Store *backup.Store // nil without backups
+	Log   *slog.Logger
 }
 
 var errNoStore = errors.New("no backup URL is configured: set backup.url in quorumd.yaml and run 'systemctl restart quorumd'")
 
 // LogEnd implements [agent.SuccessorBuilder]. It returns the position of the last entry in this
 // node's raft log.
-func (s successor) LogEnd(ctx context.Context) (policy.LogEnd, error) {
-	dirs, err := s.dirs.Find(ctx)
+func (s Successor) LogEnd(ctx context.Context) (policy.LogEnd, error) {
+	dirs, err := s.Dirs.Find(ctx)
 	if err != nil {
 		return policy.LogEnd{}, err
 	}
@@ -39,21 +39,21 @@ func (s successor) LogEnd(ctx context.Context) (policy.LogEnd, error) {
 // Build implements [agent.SuccessorBuilder]. It replaces this node's data with the data of the new
 // cluster. The work runs in a child process, because it needs much memory, and because etcd's code
 // ends the whole process after some errors.
-func (s successor) Build(ctx context.Context, how policy.BuildSuccessor) error {
-	dirs, err := s.dirs.FindForStart(ctx)
+func (s Successor) Build(ctx context.Context, how policy.BuildSuccessor) error {
+	dirs, err := s.Dirs.FindForStart(ctx)
 	if err != nil {
 		return err
 	}
 	return durable.ExplainReadOnly(s.build(ctx, dirs, how), dirs.Data, dirs.WAL)
 }
 
-func (s successor) build(ctx context.Context, dirs datadir.Dirs, how policy.BuildSuccessor) error {
-	if err := s.dirs.Prepare(ctx, dirs); err != nil {
+func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how policy.BuildSuccessor) error {
+	if err := s.Dirs.Prepare(ctx, dirs); err != nil {
 		return err
 	}
-	job := newCluster(dirs, s.self, how.Token, how.Why)
+	job := NewCluster(dirs, s.Self, how.Token, how.Why)
 	job.PeerURL, job.End = how.PeerURL, how.End
-	job.Etcd, _ = s.etcd.Version(ctx) // an unknown version must not prevent the recovery
+	job.Etcd, _ = s.Etcd.Version(ctx) // an unknown version must not prevent the recovery
 	if how.Snapshot.Name != "" {
 		snapshot, err := s.download(ctx, dirs.Data, how.Snapshot)
 		if err != nil {
@@ -63,17 +63,17 @@ func (s successor) build(ctx context.Context, dirs datadir.Dirs, how policy.Buil
 		job.Snapshot = fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), snapshot.Fd())
 	}
 	return rebuild.RunChild(ctx, job, func(step string) {
-		s.log.Info("building new data for etcd", "step", step)
+		s.Log.Info("building new data for etcd", "step", step)
 	})
 }
 
 // download copies a snapshot from the backup store to the disk with etcd's data, and checks it. The
 // file is deleted while it is still open, so that a crash leaves no file behind.
-func (s successor) download(ctx context.Context, dir string, want policy.StoredSnapshot) (*os.File, error) {
-	if s.store == nil {
+func (s Successor) download(ctx context.Context, dir string, want policy.StoredSnapshot) (*os.File, error) {
+	if s.Store == nil {
 		return nil, errNoStore
 	}
-	snapshot, err := s.store.Info(ctx, want.Name)
+	snapshot, err := s.Store.Info(ctx, want.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -87,8 +87,8 @@ func (s successor) download(ctx context.Context, dir string, want policy.StoredS
 	if err != nil {
 		return nil, err
 	}
-	s.log.Info("downloading snapshot", "snapshot", want.Name, "bytes", snapshot.Size)
-	if err := errors.Join(os.Remove(f.Name()), s.store.Download(ctx, snapshot, f)); err != nil {
+	s.Log.Info("downloading snapshot", "snapshot", want.Name, "bytes", snapshot.Size)
+	if err := errors.Join(os.Remove(f.Name()), s.Store.Download(ctx, snapshot, f)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
@@ -96,14 +96,14 @@ func (s successor) download(ctx context.Context, dir string, want policy.StoredS
 
 // Claim implements [agent.SuccessorBuilder]. It registers a new cluster in the backup store as the
 // successor of the lost cluster. If a successor is already registered, Claim returns that one.
-func (s successor) Claim(ctx context.Context, lost policy.ClusterID, want policy.Successor) (policy.Successor, error) {
-	if s.store == nil {
+func (s Successor) Claim(ctx context.Context, lost policy.ClusterID, want policy.Successor) (policy.Successor, error) {
+	if s.Store == nil {
 		return policy.Successor{}, errNoStore
 	}
-	if err := s.store.Announce(ctx, want.Cluster); err != nil {
+	if err := s.Store.Announce(ctx, want.Cluster); err != nil {
 		return policy.Successor{}, err
 	}
-	have, err := s.store.Claim(ctx, lost, []byte(want.String()))
+	have, err := s.Store.Claim(ctx, lost, []byte(want.String()))
 	if err != nil {
 		return policy.Successor{}, err
 	}
@@ -111,14 +111,14 @@ func (s successor) Claim(ctx context.Context, lost policy.ClusterID, want policy
 }
 
 // Record implements [agent.SuccessorBuilder].
-func (s successor) Record(ctx context.Context, c policy.RecordCluster) error {
-	if s.store == nil {
+func (s Successor) Record(ctx context.Context, c policy.RecordCluster) error {
+	if s.Store == nil {
 		return errNoStore
 	}
-	return recordCluster(ctx, s.store, c.Successor, s.self.ClusterName, c.Lost)
+	return RecordCluster(ctx, s.Store, c.Successor, s.Self.ClusterName, c.Lost)
 }
 
-// newCluster describes a new cluster whose only member is on this node.
-func newCluster(dirs datadir.Dirs, self policy.Self, token, why string) rebuild.Job {
+// NewCluster describes a new cluster whose only member is on this node.
+func NewCluster(dirs datadir.Dirs, self policy.Self, token, why string) rebuild.Job {
 	return rebuild.Job{Dirs: dirs, Name: string(self.Instance), PeerURL: self.PeerURL, Token: token, Why: why}
 }

@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"context"
@@ -32,38 +32,38 @@ const (
 	firstDropIn     = "95-quorumd-first-start.conf"
 )
 
-// etcdUnit controls etcd's unit on this node. It sets the environment, allows or forbids the start,
+// Unit controls etcd's unit on this node. It sets the environment, allows or forbids the start,
 // and starts and stops etcd.
-type etcdUnit struct {
-	conn    *units.Conn
-	dirs    units.Dirs
-	cfg     config.Etcd
-	self    policy.Self
-	address string // this instance's private address
-	store   record.Store
-	// peerName is the common name that etcd requires in its peers' certificates. If it is empty, etcd
+type Unit struct {
+	Conn    *units.Conn
+	DropIns units.Dirs
+	Config  config.Etcd
+	Self    policy.Self
+	Address string // this instance's private address
+	Store   record.Store
+	// PeerName is the common name that etcd requires in its peers' certificates. If it is empty, etcd
 	// accepts any name.
-	peerName string
-	machine  func() (here record.MachineID, boot string, err error) // returns the ids of this machine and its boot
-	// version reads the version of etcd that the unit starts. If it is nil, the version is unknown.
-	version agent.VersionReader
-	log     *slog.Logger
-	// beforeStart must succeed before etcd starts. It is nil without backups.
-	beforeStart func(context.Context) error
+	PeerName string
+	Machine  func() (here record.MachineID, boot string, err error) // returns the ids of this machine and its boot
+	// Version reads the version of etcd that the unit starts. If it is nil, the version is unknown.
+	Version agent.VersionReader
+	Log     *slog.Logger
+	// BeforeStart must succeed before etcd starts. It is nil without backups.
+	BeforeStart func(context.Context) error
 	failures    unitFailures
-	// dirChosen is set if an operator has named cfg.DataDir, even if it equals the default.
-	dirChosen bool
+	// DirChosen is set if an operator has named Config.DataDir, even if it equals the default.
+	DirChosen bool
 }
 
 // Watch reports the unit's state and every change until ctx ends.
-func (u *etcdUnit) Watch(ctx context.Context, report func(policy.Unit, error)) error {
-	return u.conn.Watch(ctx, u.cfg.Unit, func(s units.UnitState, err error) { report(u.unitState(s, err), err) })
+func (u *Unit) Watch(ctx context.Context, report func(policy.Unit, error)) error {
+	return u.Conn.Watch(ctx, u.Config.Unit, func(s units.UnitState, err error) { report(u.unitState(s, err), err) })
 }
 
 // State reads the unit's current state. A Docker container can outlive its unit. If etcd still runs
 // after its unit has stopped, State reports that the unit is stopping.
-func (u *etcdUnit) State(ctx context.Context) (policy.Unit, error) {
-	s, err := u.conn.State(ctx, u.cfg.Unit)
+func (u *Unit) State(ctx context.Context) (policy.Unit, error) {
+	s, err := u.Conn.State(ctx, u.Config.Unit)
 	state := u.unitState(s, err)
 	if err == nil && s.ActiveState != units.ActiveStateActive { // an active etcd has its image
 		state.Download = u.download(ctx)
@@ -71,20 +71,21 @@ func (u *etcdUnit) State(ctx context.Context) (policy.Unit, error) {
 	if err != nil || !state.Stopped() {
 		return state, err
 	}
-	_, runs, err := u.etcdDirs().InUse(ctx)
+	_, runs, err := u.Dirs().InUse(ctx)
 	if runs {
 		state.Active, state.Sub = units.ActiveStateDeactivating, "etcd still runs"
 	}
 	return state, err
 }
 
-func (u *etcdUnit) etcdDirs() *etcdDirs {
-	assumed := !u.dirChosen && u.cfg.DataDir == config.Default().Etcd.DataDir
-	return &etcdDirs{unit: u.cfg.Unit, configured: filepath.Clean(u.cfg.DataDir), assumed: assumed, proc: "/proc", store: u.store, systemd: u.conn}
+// Dirs returns the finder of etcd's directories.
+func (u *Unit) Dirs() *Dirs {
+	assumed := !u.DirChosen && u.Config.DataDir == config.Default().Etcd.DataDir
+	return &Dirs{unit: u.Config.Unit, configured: filepath.Clean(u.Config.DataDir), assumed: assumed, proc: "/proc", store: u.Store, systemd: u.Conn}
 }
 
 // unitState converts the result of a read of the unit, and counts the unit's failures.
-func (u *etcdUnit) unitState(s units.UnitState, err error) policy.Unit {
+func (u *Unit) unitState(s units.UnitState, err error) policy.Unit {
 	if err != nil {
 		return policy.Unit{}
 	}
@@ -94,23 +95,23 @@ func (u *etcdUnit) unitState(s units.UnitState, err error) policy.Unit {
 
 // Allow permits systemd to start etcd without the agent, for example at boot. Stop withdraws this
 // permission.
-func (u *etcdUnit) Allow(ctx context.Context) error {
-	dirs, err := u.etcdDirs().Find(ctx)
+func (u *Unit) Allow(ctx context.Context) error {
+	dirs, err := u.Dirs().Find(ctx)
 	if err != nil {
 		return err
 	}
-	here, boot, err := u.machine()
+	here, boot, err := u.Machine()
 	if err != nil {
 		return err
 	}
-	return u.store.AllowEtcd(here, boot, record.EtcdDirs(dirs))
+	return u.Store.AllowEtcd(here, boot, record.EtcdDirs(dirs))
 }
 
 // Start writes etcd's environment and starts etcd. It does not wait until etcd is ready, because
 // etcd needs a quorum for that. Start writes no new settings if the member ran before quorumd was
 // installed, or if the new settings would change the member's peer URL. These members start with
 // the settings that they already have.
-func (u *etcdUnit) Start(ctx context.Context, how policy.StartEtcd) error {
+func (u *Unit) Start(ctx context.Context, how policy.StartEtcd) error {
 	vars, err := u.writeEnvironment(ctx, how)
 	if err != nil {
 		return err
@@ -118,26 +119,26 @@ func (u *etcdUnit) Start(ctx context.Context, how policy.StartEtcd) error {
 	// Reload even if the files did not change. If an earlier agent crashed after it wrote the
 	// files, systemd still has the old environment, with which etcd could create a cluster of its
 	// own.
-	if err := u.conn.Reload(ctx); err != nil {
+	if err := u.Conn.Reload(ctx); err != nil {
 		return err
 	}
-	u.updateSettings(ctx)
+	u.UpdateSettings(ctx)
 	if err := u.checkFirstStart(ctx, vars); err != nil {
 		return err
 	}
-	if u.beforeStart != nil {
-		if err := u.beforeStart(ctx); err != nil {
+	if u.BeforeStart != nil {
+		if err := u.BeforeStart(ctx); err != nil {
 			return err
 		}
 	}
 	if err := u.Allow(ctx); err != nil {
 		return err
 	}
-	if err := u.conn.ResetFailed(ctx, u.cfg.Unit); err != nil {
+	if err := u.Conn.ResetFailed(ctx, u.Config.Unit); err != nil {
 		return err
 	}
 	// Use Restart, because it also works while systemd waits before an automatic restart.
-	if err := u.conn.Restart(ctx, u.cfg.Unit); err != nil {
+	if err := u.Conn.Restart(ctx, u.Config.Unit); err != nil {
 		return err
 	}
 	if how.New {
@@ -146,11 +147,11 @@ func (u *etcdUnit) Start(ctx context.Context, how policy.StartEtcd) error {
 	return nil
 }
 
-// portTaken reports whether a process possibly listens on this node's client port. Only a refused
+// PortTaken reports whether a process possibly listens on this node's client port. Only a refused
 // connection shows that the port is free.
-func (u *etcdUnit) portTaken(ctx context.Context) bool {
+func (u *Unit) PortTaken(ctx context.Context) bool {
 	dialer := net.Dialer{Timeout: time.Second}
-	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.address, strconv.Itoa(u.cfg.ClientPort)))
+	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.Address, strconv.Itoa(u.Config.ClientPort)))
 	if err == nil {
 		conn.Close() // ignore the error, because nothing was sent
 	}
@@ -158,19 +159,19 @@ func (u *etcdUnit) portTaken(ctx context.Context) bool {
 }
 
 // writeEnvironment writes the drop-ins with etcd's environment, and returns the variables in them.
-func (u *etcdUnit) writeEnvironment(ctx context.Context, how policy.StartEtcd) ([]units.EnvVar, error) {
-	rec, err := u.store.Load()
+func (u *Unit) writeEnvironment(ctx context.Context, how policy.StartEtcd) ([]units.EnvVar, error) {
+	rec, err := u.Store.Load()
 	if err != nil {
 		return nil, err
 	}
 	var vars []units.EnvVar
 	if !rec.Adopted && !u.peerURLChanged(rec) {
-		dirs, err := u.etcdDirs().Find(ctx)
+		dirs, err := u.Dirs().Find(ctx)
 		if err != nil {
 			return nil, err
 		}
-		with := etcdUnit{cfg: u.cfg, self: u.self, address: u.address, peerName: u.peerName}
-		with.cfg.DataDir = dirs.Data
+		with := Unit{Config: u.Config, Self: u.Self, Address: u.Address, PeerName: u.PeerName}
+		with.Config.DataDir = dirs.Data
 		vars = with.environment(how)
 		if err := u.write(permanentDropIn, false, vars); err != nil {
 			return nil, err
@@ -184,7 +185,7 @@ func (u *etcdUnit) writeEnvironment(ctx context.Context, how policy.StartEtcd) (
 		if err := u.write(firstDropIn, true, []units.EnvVar{first}); err != nil {
 			return nil, err
 		}
-	} else if _, err := u.dirs.RemoveDropIn(u.dropIn(firstDropIn, true)); err != nil {
+	} else if _, err := u.DropIns.RemoveDropIn(u.dropIn(firstDropIn, true)); err != nil {
 		return nil, fmt.Errorf("remove drop-in: %w", err)
 	}
 	return vars, nil
@@ -193,35 +194,35 @@ func (u *etcdUnit) writeEnvironment(ctx context.Context, how policy.StartEtcd) (
 // peerURLChanged reports whether the configuration gives this node's voter a new peer URL, for
 // example because an operator has turned on TLS. The other members still use the old URL, so etcd
 // must keep its old settings.
-func (u *etcdUnit) peerURLChanged(rec policy.Record) bool {
-	return slices.ContainsFunc(rec.Voters, func(v policy.Voter) bool { return v.Member == rec.Member && v.PeerURL != u.self.PeerURL })
+func (u *Unit) peerURLChanged(rec policy.Record) bool {
+	return slices.ContainsFunc(rec.Voters, func(v policy.Voter) bool { return v.Member == rec.Member && v.PeerURL != u.Self.PeerURL })
 }
 
 // checkFirstStart returns an error if etcd has no data yet, and its unit overrides quorumd's
 // settings. etcd would then create a cluster of its own. Later starts are safe, because an etcd
 // with data ignores these settings.
-func (u *etcdUnit) checkFirstStart(ctx context.Context, vars []units.EnvVar) error {
-	dirs, err := u.etcdDirs().Find(ctx)
+func (u *Unit) checkFirstStart(ctx context.Context, vars []units.EnvVar) error {
+	dirs, err := u.Dirs().Find(ctx)
 	if err != nil {
 		return err
 	}
 	if data, err := datadir.Inspect(dirs); err != nil || !data.Empty {
 		return err
 	}
-	s, err := u.conn.Service(ctx, u.cfg.Unit)
+	s, err := u.Conn.Service(ctx, u.Config.Unit)
 	if err != nil {
 		return err
 	}
-	return checkMembership(launch.Read(s.Unit), u.cfg.Unit, vars)
+	return checkMembership(launch.Read(s.Unit), u.Config.Unit, vars)
 }
 
 // removeFirstDropIn removes initial-cluster-state=new as soon as etcd's process runs. The running
 // process already has its environment, so it no longer needs the setting.
-func (u *etcdUnit) removeFirstDropIn(ctx context.Context) error {
+func (u *Unit) removeFirstDropIn(ctx context.Context) error {
 	watch, cancel := context.WithCancel(ctx)
 	defer cancel()
 	up, skipped := false, units.UnitState{}
-	err := u.conn.Watch(watch, u.cfg.Unit, func(s units.UnitState, err error) {
+	err := u.Conn.Watch(watch, u.Config.Unit, func(s units.UnitState, err error) {
 		switch {
 		case err != nil:
 		case s.MainPID != 0:
@@ -233,10 +234,10 @@ func (u *etcdUnit) removeFirstDropIn(ctx context.Context) error {
 		}
 	})
 	if skipped.Skipped() {
-		err := fmt.Errorf("start etcd: quorumd guard refused the start; %s shows why", shell.Command("journalctl -u", u.cfg.Unit))
+		err := fmt.Errorf("start etcd: quorumd guard refused the start; %s shows why", shell.Command("journalctl -u", u.Config.Unit))
 		if skipped.SetupFailed() {
 			u.failures.observe(skipped, time.Now()) // the following reload deletes the exit status
-			err = fmt.Errorf("start etcd: systemd cannot run the commands of %s: %s", u.cfg.Unit, skipped.Cause())
+			err = fmt.Errorf("start etcd: systemd cannot run the commands of %s: %s", u.Config.Unit, skipped.Cause())
 		}
 		return errors.Join(err, u.RemoveNewState(ctx))
 	}
@@ -249,45 +250,45 @@ func (u *etcdUnit) removeFirstDropIn(ctx context.Context) error {
 // RemoveNewState removes initial-cluster-state=new from etcd's unit, because only the first start
 // of etcd must have this setting. The agent also calls RemoveNewState when the agent itself starts,
 // in case an earlier agent has crashed before it removed the setting.
-func (u *etcdUnit) RemoveNewState(ctx context.Context) error {
-	if _, err := u.dirs.RemoveDropIn(u.dropIn(firstDropIn, true)); err != nil {
+func (u *Unit) RemoveNewState(ctx context.Context) error {
+	if _, err := u.DropIns.RemoveDropIn(u.dropIn(firstDropIn, true)); err != nil {
 		return fmt.Errorf("remove drop-in: %w", err)
 	}
-	return u.conn.Reload(ctx)
+	return u.Conn.Reload(ctx)
 }
 
 // Stop stops etcd and waits until it has stopped. If how.Pause is false, Stop also forbids later
 // starts.
-func (u *etcdUnit) Stop(ctx context.Context, how policy.StopEtcd) error {
+func (u *Unit) Stop(ctx context.Context, how policy.StopEtcd) error {
 	if !how.Pause {
-		if err := u.store.ForbidEtcd(); err != nil {
+		if err := u.Store.ForbidEtcd(); err != nil {
 			return err
 		}
 	}
-	if err := u.conn.Stop(ctx, u.cfg.Unit); err != nil {
+	if err := u.Conn.Stop(ctx, u.Config.Unit); err != nil {
 		return err
 	}
 	u.failures.forget()
-	dir, runs, err := u.etcdDirs().InUse(ctx)
+	dir, runs, err := u.Dirs().InUse(ctx)
 	if err != nil || !runs {
 		return err
 	}
 	return fmt.Errorf("stop etcd: %s has stopped, but a process still uses %s; find it with \"pgrep -a etcd\" and stop it, "+
-		"on Flatcar with \"docker stop etcd-member\"", u.cfg.Unit, dir)
+		"on Flatcar with \"docker stop etcd-member\"", u.Config.Unit, dir)
 }
 
-func (u *etcdUnit) dropIn(name string, runtime bool) units.DropIn {
-	return units.DropIn{Unit: u.cfg.Unit, Name: name, Runtime: runtime}
+func (u *Unit) dropIn(name string, runtime bool) units.DropIn {
+	return units.DropIn{Unit: u.Config.Unit, Name: name, Runtime: runtime}
 }
 
-func (u *etcdUnit) write(name string, runtime bool, vars []units.EnvVar) error {
+func (u *Unit) write(name string, runtime bool, vars []units.EnvVar) error {
 	content, err := units.RenderEnvironment(vars)
 	if err != nil {
 		return fmt.Errorf("render %s: %w", name, err)
 	}
 	d := u.dropIn(name, runtime)
 	d.Content = content
-	if _, err := u.dirs.WriteDropIn(d); err != nil {
+	if _, err := u.DropIns.WriteDropIn(d); err != nil {
 		return fmt.Errorf("write drop-in: %w", err)
 	}
 	return nil
@@ -295,10 +296,10 @@ func (u *etcdUnit) write(name string, runtime bool, vars []units.EnvVar) error {
 
 // environment returns etcd's settings for a member of an existing cluster. For the first start of
 // an initial cluster, firstDropIn overrides ETCD_INITIAL_CLUSTER_STATE.
-func (u *etcdUnit) environment(how policy.StartEtcd) []units.EnvVar {
-	c := u.cfg
-	client := []string{c.ClientURL(u.address)}
-	if ip := net.ParseIP(u.address); ip == nil || !ip.IsLoopback() {
+func (u *Unit) environment(how policy.StartEtcd) []units.EnvVar {
+	c := u.Config
+	client := []string{c.ClientURL(u.Address)}
+	if ip := net.ParseIP(u.Address); ip == nil || !ip.IsLoopback() {
 		client = append(client, c.ClientURL("127.0.0.1"))
 	}
 	initial := make([]string, len(how.Initial))
@@ -306,15 +307,15 @@ func (u *etcdUnit) environment(how policy.StartEtcd) []units.EnvVar {
 		initial[i] = m.Name + "=" + m.PeerURL
 	}
 	vars := []units.EnvVar{
-		{Name: "ETCD_NAME", Value: string(u.self.Instance)},
+		{Name: "ETCD_NAME", Value: string(u.Self.Instance)},
 		{Name: "ETCD_DATA_DIR", Value: filepath.Clean(c.DataDir)},
-		{Name: "ETCD_INITIAL_ADVERTISE_PEER_URLS", Value: u.self.PeerURL},
-		{Name: "ETCD_ADVERTISE_CLIENT_URLS", Value: u.self.ClientURL},
-		{Name: "ETCD_LISTEN_PEER_URLS", Value: c.PeerURL(u.address)},
+		{Name: "ETCD_INITIAL_ADVERTISE_PEER_URLS", Value: u.Self.PeerURL},
+		{Name: "ETCD_ADVERTISE_CLIENT_URLS", Value: u.Self.ClientURL},
+		{Name: "ETCD_LISTEN_PEER_URLS", Value: c.PeerURL(u.Address)},
 		{Name: "ETCD_LISTEN_CLIENT_URLS", Value: strings.Join(client, ",")},
 		// After a restart without a quorum, etcd does not serve its client port. The metrics port still
 		// shows whether the member knows a leader.
-		{Name: "ETCD_LISTEN_METRICS_URLS", Value: "http://" + net.JoinHostPort(u.address, strconv.Itoa(c.MetricsPort))},
+		{Name: "ETCD_LISTEN_METRICS_URLS", Value: "http://" + net.JoinHostPort(u.Address, strconv.Itoa(c.MetricsPort))},
 		{Name: "ETCD_INITIAL_CLUSTER", Value: strings.Join(initial, ",")},
 		{Name: "ETCD_INITIAL_CLUSTER_STATE", Value: "existing"},
 		{Name: "ETCD_STRICT_RECONFIG_CHECK", Value: "true"},
@@ -322,8 +323,8 @@ func (u *etcdUnit) environment(how policy.StartEtcd) []units.EnvVar {
 	if how.Token != "" {
 		vars = append(vars, units.EnvVar{Name: "ETCD_INITIAL_CLUSTER_TOKEN", Value: how.Token})
 	}
-	if u.peerName != "" {
-		vars = append(vars, units.EnvVar{Name: "ETCD_PEER_CERT_ALLOWED_CN", Value: u.peerName})
+	if u.PeerName != "" {
+		vars = append(vars, units.EnvVar{Name: "ETCD_PEER_CERT_ALLOWED_CN", Value: u.PeerName})
 	}
 	return append(vars, certificateVars(c)...)
 }

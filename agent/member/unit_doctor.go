@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"context"
@@ -7,40 +7,16 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/doctor"
-	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/policy"
-	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
-// isHealthyVoter reports whether this node's member is a healthy voter. A single probe can fail on
-// a busy member, so isHealthyVoter repeats it for as long as etcdctl would wait.
-func isHealthyVoter(ctx context.Context, client *etcd.Client, v policy.View) bool {
-	if h := v.LocalHealth; h.Known() && h.Value.Serves {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	for {
-		if h, err := client.Probe(ctx, v.Self.ClientURL); err == nil && h.Serves { // a learner never serves
-			return true
-		}
-		select {
-		case <-ctx.Done():
-			return false
-		case <-time.After(500 * time.Millisecond):
-		}
-	}
-}
-
-// examineSettings adds what quorumd doctor reports about etcd's settings. If systemd does not
+// ExamineSettings adds what quorumd doctor reports about etcd's settings. If systemd does not
 // respond, it adds nothing, because the agent's rules report that.
-func (u *etcdUnit) examineSettings(ctx context.Context, cfg config.Config, f *doctor.Facts) {
-	s, err := u.conn.Service(ctx, u.cfg.Unit)
+func (u *Unit) ExamineSettings(ctx context.Context, cfg config.Config, f *doctor.Facts) {
+	s, err := u.Conn.Service(ctx, u.Config.Unit)
 	if err != nil {
 		return
 	}
@@ -49,7 +25,7 @@ func (u *etcdUnit) examineSettings(ctx context.Context, cfg config.Config, f *do
 		value := optionValue(read, option)
 		return value.Err != nil || !slices.Contains([]string{"", "0", "0s", "false"}, value.Text)
 	})
-	f.Settings = append(unitProblems(read, u.etcdDirs().assumed), u.settingsNotInEffect(ctx)...)
+	f.Settings = append(unitProblems(read, u.Dirs().assumed), u.settingsNotInEffect(ctx)...)
 }
 
 // unitProblems describes the lines of etcd's unit and its files that an operator should correct.
@@ -58,7 +34,7 @@ func unitProblems(read *launch.Etcd, needsDirs bool) (out []string) {
 	if read.Fault != nil {
 		out = append(out, read.Fault.Error())
 	}
-	if _, err := unitDirs(read); err != nil && needsDirs && read.Fault == nil {
+	if _, err := UnitDirs(read); err != nil && needsDirs && read.Fault == nil {
 		out = append(out, "the agent cannot read etcd's directories from its unit: "+err.Error())
 	}
 	const maxNotes = 5
@@ -69,7 +45,7 @@ func unitProblems(read *launch.Etcd, needsDirs bool) (out []string) {
 }
 
 // settingsNotInEffect describes each configured setting that the running etcd does not have.
-func (u *etcdUnit) settingsNotInEffect(ctx context.Context) (out []string) {
+func (u *Unit) settingsNotInEffect(ctx context.Context) (out []string) {
 	running := u.runningEnvironment(ctx)
 	plan, err := u.planSettings(ctx)
 	if running == nil || err != nil {
@@ -95,8 +71,8 @@ func (u *etcdUnit) settingsNotInEffect(ctx context.Context) (out []string) {
 
 // runningEnvironment returns the variables with which the unit's main process has started, or nil
 // if they are unknown. That process can be etcd, or the program that runs its container.
-func (u *etcdUnit) runningEnvironment(ctx context.Context) map[string]string {
-	pid, err := u.conn.MainPID(ctx, u.cfg.Unit)
+func (u *Unit) runningEnvironment(ctx context.Context) map[string]string {
+	pid, err := u.Conn.MainPID(ctx, u.Config.Unit)
 	if err != nil || pid == 0 {
 		return nil
 	}
@@ -110,18 +86,4 @@ func (u *etcdUnit) runningEnvironment(ctx context.Context) map[string]string {
 		env[name] = value
 	}
 	return env
-}
-
-// JournalOf returns the last lines of the journal of the unit that a warning is about, or nil if
-// the warning is about no unit. The lines can contain secrets, see [units.LastLines].
-func JournalOf(ctx context.Context, cfg config.Config, warning string) []string {
-	unit := map[string]string{policy.WarnEtcdFailing: cfg.Etcd.Unit, policy.WarnEtcdImageFailing: units.ImageUnit}[warning]
-	if unit == "" {
-		return nil
-	}
-	lines, err := units.LastLines(ctx, unit)
-	if err != nil {
-		return []string{fmt.Sprintf("cannot read the journal of %s: %v", unit, err)}
-	}
-	return lines
 }

@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"context"
@@ -64,8 +64,8 @@ func (f *unitFailures) forget() {
 
 // download returns the state of the download of etcd's image. Without the unit, or if an operator
 // has stopped it, no download is pending, and etcd's own unit gets the image.
-func (u *etcdUnit) download(ctx context.Context) policy.Download {
-	s, err := u.conn.State(ctx, units.ImageUnit)
+func (u *Unit) download(ctx context.Context) policy.Download {
+	s, err := u.Conn.State(ctx, units.ImageUnit)
 	switch {
 	case err != nil:
 		// Return no error, because this unit must not keep the agent from managing a member.

@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"strings"
@@ -77,7 +77,7 @@ func TestSettingsNotInEffect(t *testing.T) {
 	}
 	h.restartAgent("quota: 1GiB")
 	want("etcd is stopped")
-	if err := h.StartUnit(h.cfg.Unit); err != nil {
+	if err := h.StartUnit(h.Config.Unit); err != nil {
 		t.Fatal(err)
 	}
 	h.await(units.UnitState.Running)

@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"bytes"
@@ -20,30 +20,30 @@ import (
 // Its number is low, so that the drop-ins of operators override it.
 const settingsDropIn = "15-quorumd-settings.conf"
 
-// updateSettings writes etcd's own settings for the next start of etcd. It never restarts etcd. A
+// UpdateSettings writes etcd's own settings for the next start of etcd. It never restarts etcd. A
 // failure is only logged, because a member with old settings is better than a stopped one.
-func (u *etcdUnit) updateSettings(ctx context.Context) {
+func (u *Unit) UpdateSettings(ctx context.Context) {
 	changed, err := u.writeSettings(ctx)
 	if err == nil && changed {
-		err = u.conn.Reload(ctx)
+		err = u.Conn.Reload(ctx)
 	}
 	switch {
 	case err != nil:
-		u.log.Warn("cannot write etcd's settings", "error", err)
+		u.Log.Warn("cannot write etcd's settings", "error", err)
 	case changed:
-		u.log.Info("etcd's settings changed for its next start", "file", u.dirs.Path(u.dropIn(settingsDropIn, false)))
+		u.Log.Info("etcd's settings changed for its next start", "file", u.DropIns.Path(u.dropIn(settingsDropIn, false)))
 	}
 }
 
 // writeSettings writes settingsDropIn, or removes it if it would be empty.
-func (u *etcdUnit) writeSettings(ctx context.Context) (changed bool, err error) {
+func (u *Unit) writeSettings(ctx context.Context) (changed bool, err error) {
 	plan, err := u.planSettings(ctx)
 	if err != nil {
 		return false, err
 	}
 	d := u.dropIn(settingsDropIn, false)
 	if len(plan.variables) == 0 {
-		return u.dirs.RemoveDropIn(d)
+		return u.DropIns.RemoveDropIn(d)
 	}
 	var vars []units.EnvVar
 	for _, name := range slices.Sorted(maps.Keys(plan.variables)) {
@@ -52,7 +52,7 @@ func (u *etcdUnit) writeSettings(ctx context.Context) (changed bool, err error) 
 	if d.Content, err = units.RenderEnvironment(vars); err != nil {
 		return false, err
 	}
-	return u.dirs.WriteDropIn(d)
+	return u.DropIns.WriteDropIn(d)
 }
 
 // settingsPlan says which of the configured settings etcd gets.
@@ -66,12 +66,12 @@ type settingsPlan struct {
 // planSettings returns the settings that are safe for etcd's unit. A member that the agent has not
 // configured gets none, because a script or a file can set the same options, and etcd would then
 // refuse to start. The saved state cannot tell that, because it is empty before an adoption.
-func (u *etcdUnit) planSettings(ctx context.Context) (settingsPlan, error) {
+func (u *Unit) planSettings(ctx context.Context) (settingsPlan, error) {
 	plan := settingsPlan{variables: map[string]string{}, ignored: map[string]string{}}
-	if len(u.cfg.Settings(policy.Version{})) == 0 {
+	if len(u.Config.Settings(policy.Version{})) == 0 {
 		return plan, nil
 	}
-	_, err := os.Stat(u.dirs.Path(u.dropIn(permanentDropIn, false)))
+	_, err := os.Stat(u.DropIns.Path(u.dropIn(permanentDropIn, false)))
 	managed := err == nil
 	if !managed && !errors.Is(err, fs.ErrNotExist) {
 		return plan, err
@@ -80,11 +80,11 @@ func (u *etcdUnit) planSettings(ctx context.Context) (settingsPlan, error) {
 	if err != nil {
 		return plan, err
 	}
-	for _, s := range u.cfg.Settings(u.etcdVersion(ctx)) {
+	for _, s := range u.Config.Settings(u.etcdVersion(ctx)) {
 		if !managed {
 			plan.ignored[s.Key] = "this member ran before quorumd was installed, and keeps the settings of its unit; replace the node"
 		} else if i := slices.IndexFunc(s.Options, sets); i >= 0 {
-			plan.ignored[s.Key] = u.cfg.Unit + " itself sets etcd's option " + s.Options[i] + "; remove it from the unit, and restart the agent"
+			plan.ignored[s.Key] = u.Config.Unit + " itself sets etcd's option " + s.Options[i] + "; remove it from the unit, and restart the agent"
 		} else {
 			maps.Copy(plan.variables, s.Variables)
 		}
@@ -94,9 +94,9 @@ func (u *etcdUnit) planSettings(ctx context.Context) (settingsPlan, error) {
 
 // etcdVersion returns the version of etcd that the unit starts. It returns zero if the version is
 // unknown, or if no setting depends on it.
-func (u *etcdUnit) etcdVersion(ctx context.Context) (v policy.Version) {
-	if u.version != nil && u.cfg.CorruptionChecks {
-		text, _ := u.version.Version(ctx) // ignore the error, because the settings also work without a version
+func (u *Unit) etcdVersion(ctx context.Context) (v policy.Version) {
+	if u.Version != nil && u.Config.CorruptionChecks {
+		text, _ := u.Version.Version(ctx) // ignore the error, because the settings also work without a version
 		v, _ = policy.ParseVersion(text)
 	}
 	return v
@@ -104,12 +104,12 @@ func (u *etcdUnit) etcdVersion(ctx context.Context) (v policy.Version) {
 
 // ownOptions returns a function that reports whether etcd's unit sets an option without
 // settingsDropIn: as a flag or as a variable, and under its old or its new name.
-func (u *etcdUnit) ownOptions(ctx context.Context) (func(option string) bool, error) {
-	s, err := u.conn.Service(ctx, u.cfg.Unit)
+func (u *Unit) ownOptions(ctx context.Context) (func(option string) bool, error) {
+	s, err := u.Conn.Service(ctx, u.Config.Unit)
 	if err != nil {
 		return nil, err
 	}
-	written, err := os.ReadFile(u.dirs.Path(u.dropIn(settingsDropIn, false)))
+	written, err := os.ReadFile(u.DropIns.Path(u.dropIn(settingsDropIn, false)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 // unitHost is an emulated machine with etcd's unit.
 type unitHost struct {
 	*fakesystemd.Host
-	*etcdUnit
+	*Unit
 	t *testing.T
 }
 
@@ -41,10 +41,10 @@ func newUnitHost(t *testing.T, all ...fakesystemd.Unit) unitHost {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	return unitHost{host, &etcdUnit{conn: conn, dirs: host.Dirs(), cfg: cfg, address: "127.0.0.1", store: record.Store{Dir: t.TempDir()},
-		log: slog.New(slog.DiscardHandler), version: &units.EtcdVersion{Unit: cfg.Unit, Services: conn},
-		self:    policy.Self{Instance: "i-a", PeerURL: cfg.PeerURL("127.0.0.1"), ClientURL: cfg.ClientURL("127.0.0.1")},
-		machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}, t}
+	return unitHost{host, &Unit{Conn: conn, DropIns: host.Dirs(), Config: cfg, Address: "127.0.0.1", Store: record.Store{Dir: t.TempDir()},
+		Log: slog.New(slog.DiscardHandler), Version: &units.EtcdVersion{Unit: cfg.Unit, Services: conn},
+		Self:    policy.Self{Instance: "i-a", PeerURL: cfg.PeerURL("127.0.0.1"), ClientURL: cfg.ClientURL("127.0.0.1")},
+		Machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}, t}
 }
 
 // restartAgent does what an agent does when it starts with these keys of the section etcd.
@@ -54,8 +54,8 @@ func (h unitHost) restartAgent(keys string) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.cfg.Compaction, h.cfg.Quota, h.cfg.CorruptionChecks, h.cfg.Environment = c.Etcd.Compaction, c.Etcd.Quota, c.Etcd.CorruptionChecks, c.Etcd.Environment
-	h.updateSettings(h.t.Context())
+	h.Config.Compaction, h.Config.Quota, h.Config.CorruptionChecks, h.Config.Environment = c.Etcd.Compaction, c.Etcd.Quota, c.Etcd.CorruptionChecks, c.Etcd.Environment
+	h.UpdateSettings(h.t.Context())
 }
 
 // await waits until the state of etcd's unit fulfills a condition.
@@ -63,7 +63,7 @@ func (h unitHost) await(cond func(units.UnitState) bool) units.UnitState {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(h.t.Context(), time.Minute)
 	defer cancel()
-	s, err := h.WaitUnit(ctx, h.cfg.Unit, cond)
+	s, err := h.WaitUnit(ctx, h.Config.Unit, cond)
 	if err != nil {
 		h.t.Fatalf("wait for etcd's unit in the state %+v: %v", s, err)
 	}
@@ -73,7 +73,7 @@ func (h unitHost) await(cond func(units.UnitState) bool) units.UnitState {
 // start starts etcd as the agent does, and returns the process id.
 func (h unitHost) start() int {
 	h.t.Helper()
-	old := h.UnitPID(h.cfg.Unit)
+	old := h.UnitPID(h.Config.Unit)
 	if err := h.Start(h.t.Context(), policy.StartEtcd{}); err != nil {
 		h.t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func (h unitHost) start() int {
 // wantNext checks the variables for compaction, the quota and checks that etcd gets at its next start.
 func (h unitHost) wantNext(when string, want map[string]string) {
 	h.t.Helper()
-	s, err := h.conn.Service(h.t.Context(), h.cfg.Unit)
+	s, err := h.Conn.Service(h.t.Context(), h.Config.Unit)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestSettingsApplyAtNextStart(t *testing.T) {
 	h.wantNext("with a new value", map[string]string{"QUOTA_BACKEND_BYTES": "8589934592"})
 	h.restartAgent("")
 	h.wantNext("without the key", map[string]string{})
-	if s := h.UnitState(h.cfg.Unit); s.MainPID != pid || s.JobID != 0 {
+	if s := h.UnitState(h.Config.Unit); s.MainPID != pid || s.JobID != 0 {
 		t.Errorf("etcd's unit has the state %+v, want process %d and no job, because the agent must not restart etcd", s, pid)
 	}
 }
@@ -149,7 +149,7 @@ func TestOwnVariablesAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	u := &etcdUnit{cfg: c.Etcd, peerName: "peer"}
+	u := &Unit{Config: c.Etcd, PeerName: "peer"}
 	for _, v := range u.environment(policy.StartEtcd{Token: "token"}) {
 		if _, _, err := config.Parse("q.yaml", []byte(issued+"etcd: {environment: {"+v.Name+": x}}"), nil); err == nil {
 			t.Errorf("etcd.environment accepts %s, which the agent sets: add it to ownedVariables in package config", v.Name)

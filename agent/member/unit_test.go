@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"context"
@@ -61,7 +61,7 @@ func TestEtcdEnvironmentTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		u := &etcdUnit{cfg: c.Etcd, address: "10.0.0.7", self: policy.Self{Instance: "i-a",
+		u := &Unit{Config: c.Etcd, Address: "10.0.0.7", Self: policy.Self{Instance: "i-a",
 			PeerURL: c.Etcd.PeerURL("10.0.0.7"), ClientURL: c.Etcd.ClientURL("10.0.0.7")}}
 		got := map[string]string{}
 		for _, v := range u.environment(policy.StartEtcd{}) {
@@ -97,9 +97,9 @@ func TestStartSkippedByGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	u := &etcdUnit{conn: conn, dirs: host.Dirs(), cfg: config.Default().Etcd, address: "10.0.0.7", store: record.Store{Dir: t.TempDir()},
-		self:    policy.Self{Instance: "i-a", PeerURL: "http://10.0.0.7:2380", ClientURL: "http://10.0.0.7:2379"},
-		machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}
+	u := &Unit{Conn: conn, DropIns: host.Dirs(), Config: config.Default().Etcd, Address: "10.0.0.7", Store: record.Store{Dir: t.TempDir()},
+		Self:    policy.Self{Instance: "i-a", PeerURL: "http://10.0.0.7:2380", ClientURL: "http://10.0.0.7:2379"},
+		Machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}
 	for range 2 { // the second start must fail too
 		if err := u.Start(ctx, policy.StartEtcd{New: true}); err == nil || !strings.Contains(err.Error(), "quorumd guard refused") {
 			t.Errorf("Start returned %v, want an error that the guard refused the start", err)
@@ -120,7 +120,7 @@ func TestFirstStartNeedsSettings(t *testing.T) {
 	if err := os.WriteFile(file, []byte("ETCD_HEARTBEAT_INTERVAL=200\nETCD_INITIAL_CLUSTER=\"self=http://10.0.0.7:2380\"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	u := &etcdUnit{self: policy.Self{Instance: "i-a", PeerURL: "http://10.0.0.7:2380"}}
+	u := &Unit{Self: policy.Self{Instance: "i-a", PeerURL: "http://10.0.0.7:2380"}}
 	vars := u.environment(policy.StartEtcd{Initial: []policy.InitialMember{{Name: "i-a", PeerURL: "http://10.0.0.7:2380"}, {Name: "i-b", PeerURL: "http://10.0.0.8:2380"}}})
 	vars = append(vars, units.EnvVar{Name: "ETCD_INITIAL_CLUSTER_STATE", Value: "new"}) // as in the drop-in for the first start
 	var env []string
@@ -185,9 +185,9 @@ func TestPeerURLChanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, url := range []string{"http://10.0.0.7:2380", "https://10.0.0.7:2380"} {
-		u := &etcdUnit{conn: conn, dirs: host.Dirs(), cfg: config.Default().Etcd, address: "10.0.0.7", store: store,
-			self:    policy.Self{Instance: "i-a", PeerURL: url, ClientURL: "http://10.0.0.7:2379"},
-			machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}
+		u := &Unit{Conn: conn, DropIns: host.Dirs(), Config: config.Default().Etcd, Address: "10.0.0.7", Store: store,
+			Self:    policy.Self{Instance: "i-a", PeerURL: url, ClientURL: "http://10.0.0.7:2379"},
+			Machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}
 		if err := u.Start(t.Context(), policy.StartEtcd{}); err != nil {
 			t.Fatal(err)
 		}
@@ -218,7 +218,7 @@ func TestEtcdOutlivesItsUnit(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(conn.Close)
-	u := &etcdUnit{conn: conn, cfg: config.Etcd{Unit: unit, DataDir: t.TempDir()}}
+	u := &Unit{Conn: conn, Config: config.Etcd{Unit: unit, DataDir: t.TempDir()}}
 	stopped := func(when string, want bool) {
 		t.Helper()
 		if s, err := u.State(ctx); err != nil || s.Stopped() != want || s.Down() != want {
@@ -229,7 +229,7 @@ func TestEtcdOutlivesItsUnit(t *testing.T) {
 		}
 	}
 	stopped("without data", true)
-	snap := filepath.Join(u.cfg.DataDir, "member", "snap")
+	snap := filepath.Join(u.Config.DataDir, "member", "snap")
 	if err := os.MkdirAll(snap, 0o700); err != nil {
 		t.Fatal(err)
 	}

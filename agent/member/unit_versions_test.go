@@ -1,4 +1,4 @@
-package assemble
+package member
 
 import (
 	"context"
@@ -50,9 +50,9 @@ func newRealEtcd(t *testing.T) *realEtcd {
 	}
 	t.Cleanup(func() { journal.Close() })
 	e.unitHost = newUnitHost(t, fakesystemd.Unit{ExecStart: []string{e.link}, Stdout: journal, NotifyReady: true})
-	e.address, e.cfg.ClientPort, e.cfg.PeerPort, e.cfg.MetricsPort = network.Addr(11).String(), free[0], free[1], free[2]
-	e.self.PeerURL, e.self.ClientURL = e.cfg.PeerURL(e.address), e.cfg.ClientURL(e.address)
-	if e.client, err = clientv3.New(clientv3.Config{Endpoints: []string{e.self.ClientURL}, Logger: zap.NewNop()}); err != nil {
+	e.Unit.Address, e.Config.ClientPort, e.Config.PeerPort, e.Config.MetricsPort = network.Addr(11).String(), free[0], free[1], free[2]
+	e.Self.PeerURL, e.Self.ClientURL = e.Config.PeerURL(e.Unit.Address), e.Config.ClientURL(e.Unit.Address)
+	if e.client, err = clientv3.New(clientv3.Config{Endpoints: []string{e.Self.ClientURL}, Logger: zap.NewNop()}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { e.client.Close() })
@@ -75,12 +75,12 @@ func (e *realEtcd) install(version string) {
 
 // restart stops etcd and empties its journal. Then systemd starts etcd without the agent, as at boot.
 func (e *realEtcd) restart() {
-	err := e.StopUnit(e.t.Context(), e.cfg.Unit)
+	err := e.StopUnit(e.t.Context(), e.Config.Unit)
 	if err == nil {
 		err = os.Truncate(e.journal, 0)
 	}
 	if err == nil {
-		err = e.StartUnit(e.cfg.Unit)
+		err = e.StartUnit(e.Config.Unit)
 	}
 	if err != nil {
 		e.t.Fatal(err)
@@ -111,7 +111,7 @@ func (e *realEtcd) logs(text string) {
 func (e *realEtcd) serves(path, text string) {
 	e.t.Helper()
 	e.eventually(path+" contains "+text, func(context.Context) bool {
-		resp, err := http.Get(e.self.ClientURL + path)
+		resp, err := http.Get(e.Self.ClientURL + path)
 		if err != nil {
 			return false
 		}
@@ -151,15 +151,15 @@ func TestSettingsWithEtcd(t *testing.T) {
 			often = "ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_TIME"
 		}
 		e.restartAgent("quota: 1GiB, corruption_checks: true, environment: {ETCD_MAX_REQUEST_BYTES: 2000000, ETCD_SNAPSHOT_COUNT: 10, " + often + ": 1s}")
-		e.cfg.Compaction = time.Second // shorter than the configuration allows
-		e.updateSettings(t.Context())
+		e.Config.Compaction = time.Second // shorter than the configuration allows
+		e.UpdateSettings(t.Context())
 	}
 	for i, version := range slices.Sorted(strings.SplitSeq(*upgradePath, ",")) {
 		e.install(version)
 		version = version[:len("3.6")]
 		if i == 0 {
 			configure(version)
-			if err := e.Start(t.Context(), policy.StartEtcd{New: true, Initial: []policy.InitialMember{{Name: "i-a", PeerURL: e.self.PeerURL}}}); err != nil {
+			if err := e.Start(t.Context(), policy.StartEtcd{New: true, Initial: []policy.InitialMember{{Name: "i-a", PeerURL: e.Self.PeerURL}}}); err != nil {
 				t.Fatal(err)
 			}
 		} else {

@@ -1,4 +1,4 @@
-package assemble
+package restore
 
 import (
 	"context"
@@ -10,12 +10,13 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/lifecycle"
+	"github.com/quorumd/quorumd/units"
 )
 
 // PlanRejoin checks whether this node can join a restored cluster that has replaced the node's old
 // cluster (quorumd restore --join).
-func PlanRejoin(ctx context.Context, cfg config.Config) (*Restore, error) {
-	r, err := openRestore(ctx, cfg, RestoreOptions{})
+func PlanRejoin(ctx context.Context, cfg config.Config, open OpenAWS) (*Restore, error) {
+	r, err := openRestore(ctx, cfg, open, Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +34,7 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 	if err := r.checkMounted(); err != nil {
 		return err
 	}
-	dirs, err := r.unit.etcdDirs().Find(ctx)
+	dirs, err := r.unit.Dirs().Find(ctx)
 	if err != nil {
 		return err
 	}
@@ -81,6 +82,6 @@ func (r *Restore) Rejoin(ctx context.Context, report func(string)) error {
 		return err
 	}
 	unlock()
-	report("starting " + agentUnit)
-	return r.conn.Start(ctx, agentUnit)
+	report("starting " + units.AgentUnit)
+	return r.conn.Start(ctx, units.AgentUnit)
 }

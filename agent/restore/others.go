@@ -1,14 +1,16 @@
-package assemble
+package restore
 
 import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/shell"
@@ -48,7 +50,7 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	agents := &peerReader{client: peer.NewClient(certs.peer), cfg: r.cfg}
+	agents := &agentReader{client: peer.NewClient(certs.Peer), cfg: r.cfg}
 	var left []string
 	for _, id := range slices.Compact(ids) {
 		i, known := instances[id]
@@ -91,14 +93,20 @@ func (r *Restore) disableCommands() string {
 	return shell.Command("systemctl disable --now quorumd; systemctl stop", r.cfg.Etcd.Unit) + "; " + shell.Command("rm", filepath.Join(r.cfg.StateDir, "etcd-allowed"))
 }
 
+// agentReader reads the status of the agents on other instances.
+type agentReader struct {
+	client *http.Client
+	cfg    config.Config
+}
+
 // mayHaveData reports whether an instance may have etcd data. The result is false only if its own
 // agent responds and reports that there is no data. address is empty if EC2 has not shown it.
-func (r *peerReader) mayHaveData(ctx context.Context, id policy.InstanceID, address string) bool {
+func (r *agentReader) mayHaveData(ctx context.Context, id policy.InstanceID, address string) bool {
 	if address == "" {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	p, err := r.Peer(ctx, address)
+	p, err := peer.FetchPeer(ctx, r.client, r.cfg.AgentURL(address))
 	return err != nil || p.Instance != id || p.HasData
 }

@@ -1,4 +1,4 @@
-package assemble
+package restore
 
 import (
 	"fmt"
@@ -66,7 +66,7 @@ func TestOnlyOwnAgentDeniesData(t *testing.T) {
 		Unit: policy.Observed(policy.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, time.Now())}
 	status := peer.FromPass(v, policy.Decision{}, peer.Identity{})
 	status.Decision.Time = time.Now()
-	agents := &peerReader{cfg: config.Default(), client: &http.Client{Transport: handlerTransport{peer.Handler(func() *peer.Status { return &status })}}}
+	agents := &agentReader{cfg: config.Default(), client: &http.Client{Transport: handlerTransport{peer.Handler(func() *peer.Status { return &status })}}}
 	for _, c := range []struct {
 		id      policy.InstanceID
 		address string

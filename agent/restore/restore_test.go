@@ -1,4 +1,4 @@
-package assemble
+package restore
 
 import (
 	"net/http"
@@ -51,5 +51,12 @@ func TestRejoinNeedsRestoredCluster(t *testing.T) {
 		if err := r.checkReplaced(t.Context(), policy.Data{Cluster: cluster}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("checkReplaced returned %v for data from cluster %s, want an error with %q", err, cluster, want)
 		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,4 +1,4 @@
-package assemble
+package restore
 
 import (
 	"cmp"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -34,10 +36,10 @@ func (r *Restore) recordSuccessor(ctx context.Context, id policy.ClusterID) erro
 		return err
 	}
 	self := r.self
-	self.ClusterName = cmp.Or(r.cfg.Cluster, keyName(cmp.Or(r.group.ClusterName, r.group.Name)))
+	self.ClusterName = cmp.Or(r.cfg.Cluster, etcd.KeyName(cmp.Or(r.group.ClusterName, r.group.Name)))
 	var lost []policy.ClusterID
 	if old := policy.ReplacedByRestore(self, r.group, region, h); old != 0 && old != id {
 		lost = append(lost, old)
 	}
-	return recordCluster(ctx, store, policy.Successor{Cluster: id, Instance: self.Instance, Group: r.group.OwnARN()}, self.ClusterName, lost...)
+	return member.RecordCluster(ctx, store, policy.Successor{Cluster: id, Instance: self.Instance, Group: r.group.OwnARN()}, self.ClusterName, lost...)
 }

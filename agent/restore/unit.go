@@ -1,4 +1,4 @@
-package assemble
+package restore
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
@@ -29,7 +30,7 @@ const (
 
 // identifyByUnit reads the member's name, URLs and data directory from etcd's unit. It is for
 // machines without the agent, which usually have no configuration file of quorumd either.
-func (r *Restore) identifyByUnit(ctx context.Context, o RestoreOptions) error {
+func (r *Restore) identifyByUnit(ctx context.Context, o Options) error {
 	s, err := r.findUnit(ctx, o.Unit)
 	if err != nil {
 		return err
@@ -51,13 +52,13 @@ func (r *Restore) identifyByUnit(ctx context.Context, o RestoreOptions) error {
 		need("the member's peer URL", "--peer-url", err)
 	}
 	r.self.ClientURL, _ = firstValue(etcd, "advertise-client-urls", etcdDefaultClientURL) // a restore works without it
-	dirs, err := unitDirs(etcd)
+	dirs, err := member.UnitDirs(etcd)
 	if wal := etcd.Path("wal-dir"); wal.Err != nil && etcd.Path("data-dir").Err == nil {
 		lacks = append(lacks, fmt.Sprintf("the directory of etcd's log: write its absolute path into the unit (%v)", wal.Err))
 	} else if !r.chooseDataDir(o.DataDir, dirs.Data) {
 		need("etcd's data directory", "--data-dir", err)
 	}
-	r.unit.cfg, r.unit.dirChosen = r.cfg.Etcd, true
+	r.unit.Config, r.unit.DirChosen = r.cfg.Etcd, true
 	if len(lacks) == 0 {
 		return nil
 	}
@@ -121,7 +122,7 @@ func (r *Restore) findUnit(ctx context.Context, option string) (found units.Serv
 
 // checkWithoutAgent returns an error if the old cluster still serves, or could start again. Without
 // AWS, nothing proves that a machine never returns. So the operator must confirm that.
-func (r *Restore) checkWithoutAgent(ctx context.Context, o RestoreOptions) error {
+func (r *Restore) checkWithoutAgent(ctx context.Context, o Options) error {
 	if r.self.ClientURL == "" {
 		if s, err := r.unit.State(ctx); err != nil {
 			return err

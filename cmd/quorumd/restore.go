@@ -10,10 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/restore"
 )
 
 func (a *app) restoreCommand() *cobra.Command {
-	var o assemble.RestoreOptions
+	var o restore.Options
 	var yes, join bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
@@ -76,7 +77,7 @@ type restoreResult struct {
 	HealthChecked bool `json:"health_checked"`
 }
 
-func (a *app) restore(ctx context.Context, o assemble.RestoreOptions, yes, asJSON bool) error {
+func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) error {
 	cfg, _, err := a.load()
 	if err != nil {
 		return err

@@ -201,6 +201,16 @@ func TestAgentNeedsNoAdapter(t *testing.T) {
 	}
 }
 
+// TestOnlyCommandsNeedAssemble checks that no part of the agent depends on the package that connects
+// the parts.
+func TestOnlyCommandsNeedAssemble(t *testing.T) {
+	for path, p := range list(t) {
+		if below(path, module+"/agent") && slices.Contains(p.Deps, module+"/agent/assemble") {
+			t.Errorf("%s depends on package assemble, but must get what it needs as arguments", path)
+		}
+	}
+}
+
 // TestBinaryRunsNoServer checks that the released binary cannot start an etcd, and contains no test
 // code.
 func TestBinaryRunsNoServer(t *testing.T) {

@@ -1,0 +1,74 @@
+package assemble
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"path/filepath"
+
+	"github.com/quorumd/quorumd/agent"
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/units"
+)
+
+// addBackups sets all.Backups if the configuration has a URL for backups.
+func (n *node) addBackups(ctx context.Context, all *agent.Deps, self policy.Self, p parts) error {
+	c := n.cfg.Backup
+	if c.URL == "" {
+		return nil
+	}
+	mounted := func(ctx context.Context, dir string) error {
+		unit, err := units.MissingMount(ctx, p.conn.State, dir)
+		if unit != "" {
+			return fmt.Errorf("%s is not mounted: to mount it, run: %s", dir, shell.Command("systemctl start", unit))
+		}
+		return err
+	}
+	store, err := backup.Open(ctx, c.URL, backup.Options{Mounted: mounted, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts,
+		Credentials: p.aws.Credentials(), Region: p.region, IPv6Only: net.ParseIP(p.address).To4() == nil})
+	if err != nil {
+		return err
+	}
+	b := &member.Backups{Store: store, Client: p.client, View: n.view(self), Every: c.Every, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
+	all.Backups = b
+	n.backups.Store(b)
+	return nil
+}
+
+// view returns a function that reads the observations on which the agent's newest decision is
+// based.
+func (n *node) view(self policy.Self) func() policy.View {
+	return func() policy.View {
+		if loop := n.loop.Load(); loop != nil {
+			if p := loop.Published(); p != nil {
+				return p.View
+			}
+		}
+		return policy.View{Self: self}
+	}
+}
+
+// makeBackup uploads a backup for an operator (quorumd backup now).
+func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
+	b := n.backups.Load()
+	switch {
+	case n.cfg.Worker():
+		return backup.Snapshot{}, control.Refusal{Text: "this node is a worker and runs no etcd; run the command on a member"}
+	case n.cfg.Backup.URL == "":
+		return backup.Snapshot{}, control.Refusal{Text: "no backup URL is configured: set backup.url in quorumd.yaml and run 'systemctl restart quorumd'"}
+	case b == nil:
+		return backup.Snapshot{}, errTooEarly
+	}
+	s, err := b.Upload(ctx, progress)
+	if err != nil {
+		return s, fmt.Errorf("back up this node's member: %w", err)
+	}
+	if loop := n.loop.Load(); loop != nil && b.RecordOwnCluster(ctx, s.Cluster) == nil {
+		loop.BackupMade(s.Time)
+	}
+	return s, nil
+}

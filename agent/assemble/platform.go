@@ -1,0 +1,88 @@
+package assemble
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/restore"
+	"github.com/quorumd/quorumd/lifecycle"
+	"github.com/quorumd/quorumd/units"
+)
+
+// platform has the connections to AWS, and the identity of this instance.
+type platform struct {
+	id       lifecycle.Identity
+	metadata *lifecycle.Metadata
+	aws      *lifecycle.Client
+}
+
+// platformOptions say how openPlatform connects. The zero value works.
+type platformOptions struct {
+	metadata lifecycle.MetadataConfig
+	client   lifecycle.ClientConfig // without the fields that follow from the instance's identity
+	// identify reads the identity. If it is nil, openPlatform asks instance metadata once.
+	identify func(context.Context, *lifecycle.Metadata) (lifecycle.Identity, error)
+}
+
+// unidentifiedError means that the identity of this instance could not be read.
+type unidentifiedError struct{ error }
+
+func (e unidentifiedError) Unwrap() error { return e.error }
+
+// openPlatform reads the identity of this instance, and connects to AWS. The agent and all commands
+// that need this instance's identity use it.
+func openPlatform(ctx context.Context, o platformOptions) (p platform, err error) {
+	if p.metadata, err = lifecycle.NewMetadata(ctx, o.metadata); err != nil {
+		return platform{}, err
+	}
+	if o.identify != nil {
+		p.id, err = o.identify(ctx, p.metadata)
+	} else {
+		p.id, err = p.metadata.Identity(ctx)
+	}
+	if err != nil {
+		p.metadata.Close()
+		return platform{}, unidentifiedError{err}
+	}
+	o.client.Instance, o.client.Region, o.client.IPv6Only = p.id.InstanceID, p.id.Region, p.id.PrivateIP.Is6()
+	if p.aws, err = lifecycle.NewClient(ctx, o.client); err != nil {
+		p.metadata.Close()
+		return platform{}, err
+	}
+	return p, nil
+}
+
+func (p platform) close() {
+	p.aws.Close()
+	p.metadata.Close()
+}
+
+// clientConfig returns the settings of the agent's client for AWS.
+func (n *node) clientConfig(rec policy.Record, observe func(service, operation, result string, took time.Duration)) lifecycle.ClientConfig {
+	return lifecycle.ClientConfig{Cluster: rec.Cluster, LaunchHook: n.cfg.Lifecycle.LaunchHook, TerminateHook: n.cfg.Lifecycle.TerminateHook,
+		ImageParameter: n.cfg.Image.Parameter, Observe: observe}
+}
+
+// PlanRestore calls [restore.Plan] for this instance.
+func PlanRestore(ctx context.Context, cfg config.Config, o restore.Options) (*restore.Restore, error) {
+	return restore.Plan(ctx, cfg, openForRestore, o)
+}
+
+// PlanRejoin calls [restore.PlanRejoin] for this instance.
+func PlanRejoin(ctx context.Context, cfg config.Config) (*restore.Restore, error) {
+	return restore.PlanRejoin(ctx, cfg, openForRestore)
+}
+
+// openForRestore is a [restore.OpenAWS]. It uses the AWS and proxy settings of the agent's unit.
+func openForRestore(ctx context.Context, conn *units.Conn, cluster policy.ClusterID) (lifecycle.Identity, *lifecycle.Client, error) {
+	if err := useAgentSettings(ctx, conn); err != nil {
+		return lifecycle.Identity{}, nil, err
+	}
+	p, err := openPlatform(ctx, platformOptions{client: lifecycle.ClientConfig{Cluster: cluster}})
+	if err == nil {
+		p.metadata.Close()
+	}
+	return p.id, p.aws, err
+}

@@ -1,0 +1,33 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/policy"
+)
+
+// LocalEtcdReader checks this node's own member.
+type LocalEtcdReader struct {
+	Client *etcd.Client
+	Ports  etcd.Ports
+}
+
+// LocalEtcd returns the member's current state.
+func (r LocalEtcdReader) LocalEtcd(ctx context.Context) policy.LocalEtcd {
+	return r.Client.LocalEtcd(ctx, r.Ports)
+}
+
+// SnapshotSaver saves snapshots of this node's member.
+type SnapshotSaver struct {
+	Client *etcd.Client
+	View   func() policy.View // returns the newest observations
+	To     etcd.Snapshots
+}
+
+// Snapshot saves a snapshot and returns its path.
+func (s SnapshotSaver) Snapshot(ctx context.Context) (string, error) {
+	v := s.View()
+	return s.Client.Snapshot(ctx, v.MemberURL(), s.To, time.Now())
+}

@@ -1,0 +1,78 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/units"
+)
+
+// openRestore connects to systemd, and finds the name and the URLs of this node's member.
+func openRestore(ctx context.Context, cfg config.Config, open OpenAWS, o Options) (*Restore, error) {
+	conn, err := units.Dial(ctx, units.Options{})
+	if err != nil {
+		return nil, err
+	}
+	r := &Restore{cfg: cfg, open: open, conn: conn, store: record.Store{Dir: cfg.StateDir}}
+	r.unit = &member.Unit{Conn: conn, Config: cfg.Etcd, Store: r.store}
+	if err := r.identify(ctx, o); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
+}
+
+// identify finds out whether the agent manages this machine, and which member runs here. If the
+// agent is installed, but has never run, the operator has installed the package only for this
+// command.
+func (r *Restore) identify(ctx context.Context, o Options) error {
+	agent, err := r.conn.State(ctx, units.AgentUnit)
+	if err != nil {
+		return err
+	}
+	rec, err := r.store.Load()
+	if err != nil {
+		return err
+	}
+	r.Managed = agent.LoadState == units.LoadStateLoaded && (rec.Instance != "" || !agent.Stopped())
+	if !r.Managed {
+		return r.identifyByUnit(ctx, o)
+	}
+	if err = r.identifyInstance(ctx, rec); err != nil && rec.Instance == "" {
+		err = fmt.Errorf("%w. If this machine is not in an Auto Scaling group, run 'systemctl disable --now quorumd', and repeat this command", err)
+	}
+	return err
+}
+
+// identifyInstance finds this node's instance id, its URLs and its group.
+func (r *Restore) identifyInstance(ctx context.Context, rec policy.Record) error {
+	id, aws, err := r.open(ctx, r.conn, rec.Cluster)
+	if err != nil {
+		return err
+	}
+	r.aws = aws
+	host := id.PrivateIP.String()
+	r.self = policy.Self{Instance: id.InstanceID, Address: host, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
+	r.self.PeerURL, r.backups = rec.PeerURL(r.self), backup.Options{KMSKey: r.cfg.Backup.KMSKey, AES256: r.cfg.Backup.AES256,
+		VirtualHosts: r.cfg.Backup.VirtualHosts, Credentials: r.aws.Credentials(), Region: id.Region, IPv6Only: id.PrivateIP.Is6()}
+	if r.group, err = r.aws.Group(ctx); err != nil {
+		return err
+	}
+	var ids []policy.InstanceID
+	for _, i := range r.group.Instances {
+		ids = append(ids, i.ID)
+	}
+	instances, err := r.aws.Instances(ctx, ids)
+	for _, i := range instances {
+		if i.Address != "" {
+			r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(i.Address))
+		}
+	}
+	r.memberURLs = append(r.memberURLs, rec.Endpoints...)
+	return err
+}

@@ -1,0 +1,160 @@
+package restore
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/units"
+)
+
+// Plan checks whether the snapshot can be restored on this node now.
+func Plan(ctx context.Context, cfg config.Config, open OpenAWS, o Options) (*Restore, error) {
+	contents, err := rebuild.Describe(ctx, o.Snapshot, o.NoChecksum)
+	if err != nil {
+		return nil, err
+	}
+	path, err := filepath.Abs(o.Snapshot)
+	if err != nil {
+		return nil, err
+	}
+	r, err := openRestore(ctx, cfg, open, o)
+	if err != nil {
+		return nil, err
+	}
+	r.Contents = contents
+	if err := r.plan(ctx, path, o); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
+}
+
+// plan checks everything that could prevent the restore, and prepares the job.
+func (r *Restore) plan(ctx context.Context, path string, o Options) error {
+	version := &units.EtcdVersion{Unit: r.cfg.Etcd.Unit, Command: r.cfg.Etcd.VersionCommand, Services: r.conn}
+	if installed, err := version.Version(ctx); err != nil {
+		return fmt.Errorf("%w. For example, write this line to %s: etcd: {version_command: [/usr/bin/etcd, --version]}", err, config.DefaultPath)
+	} else if rebuild.Newer(r.Contents.Version, installed) {
+		return fmt.Errorf("the snapshot is from etcd %s, but etcd %s is installed: install the newer etcd first", r.Contents.Version, installed)
+	}
+	dirs, err := r.unit.Dirs().FindForStart(ctx)
+	if err != nil {
+		return err
+	}
+	if mount, err := r.unit.Dirs().MissingMount(ctx); err != nil {
+		return err
+	} else if mount != "" {
+		return fmt.Errorf("the volume for etcd's data is not mounted: mount it, and repeat this command; to mount it, run: %s", shell.Command("systemctl start", mount))
+	}
+	if err := r.checkMounted(); err != nil {
+		return err
+	}
+	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
+	r.Job.Snapshot, r.Job.NoChecksum = path, o.NoChecksum
+	if old, err := rebuild.Interrupted(dirs); err != nil {
+		return err
+	} else if old != nil && old.Snapshot == path {
+		r.Job = *old // continue the interrupted restore
+		return nil
+	}
+	if err := r.checkCluster(dirs); err != nil && !o.OtherCluster {
+		return err
+	}
+	check := r.checkWithoutAgent
+	if r.Managed {
+		check = r.checkWithAgent
+	}
+	if err := check(ctx, o); err != nil {
+		return err
+	}
+	return r.Job.CheckSpace()
+}
+
+// checkMounted returns an error if a mount of this node's member is missing. The mount would later
+// hide restored data, or bring back data that should be archived.
+func (r *Restore) checkMounted() error {
+	rec, err := r.store.Load()
+	if err != nil || !r.Managed || rec.Instance != r.self.Instance {
+		return err
+	}
+	path, err := datadir.Unmounted(rec.Volume.Mounts.Paths())
+	if err != nil || path == "" {
+		return err
+	}
+	return fmt.Errorf("etcd's data is behind %s, which is not mounted: mount it, and repeat this command; if the mount no longer exists, run: quorumd explain %s", path, policy.AwaitMount)
+}
+
+// checkWithAgent returns an error if the old cluster still serves, or could start again.
+func (r *Restore) checkWithAgent(ctx context.Context, o Options) error {
+	if err := r.checkLost(ctx); err != nil || o.OthersStopped {
+		return err
+	}
+	return r.checkOthers(ctx)
+}
+
+// checkCluster returns an error if the snapshot contains none of the members that this node knows.
+// Such a snapshot is probably from another cluster.
+func (r *Restore) checkCluster(dirs datadir.Dirs) error {
+	rec, err := r.store.Load()
+	if err != nil {
+		return err
+	}
+	known := []policy.MemberID{rec.Member}
+	for _, v := range rec.Voters {
+		known = append(known, v.Member)
+	}
+	if data, err := datadir.Inspect(dirs); err == nil { // ignore errors, because damaged data is a reason to restore
+		known = append(known, data.Member)
+	}
+	slices.Sort(known)
+	known = slices.DeleteFunc(slices.Compact(known), func(id policy.MemberID) bool { return id == 0 })
+	if len(known) == 0 || slices.ContainsFunc(known, r.Contents.Has) {
+		return nil
+	}
+	return fmt.Errorf("the snapshot has none of the members that this node knows (%s). The snapshot is from another cluster, or from before a restore or a recovery. To restore it anyway, use --other-cluster", strings.Trim(fmt.Sprint(known), "[]"))
+}
+
+// electionTime is longer than an election of etcd.
+const electionTime = 10 * time.Second
+
+// checkLost returns an error if a member responds, or if requests fail because of certificates or
+// the password. The cluster may then be healthy. checkLost retries for 10 seconds (electionTime),
+// because even a healthy cluster does not respond during an election.
+func (r *Restore) checkLost(ctx context.Context) error {
+	client, err := r.client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	client.SetEndpoints(append(r.memberURLs, r.self.ClientURL))
+	for until := time.Now().Add(electionTime); ; {
+		list, err := client.Members(ctx)
+		switch {
+		case err == nil:
+			return fmt.Errorf("cluster %s is healthy: a restore would replace its data with older data. If you want that, first run this on each other node: %s. "+
+				"Then run this here: %s, and repeat this command with --others-stopped", list.Cluster, r.disableCommands(), r.stopCommand())
+		case etcd.Classify(err) == etcd.Inconclusive:
+			return fmt.Errorf("the cluster may be healthy, because its members reject this request: %w. Correct the certificates or the password in %s. If the cluster is lost, run this on all nodes first: %s",
+				err, config.DefaultPath, r.stopCommand())
+		case time.Now().After(until):
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second):
+		}
+	}
+}
