@@ -47,7 +47,9 @@ type Result struct {
 }
 
 // Run simulates one seed.
-func Run(o Options) Result {
+func Run(o Options) Result { return newWorld(o.withDefaults()).simulate() }
+
+func (o Options) withDefaults() Options {
 	if o.Length == 0 {
 		o.Length, o.Quiet = 18*time.Hour, 6*time.Hour
 		// Shorter runs are enough here, because they test only the loss of all instances at the end.
@@ -58,11 +60,15 @@ func Run(o Options) Result {
 	if o.Audit == 0 {
 		o.Audit = 97
 	}
-	w := newWorld(o)
+	return o
+}
+
+// simulate plans the faults of the seed, and runs them.
+func (w *world) simulate() Result {
 	w.planning = true
 	w.scenario()
 	w.planning = false
-	w.run(o.Length + o.Quiet)
+	w.run(w.opt.Length + w.opt.Quiet)
 	return w.result()
 }
 
