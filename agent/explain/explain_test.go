@@ -20,14 +20,14 @@ import (
 
 // words returns all names that need a description:
 //
-//   - the values of policy's constants of type Reason
-//   - the values of the constants in policy and doctor whose names begin with Warn
+//   - the values of model's constants of type Reason
+//   - the values of the constants in model and doctor whose names begin with Warn
 //   - the names of the alerts for Prometheus
 func words(t *testing.T) []string {
 	t.Helper()
-	files, err := filepath.Glob("../policy/*.go")
+	files, err := filepath.Glob("../model/*.go")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("find the source files of package policy: %v, error %v", files, err)
+		t.Fatalf("find the source files of package model: %v, error %v", files, err)
 	}
 	files = append(files, "../doctor/doctor.go", "../doctor/fleetlock.go")
 	var out []string

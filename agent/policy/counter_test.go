@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // Each test in this file repeats a situation in which an earlier version of the rules made a
@@ -18,10 +20,10 @@ func TestFailedHeartbeatAfterRestart(t *testing.T) {
 	v := terminatingNode()
 	v.Started = t0.Add(-3 * time.Second)
 	v.Record.Terminating.Since = t0.Add(-2 * time.Hour)
-	v.Health[3] = Fact[Health]{Value: v.Health[3].Value, At: t0.Add(-time.Hour), Err: "connection refused"}
-	v.Outcomes[HeartbeatKey("out")] = Outcome{Started: t0.Add(-2 * time.Second), Ended: t0.Add(-time.Second), Failures: 1, LastErr: "throttled"}
-	_, d := Next(DefaultConfig(), State{}, v)
-	if got := d.Verdicts[ConcernLeave].Reason; got != WouldLoseQuorum || d.Action != nil {
+	v.Health[3] = model.Fact[model.Health]{Value: v.Health[3].Value, At: t0.Add(-time.Hour), Err: "connection refused"}
+	v.Outcomes[model.HeartbeatKey("out")] = model.Outcome{Started: t0.Add(-2 * time.Second), Ended: t0.Add(-time.Second), Failures: 1, LastErr: "throttled"}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if got := d.Verdicts[model.ConcernLeave].Reason; got != model.WouldLoseQuorum || d.Action != nil {
 		t.Errorf("long before the deadline, while another voter is down: got reason %s and action %v, want WouldLoseQuorum and no action", got, d.Action)
 	}
 }
@@ -30,18 +32,20 @@ func TestFailedHeartbeatAfterRestart(t *testing.T) {
 // quorum. Even if the instance ends soon, the agent must neither stop etcd nor complete the hook.
 // If another voter recovers before EC2 stops the machine, this voter can still leave.
 func TestNeededVoterRunsAtDeadline(t *testing.T) {
-	for name, change := range map[string]func(*View){
-		"another voter is down":       func(v *View) { v.Health[2] = Fact[Health]{Err: "refused"} },
-		"no member list":              func(v *View) { v.Members.Err = "no answer" },
-		"all sources are unavailable": func(v *View) { v.Members, v.Health, v.Lock = Fact[MemberList]{}, nil, Fact[Lock]{} },
+	for name, change := range map[string]func(*model.View){
+		"another voter is down": func(v *model.View) { v.Health[2] = model.Fact[model.Health]{Err: "refused"} },
+		"no member list":        func(v *model.View) { v.Members.Err = "no answer" },
+		"all sources are unavailable": func(v *model.View) {
+			v.Members, v.Health, v.Lock = model.Fact[model.MemberList]{}, nil, model.Fact[model.Lock]{}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := terminatingNode()
-			v.Spot = Observed(SpotInterruption{Action: "terminate", Time: t0.Add(time.Second)}, t0)
-			v.Health[1] = Observed(Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
+			v.Spot = model.Observed(model.SpotInterruption{Action: "terminate", Time: t0.Add(time.Second)}, t0)
+			v.Health[1] = model.Observed(model.Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
 			change(&v)
-			if _, d := Next(DefaultConfig(), State{}, v); d.Action != nil {
-				t.Errorf("got reason %s and action %#v, want no action", d.Verdicts[ConcernLeave].Reason, d.Action)
+			if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != nil {
+				t.Errorf("got reason %s and action %#v, want no action", d.Verdicts[model.ConcernLeave].Reason, d.Action)
 			}
 		})
 	}
@@ -53,14 +57,14 @@ func TestNeededVoterRunsAtDeadline(t *testing.T) {
 func TestSavedNoticeNeedsMetadata(t *testing.T) {
 	v := terminatingNode()
 	v.Record.Terminating.Since = t0.Add(-time.Hour) // too late to wait for a replacement
-	v.Lock.Value.Holders = heldToLeave(Reserved)
-	v.Group, v.Lifecycle = Fact[Group]{}, Fact[Target]{}
-	if _, d := Next(DefaultConfig(), State{}, v); d.Action != nil {
-		t.Errorf("before the metadata was read: got verdict %+v and action %v, want no action", d.Verdicts[ConcernLeave], d.Action)
+	v.Lock.Value.Holders = heldToLeave(model.Reserved)
+	v.Group, v.Lifecycle = model.Fact[model.Group]{}, model.Fact[model.Target]{}
+	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != nil {
+		t.Errorf("before the metadata was read: got verdict %+v and action %v, want no action", d.Verdicts[model.ConcernLeave], d.Action)
 	}
 	v.Lifecycle.Err = "timeout"
-	if _, d := Next(DefaultConfig(), State{}, v); d.Action != (MarkInProgress{Revision: 7}) {
-		t.Errorf("after the metadata could not be read: got verdict %+v and action %v, want MarkInProgress", d.Verdicts[ConcernLeave], d.Action)
+	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != (model.MarkInProgress{Revision: 7}) {
+		t.Errorf("after the metadata could not be read: got verdict %+v and action %v, want MarkInProgress", d.Verdicts[model.ConcernLeave], d.Action)
 	}
 }
 
@@ -69,9 +73,9 @@ func TestSavedNoticeNeedsMetadata(t *testing.T) {
 // reboot. Otherwise its new member would go down without the lock.
 func TestJoinsAfterReboot(t *testing.T) {
 	v := newNode("3.6.4")
-	v.Login = Observed(Login{ShuttingDown: true}, t0)
-	if _, d := Next(DefaultConfig(), State{}, v); d.Action != nil || d.Verdicts[ConcernJoin].Reason != Rebooting {
-		t.Errorf("got verdict %+v and action %v, want Rebooting and no action", d.Verdicts[ConcernJoin], d.Action)
+	v.Login = model.Observed(model.Login{ShuttingDown: true}, t0)
+	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.Rebooting {
+		t.Errorf("got verdict %+v and action %v, want Rebooting and no action", d.Verdicts[model.ConcernJoin], d.Action)
 	}
 }
 
@@ -80,14 +84,14 @@ func TestJoinsAfterReboot(t *testing.T) {
 func TestNoticeCannotBeSaved(t *testing.T) {
 	v := terminatingNode()
 	v.Record.Terminating = nil
-	st, d := Next(DefaultConfig(), State{}, v)
-	if _, ok := d.Action.(WriteRecord); !ok || !hasTask[Heartbeat](d) {
+	st, d := Next(model.DefaultConfig(), model.State{}, v)
+	if _, ok := d.Action.(model.WriteRecord); !ok || !hasTask[model.Heartbeat](d) {
 		t.Fatalf("before the agent tried to save the notice: got action %v and tasks %v, want WriteRecord and a heartbeat", d.Action, d.Tasks)
 	}
-	v.Outcomes[WriteRecord{}.Key()] = Outcome{Ended: t0.Add(-time.Minute), Failures: saveAttempts, LastErr: errors.ErrUnsupported.Error()}
-	_, d = Next(DefaultConfig(), st, v)
-	if _, ok := d.Action.(AcquireLock); !ok || !hasTask[Heartbeat](d) {
-		t.Errorf("after the notice could not be saved: got reason %s, action %v and tasks %v, want AcquireLock and a heartbeat", d.Verdicts[ConcernLeave].Reason, d.Action, d.Tasks)
+	v.Outcomes[model.WriteRecord{}.Key()] = model.Outcome{Ended: t0.Add(-time.Minute), Failures: know.SaveAttempts, LastErr: errors.ErrUnsupported.Error()}
+	_, d = Next(model.DefaultConfig(), st, v)
+	if _, ok := d.Action.(model.AcquireLock); !ok || !hasTask[model.Heartbeat](d) {
+		t.Errorf("after the notice could not be saved: got reason %s, action %v and tasks %v, want AcquireLock and a heartbeat", d.Verdicts[model.ConcernLeave].Reason, d.Action, d.Tasks)
 	}
 }
 
@@ -97,10 +101,10 @@ func TestNoticeCannotBeSaved(t *testing.T) {
 func TestCompletedForAnEarlierNotice(t *testing.T) {
 	v := terminatingNode()
 	before := v.Record.Terminating.Since.Add(-time.Hour)
-	v.Outcomes[CompleteKey("out")] = Outcome{Ended: before, Succeeded: before}
-	_, d := Next(DefaultConfig(), State{}, v)
-	if !hasTask[Heartbeat](d) || d.Verdicts[ConcernLeave].Reason == Left {
-		t.Errorf("got reason %s and tasks %v, want a reason other than Left, and a heartbeat", d.Verdicts[ConcernLeave].Reason, d.Tasks)
+	v.Outcomes[model.CompleteKey("out")] = model.Outcome{Ended: before, Succeeded: before}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if !hasTask[model.Heartbeat](d) || d.Verdicts[model.ConcernLeave].Reason == model.Left {
+		t.Errorf("got reason %s and tasks %v, want a reason other than Left, and a heartbeat", d.Verdicts[model.ConcernLeave].Reason, d.Tasks)
 	}
 }
 
@@ -109,31 +113,31 @@ func TestCompletedForAnEarlierNotice(t *testing.T) {
 // complete both. If the launch hook expired, the group would replace one instance after another.
 func TestLaunchedIntoWarmPool(t *testing.T) {
 	v := terminatingNode()
-	v.Lifecycle.Value = TargetWarmedStopped
-	v.Record = Record{Instance: "i-1", Terminating: v.Record.Terminating}
-	v.Unit = Observed(Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
-	v.Data = Observed(Data{Empty: true}, t0)
-	v.Members, v.Health, v.Lock = Fact[MemberList]{}, nil, Fact[Lock]{}
-	v.Group.Value.Instances[0].State = StateWarmedPendingWait
-	v.Group.Value.Hooks = []Hook{{Name: "in", Transition: TransitionLaunching, Timeout: time.Minute, Global: time.Hour},
-		{Name: "out", Transition: TransitionTerminating, Timeout: time.Minute, Global: time.Hour}}
-	step := func(want Action, reason Reason) {
+	v.Lifecycle.Value = model.TargetWarmedStopped
+	v.Record = model.Record{Instance: "i-1", Terminating: v.Record.Terminating}
+	v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
+	v.Data = model.Observed(model.Data{Empty: true}, t0)
+	v.Members, v.Health, v.Lock = model.Fact[model.MemberList]{}, nil, model.Fact[model.Lock]{}
+	v.Group.Value.Instances[0].State = model.StateWarmedPendingWait
+	v.Group.Value.Hooks = []model.Hook{{Name: "in", Transition: model.TransitionLaunching, Timeout: time.Minute, Global: time.Hour},
+		{Name: "out", Transition: model.TransitionTerminating, Timeout: time.Minute, Global: time.Hour}}
+	step := func(want model.Action, reason model.Reason) {
 		t.Helper()
-		_, d := Next(DefaultConfig(), State{}, v)
-		if got := d.Verdicts[ConcernLeave].Reason; d.Action != want || got != reason {
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernLeave].Reason; d.Action != want || got != reason {
 			t.Fatalf("got reason %s and action %v, want %s and %v", got, d.Action, reason, want)
 		}
 	}
 	done := func(hook string, at time.Time) {
-		v.Outcomes[CompleteKey(hook)] = Outcome{Started: at, Ended: at, Succeeded: at}
+		v.Outcomes[model.CompleteKey(hook)] = model.Outcome{Started: at, Ended: at, Succeeded: at}
 	}
-	step(CompleteHook{Hook: "out", Result: Continue}, Left)
+	step(model.CompleteHook{Hook: "out", Result: model.Continue}, model.Left)
 	done("out", t0)
-	step(nil, Left) // the group was not read since the hook was completed, so the new state is unknown
+	step(nil, model.Left) // the group was not read since the hook was completed, so the new state is unknown
 	done("out", t0.Add(-time.Second))
-	step(CompleteHook{Hook: "in", Result: Continue}, Left)
+	step(model.CompleteHook{Hook: "in", Result: model.Continue}, model.Left)
 	done("in", t0)
-	step(nil, Left)
+	step(nil, model.Left)
 }
 
 // TestLaunchHookAfterWarmPool checks an instance that leaves a warm pool of running instances. The
@@ -141,18 +145,18 @@ func TestLaunchedIntoWarmPool(t *testing.T) {
 // time.
 func TestLaunchHookAfterWarmPool(t *testing.T) {
 	v := terminatingNode()
-	v.Lifecycle.Value = TargetInService
-	v.Group.Value.Instances[0].State = StatePendingWait
-	v.Group.Value.Hooks = []Hook{{Name: "in", Transition: TransitionLaunching, Timeout: time.Minute, Global: time.Hour}}
-	v.Outcomes[CompleteKey("in")] = Outcome{Ended: t0.Add(-time.Hour), Succeeded: t0.Add(-time.Hour)}
-	st, d := Next(DefaultConfig(), State{}, v)
-	if got := d.Verdicts[ConcernLeave].Reason; got != TerminationCanceled {
+	v.Lifecycle.Value = model.TargetInService
+	v.Group.Value.Instances[0].State = model.StatePendingWait
+	v.Group.Value.Hooks = []model.Hook{{Name: "in", Transition: model.TransitionLaunching, Timeout: time.Minute, Global: time.Hour}}
+	v.Outcomes[model.CompleteKey("in")] = model.Outcome{Ended: t0.Add(-time.Hour), Succeeded: t0.Add(-time.Hour)}
+	st, d := Next(model.DefaultConfig(), model.State{}, v)
+	if got := d.Verdicts[model.ConcernLeave].Reason; got != model.TerminationCanceled {
 		t.Fatalf("got reason %s and action %v, want TerminationCanceled", got, d.Action)
 	}
 	v.Record.Terminating = nil
-	_, d = Next(DefaultConfig(), st, v)
-	if want := (CompleteHook{Hook: "in", Result: Continue}); d.Action != want {
-		t.Errorf("got reason %s and action %v, want action %v", d.Verdicts[ConcernJoin].Reason, d.Action, want)
+	_, d = Next(model.DefaultConfig(), st, v)
+	if want := (model.CompleteHook{Hook: "in", Result: model.Continue}); d.Action != want {
+		t.Errorf("got reason %s and action %v, want action %v", d.Verdicts[model.ConcernJoin].Reason, d.Action, want)
 	}
 }
 
@@ -161,33 +165,33 @@ func TestLaunchHookAfterWarmPool(t *testing.T) {
 // the agent would not know how little time is left.
 func TestSpotNoticeAfterRestart(t *testing.T) {
 	v := terminatingNode()
-	v.Lifecycle.Value, v.Group.Value.Instances[0].State = TargetInService, StateInService
-	v.Spot = Fact[SpotInterruption]{}
-	if r, a := leaveDecision(State{}, v); r != TerminationCanceled || a != nil {
-		t.Errorf("before the Spot notice was read: got reason %s and action %v, want %s and no action", r, a, TerminationCanceled)
+	v.Lifecycle.Value, v.Group.Value.Instances[0].State = model.TargetInService, model.StateInService
+	v.Spot = model.Fact[model.SpotInterruption]{}
+	if r, a := leaveDecision(model.State{}, v); r != model.TerminationCanceled || a != nil {
+		t.Errorf("before the Spot notice was read: got reason %s and action %v, want %s and no action", r, a, model.TerminationCanceled)
 	}
-	v.Spot = Observed(SpotInterruption{}, t0)
-	if r, _ := leaveDecision(State{}, v); r != TerminationCanceled {
-		t.Errorf("without a Spot notice: got reason %s, want %s", r, TerminationCanceled)
+	v.Spot = model.Observed(model.SpotInterruption{}, t0)
+	if r, _ := leaveDecision(model.State{}, v); r != model.TerminationCanceled {
+		t.Errorf("without a Spot notice: got reason %s, want %s", r, model.TerminationCanceled)
 	}
 }
 
 // forming returns the view of a node that forms an initial cluster with two other nodes. This node
 // has withdrawn its proposal, but the other nodes still publish the same proposal.
-func forming() View {
+func forming() model.View {
 	v := steady()
-	v.Record = Record{Instance: "i-1"}
-	v.Unit = Observed(Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
-	v.Data = Observed(Data{Empty: true}, t0)
-	v.Members, v.Lock, v.Health = Fact[MemberList]{}, Fact[Lock]{}, nil
+	v.Record = model.Record{Instance: "i-1"}
+	v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
+	v.Data = model.Observed(model.Data{Empty: true}, t0)
+	v.Members, v.Lock, v.Health = model.Fact[model.MemberList]{}, model.Fact[model.Lock]{}, nil
 	v.Group.Value.ClusterTag = ""
-	want := &Proposal{GroupARN: "arn"}
+	want := &model.Proposal{GroupARN: "arn"}
 	for _, n := range []string{"1", "2", "3"} {
-		want.Members = append(want.Members, ProposedMember{Instance: InstanceID("i-" + n), PeerURL: "https://" + n + ":2380"})
+		want.Members = append(want.Members, model.ProposedMember{Instance: model.InstanceID("i-" + n), PeerURL: "https://" + n + ":2380"})
 	}
 	for _, n := range []string{"2", "3"} {
-		id := InstanceID("i-" + n)
-		v.Peers[id] = Observed(Peer{Instance: id, PeerURL: "https://" + n + ":2380", Proposal: want}, t0)
+		id := model.InstanceID("i-" + n)
+		v.Peers[id] = model.Observed(model.Peer{Instance: id, PeerURL: "https://" + n + ":2380", Proposal: want}, t0)
 	}
 	mine := *want
 	mine.Withdrawn = true
@@ -198,10 +202,10 @@ func forming() View {
 // TestProposeAgain checks a node that has withdrawn its proposal, because AWS once returned old
 // data about the group. If the group has not changed, the node must propose the same members again.
 func TestProposeAgain(t *testing.T) {
-	_, d := Next(DefaultConfig(), State{}, forming())
-	w, ok := d.Action.(WriteRecord)
+	_, d := Next(model.DefaultConfig(), model.State{}, forming())
+	w, ok := d.Action.(model.WriteRecord)
 	if !ok || w.Record.Proposal.Withdrawn || w.Why != "proposal" {
-		t.Errorf("got reason %s and action %v, want the same proposal again", d.Verdicts[ConcernJoin].Reason, d.Action)
+		t.Errorf("got reason %s and action %v, want the same proposal again", d.Verdicts[model.ConcernJoin].Reason, d.Action)
 	}
 }
 
@@ -212,9 +216,9 @@ func TestAgreementAfterOwnRecord(t *testing.T) {
 	again := *v.Record.Proposal
 	again.Withdrawn = false
 	v.Record.Proposal = &again
-	v.Outcomes[WriteRecord{}.Key()] = Outcome{Ended: t0, Succeeded: t0}
-	_, d := Next(DefaultConfig(), State{}, v)
-	if got := d.Verdicts[ConcernJoin].Reason; got != AwaitAgreement {
+	v.Outcomes[model.WriteRecord{}.Key()] = model.Outcome{Ended: t0, Succeeded: t0}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if got := d.Verdicts[model.ConcernJoin].Reason; got != model.AwaitAgreement {
 		t.Errorf("with reports that are older than the record: got reason %s, want AwaitAgreement", got)
 	}
 	for id, f := range v.Peers {
@@ -222,8 +226,8 @@ func TestAgreementAfterOwnRecord(t *testing.T) {
 		v.Peers[id] = f
 	}
 	v.Now = t0.Add(time.Second)
-	if _, d = Next(DefaultConfig(), State{}, v); d.Verdicts[ConcernJoin].Reason != Bootstrapping {
-		t.Errorf("with reports that are newer than the record: got reason %s, want Bootstrapping", d.Verdicts[ConcernJoin].Reason)
+	if _, d = Next(model.DefaultConfig(), model.State{}, v); d.Verdicts[model.ConcernJoin].Reason != model.Bootstrapping {
+		t.Errorf("with reports that are newer than the record: got reason %s, want Bootstrapping", d.Verdicts[model.ConcernJoin].Reason)
 	}
 }
 
@@ -232,23 +236,23 @@ func TestAgreementAfterOwnRecord(t *testing.T) {
 // to the proposal, and then need this node's vote.
 func TestTerminatingAfterProposal(t *testing.T) {
 	v := forming()
-	v.Lifecycle.Value = TargetTerminated
-	v.Record.Terminating = &TerminationNotice{Since: t0.Add(-time.Second), Target: "Terminated"}
+	v.Lifecycle.Value = model.TargetTerminated
+	v.Record.Terminating = &model.TerminationNotice{Since: t0.Add(-time.Second), Target: "Terminated"}
 	v.Group.Value.Desired = 1
-	v.Group.Value.Instances[0].State = StateTerminatingWait
-	v.Group.Value.Hooks = []Hook{{Name: "out", Transition: TransitionTerminating, Timeout: 2 * time.Minute, Global: time.Hour}}
+	v.Group.Value.Instances[0].State = model.StateTerminatingWait
+	v.Group.Value.Hooks = []model.Hook{{Name: "out", Transition: model.TransitionTerminating, Timeout: 2 * time.Minute, Global: time.Hour}}
 	proposal := *v.Record.Proposal
 	proposal.Withdrawn = false
 	v.Record.Proposal = &proposal
-	step := func(want Reason) Action {
+	step := func(want model.Reason) model.Action {
 		t.Helper()
-		_, d := Next(DefaultConfig(), State{}, v)
-		if got := d.Verdicts[ConcernLeave].Reason; got != want {
-			t.Fatalf("got reason %s (%s) and action %v, want %s", got, d.Verdicts[ConcernLeave].Detail, d.Action, want)
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernLeave].Reason; got != want {
+			t.Fatalf("got reason %s (%s) and action %v, want %s", got, d.Verdicts[model.ConcernLeave].Detail, d.Action, want)
 		}
 		return d.Action
 	}
-	changeOthers := func(change func(*Proposal)) {
+	changeOthers := func(change func(*model.Proposal)) {
 		for id, f := range v.Peers {
 			theirs := *f.Value.Proposal
 			change(&theirs)
@@ -256,34 +260,34 @@ func TestTerminatingAfterProposal(t *testing.T) {
 			v.Peers[id] = f
 		}
 	}
-	w := step(Bootstrapping).(WriteRecord)
+	w := step(model.Bootstrapping).(model.WriteRecord)
 	if !w.Record.Proposal.Withdrawn || w.Record.Terminating == nil {
 		t.Fatalf("got record %+v, want a withdrawn proposal and the termination notice", w.Record)
 	}
 	v.Record = w.Record
-	step(AwaitAgreement) // the other nodes still propose the same cluster, and can start it
+	step(model.AwaitAgreement) // the other nodes still propose the same cluster, and can start it
 
 	// All nodes have withdrawn the proposal, so no node can start the cluster.
-	changeOthers(func(p *Proposal) { p.Withdrawn = true })
-	if a := step(Left); a != (CompleteHook{Hook: "out", Result: Continue}) {
+	changeOthers(func(p *model.Proposal) { p.Withdrawn = true })
+	if a := step(model.Left); a != (model.CompleteHook{Hook: "out", Result: model.Continue}) {
 		t.Errorf("got action %v, want the hook to be completed", a)
 	}
 
 	// The other two nodes have committed to the proposal, so this node must start its member.
-	changeOthers(func(p *Proposal) { p.Committed = true })
-	step(AwaitAgreement)
+	changeOthers(func(p *model.Proposal) { p.Committed = true })
+	step(model.AwaitAgreement)
 	v.Group.Value.ClusterTag = proposal.ClusterID().String()
 	v.Tagged = membersOf(proposal.ClusterID(), "i-1")
-	w = step(Bootstrapping).(WriteRecord)
+	w = step(model.Bootstrapping).(model.WriteRecord)
 	v.Record = w.Record
-	if a, ok := step(Bootstrapping).(StartEtcd); !ok || !a.New || len(a.Initial) != 3 {
+	if a, ok := step(model.Bootstrapping).(model.StartEtcd); !ok || !a.New || len(a.Initial) != 3 {
 		t.Errorf("got action %+v, want the first start of a cluster with three members", a)
 	}
 
 	// After the deadline, this node must not wait for the other nodes.
 	v.Record.Proposal, v.Record.Member, v.Record.Cluster = &proposal, 0, 0
 	v.Record.Terminating.Since = t0.Add(-2 * time.Hour)
-	step(Left)
+	step(model.Left)
 }
 
 // TestFreshWhileForming checks quorumd bootstrap --fresh while the nodes form an initial cluster.
@@ -296,17 +300,17 @@ func TestFreshWhileForming(t *testing.T) {
 	proposal.Withdrawn, proposal.Committed = false, true
 	v.Record.Proposal, v.Record.Member, v.Record.Cluster = &proposal, proposal.MemberID("i-1"), proposal.ClusterID()
 	v.Group.Value.ClusterTag = proposal.ClusterID().String()
-	v.Requests = []Request{{ID: "1", Kind: FreshStart}}
-	request := func(want Reason) {
+	v.Requests = []model.Request{{ID: "1", Kind: model.FreshStart}}
+	request := func(want model.Reason) {
 		t.Helper()
-		_, d := Next(DefaultConfig(), State{}, v)
-		if got := d.Verdicts[ConcernRequest]; got.Reason != want {
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernRequest]; got.Reason != want {
 			t.Errorf("quorumd bootstrap --fresh: got reason %s (%s), want %s", got.Reason, got.Detail, want)
 		}
 	}
-	request(RequestRefused)
+	request(model.RequestRefused)
 	v.Record.EtcdStarted = true
-	request(RequestAccepted)
+	request(model.RequestAccepted)
 	v.Record.EtcdStarted = false
 	for id, f := range v.Peers {
 		theirs := *f.Value.Proposal
@@ -314,7 +318,7 @@ func TestFreshWhileForming(t *testing.T) {
 		f.Value.Proposal = &theirs
 		v.Peers[id] = f
 	}
-	request(RequestAccepted)
+	request(model.RequestAccepted)
 }
 
 // TestNoForeignClusterWithoutTag checks a node without data, whose old cluster does not respond.
@@ -322,13 +326,13 @@ func TestFreshWhileForming(t *testing.T) {
 // group's tag cannot be read, the node must not join that cluster.
 func TestNoForeignClusterWithoutTag(t *testing.T) {
 	v := steady()
-	v.Data = Observed(Data{Empty: true}, t0)
-	v.Unit = Observed(Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
-	v.Record = Record{Instance: "i-1", Member: 77, Cluster: 8, EtcdStarted: true}
-	v.Group = Fact[Group]{Err: "no answer"}
-	_, d := Next(DefaultConfig(), State{}, v)
-	if d.Action != nil || d.Verdicts[ConcernJoin].Reason != GroupUnavailable {
-		t.Errorf("got reason %s and action %v, want GroupUnavailable and no action", d.Verdicts[ConcernJoin].Reason, d.Action)
+	v.Data = model.Observed(model.Data{Empty: true}, t0)
+	v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
+	v.Record = model.Record{Instance: "i-1", Member: 77, Cluster: 8, EtcdStarted: true}
+	v.Group = model.Fact[model.Group]{Err: "no answer"}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.GroupUnavailable {
+		t.Errorf("got reason %s and action %v, want GroupUnavailable and no action", d.Verdicts[model.ConcernJoin].Reason, d.Action)
 	}
 }
 
@@ -339,19 +343,19 @@ func TestDataLostBeforeRecordSaved(t *testing.T) {
 	v := steady()
 	proposal := *forming().Record.Proposal
 	proposal.Withdrawn, proposal.Committed = false, true
-	v.Record = Record{Instance: "i-1", Member: 1, Cluster: 9, Proposal: &proposal}
-	v.Data, v.Unit.Value, v.Health[1] = Observed(Data{Empty: true}, t0), stopped, Fact[Health]{Err: "refused"}
-	_, d := Next(DefaultConfig(), State{}, v)
-	if want := (RemoveMember{Member: 1, Cluster: 9, Instance: "i-1", Why: "data directory lost"}); d.Action != want {
+	v.Record = model.Record{Instance: "i-1", Member: 1, Cluster: 9, Proposal: &proposal}
+	v.Data, v.Unit.Value, v.Health[1] = model.Observed(model.Data{Empty: true}, t0), stopped, model.Fact[model.Health]{Err: "refused"}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if want := (model.RemoveMember{Member: 1, Cluster: 9, Instance: "i-1", Why: "data directory lost"}); d.Action != want {
 		t.Errorf("for a member whose client URLs show that it has served before: got action %+v, want %+v", d.Action, want)
 	}
 	v.Unit.At = t0.Add(time.Millisecond)
-	if _, d = Next(DefaultConfig(), State{}, v); d.Action != nil || !d.TooOld[SourceData] {
+	if _, d = Next(model.DefaultConfig(), model.State{}, v); d.Action != nil || !d.TooOld[model.SourceData] {
 		t.Errorf("with a data directory that was read before etcd exited: got action %+v, want the agent to read the data directory again", d.Action)
 	}
 	v.Members.Value.Members[0].ClientURLs = nil
-	_, d = Next(DefaultConfig(), State{}, v)
-	if _, starts := d.Action.(StartEtcd); !starts {
+	_, d = Next(model.DefaultConfig(), model.State{}, v)
+	if _, starts := d.Action.(model.StartEtcd); !starts {
 		t.Errorf("for a member that has never started: got action %+v, want it to start", d.Action)
 	}
 }
@@ -362,12 +366,12 @@ func TestDataLostBeforeRecordSaved(t *testing.T) {
 func TestReplacedClusterNeverStarts(t *testing.T) {
 	v := steady()
 	v.Unit.Value = stopped
-	v.Members.Value = MemberList{Cluster: 8, Via: 5, Members: []Member{{ID: 5, Name: "i-5"}}}
-	for tag, want := range map[string]Reason{"8": StillVoter, "9": StartingEtcd} {
+	v.Members.Value = model.MemberList{Cluster: 8, Via: 5, Members: []model.Member{{ID: 5, Name: "i-5"}}}
+	for tag, want := range map[string]model.Reason{"8": model.StillVoter, "9": model.StartingEtcd} {
 		v.Group.Value.ClusterTag = tag
-		_, d := Next(DefaultConfig(), State{}, v)
-		if _, starts := d.Action.(StartEtcd); starts != (want == StartingEtcd) || d.Verdicts[ConcernJoin].Reason != want {
-			t.Errorf("for data of cluster 9, while the tag names cluster %s: got verdict %+v and action %+v, want reason %s", tag, d.Verdicts[ConcernJoin], d.Action, want)
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		if _, starts := d.Action.(model.StartEtcd); starts != (want == model.StartingEtcd) || d.Verdicts[model.ConcernJoin].Reason != want {
+			t.Errorf("for data of cluster 9, while the tag names cluster %s: got verdict %+v and action %+v, want reason %s", tag, d.Verdicts[model.ConcernJoin], d.Action, want)
 		}
 	}
 }
@@ -376,16 +380,16 @@ func TestReplacedClusterNeverStarts(t *testing.T) {
 // must wait before it starts etcd again.
 func TestStartIsNotRepeatedImmediately(t *testing.T) {
 	v := steady()
-	v.Unit = Observed(Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
-	v.Outcomes[StartEtcd{}.Key()] = Outcome{Ended: t0.Add(-time.Second), Succeeded: t0.Add(-time.Second)}
-	_, d := Next(DefaultConfig(), State{}, v)
-	if d.Action != nil || d.Verdicts[ConcernJoin].Reason != BackOff {
-		t.Errorf("got reason %s and action %v, want BackOff and no action", d.Verdicts[ConcernJoin].Reason, d.Action)
+	v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
+	v.Outcomes[model.StartEtcd{}.Key()] = model.Outcome{Ended: t0.Add(-time.Second), Succeeded: t0.Add(-time.Second)}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.BackOff {
+		t.Errorf("got reason %s and action %v, want BackOff and no action", d.Verdicts[model.ConcernJoin].Reason, d.Action)
 	}
 }
 
 // hasTask reports whether a decision has a task of the type D.
-func hasTask[D Task](d Decision) bool {
+func hasTask[D model.Task](d model.Decision) bool {
 	for _, one := range d.Tasks {
 		if _, ok := one.(D); ok {
 			return true
@@ -398,25 +402,25 @@ func hasTask[D Task](d Decision) bool {
 // unit is inactive for a moment, and the agent must not start it.
 func TestStartedOnce(t *testing.T) {
 	for _, tt := range []struct {
-		unit   Unit
-		action Action
-		reason Reason
+		unit   model.Unit
+		action model.Action
+		reason model.Reason
 	}{
-		{Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, StartEtcd{}, StartingEtcd},
-		{Unit{Load: "loaded", Active: "failed", Sub: "failed"}, StartEtcd{}, StartingEtcd},
-		{Unit{Load: "loaded", Active: "inactive", Sub: "dead", Job: true}, nil, StartingEtcd},
-		{Unit{Load: "loaded", Active: "failed", Sub: "failed", Job: true}, nil, StartingEtcd},
-		{Unit{Load: "loaded", Active: "failed", Sub: "failed-before-auto-restart"}, nil, Healthy},
-		{Unit{Load: "loaded", Active: "activating", Sub: "auto-restart-queued", Job: true}, nil, Healthy},
+		{model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, model.StartEtcd{}, model.StartingEtcd},
+		{model.Unit{Load: "loaded", Active: "failed", Sub: "failed"}, model.StartEtcd{}, model.StartingEtcd},
+		{model.Unit{Load: "loaded", Active: "inactive", Sub: "dead", Job: true}, nil, model.StartingEtcd},
+		{model.Unit{Load: "loaded", Active: "failed", Sub: "failed", Job: true}, nil, model.StartingEtcd},
+		{model.Unit{Load: "loaded", Active: "failed", Sub: "failed-before-auto-restart"}, nil, model.Healthy},
+		{model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart-queued", Job: true}, nil, model.Healthy},
 	} {
 		v := steady()
-		v.Unit = Observed(tt.unit, t0)
-		_, d := Next(DefaultConfig(), State{}, v)
-		if start, ok := d.Action.(StartEtcd); ok {
+		v.Unit = model.Observed(tt.unit, t0)
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		if start, ok := d.Action.(model.StartEtcd); ok {
 			start.Initial = nil
 			d.Action = start
 		}
-		if got := d.Verdicts[ConcernJoin].Reason; got != tt.reason || !cmp.Equal(d.Action, tt.action) {
+		if got := d.Verdicts[model.ConcernJoin].Reason; got != tt.reason || !cmp.Equal(d.Action, tt.action) {
 			t.Errorf("unit %+v: got reason %s and action %v, want %s and %v", tt.unit, got, d.Action, tt.reason, tt.action)
 		}
 	}

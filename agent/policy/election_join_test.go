@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // leaderlessFleet simulates three agents whose etcd members never elect a leader.
@@ -13,42 +16,42 @@ type leaderlessFleet struct {
 	started  [3]time.Time
 	dead     [3]bool
 	stale    [3]bool // whether an agent's member list still has a fourth voter, which was just removed
-	state    [3]State
-	record   [3]Record
-	outcomes [3]map[string]Outcome
+	state    [3]model.State
+	record   [3]model.Record
+	outcomes [3]map[string]model.Outcome
 	acted    []string // each action on etcd, with the instance that ran it
 }
 
 func newLeaderlessFleet() *leaderlessFleet {
 	f := &leaderlessFleet{now: t0}
 	for i := range 3 {
-		v := stuckView(leaderless, leaderless, leaderless)
+		v := stuckView(know.Leaderless, know.Leaderless, know.Leaderless)
 		r := v.Record
-		r.Instance, r.Member = InstanceID(fmt.Sprintf("i-%d", i+1)), MemberID(i+1)
-		f.started[i], f.record[i], f.outcomes[i] = v.Started, r, map[string]Outcome{}
+		r.Instance, r.Member = model.InstanceID(fmt.Sprintf("i-%d", i+1)), model.MemberID(i+1)
+		f.started[i], f.record[i], f.outcomes[i] = v.Started, r, map[string]model.Outcome{}
 	}
 	return f
 }
 
 // view returns what one agent observes now.
-func (f *leaderlessFleet) view(i int) View {
-	v := stuckView(leaderless, leaderless, leaderless)
+func (f *leaderlessFleet) view(i int) model.View {
+	v := stuckView(know.Leaderless, know.Leaderless, know.Leaderless)
 	if f.stale[i] {
-		v.Members.Value = stuckView(leaderless, leaderless, leaderless, noReport).Members.Value
+		v.Members.Value = stuckView(know.Leaderless, know.Leaderless, know.Leaderless, know.NoReport).Members.Value
 	}
 	local, data := v.LocalEtcd.Value, v.Data.Value
 	data.Member = f.record[i].Member
 	v.Now, v.Started, v.Record, v.Outcomes = f.now, f.started[i], f.record[i], f.outcomes[i]
 	v.Self.Instance = f.record[i].Instance
-	v.LocalEtcd, v.Data, v.Unit.At, v.Lifecycle.At = Observed(local, f.now), Observed(data, f.now), f.now, f.now
-	v.Peers = map[InstanceID]Fact[Peer]{}
+	v.LocalEtcd, v.Data, v.Unit.At, v.Lifecycle.At = model.Observed(local, f.now), model.Observed(data, f.now), f.now, f.now
+	v.Peers = map[model.InstanceID]model.Fact[model.Peer]{}
 	for k, r := range f.record {
 		switch {
 		case k == i:
 		case f.dead[k]:
-			v.Peers[r.Instance] = Fact[Peer]{Err: "refused"}
+			v.Peers[r.Instance] = model.Fact[model.Peer]{Err: "refused"}
 		default:
-			v.Peers[r.Instance] = Observed(Peer{Instance: r.Instance, HasData: true, Member: r.Member, Cluster: 9, Etcd: reportFor[leaderless], Restart: r.Restart}, f.now)
+			v.Peers[r.Instance] = model.Observed(model.Peer{Instance: r.Instance, HasData: true, Member: r.Member, Cluster: 9, Etcd: reportFor[know.Leaderless], Restart: r.Restart}, f.now)
 		}
 	}
 	return v
@@ -61,18 +64,18 @@ func (f *leaderlessFleet) step(t *testing.T) {
 		if f.dead[i] {
 			continue
 		}
-		var d Decision
-		f.state[i], d = Next(DefaultConfig(), f.state[i], f.view(i))
-		if d.Concern != ConcernElection || d.Action == nil {
+		var d model.Decision
+		f.state[i], d = Next(model.DefaultConfig(), f.state[i], f.view(i))
+		if d.Concern != model.ConcernElection || d.Action == nil {
 			continue
 		}
 		switch act := d.Action.(type) {
-		case WriteRecord:
+		case model.WriteRecord:
 			f.record[i] = act.Record
-		case SaveSnapshot, RestartEtcd:
-			f.outcomes[i][act.Key()] = Outcome{}.After(f.now, f.now, nil)
+		case model.SaveSnapshot, model.RestartEtcd:
+			f.outcomes[i][act.Key()] = model.Outcome{}.After(f.now, f.now, nil)
 			f.acted = append(f.acted, fmt.Sprintf("%s %T", f.record[i].Instance, act))
-		case StopEtcd:
+		case model.StopEtcd:
 			t.Fatalf("the agent of %s stops etcd in the first round, want only restarts", f.record[i].Instance)
 		}
 	}
@@ -96,7 +99,7 @@ func (f *leaderlessFleet) until(t *testing.T, what string, limit time.Duration, 
 }
 
 // open returns an agent's part in its current restart plan, or nil if the agent takes part in none.
-func (f *leaderlessFleet) open(i int) *RestartAttempt {
+func (f *leaderlessFleet) open(i int) *model.RestartAttempt {
 	if e := f.record[i].Restart; e.Open() {
 		return e
 	}
@@ -107,7 +110,7 @@ func (f *leaderlessFleet) open(i int) *RestartAttempt {
 // the same time.
 func (f *leaderlessFleet) secondRound() bool {
 	for i := range 3 {
-		if e := f.open(i); e != nil && e.Plan.Round == AllAtOnce {
+		if e := f.open(i); e != nil && e.Plan.Round == model.AllAtOnce {
 			return true
 		}
 	}
@@ -134,7 +137,7 @@ func TestKilledProposer(t *testing.T) {
 		})
 		f.until(t, "the others to begin", time.Minute, func() bool {
 			for i := 1; i < 3; i++ {
-				if e := f.open(i); e != nil && e.Step == StepInProgress {
+				if e := f.open(i); e != nil && e.Step == model.StepInProgress {
 					return true
 				}
 			}
@@ -142,8 +145,8 @@ func TestKilledProposer(t *testing.T) {
 		})
 		first, second := f.open(0).Plan, f.open(1).Plan
 		lower[first.ID() < second.ID()] = true
-		f.dead[0], f.state[0], f.started[0] = false, State{}, f.now
-		f.until(t, fmt.Sprintf("variant %d: the second round", n), turnTime/2, f.secondRound)
+		f.dead[0], f.state[0], f.started[0] = false, model.State{}, f.now
+		f.until(t, fmt.Sprintf("variant %d: the second round", n), model.TurnTime/2, f.secondRound)
 		seen := map[string]int{}
 		for _, what := range f.acted {
 			if seen[what]++; seen[what] > 1 {
@@ -167,7 +170,7 @@ func TestVoterListsDiffer(t *testing.T) {
 			n := 0
 			for _, r := range f.outcomes {
 				for key := range r {
-					if strings.HasPrefix(key, RestartEtcd{}.Kind()) {
+					if strings.HasPrefix(key, model.RestartEtcd{}.Kind()) {
 						n++
 					}
 				}
@@ -197,8 +200,8 @@ func TestAttemptCountsDiffer(t *testing.T) {
 func (f *leaderlessFleet) saveCounts(counts [3]int) {
 	for i, n := range counts {
 		if n > 0 {
-			old := RestartPlan{Cluster: 9, Attempt: n, Round: AllAtOnce, Proposer: 2, At: t0.Add(-time.Hour), Order: []MemberID{1, 2, 3}}
-			f.record[i].Restart = &RestartAttempt{Plan: old, Step: StepClosed, Since: old.At, Ended: t0.Add(-30 * time.Minute), Attempts: n}
+			old := model.RestartPlan{Cluster: 9, Attempt: n, Round: model.AllAtOnce, Proposer: 2, At: t0.Add(-time.Hour), Order: []model.MemberID{1, 2, 3}}
+			f.record[i].Restart = &model.RestartAttempt{Plan: old, Step: model.StepClosed, Since: old.At, Ended: t0.Add(-30 * time.Minute), Attempts: n}
 		}
 	}
 }

@@ -3,6 +3,9 @@ package policy
 import (
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // TestMinorityNeverRestarts checks a node on the smaller side of a network partition. The node must
@@ -12,48 +15,48 @@ import (
 // healed has the states after the partition.
 func TestMinorityNeverRestarts(t *testing.T) {
 	for name, c := range map[string]struct {
-		apart, healed []memberState
-		want          Reason
+		apart, healed []know.MemberState
+		want          model.Reason
 	}{
-		"1|2":                     {[]memberState{leaderless, noReport, noReport}, []memberState{knowsLeader, serving, serving}, AgentsUnreachable},
-		"1|2, agents respond":     {[]memberState{leaderless, serving, serving}, []memberState{knowsLeader, serving, serving}, HasLeader},
-		"2|3":                     {[]memberState{leaderless, leaderless, noReport, noReport, noReport}, []memberState{knowsLeader, knowsLeader, serving, serving, serving}, AgentsUnreachable},
-		"2|3, agents respond":     {[]memberState{leaderless, leaderless, serving, serving, serving}, []memberState{knowsLeader, knowsLeader, serving, serving, serving}, HasLeader},
-		"2|3, one agent responds": {[]memberState{leaderless, leaderless, serving, noReport, noReport}, []memberState{knowsLeader, knowsLeader, serving, serving, serving}, HasLeader},
-		"2|3, one member hangs":   {[]memberState{leaderless, unresponsive, noReport, noReport, noReport}, []memberState{knowsLeader, unresponsive, serving, serving, serving}, AgentsUnreachable},
-		"2|3, this member led":    {[]memberState{knowsLeader, leaderless, noReport, noReport, noReport}, []memberState{knowsLeader, knowsLeader, serving, serving, serving}, AgentsUnreachable},
-		"2|2 of four":             {[]memberState{leaderless, leaderless, noReport, noReport}, []memberState{knowsLeader, knowsLeader, serving, serving}, AgentsUnreachable},
-		"2|3, one state unknown":  {[]memberState{leaderless, leaderless, inconclusive, noReport, noReport}, []memberState{knowsLeader, knowsLeader, serving, serving, serving}, LeaderUnknown},
+		"1|2":                     {[]know.MemberState{know.Leaderless, know.NoReport, know.NoReport}, []know.MemberState{know.KnowsLeader, know.Serving, know.Serving}, model.AgentsUnreachable},
+		"1|2, agents respond":     {[]know.MemberState{know.Leaderless, know.Serving, know.Serving}, []know.MemberState{know.KnowsLeader, know.Serving, know.Serving}, model.HasLeader},
+		"2|3":                     {[]know.MemberState{know.Leaderless, know.Leaderless, know.NoReport, know.NoReport, know.NoReport}, []know.MemberState{know.KnowsLeader, know.KnowsLeader, know.Serving, know.Serving, know.Serving}, model.AgentsUnreachable},
+		"2|3, agents respond":     {[]know.MemberState{know.Leaderless, know.Leaderless, know.Serving, know.Serving, know.Serving}, []know.MemberState{know.KnowsLeader, know.KnowsLeader, know.Serving, know.Serving, know.Serving}, model.HasLeader},
+		"2|3, one agent responds": {[]know.MemberState{know.Leaderless, know.Leaderless, know.Serving, know.NoReport, know.NoReport}, []know.MemberState{know.KnowsLeader, know.KnowsLeader, know.Serving, know.Serving, know.Serving}, model.HasLeader},
+		"2|3, one member hangs":   {[]know.MemberState{know.Leaderless, know.Unresponsive, know.NoReport, know.NoReport, know.NoReport}, []know.MemberState{know.KnowsLeader, know.Unresponsive, know.Serving, know.Serving, know.Serving}, model.AgentsUnreachable},
+		"2|3, this member led":    {[]know.MemberState{know.KnowsLeader, know.Leaderless, know.NoReport, know.NoReport, know.NoReport}, []know.MemberState{know.KnowsLeader, know.KnowsLeader, know.Serving, know.Serving, know.Serving}, model.AgentsUnreachable},
+		"2|2 of four":             {[]know.MemberState{know.Leaderless, know.Leaderless, know.NoReport, know.NoReport}, []know.MemberState{know.KnowsLeader, know.KnowsLeader, know.Serving, know.Serving}, model.AgentsUnreachable},
+		"2|3, one state unknown":  {[]know.MemberState{know.Leaderless, know.Leaderless, know.Inconclusive, know.NoReport, know.NoReport}, []know.MemberState{know.KnowsLeader, know.KnowsLeader, know.Serving, know.Serving, know.Serving}, model.LeaderUnknown},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var st State
+			var st model.State
 			now := t0
 			// The agent of i-2 publishes a restart plan while it responds, as a faulty agent could do.
-			plan := RestartPlan{Cluster: 9, Attempt: 1, Round: AllAtOnce, Forced: true, Proposer: 2, At: t0}
+			plan := model.RestartPlan{Cluster: 9, Attempt: 1, Round: model.AllAtOnce, Forced: true, Proposer: 2, At: t0}
 			for i := range c.apart {
-				plan.Order = append(plan.Order, MemberID(i+1))
+				plan.Order = append(plan.Order, model.MemberID(i+1))
 			}
-			decide := func(states []memberState, forced bool) Decision { // forced: an operator requests an election
+			decide := func(states []know.MemberState, forced bool) model.Decision { // forced: an operator requests an election
 				v := stuckView(states...)
 				if f := v.Peers["i-2"]; f.Known() {
-					f.Value.Restart = &RestartAttempt{Plan: plan, Step: StepInProgress}
+					f.Value.Restart = &model.RestartAttempt{Plan: plan, Step: model.StepInProgress}
 					v.Peers["i-2"] = f
 				}
 				if forced {
-					v.Requests = []Request{{ID: "1", Kind: ForceElection}}
+					v.Requests = []model.Request{{ID: "1", Kind: model.ForceElection}}
 				}
-				var d Decision
+				var d model.Decision
 				st, d = nextAt(now, st, v)
 				now = now.Add(time.Second)
 				return d
 			}
 			for s := range 1800 {
 				d := decide(c.apart, s%60 == 59)
-				if got := d.Verdicts[ConcernElection].Reason; got != c.want {
+				if got := d.Verdicts[model.ConcernElection].Reason; got != c.want {
 					t.Fatalf("after %d s: the concern election has reason %s, want %s", s, got, c.want)
 				}
 				switch act := d.Action.(type) {
-				case AnswerRequest:
+				case model.AnswerRequest:
 					if act.OK || act.Reason != c.want {
 						t.Fatalf("after %d s: the operator receives %+v, want a refusal with reason %s", s, act, c.want)
 					}
@@ -66,8 +69,8 @@ func TestMinorityNeverRestarts(t *testing.T) {
 				}
 			}
 			for s := range 600 {
-				if d := decide(c.healed, false); d.Concern == ConcernElection {
-					t.Fatalf("%d s after the partition: got reason %s and action %s, want no action", s, d.Verdicts[ConcernElection].Reason, d.Action.Key())
+				if d := decide(c.healed, false); d.Concern == model.ConcernElection {
+					t.Fatalf("%d s after the partition: got reason %s and action %s, want no action", s, d.Verdicts[model.ConcernElection].Reason, d.Action.Key())
 				}
 			}
 		})

@@ -8,27 +8,28 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestTogether checks the combination of several groups. The result must have the sum of the
 // desired capacities, the instances of all groups, and the other settings of the first group.
 func TestTogether(t *testing.T) {
-	a := Group{Name: "a", ARN: "arn/2", Desired: 2, ClusterName: "c", LaunchSuspended: true, Hooks: []Hook{{Name: "leave"}},
-		Instances: []GroupInstance{{ID: "i-1", State: StateInService}, {ID: "i-4", State: StateInService}}}
-	b := Group{Name: "b", ARN: "arn/1", Desired: 1, ClusterName: "c", ClusterTag: "9", Weighted: "m7g.large has the weight 2",
-		Instances: []GroupInstance{{ID: "i-2", State: StatePending}, {ID: "i-4", State: StatePending}}}
-	ends := Group{Name: "d", ARN: "arn/3", Desired: 3, ClusterName: "c", Deleting: true,
-		Instances: []GroupInstance{{ID: "i-3", State: StateTerminatingWait}}}
-	all := []Group{a, b, ends}
-	want := Group{Name: "a", ARN: "arn/1", Desired: 3, ClusterName: "c", ClusterTag: "9", LaunchSuspended: true, Hooks: a.Hooks, Groups: all,
-		Instances: []GroupInstance{{ID: "i-1", State: StateInService}, {ID: "i-2", State: StatePending}, {ID: "i-3", State: StateTerminatingWait}, {ID: "i-4", State: StateInService}}}
-	if diff := cmp.Diff(want, Together(all...)); diff != "" {
+	a := model.Group{Name: "a", ARN: "arn/2", Desired: 2, ClusterName: "c", LaunchSuspended: true, Hooks: []model.Hook{{Name: "leave"}},
+		Instances: []model.GroupInstance{{ID: "i-1", State: model.StateInService}, {ID: "i-4", State: model.StateInService}}}
+	b := model.Group{Name: "b", ARN: "arn/1", Desired: 1, ClusterName: "c", ClusterTag: "9", Weighted: "m7g.large has the weight 2",
+		Instances: []model.GroupInstance{{ID: "i-2", State: model.StatePending}, {ID: "i-4", State: model.StatePending}}}
+	ends := model.Group{Name: "d", ARN: "arn/3", Desired: 3, ClusterName: "c", Deleting: true,
+		Instances: []model.GroupInstance{{ID: "i-3", State: model.StateTerminatingWait}}}
+	all := []model.Group{a, b, ends}
+	want := model.Group{Name: "a", ARN: "arn/1", Desired: 3, ClusterName: "c", ClusterTag: "9", LaunchSuspended: true, Hooks: a.Hooks, Groups: all,
+		Instances: []model.GroupInstance{{ID: "i-1", State: model.StateInService}, {ID: "i-2", State: model.StatePending}, {ID: "i-3", State: model.StateTerminatingWait}, {ID: "i-4", State: model.StateInService}}}
+	if diff := cmp.Diff(want, model.Together(all...)); diff != "" {
 		t.Errorf("three groups (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(a, Together(a)); diff != "" {
+	if diff := cmp.Diff(a, model.Together(a)); diff != "" {
 		t.Errorf("one group (-want +got):\n%s", diff)
 	}
-	if g := Together(ends, ends); !g.Deleting || g.Desired != 0 {
+	if g := model.Together(ends, ends); !g.Deleting || g.Desired != 0 {
 		t.Errorf("while all groups are being deleted: got %+v, want Deleting and a desired capacity of 0", g)
 	}
 }
@@ -37,24 +38,24 @@ func TestTogether(t *testing.T) {
 // only if the process Launch is suspended in every group that lacks instances. Otherwise a
 // replacement can still start. The advice to operators must name a group that lacks instances.
 func TestLaunchSuspendedInOneGroup(t *testing.T) {
-	full := Group{Name: "full", Desired: 1, Instances: []GroupInstance{{ID: "i-1", State: StateInService}}}
-	lacks := Group{Name: "lacks", Desired: 1, Instances: []GroupInstance{{ID: "i-2", State: StateTerminatingWait}}}
-	suspended := func(g Group) Group { g.LaunchSuspended = true; return g }
+	full := model.Group{Name: "full", Desired: 1, Instances: []model.GroupInstance{{ID: "i-1", State: model.StateInService}}}
+	lacks := model.Group{Name: "lacks", Desired: 1, Instances: []model.GroupInstance{{ID: "i-2", State: model.StateTerminatingWait}}}
+	suspended := func(g model.Group) model.Group { g.LaunchSuspended = true; return g }
 	for _, tt := range []struct {
 		name   string
-		groups []Group
+		groups []model.Group
 		want   bool
 		advice string
 	}{
-		{"only one group lacks an instance, and its process Launch is suspended", []Group{suspended(lacks), full}, true, "lacks"},
-		{"only one group lacks an instance, and the process Launch of the other group is suspended", []Group{lacks, suspended(full)}, false, ""},
-		{"both groups lack an instance, and Launch is suspended in one of them", []Group{suspended(lacks), lacks}, false, ""},
-		{"both groups lack an instance, and Launch is suspended in both", []Group{suspended(lacks), suspended(lacks)}, true, "lacks"},
-		{"only the second group lacks an instance, and its process Launch is suspended", []Group{full, suspended(lacks)}, true, "lacks"},
-		{"only the second group lacks an instance, and Launch is suspended in both", []Group{suspended(full), suspended(lacks)}, true, "lacks"},
-		{"no group lacks an instance, and Launch is suspended in both", []Group{suspended(full), suspended(full)}, true, ""},
+		{"only one group lacks an instance, and its process Launch is suspended", []model.Group{suspended(lacks), full}, true, "lacks"},
+		{"only one group lacks an instance, and the process Launch of the other group is suspended", []model.Group{lacks, suspended(full)}, false, ""},
+		{"both groups lack an instance, and Launch is suspended in one of them", []model.Group{suspended(lacks), lacks}, false, ""},
+		{"both groups lack an instance, and Launch is suspended in both", []model.Group{suspended(lacks), suspended(lacks)}, true, "lacks"},
+		{"only the second group lacks an instance, and its process Launch is suspended", []model.Group{full, suspended(lacks)}, true, "lacks"},
+		{"only the second group lacks an instance, and Launch is suspended in both", []model.Group{suspended(full), suspended(lacks)}, true, "lacks"},
+		{"no group lacks an instance, and Launch is suspended in both", []model.Group{suspended(full), suspended(full)}, true, ""},
 	} {
-		g := Together(tt.groups...)
+		g := model.Together(tt.groups...)
 		if got := g.Capacity().Suspended; g.LaunchSuspended != tt.want || got != tt.advice {
 			t.Errorf("case %q: LaunchSuspended is %t and the group in the advice is %q, want %t and %q", tt.name, g.LaunchSuspended, got, tt.want, tt.advice)
 		}
@@ -66,22 +67,22 @@ func TestLaunchSuspendedInOneGroup(t *testing.T) {
 // members the cluster should have.
 func TestWeightsInAnotherGroup(t *testing.T) {
 	v := forming()
-	v.Group.Value = Together(v.Group.Value, Group{Name: "b", Weighted: "m7g.large has the weight 2"})
-	_, d := Next(DefaultConfig(), State{}, v)
-	if got := d.Verdicts[ConcernJoin]; got.Reason != WeightedCapacity || !strings.Contains(got.Detail, "group b: m7g.large") {
+	v.Group.Value = model.Together(v.Group.Value, model.Group{Name: "b", Weighted: "m7g.large has the weight 2"})
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if got := d.Verdicts[model.ConcernJoin]; got.Reason != model.WeightedCapacity || !strings.Contains(got.Detail, "group b: m7g.large") {
 		t.Errorf("got %s (%s), want WeightedCapacity with the name of group b", got.Reason, got.Detail)
 	}
 }
 
 // newcomer returns the view of a node in the group "new", which has no cluster yet. The group "old"
 // already has a cluster.
-func newcomer(old Group) View {
+func newcomer(old model.Group) model.View {
 	v := forming()
-	v.Record = Record{Instance: "i-1"}
+	v.Record = model.Record{Instance: "i-1"}
 	v.Self.ClusterName = "new"
 	v.Group.Value.Name, v.Group.Value.LaunchTemplate = "new", "lt-1"
 	old.Name, old.ClusterTag = "old", "8"
-	v.Region.Value.Groups = []Group{old}
+	v.Region.Value.Groups = []model.Group{old}
 	return v
 }
 
@@ -90,33 +91,33 @@ func newcomer(old Group) View {
 func TestSecondGroup(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		old    Group
-		change func(*View)
-		want   Reason
+		old    model.Group
+		change func(*model.View)
+		want   model.Reason
 	}{
-		{"same launch template", Group{LaunchTemplate: "lt-1"}, nil, SecondGroup},
-		{"same cluster name", Group{LaunchTemplate: "lt-2"}, func(v *View) { v.Self.ClusterName = "old" }, SecondGroup},
-		{"only the old group has the tag quorumd:cluster", Group{LaunchTemplate: "lt-1", ClusterName: "c"}, nil, SecondGroup},
-		{"only the new group has the tag quorumd:cluster", Group{LaunchTemplate: "lt-1"}, func(v *View) { v.Group.Value.ClusterName = "c" }, SecondGroup},
-		{"the tags quorumd:cluster of the two groups differ", Group{LaunchTemplate: "lt-1", ClusterName: "c"}, func(v *View) { v.Group.Value.ClusterName = "d" }, Bootstrapping},
-		{"no common template, name or tag", Group{LaunchTemplate: "lt-2"}, nil, Bootstrapping},
-		{"no template is known", Group{}, func(v *View) { v.Group.Value.LaunchTemplate = "" }, Bootstrapping},
-		{"an operator has allowed a new cluster", Group{LaunchTemplate: "lt-1"}, func(v *View) { v.Group.Value.NewCluster = true }, Bootstrapping},
-		{"this node withdraws a proposal from before the old group had a cluster", Group{LaunchTemplate: "lt-1"}, func(v *View) {
+		{"same launch template", model.Group{LaunchTemplate: "lt-1"}, nil, model.SecondGroup},
+		{"same cluster name", model.Group{LaunchTemplate: "lt-2"}, func(v *model.View) { v.Self.ClusterName = "old" }, model.SecondGroup},
+		{"only the old group has the tag quorumd:cluster", model.Group{LaunchTemplate: "lt-1", ClusterName: "c"}, nil, model.SecondGroup},
+		{"only the new group has the tag quorumd:cluster", model.Group{LaunchTemplate: "lt-1"}, func(v *model.View) { v.Group.Value.ClusterName = "c" }, model.SecondGroup},
+		{"the tags quorumd:cluster of the two groups differ", model.Group{LaunchTemplate: "lt-1", ClusterName: "c"}, func(v *model.View) { v.Group.Value.ClusterName = "d" }, model.Bootstrapping},
+		{"no common template, name or tag", model.Group{LaunchTemplate: "lt-2"}, nil, model.Bootstrapping},
+		{"no template is known", model.Group{}, func(v *model.View) { v.Group.Value.LaunchTemplate = "" }, model.Bootstrapping},
+		{"an operator has allowed a new cluster", model.Group{LaunchTemplate: "lt-1"}, func(v *model.View) { v.Group.Value.NewCluster = true }, model.Bootstrapping},
+		{"this node withdraws a proposal from before the old group had a cluster", model.Group{LaunchTemplate: "lt-1"}, func(v *model.View) {
 			v.Record = forming().Record
 			v.Record.Proposal.Withdrawn = false
-		}, Bootstrapping},
+		}, model.Bootstrapping},
 	} {
 		v := newcomer(tt.old)
 		if tt.change != nil {
 			tt.change(&v)
 		}
-		_, d := Next(DefaultConfig(), State{}, v)
-		got := d.Verdicts[ConcernJoin]
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		got := d.Verdicts[model.ConcernJoin]
 		if got.Reason != tt.want {
 			t.Errorf("case %q: got %s (%s), want %s", tt.name, got.Reason, got.Detail, tt.want)
 		}
-		if got.Reason != SecondGroup {
+		if got.Reason != model.SecondGroup {
 			continue
 		}
 		for _, remedy := range []string{"group old holds cluster 8", "quorumd:cluster=", "quorumd bootstrap --fresh"} {
@@ -132,16 +133,16 @@ func TestSecondGroup(t *testing.T) {
 // nodes of the group to form a new cluster. When AWS shows this tag, the agent must accept the
 // request.
 func TestFreshNextToSecondGroup(t *testing.T) {
-	v := newcomer(Group{LaunchTemplate: "lt-1"})
-	v.Requests = []Request{{ID: "1", Kind: FreshStart}}
-	_, d := Next(DefaultConfig(), State{}, v)
-	permit := Permit{"i-1", t0.Unix()}
-	if want := (WriteTag{Detached: permit.String()}); d.Action != want || want.Value() != "new i-1 1795348800" {
+	v := newcomer(model.Group{LaunchTemplate: "lt-1"})
+	v.Requests = []model.Request{{ID: "1", Kind: model.FreshStart}}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	permit := model.Permit{Instance: "i-1", Unix: t0.Unix()}
+	if want := (model.WriteTag{Detached: permit.String()}); d.Action != want || want.Value() != "new i-1 1795348800" {
 		t.Fatalf("got action %v, want %v with the tag value \"new\" and a permit", d.Action, want)
 	}
 	v.Group.Value.NewCluster, v.Group.Value.Permit = true, permit
-	_, d = Next(DefaultConfig(), State{}, v)
-	if a, ok := d.Action.(AnswerRequest); !ok || !a.OK {
+	_, d = Next(model.DefaultConfig(), model.State{}, v)
+	if a, ok := d.Action.(model.AnswerRequest); !ok || !a.OK {
 		t.Errorf("got action %+v, want the request to be accepted", d.Action)
 	}
 }
@@ -149,15 +150,15 @@ func TestFreshNextToSecondGroup(t *testing.T) {
 // TestFreshWithDetachedInstance checks quorumd bootstrap --fresh while an instance outside the
 // group may have the data of the group's cluster. The agent must refuse to start an empty cluster.
 func TestFreshWithDetachedInstance(t *testing.T) {
-	for state, want := range map[InstanceState]Action{
-		InstanceTerminated: DeleteTag{Value: "9"},
-		InstanceStopped: AnswerRequest{ID: "1", Answer: "i-8 (stopped) is not in the group, but may have data of cluster 9; attach it to the group again, " +
+	for state, want := range map[model.InstanceState]model.Action{
+		model.InstanceTerminated: model.DeleteTag{Value: "9"},
+		model.InstanceStopped: model.AnswerRequest{ID: "1", Answer: "i-8 (stopped) is not in the group, but may have data of cluster 9; attach it to the group again, " +
 			"or if you do not need its data, terminate it: aws ec2 terminate-instances --instance-ids i-8"},
 	} {
 		_, st, v := allLostView()
-		v.Requests = []Request{{ID: "1", Kind: FreshStart}}
-		v.Tagged.Value["i-8"] = TaggedInstance{State: state, Cluster: 9}
-		if _, d := Next(DefaultConfig(), st, v); d.Action != want {
+		v.Requests = []model.Request{{ID: "1", Kind: model.FreshStart}}
+		v.Tagged.Value["i-8"] = model.TaggedInstance{State: state, Cluster: 9}
+		if _, d := Next(model.DefaultConfig(), st, v); d.Action != want {
 			t.Errorf("for an instance i-8 in the state %s: got action %+v, want %+v", state, d.Action, want)
 		}
 	}
@@ -171,11 +172,11 @@ func TestTagOnEachGroup(t *testing.T) {
 	old := v.Group.Value
 	own := old
 	own.Name, own.ClusterTag = "new", ""
-	v.Group.Value = Together(own, old)
+	v.Group.Value = model.Together(own, old)
 	v.Group.Value.Desired = 3
-	_, d := Next(DefaultConfig(), State{}, v)
-	if d.Action != (WriteTag{Cluster: 9}) || d.Verdicts[ConcernCluster].Reason != WritingTag {
-		t.Errorf("got reason %s and action %v, want the tag of this group to be written", d.Verdicts[ConcernCluster].Reason, d.Action)
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if d.Action != (model.WriteTag{Cluster: 9}) || d.Verdicts[model.ConcernCluster].Reason != model.WritingTag {
+		t.Errorf("got reason %s and action %v, want the tag of this group to be written", d.Verdicts[model.ConcernCluster].Reason, d.Action)
 	}
 }
 
@@ -183,35 +184,35 @@ func TestTagOnEachGroup(t *testing.T) {
 // instances that have a voter but are in no group, because new nodes find them only through the
 // tag.
 func TestTagNamesDetachedInstances(t *testing.T) {
-	seen := func(state InstanceState) func(*View) {
-		return func(v *View) {
-			v.Instances = Observed(map[InstanceID]Instance{"i-3": {State: state}}, t0.Add(time.Second))
+	seen := func(state model.InstanceState) func(*model.View) {
+		return func(v *model.View) {
+			v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-3": {State: state}}, t0.Add(time.Second))
 			v.Now = t0.Add(time.Second)
 		}
 	}
-	tagged := func(v *View) { v.Group.Value.Detached = []InstanceID{"i-3"} }
+	tagged := func(v *model.View) { v.Group.Value.Detached = []model.InstanceID{"i-3"} }
 	for _, tt := range []struct {
 		name    string
-		changes []func(*View)
-		want    Action
+		changes []func(*model.View)
+		want    model.Action
 	}{
-		{"EC2 reports the instance as running", []func(*View){seen(InstanceRunning)}, WriteTag{9, "i-3"}},
+		{"EC2 reports the instance as running", []func(*model.View){seen(model.InstanceRunning)}, model.WriteTag{Cluster: 9, Detached: "i-3"}},
 		{"EC2 was not read yet", nil, nil},
-		{"EC2 terminates the instance", []func(*View){seen(InstanceShuttingDown)}, nil},
-		{"the tag lists the instance", []func(*View){tagged, seen(InstanceRunning)}, nil},
-		{"the tag lists the instance, and EC2 does not respond", []func(*View){tagged}, nil},
-		{"the instance's member was removed", []func(*View){tagged, func(v *View) { v.Members.Value.Members = v.Members.Value.Members[:2] }}, WriteTag{Cluster: 9}},
-		{"the instance was attached again", []func(*View){tagged, func(v *View) { v.Group.Value.Instances = steady().Group.Value.Instances }}, WriteTag{Cluster: 9}},
-		{"this instance is detached", []func(*View){func(v *View) {
-			v.Group.Value.Instances, v.Lifecycle.Value = steady().Group.Value.Instances[1:], TargetDetached
-		}}, WriteTag{9, "i-1"}},
+		{"EC2 terminates the instance", []func(*model.View){seen(model.InstanceShuttingDown)}, nil},
+		{"the tag lists the instance", []func(*model.View){tagged, seen(model.InstanceRunning)}, nil},
+		{"the tag lists the instance, and EC2 does not respond", []func(*model.View){tagged}, nil},
+		{"the instance's member was removed", []func(*model.View){tagged, func(v *model.View) { v.Members.Value.Members = v.Members.Value.Members[:2] }}, model.WriteTag{Cluster: 9}},
+		{"the instance was attached again", []func(*model.View){tagged, func(v *model.View) { v.Group.Value.Instances = steady().Group.Value.Instances }}, model.WriteTag{Cluster: 9}},
+		{"this instance is detached", []func(*model.View){func(v *model.View) {
+			v.Group.Value.Instances, v.Lifecycle.Value = steady().Group.Value.Instances[1:], model.TargetDetached
+		}}, model.WriteTag{Cluster: 9, Detached: "i-1"}},
 	} {
 		v := steady()
 		v.Group.Value.Instances = v.Group.Value.Instances[:2]
 		for _, change := range tt.changes {
 			change(&v)
 		}
-		if _, d := Next(DefaultConfig(), State{}, v); d.Action != tt.want {
+		if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != tt.want {
 			t.Errorf("case %q: got action %#v, want %#v (nil: the tag must not change)", tt.name, d.Action, tt.want)
 		}
 	}
@@ -222,18 +223,18 @@ func TestTagNamesDetachedInstances(t *testing.T) {
 // cluster.
 func TestClusterOnDetachedInstance(t *testing.T) {
 	v := forming()
-	v.Group.Value.ClusterTag, v.Group.Value.Detached = ClusterID(8).String(), []InstanceID{"i-7"}
-	_, d := Next(DefaultConfig(), State{}, v)
-	if want := (WatchInstances{Every: 5 * time.Second, IDs: "i-1,i-2,i-3,i-7"}); !slices.Contains(d.Tasks, Task(want)) {
+	v.Group.Value.ClusterTag, v.Group.Value.Detached = model.ClusterID(8).String(), []model.InstanceID{"i-7"}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if want := (model.WatchInstances{Every: 5 * time.Second, IDs: "i-1,i-2,i-3,i-7"}); !slices.Contains(d.Tasks, model.Task(want)) {
 		t.Errorf("got tasks %v, want %v among them", d.Tasks, want)
 	}
-	v.Requests = []Request{{ID: "1", Kind: FreshStart}}
-	if _, d = Next(DefaultConfig(), State{}, v); d.Verdicts[ConcernRequest].Reason != RequestRefused {
-		t.Errorf("while the agent on the detached instance does not respond: got reason %s and action %v, want RequestRefused", d.Verdicts[ConcernRequest].Reason, d.Action)
+	v.Requests = []model.Request{{ID: "1", Kind: model.FreshStart}}
+	if _, d = Next(model.DefaultConfig(), model.State{}, v); d.Verdicts[model.ConcernRequest].Reason != model.RequestRefused {
+		t.Errorf("while the agent on the detached instance does not respond: got reason %s and action %v, want RequestRefused", d.Verdicts[model.ConcernRequest].Reason, d.Action)
 	}
-	_, d = Next(DefaultConfig(), State{Terminated: map[InstanceID]bool{"i-7": true}}, v)
-	if d.Verdicts[ConcernRequest].Reason != RequestAccepted {
-		t.Errorf("after the detached instance was terminated: got reason %s and action %v, want RequestAccepted", d.Verdicts[ConcernRequest].Reason, d.Action)
+	_, d = Next(model.DefaultConfig(), model.State{Terminated: map[model.InstanceID]bool{"i-7": true}}, v)
+	if d.Verdicts[model.ConcernRequest].Reason != model.RequestAccepted {
+		t.Errorf("after the detached instance was terminated: got reason %s and action %v, want RequestAccepted", d.Verdicts[model.ConcernRequest].Reason, d.Action)
 	}
 }
 
@@ -243,16 +244,16 @@ func TestClusterOnDetachedInstance(t *testing.T) {
 func TestTagCopiedFromAnotherGroup(t *testing.T) {
 	v := forming()
 	old := v.Group.Value
-	old.Name, old.ClusterTag, old.Detached = "old", ClusterID(0x8f).String(), []InstanceID{"i-7"}
-	v.Group.Value = Together(v.Group.Value, old)
-	_, d := Next(DefaultConfig(), State{}, v)
-	if d.Action != (WriteTag{0x8f, "i-7"}) || d.Verdicts[ConcernJoin].Reason != WritingTag {
-		t.Errorf("got reason %s and action %v, want the tag to be copied", d.Verdicts[ConcernJoin].Reason, d.Action)
+	old.Name, old.ClusterTag, old.Detached = "old", model.ClusterID(0x8f).String(), []model.InstanceID{"i-7"}
+	v.Group.Value = model.Together(v.Group.Value, old)
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if d.Action != (model.WriteTag{Cluster: 0x8f, Detached: "i-7"}) || d.Verdicts[model.ConcernJoin].Reason != model.WritingTag {
+		t.Errorf("got reason %s and action %v, want the tag to be copied", d.Verdicts[model.ConcernJoin].Reason, d.Action)
 	}
 	v.Group.Value.Groups[0].ClusterTag = old.ClusterTag
-	_, d = Next(DefaultConfig(), State{}, v)
-	if d.Action != nil || d.Verdicts[ConcernJoin].Reason != ClusterMissing {
-		t.Errorf("after the tag was copied: got reason %s and action %v, want ClusterMissing and no action", d.Verdicts[ConcernJoin].Reason, d.Action)
+	_, d = Next(model.DefaultConfig(), model.State{}, v)
+	if d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.ClusterMissing {
+		t.Errorf("after the tag was copied: got reason %s and action %v, want ClusterMissing and no action", d.Verdicts[model.ConcernJoin].Reason, d.Action)
 	}
 }
 
@@ -261,7 +262,7 @@ func TestTagCopiedFromAnotherGroup(t *testing.T) {
 // instance ids as possible.
 func TestLongTag(t *testing.T) {
 	id := "i-0123456789abcdef0"
-	got := WriteTag{0x8f, strings.Repeat(id+" ", 20)}.Value()
+	got := model.WriteTag{Cluster: 0x8f, Detached: strings.Repeat(id+" ", 20)}.Value()
 	if want := "8f" + strings.Repeat(" "+id, 12); got != want {
 		t.Errorf("got tag value %q, want %q", got, want)
 	}
@@ -271,26 +272,26 @@ func TestLongTag(t *testing.T) {
 // clusters, or two agents use different names for the cluster. In both cases, new nodes must not
 // join. Existing members must stay, and warn.
 func TestGroupsThatContradict(t *testing.T) {
-	join := func(v *View) { // this node is new, and the two others form a cluster
-		v.Record, v.Data.Value = Record{Instance: "i-1"}, Data{Empty: true}
-		v.Unit.Value = Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
+	join := func(v *model.View) { // this node is new, and the two others form a cluster
+		v.Record, v.Data.Value = model.Record{Instance: "i-1"}, model.Data{Empty: true}
+		v.Unit.Value = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
 		v.Members.Value.Members = v.Members.Value.Members[1:]
 		delete(v.Health, 1)
 	}
-	twoIDs := func(v *View) {
+	twoIDs := func(v *model.View) {
 		own, other := v.Group.Value, v.Group.Value
 		own.Name, own.ClusterName = "a", "c"
 		other.Name, other.ClusterTag, other.ClusterName = "b", "8", "c"
-		v.Group.Value = Together(own, other)
+		v.Group.Value = model.Together(own, other)
 		v.Group.Value.Desired = 3
 	}
-	twoNames := func(v *View) {
+	twoNames := func(v *model.View) {
 		v.Self.ClusterName = "new"
 		useName(v, 2, "old")
 	}
 	for _, tt := range []struct {
 		name   string
-		change func(*View)
+		change func(*model.View)
 		detail string
 	}{
 		{"two cluster ids", twoIDs, "groups a and b have the same tag quorumd:cluster=c, but their tags quorumd:cluster-id name the clusters 9 and 8"},
@@ -298,23 +299,23 @@ func TestGroupsThatContradict(t *testing.T) {
 	} {
 		v := steady()
 		tt.change(&v)
-		_, d := Next(DefaultConfig(), State{}, v)
-		warned := slices.ContainsFunc(d.Warnings, func(w Warning) bool { return w.Name == WarnTagConflict })
-		if d.Action != nil || d.Verdicts[ConcernJoin].Reason != Healthy || !warned {
-			t.Errorf("case %q, existing member: got reason %s, action %v and warnings %v; want Healthy, no action and a TagConflict warning", tt.name, d.Verdicts[ConcernJoin].Reason, d.Action, d.Warnings)
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		warned := slices.ContainsFunc(d.Warnings, func(w model.Warning) bool { return w.Name == model.WarnTagConflict })
+		if d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.Healthy || !warned {
+			t.Errorf("case %q, existing member: got reason %s, action %v and warnings %v; want Healthy, no action and a TagConflict warning", tt.name, d.Verdicts[model.ConcernJoin].Reason, d.Action, d.Warnings)
 		}
 		join(&v)
-		_, d = Next(DefaultConfig(), State{}, v)
-		got := d.Verdicts[ConcernJoin]
-		if d.Action != nil || got.Reason != TagConflict || !strings.Contains(got.Detail, tt.detail) {
+		_, d = Next(model.DefaultConfig(), model.State{}, v)
+		got := d.Verdicts[model.ConcernJoin]
+		if d.Action != nil || got.Reason != model.TagConflict || !strings.Contains(got.Detail, tt.detail) {
 			t.Errorf("case %q, new node: got reason %s (%s) and action %v, want TagConflict with %q", tt.name, got.Reason, got.Detail, d.Action, tt.detail)
 		}
 	}
 }
 
 // useName sets the cluster name that the agent of member n uses.
-func useName(v *View, n int, name string) {
-	id := InstanceID(fmt.Sprintf("i-%d", n))
+func useName(v *model.View, n int, name string) {
+	id := model.InstanceID(fmt.Sprintf("i-%d", n))
 	f := v.Peers[id]
 	f.Value.ClusterName = name
 	v.Peers[id] = f
@@ -328,8 +329,8 @@ func TestTwoLocks(t *testing.T) {
 		v := steady()
 		v.Group.Value.ClusterName, v.Self.ClusterName = "payments", tt.own
 		useName(&v, 2, tt.other)
-		_, d := Next(DefaultConfig(), State{}, v)
-		want := Warning{Name: WarnTagConflict, Detail: "the agent of i-2 and this agent use different locks, because their cluster names are " + tt.other + " and " + tt.own +
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		want := model.Warning{Name: model.WarnTagConflict, Detail: "the agent of i-2 and this agent use different locks, because their cluster names are " + tt.other + " and " + tt.own +
 			"; on each node that does not use the name payments, delete the file cluster-name in state_dir (/var/lib/quorumd), then run: systemctl restart quorumd"}
 		if !slices.Contains(d.Warnings, want) {
 			t.Errorf("with the cluster name %s on this node: got warnings %v, want %v among them", tt.own, d.Warnings, want)
@@ -345,8 +346,8 @@ func TestRebootWithTwoLocks(t *testing.T) {
 		v.Group.Value.Instances = v.Group.Value.Instances[:listed+1]
 		v.Self.ClusterName = "payments"
 		useName(&v, 3, "g")
-		if _, d := Next(DefaultConfig(), State{}, v); d.Action != nil || d.Verdicts[ConcernReboot].Reason != TagConflict {
-			t.Errorf("with %d other instances in the group: got reason %s and action %v, want TagConflict and no action", listed, d.Verdicts[ConcernReboot].Reason, d.Action)
+		if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.TagConflict {
+			t.Errorf("with %d other instances in the group: got reason %s and action %v, want TagConflict and no action", listed, d.Verdicts[model.ConcernReboot].Reason, d.Action)
 		}
 	}
 }
@@ -356,17 +357,17 @@ func TestRebootWithTwoLocks(t *testing.T) {
 // would not find the cluster.
 func TestTagWhileCoordinatorDetached(t *testing.T) {
 	v := steady()
-	v.Instances = Observed(map[InstanceID]Instance{"i-3": {State: InstanceRunning}}, t0.Add(time.Second))
+	v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-3": {State: model.InstanceRunning}}, t0.Add(time.Second))
 	v.Now = t0.Add(time.Second)
 	for id, h := range v.Health {
 		h.Value.Leader = 3
 		v.Health[id] = h
 	}
-	if _, d := Next(DefaultConfig(), State{}, v); d.Action != nil || d.Verdicts[ConcernCluster].Reason != NotCoordinator {
-		t.Errorf("with a leader in the group: got reason %s and action %#v, want NotCoordinator and no action", d.Verdicts[ConcernCluster].Reason, d.Action)
+	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != nil || d.Verdicts[model.ConcernCluster].Reason != model.NotCoordinator {
+		t.Errorf("with a leader in the group: got reason %s and action %#v, want NotCoordinator and no action", d.Verdicts[model.ConcernCluster].Reason, d.Action)
 	}
 	v.Group.Value.Instances = v.Group.Value.Instances[:2]
-	if _, d := Next(DefaultConfig(), State{}, v); d.Action != (WriteTag{9, "i-3"}) {
-		t.Errorf("with a leader on a detached instance: got reason %s and action %#v, want the tag with the leader's instance", d.Verdicts[ConcernCluster].Reason, d.Action)
+	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != (model.WriteTag{Cluster: 9, Detached: "i-3"}) {
+		t.Errorf("with a leader on a detached instance: got reason %s and action %#v, want the tag with the leader's instance", d.Verdicts[model.ConcernCluster].Reason, d.Action)
 	}
 }

@@ -9,35 +9,38 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 )
 
 // leaveDecision returns the reason of ConcernLeave, and the action of the decision.
-func leaveDecision(st State, v View) (Reason, Action) {
-	_, d := Next(DefaultConfig(), st, v)
-	return d.Verdicts[ConcernLeave].Reason, d.Action
+func leaveDecision(st model.State, v model.View) (model.Reason, model.Action) {
+	_, d := Next(model.DefaultConfig(), st, v)
+	return d.Verdicts[model.ConcernLeave].Reason, d.Action
 }
 
 // atZero returns a terminating node of a group that was scaled to zero. The parameter since is how
 // long ago that was. The cluster also has voters on instances that do not terminate (i-4, i-5 and
 // so on), and others is the number of these voters. The group shows their instances in the given
 // state, or does not list them if state is empty.
-func atZero(since time.Duration, others int, state LifecycleState) (State, View) {
+func atZero(since time.Duration, others int, state model.LifecycleState) (model.State, model.View) {
 	v := terminatingNode()
 	g, l := &v.Group.Value, &v.Members.Value
 	g.Desired = 0
 	for i := range g.Instances {
-		g.Instances[i].State = StateTerminatingWait
+		g.Instances[i].State = model.StateTerminatingWait
 	}
-	for n := MemberID(4); n < MemberID(4+others); n++ {
-		id := InstanceID(fmt.Sprintf("i-%d", n))
-		l.Members = append(l.Members, Member{ID: n, Name: string(id),
+	for n := model.MemberID(4); n < model.MemberID(4+others); n++ {
+		id := model.InstanceID(fmt.Sprintf("i-%d", n))
+		l.Members = append(l.Members, model.Member{ID: n, Name: string(id),
 			PeerURLs: []string{"https://" + string(id) + ":2380"}, ClientURLs: []string{"https://" + string(id) + ":2379"}})
-		v.Health[n] = Observed(Health{Cluster: 9, Member: n, Leader: 1, Serves: true, Committed: 100, Applied: 100, Version: "3.6.16"}, t0)
+		v.Health[n] = model.Observed(model.Health{Cluster: 9, Member: n, Leader: 1, Serves: true, Committed: 100, Applied: 100, Version: "3.6.16"}, t0)
 		if state != "" {
-			g.Instances = append(g.Instances, GroupInstance{ID: id, State: state})
+			g.Instances = append(g.Instances, model.GroupInstance{ID: id, State: state})
 		}
 	}
-	return State{ZeroSince: t0.Add(-since)}, v
+	return model.State{ZeroSince: t0.Add(-since)}, v
 }
 
 // TestZeroLeavesOneByOne checks a group that is scaled to zero. Its nodes must acquire the lock and
@@ -46,17 +49,17 @@ func atZero(since time.Duration, others int, state LifecycleState) (State, View)
 func TestZeroLeavesOneByOne(t *testing.T) {
 	for name, c := range map[string]struct {
 		others int
-		state  LifecycleState
+		state  model.LifecycleState
 	}{
 		"all voters are in the group":               {},
 		"two further voters are detached":           {2, ""},
-		"two further voters are in standby":         {2, StateStandby},
+		"two further voters are in standby":         {2, model.StateStandby},
 		"three further voters are in another group": {3, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st, v := atZero(time.Hour, c.others, c.state)
-			if r, a := leaveDecision(st, v); r != AcquiringLock {
-				t.Errorf("got reason %s and action %#v, want reason %s", r, a, AcquiringLock)
+			if r, a := leaveDecision(st, v); r != model.AcquiringLock {
+				t.Errorf("got reason %s and action %#v, want reason %s", r, a, model.AcquiringLock)
 			}
 		})
 	}
@@ -65,22 +68,22 @@ func TestZeroLeavesOneByOne(t *testing.T) {
 // TestLastVoterAtZero checks that the last voter leaves only after the desired capacity has been
 // zero for a while. An operator might have set the capacity to zero by mistake.
 func TestLastVoterAtZero(t *testing.T) {
-	complete := CompleteHook{Hook: "out", Result: Continue}
+	complete := model.CompleteHook{Hook: "out", Result: model.Continue}
 	for name, c := range map[string]struct {
 		since  time.Duration
-		change func(*View)
-		reason Reason
-		action Action
+		change func(*model.View)
+		reason model.Reason
+		action model.Action
 	}{
-		"at zero for 30 seconds":          {30 * time.Second, nil, LastVoter, nil},
-		"at zero for five minutes":        {5 * time.Minute, nil, ScalingToZero, complete},
-		"scaled back to three":            {time.Hour, func(v *View) { v.Group.Value.Desired = 3 }, LastVoter, nil},
-		"the group is deleted":            {time.Hour, func(v *View) { v.Group.Value.Desired, v.Group.Value.Deleting = 1, true }, ScalingToZero, complete},
-		"the group was not read recently": {time.Hour, func(v *View) { v.Group.At = t0.Add(-time.Minute) }, LastVoter, nil},
-		"a learner joins": {time.Hour, func(v *View) {
-			v.Members.Value.Members = append(v.Members.Value.Members, Member{ID: 7, Name: "i-7", Learner: true})
+		"at zero for 30 seconds":          {30 * time.Second, nil, model.LastVoter, nil},
+		"at zero for five minutes":        {5 * time.Minute, nil, model.ScalingToZero, complete},
+		"scaled back to three":            {time.Hour, func(v *model.View) { v.Group.Value.Desired = 3 }, model.LastVoter, nil},
+		"the group is deleted":            {time.Hour, func(v *model.View) { v.Group.Value.Desired, v.Group.Value.Deleting = 1, true }, model.ScalingToZero, complete},
+		"the group was not read recently": {time.Hour, func(v *model.View) { v.Group.At = t0.Add(-time.Minute) }, model.LastVoter, nil},
+		"a learner joins": {time.Hour, func(v *model.View) {
+			v.Members.Value.Members = append(v.Members.Value.Members, model.Member{ID: 7, Name: "i-7", Learner: true})
 			v.Tagged = membersOf(9, "i-1", "i-7")
-		}, LastVoter, nil},
+		}, model.LastVoter, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st, v := atZero(c.since, 0, "")
@@ -102,10 +105,10 @@ func TestZeroWhileAWSFails(t *testing.T) {
 	v.Members.Value.Members, v.Members.Value.Via = v.Members.Value.Members[:1:1], 1
 	v.Group.At, v.Group.Err = t0.Add(-10*time.Minute), "no answer"
 	st.ZeroSince = v.Group.At
-	st, _ = Next(DefaultConfig(), st, v)
-	v.Group = Observed(v.Group.Value, t0)
-	if r, a := leaveDecision(st, v); r != LastVoter || a != nil {
-		t.Errorf("got reason %s and action %#v, want %s and no action", r, a, LastVoter)
+	st, _ = Next(model.DefaultConfig(), st, v)
+	v.Group = model.Observed(v.Group.Value, t0)
+	if r, a := leaveDecision(st, v); r != model.LastVoter || a != nil {
+		t.Errorf("got reason %s and action %#v, want %s and no action", r, a, model.LastVoter)
 	}
 }
 
@@ -114,75 +117,75 @@ func TestZeroWhileAWSFails(t *testing.T) {
 // node must warn about the missing backup, and still try to upload it. If the group needs instances
 // again, the node must start etcd again.
 func TestFinalBackup(t *testing.T) {
-	upload := Backup{Final: true}
+	upload := model.Backup{Final: true}
 	began := t0.Add(-time.Minute) // the last attempt to upload the snapshot
-	endsSoon := func(_ *State, v *View) {
-		v.Spot = Observed(SpotInterruption{Action: "terminate", Time: t0.Add(time.Second)}, t0)
+	endsSoon := func(_ *model.State, v *model.View) {
+		v.Spot = model.Observed(model.SpotInterruption{Action: "terminate", Time: t0.Add(time.Second)}, t0)
 	}
-	restarted := func(_ *State, v *View) {
-		v.Record.Voters, v.Members = VotersOf(v.Members.Value), Fact[MemberList]{Err: "no answer"}
+	restarted := func(_ *model.State, v *model.View) {
+		v.Record.Voters, v.Members = model.VotersOf(v.Members.Value), model.Fact[model.MemberList]{Err: "no answer"}
 	}
 	for name, c := range map[string]struct {
 		stopped bool
-		last    Outcome
-		change  func(*State, *View)
-		reason  Reason
-		action  Action
+		last    model.Outcome
+		change  func(*model.State, *model.View)
+		reason  model.Reason
+		action  model.Action
 		uploads bool
 	}{
-		"etcd runs":                                             {reason: FinalBackup, action: StopEtcd{}},
-		"etcd is stopped":                                       {stopped: true, reason: FinalBackup, uploads: true},
-		"the backup has failed":                                 {stopped: true, last: Outcome{Started: began, Failures: 9, LastErr: "denied"}, reason: FinalBackup, uploads: true},
-		"the backup is complete":                                {stopped: true, last: Outcome{Started: began, Succeeded: t0}, reason: ScalingToZero, action: CompleteHook{Hook: "out", Result: Continue}},
-		"etcd has run since then":                               {stopped: true, last: Outcome{Started: began.Add(-time.Hour), Succeeded: t0}, reason: FinalBackup, uploads: true},
-		"the instance ends soon, and etcd runs":                 {reason: EndsWithoutBackup, action: StopEtcd{}, change: endsSoon},
-		"the instance ends soon, and etcd is stopped":           {stopped: true, reason: EndsWithoutBackup, uploads: true, change: endsSoon},
-		"the instance ends soon, after the backup was uploaded": {stopped: true, last: Outcome{Started: began, Succeeded: t0}, reason: ScalingToZero, action: CompleteHook{Hook: "out", Result: Continue}, change: endsSoon},
-		"the group needs an instance again": {stopped: true, reason: StartingEtcd, action: StartEtcd{},
-			change: func(_ *State, v *View) { v.Group.Value.Desired = 1 }},
-		"the group needs an instance again, but the hook is already complete": {stopped: true, reason: Left,
-			change: func(_ *State, v *View) {
+		"etcd runs":                                             {reason: model.FinalBackup, action: model.StopEtcd{}},
+		"etcd is stopped":                                       {stopped: true, reason: model.FinalBackup, uploads: true},
+		"the backup has failed":                                 {stopped: true, last: model.Outcome{Started: began, Failures: 9, LastErr: "denied"}, reason: model.FinalBackup, uploads: true},
+		"the backup is complete":                                {stopped: true, last: model.Outcome{Started: began, Succeeded: t0}, reason: model.ScalingToZero, action: model.CompleteHook{Hook: "out", Result: model.Continue}},
+		"etcd has run since then":                               {stopped: true, last: model.Outcome{Started: began.Add(-time.Hour), Succeeded: t0}, reason: model.FinalBackup, uploads: true},
+		"the instance ends soon, and etcd runs":                 {reason: model.EndsWithoutBackup, action: model.StopEtcd{}, change: endsSoon},
+		"the instance ends soon, and etcd is stopped":           {stopped: true, reason: model.EndsWithoutBackup, uploads: true, change: endsSoon},
+		"the instance ends soon, after the backup was uploaded": {stopped: true, last: model.Outcome{Started: began, Succeeded: t0}, reason: model.ScalingToZero, action: model.CompleteHook{Hook: "out", Result: model.Continue}, change: endsSoon},
+		"the group needs an instance again": {stopped: true, reason: model.StartingEtcd, action: model.StartEtcd{},
+			change: func(_ *model.State, v *model.View) { v.Group.Value.Desired = 1 }},
+		"the group needs an instance again, but the hook is already complete": {stopped: true, reason: model.Left,
+			change: func(_ *model.State, v *model.View) {
 				v.Group.Value.Desired = 1
-				v.Outcomes[CompleteKey("out")] = Outcome{Started: t0, Ended: t0, Succeeded: t0}
+				v.Outcomes[model.CompleteKey("out")] = model.Outcome{Started: t0, Ended: t0, Succeeded: t0}
 			}},
-		"the desired capacity has been zero for a minute": {stopped: true, reason: StartingEtcd, action: StartEtcd{},
-			change: func(st *State, _ *View) { st.ZeroSince = t0.Add(-time.Minute) }},
-		"the group cannot be read": {stopped: true, reason: GroupUnavailable,
-			change: func(_ *State, v *View) { v.Group.At, v.Group.Err = t0.Add(-time.Minute), "no answer" }},
-		"systemd does not respond": {stopped: true, reason: SystemdUnavailable,
-			change: func(_ *State, v *View) { v.Unit.Err = "no answer" }},
-		"the agent has restarted": {stopped: true, reason: FinalBackup, uploads: true, change: restarted},
-		"the agent has restarted after it completed the hook, and the group needs an instance again": {stopped: true, reason: FinalBackup, uploads: true,
-			change: func(st *State, v *View) {
+		"the desired capacity has been zero for a minute": {stopped: true, reason: model.StartingEtcd, action: model.StartEtcd{},
+			change: func(st *model.State, _ *model.View) { st.ZeroSince = t0.Add(-time.Minute) }},
+		"the group cannot be read": {stopped: true, reason: model.GroupUnavailable,
+			change: func(_ *model.State, v *model.View) { v.Group.At, v.Group.Err = t0.Add(-time.Minute), "no answer" }},
+		"systemd does not respond": {stopped: true, reason: model.SystemdUnavailable,
+			change: func(_ *model.State, v *model.View) { v.Unit.Err = "no answer" }},
+		"the agent has restarted": {stopped: true, reason: model.FinalBackup, uploads: true, change: restarted},
+		"the agent has restarted after it completed the hook, and the group needs an instance again": {stopped: true, reason: model.FinalBackup, uploads: true,
+			change: func(st *model.State, v *model.View) {
 				restarted(st, v)
-				v.Group.Value.Desired, v.Group.Value.Instances[0].State = 1, StateTerminatingProceed
+				v.Group.Value.Desired, v.Group.Value.Instances[0].State = 1, model.StateTerminatingProceed
 			}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st, v := atZero(time.Hour, 0, "")
-			v.Record.Voters = VotersOf(v.Members.Value) // not saved again since the other voters left
+			v.Record.Voters = model.VotersOf(v.Members.Value) // not saved again since the other voters left
 			v.Members.Value.Members, v.Members.Value.Via = v.Members.Value.Members[:1:1], 1
 			if c.stopped {
-				v.Unit = Observed(Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
+				v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
 				v.Members.At, v.Members.Err, v.Health = t0.Add(-time.Hour), "no answer", nil
 				st.DownSince = began
 			}
-			v.Outcomes[BackupKey(true)] = c.last
+			v.Outcomes[model.BackupKey(true)] = c.last
 			if c.change != nil {
 				c.change(&st, &v)
 			}
-			cfg := DefaultConfig()
+			cfg := model.DefaultConfig()
 			cfg.BackupEvery = time.Minute
 			_, d := Next(cfg, st, v)
 			got := d.Action
-			if start, ok := got.(StartEtcd); ok {
+			if start, ok := got.(model.StartEtcd); ok {
 				start.Initial = nil
 				got = start
 			}
 			if (c.uploads || c.last.Done()) && d.Summary.Reason != c.reason {
 				t.Errorf("got summary %+v, want the reason %s", d.Summary, c.reason)
 			}
-			if ver := d.Verdicts[ConcernLeave]; ver.Reason != c.reason || !reflect.DeepEqual(got, c.action) || slices.Contains(d.Tasks, Task(upload)) != c.uploads {
+			if ver := d.Verdicts[model.ConcernLeave]; ver.Reason != c.reason || !reflect.DeepEqual(got, c.action) || slices.Contains(d.Tasks, model.Task(upload)) != c.uploads {
 				t.Errorf("got reason %s (%s), action %#v and tasks %v; want reason %s, action %#v, and the task %#v: %t", ver.Reason, ver.Detail, got, d.Tasks, c.reason, c.action, upload, c.uploads)
 			}
 		})
@@ -195,22 +198,22 @@ func TestFinalBackup(t *testing.T) {
 func TestZeroWithoutQuorum(t *testing.T) {
 	for name, c := range map[string]struct {
 		others     int
-		state      LifecycleState
+		state      model.LifecycleState
 		noList     time.Duration // how long no member list could be read
 		terminated bool          // EC2 has terminated the others
-		want       Reason
+		want       model.Reason
 	}{
-		"all voters are in the group":      {0, "", 10 * time.Minute, false, ScalingToZero},
-		"no member list for only a minute": {0, "", time.Minute, false, MembersUnavailable},
-		"one voter is detached":            {1, "", 10 * time.Minute, false, MembersUnavailable},
-		"one voter is in standby":          {1, StateStandby, 10 * time.Minute, false, MembersUnavailable},
-		"one voter was terminated by hand": {1, "", 10 * time.Minute, true, ScalingToZero},
+		"all voters are in the group":      {0, "", 10 * time.Minute, false, model.ScalingToZero},
+		"no member list for only a minute": {0, "", time.Minute, false, model.MembersUnavailable},
+		"one voter is detached":            {1, "", 10 * time.Minute, false, model.MembersUnavailable},
+		"one voter is in standby":          {1, model.StateStandby, 10 * time.Minute, false, model.MembersUnavailable},
+		"one voter was terminated by hand": {1, "", 10 * time.Minute, true, model.ScalingToZero},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st, v := atZero(time.Hour, c.others, c.state)
 			v.Members.At, v.Members.Err = t0.Add(-c.noList), "no answer"
 			if c.terminated {
-				v.Instances = Observed(map[InstanceID]Instance{"i-4": {State: InstanceTerminated}}, t0)
+				v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-4": {State: model.InstanceTerminated}}, t0)
 			}
 			if r, a := leaveDecision(st, v); r != c.want {
 				t.Errorf("got reason %s and action %#v, want reason %s", r, a, c.want)
@@ -222,46 +225,50 @@ func TestZeroWithoutQuorum(t *testing.T) {
 // TestEarliestDeadline checks how long a leaving node waits for its replacement. It must stop
 // waiting at the earliest deadline of its instance.
 func TestEarliestDeadline(t *testing.T) {
-	other := func(h Hook) func(*View) {
-		h.Name, h.Transition = "ship-logs", TransitionTerminating
-		return func(v *View) {
+	other := func(h model.Hook) func(*model.View) {
+		h.Name, h.Transition = "ship-logs", model.TransitionTerminating
+		return func(v *model.View) {
 			v.Group.Value.Hooks[1].Name = "quorumd-terminate"
 			v.Group.Value.Hooks = append(v.Group.Value.Hooks, h)
 		}
 	}
 	for name, c := range map[string]struct {
-		change func(*View)
-		want   Reason
+		change func(*model.View)
+		want   model.Reason
 	}{
-		"this agent's hook expires in an hour":                {func(*View) {}, AwaitReplacement},
-		"another hook expires soon":                           {other(Hook{Timeout: 140 * time.Second}), DeadlineExceeded},
-		"another hook expires soon, with the result CONTINUE": {other(Hook{Timeout: 140 * time.Second, DefaultResult: Continue}), AwaitReplacement},
-		"another hook's timeout is over, so it was completed": {other(Hook{Timeout: 100 * time.Second, DefaultResult: Abandon}), AwaitReplacement},
-		"the group has no terminate hook":                     {func(v *View) { v.Group.Value.Hooks = v.Group.Value.Hooks[:1] }, DeadlineExceeded},
-		"a Spot interruption in 20 seconds":                   {func(v *View) { v.Spot.Value = SpotInterruption{Action: "terminate", Time: t0.Add(20 * time.Second)} }, DeadlineExceeded},
-		"a Spot interruption in 45 seconds":                   {func(v *View) { v.Spot.Value = SpotInterruption{Action: "terminate", Time: t0.Add(45 * time.Second)} }, AwaitReplacement},
-		"a Spot interruption, and the clock is behind": {func(v *View) {
-			v.Spot.Value = SpotInterruption{Action: "terminate", Time: t0.Add(time.Hour)}
+		"this agent's hook expires in an hour":                {func(*model.View) {}, model.AwaitReplacement},
+		"another hook expires soon":                           {other(model.Hook{Timeout: 140 * time.Second}), model.DeadlineExceeded},
+		"another hook expires soon, with the result CONTINUE": {other(model.Hook{Timeout: 140 * time.Second, DefaultResult: model.Continue}), model.AwaitReplacement},
+		"another hook's timeout is over, so it was completed": {other(model.Hook{Timeout: 100 * time.Second, DefaultResult: model.Abandon}), model.AwaitReplacement},
+		"the group has no terminate hook":                     {func(v *model.View) { v.Group.Value.Hooks = v.Group.Value.Hooks[:1] }, model.DeadlineExceeded},
+		"a Spot interruption in 20 seconds": {func(v *model.View) {
+			v.Spot.Value = model.SpotInterruption{Action: "terminate", Time: t0.Add(20 * time.Second)}
+		}, model.DeadlineExceeded},
+		"a Spot interruption in 45 seconds": {func(v *model.View) {
+			v.Spot.Value = model.SpotInterruption{Action: "terminate", Time: t0.Add(45 * time.Second)}
+		}, model.AwaitReplacement},
+		"a Spot interruption, and the clock is behind": {func(v *model.View) {
+			v.Spot.Value = model.SpotInterruption{Action: "terminate", Time: t0.Add(time.Hour)}
 			v.Record.Terminating.Target, v.Record.Terminating.Since = "Spot:terminate", t0.Add(-100*time.Second)
-		}, DeadlineExceeded},
-		"a Spot interruption that an earlier process of the agent observed": {func(v *View) {
-			v.Spot.Value = SpotInterruption{Action: "terminate", Time: t0.Add(time.Hour)}
+		}, model.DeadlineExceeded},
+		"a Spot interruption that an earlier process of the agent observed": {func(v *model.View) {
+			v.Spot.Value = model.SpotInterruption{Action: "terminate", Time: t0.Add(time.Hour)}
 			v.Record.Terminating.Target, v.Record.Terminating.Since = "Spot:terminate", t0.Add(-time.Second)
-		}, DeadlineExceeded},
-		"the clock was set back":                        {func(v *View) { v.Record.Terminating.Since = t0.Add(time.Minute) }, Leaving},
-		"AWS has not responded since the agent started": {func(v *View) { v.Group = Fact[Group]{Err: "no answer"} }, DeadlineExceeded},
-		"the group was not read yet":                    {func(v *View) { v.Group = Fact[Group]{} }, AwaitReplacement},
-		"a Spot interruption in 45 seconds, while another instance terminates": {func(v *View) {
-			v.Spot.Value = SpotInterruption{Action: "terminate", Time: t0.Add(45 * time.Second)}
-			v.Peers["i-2"] = Observed(Peer{Instance: "i-2", Terminating: true}, t0)
-		}, DeadlineExceeded},
+		}, model.DeadlineExceeded},
+		"the clock was set back":                        {func(v *model.View) { v.Record.Terminating.Since = t0.Add(time.Minute) }, model.Leaving},
+		"AWS has not responded since the agent started": {func(v *model.View) { v.Group = model.Fact[model.Group]{Err: "no answer"} }, model.DeadlineExceeded},
+		"the group was not read yet":                    {func(v *model.View) { v.Group = model.Fact[model.Group]{} }, model.AwaitReplacement},
+		"a Spot interruption in 45 seconds, while another instance terminates": {func(v *model.View) {
+			v.Spot.Value = model.SpotInterruption{Action: "terminate", Time: t0.Add(45 * time.Second)}
+			v.Peers["i-2"] = model.Observed(model.Peer{Instance: "i-2", Terminating: true}, t0)
+		}, model.DeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := terminatingNode() // the instance has been terminating for two minutes
 			v.Group.Value.Desired = 3
-			v.Group.Value.Instances = append(v.Group.Value.Instances, GroupInstance{ID: "i-4", State: StatePendingWait})
+			v.Group.Value.Instances = append(v.Group.Value.Instances, model.GroupInstance{ID: "i-4", State: model.StatePendingWait})
 			c.change(&v)
-			if r, a := leaveDecision(State{}, v); r != c.want {
+			if r, a := leaveDecision(model.State{}, v); r != c.want {
 				t.Errorf("got reason %s and action %#v, want reason %s", r, a, c.want)
 			}
 		})
@@ -273,13 +280,13 @@ func TestEarliestDeadline(t *testing.T) {
 // waited and the third member failed, etcd could no longer remove their members. If only one
 // instance is interrupted, its node must wait for a replacement.
 func TestTwoSpotInterruptionsDoNotWait(t *testing.T) {
-	for other, want := range map[InstanceID]Reason{"i-2": AcquiringLock, "i-9": AwaitReplacement} { // i-9 has no member
+	for other, want := range map[model.InstanceID]model.Reason{"i-2": model.AcquiringLock, "i-9": model.AwaitReplacement} { // i-9 has no member
 		v := terminatingNode()
 		v.Record.Terminating.Since = t0
 		v.Group.Value.Desired = 3
-		v.Spot.Value = SpotInterruption{Action: "terminate", Time: t0.Add(2 * time.Minute)}
-		v.Peers[other] = Observed(Peer{Instance: other, Terminating: true}, t0)
-		if r, a := leaveDecision(State{}, v); r != want {
+		v.Spot.Value = model.SpotInterruption{Action: "terminate", Time: t0.Add(2 * time.Minute)}
+		v.Peers[other] = model.Observed(model.Peer{Instance: other, Terminating: true}, t0)
+		if r, a := leaveDecision(model.State{}, v); r != want {
 			t.Errorf("while %s is also terminating: got reason %s and action %#v, want %s", other, r, a, want)
 		}
 	}
@@ -290,13 +297,13 @@ func TestTwoSpotInterruptionsDoNotWait(t *testing.T) {
 // quorum. But if the data was copied from another instance, the node must not start etcd.
 func TestStoppedVoterLeaves(t *testing.T) {
 	for name, c := range map[string]struct {
-		saved Record
-		want  Reason
-	}{"this node's own member": {terminatingNode().Record, StartingEtcd}, "a copy of another instance's member": {Record{Instance: "i-1", Terminating: terminatingNode().Record.Terminating}, MembersUnavailable}} {
+		saved model.Record
+		want  model.Reason
+	}{"this node's own member": {terminatingNode().Record, model.StartingEtcd}, "a copy of another instance's member": {model.Record{Instance: "i-1", Terminating: terminatingNode().Record.Terminating}, model.MembersUnavailable}} {
 		v := terminatingNode()
-		v.Unit.Value = Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
-		v.Members, v.Record = Fact[MemberList]{Err: "no answer"}, c.saved
-		if r, a := leaveDecision(State{}, v); r != c.want {
+		v.Unit.Value = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
+		v.Members, v.Record = model.Fact[model.MemberList]{Err: "no answer"}, c.saved
+		if r, a := leaveDecision(model.State{}, v); r != c.want {
 			t.Errorf("%s: got reason %s and action %#v, want reason %s", name, r, a, c.want)
 		}
 	}
@@ -308,12 +315,12 @@ func TestShortHookWarning(t *testing.T) {
 	v := steady()
 	v.Group.Value.Hooks[1].Name = "quorumd-terminate"
 	v.Group.Value.Hooks = append(v.Group.Value.Hooks,
-		Hook{Name: "ship-logs", Transition: TransitionTerminating, Timeout: time.Minute, DefaultResult: Abandon},
-		Hook{Name: "deregister", Transition: TransitionTerminating, Timeout: time.Minute, DefaultResult: Continue},
-		Hook{Name: "scan", Transition: TransitionTerminating, Timeout: time.Hour, DefaultResult: Abandon})
-	_, d := Next(DefaultConfig(), State{}, v)
-	if len(d.Warnings) != 1 || d.Warnings[0].Name != WarnShortHook || !strings.Contains(d.Warnings[0].Detail, "--lifecycle-hook-name ship-logs --default-result CONTINUE") {
-		t.Errorf("got warnings %+v, want one %s with the command for the hook ship-logs", d.Warnings, WarnShortHook)
+		model.Hook{Name: "ship-logs", Transition: model.TransitionTerminating, Timeout: time.Minute, DefaultResult: model.Abandon},
+		model.Hook{Name: "deregister", Transition: model.TransitionTerminating, Timeout: time.Minute, DefaultResult: model.Continue},
+		model.Hook{Name: "scan", Transition: model.TransitionTerminating, Timeout: time.Hour, DefaultResult: model.Abandon})
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if len(d.Warnings) != 1 || d.Warnings[0].Name != model.WarnShortHook || !strings.Contains(d.Warnings[0].Detail, "--lifecycle-hook-name ship-logs --default-result CONTINUE") {
+		t.Errorf("got warnings %+v, want one %s with the command for the hook ship-logs", d.Warnings, model.WarnShortHook)
 	}
 }
 
@@ -325,32 +332,32 @@ func TestRetainedInstanceLeaves(t *testing.T) {
 	v.Record.Terminating.Since = t0.Add(-3 * time.Hour) // longer than the hook's timeout
 	v.Started = t0.Add(-4 * time.Hour)
 	v.Group.Value.Instances[0].State = "Terminating:Retained"
-	var got []Reason
+	var got []model.Reason
 	for range 6 {
-		r, a := leaveDecision(State{}, v)
+		r, a := leaveDecision(model.State{}, v)
 		got = append(got, r)
 		switch a.(type) {
-		case AcquireLock:
-			v.Lock.Value.Holders = heldToLeave(InProgress)
-		case MoveLeader:
-			v.Health[1] = Observed(Health{Cluster: 9, Member: 1, Leader: 2, Serves: true}, t0)
-		case RemoveMember:
+		case model.AcquireLock:
+			v.Lock.Value.Holders = heldToLeave(model.InProgress)
+		case model.MoveLeader:
+			v.Health[1] = model.Observed(model.Health{Cluster: 9, Member: 1, Leader: 2, Serves: true}, t0)
+		case model.RemoveMember:
 			v.Members.Value.Members = v.Members.Value.Members[1:]
-		case StopEtcd:
-			v.Unit = Observed(Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
-		case ReleaseLock:
+		case model.StopEtcd:
+			v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
+		case model.ReleaseLock:
 			v.Lock.Value.Holders = nil
 		}
 	}
-	if diff := cmp.Diff([]Reason{AcquiringLock, MovingLeader, Leaving, Leaving, ReleasingLock, Left}, got); diff != "" {
+	if diff := cmp.Diff([]model.Reason{model.AcquiringLock, model.MovingLeader, model.Leaving, model.Leaving, model.ReleasingLock, model.Left}, got); diff != "" {
 		t.Errorf("reasons of the steps (-want +got):\n%s", diff)
 	}
 	v = terminatingNode()
 	v.Record.Terminating.Since, v.Started = t0.Add(-3*time.Hour), t0.Add(-4*time.Hour)
 	v.Group.Value.Instances[0].State = "Terminating:Retained"
-	v.Health[2] = Fact[Health]{Err: "refused"}
-	if r, a := leaveDecision(State{}, v); r != WouldLoseQuorum || a != nil {
-		t.Errorf("while another voter is down: got reason %s and action %#v, want %s and no action", r, a, WouldLoseQuorum)
+	v.Health[2] = model.Fact[model.Health]{Err: "refused"}
+	if r, a := leaveDecision(model.State{}, v); r != model.WouldLoseQuorum || a != nil {
+		t.Errorf("while another voter is down: got reason %s and action %#v, want %s and no action", r, a, model.WouldLoseQuorum)
 	}
 }
 
@@ -358,11 +365,11 @@ func TestRetainedInstanceLeaves(t *testing.T) {
 // that the agent knows. The agent must not complete the hook, because this etcd might be a voter.
 func TestVoterWithoutUnitKeepsHook(t *testing.T) {
 	v := installed("etcd0", "etcd1", "etcd2")
-	v.Unit.Value, v.Data.Value = Unit{Load: "not-found", Active: "inactive"}, Data{Empty: true}
+	v.Unit.Value, v.Data.Value = model.Unit{Load: "not-found", Active: "inactive"}, model.Data{Empty: true}
 	v.Lifecycle, v.Record.Terminating = terminatingNode().Lifecycle, terminatingNode().Record.Terminating
-	v.Group.Value.Instances[0].State = StateTerminatingWait
-	if r, a := leaveDecision(State{}, v); r != MemberUnclear || a != nil {
-		t.Errorf("got reason %s and action %#v, want %s and no action", r, a, MemberUnclear)
+	v.Group.Value.Instances[0].State = model.StateTerminatingWait
+	if r, a := leaveDecision(model.State{}, v); r != model.MemberUnclear || a != nil {
+		t.Errorf("got reason %s and action %#v, want %s and no action", r, a, model.MemberUnclear)
 	}
 }
 
@@ -372,15 +379,15 @@ func TestVoterWithoutUnitKeepsHook(t *testing.T) {
 // to leave, or the member knows no leader, the member need not wait.
 func TestVoterWithoutClientsLeaves(t *testing.T) {
 	for _, c := range []struct {
-		leader LeaderSeen // whether the member knows a leader
-		holder LockReason
-		want   Reason
-	}{{LeaderSeenSome, LockForOperator, AwaitLock}, {LeaderSeenSome, LockForLeave, Leaving}, {LeaderSeenNone, LockForOperator, Leaving}} {
+		leader model.LeaderSeen // whether the member knows a leader
+		holder model.LockReason
+		want   model.Reason
+	}{{model.LeaderSeenSome, model.LockForOperator, model.AwaitLock}, {model.LeaderSeenSome, model.LockForLeave, model.Leaving}, {model.LeaderSeenNone, model.LockForOperator, model.Leaving}} {
 		v := terminatingNode()
-		v.Health[1] = Fact[Health]{Err: "certificate has expired"}
-		v.LocalEtcd = Observed(LocalEtcd{Leader: c.leader, Client: Port{Answer: PortInconclusive}}, t0)
-		v.Lock.Value.Holders = []Holder{{Instance: "i-2", Member: 2, Cluster: 9, Reason: c.holder, Phase: InProgress}}
-		if r, a := leaveDecision(State{NotServingSince: t0.Add(-time.Minute)}, v); r != c.want {
+		v.Health[1] = model.Fact[model.Health]{Err: "certificate has expired"}
+		v.LocalEtcd = model.Observed(model.LocalEtcd{Leader: c.leader, Client: model.Port{Answer: model.PortInconclusive}}, t0)
+		v.Lock.Value.Holders = []model.Holder{{Instance: "i-2", Member: 2, Cluster: 9, Reason: c.holder, Phase: model.InProgress}}
+		if r, a := leaveDecision(model.State{NotServingSince: t0.Add(-time.Minute)}, v); r != c.want {
 			t.Errorf("with LeaderSeen %q, while another node holds the lock for %s: got reason %s and action %#v, want %s", c.leader, c.holder, r, a, c.want)
 		}
 	}
@@ -389,44 +396,44 @@ func TestVoterWithoutClientsLeaves(t *testing.T) {
 // TestLeaveWithoutLock checks a node that cannot acquire the lock in time. The node must leave
 // without the lock only if the other voters keep a quorum.
 func TestLeaveWithoutLock(t *testing.T) {
-	busy := func(id InstanceID, n MemberID) func(*View) {
-		return func(v *View) {
-			v.Lock.Value.Holders = []Holder{{Instance: id, Member: n, Cluster: 9, Reason: LockForReboot, Phase: InProgress}}
+	busy := func(id model.InstanceID, n model.MemberID) func(*model.View) {
+		return func(v *model.View) {
+			v.Lock.Value.Holders = []model.Holder{{Instance: id, Member: n, Cluster: 9, Reason: model.LockForReboot, Phase: model.InProgress}}
 		}
 	}
-	restarted := func(notice time.Duration) func(*View) {
-		return func(v *View) {
+	restarted := func(notice time.Duration) func(*model.View) {
+		return func(v *model.View) {
 			busy("i-2", 2)(v)
 			v.Started, v.Record.Terminating.Since = t0.Add(-time.Second), t0.Add(-notice)
 		}
 	}
-	waited := State{QueuedSince: t0.Add(-time.Hour)}
+	waited := model.State{QueuedSince: t0.Add(-time.Hour)}
 	for name, c := range map[string]struct {
-		state  State
+		state  model.State
 		voters int
 		spot   time.Duration
-		change func(*View)
-		want   Reason
+		change func(*model.View)
+		want   model.Reason
 	}{
-		"lock_timeout is over, and one of two others reboots":                              {waited, 3, 0, busy("i-2", 2), AwaitLock},
-		"lock_timeout is over, and one of four others reboots":                             {waited, 5, 0, busy("i-2", 2), DeadlineExceeded},
-		"lock_timeout is over, and the lock is unknown":                                    {waited, 5, 0, func(v *View) { v.Lock = Fact[Lock]{Err: "denied"} }, LockUnavailable},
-		"the agent has restarted, and lock_timeout is possibly not over":                   {State{}, 5, 0, restarted(24 * time.Minute), AwaitLock},
-		"the agent has restarted, and lock_timeout is certainly over":                      {State{}, 5, 0, restarted(25 * time.Minute), DeadlineExceeded},
-		"the instance ends soon, and one of two others reboots":                            {State{}, 3, 10 * time.Second, busy("i-2", 2), DeadlineExceeded},
-		"the instance ends soon, and one of two others is down":                            {State{}, 3, 10 * time.Second, func(v *View) { v.Health[2] = Fact[Health]{Err: "refused"} }, WouldLoseQuorum},
-		"two instances end soon":                                                           {State{}, 3, 10 * time.Second, alsoEnds("i-2", 0), DeadlineExceeded},
-		"two instances end soon, the quorum needs one of them, and this node leaves first": {State{}, 4, 29 * time.Second, alsoEnds("i-2", 4), DeadlineExceeded},
+		"lock_timeout is over, and one of two others reboots":                              {waited, 3, 0, busy("i-2", 2), model.AwaitLock},
+		"lock_timeout is over, and one of four others reboots":                             {waited, 5, 0, busy("i-2", 2), model.DeadlineExceeded},
+		"lock_timeout is over, and the lock is unknown":                                    {waited, 5, 0, func(v *model.View) { v.Lock = model.Fact[model.Lock]{Err: "denied"} }, model.LockUnavailable},
+		"the agent has restarted, and lock_timeout is possibly not over":                   {model.State{}, 5, 0, restarted(24 * time.Minute), model.AwaitLock},
+		"the agent has restarted, and lock_timeout is certainly over":                      {model.State{}, 5, 0, restarted(25 * time.Minute), model.DeadlineExceeded},
+		"the instance ends soon, and one of two others reboots":                            {model.State{}, 3, 10 * time.Second, busy("i-2", 2), model.DeadlineExceeded},
+		"the instance ends soon, and one of two others is down":                            {model.State{}, 3, 10 * time.Second, func(v *model.View) { v.Health[2] = model.Fact[model.Health]{Err: "refused"} }, model.WouldLoseQuorum},
+		"two instances end soon":                                                           {model.State{}, 3, 10 * time.Second, alsoEnds("i-2", 0), model.DeadlineExceeded},
+		"two instances end soon, the quorum needs one of them, and this node leaves first": {model.State{}, 4, 29 * time.Second, alsoEnds("i-2", 4), model.DeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, v := atZero(0, c.voters-3, StateInService)
+			_, v := atZero(0, c.voters-3, model.StateInService)
 			v.Group.Value.Desired = c.voters - 1
-			v.Health[1] = Observed(Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
+			v.Health[1] = model.Observed(model.Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
 			for i := range v.Group.Value.Instances[1:] {
-				v.Group.Value.Instances[i+1].State = StateInService
+				v.Group.Value.Instances[i+1].State = model.StateInService
 			}
 			if c.spot > 0 {
-				v.Spot.Value = SpotInterruption{Action: "terminate", Time: t0.Add(c.spot)}
+				v.Spot.Value = model.SpotInterruption{Action: "terminate", Time: t0.Add(c.spot)}
 			}
 			c.change(&v)
 			if r, a := leaveDecision(c.state, v); r != c.want {
@@ -438,31 +445,31 @@ func TestLeaveWithoutLock(t *testing.T) {
 
 // alsoEnds makes another instance terminate. The parameter down is a voter that does not respond,
 // or 0 if all respond.
-func alsoEnds(id InstanceID, down MemberID) func(*View) {
-	return func(v *View) {
-		v.Peers[id] = Observed(Peer{Instance: id, Terminating: true}, t0)
-		v.Health[down] = Fact[Health]{Err: "refused"}
+func alsoEnds(id model.InstanceID, down model.MemberID) func(*model.View) {
+	return func(v *model.View) {
+		v.Peers[id] = model.Observed(model.Peer{Instance: id, Terminating: true}, t0)
+		v.Health[down] = model.Fact[model.Health]{Err: "refused"}
 	}
 }
 
 // TestLeaveInTurn checks two instances that end at the same time, in a cluster that would lose its
 // quorum if both left at once. The instance with the lower id must leave first. The instance with
-// the higher id must wait for that, but for at most 10 seconds (leaveTurn).
+// the higher id must wait for that, but for at most 10 seconds (leave.Turn).
 func TestLeaveInTurn(t *testing.T) {
 	for name, c := range map[string]struct {
 		since time.Duration // time since the deadline
-		want  Reason
+		want  model.Reason
 	}{
-		"just after the deadline": {time.Second, AwaitLock}, "leaveTurn after the deadline": {leaveTurn, DeadlineExceeded},
+		"just after the deadline": {time.Second, model.AwaitLock}, "leaveTurn after the deadline": {leave.Turn, model.DeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, v := atZero(0, 1, StateInService)
+			_, v := atZero(0, 1, model.StateInService)
 			v.Group.Value.Desired = 2
-			v.Health[1] = Observed(Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
+			v.Health[1] = model.Observed(model.Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
 			alsoEnds("i-0", 4)(&v)
 			v.Members.Value.Members[1].Name = "i-0"
-			v.Spot.Value = SpotInterruption{Action: "terminate", Time: t0.Add(time.Minute - c.since)}
-			if r, a := leaveDecision(State{}, v); r != c.want {
+			v.Spot.Value = model.SpotInterruption{Action: "terminate", Time: t0.Add(time.Minute - c.since)}
+			if r, a := leaveDecision(model.State{}, v); r != c.want {
 				t.Errorf("got reason %s and action %#v, want reason %s", r, a, c.want)
 			}
 		})
@@ -472,17 +479,17 @@ func TestLeaveInTurn(t *testing.T) {
 // TestLeaveInTurnNextToHolder checks two of four voters whose wait for the lock has timed out. If both
 // left at once, the holder of the lock would be one of two voters.
 func TestLeaveInTurnNextToHolder(t *testing.T) {
-	for other, want := range map[InstanceID]Reason{"i-0": AwaitLock, "i-2": DeadlineExceeded} {
-		_, v := atZero(0, 1, StateInService)
+	for other, want := range map[model.InstanceID]model.Reason{"i-0": model.AwaitLock, "i-2": model.DeadlineExceeded} {
+		_, v := atZero(0, 1, model.StateInService)
 		v.Group.Value.Desired = 2
 		for i := range v.Group.Value.Instances[1:] {
-			v.Group.Value.Instances[i+1].State = StateInService
+			v.Group.Value.Instances[i+1].State = model.StateInService
 		}
-		v.Health[1] = Observed(Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
+		v.Health[1] = model.Observed(model.Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
 		alsoEnds(other, 0)(&v)
 		v.Members.Value.Members[1].Name = string(other)
-		v.Lock.Value.Holders = []Holder{{Instance: "i-4", Member: 4, Cluster: 9, Reason: LockForReboot, Phase: InProgress}}
-		if r, a := leaveDecision(State{QueuedSince: t0.Add(-time.Hour)}, v); r != want {
+		v.Lock.Value.Holders = []model.Holder{{Instance: "i-4", Member: 4, Cluster: 9, Reason: model.LockForReboot, Phase: model.InProgress}}
+		if r, a := leaveDecision(model.State{QueuedSince: t0.Add(-time.Hour)}, v); r != want {
 			t.Errorf("%s terminates, too: got reason %s and action %#v, want reason %s", other, r, a, want)
 		}
 	}
@@ -493,23 +500,23 @@ func TestLeaveInTurnNextToHolder(t *testing.T) {
 // would have passed at once, and the node would leave without the lock.
 func TestCanceledOutOfService(t *testing.T) {
 	for _, c := range []struct {
-		target   Target
-		state    LifecycleState // empty if the group does not list the instance
+		target   model.Target
+		state    model.LifecycleState // empty if the group does not list the instance
 		canceled bool
 	}{
-		{TargetStandby, StateStandby, true},
-		{TargetDetached, "", true},
-		{TargetStandby, StateTerminatingWait, false},
-		{TargetDetached, StateTerminatingWait, false},
-		{TargetInService, "", false},
+		{model.TargetStandby, model.StateStandby, true},
+		{model.TargetDetached, "", true},
+		{model.TargetStandby, model.StateTerminatingWait, false},
+		{model.TargetDetached, model.StateTerminatingWait, false},
+		{model.TargetInService, "", false},
 	} {
 		v := terminatingNode()
 		v.Lifecycle.Value, v.Group.Value.Instances[0].State = c.target, c.state
 		if c.state == "" {
 			v.Group.Value.Instances = v.Group.Value.Instances[1:]
 		}
-		_, a := leaveDecision(State{}, v)
-		if w, writes := a.(WriteRecord); (writes && w.Record.Terminating == nil) != c.canceled {
+		_, a := leaveDecision(model.State{}, v)
+		if w, writes := a.(model.WriteRecord); (writes && w.Record.Terminating == nil) != c.canceled {
 			t.Errorf("%+v: got the action %#v", c, a)
 		}
 	}
@@ -520,19 +527,19 @@ func TestCanceledOutOfService(t *testing.T) {
 func TestLeaveWithoutStop(t *testing.T) {
 	v := terminatingNode()
 	v.Members.Value.Members = v.Members.Value.Members[1:]
-	v.Lock.Value.Holders = heldToLeave(InProgress)
+	v.Lock.Value.Holders = heldToLeave(model.InProgress)
 	for _, c := range []struct {
 		failures int
 		change   func()
-		want     Action
+		want     model.Action
 	}{
-		{failureLimit - 1, func() {}, StopEtcd{}},
-		{failureLimit, func() {}, v.Lock.Value.Holders[0].release()},
-		{failureLimit, func() { v.Lock.Value.Holders = nil }, CompleteHook{Hook: "out", Result: Continue}},
+		{know.FailureLimit - 1, func() {}, model.StopEtcd{}},
+		{know.FailureLimit, func() {}, v.Lock.Value.Holders[0].Release()},
+		{know.FailureLimit, func() { v.Lock.Value.Holders = nil }, model.CompleteHook{Hook: "out", Result: model.Continue}},
 	} {
 		c.change()
-		v.Outcomes[StopEtcd{}.Key()] = Outcome{Ended: t0.Add(-time.Minute), Failures: c.failures}
-		if r, a := leaveDecision(State{}, v); a != c.want {
+		v.Outcomes[model.StopEtcd{}.Key()] = model.Outcome{Ended: t0.Add(-time.Minute), Failures: c.failures}
+		if r, a := leaveDecision(model.State{}, v); a != c.want {
 			t.Errorf("after %d failed attempts to stop etcd: got reason %s and action %#v, want %#v", c.failures, r, a, c.want)
 		}
 	}
@@ -544,20 +551,20 @@ func TestLeaveWithoutStop(t *testing.T) {
 func TestLeaveAfterQuorumLost(t *testing.T) {
 	for name, c := range map[string]struct {
 		started time.Time // when this agent last started etcd
-		want    Reason
+		want    model.Reason
 	}{
-		"the member was removed":                   {t0.Add(-time.Hour), DeadlineExceeded},
-		"etcd was started again after the removal": {t0.Add(-30 * time.Second), StartingEtcd},
+		"the member was removed":                   {t0.Add(-time.Hour), model.DeadlineExceeded},
+		"etcd was started again after the removal": {t0.Add(-30 * time.Second), model.StartingEtcd},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := terminatingNode()
-			v.Unit = Observed(Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
+			v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
 			v.Members.Err, v.Lock.Err, v.Health = "no leader", "no leader", nil
 			v.Members.At, v.Lock.At = t0.Add(-time.Minute), t0.Add(-time.Minute)
-			v.Spot = Observed(SpotInterruption{Action: "terminate", Time: t0.Add(10 * time.Second)}, t0)
-			v.Outcomes[RemoveMember{Member: 1}.Key()] = Outcome{Ended: t0.Add(-time.Minute), Succeeded: t0.Add(-time.Minute)}
-			v.Outcomes[StartEtcd{}.Key()] = Outcome{Ended: c.started, Succeeded: c.started}
-			if r, a := leaveDecision(State{}, v); r != c.want {
+			v.Spot = model.Observed(model.SpotInterruption{Action: "terminate", Time: t0.Add(10 * time.Second)}, t0)
+			v.Outcomes[model.RemoveMember{Member: 1}.Key()] = model.Outcome{Ended: t0.Add(-time.Minute), Succeeded: t0.Add(-time.Minute)}
+			v.Outcomes[model.StartEtcd{}.Key()] = model.Outcome{Ended: c.started, Succeeded: c.started}
+			if r, a := leaveDecision(model.State{}, v); r != c.want {
 				t.Errorf("got reason %s and action %#v, want reason %s", r, a, c.want)
 			}
 		})
@@ -569,24 +576,26 @@ func TestLeaveAfterQuorumLost(t *testing.T) {
 // member could confirm a removal.
 func TestLeaveBeforeFirstStart(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*View)
+		change func(*model.View)
 		leaves bool
 	}{
-		"etcd never started":                    {func(*View) {}, true},
-		"etcd has started":                      {func(v *View) { v.Record.EtcdStarted = true }, false},
-		"etcd runs":                             {func(v *View) { v.Unit.Value.Active, v.Unit.Value.Sub, v.Unit.Value.MainPID = "active", "running", 7 }, false},
-		"the data directory has a member":       {func(v *View) { v.Data.Value = Data{Member: v.Record.Member, Cluster: v.Record.Cluster} }, false},
-		"the data cannot be read":               {func(v *View) { v.Data = Fact[Data]{Err: "permission denied"} }, false},
-		"the initial cluster has other members": {func(v *View) { v.Record.Proposal = forming().Record.Proposal; v.Record.Proposal.Committed = true }, false},
+		"etcd never started": {func(*model.View) {}, true},
+		"etcd has started":   {func(v *model.View) { v.Record.EtcdStarted = true }, false},
+		"etcd runs": {func(v *model.View) {
+			v.Unit.Value.Active, v.Unit.Value.Sub, v.Unit.Value.MainPID = "active", "running", 7
+		}, false},
+		"the data directory has a member":       {func(v *model.View) { v.Data.Value = model.Data{Member: v.Record.Member, Cluster: v.Record.Cluster} }, false},
+		"the data cannot be read":               {func(v *model.View) { v.Data = model.Fact[model.Data]{Err: "permission denied"} }, false},
+		"the initial cluster has other members": {func(v *model.View) { v.Record.Proposal = forming().Record.Proposal; v.Record.Proposal.Committed = true }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v, f := terminatingNode(), forming()
 			v.Unit, v.Data, v.Members, v.Lock, v.Health = f.Unit, f.Data, f.Members, f.Lock, f.Health
-			alone := &Proposal{GroupARN: "arn", Members: f.Record.Proposal.Members[:1], Committed: true}
+			alone := &model.Proposal{GroupARN: "arn", Members: f.Record.Proposal.Members[:1], Committed: true}
 			v.Record.Proposal, v.Record.Member, v.Record.Cluster, v.Record.EtcdStarted = alone, alone.MemberID("i-1"), alone.ClusterID(), false
 			c.change(&v)
-			r, a := leaveDecision(State{}, v)
-			if got := a == Action(CompleteHook{Hook: "out", Result: Continue}); got != c.leaves {
+			r, a := leaveDecision(model.State{}, v)
+			if got := a == model.Action(model.CompleteHook{Hook: "out", Result: model.Continue}); got != c.leaves {
 				t.Errorf("got completed hook %t (reason %s, action %#v), want %t", got, r, a, c.leaves)
 			}
 		})
@@ -599,21 +608,21 @@ func TestLeaveBeforeFirstStart(t *testing.T) {
 // must wait.
 func TestLeaveAfterRecovery(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*View)
-		want   Reason
+		change func(*model.View)
+		want   model.Reason
 	}{
-		"another cluster has replaced the old one": {func(*View) {}, MemberRemoved},
-		"the node still has its data":              {func(v *View) { v.Data.Value = Data{Member: 1, Cluster: 8} }, MembersUnavailable},
-		"the tag names the old cluster":            {func(v *View) { v.Group.Value.ClusterTag = "8" }, MembersUnavailable},
-		"the volume is not mounted":                {func(v *View) { v.Data.Value.Mount = "var-lib-etcd.mount" }, MembersUnavailable},
+		"another cluster has replaced the old one": {func(*model.View) {}, model.MemberRemoved},
+		"the node still has its data":              {func(v *model.View) { v.Data.Value = model.Data{Member: 1, Cluster: 8} }, model.MembersUnavailable},
+		"the tag names the old cluster":            {func(v *model.View) { v.Group.Value.ClusterTag = "8" }, model.MembersUnavailable},
+		"the volume is not mounted":                {func(v *model.View) { v.Data.Value.Mount = "var-lib-etcd.mount" }, model.MembersUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := terminatingNode()
-			v.Record.Cluster, v.Group.Value.ClusterTag = 8, ClusterID(9).String()
-			v.Unit = Observed(Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
-			v.LocalHealth, v.Data = Fact[Health]{Err: "refused"}, Observed(Data{Empty: true}, t0)
+			v.Record.Cluster, v.Group.Value.ClusterTag = 8, model.ClusterID(9).String()
+			v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
+			v.LocalHealth, v.Data = model.Fact[model.Health]{Err: "refused"}, model.Observed(model.Data{Empty: true}, t0)
 			c.change(&v)
-			if r, a := leaveDecision(State{}, v); r != c.want {
+			if r, a := leaveDecision(model.State{}, v); r != c.want {
 				t.Errorf("got reason %s and action %#v, want reason %s", r, a, c.want)
 			}
 		})
@@ -624,26 +633,30 @@ func TestLeaveAfterRecovery(t *testing.T) {
 // cluster 4d has replaced. The node must leave only if no other instance possibly has a voter of
 // cluster 9, because that voter could need this node's vote.
 func TestLeaveReplacedCluster(t *testing.T) {
-	const other InstanceID = "i-4"
+	const other model.InstanceID = "i-4"
 	for name, c := range map[string]struct {
-		change func(*View)
-		want   Action
+		change func(*model.View)
+		want   model.Action
 	}{
-		"the other voters are terminated or in the new cluster": {func(*View) {}, StopEtcd{}},
-		"a saved voter is still in the old cluster":             {func(v *View) { v.Peers["i-2"] = Observed(Peer{HasData: true, Member: 2, Cluster: 9}, t0) }, nil},
-		"a newer voter is still in the old cluster":             {func(v *View) { v.Peers[other] = Observed(Peer{HasData: true, Member: 4, Cluster: 9}, t0) }, nil},
-		"a newer voter does not respond":                        {func(v *View) { delete(v.Peers, other) }, nil},
+		"the other voters are terminated or in the new cluster": {func(*model.View) {}, model.StopEtcd{}},
+		"a saved voter is still in the old cluster": {func(v *model.View) {
+			v.Peers["i-2"] = model.Observed(model.Peer{HasData: true, Member: 2, Cluster: 9}, t0)
+		}, nil},
+		"a newer voter is still in the old cluster": {func(v *model.View) {
+			v.Peers[other] = model.Observed(model.Peer{HasData: true, Member: 4, Cluster: 9}, t0)
+		}, nil},
+		"a newer voter does not respond": {func(v *model.View) { delete(v.Peers, other) }, nil},
 	} {
 		v := terminatingNode()
-		v.Record.Voters = VotersOf(v.Members.Value)
-		v.Members.Value = MemberList{Cluster: 0x4d, Via: 5, Members: []Member{{ID: 5, Name: "i-2"}}}
+		v.Record.Voters = model.VotersOf(v.Members.Value)
+		v.Members.Value = model.MemberList{Cluster: 0x4d, Via: 5, Members: []model.Member{{ID: 5, Name: "i-2"}}}
 		v.Group.Value.ClusterTag, v.Tagged = "4d", membersOf(9, "i-1", other)
-		v.Instances = Observed(map[InstanceID]Instance{"i-3": {State: InstanceTerminated}}, t0)
-		for _, id := range []InstanceID{"i-2", other} {
-			v.Peers[id] = Observed(Peer{HasData: true, Member: 5, Cluster: 0x4d}, t0)
+		v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-3": {State: model.InstanceTerminated}}, t0)
+		for _, id := range []model.InstanceID{"i-2", other} {
+			v.Peers[id] = model.Observed(model.Peer{HasData: true, Member: 5, Cluster: 0x4d}, t0)
 		}
 		c.change(&v)
-		if r, a := leaveDecision(State{}, v); a != c.want {
+		if r, a := leaveDecision(model.State{}, v); a != c.want {
 			t.Errorf("%s: got reason %s and action %#v, want action %#v", name, r, a, c.want)
 		}
 	}
@@ -664,24 +677,24 @@ func TestHookOpenedBeforeNotice(t *testing.T) {
 			v.Group.Value.Hooks[i].Timeout, v.Group.Value.Hooks[i].Global = 5*time.Minute, time.Hour
 		}
 		v.Group.Err = c.aws
-		p := &pass{cfg: DefaultConfig(), v: &v, now: t0, list: v.Members.Value, next: State{StayedAt: v.Record.Terminating.Since.Add(-c.stayed)}}
-		if l := p.newLeaver(v.Record.Terminating); l.deadlinePassed != c.tooLate {
-			t.Errorf("if the metadata showed InService until %s before the notice, and AWS returns the error %q: got deadlinePassed %t, want %t", c.stayed, c.aws, l.deadlinePassed, c.tooLate)
+		p := &know.Pass{Config: model.DefaultConfig(), View: &v, Now: t0, List: v.Members.Value, Next: model.State{StayedAt: v.Record.Terminating.Since.Add(-c.stayed)}}
+		if l := leave.NewLeaver(p, v.Record.Terminating); l.DeadlinePassed != c.tooLate {
+			t.Errorf("if the metadata showed InService until %s before the notice, and AWS returns the error %q: got deadlinePassed %t, want %t", c.stayed, c.aws, l.DeadlinePassed, c.tooLate)
 		}
 	}
 }
 
-// TestLastTransfer checks a leader whose instance ends soon. If less than 20 seconds (lastTransfer)
+// TestLastTransfer checks a leader whose instance ends soon. If less than 20 seconds (lastTransfer in package leave)
 // are left, the node must remove its member without transferring the leadership. If the transfer
 // timed out, there would be no time for the removal.
 func TestLastTransfer(t *testing.T) {
-	for left, want := range map[time.Duration]Action{
-		25 * time.Second: MoveLeader{To: 2},
-		15 * time.Second: RemoveMember{Member: 1, Cluster: 9, Instance: "i-1", Why: "leaving"},
+	for left, want := range map[time.Duration]model.Action{
+		25 * time.Second: model.MoveLeader{To: 2},
+		15 * time.Second: model.RemoveMember{Member: 1, Cluster: 9, Instance: "i-1", Why: "leaving"},
 	} {
 		v := terminatingNode()
-		v.Spot.Value = SpotInterruption{Action: "terminate", Time: t0.Add(left)}
-		if r, a := leaveDecision(State{}, v); a != want {
+		v.Spot.Value = model.SpotInterruption{Action: "terminate", Time: t0.Add(left)}
+		if r, a := leaveDecision(model.State{}, v); a != want {
 			t.Errorf("%s before the end of the instance: got reason %s and action %#v, want %#v", left, r, a, want)
 		}
 	}

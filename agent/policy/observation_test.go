@@ -4,11 +4,13 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestObserved checks that View.Observed has a source for every fact in the view.
 func TestObserved(t *testing.T) {
-	v := View{Health: map[MemberID]Fact[Health]{1: {At: t0}}, Peers: map[InstanceID]Fact[Peer]{"i-1": {At: t0}}, RebootSignals: map[RebootSource]Fact[RebootSignal]{"s": {At: t0}}}
+	v := model.View{Health: map[model.MemberID]model.Fact[model.Health]{1: {At: t0}}, Peers: map[model.InstanceID]model.Fact[model.Peer]{"i-1": {At: t0}}, RebootSignals: map[model.RebootSource]model.Fact[model.RebootSignal]{"s": {At: t0}}}
 	facts := func(check func(name string, at reflect.Value)) {
 		for f, value := range reflect.ValueOf(&v).Elem().Fields() {
 			if at := value; at.Kind() == reflect.Struct && at.FieldByName("Err").IsValid() && f.Name != "LocalHealth" {
@@ -17,7 +19,7 @@ func TestObserved(t *testing.T) {
 		}
 	}
 	facts(func(_ string, at reflect.Value) { at.Set(reflect.ValueOf(t0)) })
-	for s := range NumSources {
+	for s := range model.NumSources {
 		o := v.Observed(s)
 		if !o.Since(t0) || o.Since(t0.Add(1)) {
 			t.Errorf("source %s, facts observed at t0: Since(t0) must be true, and Since(t0+1ns) false", s)

@@ -4,11 +4,15 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 )
 
 // advance moves a view to a later time. Most observations get the new time, too, as if the agent
 // had read the same values again.
-func (v *View) advance(d time.Duration) {
+func advance(v *model.View, d time.Duration) {
 	v.Now = v.Now.Add(d)
 	v.Members.At, v.Group.At, v.Lock.At, v.Login.At, v.InactiveUnits.At = v.Now, v.Now, v.Now, v.Now, v.Now
 	v.Lifecycle.At, v.Spot.At, v.Unit.At, v.Data.At, v.LocalEtcd.At = v.Now, v.Now, v.Now, v.Now, v.Now
@@ -23,57 +27,57 @@ func (v *View) advance(d time.Duration) {
 }
 
 // runsScripts reports whether a decision runs the scripts before or after a reboot.
-func runsScripts(d Decision, when ScriptsWhen) bool {
-	return slices.ContainsFunc(d.Tasks, func(d Task) bool { r, ok := d.(RunScripts); return ok && r.When == when })
+func runsScripts(d model.Decision, when model.ScriptsWhen) bool {
+	return slices.ContainsFunc(d.Tasks, func(d model.Task) bool { r, ok := d.(model.RunScripts); return ok && r.When == when })
 }
 
 // TestSourceFailsDuringScripts checks a node that runs its pre-reboot scripts while a source of
 // observations fails, for example the metadata. If the failure is short, the scripts must continue.
-// If the failure lasts for 3 minutes (blockedLimit), the node must release the lock.
+// If the failure lasts for 3 minutes (disrupt.BlockedLimit), the node must release the lock.
 func TestSourceFailsDuringScripts(t *testing.T) {
-	sources := map[string]func(*View, string){
-		"the metadata":    func(v *View, err string) { v.Lifecycle.Err = err },
-		"the group":       func(v *View, err string) { v.Group.Err = err },
-		"the member list": func(v *View, err string) { v.Members.Err = err },
-		"logind":          func(v *View, err string) { v.Login.Err = err },
-		"the reboot source": func(v *View, err string) {
-			w := v.RebootSignals[RebootSourceUpdateEngine]
+	sources := map[string]func(*model.View, string){
+		"the metadata":    func(v *model.View, err string) { v.Lifecycle.Err = err },
+		"the group":       func(v *model.View, err string) { v.Group.Err = err },
+		"the member list": func(v *model.View, err string) { v.Members.Err = err },
+		"logind":          func(v *model.View, err string) { v.Login.Err = err },
+		"the reboot source": func(v *model.View, err string) {
+			w := v.RebootSignals[model.RebootSourceUpdateEngine]
 			w.Err = err
-			v.RebootSignals[RebootSourceUpdateEngine] = w
+			v.RebootSignals[model.RebootSourceUpdateEngine] = w
 		},
 	}
 	for name, fails := range sources {
 		t.Run(name, func(t *testing.T) {
 			v := updated()
-			v.Lock.Value.Holders = rebooting(Reserved, "b")
-			s, d := Next(DefaultConfig(), State{}, v)
-			if !runsScripts(d, ScriptsBefore) {
-				t.Fatalf("the scripts did not start: %+v", d.Verdicts[ConcernReboot])
+			v.Lock.Value.Holders = rebooting(model.Reserved, "b")
+			s, d := Next(model.DefaultConfig(), model.State{}, v)
+			if !runsScripts(d, model.ScriptsBefore) {
+				t.Fatalf("the scripts did not start: %+v", d.Verdicts[model.ConcernReboot])
 			}
-			v.advance(time.Second)
+			advance(&v, time.Second)
 			fails(&v, "timeout")
-			if s, d = Next(DefaultConfig(), s, v); !runsScripts(d, ScriptsBefore) || d.Action != nil {
-				t.Errorf("after %s has failed for a moment: got %+v and action %v, want the scripts to continue", name, d.Verdicts[ConcernReboot], d.Action)
+			if s, d = Next(model.DefaultConfig(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
+				t.Errorf("after %s has failed for a moment: got %+v and action %v, want the scripts to continue", name, d.Verdicts[model.ConcernReboot], d.Action)
 			}
-			v.advance(blockedLimit)
+			advance(&v, disrupt.BlockedLimit)
 			fails(&v, "timeout")
-			if _, d = Next(DefaultConfig(), s, v); d.Action != (ReleaseLock{Instance: "i-1", Revision: 7}) {
-				t.Errorf("after %s has failed for 3 minutes: got %+v and action %v, want the lock to be released", name, d.Verdicts[ConcernReboot], d.Action)
+			if _, d = Next(model.DefaultConfig(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
+				t.Errorf("after %s has failed for 3 minutes: got %+v and action %v, want the lock to be released", name, d.Verdicts[model.ConcernReboot], d.Action)
 			}
 		})
 	}
 	t.Run("after the reboot", func(t *testing.T) {
 		v := updated()
 		v.RebootSignals = nil
-		v.Lock.Value.Holders = rebooting(InProgress, "a")
-		s, d := Next(DefaultConfig(), State{}, v)
-		if !runsScripts(d, ScriptsAfter) {
-			t.Fatalf("the scripts did not start: %+v", d.Verdicts[ConcernReboot])
+		v.Lock.Value.Holders = rebooting(model.InProgress, "a")
+		s, d := Next(model.DefaultConfig(), model.State{}, v)
+		if !runsScripts(d, model.ScriptsAfter) {
+			t.Fatalf("the scripts did not start: %+v", d.Verdicts[model.ConcernReboot])
 		}
-		v.advance(time.Second)
+		advance(&v, time.Second)
 		v.Members.Err = "timeout"
-		if _, d = Next(DefaultConfig(), s, v); !runsScripts(d, ScriptsAfter) {
-			t.Errorf("after the member list could not be read for a moment: got %+v, want the scripts to continue", d.Verdicts[ConcernReboot])
+		if _, d = Next(model.DefaultConfig(), s, v); !runsScripts(d, model.ScriptsAfter) {
+			t.Errorf("after the member list could not be read for a moment: got %+v, want the scripts to continue", d.Verdicts[model.ConcernReboot])
 		}
 	})
 }
@@ -82,28 +86,28 @@ func TestSourceFailsDuringScripts(t *testing.T) {
 // the lock. A single failed probe of the node's member must not restart the pause. After the member
 // has been down for a minute, the pause must start again.
 func TestPauseAfterFailedProbe(t *testing.T) {
-	cfg := DefaultConfig()
+	cfg := model.DefaultConfig()
 	cfg.Reboot.PauseBetween = 10 * time.Minute
 	for name, c := range map[string]struct {
 		down time.Duration
-		want Reason
-	}{"a moment": {time.Second, RebootDone}, "a minute": {time.Minute, PauseAfterReboot}} {
+		want model.Reason
+	}{"a moment": {time.Second, model.RebootDone}, "a minute": {time.Minute, model.PauseAfterReboot}} {
 		v := updated()
 		v.RebootSignals = nil
 		afterReboot(&v)
-		s, _ := Next(cfg, State{}, v)
+		s, _ := Next(cfg, model.State{}, v)
 		healthy := v.Health[1]
 		for range 2 { // the first failed probe, and another one when the member has been down for c.down
-			v.advance(c.down)
-			v.Health[1] = Fact[Health]{Value: healthy.Value, At: v.Now, Err: "refused"}
+			advance(&v, c.down)
+			v.Health[1] = model.Fact[model.Health]{Value: healthy.Value, At: v.Now, Err: "refused"}
 			s, _ = Next(cfg, s, v)
 		}
 		v.Health[1] = healthy
-		v.advance(time.Second)
+		advance(&v, time.Second)
 		s, _ = Next(cfg, s, v)
-		v.advance(10*time.Minute - 2*time.Second)
-		if _, d := Next(cfg, s, v); d.Verdicts[ConcernReboot].Reason != c.want {
-			t.Errorf("after the member has not served for %s: got %+v, want %s", name, d.Verdicts[ConcernReboot], c.want)
+		advance(&v, 10*time.Minute-2*time.Second)
+		if _, d := Next(cfg, s, v); d.Verdicts[model.ConcernReboot].Reason != c.want {
+			t.Errorf("after the member has not served for %s: got %+v, want %s", name, d.Verdicts[model.ConcernReboot], c.want)
 		}
 	}
 }
@@ -113,24 +117,24 @@ func TestPauseAfterFailedProbe(t *testing.T) {
 func TestRequestsKeepSlot(t *testing.T) {
 	v := updated()
 	v.RebootSignals = nil
-	v.Lock.Value.Holders = rebooting(Reserved, "b")
-	v.Lock.Value.Holders[0].Reason, v.Lock.Value.Holders[0].Client = LockForFleetLock, "z"
-	s := State{}
+	v.Lock.Value.Holders = rebooting(model.Reserved, "b")
+	v.Lock.Value.Holders[0].Reason, v.Lock.Value.Holders[0].Client = model.LockForFleetLock, "z"
+	s := model.State{}
 	for range 5 {
-		v.Requests = []Request{{ID: "1", Kind: PreReboot, Client: "z", Scripts: true}}
-		var d Decision
-		if s, d = Next(DefaultConfig(), s, v); !runsScripts(d, ScriptsBefore) || d.Action != nil {
-			t.Fatalf("for a request after %s: got %+v and action %v, want the scripts to run", v.Now.Sub(t0), d.Verdicts[ConcernRequest], d.Action)
+		v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "z", Scripts: true}}
+		var d model.Decision
+		if s, d = Next(model.DefaultConfig(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
+			t.Fatalf("for a request after %s: got %+v and action %v, want the scripts to run", v.Now.Sub(t0), d.Verdicts[model.ConcernRequest], d.Action)
 		}
 		v.Requests = nil
-		v.advance(5 * time.Minute)
-		if s, d = Next(DefaultConfig(), s, v); !runsScripts(d, ScriptsBefore) || d.Action != nil {
-			t.Fatalf("after %s: got %+v and action %v, want the slot to stay reserved", v.Now.Sub(t0), d.Verdicts[ConcernReboot], d.Action)
+		advance(&v, 5*time.Minute)
+		if s, d = Next(model.DefaultConfig(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
+			t.Fatalf("after %s: got %+v and action %v, want the slot to stay reserved", v.Now.Sub(t0), d.Verdicts[model.ConcernReboot], d.Action)
 		}
 	}
-	v.advance(reservedKept)
-	if _, d := Next(DefaultConfig(), s, v); d.Verdicts[ConcernReboot].Reason != ReleasingLock {
-		t.Errorf("without further requests: got %+v, want the slot to be released", d.Verdicts[ConcernReboot])
+	advance(&v, reboot.ReservedKept)
+	if _, d := Next(model.DefaultConfig(), s, v); d.Verdicts[model.ConcernReboot].Reason != model.ReleasingLock {
+		t.Errorf("without further requests: got %+v, want the slot to be released", d.Verdicts[model.ConcernReboot])
 	}
 }
 
@@ -138,29 +142,29 @@ func TestRequestsKeepSlot(t *testing.T) {
 // observations, such as the metadata, fails for a long time. The node must release the slot, even
 // if the client repeats its request.
 func TestSlotNotKeptWhileSourceFails(t *testing.T) {
-	for name, fails := range map[string]func(*View){
-		"the metadata": func(v *View) { v.Lifecycle.Err = "timeout" },
-		"the group":    func(v *View) { v.Group.Err = "throttled" },
+	for name, fails := range map[string]func(*model.View){
+		"the metadata": func(v *model.View) { v.Lifecycle.Err = "timeout" },
+		"the group":    func(v *model.View) { v.Group.Err = "throttled" },
 	} {
 		v := updated()
 		v.RebootSignals = nil
-		v.Lock.Value.Holders = rebooting(Reserved, "b")
-		v.Lock.Value.Holders[0].Reason, v.Lock.Value.Holders[0].Client = LockForFleetLock, "z"
-		s, held := State{}, time.Duration(0)
+		v.Lock.Value.Holders = rebooting(model.Reserved, "b")
+		v.Lock.Value.Holders[0].Reason, v.Lock.Value.Holders[0].Client = model.LockForFleetLock, "z"
+		s, held := model.State{}, time.Duration(0)
 		for held < time.Hour {
-			v.advance(time.Minute)
+			advance(&v, time.Minute)
 			fails(&v)
-			v.Requests = []Request{{ID: "1", Kind: PreReboot, Client: "z"}}
-			s, _ = Next(DefaultConfig(), s, v)
+			v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "z"}}
+			s, _ = Next(model.DefaultConfig(), s, v)
 			v.Requests = nil
-			var d Decision
-			if s, d = Next(DefaultConfig(), s, v); d.Action == (ReleaseLock{Instance: "i-1", Revision: 7}) {
+			var d model.Decision
+			if s, d = Next(model.DefaultConfig(), s, v); d.Action == (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
 				break
 			}
 			held += time.Minute
 		}
-		if held > 2*blockedLimit {
-			t.Errorf("got a slot held for %[2]s while %[1]s could not be read, want at most %[3]s", name, held, 2*blockedLimit)
+		if held > 2*disrupt.BlockedLimit {
+			t.Errorf("got a slot held for %[2]s while %[1]s could not be read, want at most %[3]s", name, held, 2*disrupt.BlockedLimit)
 		}
 	}
 }
@@ -171,14 +175,14 @@ func TestSlotNotKeptWhileSourceFails(t *testing.T) {
 func TestNoSlotWithoutOtherLeader(t *testing.T) {
 	v := updated()
 	setLeader(&v, 1)
-	v.Health[1] = Fact[Health]{Err: "refused"}
-	for id := MemberID(2); id <= 3; id++ {
+	v.Health[1] = model.Fact[model.Health]{Err: "refused"}
+	for id := model.MemberID(2); id <= 3; id++ {
 		h := v.Health[id]
 		h.Value.Leader = 0
 		v.Health[id] = h
 	}
-	if _, d := Next(DefaultConfig(), State{}, v); d.Verdicts[ConcernReboot].Reason != AwaitLeader || d.Action != nil {
-		t.Errorf("got %+v and action %v, want AwaitLeader and no action", d.Verdicts[ConcernReboot], d.Action)
+	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Verdicts[model.ConcernReboot].Reason != model.AwaitLeader || d.Action != nil {
+		t.Errorf("got %+v and action %v, want AwaitLeader and no action", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
 
@@ -188,14 +192,14 @@ func TestNoSlotWithoutOtherLeader(t *testing.T) {
 func TestReleasedLockIsNotAcquiredAgain(t *testing.T) {
 	v := updated()
 	v.RebootSignals = nil
-	s := State{Pending: &PendingClaim{Reason: LockForOperator, Why: "disk", RequestedAt: t0.Add(-time.Minute)}}
-	v.Lock.Value.Holders = rebooting(InProgress, "b")
-	v.Lock.Value.Holders[0].Reason = LockForOperator
-	s, _ = Next(DefaultConfig(), s, v)
+	s := model.State{Pending: &model.PendingClaim{Reason: model.LockForOperator, Why: "disk", RequestedAt: t0.Add(-time.Minute)}}
+	v.Lock.Value.Holders = rebooting(model.InProgress, "b")
+	v.Lock.Value.Holders[0].Reason = model.LockForOperator
+	s, _ = Next(model.DefaultConfig(), s, v)
 	v.Lock.Value.Holders = nil
-	v.advance(time.Second)
-	if _, d := Next(DefaultConfig(), s, v); d.Action != nil || d.Verdicts[ConcernReboot].Reason != Idle {
-		t.Errorf("after the release: got %+v and action %v, want Idle and no action", d.Verdicts[ConcernReboot], d.Action)
+	advance(&v, time.Second)
+	if _, d := Next(model.DefaultConfig(), s, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.Idle {
+		t.Errorf("after the release: got %+v and action %v, want Idle and no action", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
 
@@ -203,19 +207,19 @@ func TestReleasedLockIsNotAcquiredAgain(t *testing.T) {
 // must not queue for the client, because that would block the nodes behind this one. An operator
 // must still be able to acquire the lock for the same node.
 func TestClientOutsideItsWindow(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.Reboot.Windows = Windows{{Days: []time.Weekday{0, 1, 2, 3, 4, 5, 6}, Start: 23 * time.Hour, Length: time.Hour}} // t0 is noon
+	cfg := model.DefaultConfig()
+	cfg.Reboot.Windows = model.Windows{{Days: []time.Weekday{0, 1, 2, 3, 4, 5, 6}, Start: 23 * time.Hour, Length: time.Hour}} // t0 is noon
 	v := updated()
 	v.RebootSignals = nil
-	s := State{Pending: &PendingClaim{Reason: LockForFleetLock, Client: "z", RequestedAt: t0}, ClearSince: t0.Add(-time.Minute), LockAcquired: 3}
+	s := model.State{Pending: &model.PendingClaim{Reason: model.LockForFleetLock, Client: "z", RequestedAt: t0}, ClearSince: t0.Add(-time.Minute), LockAcquired: 3}
 	next, d := Next(cfg, s, v)
-	queued := slices.ContainsFunc(d.Tasks, func(d Task) bool { _, ok := d.(KeepQueued); return ok })
-	if got := d.Verdicts[ConcernReboot].Reason; queued || got != AwaitWindow || next.Pending == nil {
+	queued := slices.ContainsFunc(d.Tasks, func(d model.Task) bool { _, ok := d.(model.KeepQueued); return ok })
+	if got := d.Verdicts[model.ConcernReboot].Reason; queued || got != model.AwaitWindow || next.Pending == nil {
 		t.Errorf("got reason %s, in the queue %t, pending claim %v; want AwaitWindow, not in the queue, and the claim of client z", got, queued, next.Pending)
 	}
-	v.Requests = []Request{{ID: "1", Kind: LockAcquire, Why: "disk"}}
-	if _, d = Next(cfg, s, v); d.Verdicts[ConcernRequest].Reason != AcquiringLock {
-		t.Errorf("when an operator requests the lock: got %+v, want AcquiringLock", d.Verdicts[ConcernRequest])
+	v.Requests = []model.Request{{ID: "1", Kind: model.LockAcquire, Why: "disk"}}
+	if _, d = Next(cfg, s, v); d.Verdicts[model.ConcernRequest].Reason != model.AcquiringLock {
+		t.Errorf("when an operator requests the lock: got %+v, want AcquiringLock", d.Verdicts[model.ConcernRequest])
 	}
 }
 
@@ -223,10 +227,10 @@ func TestClientOutsideItsWindow(t *testing.T) {
 // The waiting node must keep its position in the queue, although the other node's member is down.
 func TestPositionKeptDuringReboot(t *testing.T) {
 	v := updated()
-	v.Lock.Value.Holders = []Holder{{Instance: "i-3", Boot: "b", Member: 3, Cluster: 9, Reason: LockForReboot, Phase: InProgress, Revision: 5}}
-	v.Health[3] = Fact[Health]{Err: "refused"}
-	_, d := Next(DefaultConfig(), State{}, v)
-	if got := d.Verdicts[ConcernReboot]; got.Reason != VotersUnhealthy || !slices.Contains(d.Tasks, Task(KeepQueued{Reason: LockForReboot})) {
+	v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Boot: "b", Member: 3, Cluster: 9, Reason: model.LockForReboot, Phase: model.InProgress, Revision: 5}}
+	v.Health[3] = model.Fact[model.Health]{Err: "refused"}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	if got := d.Verdicts[model.ConcernReboot]; got.Reason != model.VotersUnhealthy || !slices.Contains(d.Tasks, model.Task(model.KeepQueued{Reason: model.LockForReboot})) {
 		t.Errorf("got %+v and tasks %v, want VotersUnhealthy and KeepQueued", got, d.Tasks)
 	}
 }

@@ -4,15 +4,18 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 )
 
 // clientRepeatsRequest returns the view of a node whose FleetLock client holds the lock, has not
 // rebooted the machine, and requests the lock again.
-func clientRepeatsRequest() View {
+func clientRepeatsRequest() model.View {
 	v := updated()
 	v.RebootSignals = nil
-	v.Lock.Value.Holders = []Holder{{Instance: "i-1", Boot: "b", Member: 1, Cluster: 9, Reason: LockForFleetLock, Phase: InProgress, Client: "z", Revision: 7}}
-	v.Requests = []Request{{ID: "1", Kind: PreReboot, Client: "z", Group: "g"}}
+	v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: "b", Member: 1, Cluster: 9, Reason: model.LockForFleetLock, Phase: model.InProgress, Client: "z", Revision: 7}}
+	v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "z", Group: "g"}}
 	return v
 }
 
@@ -20,38 +23,38 @@ func clientRepeatsRequest() View {
 // for example because users are logged in. Later, it requests the lock again and is refused. The
 // agent must then release the slot, because otherwise no other node could reboot.
 func TestLockReleasedAfterRefusal(t *testing.T) {
-	night := Windows{{Days: []time.Weekday{0, 1, 2, 3, 4, 5, 6}, Start: 23 * time.Hour, Length: time.Hour}} // t0 is noon
+	night := model.Windows{{Days: []time.Weekday{0, 1, 2, 3, 4, 5, 6}, Start: 23 * time.Hour, Length: time.Hour}} // t0 is noon
 	for name, c := range map[string]struct {
-		windows Windows
-		change  func(*View)
-		refused Reason
+		windows model.Windows
+		change  func(*model.View)
+		refused model.Reason
 	}{
-		"the reboot window has closed": {night, func(*View) {}, AwaitWindow},
-		"a program inhibits reboots":   {nil, func(v *View) { v.Login.Value.Blocks = []string{"backup: running (pid 7)"} }, Inhibited},
-		"another voter is down":        {nil, func(v *View) { v.Health[3] = Fact[Health]{Err: "refused"} }, VotersUnhealthy},
-		"the group cannot be read":     {nil, func(v *View) { v.Group.Err = "throttled" }, GroupUnavailable}, // the refusal comes when the request times out
+		"the reboot window has closed": {night, func(*model.View) {}, model.AwaitWindow},
+		"a program inhibits reboots":   {nil, func(v *model.View) { v.Login.Value.Blocks = []string{"backup: running (pid 7)"} }, model.Inhibited},
+		"another voter is down":        {nil, func(v *model.View) { v.Health[3] = model.Fact[model.Health]{Err: "refused"} }, model.VotersUnhealthy},
+		"the group cannot be read":     {nil, func(v *model.View) { v.Group.Err = "throttled" }, model.GroupUnavailable}, // the refusal comes when the request times out
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg, v := DefaultConfig(), clientRepeatsRequest()
+			cfg, v := model.DefaultConfig(), clientRepeatsRequest()
 			cfg.Reboot.Windows = c.windows
 			c.change(&v)
-			s, d := Next(cfg, State{}, v)
-			if got := d.Verdicts[ConcernRequest].Reason; got != c.refused {
+			s, d := Next(cfg, model.State{}, v)
+			if got := d.Verdicts[model.ConcernRequest].Reason; got != c.refused {
 				t.Errorf("the client is refused with reason %s, want %s", got, c.refused)
 			}
 			v.Requests = nil
-			v.advance(refusedWait - time.Second)
+			advance(&v, reboot.RefusedWait-time.Second)
 			if s, d = Next(cfg, s, v); d.Action != nil {
 				t.Errorf("while a reboot could still be in progress: got action %+v, want none", d.Action)
 			}
-			v.advance(time.Second)
+			advance(&v, time.Second)
 			v.Login.Value.ShuttingDown = true
 			if s, d = Next(cfg, s, v); d.Action != nil {
 				t.Errorf("while the machine is shutting down: got action %+v, want none", d.Action)
 			}
 			v.Login.Value.ShuttingDown = false
-			if s, d = Next(cfg, s, v); d.Action != (ReleaseLock{Instance: "i-1", Revision: 7}) {
-				t.Errorf("when no reboot is in progress: got %+v and action %+v, want the slot to be released", d.Verdicts[ConcernReboot], d.Action)
+			if s, d = Next(cfg, s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
+				t.Errorf("when no reboot is in progress: got %+v and action %+v, want the slot to be released", d.Verdicts[model.ConcernReboot], d.Action)
 			}
 			// The agent must first read logind again, because a reboot might have begun since the last read.
 			v.Login.At = v.Now.Add(-2 * time.Second)
@@ -69,35 +72,35 @@ func TestLockReleasedAfterRefusal(t *testing.T) {
 func TestRefusedAfterUnknownWrite(t *testing.T) {
 	for name, c := range map[string]struct {
 		err  error
-		want Action
+		want model.Action
 	}{
-		"the write times out": {errors.New("context deadline exceeded"), ReleaseLock{Instance: "i-1", Revision: 7}},
+		"the write times out": {errors.New("context deadline exceeded"), model.ReleaseLock{Instance: "i-1", Revision: 7}},
 		"the write succeeds":  {nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := clientRepeatsRequest()
 			inProgress := v.Lock.Value.Holders[0]
-			v.Lock.Value.Holders[0].Phase = Reserved
-			s, d := Next(DefaultConfig(), State{}, v)
-			mark, ok := d.Action.(MarkInProgress)
+			v.Lock.Value.Holders[0].Phase = model.Reserved
+			s, d := Next(model.DefaultConfig(), model.State{}, v)
+			mark, ok := d.Action.(model.MarkInProgress)
 			if !ok {
-				t.Fatalf("first request: got %+v and action %+v, want MarkInProgress", d.Verdicts[ConcernRequest], d.Action)
+				t.Fatalf("first request: got %+v and action %+v, want MarkInProgress", d.Verdicts[model.ConcernRequest], d.Action)
 			}
 			began := v.Now
-			v.advance(5 * time.Second)
-			v.Outcomes = map[string]Outcome{mark.Key(): Outcome{}.After(began, v.Now, c.err)}
+			advance(&v, 5*time.Second)
+			v.Outcomes = map[string]model.Outcome{mark.Key(): model.Outcome{}.After(began, v.Now, c.err)}
 			if c.err == nil {
 				v.Requests = nil
 			}
-			v.Health[3] = Fact[Health]{Err: "refused"}
-			s, d = Next(DefaultConfig(), s, v)
-			if a, refused := d.Action.(AnswerRequest); refused != (c.err != nil) || a.OK {
-				t.Fatalf("after a voter has failed: got refused %t (%+v, action %+v), want %t", refused, d.Verdicts[ConcernRequest], d.Action, c.err != nil)
+			v.Health[3] = model.Fact[model.Health]{Err: "refused"}
+			s, d = Next(model.DefaultConfig(), s, v)
+			if a, refused := d.Action.(model.AnswerRequest); refused != (c.err != nil) || a.OK {
+				t.Fatalf("after a voter has failed: got refused %t (%+v, action %+v), want %t", refused, d.Verdicts[model.ConcernRequest], d.Action, c.err != nil)
 			}
-			v.Requests, v.Lock.Value.Holders = nil, []Holder{inProgress}
-			v.advance(refusedWait)
-			if _, d = Next(DefaultConfig(), s, v); d.Action != c.want {
-				t.Errorf("30 seconds later: got %+v and action %+v, want action %+v", d.Verdicts[ConcernReboot], d.Action, c.want)
+			v.Requests, v.Lock.Value.Holders = nil, []model.Holder{inProgress}
+			advance(&v, reboot.RefusedWait)
+			if _, d = Next(model.DefaultConfig(), s, v); d.Action != c.want {
+				t.Errorf("30 seconds later: got %+v and action %+v, want action %+v", d.Verdicts[model.ConcernReboot], d.Action, c.want)
 			}
 		})
 	}
@@ -108,17 +111,17 @@ func TestRefusedAfterUnknownWrite(t *testing.T) {
 func TestHealthyDuringRefusal(t *testing.T) {
 	v := clientRepeatsRequest()
 	healthy := v.Health[3]
-	v.Health[3] = Fact[Health]{Err: "refused"}
-	s, d := Next(DefaultConfig(), State{}, v)
-	if a, ok := d.Action.(AnswerRequest); !ok || a.OK {
-		t.Fatalf("got %+v and action %+v, want the request to be refused", d.Verdicts[ConcernRequest], d.Action)
+	v.Health[3] = model.Fact[model.Health]{Err: "refused"}
+	s, d := Next(model.DefaultConfig(), model.State{}, v)
+	if a, ok := d.Action.(model.AnswerRequest); !ok || a.OK {
+		t.Fatalf("got %+v and action %+v, want the request to be refused", d.Verdicts[model.ConcernRequest], d.Action)
 	}
-	v.InFlight, v.Health[3] = &InFlight{Action: d.Action, Started: v.Now}, healthy
-	s, _ = Next(DefaultConfig(), s, v)
+	v.InFlight, v.Health[3] = &model.InFlight{Action: d.Action, Started: v.Now}, healthy
+	s, _ = Next(model.DefaultConfig(), s, v)
 	v.InFlight, v.Requests = nil, nil
-	v.advance(refusedWait)
-	if _, d = Next(DefaultConfig(), s, v); d.Action != (ReleaseLock{Instance: "i-1", Revision: 7}) {
-		t.Errorf("30 seconds later: got %+v and action %+v, want the slot to be released", d.Verdicts[ConcernReboot], d.Action)
+	advance(&v, reboot.RefusedWait)
+	if _, d = Next(model.DefaultConfig(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
+		t.Errorf("30 seconds later: got %+v and action %+v, want the slot to be released", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
 
@@ -126,14 +129,14 @@ func TestHealthyDuringRefusal(t *testing.T) {
 // request must be accepted, and the client must keep the lock, however long its reboot takes.
 func TestClientRequestsHeldLock(t *testing.T) {
 	v := clientRepeatsRequest()
-	s, d := Next(DefaultConfig(), State{}, v)
-	if a, ok := d.Action.(AnswerRequest); !ok || !a.OK {
-		t.Fatalf("got %+v and action %+v, want the request to be accepted", d.Verdicts[ConcernRequest], d.Action)
+	s, d := Next(model.DefaultConfig(), model.State{}, v)
+	if a, ok := d.Action.(model.AnswerRequest); !ok || !a.OK {
+		t.Fatalf("got %+v and action %+v, want the request to be accepted", d.Verdicts[model.ConcernRequest], d.Action)
 	}
 	v.Requests = nil
-	v.advance(24 * time.Hour)
-	if _, d = Next(DefaultConfig(), s, v); d.Action != nil || d.Verdicts[ConcernReboot].Reason != LockHeldByClient {
-		t.Errorf("a day after the request: got %+v and action %+v, want LockHeldByClient and no action", d.Verdicts[ConcernReboot], d.Action)
+	advance(&v, 24*time.Hour)
+	if _, d = Next(model.DefaultConfig(), s, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.LockHeldByClient {
+		t.Errorf("a day after the request: got %+v and action %+v, want LockHeldByClient and no action", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
 
@@ -144,15 +147,15 @@ func TestClientAndInhibitor(t *testing.T) {
 	v := updated()
 	v.Login.Value.Blocks = []string{"backup: running (pid 7)"}
 	v.RebootSignals = nil
-	v.Requests = []Request{{ID: "1", Kind: PreReboot, Client: "z", Group: "g"}}
-	s, d := Next(DefaultConfig(), State{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}, v)
-	if got := d.Verdicts[ConcernRequest].Reason; got != Inhibited {
+	v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "z", Group: "g"}}
+	s, d := Next(model.DefaultConfig(), model.State{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}, v)
+	if got := d.Verdicts[model.ConcernRequest].Reason; got != model.Inhibited {
 		t.Errorf("got %s, action %+v; want Inhibited", got, d.Action)
 	}
 	v.Requests = nil
-	v.advance(time.Minute)
-	if _, d = Next(DefaultConfig(), s, v); d.Action != nil || d.Verdicts[ConcernReboot].Reason != Inhibited {
-		t.Errorf("a minute after the request: got %+v and action %+v, want Inhibited and no action", d.Verdicts[ConcernReboot], d.Action)
+	advance(&v, time.Minute)
+	if _, d = Next(model.DefaultConfig(), s, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.Inhibited {
+		t.Errorf("a minute after the request: got %+v and action %+v, want Inhibited and no action", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
 
@@ -163,23 +166,23 @@ func TestRefusedOperatorAcquiresNothing(t *testing.T) {
 	for _, waits := range []bool{false, true} {
 		v := updated()
 		v.RebootSignals = nil
-		v.Lock.Value.Holders = []Holder{{Instance: "i-3", Boot: "b", Member: 3, Cluster: 9, Reason: LockForOperator, Phase: InProgress, Revision: 5}}
-		v.Requests = []Request{{ID: "1", Kind: LockAcquire, Why: "disk", Waits: waits}}
-		s, d := Next(DefaultConfig(), State{}, v)
-		if a, ok := d.Action.(AnswerRequest); !ok || a.OK || a.Reason != AwaitLock {
+		v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Boot: "b", Member: 3, Cluster: 9, Reason: model.LockForOperator, Phase: model.InProgress, Revision: 5}}
+		v.Requests = []model.Request{{ID: "1", Kind: model.LockAcquire, Why: "disk", Waits: waits}}
+		s, d := Next(model.DefaultConfig(), model.State{}, v)
+		if a, ok := d.Action.(model.AnswerRequest); !ok || a.OK || a.Reason != model.AwaitLock {
 			t.Fatalf("with --wait=%t, while another node holds the lock: got action %+v, want a refusal", waits, d.Action)
 		}
 		v.Requests, v.Lock.Value.Holders = nil, nil
-		v.advance(2 * time.Second)
-		s, d = Next(DefaultConfig(), s, v)
-		if _, acquires := d.Action.(AcquireLock); acquires != waits {
-			t.Errorf("with --wait=%t, when the lock is free: got %+v and action %+v, want AcquireLock only with --wait", waits, d.Verdicts[ConcernReboot], d.Action)
+		advance(&v, 2*time.Second)
+		s, d = Next(model.DefaultConfig(), s, v)
+		if _, acquires := d.Action.(model.AcquireLock); acquires != waits {
+			t.Errorf("with --wait=%t, when the lock is free: got %+v and action %+v, want AcquireLock only with --wait", waits, d.Verdicts[model.ConcernReboot], d.Action)
 		}
 		// The command was killed, so the agent releases the slot within seconds.
-		v.Lock.Value.Holders = []Holder{{Instance: "i-1", Boot: "b", Member: 1, Cluster: 9, Reason: LockForOperator, Phase: Reserved, Revision: 7}}
-		v.advance(operatorPositionKept)
-		if _, d = Next(DefaultConfig(), s, v); d.Action != (ReleaseLock{Instance: "i-1", Revision: 7}) {
-			t.Errorf("with --wait=%t, after the command was killed: got %+v and action %+v, want the slot to be released", waits, d.Verdicts[ConcernReboot], d.Action)
+		v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: "b", Member: 1, Cluster: 9, Reason: model.LockForOperator, Phase: model.Reserved, Revision: 7}}
+		advance(&v, model.OperatorPositionKept)
+		if _, d = Next(model.DefaultConfig(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
+			t.Errorf("with --wait=%t, after the command was killed: got %+v and action %+v, want the slot to be released", waits, d.Verdicts[model.ConcernReboot], d.Action)
 		}
 	}
 }
@@ -188,11 +191,11 @@ func TestRefusedOperatorAcquiresNothing(t *testing.T) {
 // has the revision that the command showed to the operator. If the node has acquired the lock again
 // since then, the agent must refuse the request.
 func TestReleaseOfChangedLock(t *testing.T) {
-	for revision, want := range map[int64]Reason{7: ReleasingLock, 6: LockChanged, 0: LockChanged} {
+	for revision, want := range map[int64]model.Reason{7: model.ReleasingLock, 6: model.LockChanged, 0: model.LockChanged} {
 		v := clientRepeatsRequest()
-		v.Requests = []Request{{ID: "1", Kind: LockRelease, Instance: "i-1", Revision: revision}}
-		if _, d := Next(DefaultConfig(), State{}, v); d.Verdicts[ConcernRequest].Reason != want {
-			t.Errorf("for a request with revision %d while the lock has revision 7: got %+v, want %s", revision, d.Verdicts[ConcernRequest], want)
+		v.Requests = []model.Request{{ID: "1", Kind: model.LockRelease, Instance: "i-1", Revision: revision}}
+		if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Verdicts[model.ConcernRequest].Reason != want {
+			t.Errorf("for a request with revision %d while the lock has revision 7: got %+v, want %s", revision, d.Verdicts[model.ConcernRequest], want)
 		}
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/report"
 )
 
 // TestStateOf checks the state of a cluster, and how many of its voters can fail.
@@ -14,22 +17,22 @@ func TestStateOf(t *testing.T) {
 	for _, c := range []struct {
 		name                     string
 		voters, healthy, desired int
-		want                     ClusterState
+		want                     model.ClusterState
 		mayFail                  int
 	}{
-		{"all voters are healthy", 3, 3, 3, ClusterOK, 1},
-		{"the desired capacity is unknown", 3, 3, 0, ClusterOK, 1},
-		{"more voters than desired", 4, 4, 3, ClusterOK, 1},
-		{"one voter, as desired", 1, 1, 1, ClusterOK, 0},
-		{"one of five is unhealthy", 5, 4, 5, ClusterDegraded, 1},
-		{"three of five have joined", 3, 3, 5, ClusterDegraded, 1},
-		{"one of three is unhealthy", 3, 2, 3, ClusterAtRisk, 0},
-		{"two of three have joined", 2, 2, 3, ClusterAtRisk, 0},
-		{"one healthy voter proves that there is a quorum", 3, 1, 3, ClusterAtRisk, 0},
-		{"no voter is healthy", 3, 0, 3, ClusterDown, 0},
-		{"no voter is known", 0, 0, 3, ClusterUnknown, 0},
+		{"all voters are healthy", 3, 3, 3, model.ClusterOK, 1},
+		{"the desired capacity is unknown", 3, 3, 0, model.ClusterOK, 1},
+		{"more voters than desired", 4, 4, 3, model.ClusterOK, 1},
+		{"one voter, as desired", 1, 1, 1, model.ClusterOK, 0},
+		{"one of five is unhealthy", 5, 4, 5, model.ClusterDegraded, 1},
+		{"three of five have joined", 3, 3, 5, model.ClusterDegraded, 1},
+		{"one of three is unhealthy", 3, 2, 3, model.ClusterAtRisk, 0},
+		{"two of three have joined", 2, 2, 3, model.ClusterAtRisk, 0},
+		{"one healthy voter proves that there is a quorum", 3, 1, 3, model.ClusterAtRisk, 0},
+		{"no voter is healthy", 3, 0, 3, model.ClusterDown, 0},
+		{"no voter is known", 0, 0, 3, model.ClusterUnknown, 0},
 	} {
-		if state, mayFail := StateOf(c.voters, c.healthy, c.desired); state != c.want || mayFail != c.mayFail {
+		if state, mayFail := model.StateOf(c.voters, c.healthy, c.desired); state != c.want || mayFail != c.mayFail {
 			t.Errorf("%s: StateOf returned %s and %d voters that can fail, want %s and %d", c.name, state, mayFail, c.want, c.mayFail)
 		}
 	}
@@ -39,116 +42,116 @@ const waitForRecovery = "Wait a minute: the agents continue with the data that i
 
 // TestSummary checks the summary that operators read about a cluster of three voters.
 func TestSummary(t *testing.T) {
-	explain := func(r Reason) string { return "quorumd explain " + string(r) }
-	changed := func(change func(*View)) View {
+	explain := func(r model.Reason) string { return "quorumd explain " + string(r) }
+	changed := func(change func(*model.View)) model.View {
 		v := steady()
 		change(&v)
 		return v
 	}
-	unresponsiveVoter := func(v *View) {
-		v.Health[3] = Fact[Health]{Value: v.Health[3].Value, At: t0.Add(-5 * time.Second), Err: "timed out"}
+	unresponsiveVoter := func(v *model.View) {
+		v.Health[3] = model.Fact[model.Health]{Value: v.Health[3].Value, At: t0.Add(-5 * time.Second), Err: "timed out"}
 		delete(v.Peers, "i-3")
 	}
-	missingVoter := func(v *View) { v.Members.Value.Members = v.Members.Value.Members[:2] }
+	missingVoter := func(v *model.View) { v.Members.Value.Members = v.Members.Value.Members[:2] }
 	for _, c := range []struct {
 		name string
-		view View
-		st   State
-		want Summary
+		view model.View
+		st   model.State
+		want model.Summary
 	}{
-		{"healthy", steady(), State{}, Summary{State: ClusterOK, Voters: 3, Healthy: 3, MayFail: 1}},
-		{"a machine does not respond", changed(unresponsiveVoter), State{}, Summary{State: ClusterAtRisk, Voters: 3, Healthy: 2,
-			Reason: VotersUnhealthy, Cause: "i-3 does not respond",
+		{"healthy", steady(), model.State{}, model.Summary{State: model.ClusterOK, Voters: 3, Healthy: 3, MayFail: 1}},
+		{"a machine does not respond", changed(unresponsiveVoter), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2,
+			Reason: model.VotersUnhealthy, Cause: "i-3 does not respond",
 			Do: "Wait some minutes, because i-3 may be rebooting. The group replaces an instance that fails its health checks"}},
-		{"a machine has not responded for longer than a reboot takes", changed(unresponsiveVoter), State{Cluster: ClusterTracking{UnhealthySince: map[MemberID]time.Time{3: t0.Add(-rebootWithin)}}},
-			Summary{State: ClusterAtRisk, Voters: 3, Healthy: 2, Reason: VotersUnhealthy, Cause: "i-3 does not respond", Do: "Check that i-3 runs. If it is lost, replace it",
+		{"a machine has not responded for longer than a reboot takes", changed(unresponsiveVoter), model.State{Cluster: model.ClusterTracking{UnhealthySince: map[model.MemberID]time.Time{3: t0.Add(-know.RebootWithin)}}},
+			model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2, Reason: model.VotersUnhealthy, Cause: "i-3 does not respond", Do: "Check that i-3 runs. If it is lost, replace it",
 				Command: "aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id i-3"}},
-		{"the certificate of this node has expired", changed(func(v *View) {
+		{"the certificate of this node has expired", changed(func(v *model.View) {
 			for id, h := range v.Health {
-				v.Health[id] = Fact[Health]{Value: h.Value, At: t0.Add(-time.Minute), Err: "expired"}
+				v.Health[id] = model.Fact[model.Health]{Value: h.Value, At: t0.Add(-time.Minute), Err: "expired"}
 			}
-			for i, id := range []InstanceID{"i-2", "i-3"} {
-				v.Peers[id] = Observed(Peer{Instance: id, Member: MemberID(i + 2), Cluster: 9, Etcd: reportFor[serving]}, t0)
+			for i, id := range []model.InstanceID{"i-2", "i-3"} {
+				v.Peers[id] = model.Observed(model.Peer{Instance: id, Member: model.MemberID(i + 2), Cluster: 9, Etcd: reportFor[know.Serving]}, t0)
 			}
-			v.LocalEtcd = Observed(reportFor[inconclusive].LocalEtcd, t0)
-		}), State{}, Summary{State: ClusterUnknown, Voters: 3, Healthy: 2, Reason: VotersUnhealthy, Cause: "this node cannot check the members of etcd",
+			v.LocalEtcd = model.Observed(reportFor[know.Inconclusive].LocalEtcd, t0)
+		}), model.State{}, model.Summary{State: model.ClusterUnknown, Voters: 3, Healthy: 2, Reason: model.VotersUnhealthy, Cause: "this node cannot check the members of etcd",
 			Do: "Check the certificates and the network of this node", Command: "quorumd doctor"}},
-		{"a machine is terminated", changed(unresponsiveVoter), State{Terminated: map[InstanceID]bool{"i-3": true}}, Summary{State: ClusterAtRisk, Voters: 3, Healthy: 2,
-			Reason: VotersUnhealthy, Cause: "i-3 is terminated", Do: "Wait. The agents remove the dead member, and the group replaces the instance"}},
-		{"a machine reboots", changed(func(v *View) {
+		{"a machine is terminated", changed(unresponsiveVoter), model.State{Terminated: map[model.InstanceID]bool{"i-3": true}}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2,
+			Reason: model.VotersUnhealthy, Cause: "i-3 is terminated", Do: "Wait. The agents remove the dead member, and the group replaces the instance"}},
+		{"a machine reboots", changed(func(v *model.View) {
 			unresponsiveVoter(v)
-			v.Lock.Value.Holders = []Holder{{Instance: "i-3", Reason: LockForReboot, Phase: InProgress}}
-		}), State{}, Summary{State: ClusterAtRisk, Voters: 3, Healthy: 2,
-			Reason: VotersUnhealthy, Cause: "i-3 holds the lock (rebooting)", Do: "Wait until i-3 has released the lock"}},
-		{"launching is suspended", changed(func(v *View) {
+			v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Reason: model.LockForReboot, Phase: model.InProgress}}
+		}), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2,
+			Reason: model.VotersUnhealthy, Cause: "i-3 holds the lock (rebooting)", Do: "Wait until i-3 has released the lock"}},
+		{"launching is suspended", changed(func(v *model.View) {
 			missingVoter(v)
 			v.Group.Value.Instances = v.Group.Value.Instances[:2]
 			v.Group.Value.LaunchSuspended = true
-		}), State{}, Summary{State: ClusterAtRisk, Voters: 2, Healthy: 2, Reason: VotersMissing,
+		}), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 2, Healthy: 2, Reason: model.VotersMissing,
 			Cause: "a voter is missing, because the process Launch of group g is suspended",
-			Do:    "Let the group launch instances", Command: ResumeLaunch("g")}},
-		{"launching is suspended in two groups, and only the second one lacks an instance", changed(func(v *View) {
+			Do:    "Let the group launch instances", Command: model.ResumeLaunch("g")}},
+		{"launching is suspended in two groups, and only the second one lacks an instance", changed(func(v *model.View) {
 			missingVoter(v)
 			g := v.Group.Value
 			g.LaunchSuspended = true
 			full, lacks := g, g
 			full.Desired, full.Instances = 2, g.Instances[:2]
 			lacks.Name, lacks.Desired, lacks.Instances = "h", 1, nil
-			v.Group.Value = Together(full, lacks)
-		}), State{}, Summary{State: ClusterAtRisk, Voters: 2, Healthy: 2, Reason: VotersMissing,
+			v.Group.Value = model.Together(full, lacks)
+		}), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 2, Healthy: 2, Reason: model.VotersMissing,
 			Cause: "a voter is missing, because the process Launch of group h is suspended",
-			Do:    "Let the group launch instances", Command: ResumeLaunch("h")}},
-		{"another agent has read a newer desired capacity", changed(func(v *View) {
+			Do:    "Let the group launch instances", Command: model.ResumeLaunch("h")}},
+		{"another agent has read a newer desired capacity", changed(func(v *model.View) {
 			v.Group.At = t0.Add(-time.Minute)
-			v.Peers = map[InstanceID]Fact[Peer]{
-				"i-2": Observed(Peer{Instance: "i-2", Capacity: &Capacity{Desired: 5, Age: time.Second}}, t0),
-				"i-3": Observed(Peer{Instance: "i-3", Capacity: &Capacity{Desired: 4, Age: time.Hour}}, t0),
+			v.Peers = map[model.InstanceID]model.Fact[model.Peer]{
+				"i-2": model.Observed(model.Peer{Instance: "i-2", Capacity: &model.Capacity{Desired: 5, Age: time.Second}}, t0),
+				"i-3": model.Observed(model.Peer{Instance: "i-3", Capacity: &model.Capacity{Desired: 4, Age: time.Hour}}, t0),
 			}
-		}), State{}, Summary{State: ClusterDegraded, Voters: 3, Healthy: 3, Desired: 5, MayFail: 1, Reason: VotersMissing, Cause: "2 voters are missing",
+		}), model.State{}, model.Summary{State: model.ClusterDegraded, Voters: 3, Healthy: 3, Desired: 5, MayFail: 1, Reason: model.VotersMissing, Cause: "2 voters are missing",
 			Do: "Wait some minutes, because the group launches an instance"}},
-		{"the database is full", changed(func(v *View) {
+		{"the database is full", changed(func(v *model.View) {
 			h := v.Health[2]
 			h.Value.NoSpace = true
 			v.Health[2] = h
-		}), State{}, Summary{State: ClusterDown, Voters: 3, Healthy: 3, Reason: Reason(WarnNoSpaceAlarm),
-			Cause: "the database of i-2 is full", Do: "Compact etcd's history, defragment each member, then disarm the alarm", Command: explain(Reason(WarnNoSpaceAlarm))}},
-		{"two machines are terminated", stuckView(leaderless, noReport, noReport), State{Terminated: map[InstanceID]bool{"i-2": true, "i-3": true}},
-			Summary{State: ClusterDown, Voters: 3, Reason: QuorumLost, Cause: "2 of 3 voters are terminated or have no data; not terminated: i-4",
+		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Healthy: 3, Reason: model.Reason(model.WarnNoSpaceAlarm),
+			Cause: "the database of i-2 is full", Do: "Compact etcd's history, defragment each member, then disarm the alarm", Command: explain(model.Reason(model.WarnNoSpaceAlarm))}},
+		{"two machines are terminated", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}},
+			model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.QuorumLost, Cause: "2 of 3 voters are terminated or have no data; not terminated: i-4",
 				Do: waitForRecovery, Command: "quorumd status"}},
-		{"all voters are terminated, and this node has a learner", changed(func(v *View) {
-			*v = stuckView(leaderless, noReport)
+		{"all voters are terminated, and this node has a learner", changed(func(v *model.View) {
+			*v = stuckView(know.Leaderless, know.NoReport)
 			v.Members.Value.Members[0].Learner, v.LocalEtcd.Value.Learner = true, true
-		}), State{Terminated: map[InstanceID]bool{"i-2": true}}, Summary{State: ClusterDown, Voters: 1, Reason: QuorumLost,
+		}), model.State{Terminated: map[model.InstanceID]bool{"i-2": true}}, model.Summary{State: model.ClusterDown, Voters: 1, Reason: model.QuorumLost,
 			Cause: "all voters are terminated, and the learner on this node can lack most of the data",
 			Do:    "If /var/lib/etcd.archive or /var/lib/etcd/.archive on any node has newer data than your backup, restore it on that node. If not, terminate this instance, then restore the backup on another node", Command: "quorumd recover"}},
-		{"two machines do not respond", stuckView(leaderless, noReport, noReport), State{}, Summary{State: ClusterDown, Voters: 3, Reason: AgentsUnreachable,
-			Cause: "no report from i-2, i-3", Do: "Check the other machines and the network", Command: explain(AgentsUnreachable)}},
-		{"no member has a leader", stuckView(leaderless, leaderless, leaderless), State{}, Summary{State: ClusterDown, Voters: 3, Reason: NoLeader,
-			Cause: "3 of 3 voters know no leader", Do: "Wait a minute: the agents restart etcd", Command: explain(NoLeader)}},
-		{"the agents restart etcd", changed(func(v *View) {
-			*v = stuckView(leaderless, noReport, noReport)
-			v.Record.Restart = &RestartAttempt{Plan: RestartPlan{Attempt: 1, Round: 1, Order: []MemberID{2, 1, 3}}, Since: t0, Attempts: 1}
-		}), State{}, Summary{State: ClusterDown, Voters: 3, Reason: RestartingEtcd,
-			Cause: "no report from i-2, i-3", Do: "Wait a minute: the agents restart etcd", Command: explain(RestartingEtcd)}},
-		{"the leader does not commit", changed(func(v *View) {
-			*v = stuckView(knowsLeader, knowsLeader, knowsLeader)
-			for id := MemberID(1); id <= 3; id++ {
-				v.Health[id] = Fact[Health]{Err: "timed out"}
+		{"two machines do not respond", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.AgentsUnreachable,
+			Cause: "no report from i-2, i-3", Do: "Check the other machines and the network", Command: explain(model.AgentsUnreachable)}},
+		{"no member has a leader", stuckView(know.Leaderless, know.Leaderless, know.Leaderless), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.NoLeader,
+			Cause: "3 of 3 voters know no leader", Do: "Wait a minute: the agents restart etcd", Command: explain(model.NoLeader)}},
+		{"the agents restart etcd", changed(func(v *model.View) {
+			*v = stuckView(know.Leaderless, know.NoReport, know.NoReport)
+			v.Record.Restart = &model.RestartAttempt{Plan: model.RestartPlan{Attempt: 1, Round: 1, Order: []model.MemberID{2, 1, 3}}, Since: t0, Attempts: 1}
+		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.RestartingEtcd,
+			Cause: "no report from i-2, i-3", Do: "Wait a minute: the agents restart etcd", Command: explain(model.RestartingEtcd)}},
+		{"the leader does not commit", changed(func(v *model.View) {
+			*v = stuckView(know.KnowsLeader, know.KnowsLeader, know.KnowsLeader)
+			for id := model.MemberID(1); id <= 3; id++ {
+				v.Health[id] = model.Fact[model.Health]{Err: "timed out"}
 			}
-		}), State{}, Summary{State: ClusterDown, Voters: 3, Reason: VotersUnhealthy, Cause: "no voter responds to this node",
+		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.VotersUnhealthy, Cause: "no voter responds to this node",
 			Do: "Wait a minute, and terminate no instance. If that does not help, run on each member", Command: "journalctl -u etcd-member"}},
-		{"certificates prevent the check", stuckView(inconclusive, noReport, noReport), State{}, Summary{State: ClusterUnknown, Voters: 3, Reason: LeaderUnknown,
-			Cause: "i-1: certificates, passwords or an unknown response prevent the check for a leader", Do: "Find the cause", Command: explain(LeaderUnknown)}},
-		{"only the agents reach etcd", stuckView(serving, serving, unresponsive), State{}, Summary{State: ClusterAtRisk, Voters: 3, Healthy: 2, Reason: VotersUnhealthy,
+		{"certificates prevent the check", stuckView(know.Inconclusive, know.NoReport, know.NoReport), model.State{}, model.Summary{State: model.ClusterUnknown, Voters: 3, Reason: model.LeaderUnknown,
+			Cause: "i-1: certificates, passwords or an unknown response prevent the check for a leader", Do: "Find the cause", Command: explain(model.LeaderUnknown)}},
+		{"only the agents reach etcd", stuckView(know.Serving, know.Serving, know.Unresponsive), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2, Reason: model.VotersUnhealthy,
 			Cause: "i-3 has an etcd that does not respond", Do: "Wait a minute: its agent restarts etcd. If that does not help, run on i-3", Command: "journalctl -u etcd-member"}},
-		{"this node lost its member, and the other nodes have a new voter since then", changed(func(v *View) {
-			v.Self.Instance, v.Data.Value = "i-4", Data{Empty: true}
-			v.Record = Record{Instance: "i-4", Voters: []Voter{{Member: 1, Instance: "i-1"}, {Member: 2, Instance: "i-2"}}}
-		}), State{}, Summary{State: ClusterOK, Voters: 3, Healthy: 3, MayFail: 1}},
-		{"a new node", View{Now: t0, Self: Self{Instance: "i-9"}}, State{}, Summary{State: ClusterUnknown, Reason: NewNode,
-			Cause: "this node has not found a cluster yet (NewNode)", Do: "See what this node waits for", Command: explain(NewNode)}},
+		{"this node lost its member, and the other nodes have a new voter since then", changed(func(v *model.View) {
+			v.Self.Instance, v.Data.Value = "i-4", model.Data{Empty: true}
+			v.Record = model.Record{Instance: "i-4", Voters: []model.Voter{{Member: 1, Instance: "i-1"}, {Member: 2, Instance: "i-2"}}}
+		}), model.State{}, model.Summary{State: model.ClusterOK, Voters: 3, Healthy: 3, MayFail: 1}},
+		{"a new node", model.View{Now: t0, Self: model.Self{Instance: "i-9"}}, model.State{}, model.Summary{State: model.ClusterUnknown, Reason: model.NewNode,
+			Cause: "this node has not found a cluster yet (NewNode)", Do: "See what this node waits for", Command: explain(model.NewNode)}},
 	} {
-		_, d := Next(DefaultConfig(), c.st, c.view)
+		_, d := Next(model.DefaultConfig(), c.st, c.view)
 		c.want.Since = t0
 		if c.want.Desired == 0 && c.want.Voters != 0 {
 			c.want.Desired = 3
@@ -165,22 +168,22 @@ func TestSummaryOfRecovery(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		off        bool // the agents are not allowed to continue with the data
-		voters     []memberState
-		terminated map[InstanceID]bool
+		voters     []know.MemberState
+		terminated map[model.InstanceID]bool
 		want       string
 	}{
-		{"recoveries are off", true, []memberState{leaderless, noReport, noReport}, map[InstanceID]bool{"i-2": true, "i-3": true},
+		{"recoveries are off", true, []know.MemberState{know.Leaderless, know.NoReport, know.NoReport}, map[model.InstanceID]bool{"i-2": true, "i-3": true},
 			"Bring a lost machine back, or let the agents continue with the data that is left"},
-		{"all others are terminated", false, []memberState{leaderless, noReport, noReport}, map[InstanceID]bool{"i-2": true, "i-3": true},
+		{"all others are terminated", false, []know.MemberState{know.Leaderless, know.NoReport, know.NoReport}, map[model.InstanceID]bool{"i-2": true, "i-3": true},
 			waitForRecovery},
-		{"one voter does not respond", false, []memberState{leaderless, noReport, noReport, noReport, noReport}, map[InstanceID]bool{"i-2": true, "i-3": true, "i-4": true},
+		{"one voter does not respond", false, []know.MemberState{know.Leaderless, know.NoReport, know.NoReport, know.NoReport, know.NoReport}, map[model.InstanceID]bool{"i-2": true, "i-3": true, "i-4": true},
 			"Terminate instances that cannot return. The agents then continue with the data that is left"},
 	} {
-		cfg := DefaultConfig()
+		cfg := model.DefaultConfig()
 		cfg.Recover = !c.off
-		_, d := Next(cfg, State{Terminated: c.terminated}, stuckView(c.voters...))
-		if d.Summary.Reason != QuorumLost || d.Summary.Do != c.want {
-			t.Errorf("%s: the summary has the reason %s and the advice %q, want %s and %q", c.name, d.Summary.Reason, d.Summary.Do, QuorumLost, c.want)
+		_, d := Next(cfg, model.State{Terminated: c.terminated}, stuckView(c.voters...))
+		if d.Summary.Reason != model.QuorumLost || d.Summary.Do != c.want {
+			t.Errorf("%s: the summary has the reason %s and the advice %q, want %s and %q", c.name, d.Summary.Reason, d.Summary.Do, model.QuorumLost, c.want)
 		}
 	}
 }
@@ -188,11 +191,11 @@ func TestSummaryOfRecovery(t *testing.T) {
 // TestSummaryWhileRecovering checks the summary while an action of the recovery runs. It must
 // describe the loss to operators, and not the action.
 func TestSummaryWhileRecovering(t *testing.T) {
-	v := stuckView(leaderless, noReport, noReport)
-	p := newPass(DefaultConfig(), State{Terminated: map[InstanceID]bool{"i-2": true, "i-3": true}}, &v)
-	busy := Verdict{Reason: Busy, Detail: "Recovering, stop-etcd: stopping etcd"}
-	if s, want := p.summarize(map[Concern]Verdict{ConcernElection: busy}), "2 of 3 voters are terminated or have no data"; s.Reason != QuorumLost || s.Cause != want {
-		t.Errorf("got reason %s and cause %q, want %s and %q", s.Reason, s.Cause, QuorumLost, want)
+	v := stuckView(know.Leaderless, know.NoReport, know.NoReport)
+	p := newPass(model.DefaultConfig(), model.State{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}}, &v)
+	busy := model.Verdict{Reason: model.Busy, Detail: "Recovering, stop-etcd: stopping etcd"}
+	if s, want := report.Summarize(p, map[model.Concern]model.Verdict{model.ConcernElection: busy}), "2 of 3 voters are terminated or have no data"; s.Reason != model.QuorumLost || s.Cause != want {
+		t.Errorf("got reason %s and cause %q, want %s and %q", s.Reason, s.Cause, model.QuorumLost, want)
 	}
 }
 
@@ -200,70 +203,70 @@ func TestSummaryWhileRecovering(t *testing.T) {
 // attempt is not due yet, but operators must see the error, because it says what they can do.
 func TestSummaryOfFailedStep(t *testing.T) {
 	cfg, st, v := lostView()
-	v.Record.Recovery = &Recovery{Lost: 9, Agreed: true, End: LogEnd{5, 100}}
-	v.Unit.Value, v.LocalEtcd = Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, Fact[LocalEtcd]{}
+	v.Record.Recovery = &model.Recovery{Lost: 9, Agreed: true, End: model.LogEnd{Term: 5, Index: 100}}
+	v.Unit.Value, v.LocalEtcd = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, model.Fact[model.LocalEtcd]{}
 	_, d := Next(cfg, st, v)
-	if _, builds := d.Action.(BuildSuccessor); !builds {
+	if _, builds := d.Action.(model.BuildSuccessor); !builds {
 		t.Fatalf("got action %v, want build-successor", d.Action)
 	}
-	v.Outcomes[d.Action.Key()] = Outcome{Ended: t0, Failures: 4, LastErr: "enlarge the volume"}
+	v.Outcomes[d.Action.Key()] = model.Outcome{Ended: t0, Failures: 4, LastErr: "enlarge the volume"}
 	_, d = Next(cfg, st, v)
-	if s := d.Summary; s.Reason != QuorumLost || !strings.HasSuffix(s.Cause, ": enlarge the volume") || !strings.Contains(s.Do, "correct the error") {
-		t.Errorf("got summary %+v, want the reason %s, the error as the cause, and the advice to correct it", s, QuorumLost)
+	if s := d.Summary; s.Reason != model.QuorumLost || !strings.HasSuffix(s.Cause, ": enlarge the volume") || !strings.Contains(s.Do, "correct the error") {
+		t.Errorf("got summary %+v, want the reason %s, the error as the cause, and the advice to correct it", s, model.QuorumLost)
 	}
 }
 
 // TestSummaryUsesNewest checks a voter that this node's last probe did not reach. The voter counts
 // as unhealthy until its own agent sends a newer report.
 func TestSummaryUsesNewest(t *testing.T) {
-	v := stuckView(serving, serving, serving)
-	v.Health[3] = Fact[Health]{At: t0.Add(-time.Second), Err: "timed out"}
-	_, d := Next(DefaultConfig(), State{}, v)
+	v := stuckView(know.Serving, know.Serving, know.Serving)
+	v.Health[3] = model.Fact[model.Health]{At: t0.Add(-time.Second), Err: "timed out"}
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
 	if d.Summary.Healthy != 2 {
 		t.Errorf("got %d healthy voters, want 2, because the failed probe is newer than the agent's report", d.Summary.Healthy)
 	}
-	v.Health[3] = Fact[Health]{At: t0.Add(-10 * time.Second), Err: "timed out"}
-	if _, d = Next(DefaultConfig(), State{}, v); d.Summary.Healthy != 3 {
+	v.Health[3] = model.Fact[model.Health]{At: t0.Add(-10 * time.Second), Err: "timed out"}
+	if _, d = Next(model.DefaultConfig(), model.State{}, v); d.Summary.Healthy != 3 {
 		t.Errorf("got %d healthy voters, want 3, because the agent's report is newer than the failed probe", d.Summary.Healthy)
 	}
 }
 
 // TestSummarySince checks that the summary has the time at which the cluster entered its state. The
 // summary must contain a command for the operator only if a voter has been missing for longer than
-// 5 minutes (joinsWithin).
+// 5 minutes (report.JoinsWithin).
 func TestSummarySince(t *testing.T) {
 	v := steady()
-	st, _ := Next(DefaultConfig(), State{}, v)
-	v.advance(2 * time.Second)
-	st, d := Next(DefaultConfig(), st, v)
+	st, _ := Next(model.DefaultConfig(), model.State{}, v)
+	advance(&v, 2*time.Second)
+	st, d := Next(model.DefaultConfig(), st, v)
 	if !d.Summary.Since.Equal(t0) {
 		t.Errorf("the state ok is shown since %s, want %s", d.Summary.Since, t0)
 	}
 	v.Members.Value.Members = v.Members.Value.Members[:2]
-	if st, d = Next(DefaultConfig(), st, v); !d.Summary.Since.Equal(v.Now) || d.Summary.Command != "" {
+	if st, d = Next(model.DefaultConfig(), st, v); !d.Summary.Since.Equal(v.Now) || d.Summary.Command != "" {
 		t.Errorf("just after a voter was removed: got %+v, want the state since %s, and no command", d.Summary, v.Now)
 	}
-	if want := (WatchGroup{Every: 5 * time.Second}); !slices.Contains(d.Tasks, Task(want)) {
+	if want := (model.WatchGroup{Every: 5 * time.Second}); !slices.Contains(d.Tasks, model.Task(want)) {
 		t.Errorf("while a voter is missing: got tasks %+v, want %+v among them, because the summary shows whether the group launches an instance", d.Tasks, want)
 	}
-	v.advance(joinsWithin + time.Second)
-	if _, d = Next(DefaultConfig(), st, v); d.Summary.Command == "" {
-		t.Errorf("after a voter was missing for more than %s: got %+v, want a command", joinsWithin, d.Summary)
+	advance(&v, report.JoinsWithin+time.Second)
+	if _, d = Next(model.DefaultConfig(), st, v); d.Summary.Command == "" {
+		t.Errorf("after a voter was missing for more than %s: got %+v, want a command", report.JoinsWithin, d.Summary)
 	}
 }
 
 func TestSummaryText(t *testing.T) {
 	for _, c := range []struct {
-		summary Summary
+		summary model.Summary
 		want    string
 	}{
-		{Summary{State: ClusterOK, Voters: 3, Healthy: 3, Desired: 3, MayFail: 1}, "3 of 3 voters are healthy, 1 can fail without an outage"},
-		{Summary{State: ClusterOK, Voters: 1, Healthy: 1, Desired: 1}, "1 of 1 voters are healthy, and etcd stops if one fails"},
-		{Summary{State: ClusterDegraded, Voters: 3, Healthy: 3, Desired: 5, MayFail: 1, Cause: "2 voters are missing"}, "3 of 5 voters are healthy, 1 more can fail without an outage: 2 voters are missing"},
-		{Summary{State: ClusterAtRisk, Voters: 3, Healthy: 2, Desired: 3, Cause: "i-3 is terminated"}, "2 of 3 voters are healthy, and etcd stops if one more fails: i-3 is terminated"},
-		{Summary{State: ClusterDown, Voters: 3, Cause: "no report from i-2"}, "etcd accepts no writes: no report from i-2"},
-		{Summary{State: ClusterDown}, "etcd accepts no writes"},
-		{Summary{State: ClusterUnknown, Cause: "this node has not found a cluster yet"}, "this node has not found a cluster yet"},
+		{model.Summary{State: model.ClusterOK, Voters: 3, Healthy: 3, Desired: 3, MayFail: 1}, "3 of 3 voters are healthy, 1 can fail without an outage"},
+		{model.Summary{State: model.ClusterOK, Voters: 1, Healthy: 1, Desired: 1}, "1 of 1 voters are healthy, and etcd stops if one fails"},
+		{model.Summary{State: model.ClusterDegraded, Voters: 3, Healthy: 3, Desired: 5, MayFail: 1, Cause: "2 voters are missing"}, "3 of 5 voters are healthy, 1 more can fail without an outage: 2 voters are missing"},
+		{model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2, Desired: 3, Cause: "i-3 is terminated"}, "2 of 3 voters are healthy, and etcd stops if one more fails: i-3 is terminated"},
+		{model.Summary{State: model.ClusterDown, Voters: 3, Cause: "no report from i-2"}, "etcd accepts no writes: no report from i-2"},
+		{model.Summary{State: model.ClusterDown}, "etcd accepts no writes"},
+		{model.Summary{State: model.ClusterUnknown, Cause: "this node has not found a cluster yet"}, "this node has not found a cluster yet"},
 	} {
 		if got := c.summary.Text(); got != c.want {
 			t.Errorf("Text() = %q, want %q", got, c.want)

@@ -4,36 +4,40 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 )
 
 // failProbe lets the newest probe of a member fail.
-func failProbe(v *View, id MemberID) {
-	v.Health[id] = Fact[Health]{Value: v.Health[id].Value, At: v.Now.Add(-5 * time.Second), Err: "timed out"}
+func failProbe(v *model.View, id model.MemberID) {
+	v.Health[id] = model.Fact[model.Health]{Value: v.Health[id].Value, At: v.Now.Add(-5 * time.Second), Err: "timed out"}
 }
 
 // TestSummaryAfterReboot checks a voter whose reboot takes long. When its node releases the lock,
 // the last probe of this agent has still failed. Only a new, long failure justifies a termination.
 func TestSummaryAfterReboot(t *testing.T) {
-	v, st := steady(), State{}
+	v, st := steady(), model.State{}
 	delete(v.Peers, "i-3")
 	step := func(after time.Duration, when string, wantTermination bool) {
 		t.Helper()
-		v.advance(after)
+		advance(&v, after)
 		failProbe(&v, 3)
-		var d Decision
-		st, d = Next(DefaultConfig(), st, v)
+		var d model.Decision
+		st, d = Next(model.DefaultConfig(), st, v)
 		if got := strings.Contains(d.Summary.Command, "terminate"); got != wantTermination || d.Summary.Do == "" {
 			t.Errorf("%s: got the advice %q and the command %q; want a termination: %t", when, d.Summary.Do, d.Summary.Command, wantTermination)
 		}
 	}
 	step(0, "before the agent has read the lock", false)
-	v.Lock.Value.Holders = []Holder{{Instance: "i-3", Reason: LockForReboot, Phase: InProgress}}
+	v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Reason: model.LockForReboot, Phase: model.InProgress}}
 	step(time.Second, "during the reboot", false)
-	step(2*rebootWithin, "at the end of the reboot", false)
+	step(2*know.RebootWithin, "at the end of the reboot", false)
 	v.Lock.Value.Holders = nil
 	step(time.Second, "right after the release of the lock", false)
-	step(rebootWithin, "long after the release of the lock", true)
-	v.Peers = map[InstanceID]Fact[Peer]{"i-3": Observed(Peer{Instance: "i-3"}, v.Now)}
+	step(know.RebootWithin, "long after the release of the lock", true)
+	v.Peers = map[model.InstanceID]model.Fact[model.Peer]{"i-3": model.Observed(model.Peer{Instance: "i-3"}, v.Now)}
 	step(time.Second, "when the voter's agent responds again", false)
 }
 
@@ -42,26 +46,26 @@ func TestSummaryAfterReboot(t *testing.T) {
 func TestSummaryOfMinority(t *testing.T) {
 	for _, c := range []struct {
 		serves bool
-		state  ClusterState
+		state  model.ClusterState
 		text   string
 	}{
-		{false, ClusterDown, "etcd accepts no writes"},
-		{true, ClusterAtRisk, "etcd still has a quorum, but only 1 of 3 voters are healthy"},
+		{false, model.ClusterDown, "etcd accepts no writes"},
+		{true, model.ClusterAtRisk, "etcd still has a quorum, but only 1 of 3 voters are healthy"},
 	} {
 		v := steady()
 		v.Now = v.Now.Add(time.Second)
 		failProbe(&v, 2)
 		failProbe(&v, 3)
-		st, d := Next(DefaultConfig(), State{}, v)
-		if s := d.Summary; s.State != ClusterUnknown || !strings.Contains(s.Text(), "probably down") {
+		st, d := Next(model.DefaultConfig(), model.State{}, v)
+		if s := d.Summary; s.State != model.ClusterUnknown || !strings.Contains(s.Text(), "probably down") {
 			t.Errorf("with an old read: got the state %s and the text %q, want that etcd is probably down", s.State, s.Text())
 		}
 		v.Now = v.Now.Add(time.Second)
 		h := v.Health[1].Value
 		h.Serves = c.serves
-		v.Health[1], v.LocalEtcd = Observed(h, v.Now), Observed(reportFor[leaderless].LocalEtcd, v.Now)
-		v.Members.At, v.Record.Voters = t0.Add(-time.Minute), VotersOf(v.Members.Value)
-		if _, d = Next(DefaultConfig(), st, v); d.Summary.State != c.state || !strings.HasPrefix(d.Summary.Text(), c.text) {
+		v.Health[1], v.LocalEtcd = model.Observed(h, v.Now), model.Observed(reportFor[know.Leaderless].LocalEtcd, v.Now)
+		v.Members.At, v.Record.Voters = t0.Add(-time.Minute), model.VotersOf(v.Members.Value)
+		if _, d = Next(model.DefaultConfig(), st, v); d.Summary.State != c.state || !strings.HasPrefix(d.Summary.Text(), c.text) {
 			t.Errorf("after a new read (success: %t): got the state %s and the text %q, want %s and %q", c.serves, d.Summary.State, d.Summary.Text(), c.state, c.text)
 		}
 	}
@@ -71,16 +75,16 @@ func TestSummaryOfMinority(t *testing.T) {
 // that keeps one.
 func TestRefusalNamesPosition(t *testing.T) {
 	for _, c := range []struct {
-		request Request
+		request model.Request
 		want    string
 	}{
-		{Request{Kind: PreReboot}, "i-2 holds it; the position in the queue is kept for 15m0s"},
-		{Request{Kind: LockAcquire, Waits: true}, "i-2 holds it; this node stays in the queue while the command waits"},
-		{Request{Kind: LockAcquire}, "i-2 holds it; this node is not in the queue: to wait for the lock, use --wait with enough time"},
+		{model.Request{Kind: model.PreReboot}, "i-2 holds it; the position in the queue is kept for 15m0s"},
+		{model.Request{Kind: model.LockAcquire, Waits: true}, "i-2 holds it; this node stays in the queue while the command waits"},
+		{model.Request{Kind: model.LockAcquire}, "i-2 holds it; this node is not in the queue: to wait for the lock, use --wait with enough time"},
 	} {
 		v := steady()
-		ver := newPass(DefaultConfig(), State{}, &v).answerClaim(c.request, Verdict{Reason: AwaitLock, Detail: "i-2 holds it"})
-		if answer, _ := ver.Action.(AnswerRequest); answer.Answer != c.want {
+		ver := reboot.AnswerClaim(newPass(model.DefaultConfig(), model.State{}, &v), c.request, model.Verdict{Reason: model.AwaitLock, Detail: "i-2 holds it"})
+		if answer, _ := ver.Action.(model.AnswerRequest); answer.Answer != c.want {
 			t.Errorf("%+v: got the answer %q, want %q", c.request, answer.Answer, c.want)
 		}
 	}

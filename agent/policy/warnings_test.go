@@ -6,22 +6,24 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // TestActionFailsWarning checks that the agent warns if an action on this node's own machine has
 // failed three times in a row.
 func TestActionFailsWarning(t *testing.T) {
 	now := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
-	v := View{Now: now, Started: now.Add(-time.Hour), Self: Self{Instance: "i-a"}}
+	v := model.View{Now: now, Started: now.Add(-time.Hour), Self: model.Self{Instance: "i-a"}}
 	for n, want := range []string{2: "", 3: "write-record has failed 3 times in a row on this node: no space left on device"} {
-		v.Outcomes = map[string]Outcome{
-			WriteRecord{}.Key(): {Ended: now, Failures: n, LastErr: "no space left on device"},
-			AddLearner{}.Key():  {Ended: now, Failures: 9, LastErr: "a failure that other nodes cause"},
+		v.Outcomes = map[string]model.Outcome{
+			model.WriteRecord{}.Key(): {Ended: now, Failures: n, LastErr: "no space left on device"},
+			model.AddLearner{}.Key():  {Ended: now, Failures: 9, LastErr: "a failure that other nodes cause"},
 		}
-		_, d := Next(DefaultConfig(), State{}, v)
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
 		got := ""
 		for _, w := range d.Warnings {
-			if w.Name == WarnActionFailing {
+			if w.Name == model.WarnActionFailing {
 				got += w.Detail
 			}
 		}
@@ -35,8 +37,8 @@ func TestActionFailsWarning(t *testing.T) {
 // used.
 func TestCertificateWarnings(t *testing.T) {
 	now := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
-	v := View{Now: now, Started: now.Add(-time.Hour), Self: Self{Instance: "i-a"}}
-	v.Certificates = Observed([]Certificate{
+	v := model.View{Now: now, Started: now.Add(-time.Hour), Self: model.Self{Instance: "i-a"}}
+	v.Certificates = model.Observed([]model.Certificate{
 		{File: "/good", NotAfter: now.Add(8 * 24 * time.Hour)},
 		{File: "/soon", NotAfter: now.Add(6 * 24 * time.Hour)},
 		{File: "/over", NotAfter: now.Add(-time.Hour)},
@@ -44,19 +46,19 @@ func TestCertificateWarnings(t *testing.T) {
 		{File: "/never", Problem: "not there"},
 		{File: "/half", NotAfter: now.Add(-time.Hour), Problem: "no end"},
 	}, now)
-	_, d := Next(DefaultConfig(), State{}, v)
-	var got []Warning
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	var got []model.Warning
 	for _, w := range d.Warnings {
 		if strings.HasPrefix(w.Name, "Certificate") {
 			got = append(got, w)
 		}
 	}
-	want := []Warning{
-		{WarnCertificateExpiring, "/soon expires on 2026-11-30 12:00:00; replace it, and the agent reads it again"},
-		{WarnCertificateExpiring, "/over expired on 2026-11-24 11:00:00; replace it, and the agent reads it again"},
-		{WarnCertificateRenewal, "/stuck, valid until 2026-12-03 12:00:00, cannot be renewed: AccessDenied"},
-		{WarnCertificateInvalid, "/never cannot be used: not there"},
-		{WarnCertificateInvalid, "/half has changed and cannot be used (no end); the agent keeps using the old content"},
+	want := []model.Warning{
+		{Name: model.WarnCertificateExpiring, Detail: "/soon expires on 2026-11-30 12:00:00; replace it, and the agent reads it again"},
+		{Name: model.WarnCertificateExpiring, Detail: "/over expired on 2026-11-24 11:00:00; replace it, and the agent reads it again"},
+		{Name: model.WarnCertificateRenewal, Detail: "/stuck, valid until 2026-12-03 12:00:00, cannot be renewed: AccessDenied"},
+		{Name: model.WarnCertificateInvalid, Detail: "/never cannot be used: not there"},
+		{Name: model.WarnCertificateInvalid, Detail: "/half has changed and cannot be used (no end); the agent keeps using the old content"},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("warnings (-want +got):\n%s", diff)
@@ -71,21 +73,21 @@ func TestTemplateWarnings(t *testing.T) {
 	v.Group.Value.Instances[0].TemplateVersion = 7
 	for _, c := range []struct {
 		name, want, detail string
-		template           Template
+		template           model.Template
 	}{
 		{name: "the template was not read yet"},
-		{"all instances have the current version", "", "", Template{Version: 7, Created: days(100), Image: Image{ID: "ami-1", Created: days(100)}}},
-		{"the image was deleted", WarnImageGone, "ami-1", Template{Version: 7, Image: Image{ID: "ami-1", Gone: true}}},
-		{"the image is half a year old", WarnImageOld, "ami-1 of launch template lt-1 is 181 days old", Template{Version: 7, Image: Image{ID: "ami-1", Created: days(181)}}},
-		{"the template was changed today", "", "", Template{Version: 9, Created: days(0)}},
-		{"the template was changed last week", WarnTemplateOld, "1 of 3 instances", Template{Version: 9, Created: days(8)}},
-		{"the group uses an older version again", "", "", Template{Version: 6, Created: days(100)}},
+		{"all instances have the current version", "", "", model.Template{Version: 7, Created: days(100), Image: model.Image{ID: "ami-1", Created: days(100)}}},
+		{"the image was deleted", model.WarnImageGone, "ami-1", model.Template{Version: 7, Image: model.Image{ID: "ami-1", Gone: true}}},
+		{"the image is half a year old", model.WarnImageOld, "ami-1 of launch template lt-1 is 181 days old", model.Template{Version: 7, Image: model.Image{ID: "ami-1", Created: days(181)}}},
+		{"the template was changed today", "", "", model.Template{Version: 9, Created: days(0)}},
+		{"the template was changed last week", model.WarnTemplateOld, "1 of 3 instances", model.Template{Version: 9, Created: days(8)}},
+		{"the group uses an older version again", "", "", model.Template{Version: 6, Created: days(100)}},
 	} {
 		v.Group.Value.LaunchTemplate, v.Group.Value.Template = "lt-1", c.template
-		_, d := Next(DefaultConfig(), State{}, v)
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
 		name, detail := "", ""
 		for _, w := range d.Warnings {
-			if w.Name == WarnImageGone || w.Name == WarnImageOld || w.Name == WarnTemplateOld {
+			if w.Name == model.WarnImageGone || w.Name == model.WarnImageOld || w.Name == model.WarnTemplateOld {
 				name, detail = name+w.Name, w.Detail
 			}
 		}
@@ -102,9 +104,9 @@ func TestRetainedWarning(t *testing.T) {
 	v := terminatingNode()
 	v.Group.Value.Instances[0].State = "Terminating:Retained"
 	retained := func() (details []string) {
-		_, d := Next(DefaultConfig(), State{}, v)
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
 		for _, w := range d.Warnings {
-			if w.Name == WarnRetained {
+			if w.Name == model.WarnRetained {
 				details = append(details, w.Detail)
 			}
 		}
@@ -125,22 +127,22 @@ func TestRetainedWarning(t *testing.T) {
 func TestDetachedWarning(t *testing.T) {
 	for name, c := range map[string]struct {
 		listed int // how many instances with voters the group lists
-		tagged []InstanceID
+		tagged []model.InstanceID
 		want   string
 	}{
 		"the group lists all voters": {listed: 3},
 		"the group lists one voter":  {listed: 1},
-		"the tag lists one voter":    {tagged: []InstanceID{"i-2"}},
+		"the tag lists one voter":    {tagged: []model.InstanceID{"i-2"}},
 		"neither lists a voter":      {want: "aws autoscaling attach-instances --auto-scaling-group-name g --instance-ids i-1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := steady()
-			v.Group.Value.Instances = append(v.Group.Value.Instances[:c.listed:c.listed], GroupInstance{ID: "i-4", State: StatePendingWait})
+			v.Group.Value.Instances = append(v.Group.Value.Instances[:c.listed:c.listed], model.GroupInstance{ID: "i-4", State: model.StatePendingWait})
 			v.Group.Value.Detached = c.tagged
-			_, d := Next(DefaultConfig(), State{}, v)
+			_, d := Next(model.DefaultConfig(), model.State{}, v)
 			got := ""
 			for _, w := range d.Warnings {
-				if w.Name == WarnDetached {
+				if w.Name == model.WarnDetached {
 					got += w.Detail
 				}
 			}
@@ -159,25 +161,25 @@ func TestClusterWarnings(t *testing.T) {
 	missingVoter.Group.Value.Instances = missingVoter.Group.Value.Instances[:2]
 	suspended := missingVoter
 	suspended.Group.Value.LaunchSuspended = true
-	leaderless := stuckView(leaderless, noReport, noReport)
+	leaderless := stuckView(know.Leaderless, know.NoReport, know.NoReport)
 	for _, c := range []struct {
 		name    string
-		view    View
+		view    model.View
 		since   time.Duration
-		cluster Reason
-		want    []Warning
+		cluster model.Reason
+		want    []model.Warning
 	}{
-		{"no problem", steady(), time.Hour, Idle, nil},
-		{"a voter has been missing for a minute", missingVoter, time.Minute, VotersMissing, nil},
-		{"a voter has been missing for 16 minutes", missingVoter, 16 * time.Minute, VotersMissing, []Warning{{WarnVoterCountMismatch, "2 voters, desired capacity 3"}}},
-		{"launching is suspended", suspended, 0, VotersMissing, []Warning{{WarnVoterCountMismatch, "2 voters, desired capacity 3, because the process Launch of group g is suspended: " +
+		{"no problem", steady(), time.Hour, model.Idle, nil},
+		{"a voter has been missing for a minute", missingVoter, time.Minute, model.VotersMissing, nil},
+		{"a voter has been missing for 16 minutes", missingVoter, 16 * time.Minute, model.VotersMissing, []model.Warning{{Name: model.WarnVoterCountMismatch, Detail: "2 voters, desired capacity 3"}}},
+		{"launching is suspended", suspended, 0, model.VotersMissing, []model.Warning{{Name: model.WarnVoterCountMismatch, Detail: "2 voters, desired capacity 3, because the process Launch of group g is suspended: " +
 			"aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name g"}}},
-		{"no leader for 2 seconds", leaderless, 2 * time.Second, HealthUnknown, nil},
-		{"no leader for 21 seconds", leaderless, 21 * time.Second, HealthUnknown, []Warning{{WarnNoLeader, "this node has known no leader since 2026-11-22 11:59:39: AgentsUnreachable: no report from i-2, i-3"}}},
+		{"no leader for 2 seconds", leaderless, 2 * time.Second, model.HealthUnknown, nil},
+		{"no leader for 21 seconds", leaderless, 21 * time.Second, model.HealthUnknown, []model.Warning{{Name: model.WarnNoLeader, Detail: "this node has known no leader since 2026-11-22 11:59:39: AgentsUnreachable: no report from i-2, i-3"}}},
 	} {
 		since := t0.Add(-c.since)
-		_, d := Next(DefaultConfig(), State{CapacitySince: since, Leader: LeaderTracking{LeaderlessSince: since}}, c.view)
-		if got := d.Verdicts[ConcernCluster].Reason; got != c.cluster {
+		_, d := Next(model.DefaultConfig(), model.State{CapacitySince: since, Leader: model.LeaderTracking{LeaderlessSince: since}}, c.view)
+		if got := d.Verdicts[model.ConcernCluster].Reason; got != c.cluster {
 			t.Errorf("%s: the concern cluster has reason %s, want %s", c.name, got, c.cluster)
 		}
 		if diff := cmp.Diff(c.want, d.Warnings); diff != "" {
@@ -190,17 +192,17 @@ func TestClusterWarnings(t *testing.T) {
 // missing writes.
 func TestRecoveredWarning(t *testing.T) {
 	done := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
-	recovery := Recovery{Lost: 0xc0ffee, Terminated: []InstanceID{"i-b", "i-c"}, End: LogEnd{7, 81245}, Done: done}
+	recovery := model.Recovery{Lost: 0xc0ffee, Terminated: []model.InstanceID{"i-b", "i-c"}, End: model.LogEnd{Term: 7, Index: 81245}, Done: done}
 	open := recovery
 	open.Done = time.Time{}
 	behind := recovery
 	behind.Committed = recovery.End.Index + 6
 	abandoned := recovery
 	abandoned.Terminated, abandoned.Abandoned = nil, recovery.Terminated
-	final := Recovery{Lost: recovery.Lost, Done: done, Snapshot: StoredSnapshot{Name: "final/1", Taken: done.Add(-24 * time.Hour), Final: true}}
-	copied := Recovery{Lost: recovery.Lost, Done: done, Snapshot: stored}
+	final := model.Recovery{Lost: recovery.Lost, Done: done, Snapshot: model.StoredSnapshot{Name: "final/1", Taken: done.Add(-24 * time.Hour), Final: true}}
+	copied := model.Recovery{Lost: recovery.Lost, Done: done, Snapshot: stored}
 	for _, c := range []struct {
-		recovery *Recovery
+		recovery *model.Recovery
 		after    time.Duration
 		want     string
 	}{
@@ -214,12 +216,12 @@ func TestRecoveredWarning(t *testing.T) {
 		{nil, time.Hour, ""},
 	} {
 		now := done.Add(c.after)
-		v := View{Now: now, Started: now.Add(-time.Hour), Self: Self{Instance: "i-a"},
-			Record: Record{Instance: "i-a", Member: 1, Cluster: 0xbeef, EtcdStarted: true, Recovery: c.recovery}}
-		_, d := Next(DefaultConfig(), State{}, v)
+		v := model.View{Now: now, Started: now.Add(-time.Hour), Self: model.Self{Instance: "i-a"},
+			Record: model.Record{Instance: "i-a", Member: 1, Cluster: 0xbeef, EtcdStarted: true, Recovery: c.recovery}}
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
 		got := ""
 		for _, w := range d.Warnings {
-			if w.Name == WarnRecovered {
+			if w.Name == model.WarnRecovered {
 				got += w.Detail
 			}
 		}

@@ -3,6 +3,8 @@ package policy
 import (
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestCAAsWitness checks that the CA prevents an empty cluster only if it is older than all
@@ -13,21 +15,21 @@ func TestCAAsWitness(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		created time.Time
-		want    Reason
+		want    model.Reason
 	}{
-		{"created before the launch", second.Add(-time.Second), ClusterMissing},
-		{"created in the second of the launch", second, Bootstrapping},
-		{"created after the launch", second.Add(time.Second), Bootstrapping},
+		{"created before the launch", second.Add(-time.Second), model.ClusterMissing},
+		{"created in the second of the launch", second, model.Bootstrapping},
+		{"created after the launch", second.Add(time.Second), model.Bootstrapping},
 	} {
-		v := newcomer(Group{LaunchTemplate: "lt-2"})
+		v := newcomer(model.Group{LaunchTemplate: "lt-2"})
 		v.Self.CACreated = tt.created
-		instances := map[InstanceID]Instance{}
+		instances := map[model.InstanceID]model.Instance{}
 		for _, i := range v.Group.Value.Instances {
-			instances[i.ID] = Instance{State: InstanceRunning, Launched: second.Add(300 * time.Millisecond)}
+			instances[i.ID] = model.Instance{State: model.InstanceRunning, Launched: second.Add(300 * time.Millisecond)}
 		}
-		v.Instances = Observed(instances, t0)
-		_, d := Next(DefaultConfig(), State{}, v)
-		if got := d.Verdicts[ConcernJoin]; got.Reason != tt.want {
+		v.Instances = model.Observed(instances, t0)
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernJoin]; got.Reason != tt.want {
 			t.Errorf("case %q: got %s (%s), want %s", tt.name, got.Reason, got.Detail, tt.want)
 		}
 	}
@@ -37,18 +39,18 @@ func TestCAAsWitness(t *testing.T) {
 // the group. If EC2 no longer knows that instance, the others decide. If EC2 only fails for it, the
 // node waits.
 func TestLaunchTimeUnread(t *testing.T) {
-	for state, want := range map[InstanceState]Reason{InstanceNotFound: ClusterMissing, InstanceUnknown: WitnessUnavailable} {
-		v := newcomer(Group{LaunchTemplate: "lt-2"})
+	for state, want := range map[model.InstanceState]model.Reason{model.InstanceNotFound: model.ClusterMissing, model.InstanceUnknown: model.WitnessUnavailable} {
+		v := newcomer(model.Group{LaunchTemplate: "lt-2"})
 		v.Self.CACreated = t0.Add(-time.Hour)
-		v.Group.Value.Instances = append(v.Group.Value.Instances, GroupInstance{ID: "i-9", State: StateTerminating})
-		instances := map[InstanceID]Instance{}
+		v.Group.Value.Instances = append(v.Group.Value.Instances, model.GroupInstance{ID: "i-9", State: model.StateTerminating})
+		instances := map[model.InstanceID]model.Instance{}
 		for _, i := range v.Group.Value.Instances {
-			instances[i.ID] = Instance{State: InstanceRunning, Launched: t0}
+			instances[i.ID] = model.Instance{State: model.InstanceRunning, Launched: t0}
 		}
-		instances["i-9"] = Instance{State: state}
-		v.Instances = Observed(instances, t0)
-		_, d := Next(DefaultConfig(), State{}, v)
-		if got := d.Verdicts[ConcernJoin]; got.Reason != want {
+		instances["i-9"] = model.Instance{State: state}
+		v.Instances = model.Observed(instances, t0)
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernJoin]; got.Reason != want {
 			t.Errorf("state %s: got %s (%s), want %s", state, got.Reason, got.Detail, want)
 		}
 	}

@@ -119,7 +119,7 @@ func (s *source) checks() map[*ast.FuncDecl]bool {
 	return found
 }
 
-// trustsPolicy lists the forbidden uses of package policy.
+// trustsPolicy lists the forbidden uses of the packages policy and model.
 func (s *source) trustsPolicy() (out []string) {
 	checks := s.checks()
 	for _, fn := range s.funcs {
@@ -139,7 +139,9 @@ func (s *source) trustsPolicy() (out []string) {
 	return out
 }
 
-func ofPolicy(o types.Object) bool { return o.Pkg() != nil && o.Pkg().Name() == "policy" }
+func ofPolicy(o types.Object) bool {
+	return o.Pkg() != nil && (o.Pkg().Name() == "policy" || o.Pkg().Name() == "model")
+}
 
 func describesPolicy(o types.Object) bool {
 	return ofPolicy(o) && slices.Contains(selfDescriptions, o.Name())

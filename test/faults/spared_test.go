@@ -15,7 +15,8 @@ import (
 	"github.com/quorumd/quorumd/test/result"
 )
 
-const policyDir = "../../agent/policy"
+// policyFiles are the patterns of the files that define the actions, or return them.
+var policyFiles = []string{"../../agent/model/*.go", "../../agent/policy/*.go", "../../agent/policy/internal/*/*.go"}
 
 // spared contains the actions at which the tests kill no agent, with the reasons. The purpose "(r)"
 // stands for the purposes that agent/policy takes from a variable r.
@@ -94,12 +95,13 @@ func TestKillsAtEachAction(t *testing.T) {
 // also reads the purposes of the action.
 func policyPoints(t *testing.T) map[point]bool {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(policyDir, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(files) == 0 {
-		t.Fatalf("%s contains no Go files", policyDir)
+	var files []string
+	for _, pattern := range policyFiles {
+		names, err := filepath.Glob(pattern)
+		if err != nil || len(names) == 0 {
+			t.Fatalf("%s matches no files, error %v", pattern, err)
+		}
+		files = append(files, names...)
 	}
 	found := policyActions{kinds: map[string]string{}, whys: map[string][]string{}}
 	for _, name := range files {
@@ -141,8 +143,8 @@ func (a policyActions) add(n ast.Node) bool {
 		if of := ident(n.Type); of == "WriteRecord" {
 			a.whys[of] = append(a.whys[of], fieldText(n, "Why")...)
 		}
-	case *ast.CallExpr: // every removal is a call of remove(member, instance, why)
-		if f, ok := n.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "remove" && len(n.Args) == 3 {
+	case *ast.CallExpr: // every removal is a call of Remove(member, instance, why)
+		if f, ok := n.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "Remove" && len(n.Args) == 3 {
 			a.whys["RemoveMember"] = append(a.whys["RemoveMember"], word(n.Args[2]))
 		}
 	}
@@ -159,9 +161,13 @@ func fieldText(lit *ast.CompositeLit, field string) []string {
 	return nil
 }
 
+// ident returns the name in an expression, without its package.
 func ident(e ast.Expr) string {
-	if id, ok := e.(*ast.Ident); ok {
-		return id.Name
+	switch e := e.(type) {
+	case *ast.Ident:
+		return e.Name
+	case *ast.SelectorExpr:
+		return e.Sel.Name
 	}
 	return ""
 }

@@ -19,7 +19,10 @@ import (
 	"testing"
 )
 
-const module = "github.com/quorumd/quorumd"
+const (
+	module   = "github.com/quorumd/quorumd"
+	rulesDir = module + "/agent/policy/internal"
+)
 
 // adapters are the packages that do I/O. Packages below an adapter belong to the adapter.
 var adapters = []string{
@@ -80,12 +83,18 @@ var impureCalls = map[string][]string{
 	"fmt":  {"Print", "Printf", "Println", "Scan", "Scanf", "Scanln"},
 }
 
-// TestPure checks that the agent's decisions (agent/policy) and the state of its loop (agent/core)
-// use no I/O, clock or randomness.
+// TestPure checks that the agent's decisions (agent/policy, agent/model) and the state of its loop
+// (agent/core) use no I/O, clock or randomness.
 func TestPure(t *testing.T) {
 	all := list(t)
-	policy, core, shell := module+"/agent/policy", module+"/agent/core", module+"/agent/shell"
-	for path, allowed := range map[string][]string{shell: purePackages, policy: append(slices.Clone(purePackages), shell), core: append(slices.Clone(purePackages), policy)} {
+	pure := []string{module + "/agent/policy", module + "/agent/model", module + "/agent/core", module + "/agent/shell"}
+	for path := range all {
+		if below(path, rulesDir) {
+			pure = append(pure, path)
+		}
+	}
+	allowed := slices.Concat(purePackages, pure)
+	for _, path := range pure {
 		p, ok := all[path]
 		if !ok {
 			t.Errorf("package %s does not exist", path)

@@ -1,0 +1,106 @@
+package model
+
+import "time"
+
+// Concern is one part of the agent's work, such as joining or rebooting. In each call of policy.Next,
+// every concern returns a [Verdict].
+type Concern string
+
+// The concerns, in the order in which Next evaluates them. If two concerns have an action, only the
+// action of the earlier one runs.
+const (
+	ConcernRequest  Concern = "request"
+	ConcernElection Concern = "election"
+	ConcernLeave    Concern = "leave"
+	ConcernCluster  Concern = "cluster"
+	ConcernJoin     Concern = "join"
+	ConcernReboot   Concern = "reboot"
+)
+
+// Concerns returns every concern in order.
+func Concerns() []Concern {
+	return []Concern{ConcernRequest, ConcernElection, ConcernLeave, ConcernCluster, ConcernJoin, ConcernReboot}
+}
+
+// Verdict is what one concern returns in one call of policy.Next.
+type Verdict struct {
+	Reason Reason
+	// Detail names the member, hook or instance, for operators. No code compares it.
+	Detail string
+	Action Action
+	// Blocks names concerns whose actions must not run now. Only concerns that Next evaluates later
+	// can be blocked.
+	Blocks []Concern
+	// Recheck is when the agent must decide again even if no observation has changed, for example
+	// because a time limit is over. It is zero if that is not necessary.
+	Recheck time.Time
+	Tasks   []Task
+}
+
+// Decision is what the agent must do now, and why. policy.Next returns it.
+type Decision struct {
+	// Action is the action to run now, or nil if there is none.
+	Action Action
+	// Concern is the concern that returned the action, or empty if there is none.
+	Concern Concern
+	// Tasks are the tasks that must run, without duplicates.
+	Tasks []Task
+	// Verdicts has the result of each concern.
+	Verdicts map[Concern]Verdict
+	// Recheck is when the agent must decide again even if no observation has changed, for example
+	// because a time limit is over. It is zero if that is not necessary.
+	Recheck time.Time
+	// Stale is the earliest time in Expires, or zero if there is none.
+	Stale time.Time
+	// Expires has, for each source, the time when its last observation becomes too old for this
+	// decision.
+	Expires [NumSources]time.Time
+	// TooOld reports, for each source, whether its last observation was already too old for this
+	// decision. The next observation can then change the decision, even if it shows the same value.
+	TooOld [NumSources]bool
+	// Coordinator reports whether this agent does the cluster maintenance.
+	Coordinator bool
+	// Warnings are for operators. No decision depends on them.
+	Warnings []Warning
+	// Writes are this agent's recent attempts of each [Write], for the warnings of the other agents.
+	Writes []WriteReport
+	// Recovered is the recovery that the warning Recovered describes, or nil if there is no such
+	// warning.
+	Recovered *Recovery
+	// Summary is the state of the cluster, also for operators only.
+	Summary Summary
+}
+
+// Source is where a fact comes from. Each source has its own observer.
+type Source int
+
+// The sources.
+const (
+	SourceGroup Source = iota
+	SourceUnit
+	SourceData
+	SourceMembers
+	SourceHealth // View.Health and View.LocalHealth
+	SourceLock
+	SourceTarget
+	SourceSpot
+	SourceInstances
+	SourcePeers
+	SourceRebootSignals
+	SourceLogin
+	SourceUnits
+	SourceVersions
+	SourceLocalEtcd
+	SourceCertificates // for warnings only
+	SourceTagged
+	SourceStore
+	SourceRegion
+	SourceRebooters // for warnings only
+	// NumSources is the number of sources.
+	NumSources
+)
+
+var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters"}
+
+// String returns the source's name.
+func (s Source) String() string { return sourceNames[s] }

@@ -1,0 +1,77 @@
+package model
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ErrNoHook reports that the agent cannot choose a lifecycle hook for a transition.
+var ErrNoHook = errors.New("no lifecycle hook to use")
+
+// ChooseHook returns the lifecycle hook that this agent completes on a transition. It is the hook
+// with the configured name. If no name is configured, it is the only hook of the transition. If the
+// transition has several hooks, it is the only one whose name starts with quorumd. Otherwise
+// ChooseHook returns an [ErrNoHook] that lists the hooks of the transition.
+func ChooseHook(hooks []Hook, t Transition, configured string) (Hook, error) {
+	var on, fit []Hook
+	for _, h := range hooks {
+		if h.Transition == t {
+			on = append(on, h)
+		}
+	}
+	why := "set lifecycle.launch_hook or lifecycle.terminate_hook to one of them"
+	switch {
+	case configured != "":
+		why = "the configured hook " + configured + " is not among them"
+		fit = named(on, func(name string) bool { return name == configured })
+	case len(on) > 1:
+		fit = named(on, func(name string) bool { return strings.HasPrefix(name, "quorumd") })
+	default:
+		fit = on
+	}
+	if len(fit) == 1 {
+		return fit[0], nil
+	}
+	if len(on) == 0 {
+		return Hook{}, fmt.Errorf("%w: the group has none on %s", ErrNoHook, t)
+	}
+	var names []string
+	for _, h := range on {
+		names = append(names, h.Name)
+	}
+	slices.Sort(names)
+	return Hook{}, fmt.Errorf("%w: the group has %s on %s: %s", ErrNoHook, strings.Join(names, ", "), t, why)
+}
+
+func named(hooks []Hook, match func(string) bool) []Hook {
+	return slices.DeleteFunc(slices.Clone(hooks), func(h Hook) bool { return !match(h.Name) })
+}
+
+// HeartbeatInterval returns the time between two heartbeats of a hook. It is a third of the hook's
+// timeout, so the hook stays open if one heartbeat fails.
+func HeartbeatInterval(h Hook) time.Duration { return h.Timeout / 3 }
+
+// OpenTransition returns the transition whose hooks are open in a lifecycle state, or "" if no
+// hooks are open. In the state Warmed:Pending:Wait, a terminate hook is open if the instance
+// returns to a warm pool. If the instance was launched into the pool, a launch hook is open
+// instead. OpenTransition assumes the terminate hook, and the method poolHook handles the launch
+// hook.
+func OpenTransition(s LifecycleState) Transition {
+	switch s {
+	case StatePendingWait:
+		return TransitionLaunching
+	case StateTerminatingWait, StateWarmedPendingWait, StateWarmedTermWait:
+		return TransitionTerminating
+	}
+	return ""
+}
+
+// EndsInstance reports whether EC2 terminates an instance when this terminate hook expires, even if
+// other hooks are still open. EC2 does this if the hook's default result is ABANDON, which is also
+// the result if the operator has set none.
+func (h Hook) EndsInstance() bool {
+	return h.Transition == TransitionTerminating && h.DefaultResult != Continue
+}

@@ -1,0 +1,136 @@
+package model
+
+import (
+	"slices"
+	"strings"
+)
+
+// MemberList is etcd's member list, from a linearizable read, together with what quorumd has
+// written to etcd about the members.
+type MemberList struct {
+	Cluster ClusterID
+	// The field Via is the member that returned this list.
+	Via MemberID
+	// Members are sorted by id.
+	Members []Member
+	// Joins maps each peer URL to the instance that uses it. A node writes its entry to etcd before it
+	// adds its member.
+	Joins map[string]InstanceID
+	// Instances maps members to their instances. It has only members whose name is not an instance id.
+	// The member's agent writes the entry to etcd.
+	Instances map[MemberID]InstanceID
+	// Replaced are the lost clusters that this cluster has replaced, directly or through other lost
+	// clusters. They come from the reports that [SaveReport] has written to etcd.
+	Replaced []ClusterID
+}
+
+// Find returns the member with an id.
+func (l MemberList) Find(id MemberID) (Member, bool) {
+	for _, m := range l.Members {
+		if m.ID == id {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
+
+// Voters returns the ids of the voters, sorted.
+func (l MemberList) Voters() []MemberID {
+	var ids []MemberID
+	for _, m := range l.Members {
+		if !m.Learner {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// Instance returns the instance on which a member runs, or "" if that is unknown. It uses the first
+// of these that exists: the member's entry in Instances, its name, or the entry of its peer URL in
+// Joins. A member that has not started has no name, so only Joins has its instance.
+func (l MemberList) Instance(m Member) InstanceID {
+	if id, ok := l.Instances[m.ID]; ok {
+		return id
+	}
+	if m.Name != "" {
+		if !isInstanceID(m.Name) {
+			return ""
+		}
+		return InstanceID(m.Name)
+	}
+	for _, u := range m.PeerURLs {
+		if id, ok := l.Joins[u]; ok {
+			return id
+		}
+	}
+	return ""
+}
+
+// HasInstance reports whether a member in the list runs on the instance.
+func (l MemberList) HasInstance(id InstanceID) bool {
+	return slices.ContainsFunc(l.Members, func(m Member) bool { return l.Instance(m) == id })
+}
+
+// Member is one member of the list.
+type Member struct {
+	ID MemberID
+	// Name is the instance id if quorumd added the member. An older member has the name that its
+	// operators chose. The name is empty until the member has started once.
+	Name       string
+	PeerURLs   []string
+	ClientURLs []string
+	Learner    bool
+}
+
+// isInstanceID reports whether a name is an instance id: "i-" and hexadecimal digits.
+func isInstanceID(name string) bool {
+	id, ok := strings.CutPrefix(name, "i-")
+	return ok && id != "" && strings.Trim(id, "0123456789abcdef") == ""
+}
+
+// Health is the state of a member, read on its client port.
+type Health struct {
+	Cluster ClusterID
+	Member  MemberID
+	Leader  MemberID
+	Learner bool
+	Term    uint64
+	// Committed and Applied are raft indices.
+	Committed, Applied uint64
+	// Serves reports whether a linearizable read through this member succeeded.
+	Serves bool
+	// Corrupt and NoSpace report whether the member has raised the alarm CORRUPT or NOSPACE.
+	Corrupt, NoSpace bool
+	// ReadOnly reports whether etcd refuses writes, because any member has raised the alarm NOSPACE.
+	// The alarm stays active even if that member is down.
+	ReadOnly bool
+	Version  string
+	// DBSize is the size of the member's database file, and DBInUse the part that has data, in bytes.
+	DBSize, DBInUse int64
+}
+
+// Quorum returns the majority of n voters, or 0 if n <= 0.
+func Quorum(n int) int {
+	if n <= 0 {
+		return 0
+	}
+	return n/2 + 1
+}
+
+// RemovalKeepsQuorum reports whether a cluster still has a quorum after one of its voters is
+// removed. The parameter voters is the number of voters before the removal, and healthyRest is how
+// many of the remaining voters are healthy. For example, if one of 3 voters is removed, both
+// remaining voters must be healthy. The result is false for the last voter.
+func RemovalKeepsQuorum(voters, healthyRest int) bool {
+	return voters > 1 && healthyRest >= Quorum(voters-1)
+}
+
+// AdditionKeepsQuorum reports whether the cluster still has a quorum of healthy voters if one voter
+// is added and fails.
+func AdditionKeepsQuorum(voters, healthy int) bool {
+	// A second voter must be allowed, although the cluster loses its quorum if that voter fails.
+	if voters == 1 {
+		return healthy == 1
+	}
+	return healthy >= Quorum(voters+1)
+}

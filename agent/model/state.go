@@ -1,0 +1,226 @@
+package model
+
+import "time"
+
+// State is what policy.Next must remember for its next call. The agent keeps it only in memory. After a
+// restart without this state, the agent only waits longer.
+type State struct {
+	// Learners is the raft progress of each learner.
+	Learners map[MemberID]Progress
+	// NotFoundSince has the time when EC2 first reported an instance as unknown. The time is zero if
+	// the instance runs in another region or account, see TrackNotFound.
+	NotFoundSince map[InstanceID]time.Time
+	// Terminated are the instances that EC2 has reported as terminated.
+	Terminated map[InstanceID]bool
+	// TerminatingSince is when the group first showed each instance as terminating.
+	TerminatingSince map[InstanceID]time.Time
+	// ReplacedSince is since when each voter has failed while the group replaces its instance.
+	ReplacedSince map[MemberID]time.Time
+	// InRegion are the instances that the group has listed. They run in no other region or account.
+	InRegion map[InstanceID]bool
+	// KeepsVolume are the instances whose EBS volumes remain after their termination. EC2 shows this
+	// only until the termination.
+	KeepsVolume map[InstanceID]bool
+	// VoterDownSince is when each voter stopped serving. It is only tracked for the clients' DNS name.
+	VoterDownSince map[MemberID]time.Time
+	// CoordinatorSince is when this agent became the coordinator, or zero if it is not the
+	// coordinator.
+	CoordinatorSince time.Time
+	// DownSince is when the last process of etcd's unit on this node ended, or zero while a process
+	// runs.
+	DownSince time.Time
+	// Start is the check of the etcd that the agent has started last.
+	Start StartCheck
+	// LaunchingSince is when this node began to join. It is zero if the node is a voter, or should not
+	// be in service.
+	LaunchingSince time.Time
+	// ReturnedSince is when the termination of this node's instance was last canceled. The group can
+	// open a launch hook again after that, even if the agent completed the hook earlier.
+	ReturnedSince time.Time
+	// LaunchAbandoned reports whether this node has stopped trying to join, so that the group replaces
+	// its instance.
+	LaunchAbandoned bool
+	// FailingSince is when etcd first failed to run as this node's learner. It is reset when the
+	// learner makes progress.
+	FailingSince time.Time
+	// FailedVersion is the etcd version of the learner that this node last removed, because that
+	// version does not work in the cluster.
+	FailedVersion FailedVersion
+	// UnsavedNotice is the termination notice that is not saved to disk yet, or nil if there is none.
+	UnsavedNotice *TerminationNotice
+	// NotServingSince is when the member of this terminating node stopped serving. ServingSince is
+	// when the member last began to serve. A member that crashes repeatedly serves only for moments,
+	// which do not reset NotServingSince.
+	NotServingSince, ServingSince time.Time
+	// CapacitySince is when the number of voters began to differ from the desired capacity, or zero if
+	// it does not differ.
+	CapacitySince time.Time
+	// LostSince is when the cluster permanently lost its quorum. It is zero if enough voters are left.
+	LostSince time.Time
+	// SurvivorsSince is when this node first saw that all other survivors take part in the recovery.
+	// It is zero if a survivor does not take part, or if there is no other survivor.
+	SurvivorsSince time.Time
+	// NoVotersSince is when EC2 first showed that the group's cluster has no voters outside the group.
+	// It is zero if such voters may exist, or if a member responds. An operator can restore a snapshot
+	// 15 seconds after this time or later, because the tag of a new voter can appear late.
+	NoVotersSince time.Time
+	// NoMembersSince is when this node, which has no data, first saw that no other instance of the
+	// group can have a member of the lost cluster. It is zero if an instance may have one.
+	NoMembersSince time.Time
+	// NoTagSince is when the agent first read that the group has no tag quorumd:cluster-id, or zero if
+	// the group has the tag.
+	NoTagSince time.Time
+	// StoppedForBackup reports whether this node has stopped its etcd to save its data, because the
+	// group was scaled to zero while etcd had no quorum.
+	StoppedForBackup bool
+	// UntaggedSince is when the agent first saw that this instance lacks the tag quorumd:member. The
+	// instance needs this tag before its member votes. UntaggedSince is zero if the instance has the
+	// tag, or does not need it yet.
+	UntaggedSince time.Time
+	// ZeroSince is when the group's desired capacity became zero, or its deletion began. It is zero if
+	// the group should have instances.
+	ZeroSince time.Time
+	// SpotSince is when this node first saw a Spot interruption.
+	SpotSince time.Time
+	// StayedAt is the last time at which instance metadata showed that this instance is not
+	// terminating.
+	StayedAt time.Time
+	// QueuedSince is when this node first needed the lock in order to leave the cluster.
+	QueuedSince time.Time
+	// ClearSince is when this node first saw that no other node holds the lock, or zero if another
+	// node holds it.
+	ClearSince time.Time
+	// LockAcquired is the value of Lock.LastAcquired when the agent last read the lock. If the next
+	// read shows another value, a node has acquired the lock between the two reads.
+	LockAcquired int64
+	// Pending is the client or operator that waits for the lock, or nil if there is none.
+	Pending *PendingClaim
+	// QueueRestored reports whether the agent has checked the lock's queue for an entry from before
+	// its restart.
+	QueueRestored bool
+	// NotRequiredSince is when each reboot source stopped requiring a reboot.
+	NotRequiredSince map[RebootSource]time.Time
+	// RequestedAt is when a FleetLock client requested the lock from this node. It is zero if the
+	// client has received the lock since then. RequestedRevision is the revision that this node's slot
+	// of the lock had at the time RequestedAt, or 0 if the node had no slot.
+	RequestedAt       time.Time
+	RequestedRevision int64
+	// WaitingSince is when this node began to wait for the lock.
+	WaitingSince time.Time
+	// UsersSince is when logged-in users became the only reason to delay a reboot.
+	UsersSince time.Time
+	// ReservedRevision is the last known revision of this node's slot of the lock. ReservedSince is
+	// when this node first saw the slot with this revision.
+	ReservedRevision int64
+	ReservedSince    time.Time
+	// BlockedSince is when this node became unable to acquire or use the lock, for example because
+	// another voter is unhealthy. After a time limit, the node releases its slot or leaves the queue.
+	BlockedSince time.Time
+	// ScriptsFor is the revision that this node's slot of the lock had when the agent last started
+	// reboot scripts.
+	ScriptsFor int64
+	// HealthySince is when this node became healthy after its reboot. UnhealthySince is when this
+	// node became unhealthy, or when its health became unknown.
+	HealthySince, UnhealthySince time.Time
+	// DefragRequestedAt is when an operator last requested a defragmentation.
+	DefragRequestedAt time.Time
+	// Release is the release of the operating system that all voters run, and since when all of them
+	// have run it.
+	Release Release
+	// FullSize is the size in bytes that the largest database has had during the current NOSPACE
+	// alarm. It is 0 if there is no alarm.
+	FullSize int64
+	// Leader tracks since when etcd has had no leader, and the progress of the restart plan.
+	Leader LeaderTracking
+	// Cluster is the cluster's state in the summary, and since when it has had this state.
+	Cluster ClusterTracking
+	// Writes has the newest attempt of each [Write] on any node. For MemberTagWrite, it has this
+	// node's own attempt.
+	Writes [NumWrites]WriteAttempt
+}
+
+// Release is a release of the operating system. OS is its name, or empty if the voters run
+// different releases.
+type Release struct {
+	OS    string
+	Since time.Time
+}
+
+// Progress is a learner's raft index, and the time of its last change.
+type Progress struct {
+	Index uint64
+	Since time.Time
+}
+
+// LeaderTracking is the part of [State] about etcd's leader and the restart plan.
+type LeaderTracking struct {
+	// NoLeaderSince is when the reports of the agents first showed that there is no leader, and that
+	// restarts could help. It is zero if the current reports do not show that.
+	NoLeaderSince time.Time
+	// LedSince is when this agent first saw that there is a leader, or zero if it sees none now.
+	LedSince time.Time
+	// LeaderlessSince is when etcd lost its leader, as far as this agent knows. Unlike NoLeaderSince,
+	// it is set even if a restart could not help. It is zero if there is a leader, or if this node has
+	// no voter.
+	LeaderlessSince time.Time
+	// UnresponsiveSince is when all ports of this node's etcd stopped responding, or zero if a port
+	// responds.
+	UnresponsiveSince time.Time
+	RestartProgress
+}
+
+// RestartProgress is the part of [State] about the current restart plan.
+type RestartProgress struct {
+	// Plan is the plan's id.
+	Plan string
+	// Since is when this process of the agent began to take part in the plan. OverSince is when the
+	// last member's turn to restart ended.
+	Since, OverSince time.Time
+	// Turn is the position in [RestartPlan.Order] of the member that restarts now, because the members
+	// restart one after another. TurnSince is when its turn began, or zero if no turn has begun yet.
+	// DoneSince is when that member reported that it has restarted.
+	Turn                 int
+	TurnSince, DoneSince time.Time
+	// StoppedSince is when this node's etcd was stopped for the plan. AllStoppedSince is when all
+	// members that take part were stopped.
+	StoppedSince, AllStoppedSince time.Time
+}
+
+const (
+	// TurnTime is the longest time that a restart plan waits for the restart of one member.
+	TurnTime = 60 * time.Second
+	// SettleTime is how long a plan waits for a leader after it has restarted a member.
+	SettleTime = 5 * time.Second
+)
+
+// TurnEnds returns when the current turn ends. It returns the zero time if the turns have not
+// begun, or are over. A turn lasts until shortly after the member has restarted, and at most a
+// minute (TurnTime).
+func (st *RestartProgress) TurnEnds(e *RestartAttempt) time.Time {
+	switch {
+	case st.TurnSince.IsZero() || st.Turn == len(e.Plan.Order):
+		return time.Time{}
+	case !st.DoneSince.IsZero():
+		return st.DoneSince.Add(SettleTime)
+	}
+	return st.TurnSince.Add(TurnTime)
+}
+
+// PortTaken is the Detail of the [Outcome] of [StartEtcd] and [RestartEtcd] if a process listened on
+// this node's client port before the action.
+const PortTaken = "the client port was in use"
+
+// StartCheck is the state of the check that follows each start of etcd by the agent. A unit can keep
+// the agent's settings from etcd, which then runs as another member, or creates an empty cluster.
+type StartCheck struct {
+	// The field At is when the last start ended, or when this agent process first saw etcd's unit.
+	At time.Time
+	// Open reports whether the etcd of that start has neither shown its ids nor stopped yet.
+	Open bool
+	// OwnPort reports whether a response on the client port can only come from the etcd of that start.
+	OwnPort bool
+	// PortConfirmed reports whether this node's member has ever responded on the client port.
+	PortConfirmed bool
+	// Unsaved is a wrong start that is not in the record yet, or nil if there is none.
+	Unsaved *WrongStart
+}

@@ -1,0 +1,138 @@
+package model
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// ClusterState is the state of the cluster in one word, for operators.
+type ClusterState string
+
+// The states, from the best to the worst. The last one means that the state is unknown.
+const (
+	ClusterOK ClusterState = "ok" // every voter that the group needs is healthy
+	// ClusterDegraded means that a voter is missing or unhealthy, but etcd still works if one more
+	// voter fails.
+	ClusterDegraded ClusterState = "degraded"
+	ClusterAtRisk   ClusterState = "at-risk" // etcd works, but stops if one more voter fails
+	ClusterDown     ClusterState = "down"    // etcd accepts no writes
+	ClusterUnknown  ClusterState = "unknown" // this agent knows too little
+)
+
+// ClusterStates returns all states.
+func ClusterStates() []ClusterState {
+	return []ClusterState{ClusterOK, ClusterDegraded, ClusterAtRisk, ClusterDown, ClusterUnknown}
+}
+
+// StateOf returns the state of a cluster. A voter is healthy if a linearizable read through it
+// succeeds, so one healthy voter proves that the cluster has a quorum. The parameter desired is how
+// many voters the cluster should have, or 0 if that is unknown. The result mayFail is how many more
+// voters can fail before etcd stops.
+func StateOf(voters, healthy, desired int) (state ClusterState, mayFail int) {
+	mayFail = max(0, healthy-Quorum(voters))
+	switch {
+	case voters == 0:
+		return ClusterUnknown, 0
+	case healthy == 0:
+		return ClusterDown, 0
+	case healthy >= max(voters, desired):
+		return ClusterOK, mayFail
+	case mayFail > 0:
+		return ClusterDegraded, mayFail
+	}
+	return ClusterAtRisk, mayFail
+}
+
+// Summary is the state of the cluster for operators. Status, metrics and the status page show it.
+// No decision depends on it.
+type Summary struct {
+	State ClusterState
+	// Since is when this agent first observed the state.
+	Since time.Time
+	// Desired is how many voters the cluster should have, or 0 if that is unknown.
+	Voters, Healthy, Desired int
+	// MayFail is how many more voters can fail before etcd stops.
+	MayFail int
+	// Reason is the name of the cause, as package explain lists it. Cause describes the cause with
+	// the names of the members. Both are empty in the state ok.
+	Reason Reason
+	Cause  string
+	// The field Do says what the operator should do now, and Command is a shell command for that. Both
+	// can be empty.
+	Do, Command string
+	// Backup is the backup that quorumd recover would restore, or zero if there is none.
+	Backup StoredSnapshot
+	// Local reports whether the cause is a fault of this node that needs an operator. Reason and Cause
+	// are then also set in the state ok.
+	Local bool
+}
+
+// Text describes the state in one sentence. The sentence does not repeat the value of State, such
+// as at-risk.
+func (s Summary) Text() string {
+	healthy := fmt.Sprintf("%d of %d voters are healthy, ", s.Healthy, max(s.Voters, s.Desired))
+	switch {
+	case s.State == ClusterOK && s.Local:
+		return healthy + "but " + s.Cause
+	case s.State == ClusterOK && s.MayFail == 0:
+		return healthy + "and etcd stops if one fails"
+	case s.State == ClusterOK:
+		return healthy + fmt.Sprintf("%d can fail without an outage", s.MayFail)
+	case s.State == ClusterDegraded:
+		return healthy + fmt.Sprintf("%d more can fail without an outage: %s", s.MayFail, s.Cause)
+	case s.State == ClusterAtRisk && s.Healthy < Quorum(s.Voters):
+		return "etcd still has a quorum, but only " + healthy + "so it can stop at any moment: " + s.Cause
+	case s.State == ClusterAtRisk:
+		return healthy + "and etcd stops if one more fails: " + s.Cause
+	case s.State == ClusterDown:
+		return strings.TrimSuffix("etcd accepts no writes: "+s.Cause, ": ")
+	}
+	return s.Cause
+}
+
+// Capacity is the desired capacity of the cluster's groups, as an agent read it.
+type Capacity struct {
+	Desired int
+	// Suspended names a group that lacks instances, but launches none because its process Launch is
+	// suspended. It is empty if there is no such group.
+	Suspended string
+	// Age is the age of this observation when the agent reported it.
+	Age time.Duration
+}
+
+// Capacity returns the desired capacity of the cluster's groups for the summary, and a group that
+// lacks instances but launches none.
+func (g Group) Capacity() Capacity {
+	return Capacity{Desired: g.Desired, Suspended: g.SuspendedGroup()}
+}
+
+// ClusterTracking is what the summary must remember. No decision depends on it.
+type ClusterTracking struct {
+	// State is the cluster's state, and Since is when the cluster entered it.
+	State ClusterState
+	Since time.Time
+	// MinoritySince is since when the healthy voters have been fewer than a quorum, or zero.
+	MinoritySince time.Time
+	// UnhealthySince is since when each unhealthy voter has failed. It is zero while the voter's node
+	// holds the lock.
+	UnhealthySince map[MemberID]time.Time
+}
+
+// SummarizeMissingCluster explains why this node knows no voters. The parameter joinVerdict is the
+// verdict of the concern join. On a worker, this verdict does not explain the cause.
+func (s *Summary) SummarizeMissingCluster(joinVerdict Verdict) {
+	s.Reason, s.Cause = MembersUnavailable, "this node has not found a cluster yet"
+	if joinVerdict.Reason == StartingEtcd {
+		joinVerdict.Detail = "" // it contains the errors of all members, which is too long
+	}
+	switch joinVerdict.Reason {
+	case Worker:
+	case ClusterMissing:
+		s.Reason, s.Cause = ClusterMissing, joinVerdict.Detail
+	default:
+		s.Reason = joinVerdict.Reason
+		s.Cause += fmt.Sprintf(" (%s)", strings.TrimSuffix(string(joinVerdict.Reason)+": "+joinVerdict.Detail, ": "))
+	}
+	s.Do, s.Command = "See what this node waits for", "quorumd explain "+string(s.Reason)
+}

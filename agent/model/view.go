@@ -1,0 +1,220 @@
+package model
+
+import "time"
+
+// View has everything that the agent knows when it makes a decision. policy.Next does not change it.
+type View struct {
+	// The field Now is the time of the decision, by this machine's clock.
+	Now time.Time
+	// Started is when this agent process began to observe.
+	Started time.Time
+	Self    Self
+
+	// Lifecycle is the target lifecycle state from instance metadata.
+	Lifecycle Fact[Target]
+	// Spot is the Spot interruption notice; the zero SpotInterruption means none.
+	Spot Fact[SpotInterruption]
+	// Group is the auto scaling group this instance belongs to.
+	Group Fact[Group]
+	// Instances are the EC2 instances that a [WatchInstances] task lists, by id.
+	Instances Fact[map[InstanceID]Instance]
+	// Tagged are the EC2 instances whose tag quorumd:member names this node's cluster. This node's own
+	// instance is always included. The agent reads Tagged only while a decision depends on it.
+	Tagged Fact[map[InstanceID]TaggedInstance]
+	// Region has the other clusters in this account and region, and Store the clusters in the backup
+	// store. The agent reads them only while a decision depends on them.
+	Region Fact[Region]
+	Store  Fact[History]
+
+	// Unit is etcd's systemd unit on this node.
+	Unit Fact[Unit]
+	// Data is etcd's data directory on this node.
+	Data Fact[Data]
+	// Members is the member list, from a linearizable read through any member that responded.
+	Members Fact[MemberList]
+	// Health is the state of each member, by member id.
+	Health map[MemberID]Fact[Health]
+	// LocalHealth is the state of the etcd that responds on this node's client port. That etcd can be
+	// another node's member, for example behind a proxy.
+	LocalHealth Fact[Health]
+	// EtcdVersion is the version of etcd that this node's systemd unit starts, even if etcd is
+	// stopped.
+	EtcdVersion Fact[string]
+	// ClusterVersion is etcd's cluster version, such as "3.6.0". It is the lowest minor version of the
+	// members.
+	ClusterVersion Fact[string]
+	// LocalEtcd is the state of this node's etcd, as far as it can be read without a quorum.
+	LocalEtcd Fact[LocalEtcd]
+	// Lock is the lock that a node needs before it disrupts its member or its machine.
+	Lock Fact[Lock]
+	// Peers are the reports of the other agents.
+	Peers map[InstanceID]Fact[Peer]
+	// RebootSignals has the state of each reboot source on this node, such as a pending update.
+	RebootSignals map[RebootSource]Fact[RebootSignal]
+	// Login is logind's state.
+	Login Fact[Login]
+	// InactiveUnits are the systemd units that must be active (RebootConfig.CheckUnits), but are not.
+	InactiveUnits Fact[[]string]
+	// Rebooters are the other units that can reboot this machine, for warnings only.
+	Rebooters Fact[[]Rebooter]
+	// Certificates are this node's certificate files, for warnings only.
+	Certificates Fact[[]Certificate]
+
+	// Record is the state that this node has saved to disk.
+	Record Record
+	// Outcomes are the outcomes of this process's actions and tasks, by key.
+	Outcomes map[string]Outcome
+	// InFlight is the action that runs now, or nil if there is none.
+	InFlight *InFlight
+	// Last is the action that ended last, or zero if none has ended yet.
+	Last LastAction
+	// Requests are the open requests of operators and FleetLock clients, oldest first.
+	Requests []Request
+}
+
+// MemberURL returns the client URL of this node's member. If quorumd did not add the member, this
+// URL can differ from Self.ClientURL, which comes from the configuration.
+func (v *View) MemberURL() string {
+	if m, ok := v.Members.Value.Find(v.Record.Member); ok && v.Record.Instance == v.Self.Instance && len(m.ClientURLs) > 0 {
+		return m.ClientURLs[0]
+	}
+	return v.Self.ClientURL
+}
+
+// Self identifies this node. It never changes while the agent runs.
+type Self struct {
+	Instance InstanceID
+	// ClusterName is the cluster's name in quorumd's keys in etcd, including the keys of the lock.
+	ClusterName string
+	Machine     string // /etc/machine-id
+	Boot        string // kernel boot id
+	// OS is the name of the operating system with its release.
+	OS string
+	// Address is this instance's private IP address.
+	Address string
+	// PeerURL and ClientURL are the URLs that this node's member advertises; empty on a worker.
+	PeerURL, ClientURL string
+	// CACreated is when an agent created the CA in certificates.ca. It is zero if there is no such CA,
+	// or if an operator has created it.
+	CACreated time.Time
+}
+
+// Certificate is the state of one of this node's certificate files.
+type Certificate struct {
+	File string
+	// NotAfter is when the certificate in use expires, or zero if none is in use.
+	NotAfter time.Time
+	// Problem is why the file cannot be used, or empty if it is in use.
+	Problem string
+	// Renewal explains why the certificate was not renewed in time. It is empty if no renewal is
+	// overdue, or if the agent does not issue this certificate.
+	Renewal string
+	// Rejected describes a certificate that is not valid for its host. It can be that of another
+	// node, and the fields above are then empty. OnlyIfJoined reports whether it is a file of this node
+	// that lacks only the node's address, which an adopted member does not need.
+	Rejected     string
+	OnlyIfJoined bool
+}
+
+// Data is the state of etcd's data directory.
+type Data struct {
+	// Dir is the data directory that etcd uses. If etcd.data_dir names another directory, Configured
+	// is that directory. Otherwise it is empty.
+	Dir, Configured string
+	// Empty reports whether the directory has no member.
+	Empty bool
+	// Member and Cluster are the ids in the directory's write-ahead log, or 0 if they cannot be read.
+	Member  MemberID
+	Cluster ClusterID
+	// LowSpace names the file system if it has too little free space to start etcd.
+	LowSpace string
+	// Volume is the volume on which the directory is stored now.
+	Volume Volume
+	// Mount is the directory's systemd mount unit if that unit is not active. Otherwise it is empty.
+	Mount string
+	// Unmounted is a path in Record.Volume.Mounts that is missing now, or empty if none is missing.
+	// While a path is missing, Empty is true. The directory can have files, but these are not the
+	// member's data, for example an old copy that the mount usually hides.
+	Unmounted string
+}
+
+// Peer is the report of another agent about its node.
+type Peer struct {
+	// AuthFailed reports whether certificates prevent requests to that agent. It is set only while
+	// that agent's report cannot be read.
+	AuthFailed bool
+	Instance   InstanceID
+	Boot       string
+	// ClusterName is the cluster's name that the agent uses in its keys in etcd, or empty if the agent
+	// does not publish it.
+	ClusterName        string
+	PeerURL, ClientURL string
+	// ReadsOnlyID reports whether that agent takes the whole tag quorumd:cluster-id for the cluster's id.
+	ReadsOnlyID bool
+	// OS is the name of that node's operating system with its release.
+	OS string
+	// Proposal is that agent's proposal of an initial cluster, or nil if there is none.
+	Proposal *Proposal
+	// HasData reports whether that node possibly has etcd data, even in a directory that its agent
+	// does not know. Member and Cluster are the ids that the node has saved, or 0 if it has saved
+	// none.
+	HasData bool
+	Member  MemberID
+	Cluster ClusterID
+	// DataCluster is the cluster of the data on that node's disk, or 0 if that is unknown.
+	DataCluster ClusterID
+	// Terminating reports whether that node has saved a termination notice.
+	Terminating bool
+	// Etcd is the state of that node's etcd.
+	Etcd EtcdReport
+	// Restart is that node's part in the newest restart plan, or nil if there is none.
+	Restart *RestartAttempt
+	// Recovery is that node's part in the newest recovery of a lost quorum, or nil if there is none.
+	Recovery *Recovery
+	// Replaced are the lost clusters that the cluster of that node has replaced.
+	Replaced []ClusterID
+	// Capacity is what that agent last read about the cluster's groups. It is nil if the agent has
+	// read nothing, or runs on a worker.
+	Capacity *Capacity
+	// Writes are that agent's recent attempts of each [Write].
+	Writes []WriteReport
+}
+
+// InFlight is the action that runs now.
+type InFlight struct {
+	Action  Action
+	Started time.Time
+}
+
+// LastAction is the action that ended last.
+type LastAction struct {
+	Action Action
+	Ended  time.Time
+}
+
+// Outcome sums up all attempts of the same action or task since the agent started.
+type Outcome struct {
+	Started, Ended time.Time
+	// Succeeded is when the last successful attempt ended, or zero if none succeeded.
+	Succeeded time.Time
+	// Failures counts the failures since the last success.
+	Failures int
+	LastErr  string
+	// Detail is a result of the action, for example the id of the member that it added.
+	Detail string
+}
+
+// After returns the outcome after one more attempt, which ended with err.
+func (r Outcome) After(began, ended time.Time, err error) Outcome {
+	r.Started, r.Ended = began, ended
+	if err != nil {
+		r.Failures++
+		r.LastErr = err.Error()
+	} else {
+		r.Failures, r.LastErr, r.Succeeded = 0, "", ended
+	}
+	return r
+}
+
+// Done reports whether the last attempt succeeded.
+func (r Outcome) Done() bool { return !r.Succeeded.IsZero() && r.Failures == 0 }

@@ -1,0 +1,46 @@
+package model
+
+// Warning is a problem that an operator must solve, because the agent cannot.
+type Warning struct {
+	// Name identifies the warning in logs and metrics.
+	Name   string
+	Detail string
+}
+
+// The warnings. Package explain describes each one.
+const (
+	WarnNoLaunchHook        = "NoLaunchHook"
+	WarnNoTerminateHook     = "NoTerminateHook"
+	WarnShortHook           = "ShortHook"
+	WarnRetained            = "Retained"
+	WarnDetached            = "Detached"
+	WarnImageGone           = "ImageGone"
+	WarnImageOld            = "ImageOld"
+	WarnTemplateOld         = "TemplateOld"
+	WarnHooksUnavailable    = "HooksUnavailable"
+	WarnTagConflict         = "TagConflict"
+	WarnLockHeldLong        = "LockHeldLong"
+	WarnNoLeader            = "NoLeader"
+	WarnVoterCountMismatch  = "VoterCountMismatch"
+	WarnNoSpaceAlarm        = "NoSpaceAlarm"
+	WarnCorruptAlarm        = "CorruptAlarm"
+	WarnCertificateInvalid  = "CertificateInvalid"
+	WarnCertificateRejected = "CertificateRejected"
+	WarnEtcdOutdated        = "EtcdOutdated"
+	WarnUpgradeUnsafe       = "UpgradeUnsafe"
+	WarnDataDir             = "DataDir"
+	WarnPeerURL             = "PeerURL"
+	WarnLowDiskSpace        = "LowDiskSpace"
+	WarnActionFailing       = "ActionFailing"
+	WarnCertificateExpiring = "CertificateExpiring"
+	WarnCertificateRenewal  = "CertificateRenewal"
+	WarnRebootDidNotHelp    = "RebootDidNotHelp"
+	WarnScheduledEvent      = "ScheduledEvent"
+	WarnBackupFailing       = "BackupFailing"
+	WarnRecovered           = "Recovered"
+	WarnAbandoned           = "Abandoned"
+	WarnNoMemberTag         = "NoMemberTag"
+	WarnNameFailing         = "NameFailing"
+	WarnGroupTagFailing     = "GroupTagFailing"
+	WarnImageFailing        = "ImageFailing"
+)

@@ -1,0 +1,155 @@
+package disrupt
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// Blocker returns why this node's member must not go down now, for example because
+// another voter is unhealthy. The Reason is empty if the member can go down, according to
+// observations that are at most maxAge old.
+func Blocker(p *know.Pass, maxAge time.Duration) model.Verdict {
+	if p.Config.Role == model.RoleWorker { // no quorum depends on a worker
+		if why := p.WorkerVotes(); why != "" {
+			return model.Verdict{Reason: model.MemberUnclear, Detail: why}
+		}
+		return model.Verdict{}
+	}
+	ver := membersUnsettled(p)
+	if ver.Reason == "" {
+		if ver = unhealthyVoters(p, maxAge); ver.Reason == model.HealthUnknown {
+			ver.Tasks = []model.Task{model.PollFast{}}
+		}
+	}
+	if ver.Reason != "" {
+		ver.Tasks = append(ver.Tasks, model.WatchGroup{Every: rebootWatch})
+	}
+	return ver
+}
+
+// membersUnsettled returns why this node's member must not go down now, for example because another
+// member is joining. It does not check the health of the voters. The Reason is empty if nothing
+// except the health of a voter can still prevent the disruption.
+func membersUnsettled(p *know.Pass) model.Verdict {
+	me, ok := p.List.Find(p.Own)
+	switch {
+	case !p.Listed:
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "the member list cannot be read: " + p.View.Members.Err}
+	case !ok || me.Learner:
+		return model.Verdict{Reason: model.NotVoter}
+	case p.NoSpace():
+		return model.Verdict{Reason: model.NoSpaceAlarm}
+	case !p.View.Group.Known():
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: p.View.Group.Err}
+	case !know.IsFresh(p, model.SourceGroup, p.View.Group, know.LifecycleStale):
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the group again"}
+	}
+	if why, conflict := p.TwoLocks(); conflict {
+		return model.Verdict{Reason: model.TagConflict, Detail: why}
+	}
+	if h, held := p.OwnLock(); held && h.Phase == model.Reserved && len(p.View.Lock.Value.LeaveQueue) > 0 {
+		return model.Verdict{Reason: model.MemberTerminating, Detail: string(p.View.Lock.Value.LeaveQueue[0].Instance) + " is leaving the cluster, and waits for the lock"}
+	}
+	return membersChange(p)
+}
+
+// membersChange returns which other member joins or leaves. The Reason is empty if none does.
+func membersChange(p *know.Pass) model.Verdict {
+	for _, m := range p.List.Members {
+		id := p.List.Instance(m)
+		if m.Learner {
+			return model.Verdict{Reason: model.MemberJoining, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}
+		}
+		if m.ID != p.Own && p.TerminatingInstance(id) {
+			return model.Verdict{Reason: model.MemberTerminating, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}
+		}
+	}
+	return model.Verdict{}
+}
+
+// unhealthyVoters returns which voters are missing or do not serve, according to facts that are at
+// most maxAge old. The Reason is empty if all other voters are healthy.
+func unhealthyVoters(p *know.Pass, maxAge time.Duration) model.Verdict {
+	n := len(p.List.Voters())
+	switch {
+	case n < p.View.Group.Value.Desired:
+		return model.Verdict{Reason: model.VotersMissing, Detail: fmt.Sprintf("%d voters, desired capacity %d", n, p.View.Group.Value.Desired)}
+	case n <= 2 && !p.Config.Reboot.SmallClusters:
+		return model.Verdict{Reason: model.ClusterTooSmall, Detail: fmt.Sprintf("%d voters", n)}
+	case !know.IsFresh(p, model.SourceMembers, p.View.Members, maxAge):
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the member list again"}
+	}
+	for _, m := range p.List.Members {
+		switch down := p.IsFailing(m); {
+		case p.IsHealthy(m, maxAge), down && m.ID == p.Own && n > 2: // a reboot can repair this node's own member
+		case down:
+			return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%s (%s)", m.ID, p.List.Instance(m))}
+		default:
+			return model.Verdict{Reason: model.HealthUnknown, Detail: fmt.Sprintf("the last probe of %s is too old to act on", m.ID)}
+		}
+	}
+	return model.Verdict{}
+}
+
+// NoOtherLeader returns why the cluster could be without a leader while this node's member is down.
+// If this member is the leader, the verdict first transfers the leadership. The Reason is empty
+// when a quorum of voters follows another leader. In a cluster of two voters, the other voter is
+// enough.
+//
+// A check of the other voters' health is not enough. For example, two of three voters cannot reach
+// each other, but both are healthy while this node's member leads. When this member goes down,
+// neither of them has a leader.
+func NoOtherLeader(p *know.Pass) model.Verdict {
+	if p.Config.Role == model.RoleWorker {
+		return model.Verdict{}
+	}
+	if to, ok := p.NextLeader(p.Own); ok {
+		return model.Verdict{Reason: model.MovingLeader, Detail: "to " + to.String(), Action: model.MoveLeader{To: to}}
+	}
+	n := len(p.List.Voters())
+	need := min(model.Quorum(n), n-1)
+	if need <= 0 {
+		return model.Verdict{}
+	}
+	followers := map[model.MemberID]int{}
+	var rest []string // voters that are unhealthy, or do not follow another leader
+	for _, m := range p.List.Members {
+		h := p.View.Health[m.ID].Value
+		switch {
+		case m.Learner || m.ID == p.Own:
+		case p.IsHealthy(m, p.Config.FreshWithin) && h.Leader != 0 && h.Leader != p.Own:
+			if followers[h.Leader]++; followers[h.Leader] >= need {
+				return model.Verdict{}
+			}
+		default:
+			rest = append(rest, fmt.Sprintf("%s (%s)", m.ID, p.List.Instance(m)))
+		}
+	}
+	return model.Verdict{Reason: model.AwaitLeader, Detail: strings.Join(rest, ", "), Tasks: []model.Task{model.PollFast{}}}
+}
+
+// BlockedByHolder returns why a member must not be removed while another node holds the lock. That
+// node can go down at any moment, so the remaining voters must have a quorum without it. The Reason
+// is empty if they have this quorum. Nodes that hold the lock for ignoredReason do not count.
+func BlockedByHolder(p *know.Pass, member model.Member, ignoredReason model.LockReason) model.Verdict {
+	if !p.LockIsFresh() {
+		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}
+	}
+	inProgress := make(map[model.InstanceID]bool)
+	var ver model.Verdict
+	for _, h := range p.View.Lock.Value.Holders {
+		if h.Instance != p.List.Instance(member) && h.Phase == model.InProgress && h.Reason != ignoredReason {
+			inProgress[h.Instance] = true
+			ver = model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("%s holds the lock (%s, %s) and can go down at any moment", h.Instance, h.Reason, h.Phase)}
+		}
+	}
+	total, rest := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != member.ID && !inProgress[p.List.Instance(m)] })
+	if model.RemovalKeepsQuorum(total, rest) {
+		return model.Verdict{}
+	}
+	return ver
+}

@@ -1,0 +1,170 @@
+package disrupt
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// Disruption is an operation during which this node's member does not serve, such as a reboot or a
+// defragmentation. The method disrupt runs the same steps for all disruptions.
+type Disruption struct {
+	// LockReason, client and text are written to the lock. The field client is the FleetLock client
+	// that requested the disruption, or empty. The field text describes the cause to operators.
+	LockReason   model.LockReason
+	Client, Text string
+	// StartReason is the Reason of the verdict that marks the lock as in progress. RequestID is the id
+	// of the request that the agent accepts at the same time, or empty if there is none.
+	StartReason model.Reason
+	RequestID   string
+	// OwnBlocker returns why this node itself is not ready. The Reason is empty if it is ready. The
+	// function can be nil.
+	OwnBlocker func() model.Verdict
+	// OthersBlocker returns why the other nodes need this node now, according to observations that are
+	// at most maxAge old. The Reason is empty if this node can go down.
+	OthersBlocker func(maxAge time.Duration) model.Verdict
+	// Prepare returns what to do before the lock is marked as in progress. The Reason is empty if
+	// there is nothing to do. The function can be nil.
+	Prepare func(model.Holder) model.Verdict
+	// The function do returns the verdict with the disruption itself. It must check again whether the
+	// disruption is still allowed.
+	Do func(model.Holder) model.Verdict
+}
+
+// Step returns the next step of a disruption. The steps are to wait in the lock's queue, reserve
+// a slot, check everything again, mark the lock as in progress, and begin the disruption. The
+// function d.do also decides when the node releases the lock.
+func Step(p *know.Pass, d Disruption) model.Verdict {
+	var why model.Verdict
+	if d.OwnBlocker != nil {
+		why = d.OwnBlocker()
+	}
+	h, held := p.OwnLock()
+	switch {
+	case held && h.Reason != d.LockReason:
+		return model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("this node holds the lock for another reason (%s)", h.Reason)}
+	case held:
+		ver := continueDisruption(p, d, h, why)
+		ver.Tasks = append(ver.Tasks, model.WatchGroup{Every: rebootWatch}, model.PollFast{})
+		return WithFreshLock(p, ver)
+	case why.Reason != "": // do not queue, because that could block the nodes behind this one for hours
+		return why
+	}
+	return acquireLock(p, d)
+}
+
+// continueDisruption returns the next step of a disruption when this node holds the slot h. The
+// verdict notReady in package reboot is the result of d.OwnBlocker.
+func continueDisruption(p *know.Pass, d Disruption, h model.Holder, notReady model.Verdict) model.Verdict {
+	begin := model.Verdict{Reason: d.StartReason, Detail: d.Text, Action: model.MarkInProgress{Revision: h.Revision, Answers: d.RequestID}}
+	if h.Phase == model.InProgress {
+		ver := d.Do(h)
+		switch ver.Action.(type) {
+		case nil, model.ReleaseLock, model.AcquireLock, model.MoveLeader: // these are safe even if the lock was released
+			return ver
+		}
+		if releasePending(p, h) {
+			return begin
+		}
+		return ver
+	}
+	if notReady.Reason == "" {
+		notReady = d.OthersBlocker(p.Config.FreshWithin)
+	}
+	if notReady.Reason != "" {
+		if !KeepDespite(p, notReady, BlockedLimit) {
+			return ReleaseBecause(h, notReady)
+		}
+		notReady.Tasks = append(notReady.Tasks, ScriptsBegun(p, h)...)
+		return notReady
+	}
+	if d.Prepare != nil {
+		if ver := d.Prepare(h); ver.Reason != "" {
+			return ver
+		}
+	}
+	return begin
+}
+
+// WithFreshLock removes the action from a verdict if the agent must first read the lock again.
+func WithFreshLock(p *know.Pass, ver model.Verdict) model.Verdict {
+	if ver.Action == nil || p.LockIsFresh() {
+		return ver
+	}
+	return model.Verdict{Reason: model.LockUnavailable, Detail: "reading the lock again", Tasks: append(ver.Tasks, model.PollFast{})}
+}
+
+// releasePending reports whether an earlier release of the slot h can still take effect, because
+// the request timed out. The result is also true after a restart of the agent, because the agent
+// then does not know whether it has sent a release. If the result is true, the node must mark the
+// lock as in progress again before the disruption begins. The slot then gets a new revision, so the
+// late release fails.
+func releasePending(p *know.Pass, h model.Holder) bool {
+	wrote := !p.View.Outcomes[model.MarkInProgress{}.Key()].Succeeded.IsZero() || !p.View.Outcomes[model.AcquireLock{}.Key()].Succeeded.IsZero()
+	return p.View.Outcomes[h.Release().Key()].Failures > 0 || !wrote
+}
+
+// ReleaseBecause returns the verdict that releases this node's slot. The parameter cause is the
+// verdict that explains why the node must release it.
+func ReleaseBecause(h model.Holder, cause model.Verdict) model.Verdict {
+	return model.Verdict{Reason: model.ReleasingLock, Detail: strings.TrimSuffix(string(cause.Reason)+": "+cause.Detail, ": "), Action: h.Release(),
+		Tasks: cause.Tasks, Recheck: cause.Recheck}
+}
+
+// IsTransient reports whether a verdict only waits for a newer observation.
+func IsTransient(v model.Verdict) bool {
+	switch v.Reason {
+	case model.HealthUnknown, model.LogindUnavailable, model.AwaitLeader, model.MetadataUnavailable, model.GroupUnavailable, model.RebootSourceUnavailable:
+		return true
+	}
+	return false
+}
+
+// KeepDespite reports whether this node keeps its slot of the lock, or its position in the queue,
+// although the verdict ver prevents the next step. The node keeps it only while it waits for a
+// newer observation, for example because AWS did not respond once. If the node cannot continue for
+// longer than the time limit, it must let another node acquire the lock.
+func KeepDespite(p *know.Pass, ver model.Verdict, limit time.Duration) bool {
+	if ver.Reason == "" {
+		return false
+	}
+	p.IsBlocked = true
+	until := know.TrackSince(p.Next.BlockedSince, p.Now, true).Add(limit)
+	if !IsTransient(ver) || !p.Now.Before(until) {
+		return false
+	}
+	p.Recheck = model.FirstOf(p.Recheck, until)
+	return true
+}
+
+const (
+	// BlockedLimit is how long a node keeps the lock while it cannot continue, for example because AWS
+	// does not respond.
+	BlockedLimit = 3 * time.Minute
+	// rebootWatch is the interval at which the agent reads the group while this node needs the lock.
+	rebootWatch = 5 * time.Second
+)
+
+// PreRebootScriptsRan reports whether the pre-reboot scripts have succeeded since this node
+// acquired the slot h.
+func PreRebootScriptsRan(p *know.Pass, h model.Holder) bool {
+	r := p.View.Outcomes[model.ScriptsKey(model.ScriptsBefore)]
+	return r.Done() && r.Detail == RevisionText(h)
+}
+
+// ScriptsBegun returns the task that continues the pre-reboot scripts. It returns nil if they have
+// not started for the slot h, or have succeeded.
+func ScriptsBegun(p *know.Pass, h model.Holder) []model.Task {
+	if p.Next.ScriptsFor != h.Revision || PreRebootScriptsRan(p, h) {
+		return nil
+	}
+	return []model.Task{model.RunScripts{When: model.ScriptsBefore, Revision: h.Revision}}
+}
+
+// RevisionText returns the revision of a slot as text. The outcome of reboot scripts has this text
+// as its Detail, which shows for which slot the scripts ran.
+func RevisionText(h model.Holder) string { return strconv.FormatInt(h.Revision, 10) }

@@ -1,0 +1,200 @@
+package election
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+const (
+	// proposeGap prevents several agents from proposing a restart plan at the same time. The agent of
+	// the voter with the lowest id proposes first. Each further agent waits this much longer before it
+	// proposes its own plan.
+	proposeGap = 3 * time.Second
+	// planSlack is how long a plan can take in addition to the restarts.
+	planSlack = time.Minute
+)
+
+// Plan returns this node's saved part in a restart plan for its current cluster, or nil if there is
+// none.
+func Plan(p *know.Pass) *model.RestartAttempt {
+	r := p.View.Record
+	if r.Instance != p.View.Self.Instance || r.Restart == nil || r.Restart.Plan.Cluster != r.Cluster {
+		return nil
+	}
+	return r.Restart
+}
+
+// propose publishes the plan pl as this node's proposal, but not before the time notBefore. The
+// agent of the voter with the lowest id proposes first. Each further agent waits some seconds
+// longer (proposeGap), so that usually only one of them proposes a plan.
+func propose(p *know.Pass, pl model.RestartPlan, notBefore time.Time) model.Verdict {
+	rank := 0
+	for _, v := range p.AllReports() {
+		if v.Member < p.Own && v.IsStuck() {
+			rank++
+		}
+	}
+	if at := notBefore.Add(time.Duration(rank) * proposeGap); p.Now.Before(at) {
+		return model.Verdict{Reason: model.NoLeader, Detail: p.Diagnosis.Detail + "; the agent of a voter with a lower id proposes a restart plan first", Recheck: at}
+	}
+	pl.Cluster, pl.Proposer, pl.At, pl.Order = p.View.Record.Cluster, p.Own, p.Now, restartOrder(p)
+	ver := joinPlan(p, pl)
+	ver.Reason = model.ProposingRestart
+	return ver
+}
+
+// joinPlan joins the plan pl. The node saves that to disk, and then publishes the plan.
+func joinPlan(p *know.Pass, pl model.RestartPlan) model.Verdict {
+	e := Plan(p)
+	spent := e.AttemptCount()
+	if !e.Open() { // a plan that replaces an open plan belongs to the same attempt, which is already counted
+		spent++
+	}
+	return saveStep(p, &model.RestartAttempt{Plan: pl, Since: p.Now, Attempts: spent}, model.StepAgreed, model.ProposingRestart, fmt.Sprintf("attempt %d, round %d, order %v", pl.Attempt, pl.Round, pl.Order))
+}
+
+// checkSupport returns whether the plan e has the support of a majority. The result agreed reports
+// whether a majority publishes the plan. The result RestartHelps reports whether a majority still
+// has no leader, so that a restart can help. This majority includes members that restart for the
+// plan, because they had no leader before.
+func checkSupport(p *know.Pass, e *model.RestartAttempt) (agreed, restartHelps bool) {
+	stuck, opposed, own := 0, false, false
+	for _, v := range p.AllReports() {
+		restarts := v.State == know.Starting && publishesPlan(p, v, &e.Plan) && (v.Plan.Step == model.StepInProgress || v.Plan.Step == model.StepStopped)
+		switch {
+		case v.StopsPlans():
+			opposed = true
+		case v.IsStuck(), restarts:
+			stuck++
+		}
+		own = own || v.Member == p.Own && v.IsStuck()
+	}
+	return MajorityPublishes(p, &e.Plan), stuck >= neededFor(p, &e.Plan) && !opposed && !p.ReadRecently() && own
+}
+
+// planToJoin returns the restart plan of another node that this node should join now, or nil if
+// there is none. The parameter e is this node's part in the last plan that it joined, or nil.
+func planToJoin(p *know.Pass, e *model.RestartAttempt) *model.RestartPlan {
+	var best *model.RestartPlan
+	for _, v := range p.AllReports() {
+		if v.Member == p.Own || !v.Plan.Open() || v.State == know.NoReport {
+			continue
+		}
+		pl := &v.Plan.Plan
+		if canJoin(p, e, pl) && (best == nil || isBetter(p, pl, best)) {
+			best = pl
+		}
+	}
+	return best
+}
+
+// isBetter reports whether a node should prefer plan a to plan b. The plan for the second round of
+// an attempt is better than the plan for the first round. In all other cases, a plan that a
+// majority publishes is better, because a member is possibly already restarting for it. The
+// remaining rules only make all nodes choose the same plan.
+func isBetter(p *know.Pass, a, b *model.RestartPlan) bool {
+	if a.Attempt == b.Attempt && a.Round != b.Round {
+		return a.Round > b.Round
+	}
+	if first, second := MajorityPublishes(p, a), MajorityPublishes(p, b); first != second {
+		return first
+	}
+	if a.Attempt != b.Attempt {
+		return a.Attempt > b.Attempt
+	}
+	return a.ID() < b.ID()
+}
+
+func MajorityPublishes(p *know.Pass, pl *model.RestartPlan) bool {
+	n := 0
+	for _, v := range p.AllReports() {
+		if publishesPlan(p, v, pl) {
+			n++
+		}
+	}
+	return n >= neededFor(p, pl)
+}
+
+// neededFor returns how many voters must publish a plan and report that there is no leader before
+// any member restarts for that plan. If this node's list of voters differs from the plan's list,
+// the result is a majority of the longer list.
+func neededFor(p *know.Pass, pl *model.RestartPlan) int {
+	return max(p.NeededReports(), model.Quorum(len(pl.Order)))
+}
+
+// publishesPlan reports whether a voter publishes a plan. This node's own plan counts even if there
+// is no recent report about its etcd.
+func publishesPlan(p *know.Pass, v know.MemberReport, pl *model.RestartPlan) bool {
+	return v.Plan.Open() && (v.State != know.NoReport || v.Member == p.Own) && v.Plan.Plan.ID() == pl.ID()
+}
+
+// canJoin reports whether this node can join another node's plan. The plan must be for the voters
+// of this cluster, and this node itself must have waited long enough for a leader.
+func canJoin(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) bool {
+	if pl.Cluster != p.View.Record.Cluster || pl.Round != model.OneByOne && pl.Round != model.AllAtOnce || !knowsVoters(p, pl.Order) || !canFollow(p, e, pl) {
+		return false
+	}
+	if e.Open() {
+		return canReplace(p, pl, e)
+	}
+	return waitedEnough(p, e, pl)
+}
+
+// waitedEnough reports whether there has been no leader for long enough to join the plan pl, and
+// whether this node can begin another attempt.
+func waitedEnough(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) bool {
+	after, gap := p.Config.Force.After, p.Config.Force.Cooldown
+	if pl.Forced {
+		after, gap = forcedAfter, forcedGap
+	}
+	if e != nil && (p.Now.Before(e.Ended.Add(gap)) || pl.ID() == e.Plan.ID()) {
+		return false
+	}
+	return (p.Config.Force.Enabled || pl.Forced) && e.AttemptCount() < maxAttempts(p, pl.Forced) &&
+		!p.Now.Before(p.Next.Leader.NoLeaderSince.Add(after))
+}
+
+// canReplace reports whether this node can leave its current plan e for the better plan pl. The
+// node can do that before it begins to restart etcd for the plan e. After it has finished the first
+// round, it can only continue with the second round of the same attempt.
+func canReplace(p *know.Pass, pl *model.RestartPlan, e *model.RestartAttempt) bool {
+	free := e.Step == model.StepAgreed || e.Step == model.StepDone && pl.Attempt == e.Plan.Attempt && pl.Round == model.AllAtOnce
+	return free && e.Attempts <= maxAttempts(p, pl.Forced) && isBetter(p, pl, &e.Plan)
+}
+
+// canFollow reports whether this node can take part in the round of the plan pl. In a second round,
+// all members stop at the same time. So this node joins a second round only if it took part in the
+// first round, or if a majority publishes the plan for the second round. Otherwise one faulty agent
+// could stop all members.
+func canFollow(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) bool {
+	first := e.Open() && pl.Attempt == e.Plan.Attempt && (e.Step == model.StepDone || p.Next.Leader.Turn > e.Plan.Index(p.Own))
+	return pl.Round == model.OneByOne || first || MajorityPublishes(p, pl)
+}
+
+// maxAttempts returns the maximum number of attempts. For plans that operators request (forced),
+// it is twice as high. These plans need a limit, too, because a faulty agent could publish them
+// without a request.
+func maxAttempts(p *know.Pass, forced bool) int {
+	if forced {
+		return 2 * p.Config.Force.MaxAttempts
+	}
+	return p.Config.Force.MaxAttempts
+}
+
+// knowsVoters reports whether a plan is for the voters that this node knows, including its own
+// member. Without a leader, no node can read the member list again. So the lists of two nodes can
+// differ by a member that was just added or removed. A majority of the longer list must be in both
+// lists.
+func knowsVoters(p *know.Pass, order []model.MemberID) bool {
+	voters, both := p.KnownVoters(), 0
+	for _, v := range voters {
+		if slices.Contains(order, v.Member) {
+			both++
+		}
+	}
+	return slices.Contains(order, p.Own) && both >= model.Quorum(max(len(voters), len(order)))
+}

@@ -1,0 +1,137 @@
+package election
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// SingleRestart is the value of RestartEtcd.Plan if the agent restarts only its own member, because
+// that member does not respond while the others have a leader. The agent needs the lock for this,
+// but no restart plan.
+const SingleRestart = "single"
+
+// trackUnresponsive records since when this node's etcd has not responded.
+func trackUnresponsive(p *know.Pass) {
+	unresponsiveNow := false
+	for _, v := range p.AllReports() {
+		unresponsiveNow = unresponsiveNow || v.Member == p.Own && v.State == know.Unresponsive
+	}
+	p.Next.Leader.UnresponsiveSince = know.TrackSince(p.Next.Leader.UnresponsiveSince, p.Now, unresponsiveNow)
+}
+
+// restartUnresponsive restarts this node's member, which does not respond while there is a leader.
+func restartUnresponsive(p *know.Pass, f know.Diagnosis) model.Verdict {
+	ver := model.Verdict{Reason: model.EtcdUnresponsive, Detail: f.Detail, Tasks: []model.Task{model.PollFast{}}}
+	switch {
+	case !p.Config.Force.Enabled:
+		ver.Detail += "; force_election.enabled is false, so the agent does not restart etcd"
+		return ver
+	case p.View.Record.Terminating != nil: // a leaving node removes its member without a restart
+		return ver
+	}
+	rec, last := p.Record(), p.View.Outcomes[model.RestartEtcd{Plan: SingleRestart}.Key()]
+	// saved reports whether the saved record already counts the next restart.
+	saved := rec.SoloRestarts != nil && rec.SoloRestarts.Last.After(last.Ended) && !rec.SoloRestarts.Last.Before(p.View.Started)
+	step := restartBlocker(p, last, saved)
+	if step.Reason == "" {
+		step = disrupt.Step(p, disrupt.Disruption{LockReason: model.LockForRestart, StartReason: model.EtcdUnresponsive, OthersBlocker: func(maxAge time.Duration) model.Verdict { return othersNeedMember(p, maxAge) },
+			Do: func(model.Holder) model.Verdict {
+				ver := othersNeedMember(p, p.Config.FreshWithin)
+				if ver.Reason == "" && saved {
+					ver.Action = model.RestartEtcd{Plan: SingleRestart, Initial: p.InitialMembers()}
+				} else if ver.Reason == "" {
+					next := model.SoloRestarts{Restarts: 1, Last: p.Now}
+					if rec.SoloRestarts != nil {
+						next.Restarts += rec.SoloRestarts.Restarts
+					}
+					rec.SoloRestarts = &next
+					ver.Action = model.WriteRecord{Why: "restart of one member", Record: rec}
+				}
+				return ver
+			}})
+	}
+	if step.Reason == model.AttemptsExhausted {
+		ver.Reason = model.AttemptsExhausted
+	}
+	if step.Detail != "" {
+		ver.Detail += "; " + step.Detail
+	}
+	ver.Action, ver.Recheck, ver.Tasks = step.Action, step.Recheck, append(ver.Tasks, step.Tasks...)
+	return ver
+}
+
+// restartBlocker returns why this node must not restart its unresponsive member now. The Reason is
+// empty if nothing on this node prevents the restart. The parameter lastRestart is the outcome of
+// the last restart, and counted reports whether the saved record already counts the next one.
+func restartBlocker(p *know.Pass, lastRestart model.Outcome, counted bool) model.Verdict {
+	due, alone := p.Next.Leader.UnresponsiveSince.Add(p.Config.Force.After), p.Record().SoloRestarts
+	if alone != nil && !counted {
+		due = model.LastOf(due, model.LastOf(lastRestart.Ended, alone.Last).Add(p.Config.Force.Cooldown))
+	}
+	write := p.View.Outcomes[model.WriteRecord{}.Key()]
+	retry := write.Ended.Add(p.Config.Force.Cooldown)
+	var ver model.Verdict
+	switch {
+	case !counted && alone != nil && alone.Restarts >= p.Config.Force.MaxAttempts:
+		ver = model.Verdict{Reason: model.AttemptsExhausted, Detail: fmt.Sprintf("the agent has already restarted etcd %d times", alone.Restarts)}
+	case p.NoSpace():
+		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the agent does not restart etcd, because the lock cannot be written while a database is full (NOSPACE)"}
+	// The agent counts its restarts in the saved record. If it cannot save the record, it does not
+	// restart etcd.
+	case !counted && write.Failures >= know.SaveAttempts && p.Now.Before(retry):
+		ver = model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the restart cannot be saved to disk: " + write.LastErr, Recheck: retry}
+	case p.Now.Before(due):
+		return model.Verdict{Reason: model.EtcdUnresponsive, Recheck: due}
+	default:
+		return model.Verdict{}
+	}
+	if h, held := p.OwnLock(); held && h.Reason == model.LockForRestart {
+		ver.Action = h.Release()
+	}
+	return disrupt.WithFreshLock(p, ver)
+}
+
+// othersNeedMember returns why the other voters could lose their leader while this node's member
+// restarts. It uses observations that are at most maxAge old. The Reason is empty if the others are
+// a healthy quorum without this member.
+func othersNeedMember(p *know.Pass, maxAge time.Duration) model.Verdict {
+	others := func(m model.Member) bool { return m.ID != p.Own }
+	total, healthy := p.CountVoters(maxAge, others)
+	_, lately := p.CountVoters(p.Config.StaleAfter, others)
+	switch {
+	case !p.Listed || p.List.Via == p.Own || lately < model.Quorum(total):
+		return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%d of the other %d voters are healthy", lately, total-1)}
+	case !know.IsFresh(p, model.SourceMembers, p.View.Members, maxAge) || healthy < model.Quorum(total):
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the members again"}
+	}
+	return model.Verdict{}
+}
+
+// releaseAfterRestart releases the lock that this node holds to restart its member, when the member
+// serves again. It returns false if the node does not hold the lock for this reason.
+func releaseAfterRestart(p *know.Pass) (model.Verdict, bool) {
+	h, held := p.OwnLock()
+	if !held || h.Reason != model.LockForRestart || p.View.Record.Terminating != nil || !p.LockIsFresh() {
+		return model.Verdict{}, false
+	}
+	me, ok := p.List.Find(p.Own)
+	if h.Phase == model.Reserved && p.Next.Leader.UnresponsiveSince.IsZero() || ok && p.IsHealthy(me, p.Config.FreshWithin) {
+		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}, true
+	}
+	ver := model.Verdict{Reason: model.EtcdUnresponsive, Detail: "this node releases the lock when its member serves", Tasks: []model.Task{model.PollFast{}}}
+	// If the member stops responding once more, the node keeps the lock, and restartUnresponsive
+	// restarts the member again.
+	state := p.CountReports().Own.State
+	if a := p.Record().SoloRestarts; a != nil && h.Phase == model.InProgress && state != know.Unresponsive && state != know.NoReport {
+		if until := a.Last.Add(p.Config.Force.Cooldown); p.Now.Before(until) {
+			ver.Recheck = until
+		} else { // another node possibly needs the lock to restart its own member
+			return model.Verdict{Reason: model.ReleasingLock, Detail: "the member was restarted, but it does not serve", Action: h.Release()}, true
+		}
+	}
+	return ver, true
+}

@@ -1,0 +1,152 @@
+package join
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+const (
+	// failsFor is how long etcd must fail as a learner before the node assumes that etcd's version is
+	// the cause, and removes the learner. With quorumd's units, systemd starts etcd six times in this
+	// time.
+	failsFor = time.Minute
+	// failedVersionAgain is the pause before the node tries the same version again. The node cannot
+	// see whether the cause still exists. For example, old log entries of 3.5 disappear after some
+	// hundred writes. Each attempt adds a learner and archives its data, so attempts are rare.
+	failedVersionAgain = time.Hour
+)
+
+// awaitVersion returns a verdict that waits if this node's etcd version does not fit the cluster.
+// The node then neither joins nor abandons its launch, because the group would only launch another
+// instance with the same version. awaitVersion returns false if the node can join.
+//
+// If the version of this node's etcd cannot be read, the node joins. An older etcd then refuses to
+// start, and a newer one reports its version once it runs. removeFailedLearner handles both cases.
+func awaitVersion(p *know.Pass) (model.Verdict, bool) {
+	here, failed := p.View.EtcdVersion, p.Next.FailedVersion
+	wait := func(r model.Reason, detail string, again time.Time) (model.Verdict, bool) {
+		return model.Verdict{Reason: r, Detail: detail, Recheck: again}, true
+	}
+	if !here.Ever() && here.Err == "" {
+		return wait(model.EtcdVersionUnknown, "reading the version of etcd on this node", time.Time{})
+	}
+	if !failed.Since.IsZero() && failed.Declared == here.Value {
+		if seen, ok := model.ParseVersion(failed.Seen); ok {
+			if r, detail := p.CheckOwnVersion(seen); r != "" {
+				return wait(r, detail, time.Time{})
+			}
+		} else if again := failed.Since.Add(failedVersionAgain); failed.Cluster == p.View.ClusterVersion.Value && p.Now.Before(again) {
+			r, detail := failedVersionReason(p)
+			return wait(r, detail, again)
+		}
+	}
+	if v, ok := model.ParseVersion(here.Value); ok {
+		if r, detail := p.CheckOwnVersion(v); r != "" {
+			return wait(r, detail, time.Time{})
+		}
+	}
+	return model.Verdict{}, false
+}
+
+// failedVersionReason returns the reason and the details if etcd keeps failing on this node,
+// probably because of its version.
+func failedVersionReason(p *know.Pass) (model.Reason, string) {
+	cluster := p.View.ClusterVersion.Value
+	if v, ok := model.ParseVersion(p.View.EtcdVersion.Value); ok {
+		return model.EtcdTooNew, fmt.Sprintf("etcd %s fails in this cluster of version %s; etcd's journal has the reason (etcd 3.7 cannot read old log entries of 3.5, which disappear "+
+			"some hundred writes after the last member of 3.5 was upgraded)", v, cluster)
+	}
+	return model.EtcdVersionUnknown, fmt.Sprintf("etcd fails in this cluster of version %s, and the version of etcd on this node cannot be read (%s); etcd's journal has the reason", cluster, p.View.EtcdVersion.Err)
+}
+
+// removeFailedLearner removes this node's learner m if its etcd version cannot run in the cluster.
+// Either etcd reports such a version, or it keeps failing and no voter runs the same minor version.
+func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
+	if !m.Learner || !p.ListIsFresh() {
+		return model.Verdict{}, false
+	}
+	out := func(r model.Reason, detail, seen string) (model.Verdict, bool) {
+		p.Next.FailedVersion = model.FailedVersion{Declared: p.View.EtcdVersion.Value, Cluster: p.View.ClusterVersion.Value, Seen: seen, Since: p.Now}
+		return model.Verdict{Reason: r, Detail: detail,
+			Action: p.Remove(m, p.View.Self.Instance, string(r))}, true
+	}
+	cluster, ok := p.ClusterVersion()
+	if !ok {
+		return model.Verdict{}, false
+	}
+	reported := p.View.Health[m.ID].Value.Version
+	if v, ok := model.ParseVersion(reported); ok && model.CheckVersion(v, cluster) != "" && noVoterRuns(p, v) {
+		r, detail := p.CheckOwnVersion(v)
+		return out(r, detail, reported)
+	}
+	if p.Next.FailingSince.IsZero() || !versionMayFail(p, cluster) {
+		return model.Verdict{}, false
+	}
+	if at := p.Next.FailingSince.Add(failsFor); p.Now.Before(at) {
+		p.Recheck = model.FirstOf(p.Recheck, at)
+		return model.Verdict{}, false
+	}
+	r, detail := failedVersionReason(p)
+	return out(r, detail, "")
+}
+
+// versionMayFail reports whether this node's etcd might fail because of its version. This is the
+// case if the version is unknown, or if no voter runs the same minor version.
+func versionMayFail(p *know.Pass, cluster model.Version) bool {
+	v, ok := model.ParseVersion(p.View.EtcdVersion.Value)
+	if !ok {
+		return p.View.EtcdVersion.Err != ""
+	}
+	return !v.SameLine(cluster) && noVoterRuns(p, v)
+}
+
+// noVoterRuns reports whether every voter's version is known, and none has the minor version of v.
+func noVoterRuns(p *know.Pass, v model.Version) bool {
+	for _, m := range p.List.Members {
+		o, ok := model.ParseVersion(p.View.Health[m.ID].Value.Version)
+		if !m.Learner && (!ok || o.SameLine(v)) {
+			return false
+		}
+	}
+	return true
+}
+
+// Versions 3.6.0 to 3.6.3 have the fault of etcd#20387.
+var fixedIn36 = model.Version{Major: 3, Minor: 6, Patch: 4}
+
+// VersionWarnings warns about members that run an etcd version with known faults, or a version that
+// is too old for a safe upgrade to the next minor version.
+func VersionWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+	// Include this node, even if it is not a member yet.
+	newest, _ := model.ParseVersion(p.View.EtcdVersion.Value)
+	versions := map[model.MemberID]model.Version{}
+	for _, m := range p.List.Members {
+		if v, ok := model.ParseVersion(p.View.Health[m.ID].Value.Version); ok {
+			versions[m.ID] = v
+			if newest.Before(v) {
+				newest = v
+			}
+		}
+	}
+	for _, m := range p.List.Members {
+		v, ok := versions[m.ID]
+		if !ok {
+			continue
+		}
+		name := fmt.Sprintf("member %s (%s) runs etcd %s", m.ID, p.List.Instance(m), v)
+		switch {
+		case v.Before(know.PromotesSafely):
+			warn(model.WarnEtcdOutdated, "%s: versions before %s can promote a learner too early, so no learner is promoted while this member is the leader; update the member in place", name, know.PromotesSafely)
+		case v.Before(model.KeepsVotes):
+			warn(model.WarnEtcdOutdated, "%s: versions before %s can forget that a learner was promoted; update to the newest 3.5 before an upgrade to 3.6", name, model.KeepsVotes)
+		case v.SameLine(fixedIn36) && v.Before(fixedIn36):
+			warn(model.WarnEtcdOutdated, "%s: versions of 3.6 before %[2]s have a known fault (etcd issue 20387); update to %[2]s or later", name, fixedIn36)
+		}
+		if next, first := v.UpgradeStart(newest); next != "" {
+			warn(model.WarnUpgradeUnsafe, "%s, and a node has etcd %s: an upgrade to %s is safe only from %s or later", name, newest.Line(), next, first)
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package join
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/fence"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
+)
+
+// withoutData returns the next step of a node that has no etcd data on its disk.
+func withoutData(p *know.Pass) model.Verdict {
+	v := p.View
+	if !know.IsFresh(p, model.SourceTarget, v.Lifecycle, know.LifecycleStale) {
+		return model.Verdict{Reason: model.MetadataUnavailable, Detail: v.Lifecycle.Err}
+	}
+	if !shouldBeInService(p) {
+		return model.Verdict{Reason: model.NotInService, Detail: string(v.Lifecycle.Value)}
+	}
+	if !v.Unit.Value.Down() {
+		return model.Verdict{Reason: model.StartingEtcd, Detail: v.Unit.Value.Active + "/" + v.Unit.Value.Sub}
+	}
+	if v.Unit.Value.Queued() && v.Record.Member != 0 {
+		return model.Verdict{Reason: model.StartingEtcd, Detail: "systemd is about to start etcd"}
+	}
+	if why := p.NotMounted(); why != "" {
+		return waitOrAbandon(p, model.Verdict{Reason: model.AwaitMount, Detail: why}, model.Member{})
+	}
+	if p.VolumeReplaced() {
+		return resetReplaced(p)
+	}
+	if !p.Listed {
+		return firstCluster(p)
+	}
+	if ver := OtherCluster(p); ver.Reason != "" {
+		return ver
+	}
+	if m, ok := p.OwnMember(); ok {
+		return listedWithoutData(p, m)
+	}
+	return joinAsLearner(p)
+}
+
+// OtherCluster returns why the cluster that responds might not be the one that this node should
+// join. The Reason is empty if it is the right cluster.
+func OtherCluster(p *know.Pass) model.Verdict {
+	g := p.View.Group
+	if why := Conflict(p); why != "" && g.Known() {
+		return model.Verdict{Reason: model.TagConflict, Detail: why}
+	}
+	if p.View.Record.Cluster == p.List.Cluster {
+		return model.Verdict{}
+	}
+	if !know.IsFresh(p, model.SourceGroup, g, 2*time.Minute) {
+		// Wait until the group's tag can be read, because only the tag shows which cluster this node
+		// belongs to. The members that respond might be of another cluster, because EC2 reuses IP
+		// addresses.
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
+	}
+	switch why, wait := joinsOtherCluster(p); {
+	case why != "":
+		return witness.AskOperator(p, model.OtherCluster, why+", so this node does not join",
+			"Leave that cluster as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. If this group is a copy, see", "quorumd explain "+string(model.OtherCluster))
+	case wait:
+		return witness.Await(p, "the groups and the agents of the members", p.View.Region.Err)
+	}
+	return model.Verdict{}
+}
+
+// listedWithoutData returns the next step of a node that is in the member list, but has no data on
+// its disk.
+func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
+	rec := p.Record()
+	known := rec.Member == m.ID && rec.Cluster == p.List.Cluster
+	switch {
+	case known && !rec.EtcdStarted:
+		if ver, ok := removeFailedLearner(p, m); ok {
+			return ver
+		}
+		return waitOrAbandon(p, startListed(p, rec), m)
+	case !known && m.Name == "" && m.Learner:
+		rec.Join(m.ID, p.List.Cluster, p.View.Data.Value.Volume)
+		rec.Proposal = nil
+		return model.Verdict{Reason: model.Joining, Detail: m.ID.String(), Action: model.WriteRecord{Why: "member added", Record: rec}}
+	case !known && isProposed(p, rec, m):
+		// The other nodes have already started the initial cluster that this node also proposed.
+		return Commit(p, rec)
+	}
+	// etcd might have written its first data after the agent last read the directory. So read the
+	// directory again before the data is considered lost.
+	if ended := model.LastOf(p.Next.DownSince, p.View.Outcomes[model.StartEtcd{}.Key()].Ended); known && !p.View.Record.EtcdStarted && p.View.Data.At.Before(ended) {
+		p.TooOld[model.SourceData] = true
+		return model.Verdict{Reason: model.Refreshing, Detail: "reading the data directory again after etcd has exited"}
+	}
+	if !p.MayRemove(m.ID) {
+		return model.Verdict{Reason: model.WouldLoseQuorum, Detail: "this node's member " + m.ID.String() + " lost its data; " + p.QuorumDetail()}
+	}
+	return model.Verdict{Reason: model.DataLost, Detail: m.ID.String(),
+		Action: p.Remove(m, p.View.Self.Instance, "data directory lost")}
+}
+
+// isProposed reports whether m is this node's member in the initial cluster that this node
+// proposed. The result is false if the node has already had a member.
+func isProposed(p *know.Pass, rec model.Record, m model.Member) bool {
+	pr := rec.Proposal
+	return pr != nil && pr.ClusterID() == p.List.Cluster && pr.MemberID(p.View.Self.Instance) == m.ID && !rec.EtcdStarted && rec.Member == 0
+}
+
+// startListed starts etcd for the first time as a member that is already in the member list. A
+// member of the initial cluster starts with the proposed members. Any other member is a learner,
+// and starts with the members in the list.
+func startListed(p *know.Pass, rec model.Record) model.Verdict {
+	if rec.Proposal != nil && rec.Proposal.ClusterID() == rec.Cluster {
+		return StartFirst(p, rec)
+	}
+	if !p.ListIsFresh() {
+		return model.Verdict{Reason: model.Refreshing, Detail: "reading the member list again before etcd starts"}
+	}
+	return model.Verdict{Reason: model.StartingEtcd, Detail: rec.Member.String(), Action: model.StartEtcd{Initial: p.InitialMembers()}}
+}
+
+// joinAsLearner adds this node to the cluster as a learner. Only one learner joins at a time.
+func joinAsLearner(p *know.Pass) model.Verdict {
+	if rec := p.Record(); rec.Member != 0 {
+		return DeleteSavedMember(p, rec)
+	}
+	if l := p.View.Login; l.Known() && l.Value.ShuttingDown {
+		// The machine is shutting down for a reboot, so join after the reboot. This happens if the
+		// instance began to terminate before the reboot, and AWS canceled the termination after the node
+		// had left.
+		return model.Verdict{Reason: model.Rebooting, Detail: "this node joins after the reboot"}
+	}
+	if yieldsToReplacement(p) {
+		return model.Verdict{Reason: model.NotInService, Detail: "the group reports this instance as unhealthy, and has launched its replacement", Tasks: []model.Task{model.WatchGroup{Every: know.AgentDownInterval}}}
+	}
+	if why := p.UnclaimedVoter(); why != "" {
+		return model.Verdict{Reason: model.MemberUnclear, Detail: why}
+	}
+	if ver, ok := awaitVersion(p); ok {
+		return ver
+	}
+	if p.View.Unit.Value.Download.Pending {
+		// A learner that cannot start would keep all other nodes from joining.
+		return waitOrAbandon(p, model.Verdict{Reason: model.AwaitEtcdImage, Detail: "the download of etcd's image is not complete"}, model.Member{})
+	}
+	if ver, wait := fence.AwaitTag(p, p.List.Cluster); wait {
+		return ver
+	}
+	for _, m := range p.List.Members {
+		switch {
+		case slices.Contains(m.PeerURLs, p.View.Self.PeerURL):
+			return model.Verdict{Reason: model.PeerURLInUse, Detail: fmt.Sprintf("%s of member %s (%s)", p.View.Self.PeerURL, m.ID, p.List.Instance(m))}
+		case m.Learner:
+			return waitOrAbandon(p, model.Verdict{Reason: model.MemberJoining, Detail: fmt.Sprintf("%s (%s)", m.ID, p.List.Instance(m))}, model.Member{})
+		}
+	}
+	total, healthy := p.CountVoters(p.Config.StaleAfter, nil)
+	if !model.AdditionKeepsQuorum(total, healthy) {
+		return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%d of %d voters are healthy", healthy, total)}
+	}
+	if at := p.View.Data.Value.LowSpace; at != "" {
+		return waitOrAbandon(p, model.Verdict{Reason: model.LowDiskSpace, Detail: at}, model.Member{})
+	}
+	return waitOrAbandon(p, model.Verdict{Reason: model.Joining, Detail: p.View.Self.PeerURL,
+		Action: model.AddLearner{Instance: p.View.Self.Instance, PeerURL: p.View.Self.PeerURL}}, model.Member{})
+}
+
+// DeleteSavedMember deletes the saved member of this node, because the list of another member no
+// longer has that member.
+func DeleteSavedMember(p *know.Pass, rec model.Record) model.Verdict {
+	if !p.ListIsFresh() || rec.Cluster == p.List.Cluster && p.List.Via == rec.Member {
+		return model.Verdict{Reason: model.Refreshing, Detail: "waiting for the member list of another member"}
+	}
+	rec.Join(0, 0, model.Volume{})
+	rec.Proposal = nil
+	return model.Verdict{Reason: model.MemberRemoved, Action: model.WriteRecord{Why: "member removed", Record: rec}}
+}
+
+// yieldsToReplacement reports whether this node must not join, because the group replaces its
+// instance. Only one learner joins at a time, so this node would delay its own replacement.
+func yieldsToReplacement(p *know.Pass) bool {
+	i, _ := p.View.Group.Value.Find(p.View.Self.Instance)
+	return i.Unhealthy && i.State == model.StateInService && p.ReplacementWaits()
+}

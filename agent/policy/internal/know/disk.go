@@ -1,0 +1,50 @@
+package know
+
+import (
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Unmounted reports whether a saved mount of this node's member is missing.
+func (p *Pass) Unmounted() bool { return p.View.Data.Value.Unmounted != "" }
+
+// VolumeReplaced returns [model.Record.Replaced] for the current facts.
+func (p *Pass) VolumeReplaced() bool { return p.Record().Replaced(p.View.Data.Value) }
+
+// NotMounted returns [model.Record.NotMounted] for the current facts.
+func (p *Pass) NotMounted() string { return p.Record().NotMounted(p.View.Data.Value) }
+
+// HasNoData reports whether the data directory is empty, and no volume is still to be mounted there.
+func (p *Pass) HasNoData() bool {
+	return p.View.Data.Known() && p.View.Data.Value.Empty && p.NotMounted() == ""
+}
+
+// ForeignUnmounted returns why the data of another instance's member is probably not mounted yet, or
+// "". Only the record on this disk shows whose data that is, so the node must keep the record while
+// no member responds.
+func (p *Pass) ForeignUnmounted() string {
+	if r := p.View.Record; r.Instance == p.View.Self.Instance || r.Member == 0 || p.ListIsFresh() {
+		return ""
+	}
+	return p.NotMounted()
+}
+
+// HasDataToSave reports whether backups are on, and this node has data of its own cluster.
+func (p *Pass) HasDataToSave() bool {
+	d, rec := p.View.Data.Value, p.Record()
+	own := d.Cluster == rec.Cluster || d.Cluster.String() == p.View.Group.Value.ClusterTag || rec.Recovery.UnderWay()
+	return p.Config.BackupEvery != 0 && !d.Empty && own && p.WrongStart() == nil
+}
+
+// VolumesRemain reports whether the volumes of the terminated instances might still exist, and the
+// configuration does not allow a recovery without them. EC2 does not show the volumes of a
+// terminated instance. So the agent uses what it has read before the termination. If it has
+// restarted since then, it only knows the setting DeleteOnTermination of its own instance, which
+// usually has the same launch template.
+func (p *Pass) VolumesRemain() bool {
+	if p.Config.RecoverAlways {
+		return false
+	}
+	return slices.ContainsFunc(append(p.TerminatedVoters(), p.View.Self.Instance), func(id model.InstanceID) bool { return p.Next.KeepsVolume[id] })
+}

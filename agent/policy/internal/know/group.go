@@ -1,0 +1,182 @@
+package know
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// LifecycleState returns this instance's last known state in the group.
+func (p *Pass) LifecycleState() (model.LifecycleState, bool) {
+	g, ok := p.View.Group.Value.Find(p.View.Self.Instance)
+	return g.State, ok && p.View.Group.Ever()
+}
+
+// Hook returns the lifecycle hook that this agent completes for a transition, see [model.ChooseHook].
+func (p *Pass) Hook(t model.Transition) (model.Hook, bool) {
+	name := p.Config.TerminateHook
+	if t == model.TransitionLaunching {
+		name = p.Config.LaunchHook
+	}
+	h, err := model.ChooseHook(p.View.Group.Value.Hooks, t, name)
+	return h, err == nil
+}
+
+// LifecycleStale is the maximum age of the target lifecycle state, which the agent reads every
+// second. For many decisions, it is also the maximum age of the group's data.
+const LifecycleStale = 30 * time.Second
+
+// SpotTarget is the prefix of [model.TerminationNotice.Target] if the notice is a Spot interruption.
+const SpotTarget = "Spot:"
+
+// IsTerminating reports whether this instance is terminating. It also returns the cause, for
+// example "Terminated" or "Spot:terminate".
+func (p *Pass) IsTerminating() (string, bool) {
+	if l := p.View.Lifecycle; IsFresh(p, model.SourceTarget, l, LifecycleStale) && l.Value.Terminates() {
+		return string(l.Value), true
+	}
+	if s := p.View.Spot; s.Ever() && !s.Value.Time.IsZero() {
+		return SpotTarget + s.Value.Action, true
+	}
+	return "", false
+}
+
+// InstanceTerminating reports whether this instance is terminating, according to AWS or to a saved
+// notice.
+func (p *Pass) InstanceTerminating() (model.Verdict, bool) {
+	target, terminating := p.IsTerminating()
+	if terminating || p.Record().Terminating != nil || p.Next.UnsavedNotice != nil {
+		return model.Verdict{Reason: model.InstanceTerminating, Detail: target}, true
+	}
+	return model.Verdict{}, false
+}
+
+// TargetUnavailable reports whether the metadata cannot be read. The agent then might not know that
+// the instance is terminating.
+func (p *Pass) TargetUnavailable() (model.Verdict, bool) {
+	if !IsFresh(p, model.SourceTarget, p.View.Lifecycle, LifecycleStale) || !p.View.Spot.Known() {
+		return model.Verdict{Reason: model.MetadataUnavailable, Detail: p.View.Lifecycle.Err + p.View.Spot.Err}, true
+	}
+	return model.Verdict{}, false
+}
+
+// TerminatingInstance reports whether the group shows that an instance is leaving the group, or the
+// instance's agent reports a termination notice.
+func (p *Pass) TerminatingInstance(id model.InstanceID) bool {
+	if g, ok := p.View.Group.Value.Find(id); ok && g.State.Terminating() {
+		return true
+	}
+	f := p.View.Peers[id]
+	return f.Ever() && f.Value.Terminating
+}
+
+// IsAbandoned reports whether an instance is terminating while its agent does not respond. The
+// agent must have been unresponsive for a minute (Config.CoordinatorTimeout), or for half of the
+// terminate hook's timeout if that is shorter. An agent that is just restarting responds again
+// before that.
+func (p *Pass) IsAbandoned(id model.InstanceID) bool {
+	g := p.View.Group
+	i, ok := g.Value.Find(id)
+	if !ok || !i.State.Terminates() || i.State.Retained() || !IsFresh(p, model.SourceGroup, g, LifecycleStale) {
+		return false
+	}
+	return p.UnresponsiveFor(id, max(min(p.Config.CoordinatorTimeout, p.TerminateTimeout()/2), p.Config.StaleAfter))
+}
+
+// TerminateTimeout returns the shortest timeout of the group's terminate hooks. If an agent sends
+// no heartbeats, its hook expires after this time, and EC2 can terminate the instance. If the group
+// has no terminate hook, the result is 100 hours, which is longer than a hook can stay open.
+func (p *Pass) TerminateTimeout() time.Duration {
+	shortest := 100 * time.Hour
+	for _, h := range p.View.Group.Value.Hooks {
+		if h.Transition == model.TransitionTerminating {
+			shortest = min(shortest, h.Timeout)
+		}
+	}
+	return shortest
+}
+
+// TrackZero records when the group was first seen with a desired capacity of zero, or being
+// deleted. If the group cannot be read for a while, the time starts again, because the capacity was
+// possibly above zero in between.
+func (p *Pass) TrackZero() {
+	switch g := p.View.Group; {
+	case !g.Known() && p.Now.Sub(g.At) > LifecycleStale:
+		p.Next.ZeroSince = time.Time{}
+	case !g.Known():
+	case !g.Value.Ends():
+		p.Next.ZeroSince = time.Time{}
+	case p.Next.ZeroSince.IsZero():
+		p.Next.ZeroSince = g.At
+	}
+}
+
+// ZeroUntil returns when the last voter can leave, because the group was scaled to zero or deleted.
+// The voter stays for Config.ZeroWait (by default 5 minutes), so that an operator can correct a
+// mistake. The result is zero if the group still needs instances, or if the group cannot be read.
+func (p *Pass) ZeroUntil() time.Time {
+	if !IsFresh(p, model.SourceGroup, p.View.Group, 5*time.Second) || !p.View.Group.Value.Ends() {
+		return time.Time{}
+	}
+	return p.Next.ZeroSince.Add(p.Config.ZeroWait)
+}
+
+// GroupHasNewCluster reports whether the group's tag names another cluster than the one of this
+// node's saved member, and a member of that other cluster responds.
+func (p *Pass) GroupHasNewCluster() bool {
+	saved := p.Record().Cluster
+	return saved != 0 && p.Listed && saved != p.List.Cluster && p.View.Group.Value.ClusterTag == p.List.Cluster.String()
+}
+
+// TwoLocks describes a member whose agent uses another cluster name than this agent. It returns
+// false if there is no such member. The name is part of the lock's keys in etcd. So the two nodes
+// use different locks, and could both be down at the same time. This happens if an operator has
+// changed the tag quorumd:cluster, and one agent has lost the file with the old name.
+func (p *Pass) TwoLocks() (string, bool) {
+	for _, m := range p.List.Members { // this includes members on instances that were detached from the group
+		if p.Own == 0 || m.ID == p.Own {
+			continue
+		}
+		id, peer := p.agentOf(model.Voter{Member: m.ID, Instance: p.List.Instance(m)})
+		if !p.UsesOtherName(id) {
+			continue
+		}
+		return fmt.Sprintf("the agent of %s and this agent use different locks, because their cluster names are %s and %s; "+
+			"on each node that does not use the name %s, delete the file cluster-name in state_dir (/var/lib/quorumd), then run: systemctl restart quorumd",
+			id, peer.Value.ClusterName, p.View.Self.ClusterName, p.View.Group.Value.KeyName()), true
+	}
+	return "", false
+}
+
+// UsesOtherName reports whether this agent and the agent of another instance use different cluster
+// names.
+func (p *Pass) UsesOtherName(id model.InstanceID) bool {
+	name := p.View.Peers[id].Value.ClusterName
+	return id != p.View.Self.Instance && name != "" && name != p.View.Self.ClusterName
+}
+
+// ReplacementWaits reports whether the group has a healthy instance that has no voter yet.
+func (p *Pass) ReplacementWaits() bool {
+	return slices.ContainsFunc(p.View.Group.Value.Instances, func(i model.GroupInstance) bool {
+		return (i.State.Pending() || i.State == model.StateInService) && !i.Unhealthy && !p.HasVoter(i.ID)
+	})
+}
+
+// IsSpare reports whether the group only retains an instance that has never had a member, for example
+// because it did not boot. The group has launched another instance in its place.
+func (p *Pass) IsSpare(i model.GroupInstance) bool {
+	if !i.State.Retained() || i.ID == p.View.Self.Instance {
+		return false
+	}
+	r, read := p.Region(p.Next.NoTagSince)
+	_, tagged := r.Members[i.ID]
+	report := p.View.Peers[i.ID].Value
+	return read && !tagged && !report.HasData && report.Member == 0
+}
+
+// Founders returns the instances of the group that must agree on the initial cluster.
+func (p *Pass) Founders() []model.GroupInstance {
+	return slices.DeleteFunc(slices.Clone(p.View.Group.Value.Instances), p.IsSpare)
+}

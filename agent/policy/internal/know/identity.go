@@ -1,0 +1,204 @@
+package know
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Identify returns the ids of this node's etcd member. It asks the running etcd first, then reads
+// the data directory, and then the agent's saved record. A member's name or URL is no proof,
+// because operators choose both freely.
+//
+// If the sources contradict each other, identify returns no member. The result problem then tells
+// the operator what is wrong and how to correct it. Until then, the agent leaves this etcd as it
+// is, because it might be a voter.
+func (p *Pass) Identify() (own model.Identity, problem string) {
+	saved := p.Expected()
+	if p.Record().OffersData() {
+		saved = model.Identity{}
+	}
+	disk := p.onDisk(saved)
+	runs, answers := p.OnPort()
+	switch {
+	case answers && p.EtcdRuns():
+		return p.identifyByPort(runs, disk, saved)
+	case answers && disk.IsZero() && saved.IsZero(): // for example a static pod of Kubernetes
+		return model.Identity{}, fmt.Sprintf("etcd responds at %s as %s, but its unit does not run: set etcd.unit to the unit that runs etcd; if no unit runs etcd, and this instance is terminating, run: %s",
+			p.View.Self.ClientURL, runs, model.RemoveMemberCommand(runs.Member))
+	}
+	return p.identifyByDisk(disk, saved)
+}
+
+// identifyByPort returns the ids that the running etcd reports. It returns a problem if that etcd
+// does not use the configured data directory.
+func (p *Pass) identifyByPort(runs, disk, saved model.Identity) (own model.Identity, problem string) {
+	dir := p.View.Data.Value.Dir
+	switch {
+	case disk.IsZero() && runs != saved:
+		return model.Identity{}, fmt.Sprintf("etcd runs as %s, but its data is not in %s: set etcd.data_dir to the directory that etcd uses", runs, dir)
+	case !disk.IsZero() && runs != disk:
+		return model.Identity{}, fmt.Sprintf("etcd responds at %s as %s, but %s holds %s: set etcd.data_dir to the directory that etcd uses, or stop the other process that uses this port",
+			p.View.Self.ClientURL, runs, dir, disk)
+	}
+	return runs, ""
+}
+
+// identifyByDisk returns the ids from the data directory or from the saved record. It is used while
+// etcd does not respond.
+func (p *Pass) identifyByDisk(disk, saved model.Identity) (own model.Identity, problem string) {
+	dir := p.View.Data.Value.Dir
+	switch {
+	case disk.IsZero() && saved.IsZero() && p.EtcdRuns() && !p.View.Data.Known():
+		return model.Identity{}, fmt.Sprintf("etcd runs, but neither its client port %s nor its data directory shows which member it is: %s",
+			p.View.Self.ClientURL, p.View.Data.Err)
+	case disk.IsZero() && saved.IsZero() && p.EtcdRuns():
+		return model.Identity{}, fmt.Sprintf("etcd runs, but its data is not in %s: set etcd.data_dir to the directory that etcd uses", dir)
+	case disk.IsZero() || disk == saved:
+		return saved, ""
+	case saved.IsZero() || p.WasRemoved(saved):
+		return disk, ""
+	}
+	return model.Identity{}, fmt.Sprintf("%s holds %s, but this node was %s: if the directory belongs to another node, stop etcd and move the directory away",
+		dir, disk, saved)
+}
+
+// onDisk returns the ids in etcd's data directory. It returns no ids if the directory seems to be a
+// copy from another instance, or if a wrong etcd has written it.
+func (p *Pass) onDisk(saved model.Identity) model.Identity {
+	d := p.View.Data.Value
+	id := model.Identity{Member: d.Member, Cluster: d.Cluster}
+	if p.IsCopy() || d.Empty || p.isWrongData(id) {
+		return model.Identity{}
+	}
+	if m, ok := p.List.Find(id.Member); ok && id != saved && !p.EtcdRuns() && p.BelongsElsewhere(m) {
+		return model.Identity{}
+	}
+	return id
+}
+
+// IsCopy reports whether both the saved record and etcd's data are copies from another instance,
+// for example because this machine's disk was cloned. If only the record is a copy, the data can
+// still belong to this node, because it can be on a separate volume.
+func (p *Pass) IsCopy() bool {
+	r, d := p.View.Record, p.View.Data.Value
+	return r.Instance != "" && r.Instance != p.View.Self.Instance && r.Member == d.Member && r.Cluster == d.Cluster
+}
+
+// OnPort returns the member that responds on this node's client port. It ignores a response from
+// before the agent last started or stopped etcd.
+func (p *Pass) OnPort() (model.Identity, bool) {
+	l := p.View.LocalHealth
+	if !IsFresh(p, model.SourceHealth, l, p.Config.StaleAfter) || l.Value.Member == 0 {
+		return model.Identity{}, false
+	}
+	for _, a := range [...]model.Action{model.StartEtcd{}, model.StopEtcd{}} {
+		if l.At.Before(p.View.Outcomes[a.Key()].Ended) {
+			return model.Identity{}, false
+		}
+	}
+	return model.Identity{Member: l.Value.Member, Cluster: l.Value.Cluster}, true
+}
+
+// EtcdRuns reports whether a process of etcd's unit runs.
+func (p *Pass) EtcdRuns() bool { return p.View.Unit.Known() && !p.View.Unit.Value.Down() }
+
+// BelongsElsewhere reports whether a member is known to belong to another instance.
+func (p *Pass) BelongsElsewhere(m model.Member) bool {
+	id := p.List.Instance(m)
+	return id != "" && id != p.View.Self.Instance
+}
+
+// WasRemoved reports whether a member was certainly removed from its cluster. There are two proofs:
+// the member list of another member no longer has it, or etcd has confirmed the removal to this
+// agent.
+func (p *Pass) WasRemoved(id model.Identity) bool {
+	if p.RemovedHere(id.Member) {
+		return true
+	}
+	_, listed := p.List.Find(id.Member)
+	return !listed && id.Cluster == p.List.Cluster && p.List.Via != 0 && p.List.Via != id.Member && p.ListIsFresh()
+}
+
+// RemovedHere reports whether this agent has removed the member from the cluster. The removal
+// remains certain even if the cluster then loses its quorum. It is no longer certain after the
+// agent has started etcd again, or has seen the member in a newer list.
+func (p *Pass) RemovedHere(id model.MemberID) bool {
+	r := p.View.Outcomes[model.RemoveMember{Member: id}.Key()]
+	_, listed := p.List.Find(id)
+	seen := listed && p.View.Members.At.After(r.Succeeded)
+	return id != 0 && r.Done() && !seen && r.Succeeded.After(p.View.Outcomes[model.StartEtcd{}.Key()].Ended)
+}
+
+// ClusterEnded reports whether a new cluster has replaced the cluster of this node's member, and no
+// other instance can still have a voter of the old cluster. Then no other member is left to confirm
+// that this node's member was removed. The result is false if this node has saved no other voter of
+// the old cluster, because it then does not know which instances had one.
+func (p *Pass) ClusterEnded() bool {
+	return p.ListIsFresh() && p.GroupHasNewCluster() && IsFresh(p, model.SourceGroup, p.View.Group, LifecycleStale) &&
+		slices.ContainsFunc(p.Record().Voters, func(v model.Voter) bool { return v.Member != p.Own }) && p.InOldCluster() == ""
+}
+
+// InOldCluster returns the other instances that possibly still have a voter of this node's cluster
+// after a new cluster has replaced it, joined by commas.
+func (p *Pass) InOldCluster() string {
+	return SurvivorNames(p.Survivors(), func(s Survivor) bool {
+		f := p.View.Peers[s.Id]
+		return f.Value.Cluster != p.List.Cluster || !IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter)
+	})
+}
+
+// NeverFounded reports whether this node should form a new cluster alone, but has never started
+// etcd. In this case, there is no cluster to leave, and no other member could confirm a removal.
+func (p *Pass) NeverFounded() bool {
+	r, u, d := p.View.Record, p.View.Unit, p.View.Data
+	return r.Proposal != nil && r.Proposal.Committed && len(r.Proposal.Members) == 1 && !r.EtcdStarted && !p.Listed &&
+		p.View.Outcomes[model.StartEtcd{}.Key()] == (model.Outcome{}) && u.Known() && u.Value.Down() && d.Known() && d.Value.Empty
+}
+
+// UnclaimedVoter describes a voter that might run on this node, but whose data the agent cannot
+// find. For example, etcd was installed before quorumd, and etcd.data_dir names the wrong
+// directory. The agent suspects every voter that belongs to no known instance and has not responded
+// since etcd stopped on this node. If there is none, UnclaimedVoter returns "".
+func (p *Pass) UnclaimedVoter() string {
+	for _, m := range p.List.Members {
+		if m.Learner || m.Name == "" || p.List.Instance(m) != "" {
+			continue
+		}
+		if p.IsHealthy(m, p.Config.StaleAfter) {
+			if !p.View.Health[m.ID].At.Before(p.Next.DownSince) {
+				continue
+			}
+			p.TooOld[model.SourceHealth] = true
+		}
+		return fmt.Sprintf("member %[1]s (%[2]s) does not respond, and may be this node's member, although its data is not in %[3]s: "+
+			"set etcd.data_dir to the directory that has its data, or, if the member no longer exists, run: %[4]s", m.ID, m.Name, p.View.Data.Value.Dir, model.RemoveMemberCommand(m.ID))
+	}
+	return ""
+}
+
+// TrackDown records when the last process of etcd's unit ended.
+func (p *Pass) TrackDown() {
+	if u := p.View.Unit; u.Known() {
+		p.Next.DownSince = TrackSince(p.Next.DownSince, u.At, u.Value.Down())
+	}
+}
+
+// Expected returns the ids of the member that etcd on this node must be.
+func (p *Pass) Expected() model.Identity {
+	return model.Identity{Member: p.Record().Member, Cluster: p.Record().Cluster}
+}
+
+// WrongStart returns the wrong start of this node's etcd, saved or not, or nil if there is none.
+func (p *Pass) WrongStart() *model.WrongStart {
+	return cmp.Or(p.Record().WrongStart, p.Next.Start.Unsaved)
+}
+
+// isWrongData reports whether the data directory has what a wrong first start has written, and the
+// node no longer needs a member. The node can then leave or abandon its launch as if it had no data.
+func (p *Pass) isWrongData(disk model.Identity) bool {
+	w, rec := p.WrongStart(), p.Record()
+	return w != nil && disk == w.Identity() && !rec.EtcdStarted && (rec.Terminating != nil || p.WasRemoved(p.Expected()))
+}

@@ -1,0 +1,33 @@
+package know
+
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// OwnLock returns the slot of the lock that this instance holds.
+func (p *Pass) OwnLock() (model.Holder, bool) {
+	for _, h := range p.View.Lock.Value.Holders {
+		if h.Instance == p.View.Self.Instance {
+			return h, true
+		}
+	}
+	return model.Holder{}, false
+}
+
+// RebootWithin is how long a machine can take to go down after logind has accepted the reboot.
+// systemd gives every unit 90 s to stop.
+const RebootWithin = 5 * time.Minute
+
+// LateLimit is how long an action that timed out can still take effect.
+const LateLimit = time.Minute
+
+// LateUntil returns the time until which a failed removal of a member can still take effect. If a
+// learner were promoted before that time, the late removal would remove a voter.
+func (p *Pass) LateUntil(id model.MemberID) time.Time {
+	if r := p.View.Outcomes[model.RemoveMember{Member: id}.Key()]; r.Failures > 0 {
+		return r.Ended.Add(LateLimit)
+	}
+	return time.Time{}
+}

@@ -1,0 +1,271 @@
+package know
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// IsHealthy reports whether a member is a voter that serves this cluster, according to a probe that
+// is at most maxAge old.
+func (p *Pass) IsHealthy(m model.Member, maxAge time.Duration) bool {
+	h := p.View.Health[m.ID]
+	return !m.Learner && IsFresh(p, model.SourceHealth, h, maxAge) && h.Value.Serves && !h.Value.Learner &&
+		h.Value.Member == m.ID && h.Value.Cluster == p.List.Cluster && !h.Value.Corrupt
+}
+
+// IsFailing reports whether a voter is known not to serve. Either the voter has never started, or
+// its newest probe failed or showed a fault.
+func (p *Pass) IsFailing(m model.Member) bool {
+	h := p.View.Health[m.ID]
+	return len(m.ClientURLs) == 0 || h.Err != "" ||
+		(IsFresh(p, model.SourceHealth, h, p.Config.StaleAfter) && !p.IsHealthy(m, p.Config.StaleAfter))
+}
+
+// NodeHealthy reports whether this node is healthy, according to facts that are at most maxAge old.
+// If it is not healthy, NodeHealthy also returns why.
+func (p *Pass) NodeHealthy(maxAge time.Duration) (bool, string) {
+	if p.Config.Role != model.RoleWorker {
+		me, ok := p.List.Find(p.Own)
+		switch {
+		case !ok || !IsFresh(p, model.SourceMembers, p.View.Members, maxAge):
+			return false, "this node's member is not in a recent member list"
+		case me.Learner:
+			return false, "this node's member does not vote yet"
+		case !p.IsHealthy(me, maxAge):
+			return false, "this node's member does not serve: " + p.View.Health[me.ID].Err
+		}
+	}
+	if p.Config.Reboot.CheckUnits {
+		d := p.View.InactiveUnits
+		switch {
+		case !IsFresh(p, model.SourceUnits, d, p.Config.StaleAfter):
+			return false, "the state of this node's units is unknown: " + d.Err
+		case len(d.Value) > 0:
+			return false, d.Value[0] + " is not active"
+		}
+	}
+	return true, ""
+}
+
+// CountVoters returns the number of all voters in the list, and the number of healthy voters for
+// which keep returns true. If keep is nil, it counts all healthy voters.
+func (p *Pass) CountVoters(maxAge time.Duration, keep func(model.Member) bool) (total, healthy int) {
+	for _, m := range p.List.Members {
+		if m.Learner {
+			continue
+		}
+		total++
+		if (keep == nil || keep(m)) && p.IsHealthy(m, maxAge) {
+			healthy++
+		}
+	}
+	return total, healthy
+}
+
+// MayRemove reports whether a healthy majority remains if a member is removed now. Removing a
+// learner never affects the quorum.
+func (p *Pass) MayRemove(id model.MemberID) bool {
+	m, ok := p.List.Find(id)
+	if !ok || !p.ListIsFresh() {
+		return false
+	}
+	if m.Learner {
+		return true
+	}
+	total, rest := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != id })
+	return model.RemovalKeepsQuorum(total, rest)
+}
+
+// Remove returns the action that removes a member of this cluster.
+func (p *Pass) Remove(m model.Member, of model.InstanceID, why string) model.RemoveMember {
+	return model.RemoveMember{Member: m.ID, Cluster: p.List.Cluster, Instance: of, Learner: m.Learner, Why: why}
+}
+
+// OwnMember returns this node's member in the member list. If no member id is known on this node,
+// it returns the member that is linked to this instance.
+func (p *Pass) OwnMember() (model.Member, bool) {
+	if m, ok := p.List.Find(p.Own); ok || p.MemberUnclear != "" {
+		return m, ok
+	}
+	for _, m := range p.List.Members {
+		if p.List.Instance(m) == p.View.Self.Instance {
+			return m, true
+		}
+	}
+	return model.Member{}, false
+}
+
+// HasVoter reports whether an instance has a voter in the member list.
+func (p *Pass) HasVoter(id model.InstanceID) bool {
+	for _, m := range p.List.Members {
+		if !m.Learner && p.List.Instance(m) == id {
+			return true
+		}
+	}
+	return false
+}
+
+// WorkerVotes returns why the setting role: worker is wrong on this node, or "" if it is right. The
+// setting is wrong if a voter of the cluster runs on this instance. A worker reboots and terminates
+// without a check of the quorum, so the cluster could lose this vote.
+func (p *Pass) WorkerVotes() string {
+	here := func(member string) bool {
+		u, err := url.Parse(member)
+		return err == nil && u.Hostname() != "" && u.Hostname() == p.View.Self.Address
+	}
+	for _, m := range p.List.Members {
+		if !m.Learner && (p.List.Instance(m) == p.View.Self.Instance || slices.ContainsFunc(slices.Concat(m.PeerURLs, m.ClientURLs), here)) {
+			return fmt.Sprintf("member %s of the cluster runs on this instance: set role: member", m.ID)
+		}
+	}
+	return ""
+}
+
+// NextLeader returns the voter that should become the leader before this node's member stops. It
+// prefers voters that are not leaving. Among these, it chooses the one with the highest applied
+// index. It returns false if this node's member is not the leader, or if no other voter is healthy.
+func (p *Pass) NextLeader(own model.MemberID) (model.MemberID, bool) {
+	if h := p.View.Health[own]; own == 0 || !h.Known() || h.Value.Leader != own {
+		return 0, false
+	}
+	var to, leavingTo model.MemberID
+	var index, leavingIndex uint64
+	for _, m := range p.List.Members {
+		if m.ID == own || !p.IsHealthy(m, p.Config.FreshWithin) {
+			continue
+		}
+		i := p.View.Health[m.ID].Value.Applied
+		if p.TerminatingInstance(p.List.Instance(m)) {
+			if leavingTo == 0 || i > leavingIndex {
+				leavingTo, leavingIndex = m.ID, i
+			}
+		} else if to == 0 || i > index {
+			to, index = m.ID, i
+		}
+	}
+	if to == 0 {
+		to = leavingTo
+	}
+	return to, to != 0
+}
+
+// NoSpace reports whether a NOSPACE alarm is raised. During the alarm, etcd refuses every write,
+// including writes to the lock, but it still removes members.
+func (p *Pass) NoSpace() bool {
+	for _, h := range p.View.Health {
+		if h.Known() && h.Value.ReadOnly {
+			return true
+		}
+	}
+	return false
+}
+
+// QuorumDetail returns text for operators. It shows how many voters are healthy without this
+// member, and how many are needed.
+func (p *Pass) QuorumDetail() string {
+	total, healthy := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != p.Own })
+	return fmt.Sprintf("%d voters; without this member, %d are healthy and %d are needed", total, healthy, model.Quorum(total-1))
+}
+
+// InitialMembers returns the member list in the form that etcd's setting initial-cluster needs.
+// Only this node's own name must be correct, because etcd compares the other members by their URLs.
+func (p *Pass) InitialMembers() []model.InitialMember {
+	var out []model.InitialMember
+	for _, m := range p.List.Members {
+		name := string(p.List.Instance(m))
+		if m.ID == p.Own {
+			name = string(p.View.Self.Instance)
+		}
+		if name == "" {
+			name = "unnamed-" + m.ID.String()
+		}
+		for _, u := range m.PeerURLs {
+			out = append(out, model.InitialMember{Name: name, PeerURL: u})
+		}
+	}
+	return out
+}
+
+// TrackLearners records when each learner last made progress.
+func (p *Pass) TrackLearners() {
+	if !p.Listed {
+		return
+	}
+	var next map[model.MemberID]model.Progress
+	for _, m := range p.List.Members {
+		if !m.Learner {
+			continue
+		}
+		at := model.Progress{Since: p.Now}
+		if h := p.View.Health[m.ID]; h.Ever() {
+			at.Index = h.Value.Applied
+		}
+		if was, ok := p.Next.Learners[m.ID]; ok && was.Index == at.Index {
+			at = was
+		}
+		if next == nil {
+			next = make(map[model.MemberID]model.Progress)
+		}
+		next[m.ID] = at
+	}
+	if !maps.Equal(next, p.Next.Learners) {
+		p.Next.Learners = next
+	}
+}
+
+// IsCoordinator reports whether this agent does the cluster maintenance. Usually, this is the agent
+// on the leader's node. The leader must be healthy, because a member whose disk hangs can still
+// consider itself the leader. If the leader's agent has not responded for a minute
+// (Config.CoordinatorTimeout), the agent of the healthy voter with the lowest id takes over.
+func (p *Pass) IsCoordinator() bool {
+	me, ok := p.List.Find(p.Own)
+	if !p.Listed || !ok || me.Learner || !p.IsHealthy(me, p.Config.StaleAfter) {
+		return false
+	}
+	leader := p.View.Health[me.ID].Value.Leader
+	if leader == me.ID {
+		return true
+	}
+	lm, ok := p.List.Find(leader)
+	if id := p.List.Instance(lm); !ok || !p.AgentUnresponsive(id) && !p.IsAbandoned(id) {
+		return false
+	}
+	for _, m := range p.List.Members { // sorted by id
+		if m.ID != leader && p.IsHealthy(m, p.Config.StaleAfter) && (m.ID == me.ID || !p.AgentUnresponsive(p.List.Instance(m))) {
+			return m.ID == me.ID
+		}
+	}
+	return false
+}
+
+// AgentUnresponsive reports whether an agent has not responded for a minute
+// (Config.CoordinatorTimeout).
+func (p *Pass) AgentUnresponsive(id model.InstanceID) bool {
+	return p.UnresponsiveFor(id, p.Config.CoordinatorTimeout)
+}
+
+// UnresponsiveFor reports whether an agent has not responded for at least the duration d.
+func (p *Pass) UnresponsiveFor(id model.InstanceID, d time.Duration) bool {
+	last := p.View.Peers[id].At
+	if last.Before(p.View.Started) {
+		last = p.View.Started
+	}
+	if timeout := last.Add(d); p.Now.Before(timeout) {
+		if f := p.View.Peers[id]; f.Known() {
+			p.Expires[model.SourcePeers] = model.FirstOf(p.Expires[model.SourcePeers], timeout)
+		} else {
+			p.Recheck = model.FirstOf(p.Recheck, timeout)
+		}
+		return false
+	}
+	return true
+}
+
+// AgentDownInterval is how often an agent reads the group while the agent of another voter does not
+// respond. The group shows whether that voter's instance is terminating.
+const AgentDownInterval = 10 * time.Second

@@ -1,0 +1,173 @@
+package know
+
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Pass has the data of one call of policy.Next, and intermediate results that several concerns use.
+type Pass struct {
+	Config model.Config
+	View   *model.View
+	Next   model.State
+	Now    time.Time
+
+	List   model.MemberList
+	Listed bool // the member list is known and at most StaleAfter old
+	// ID has the ids of this node's member and its cluster, and own is only the member's id. If the
+	// agent cannot find out which member belongs to this node, MemberUnclear has the reason.
+	ID            model.Identity
+	Own           model.MemberID
+	MemberUnclear string
+	Coordinator   bool
+	Backups       bool      // this node uploads the cluster's snapshots
+	Recheck       time.Time // when to decide again, in addition to the times in the verdicts
+	// These two fields become Decision.Expires and Decision.TooOld.
+	Expires [model.NumSources]time.Time
+	TooOld  [model.NumSources]bool
+
+	// IsBlocked reports whether something prevents this node from using or acquiring the lock.
+	IsBlocked bool
+	// IsWaiting reports whether this node waits for the lock.
+	IsWaiting bool
+	// MustQueue reports whether this node could leave the cluster now, and only waits for other nodes
+	// to release the lock. This wait ends after lifecycle.lock_timeout.
+	MustQueue bool
+	// IsUntagged reports whether this instance lacks the tag quorumd:member, although its member votes
+	// or will vote soon.
+	IsUntagged bool
+
+	// Recovering describes the current step of a recovery of a lost quorum, or why the recovery waits.
+	// It is empty if there is no recovery.
+	Recovering string
+	// RecoveryFails reports whether this step probably does not succeed without an operator.
+	RecoveryFails bool
+	// Allowed reports whether an operator requests the recovery now, see recovery.Allow.
+	Allowed bool
+	// Undecided describes the loss of the quorum if only an operator can decide how to continue.
+	Undecided string
+	// Decision is what an operator must decide before this node can get a member, or zero. NextBackup
+	// is the backup that quorumd recover would restore, or zero.
+	Decision   model.Summary
+	NextBackup model.StoredSnapshot
+	// watch is how often the agent must read the sources that it reads only on demand, see watched.
+	watch [model.NumSources]time.Duration
+
+	collected []MemberReport // the result of AllReports, or nil before its first call
+	Diagnosis Diagnosis      // whether etcd has a leader, see diagnose
+}
+
+// Record returns a copy of this node's saved record. It is empty if the disk has the record of
+// another instance.
+func (p *Pass) Record() model.Record {
+	r := p.View.Record
+	if r.Instance != p.View.Self.Instance {
+		return model.Record{Instance: p.View.Self.Instance}
+	}
+	// A member has client URLs only after it has started. So the member list shows that etcd has
+	// started, even if the agent could not save that.
+	m, ok := p.List.Find(r.Member)
+	r.EtcdStarted = r.EtcdStarted || ok && p.List.Cluster == r.Cluster && len(m.ClientURLs) > 0
+	return r
+}
+
+// FirstRecord saves the first record of this instance. The record has no member, even if the disk
+// already has the record of another instance.
+func (p *Pass) FirstRecord() model.Verdict {
+	first := model.Record{Instance: p.View.Self.Instance}
+	if copied := p.View.Record.Instance; copied != "" {
+		return model.Verdict{Reason: model.ClonedDisk, Detail: string(copied), Action: model.WriteRecord{Why: "first record on a copied disk", Record: first}}
+	}
+	return model.Verdict{Reason: model.NewNode, Action: model.WriteRecord{Why: "first record", Record: first}}
+}
+
+// AfterOwnRecord reports whether an observation began after this node last saved its record. An
+// older report of another node is possibly a reaction to this node's previous proposal.
+func (p *Pass) AfterOwnRecord(s model.Source, at time.Time) bool {
+	after := at.After(p.View.Outcomes[model.WriteRecord{}.Key()].Ended)
+	p.TooOld[s] = p.TooOld[s] || !after
+	return after
+}
+
+// Step returns the verdict for one step of a recovery. It adds the error of the last attempt to the
+// detail.
+func (p *Pass) Step(a model.Action, detail string) model.Verdict {
+	if last := p.View.Outcomes[a.Key()]; last.Failures > 0 {
+		detail += ": " + last.LastErr
+	}
+	return model.Verdict{Reason: model.Recovering, Detail: detail, Action: a}
+}
+
+// Withdraw saves that this node has withdrawn its proposal.
+func (p *Pass) Withdraw(rec model.Record) model.Verdict {
+	pr := *rec.Proposal
+	pr.Withdrawn = true
+	rec.Proposal = &pr
+	return model.Verdict{Reason: model.Bootstrapping, Detail: pr.String(), Action: model.WriteRecord{Why: "withdrawal", Record: rec}}
+}
+
+// SaveAttempts is how many times the agent tries to save its record before it continues without
+// saving it.
+const SaveAttempts = 3
+
+// RetryAt returns when an action that failed can run again. It returns the zero time if the action
+// did not fail.
+func (p *Pass) RetryAt(a model.Action) time.Time {
+	if r := p.View.Outcomes[a.Key()]; r.Failures > 0 {
+		return r.Ended.Add(p.backoff(a, r.Failures))
+	}
+	return time.Time{}
+}
+
+// backoff returns the pause after n failures of an action in a row. It begins at 0.5 s, and doubles
+// with each failure up to 30 s. Some actions have another maximum:
+//   - 1 s for changes of the member list, because etcd usually refuses a second change for only
+//     some seconds. If a voter is unhealthy, etcd refuses a new learner for longer, so AddLearner
+//     then has the usual maximum.
+//   - 10 minutes for the tag of this instance, because a missing permission usually stays missing.
+func (p *Pass) backoff(a model.Action, n int) time.Duration {
+	longest := 30 * time.Second
+	switch a.(type) {
+	case model.AddLearner:
+		if total, healthy := p.CountVoters(p.Config.StaleAfter, nil); healthy == total {
+			longest = time.Second
+		}
+	case model.RemoveMember:
+		longest = time.Second
+	case model.TagInstance:
+		longest = 10 * time.Minute
+	}
+	d := 500 * time.Millisecond
+	for i := 1; i < n && d < longest; i++ {
+		d *= 2
+	}
+	return min(d, longest)
+}
+
+const FailureLimit = 3 // failures of an action in a row; three attempts take about 2 s
+
+// Refuse returns the verdict that refuses a request. The client gets the text, which explains the
+// reason.
+func Refuse(r model.Request, why model.Reason, text string) model.Verdict {
+	return model.Verdict{Reason: why, Detail: text, Action: model.AnswerRequest{ID: r.ID, Reason: why, Answer: text}}
+}
+
+// Accept returns the verdict that accepts a request. The client gets the text, which describes the
+// result.
+func Accept(r model.Request, text string) model.Verdict {
+	return model.Verdict{Reason: model.RequestAccepted, Detail: text, Action: model.AnswerRequest{ID: r.ID, OK: true, Answer: text}}
+}
+
+// TrackSince returns since when a condition has been true, or zero if it is false now. The
+// parameter current reports whether the condition is true now. The parameter since is the result of
+// the previous call.
+func TrackSince(since, now time.Time, current bool) time.Time {
+	switch {
+	case !current:
+		return time.Time{}
+	case since.IsZero() || since.After(now):
+		return now
+	}
+	return since
+}

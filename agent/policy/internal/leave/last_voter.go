@@ -1,0 +1,238 @@
+package leave
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// lastVoter returns the next step of a leaving node whose member is the cluster's only voter. No
+// other voter has the cluster's data. So the node leaves only if the group has a desired capacity
+// of zero or is being deleted.
+func (l *leaver) lastVoter() model.Verdict {
+	ver := model.Verdict{Reason: model.LastVoter, Detail: "member " + l.member.ID.String(), Tasks: l.rescueTasks()}
+	end := l.ZeroUntil()
+	switch {
+	case end.IsZero():
+		return ver
+	case l.Now.Before(end):
+		ver.Detail += " stays until the desired capacity has been zero for " + l.Config.ZeroWait.String()
+		ver.Recheck = end
+		return ver
+	}
+	for _, m := range l.List.Members {
+		if id := l.List.Instance(m); m.Learner && !l.TerminatingInstance(id) {
+			ver.Detail += " stays, because " + m.ID.String() + " (" + string(id) + ") joins"
+			return ver
+		}
+	}
+	return l.endCluster()
+}
+
+// endCluster returns the next step after which the cluster no longer exists.
+func (l *leaver) endCluster() model.Verdict {
+	if ver, wait := l.lastBackup(model.Backup{Final: true}); wait {
+		return ver
+	}
+	return l.completeHook(model.ScalingToZero)
+}
+
+// isAlone reports whether this node has the data of the only known voter of its cluster. It uses
+// the last list that etcd returned, because the saved record possibly still has voters that left
+// just before etcd stopped.
+func (l *leaver) isAlone() bool {
+	voters := l.LastVoters()
+	return len(voters) == 1 && voters[0].Member == l.Own && !l.View.Data.Value.Empty && !l.VolumeReplaced()
+}
+
+// isStoppedAlone reports whether this node's member is the only voter of its cluster, and its etcd
+// is stopped.
+func (l *leaver) isStoppedAlone() bool {
+	u := l.View.Unit
+	return !l.ListIsFresh() && u.Known() && u.Value.Stopped() && l.View.Data.Known() && l.isAlone()
+}
+
+// stoppedAlone returns the next step of a leaving node whose member is the only voter, and whose
+// etcd is stopped. Usually, the node has stopped etcd for the final backup. But if the group needs
+// instances again, or if this node has only just restarted, etcd must start again. New nodes can
+// then join. After the terminate hook is complete, etcd must stay stopped, because EC2 ends the
+// instance soon, and the final backup would lack new writes. If the agent has restarted since then,
+// only the instance's state shows that.
+func (l *leaver) stoppedAlone() model.Verdict {
+	state, _ := l.LifecycleState()
+	switch g := l.View.Group; {
+	case l.hookCompleted() || state == model.StateTerminatingProceed:
+	case !know.IsFresh(l.Pass, model.SourceGroup, g, know.GroupFresh):
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
+	case !g.Value.Ends() || l.Now.Before(l.Next.ZeroSince.Add(l.Config.ZeroWait)):
+		return model.Verdict{Reason: model.StartingEtcd, Detail: l.Own.String() + " starts again, because it is the last voter", Action: model.StartEtcd{Initial: l.InitialMembers()}}
+	}
+	return l.endCluster()
+}
+
+// withoutList returns the next step of a leaving node that cannot read the member list, possibly
+// because the cluster has lost its quorum. Without a quorum, etcd removes no member. So if the
+// group was scaled to zero or deleted, the node leaves without removing its member. The node must
+// stay if another voter stays, because the quorum can return.
+func (l *leaver) withoutList() model.Verdict {
+	ver := model.Verdict{Reason: model.MembersUnavailable, Detail: l.View.Members.Err, Tasks: l.rescueTasks()}
+	if names := l.InOldCluster(); names != "" && l.GroupHasNewCluster() {
+		ver.Detail = fmt.Sprintf("cluster %s has replaced this node's cluster, but these instances may still need this node's member: %s", l.List.Cluster, names)
+	}
+	end := l.ZeroUntil()
+	if end.IsZero() {
+		return ver
+	}
+	wait := max(l.Config.ZeroWait, time.Minute) // a single read can fail by chance
+	if end = model.LastOf(end, model.LastOf(l.View.Members.At, l.View.Started).Add(wait)); l.Now.Before(end) {
+		ver.Recheck = end
+		return ver
+	}
+	stays, observe := l.stayingVoter()
+	if stays != "" {
+		ver.Detail = stays + " stays and possibly needs this member"
+		if observe != "" {
+			ver.Tasks = append(ver.Tasks, model.WatchInstances{Every: 30 * time.Second, IDs: observe})
+		}
+		return ver
+	}
+	if l.isAlone() {
+		return l.endCluster()
+	}
+	if ver, wait := l.saveData(); wait {
+		return ver
+	}
+	return l.completeHook(model.ScalingToZero)
+}
+
+// neededAgain reports whether this node has stopped etcd to save its data, but the group needs
+// instances again. The member must then take part in the recovery of the quorum.
+func (l *leaver) neededAgain() bool {
+	state, _ := l.LifecycleState()
+	g := l.View.Group
+	return l.Next.StoppedForBackup && !l.hookCompleted() && state != model.StateTerminatingProceed && know.IsFresh(l.Pass, model.SourceGroup, g, know.GroupFresh) &&
+		(!g.Value.Ends() || l.Now.Before(l.Next.ZeroSince.Add(l.Config.ZeroWait)))
+}
+
+// SummarizeZero explains that etcd is down, and that this node's data ends with its instance.
+func SummarizeZero(p *know.Pass, s *model.Summary) {
+	s.Reason = model.ScalingToZero
+	s.Cause = "the group was scaled to zero while etcd has no quorum, so this node's data is about to be lost"
+	if p.Config.BackupEvery != 0 {
+		s.Cause = "the group was scaled to zero while etcd has no quorum, so this node uploads its data as a backup that may lack writes, and then ends"
+	}
+	s.Do = "To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster"
+}
+
+// stayingVoter returns the instance of a voter that possibly remains after the group was scaled to
+// zero or deleted, or "" if there is none. toObserve lists the instances that the agent must
+// observe in EC2, because the group does not show whether they are terminated.
+func (l *leaver) stayingVoter() (stays, toObserve string) {
+	var unlisted []string
+	for _, id := range l.voterInstances() {
+		g, listed := l.View.Group.Value.Find(id)
+		switch {
+		case id == l.View.Self.Instance, listed && g.State.Terminates(), l.IsTerminated(id):
+			continue
+		case !listed && id != "":
+			unlisted = append(unlisted, string(id))
+		}
+		if stays = string(id); stays == "" {
+			stays = "a member on an unknown instance"
+		}
+	}
+	if len(unlisted) > 0 {
+		// Include this node's own instance. If EC2 does not find it either, the request went to the wrong
+		// account or region.
+		unlisted = append(unlisted, string(l.View.Self.Instance))
+		slices.Sort(unlisted)
+	}
+	return stays, strings.Join(unlisted, ",")
+}
+
+// voterInstances returns the instances of the last known voters. If none are known, it returns the
+// instances of the proposed initial cluster. If there is no proposal either, it returns a single
+// empty id, which stands for an unknown instance. A node with a returned volume knows no member list,
+// so it uses the tags.
+func (l *leaver) voterInstances() []model.InstanceID {
+	r := l.Record()
+	if r.OffersData() && know.IsFresh(l.Pass, model.SourceTagged, l.View.Tagged, know.GroupFresh) {
+		return l.MayHaveData(nil)
+	}
+	voters := l.View.Record.Voters // also if the volume is another instance's
+	if l.View.Members.Ever() {
+		voters = model.VotersOf(l.List)
+	}
+	var ids []model.InstanceID
+	for _, v := range voters {
+		ids = append(ids, v.Instance)
+	}
+	if len(ids) == 0 && r.Proposal != nil {
+		for _, m := range r.Proposal.Members {
+			ids = append(ids, m.Instance)
+		}
+	}
+	if len(ids) == 0 {
+		return []model.InstanceID{""}
+	}
+	return ids
+}
+
+// rescueTasks returns the task that uploads this node's data before its instance ends, for a node
+// that cannot hand the data to another member. The node must not stop etcd for that. If etcd runs,
+// the upload begins when the instance is about to end.
+func (l *leaver) rescueTasks() []model.Task {
+	u := l.View.Unit
+	switch {
+	case !l.HasDataToSave() || !u.Known():
+	case u.Value.Stopped() && l.Record().Member == 0 && l.View.Members.Err != "":
+		return []model.Task{model.Backup{Rescue: true, Stopped: true}} // a returned volume, see offerData in package recovery
+	case l.DeadlinePassed && !u.Value.Down():
+		return []model.Task{model.Backup{Rescue: true}}
+	}
+	return nil
+}
+
+// saveData makes a node upload its data before it leaves a group that was scaled to zero while etcd
+// had no quorum. No node can prove that it has the newest data, so each one uploads its own. A
+// learner's data can be incomplete, so its node does not retry for long.
+func (l *leaver) saveData() (ver model.Verdict, wait bool) {
+	task := model.Backup{Rescue: true, Stopped: true}
+	switch d := l.View.Data; {
+	case l.Config.BackupEvery != 0 && !d.Known():
+		return model.Verdict{Reason: model.DataDirUnavailable, Detail: d.Err}, true
+	case !l.HasDataToSave() || !l.OwnVotes() && l.View.Outcomes[task.Key()].Failures >= know.FailureLimit:
+		return model.Verdict{}, false
+	}
+	ver, wait = l.lastBackup(task)
+	l.Next.StoppedForBackup = l.Next.StoppedForBackup || wait
+	return ver, wait
+}
+
+// lastBackup makes a node upload a snapshot before it leaves a group that was scaled to zero or is
+// being deleted. It first stops etcd, so that the snapshot contains all writes of this member. New
+// nodes can then continue the cluster. If EC2 ends the instance soon, the node does not complete the
+// hook, because the upload can still succeed until the instance ends.
+func (l *leaver) lastBackup(task model.Backup) (ver model.Verdict, wait bool) {
+	last, u := l.View.Outcomes[task.Key()], l.View.Unit
+	stopped := u.Known() && u.Value.Stopped()
+	switch {
+	case l.Config.BackupEvery == 0 || l.hookCompleted() || stopped && last.Done() && !last.Started.Before(l.Next.DownSince):
+		return model.Verdict{}, false
+	case !u.Known():
+		return model.Verdict{Reason: model.SystemdUnavailable, Detail: u.Err}, true
+	case !stopped:
+		ver = l.Step(model.StopEtcd{}, "stopping etcd, so that the backup contains all writes")
+	default:
+		ver = model.Verdict{Detail: last.LastErr, Tasks: []model.Task{task}}
+	}
+	ver.Reason = model.FinalBackup
+	if l.DeadlinePassed {
+		ver.Reason = model.EndsWithoutBackup
+	}
+	return ver, true
+}

@@ -1,0 +1,271 @@
+package leave
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// underLock returns the next step to remove this node's healthy voter. The node acquires the lock,
+// checks the quorum, transfers the leadership, and then removes its member.
+func (l *leaver) underLock() model.Verdict {
+	l.MustQueue = true
+	until := l.queuedSince().Add(l.Config.LockWait)
+	_, held := l.OwnLock()
+	if free, _ := disrupt.SlotAvailable(l.Pass, true); !held && !l.Now.Before(until) && !(free && l.LockIsFresh()) {
+		return l.withoutLock(model.DeadlineExceeded, model.DeadlineExceeded)
+	}
+	if !l.Now.Before(until) {
+		until = time.Time{} // the time limit is over, so no recheck is needed
+	}
+	if l.NoSpace() {
+		return l.withoutLock(model.MovingLeader, model.Leaving)
+	}
+	ver := disrupt.Step(l.Pass, disrupt.Disruption{LockReason: model.LockForLeave, StartReason: model.Leaving,
+		OthersBlocker: func(time.Duration) model.Verdict { return l.cannotRemove() },
+		Do:            func(model.Holder) model.Verdict { return l.removeSelf() },
+	})
+	if !held {
+		ver.Recheck = model.FirstOf(ver.Recheck, until)
+	}
+	if !held && ver.Action == nil && !slices.Contains(ver.Tasks, model.Task(model.KeepQueued{Reason: model.LockForLeave})) {
+		l.MustQueue = false // the node is not in the queue, so the time for lifecycle.lock_timeout starts again
+	}
+	return ver
+}
+
+// queuedSince returns when this node began to wait for the lock. The agent does not save this time.
+// After a restart, it assumes that this wait began no later than the end of the wait for a
+// replacement. Otherwise each restart would delay the removal by lifecycle.lock_timeout.
+func (l *leaver) queuedSince() time.Time {
+	since := know.TrackSince(l.Next.QueuedSince, l.Now, true)
+	if l.notice.Since.Before(l.View.Started) {
+		return model.FirstOf(since, l.notice.Since.Add(l.Config.ReplacementWait))
+	}
+	return since
+}
+
+// removeSelf transfers the leadership, and then removes this node's member.
+func (l *leaver) removeSelf() model.Verdict {
+	if why := l.cannotRemove(); why.Reason != "" {
+		return why
+	}
+	if to, ok := l.NextLeader(l.member.ID); ok && l.View.Outcomes[model.MoveLeader{}.Key()].Failures < 3 {
+		return model.Verdict{Reason: model.MovingLeader, Detail: "to " + to.String(), Action: model.MoveLeader{To: to}}
+	}
+	return model.Verdict{Reason: model.Leaving, Detail: l.member.ID.String(), Action: l.remove()}
+}
+
+func (l *leaver) remove() model.Action {
+	return l.Pass.Remove(l.member, l.View.Self.Instance, "leaving")
+}
+
+// withoutLock returns the next step of a leaving node that does not wait for the lock. Either the
+// database is full, lifecycle.lock_timeout has passed, or the instance ends soon. The node removes
+// its member only if the other voters keep their quorum. The verdict has moveReason while the
+// leadership moves, and removeReason when the member is removed.
+func (l *leaver) withoutLock(moveReason, removeReason model.Reason) model.Verdict {
+	why := l.cannotRemove()
+	if why.Reason == "" && !l.DeadlinePassed {
+		why = disrupt.BlockedByHolder(l.Pass, l.member, "")
+	}
+	if why.Reason == "" {
+		why = l.earlierNode()
+	}
+	if why.Reason != "" && !l.DeadlinePassed {
+		return why
+	}
+	tries := 2
+	if l.DeadlinePassed { // a transfer that times out costs 10 s
+		tries = 1
+		if why.Reason == "" && l.endTime.Sub(l.Now) <= lastTransfer {
+			tries = 0
+		}
+	}
+	if to, ok := l.NextLeader(l.member.ID); ok && l.View.Outcomes[model.MoveLeader{}.Key()].Failures < tries {
+		// If this member cannot be removed, the transfer only avoids an election when the instance ends.
+		// So do not transfer it to another terminating node, because the leadership would soon have to
+		// move again.
+		if m, _ := l.List.Find(to); why.Reason == "" || !l.TerminatingInstance(l.List.Instance(m)) {
+			return model.Verdict{Reason: moveReason, Detail: "to " + to.String(), Action: model.MoveLeader{To: to}}
+		}
+	}
+	if why.Reason != "" {
+		return why
+	}
+	return model.Verdict{Reason: removeReason, Detail: l.member.ID.String(), Action: l.remove()}
+}
+
+// Turn is how long a node waits for each node that leaves before it, if its own instance ends
+// soon.
+const Turn = 10 * time.Second
+
+// earlierNode returns a verdict if another node must leave before this node. Without the lock,
+// several nodes could leave at the same time and break the quorum, so they leave in the order of
+// their instance ids. If this instance ends soon, the node waits at most 10 seconds (Turn) for
+// each earlier node. Until then, a node that holds the lock counts as down, as in disrupt.BlockedByHolder.
+func (l *leaver) earlierNode() model.Verdict {
+	away := func(m model.Member) bool {
+		return !l.DeadlinePassed && slices.ContainsFunc(l.View.Lock.Value.Holders, func(h model.Holder) bool {
+			return h.Phase == model.InProgress && h.Instance == l.List.Instance(m)
+		})
+	}
+	total, rest := l.CountVoters(l.Config.FreshWithin, func(m model.Member) bool { return m.ID != l.member.ID && !away(m) })
+	var first model.InstanceID
+	ahead, safe := 0, true
+	for _, m := range l.List.Members {
+		id := l.List.Instance(m)
+		if m.ID == l.member.ID || !l.IsHealthy(m, l.Config.FreshWithin) || !l.TerminatingInstance(id) || l.AgentUnresponsive(id) || away(m) {
+			continue
+		}
+		// This voter might leave at the same time.
+		total, rest = total-1, rest-1
+		safe = safe && model.RemovalKeepsQuorum(total, rest)
+		if id < l.View.Self.Instance {
+			ahead++
+			first = max(first, id)
+		}
+	}
+	if safe || ahead == 0 {
+		return model.Verdict{}
+	}
+	ver := model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("%s leaves first", first)}
+	if l.DeadlinePassed {
+		ver.Recheck = model.LastOf(l.deadlineAt, l.View.Started).Add(time.Duration(ahead) * Turn)
+		if !l.Now.Before(ver.Recheck) {
+			return model.Verdict{}
+		}
+	}
+	return ver
+}
+
+// afterRemoval returns the next step of a leaving node without a member. The node stops etcd,
+// releases the lock, and completes the hook. After the removal, etcd exits by itself, and systemd
+// would restart it repeatedly. So the node must stop etcd.
+func (l *leaver) afterRemoval() model.Verdict {
+	why := model.Leaving
+	if l.Config.Role != model.RoleWorker { // a worker runs no etcd
+		switch u := l.View.Unit; {
+		case !u.Known() && !l.DeadlinePassed:
+			return model.Verdict{Reason: model.SystemdUnavailable, Detail: u.Err}
+		case !u.Known():
+			why = model.DeadlineExceeded // it is unknown whether etcd is stopped, but there is no time to wait
+		case !u.Value.Stopped() && l.View.Outcomes[model.StopEtcd{}.Key()].Failures < know.FailureLimit:
+			// Try this at most 3 times (know.FailureLimit). Without this limit, a node that cannot stop etcd
+			// would hold the lock until the machine ends.
+			return model.Verdict{Reason: model.Leaving, Action: model.StopEtcd{}}
+		}
+	}
+	return l.releaseThenComplete(why)
+}
+
+// releaseThenComplete releases the lock, and then completes the terminate hook.
+func (l *leaver) releaseThenComplete(reason model.Reason) model.Verdict {
+	if _, held := l.OwnLock(); (l.Own == 0 || l.NeverFounded()) && !held {
+		return l.completeHook(model.Left)
+	}
+	if !l.LockIsFresh() {
+		if l.DeadlinePassed {
+			return l.completeHook(model.DeadlineExceeded)
+		}
+		// If the group is at zero, the last voter has possibly left, so the lock never responds again.
+		end := l.ZeroUntil()
+		if !end.IsZero() && !l.Now.Before(end) && l.View.Lock.Err != "" {
+			return l.completeHook(model.ScalingToZero)
+		}
+		ver := model.Verdict{Reason: model.LockUnavailable, Detail: l.View.Lock.Err}
+		if l.Now.Before(end) {
+			ver.Recheck = end
+		}
+		return ver
+	}
+	if h, ok := l.OwnLock(); ok {
+		// If the instance ends soon, do not retry for long, because the hook could expire. The
+		// coordinator removes the stale lock later.
+		if l.DeadlinePassed && l.View.Outcomes[h.Release().Key()].Failures >= 3 {
+			return l.completeHook(model.DeadlineExceeded)
+		}
+		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}
+	}
+	return l.completeHook(reason)
+}
+
+// completeHook returns the verdict that completes the terminate hook. If the hook is not open yet,
+// the verdict waits for it.
+func (l *leaver) completeHook(reason model.Reason) model.Verdict {
+	done := l.hooked && l.hookCompleted()
+	if h, ok := l.poolHook(); ok {
+		return model.Verdict{Reason: reason, Detail: h.Name, Action: model.CompleteHook{Hook: h.Name, Result: model.Continue}}
+	}
+	switch {
+	case done:
+		return model.Verdict{Reason: model.Left, Detail: l.hook.Name}
+	case l.open && !l.DeadlinePassed && l.Now.Before(nameExpires(l.Pass)):
+		return model.Verdict{Reason: model.AwaitNameExpiry, Recheck: nameExpires(l.Pass)}
+	case l.open:
+		return model.Verdict{Reason: reason, Detail: l.hook.Name, Action: model.CompleteHook{Hook: l.hook.Name, Result: model.Continue}}
+	case !l.View.Group.Known():
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: l.View.Group.Err}
+	case l.isRetained():
+		return model.Verdict{Reason: model.Left, Detail: "the group keeps the instance: terminate it after you have inspected it"}
+	case !l.hooked:
+		return model.Verdict{Reason: model.Left, Detail: "the group has no terminate hook for this agent"}
+	}
+	return model.Verdict{Reason: model.AwaitHook, Detail: l.hook.Name}
+}
+
+// poolHook returns the launch hook if this instance waits for it in a warm pool. AWS shows such an
+// instance as Warmed:Pending:Wait. An instance that returns to the pool and waits for its terminate
+// hook has the same state. So the agent first completes the terminate hook. If the instance still
+// waits after that, the agent completes the launch hook.
+func (l *leaver) poolHook() (model.Hook, bool) {
+	h, hooked := l.Pass.Hook(model.TransitionLaunching)
+	if s, ok := l.LifecycleState(); !ok || s != model.StateWarmedPendingWait || !hooked || !l.View.Group.Known() {
+		return model.Hook{}, false
+	}
+	if l.hooked && !(l.hookCompleted() && l.View.Group.At.After(l.View.Outcomes[model.CompleteKey(l.hook.Name)].Succeeded)) {
+		return model.Hook{}, false
+	}
+	r := l.View.Outcomes[model.CompleteKey(h.Name)]
+	return h, !(r.Done() && r.Succeeded.After(l.notice.Since))
+}
+
+// cannotRemove returns why this node's member must not be removed now. Either the other voters
+// would not be a healthy majority, or the last probes are too old to decide that. The Reason is
+// empty if the member can be removed.
+func (l *leaver) cannotRemove() model.Verdict {
+	if l.MayRemove(l.member.ID) {
+		return model.Verdict{}
+	}
+	for _, m := range l.List.Members {
+		if m.ID != l.Own && l.IsHealthy(m, l.Config.StaleAfter) && !l.IsHealthy(m, l.Config.FreshWithin) {
+			return model.Verdict{Reason: model.HealthUnknown, Detail: "the last probe of " + m.ID.String() + " is too old to act on"}
+		}
+	}
+	return model.Verdict{Reason: model.WouldLoseQuorum, Detail: l.QuorumDetail()}
+}
+
+const (
+	// dnsSpread is how long Route 53 takes to copy a changed record to all its servers.
+	dnsSpread = 60 * time.Second
+	// maxDNSWait limits how long a terminating instance keeps running after its node has left etcd.
+	// The instance waits because clients can still have its address from an old DNS record. Only new
+	// connections use the record, so a longer delay is not worth it.
+	maxDNSWait = 90 * time.Second
+)
+
+// nameExpires returns the time until which clients can still get this node's address from DNS after
+// etcd has stopped. Until then, the instance should keep running. A running instance refuses
+// connections immediately, so clients try the next address. After the instance has terminated,
+// clients would first wait for a timeout.
+func nameExpires(p *know.Pass) time.Time {
+	stopped := p.View.Outcomes[model.StopEtcd{}.Key()]
+	if p.Config.NameTTL == 0 || !stopped.Done() {
+		return time.Time{}
+	}
+	return stopped.Succeeded.Add(min(dnsSpread+p.Config.NameTTL, maxDNSWait))
+}

@@ -1,0 +1,53 @@
+package maintain
+
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/fence"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// imageAgain is the pause between two WriteImage actions for the same release. The action must be
+// repeated, because the image of a release is sometimes published later than the release.
+const imageAgain = 24 * time.Hour
+
+// TrackRelease records since when all voters have run the same release of the operating system. If
+// an agent does not respond, TrackRelease uses that agent's last report.
+func TrackRelease(p *know.Pass) {
+	if p.Config.ImageAfter == 0 || !p.Listed {
+		return
+	}
+	os := p.View.Self.OS
+	for _, v := range model.VotersOf(p.List) {
+		if v.Instance != p.View.Self.Instance && p.View.Peers[v.Instance].Value.OS != os {
+			os = ""
+		}
+	}
+	if os != p.Next.Release.OS {
+		p.Next.Release = model.Release{OS: os, Since: p.Now}
+	}
+}
+
+// updateImage changes the image of new instances when all voters have run the same release of the
+// operating system for long enough (Config.ImageAfter). It writes the image of this release to an
+// SSM parameter, which the launch template reads. Without this, new instances would always start
+// with the same old image, which the distribution deletes after about a year.
+func updateImage(p *know.Pass) (model.Verdict, bool) {
+	r := p.Next.Release
+	if p.Config.ImageAfter == 0 || r.OS == "" {
+		return model.Verdict{}, false
+	}
+	write := model.WriteImage{OS: r.OS}
+	due := model.LastOf(r.Since.Add(p.Config.ImageAfter), p.View.Outcomes[write.Key()].Succeeded.Add(imageAgain))
+	if p.Now.Before(due) {
+		p.Recheck = model.FirstOf(p.Recheck, due)
+		return model.Verdict{}, false
+	}
+	for _, v := range model.VotersOf(p.List) {
+		if f := p.View.Peers[v.Instance]; v.Instance != p.View.Self.Instance && !f.Known() {
+			return model.Verdict{}, false // the voter's node has possibly changed its release since its last report
+		}
+	}
+	return fence.WriteAWS(p, model.WritingImage, r.OS, write), true
+}

@@ -1,0 +1,188 @@
+package reboot
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+const (
+	// ReservedKept is how long a slot stays reserved for a client that does not repeat its request.
+	ReservedKept = 10 * time.Minute
+	// scriptsAgain is how long the agent waits before it repeats a reboot script that failed.
+	scriptsAgain = 10 * time.Minute
+	// steadyWithin is how long the agent waits for a FleetLock client to release the lock
+	// (steady-state) after the machine has rebooted and is healthy. After that time, the agent
+	// releases the lock itself.
+	steadyWithin = 5 * time.Minute
+	// relapseAfter applies to the pause after a reboot (RebootConfig.PauseBetween). The pause starts
+	// again only if the node has been unhealthy for this long.
+	relapseAfter = 30 * time.Second
+)
+
+// TrackLock records since when no other node has held the lock. If another node has acquired and
+// released the lock between two reads, the time starts again.
+func TrackLock(p *know.Pass) {
+	f := p.View.Lock
+	if !f.Known() {
+		return
+	}
+	l := f.Value
+	if slices.ContainsFunc(l.Holders, func(h model.Holder) bool { return h.Instance != p.View.Self.Instance }) {
+		p.Next.ClearSince = time.Time{}
+		return
+	}
+	_, held := p.OwnLock()
+	if p.Next.ClearSince.IsZero() || l.LastAcquired != p.Next.LockAcquired && !held {
+		p.Next.ClearSince = p.Now
+	}
+	p.Next.LockAcquired = l.LastAcquired
+}
+
+// Decide returns the next step of a reboot, a defragmentation, or an operator's work on the
+// machine. The node needs the lock for each of these, and keeps the lock until it is healthy again.
+func Decide(p *know.Pass) model.Verdict {
+	if ver, ok := updateReboots(p); ok {
+		return ver
+	}
+	if h, ok := p.OwnLock(); ok && h.Reason != model.LockForLeave {
+		return disrupt.WithFreshLock(p, withLock(p, h))
+	}
+	if ver, terminating := p.InstanceTerminating(); terminating {
+		return ver
+	}
+	if ver := defrag.MakeRoom(p); ver.Reason != model.Idle {
+		return ver
+	}
+	notReady, waiting := notReady(p), p.Next.Pending
+	if notReady.Reason == "" {
+		return disrupt.Step(p, rebootSelf(p))
+	}
+	if waiting == nil {
+		if ver := disrupt.Step(p, defrag.Disruption(p)); ver.Reason != model.Idle {
+			return ver
+		}
+		return notReady
+	}
+	ver := disrupt.Step(p, disruptForClient(p, *waiting, model.Request{}))
+	ver.Recheck = model.FirstOf(model.FirstOf(ver.Recheck, notReady.Recheck), waiting.Expiry())
+	return ver
+}
+
+// Track updates the state of the concern reboot. It removes an expired request for the lock.
+// It also records since when a reboot has waited for logged-in users, and since when this node has
+// been healthy after a reboot.
+func Track(p *know.Pass) {
+	n := &p.Next
+	h, held := p.OwnLock()
+	if a := n.Pending; a != nil && a.IsResolved(p.Now, h) {
+		n.Pending = nil
+	}
+	if n.ReservedRevision != h.Revision {
+		n.ReservedRevision, n.ReservedSince = h.Revision, p.Now
+	}
+	w, _ := rebootCauses(p)
+	n.UsersSince = know.TrackSince(n.UsersSince, p.Now, w.exists() && !w.requested && len(p.View.Login.Value.Users) > 0 && windowBlocker(p, w).Reason == "")
+	if held && h.Boot != p.View.Self.Boot && (h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock) {
+		trackHealthAfterReboot(p, h)
+	} else {
+		n.HealthySince, n.UnhealthySince = time.Time{}, time.Time{}
+	}
+}
+
+// trackHealthAfterReboot records since when this node has been healthy or unhealthy after its
+// reboot. The healthy time starts only after the post-reboot scripts have run.
+func trackHealthAfterReboot(p *know.Pass, h model.Holder) {
+	n := &p.Next
+	healthy, _ := p.NodeHealthy(p.Config.StaleAfter)
+	n.UnhealthySince = know.TrackSince(n.UnhealthySince, p.Now, !healthy)
+	// Do not restart the pause after each short failure, because the pause can last for hours.
+	lapsed := !healthy && !p.Now.Before(n.UnhealthySince.Add(relapseAfter))
+	done := p.View.Outcomes[model.ScriptsKey(model.ScriptsAfter)]
+	n.HealthySince = know.TrackSince(n.HealthySince, p.Now, !lapsed && (!n.HealthySince.IsZero() || healthy && done.Done() && done.Detail == disrupt.RevisionText(h)))
+}
+
+// RestoreQueue finds the FleetLock client that was waiting for the lock when this agent restarted.
+// The client keeps its position in the queue, and has the usual time to repeat its request.
+func RestoreQueue(p *know.Pass) {
+	if p.Next.QueueRestored || !p.View.Lock.Known() {
+		return
+	}
+	p.Next.QueueRestored = true
+	for _, w := range p.View.Lock.Value.Queue {
+		if p.Next.Pending == nil && w.Instance == p.View.Self.Instance && w.Boot == p.View.Self.Boot && w.Client != "" {
+			p.Next.Pending = &model.PendingClaim{Reason: model.LockForFleetLock, Client: w.Client, RequestedAt: p.View.Started}
+		}
+	}
+}
+
+// requestWaits reports whether there is an open request for the lock from the same client or
+// operator as the claim a.
+func requestWaits(p *know.Pass, a *model.PendingClaim) bool {
+	return slices.ContainsFunc(p.View.Requests, func(r model.Request) bool {
+		return a.Reason == model.LockForFleetLock && r.Kind == model.PreReboot && r.Client == a.Client ||
+			a.Reason == model.LockForOperator && r.Kind == model.LockAcquire
+	})
+}
+
+// localBlocker returns why this node must not reboot now, for example because users are logged in.
+// It does not check the other nodes. The Reason is empty if this node can reboot.
+func localBlocker(p *know.Pass, w rebootCause) model.Verdict {
+	if ver := windowBlocker(p, w); ver.Reason != "" {
+		return ver
+	}
+	if ver := loginBlocker(p); ver.Reason != "" {
+		return ver
+	}
+	if until := p.Next.UsersSince.Add(p.Config.Reboot.UserGrace); !w.requested && p.Now.Before(until) {
+		return model.Verdict{Reason: model.UsersLoggedIn, Detail: strings.Join(p.View.Login.Value.Users, "; "), Recheck: until}
+	}
+	return scriptFailed(p)
+}
+
+// scriptFailed returns a verdict if a pre-reboot script has failed within the last 10 minutes
+// (scriptsAgain). Otherwise the Reason is empty.
+func scriptFailed(p *know.Pass) model.Verdict {
+	if r := p.View.Outcomes[model.ScriptsKey(model.ScriptsBefore)]; r.Failures > 0 {
+		if again := r.Ended.Add(scriptsAgain); p.Now.Before(again) {
+			return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: again}
+		}
+	}
+	return model.Verdict{}
+}
+
+// loginBlocker returns why logind might refuse to reboot the machine now, for example because a
+// backup job inhibits reboots. The Reason is empty if logind would accept the reboot.
+func loginBlocker(p *know.Pass) model.Verdict {
+	l := p.View.Login
+	if !know.IsFresh(p, model.SourceLogin, l, loginStale) {
+		return model.Verdict{Reason: model.LogindUnavailable, Detail: l.Err}
+	}
+	if len(l.Value.Blocks) > 0 {
+		return model.Verdict{Reason: model.Inhibited, Detail: strings.Join(l.Value.Blocks, "; ")}
+	}
+	return model.Verdict{}
+}
+
+// loginStale is the maximum age of logind's state. The agent reads it every few seconds, and after
+// each D-Bus signal of logind.
+const loginStale = 30 * time.Second
+
+// windowBlocker returns a verdict if a reboot must wait for a reboot window. The Reason is empty if
+// it need not wait.
+func windowBlocker(p *know.Pass, w rebootCause) model.Verdict {
+	if w.requested {
+		return model.Verdict{}
+	}
+	open, next := p.Config.Reboot.Windows.At(p.Now)
+	p.Recheck = model.FirstOf(p.Recheck, next)
+	if open {
+		return model.Verdict{}
+	}
+	return model.Verdict{Reason: model.AwaitWindow, Detail: "until " + next.UTC().Format(time.DateTime), Recheck: next}
+}

@@ -1,0 +1,250 @@
+package reboot
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// withLock returns the next step of a node that holds the slot h of the lock. If the instance is
+// terminating, ConcernLeave uses the slot instead.
+func withLock(p *know.Pass, h model.Holder) model.Verdict {
+	if ver, terminating := p.InstanceTerminating(); terminating {
+		return ver
+	}
+	if h.Reason == model.LockForRestart {
+		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the lock is held to restart this node's member"} // ConcernElection releases the lock
+	}
+	same := h.Boot == p.View.Self.Boot
+	switch {
+	case h.Phase == model.Reserved && !same:
+		return model.Verdict{Reason: model.ReleasingLock, Detail: "this node reserved the slot before the machine rebooted", Action: h.Release()}
+	case h.Reason == model.LockForDefrag && same:
+		return disrupt.Step(p, defrag.Disruption(p))
+	case h.Reason == model.LockForReboot && same:
+		return disrupt.Step(p, rebootSelf(p))
+	case h.Phase == model.Reserved:
+		return keepReserved(p, h)
+	case h.Reason == model.LockForOperator:
+		// Do not release an operator's lock after a reboot. The operator is possibly still working on the
+		// machine.
+		return model.Verdict{Reason: model.LockHeldByOperator, Detail: h.Why}
+	case !same:
+		return finishReboot(p, h)
+	}
+	return clientLock(p, h)
+}
+
+// keepReserved keeps a slot reserved for a FleetLock client or an operator that repeats its
+// request. If no request follows in time, keepReserved releases the slot.
+func keepReserved(p *know.Pass, h model.Holder) model.Verdict {
+	until := p.Next.ReservedSince.Add(ReservedKept)
+	if a := p.Next.Pending; h.Reason == model.LockForOperator && a != nil {
+		until = a.Expiry()
+	} else if h.Reason == model.LockForOperator && !requestWaits(p, &model.PendingClaim{Reason: model.LockForOperator}) {
+		return model.Verdict{Reason: model.ReleasingLock, Detail: "the command that requested the lock has ended", Action: h.Release()}
+	}
+	if a := p.Next.Pending; a != nil && a.Reason == h.Reason && a.Client == h.Client && p.Next.ScriptsFor == h.Revision {
+		until = model.LastOf(until, a.RequestedAt.Add(ReservedKept))
+	}
+	if !p.Now.Before(until) {
+		p.Next.Pending = nil
+		return model.Verdict{Reason: model.ReleasingLock, Detail: "the request for the lock was not repeated in time", Action: h.Release()}
+	}
+	// Scripts that have started must continue between two requests of the client.
+	run := disrupt.ScriptsBegun(p, h)
+	d := disruptForClient(p, model.PendingClaim{Reason: h.Reason, Client: h.Client, Scripts: p.Next.ScriptsFor == h.Revision}, model.Request{})
+	d.Prepare = func(h model.Holder) model.Verdict {
+		ver := model.Verdict{Reason: model.LockReserved, Detail: "for " + clientName(h.Reason, h.Client), Recheck: until, Tasks: run}
+		if len(run) > 0 {
+			ver.Reason = model.PreRebootScripts
+		}
+		return ver
+	}
+	return disrupt.Step(p, d)
+}
+
+// clientName describes the client or operator for which a slot is held.
+func clientName(r model.LockReason, client string) string {
+	if r == model.LockForFleetLock {
+		return "FleetLock client " + client
+	}
+	return "an operator"
+}
+
+// rebootSelf returns the disruption in which this agent reboots the machine.
+func rebootSelf(p *know.Pass) disrupt.Disruption {
+	w, _ := rebootCauses(p)
+	return disrupt.Disruption{LockReason: model.LockForReboot, Text: w.why, StartReason: model.Rebooting, OwnBlocker: func() model.Verdict { return notReady(p) }, OthersBlocker: func(maxAge time.Duration) model.Verdict { return rebootBlocker(p, maxAge) },
+		Prepare: func(h model.Holder) model.Verdict {
+			if !disrupt.PreRebootScriptsRan(p, h) {
+				p.Next.ScriptsFor = h.Revision
+				return model.Verdict{Reason: model.PreRebootScripts, Tasks: disrupt.ScriptsBegun(p, h)}
+			}
+			if note, ok := saveCauses(p, w); ok {
+				return model.Verdict{Reason: model.Rebooting, Detail: w.why, Action: note}
+			}
+			return disrupt.NoOtherLeader(p)
+		},
+		Do: func(h model.Holder) model.Verdict { return rebootNow(p, h) },
+	}
+}
+
+// rebootBlocker returns why this node must not go down now, for example because another voter is
+// unhealthy. It uses observations that are at most maxAge old. The Reason is empty if the node can
+// go down, even if it must first transfer the leadership.
+func rebootBlocker(p *know.Pass, maxAge time.Duration) model.Verdict {
+	why := disrupt.Blocker(p, maxAge)
+	// Do not check the leader while the pre-reboot scripts run. Otherwise a short election would
+	// cancel them.
+	if h, held := p.OwnLock(); why.Reason == "" && maxAge == p.Config.FreshWithin && (!held || disrupt.PreRebootScriptsRan(p, h)) {
+		if lead := disrupt.NoOtherLeader(p); lead.Action == nil {
+			return lead
+		}
+	}
+	return why
+}
+
+// notReady returns why the agent does not reboot this node now, for example because no reboot is
+// required. It does not check the other nodes. The Reason is empty if this node is ready for a
+// reboot.
+func notReady(p *know.Pass) model.Verdict {
+	if ver, unknown := p.TargetUnavailable(); unknown {
+		return ver
+	}
+	w, none := rebootCauses(p)
+	if !w.exists() {
+		return none
+	}
+	return localBlocker(p, w)
+}
+
+// rebootNow returns the action that reboots the machine, after this node has marked the lock as in
+// progress. If logind has accepted a reboot that did not happen, rebootNow requests it again.
+func rebootNow(p *know.Pass, h model.Holder) model.Verdict {
+	l, tried := p.View.Login, p.View.Outcomes[model.Reboot{}.Key()]
+	if l.Known() && l.Value.ShuttingDown {
+		return model.Verdict{Reason: model.Rebooting, Detail: "the machine is shutting down"}
+	}
+	reason := model.Rebooting
+	if tried.Done() {
+		if until := tried.Succeeded.Add(know.RebootWithin); p.Now.Before(until) {
+			return model.Verdict{Reason: model.Rebooting, Detail: "logind has accepted the reboot", Recheck: until}
+		}
+		reason = model.RebootStalled
+	}
+	w, ver := rebootCauses(p)
+	if w.exists() {
+		ver = lastCheck(p, w)
+		// Save the causes again, because new ones have possibly appeared since this node acquired the
+		// lock. If they cannot be saved, reboot anyway, because the other nodes wait for the lock.
+		if note, ok := saveCauses(p, w); ok && ver.Reason == "" && p.View.Outcomes[note.Key()].Failures < know.SaveAttempts {
+			return model.Verdict{Reason: model.Rebooting, Detail: w.why, Action: note}
+		}
+		if ver.Reason == "" {
+			return model.Verdict{Reason: reason, Detail: w.why, Action: model.Reboot{Why: w.why}}
+		}
+	}
+	// ver has an action only if this node's member has become the leader again. The action transfers
+	// the leadership.
+	if ver.Action != nil || disrupt.KeepDespite(p, ver, disrupt.BlockedLimit) {
+		return ver
+	}
+	return releaseWithoutReboot(p, h, ver)
+}
+
+// releaseWithoutReboot releases the lock because this node must not reboot now, for example because
+// the reboot window has closed. A reboot that the agent requested earlier can still begin. So the
+// node first waits for a minute (know.LateLimit), and then until logind reports that no reboot is in
+// progress.
+func releaseWithoutReboot(p *know.Pass, h model.Holder, blocker model.Verdict) model.Verdict {
+	l, tried := p.View.Login, p.View.Outcomes[model.Reboot{}.Key()]
+	proof := model.LastOf(tried.Ended, p.View.Started).Add(know.LateLimit)
+	if p.Now.Before(proof) {
+		blocker.Recheck = model.FirstOf(blocker.Recheck, proof)
+		return blocker
+	}
+	if !know.IsFresh(p, model.SourceLogin, l, loginStale) || l.At.Before(proof) {
+		p.TooOld[model.SourceLogin] = true
+		return model.Verdict{Reason: model.LogindUnavailable, Detail: l.Err}
+	}
+	return disrupt.ReleaseBecause(h, blocker)
+}
+
+// lastCheck returns why this node must not reboot, according to the newest observations. The Reason
+// is empty if the node can reboot.
+func lastCheck(p *know.Pass, w rebootCause) model.Verdict {
+	if ver := windowBlocker(p, w); ver.Reason != "" {
+		return ver
+	}
+	if ver := loginBlocker(p); ver.Reason != "" {
+		return ver
+	}
+	if ver := disrupt.Blocker(p, p.Config.FreshWithin); ver.Reason != "" {
+		return ver
+	}
+	return disrupt.NoOtherLeader(p)
+}
+
+// finishReboot releases the lock after a reboot, when this node has a new boot id and is healthy
+// again.
+func finishReboot(p *know.Pass, h model.Holder) model.Verdict {
+	if ver := whyNotRecovered(p, h); ver.Reason != "" {
+		return ver
+	}
+	if until := p.Next.HealthySince.Add(steadyWithin); h.Reason == model.LockForFleetLock && p.Now.Before(until) {
+		return model.Verdict{Reason: model.AwaitSteadyState, Detail: "client " + h.Client, Recheck: until}
+	}
+	return settledRelease(p, h, "")
+}
+
+// settledRelease releases the lock after a reboot, if recent observations show that this node is
+// healthy. If RequestID is not empty, the agent then also accepts the request with this id.
+func settledRelease(p *know.Pass, h model.Holder, requestID string) model.Verdict {
+	if ok, what := p.NodeHealthy(p.Config.FreshWithin); !ok {
+		return model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}
+	}
+	r := h.Release()
+	r.Answers = requestID
+	return model.Verdict{Reason: model.RebootDone, Detail: h.Why, Action: r}
+}
+
+// whyNotRecovered returns why a rebooted node does not release its slot yet. The node waits until
+// it is healthy, until its scripts have run, and until the configured pause is over. The Reason is
+// empty if the node can release the slot.
+func whyNotRecovered(p *know.Pass, h model.Holder) model.Verdict {
+	r, run := p.View.Outcomes[model.ScriptsKey(model.ScriptsAfter)], model.RunScripts{When: model.ScriptsAfter, Revision: h.Revision}
+	ran := r.Detail == disrupt.RevisionText(h)
+	again := time.Time{}
+	if ran && !r.Done() {
+		again = r.Ended.Add(scriptsAgain)
+	}
+	due := (!ran || !r.Done()) && !p.Now.Before(again)
+	if ok, what := p.NodeHealthy(p.Config.StaleAfter); !ok {
+		ver := model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}
+		if due && p.Next.ScriptsFor == h.Revision {
+			ver.Tasks = append(ver.Tasks, run) // continue scripts that have started
+		}
+		if until := p.Next.UnhealthySince.Add(relapseAfter); p.Now.Before(until) {
+			ver.Recheck = until
+		}
+		return ver
+	}
+	switch {
+	case due:
+		p.Next.ScriptsFor = h.Revision
+		return model.Verdict{Reason: model.PostRebootScripts, Detail: r.LastErr, Tasks: []model.Task{run}}
+	case !r.Done():
+		return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: again}
+	}
+	// The pause delays only other reboots. If a leaving node waits for the lock, release the lock
+	// immediately.
+	if until := p.Next.HealthySince.Add(p.Config.Reboot.PauseBetween); len(p.View.Lock.Value.LeaveQueue) == 0 && p.Now.Before(until) {
+		return model.Verdict{Reason: model.PauseAfterReboot, Detail: fmt.Sprintf("%s after each reboot", p.Config.Reboot.PauseBetween), Recheck: until}
+	}
+	return model.Verdict{}
+}

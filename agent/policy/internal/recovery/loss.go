@@ -1,0 +1,229 @@
+package recovery
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/fence"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// TrackLoss records since when too few voters have been left for a quorum, and since when all
+// survivors have taken part in the recovery.
+func TrackLoss(p *know.Pass) {
+	lost := p.CanRecover() && p.KnowsNoLeader() && (QuorumLost(p) || newerRecovery(p))
+	p.Next.LostSince = know.TrackSince(p.Next.LostSince, p.Now, lost)
+	var others []know.Survivor
+	if lost && p.Record().Recovery.Open() {
+		others = p.Survivors()
+	}
+	p.Next.SurvivorsSince = know.TrackSince(p.Next.SurvivorsSince, p.Now, len(others) > 0 && missingSurvivors(others) == "")
+}
+
+// QuorumLost reports whether too few of the last known voters are left for a quorum. This node's
+// member counts even if the last known voters lack it. That happens if the cluster lost its quorum
+// just after this member was promoted.
+func QuorumLost(p *know.Pass) bool {
+	voters := p.LastVoters()
+	n := len(voters)
+	if p.OwnVotes() && !p.IsIn(voters) {
+		n++
+	}
+	return tooFewOf(p, n)
+}
+
+// tooFewOf reports whether too few voters are left for a quorum of the given number of voters, even
+// if every instance that might still have a voter returns. If only a learner is left, the result is
+// false, because its data must not be used.
+func tooFewOf(p *know.Pass, voters int) bool {
+	left, others := 0, p.Survivors()
+	if p.OwnVotes() {
+		left++
+	}
+	for _, s := range others {
+		if s.HasVoter {
+			left++
+		}
+	}
+	return left < model.Quorum(voters) && !onlyLearner(p, others)
+}
+
+// newerRecovery reports whether another survivor recovers the cluster, and probably has a newer
+// member list than this node. Then this node must take part, although its own list still has enough
+// voters for a quorum. The list can be old for one of these reasons:
+//   - This node's member was removed while it was disconnected. Then the other survivor has newer
+//     data.
+//   - A learner was promoted shortly before its instance was terminated. Then the terminated
+//     instance has the tag quorumd:member, but is not in this node's list. The other survivor's data
+//     is almost as new as this node's data. If it is much older, the terminated instance probably had
+//     a member that was removed long ago.
+//
+// When the other survivor has stopped its etcd, it no longer reports how new its data is. This node
+// then only continues a recovery in which it already takes part. Otherwise it could follow an old
+// recovery of an instance that was off when the quorum returned.
+func newerRecovery(p *know.Pass) bool {
+	possible := len(p.LastVoters())
+	for id, i := range p.View.Tagged.Value {
+		if i.State == model.InstanceTerminated && i.Cluster == p.View.Record.Cluster && !p.KnowsVoterOn(id) {
+			possible++
+		}
+	}
+	return slices.ContainsFunc(p.Survivors(), func(s know.Survivor) bool {
+		if p.View.Peers[s.Id].Value.OffersData() {
+			return false // that node has no member, so it has no member list either
+		}
+		if s.Recovery.UnderWay() {
+			return p.Record().Recovery.Open()
+		}
+		applied, own := p.View.Peers[s.Id].Value.Etcd.Applied, p.View.LocalEtcd.Value.Applied
+		return s.Recovery != nil && (applied > own || applied+p.Config.PromoteGap >= own && tooFewOf(p, possible))
+	})
+}
+
+// WatchLoss returns the tasks that read the survivors' tags and states from AWS while this node
+// sees no leader. These reads show whether the quorum is permanently lost.
+func WatchLoss(p *know.Pass) []model.Task {
+	if !p.CanRecover() || !p.KnowsNoLeader() && !p.HidesLeader() {
+		return nil
+	}
+	if p.Next.LostSince.IsZero() {
+		return watchSurvivors(p, 5*time.Second)
+	}
+	return watchSurvivors(p, 2*time.Second)
+}
+
+// Decide returns the next step of a recovery if too few voters are left for a quorum.
+// Otherwise it returns false.
+func Decide(p *know.Pass) (model.Verdict, bool) {
+	if ver, due := saveReport(p); due {
+		return ver, true
+	}
+	rec := p.Record()
+	r := rec.Recovery
+	if ver, offers := offerData(p, rec); offers && SuccessorOn(p) == "" {
+		return ver, true
+	}
+	switch from := SuccessorOn(p); {
+	case from != "" && !r.UnderWay():
+		return followRecovery(p, rec, from), true
+	case !p.CanRecover():
+		p.Recovering = awaitedText(p)
+		return model.Verdict{}, false
+	case r.Open() && p.Listed && p.List.Cluster == r.Lost && mayReturn(p, r):
+		rec.Recovery = nil
+		return model.Verdict{Reason: model.HasLeader, Detail: "the quorum has returned", Action: model.WriteRecord{Why: "quorum returned", Record: rec}}, true
+	case r.UnderWay():
+		return continueRecovery(p, rec), true
+	case p.Next.LostSince.IsZero() || p.View.Group.Value.Ends():
+		return model.Verdict{}, false
+	}
+	ver := proveLoss(p, rec)
+	ver.Tasks = append(append(ver.Tasks, model.PollFast{}), WatchLoss(p)...)
+	if ver.Action != nil {
+		ver.Blocks = []model.Concern{model.ConcernLeave, model.ConcernCluster, model.ConcernJoin, model.ConcernReboot}
+	}
+	return ver, true
+}
+
+// continueRecovery returns the next step of a recovery to which all survivors have agreed. Until
+// the recovery is complete, the node must not leave. But if the group was scaled to zero or
+// deleted, the recovery possibly never ends, so the node can leave.
+func continueRecovery(p *know.Pass, rec model.Record) model.Verdict {
+	ver := replaceCluster(p, rec)
+	ver.Tasks = append(append(ver.Tasks, model.PollFast{}), watchSurvivors(p, 2*time.Second)...)
+	ver.Blocks = []model.Concern{model.ConcernCluster, model.ConcernJoin, model.ConcernReboot}
+	if end := p.ZeroUntil(); end.IsZero() || p.Now.Before(end) {
+		ver.Blocks = append(ver.Blocks, model.ConcernLeave)
+	}
+	return ver
+}
+
+// proveLoss returns the next step before a recovery. The node waits for 15 s (know.GroupFresh), and then
+// reads the tags and the group again. Earlier responses of AWS can lack a member that has just
+// joined. If the quorum is still lost, the node agrees to the recovery.
+func proveLoss(p *know.Pass, rec model.Record) model.Verdict {
+	ver := model.Verdict{Reason: model.QuorumLost, Detail: "too few voters are left for a quorum; this node recovers the cluster when AWS confirms the loss"}
+	t, g, since := p.View.Tagged, p.View.Group, p.Next.LostSince.Add(know.GroupFresh)
+	p.History(p.Next.LostSince) // read the backup store during the wait
+	switch {
+	case p.Now.Before(since):
+		ver.Recheck = since
+		return ver
+	case !know.ReadSince(p, model.SourceTagged, t, since):
+		ver.Detail += ": reading the tags quorumd:member: " + t.Err
+		return ver
+	case !know.ReadSince(p, model.SourceGroup, g, since):
+		ver.Detail += ": reading the group: " + g.Err
+		return ver
+	}
+	if ver, wait := superseded(p, rec.Cluster, p.Next.LostSince); wait {
+		return ver
+	}
+	if g.Value.ClusterTag != rec.Cluster.String() {
+		return tagOwnCluster(p, rec.Cluster)
+	}
+	if ver, wait := fence.TagFirst(p, rec.Cluster); wait {
+		return ver
+	}
+	if awaitsOperator(p) {
+		p.Undecided = decisionText(p)
+		ver.Detail = p.Undecided + "; to continue, run on this node: " + model.AllowCommand
+		return ver
+	}
+	return agreeToRecover(p, rec)
+}
+
+// lastCommitted returns the highest index of an entry that a member of this node's cluster has
+// reported as committed. It also uses old reports, such as those of terminated members.
+func lastCommitted(p *know.Pass) uint64 {
+	cluster, last := p.View.Record.Cluster, uint64(0)
+	for _, h := range p.View.Health {
+		if h.Value.Cluster == cluster {
+			last = max(last, h.Value.Committed)
+		}
+	}
+	for _, f := range p.View.Peers {
+		if f.Value.Cluster == cluster {
+			last = max(last, f.Value.Etcd.Committed)
+		}
+	}
+	return last
+}
+
+// SurvivorsElect is how long all survivors must have taken part in the recovery before they stop
+// etcd. In this time, etcd elects a leader if the survivors still have a quorum. A node can wrongly
+// consider the quorum lost if members were removed while it was disconnected, because its old list
+// still has these members.
+const SurvivorsElect = 15 * time.Second
+
+// agreeToRecover returns the verdict that saves this node's part in the recovery, or waits until
+// all other survivors take part. It must wait for a survivor that does not respond, because that
+// survivor possibly has newer data, or knows a leader.
+func agreeToRecover(p *know.Pass, rec model.Record) model.Verdict {
+	others := p.Survivors()
+	missing, until := missingSurvivors(others), p.Next.SurvivorsSince.Add(SurvivorsElect)
+	agreed := len(others) == 0 || !p.Next.SurvivorsSince.IsZero() && !p.Now.Before(until)
+	switch {
+	case rec.Recovery.Open() && missing != "":
+		return model.Verdict{Reason: model.QuorumLost, Detail: "to recover the data, all instances that may have it must take part; waiting for " + missing + "; run quorumd status there, or terminate an instance that cannot return"}
+	case rec.Recovery.Open() && !agreed:
+		return model.Verdict{Reason: model.QuorumLost, Detail: "all instances that may have the data take part; before etcd stops, it gets 15 seconds to elect a leader", Recheck: until}
+	}
+	r := &model.Recovery{Lost: rec.Cluster, Terminated: p.TerminatedVoters(), Abandoned: p.AbandonedInstances(), Agreed: agreed, Committed: lastCommitted(p), Allowed: !agreed && recoveryAllowed(p)}
+	if rec.Recovery.Open() { // this agent has possibly restarted since then
+		r.Committed = max(r.Committed, rec.Recovery.Committed)
+	}
+	if r.Agreed {
+		r.Abandoned = lostByOperator(p)
+		for _, s := range others {
+			r.Survivors = append(r.Survivors, s.Id)
+		}
+	}
+	if p.OwnVotes() && !p.IsIn(rec.Voters) { // when etcd has stopped, only the record shows that this member votes
+		self := p.View.Self
+		rec.Voters = append(slices.Clone(rec.Voters), model.Voter{Member: p.Own, Instance: self.Instance, PeerURL: rec.PeerURL(self)})
+	}
+	rec.Recovery, rec.Restart, rec.SoloRestarts = r, nil, nil
+	return model.Verdict{Reason: model.Recovering, Detail: "the quorum is lost" + r.WithoutText(), Action: model.WriteRecord{Why: "recovery", Record: rec}}
+}

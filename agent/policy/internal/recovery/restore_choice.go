@@ -1,0 +1,345 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/fence"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
+)
+
+// backupChoice is the backup with which a group continues after all its members are lost.
+type backupChoice struct {
+	// lost is the newest cluster of the chain. The group's tag must name it before a restore begins.
+	lost model.ClusterID
+	// backup has the newest data of that chain, or is zero if there is none.
+	backup model.StoredSnapshot
+	witness.Ownership
+	// broken says why the end of the chain is unknown. It is empty if the end is known.
+	broken string
+	// rival is a cluster outside the chain that ran later, or 0.
+	rival model.ClusterID
+	// several reports whether the group has no tag, and the store has more than one chain.
+	several bool
+}
+
+// ChooseBackup follows the chain of clusters from the cluster in the group's tag to its end, and
+// returns the newest backup there. If the tag is missing, tagged is 0, and ChooseBackup uses the
+// chain that ran last. The caller must have read the region and the backup store.
+func ChooseBackup(p *know.Pass, tagged model.ClusterID) backupChoice {
+	h := p.View.Store.Value
+	var c backupChoice
+	if ends := h.Ends(); tagged == 0 && len(ends) > 0 {
+		tagged, c.several = ends[0], len(ends) > 1
+	}
+	_, c.broken = h.Chain(tagged)
+	c.lost = h.Newest(tagged)
+	c.backup, c.Ownership, c.rival = h.BackupFor(c.lost), witness.OwnerOf(p, tagged), witness.Rival(p, c.lost)
+	return c
+}
+
+// disagreement says why only an operator can choose the backup, or returns "".
+func (c backupChoice) disagreement() string {
+	switch {
+	case c.broken != "":
+		return "the order of clusters in the backup store is unknown: " + c.broken
+	case c.several:
+		return "the store also has other clusters, and nothing shows which one belongs to this group"
+	case c.rival != 0 && c.Elsewhere == "":
+		return fmt.Sprintf("the backup store shows that cluster %s ran after cluster %s, but not that it replaced it", c.rival, c.lost)
+	}
+	return ""
+}
+
+// AskForBackup returns the verdict of a node that waits until an operator chooses how to continue.
+// The parameter cause says why there is no cluster.
+func AskForBackup(p *know.Pass, c backupChoice, cause string) model.Verdict {
+	if why := c.disagreement(); why != "" {
+		return witness.AskOperator(p, model.StoreConflict, cause+"; "+why,
+			"Take the name of the right backup from 'quorumd backup list', or start an empty cluster with '"+model.DiscardCommand+"'. To restore the backup, run",
+			"quorumd recover --other-cluster --snapshot NAME")
+	}
+	p.NextBackup = c.backup
+	switch {
+	case c.Elsewhere != "" && c.backup.Name != "":
+		return witness.AskOperator(p, model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
+			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. Otherwise start an empty cluster with '"+model.DiscardCommand+"', or copy that cluster's newest backup", model.CopyCommand)
+	case c.Elsewhere != "":
+		return witness.AskOperator(p, model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
+			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", model.DiscardCommand)
+	case c.backup.Name == "":
+		lacks := ", and backup.url has no backup of it"
+		if p.Config.BackupEvery == 0 {
+			lacks = ", and backup.url is not set"
+		}
+		return witness.AskOperator(p, model.ClusterMissing, cause+lacks,
+			"If all members are lost and you have a snapshot file, run 'quorumd restore FILE'. If you do not need the data, run", model.DiscardCommand)
+	case !c.backup.Final:
+		cause += "; the newest backup lacks all writes after " + c.backup.Taken.UTC().Format(time.DateTime) + " UTC"
+	}
+	return witness.AskOperator(p, model.ClusterMissing, cause, "If all members are lost, continue with a backup", model.RecoverCommand)
+}
+
+// readForRestore returns the verdict of a node that must still read the region or the backup store.
+// The Reason is empty when it has read both. While an instance may have a member, it possibly still
+// makes a backup. So the node reads the store again after that.
+func readForRestore(p *know.Pass) model.Verdict {
+	p.Next.NoMembersSince = know.TrackSince(p.Next.NoMembersSince, p.Now, ClusterMayExist(p).Reason != model.RequestRefused)
+	_, regionRead := p.Region(time.Time{})
+	_, storeRead := p.History(model.LastOf(p.Next.NoVotersSince, p.Next.NoMembersSince))
+	switch {
+	case !regionRead:
+		return witness.Await(p, "the tags of other groups and instances", p.View.Region.Err)
+	case !storeRead:
+		return witness.Await(p, "the backup store", p.View.Store.Err)
+	}
+	return model.Verdict{}
+}
+
+// ContinueCluster returns the next step of a node without data whose group's tag names a cluster of
+// which no member responds.
+func ContinueCluster(p *know.Pass) model.Verdict {
+	if ver, missing := fence.CopyTag(p); missing {
+		return ver
+	}
+	ver := restoreNewest(p)
+	ver.Tasks = append(ver.Tasks, model.WatchTagged{Every: 30 * time.Second}) // to find members on detached instances
+	return ver
+}
+
+// restoreNewest returns the next step of a new node after all members of the group's cluster are
+// lost. If the configuration allows it, the node continues the cluster with its newest backup.
+// Otherwise the node waits for an operator.
+//
+// Several nodes can begin this at the same time. The backup store then decides which one continues,
+// see [model.ClaimData]. The others wait for the cluster of that node.
+func restoreNewest(p *know.Pass) model.Verdict {
+	g := p.View.Group.Value
+	missing := "no member of cluster " + g.ClusterTag + " responds"
+	if g.Ends() {
+		return model.Verdict{Reason: model.ClusterMissing, Detail: missing + ", and the group was scaled to zero"}
+	}
+	tagged, err := model.ParseID[model.ClusterID](g.ClusterTag)
+	if err != nil {
+		return witness.AskOperator(p, model.ClusterMissing, fmt.Sprintf("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", g.ClusterTag),
+			"Set the tag to the cluster's id. To see the ids of clusters with backups, run", "quorumd backup list")
+	}
+	if ver := readForRestore(p); ver.Reason != "" {
+		return ver
+	}
+	c := ChooseBackup(p, tagged)
+	switch {
+	case beginsChain(p, tagged):
+		return askToRepeatCopy(p)
+	case c.Elsewhere != "" && prefersOwnChain(p, c):
+		// Another tool has set the tag to that of another group. The store still knows this group's own
+		// cluster, so the node writes the right tag after this step.
+		return fence.ChangeTag(p, model.ClusterMissing, model.DeleteTag{Value: g.ClusterTag}, c.Elsewhere+", so this node corrects the group's tag")
+	case c.Elsewhere == "" && c.rival != 0 && builderOf(p, tagged) != "":
+		// A recovery changes the tag before it records the new cluster in the store.
+		return model.Verdict{Reason: model.ClusterMissing, Detail: missing + " yet, but " + string(builderOf(p, tagged)) + " is starting it"}
+	case c.Elsewhere != "" || c.disagreement() != "":
+		return AskForBackup(p, c, missing)
+	case c.lost != tagged:
+		p.NextBackup = c.backup
+		ver := followChain(p, tagged, c.lost)
+		ver.Reason = model.ClusterMissing
+		return ver
+	case c.backup.Name == "" || !restoresAlone(p, c):
+		return AskForBackup(p, c, missing)
+	}
+	p.NextBackup = c.backup
+	return restoreAlone(p, c)
+}
+
+// builderOf returns the other node of the group that is about to start the cluster id after a
+// recovery, or "". The backup store does not know this cluster yet.
+func builderOf(p *know.Pass, id model.ClusterID) model.InstanceID {
+	if p.View.Store.Value[id].Served() {
+		return ""
+	}
+	for _, i := range p.View.Group.Value.Instances {
+		f := p.View.Peers[i.ID]
+		if (f.Value.Recovery.UnderWay() || f.Value.HasData && f.Value.Cluster == id) && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
+			return i.ID
+		}
+	}
+	return ""
+}
+
+// prefersOwnChain reports whether this group has a cluster that it must continue instead of the other
+// group's cluster in its tag. A later cluster of a deleted group is possibly this stack's under
+// another name, so only an operator can decide about it.
+func prefersOwnChain(p *know.Pass, c backupChoice) bool {
+	h, own := p.View.Store.Value, witness.OwnChainEnd(p)
+	return own != 0 && (c.InUse || c.Hidden || h[own].LastSeen().After(h[c.lost].LastSeen()))
+}
+
+// restoresAlone reports whether the configuration allows the restore of a backup without an
+// operator. A backup of an earlier cluster needs an operator, unless it contains all writes.
+func restoresAlone(p *know.Pass, c backupChoice) bool {
+	newest := p.Config.Restore == model.RestoreNewest
+	return c.backup.Final && (newest || p.Config.Restore == model.RestoreFinal) || newest && c.backup.Cluster() == c.lost
+}
+
+// restoreAlone returns the next step to restore a backup without an operator.
+func restoreAlone(p *know.Pass, c backupChoice) (ver model.Verdict) {
+	have, _, claim := dataOwner(p, &model.Recovery{Lost: c.lost, Snapshot: c.backup})
+	if claim == nil && have.Instance != p.View.Self.Instance {
+		ver = awaitState(have.Instance) // if EC2 has terminated it, another node must continue
+		ver.Reason, ver.Detail = model.ClusterMissing, string(have.Instance)+" continues with a backup, and this node then joins; to see its progress, run quorumd status there"
+		if p.View.Instances.Value[have.Instance].State == model.InstanceNotFound && witness.IsOwn(p, model.StoredCluster{Name: p.View.Self.ClusterName, Group: have.Group}) {
+			ver.Detail = string(have.Instance) + " has begun to restore a backup, but EC2 does not know this instance; if it no longer exists, run: quorumd recover --yes " + model.AbandonFlag(have.Instance)
+		}
+		return ver
+	}
+	if ver = beginRestore(p, c.backup); ver.Action == nil {
+		ver.Reason, ver.Detail = model.ClusterMissing, "this node cannot restore the newest backup yet: "+ver.Detail
+	}
+	return ver
+}
+
+// followChain returns the next step to change the group's tag from an older cluster to a later one.
+// The Reason is RequestRefused if the older cluster possibly still has a member.
+func followChain(p *know.Pass, old, later model.ClusterID) model.Verdict {
+	ver := ClusterMayExist(p)
+	if ver.Reason == "" {
+		ver = voterOutside(p)
+	}
+	if ver.Reason == "" {
+		ver = fence.ChangeTag(p, model.Recovering, model.ReplaceTag{Old: old, New: later}, "this node corrects the tag")
+	}
+	ver.Detail = fmt.Sprintf("the group's tag names cluster %s, but cluster %s is newer: %s", old, later, ver.Detail)
+	ver.Tasks = append(watchSurvivors(p, 5*time.Second), model.PollFast{})
+	return ver
+}
+
+// prepareRestore returns the next step before an operator's request can restore its snapshot: the
+// group's tag must name the end of this group's chain. The Reason is empty when the restore can
+// begin. The result s is the snapshot, which counts as final only if it contains all writes.
+func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver model.Verdict) {
+	s = r.Snapshot
+	if p.Listed {
+		return s, ClusterMayExist(p)
+	}
+	if ver := readForRestore(p); ver.Reason != "" {
+		if err := cmp.Or(p.View.Region.Err, p.View.Store.Err); err != "" {
+			return s, refused("%s", p.Decision.Cause)
+		}
+		return s, ver
+	}
+	tagged, err := model.ParseID[model.ClusterID](p.View.Group.Value.ClusterTag)
+	if err != nil {
+		return s, refused("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", p.View.Group.Value.ClusterTag)
+	}
+	c := ChooseBackup(p, cmp.Or(tagged, s.Cluster()))
+	s.Final = s.Final && c.backup.Final && s.Name == c.backup.Name && c.rival == 0
+	switch ver := refuseChoice(p, r, c, tagged); {
+	case ver.Reason != "":
+		return s, ver
+	case tagged == 0:
+		return s, tagForRestore(p, r, c)
+	case r.OtherCluster && c.Elsewhere != "":
+		if ver := ClusterMayExist(p); ver.Reason != "" {
+			return s, ver
+		}
+		return s, fence.ChangeTag(p, model.Recovering, model.DeleteTag{Value: tagged.String()}, "this group gets a cluster of its own")
+	case c.broken != "":
+		return s, followChain(p, tagged, NewChain(p))
+	case r.OtherCluster && r.Newest && c.backup.Name != "" && p.View.Store.Value[c.lost].Group == "":
+		// The operator asks for a copy, and the store does not show that the cluster is this group's.
+		return s, followChain(p, tagged, NewChain(p))
+	case c.lost != tagged:
+		return s, followChain(p, tagged, c.lost)
+	}
+	return s, model.Verdict{}
+}
+
+// refuseChoice refuses a request that would continue another group's cluster, or that would restore
+// an older backup which the operator has not named.
+func refuseChoice(p *know.Pass, r model.Request, c backupChoice, tagged model.ClusterID) model.Verdict {
+	switch {
+	case r.OtherCluster && (!r.Newest || beginsChain(p, tagged)):
+	case c.disagreement() != "" && (r.Newest || c.broken != ""):
+		return refused("%s; take the name of the right backup from 'quorumd backup list', and add --other-cluster --snapshot NAME", c.disagreement())
+	case r.OtherCluster:
+	case c.InUse || c.Hidden || c.Elsewhere != "" && tagged == 0:
+		return refused("%s, so this group must not replace that cluster; to continue with a copy of its data, add --other-cluster", c.Elsewhere)
+	case r.Snapshot.Name == c.backup.Name:
+	case r.Newest:
+		return refused("the backup store now has the newer backup %s; repeat the command", c.backup)
+	case r.Snapshot.Cluster() != c.lost || c.lost == 0:
+		return refused("the backup is of cluster %s, but the newest cluster is %s; to restore it anyway, add --other-cluster", r.Snapshot.Cluster(), c.lost)
+	}
+	return model.Verdict{}
+}
+
+// tagForRestore returns the next step to write the missing tag before a restore. If the group has no
+// cluster of its own, a copy begins a new chain, so that the chain of the original stays as it is.
+func tagForRestore(p *know.Pass, r model.Request, c backupChoice) model.Verdict {
+	found, unread := witness.All(p)
+	if unread.Reason != "" {
+		return unread
+	}
+	if ver := ClusterMayExist(p); ver.Reason != "" {
+		return ver
+	}
+	id := witness.KnownCluster(p, found)
+	switch {
+	case id != 0:
+	case r.OtherCluster:
+		id = NewChain(p)
+	default:
+		id = c.lost
+	}
+	return fence.ChangeTag(p, model.Recovering, model.WriteTag{Cluster: id}, "writing the tag quorumd:cluster-id="+id.String())
+}
+
+// NewChain returns an id that no cluster has. A restore needs a lost cluster, whose entry in the
+// backup store decides which node continues. This id takes its place. All nodes of the group compute
+// the same one.
+func NewChain(p *know.Pass) model.ClusterID {
+	g, h := p.View.Group.Value, p.View.Store.Value
+	for n := 0; ; n++ {
+		id := model.ClusterID(model.ComputeMemberID(g.ARN, fmt.Sprint("chain ", n)))
+		if _, broken := h.Chain(id); broken == "" && h.Newest(id) == id {
+			return id
+		}
+	}
+}
+
+// beginsChain reports whether an operator's request has written this id to the tag, and no node has
+// reserved the data since then.
+func beginsChain(p *know.Pass, tagged model.ClusterID) bool {
+	return tagged == NewChain(p) && p.View.Store.Value[tagged].Successor.Cluster == 0
+}
+
+// askToRepeatCopy returns the verdict of a node whose group's tag begins a new chain. The request
+// possibly runs on another node, or was interrupted.
+func askToRepeatCopy(p *know.Pass) model.Verdict {
+	const cause = "an operator has begun to restore a backup with --other-cluster, but no node restores it yet"
+	c := ChooseBackup(p, 0)
+	if c.disagreement() != "" || c.backup.Name == "" {
+		return AskForBackup(p, c, cause)
+	}
+	p.NextBackup = c.backup
+	return witness.AskOperator(p, model.ClusterMissing, cause, "If that command has ended, repeat it", model.CopyCommand)
+}
+
+// tagIsCopy reports whether the cluster in the group's tag belongs to another group that still
+// needs it.
+func tagIsCopy(p *know.Pass) bool {
+	tagged, _ := model.ParseID[model.ClusterID](p.View.Group.Value.ClusterTag)
+	return tagged != 0 && witness.OwnerOf(p, tagged).InUse
+}
+
+// ofThisChain reports whether a snapshot is from the cluster lost, or from a cluster that it has
+// replaced.
+func ofThisChain(p *know.Pass, s model.StoredSnapshot, lost model.ClusterID) bool {
+	ids, _ := p.View.Store.Value.Chain(s.Cluster())
+	return slices.Contains(ids, lost)
+}

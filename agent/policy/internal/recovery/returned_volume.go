@@ -1,0 +1,147 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/fence"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
+)
+
+// HasReturnedData reports whether this node has data of the group's cluster, but no member.
+func HasReturnedData(p *know.Pass) bool {
+	d, u := p.View.Data, p.View.Unit
+	if p.Record().Member != 0 || !d.Known() || d.Value.Empty || !u.Known() || !u.Value.Stopped() {
+		return false
+	}
+	is, _ := witness.IsGroupCluster(p, d.Value.Cluster)
+	return is
+}
+
+// tagReturnedCluster returns the next step to write the cluster of a returned volume to the group's
+// tag, which was deleted or reset. Possibly all nodes have such volumes, so that no other one does it.
+func tagReturnedCluster(p *know.Pass, id model.ClusterID) model.Verdict {
+	g := p.View.Group
+	old, _ := model.ParseID[model.ClusterID](g.Value.ClusterTag)
+	var ver model.Verdict
+	switch {
+	case !know.IsFresh(p, model.SourceGroup, g, know.GroupFresh):
+		ver = model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
+	case g.Value.ClusterTag == "":
+		found, _ := witness.All(p)
+		ver = fence.WriteTagAgain(p, id, found)
+	default:
+		ver = fence.ChangeTag(p, model.QuorumLost, model.ReplaceTag{Old: old, New: id}, "the group's tag names the older cluster "+old.String()+", so this node corrects it")
+	}
+	ver.Tasks = append(watchSurvivors(p, 5*time.Second), model.PollFast{})
+	return ver
+}
+
+// offerData returns the next step of a node with a returned volume, until all survivors have agreed
+// to the recovery. It returns false for any other node.
+func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
+	switch offers := rec.OffersData(); {
+	case rec.Recovery.UnderWay():
+		return model.Verdict{}, false
+	case offers && (!rec.Recovery.Open() || p.Listed || p.EtcdRuns() || p.View.Data.Known() && p.View.Data.Value.Cluster != rec.Cluster):
+		rec.Join(0, 0, model.Volume{})
+		rec.Recovery = nil
+		return p.Step(model.WriteRecord{Why: "offer withdrawn", Record: rec}, "no recovery needs the data on this node"), true
+	case offers:
+		ver := joinRecovery(p, rec)
+		ver.Tasks = append(watchSurvivors(p, 5*time.Second), model.PollFast{})
+		// In a group at zero, the launch hook expires, and no terminate hook gives time for an upload.
+		if _, read := p.Region(time.Time{}); read && p.View.Group.Value.Ends() && p.HasDataToSave() && !isCopiedCluster(p) {
+			ver.Tasks = append(ver.Tasks, model.Backup{Rescue: true, Stopped: true})
+		}
+		return ver, true
+	case !p.Config.Recover || p.Listed || !HasReturnedData(p):
+		return model.Verdict{}, false
+	}
+	if ended, _ := witness.OwnerEnded(p); p.IsCopy() && !ended {
+		return model.Verdict{}, false
+	}
+	if due := p.View.Started.Add(p.Config.StaleAfter); p.Now.Before(due) { // the agent still looks for members
+		p.Recheck = model.FirstOf(p.Recheck, due)
+		return model.Verdict{}, false
+	}
+	if id := p.View.Data.Value.Cluster; id.String() != p.View.Group.Value.ClusterTag {
+		return tagReturnedCluster(p, id), true
+	}
+	rec.Cluster, rec.Proposal = p.View.Data.Value.Cluster, nil
+	rec.Recovery = &model.Recovery{Lost: rec.Cluster}
+	return p.Step(model.WriteRecord{Why: "data offered", Record: rec}, "this node has data of cluster "+rec.Cluster.String()), true
+}
+
+// joinRecovery returns the next step of a node that offers its data. If a member is left, the agent
+// of that member proves the loss, and this node follows. If only returned volumes are left, an
+// operator must allow the recovery.
+func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
+	r, self, others := *rec.Recovery, p.View.Self.Instance, p.Survivors()
+	rec.Recovery = &r
+	agree := func(survivors []model.InstanceID) model.Verdict {
+		r.Agreed, r.Allowed, r.Committed = true, false, lastCommitted(p)
+		r.Survivors = slices.DeleteFunc(survivors, func(id model.InstanceID) bool { return id == self })
+		slices.Sort(r.Survivors)
+		return p.Step(model.WriteRecord{Why: "recovery", Record: rec}, "the data on this node takes part in the recovery")
+	}
+	for _, s := range others {
+		if s.Recovery.UnderWay() && slices.Contains(s.Recovery.Survivors, self) {
+			r.Terminated, r.Abandoned = s.Recovery.Terminated, s.Recovery.Abandoned
+			return agree(append(slices.Clone(s.Recovery.Survivors), s.Id))
+		}
+	}
+	ver := model.Verdict{Reason: model.QuorumLost, Detail: fmt.Sprintf("this node has data of cluster %s from another instance, and no member responds", r.Lost)}
+	if why := awaitsMembers(p, others); why != "" {
+		ver.Detail += "; " + why
+		return ver
+	}
+	if !r.Allowed && !recoveryAllowed(p) {
+		p.Undecided = ver.Detail + "; other volumes may have newer data"
+		ver.Detail = p.Undecided + "; to continue, run on this node: " + model.AllowCommand
+		return ver
+	}
+	if wait := confirmNoVoters(p); wait.Reason != "" {
+		return wait
+	}
+	if wait, superseded := superseded(p, r.Lost, p.Next.NoVotersSince); superseded {
+		return wait
+	}
+	r.Abandoned = lostByOperator(p)
+	var ids []model.InstanceID
+	for _, s := range others {
+		ids = append(ids, s.Id)
+	}
+	return agree(ids)
+}
+
+// awaitsMembers returns why the nodes with returned volumes must not recover the cluster among
+// themselves, or "" if they can.
+func awaitsMembers(p *know.Pass, others []know.Survivor) string {
+	g := p.View.Group.Value
+	_, read := p.Region(time.Time{})
+	members := know.SurvivorNames(others, func(s know.Survivor) bool { return s.Recovery == nil || !p.View.Peers[s.Id].Value.OffersData() })
+	switch {
+	case !read:
+		return "reading the tags of other groups and instances: " + p.View.Region.Err
+	case isCopiedCluster(p):
+		return witness.OwnerOf(p, p.View.Record.Cluster).Elsewhere + ", so this data is probably a copy: move " + p.View.Data.Value.Dir + " away"
+	case g.ClusterTag != p.View.Record.Cluster.String():
+		return fence.OtherTagText(p, p.View.Record.Cluster)
+	case g.Ends():
+		return "the group was scaled to zero"
+	case members != "":
+		return "it takes part if these instances recover the cluster: " + members
+	case slices.ContainsFunc(p.OthersRecoveries(), (*model.Recovery).UnderWay):
+		return "another node already continues without this data"
+	}
+	return ""
+}
+
+// isCopiedCluster reports whether the cluster of the offered data probably belongs to another group.
+func isCopiedCluster(p *know.Pass) bool {
+	return tagIsCopy(p) || witness.OwnerOf(p, p.View.Record.Cluster).Hidden
+}

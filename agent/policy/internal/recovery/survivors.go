@@ -1,0 +1,169 @@
+package recovery
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// watchSurvivors returns the tasks that read three things from AWS: the tags, the group, and the
+// states of the instances that possibly have the data.
+func watchSurvivors(p *know.Pass, every time.Duration) []model.Task {
+	ids := append(p.View.Group.Value.Fleet(), p.View.Self.Instance)
+	if r := p.Record().Recovery; r.UnderWay() {
+		ids = append(ids, r.Survivors...)
+	}
+	for _, v := range p.LastVoters() {
+		if v.Instance != "" {
+			ids = append(ids, v.Instance)
+		}
+	}
+	return []model.Task{know.WatchInstances(every, ids), model.WatchGroup{Every: every}, model.WatchTagged{Every: every}}
+}
+
+// emptyVoters returns the instances of voters that still exist, but whose agents report that they
+// have no data. Their volumes were possibly detached, and still have the newest writes.
+func emptyVoters(p *know.Pass) []model.InstanceID {
+	var ids []model.InstanceID
+	others := p.Survivors()
+	for _, v := range p.LastVoters() {
+		if v.Member != p.Own && !p.IsLost(v.Instance) && !slices.ContainsFunc(others, func(s know.Survivor) bool { return s.Id == v.Instance }) {
+			ids = append(ids, v.Instance)
+		}
+	}
+	return ids
+}
+
+// mayReturn reports whether this node can start etcd with its old data again, after the quorum of
+// the old cluster has returned. This is safe only if no survivor can have built a new cluster. A
+// survivor builds one only after all others have chosen its data (LeftTo). So this node must still
+// have its old data, and no other survivor must have chosen this node. If this node has chosen
+// another survivor, that survivor must have returned to the old cluster.
+func mayReturn(p *know.Pass, r *model.Recovery) bool {
+	if !r.Agreed {
+		return true
+	}
+	if d := p.View.Data; !d.Known() || d.Value.Cluster != r.Lost {
+		return false
+	}
+	chosen := r.LeftTo
+	for _, s := range p.Survivors() {
+		f := p.View.Peers[s.Id]
+		if !know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) || s.Recovery != nil && s.Recovery.LeftTo == p.View.Self.Instance {
+			return false
+		}
+		if s.Id == chosen && f.Value.Cluster == r.Lost && !f.Value.Recovery.UnderWay() {
+			chosen = ""
+		}
+	}
+	if f := p.View.Peers[chosen]; chosen != "" && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) && !f.Value.HasData && f.Value.Recovery == nil {
+		return true // the chosen node has archived its new data, see NewDataUnneeded
+	}
+	if chosen != "" && p.IsLost(chosen) {
+		_, replaced := otherSuccessor(p, r.Lost)
+		return !replaced
+	}
+	return chosen == ""
+}
+
+// awaitsOperator reports whether an operator must allow the recovery, and has not done so yet. An
+// operator allows it on one node. The other survivors follow that node.
+func awaitsOperator(p *know.Pass) bool {
+	return (p.Config.RecoverAsk || p.VolumesRemain() || len(emptyVoters(p)) > 0) && !p.Record().Recovery.Open() && !recoveryAllowed(p)
+}
+
+// onlyLearner reports whether this node is the only survivor, and its member is a learner. A
+// learner can lack almost all data, so its data must not be used. If there are two survivors, at
+// least one is a voter, because quorumd adds only one learner at a time.
+func onlyLearner(p *know.Pass, others []know.Survivor) bool { return len(others) == 0 && !p.OwnVotes() }
+
+// missingSurvivors returns the instances that do not take part in the recovery yet.
+func missingSurvivors(others []know.Survivor) string {
+	return know.SurvivorNames(others, func(s know.Survivor) bool { return s.Recovery == nil })
+}
+
+// UnterminatedText returns text that names the instances that might still have a voter. This node
+// recovers the cluster only after these instances are terminated.
+func UnterminatedText(p *know.Pass) string {
+	if !p.CanRecover() || !p.KnowsNoLeader() {
+		return ""
+	}
+	names := know.SurvivorNames(p.Survivors(), func(s know.Survivor) bool { return s.HasVoter })
+	if names == "" {
+		return ""
+	}
+	return "; not terminated: " + names
+}
+
+// awaitedText returns text that names the survivors that wait for this node, although its
+// configuration forbids recoveries. It returns "" if there are none.
+func awaitedText(p *know.Pass) string {
+	if !p.KnowsNoLeader() {
+		return ""
+	}
+	names := know.SurvivorNames(p.Survivors(), func(s know.Survivor) bool { return s.Recovery != nil })
+	if names == "" {
+		return ""
+	}
+	return "the recovery waits for this node, because recover.survivors is off here, but not on " + names
+}
+
+// ReadByID handles the outage of a zone, in which EC2 fails every search by tag, and answers only for
+// the ids of instances in other zones. Without the search, a voter outside the group could be missed.
+// So the tags count as unread, and no recovery begins on its own.
+//
+// An operator who abandons instances accepts that risk. The tags that were read by id then replace
+// the search. An instance of the group for which EC2 does not answer counts as tagged, so it must
+// take part in the recovery, or be abandoned, too.
+//
+// ReadByID changes only this pass's copy of the view.
+func ReadByID(p *know.Pass) {
+	t, r, ec2 := &p.View.Tagged, &p.View.Region, p.View.Instances
+	partial := r.Known() && r.Value.MembersErr != ""
+	if t.Err == "" && !partial {
+		return
+	}
+	if p.Listed || !ec2.Known() || !p.View.Group.Known() || len(lostByOperator(p)) == 0 {
+		if partial {
+			r.Err = r.Value.MembersErr
+		}
+		return
+	}
+	know.IsFresh(p, model.SourceInstances, ec2, p.Config.FreshWithin) // the decision needs a new read of the instances
+	all := tagsByID(p)
+	if partial {
+		r.Value.Members = make(map[model.InstanceID]model.RegionMember, len(all))
+		for id, i := range all {
+			if i.Cluster != 0 {
+				r.Value.Members[id] = model.RegionMember{TaggedInstance: i}
+			}
+		}
+	}
+	if t.Err != "" {
+		maps.DeleteFunc(all, func(id model.InstanceID, i model.TaggedInstance) bool {
+			return i.Cluster != model.TaggedCluster(p.View) && id != p.View.Self.Instance
+		})
+		*t = model.Observed(all, ec2.At)
+	}
+}
+
+// tagsByID returns the last result of the search by tag, updated with the instances that were read
+// by id. An instance of the group whose tag cannot be read gets the id of this node's cluster.
+func tagsByID(p *know.Pass) map[model.InstanceID]model.TaggedInstance {
+	all := map[model.InstanceID]model.TaggedInstance{}
+	maps.Copy(all, p.View.Tagged.Value)
+	for _, id := range p.View.Group.Value.Fleet() {
+		if id != p.View.Self.Instance {
+			all[id] = model.TaggedInstance{State: model.InstanceUnknown, Cluster: model.TaggedCluster(p.View), KeepsVolume: all[id].KeepsVolume}
+		}
+	}
+	for id, i := range p.View.Instances.Value {
+		if i.State != model.InstanceUnknown && i.State != model.InstanceNotFound {
+			all[id] = model.TaggedInstance{State: i.State, Address: i.Address, Cluster: i.Cluster, KeepsVolume: i.KeepsVolume, Group: i.Group}
+		}
+	}
+	return all
+}

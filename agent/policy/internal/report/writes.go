@@ -1,0 +1,105 @@
+package report
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// WriteWarnAfter is how far apart two failed attempts must be, without a success between them,
+// before the agents warn. Shorter failures are usual in AWS.
+const WriteWarnAfter = time.Minute
+
+// TrackWrites records the newest attempt of each write on any node, and returns those of this node
+// for the other agents. Call it after all concerns, with the tasks of the decision.
+func TrackWrites(p *know.Pass, tasks []model.Task) (own []model.WriteReport) {
+	last := &p.Next.Writes
+	for _, other := range otherAttempts(p) {
+		if other.write != model.MemberTagWrite {
+			last[other.write] = last[other.write].Newer(other.WriteAttempt)
+		}
+	}
+	for w, a := range ownAttempts(p, tasks) {
+		last[w] = last[w].Newer(a)
+		if last[w].By == p.View.Self.Instance && last[w].CountsAt(p.Now) {
+			own = append(own, last[w].Report(model.Write(w), p.Now))
+		}
+	}
+	return own
+}
+
+// ownAttempts returns this agent's last attempt of each write.
+func ownAttempts(p *know.Pass, tasks []model.Task) (all [model.NumWrites]model.WriteAttempt) {
+	for key, r := range p.View.Outcomes {
+		kind, _, _ := strings.Cut(key, "/")
+		for w, a := range all {
+			// Comparing the errors makes the result independent of the map's order.
+			if slices.Contains(model.WriteDescriptions[w].Kinds, kind) && (r.Ended.After(a.Ended) || r.Ended.Equal(a.Ended) && r.LastErr > a.Err) {
+				all[w] = model.WriteAttempt{By: p.View.Self.Instance, Ended: r.Ended, Err: r.LastErr, Since: r.Ended, Needed: r.Ended}
+			}
+		}
+	}
+	if err := p.View.Tagged.Err; p.IsUntagged && err != "" { // the agent writes the tag only after it has read the tags
+		all[model.MemberTagWrite] = model.WriteAttempt{By: p.View.Self.Instance, Ended: p.Now, Err: err, Since: p.Now, Needed: p.Now}
+	}
+	for w, a := range all {
+		if a.Err != "" && waitsToRetry(p, model.Write(w), a, tasks) {
+			all[w].Needed = p.Now
+		}
+	}
+	return all
+}
+
+// waitsToRetry reports whether this agent will repeat a failed write, although the pause can be
+// longer than model.WriteKeptFor.
+func waitsToRetry(p *know.Pass, w model.Write, a model.WriteAttempt, tasks []model.Task) bool {
+	switch w {
+	case model.BackupWrite:
+		return slices.ContainsFunc(tasks, func(t model.Task) bool { _, ok := t.(model.Backup); return ok })
+	case model.MemberTagWrite:
+		return p.IsUntagged
+	}
+	// Only one action runs at a time, and a defragmentation can take minutes.
+	return p.View.InFlight != nil && p.View.InFlight.Started.Before(a.Ended.Add(model.WriteKeptFor))
+}
+
+type otherAttempt struct {
+	write model.Write
+	model.WriteAttempt
+}
+
+// otherAttempts returns the attempts that the other agents of this cluster have reported, sorted by
+// instance.
+func otherAttempts(p *know.Pass) (all []otherAttempt) {
+	for id, f := range p.View.Peers {
+		if f.Value.ClusterName != p.View.Self.ClusterName {
+			continue
+		}
+		for _, r := range f.Value.Writes {
+			all = append(all, otherAttempt{r.Write, r.Attempt(id, f.At)})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b otherAttempt) int { return strings.Compare(string(a.By), string(b.By)) })
+	return all
+}
+
+// WriteWarnings warns about the writes that keep failing, on this node or on another one.
+func WriteWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+	check := func(w model.Write, a model.WriteAttempt) {
+		if a.Err != "" && a.CountsAt(p.Now) && a.Ended.Sub(a.Since) >= WriteWarnAfter {
+			warn(model.WriteDescriptions[w].Warning, "the agent of %s cannot %s; the attempts have failed for %d min; last error: %s",
+				a.By, model.WriteDescriptions[w].Text, int(p.Now.Sub(a.Since).Minutes()), a.Err)
+		}
+	}
+	for w, a := range p.Next.Writes {
+		check(model.Write(w), a)
+	}
+	for _, other := range otherAttempts(p) {
+		if other.write == model.MemberTagWrite {
+			check(other.write, other.WriteAttempt)
+		}
+	}
+}

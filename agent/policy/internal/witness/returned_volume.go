@@ -1,0 +1,69 @@
+package witness
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// IsGroupCluster reports whether the group's tag names a cluster, or must name it because the tag was
+// deleted or reset. The result known is false until the agent has read the witnesses.
+func IsGroupCluster(p *know.Pass, id model.ClusterID) (is, known bool) {
+	g := p.View.Group
+	switch tag := g.Value.ClusterTag; {
+	case !g.Ever() || tag == id.String():
+		return g.Ever(), g.Ever()
+	case tag == "":
+		if allowed, known := FreshStartAllowed(p); allowed || !known {
+			return false, known
+		}
+		found, unread := All(p)
+		p.Decision = model.Summary{} // this node waits for a witness only to keep its data
+		return id != 0 && unread.Reason == "" && KnownCluster(p, found) == id, unread.Reason == ""
+	}
+	tagged, _ := model.ParseID[model.ClusterID](g.Value.ClusterTag)
+	h, storeRead := p.History(time.Time{})
+	if !storeRead || tagged == 0 || h.Newest(tagged) != id {
+		return false, storeRead
+	}
+	_, regionRead := p.Region(time.Time{})
+	return regionRead && OwnerOf(p, id).Elsewhere == "", regionRead
+}
+
+// OwnerEnded reports whether the instance that saved the record on this disk probably no longer
+// exists. The result known is false until EC2 has shown that instance.
+//
+// An id that EC2 does not know counts at once, because the result only makes the node keep and offer
+// its data. A wait could lose the newest writes. The recovery itself needs IsLost or an operator.
+func OwnerEnded(p *know.Pass) (ended, known bool) {
+	i, known := p.View.Instances.Value[p.View.Record.Instance]
+	return i.State == model.InstanceTerminated || i.State == model.InstanceNotFound, known && i.State != model.InstanceUnknown
+}
+
+// mayBeReturned reports whether the data of another instance on this disk is possibly the newest
+// data of the group's cluster. If that instance still exists, it has the same data or newer data.
+func mayBeReturned(p *know.Pass) bool {
+	if ended, known := OwnerEnded(p); !p.Config.Recover || p.View.Group.Ever() && known && !ended {
+		return false
+	}
+	is, known := IsGroupCluster(p, p.View.Data.Value.Cluster)
+	return is || !known
+}
+
+// AttachedHere returns why this node must not archive the data of another instance, or "" if it
+// can. If an operator has attached that instance's volume here, no other disk has this data. While
+// no member responds, the cluster possibly needs it.
+func AttachedHere(p *know.Pass) string {
+	r, d := p.View.Record, p.View.Data.Value
+	moved := r.Volume.ID != "" && r.Volume.SharesDisk(d.Volume)
+	switch {
+	case !p.IsCopy() || d.Empty || !moved && !mayBeReturned(p) || p.ListIsFresh():
+		return ""
+	case !moved:
+		return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds, so the cluster may need this data", d.Dir, r.Instance, r.Member, r.Cluster)
+	}
+	return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds: attach the volume to %s again; if that instance is terminated, the data takes part in the recovery",
+		r.Volume, r.Instance, r.Member, r.Cluster, r.Instance)
+}

@@ -1,0 +1,243 @@
+package witness
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// Witness is evidence that this node's group already has a cluster, or has had one.
+type Witness struct {
+	Kind witnessKind
+	Text string
+	// Cluster is the cluster's id if that cluster certainly belongs to this group. Otherwise it is 0.
+	Cluster model.ClusterID
+}
+
+// witnessKind says where a witness was found. The kinds are sorted by their weight: if witnesses
+// name different clusters, the first kind decides.
+type witnessKind int
+
+const (
+	ByTag        witnessKind = iota // the group's tag quorumd:cluster-id
+	ByNode                          // this node's saved state, or the report of another agent in the group
+	ByInstance                      // the tag quorumd:member of an instance that still exists
+	ByStore                         // the backup store
+	ByTerminated                    // the tag quorumd:member of a terminated instance
+	ByJoining                       // the tag quorumd:member of an instance in the group, which possibly has no data
+	ByGroup                         // another group
+	ByCA                            // the SSM parameter with the CA
+)
+
+// All returns all evidence of an existing cluster, sorted by kind. If a witness cannot be
+// read, unread has the verdict of a node that waits for it.
+func All(p *know.Pass) (found []Witness, unread model.Verdict) {
+	if tag := p.View.Group.Value.ClusterTag; tag != "" {
+		found = append(found, Witness{Kind: ByTag, Text: "the group's tag names cluster " + tag})
+	}
+	found = append(found, nodeWitnesses(p)...)
+	r, regionRead := p.Region(p.Next.NoTagSince)
+	h, storeRead := p.History(p.Next.NoTagSince)
+	switch {
+	case !regionRead:
+		return found, Await(p, "the tags of other groups and instances", p.View.Region.Err)
+	case !storeRead:
+		return found, Await(p, "the backup store", p.View.Store.Err)
+	}
+	found = slices.Concat(found, instanceWitnesses(p, r), storeWitnesses(p, h), groupWitnesses(p, r))
+	if created := p.View.Self.CACreated; !created.IsZero() {
+		launched, known := firstLaunch(p)
+		switch {
+		case !known:
+			unread = Await(p, "the instances of the group", p.View.Instances.Err)
+		case created.Before(launched.Truncate(time.Second)): // a certificate has only whole seconds
+			found = append(found, Witness{Kind: ByCA, Text: "an earlier node created the CA in certificates.ca on " + created.UTC().Format(time.DateTime) + " UTC"})
+		}
+	}
+	// The other nodes have possibly started the cluster that this node proposes.
+	if own := p.Record().Proposal; own != nil && !p.Record().EtcdStarted {
+		found = slices.DeleteFunc(found, func(w Witness) bool { return w.Cluster == own.ClusterID() })
+	}
+	slices.SortStableFunc(found, func(a, b Witness) int { return cmp.Compare(a.Kind, b.Kind) })
+	return found, unread
+}
+
+// Await returns the verdict of a node that has not read a witness yet. The parameter err is
+// the error of the last attempt, or empty.
+func Await(p *know.Pass, what, err string) model.Verdict {
+	if err == "" {
+		return model.Verdict{Reason: model.WitnessUnavailable, Detail: "reading " + what}
+	}
+	return AskOperator(p, model.WitnessUnavailable, fmt.Sprintf("no cluster starts, because this node cannot read %s: %s", what, err),
+		"Correct this error, and the nodes continue on their own. To check the permissions, run", "quorumd doctor")
+}
+
+// AskOperator returns the verdict of a node without a member that waits for an operator. The first
+// two lines of quorumd status then show the cause, and what to do.
+func AskOperator(p *know.Pass, why model.Reason, cause, do, command string) model.Verdict {
+	p.Decision = model.Summary{Reason: why, Cause: cause, Do: do, Command: command}
+	return model.Verdict{Reason: why, Detail: fmt.Sprintf("%s. %s: %s", cause, do, command)}
+}
+
+// nodeWitnesses returns the nodes of the group that have had a member. Data without a saved member
+// names no cluster for certain, because it can be a copy. It prevents a proposal, see candidate.
+func nodeWitnesses(p *know.Pass) (found []Witness) {
+	if rec := p.Record(); rec.Member != 0 {
+		found = append(found, Witness{ByNode, fmt.Sprintf("this node was member %s of cluster %s", rec.Member, rec.Cluster), rec.Cluster})
+	}
+	for _, i := range p.View.Group.Value.Instances {
+		if f := p.View.Peers[i.ID]; f.Value.HasData && f.Value.Member != 0 && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
+			found = append(found, Witness{ByNode, fmt.Sprintf("%s has data of cluster %s", i.ID, f.Value.Cluster), f.Value.Cluster})
+		}
+	}
+	return found
+}
+
+// instanceWitnesses returns the instances with the tag quorumd:member that are or were in this
+// group. A detached instance is in no group. It counts unless something shows that it belongs to
+// another cluster.
+func instanceWitnesses(p *know.Pass, r model.Region) (found []Witness) {
+	g := p.View.Group.Value
+	for _, id := range r.Ids() {
+		m := r.Members[id]
+		_, listed := g.Find(id)
+		text := fmt.Sprintf("%s (%s) has the tag quorumd:member=%s", id, m.State, m.Cluster)
+		switch wasHere := m.Group != "" && !g.IsOther(m.Group); {
+		case listed && m.State != model.InstanceTerminated, id == p.View.Self.Instance:
+			// The agent of this instance reports whether it has data, see nodeWitnesses. Without data,
+			// the tag still shows that the node once began to join a cluster.
+			found = append(found, Witness{ByJoining, text, m.Cluster})
+		case m.State == model.InstanceTerminated:
+			if wasHere {
+				found = append(found, Witness{ByTerminated, text, m.Cluster})
+			}
+		case g.IsOther(m.Group) || OwnerOf(p, m.Cluster).Elsewhere != "":
+		case wasHere || m.ClusterName == p.View.Self.ClusterName && m.ClusterName != "":
+			found = append(found, Witness{ByInstance, text, m.Cluster})
+		case m.ClusterName == "":
+			found = append(found, Witness{Kind: ByInstance, Text: text + " and is in no group"})
+		}
+	}
+	return found
+}
+
+// storeWitnesses returns the clusters in the backup store, the newest first. All of them count,
+// because a stack that is created again can have another name.
+func storeWitnesses(p *know.Pass, h model.History) (found []Witness) {
+	named := false
+	for _, id := range h.Ends() {
+		w := Witness{Kind: ByStore, Text: "the backup store knows cluster " + id.String()}
+		if IsOwn(p, h[id]) && !named {
+			w.Cluster, named = id, true
+		}
+		found = append(found, w)
+	}
+	if len(found) == 0 && len(h) > 0 { // the store has partly expired, or is still being copied
+		found = append(found, Witness{Kind: ByStore, Text: "the backup store has files of cluster " + h.Ids()[0].String()})
+	}
+	return found
+}
+
+// groupWitnesses returns the other groups whose cluster this group should probably join, because
+// they have the same launch template or cluster name. If the tags quorumd:cluster of two groups have
+// different values, an operator has decided that the groups hold different clusters.
+func groupWitnesses(p *know.Pass, r model.Region) (found []Witness) {
+	g, name := p.View.Group.Value, p.View.Self.ClusterName
+	if g.NewCluster && g.Permit == (model.Permit{}) {
+		return nil // an earlier release has written the tag for quorumd bootstrap --fresh
+	}
+	groups := slices.Clone(r.Groups)
+	sameName := map[string]bool{}
+	for _, id := range r.Ids() {
+		m := r.Members[id]
+		if m.ClusterName == "" || m.ClusterName != name {
+			continue
+		}
+		sameName[m.Group] = true
+		if !slices.ContainsFunc(groups, func(o model.Group) bool { return o.Name == m.Group }) { // its tag is missing
+			groups = append(groups, model.Group{Name: m.Group, ClusterTag: m.Cluster.String()})
+		}
+	}
+	for _, o := range groups {
+		same := o.LaunchTemplate != "" && o.LaunchTemplate == g.LaunchTemplate || o.KeyName() == name || sameName[o.Name]
+		if !same || !g.IsOther(o.Name) || o.ClusterName != "" && g.ClusterName != "" {
+			continue
+		}
+		common := cmp.Or(o.ClusterName, o.Name)
+		if name != g.KeyName() {
+			common = name // keep the name that this agent already uses
+		}
+		found = append(found, Witness{Kind: ByGroup, Text: fmt.Sprintf(
+			"group %s holds cluster %s, and this node's group seems to belong to the same cluster. To join that cluster, set the tag quorumd:cluster=%s on both groups, %s and %[1]s",
+			o.Name, o.ClusterTag, common, g.Name)})
+	}
+	return found
+}
+
+// firstLaunch returns when the oldest instance of the group was launched.
+func firstLaunch(p *know.Pass) (first time.Time, known bool) {
+	for _, i := range p.Founders() {
+		if p.View.Instances.Value[i.ID].State == model.InstanceNotFound {
+			continue // the group can list an instance longer than EC2 does
+		}
+		launched := p.View.Instances.Value[i.ID].Launched
+		if launched.IsZero() {
+			return time.Time{}, false
+		}
+		first = model.FirstOf(first, launched)
+	}
+	return first, !first.IsZero()
+}
+
+// KnownCluster returns the cluster that the group's tag named before it was deleted. It returns
+// 0 if no witness knows that for certain, or if the witnesses of the same kind disagree.
+func KnownCluster(p *know.Pass, found []Witness) model.ClusterID {
+	var first Witness
+	h := p.View.Store.Value
+	for _, w := range found {
+		switch {
+		case w.Cluster == 0 || OwnerOf(p, w.Cluster).Elsewhere != "":
+		case first.Cluster == 0:
+			first = w
+		case w.Kind != first.Kind || w.Cluster == first.Cluster || h.Follows(first.Cluster, w.Cluster):
+		case h.Follows(w.Cluster, first.Cluster):
+			first = w
+		default:
+			return 0
+		}
+	}
+	return first.Cluster
+}
+
+// TrackTag records since when the group has had no tag quorumd:cluster-id.
+func TrackTag(p *know.Pass) {
+	if g := p.View.Group; g.Known() {
+		p.Next.NoTagSince = know.TrackSince(p.Next.NoTagSince, g.At, g.Value.ClusterTag == "")
+	}
+}
+
+// FreshStartAllowed reports whether the group's tag has a valid permit. The permit ends when its
+// instance leaves the group, or when the backup store shows a later cluster. The result known is
+// false until the agent has tried to read the store.
+func FreshStartAllowed(p *know.Pass) (allowed, known bool) {
+	permit := p.View.Group.Value.Permit
+	if i, listed := p.View.Group.Value.Find(permit.Instance); !listed || i.State.Terminating() {
+		return false, true
+	}
+	h, read := p.History(p.Next.NoTagSince)
+	for _, c := range h {
+		if IsOwn(p, c) && c.LastSeen().Unix() > permit.Unix {
+			return false, true
+		}
+	}
+	return true, read || p.View.Store.Err != ""
+}
+
+// OwnChainEnd returns the cluster of this group that ran last, according to the backup store, or 0.
+func OwnChainEnd(p *know.Pass) model.ClusterID {
+	return KnownCluster(p, storeWitnesses(p, p.View.Store.Value))
+}

@@ -1,0 +1,70 @@
+package policy
+
+import (
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/election"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
+	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+)
+
+// handleRequests returns the next action for the open requests, beginning with the oldest one. A
+// request that must wait does not delay the others.
+func handleRequests(p *know.Pass) model.Verdict {
+	out := model.Verdict{Reason: model.Idle}
+	for _, r := range p.View.Requests {
+		ver := handleRequest(p, r)
+		if ver.Action != nil {
+			ver.Blocks = append(ver.Blocks, out.Blocks...)
+			ver.Tasks = append(ver.Tasks, out.Tasks...)
+			ver.Recheck = model.FirstOf(ver.Recheck, out.Recheck)
+			return ver
+		}
+		if out.Reason == model.Idle {
+			out.Reason, out.Detail = ver.Reason, ver.Detail
+		}
+		out.Blocks = append(out.Blocks, ver.Blocks...)
+		out.Tasks = append(out.Tasks, ver.Tasks...)
+		out.Recheck = model.FirstOf(out.Recheck, ver.Recheck)
+	}
+	return out
+}
+
+// handleRequest returns the next step for one request.
+func handleRequest(p *know.Pass, r model.Request) model.Verdict {
+	switch r.Kind {
+	case model.FreshStart:
+		return recovery.FreshStart(p, r)
+	case model.RestoreSnapshot:
+		return recovery.RestoreSnapshot(p, r)
+	case model.AllowRecovery:
+		return recovery.Allow(p, r)
+	case model.ForceElection:
+		return election.Force(p, r)
+	case model.RequestReboot, model.CancelReboot:
+		return reboot.Request(p, r)
+	case model.RequestDefrag:
+		if _, ok := p.List.Find(p.Own); !ok {
+			return know.Refuse(r, model.NotVoter, "this node has no member to defragment")
+		}
+		p.Next.DefragRequestedAt = p.Now
+		return know.Accept(r, "the agent defragments this node's member as soon as it holds the lock; to watch the progress, run: quorumd status")
+	}
+	// All other requests depend on the current state of the lock.
+	if !p.LockIsFresh() {
+		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err, Tasks: []model.Task{model.PollFast{}}}
+	}
+	switch r.Kind {
+	case model.PreReboot:
+		return reboot.PreReboot(p, r)
+	case model.SteadyState:
+		return reboot.SteadyState(p, r)
+	case model.LockAcquire:
+		return reboot.RequestLock(p, r, &model.PendingClaim{Reason: model.LockForOperator, Why: r.Why, RequestedAt: p.Now})
+	case model.LockRelease:
+		return reboot.LockRelease(p, r)
+	case model.LockSlots:
+		return reboot.LockSlots(p, r)
+	}
+	return know.Refuse(r, model.RequestRefused, "unknown request "+string(r.Kind))
+}
