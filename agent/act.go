@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // These are the timeouts of actions. After a timeout, it is unknown whether the action has taken
@@ -30,9 +30,9 @@ const failuresForError = 8
 
 // endedAction describes how an action ended.
 type endedAction struct {
-	action  policy.Action
-	concern policy.Concern
-	reason  policy.Reason
+	action  model.Action
+	concern model.Concern
+	reason  model.Reason
 	began   time.Time
 	detail  string
 	err     error
@@ -40,18 +40,18 @@ type endedAction struct {
 
 // begin starts the decision's action in a goroutine. When the action has ended, the goroutine sends
 // the outcome to a.ended.
-func (a *Agent) begin(ctx context.Context, d policy.Decision) {
+func (a *Agent) begin(ctx context.Context, d model.Decision) {
 	e := endedAction{action: d.Action, concern: d.Concern, reason: d.Verdicts[d.Concern].Reason, began: a.now()}
 	a.log.Debug("acting", "action", d.Action.Kind(), "concern", d.Concern, "reason", e.reason, "what", purpose(d.Action))
 	// Let the action finish even if the agent shuts down. After a cancellation, it would be unknown
 	// whether the action has taken effect.
 	parent, timeout := context.WithoutCancel(ctx), actionTimeout
 	switch d.Action.(type) {
-	case policy.StartEtcd, policy.RestartEtcd, policy.StopEtcd, policy.ArchiveData: // systemd and the disk can be slow
+	case model.StartEtcd, model.RestartEtcd, model.StopEtcd, model.ArchiveData: // systemd and the disk can be slow
 		timeout = stopTimeout
-	case policy.Defragment:
+	case model.Defragment:
 		timeout = defragTimeout
-	case policy.BuildSuccessor:
+	case model.BuildSuccessor:
 		// Cancel this action when the agent shuts down, because the action can take half an hour. The
 		// agent repeats it after its next start.
 		parent, timeout = ctx, buildTimeout
@@ -76,11 +76,11 @@ func (a *Agent) awaitAction() {
 
 // purpose returns the purpose of an action for the log. For example, the action write-record can
 // have the purpose "termination notice" or "member added".
-func purpose(act policy.Action) string {
+func purpose(act model.Action) string {
 	switch act := act.(type) {
-	case policy.WriteRecord:
+	case model.WriteRecord:
 		return act.Why
-	case policy.RemoveMember:
+	case model.RemoveMember:
 		return act.Why
 	}
 	return ""
@@ -88,21 +88,21 @@ func purpose(act policy.Action) string {
 
 // target returns what an action changes, for the log. For a promotion, this is the id of the
 // member.
-func target(act policy.Action) string {
+func target(act model.Action) string {
 	switch act := act.(type) {
-	case policy.Promote:
+	case model.Promote:
 		return act.Member.String()
-	case policy.RemoveMember:
+	case model.RemoveMember:
 		return strings.TrimSpace(act.Member.String() + " " + string(act.Instance))
-	case policy.MoveLeader:
+	case model.MoveLeader:
 		return act.To.String()
-	case policy.ReleaseLock:
+	case model.ReleaseLock:
 		return string(act.Instance)
-	case policy.CompleteHook:
+	case model.CompleteHook:
 		return act.Hook + " " + string(act.Result)
-	case policy.TagInstance:
+	case model.TagInstance:
 		return act.Cluster.String()
-	case policy.ReplaceTag:
+	case model.ReplaceTag:
 		return act.New.String()
 	}
 	return ""
@@ -110,11 +110,11 @@ func target(act policy.Action) string {
 
 // isInternal reports whether an action only saves the agent's state, only reads, or only changes a
 // lock that this node already holds. The success of an internal action is logged at debug level.
-func (a *Agent) isInternal(act policy.Action) bool {
+func (a *Agent) isInternal(act model.Action) bool {
 	switch act := act.(type) {
-	case policy.WriteRecord, policy.MarkInProgress, policy.FindBackup:
+	case model.WriteRecord, model.MarkInProgress, model.FindBackup:
 		return true
-	case policy.ReleaseLock:
+	case model.ReleaseLock:
 		return act.Instance == a.opts.Self.Instance
 	}
 	return false
@@ -124,7 +124,7 @@ func (a *Agent) isInternal(act policy.Action) bool {
 // attempts, so a failure is normally logged at debug level. When an action has failed for 5 seconds
 // (logAfter), one failure is logged as a warning. The 8th, 16th, 32nd (and so on) failure in a row
 // is logged as an error.
-func (a *Agent) failureLevel(key string, r policy.Outcome) slog.Level {
+func (a *Agent) failureLevel(key string, r model.Outcome) slog.Level {
 	switch {
 	case a.decisions.shouldLog("action "+key, "failing", r.Ended):
 		return slog.LevelWarn
@@ -136,81 +136,81 @@ func (a *Agent) failureLevel(key string, r policy.Outcome) slog.Level {
 
 // perform runs an action. It returns the result as text for later decisions, for example the id of
 // a new learner.
-func (a *Agent) perform(ctx context.Context, act policy.Action) (detail string, err error) {
+func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, err error) {
 	switch act := act.(type) {
-	case policy.WriteRecord:
+	case model.WriteRecord:
 		return "", a.save(ctx, act)
-	case policy.WriteTag:
+	case model.WriteTag:
 		return "", a.deps.Tags.WriteTag(ctx, act.Value())
-	case policy.WriteName:
+	case model.WriteName:
 		return act.Addresses, a.deps.Name.WriteName(ctx, strings.Split(act.Addresses, ","))
-	case policy.WriteImage:
+	case model.WriteImage:
 		return a.deps.Image.WriteImage(ctx, act.OS)
-	case policy.DeleteTag:
+	case model.DeleteTag:
 		return "", a.deps.Tags.DeleteTag(ctx, act.Value)
-	case policy.ReplaceTag:
+	case model.ReplaceTag:
 		return "", a.deps.Tags.ReplaceTag(ctx, act.Old, act.New)
-	case policy.TagInstance:
+	case model.TagInstance:
 		return "", a.deps.MemberTags.TagInstance(ctx, act.Cluster)
-	case policy.ReadLogEnd:
+	case model.ReadLogEnd:
 		return resultText(a.deps.Successor.LogEnd(ctx))
-	case policy.BuildSuccessor:
+	case model.BuildSuccessor:
 		return "", a.deps.Successor.Build(ctx, act)
-	case policy.ClaimData:
+	case model.ClaimData:
 		return resultText(a.deps.Successor.Claim(ctx, act.Lost, act.Successor))
-	case policy.RecordCluster:
+	case model.RecordCluster:
 		return "", a.deps.Successor.Record(ctx, act)
-	case policy.FindBackup:
+	case model.FindBackup:
 		return a.deps.Backups.Newest(ctx, act.Cluster)
-	case policy.StartEtcd:
+	case model.StartEtcd:
 		return a.startEtcd(ctx, act)
-	case policy.StopEtcd:
+	case model.StopEtcd:
 		return "", a.deps.Unit.Stop(ctx, act)
-	case policy.RestartEtcd:
-		return a.startEtcd(ctx, policy.StartEtcd{Initial: act.Initial})
-	case policy.SaveSnapshot:
+	case model.RestartEtcd:
+		return a.startEtcd(ctx, model.StartEtcd{Initial: act.Initial})
+	case model.SaveSnapshot:
 		return a.deps.Snapshot.Snapshot(ctx)
-	case policy.ArchiveData:
+	case model.ArchiveData:
 		return a.deps.Storage.Archive(act.Why)
-	case policy.AddLearner:
+	case model.AddLearner:
 		return resultText(a.deps.Members.AddLearner(ctx, act.Instance, act.PeerURL))
-	case policy.LinkInstance:
+	case model.LinkInstance:
 		return "", a.deps.Members.LinkInstance(ctx, act.Member, act.Instance)
-	case policy.Promote:
+	case model.Promote:
 		return "", a.deps.Members.Promote(ctx, act.Member)
-	case policy.RemoveMember:
+	case model.RemoveMember:
 		return "", a.deps.Members.Remove(ctx, act)
-	case policy.SaveReport:
+	case model.SaveReport:
 		return "", a.deps.Members.SaveReport(ctx, act.Lost, act.Text)
-	case policy.MoveLeader:
+	case model.MoveLeader:
 		return "", a.deps.Members.MoveLeader(ctx, act.To)
-	case policy.Defragment:
+	case model.Defragment:
 		return "", a.deps.Members.Defragment(ctx, act.ClientURL)
-	case policy.EndNoSpace:
+	case model.EndNoSpace:
 		return "", a.deps.Members.EndNoSpace(ctx)
-	case policy.AcquireLock:
+	case model.AcquireLock:
 		return "", a.deps.Lock.AcquireLock(ctx, act.Claim)
-	case policy.MarkInProgress:
+	case model.MarkInProgress:
 		return "", a.deps.Lock.MarkInProgress(ctx, act.Revision)
-	case policy.ReleaseLock:
+	case model.ReleaseLock:
 		return "", a.deps.Lock.ReleaseLock(ctx, act.Slot, act.Revision)
-	case policy.SetSlots:
+	case model.SetSlots:
 		return "", a.setSlots(ctx, act.Slots)
-	case policy.Reboot:
+	case model.Reboot:
 		return "", a.deps.Machine.Reboot(ctx)
-	case policy.CompleteHook:
+	case model.CompleteHook:
 		return "", a.deps.Hooks.Complete(ctx, act.Hook, act.Result)
-	case policy.AnswerRequest:
+	case model.AnswerRequest:
 		return act.Answer, nil
 	}
 	return "", fmt.Errorf("unknown action %T", act)
 }
 
-// startEtcd starts or restarts etcd. It returns [policy.PortTaken] if a process already listens on
+// startEtcd starts or restarts etcd. It returns [model.PortTaken] if a process already listens on
 // the client port, because a later response on this port then proves nothing about the started etcd.
-func (a *Agent) startEtcd(ctx context.Context, how policy.StartEtcd) (detail string, err error) {
+func (a *Agent) startEtcd(ctx context.Context, how model.StartEtcd) (detail string, err error) {
 	if a.deps.PortTaken != nil && a.deps.PortTaken(ctx) {
-		detail = policy.PortTaken
+		detail = model.PortTaken
 	}
 	return detail, a.deps.Unit.Start(ctx, how)
 }
@@ -225,7 +225,7 @@ func resultText(v fmt.Stringer, err error) (string, error) {
 // save writes the record to disk. If act.AllowEtcd is set, save first allows etcd to start at boot.
 // In the opposite order, a crash between the two steps could leave a member that does not start at
 // boot.
-func (a *Agent) save(ctx context.Context, act policy.WriteRecord) error {
+func (a *Agent) save(ctx context.Context, act model.WriteRecord) error {
 	if act.AllowEtcd {
 		if err := a.deps.Unit.Allow(ctx); err != nil {
 			return err
@@ -250,7 +250,7 @@ func (a *Agent) finish(e endedAction) {
 	r, now := a.facts.ActionEnded(end, e.detail, e.err, lock)
 	lockKnown := a.facts.View.Lock.Known()
 	waitingSince := cmp.Or(a.facts.State.QueuedSince, a.facts.State.WaitingSince)
-	ans, _ := policy.Answer(e.action)
+	ans, _ := model.Answer(e.action)
 	if ch, waits := a.waiting[ans.ID]; waits && e.err == nil {
 		ch <- ans
 		delete(a.waiting, ans.ID)
@@ -270,13 +270,13 @@ func (a *Agent) finish(e endedAction) {
 	}
 	a.metrics.countAction(e, result, end)
 	a.metrics.election.countRestart(e, a.Published().View.Record.Restart) // the record as it was before the action
-	if _, ok := e.action.(policy.AcquireLock); ok && e.err == nil && !waitingSince.IsZero() {
+	if _, ok := e.action.(model.AcquireLock); ok && e.err == nil && !waitingSince.IsZero() {
 		a.metrics.lockWait.Observe(end.Sub(waitingSince).Seconds())
 	}
 	a.logEnd(e, end, result, r)
 }
 
-func (a *Agent) logEnd(e endedAction, end time.Time, result string, r policy.Outcome) {
+func (a *Agent) logEnd(e endedAction, end time.Time, result string, r model.Outcome) {
 	attrs := []any{"action", e.action.Kind(), "concern", e.concern, "reason", e.reason, "seconds", end.Sub(e.began).Seconds()}
 	if what := purpose(e.action); what != "" {
 		attrs = append(attrs, "what", what)

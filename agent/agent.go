@@ -12,13 +12,14 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
 // Options are the settings of an Agent.
 type Options struct {
-	Self   policy.Self
-	Policy policy.Config
+	Self   model.Self
+	Policy model.Config
 	// Poll is the interval between reads of instance metadata.
 	Poll time.Duration
 	// Endpoints are the configured client URLs of etcd. If there are none, the agent uses the URLs of
@@ -29,7 +30,7 @@ type Options struct {
 	// Watchdog is the timeout of systemd's watchdog; 0 disables it.
 	Watchdog time.Duration
 	// Record is the saved state, read from disk at start.
-	Record policy.Record
+	Record model.Record
 	Log    *slog.Logger
 	// Metrics registers the agent's metrics. Default: a new registry.
 	Metrics prometheus.Registerer
@@ -45,8 +46,8 @@ type Options struct {
 type Pass struct {
 	Seq      uint64
 	At       time.Time
-	View     policy.View
-	Decision policy.Decision
+	View     model.View
+	Decision model.Decision
 }
 
 // Agent observes one node and its cluster, and decides and acts in a loop. Create it with New, and
@@ -55,7 +56,7 @@ type Agent struct {
 	opts    Options
 	deps    Deps
 	facts   *factStore
-	sources [policy.NumSources]*observer // an entry is nil if this node does not observe that source
+	sources [model.NumSources]*observer // an entry is nil if this node does not observe that source
 	rounds  *rounds
 	metrics *metrics
 	log     *slog.Logger
@@ -63,21 +64,21 @@ type Agent struct {
 
 	published atomic.Pointer[Pass]
 
-	awsPauses [policy.NumSources]awsPause
+	awsPauses [model.NumSources]awsPause
 
 	ended   chan endedAction // receives the outcome of the running action; capacity 1
 	tasks   tasks
-	ports   portHistory                            // only the observer of the local etcd uses it
-	waiting map[string]chan<- policy.AnswerRequest // where to send the answer, by request id; guarded by facts.mu
-	status  *throttle                              // sends the status that systemd shows
+	ports   portHistory                           // only the observer of the local etcd uses it
+	waiting map[string]chan<- model.AnswerRequest // where to send the answer, by request id; guarded by facts.mu
+	status  *throttle                             // sends the status that systemd shows
 	// history has the events that the status page shows.
 	history history
 
 	// Only the loop's goroutine uses the following fields.
-	seq       uint64              // number of decisions so far
-	warned    map[string]string   // details of the active warnings, by name
-	decisions logFilter           // selects the decisions and failures to log
-	cluster   policy.ClusterState // the last logged state of the cluster
+	seq       uint64             // number of decisions so far
+	warned    map[string]string  // details of the active warnings, by name
+	decisions logFilter          // selects the decisions and failures to log
+	cluster   model.ClusterState // the last logged state of the cluster
 }
 
 // New creates an agent.
@@ -99,9 +100,9 @@ func New(opts Options, deps Deps) *Agent {
 		metrics: newMetrics(opts.Metrics, opts.Policy.LockGroup, opts.Self),
 		rounds:  newRounds(cmp.Or(opts.Origin, time.Now())),
 		ended:   make(chan endedAction, 1),
-		waiting: make(map[string]chan<- policy.AnswerRequest),
-		tasks:   tasks{running: make(map[policy.Task]context.CancelCauseFunc)},
-		cluster: policy.ClusterOK,
+		waiting: make(map[string]chan<- model.AnswerRequest),
+		tasks:   tasks{running: make(map[model.Task]context.CancelCauseFunc)},
+		cluster: model.ClusterOK,
 	}
 	if deps.Backups != nil {
 		a.metrics.backups = newBackupMetrics(opts.Metrics)
@@ -111,12 +112,12 @@ func New(opts Options, deps Deps) *Agent {
 		// Add each configured reboot source before its first observation. Otherwise the agent would
 		// treat the source as removed from the configuration, and forget that it has already
 		// rebooted for this source.
-		a.facts.View.RebootSignals[s] = policy.Fact[policy.RebootSignal]{}
+		a.facts.View.RebootSignals[s] = model.Fact[model.RebootSignal]{}
 	}
 	a.status = newThrottle(statusSpacing, a.showStatus)
 	a.createObservers()
 	for s, o := range a.sources {
-		if o != nil && !awsSources.Has(policy.Source(s)) {
+		if o != nil && !awsSources.Has(model.Source(s)) {
 			o.rounds = a.rounds
 		}
 	}
@@ -125,7 +126,7 @@ func New(opts Options, deps Deps) *Agent {
 
 // awsSources are not polled in rounds. A round can come sooner than the interval, and AWS limits the
 // rate of requests.
-var awsSources = policy.SetOf(policy.SourceGroup, policy.SourceInstances, policy.SourceTagged, policy.SourceRegion, policy.SourceStore)
+var awsSources = model.SetOf(model.SourceGroup, model.SourceInstances, model.SourceTagged, model.SourceRegion, model.SourceStore)
 
 // Published returns the newest Pass, or nil before the first decision.
 func (a *Agent) Published() *Pass { return a.published.Load() }
@@ -134,7 +135,7 @@ func (a *Agent) Published() *Pass { return a.published.Load() }
 // ended.
 func (a *Agent) Run(until context.Context) error {
 	ctx, stop := context.WithCancelCause(context.WithoutCancel(until))
-	defer context.AfterFunc(until, func() { stop(policy.ErrAgentStopping) })()
+	defer context.AfterFunc(until, func() { stop(model.ErrAgentStopping) })()
 	g, ctx := errgroup.WithContext(ctx)
 	for _, o := range a.sources {
 		if o != nil {
@@ -266,5 +267,5 @@ func (a *Agent) runPass(ctx context.Context) time.Time {
 func (a *Agent) showStatus() {
 	v := a.Published().Decision.Verdicts
 	a.notify("status", a.deps.Notify.Status(fmt.Sprintf("leave: %s; coordinator: %s; join: %s; reboot: %s",
-		v[policy.ConcernLeave].Reason, v[policy.ConcernCluster].Reason, v[policy.ConcernJoin].Reason, v[policy.ConcernReboot].Reason)))
+		v[model.ConcernLeave].Reason, v[model.ConcernCluster].Reason, v[model.ConcernJoin].Reason, v[model.ConcernReboot].Reason)))
 }

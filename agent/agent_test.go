@@ -11,24 +11,24 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // world simulates everything that the agent connects to: AWS, systemd, and a cluster with the
 // voters a, b and c. The agent runs on node a. The test can terminate this node's instance.
 type world struct {
 	mu         sync.Mutex
-	target     policy.Target
+	target     model.Target
 	metaErr    error
-	state      policy.LifecycleState
+	state      model.LifecycleState
 	desired    int
-	list       policy.MemberList
-	leader     policy.MemberID
-	lock       policy.Lock
-	unit       policy.Unit
-	report     func(policy.Unit, error)
-	record     policy.Record
-	data       policy.Data
+	list       model.MemberList
+	leader     model.MemberID
+	lock       model.Lock
+	unit       model.Unit
+	report     func(model.Unit, error)
+	record     model.Record
+	data       model.Data
 	did        []string                 // the calls that change something, in their order
 	fail       map[string]error         // the error that a call returns the next time, by the call's name
 	block      map[string]chan struct{} // the channel that a call waits for, by the call's name
@@ -40,24 +40,24 @@ type world struct {
 	completeAt time.Time
 	status     []string
 	more       func(*Deps) // adds or replaces dependencies of the agent
-	cfg        policy.Config
+	cfg        model.Config
 }
 
 const selfURL = "http://10.0.0.1"
 
 func newWorld() *world {
-	member := func(id policy.MemberID, name, host string) policy.Member {
-		return policy.Member{ID: id, Name: name, PeerURLs: []string{"http://" + host + ":2380"}, ClientURLs: []string{"http://" + host + ":2379"}}
+	member := func(id model.MemberID, name, host string) model.Member {
+		return model.Member{ID: id, Name: name, PeerURLs: []string{"http://" + host + ":2380"}, ClientURLs: []string{"http://" + host + ":2379"}}
 	}
 	return &world{
-		target: policy.TargetInService, state: policy.StateInService, desired: 3, leader: 1,
-		list: policy.MemberList{Cluster: 77, Via: 2, Members: []policy.Member{
+		target: model.TargetInService, state: model.StateInService, desired: 3, leader: 1,
+		list: model.MemberList{Cluster: 77, Via: 2, Members: []model.Member{
 			member(1, "i-a", "10.0.0.1"), member(2, "i-b", "10.0.0.2"), member(3, "i-c", "10.0.0.3")}},
-		cfg:    policy.DefaultConfig(),
-		lock:   policy.Lock{Slots: 1},
-		unit:   policy.Unit{Load: "loaded", Active: "active", Sub: "running", MainPID: 7},
-		record: policy.Record{Instance: "i-a", Member: 1, Cluster: 77, EtcdStarted: true},
-		data:   policy.Data{Member: 1, Cluster: 77},
+		cfg:    model.DefaultConfig(),
+		lock:   model.Lock{Slots: 1},
+		unit:   model.Unit{Load: "loaded", Active: "active", Sub: "running", MainPID: 7},
+		record: model.Record{Instance: "i-a", Member: 1, Cluster: 77, EtcdStarted: true},
+		data:   model.Data{Member: 1, Cluster: 77},
 		fail:   map[string]error{}, block: map[string]chan struct{}{},
 	}
 }
@@ -95,36 +95,36 @@ func (w *world) wantActions(t *testing.T, want ...string) {
 
 // terminate makes the group terminate this node's instance.
 func (w *world) terminate() {
-	w.set(func() { w.target, w.state, w.desired = policy.TargetTerminated, policy.StateTerminatingWait, 2 })
+	w.set(func() { w.target, w.state, w.desired = model.TargetTerminated, model.StateTerminatingWait, 2 })
 }
 
 func (w *world) set(f func()) { w.mu.Lock(); defer w.mu.Unlock(); f() }
 
-func (w *world) Target(context.Context) (policy.Target, error) {
+func (w *world) Target(context.Context) (model.Target, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.target, w.metaErr
 }
-func (w *world) Spot(context.Context) (policy.SpotInterruption, error) {
-	return policy.SpotInterruption{}, nil
+func (w *world) Spot(context.Context) (model.SpotInterruption, error) {
+	return model.SpotInterruption{}, nil
 }
-func (w *world) Group(context.Context) (policy.Group, error) {
+func (w *world) Group(context.Context) (model.Group, error) {
 	time.Sleep(latency)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.groupReads++
 	if w.groupErr != nil {
-		return policy.Group{}, w.groupErr
+		return model.Group{}, w.groupErr
 	}
-	return policy.Group{Name: "g", ARN: "arn:g", Desired: w.desired, ClusterTag: "4d",
-		Hooks: []policy.Hook{{Name: "bye", Transition: policy.TransitionTerminating, Timeout: time.Minute, Global: 100 * time.Minute}},
-		Instances: []policy.GroupInstance{{ID: "i-a", State: w.state},
-			{ID: "i-b", State: policy.StateInService}, {ID: "i-c", State: policy.StateInService}}}, nil
+	return model.Group{Name: "g", ARN: "arn:g", Desired: w.desired, ClusterTag: "4d",
+		Hooks: []model.Hook{{Name: "bye", Transition: model.TransitionTerminating, Timeout: time.Minute, Global: 100 * time.Minute}},
+		Instances: []model.GroupInstance{{ID: "i-a", State: w.state},
+			{ID: "i-b", State: model.StateInService}, {ID: "i-c", State: model.StateInService}}}, nil
 }
-func (w *world) Instances(_ context.Context, ids []policy.InstanceID) (map[policy.InstanceID]policy.Instance, error) {
-	out := map[policy.InstanceID]policy.Instance{}
+func (w *world) Instances(_ context.Context, ids []model.InstanceID) (map[model.InstanceID]model.Instance, error) {
+	out := map[model.InstanceID]model.Instance{}
 	for _, id := range ids {
-		out[id] = policy.Instance{State: policy.InstanceRunning}
+		out[id] = model.Instance{State: model.InstanceRunning}
 	}
 	return out, nil
 }
@@ -134,17 +134,17 @@ func (w *world) Heartbeat(context.Context, string) error {
 	w.beats = append(w.beats, time.Now())
 	return nil
 }
-func (w *world) Complete(_ context.Context, hook string, r policy.HookResult) error {
+func (w *world) Complete(_ context.Context, hook string, r model.HookResult) error {
 	w.set(func() { w.complete, w.completeAt = hook+" "+string(r), time.Now() })
 	return w.note("complete-hook")
 }
 func (w *world) WriteTag(context.Context, string) error  { return w.note("write-tag") }
 func (w *world) DeleteTag(context.Context, string) error { return w.note("delete-tag") }
-func (w *world) ReplaceTag(context.Context, policy.ClusterID, policy.ClusterID) error {
+func (w *world) ReplaceTag(context.Context, model.ClusterID, model.ClusterID) error {
 	return w.note("replace-tag")
 }
 func (w *world) SetEndpoints([]string) {}
-func (w *world) Members(context.Context) (policy.MemberList, error) {
+func (w *world) Members(context.Context) (model.MemberList, error) {
 	time.Sleep(latency)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -152,35 +152,35 @@ func (w *world) Members(context.Context) (policy.MemberList, error) {
 	l.Members = slices.Clone(l.Members)
 	return l, w.probeErr
 }
-func (w *world) Probe(_ context.Context, url string) (policy.Health, error) {
+func (w *world) Probe(_ context.Context, url string) (model.Health, error) {
 	time.Sleep(latency)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, m := range w.list.Members {
 		if m.ClientURLs[0] == url && w.probeErr == nil {
-			return policy.Health{Cluster: 77, Member: m.ID, Leader: w.leader, Term: 2, Committed: 9, Applied: 9, Serves: true}, nil
+			return model.Health{Cluster: 77, Member: m.ID, Leader: w.leader, Term: 2, Committed: 9, Applied: 9, Serves: true}, nil
 		}
 	}
-	return policy.Health{}, errors.New("connection refused")
+	return model.Health{}, errors.New("connection refused")
 }
-func (w *world) AddLearner(context.Context, policy.InstanceID, string) (policy.MemberID, error) {
+func (w *world) AddLearner(context.Context, model.InstanceID, string) (model.MemberID, error) {
 	return 9, w.note("add-learner")
 }
-func (w *world) LinkInstance(context.Context, policy.MemberID, policy.InstanceID) error {
+func (w *world) LinkInstance(context.Context, model.MemberID, model.InstanceID) error {
 	return w.note("link-instance")
 }
-func (w *world) Promote(context.Context, policy.MemberID) error { return w.note("promote") }
-func (w *world) Remove(_ context.Context, which policy.RemoveMember) error {
+func (w *world) Promote(context.Context, model.MemberID) error { return w.note("promote") }
+func (w *world) Remove(_ context.Context, which model.RemoveMember) error {
 	w.set(func() {
-		w.list.Members = slices.DeleteFunc(w.list.Members, func(m policy.Member) bool { return m.ID == which.Member })
+		w.list.Members = slices.DeleteFunc(w.list.Members, func(m model.Member) bool { return m.ID == which.Member })
 	})
 	return w.note("remove-member")
 }
-func (w *world) MoveLeader(_ context.Context, to policy.MemberID) error {
+func (w *world) MoveLeader(_ context.Context, to model.MemberID) error {
 	w.set(func() { w.leader = to })
 	return w.note("move-leader")
 }
-func (w *world) SaveReport(context.Context, policy.ClusterID, string) error {
+func (w *world) SaveReport(context.Context, model.ClusterID, string) error {
 	return w.note("save-report")
 }
 func (w *world) Defragment(context.Context, string) error { return w.note("defragment") }
@@ -189,7 +189,7 @@ func (w *world) Version(context.Context) (string, error)  { return "3.6.16", nil
 func (w *world) ClusterVersion(context.Context, []string) (string, error) {
 	return "3.6.0", nil
 }
-func (w *world) Lock(context.Context) (policy.Lock, error) {
+func (w *world) Lock(context.Context) (model.Lock, error) {
 	time.Sleep(latency)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -197,33 +197,33 @@ func (w *world) Lock(context.Context) (policy.Lock, error) {
 	l.Holders = slices.Clone(l.Holders)
 	return l, nil
 }
-func (w *world) AcquireLock(_ context.Context, t policy.LockClaim) error {
+func (w *world) AcquireLock(_ context.Context, t model.LockClaim) error {
 	w.set(func() {
 		w.lock.LastAcquired = 5
-		w.lock.Holders = []policy.Holder{{Instance: "i-a", Boot: "b1", Member: t.Member, Cluster: t.Cluster, Reason: t.Reason, Phase: t.Phase, Client: t.Client, Revision: 5}}
+		w.lock.Holders = []model.Holder{{Instance: "i-a", Boot: "b1", Member: t.Member, Cluster: t.Cluster, Reason: t.Reason, Phase: t.Phase, Client: t.Client, Revision: 5}}
 	})
 	return w.note("acquire-lock")
 }
 func (w *world) MarkInProgress(context.Context, int64) error {
-	w.set(func() { w.lock.Holders[0].Phase, w.lock.Holders[0].Revision = policy.InProgress, 6 })
+	w.set(func() { w.lock.Holders[0].Phase, w.lock.Holders[0].Revision = model.InProgress, 6 })
 	return w.note("mark-in-progress")
 }
 func (w *world) ReleaseLock(context.Context, int, int64) error {
 	w.set(func() { w.lock.Holders = nil })
 	return w.note("release-lock")
 }
-func (w *world) LastRead() policy.Lock {
+func (w *world) LastRead() model.Lock {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l := w.lock
 	l.Holders = slices.Clone(l.Holders)
 	return l
 }
-func (w *world) KeepQueued(ctx context.Context, _ policy.KeepQueued, _ func()) error {
+func (w *world) KeepQueued(ctx context.Context, _ model.KeepQueued, _ func()) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
-func (w *world) watchUnit(ctx context.Context, report func(policy.Unit, error)) error {
+func (w *world) watchUnit(ctx context.Context, report func(model.Unit, error)) error {
 	w.mu.Lock()
 	w.report = report
 	u := w.unit
@@ -237,32 +237,32 @@ func (w *world) watchUnit(ctx context.Context, report func(policy.Unit, error)) 
 // Watch.
 type unitStates struct{ w *world }
 
-func (u unitStates) Watch(ctx context.Context, report func(policy.Unit, error)) error {
+func (u unitStates) Watch(ctx context.Context, report func(model.Unit, error)) error {
 	return u.w.watchUnit(ctx, report)
 }
-func (u unitStates) State(context.Context) (policy.Unit, error) {
+func (u unitStates) State(context.Context) (model.Unit, error) {
 	time.Sleep(latency)
 	u.w.mu.Lock()
 	defer u.w.mu.Unlock()
 	return u.w.unit, nil
 }
-func (w *world) Watch(ctx context.Context, _ func()) error     { <-ctx.Done(); return ctx.Err() }
-func (w *world) Allow(context.Context) error                   { return w.note("allow-etcd") }
-func (w *world) Start(context.Context, policy.StartEtcd) error { return w.note("start-etcd") }
-func (w *world) Stop(_ context.Context, _ policy.StopEtcd) error {
+func (w *world) Watch(ctx context.Context, _ func()) error    { <-ctx.Done(); return ctx.Err() }
+func (w *world) Allow(context.Context) error                  { return w.note("allow-etcd") }
+func (w *world) Start(context.Context, model.StartEtcd) error { return w.note("start-etcd") }
+func (w *world) Stop(_ context.Context, _ model.StopEtcd) error {
 	err := w.note("stop-etcd")
 	w.mu.Lock()
-	w.unit = policy.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
+	w.unit = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
 	u, report := w.unit, w.report
 	w.mu.Unlock()
 	report(u, nil)
 	return err
 }
-func (w *world) Data() (policy.Data, error) { w.mu.Lock(); defer w.mu.Unlock(); return w.data, nil }
+func (w *world) Data() (model.Data, error) { w.mu.Lock(); defer w.mu.Unlock(); return w.data, nil }
 func (w *world) Archive(string) (string, error) {
 	return "/archive", w.note("archive-data")
 }
-func (w *world) Save(r policy.Record) error {
+func (w *world) Save(r model.Record) error {
 	was := w.record.Terminating
 	w.set(func() { w.record = r })
 	if r.Terminating != was {
@@ -270,8 +270,8 @@ func (w *world) Save(r policy.Record) error {
 	}
 	return nil
 }
-func (w *world) Peer(context.Context, string) (policy.Peer, error) {
-	return policy.Peer{}, errors.New("no agent there")
+func (w *world) Peer(context.Context, string) (model.Peer, error) {
+	return model.Peer{}, errors.New("no agent there")
 }
 func (w *world) Ready() error    { return nil }
 func (w *world) Watchdog() error { return nil }
@@ -290,7 +290,7 @@ func (w *world) run(t *testing.T, log *slog.Logger) (*Agent, func()) {
 		w.more(&deps)
 	}
 	a := New(Options{
-		Self:   policy.Self{Instance: "i-a", Boot: "b1", PeerURL: selfURL + ":2380", ClientURL: selfURL + ":2379"},
+		Self:   model.Self{Instance: "i-a", Boot: "b1", PeerURL: selfURL + ":2380", ClientURL: selfURL + ":2379"},
 		Policy: w.cfg, Record: w.record, Log: log,
 		ClientURL: func(h string) string { return "http://" + h + ":2379" },
 	}, deps)
@@ -307,7 +307,7 @@ func (w *world) run(t *testing.T, log *slog.Logger) (*Agent, func()) {
 	return a, stop
 }
 
-func wantReason(t *testing.T, a *Agent, c policy.Concern, want policy.Reason) {
+func wantReason(t *testing.T, a *Agent, c model.Concern, want model.Reason) {
 	t.Helper()
 	if got := a.Published().Decision.Verdicts[c].Reason; got != want {
 		t.Errorf("the reason of %s is %s, want %s", c, got, want)
@@ -319,8 +319,8 @@ func TestIdle(t *testing.T) {
 		w := newWorld()
 		a, _ := w.run(t, nil)
 		time.Sleep(time.Minute)
-		for c, want := range map[policy.Concern]policy.Reason{policy.ConcernRequest: policy.Idle, policy.ConcernReboot: policy.Idle,
-			policy.ConcernElection: policy.HasLeader, policy.ConcernLeave: policy.Idle, policy.ConcernCluster: policy.Idle, policy.ConcernJoin: policy.Healthy} {
+		for c, want := range map[model.Concern]model.Reason{model.ConcernRequest: model.Idle, model.ConcernReboot: model.Idle,
+			model.ConcernElection: model.HasLeader, model.ConcernLeave: model.Idle, model.ConcernCluster: model.Idle, model.ConcernJoin: model.Healthy} {
 			wantReason(t, a, c, want)
 		}
 		w.wantActions(t)
@@ -347,7 +347,7 @@ func TestLeave(t *testing.T) {
 		if took > 1500*time.Millisecond {
 			t.Errorf("the hook was completed after %v, want at most 1.5 s", took)
 		}
-		wantReason(t, a, policy.ConcernLeave, policy.Left)
+		wantReason(t, a, model.ConcernLeave, model.Left)
 	})
 }
 
@@ -356,7 +356,7 @@ func TestLeave(t *testing.T) {
 func TestHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
-		w.lock.Holders = []policy.Holder{{Instance: "i-b", Member: 2, Cluster: 77, Reason: policy.LockForLeave, Phase: policy.InProgress, Revision: 4}}
+		w.lock.Holders = []model.Holder{{Instance: "i-b", Member: 2, Cluster: 77, Reason: model.LockForLeave, Phase: model.InProgress, Revision: 4}}
 		w.terminate()
 		a, _ := w.run(t, nil)
 		time.Sleep(5*time.Minute + time.Second)
@@ -366,7 +366,7 @@ func TestHeartbeats(t *testing.T) {
 		if n < 15 || n > 17 {
 			t.Errorf("the agent sent %d heartbeats in 5 minutes, want 15 to 17 (one every 20 s, which is a third of the hook's timeout)", n)
 		}
-		wantReason(t, a, policy.ConcernLeave, policy.AwaitLock)
+		wantReason(t, a, model.ConcernLeave, model.AwaitLock)
 	})
 }
 
@@ -404,8 +404,8 @@ func TestOutageLoggedOnce(t *testing.T) {
 		if n := log.count("fact=target"); n != 1 {
 			t.Errorf("the outage of instance metadata was logged %d times, want 1", n)
 		}
-		wantReason(t, a, policy.ConcernLeave, policy.MetadataUnavailable)
-		wantReason(t, a, policy.ConcernJoin, policy.Healthy)
+		wantReason(t, a, model.ConcernLeave, model.MetadataUnavailable)
+		wantReason(t, a, model.ConcernJoin, model.Healthy)
 	})
 }
 
@@ -413,8 +413,8 @@ func TestOutageLoggedOnce(t *testing.T) {
 func TestThrottledAWS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
-		w.target, w.groupErr = policy.TargetTerminated, errors.New("throttled")
-		w.lock.Holders = []policy.Holder{{Instance: "i-b", Member: 2, Cluster: 77, Reason: policy.LockForLeave, Phase: policy.InProgress, Revision: 4}}
+		w.target, w.groupErr = model.TargetTerminated, errors.New("throttled")
+		w.lock.Holders = []model.Holder{{Instance: "i-b", Member: 2, Cluster: 77, Reason: model.LockForLeave, Phase: model.InProgress, Revision: 4}}
 		a, _ := w.run(t, nil)
 		time.Sleep(2 * time.Minute)
 		w.mu.Lock()

@@ -8,19 +8,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorumd/quorumd/agent/core"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Backups uploads snapshots of this node's etcd, and finds the snapshots of all nodes.
 type Backups interface {
 	// Backup uploads a snapshot if a backup is due, or if the task uploads only one. It returns the
 	// cluster's newest backup, which can be from another node.
-	Backup(ctx context.Context, task policy.Backup) (LastBackup, error)
+	Backup(ctx context.Context, task model.Backup) (LastBackup, error)
 	// History returns what the store knows about all clusters.
-	History(ctx context.Context) (policy.History, error)
-	// Newest returns the newest backup of a cluster, formatted by [policy.FoundBackup.Text]. It
+	History(ctx context.Context) (model.History, error)
+	// Newest returns the newest backup of a cluster, formatted by [model.FoundBackup.Text]. It
 	// returns "" if there is none.
-	Newest(ctx context.Context, cluster policy.ClusterID) (string, error)
+	Newest(ctx context.Context, cluster model.ClusterID) (string, error)
 }
 
 // LastBackup is the newest backup of the cluster.
@@ -36,7 +36,7 @@ type LastBackup struct {
 // responsible for backups. A running upload continues nevertheless. While etcd is slow, the
 // responsible node can change every few seconds, so no upload would finish otherwise. Only the
 // agent's shutdown (agentCtx) cancels an upload.
-func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task policy.Backup) {
+func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup) {
 	for taskCtx.Err() == nil {
 		began := a.now()
 		last, err := a.deps.Backups.Backup(agentCtx, task)
@@ -44,8 +44,8 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task policy.Backu
 			return
 		}
 		end, failure := a.now(), cmp.Or(err, last.Unrecorded)
-		var r policy.Outcome
-		a.facts.change(func(*policy.View) { r = a.facts.RecordOutcome(task.Key(), began, end, "", failure) })
+		var r model.Outcome
+		a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(task.Key(), began, end, "", failure) })
 		a.metrics.backups.update(last, err)
 		if r.Failures == 1 && err != nil {
 			a.log.Warn("backup failed", "error", err)
@@ -63,7 +63,7 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task policy.Backu
 // BackupMade records that an operator's backup has succeeded. The warning about failed backups then
 // ends on all nodes, and not only after the next retry.
 func (a *Agent) BackupMade(began time.Time) {
-	a.facts.change(func(*policy.View) { a.facts.RecordOutcome(policy.BackupKey(false), began, a.now(), "", nil) })
+	a.facts.change(func(*model.View) { a.facts.RecordOutcome(model.BackupKey(false), began, a.now(), "", nil) })
 }
 
 // backupMetrics exist only if backups are configured, because otherwise an alert on the age of the

@@ -11,7 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // store simulates a backup store. Each upload takes ten minutes.
@@ -22,11 +22,11 @@ type store struct {
 	fail  int // how many uploads fail, counted from the first one
 }
 
-func (s *store) Newest(context.Context, policy.ClusterID) (string, error) { return "", nil }
+func (s *store) Newest(context.Context, model.ClusterID) (string, error) { return "", nil }
 
-func (s *store) History(context.Context) (policy.History, error) { return nil, nil }
+func (s *store) History(context.Context) (model.History, error) { return nil, nil }
 
-func (s *store) Backup(ctx context.Context, _ policy.Backup) (LastBackup, error) {
+func (s *store) Backup(ctx context.Context, _ model.Backup) (LastBackup, error) {
 	s.mu.Lock()
 	at := time.Now()
 	s.at = append(s.at, at.Sub(s.began).Truncate(time.Minute))
@@ -84,7 +84,7 @@ func TestMakeBackups(t *testing.T) {
 // unrecordedStore stores backups, but cannot record the cluster.
 type unrecordedStore struct{ store }
 
-func (*unrecordedStore) Backup(context.Context, policy.Backup) (LastBackup, error) {
+func (*unrecordedStore) Backup(context.Context, model.Backup) (LastBackup, error) {
 	return LastBackup{At: time.Now(), Unrecorded: errors.New("denied")}, nil
 }
 
@@ -106,7 +106,7 @@ func TestUnrecordedCluster(t *testing.T) {
 			got := false
 			for _, f := range families {
 				for _, m := range f.GetMetric() {
-					got = got || f.GetName() == "quorumd_warning" && m.GetLabel()[0].GetValue() == policy.WarnBackupFailing
+					got = got || f.GetName() == "quorumd_warning" && m.GetLabel()[0].GetValue() == model.WarnBackupFailing
 				}
 			}
 			if got != want {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // factStore is a [core.Core] that several goroutines use at the same time. Observers write to its
@@ -45,7 +45,7 @@ func (s *factStore) clearWake() {
 }
 
 // change calls f to change the view, and then wakes the loop.
-func (s *factStore) change(f func(v *policy.View)) {
+func (s *factStore) change(f func(v *model.View)) {
 	s.mu.Lock()
 	f(&s.View)
 	s.mu.Unlock()
@@ -54,7 +54,7 @@ func (s *factStore) change(f func(v *policy.View)) {
 
 // decide makes a decision. It also returns the view on which the decision is based. If the decision
 // begins an action, this action is already in the view's field InFlight.
-func (s *factStore) decide() (policy.View, core.Work) {
+func (s *factStore) decide() (model.View, core.Work) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.copyView()
@@ -63,7 +63,7 @@ func (s *factStore) decide() (policy.View, core.Work) {
 	return v, w
 }
 
-func (s *factStore) snapshot() policy.View {
+func (s *factStore) snapshot() model.View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.copyView()
@@ -71,29 +71,29 @@ func (s *factStore) snapshot() policy.View {
 
 // copyView returns a copy of the view, because observers change the original while the agent
 // decides. The caller must hold mu.
-func (s *factStore) copyView() policy.View {
+func (s *factStore) copyView() model.View {
 	v := s.View
 	v.Now = s.now()
 	v.Health = maps.Clone(v.Health)
 	v.Peers = maps.Clone(v.Peers)
 	v.RebootSignals = maps.Clone(v.RebootSignals)
 	v.Outcomes = maps.Clone(v.Outcomes)
-	v.Requests = append([]policy.Request(nil), v.Requests...)
+	v.Requests = append([]model.Request(nil), v.Requests...)
 	return v
 }
 
 // renew returns the new state of a fact after an observation. If the observation failed, the fact
 // keeps its old value and time, and gets the error.
-func renew[T any](old policy.Fact[T], value T, began time.Time, err error) policy.Fact[T] {
+func renew[T any](old model.Fact[T], value T, began time.Time, err error) model.Fact[T] {
 	if err != nil {
 		old.Err = err.Error()
 		return old
 	}
-	return policy.Observed(value, began)
+	return model.Observed(value, began)
 }
 
 // put stores one observation, and reports whether the value has changed.
-func put[T any](s *factStore, name string, f *policy.Fact[T], value T, began time.Time, err error) (changed bool) {
+func put[T any](s *factStore, name string, f *model.Fact[T], value T, began time.Time, err error) (changed bool) {
 	s.mu.Lock()
 	old := *f
 	*f = renew(old, value, began, err)
@@ -106,16 +106,16 @@ func put[T any](s *factStore, name string, f *policy.Fact[T], value T, began tim
 
 // putIn stores one observation in a map of facts. It logs failures under the given name, or not at
 // all if the name is empty.
-func putIn[K comparable, T any](s *factStore, name string, all map[K]policy.Fact[T], key K, value T, began time.Time, err error) {
-	s.change(func(*policy.View) { all[key] = renew(all[key], value, began, err) })
+func putIn[K comparable, T any](s *factStore, name string, all map[K]model.Fact[T], key K, value T, began time.Time, err error) {
+	s.change(func(*model.View) { all[key] = renew(all[key], value, began, err) })
 	s.logSource(name, err)
 }
 
 // prune deletes the observations of former members or agents, whose ids are not in keep.
-func prune[K comparable, T, U any](s *factStore, all map[K]policy.Fact[T], keep map[K]U) {
+func prune[K comparable, T, U any](s *factStore, all map[K]model.Fact[T], keep map[K]U) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(all, func(k K, _ policy.Fact[T]) bool { _, ok := keep[k]; return !ok })
+	maps.DeleteFunc(all, func(k K, _ model.Fact[T]) bool { _, ok := keep[k]; return !ok })
 }
 
 // logSource logs a warning when a source has failed for 5 seconds (logAfter), and a message when

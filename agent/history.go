@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Event is an entry of the status page's timeline.
@@ -14,7 +14,7 @@ type Event struct {
 	Time time.Time `json:"time"`
 	Text string    `json:"text"`
 	// State is the new state of the cluster, or empty if the state has not changed.
-	State policy.ClusterState `json:"state,omitempty"`
+	State model.ClusterState `json:"state,omitempty"`
 }
 
 // keptEvents is the maximum number of events in the timeline. The replacement of one node causes
@@ -28,7 +28,7 @@ type history struct {
 	// lastView is what the agent observed at the last decision. lastState is the newest state of the
 	// cluster in the timeline.
 	lastView  view
-	lastState policy.ClusterState
+	lastState model.ClusterState
 }
 
 // stateShownAfter is how long a state of the cluster must last before the timeline shows it. When a
@@ -37,9 +37,9 @@ const stateShownAfter = 2 * time.Second
 
 // view is the part of the observations that the timeline describes.
 type view struct {
-	members policy.MemberList
-	leader  policy.MemberID
-	holders []policy.Holder
+	members model.MemberList
+	leader  model.MemberID
+	holders []model.Holder
 }
 
 // Timeline returns the events that this agent has observed in the cluster since it started, the
@@ -86,7 +86,7 @@ func (t *history) addChanges(p *Pass) {
 
 // leaderOf returns the leader that the healthy member with the highest raft term reports, or 0 if
 // the leader is unknown.
-func leaderOf(v policy.View) (leader policy.MemberID) {
+func leaderOf(v model.View) (leader model.MemberID) {
 	var term uint64
 	for _, h := range v.Health {
 		if h.Known() && h.Value.Serves && h.Value.Term >= term {
@@ -98,7 +98,7 @@ func leaderOf(v policy.View) (leader policy.MemberID) {
 
 // name returns the id of a member's instance. If the instance is unknown, it returns the id of the
 // member.
-func (v view) name(id policy.MemberID) string {
+func (v view) name(id model.MemberID) string {
 	if m, ok := v.members.Find(id); ok && v.members.Instance(m) != "" {
 		return string(v.members.Instance(m))
 	}
@@ -126,8 +126,8 @@ func (v view) compareMembers(before view, add func(string, ...any)) {
 }
 
 func (v view) compareHolders(before view, add func(string, ...any)) {
-	holds := func(all []policy.Holder, h policy.Holder) bool {
-		return slices.ContainsFunc(all, func(o policy.Holder) bool { return o.Instance == h.Instance && o.Reason == h.Reason })
+	holds := func(all []model.Holder, h model.Holder) bool {
+		return slices.ContainsFunc(all, func(o model.Holder) bool { return o.Instance == h.Instance && o.Reason == h.Reason })
 	}
 	for _, h := range v.holders {
 		if !holds(before.holders, h) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // logAfter is how long a state must last before it is logged, for example the reason why this node
@@ -56,15 +56,15 @@ func (l *logFilter) end(subject string) (logged bool) {
 
 // logChanges logs what has changed since the last decision. It reports whether the status that
 // systemd shows needs an update.
-func (a *Agent) logChanges(p *Pass, concerns []policy.Concern) (changed bool) {
+func (a *Agent) logChanges(p *Pass, concerns []model.Concern) (changed bool) {
 	a.logWarnings(p.Decision.Warnings)
 	a.logCluster(p)
 	for _, c := range concerns {
 		ver := p.Decision.Verdicts[c]
-		changed = changed || ver.Reason != policy.Refreshing && ver.Reason != policy.Busy && (c != policy.ConcernRequest || ver.Reason != policy.Idle)
+		changed = changed || ver.Reason != model.Refreshing && ver.Reason != model.Busy && (c != model.ConcernRequest || ver.Reason != model.Idle)
 		a.log.Debug("decided", "concern", c, "reason", ver.Reason, "detail", ver.Detail, "seq", p.Seq)
 	}
-	for _, c := range policy.Concerns() {
+	for _, c := range model.Concerns() {
 		if ver := p.Decision.Verdicts[c]; a.decisions.shouldLog(string(c), string(ver.Reason), p.At) && !isIdle(ver.Reason) {
 			a.log.Info("decision", "concern", c, "reason", ver.Reason, "detail", ver.Detail)
 		}
@@ -73,10 +73,10 @@ func (a *Agent) logChanges(p *Pass, concerns []policy.Concern) (changed bool) {
 }
 
 // isIdle reports whether a reason only means that there is nothing to do.
-func isIdle(r policy.Reason) bool {
+func isIdle(r model.Reason) bool {
 	switch r {
-	case policy.Idle, policy.Refreshing, policy.Busy, policy.Blocked, policy.NotCoordinator,
-		policy.HasLeader, policy.NotVoter, policy.InstanceTerminating:
+	case model.Idle, model.Refreshing, model.Busy, model.Blocked, model.NotCoordinator,
+		model.HasLeader, model.NotVoter, model.InstanceTerminating:
 		return true
 	}
 	return false
@@ -91,14 +91,14 @@ func (a *Agent) logCluster(p *Pass) {
 	}
 	a.cluster = s.State
 	level := slog.LevelInfo
-	if s.State == policy.ClusterDown || s.Command != "" {
+	if s.State == model.ClusterDown || s.Command != "" {
 		level = slog.LevelWarn
 	}
 	a.log.Log(context.Background(), level, "cluster "+string(s.State), "reason", s.Reason, "detail", s.Text(), "do", s.Do, "command", s.Command)
 }
 
 // logWarnings logs each warning when it appears and when it ends.
-func (a *Agent) logWarnings(ws []policy.Warning) {
+func (a *Agent) logWarnings(ws []model.Warning) {
 	now := make(map[string]string, len(ws))
 	for _, w := range ws {
 		now[w.Name] = w.Detail

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // lines returns all lines of a log without their times.
@@ -54,13 +54,13 @@ func TestLeaveLog(t *testing.T) {
 // localEtcd implements LocalEtcdReader for world.
 type localEtcd struct{ w *world }
 
-func (l localEtcd) LocalEtcd(context.Context) policy.LocalEtcd {
+func (l localEtcd) LocalEtcd(context.Context) model.LocalEtcd {
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
-	answers := policy.Port{Answer: policy.PortAnswers}
-	p := policy.LocalEtcd{Leader: policy.LeaderSeenSome, LeaderID: 1, Serves: true, Term: 2, Client: answers, PeerPort: answers, Metrics: answers}
+	answers := model.Port{Answer: model.PortAnswers}
+	p := model.LocalEtcd{Leader: model.LeaderSeenSome, LeaderID: 1, Serves: true, Term: 2, Client: answers, PeerPort: answers, Metrics: answers}
 	if l.w.probeErr != nil {
-		p.Leader, p.LeaderID, p.Serves = policy.LeaderSeenNone, 0, false
+		p.Leader, p.LeaderID, p.Serves = model.LeaderSeenNone, 0, false
 	}
 	return p
 }
@@ -84,13 +84,13 @@ func TestLostQuorumLog(t *testing.T) {
 		if n := log.count(`level=INFO msg="cluster ok"`); n != 1 {
 			t.Errorf("the log has %d lines that the cluster is ok, want 1:\n%s", n, strings.Join(log.lines(), "\n"))
 		}
-		var states []policy.ClusterState
+		var states []model.ClusterState
 		for _, e := range a.Timeline() {
 			if e.State != "" {
 				states = append(states, e.State)
 			}
 		}
-		if len(states) < 3 || states[len(states)-1] != policy.ClusterOK || states[len(states)-2] != policy.ClusterDown {
+		if len(states) < 3 || states[len(states)-1] != model.ClusterOK || states[len(states)-2] != model.ClusterDown {
 			t.Errorf("the timeline has the states %v, want down and then ok at the end", states)
 		}
 	})
@@ -99,11 +99,11 @@ func TestLostQuorumLog(t *testing.T) {
 // TestUnreachableAgentLog checks that the log has a warning if the agent of a member does not
 // respond, but no warning after an instance has left the cluster.
 func TestUnreachableAgentLog(t *testing.T) {
-	for id, want := range map[policy.InstanceID]int{"i-b": 1, "i-left": 0} {
+	for id, want := range map[model.InstanceID]int{"i-b": 1, "i-left": 0} {
 		var log logLines
 		w, now := newWorld(), time.Unix(1000, 0) // no other agent responds in this world
 		a := New(Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Now: func() time.Time { return now }}, Deps{Metadata: w, States: unitStates{w}, Peers: w})
-		a.facts.View.Members = policy.Observed(w.list, now)
+		a.facts.View.Members = model.Observed(w.list, now)
 		for range 3 {
 			a.readPeer(t.Context(), id, "10.0.0.2")
 			now = now.Add(logAfter)
@@ -133,11 +133,11 @@ func TestProbeLog(t *testing.T) {
 		var log logLines
 		w, now := newWorld(), time.Unix(1000, 0)
 		w.list.Members[1].Learner = c.learner
-		a := New(Options{Self: policy.Self{ClientURL: selfURL + ":2379"}, Log: slog.New(slog.NewTextHandler(&log, nil)), Now: func() time.Time { return now }},
+		a := New(Options{Self: model.Self{ClientURL: selfURL + ":2379"}, Log: slog.New(slog.NewTextHandler(&log, nil)), Now: func() time.Time { return now }},
 			Deps{Metadata: w, States: unitStates{w}, MemberReader: w})
-		a.facts.View.Members = policy.Observed(w.list, now)
+		a.facts.View.Members = model.Observed(w.list, now)
 		for _, w.probeErr = range c.probes {
-			id, url := policy.MemberID(2), "http://10.0.0.2:2379"
+			id, url := model.MemberID(2), "http://10.0.0.2:2379"
 			if c.own {
 				id, url = 1, selfURL+":2379"
 				if w.probeErr != nil {
@@ -155,29 +155,29 @@ func TestProbeLog(t *testing.T) {
 
 func TestHistory(t *testing.T) {
 	at := time.Unix(100, 0)
-	member := func(id policy.MemberID, name string, learner bool) policy.Member {
-		return policy.Member{ID: id, Name: name, Learner: learner}
+	member := func(id model.MemberID, name string, learner bool) model.Member {
+		return model.Member{ID: id, Name: name, Learner: learner}
 	}
-	pass := func(state policy.ClusterState, leader policy.MemberID, holders []policy.Holder, members ...policy.Member) *Pass {
-		p := &Pass{At: at, Decision: policy.Decision{Summary: policy.Summary{State: state, Since: at.Add(-stateShownAfter), Cause: "text"}}}
-		p.View.Members = policy.Observed(policy.MemberList{Cluster: 7, Members: members}, at)
-		p.View.Lock = policy.Observed(policy.Lock{Holders: holders}, at)
-		p.View.Health = map[policy.MemberID]policy.Fact[policy.Health]{leader: policy.Observed(policy.Health{Leader: leader, Serves: true}, at)}
+	pass := func(state model.ClusterState, leader model.MemberID, holders []model.Holder, members ...model.Member) *Pass {
+		p := &Pass{At: at, Decision: model.Decision{Summary: model.Summary{State: state, Since: at.Add(-stateShownAfter), Cause: "text"}}}
+		p.View.Members = model.Observed(model.MemberList{Cluster: 7, Members: members}, at)
+		p.View.Lock = model.Observed(model.Lock{Holders: holders}, at)
+		p.View.Health = map[model.MemberID]model.Fact[model.Health]{leader: model.Observed(model.Health{Leader: leader, Serves: true}, at)}
 		return p
 	}
 	a, b, c := member(1, "i-a", false), member(2, "i-b", false), member(3, "i-c", true)
-	lock := []policy.Holder{{Instance: "i-a", Reason: policy.LockForLeave}}
+	lock := []model.Holder{{Instance: "i-a", Reason: model.LockForLeave}}
 	var h history
 	for _, p := range []*Pass{
-		pass(policy.ClusterUnknown, 1, nil, a, b),
-		pass(policy.ClusterUnknown, 1, nil, a, b, c),
-		pass(policy.ClusterUnknown, 1, lock, a, b, member(3, "i-c", false)),
-		pass(policy.ClusterUnknown, 2, nil, b, member(3, "i-c", false)),
-		pass(policy.ClusterDown, 2, nil, b, member(3, "i-c", false)),
+		pass(model.ClusterUnknown, 1, nil, a, b),
+		pass(model.ClusterUnknown, 1, nil, a, b, c),
+		pass(model.ClusterUnknown, 1, lock, a, b, member(3, "i-c", false)),
+		pass(model.ClusterUnknown, 2, nil, b, member(3, "i-c", false)),
+		pass(model.ClusterDown, 2, nil, b, member(3, "i-c", false)),
 	} {
 		h.addChanges(p)
 	}
-	recovered := pass(policy.ClusterDown, 4, nil, member(4, "i-b", false))
+	recovered := pass(model.ClusterDown, 4, nil, member(4, "i-b", false))
 	recovered.View.Members.Value.Cluster = 8
 	h.addChanges(recovered)
 	var got []string

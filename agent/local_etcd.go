@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // localEtcdEvery is the interval between two checks of this node's etcd while etcd does not serve.
@@ -16,7 +16,7 @@ type portHistory struct {
 	pid          int
 	everAnswered bool
 	since        [3]time.Time
-	was          [3]policy.PortAnswer
+	was          [3]model.PortAnswer
 }
 
 // observeLocalEtcd checks this node's own etcd. If the last health probe was recent and successful,
@@ -27,7 +27,7 @@ func (a *Agent) observeLocalEtcd(ctx context.Context) {
 	if !v.Unit.Known() || v.Unit.Value.Load == "not-found" {
 		return
 	}
-	p, at := policy.LocalEtcd{}, began
+	p, at := model.LocalEtcd{}, began
 	if h := v.LocalHealth; h.Known() && h.Value.Serves && began.Sub(h.At) <= idleEvery+probeTimeout {
 		at = h.At
 		p = fromHealth(h.Value)
@@ -43,27 +43,27 @@ func (a *Agent) observeLocalEtcd(ctx context.Context) {
 	put(a.facts, "local etcd", &a.facts.View.LocalEtcd, p, at, nil)
 }
 
-func serves(h policy.Fact[policy.Health]) bool { return h.Known() && h.Value.Serves }
+func serves(h model.Fact[model.Health]) bool { return h.Known() && h.Value.Serves }
 
 // fromHealth returns the state of this node's etcd from the result of a successful health probe.
-func fromHealth(h policy.Health) policy.LocalEtcd {
-	return policy.LocalEtcd{Leader: policy.LeaderSeenSome, LeaderID: h.Leader, Term: h.Term, Committed: h.Committed, Applied: h.Applied,
+func fromHealth(h model.Health) model.LocalEtcd {
+	return model.LocalEtcd{Leader: model.LeaderSeenSome, LeaderID: h.Leader, Term: h.Term, Committed: h.Committed, Applied: h.Applied,
 		Learner: h.Learner, NoSpace: h.NoSpace, Corrupt: h.Corrupt, Serves: true, Version: h.Version,
-		Client: policy.Port{Answer: policy.PortAnswers}}
+		Client: model.Port{Answer: model.PortAnswers}}
 }
 
 // add sets the fields that depend on earlier observations: how long each port has given the same
 // answer, and whether the current etcd process (pid) has ever answered.
-func (s *portHistory) add(p *policy.LocalEtcd, pid int, now time.Time) {
+func (s *portHistory) add(p *model.LocalEtcd, pid int, now time.Time) {
 	if pid != s.pid {
 		*s = portHistory{pid: pid}
 	}
-	for i, port := range [...]*policy.Port{&p.Client, &p.PeerPort, &p.Metrics} {
+	for i, port := range [...]*model.Port{&p.Client, &p.PeerPort, &p.Metrics} {
 		if s.since[i].IsZero() || s.was[i] != port.Answer {
 			s.since[i], s.was[i] = now, port.Answer
 		}
 		port.For = now.Sub(s.since[i])
-		s.everAnswered = s.everAnswered || port.Answer == policy.PortAnswers || port.Answer == policy.PortInconclusive
+		s.everAnswered = s.everAnswered || port.Answer == model.PortAnswers || port.Answer == model.PortInconclusive
 	}
 	p.EverAnswered = s.everAnswered
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // metrics are the metrics of the agent's loop. Except in quorumd_node_info, labels never contain
@@ -44,12 +44,12 @@ type metrics struct {
 
 	shownDecision map[[3]string]bool
 	shownState    string
-	shownWarnings []policy.Warning
+	shownWarnings []model.Warning
 }
 
-func newMetrics(r prometheus.Registerer, group string, self policy.Self) *metrics {
+func newMetrics(r prometheus.Registerer, group string, self model.Self) *metrics {
 	if group == "" {
-		group = policy.MembersGroup
+		group = model.MembersGroup
 	}
 	gauge := func(name, help string) prometheus.Gauge {
 		g := prometheus.NewGauge(prometheus.GaugeOpts{Name: "quorumd_" + name, Help: help})
@@ -102,7 +102,7 @@ func newMetrics(r prometheus.Registerer, group string, self policy.Self) *metric
 			Help: "Duration of a decision.", Buckets: []float64{.00001, .00005, .0001, .0005, .001, .01, .1}}),
 	}
 	// A worker's agent does not read the whole queue, so it cannot count the waiting nodes.
-	if group == policy.MembersGroup {
+	if group == model.MembersGroup {
 		m.queue = lock("lock_queue_length", "Nodes that wait for the members' disruption lock.")
 	}
 	r.MustRegister(m.actionTime, m.lockWait, m.agentPoll, m.passes, m.passTime)
@@ -141,7 +141,7 @@ func (m *metrics) update(p *Pass, took time.Duration) {
 
 // setDecision sets the series of the current reasons to 1, and deletes the series of earlier
 // reasons.
-func (m *metrics) setDecision(d policy.Decision) {
+func (m *metrics) setDecision(d model.Decision) {
 	now := make(map[[3]string]bool, len(d.Verdicts))
 	for c, ver := range d.Verdicts {
 		action := "none"
@@ -164,19 +164,19 @@ func (m *metrics) setDecision(d policy.Decision) {
 
 // setWarnings deletes only the series of warnings that have ended. If a scrape missed the series of
 // an active warning, the waiting time of its alert would begin again.
-func (m *metrics) setWarnings(active []policy.Warning) {
+func (m *metrics) setWarnings(active []model.Warning) {
 	for _, w := range active {
 		m.warnings.WithLabelValues(w.Name).Set(1)
 	}
 	for _, old := range m.shownWarnings {
-		if !slices.ContainsFunc(active, func(w policy.Warning) bool { return w.Name == old.Name }) {
+		if !slices.ContainsFunc(active, func(w model.Warning) bool { return w.Name == old.Name }) {
 			m.warnings.DeleteLabelValues(old.Name)
 		}
 	}
 	m.shownWarnings = active
 }
 
-func (m *metrics) setCluster(v policy.View, coordinator bool) {
+func (m *metrics) setCluster(v model.View, coordinator bool) {
 	voters, learners, healthy, leads := 0, 0, 0, false
 	for _, member := range v.Members.Value.Members {
 		if member.Learner {
@@ -192,19 +192,19 @@ func (m *metrics) setCluster(v policy.View, coordinator bool) {
 	m.members.WithLabelValues("voter").Set(float64(voters))
 	m.members.WithLabelValues("learner").Set(float64(learners))
 	m.healthy.Set(float64(healthy))
-	m.quorum.Set(float64(policy.Quorum(voters)))
+	m.quorum.Set(float64(model.Quorum(voters)))
 	m.leader.Set(boolValue(leads))
 	m.coordinator.Set(boolValue(coordinator))
 }
 
-func (m *metrics) setLock(v policy.View) {
+func (m *metrics) setLock(v model.View) {
 	l := v.Lock.Value
 	m.holders.Set(float64(len(l.Holders)))
 	m.slots.Set(float64(max(1, l.Slots)))
 	if m.queue != nil {
 		m.queue.Set(float64(len(l.LeaveQueue) + len(l.Queue)))
 	}
-	m.waiting.Set(boolValue(slices.ContainsFunc(slices.Concat(l.LeaveQueue, l.Queue), func(w policy.Waiter) bool { return w.Instance == v.Self.Instance })))
+	m.waiting.Set(boolValue(slices.ContainsFunc(slices.Concat(l.LeaveQueue, l.Queue), func(w model.Waiter) bool { return w.Instance == v.Self.Instance })))
 	held := 0.0
 	for _, h := range l.Holders {
 		if h.Instance == v.Self.Instance {
@@ -216,11 +216,11 @@ func (m *metrics) setLock(v policy.View) {
 
 // hookDeadline returns the seconds until the open lifecycle hook times out, or 0 if no hook is
 // open. Each successful heartbeat starts the hook's timeout again.
-func hookDeadline(v policy.View) float64 {
+func hookDeadline(v model.View) float64 {
 	left := 0.0
 	for _, h := range v.Group.Value.Hooks {
-		r := v.Outcomes[policy.HeartbeatKey(h.Name)]
-		if !r.Succeeded.IsZero() && !v.Outcomes[policy.CompleteKey(h.Name)].Done() {
+		r := v.Outcomes[model.HeartbeatKey(h.Name)]
+		if !r.Succeeded.IsZero() && !v.Outcomes[model.CompleteKey(h.Name)].Done() {
 			left = r.Succeeded.Add(h.Timeout).Sub(v.Now).Seconds()
 		}
 	}
@@ -230,20 +230,20 @@ func hookDeadline(v policy.View) float64 {
 func (m *metrics) countAction(e endedAction, result string, end time.Time) {
 	m.actions.WithLabelValues(e.action.Kind(), string(e.reason), result).Inc()
 	m.actionTime.WithLabelValues(e.action.Kind()).Observe(end.Sub(e.began).Seconds())
-	_, reboot := e.action.(policy.Reboot)
-	_, release := e.action.(policy.ReleaseLock)
+	_, reboot := e.action.(model.Reboot)
+	_, release := e.action.(model.ReleaseLock)
 	switch {
 	case reboot && e.err == nil:
 		m.reboots.WithLabelValues("started").Inc()
 	case reboot:
 		m.reboots.WithLabelValues("refused").Inc()
-	case release && e.reason == policy.RebootDone && e.err == nil:
+	case release && e.reason == model.RebootDone && e.err == nil:
 		m.reboots.WithLabelValues("completed").Inc()
 	}
 }
 
 // rebootRequired reports whether a source or an operator requires a reboot of this node.
-func rebootRequired(v policy.View) bool {
+func rebootRequired(v model.View) bool {
 	for _, f := range v.RebootSignals {
 		if f.Known() && f.Value.Required {
 			return true

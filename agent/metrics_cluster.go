@@ -3,7 +3,7 @@ package agent
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // clusterMetrics show the state of the cluster, with the same words as `quorumd status`.
@@ -15,7 +15,7 @@ type clusterMetrics struct {
 	recovered, missing *prometheus.GaugeVec
 }
 
-func newClusterMetrics(r prometheus.Registerer, self policy.Self) clusterMetrics {
+func newClusterMetrics(r prometheus.Registerer, self model.Self) clusterMetrics {
 	m := clusterMetrics{
 		state: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_cluster_state",
 			Help: "1 for the state of the cluster as this agent observes it (ok, degraded, at-risk, down, unknown), 0 for the others."}, []string{"state"}),
@@ -38,7 +38,7 @@ func newClusterMetrics(r prometheus.Registerer, self policy.Self) clusterMetrics
 	return m
 }
 
-func (m clusterMetrics) update(d policy.Decision, certificates []policy.Certificate) {
+func (m clusterMetrics) update(d model.Decision, certificates []model.Certificate) {
 	m.recovered.Reset()
 	m.missing.Reset()
 	if r := d.Recovered; r != nil {
@@ -54,7 +54,7 @@ func (m clusterMetrics) update(d policy.Decision, certificates []policy.Certific
 		}
 	}
 	s := d.Summary
-	for _, state := range policy.ClusterStates() {
+	for _, state := range model.ClusterStates() {
 		m.state.WithLabelValues(string(state)).Set(boolValue(state == s.State))
 	}
 	m.mayFail.Set(float64(s.MayFail))

@@ -9,32 +9,32 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestClusterMetrics checks which series show the cluster, the instance, its certificates and its
 // last recovery.
 func TestClusterMetrics(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	m := newClusterMetrics(registry, policy.Self{ClusterName: "prod", Instance: "i-a"})
-	ok := policy.Summary{State: policy.ClusterOK}
+	m := newClusterMetrics(registry, model.Self{ClusterName: "prod", Instance: "i-a"})
+	ok := model.Summary{State: model.ClusterOK}
 	for _, c := range []struct {
-		recovered    *policy.Recovery
-		certificates []policy.Certificate
+		recovered    *model.Recovery
+		certificates []model.Certificate
 		want         map[string]float64
 	}{
-		{&policy.Recovery{End: policy.LogEnd{Term: 2, Index: 10}, Committed: 16, Done: time.Unix(5, 0)}, []policy.Certificate{{File: "old.pem", NotAfter: time.Unix(7, 0)}}, map[string]float64{
+		{&model.Recovery{End: model.LogEnd{Term: 2, Index: 10}, Committed: 16, Done: time.Unix(5, 0)}, []model.Certificate{{File: "old.pem", NotAfter: time.Unix(7, 0)}}, map[string]float64{
 			"quorumd_certificate_expiry_timestamp_seconds file=old.pem": 7,
 			"quorumd_recovered_timestamp_seconds":                       5,
 			"quorumd_recovery_missing_entries":                          6,
 		}},
-		{&policy.Recovery{Snapshot: policy.StoredSnapshot{Name: "a"}, Done: time.Unix(6, 0)}, []policy.Certificate{{File: "peer.pem", NotAfter: time.Unix(8, 0)}, {File: "invalid.pem"}}, map[string]float64{
+		{&model.Recovery{Snapshot: model.StoredSnapshot{Name: "a"}, Done: time.Unix(6, 0)}, []model.Certificate{{File: "peer.pem", NotAfter: time.Unix(8, 0)}, {File: "invalid.pem"}}, map[string]float64{
 			"quorumd_certificate_expiry_timestamp_seconds file=peer.pem": 8,
 			"quorumd_recovered_timestamp_seconds":                        6,
 		}},
 		{nil, nil, map[string]float64{}},
 	} {
-		m.update(policy.Decision{Summary: ok, Recovered: c.recovered}, c.certificates)
+		m.update(model.Decision{Summary: ok, Recovered: c.recovered}, c.certificates)
 		maps.Copy(c.want, map[string]float64{
 			"quorumd_cluster_state state=ok": 1, "quorumd_cluster_state state=degraded": 0, "quorumd_cluster_state state=at-risk": 0,
 			"quorumd_cluster_state state=down": 0, "quorumd_cluster_state state=unknown": 0, "quorumd_members_may_fail": 0, "quorumd_desired_voters": 0,

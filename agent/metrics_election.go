@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // electionMetrics show how long etcd has had no leader, and how often the agents have restarted
@@ -34,14 +34,14 @@ func newElectionMetrics(r prometheus.Registerer) electionMetrics {
 	return m
 }
 
-func (m electionMetrics) update(p *Pass, st policy.LeaderTracking) {
+func (m electionMetrics) update(p *Pass, st model.LeaderTracking) {
 	leaderless := 0.0
 	if !st.LeaderlessSince.IsZero() {
 		leaderless = p.At.Sub(st.LeaderlessSince).Seconds()
 	}
 	m.leaderless.Set(leaderless)
-	reason := p.Decision.Verdicts[policy.ConcernElection].Reason
-	m.exhausted.Set(boolValue(reason == policy.AttemptsExhausted))
+	reason := p.Decision.Verdicts[model.ConcernElection].Reason
+	m.exhausted.Set(boolValue(reason == model.AttemptsExhausted))
 	attempt := 0
 	if e := p.View.Record.Restart; e != nil {
 		attempt = e.Attempts
@@ -52,13 +52,13 @@ func (m electionMetrics) update(p *Pass, st policy.LeaderTracking) {
 // countRestart counts a round of a forced election after the round has ended. Round 1 restarts etcd
 // on one node after another. If it fails, round 2 restarts etcd on all nodes at once. The parameter
 // before is the forced election that was saved before the action e.
-func (m electionMetrics) countRestart(e endedAction, before *policy.RestartAttempt) {
-	w, ok := e.action.(policy.WriteRecord)
+func (m electionMetrics) countRestart(e endedAction, before *model.RestartAttempt) {
+	w, ok := e.action.(model.WriteRecord)
 	if !ok || e.err != nil || w.Record.Restart == nil {
 		return
 	}
 	now := w.Record.Restart
-	result := map[policy.Reason]string{policy.LeaderElected: "elected", policy.ForceElectionFailed: "failed", policy.ForceElectionInterrupted: "interrupted"}[e.reason]
+	result := map[model.Reason]string{model.LeaderElected: "elected", model.ForceElectionFailed: "failed", model.ForceElectionInterrupted: "interrupted"}[e.reason]
 	if before.Open() && before.Plan.Attempt == now.Plan.Attempt && before.Plan.Round < now.Plan.Round {
 		now, result = before, "failed"
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 const (
@@ -28,47 +28,47 @@ const (
 // createObservers creates an observer for each source that this node has.
 func (a *Agent) createObservers() {
 	every, v := a.facts.FirstIntervals(), &a.facts.View
-	add := func(s policy.Source, poll func(context.Context)) { a.sources[s] = newObserver(every[s], poll) }
-	add(observeWith(a, policy.SourceTarget, "target", a.deps.Metadata.Target, &v.Lifecycle))
-	add(observeWith(a, policy.SourceSpot, "spot", a.deps.Metadata.Spot, &v.Spot))
+	add := func(s model.Source, poll func(context.Context)) { a.sources[s] = newObserver(every[s], poll) }
+	add(observeWith(a, model.SourceTarget, "target", a.deps.Metadata.Target, &v.Lifecycle))
+	add(observeWith(a, model.SourceSpot, "spot", a.deps.Metadata.Spot, &v.Spot))
 	// Also poll etcd's unit, although systemd signals its changes. After the agent has started or
 	// stopped etcd, the next decision needs the new state of the unit.
-	add(observeWith(a, policy.SourceUnit, "unit", a.deps.States.State, &v.Unit))
-	add(policy.SourceGroup, a.observeGroup)
-	add(policy.SourceInstances, a.observeInstances)
+	add(observeWith(a, model.SourceUnit, "unit", a.deps.States.State, &v.Unit))
+	add(model.SourceGroup, a.observeGroup)
+	add(model.SourceInstances, a.observeInstances)
 	if a.deps.MemberTags != nil {
-		add(policy.SourceTagged, a.observeTagged)
-		add(policy.SourceRegion, a.observeRegion)
+		add(model.SourceTagged, a.observeTagged)
+		add(model.SourceRegion, a.observeRegion)
 	}
 	if a.deps.Backups != nil {
-		add(policy.SourceStore, a.observeStore)
+		add(model.SourceStore, a.observeStore)
 	}
-	add(policy.SourceData, a.observeData)
-	add(policy.SourceMembers, a.observeMembers)
-	add(policy.SourceHealth, a.observeHealth)
-	add(policy.SourceLock, a.observeLock)
-	add(policy.SourcePeers, a.observePeers)
-	add(policy.SourceVersions, a.observeVersions)
+	add(model.SourceData, a.observeData)
+	add(model.SourceMembers, a.observeMembers)
+	add(model.SourceHealth, a.observeHealth)
+	add(model.SourceLock, a.observeLock)
+	add(model.SourcePeers, a.observePeers)
+	add(model.SourceVersions, a.observeVersions)
 	if a.deps.LocalEtcd != nil {
-		add(policy.SourceLocalEtcd, a.observeLocalEtcd)
+		add(model.SourceLocalEtcd, a.observeLocalEtcd)
 	}
 	if a.deps.Machine != nil {
-		add(observeWith(a, policy.SourceLogin, "logind", a.deps.Machine.Login, &v.Login))
+		add(observeWith(a, model.SourceLogin, "logind", a.deps.Machine.Login, &v.Login))
 	}
 	if a.deps.InactiveUnits != nil {
-		add(observeWith(a, policy.SourceUnits, "required units", a.deps.InactiveUnits, &v.InactiveUnits))
+		add(observeWith(a, model.SourceUnits, "required units", a.deps.InactiveUnits, &v.InactiveUnits))
 	}
 	if a.deps.Rebooters != nil {
-		add(observeWith(a, policy.SourceRebooters, "units that reboot", a.deps.Rebooters, &v.Rebooters))
+		add(observeWith(a, model.SourceRebooters, "units that reboot", a.deps.Rebooters, &v.Rebooters))
 	}
 	if a.deps.Certs != nil {
-		add(policy.SourceCertificates, a.observeCertificates)
+		add(model.SourceCertificates, a.observeCertificates)
 	}
 }
 
 // observeWith returns a source and its poll function, which are the arguments of add in
 // createObservers. The poll function reads the source and stores the result as a fact.
-func observeWith[T any](a *Agent, s policy.Source, name string, read func(context.Context) (T, error), f *policy.Fact[T]) (policy.Source, func(context.Context)) {
+func observeWith[T any](a *Agent, s model.Source, name string, read func(context.Context) (T, error), f *model.Fact[T]) (model.Source, func(context.Context)) {
 	return s, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, awsTimeout)
 		defer cancel()
@@ -93,10 +93,10 @@ type awsPause struct {
 }
 
 // awsReady reports whether the observer of a source can send requests to AWS.
-func (a *Agent) awsReady(s policy.Source) bool { return !a.now().Before(a.awsPauses[s].until) }
+func (a *Agent) awsReady(s model.Source) bool { return !a.now().Before(a.awsPauses[s].until) }
 
 // recordAWSResult begins or ends the pause of a source.
-func (a *Agent) recordAWSResult(s policy.Source, err error) {
+func (a *Agent) recordAWSResult(s model.Source, err error) {
 	p := &a.awsPauses[s]
 	if err == nil {
 		*p = awsPause{}
@@ -107,14 +107,14 @@ func (a *Agent) recordAWSResult(s policy.Source, err error) {
 }
 
 func (a *Agent) observeGroup(ctx context.Context) {
-	if !a.awsReady(policy.SourceGroup) {
+	if !a.awsReady(model.SourceGroup) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, awsTimeout)
 	defer cancel()
 	began := a.now()
 	v, err := a.deps.Group.Group(ctx)
-	a.recordAWSResult(policy.SourceGroup, err)
+	a.recordAWSResult(model.SourceGroup, err)
 	put(a.facts, "group", &a.facts.View.Group, v, began, err)
 }
 
@@ -122,46 +122,46 @@ func (a *Agent) observeInstances(ctx context.Context) {
 	a.facts.mu.Lock()
 	ids := a.facts.WatchedInstances()
 	a.facts.mu.Unlock()
-	if len(ids) == 0 || !a.awsReady(policy.SourceInstances) {
+	if len(ids) == 0 || !a.awsReady(model.SourceInstances) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, awsTimeout)
 	defer cancel()
 	began := a.now()
 	v, err := a.deps.Group.Instances(ctx, ids)
-	a.recordAWSResult(policy.SourceInstances, err)
+	a.recordAWSResult(model.SourceInstances, err)
 	keepLastKnown(v, a.facts.snapshot().Instances.Value)
 	if put(a.facts, "instances", &a.facts.View.Instances, v, began, err) {
-		a.observe(core.ObserveNext(policy.SourceInstances))
+		a.observe(core.ObserveNext(model.SourceInstances))
 	}
 }
 
 // keepLastKnown keeps the address, the zone and the group of each instance for which EC2 has failed.
 // Without the address, the agent could not notice that this instance still responds.
-func keepLastKnown(now, before map[policy.InstanceID]policy.Instance) {
+func keepLastKnown(now, before map[model.InstanceID]model.Instance) {
 	for id, i := range now {
-		if old := before[id]; i.State == policy.InstanceUnknown {
-			now[id] = policy.Instance{State: i.State, Address: old.Address, Zone: old.Zone, Group: old.Group}
+		if old := before[id]; i.State == model.InstanceUnknown {
+			now[id] = model.Instance{State: i.State, Address: old.Address, Zone: old.Zone, Group: old.Group}
 		}
 	}
 }
 
 func (a *Agent) observeTagged(ctx context.Context) {
-	if !a.awsReady(policy.SourceTagged) {
+	if !a.awsReady(model.SourceTagged) {
 		return
 	}
 	v := a.facts.snapshot()
 	ctx, cancel := context.WithTimeout(ctx, awsTimeout)
 	defer cancel()
 	began := a.now()
-	tagged, err := a.deps.MemberTags.Tagged(ctx, policy.TaggedCluster(&v))
-	a.recordAWSResult(policy.SourceTagged, err)
+	tagged, err := a.deps.MemberTags.Tagged(ctx, model.TaggedCluster(&v))
+	a.recordAWSResult(model.SourceTagged, err)
 	put(a.facts, "tags of members", &a.facts.View.Tagged, tagged, began, err)
 }
 
 // watchUnit observes etcd's unit immediately after systemd has signaled a change.
 func (a *Agent) watchUnit(ctx context.Context) error {
-	return a.deps.States.Watch(ctx, func(u policy.Unit, err error) {
+	return a.deps.States.Watch(ctx, func(u model.Unit, err error) {
 		if err != nil {
 			put(a.facts, "unit", &a.facts.View.Unit, u, a.now(), err)
 			return
@@ -172,7 +172,7 @@ func (a *Agent) watchUnit(ctx context.Context) error {
 		same := a.facts.View.Unit.Known() && a.facts.View.Unit.Value == u
 		a.facts.mu.Unlock()
 		if !same || u.MainPID == 0 || u.Active != "active" {
-			a.sources[policy.SourceUnit].pollNow()
+			a.sources[model.SourceUnit].pollNow()
 		}
 	})
 }
@@ -184,7 +184,7 @@ func (a *Agent) watchCluster(ctx context.Context) {
 		if !a.facts.snapshot().Members.Known() {
 			return
 		}
-		read := newThrottle(watchSpacing, func() { a.observe(policy.SetOf(policy.SourceMembers, policy.SourceLock)) })
+		read := newThrottle(watchSpacing, func() { a.observe(model.SetOf(model.SourceMembers, model.SourceLock)) })
 		defer read.stop()
 		if err := a.deps.MemberReader.Watch(ctx, read.trigger); err != nil && ctx.Err() == nil {
 			a.log.Debug("watch of the cluster's keys ended", "error", err)
@@ -211,7 +211,7 @@ func (a *Agent) observeMembers(ctx context.Context) {
 	began := a.now()
 	v, err := a.deps.MemberReader.Members(ctx)
 	if put(a.facts, "members", &a.facts.View.Members, v, began, err) {
-		a.observe(core.ObserveNext(policy.SourceMembers))
+		a.observe(core.ObserveNext(model.SourceMembers))
 	}
 }
 
@@ -266,7 +266,7 @@ func (a *Agent) observeLock(ctx context.Context) {
 // parallel, so that a member that does not respond does not delay the others.
 func (a *Agent) observeHealth(ctx context.Context) {
 	v := a.facts.snapshot()
-	urls := map[policy.MemberID]string{}
+	urls := map[model.MemberID]string{}
 	for _, m := range v.Members.Value.Members {
 		if len(m.ClientURLs) > 0 {
 			urls[m.ID] = m.ClientURLs[0]
@@ -285,14 +285,14 @@ func (a *Agent) observeHealth(ctx context.Context) {
 
 // probe checks the health of one member. The id is 0 for this node's own etcd if the member list
 // does not contain its client URL.
-func (a *Agent) probe(ctx context.Context, id policy.MemberID, url string) {
+func (a *Agent) probe(ctx context.Context, id model.MemberID, url string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	began := a.now()
 	h, err := a.deps.MemberReader.Probe(ctx, url)
-	var was, is policy.Fact[policy.Health]
+	var was, is model.Fact[model.Health]
 	name, changed := "health of member "+id.String(), false
-	a.facts.change(func(v *policy.View) {
+	a.facts.change(func(v *model.View) {
 		was = v.LocalHealth
 		if id != 0 {
 			was = v.Health[id]
@@ -314,6 +314,6 @@ func (a *Agent) probe(ctx context.Context, id policy.MemberID, url string) {
 	})
 	a.facts.logSource(name, err)
 	if changed {
-		a.observe(policy.SetOf(policy.SourceLocalEtcd))
+		a.observe(model.SetOf(model.SourceLocalEtcd))
 	}
 }

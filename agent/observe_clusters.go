@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // storeTimeout is enough to list a store with the backups of many years.
@@ -25,14 +25,14 @@ func (a *Agent) observeStore(ctx context.Context) {
 
 // observeRegion reads the groups and instances of all clusters in the region.
 func (a *Agent) observeRegion(ctx context.Context) {
-	if !a.awsReady(policy.SourceRegion) {
+	if !a.awsReady(model.SourceRegion) {
 		return
 	}
 	awsCtx, cancel := context.WithTimeout(ctx, awsTimeout)
 	defer cancel()
 	began := a.now()
 	r, err := a.deps.MemberTags.Region(awsCtx)
-	a.recordAWSResult(policy.SourceRegion, err)
+	a.recordAWSResult(model.SourceRegion, err)
 	if r.MembersErr != "" { // the policy decides whether the groups alone are enough
 		put(a.facts, "", &a.facts.View.Region, r, began, nil)
 		a.facts.logSource("other clusters", err)
@@ -51,14 +51,14 @@ const parallelNames = 64
 // is in no tag, so only these agents know it. Usually, a security group prevents the request to the
 // agent of another cluster, and the name stays empty. The reports must not be stored in View.Peers,
 // because the agent would then look for its own cluster on these instances.
-func (a *Agent) addClusterNames(ctx context.Context, members map[policy.InstanceID]policy.RegionMember) {
+func (a *Agent) addClusterNames(ctx context.Context, members map[model.InstanceID]model.RegionMember) {
 	ids := slices.Collect(maps.Keys(members))
 	names := make([]string, len(ids))
 	var g errgroup.Group
 	g.SetLimit(parallelNames)
 	for i, id := range ids {
 		m := members[id]
-		if m.State != policy.InstanceRunning || m.Address == "" || id == a.opts.Self.Instance {
+		if m.State != model.InstanceRunning || m.Address == "" || id == a.opts.Self.Instance {
 			continue
 		}
 		g.Go(func() error {

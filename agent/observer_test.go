@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // callTimes returns two functions. The function record records the current time, and the function
@@ -88,15 +88,15 @@ func TestPollTimes(t *testing.T) {
 // TestOutdatedLock changes the lock while the agent reads it. The agent must ignore the result of
 // this read, because the result is older than the change.
 func TestOutdatedLock(t *testing.T) {
-	old := policy.Lock{Revision: 6}
+	old := model.Lock{Revision: 6}
 	now := time.Unix(1000, 0)
 	lock := &slowLock{read: old}
 	a := New(Options{Now: func() time.Time { return now }}, Deps{Lock: lock, Metadata: newWorld(), States: unitStates{}})
-	a.facts.View.Members = policy.Observed(policy.MemberList{}, now)
+	a.facts.View.Members = model.Observed(model.MemberList{}, now)
 	lock.onRead = func() { // the action ends during the read
 		now = now.Add(time.Second)
-		a.facts.View.InFlight = &policy.InFlight{Action: policy.ReleaseLock{Revision: 5}, Started: now}
-		a.facts.ActionEnded(now, "", nil, policy.Lock{Revision: 7})
+		a.facts.View.InFlight = &model.InFlight{Action: model.ReleaseLock{Revision: 5}, Started: now}
+		a.facts.ActionEnded(now, "", nil, model.Lock{Revision: 7})
 	}
 	a.observeLock(t.Context())
 	if got := a.facts.snapshot().Lock.Value.Revision; got != 7 {
@@ -119,11 +119,11 @@ type anyLock = Lock
 // slowLock calls the function onRead during each read of the lock.
 type slowLock struct {
 	anyLock
-	read   policy.Lock
+	read   model.Lock
 	onRead func()
 }
 
-func (l *slowLock) Lock(context.Context) (policy.Lock, error) {
+func (l *slowLock) Lock(context.Context) (model.Lock, error) {
 	l.onRead()
 	return l.read, nil
 }

@@ -3,7 +3,7 @@ package agent
 import (
 	"context"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Deps are the interfaces through which the agent reaches etcd, AWS and systemd. Every call ends
@@ -30,13 +30,13 @@ type Deps struct {
 	Backups       Backups         // nil if no backups are configured
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
 	Machine       Machine
-	RebootSources map[policy.RebootSource]RebootWatcher // the configured sources
+	RebootSources map[model.RebootSource]RebootWatcher // the configured sources
 	// InactiveUnits returns the required units that are not active. It is nil if no unit is required.
 	InactiveUnits func(context.Context) ([]string, error)
 	Scripts       Scripts
 	Notify        Notifier
 	// Rebooters returns the other units that can reboot this machine without the lock. It can be nil.
-	Rebooters func(context.Context) ([]policy.Rebooter, error)
+	Rebooters func(context.Context) ([]model.Rebooter, error)
 	// PortTaken reports whether a process possibly listens on this node's client port. If PortTaken is
 	// nil, the port counts as free.
 	PortTaken func(context.Context) bool
@@ -44,38 +44,38 @@ type Deps struct {
 
 // Metadata reads this instance's metadata.
 type Metadata interface {
-	Target(ctx context.Context) (policy.Target, error)
-	Spot(ctx context.Context) (policy.SpotInterruption, error)
+	Target(ctx context.Context) (model.Target, error)
+	Spot(ctx context.Context) (model.SpotInterruption, error)
 }
 
 // GroupReader reads the Auto Scaling group, and what EC2 reports about instances.
 type GroupReader interface {
-	Group(ctx context.Context) (policy.Group, error)
-	Instances(ctx context.Context, ids []policy.InstanceID) (map[policy.InstanceID]policy.Instance, error)
+	Group(ctx context.Context) (model.Group, error)
+	Instances(ctx context.Context, ids []model.InstanceID) (map[model.InstanceID]model.Instance, error)
 }
 
 // LifecycleHooks extends and completes this instance's lifecycle hooks.
 type LifecycleHooks interface {
 	Heartbeat(ctx context.Context, hook string) error
-	Complete(ctx context.Context, hook string, result policy.HookResult) error
+	Complete(ctx context.Context, hook string, result model.HookResult) error
 }
 
 // Tagger writes, replaces and removes the tag quorumd:cluster-id of the Auto Scaling groups.
 type Tagger interface {
 	WriteTag(ctx context.Context, value string) error
 	// ReplaceTag changes the tag of all groups of the cluster in one call.
-	ReplaceTag(ctx context.Context, old, replacement policy.ClusterID) error
+	ReplaceTag(ctx context.Context, old, replacement model.ClusterID) error
 	DeleteTag(ctx context.Context, value string) error
 }
 
 // MemberTagger writes the tag quorumd:member of this instance, and finds instances by this tag.
 type MemberTagger interface {
-	TagInstance(ctx context.Context, cluster policy.ClusterID) error
+	TagInstance(ctx context.Context, cluster model.ClusterID) error
 	// Tagged returns the instances whose tag names the given cluster. The result always contains this
 	// node's own instance, with the cluster 0 until AWS shows the instance's tag.
-	Tagged(ctx context.Context, cluster policy.ClusterID) (map[policy.InstanceID]policy.TaggedInstance, error)
+	Tagged(ctx context.Context, cluster model.ClusterID) (map[model.InstanceID]model.TaggedInstance, error)
 	// Region returns the tagged groups and instances of all clusters.
-	Region(ctx context.Context) (policy.Region, error)
+	Region(ctx context.Context) (model.Region, error)
 }
 
 // ImageWriter updates the AMI for new instances, so that they start with the same release of the
@@ -93,7 +93,7 @@ type NameWriter interface {
 type MemberReader interface {
 	SetEndpoints(urls []string)
 	// Members reads the member list with a linearizable read.
-	Members(ctx context.Context) (policy.MemberList, error)
+	Members(ctx context.Context) (model.MemberList, error)
 	// Watch calls onChange when quorumd's keys in etcd show a new member or a change of the lock. It
 	// returns when ctx ends or the watch fails.
 	Watch(ctx context.Context, onChange func()) error
@@ -101,19 +101,19 @@ type MemberReader interface {
 	// of these peer URLs.
 	ClusterVersion(ctx context.Context, peerURLs []string) (string, error)
 	// Probe checks only the member at this client URL.
-	Probe(ctx context.Context, clientURL string) (policy.Health, error)
+	Probe(ctx context.Context, clientURL string) (model.Health, error)
 }
 
 // MemberChanger changes the cluster's membership and leadership, and saves reports in etcd.
 type MemberChanger interface {
-	AddLearner(ctx context.Context, instance policy.InstanceID, peerURL string) (policy.MemberID, error)
+	AddLearner(ctx context.Context, instance model.InstanceID, peerURL string) (model.MemberID, error)
 	// LinkInstance records which instance a member belongs to.
-	LinkInstance(ctx context.Context, id policy.MemberID, instance policy.InstanceID) error
-	Promote(ctx context.Context, id policy.MemberID) error
-	Remove(ctx context.Context, remove policy.RemoveMember) error
-	MoveLeader(ctx context.Context, to policy.MemberID) error
+	LinkInstance(ctx context.Context, id model.MemberID, instance model.InstanceID) error
+	Promote(ctx context.Context, id model.MemberID) error
+	Remove(ctx context.Context, remove model.RemoveMember) error
+	MoveLeader(ctx context.Context, to model.MemberID) error
 	// SaveReport saves the report about the recovery of a lost cluster, unless it is already saved.
-	SaveReport(ctx context.Context, lost policy.ClusterID, text string) error
+	SaveReport(ctx context.Context, lost model.ClusterID, text string) error
 	Defragment(ctx context.Context, clientURL string) error
 	EndNoSpace(ctx context.Context) error
 }
@@ -121,23 +121,23 @@ type MemberChanger interface {
 // Lock is the disruption lock in etcd. A node holds it while it leaves the cluster or reboots, so
 // that the other nodes wait.
 type Lock interface {
-	Lock(ctx context.Context) (policy.Lock, error)
+	Lock(ctx context.Context) (model.Lock, error)
 	// AcquireLock acquires a slot for this instance, or changes the slot that the instance holds.
 	// After an error, the agent can safely repeat the call, even if etcd has already processed the
 	// failed call.
-	AcquireLock(ctx context.Context, t policy.LockClaim) error
+	AcquireLock(ctx context.Context, t model.LockClaim) error
 	// MarkInProgress records in the lock that this node can now be down at any moment. The parameter
 	// revision identifies the slot that this node holds.
 	MarkInProgress(ctx context.Context, revision int64) error
 	ReleaseLock(ctx context.Context, slot int, revision int64) error
 	// LastRead returns the lock as this client last read it, without a request to etcd. Before the
 	// first read, it returns the zero Lock.
-	LastRead() policy.Lock
+	LastRead() model.Lock
 	// KeepQueued keeps this node's position in the queue, and calls onChange when the lock may be
 	// available to this node. When ctx ends, KeepQueued deletes the position.
-	// [policy.ErrAgentStopping] and [policy.ErrStillQueued] describe when KeepQueued keeps the
+	// [model.ErrAgentStopping] and [model.ErrStillQueued] describe when KeepQueued keeps the
 	// position instead.
-	KeepQueued(ctx context.Context, position policy.KeepQueued, onChange func()) error
+	KeepQueued(ctx context.Context, position model.KeepQueued, onChange func()) error
 }
 
 // SlotSetter sets how many nodes of a workers' group can hold the lock at the same time.
@@ -148,7 +148,7 @@ type SlotSetter interface {
 
 // Machine reads the state of logind, and reboots this machine through logind.
 type Machine interface {
-	Login(ctx context.Context) (policy.Login, error)
+	Login(ctx context.Context) (model.Login, error)
 	// WatchLogin calls onChange when logind's state may have changed, until ctx ends.
 	WatchLogin(ctx context.Context, onChange func()) error
 	// Reboot returns when logind has accepted the reboot. The machine shuts down later.
@@ -159,24 +159,24 @@ type Machine interface {
 type RebootWatcher interface {
 	// Watch reports the state immediately, at every change, and at regular intervals, until ctx ends.
 	// A reported error does not end the watch.
-	Watch(ctx context.Context, report func(policy.RebootSignal, error)) error
+	Watch(ctx context.Context, report func(model.RebootSignal, error)) error
 }
 
 // Scripts runs the operator's scripts before or after a reboot. If the directory of the scripts is
 // missing, there is nothing to run.
 type Scripts interface {
-	Run(ctx context.Context, when policy.ScriptsWhen) error
+	Run(ctx context.Context, when model.ScriptsWhen) error
 	// Any reports whether there are scripts to run. If the scripts cannot be read, the result is
 	// true.
-	Any(when policy.ScriptsWhen) bool
+	Any(when model.ScriptsWhen) bool
 }
 
 // UnitWatcher reads the state of etcd's systemd unit.
 type UnitWatcher interface {
 	// Watch reports the unit's state and every change until ctx ends.
-	Watch(ctx context.Context, report func(policy.Unit, error)) error
+	Watch(ctx context.Context, report func(model.Unit, error)) error
 	// State reads the current state.
-	State(ctx context.Context) (policy.Unit, error)
+	State(ctx context.Context) (model.Unit, error)
 }
 
 // Unit starts and stops etcd's systemd unit.
@@ -185,10 +185,10 @@ type Unit interface {
 	Allow(ctx context.Context) error
 	// Start writes etcd's settings and starts etcd. It also allows etcd to start at later boots.
 	// Start does not wait until etcd is ready.
-	Start(ctx context.Context, how policy.StartEtcd) error
+	Start(ctx context.Context, how model.StartEtcd) error
 	// Stop stops etcd, and waits until it has stopped. If how.Pause is false, Stop also prevents
 	// systemd from starting etcd again.
-	Stop(ctx context.Context, how policy.StopEtcd) error
+	Stop(ctx context.Context, how model.StopEtcd) error
 }
 
 // VersionReader reads which version of etcd this node's unit starts.
@@ -198,30 +198,30 @@ type VersionReader interface {
 
 // Storage reads and archives etcd's data on this node, and saves the agent's state.
 type Storage interface {
-	Data() (policy.Data, error)
+	Data() (model.Data, error)
 	Archive(why string) (to string, err error)
-	Save(r policy.Record) error
+	Save(r model.Record) error
 }
 
 // SuccessorBuilder creates a new cluster from the data on this node, or from a backup, after the
 // old cluster is lost. etcd on this node must be stopped.
 type SuccessorBuilder interface {
 	// LogEnd returns the position of the last entry in the raft log on this node's disk.
-	LogEnd(ctx context.Context) (policy.LogEnd, error)
+	LogEnd(ctx context.Context) (model.LogEnd, error)
 	// Build replaces this node's data with the data of a new cluster. After an error or a crash,
 	// Build can be repeated.
-	Build(ctx context.Context, how policy.BuildSuccessor) error
+	Build(ctx context.Context, how model.BuildSuccessor) error
 	// Claim registers a new cluster in the backup store as the successor of a lost cluster. A cluster
 	// has at most one successor. If another node has already registered one, Claim returns that
 	// successor.
-	Claim(ctx context.Context, lost policy.ClusterID, want policy.Successor) (policy.Successor, error)
+	Claim(ctx context.Context, lost model.ClusterID, want model.Successor) (model.Successor, error)
 	// Record records in the backup store that a new cluster is about to start in place of a lost one.
-	Record(ctx context.Context, c policy.RecordCluster) error
+	Record(ctx context.Context, c model.RecordCluster) error
 }
 
 // PeerReader reads the status of another agent. The parameter host is an address without a port.
 type PeerReader interface {
-	Peer(ctx context.Context, host string) (policy.Peer, error)
+	Peer(ctx context.Context, host string) (model.Peer, error)
 }
 
 // Snapshotter saves a snapshot of this node's etcd, and returns where the snapshot is.
@@ -232,12 +232,12 @@ type Snapshotter interface {
 // LocalEtcdReader checks this node's own etcd with requests that need no quorum. It does not set
 // Port.For and EverAnswered, because they depend on earlier observations.
 type LocalEtcdReader interface {
-	LocalEtcd(ctx context.Context) policy.LocalEtcd
+	LocalEtcd(ctx context.Context) model.LocalEtcd
 }
 
 // CertificateFiles reads this node's certificate files.
 type CertificateFiles interface {
-	Certificates() []policy.Certificate
+	Certificates() []model.Certificate
 }
 
 // Notifier reports the agent's state to the service manager.

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/quorumd/quorumd/agent/core"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // observePeers reads the status of every other agent whose address is known.
@@ -21,7 +21,7 @@ func (a *Agent) observePeers(ctx context.Context) {
 	wg.Wait()
 }
 
-func (a *Agent) readPeer(ctx context.Context, id policy.InstanceID, host string) {
+func (a *Agent) readPeer(ctx context.Context, id model.InstanceID, host string) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	began := a.now()
@@ -32,9 +32,9 @@ func (a *Agent) readPeer(ctx context.Context, id policy.InstanceID, host string)
 	}
 	name := "agent of " + string(id)
 	if err != nil {
-		a.facts.change(func(v *policy.View) {
+		a.facts.change(func(v *model.View) {
 			f := v.Peers[id]
-			f.Value.AuthFailed = errors.Is(err, policy.ErrInconclusive)
+			f.Value.AuthFailed = errors.Is(err, model.ErrInconclusive)
 			v.Peers[id] = f
 			// Do not log the failure if that agent's node leaves the cluster, or has left it.
 			if f.Value.Terminating || v.Members.Known() && !v.Members.Value.HasInstance(id) {
@@ -46,7 +46,7 @@ func (a *Agent) readPeer(ctx context.Context, id policy.InstanceID, host string)
 }
 
 type wrongPeerError struct {
-	want, got policy.InstanceID
+	want, got model.InstanceID
 	host      string
 }
 

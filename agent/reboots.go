@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // fleetLockTimeout is how long the agent keeps a FleetLock client's request open if it cannot
@@ -16,22 +16,22 @@ import (
 const fleetLockTimeout = 20 * time.Second
 
 // RebootWatcherFunc is a function that implements RebootWatcher.
-type RebootWatcherFunc func(ctx context.Context, report func(policy.RebootSignal, error)) error
+type RebootWatcherFunc func(ctx context.Context, report func(model.RebootSignal, error)) error
 
 // Watch calls the function.
-func (f RebootWatcherFunc) Watch(ctx context.Context, report func(policy.RebootSignal, error)) error {
+func (f RebootWatcherFunc) Watch(ctx context.Context, report func(model.RebootSignal, error)) error {
 	return f(ctx, report)
 }
 
 // observeRebootSource watches one source until ctx ends. If the watch ends earlier,
 // observeRebootSource starts a new watch after a pause.
-func (a *Agent) observeRebootSource(ctx context.Context, s policy.RebootSource, w RebootWatcher) {
-	store := func(signal policy.RebootSignal, err error) {
+func (a *Agent) observeRebootSource(ctx context.Context, s model.RebootSource, w RebootWatcher) {
+	store := func(signal model.RebootSignal, err error) {
 		putIn(a.facts, "reboot source "+string(s), a.facts.View.RebootSignals, s, signal, a.now(), err)
 	}
 	repeat(ctx, watchRetry, func() {
 		if err := w.Watch(ctx, store); ctx.Err() == nil {
-			store(policy.RebootSignal{}, cmp.Or(err, errors.New("the watch of this source ended")))
+			store(model.RebootSignal{}, cmp.Or(err, errors.New("the watch of this source ended")))
 		}
 	})
 }
@@ -39,7 +39,7 @@ func (a *Agent) observeRebootSource(ctx context.Context, s policy.RebootSource, 
 // watchLogin reads logind's state as soon as logind signals a change.
 func (a *Agent) watchLogin(ctx context.Context) {
 	repeat(ctx, watchRetry, func() {
-		if err := a.deps.Machine.WatchLogin(ctx, a.sources[policy.SourceLogin].pollNow); err != nil && ctx.Err() == nil {
+		if err := a.deps.Machine.WatchLogin(ctx, a.sources[model.SourceLogin].pollNow); err != nil && ctx.Err() == nil {
 			a.log.Debug("watch of logind ended", "error", err)
 		}
 	})
@@ -48,7 +48,7 @@ func (a *Agent) watchLogin(ctx context.Context) {
 // runScripts runs the scripts of a task once and records the outcome for the current revision of
 // the lock. At the next reboot, the lock has another revision, so the agent runs the scripts again.
 // If the scripts are canceled, runScripts records no outcome.
-func (a *Agent) runScripts(ctx context.Context, task policy.RunScripts) {
+func (a *Agent) runScripts(ctx context.Context, task model.RunScripts) {
 	began := a.now()
 	a.log.Info("running scripts", "when", string(task.When))
 	var err error
@@ -60,8 +60,8 @@ func (a *Agent) runScripts(ctx context.Context, task policy.RunScripts) {
 		return
 	}
 	end := a.now()
-	a.facts.change(func(*policy.View) {
-		a.facts.RecordOutcome(policy.ScriptsKey(task.When), began, end, strconv.FormatInt(task.Revision, 10), err)
+	a.facts.change(func(*model.View) {
+		a.facts.RecordOutcome(model.ScriptsKey(task.When), began, end, strconv.FormatInt(task.Revision, 10), err)
 	})
 	if err != nil {
 		a.log.Error("scripts failed", "when", string(task.When), "error", err)
@@ -70,12 +70,12 @@ func (a *Agent) runScripts(ctx context.Context, task policy.RunScripts) {
 
 // PreReboot requests the lock for a FleetLock client. If the answer is OK, the client can reboot
 // the machine now. After an error, it is unknown whether this node holds the lock.
-func (a *Agent) PreReboot(ctx context.Context, client, group string) (policy.AnswerRequest, error) {
-	scripts := a.deps.Scripts != nil && a.deps.Scripts.Any(policy.ScriptsBefore)
-	return a.submit(ctx, policy.Request{Kind: policy.PreReboot, Client: client, Group: group, Scripts: scripts}, fleetLockTimeout)
+func (a *Agent) PreReboot(ctx context.Context, client, group string) (model.AnswerRequest, error) {
+	scripts := a.deps.Scripts != nil && a.deps.Scripts.Any(model.ScriptsBefore)
+	return a.submit(ctx, model.Request{Kind: model.PreReboot, Client: client, Group: group, Scripts: scripts}, fleetLockTimeout)
 }
 
 // SteadyState releases the lock that this node holds for a FleetLock client.
-func (a *Agent) SteadyState(ctx context.Context, client, group string) (policy.AnswerRequest, error) {
-	return a.submit(ctx, policy.Request{Kind: policy.SteadyState, Client: client, Group: group}, fleetLockTimeout)
+func (a *Agent) SteadyState(ctx context.Context, client, group string) (model.AnswerRequest, error) {
+	return a.submit(ctx, model.Request{Kind: model.SteadyState, Client: client, Group: group}, fleetLockTimeout)
 }

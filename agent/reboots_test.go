@@ -8,31 +8,31 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // system extends the simulation (world) with logind, a reboot source and scripts.
 type system struct {
 	*world
-	login   policy.Login
-	signals chan policy.RebootSignal        // what the reboot source reports next
+	login   model.Login
+	signals chan model.RebootSignal         // what the reboot source reports next
 	scripts func(ctx context.Context) error // nil if there are no scripts
 }
 
 // withSystem returns a world in which the test can require a reboot.
 func withSystem(w *world) *system {
-	s := &system{world: w, signals: make(chan policy.RebootSignal, 1)}
+	s := &system{world: w, signals: make(chan model.RebootSignal, 1)}
 	w.more = func(p *Deps) {
 		p.Machine, p.Scripts = s, s
-		p.RebootSources = map[policy.RebootSource]RebootWatcher{policy.RebootSourceUpdateEngine: RebootWatcherFunc(s.watch)}
+		p.RebootSources = map[model.RebootSource]RebootWatcher{model.RebootSourceUpdateEngine: RebootWatcherFunc(s.watch)}
 	}
 	return s
 }
 
-func (s *system) Any(policy.ScriptsWhen) bool { return s.scripts != nil }
+func (s *system) Any(model.ScriptsWhen) bool { return s.scripts != nil }
 
-func (s *system) watch(ctx context.Context, report func(policy.RebootSignal, error)) error {
-	report(policy.RebootSignal{}, nil)
+func (s *system) watch(ctx context.Context, report func(model.RebootSignal, error)) error {
+	report(model.RebootSignal{}, nil)
 	for {
 		select {
 		case <-ctx.Done():
@@ -43,7 +43,7 @@ func (s *system) watch(ctx context.Context, report func(policy.RebootSignal, err
 	}
 }
 
-func (s *system) Login(context.Context) (policy.Login, error) {
+func (s *system) Login(context.Context) (model.Login, error) {
 	time.Sleep(latency)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,7 +57,7 @@ func (s *system) Reboot(context.Context) error {
 	}
 	return err
 }
-func (s *system) Run(ctx context.Context, when policy.ScriptsWhen) error {
+func (s *system) Run(ctx context.Context, when model.ScriptsWhen) error {
 	_ = s.note(string(when))
 	if s.scripts != nil {
 		return s.scripts(ctx)
@@ -71,7 +71,7 @@ func TestReboot(t *testing.T) {
 		a, _ := s.run(t, nil)
 		time.Sleep(time.Minute)
 		began := time.Now()
-		s.signals <- policy.RebootSignal{Required: true, Why: "version 2"}
+		s.signals <- model.RebootSignal{Required: true, Why: "version 2"}
 		for !slices.Contains(s.actions(), "reboot") && time.Since(began) < time.Minute {
 			time.Sleep(time.Millisecond)
 		}
@@ -82,7 +82,7 @@ func TestReboot(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		s.wantActions(t, "acquire-lock", "pre-reboot", "move-leader", "mark-in-progress", "reboot")
-		wantReason(t, a, policy.ConcernReboot, policy.Rebooting)
+		wantReason(t, a, model.ConcernReboot, model.Rebooting)
 		if r := a.Published().View.Record.LastReboot; r == nil || !slices.Equal(r.For, []string{"update-engine"}) || r.Boot != "b1" {
 			t.Errorf("the saved reboot is %+v, want one for update-engine in boot b1", r)
 		}
@@ -96,7 +96,7 @@ func TestRebootRefused(t *testing.T) {
 		s := withSystem(newWorld())
 		s.fail["reboot"] = errors.New("no")
 		s.run(t, nil)
-		s.signals <- policy.RebootSignal{Required: true}
+		s.signals <- model.RebootSignal{Required: true}
 		time.Sleep(time.Minute)
 		s.wantActions(t, "acquire-lock", "pre-reboot", "move-leader", "mark-in-progress", "reboot", "reboot")
 	})
@@ -110,7 +110,7 @@ func TestTerminationCancelsScripts(t *testing.T) {
 		ended := false
 		s.scripts = func(ctx context.Context) error { <-ctx.Done(); ended = true; return ctx.Err() }
 		s.run(t, nil)
-		s.signals <- policy.RebootSignal{Required: true}
+		s.signals <- model.RebootSignal{Required: true}
 		time.Sleep(time.Minute)
 		if got := s.actions(); !slices.Equal(got, []string{"acquire-lock", "pre-reboot"}) {
 			t.Fatalf("the actions are %v, want acquire-lock and pre-reboot", got)
@@ -127,11 +127,11 @@ func TestTerminationCancelsScripts(t *testing.T) {
 func TestAfterReboot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
-		s.lock.Holders = []policy.Holder{{Instance: "i-a", Boot: "b0", Member: 1, Cluster: 77, Reason: policy.LockForReboot, Phase: policy.InProgress, Revision: 9}}
+		s.lock.Holders = []model.Holder{{Instance: "i-a", Boot: "b0", Member: 1, Cluster: 77, Reason: model.LockForReboot, Phase: model.InProgress, Revision: 9}}
 		a, _ := s.run(t, nil)
 		time.Sleep(time.Minute)
 		s.wantActions(t, "post-reboot", "release-lock")
-		wantReason(t, a, policy.ConcernReboot, policy.Idle)
+		wantReason(t, a, model.ConcernReboot, model.Idle)
 	})
 }
 
@@ -140,7 +140,7 @@ func TestAfterReboot(t *testing.T) {
 func TestWorkerAfterReboot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
-		s.lock.Holders = []policy.Holder{{Instance: "i-a", Boot: "b0", Reason: policy.LockForReboot, Phase: policy.InProgress, Revision: 9}}
+		s.lock.Holders = []model.Holder{{Instance: "i-a", Boot: "b0", Reason: model.LockForReboot, Phase: model.InProgress, Revision: 9}}
 		s.scripts = func(ctx context.Context) error {
 			select {
 			case <-time.After(30 * time.Second):
@@ -151,10 +151,10 @@ func TestWorkerAfterReboot(t *testing.T) {
 		}
 		more := s.more
 		s.more = func(p *Deps) { more(p); p.InactiveUnits = func(context.Context) ([]string, error) { return nil, nil } }
-		s.cfg.Role, s.cfg.Reboot.CheckUnits, s.cfg.Reboot.PauseBetween = policy.RoleWorker, true, time.Minute
+		s.cfg.Role, s.cfg.Reboot.CheckUnits, s.cfg.Reboot.PauseBetween = model.RoleWorker, true, time.Minute
 		a, _ := s.run(t, nil)
 		time.Sleep(time.Minute)
-		wantReason(t, a, policy.ConcernReboot, policy.PauseAfterReboot)
+		wantReason(t, a, model.ConcernReboot, model.PauseAfterReboot)
 		time.Sleep(time.Minute)
 		s.wantActions(t, "post-reboot", "release-lock")
 	})
@@ -175,7 +175,7 @@ func TestFleetLock(t *testing.T) {
 			if ans, err := a.PreReboot(t.Context(), "z", "default"); err != nil || !ans.OK {
 				t.Fatalf("the second PreReboot returned %+v, error %v; want OK", ans, err)
 			}
-			if ans, err := a.PreReboot(t.Context(), "y", "default"); err != nil || ans.OK || ans.Reason != policy.LockHeldByClient {
+			if ans, err := a.PreReboot(t.Context(), "y", "default"); err != nil || ans.OK || ans.Reason != model.LockHeldByClient {
 				t.Fatalf("PreReboot for another client returned %+v, error %v; want a refusal", ans, err)
 			}
 			if ans, err := a.SteadyState(t.Context(), "z", "default"); err != nil || !ans.OK {
@@ -199,7 +199,7 @@ func TestFleetLockRefuses(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.set(func() { s.desired = 4 })
 		time.Sleep(2 * time.Minute)
-		if ans, err := a.PreReboot(t.Context(), "z", "default"); err != nil || ans.OK || ans.Reason != policy.VotersMissing {
+		if ans, err := a.PreReboot(t.Context(), "z", "default"); err != nil || ans.OK || ans.Reason != model.VotersMissing {
 			t.Errorf("PreReboot returned %+v, error %v; want a refusal, because a voter is missing", ans, err)
 		}
 		if ans, err := a.SteadyState(t.Context(), "z", "default"); err != nil || !ans.OK {
@@ -220,13 +220,13 @@ func TestFleetLockRefuses(t *testing.T) {
 func TestRebootDidNotHelp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
-		s.record.LastReboot = &policy.LastReboot{Boot: "b0", For: []string{"sentinel"}}
+		s.record.LastReboot = &model.LastReboot{Boot: "b0", For: []string{"sentinel"}}
 		more := s.more
 		s.more = func(p *Deps) {
 			more(p)
-			p.RebootSources[policy.RebootSourceSentinel] = RebootWatcherFunc(func(ctx context.Context, report func(policy.RebootSignal, error)) error {
+			p.RebootSources[model.RebootSourceSentinel] = RebootWatcherFunc(func(ctx context.Context, report func(model.RebootSignal, error)) error {
 				time.Sleep(10 * time.Second)
-				report(policy.RebootSignal{Required: true}, nil)
+				report(model.RebootSignal{Required: true}, nil)
 				<-ctx.Done()
 				return ctx.Err()
 			})
@@ -234,6 +234,6 @@ func TestRebootDidNotHelp(t *testing.T) {
 		a, _ := s.run(t, nil)
 		time.Sleep(time.Minute)
 		s.wantActions(t)
-		wantReason(t, a, policy.ConcernReboot, policy.RebootDidNotHelp)
+		wantReason(t, a, model.ConcernReboot, model.RebootDidNotHelp)
 	})
 }

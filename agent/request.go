@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // requestTimeout is how long an operator's request waits for its answer.
@@ -15,7 +15,7 @@ const requestTimeout = time.Minute
 
 // Submit passes an operator's request to the loop and waits for the answer. If there is no answer
 // after a minute, it returns the reason for the delay as an error.
-func (a *Agent) Submit(ctx context.Context, r policy.Request) (policy.AnswerRequest, error) {
+func (a *Agent) Submit(ctx context.Context, r model.Request) (model.AnswerRequest, error) {
 	ans, err := a.submit(ctx, r, requestTimeout)
 	if err == nil && !ans.OK && ans.Undecided {
 		err = fmt.Errorf("%s: %s", ans.Reason, ans.Answer)
@@ -26,12 +26,12 @@ func (a *Agent) Submit(ctx context.Context, r policy.Request) (policy.AnswerRequ
 // submit passes a request to the loop and waits for the answer. If the loop has not decided before
 // the timeout, the answer has Undecided set, and contains the reason for the delay. An error means
 // that the outcome is unknown.
-func (a *Agent) submit(ctx context.Context, r policy.Request, timeout time.Duration) (policy.AnswerRequest, error) {
+func (a *Agent) submit(ctx context.Context, r model.Request, timeout time.Duration) (model.AnswerRequest, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var id string
-	ch := make(chan policy.AnswerRequest, 1)
-	a.facts.change(func(*policy.View) {
+	ch := make(chan model.AnswerRequest, 1)
+	a.facts.change(func(*model.View) {
 		id = a.facts.Request(r)
 		a.waiting[id] = ch
 	})
@@ -41,7 +41,7 @@ func (a *Agent) submit(ctx context.Context, r policy.Request, timeout time.Durat
 	case <-ctx.Done():
 	}
 	begun := false
-	a.facts.change(func(*policy.View) {
+	a.facts.change(func(*model.View) {
 		begun = a.facts.Withdraw(id)
 		delete(a.waiting, id)
 	})
@@ -51,11 +51,11 @@ func (a *Agent) submit(ctx context.Context, r policy.Request, timeout time.Durat
 	default:
 	}
 	if begun {
-		return policy.AnswerRequest{}, errors.New("the request is in progress, and its outcome is not known yet; repeat the request")
+		return model.AnswerRequest{}, errors.New("the request is in progress, and its outcome is not known yet; repeat the request")
 	}
-	ver := policy.Verdict{Reason: policy.Idle, Detail: "this agent has not decided anything yet"}
+	ver := model.Verdict{Reason: model.Idle, Detail: "this agent has not decided anything yet"}
 	if p := a.Published(); p != nil {
-		ver = p.Decision.Verdicts[policy.ConcernRequest]
+		ver = p.Decision.Verdicts[model.ConcernRequest]
 	}
-	return policy.AnswerRequest{ID: id, Undecided: true, Reason: ver.Reason, Answer: strings.TrimSpace("not decided in time: " + ver.Detail)}, nil
+	return model.AnswerRequest{ID: id, Undecided: true, Reason: ver.Reason, Answer: strings.TrimSpace("not decided in time: " + ver.Detail)}, nil
 }

@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // tasks has the running tasks, each with a function that stops it. After a task is stopped, its
 // goroutine can run a little longer, for example to delete its queue entry in etcd. The field
 // running needs no lock, because only the loop's goroutine uses it.
 type tasks struct {
-	running map[policy.Task]context.CancelCauseFunc
+	running map[model.Task]context.CancelCauseFunc
 	all     sync.WaitGroup
 }
 
@@ -47,45 +47,45 @@ func (a *Agent) apply(ctx context.Context, w core.Work) {
 		a.log.Debug("cannot save the record", "error", err)
 		return
 	}
-	a.facts.change(func(*policy.View) { a.facts.Saved(w.Save) })
+	a.facts.change(func(*model.View) { a.facts.Saved(w.Save) })
 }
 
 // observe polls the given sources immediately.
-func (a *Agent) observe(now policy.Sources) {
+func (a *Agent) observe(now model.Sources) {
 	for s, o := range a.sources {
-		if o != nil && now.Has(policy.Source(s)) {
+		if o != nil && now.Has(model.Source(s)) {
 			o.pollNow()
 		}
 	}
 }
 
-func (a *Agent) startTask(ctx context.Context, task policy.Task) {
+func (a *Agent) startTask(ctx context.Context, task model.Task) {
 	agentCtx := ctx
 	ctx, cancel := context.WithCancelCause(ctx)
 	a.tasks.running[task] = cancel
 	a.tasks.all.Go(func() {
 		switch t := task.(type) {
-		case policy.Heartbeat:
+		case model.Heartbeat:
 			a.sendHeartbeats(ctx, t)
-		case policy.KeepQueued:
+		case model.KeepQueued:
 			a.keepQueued(ctx, t)
-		case policy.RunScripts:
+		case model.RunScripts:
 			a.runScripts(ctx, t)
-		case policy.Backup:
+		case model.Backup:
 			a.makeBackups(agentCtx, ctx, t)
 		}
 		// Call TaskEnded only after the loop has stopped the task. An earlier call would have no effect,
 		// and the loop could then never start the same task again.
 		<-ctx.Done()
-		a.facts.change(func(*policy.View) { a.facts.TaskEnded(task) })
+		a.facts.change(func(*model.View) { a.facts.TaskEnded(task) })
 	})
 }
 
 // sendHeartbeats extends a hook immediately, and then at the interval task.Every, or sooner after a
 // failure. It records each outcome, because the node's deadline depends on the last acknowledged
 // heartbeat.
-func (a *Agent) sendHeartbeats(ctx context.Context, task policy.Heartbeat) {
-	key := policy.HeartbeatKey(task.Hook)
+func (a *Agent) sendHeartbeats(ctx context.Context, task model.Heartbeat) {
+	key := model.HeartbeatKey(task.Hook)
 	for {
 		began := a.now()
 		err := a.callHeartbeat(ctx, task.Hook)
@@ -93,8 +93,8 @@ func (a *Agent) sendHeartbeats(ctx context.Context, task policy.Heartbeat) {
 			return
 		}
 		end := a.now()
-		var r policy.Outcome
-		a.facts.change(func(*policy.View) { r = a.facts.RecordOutcome(key, began, end, "", err) })
+		var r model.Outcome
+		a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(key, began, end, "", err) })
 		a.metrics.heartbeat(err)
 		if r.Failures == 1 {
 			a.log.Warn("heartbeat not acknowledged", "hook", task.Hook, "error", err)
@@ -115,10 +115,10 @@ func (a *Agent) callHeartbeat(ctx context.Context, hook string) error {
 
 // keepQueued keeps this node's position in the lock's queue until ctx ends. It retries after the
 // connection or the lease was lost.
-func (a *Agent) keepQueued(ctx context.Context, task policy.KeepQueued) {
+func (a *Agent) keepQueued(ctx context.Context, task model.KeepQueued) {
 	failures := 0
 	for ctx.Err() == nil {
-		err := a.deps.Lock.KeepQueued(ctx, task, a.sources[policy.SourceLock].pollNow)
+		err := a.deps.Lock.KeepQueued(ctx, task, a.sources[model.SourceLock].pollNow)
 		if ctx.Err() != nil {
 			return
 		}

@@ -16,8 +16,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/explain"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/test/checkout"
 	"github.com/quorumd/quorumd/test/fleet"
@@ -63,15 +63,15 @@ func runLeaver(duration string) error {
 		if first.IsZero() {
 			first = time.Now()
 		}
-		reason := policy.AwaitLock
+		reason := model.AwaitLock
 		if time.Since(first) >= takes {
-			reason = policy.Left
+			reason = model.Left
 		}
 		reported = string(reason)
 		return &peer.Status{Version: 1, Instance: "i-0a",
 			Record: peer.Record{Instance: "i-0a", Terminating: &peer.TerminationNotice{Target: "Terminated"}},
 			Decision: peer.Decision{Time: time.Now(), Concerns: []peer.Verdict{
-				{Concern: string(policy.ConcernLeave), Reason: reported}}}}
+				{Concern: string(model.ConcernLeave), Reason: reported}}}}
 	}})
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -248,9 +248,9 @@ Environment=`+leaverVar+`=4s
 	}
 	took := time.Since(began)
 	reported, err := h.ReadFile(leaverFile)
-	if err != nil || string(reported) != string(policy.Left) {
+	if err != nil || string(reported) != string(model.Left) {
 		log, _ := h.Journal(within(t, 10*time.Second), "quorumd-shutdown.service")
-		t.Errorf("the last reason that the agent reported before systemd stopped it is %q, error %v; want %s\n%s", reported, err, policy.Left, log)
+		t.Errorf("the last reason that the agent reported before systemd stopped it is %q, error %v; want %s\n%s", reported, err, model.Left, log)
 	}
 	if took < 4*time.Second || took > 20*time.Second {
 		t.Errorf("the shutdown took %s, want 4s to 20s, because the node leaves for 4s", took)

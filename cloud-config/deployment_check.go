@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Limits of the root volume in GiB. The smallest has room for the system, and for a database of
@@ -99,10 +99,10 @@ func (d Deployment) check(complete bool) error {
 }
 
 // etcd returns the version of etcd's image. It returns false if the image is invalid.
-func (d Deployment) etcd() (policy.Version, bool) {
+func (d Deployment) etcd() (model.Version, bool) {
 	i, _ := d.options(nil).etcdImage()
 	tag, _, _ := strings.Cut(i.tag, "@")
-	return policy.ParseVersion(tag)
+	return model.ParseVersion(tag)
 }
 
 // CheckEtcdAfter returns an error if new instances could not join a cluster that runs the etcd of the
@@ -110,10 +110,10 @@ func (d Deployment) etcd() (policy.Version, bool) {
 func (d Deployment) CheckEtcdAfter(before Deployment) (warning string, err error) {
 	from, _ := before.etcd()
 	to, _ := d.etcd()
-	switch policy.CheckVersion(to, from) {
-	case policy.EtcdTooNew:
+	switch model.CheckVersion(to, from) {
+	case model.EtcdTooNew:
 		return "", fmt.Errorf("etcd %s cannot join a cluster of %s: first upgrade to 3.%d, and wait until all members are replaced", to, from.Line(), from.Minor+1)
-	case policy.EtcdTooOld:
+	case model.EtcdTooOld:
 		return fmt.Sprintf("If all members run etcd %s already, new instances with %s cannot join. Deploy this only to undo an unfinished upgrade.", from.Line(), to), nil
 	}
 	return "", nil

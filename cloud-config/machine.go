@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -238,7 +238,7 @@ enabled = false
 `
 	}
 	group, enabled := "", ""
-	if c.Reboot.Strategy == string(policy.StrategyOff) {
+	if c.Reboot.Strategy == string(model.StrategyOff) {
 		// The lock stays configured, so that it is safe to enable updates by hand.
 		enabled = "# reboot.strategy is off, and Zincati cannot update without a reboot.\nenabled = false\n"
 	}

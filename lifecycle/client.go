@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ssm"
 
 	"github.com/quorumd/quorumd/agent/awssdk"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 // ClientConfig configures a [Client]. Instance and Region are required. [Metadata.Identity] returns
 // both.
 type ClientConfig struct {
-	Instance policy.InstanceID
+	Instance model.InstanceID
 	Region   string
 	// IPv6Only reports whether the instance has no IPv4 address. The client then uses AWS's
 	// dual-stack endpoints, because the usual endpoints have only IPv4 addresses. If the operator
@@ -40,10 +40,10 @@ type ClientConfig struct {
 	IPv6Only bool
 	// Cluster is the id of this node's cluster, or 0 if it is not yet known. A detached instance
 	// finds its former group by this id, which is in the group's tag quorumd:cluster-id.
-	Cluster policy.ClusterID
+	Cluster model.ClusterID
 
 	// LaunchHook and TerminateHook are the names of the hooks in the agent's configuration, see
-	// [policy.ChooseHook]. The client uses these names only to decide how long it caches the
+	// [model.ChooseHook]. The client uses these names only to decide how long it caches the
 	// group's hooks, see hooksMaxAge.
 	LaunchHook, TerminateHook string
 
@@ -85,7 +85,7 @@ type Client struct {
 	mu          sync.Mutex
 	group       string // the group's name, or empty if not yet known
 	clusterName string // the last value of the group's tag quorumd:cluster
-	hooks       []policy.Hook
+	hooks       []model.Hook
 	hooksAt     time.Time // when hooks was read, or zero
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
@@ -27,7 +27,7 @@ var operations = []struct {
 	{"write tag", func(r *rig, client *lifecycle.Client) error { return client.WriteTag(r.ctx, "c0ffee") }},
 	{"tag instance", func(r *rig, client *lifecycle.Client) error { return client.TagInstance(r.ctx, 0xc0ffee) }},
 	{"delete tag", func(r *rig, client *lifecycle.Client) error { return client.DeleteTag(r.ctx, "c0ffee") }},
-	{"complete", func(r *rig, client *lifecycle.Client) error { return client.Complete(r.ctx, "join", policy.Continue) }},
+	{"complete", func(r *rig, client *lifecycle.Client) error { return client.Complete(r.ctx, "join", model.Continue) }},
 }
 
 func TestGroup(t *testing.T) {
@@ -36,21 +36,21 @@ func TestGroup(t *testing.T) {
 	r := newRig(t, g)
 	r.ok(r.cloud.CompleteHook(group, "join", string(r.self), "CONTINUE", "test"))
 	r.ok(r.cloud.Suspend(group, "AZRebalance"))
-	want := policy.Group{
+	want := model.Group{
 		Name: group, Desired: 3, ClusterTag: "c0ffee",
-		Hooks: []policy.Hook{
-			{Name: "join", Transition: policy.TransitionLaunching, Timeout: time.Minute, Global: 100 * time.Minute, DefaultResult: policy.Abandon},
-			{Name: "leave", Transition: policy.TransitionTerminating, Timeout: 2 * time.Minute, Global: 200 * time.Minute, DefaultResult: policy.Abandon},
+		Hooks: []model.Hook{
+			{Name: "join", Transition: model.TransitionLaunching, Timeout: time.Minute, Global: 100 * time.Minute, DefaultResult: model.Abandon},
+			{Name: "leave", Transition: model.TransitionTerminating, Timeout: 2 * time.Minute, Global: 200 * time.Minute, DefaultResult: model.Abandon},
 		},
 	}
 	for _, id := range r.ids() {
-		state := policy.StatePendingWait
+		state := model.StatePendingWait
 		if id == r.self {
-			state = policy.StateInService
+			state = model.StateInService
 		}
-		want.Instances = append(want.Instances, policy.GroupInstance{ID: id, State: state, TemplateVersion: 1})
+		want.Instances = append(want.Instances, model.GroupInstance{ID: id, State: state, TemplateVersion: 1})
 	}
-	slices.SortFunc(want.Instances, func(a, b policy.GroupInstance) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	slices.SortFunc(want.Instances, func(a, b model.GroupInstance) int { return strings.Compare(string(a.ID), string(b.ID)) })
 
 	check := func(name string) {
 		t.Helper()
@@ -82,7 +82,7 @@ func TestGroup(t *testing.T) {
 	r.ok(r.cloud.TerminateInGroup(string(r.self), true))
 	for i := range want.Instances {
 		if want.Instances[i].ID == r.self {
-			want.Instances[i].State = policy.StateTerminatingWait
+			want.Instances[i].State = model.StateTerminatingWait
 		}
 	}
 	want.Desired = 2
@@ -90,7 +90,7 @@ func TestGroup(t *testing.T) {
 	r.ok(r.cloud.DeleteGroup(group, false))
 	want.Desired, want.Deleting = 0, true
 	for i := range want.Instances {
-		want.Instances[i].State = policy.StateTerminatingWait
+		want.Instances[i].State = model.StateTerminatingWait
 	}
 	check("group is being deleted")
 }
@@ -134,7 +134,7 @@ func TestNoGroup(t *testing.T) {
 	if err := unknown.Heartbeat(r.ctx, "join"); !errors.Is(err, lifecycle.ErrNoGroup) {
 		t.Errorf("Heartbeat of an unknown instance: got error %v, want ErrNoGroup", err)
 	}
-	if err := unknown.Complete(r.ctx, "join", policy.Continue); !errors.Is(err, lifecycle.ErrNoGroup) {
+	if err := unknown.Complete(r.ctx, "join", model.Continue); !errors.Is(err, lifecycle.ErrNoGroup) {
 		t.Errorf("Complete of an unknown instance: got error %v, want ErrNoGroup", err)
 	}
 
@@ -335,12 +335,12 @@ func TestDetachedInTag(t *testing.T) {
 	r.ok(r.client.WriteTag(r.ctx, "c0ffee "+string(r.self)))
 	g, err := r.client.Group(r.ctx)
 	r.ok(err)
-	if g.ClusterTag != "c0ffee" || !slices.Equal(g.Detached, []policy.InstanceID{r.self}) {
+	if g.ClusterTag != "c0ffee" || !slices.Equal(g.Detached, []model.InstanceID{r.self}) {
 		t.Errorf("Group: got cluster %q, detached instances %v, want c0ffee, %s", g.ClusterTag, g.Detached, r.self)
 	}
 	// During a recovery, the agent's saved cluster id is still beef, the id of the lost cluster, but
 	// the tag already contains c0ffee. The client must find the group with either saved id.
-	for _, saved := range []policy.ClusterID{0xc0ffee, 0xbeef} {
+	for _, saved := range []model.ClusterID{0xc0ffee, 0xbeef} {
 		_, restarted := r.newClients(func(c *lifecycle.ClientConfig) { c.Cluster = saved })
 		if again, err := restarted.Group(r.ctx); err != nil || again.Name != group {
 			t.Errorf("Group of a detached instance, after the agent restarted with the saved cluster id %s: got group %q, error %v, want %s", saved, again.Name, err, group)
@@ -379,7 +379,7 @@ func TestEditedTag(t *testing.T) {
 	r := newRig(t, groupWithoutHooks(1))
 	for _, value := range []string{" c0ffee", "c0ffee\n", " c0ffee  " + string(r.self) + " ", "c0ffee i-0;ls"} {
 		r.ok(r.cloud.SetTag(group, lifecycle.ClusterTag, value))
-		if g, err := r.client.Group(r.ctx); err != nil || g.ClusterTag != "c0ffee" || slices.ContainsFunc(g.Detached, func(id policy.InstanceID) bool { return id != r.self }) {
+		if g, err := r.client.Group(r.ctx); err != nil || g.ClusterTag != "c0ffee" || slices.ContainsFunc(g.Detached, func(id model.InstanceID) bool { return id != r.self }) {
 			t.Errorf("Group with tag %q: got cluster %q, detached instances %q, error %v, want cluster c0ffee", value, g.ClusterTag, g.Detached, err)
 		}
 	}
@@ -393,24 +393,24 @@ func TestGroupFromWarmPool(t *testing.T) {
 	r.ok(r.cloud.PutWarmPool(group, fakeaws.WarmPool{MaxPrepared: 2, Reuse: true}))
 	inService := r.self
 	g, _ := r.cloud.Group(group)
-	r.self = policy.InstanceID(g.Pool[0].ID)
+	r.self = model.InstanceID(g.Pool[0].ID)
 	_, client := r.newClients()
-	want := []policy.GroupInstance{{ID: inService, State: "InService", TemplateVersion: 1}, {ID: r.self, State: "Warmed:Pending:Wait"}}
-	slices.SortFunc(want, func(a, b policy.GroupInstance) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	want := []model.GroupInstance{{ID: inService, State: "InService", TemplateVersion: 1}, {ID: r.self, State: "Warmed:Pending:Wait"}}
+	slices.SortFunc(want, func(a, b model.GroupInstance) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	got, err := client.Group(r.ctx)
 	r.ok(err)
 	if diff := cmp.Diff(want, got.Instances); diff != "" {
 		t.Errorf("instances, read by an instance in the warm pool (-want +got):\n%s", diff)
 	}
 	// Complete must also succeed for the terminating hook, for which this instance does not wait.
-	r.ok(client.Complete(r.ctx, "leave", policy.Continue))
-	r.ok(client.Complete(r.ctx, "join", policy.Continue))
+	r.ok(client.Complete(r.ctx, "leave", model.Continue))
+	r.ok(client.Complete(r.ctx, "join", model.Continue))
 	if got := r.state(); got != "Warmed:Stopped" {
 		t.Errorf("lifecycle state after the hook was completed: %s, want Warmed:Stopped", got)
 	}
 	got, err = r.client.Group(r.ctx)
 	r.ok(err)
-	if diff := cmp.Diff([]policy.GroupInstance{{ID: inService, State: "InService", TemplateVersion: 1}}, got.Instances); diff != "" {
+	if diff := cmp.Diff([]model.GroupInstance{{ID: inService, State: "InService", TemplateVersion: 1}}, got.Instances); diff != "" {
 		t.Errorf("instances, read by an instance in service (-want +got):\n%s", diff)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 const (
@@ -64,7 +64,7 @@ func FuzzMetadata(f *testing.F) {
 		target, err := m.Target(t.Context())
 		checkResult(t, "target", status, err, target == "", isWord(string(target)) && string(target) == body)
 		spot, err := m.Spot(t.Context())
-		checkResult(t, "Spot interruption", status, err, spot == policy.SpotInterruption{}, isWord(spot.Action) && !spot.Time.IsZero())
+		checkResult(t, "Spot interruption", status, err, spot == model.SpotInterruption{}, isWord(spot.Action) && !spot.Time.IsZero())
 		events, err := m.ScheduledEvents(t.Context())
 		checkResult(t, "scheduled events", status, err, events == nil, len(events) <= maxScheduled &&
 			!slices.ContainsFunc(events, func(e ScheduledEvent) bool { return !isWord(e.ID) || !isWord(e.Code) }))
@@ -170,7 +170,7 @@ func FuzzAutoScalingResponse(f *testing.F) {
 }
 
 // checkGroup checks a group that Group returned without an error.
-func checkGroup(t *testing.T, g policy.Group) {
+func checkGroup(t *testing.T, g model.Group) {
 	t.Helper()
 	if g.Name == "" || g.ARN == "" || g.Desired < 0 {
 		t.Errorf("Group accepted a group without name, ARN or valid desired capacity: %+v", g)
@@ -226,7 +226,7 @@ func FuzzEC2Response(f *testing.F) {
 			}
 			return http.StatusOK, body
 		})
-		got, err := client.Instances(t.Context(), []policy.InstanceID{fuzzSelf, fuzzOther})
+		got, err := client.Instances(t.Context(), []model.InstanceID{fuzzSelf, fuzzOther})
 		if err != nil {
 			return
 		}
@@ -234,7 +234,7 @@ func FuzzEC2Response(f *testing.F) {
 			t.Errorf("Instances returned no error, but %d instead of 2 instances: %v", len(got), got)
 		}
 		for id, i := range got {
-			if i.State == "" || id == fuzzSelf && i.State == policy.InstanceNotFound && !strings.ContainsAny(body, "&!?") && !strings.Contains(body, string(i.State)) {
+			if i.State == "" || id == fuzzSelf && i.State == model.InstanceNotFound && !strings.ContainsAny(body, "&!?") && !strings.Contains(body, string(i.State)) {
 				t.Errorf("Instances returned %s as %+v, want only states that EC2 reported", id, i)
 			}
 		}

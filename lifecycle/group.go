@@ -14,12 +14,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 const (
 	// ClusterTag is the key of the group's tag that contains the cluster's id, see
-	// [policy.Group.TagValue].
+	// [model.Group.TagValue].
 	ClusterTag = "quorumd:cluster-id"
 	// NameTag is the key of the tag that operators set on all groups of one cluster.
 	NameTag = "quorumd:cluster"
@@ -36,35 +36,35 @@ const (
 
 // Group reads the Auto Scaling group of this instance. It returns [ErrNoGroup] if the instance is
 // in no group. Groups with the same tag quorumd:cluster form one cluster, and the result covers all
-// of them, see [policy.Together].
+// of them, see [model.Together].
 //
 // After this instance was detached, Group still returns the former group. If this instance is in
 // the warm pool, the result lists it, but not the other instances in the pool. The lifecycle hooks
 // in the result are up to 10 min old.
-func (c *Client) Group(ctx context.Context) (policy.Group, error) {
+func (c *Client) Group(ctx context.Context) (model.Group, error) {
 	name, err := c.groupName(ctx)
 	if err != nil {
-		return policy.Group{}, err
+		return model.Group{}, err
 	}
 	clusterGroups, err := c.readClusterGroups(ctx, c.lastClusterName())
 	if err != nil {
-		return policy.Group{}, err
+		return model.Group{}, err
 	}
 	g, found := byName(clusterGroups, name)
 	if !found {
 		if g, found, err = c.readGroup(ctx, name); err != nil {
-			return policy.Group{}, err
+			return model.Group{}, err
 		}
 	}
 	if _, listed := g.Find(c.cfg.Instance); !found || !listed {
 		if g, err = c.reloadGroup(ctx, g, found); err != nil {
-			return policy.Group{}, err
+			return model.Group{}, err
 		}
 	}
 	if _, known := byName(clusterGroups, g.Name); !known {
 		// This is the first read, or the group's tag quorumd:cluster has changed.
 		if clusterGroups, err = c.readClusterGroups(ctx, g.ClusterName); err != nil {
-			return policy.Group{}, err
+			return model.Group{}, err
 		}
 	}
 	g.Hooks, err = c.readHooks(ctx, g)
@@ -74,27 +74,27 @@ func (c *Client) Group(ctx context.Context) (policy.Group, error) {
 		g.HooksErr, err = missing.Error(), nil
 	}
 	if err != nil {
-		return policy.Group{}, err
+		return model.Group{}, err
 	}
-	return policy.Together(append([]policy.Group{g}, withoutGroup(clusterGroups, g.Name)...)...), nil
+	return model.Together(append([]model.Group{g}, withoutGroup(clusterGroups, g.Name)...)...), nil
 }
 
 // reloadGroup reads which group this instance belongs to now. cached is the group that the client
 // knew before, and exists is false if that group was deleted.
-func (c *Client) reloadGroup(ctx context.Context, cached policy.Group, exists bool) (policy.Group, error) {
+func (c *Client) reloadGroup(ctx context.Context, cached model.Group, exists bool) (model.Group, error) {
 	name, state, err := c.findGroup(ctx)
 	switch {
 	case err != nil:
-		return policy.Group{}, err
+		return model.Group{}, err
 	case name == "" && exists, exists && name == cached.Name:
 		if strings.HasPrefix(string(state), "Warmed:") {
-			cached.Instances = append(cached.Instances, policy.GroupInstance{ID: c.cfg.Instance, State: state})
+			cached.Instances = append(cached.Instances, model.GroupInstance{ID: c.cfg.Instance, State: state})
 			sortInstances(cached.Instances)
 		}
 		return cached, nil // the instance is in the warm pool, detached, launching or terminating
 	case name == "":
 		c.setGroup("")
-		return policy.Group{}, fmt.Errorf("read group: %w", ErrNoGroup)
+		return model.Group{}, fmt.Errorf("read group: %w", ErrNoGroup)
 	}
 	c.setGroup(name)
 	g, exists, err := c.readGroup(ctx, name)
@@ -120,7 +120,7 @@ func (c *Client) groupName(ctx context.Context) (string, error) {
 		// A detached instance can still run a member. So find a group of its cluster by the group's tag,
 		// which contains the cluster's id and the ids of detached instances.
 		founded, err := c.foundedGroups(ctx)
-		i := slices.IndexFunc(founded, func(g policy.Group) bool {
+		i := slices.IndexFunc(founded, func(g model.Group) bool {
 			return g.ClusterTag == c.cfg.Cluster.String() || slices.Contains(g.Detached, c.cfg.Instance)
 		})
 		if i < 0 {
@@ -144,7 +144,7 @@ func (c *Client) setGroup(name string) {
 
 // findGroup reads the name of this instance's group, and the instance's lifecycle state. The name
 // is empty if the instance is in no group.
-func (c *Client) findGroup(ctx context.Context) (name string, state policy.LifecycleState, err error) {
+func (c *Client) findGroup(ctx context.Context) (name string, state model.LifecycleState, err error) {
 	in := &autoscaling.DescribeAutoScalingInstancesInput{InstanceIds: []string{string(c.cfg.Instance)}}
 	for range maxPages {
 		out, err := call(ctx, c, serviceAutoScaling, "DescribeAutoScalingInstances", c.asg.DescribeAutoScalingInstances, in)
@@ -158,7 +158,7 @@ func (c *Client) findGroup(ctx context.Context) (name string, state policy.Lifec
 			if aws.ToString(i.AutoScalingGroupName) == "" {
 				return "", "", fmt.Errorf("find group of %s: %w", c.cfg.Instance, malformed("no group name"))
 			}
-			return *i.AutoScalingGroupName, policy.LifecycleState(aws.ToString(i.LifecycleState)), nil
+			return *i.AutoScalingGroupName, model.LifecycleState(aws.ToString(i.LifecycleState)), nil
 		}
 		if aws.ToString(out.NextToken) == "" {
 			return "", "", nil
@@ -169,12 +169,12 @@ func (c *Client) findGroup(ctx context.Context) (name string, state policy.Lifec
 }
 
 // readGroup reads a group without its hooks, and reports whether the group exists.
-func (c *Client) readGroup(ctx context.Context, name string) (g policy.Group, found bool, err error) {
+func (c *Client) readGroup(ctx context.Context, name string) (g model.Group, found bool, err error) {
 	in := &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{name}}
 	for range maxPages {
 		out, err := call(ctx, c, serviceAutoScaling, "DescribeAutoScalingGroups", c.asg.DescribeAutoScalingGroups, in)
 		if err != nil {
-			return policy.Group{}, false, fmt.Errorf("read group %s: %w", name, err)
+			return model.Group{}, false, fmt.Errorf("read group %s: %w", name, err)
 		}
 		for i := range out.AutoScalingGroups {
 			if aws.ToString(out.AutoScalingGroups[i].AutoScalingGroupName) != name {
@@ -182,21 +182,21 @@ func (c *Client) readGroup(ctx context.Context, name string) (g policy.Group, fo
 			}
 			g, err := convertGroup(&out.AutoScalingGroups[i])
 			if err != nil {
-				return policy.Group{}, false, fmt.Errorf("read group %s: %w", name, err)
+				return model.Group{}, false, fmt.Errorf("read group %s: %w", name, err)
 			}
 			return g, true, nil
 		}
 		if aws.ToString(out.NextToken) == "" {
-			return policy.Group{}, false, nil
+			return model.Group{}, false, nil
 		}
 		in.NextToken = out.NextToken
 	}
-	return policy.Group{}, false, fmt.Errorf("read group %s: %w", name, malformed("more than %d pages", maxPages))
+	return model.Group{}, false, fmt.Errorf("read group %s: %w", name, malformed("more than %d pages", maxPages))
 }
 
 // convertGroup converts AWS's description of a group.
-func convertGroup(a *types.AutoScalingGroup) (policy.Group, error) {
-	g := policy.Group{
+func convertGroup(a *types.AutoScalingGroup) (model.Group, error) {
+	g := model.Group{
 		Name: aws.ToString(a.AutoScalingGroupName), ARN: aws.ToString(a.AutoScalingGroupARN),
 		LaunchTemplate: launchTemplate(a),
 		Desired:        int(aws.ToInt32(a.DesiredCapacity)),
@@ -204,18 +204,18 @@ func convertGroup(a *types.AutoScalingGroup) (policy.Group, error) {
 		Weighted:       weightReason(a),
 	}
 	if g.ARN == "" || a.DesiredCapacity == nil || g.Desired < 0 {
-		return policy.Group{}, malformed("group without ARN or desired capacity")
+		return model.Group{}, malformed("group without ARN or desired capacity")
 	}
 	for _, p := range a.SuspendedProcesses {
 		g.LaunchSuspended = g.LaunchSuspended || aws.ToString(p.ProcessName) == "Launch"
 	}
 	convertTags(a.Tags, &g)
 	for _, i := range a.Instances {
-		e := policy.GroupInstance{ID: policy.InstanceID(aws.ToString(i.InstanceId)),
-			State: policy.LifecycleState(i.LifecycleState), TemplateVersion: templateVersion(i.LaunchTemplate),
+		e := model.GroupInstance{ID: model.InstanceID(aws.ToString(i.InstanceId)),
+			State: model.LifecycleState(i.LifecycleState), TemplateVersion: templateVersion(i.LaunchTemplate),
 			Unhealthy: strings.EqualFold(aws.ToString(i.HealthStatus), "Unhealthy")}
 		if !instanceID.MatchString(string(e.ID)) || e.State == "" {
-			return policy.Group{}, malformed("instance %.64q in state %.64q", e.ID, e.State)
+			return model.Group{}, malformed("instance %.64q in state %.64q", e.ID, e.State)
 		}
 		if w := aws.ToString(i.WeightedCapacity); g.Weighted == "" && !countsAsOne(w) {
 			g.Weighted = fmt.Sprintf("instance %s has the weight %.8s", e.ID, w)
@@ -225,14 +225,14 @@ func convertGroup(a *types.AutoScalingGroup) (policy.Group, error) {
 	sortInstances(g.Instances)
 	for i := 1; i < len(g.Instances); i++ {
 		if g.Instances[i].ID == g.Instances[i-1].ID {
-			return policy.Group{}, malformed("instance %s is listed twice", g.Instances[i].ID)
+			return model.Group{}, malformed("instance %s is listed twice", g.Instances[i].ID)
 		}
 	}
 	return g, nil
 }
 
 // convertTags sets the fields of g that come from the group's tags.
-func convertTags(tags []types.TagDescription, g *policy.Group) {
+func convertTags(tags []types.TagDescription, g *model.Group) {
 	for _, t := range tags {
 		switch v := aws.ToString(t.Value); aws.ToString(t.Key) {
 		case ClusterTag:
@@ -240,13 +240,13 @@ func convertTags(tags []types.TagDescription, g *policy.Group) {
 			if len(words) == 0 {
 				continue
 			}
-			if g.NewCluster = words[0] == policy.NewClusterTag; g.NewCluster {
-				g.Permit = policy.ParsePermit(strings.Join(words[1:], " "))
+			if g.NewCluster = words[0] == model.NewClusterTag; g.NewCluster {
+				g.Permit = model.ParsePermit(strings.Join(words[1:], " "))
 				continue
 			}
 			g.ClusterTag = words[0]
 			for _, id := range words[1:] {
-				if id := policy.InstanceID(id); id.Valid() { // other tools can edit the tag
+				if id := model.InstanceID(id); id.Valid() { // other tools can edit the tag
 					g.Detached = append(g.Detached, id)
 				}
 			}
@@ -279,8 +279,8 @@ func templateVersion(t *types.LaunchTemplateSpecification) int {
 	return n
 }
 
-func sortInstances(all []policy.GroupInstance) {
-	slices.SortStableFunc(all, func(a, b policy.GroupInstance) int { return strings.Compare(string(a.ID), string(b.ID)) })
+func sortInstances(all []model.GroupInstance) {
+	slices.SortStableFunc(all, func(a, b model.GroupInstance) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }
 
 // weightReason explains why the group's desired capacity is not a number of instances, for example

@@ -12,11 +12,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // readHooks returns the lifecycle hooks of a group, from the cache if they are recent enough.
-func (c *Client) readHooks(ctx context.Context, g policy.Group) ([]policy.Hook, error) {
+func (c *Client) readHooks(ctx context.Context, g model.Group) ([]model.Hook, error) {
 	now := c.cfg.Now()
 	c.mu.Lock()
 	known, age := c.hooks, now.Sub(c.hooksAt)
@@ -49,28 +49,28 @@ func (c *Client) readHooks(ctx context.Context, g policy.Group) ([]policy.Hook, 
 
 // knowsOpenHook reports whether the cache contains the hook that this instance waits for. If the
 // instance waits for no hook, the result is true.
-func (c *Client) knowsOpenHook(g policy.Group, cached []policy.Hook) bool {
+func (c *Client) knowsOpenHook(g model.Group, cached []model.Hook) bool {
 	self, _ := g.Find(c.cfg.Instance)
-	t := policy.OpenTransition(self.State)
+	t := model.OpenTransition(self.State)
 	if t == "" {
 		return true
 	}
 	configured := c.cfg.TerminateHook
-	if t == policy.TransitionLaunching {
+	if t == model.TransitionLaunching {
 		configured = c.cfg.LaunchHook
 	}
-	_, err := policy.ChooseHook(cached, t, configured)
+	_, err := model.ChooseHook(cached, t, configured)
 	return err == nil
 }
 
 // convertHooks converts AWS's hooks and sorts them by name.
-func convertHooks(in []types.LifecycleHook) ([]policy.Hook, error) {
-	var hooks []policy.Hook
+func convertHooks(in []types.LifecycleHook) ([]model.Hook, error) {
+	var hooks []model.Hook
 	for _, a := range in {
-		h := policy.Hook{
-			Name: aws.ToString(a.LifecycleHookName), Transition: policy.Transition(aws.ToString(a.LifecycleTransition)),
+		h := model.Hook{
+			Name: aws.ToString(a.LifecycleHookName), Transition: model.Transition(aws.ToString(a.LifecycleTransition)),
 			Timeout: seconds(a.HeartbeatTimeout), Global: seconds(a.GlobalTimeout),
-			DefaultResult: policy.HookResult(aws.ToString(a.DefaultResult)),
+			DefaultResult: model.HookResult(aws.ToString(a.DefaultResult)),
 		}
 		if h.Name == "" || h.Transition == "" || h.Timeout <= 0 {
 			return nil, malformed("hook %.64q on %.64q with a timeout of %s", h.Name, h.Transition, h.Timeout)
@@ -82,7 +82,7 @@ func convertHooks(in []types.LifecycleHook) ([]policy.Hook, error) {
 		}
 		hooks = append(hooks, h)
 	}
-	slices.SortStableFunc(hooks, func(a, b policy.Hook) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(hooks, func(a, b model.Hook) int { return strings.Compare(a.Name, b.Name) })
 	return hooks, nil
 }
 
@@ -106,7 +106,7 @@ func (c *Client) Heartbeat(ctx context.Context, hook string) error {
 
 // Complete completes a hook that this instance waits for. If the instance does not wait for the
 // hook, Complete returns nil, so the caller can repeat the call after a lost response.
-func (c *Client) Complete(ctx context.Context, hook string, result policy.HookResult) error {
+func (c *Client) Complete(ctx context.Context, hook string, result model.HookResult) error {
 	group, err := c.groupName(ctx)
 	if err != nil {
 		return fmt.Errorf("complete %s: %w", hook, err)
@@ -138,7 +138,7 @@ func (c *Client) CheckPermissions(ctx context.Context) error {
 		&autoscaling.RecordLifecycleActionHeartbeatInput{AutoScalingGroupName: &group, LifecycleHookName: hook, InstanceId: aws.String(noInstance)})
 	_, complete := call(ctx, c, serviceAutoScaling, "CompleteLifecycleAction", c.asg.CompleteLifecycleAction,
 		&autoscaling.CompleteLifecycleActionInput{AutoScalingGroupName: &group, LifecycleHookName: hook, InstanceId: aws.String(noInstance),
-			LifecycleActionResult: aws.String(string(policy.Continue))})
+			LifecycleActionResult: aws.String(string(model.Continue))})
 	tag := c.tagInstance(ctx, c.cfg.Cluster.String(), true)
 	for _, err := range []error{beat, complete, tag} {
 		var missing *MissingPermission

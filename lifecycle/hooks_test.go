@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
 
 func TestHeartbeat(t *testing.T) {
 	r := newRig(t, groupWithHooks(1))
-	interval := policy.HeartbeatInterval(policy.Hook{Timeout: time.Minute})
+	interval := model.HeartbeatInterval(model.Hook{Timeout: time.Minute})
 	if interval != 20*time.Second {
 		t.Fatalf("heartbeat interval %s, want 20s", interval)
 	}
@@ -33,7 +33,7 @@ func TestHeartbeat(t *testing.T) {
 func TestCompleteIsIdempotent(t *testing.T) {
 	r := newRig(t, groupWithHooks(1))
 	for range 2 {
-		r.ok(r.client.Complete(r.ctx, "join", policy.Continue))
+		r.ok(r.client.Complete(r.ctx, "join", model.Continue))
 		if s := r.state(); s != "InService" {
 			t.Errorf("lifecycle state after CONTINUE: %s, want InService", s)
 		}
@@ -41,7 +41,7 @@ func TestCompleteIsIdempotent(t *testing.T) {
 	if err := r.client.Heartbeat(r.ctx, "join"); !errors.Is(err, lifecycle.ErrNoActiveAction) {
 		t.Errorf("Heartbeat of a completed hook: got error %v, want ErrNoActiveAction", err)
 	}
-	if err := r.client.Complete(r.ctx, "no-such-hook", policy.Continue); err == nil {
+	if err := r.client.Complete(r.ctx, "no-such-hook", model.Continue); err == nil {
 		t.Error("Complete accepted an unknown hook")
 	}
 	if err := r.client.Complete(r.ctx, "join", "PERHAPS"); err == nil {
@@ -51,10 +51,10 @@ func TestCompleteIsIdempotent(t *testing.T) {
 
 func TestAbandon(t *testing.T) {
 	r := newRig(t, groupWithHooks(1))
-	r.ok(r.client.Complete(r.ctx, "join", policy.Abandon))
-	got, err := r.client.Instances(r.ctx, []policy.InstanceID{r.self})
+	r.ok(r.client.Complete(r.ctx, "join", model.Abandon))
+	got, err := r.client.Instances(r.ctx, []model.InstanceID{r.self})
 	r.ok(err)
-	if got[r.self].State != policy.InstanceTerminated {
+	if got[r.self].State != model.InstanceTerminated {
 		t.Errorf("instances after ABANDON: got %v, want %s terminated", got, r.self)
 	}
 }
@@ -63,10 +63,10 @@ func TestAbandon(t *testing.T) {
 func TestLostResponse(t *testing.T) {
 	r := newRig(t, groupWithHooks(1))
 	r.fault(fakeaws.Fault{Kind: fakeaws.LostAnswer, Action: "CompleteLifecycleAction", Times: 1})
-	if err := r.client.Complete(r.ctx, "join", policy.Continue); err == nil {
+	if err := r.client.Complete(r.ctx, "join", model.Continue); err == nil {
 		t.Error("Complete returned no error although the response was lost")
 	}
-	r.ok(r.client.Complete(r.ctx, "join", policy.Continue))
+	r.ok(r.client.Complete(r.ctx, "join", model.Continue))
 	if s := r.state(); s != "InService" {
 		t.Errorf("lifecycle state after Complete was repeated: %s, want InService", s)
 	}

@@ -12,45 +12,45 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Template reads the version of the launch template that the group uses for new instances, and the
 // image in this version. The result is zero if the group uses a launch configuration. If the
 // template gets the image from an SSM parameter other than ClientConfig.ImageParameter, the result
 // contains no image.
-func (c *Client) Template(ctx context.Context) (policy.Template, error) {
+func (c *Client) Template(ctx context.Context) (model.Template, error) {
 	group, err := c.groupName(ctx)
 	if err != nil {
-		return policy.Template{}, fmt.Errorf("read launch template: %w", err)
+		return model.Template{}, fmt.Errorf("read launch template: %w", err)
 	}
 	out, err := call(ctx, c, serviceAutoScaling, "DescribeAutoScalingGroups", c.asg.DescribeAutoScalingGroups,
 		&autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{group}})
 	if err != nil || len(out.AutoScalingGroups) != 1 {
-		return policy.Template{}, err
+		return model.Template{}, err
 	}
 	spec := templateOf(&out.AutoScalingGroups[0])
 	if spec == nil {
-		return policy.Template{}, nil
+		return model.Template{}, nil
 	}
 	version := cmp.Or(aws.ToString(spec.Version), "$Default")
 	found, err := call(ctx, c, serviceEC2, "DescribeLaunchTemplateVersions", c.ec2.DescribeLaunchTemplateVersions,
 		&ec2.DescribeLaunchTemplateVersionsInput{LaunchTemplateId: spec.LaunchTemplateId, Versions: []string{version}})
 	if err != nil {
-		return policy.Template{}, fmt.Errorf("read launch template: %w", err)
+		return model.Template{}, fmt.Errorf("read launch template: %w", err)
 	}
 	if len(found.LaunchTemplateVersions) != 1 {
-		return policy.Template{}, nil
+		return model.Template{}, nil
 	}
 	v := found.LaunchTemplateVersions[0]
-	t := policy.Template{Version: int(aws.ToInt64(v.VersionNumber)), Created: aws.ToTime(v.CreateTime)}
+	t := model.Template{Version: int(aws.ToInt64(v.VersionNumber)), Created: aws.ToTime(v.CreateTime)}
 	var image string
 	if v.LaunchTemplateData != nil {
 		image = aws.ToString(v.LaunchTemplateData.ImageId)
 	}
 	if p := c.cfg.ImageParameter; p != "" && image == "resolve:ssm:"+p {
 		if image, err = c.Parameter(p, "").readImage(ctx); err != nil {
-			return policy.Template{}, err
+			return model.Template{}, err
 		}
 	}
 	if strings.HasPrefix(image, "ami-") {
@@ -60,21 +60,21 @@ func (c *Client) Template(ctx context.Context) (policy.Template, error) {
 }
 
 // image reads whether an image exists, and when the image was created.
-func (c *Client) image(ctx context.Context, id string) (policy.Image, error) {
+func (c *Client) image(ctx context.Context, id string) (model.Image, error) {
 	found, err := c.images(ctx, &ec2.DescribeImagesInput{ImageIds: []string{id}})
 	switch {
 	case hasCode(err, "InvalidAMIID.NotFound"), hasCode(err, "InvalidAMIID.Unavailable"):
-		return policy.Image{ID: id, Gone: true}, nil
+		return model.Image{ID: id, Gone: true}, nil
 	case err != nil:
-		return policy.Image{}, fmt.Errorf("read image %s: %w", id, err)
+		return model.Image{}, fmt.Errorf("read image %s: %w", id, err)
 	case len(found) == 0: // EC2 returns the error only when no instance uses the image
-		return policy.Image{ID: id, Gone: true}, nil
+		return model.Image{ID: id, Gone: true}, nil
 	}
 	created, err := time.Parse(time.RFC3339, aws.ToString(found[0].CreationDate))
 	if err != nil {
-		return policy.Image{}, fmt.Errorf("read image %s: %w", id, malformed("creation date: %v", err))
+		return model.Image{}, fmt.Errorf("read image %s: %w", id, malformed("creation date: %v", err))
 	}
-	return policy.Image{ID: id, Created: created}, nil
+	return model.Image{ID: id, Created: created}, nil
 }
 
 // templateOf returns the launch template of a group, or nil.

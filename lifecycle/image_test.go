@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
 
@@ -12,16 +12,16 @@ func TestTemplate(t *testing.T) {
 	r := newRig(t, groupWithHooks(1))
 	g, _ := r.cloud.Group(group)
 	id := g.Instances[0].ImageID
-	expect := func(image policy.Image) {
+	expect := func(image model.Image) {
 		t.Helper()
 		got, err := r.client.Template(r.ctx)
-		if want := (policy.Template{Version: 1, Created: epoch, Image: image}); err != nil || got != want {
+		if want := (model.Template{Version: 1, Created: epoch, Image: image}); err != nil || got != want {
 			t.Errorf("Template: got %+v, error %v, want %+v", got, err, want)
 		}
 	}
-	expect(policy.Image{ID: id, Created: epoch.Add(-24 * time.Hour)})
+	expect(model.Image{ID: id, Created: epoch.Add(-24 * time.Hour)})
 	r.cloud.DeregisterImage(id)
-	expect(policy.Image{ID: id, Gone: true})
+	expect(model.Image{ID: id, Gone: true})
 	// If EC2 returns no valid response, the image can still exist, so Template must return an
 	// error.
 	for _, kind := range []fakeaws.FaultKind{fakeaws.Outage, fakeaws.Malformed, fakeaws.Cut} {

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/smithy-go"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // maxRounds limits how often describeInstances repeats its request after EC2 has rejected ids.
@@ -23,14 +23,14 @@ const maxRounds = 5
 // Instances reads the state of instances from EC2. It ignores names that are not instance ids, such
 // as "infra0".
 //
-// The state is [policy.InstanceNotFound] if EC2 rejects the id, or leaves it out of a complete
+// The state is [model.InstanceNotFound] if EC2 rejects the id, or leaves it out of a complete
 // response. EC2 gives both answers for an instance that was terminated a while ago. Every request
 // also contains the id of this instance, which EC2 must return. Otherwise the response is possibly
 // from the wrong region or account.
 //
 // One instance never fails the read of the others. If EC2 fails only for some ids, their state is
-// [policy.InstanceUnknown].
-func (c *Client) Instances(ctx context.Context, ids []policy.InstanceID) (map[policy.InstanceID]policy.Instance, error) {
+// [model.InstanceUnknown].
+func (c *Client) Instances(ctx context.Context, ids []model.InstanceID) (map[model.InstanceID]model.Instance, error) {
 	request := []string{string(c.cfg.Instance)}
 	for _, id := range ids {
 		if instanceID.MatchString(string(id)) {
@@ -46,7 +46,7 @@ func (c *Client) Instances(ctx context.Context, ids []policy.InstanceID) (map[po
 	if err != nil {
 		return nil, fmt.Errorf("read instances: %w", err)
 	}
-	out := make(map[policy.InstanceID]policy.Instance, len(ids))
+	out := make(map[model.InstanceID]model.Instance, len(ids))
 	for _, id := range ids {
 		if i, ok := found[string(id)]; ok {
 			out[id] = i
@@ -68,19 +68,19 @@ const parallelReads = 16
 // describeEach requests each id on its own. During the outage of a zone, EC2 fails every request that
 // names an instance in this zone. describeEach begins with this instance, so that an outage of the
 // whole API costs only one more request.
-func (c *Client) describeEach(ctx context.Context, ids []string) (map[string]policy.Instance, error) {
+func (c *Client) describeEach(ctx context.Context, ids []string) (map[string]model.Instance, error) {
 	self := string(c.cfg.Instance)
 	all, err := c.describeInstances(ctx, []string{self})
 	if err != nil {
 		return nil, err
 	}
 	others := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return id == self })
-	results := make([]policy.Instance, len(others))
+	results := make([]model.Instance, len(others))
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
 	for i, id := range others {
 		g.Go(func() error {
-			results[i].State = policy.InstanceUnknown
+			results[i].State = model.InstanceUnknown
 			if found, err := c.describeInstances(ctx, []string{self, id}); err == nil {
 				results[i] = found[id]
 			}
@@ -96,7 +96,7 @@ func (c *Client) describeEach(ctx context.Context, ids []string) (map[string]pol
 
 // describeInstances requests ids, and repeats the request without the ids that EC2 rejects. The
 // result has an entry for each id. One of the ids must be that of this instance.
-func (c *Client) describeInstances(ctx context.Context, all []string) (found map[string]policy.Instance, err error) {
+func (c *Client) describeInstances(ctx context.Context, all []string) (found map[string]model.Instance, err error) {
 	ids := all
 	for range maxRounds {
 		if found, err = c.describePages(ctx, ids); err == nil {
@@ -105,7 +105,7 @@ func (c *Client) describeInstances(ctx context.Context, all []string) (found map
 			}
 			for _, id := range all {
 				if _, ok := found[id]; !ok {
-					found[id] = policy.Instance{State: policy.InstanceNotFound}
+					found[id] = model.Instance{State: model.InstanceNotFound}
 				}
 			}
 			return found, nil
@@ -137,10 +137,10 @@ func notFound(err error) []string {
 }
 
 // describePages requests ids and reads all pages of the response.
-func (c *Client) describePages(ctx context.Context, ids []string) (map[string]policy.Instance, error) {
-	found := make(map[string]policy.Instance, len(ids))
+func (c *Client) describePages(ctx context.Context, ids []string) (map[string]model.Instance, error) {
+	found := make(map[string]model.Instance, len(ids))
 	return found, c.eachInstance(ctx, &ec2.DescribeInstancesInput{InstanceIds: ids},
-		func(id policy.InstanceID, inst policy.Instance, _ *types.Instance) error {
+		func(id model.InstanceID, inst model.Instance, _ *types.Instance) error {
 			found[string(id)] = inst
 			return nil
 		})
@@ -148,7 +148,7 @@ func (c *Client) describePages(ctx context.Context, ids []string) (map[string]po
 
 // eachInstance calls visit for each instance that EC2 returns. It reads all pages of the response.
 func (c *Client) eachInstance(ctx context.Context, in *ec2.DescribeInstancesInput,
-	visit func(policy.InstanceID, policy.Instance, *types.Instance) error,
+	visit func(model.InstanceID, model.Instance, *types.Instance) error,
 ) error {
 	for range maxPages {
 		out, err := call(ctx, c, serviceEC2, "DescribeInstances", c.ec2.DescribeInstances, in)
@@ -159,7 +159,7 @@ func (c *Client) eachInstance(ctx context.Context, in *ec2.DescribeInstancesInpu
 			for i := range r.Instances {
 				id, inst, err := convertInstance(&r.Instances[i])
 				if err == nil {
-					err = visit(policy.InstanceID(id), inst, &r.Instances[i])
+					err = visit(model.InstanceID(id), inst, &r.Instances[i])
 				}
 				if err != nil {
 					return err
@@ -179,16 +179,16 @@ func (c *Client) eachInstance(ctx context.Context, in *ec2.DescribeInstancesInpu
 const groupTag = "aws:autoscaling:groupName"
 
 // convertInstance converts EC2's description of an instance.
-func convertInstance(a *types.Instance) (id string, inst policy.Instance, err error) {
+func convertInstance(a *types.Instance) (id string, inst model.Instance, err error) {
 	id = aws.ToString(a.InstanceId)
 	if !instanceID.MatchString(id) || a.State == nil || a.State.Name == "" {
-		return "", policy.Instance{}, malformed("instance %.64q without a state", id)
+		return "", model.Instance{}, malformed("instance %.64q without a state", id)
 	}
 	address := aws.ToString(a.PrivateIpAddress)
 	if address == "" { // terminated, or in an IPv6-only subnet
 		address = aws.ToString(a.Ipv6Address)
 	}
-	inst = policy.Instance{State: policy.InstanceState(a.State.Name), Address: address, Launched: aws.ToTime(a.LaunchTime)}
+	inst = model.Instance{State: model.InstanceState(a.State.Name), Address: address, Launched: aws.ToTime(a.LaunchTime)}
 	for _, t := range a.Tags {
 		if aws.ToString(t.Key) == groupTag {
 			inst.Group = aws.ToString(t.Value)

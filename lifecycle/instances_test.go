@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
 
@@ -16,16 +16,16 @@ func TestInstances(t *testing.T) {
 	ids := r.ids()
 	r.ok(r.cloud.Suspend(group, "Launch")) // no replacements in this test
 	r.ok(r.cloud.TerminateInstance(string(ids[2])))
-	want := map[policy.InstanceID]policy.Instance{
-		ids[0]: {State: policy.InstanceRunning, Address: "10.0.0.10", Zone: "eu-central-1a"},
-		ids[1]: {State: policy.InstanceRunning, Address: "10.0.0.11", Zone: "eu-central-1b"},
-		ids[2]: {State: policy.InstanceTerminated, Zone: "eu-central-1c"},
+	want := map[model.InstanceID]model.Instance{
+		ids[0]: {State: model.InstanceRunning, Address: "10.0.0.10", Zone: "eu-central-1a"},
+		ids[1]: {State: model.InstanceRunning, Address: "10.0.0.11", Zone: "eu-central-1b"},
+		ids[2]: {State: model.InstanceTerminated, Zone: "eu-central-1c"},
 	}
 	for id, i := range want {
 		i.Group, i.Launched = group, time.Date(2026, 11, 22, 10, 0, 0, 0, time.UTC)
 		want[id] = i
 	}
-	check := func(name string, request []policy.InstanceID, want map[policy.InstanceID]policy.Instance, calls ...string) {
+	check := func(name string, request []model.InstanceID, want map[model.InstanceID]model.Instance, calls ...string) {
 		t.Helper()
 		r.calls()
 		got, err := r.client.Instances(r.ctx, request)
@@ -38,15 +38,15 @@ func TestInstances(t *testing.T) {
 		}
 	}
 	check("request for known ids", ids, want, "DescribeInstances")
-	check("request with duplicates and other names", []policy.InstanceID{ids[1], ids[1], "infra0", ""},
-		map[policy.InstanceID]policy.Instance{ids[1]: want[ids[1]]}, "DescribeInstances")
-	check("empty request", nil, map[policy.InstanceID]policy.Instance{}, "DescribeInstances")
+	check("request with duplicates and other names", []model.InstanceID{ids[1], ids[1], "infra0", ""},
+		map[model.InstanceID]model.Instance{ids[1]: want[ids[1]]}, "DescribeInstances")
+	check("empty request", nil, map[model.InstanceID]model.Instance{}, "DescribeInstances")
 
-	notFound := policy.Instance{State: policy.InstanceNotFound}
+	notFound := model.Instance{State: model.InstanceNotFound}
 	want["i-00000000000000001"], want["i-00000002"] = notFound, notFound
 	check("request for known and unknown ids", append(ids[:3:3], "i-00000002", "i-00000000000000001"), want,
 		"DescribeInstances InvalidInstanceID.NotFound", "DescribeInstances")
-	check("request for an unknown id", []policy.InstanceID{"i-00000002"}, map[policy.InstanceID]policy.Instance{"i-00000002": notFound},
+	check("request for an unknown id", []model.InstanceID{"i-00000002"}, map[model.InstanceID]model.Instance{"i-00000002": notFound},
 		"DescribeInstances InvalidInstanceID.NotFound", "DescribeInstances")
 
 	r.clock.Advance(fakeaws.InstancesVisible + time.Minute) // EC2 no longer lists the terminated instance
@@ -64,20 +64,20 @@ func TestOneInstanceFailsNoOther(t *testing.T) {
 	r.ok(r.cloud.Suspend(group, "Launch"))
 	r.ok(r.cloud.TerminateInstance(string(ids[2])))
 	r.cloud.ForgetTerminated()
-	check := func(name string, want ...policy.InstanceState) {
+	check := func(name string, want ...model.InstanceState) {
 		t.Helper()
 		all, err := r.client.Instances(r.ctx, ids)
 		r.ok(err)
-		if diff := cmp.Diff(want, []policy.InstanceState{all[ids[0]].State, all[ids[1]].State, all[ids[2]].State}); diff != "" {
+		if diff := cmp.Diff(want, []model.InstanceState{all[ids[0]].State, all[ids[1]].State, all[ids[2]].State}); diff != "" {
 			t.Errorf("%s: states (-want +got):\n%s", name, diff)
 		}
 	}
 	for _, omit := range []bool{false, true} {
 		r.cloud.OmitUnknownInstances(omit)
 		r.cloud.SetZoneOutage("eu-central-1b", false)
-		check("all zones work", policy.InstanceRunning, policy.InstanceRunning, policy.InstanceNotFound)
+		check("all zones work", model.InstanceRunning, model.InstanceRunning, model.InstanceNotFound)
 		r.cloud.SetZoneOutage("eu-central-1b", true)
-		check("one zone is down", policy.InstanceRunning, policy.InstanceUnknown, policy.InstanceNotFound)
+		check("one zone is down", model.InstanceRunning, model.InstanceUnknown, model.InstanceNotFound)
 	}
 	if region, err := r.client.Region(r.ctx); err == nil || region.MembersErr == "" {
 		t.Errorf("Region during the outage: got %+v, error %v, want an error, and the field MembersErr", region, err)
@@ -98,7 +98,7 @@ func TestUnhealthyAndRetained(t *testing.T) {
 	hung := r.ids()[1]
 	r.clock.Advance(time.Minute)
 	r.ok(r.cloud.SetHealth(string(hung), false, false))
-	for _, want := range []policy.LifecycleState{policy.StateInService, policy.StateTerminatingWait, "Terminating:Retained"} {
+	for _, want := range []model.LifecycleState{model.StateInService, model.StateTerminatingWait, "Terminating:Retained"} {
 		g, err := r.client.Group(r.ctx)
 		r.ok(err)
 		if i, _ := g.Find(hung); i.State != want || !i.Unhealthy || len(g.Instances) != 3 {
@@ -112,7 +112,7 @@ func TestUnhealthyAndRetained(t *testing.T) {
 // only if EC2 knows the client's own instance.
 func TestNotFoundNeedsSuccess(t *testing.T) {
 	r := newRig(t, groupWithoutHooks(1))
-	request := []policy.InstanceID{"i-00000002"}
+	request := []model.InstanceID{"i-00000002"}
 	_, err := r.client.Instances(r.ctx, request) // succeeds, because EC2 knows this client's instance
 	r.ok(err)
 
@@ -138,7 +138,7 @@ func TestNotFoundThenOutage(t *testing.T) {
 		}
 		w.WriteHeader(http.StatusServiceUnavailable)
 	})
-	if got, err := client.Instances(t.Context(), []policy.InstanceID{"i-00000002"}); err == nil || n != 3 {
+	if got, err := client.Instances(t.Context(), []model.InstanceID{"i-00000002"}); err == nil || n != 3 {
 		t.Errorf("Instances: got %v after %d API calls, want an error after 3", got, n)
 	}
 }
@@ -150,7 +150,7 @@ func TestNotFoundOtherID(t *testing.T) {
 		w.WriteHeader(http.StatusBadRequest)
 		_, _ = w.Write([]byte(notFoundXML("The instance ID 'i-99999999' does not exist")))
 	})
-	if got, err := client.Instances(t.Context(), []policy.InstanceID{"i-00000002"}); err == nil {
+	if got, err := client.Instances(t.Context(), []model.InstanceID{"i-00000002"}); err == nil {
 		t.Errorf("Instances returned %v although EC2 rejected an id that was not requested, want an error", got)
 	}
 }

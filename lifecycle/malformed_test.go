@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
@@ -124,11 +124,11 @@ func TestInvalidResponses(t *testing.T) {
 			case "RecordLifecycleActionHeartbeat":
 				err = client.Heartbeat(t.Context(), "join")
 			case "CompleteLifecycleAction":
-				err = client.Complete(t.Context(), "join", policy.Continue)
+				err = client.Complete(t.Context(), "join", model.Continue)
 			case "CreateOrUpdateTags":
 				err = client.WriteTag(t.Context(), "c0ffee")
 			default:
-				_, err = client.Instances(t.Context(), []policy.InstanceID{me})
+				_, err = client.Instances(t.Context(), []model.InstanceID{me})
 			}
 			if !errors.Is(err, lifecycle.ErrMalformed) {
 				t.Errorf("response %q to %s: got error %v, want ErrMalformed", name, action, err)
@@ -176,7 +176,7 @@ func TestMalformedInstances(t *testing.T) {
 		"endless tokens":   described(me, "running", "<nextToken>more</nextToken>"),
 	} {
 		client, _ := scripted(t, map[string][]string{"DescribeInstances": {body}})
-		if got, err := client.Instances(t.Context(), []policy.InstanceID{me}); !errors.Is(err, lifecycle.ErrMalformed) {
+		if got, err := client.Instances(t.Context(), []model.InstanceID{me}); !errors.Is(err, lifecycle.ErrMalformed) {
 			t.Errorf("Instances after the response %q: got %v, error %v, want ErrMalformed", name, got, err)
 		}
 	}
@@ -188,7 +188,7 @@ func TestMalformedInstances(t *testing.T) {
 func TestGlobalLimit(t *testing.T) {
 	client, _ := scripted(t, map[string][]string{"DescribeLifecycleHooks": {result("DescribeLifecycleHooks", hookOf("leave"))}})
 	g, err := client.Group(t.Context())
-	want := []policy.Hook{{Name: "leave", Transition: policy.TransitionTerminating, Timeout: time.Hour, Global: 48 * time.Hour}}
+	want := []model.Hook{{Name: "leave", Transition: model.TransitionTerminating, Timeout: time.Hour, Global: 48 * time.Hour}}
 	if diff := cmp.Diff(want, g.Hooks); diff != "" || err != nil {
 		t.Errorf("Group: error %v, hooks (-want +got):\n%s", err, diff)
 	}
@@ -202,11 +202,11 @@ func TestUnknownStates(t *testing.T) {
 		"DescribeInstances":         {described(me, "levitating")},
 	})
 	g, err := client.Group(t.Context())
-	if diff := cmp.Diff([]policy.GroupInstance{{ID: me, State: "Warmed:Frozen:Wait"}}, g.Instances); diff != "" || err != nil {
+	if diff := cmp.Diff([]model.GroupInstance{{ID: me, State: "Warmed:Frozen:Wait"}}, g.Instances); diff != "" || err != nil {
 		t.Errorf("Group: error %v, instances (-want +got):\n%s", err, diff)
 	}
-	got, err := client.Instances(t.Context(), []policy.InstanceID{me})
-	if diff := cmp.Diff(map[policy.InstanceID]policy.Instance{me: {State: "levitating"}}, got); diff != "" || err != nil {
+	got, err := client.Instances(t.Context(), []model.InstanceID{me})
+	if diff := cmp.Diff(map[model.InstanceID]model.Instance{me: {State: "levitating"}}, got); diff != "" || err != nil {
 		t.Errorf("Instances: error %v, result (-want +got):\n%s", err, diff)
 	}
 }
@@ -254,8 +254,8 @@ func TestPages(t *testing.T) {
 	if err != nil || len(g.Instances) != 2 || g.Instances[0].ID != me {
 		t.Errorf("Group from two pages: got %+v, error %v, want both instances", g, err)
 	}
-	got, err := client.Instances(t.Context(), []policy.InstanceID{other})
-	if diff := cmp.Diff(map[policy.InstanceID]policy.Instance{other: {State: "running"}}, got); diff != "" || err != nil {
+	got, err := client.Instances(t.Context(), []model.InstanceID{other})
+	if diff := cmp.Diff(map[model.InstanceID]model.Instance{other: {State: "running"}}, got); diff != "" || err != nil {
 		t.Errorf("Instances: error %v, result (-want +got):\n%s", err, diff)
 	}
 	want := []string{"DescribeAutoScalingInstances", "DescribeAutoScalingInstances page2", "DescribeAutoScalingGroups",
@@ -296,7 +296,7 @@ func TestMovedToAnotherGroup(t *testing.T) {
 // redirects.
 func TestResponseLimits(t *testing.T) {
 	client, _ := scripted(t, map[string][]string{"DescribeInstances": {described(me, "running") + strings.Repeat(" ", 16<<20)}})
-	if _, err := client.Instances(t.Context(), []policy.InstanceID{me}); !errors.Is(err, lifecycle.ErrMalformed) {
+	if _, err := client.Instances(t.Context(), []model.InstanceID{me}); !errors.Is(err, lifecycle.ErrMalformed) {
 		t.Errorf("Instances after a response of more than 16 MB: got error %v, want ErrMalformed", err)
 	}
 	n := 0
@@ -304,7 +304,7 @@ func TestResponseLimits(t *testing.T) {
 		n++
 		http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
 	})
-	if _, err := client.Instances(t.Context(), []policy.InstanceID{me}); err == nil || n != 1 {
+	if _, err := client.Instances(t.Context(), []model.InstanceID{me}); err == nil || n != 1 {
 		t.Errorf("Instances after a redirect: got error %v after %d API calls, want an error after 1", err, n)
 	}
 }

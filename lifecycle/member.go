@@ -10,16 +10,16 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
-// MemberTag is the key of the tag that each instance writes on itself, see [policy.TaggedInstance].
+// MemberTag is the key of the tag that each instance writes on itself, see [model.TaggedInstance].
 const MemberTag = "quorumd:member"
 
 // TagInstance writes the id of a cluster to the tag quorumd:member of this instance. It never tags
 // another instance. EC2 lists the new tag a few seconds later, so the caller must read the tag with
 // [Client.Tagged] before it relies on the tag.
-func (c *Client) TagInstance(ctx context.Context, id policy.ClusterID) error {
+func (c *Client) TagInstance(ctx context.Context, id model.ClusterID) error {
 	return c.tagInstance(ctx, id.String(), false)
 }
 
@@ -43,10 +43,10 @@ func (c *Client) tagInstance(ctx context.Context, value string, dryRun bool) err
 // entry in the result has another Cluster, the result is too old. Even a result with this
 // instance's new tag can lack the new tag of another instance. So the caller must wait some seconds
 // and read again.
-func (c *Client) Tagged(ctx context.Context, cluster policy.ClusterID) (map[policy.InstanceID]policy.TaggedInstance, error) {
+func (c *Client) Tagged(ctx context.Context, cluster model.ClusterID) (map[model.InstanceID]model.TaggedInstance, error) {
 	in := &ec2.DescribeInstancesInput{Filters: []types.Filter{{Name: aws.String("tag:" + MemberTag), Values: []string{cluster.String() + "*"}}}}
-	out := map[policy.InstanceID]policy.TaggedInstance{}
-	err := c.eachInstance(ctx, in, func(id policy.InstanceID, i policy.Instance, a *types.Instance) error {
+	out := map[model.InstanceID]model.TaggedInstance{}
+	err := c.eachInstance(ctx, in, func(id model.InstanceID, i model.Instance, a *types.Instance) error {
 		tag, err := memberTag(a)
 		if err != nil {
 			return fmt.Errorf("instance %s: %w: correct the tag", id, err)
@@ -63,7 +63,7 @@ func (c *Client) Tagged(ctx context.Context, cluster policy.ClusterID) (map[poli
 		return out, nil
 	}
 	err = c.eachInstance(ctx, &ec2.DescribeInstancesInput{InstanceIds: []string{string(c.cfg.Instance)}},
-		func(id policy.InstanceID, i policy.Instance, a *types.Instance) error {
+		func(id model.InstanceID, i model.Instance, a *types.Instance) error {
 			tag, err := memberTag(a)
 			if err != nil || tag == cluster {
 				// Report no cluster, because the first response did not list this tag yet, or the
@@ -83,21 +83,21 @@ func (c *Client) Tagged(ctx context.Context, cluster policy.ClusterID) (map[poli
 }
 
 // tagged returns an instance whose tag quorumd:member names a cluster.
-func tagged(i policy.Instance, a *types.Instance, cluster policy.ClusterID) policy.TaggedInstance {
-	return policy.TaggedInstance{State: i.State, Address: i.Address, Group: i.Group, Cluster: cluster, KeepsVolume: keepsVolume(a)}
+func tagged(i model.Instance, a *types.Instance, cluster model.ClusterID) model.TaggedInstance {
+	return model.TaggedInstance{State: i.State, Address: i.Address, Group: i.Group, Cluster: cluster, KeepsVolume: keepsVolume(a)}
 }
 
 // memberTag returns the cluster's id in an instance's tag quorumd:member, or 0 without this tag. An
 // operator can add words after the id, for example "c0ffee do not delete". memberTag ignores them,
 // because the instance possibly still has a voter.
-func memberTag(a *types.Instance) (policy.ClusterID, error) {
+func memberTag(a *types.Instance) (model.ClusterID, error) {
 	for _, t := range a.Tags {
 		if aws.ToString(t.Key) != MemberTag {
 			continue
 		}
 		value := aws.ToString(t.Value)
 		word, _, _ := strings.Cut(strings.TrimSpace(value), " ")
-		id, err := policy.ParseID[policy.ClusterID](word)
+		id, err := model.ParseID[model.ClusterID](word)
 		if err != nil {
 			return 0, fmt.Errorf("invalid tag %s %q: must be the id of a cluster", MemberTag, value)
 		}

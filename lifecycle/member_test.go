@@ -9,17 +9,17 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
 
-const cluster policy.ClusterID = 0xc0ffee
+const cluster model.ClusterID = 0xc0ffee
 
 func TestTagged(t *testing.T) {
 	r := newRig(t, groupWithoutHooks(5))
 	ids := r.ids()
-	check := func(name string, want map[policy.InstanceID]policy.TaggedInstance, calls ...string) {
+	check := func(name string, want map[model.InstanceID]model.TaggedInstance, calls ...string) {
 		t.Helper()
 		r.calls()
 		got, err := r.client.Tagged(r.ctx, cluster)
@@ -31,11 +31,11 @@ func TestTagged(t *testing.T) {
 			t.Errorf("%s: API calls (-want +got):\n%s", name, diff)
 		}
 	}
-	running := func(n int, c policy.ClusterID) policy.TaggedInstance {
+	running := func(n int, c model.ClusterID) model.TaggedInstance {
 		i, _ := r.cloud.Instance(string(ids[n]))
-		return policy.TaggedInstance{State: policy.InstanceRunning, Address: i.PrivateIP.String(), Cluster: c, Group: group}
+		return model.TaggedInstance{State: model.InstanceRunning, Address: i.PrivateIP.String(), Cluster: c, Group: group}
 	}
-	want := map[policy.InstanceID]policy.TaggedInstance{ids[0]: running(0, 0)}
+	want := map[model.InstanceID]model.TaggedInstance{ids[0]: running(0, 0)}
 	check("no tags", want, "DescribeInstances", "DescribeInstances")
 
 	r.ok(r.client.TagInstance(r.ctx, 0xbeef))
@@ -58,7 +58,7 @@ func TestTagged(t *testing.T) {
 	check("one instance keeps its volume", want, "DescribeInstances")
 
 	r.ok(r.cloud.TerminateInstance(string(ids[1])))
-	want[ids[1]] = policy.TaggedInstance{State: policy.InstanceTerminated, Cluster: cluster, Group: group}
+	want[ids[1]] = model.TaggedInstance{State: model.InstanceTerminated, Cluster: cluster, Group: group}
 	check("one tagged instance terminated", want, "DescribeInstances")
 	r.clock.Advance(fakeaws.TagsVisible)
 	delete(want, ids[1])
@@ -83,9 +83,9 @@ func TestRegion(t *testing.T) {
 	r.ok(r.cloud.TerminateInstance(string(ids[2])))
 	got, err := r.client.Region(r.ctx)
 	r.ok(err)
-	want := map[policy.InstanceID]policy.RegionMember{
-		ids[1]: {TaggedInstance: policy.TaggedInstance{State: policy.InstanceRunning, Address: "10.0.0.11", Cluster: cluster, Group: group}},
-		ids[2]: {TaggedInstance: policy.TaggedInstance{State: policy.InstanceTerminated, Cluster: 0xbeef, Group: group}},
+	want := map[model.InstanceID]model.RegionMember{
+		ids[1]: {TaggedInstance: model.TaggedInstance{State: model.InstanceRunning, Address: "10.0.0.11", Cluster: cluster, Group: group}},
+		ids[2]: {TaggedInstance: model.TaggedInstance{State: model.InstanceTerminated, Cluster: 0xbeef, Group: group}},
 	}
 	if diff := cmp.Diff(want, got.Members); diff != "" {
 		t.Errorf("members (-want +got):\n%s", diff)
@@ -108,7 +108,7 @@ func TestTaggedLate(t *testing.T) {
 		_, _ = w.Write([]byte(body))
 	})
 	got, err := client.Tagged(t.Context(), cluster)
-	if diff := cmp.Diff(map[policy.InstanceID]policy.TaggedInstance{me: {State: policy.InstanceRunning}}, got); diff != "" || err != nil || n != 2 {
+	if diff := cmp.Diff(map[model.InstanceID]model.TaggedInstance{me: {State: model.InstanceRunning}}, got); diff != "" || err != nil || n != 2 {
 		t.Errorf("Tagged: got error %v after %d API calls, want no error after 2 calls; result (-want +got):\n%s", err, n, diff)
 	}
 
@@ -116,7 +116,7 @@ func TestTaggedLate(t *testing.T) {
 	r.clock.Advance(time.Minute)
 	r.cloud.SetStaleness(5 * time.Second)
 	r.ok(r.client.TagInstance(r.ctx, cluster))
-	for _, want := range []policy.ClusterID{0, cluster} {
+	for _, want := range []model.ClusterID{0, cluster} {
 		got, err := r.client.Tagged(r.ctx, cluster)
 		if err != nil || got[r.self].Cluster != want {
 			t.Errorf("Tagged: got %v, error %v; want cluster %s for this instance", got, err, want)

@@ -16,7 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
 
 	"github.com/quorumd/quorumd/agent/awssdk"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // MetadataConfig configures a [Metadata]. The zero value is usable.
@@ -41,7 +41,7 @@ type Metadata struct {
 
 // Identity is the identity document of this instance.
 type Identity struct {
-	InstanceID policy.InstanceID
+	InstanceID model.InstanceID
 	Region     string
 	AZ         string
 	// PrivateIP is the private IPv4 address of the primary interface. In an IPv6-only subnet, it is
@@ -126,13 +126,13 @@ func parseIdentity(d imds.InstanceIdentityDocument) (Identity, error) {
 	case err != nil || ip.IsValid() && !ip.Is4():
 		return Identity{}, malformed("private IPv4 address %.64q", d.PrivateIP)
 	}
-	return Identity{InstanceID: policy.InstanceID(d.InstanceID), Region: d.Region,
+	return Identity{InstanceID: model.InstanceID(d.InstanceID), Region: d.Region,
 		AZ: d.AvailabilityZone, PrivateIP: ip, AccountID: d.AccountID}, nil
 }
 
 // Target reads the target lifecycle state of this instance. The service has no target state if the
 // instance has just started or is in no group. Target then returns "" without an error.
-func (m *Metadata) Target(ctx context.Context) (policy.Target, error) {
+func (m *Metadata) Target(ctx context.Context) (model.Target, error) {
 	body, found, err := m.get(ctx, "target", "autoscaling/target-lifecycle-state", func(b string) error {
 		if !isWord(b) {
 			return malformed("%.64q", b)
@@ -145,13 +145,13 @@ func (m *Metadata) Target(ctx context.Context) (policy.Target, error) {
 	if !found {
 		return "", nil
 	}
-	return policy.Target(body), nil
+	return model.Target(body), nil
 }
 
 // Spot reads the notice of a Spot interruption, or returns the zero value if there is none. The
 // time in the notice is by AWS's clock, which can differ from this machine's clock.
-func (m *Metadata) Spot(ctx context.Context) (policy.SpotInterruption, error) {
-	var n policy.SpotInterruption
+func (m *Metadata) Spot(ctx context.Context) (model.SpotInterruption, error) {
+	var n model.SpotInterruption
 	_, _, err := m.get(ctx, "spot", "spot/instance-action", func(b string) error {
 		var doc struct {
 			Action string    `json:"action"`
@@ -163,11 +163,11 @@ func (m *Metadata) Spot(ctx context.Context) (policy.SpotInterruption, error) {
 		if !isWord(doc.Action) || doc.Time.IsZero() {
 			return malformed("%.64q", b)
 		}
-		n = policy.SpotInterruption{Action: doc.Action, Time: doc.Time}
+		n = model.SpotInterruption{Action: doc.Action, Time: doc.Time}
 		return nil
 	})
 	if err != nil {
-		return policy.SpotInterruption{}, fmt.Errorf("read Spot interruption: %w", err)
+		return model.SpotInterruption{}, fmt.Errorf("read Spot interruption: %w", err)
 	}
 	return n, nil
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
@@ -46,7 +46,7 @@ func TestIPv6Only(t *testing.T) {
 	}
 	instances, err := r.client.Instances(r.ctx, r.ids())
 	r.ok(err)
-	if diff := cmp.Diff(map[policy.InstanceID]policy.Instance{r.self: {State: policy.InstanceRunning, Address: "fd00::10", Zone: "eu-central-1a", Group: group, Launched: r.clock.Now()}}, instances); diff != "" {
+	if diff := cmp.Diff(map[model.InstanceID]model.Instance{r.self: {State: model.InstanceRunning, Address: "fd00::10", Zone: "eu-central-1a", Group: group, Launched: r.clock.Now()}}, instances); diff != "" {
 		t.Errorf("Instances (-want +got):\n%s", diff)
 	}
 	r.ok(r.cloud.SetMetadata(string(r.self), "ipv6", "10.0.0.1"))
@@ -64,7 +64,7 @@ func TestTarget(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		set    func() error
-		want   policy.Target
+		want   model.Target
 		fails  bool
 		result string
 	}{
@@ -97,18 +97,18 @@ func TestTarget(t *testing.T) {
 
 func TestSpot(t *testing.T) {
 	r := newRig(t, groupWithoutHooks(1))
-	if n, err := r.meta.Spot(r.ctx); n != (policy.SpotInterruption{}) || err != nil {
+	if n, err := r.meta.Spot(r.ctx); n != (model.SpotInterruption{}) || err != nil {
 		t.Errorf("Spot without an interruption: got %v, error %v, want none", n, err)
 	}
 	r.ok(r.cloud.InterruptSpot(string(r.self), 2*time.Minute))
-	want := policy.SpotInterruption{Action: "terminate", Time: epoch.Add(2 * time.Minute)}
+	want := model.SpotInterruption{Action: "terminate", Time: epoch.Add(2 * time.Minute)}
 	if n, err := r.meta.Spot(r.ctx); n != want || err != nil {
 		t.Errorf("Spot: got %v, error %v; want %v", n, err, want)
 	}
 	for _, bad := range []string{"", "<html>", `{"action":"terminate"}`, `{"time":"2026-11-22T10:00:00Z"}`,
 		`{"action":"terminate","time":"soon"}`, `{"action":"terminate","time":"2026-11-22T10:00:00Z"} {}`} {
 		r.ok(r.cloud.SetMetadata(string(r.self), spotPath, bad))
-		if n, err := r.meta.Spot(r.ctx); n != (policy.SpotInterruption{}) || !errors.Is(err, lifecycle.ErrMalformed) {
+		if n, err := r.meta.Spot(r.ctx); n != (model.SpotInterruption{}) || !errors.Is(err, lifecycle.ErrMalformed) {
 			t.Errorf("Spot after the response %q: got %v, error %v; want ErrMalformed", bad, n, err)
 		}
 	}
@@ -125,7 +125,7 @@ func TestMetadataFaults(t *testing.T) {
 			if got, err := meta.Target(r.ctx); got != "" || err == nil {
 				t.Errorf("Target during the fault %s at %s: got %q, error %v; want an error", kind, path, got, err)
 			}
-			if got, err := meta.Spot(r.ctx); got != (policy.SpotInterruption{}) || err == nil {
+			if got, err := meta.Spot(r.ctx); got != (model.SpotInterruption{}) || err == nil {
 				t.Errorf("Spot during the fault %s at %s: got %v, error %v; want an error", kind, path, got, err)
 			}
 			r.cloud.ClearFaults()

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // checkNameFree returns [ErrNameInUse] if most addresses of a DNS record belong to running members
@@ -46,19 +46,19 @@ func (c *Client) isOnlyCluster(ctx context.Context) bool {
 		return false
 	}
 	all, err := c.foundedGroups(ctx)
-	return err == nil && !slices.ContainsFunc(all, func(g policy.Group) bool { return own.IsOther(g.Name) })
+	return err == nil && !slices.ContainsFunc(all, func(g model.Group) bool { return own.IsOther(g.Name) })
 }
 
 // otherMembersAt returns the running members of other clusters in other groups that have one of
 // these addresses, by cluster.
-func (c *Client) otherMembersAt(ctx context.Context, addresses []string) (map[policy.ClusterID][]policy.RegionMember, error) {
+func (c *Client) otherMembersAt(ctx context.Context, addresses []string) (map[model.ClusterID][]model.RegionMember, error) {
 	region, err := c.Region(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var found []policy.RegionMember
+	var found []model.RegionMember
 	for _, m := range region.Members {
-		if m.State == policy.InstanceRunning && m.Cluster != region.Members[c.cfg.Instance].Cluster && slices.Contains(addresses, m.Address) {
+		if m.State == model.InstanceRunning && m.Cluster != region.Members[c.cfg.Instance].Cluster && slices.Contains(addresses, m.Address) {
 			found = append(found, m)
 		}
 	}
@@ -70,7 +70,7 @@ func (c *Client) otherMembersAt(ctx context.Context, addresses []string) (map[po
 	if err != nil {
 		return nil, err
 	}
-	others := map[policy.ClusterID][]policy.RegionMember{}
+	others := map[model.ClusterID][]model.RegionMember{}
 	for _, m := range found {
 		if group.IsOther(m.Group) {
 			others[m.Cluster] = append(others[m.Cluster], m)

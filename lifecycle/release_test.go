@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
@@ -39,7 +39,7 @@ func TestWriteImage(t *testing.T) {
 		}
 	}
 	template, err := client.Template(r.ctx)
-	if want := (policy.Image{ID: next, Created: epoch.Add(-24 * time.Hour)}); err != nil || template.Image != want {
+	if want := (model.Image{ID: next, Created: epoch.Add(-24 * time.Hour)}); err != nil || template.Image != want {
 		t.Errorf("Template: got image %+v, error %v, want %+v", template.Image, err, want)
 	}
 	r.ok(r.cloud.SetDesired(group, 2))

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
@@ -26,7 +26,7 @@ type rig struct {
 	ctx    context.Context
 	clock  *fakeaws.ManualClock
 	cloud  *fakeaws.Cloud
-	self   policy.InstanceID
+	self   model.InstanceID
 	meta   *lifecycle.Metadata
 	client *lifecycle.Client
 	seen   *seen
@@ -143,15 +143,15 @@ func (r *rig) ok(err error) {
 }
 
 // ids returns the group's instances, oldest first.
-func (r *rig) ids() []policy.InstanceID {
+func (r *rig) ids() []model.InstanceID {
 	r.t.Helper()
 	g, ok := r.cloud.Group(group)
 	if !ok {
 		r.t.Fatalf("the emulator has no group %s", group)
 	}
-	var ids []policy.InstanceID
+	var ids []model.InstanceID
 	for _, i := range g.Instances {
-		ids = append(ids, policy.InstanceID(i.ID))
+		ids = append(ids, model.InstanceID(i.ID))
 	}
 	return ids
 }

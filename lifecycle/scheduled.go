@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 const (
@@ -55,13 +55,13 @@ func (m *Metadata) ScheduledEvents(ctx context.Context) ([]ScheduledEvent, error
 
 // ScheduledReboot returns the next reboot that EC2 has scheduled for this instance. The result is
 // zero if the reboot is further away than lead.
-func (m *Metadata) ScheduledReboot(ctx context.Context, lead time.Duration) (policy.RebootSignal, error) {
+func (m *Metadata) ScheduledReboot(ctx context.Context, lead time.Duration) (model.RebootSignal, error) {
 	events, err := m.ScheduledEvents(ctx)
 	return firstReboot(events, lead, time.Now()), err
 }
 
 // firstReboot returns the result of ScheduledReboot for these events.
-func firstReboot(events []ScheduledEvent, lead time.Duration, now time.Time) policy.RebootSignal {
+func firstReboot(events []ScheduledEvent, lead time.Duration, now time.Time) model.RebootSignal {
 	var first *ScheduledEvent
 	for i, e := range events {
 		if e.Reboot() && (first == nil || e.NotBefore.Before(first.NotBefore)) {
@@ -69,9 +69,9 @@ func firstReboot(events []ScheduledEvent, lead time.Duration, now time.Time) pol
 		}
 	}
 	if first == nil || now.Before(first.NotBefore.Add(-lead)) {
-		return policy.RebootSignal{}
+		return model.RebootSignal{}
 	}
-	return policy.RebootSignal{Required: true, ID: first.ID, Due: first.NotBefore,
+	return model.RebootSignal{Required: true, ID: first.ID, Due: first.NotBefore,
 		Why: fmt.Sprintf("%s by EC2 at %s", first.Code, first.NotBefore.UTC().Format(time.DateTime))}
 }
 

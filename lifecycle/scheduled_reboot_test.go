@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func TestFirstReboot(t *testing.T) {
@@ -18,17 +18,17 @@ func TestFirstReboot(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		events []ScheduledEvent
-		want   policy.RebootSignal
+		want   model.RebootSignal
 	}{
-		{"no event", nil, policy.RebootSignal{}},
-		{"reboot due in 48 h and 1 s", []ScheduledEvent{event("a", SystemReboot, lead+time.Second)}, policy.RebootSignal{}},
+		{"no event", nil, model.RebootSignal{}},
+		{"reboot due in 48 h and 1 s", []ScheduledEvent{event("a", SystemReboot, lead+time.Second)}, model.RebootSignal{}},
 		{"reboot due in 48 h", []ScheduledEvent{event("a", SystemReboot, lead)},
-			policy.RebootSignal{Required: true, ID: "a", Due: now.Add(lead), Why: "system-reboot by EC2 at 2026-11-27 12:00:00"}},
+			model.RebootSignal{Required: true, ID: "a", Due: now.Add(lead), Why: "system-reboot by EC2 at 2026-11-27 12:00:00"}},
 		{"two reboots", []ScheduledEvent{event("a", SystemReboot, 3*time.Hour), event("b", InstanceReboot, 2*time.Hour)},
-			policy.RebootSignal{Required: true, ID: "b", Due: now.Add(2 * time.Hour), Why: "instance-reboot by EC2 at 2026-11-25 14:00:00"}},
-		{"event other than a reboot", []ScheduledEvent{event("a", "instance-retirement", time.Hour)}, policy.RebootSignal{}},
+			model.RebootSignal{Required: true, ID: "b", Due: now.Add(2 * time.Hour), Why: "instance-reboot by EC2 at 2026-11-25 14:00:00"}},
+		{"event other than a reboot", []ScheduledEvent{event("a", "instance-retirement", time.Hour)}, model.RebootSignal{}},
 		{"reboot already due", []ScheduledEvent{event("a", InstanceReboot, -time.Hour)},
-			policy.RebootSignal{Required: true, ID: "a", Due: now.Add(-time.Hour), Why: "instance-reboot by EC2 at 2026-11-25 11:00:00"}},
+			model.RebootSignal{Required: true, ID: "a", Due: now.Add(-time.Hour), Why: "instance-reboot by EC2 at 2026-11-25 11:00:00"}},
 	} {
 		if d := cmp.Diff(tt.want, firstReboot(tt.events, lead, now)); d != "" {
 			t.Errorf("%s: firstReboot (-want +got):\n%s", tt.name, d)

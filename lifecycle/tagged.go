@@ -12,7 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // ErrNoTaggedGroup means that no group has the tag, or that groups of several clusters have it.
@@ -20,20 +20,20 @@ var ErrNoTaggedGroup = errors.New("cannot choose an Auto Scaling group by the ta
 
 // TaggedGroup reads the Auto Scaling group that has a tag, without its hooks. tag is KEY or
 // KEY=VALUE. If several groups of one cluster have the tag, the result covers all groups of this
-// cluster, see [policy.Together]. TaggedGroup returns [ErrNoTaggedGroup] if no group has the tag,
+// cluster, see [model.Together]. TaggedGroup returns [ErrNoTaggedGroup] if no group has the tag,
 // or if groups of several clusters have it.
-func (c *Client) TaggedGroup(ctx context.Context, tag string) (policy.Group, error) {
+func (c *Client) TaggedGroup(ctx context.Context, tag string) (model.Group, error) {
 	found, err := c.taggedGroups(ctx, tag)
 	if err != nil {
-		return policy.Group{}, err
+		return model.Group{}, err
 	}
-	if len(found) > 0 && found[0].ClusterName != "" && !slices.ContainsFunc(found, func(g policy.Group) bool { return g.ClusterName != found[0].ClusterName }) {
+	if len(found) > 0 && found[0].ClusterName != "" && !slices.ContainsFunc(found, func(g model.Group) bool { return g.ClusterName != found[0].ClusterName }) {
 		// Read all groups of the cluster, because a new group can still lack the requested tag.
 		if found, err = c.readClusterGroups(ctx, found[0].ClusterName); err != nil {
-			return policy.Group{}, err
+			return model.Group{}, err
 		}
 		if len(found) > 0 {
-			return policy.Together(found...), nil
+			return model.Together(found...), nil
 		}
 	}
 	return onlyGroup(tag, found)
@@ -58,7 +58,7 @@ func (c *Client) TaggedAddresses(ctx context.Context, tag string) ([]string, err
 	if err != nil {
 		return nil, err
 	}
-	var ids []policy.InstanceID
+	var ids []model.InstanceID
 	for _, i := range g.Instances {
 		ids = append(ids, i.ID)
 	}
@@ -81,15 +81,15 @@ func (c *Client) TaggedAddresses(ctx context.Context, tag string) ([]string, err
 
 // readClusterGroups reads the groups whose tag quorumd:cluster has this value. It also caches the
 // value for lastClusterName. For an empty value, it returns no groups.
-func (c *Client) readClusterGroups(ctx context.Context, name string) ([]policy.Group, error) {
-	var all []policy.Group
+func (c *Client) readClusterGroups(ctx context.Context, name string) ([]model.Group, error) {
+	var all []model.Group
 	if name != "" {
 		found, err := c.taggedGroups(ctx, NameTag+"="+name)
 		if err != nil {
 			return nil, err
 		}
 		// AWS possibly treats * in the name as a wildcard, so remove the groups of other clusters.
-		all = slices.DeleteFunc(found, func(g policy.Group) bool { return g.ClusterName != name })
+		all = slices.DeleteFunc(found, func(g model.Group) bool { return g.ClusterName != name })
 	}
 	c.mu.Lock()
 	c.clusterName = name
@@ -105,27 +105,27 @@ func (c *Client) lastClusterName() string {
 }
 
 // foundedGroups reads the groups whose tag quorumd:cluster-id contains the id of a cluster.
-func (c *Client) foundedGroups(ctx context.Context) ([]policy.Group, error) {
+func (c *Client) foundedGroups(ctx context.Context) ([]model.Group, error) {
 	all, err := c.taggedGroups(ctx, ClusterTag)
-	return slices.DeleteFunc(all, func(g policy.Group) bool { return g.ClusterTag == "" }), err
+	return slices.DeleteFunc(all, func(g model.Group) bool { return g.ClusterTag == "" }), err
 }
 
 // byName returns the group with this name.
-func byName(all []policy.Group, name string) (policy.Group, bool) {
+func byName(all []model.Group, name string) (model.Group, bool) {
 	for _, g := range all {
 		if g.Name == name {
 			return g, true
 		}
 	}
-	return policy.Group{}, false
+	return model.Group{}, false
 }
 
-func withoutGroup(all []policy.Group, name string) []policy.Group {
-	return slices.DeleteFunc(slices.Clone(all), func(g policy.Group) bool { return g.Name == name })
+func withoutGroup(all []model.Group, name string) []model.Group {
+	return slices.DeleteFunc(slices.Clone(all), func(g model.Group) bool { return g.Name == name })
 }
 
 // taggedGroups reads all groups with the tag KEY or KEY=VALUE, without their hooks.
-func (c *Client) taggedGroups(ctx context.Context, tag string) ([]policy.Group, error) {
+func (c *Client) taggedGroups(ctx context.Context, tag string) ([]model.Group, error) {
 	key, value, hasValue := strings.Cut(tag, "=")
 	filter := types.Filter{Name: aws.String("tag-key"), Values: []string{key}}
 	// AWS cannot filter by the value of ClusterTag, because the ids of detached instances can follow
@@ -134,7 +134,7 @@ func (c *Client) taggedGroups(ctx context.Context, tag string) ([]policy.Group, 
 		filter = types.Filter{Name: aws.String("tag:" + key), Values: []string{value}}
 	}
 	in := &autoscaling.DescribeAutoScalingGroupsInput{Filters: []types.Filter{filter}}
-	var found []policy.Group
+	var found []model.Group
 	for range maxPages {
 		out, err := call(ctx, c, serviceAutoScaling, "DescribeAutoScalingGroups", c.asg.DescribeAutoScalingGroups, in)
 		if err != nil {
@@ -149,9 +149,9 @@ func (c *Client) taggedGroups(ctx context.Context, tag string) ([]policy.Group, 
 		}
 		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
 			if hasValue && key == ClusterTag {
-				found = slices.DeleteFunc(found, func(g policy.Group) bool { return g.ClusterTag != value })
+				found = slices.DeleteFunc(found, func(g model.Group) bool { return g.ClusterTag != value })
 			}
-			slices.SortStableFunc(found, func(a, b policy.Group) int { return strings.Compare(a.Name, b.Name) })
+			slices.SortStableFunc(found, func(a, b model.Group) int { return strings.Compare(a.Name, b.Name) })
 			return found, nil
 		}
 	}
@@ -160,7 +160,7 @@ func (c *Client) taggedGroups(ctx context.Context, tag string) ([]policy.Group, 
 
 // onlyGroup returns the group if exactly one was found. If there is none or there are several,
 // onlyGroup returns an error that names the groups with the tag.
-func onlyGroup(tag string, found []policy.Group) (policy.Group, error) {
+func onlyGroup(tag string, found []model.Group) (model.Group, error) {
 	if len(found) == 1 {
 		return found[0], nil
 	}
@@ -172,5 +172,5 @@ func onlyGroup(tag string, found []policy.Group) (policy.Group, error) {
 		}
 		names = strings.Join(list, ", ") + " have it; specify the tag as KEY=VALUE"
 	}
-	return policy.Group{}, fmt.Errorf("%w %s: %s", ErrNoTaggedGroup, tag, names)
+	return model.Group{}, fmt.Errorf("%w %s: %s", ErrNoTaggedGroup, tag, names)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // WriteTag writes the tag quorumd:cluster-id on the group. If the tag contains the id of another
@@ -82,9 +82,9 @@ func (c *Client) DeleteTag(ctx context.Context, value string) error {
 // [ErrTagDiffers].
 //
 // The caller must read the tag again before it relies on the tag, see [Client.WriteTag].
-func (c *Client) ReplaceTag(ctx context.Context, old, replacement policy.ClusterID) error {
+func (c *Client) ReplaceTag(ctx context.Context, old, replacement model.ClusterID) error {
 	_, own, err := c.readOwnGroup(ctx)
-	var clusterGroups []policy.Group
+	var clusterGroups []model.Group
 	if err == nil {
 		clusterGroups, err = c.readClusterGroups(ctx, own.ClusterName)
 	}
@@ -119,10 +119,10 @@ func (c *Client) ReplaceTag(ctx context.Context, old, replacement policy.Cluster
 }
 
 // readOwnGroup reads only this instance's group, without its hooks.
-func (c *Client) readOwnGroup(ctx context.Context) (name string, g policy.Group, err error) {
+func (c *Client) readOwnGroup(ctx context.Context) (name string, g model.Group, err error) {
 	name, err = c.groupName(ctx)
 	if err != nil {
-		return "", policy.Group{}, err
+		return "", model.Group{}, err
 	}
 	g, found, err := c.readGroup(ctx, name)
 	if err == nil && !found {

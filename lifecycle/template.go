@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TemplateEvery is how often the agent reads the launch template and its image. The first read is
@@ -17,21 +17,21 @@ const TemplateEvery = time.Hour
 // template for warnings, for example if its image was deleted.
 type TemplateWatch struct {
 	Calls
-	read func(context.Context) (policy.Template, error)
+	read func(context.Context) (model.Template, error)
 
 	mu   sync.Mutex
 	next time.Time
-	last policy.Template
+	last model.Template
 }
 
 // NewTemplateWatch returns a watch that first reads the template after the given delay.
-func NewTemplateWatch(calls Calls, read func(context.Context) (policy.Template, error), delay time.Duration) *TemplateWatch {
+func NewTemplateWatch(calls Calls, read func(context.Context) (model.Template, error), delay time.Duration) *TemplateWatch {
 	return &TemplateWatch{Calls: calls, read: read, next: time.Now().Add(delay)}
 }
 
 // Group reads the group, and once an hour its launch template. If the template cannot be read,
 // Group returns the group with the last known template, because only warnings depend on it.
-func (w *TemplateWatch) Group(ctx context.Context) (policy.Group, error) {
+func (w *TemplateWatch) Group(ctx context.Context) (model.Group, error) {
 	g, err := w.Calls.Group(ctx)
 	if err != nil {
 		return g, err

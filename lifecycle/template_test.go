@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestTemplateWatch checks that the launch template is read once an hour. After a failed read, the
@@ -15,13 +15,13 @@ import (
 func TestTemplateWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reads, version, fails := 0, 7, false
-		w := NewTemplateWatch(Calls{group: func(context.Context) (policy.Group, error) { return policy.Group{Name: "etcd"}, nil }},
-			func(context.Context) (policy.Template, error) {
+		w := NewTemplateWatch(Calls{group: func(context.Context) (model.Group, error) { return model.Group{Name: "etcd"}, nil }},
+			func(context.Context) (model.Template, error) {
 				reads++
 				if fails {
-					return policy.Template{}, errors.New("throttled")
+					return model.Template{}, errors.New("throttled")
 				}
-				return policy.Template{Version: version}, nil
+				return model.Template{Version: version}, nil
 			}, TemplateEvery)
 		after := func(d time.Duration, wantReads, wantVersion int) {
 			t.Helper()

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
@@ -32,7 +32,7 @@ type groupFields struct {
 	Groups           []string
 }
 
-func fieldsOf(g policy.Group) groupFields {
+func fieldsOf(g model.Group) groupFields {
 	s := groupFields{Name: g.Name, Tag: g.ClusterTag, Desired: g.Desired, Members: len(g.Instances)}
 	for _, o := range g.Groups {
 		s.Groups = append(s.Groups, o.Name)
@@ -81,14 +81,14 @@ func TestGroupsOfOneCluster(t *testing.T) {
 func TestNewClusterAllowed(t *testing.T) {
 	r := newRig(t, groupWithoutHooks(1))
 	r.ok(r.cloud.AddGroup(groupOf("old", "", "c0ffee")))
-	r.ok(r.client.WriteTag(r.ctx, policy.NewClusterTag))
+	r.ok(r.client.WriteTag(r.ctx, model.NewClusterTag))
 	g, err := r.client.Group(r.ctx)
 	r.ok(err)
 	if want := (groupFields{Name: group, Desired: 1, Members: 1}); !g.NewCluster || !cmp.Equal(want, fieldsOf(g)) {
 		t.Errorf("Group with the tag \"new\": got NewCluster %t, %+v, want true, %+v", g.NewCluster, fieldsOf(g), want)
 	}
-	permit := policy.Permit{Instance: "i-0123456789abcdef0", Unix: 1798257600}
-	r.ok(r.client.WriteTag(r.ctx, policy.WriteTag{Detached: permit.String()}.Value()))
+	permit := model.Permit{Instance: "i-0123456789abcdef0", Unix: 1798257600}
+	r.ok(r.client.WriteTag(r.ctx, model.WriteTag{Detached: permit.String()}.Value()))
 	if g, err = r.client.Group(r.ctx); err != nil || g.Permit != permit || g.ClusterTag != "" || g.Detached != nil {
 		t.Errorf("Group with a permit: got %+v, error %v, want only the permit %+v", g, err, permit)
 	}

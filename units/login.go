@@ -9,7 +9,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // D-Bus names of logind.
@@ -51,12 +51,12 @@ type loginState struct {
 }
 
 // Login reads logind's state.
-func (c *Conn) Login(ctx context.Context) (policy.Login, error) {
+func (c *Conn) Login(ctx context.Context) (model.Login, error) {
 	l, err := c.login(ctx)
 	if err != nil {
-		return policy.Login{}, fmt.Errorf("read logind's state: %w", err)
+		return model.Login{}, fmt.Errorf("read logind's state: %w", err)
 	}
-	out := policy.Login{ShuttingDown: l.shuttingDown}
+	out := model.Login{ShuttingDown: l.shuttingDown}
 	for _, s := range l.sessions {
 		user := s.User + " (" + s.Type
 		if s.Host != "" {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
@@ -82,7 +82,7 @@ func TestUpdates(t *testing.T) {
 	s := watched(t, m.conn.WatchUpdates)
 	s.untilErr(t, units.ErrNoService) // only Flatcar has update_engine
 	reboots := watched(t, m.conn.WatchUpdateReboot)
-	reboots.until(t, "no reboot required without update_engine", func(w policy.RebootSignal) bool { return w == policy.RebootSignal{} })
+	reboots.until(t, "no reboot required without update_engine", func(w model.RebootSignal) bool { return w == model.RebootSignal{} })
 
 	checked := time.Date(2026, 11, 22, 10, 0, 0, 0, time.UTC)
 	m.SetUpdate(units.UpdateStatus{Operation: "UPDATE_STATUS_DOWNLOADING", Progress: 0.5, LastChecked: checked})
@@ -96,8 +96,8 @@ func TestUpdates(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("status (-want +got):\n%s", diff)
 	}
-	reboots.until(t, "reboot required for the update", func(w policy.RebootSignal) bool {
-		return w == policy.RebootSignal{Required: true, ID: "4459.2.0", Why: "update 4459.2.0"}
+	reboots.until(t, "reboot required for the update", func(w model.RebootSignal) bool {
+		return w == model.RebootSignal{Required: true, ID: "4459.2.0", Why: "update 4459.2.0"}
 	})
 
 	m.StopUpdates()
@@ -114,10 +114,10 @@ func TestUpdates(t *testing.T) {
 
 func TestLogin(t *testing.T) {
 	m := boot(t, "ready", nil)
-	s := watched(t, func(ctx context.Context, report func(policy.Login, error)) error {
+	s := watched(t, func(ctx context.Context, report func(model.Login, error)) error {
 		return m.conn.WatchLogin(ctx, func() { report(m.conn.Login(ctx)) })
 	})
-	s.until(t, "no logged-in users", func(l policy.Login) bool { return len(l.Users) == 0 && len(l.Blocks) == 0 && !l.ShuttingDown })
+	s.until(t, "no logged-in users", func(l model.Login) bool { return len(l.Users) == 0 && len(l.Blocks) == 0 && !l.ShuttingDown })
 
 	block := units.Inhibitor{What: "sleep:shutdown", Program: "backup", Why: "a dump is running", Mode: "block", PID: 7}
 	m.SetInhibitors(block,
@@ -129,8 +129,8 @@ func TestLogin(t *testing.T) {
 		fakesystemd.Session{Class: "user", Session: units.Session{ID: "5", User: "cron", Type: "unspecified", State: "active"}},
 		fakesystemd.Session{Class: "user", Session: units.Session{ID: "6", User: "ben", Type: "tty", State: "closing"}},
 		fakesystemd.Session{Class: "manager", Session: units.Session{ID: "7", User: "root", Type: "tty", State: "active"}})
-	got := s.until(t, "logged-in users", func(l policy.Login) bool { return len(l.Users) > 0 })
-	want := policy.Login{Users: []string{"core (tty)", "ann (tty from 10.0.0.9)"}, Blocks: []string{"backup: a dump is running (pid 7)"}}
+	got := s.until(t, "logged-in users", func(l model.Login) bool { return len(l.Users) > 0 })
+	want := model.Login{Users: []string{"core (tty)", "ann (tty from 10.0.0.9)"}, Blocks: []string{"backup: a dump is running (pid 7)"}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("state of logind (-want +got):\n%s", diff)
 	}
@@ -152,7 +152,7 @@ func TestLogin(t *testing.T) {
 		}
 	}
 	<-m.RebootRequested()
-	s.until(t, "machine is shutting down", func(l policy.Login) bool { return l.ShuttingDown })
+	s.until(t, "machine is shutting down", func(l model.Login) bool { return l.ShuttingDown })
 }
 
 func TestRebootWithoutBus(t *testing.T) {

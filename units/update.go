@@ -9,7 +9,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // D-Bus names and unit of Flatcar's update service.
@@ -70,20 +70,20 @@ func (c *Conn) WatchUpdates(ctx context.Context, report func(UpdateStatus, error
 // WatchUpdateReboot is like [Conn.WatchUpdates], but reports whether an installed update requires a
 // reboot. If update_engine is not installed, no reboot is required. If it is installed but does not
 // run, report gets an error, because an earlier update possibly still requires a reboot.
-func (c *Conn) WatchUpdateReboot(ctx context.Context, report func(policy.RebootSignal, error)) error {
+func (c *Conn) WatchUpdateReboot(ctx context.Context, report func(model.RebootSignal, error)) error {
 	return c.WatchUpdates(ctx, func(s UpdateStatus, err error) { report(c.updateReboot(ctx, s, err)) })
 }
 
-func (c *Conn) updateReboot(ctx context.Context, s UpdateStatus, err error) (policy.RebootSignal, error) {
+func (c *Conn) updateReboot(ctx context.Context, s UpdateStatus, err error) (model.RebootSignal, error) {
 	if errors.Is(err, ErrNoService) {
 		if st, uerr := c.State(ctx, updateUnit); uerr == nil && st.LoadState == LoadStateNotFound {
-			return policy.RebootSignal{}, nil
+			return model.RebootSignal{}, nil
 		}
 	}
 	if err != nil || !s.NeedsReboot() {
-		return policy.RebootSignal{}, err
+		return model.RebootSignal{}, err
 	}
-	return policy.RebootSignal{Required: true, ID: s.NewVersion, Why: strings.TrimSpace("update " + s.NewVersion)}, nil
+	return model.RebootSignal{Required: true, ID: s.NewVersion, Why: strings.TrimSpace("update " + s.NewVersion)}, nil
 }
 
 // busCall is a method call to a service other than systemd.

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -65,7 +65,7 @@ func (e *EtcdVersion) Version(ctx context.Context) (string, error) {
 	}
 	tag, err := imageTag(s, etcd)
 	if err == nil {
-		if v, ok := policy.ParseVersion(tag); ok {
+		if v, ok := model.ParseVersion(tag); ok {
 			return v.String(), nil
 		}
 		err = fmt.Errorf("the image tag %q is not a version", tag)
@@ -108,7 +108,7 @@ func runForVersion(ctx context.Context, program string, args ...string) (string,
 		return "", fmt.Errorf("read etcd's version: run %s: %w", program, err)
 	}
 	if m := versionLine.FindSubmatch(out); m != nil {
-		if v, ok := policy.ParseVersion(string(m[1])); ok {
+		if v, ok := model.ParseVersion(string(m[1])); ok {
 			return v.String(), nil
 		}
 	}

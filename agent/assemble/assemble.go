@@ -18,15 +18,15 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
 )
 
 // commonDeps returns the dependencies that members and workers share.
-func (n *node) commonDeps(self policy.Self, p parts) agent.Deps {
+func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
 	calls := p.aws.Calls()
 	all := agent.Deps{
 		Metadata: p.metadata, Group: lifecycle.NewTemplateWatch(calls, p.aws.Template, lifecycle.TemplateEvery), Hooks: calls, Tags: calls, MemberTags: calls,
@@ -58,7 +58,7 @@ func (n *node) commonDeps(self policy.Self, p parts) agent.Deps {
 // addMemberDeps adds the dependencies that control etcd on this node. It also removes
 // initial-cluster-state=new from etcd's unit, in case an earlier agent process crashed before it
 // removed this setting. Then it writes etcd's own settings for the next start of etcd.
-func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self policy.Self, p parts) error {
+func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Self, p parts) error {
 	if err := n.addBackups(ctx, all, self, p); err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self policy.S
 
 // addEtcdDeps adds the dependencies that observe and control etcd on this node. It changes nothing
 // on the node.
-func (n *node) addEtcdDeps(all *agent.Deps, self policy.Self, p parts) *member.Unit {
+func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Unit {
 	unit := &member.Unit{Conn: p.conn, DropIns: units.Dirs{System: n.cfg.Systemd.SystemDir, Runtime: n.cfg.Systemd.RuntimeDir},
 		Config: n.cfg.Etcd, Self: self, Address: p.address, Store: n.store, Log: n.log,
 		Machine: func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }}

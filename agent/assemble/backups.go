@@ -10,13 +10,13 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/member"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
 )
 
 // addBackups sets all.Backups if the configuration has a URL for backups.
-func (n *node) addBackups(ctx context.Context, all *agent.Deps, self policy.Self, p parts) error {
+func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self, p parts) error {
 	c := n.cfg.Backup
 	if c.URL == "" {
 		return nil
@@ -41,14 +41,14 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self policy.Self
 
 // view returns a function that reads the observations on which the agent's newest decision is
 // based.
-func (n *node) view(self policy.Self) func() policy.View {
-	return func() policy.View {
+func (n *node) view(self model.Self) func() model.View {
+	return func() model.View {
 		if loop := n.loop.Load(); loop != nil {
 			if p := loop.Published(); p != nil {
 				return p.View
 			}
 		}
-		return policy.View{Self: self}
+		return model.View{Self: self}
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/smallfile"
 	"github.com/quorumd/quorumd/lifecycle"
 )
@@ -24,7 +24,7 @@ const nameFile = "cluster-name"
 // quorumd:cluster, else the name of the group. If the name comes from AWS, clusterName saves it to
 // disk. Workers and nodes with a member use the saved name even if the tag changes later, because
 // all nodes of a cluster must use the same name for the lock.
-func (n *node) clusterName(ctx context.Context, aws *lifecycle.Client, id policy.InstanceID) (string, error) {
+func (n *node) clusterName(ctx context.Context, aws *lifecycle.Client, id model.InstanceID) (string, error) {
 	if n.cfg.Cluster != "" {
 		return n.cfg.Cluster, nil
 	}
@@ -80,7 +80,7 @@ func newNameWatch(r agent.GroupReader, name string, hasMember func() bool) *name
 }
 
 // Group reads the group, and checks whether the cluster's name has changed.
-func (w *nameWatch) Group(ctx context.Context) (policy.Group, error) {
+func (w *nameWatch) Group(ctx context.Context) (model.Group, error) {
 	g, err := w.GroupReader.Group(ctx)
 	if err != nil {
 		return g, err

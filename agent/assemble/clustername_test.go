@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestNameWatch changes the cluster name in the group's tag. A node without a member must restart
@@ -15,13 +15,13 @@ import (
 func TestNameWatch(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		group  policy.Group
+		group  model.Group
 		member bool
 		want   string // part of the error with which the agent stops; empty if the agent must not stop
 	}{
-		{"no tag", policy.Group{Name: "etcd/1"}, false, ""},
-		{"tagged", policy.Group{Name: "etcd/1", ClusterName: "pay/ments"}, false, "is now pay%2Fments, not etcd%2F1"},
-		{"tagged, a member", policy.Group{Name: "etcd/1", ClusterName: "payments"}, true, ""},
+		{"no tag", model.Group{Name: "etcd/1"}, false, ""},
+		{"tagged", model.Group{Name: "etcd/1", ClusterName: "pay/ments"}, false, "is now pay%2Fments, not etcd%2F1"},
+		{"tagged, a member", model.Group{Name: "etcd/1", ClusterName: "payments"}, true, ""},
 	} {
 		w := newNameWatch(fixedGroup{group: tt.group}, "etcd%2F1", func() bool { return tt.member })
 		for range 2 { // the second read must not block
@@ -44,7 +44,7 @@ func TestNameWatch(t *testing.T) {
 // fixedGroup always reads the same group.
 type fixedGroup struct {
 	agent.GroupReader
-	group policy.Group
+	group model.Group
 }
 
-func (f fixedGroup) Group(context.Context) (policy.Group, error) { return f.group, nil }
+func (f fixedGroup) Group(context.Context) (model.Group, error) { return f.group, nil }

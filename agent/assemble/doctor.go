@@ -21,8 +21,8 @@ import (
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
@@ -43,7 +43,7 @@ func Examine(ctx context.Context, cfg config.Config, b Build) ([]doctor.Finding,
 	var denied denials
 	on, err := openPlatform(ctx, platformOptions{client: n.clientConfig(rec, denied.observe)})
 	if errors.As(err, new(unidentifiedError)) { // without the instance id, nothing else can be examined
-		return []doctor.Finding{{Word: string(policy.MetadataUnavailable), Failed: true, Detail: err.Error()}}, nil
+		return []doctor.Finding{{Word: string(model.MetadataUnavailable), Failed: true, Detail: err.Error()}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func Examine(ctx context.Context, cfg config.Config, b Build) ([]doctor.Finding,
 	defer on.close()
 	conn, err := units.Dial(ctx, units.Options{Log: n.log})
 	if err != nil {
-		return []doctor.Finding{{Word: string(policy.SystemdUnavailable), Failed: true, Detail: err.Error()}}, nil
+		return []doctor.Finding{{Word: string(model.SystemdUnavailable), Failed: true, Detail: err.Error()}}, nil
 	}
 	defer conn.Close()
 	p := parts{metadata: on.metadata, aws: on.aws, conn: conn, address: on.id.PrivateIP.String()}
@@ -68,7 +68,7 @@ func Examine(ctx context.Context, cfg config.Config, b Build) ([]doctor.Finding,
 }
 
 // examine collects the facts for [doctor.Examine].
-func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Record, p parts) (doctor.Facts, error) {
+func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Record, p parts) (doctor.Facts, error) {
 	if p.cluster = n.cfg.Cluster; p.cluster == "" {
 		_, read := n.nameSource(p.aws)
 		found, err := read(ctx)
@@ -105,7 +105,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
 	if !n.cfg.Worker() {
 		f.Unhealthy = !isHealthyVoter(ctx, p.client, view)
-		if view.LocalEtcd.Value.Client.Answer == policy.PortInconclusive {
+		if view.LocalEtcd.Value.Client.Answer == model.PortInconclusive {
 			f.Refused = view.LocalHealth.Err
 		}
 		unit.ExamineSettings(ctx, n.cfg, &f)
@@ -127,7 +127,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec policy.Re
 }
 
 // agentWarnings returns the warnings of this node's agent, or none if the agent does not respond.
-func (n *node) agentWarnings(ctx context.Context) (out []policy.Warning) {
+func (n *node) agentWarnings(ctx context.Context) (out []model.Warning) {
 	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
 	defer cancel()
 	s, err := control.NewClient(n.cfg.Listen.Control).Status(ctx)
@@ -135,16 +135,16 @@ func (n *node) agentWarnings(ctx context.Context) (out []policy.Warning) {
 		return nil // the examination must also work without the agent
 	}
 	for _, w := range s.Decision.Warnings {
-		out = append(out, policy.Warning(w))
+		out = append(out, model.Warning(w))
 	}
 	return out
 }
 
 // checkPorts checks the ports between this node and the other nodes, in both directions.
-func (n *node) checkPorts(ctx context.Context, p parts, v policy.View) []doctor.Host {
-	var ids []policy.InstanceID
+func (n *node) checkPorts(ctx context.Context, p parts, v model.View) []doctor.Host {
+	var ids []model.InstanceID
 	for _, i := range v.Group.Value.Instances {
-		if i.ID != v.Self.Instance && (i.State == policy.StateInService || i.State.Pending()) {
+		if i.ID != v.Self.Instance && (i.State == model.StateInService || i.State.Pending()) {
 			ids = append(ids, i.ID)
 		}
 	}
@@ -157,9 +157,9 @@ func (n *node) checkPorts(ctx context.Context, p parts, v policy.View) []doctor.
 	}
 	var hosts []doctor.Host
 	for _, id := range ids {
-		if i := found[id]; i.State == policy.InstanceRunning {
+		if i := found[id]; i.State == model.InstanceRunning {
 			in, _ := v.Group.Value.Find(id)
-			hosts = append(hosts, doctor.Host{Instance: id, Address: i.Address, Zone: i.Zone, InService: in.State == policy.StateInService})
+			hosts = append(hosts, doctor.Host{Instance: id, Address: i.Address, Zone: i.Zone, InService: in.State == model.StateInService})
 		}
 	}
 	doctor.Try(ctx, hosts, []int{n.cfg.Etcd.ClientPort, n.cfg.Etcd.PeerPort, n.cfg.Listen.AgentPort()})
@@ -244,7 +244,7 @@ func (d *denials) all() []string {
 
 // isHealthyVoter reports whether this node's member is a healthy voter. A single probe can fail on
 // a busy member, so isHealthyVoter repeats it for as long as etcdctl would wait.
-func isHealthyVoter(ctx context.Context, client *etcd.Client, v policy.View) bool {
+func isHealthyVoter(ctx context.Context, client *etcd.Client, v model.View) bool {
 	if h := v.LocalHealth; h.Known() && h.Value.Serves {
 		return true
 	}
@@ -265,7 +265,7 @@ func isHealthyVoter(ctx context.Context, client *etcd.Client, v policy.View) boo
 // JournalOf returns the last lines of the journal of the unit that a warning is about, or nil if
 // the warning is about no unit. The lines can contain secrets, see [units.LastLines].
 func JournalOf(ctx context.Context, cfg config.Config, warning string) []string {
-	unit := map[string]string{policy.WarnEtcdFailing: cfg.Etcd.Unit, policy.WarnEtcdImageFailing: units.ImageUnit}[warning]
+	unit := map[string]string{model.WarnEtcdFailing: cfg.Etcd.Unit, model.WarnEtcdImageFailing: units.ImageUnit}[warning]
 	if unit == "" {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
@@ -94,7 +94,7 @@ type issuedCertificates struct {
 
 // Certificates returns only the files that an operator may have to correct. It omits certificates
 // that the agent can renew, even if they expire soon.
-func (c issuedCertificates) Certificates() []policy.Certificate {
+func (c issuedCertificates) Certificates() []model.Certificate {
 	problem := ""
 	if c.issuer != nil {
 		problem = c.issuer.Problem()
@@ -105,7 +105,7 @@ func (c issuedCertificates) Certificates() []policy.Certificate {
 // overdueFiles returns the files that an operator may have to correct: the CA file, damaged or
 // expired files, and certificates whose renewal fails. The agent renews a certificate when a third
 // of its lifetime is left. If the renewal fails, the certificate is overdue when only 30 % is left.
-func overdueFiles(all []policy.Certificate, c config.Certificates, problem string, now time.Time) (out []policy.Certificate) {
+func overdueFiles(all []model.Certificate, c config.Certificates, problem string, now time.Time) (out []model.Certificate) {
 	ca, _, _ := c.Files()
 	for _, f := range all {
 		if f.File != ca && f.Problem == "" {

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestOverdue checks that the status reports a certificate only if the agent cannot renew it in
@@ -18,25 +18,25 @@ func TestOverdue(t *testing.T) {
 	const day = 24 * time.Hour
 	now := time.Unix(1e9, 0)
 	cfg := config.Certificates{Dir: "/tls", Lifetime: 30 * day}
-	file := func(name string, left time.Duration, problem, renewal string) policy.Certificate {
-		return policy.Certificate{File: "/tls/" + name + ".pem", NotAfter: now.Add(left), Problem: problem, Renewal: renewal}
+	file := func(name string, left time.Duration, problem, renewal string) model.Certificate {
+		return model.Certificate{File: "/tls/" + name + ".pem", NotAfter: now.Add(left), Problem: problem, Renewal: renewal}
 	}
 	ca := file("ca", 400*day, "", "")
 	for name, c := range map[string]struct {
 		problem  string
-		in, want policy.Certificate
+		in, want model.Certificate
 	}{
-		"renewed in time":      {"", file("peer", 25*day, "", ""), policy.Certificate{}},
-		"renewal just failed":  {"AccessDenied", file("peer", 10*day-time.Hour, "", ""), policy.Certificate{}},
+		"renewed in time":      {"", file("peer", 25*day, "", ""), model.Certificate{}},
+		"renewal just failed":  {"AccessDenied", file("peer", 10*day-time.Hour, "", ""), model.Certificate{}},
 		"overdue":              {"AccessDenied", file("peer", 9*day-time.Hour, "", ""), file("peer", 9*day-time.Hour, "", "AccessDenied")},
 		"expired":              {"", file("peer", -day, "", ""), file("peer", -day, "", "")},
 		"the file is unusable": {"", file("peer", 25*day, "no key", ""), file("peer", 25*day, "no key", "")},
 	} {
-		want := []policy.Certificate{ca}
+		want := []model.Certificate{ca}
 		if c.want.File != "" {
 			want = append(want, c.want)
 		}
-		if d := cmp.Diff(want, overdueFiles([]policy.Certificate{ca, c.in}, cfg, c.problem, now)); d != "" {
+		if d := cmp.Diff(want, overdueFiles([]model.Certificate{ca, c.in}, cfg, c.problem, now)); d != "" {
 			t.Errorf("%s: the overdue certificates in the status (-want +got):\n%s", name, d)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/member"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/reference"
 )
 
@@ -57,8 +57,8 @@ func exportedMetrics(t *testing.T) map[string]metric {
 	n := &node{cfg: config.Default(), log: slog.New(slog.DiscardHandler), registry: prometheus.NewRegistry()}
 	n.register()
 	var p parts // can be empty, because the test only reads the metrics
-	all := n.commonDeps(policy.Self{}, p)
-	n.addEtcdDeps(&all, policy.Self{}, p)
+	all := n.commonDeps(model.Self{}, p)
+	n.addEtcdDeps(&all, model.Self{}, p)
 	all.Backups = &member.Backups{}
 	recorder := histogramRecorder{n.registry, map[string]bool{}}
 	agent.New(agent.Options{Policy: n.cfg.Policy(), Metrics: recorder}, all)

@@ -16,8 +16,8 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/fleetlock"
 	"github.com/quorumd/quorumd/agent/host"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/units"
 )
@@ -29,7 +29,7 @@ type peerReader struct {
 }
 
 // Peer reads the status of the agent on a host.
-func (r *peerReader) Peer(ctx context.Context, host string) (policy.Peer, error) {
+func (r *peerReader) Peer(ctx context.Context, host string) (model.Peer, error) {
 	return peer.FetchPeer(ctx, r.client, r.cfg.AgentURL(host))
 }
 
@@ -37,7 +37,7 @@ func (r *peerReader) Peer(ctx context.Context, host string) (policy.Peer, error)
 const keepSnapshots = 3
 
 // etcdPorts returns the URLs on which this node's member listens.
-func etcdPorts(c config.Etcd, self policy.Self, address string) etcd.Ports {
+func etcdPorts(c config.Etcd, self model.Self, address string) etcd.Ports {
 	return etcd.Ports{Client: self.ClientURL, Peer: self.PeerURL,
 		Metrics: "http://" + net.JoinHostPort(address, strconv.Itoa(c.MetricsPort))}
 }
@@ -47,14 +47,14 @@ func etcdPorts(c config.Etcd, self policy.Self, address string) etcd.Ports {
 const scheduledEvery = time.Minute
 
 // rebootSources returns the reboot sources that the configuration enables.
-func (n *node) rebootSources(p parts) map[policy.RebootSource]agent.RebootWatcher {
+func (n *node) rebootSources(p parts) map[model.RebootSource]agent.RebootWatcher {
 	r := n.cfg.Reboot
-	out := map[policy.RebootSource]agent.RebootWatcher{}
-	for source, watch := range map[policy.RebootSource]agent.RebootWatcherFunc{
-		policy.RebootSourceUpdateEngine: p.conn.WatchUpdateReboot,
-		policy.RebootSourceRequiredFile: host.Marker{Path: r.SentinelFile}.Watch,
-		policy.RebootSourceSentinel:     pollEvery(r.SentinelInterval, host.Sentinel{Command: r.SentinelCommand, Log: n.log}.Required),
-		policy.RebootSourceScheduledEvents: pollEvery(scheduledEvery, func(ctx context.Context) (policy.RebootSignal, error) {
+	out := map[model.RebootSource]agent.RebootWatcher{}
+	for source, watch := range map[model.RebootSource]agent.RebootWatcherFunc{
+		model.RebootSourceUpdateEngine: p.conn.WatchUpdateReboot,
+		model.RebootSourceRequiredFile: host.Marker{Path: r.SentinelFile}.Watch,
+		model.RebootSourceSentinel:     pollEvery(r.SentinelInterval, host.Sentinel{Command: r.SentinelCommand, Log: n.log}.Required),
+		model.RebootSourceScheduledEvents: pollEvery(scheduledEvery, func(ctx context.Context) (model.RebootSignal, error) {
 			return p.metadata.ScheduledReboot(ctx, r.ScheduledEventLead)
 		}),
 	} {
@@ -67,8 +67,8 @@ func (n *node) rebootSources(p parts) map[policy.RebootSource]agent.RebootWatche
 
 // pollEvery returns a watcher that calls the function read immediately, and then at the given
 // interval.
-func pollEvery(interval time.Duration, read func(context.Context) (policy.RebootSignal, error)) agent.RebootWatcherFunc {
-	return func(ctx context.Context, report func(policy.RebootSignal, error)) error {
+func pollEvery(interval time.Duration, read func(context.Context) (model.RebootSignal, error)) agent.RebootWatcherFunc {
+	return func(ctx context.Context, report func(model.RebootSignal, error)) error {
 		tick := time.NewTicker(interval)
 		defer tick.Stop()
 		for ctx.Err() == nil {
@@ -90,14 +90,14 @@ type scriptRunner struct {
 }
 
 // Run runs the operator's scripts in pre-reboot.d or in post-reboot.d.
-func (s scriptRunner) Run(ctx context.Context, when policy.ScriptsWhen) error {
+func (s scriptRunner) Run(ctx context.Context, when model.ScriptsWhen) error {
 	return s.in(when).Run(ctx)
 }
 
 // Any reports whether Run has something to do.
-func (s scriptRunner) Any(when policy.ScriptsWhen) bool { return s.in(when).Any() }
+func (s scriptRunner) Any(when model.ScriptsWhen) bool { return s.in(when).Any() }
 
-func (s scriptRunner) in(when policy.ScriptsWhen) host.Scripts {
+func (s scriptRunner) in(when model.ScriptsWhen) host.Scripts {
 	return host.Scripts{Dir: filepath.Join(s.cfg.ScriptsDir, string(when)+".d"), Each: s.cfg.ScriptTimeout, Whole: 3 * s.cfg.ScriptTimeout,
 		Env: append([]string{"QUORUMD_WHEN=" + string(when)}, s.env...), Log: s.log}
 }
@@ -109,15 +109,15 @@ type fleetLock struct{ loop *atomic.Pointer[agent.Agent] }
 // PreReboot implements fleetlock.Lock. It requests the lock for a client that wants to reboot this
 // machine.
 func (f fleetLock) PreReboot(ctx context.Context, c fleetlock.Client) (fleetlock.Outcome, error) {
-	return f.submit(func(a *agent.Agent) (policy.AnswerRequest, error) { return a.PreReboot(ctx, c.ID, c.Group) })
+	return f.submit(func(a *agent.Agent) (model.AnswerRequest, error) { return a.PreReboot(ctx, c.ID, c.Group) })
 }
 
 // SteadyState implements fleetlock.Lock. It releases the lock of a client that no longer needs it.
 func (f fleetLock) SteadyState(ctx context.Context, c fleetlock.Client) (fleetlock.Outcome, error) {
-	return f.submit(func(a *agent.Agent) (policy.AnswerRequest, error) { return a.SteadyState(ctx, c.ID, c.Group) })
+	return f.submit(func(a *agent.Agent) (model.AnswerRequest, error) { return a.SteadyState(ctx, c.ID, c.Group) })
 }
 
-func (f fleetLock) submit(call func(*agent.Agent) (policy.AnswerRequest, error)) (fleetlock.Outcome, error) {
+func (f fleetLock) submit(call func(*agent.Agent) (model.AnswerRequest, error)) (fleetlock.Outcome, error) {
 	loop := f.loop.Load()
 	if loop == nil {
 		return fleetlock.Outcome{}, errTooEarly

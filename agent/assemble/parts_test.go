@@ -12,26 +12,26 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/fleetlock"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func TestOnlyConfiguredSources(t *testing.T) {
-	sources := func(change func(*config.Reboot)) []policy.RebootSource {
+	sources := func(change func(*config.Reboot)) []model.RebootSource {
 		n := &node{cfg: config.Default(), log: slog.New(slog.DiscardHandler)}
 		change(&n.cfg.Reboot)
-		var out []policy.RebootSource
+		var out []model.RebootSource
 		ws := n.rebootSources(parts{})
-		for _, s := range []policy.RebootSource{policy.RebootSourceUpdateEngine, policy.RebootSourceRequiredFile, policy.RebootSourceSentinel, policy.RebootSourceScheduledEvents} {
+		for _, s := range []model.RebootSource{model.RebootSourceUpdateEngine, model.RebootSourceRequiredFile, model.RebootSourceSentinel, model.RebootSourceScheduledEvents} {
 			if ws[s] != nil {
 				out = append(out, s)
 			}
 		}
 		return out
 	}
-	if d := cmp.Diff([]policy.RebootSource{policy.RebootSourceUpdateEngine, policy.RebootSourceRequiredFile}, sources(func(*config.Reboot) {})); d != "" {
+	if d := cmp.Diff([]model.RebootSource{model.RebootSourceUpdateEngine, model.RebootSourceRequiredFile}, sources(func(*config.Reboot) {})); d != "" {
 		t.Errorf("the default reboot sources (-want +got):\n%s", d)
 	}
-	if got := sources(func(r *config.Reboot) { r.Sources = []string{"sentinel", "scheduled-events"} }); len(got) != 2 || got[0] != policy.RebootSourceSentinel {
+	if got := sources(func(r *config.Reboot) { r.Sources = []string{"sentinel", "scheduled-events"} }); len(got) != 2 || got[0] != model.RebootSourceSentinel {
 		t.Errorf("the reboot sources are %v, want the configured sources sentinel and scheduled-events", got)
 	}
 	if got := sources(func(r *config.Reboot) { r.Strategy = "off" }); got != nil {
@@ -54,8 +54,8 @@ func TestFleetLockTooEarly(t *testing.T) {
 // is no data. It must refuse to start etcd.
 func TestWorkerHasNoEtcd(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	var seen []policy.Unit
-	err := noEtcd{}.Watch(ctx, func(u policy.Unit, err error) {
+	var seen []model.Unit
+	err := noEtcd{}.Watch(ctx, func(u model.Unit, err error) {
 		seen = append(seen, u)
 		cancel()
 	})
@@ -65,7 +65,7 @@ func TestWorkerHasNoEtcd(t *testing.T) {
 	if d, err := (workerStorage{}).Data(); err != nil || !d.Empty {
 		t.Errorf("the data is %+v, error %v; want an empty directory", d, err)
 	}
-	if err := (noEtcd{}).Start(t.Context(), policy.StartEtcd{}); err == nil {
+	if err := (noEtcd{}).Start(t.Context(), model.StartEtcd{}); err == nil {
 		t.Error("a worker started etcd, want an error")
 	}
 }

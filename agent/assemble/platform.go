@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
@@ -60,7 +60,7 @@ func (p platform) close() {
 }
 
 // clientConfig returns the settings of the agent's client for AWS.
-func (n *node) clientConfig(rec policy.Record, observe func(service, operation, result string, took time.Duration)) lifecycle.ClientConfig {
+func (n *node) clientConfig(rec model.Record, observe func(service, operation, result string, took time.Duration)) lifecycle.ClientConfig {
 	return lifecycle.ClientConfig{Cluster: rec.Cluster, LaunchHook: n.cfg.Lifecycle.LaunchHook, TerminateHook: n.cfg.Lifecycle.TerminateHook,
 		ImageParameter: n.cfg.Image.Parameter, Observe: observe}
 }
@@ -76,7 +76,7 @@ func PlanRejoin(ctx context.Context, cfg config.Config) (*restore.Restore, error
 }
 
 // openForRestore is a [restore.OpenAWS]. It uses the AWS and proxy settings of the agent's unit.
-func openForRestore(ctx context.Context, conn *units.Conn, cluster policy.ClusterID) (lifecycle.Identity, *lifecycle.Client, error) {
+func openForRestore(ctx context.Context, conn *units.Conn, cluster model.ClusterID) (lifecycle.Identity, *lifecycle.Client, error) {
 	if err := useAgentSettings(ctx, conn); err != nil {
 		return lifecycle.Identity{}, nil, err
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/host"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
 )
@@ -30,7 +30,7 @@ type rebooters struct {
 }
 
 // find returns the units that are active now.
-func (r rebooters) find(ctx context.Context) (found []policy.Rebooter, err error) {
+func (r rebooters) find(ctx context.Context) (found []model.Rebooter, err error) {
 	for _, name := range append(units.Rebooters(), zincatiUnit) {
 		s, err := r.state(ctx, name)
 		switch {
@@ -39,11 +39,11 @@ func (r rebooters) find(ctx context.Context) (found []policy.Rebooter, err error
 		case s.ActiveState != units.ActiveStateActive: // a unit that is masked can still be active
 		case name != zincatiUnit:
 			// "disable" is not enough, because Flatcar enables these units with links below /usr.
-			found = append(found, policy.Rebooter{Unit: name, Why: "it reboots this machine without checking etcd's quorum",
+			found = append(found, model.Rebooter{Unit: name, Why: "it reboots this machine without checking etcd's quorum",
 				Do: "run: " + shell.Command("systemctl mask --now", name)})
 		default:
 			if why, do := r.zincati(s.StateChange); why != "" {
-				found = append(found, policy.Rebooter{Unit: name, Why: why, Do: do})
+				found = append(found, model.Rebooter{Unit: name, Why: why, Do: do})
 			}
 		}
 	}

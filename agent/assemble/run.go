@@ -17,8 +17,8 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
@@ -99,7 +99,7 @@ func (n *node) run(ctx context.Context) error {
 }
 
 // waitAndRun reads the instance's identity and the cluster's name, then runs the loop.
-func (n *node) waitAndRun(ctx context.Context, rec policy.Record) error {
+func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
 	on, err := openPlatform(ctx, platformOptions{metadata: lifecycle.MetadataConfig{Observe: n.observeAWS}, client: n.clientConfig(rec, n.observeAWS),
 		// After a boot, it can take a while until instance metadata responds.
 		identify: func(ctx context.Context, m *lifecycle.Metadata) (lifecycle.Identity, error) {
@@ -153,7 +153,7 @@ type parts struct {
 }
 
 // runLoop runs the agent's loop until ctx ends.
-func (n *node) runLoop(ctx context.Context, self policy.Self, rec policy.Record, p parts) error {
+func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p parts) error {
 	watchdog, err := n.notify.WatchdogInterval()
 	if err != nil {
 		n.log.Warn("cannot read the watchdog interval", "error", err)
@@ -190,16 +190,16 @@ func (n *node) waitsFor() string {
 }
 
 // submit passes an operator's request to the loop.
-func (n *node) submit(ctx context.Context, r policy.Request) (policy.AnswerRequest, error) {
+func (n *node) submit(ctx context.Context, r model.Request) (model.AnswerRequest, error) {
 	loop := n.loop.Load()
 	if loop == nil {
-		return policy.AnswerRequest{}, errTooEarly
+		return model.AnswerRequest{}, errTooEarly
 	}
 	return loop.Submit(ctx, r)
 }
 
 // readLocks reads the locks of all groups.
-func (n *node) readLocks(ctx context.Context) ([]policy.Lock, error) {
+func (n *node) readLocks(ctx context.Context) ([]model.Lock, error) {
 	client := n.etcd.Load()
 	if client == nil {
 		return nil, errTooEarly
@@ -208,7 +208,7 @@ func (n *node) readLocks(ctx context.Context) ([]policy.Lock, error) {
 }
 
 // requestDefrags requests the defragmentation of all members, and returns their instances.
-func (n *node) requestDefrags(ctx context.Context) ([]policy.InstanceID, error) {
+func (n *node) requestDefrags(ctx context.Context) ([]model.InstanceID, error) {
 	client := n.etcd.Load()
 	if client == nil {
 		return nil, errTooEarly
@@ -231,7 +231,7 @@ func (n *node) status() *peer.Status { return n.statusBy(peer.FromPass) }
 
 func (n *node) briefStatus() *peer.Status { return n.statusBy(peer.BriefFromPass) }
 
-func (n *node) statusBy(convert func(policy.View, policy.Decision, peer.Identity) peer.Status) *peer.Status {
+func (n *node) statusBy(convert func(model.View, model.Decision, peer.Identity) peer.Status) *peer.Status {
 	loop := n.loop.Load()
 	if loop == nil {
 		return nil
@@ -296,24 +296,24 @@ func await[T any](ctx context.Context, n *node, what string, read func(context.C
 	}
 }
 
-func (n *node) self(id lifecycle.Identity, cluster string) (policy.Self, error) {
+func (n *node) self(id lifecycle.Identity, cluster string) (model.Self, error) {
 	boot, err := units.BootID(n.cfg.Systemd.BootIDFile)
 	if err != nil {
-		return policy.Self{}, err
+		return model.Self{}, err
 	}
 	machine, err := units.MachineID(n.cfg.Systemd.MachineIDFile)
 	if err != nil {
-		return policy.Self{}, err
+		return model.Self{}, err
 	}
 	host := id.PrivateIP.String()
-	self := policy.Self{Instance: id.InstanceID, ClusterName: cluster, Machine: machine, Boot: boot, OS: units.OSName("/etc/os-release"), Address: host}
+	self := model.Self{Instance: id.InstanceID, ClusterName: cluster, Machine: machine, Boot: boot, OS: units.OSName("/etc/os-release"), Address: host}
 	if !n.cfg.Worker() {
 		self.PeerURL, self.ClientURL = n.cfg.Etcd.PeerURL(host), n.cfg.Etcd.ClientURL(host)
 	}
 	return self, nil
 }
 
-func (n *node) etcdClient(cluster string, self policy.Self) (*etcd.Client, error) {
+func (n *node) etcdClient(cluster string, self model.Self) (*etcd.Client, error) {
 	return etcd.New(etcd.Config{Cluster: cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.Client, PeerTLS: n.certs.Peer,
 		Username: n.cfg.Etcd.Username, PasswordFile: n.cfg.Etcd.PasswordFile, Log: n.log})
 }

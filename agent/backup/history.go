@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // The files about a cluster in clusterDir have the cluster's id and one of these suffixes.
@@ -31,14 +31,14 @@ const recordVersion = 1
 
 // clusterRecord is the file that shows that a cluster has started, and to which group it belongs.
 type clusterRecord struct {
-	Version int              `json:"version"`
-	Cluster policy.ClusterID `json:"cluster"`
-	Name    string           `json:"name"`
-	Group   string           `json:"group"`
-	Started time.Time        `json:"started"`
+	Version int             `json:"version"`
+	Cluster model.ClusterID `json:"cluster"`
+	Name    string          `json:"name"`
+	Group   string          `json:"group"`
+	Started time.Time       `json:"started"`
 }
 
-func parseRecord(data []byte, id policy.ClusterID) (r clusterRecord, err error) {
+func parseRecord(data []byte, id model.ClusterID) (r clusterRecord, err error) {
 	switch err := json.Unmarshal(data, &r); {
 	case err != nil:
 		return r, err
@@ -52,7 +52,7 @@ func parseRecord(data []byte, id policy.ClusterID) (r clusterRecord, err error) 
 
 // Record stores that a cluster has started, or is about to start, with this name and in the group
 // c.Group. If the cluster has moved to another group, Record keeps the time of its start.
-func (s *Store) Record(ctx context.Context, c policy.Successor, name string, now time.Time) error {
+func (s *Store) Record(ctx context.Context, c model.Successor, name string, now time.Time) error {
 	file := clusterDir + c.Cluster.String() + recordSuffix
 	want := clusterRecord{recordVersion, c.Cluster, name, c.Group, now.UTC()}
 	data, err := s.read(ctx, file)
@@ -76,7 +76,7 @@ func (s *Store) Record(ctx context.Context, c policy.Successor, name string, now
 
 // Announce stores that a node wants to restore a backup as this cluster. The node must call
 // [Store.Record] before the cluster starts. Until then, other nodes know that it has never served.
-func (s *Store) Announce(ctx context.Context, id policy.ClusterID) error {
+func (s *Store) Announce(ctx context.Context, id model.ClusterID) error {
 	if err := s.files.write(ctx, clusterDir+id.String()+announceSuffix, strings.NewReader("announced\n")); err != nil {
 		return fmt.Errorf("announce cluster %s: %w", id, err)
 	}
@@ -86,8 +86,8 @@ func (s *Store) Announce(ctx context.Context, id policy.ClusterID) error {
 // Link makes a cluster the successor of a lost one. If the lost cluster already has successors
 // without backups, the cluster follows the last of them. If one of them has a backup, Link changes
 // nothing, because the cluster does not continue with that data.
-func (s *Store) Link(ctx context.Context, lost policy.ClusterID, c policy.Successor) error {
-	for seen := map[policy.ClusterID]bool{}; lost != c.Cluster; {
+func (s *Store) Link(ctx context.Context, lost model.ClusterID, c model.Successor) error {
+	for seen := map[model.ClusterID]bool{}; lost != c.Cluster; {
 		if seen[lost] {
 			return fmt.Errorf("the files in %s/%s form a circle at cluster %s", s.url, successorDir, lost)
 		}
@@ -96,7 +96,7 @@ func (s *Store) Link(ctx context.Context, lost policy.ClusterID, c policy.Succes
 		if err != nil {
 			return err
 		}
-		next, err := policy.ParseSuccessor(string(data))
+		next, err := model.ParseSuccessor(string(data))
 		if err != nil {
 			return fmt.Errorf("read %s/%s%s: %w", s.url, successorDir, lost, err)
 		}
@@ -111,24 +111,24 @@ func (s *Store) Link(ctx context.Context, lost policy.ClusterID, c policy.Succes
 }
 
 // WithoutSuccessor returns those of the clusters for which the store has no successor.
-func (s *Store) WithoutSuccessor(ctx context.Context, ids []policy.ClusterID) ([]policy.ClusterID, error) {
+func (s *Store) WithoutSuccessor(ctx context.Context, ids []model.ClusterID) ([]model.ClusterID, error) {
 	found, err := s.files.list(ctx, successorDir)
 	if err != nil {
 		return nil, fmt.Errorf("list successors: %w", err)
 	}
 	have := byCluster(found)
-	return slices.DeleteFunc(slices.Clone(ids), func(id policy.ClusterID) bool { return len(have[id]) > 0 }), nil
+	return slices.DeleteFunc(slices.Clone(ids), func(id model.ClusterID) bool { return len(have[id]) > 0 }), nil
 }
 
 // byCluster sorts files by the cluster whose id follows the directory in their names. It ignores
 // all other files.
-func byCluster(files []file) map[policy.ClusterID][]file {
-	all := map[policy.ClusterID][]file{}
+func byCluster(files []file) map[model.ClusterID][]file {
+	all := map[model.ClusterID][]file{}
 	for _, f := range files {
 		_, rest, _ := strings.Cut(f.name, "/")
 		word, _, _ := strings.Cut(rest, "/")
 		word = strings.TrimSuffix(strings.TrimSuffix(word, recordSuffix), announceSuffix)
-		if id, err := policy.ParseID[policy.ClusterID](word); err == nil && id != 0 && id.String() == word {
+		if id, err := model.ParseID[model.ClusterID](word); err == nil && id != 0 && id.String() == word {
 			all[id] = append(all[id], f)
 		}
 	}
@@ -139,17 +139,17 @@ func byCluster(files []file) map[policy.ClusterID][]file {
 // can have thousands of clusters, and only the files of the newest one change.
 type historyCache struct {
 	mu       sync.Mutex
-	clusters map[policy.ClusterID]cachedCluster
+	clusters map[model.ClusterID]cachedCluster
 }
 
 type cachedCluster struct {
 	files   []file
-	cluster policy.StoredCluster
+	cluster model.StoredCluster
 }
 
 // History reads what the store knows about all clusters. A file that cannot be read is reported
 // with its cluster, so that it does not hide the other clusters.
-func (s *Store) History(ctx context.Context) (policy.History, error) {
+func (s *Store) History(ctx context.Context) (model.History, error) {
 	// List the successors first. A cluster that starts between two requests then has its record or its
 	// backups in the result.
 	var files []file
@@ -162,7 +162,7 @@ func (s *Store) History(ctx context.Context) (policy.History, error) {
 	}
 	all := byCluster(files)
 	ids := slices.Collect(maps.Keys(all))
-	clusters := make([]policy.StoredCluster, len(ids))
+	clusters := make([]model.StoredCluster, len(ids))
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
 	for i, id := range ids {
@@ -174,7 +174,7 @@ func (s *Store) History(ctx context.Context) (policy.History, error) {
 	if err := g.Wait(); err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.url, err)
 	}
-	h := make(policy.History, len(ids))
+	h := make(model.History, len(ids))
 	for i, id := range ids {
 		h[id] = clusters[i]
 	}
@@ -184,7 +184,7 @@ func (s *Store) History(ctx context.Context) (policy.History, error) {
 // cachedCluster returns the result of readCluster. It caches the result only for a cluster with a
 // successor. The mark "final" of another cluster's backup can change twice within a second, and the
 // times of files in S3 would not show that.
-func (s *Store) cachedCluster(ctx context.Context, id policy.ClusterID, files []file) policy.StoredCluster {
+func (s *Store) cachedCluster(ctx context.Context, id model.ClusterID, files []file) model.StoredCluster {
 	c := &s.cache
 	c.mu.Lock()
 	old, found := c.clusters[id]
@@ -202,7 +202,7 @@ func (s *Store) cachedCluster(ctx context.Context, id policy.ClusterID, files []
 }
 
 // readCluster reads the small files about one cluster.
-func (s *Store) readCluster(ctx context.Context, id policy.ClusterID, files []file) (c policy.StoredCluster) {
+func (s *Store) readCluster(ctx context.Context, id model.ClusterID, files []file) (c model.StoredCluster) {
 	damaged := func(name string, err error) {
 		if err != nil {
 			c.Damaged = cmp.Or(c.Damaged, fmt.Sprintf("%s cannot be read: %v", name, err))
@@ -214,7 +214,7 @@ func (s *Store) readCluster(ctx context.Context, id policy.ClusterID, files []fi
 		case successorDir + id.String():
 			data, err := s.read(ctx, f.name)
 			if err == nil {
-				c.Successor, err = policy.ParseSuccessor(string(data))
+				c.Successor, err = model.ParseSuccessor(string(data))
 			}
 			damaged(f.name, err)
 		case clusterDir + id.String() + announceSuffix:

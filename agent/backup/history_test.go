@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 var started = time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
@@ -23,15 +23,15 @@ func emptyStore(t *testing.T) (*Store, string) {
 	return s, dir
 }
 
-func historyOf(t *testing.T, s *Store) policy.History {
+func historyOf(t *testing.T, s *Store) model.History {
 	t.Helper()
 	h, err := s.History(t.Context())
 	must(t, err)
 	return h
 }
 
-func successor(id policy.ClusterID) policy.Successor {
-	return policy.Successor{Cluster: id, Instance: "i-a", Group: "arn:g"}
+func successor(id model.ClusterID) model.Successor {
+	return model.Successor{Cluster: id, Instance: "i-a", Group: "arn:g"}
 }
 
 // TestHistory checks a cluster of an earlier release, its successor, and a restore that has not
@@ -47,7 +47,7 @@ func TestHistory(t *testing.T) {
 	must(t, s.Link(t.Context(), 1, successor(2)))
 	must(t, s.Announce(t.Context(), 3))
 	must(t, os.WriteFile(filepath.Join(dir, clusterDir, "notes.txt"), nil, 0o600))
-	want := policy.History{
+	want := model.History{
 		1: {LastBackup: newest.Time, Backup: newest.Stored(), Successor: successor(2)},
 		2: {Name: "payments", Group: "arn:g", Started: started},
 		3: {Announced: true},
@@ -62,7 +62,7 @@ func TestHistory(t *testing.T) {
 	for _, name := range append(manifests, filepath.Join(dir, successorDir, "1")) {
 		must(t, os.Remove(name))
 	}
-	if c, listed := historyOf(t, s)[1]; !listed || c != (policy.StoredCluster{}) {
+	if c, listed := historyOf(t, s)[1]; !listed || c != (model.StoredCluster{}) {
 		t.Errorf("with only the .db files: got %+v (listed: %t), want a cluster without a backup", c, listed)
 	}
 }
@@ -101,17 +101,17 @@ func TestDamagedHistory(t *testing.T) {
 func TestRecord(t *testing.T) {
 	s, dir := emptyStore(t)
 	path, later := filepath.Join(dir, clusterDir, "1.json"), started.Add(time.Hour)
-	check := func(when string, want policy.StoredCluster) {
+	check := func(when string, want model.StoredCluster) {
 		t.Helper()
-		must(t, s.Record(t.Context(), policy.Successor{Cluster: 1, Group: "arn:h"}, "payments", later))
+		must(t, s.Record(t.Context(), model.Successor{Cluster: 1, Group: "arn:h"}, "payments", later))
 		if diff := cmp.Diff(want, historyOf(t, s)[1]); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", when, diff)
 		}
 	}
 	must(t, s.Record(t.Context(), successor(1), "payments", started))
-	check("after a move to another group", policy.StoredCluster{Name: "payments", Group: "arn:h", Started: started})
+	check("after a move to another group", model.StoredCluster{Name: "payments", Group: "arn:h", Started: started})
 	must(t, os.WriteFile(path, []byte("{"), 0o600))
-	check("after a damage", policy.StoredCluster{Name: "payments", Group: "arn:h", Started: later})
+	check("after a damage", model.StoredCluster{Name: "payments", Group: "arn:h", Started: later})
 
 	const newer = `{"version":2}`
 	must(t, os.WriteFile(path, []byte(newer), 0o600))
@@ -123,7 +123,7 @@ func TestRecord(t *testing.T) {
 
 // TestLink checks where cluster 9 enters the chain that begins with cluster 1.
 func TestLink(t *testing.T) {
-	type chain = map[policy.ClusterID]policy.ClusterID
+	type chain = map[model.ClusterID]model.ClusterID
 	for _, c := range []struct {
 		name         string
 		before, want chain
@@ -155,7 +155,7 @@ func TestLink(t *testing.T) {
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Errorf("successors (-want +got):\n%s", diff)
 			}
-			if ids, err := s.WithoutSuccessor(t.Context(), []policy.ClusterID{1, 9}); err != nil || !cmp.Equal(ids, []policy.ClusterID{9}) {
+			if ids, err := s.WithoutSuccessor(t.Context(), []model.ClusterID{1, 9}); err != nil || !cmp.Equal(ids, []model.ClusterID{9}) {
 				t.Errorf("got the clusters %v without a successor (%v), want only 9", ids, err)
 			}
 		})

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Snapshot describes a stored snapshot.
 type Snapshot struct {
 	// Name identifies the snapshot in its store.
 	Name    string
-	Cluster policy.ClusterID
+	Cluster model.ClusterID
 	// Revision is etcd's revision just before the snapshot began. The snapshot can also contain a few
 	// newer writes.
 	Revision int64
@@ -31,7 +31,7 @@ type Snapshot struct {
 	SHA256 string
 	// Etcd is the version of etcd that made the snapshot.
 	Etcd   string
-	Voters []policy.Voter
+	Voters []model.Voter
 	// Final reports whether this is the last snapshot of a cluster whose group was scaled to zero
 	// or deleted. It was made after the last voter had stopped etcd, so it contains all writes.
 	Final bool
@@ -40,15 +40,15 @@ type Snapshot struct {
 }
 
 // Stored returns the part of the description that the agent's decisions depend on.
-func (s Snapshot) Stored() policy.StoredSnapshot {
+func (s Snapshot) Stored() model.StoredSnapshot {
 	var voters []string
 	for _, v := range s.Voters {
 		voters = append(voters, string(v.Instance))
 	}
-	return policy.StoredSnapshot{Name: s.Name, SHA256: s.SHA256, Taken: s.Time.UTC(), Etcd: s.Etcd, Voters: strings.Join(voters, ","), Final: s.Final}
+	return model.StoredSnapshot{Name: s.Name, SHA256: s.SHA256, Taken: s.Time.UTC(), Etcd: s.Etcd, Voters: strings.Join(voters, ","), Final: s.Final}
 }
 
-func (s Snapshot) logEnd() policy.LogEnd { return policy.LogEnd{Term: s.Term, Index: s.Index} }
+func (s Snapshot) logEnd() model.LogEnd { return model.LogEnd{Term: s.Term, Index: s.Index} }
 
 // manifestVersion is the version of the JSON format. Increase it only if older agents would
 // misunderstand the new format.
@@ -56,25 +56,25 @@ const manifestVersion = 1
 
 // manifest is a Snapshot as JSON.
 type manifest struct {
-	Version  int              `json:"version"`
-	Name     string           `json:"name"`
-	Cluster  policy.ClusterID `json:"cluster"`
-	Revision int64            `json:"revision"`
-	Index    uint64           `json:"index,omitempty"`
-	Term     uint64           `json:"term,omitempty"`
-	Time     time.Time        `json:"time"`
-	Size     int64            `json:"size"`
-	SHA256   string           `json:"sha256"`
-	Etcd     string           `json:"etcd"`
-	Voters   []voter          `json:"voters"`
-	Final    bool             `json:"final"`
-	Corrupt  bool             `json:"corrupt,omitempty"`
+	Version  int             `json:"version"`
+	Name     string          `json:"name"`
+	Cluster  model.ClusterID `json:"cluster"`
+	Revision int64           `json:"revision"`
+	Index    uint64          `json:"index,omitempty"`
+	Term     uint64          `json:"term,omitempty"`
+	Time     time.Time       `json:"time"`
+	Size     int64           `json:"size"`
+	SHA256   string          `json:"sha256"`
+	Etcd     string          `json:"etcd"`
+	Voters   []voter         `json:"voters"`
+	Final    bool            `json:"final"`
+	Corrupt  bool            `json:"corrupt,omitempty"`
 }
 
 type voter struct {
-	Member   policy.MemberID   `json:"member"`
-	Instance policy.InstanceID `json:"instance,omitempty"`
-	PeerURL  string            `json:"peer_url"`
+	Member   model.MemberID   `json:"member"`
+	Instance model.InstanceID `json:"instance,omitempty"`
+	PeerURL  string           `json:"peer_url"`
 }
 
 // MarshalJSON returns the content of the snapshot's .json file.
@@ -102,7 +102,7 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Term: m.Term, Time: m.Time,
 		Size: m.Size, SHA256: m.SHA256, Etcd: m.Etcd, Final: m.Final, Corrupt: m.Corrupt}
 	for _, v := range m.Voters {
-		s.Voters = append(s.Voters, policy.Voter(v))
+		s.Voters = append(s.Voters, model.Voter(v))
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Options are the settings of a Store. Mounted is for a directory, and the others are for S3.
@@ -80,7 +80,7 @@ func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open backup store: %w", err)
 	}
-	s := &Store{url: strings.TrimRight(rawURL, "/"), cache: historyCache{clusters: map[policy.ClusterID]cachedCluster{}}}
+	s := &Store{url: strings.TrimRight(rawURL, "/"), cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}
 	switch {
 	case u.Scheme == "s3" && u.Host != "":
 		s.files, err = openBucket(ctx, u.Host, strings.Trim(u.Path, "/"), o)
@@ -162,7 +162,7 @@ func (s *Store) Publish(ctx context.Context, snapshot Snapshot) error {
 // the snapshots of all clusters, the newest first. If limit is positive, List returns at most limit
 // snapshots. If some descriptions cannot be read, List returns the other snapshots, and the first
 // error.
-func (s *Store) List(ctx context.Context, cluster policy.ClusterID, limit int) ([]Snapshot, error) {
+func (s *Store) List(ctx context.Context, cluster model.ClusterID, limit int) ([]Snapshot, error) {
 	found, err := s.filesOf(ctx, cluster)
 	if err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ func (s *Store) List(ctx context.Context, cluster policy.ClusterID, limit int) (
 //
 // If a snapshot with a lower revision was made later, the Index of the result is 0. The cluster was
 // then possibly created again by hand with the same id, so its indexes cannot be compared.
-func (s *Store) Newest(ctx context.Context, cluster policy.ClusterID) (Snapshot, error) {
+func (s *Store) Newest(ctx context.Context, cluster model.ClusterID) (Snapshot, error) {
 	found, err := s.filesOf(ctx, cluster)
 	if err != nil {
 		return Snapshot{}, err
@@ -252,7 +252,7 @@ func (s *Store) wentBack(ctx context.Context, first Snapshot, name string) bool 
 }
 
 // filesOf returns the files of a cluster's snapshots. For cluster 0, it returns those of all clusters.
-func (s *Store) filesOf(ctx context.Context, cluster policy.ClusterID) (found []file, err error) {
+func (s *Store) filesOf(ctx context.Context, cluster model.ClusterID) (found []file, err error) {
 	below := ""
 	if cluster != 0 {
 		below = cluster.String() + "/"
@@ -345,7 +345,7 @@ func (s *Store) Download(ctx context.Context, snapshot Snapshot, w io.Writer) er
 // Only the first call stores its value, and all calls return the stored value. If a node gets
 // another value than its own, it must not use the data. After an error, the node must call Claim
 // again, because the stored value is unknown.
-func (s *Store) Claim(ctx context.Context, old policy.ClusterID, value []byte) ([]byte, error) {
+func (s *Store) Claim(ctx context.Context, old model.ClusterID, value []byte) ([]byte, error) {
 	name := successorDir + old.String()
 	have, err := s.read(ctx, name)
 	if errors.Is(err, fs.ErrNotExist) {

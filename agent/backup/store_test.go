@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // example is a snapshot as etcd sends it.
@@ -33,8 +33,8 @@ func snapshotOf(cluster uint64, revision int64, size int) example {
 	rand.NewChaCha8([32]byte{byte(revision)}).Read(data)
 	sum := sha256.Sum256(data)
 	return example{file: append(data, sum[:]...), about: Snapshot{
-		Cluster: policy.ClusterID(cluster), Revision: revision, Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Etcd: "3.6.16",
-		Voters: []policy.Voter{{Member: 0xabc, Instance: "i-a", PeerURL: "http://10.0.0.1:2380"}}}}
+		Cluster: model.ClusterID(cluster), Revision: revision, Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Etcd: "3.6.16",
+		Voters: []model.Voter{{Member: 0xabc, Instance: "i-a", PeerURL: "http://10.0.0.1:2380"}}}}
 }
 
 func must(t *testing.T, err error) {
@@ -110,7 +110,7 @@ func TestDirectory(t *testing.T) {
 // testStore checks the behavior that both kinds of stores have in common.
 func testStore(t *testing.T, s *Store) {
 	ctx := t.Context()
-	list := func(cluster policy.ClusterID, limit int) []Snapshot {
+	list := func(cluster model.ClusterID, limit int) []Snapshot {
 		t.Helper()
 		found, err := s.List(ctx, cluster, limit)
 		must(t, err)
@@ -129,7 +129,7 @@ func testStore(t *testing.T, s *Store) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		cluster policy.ClusterID
+		cluster model.ClusterID
 		limit   int
 		want    []Snapshot
 	}{

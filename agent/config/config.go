@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // DefaultPath is the default configuration file. It can be missing, because every key has a
@@ -30,7 +30,7 @@ type Config struct {
 	// Certificates configures the certificates that the agents issue.
 	Certificates Certificates
 	// ForceElection configures how the agents restart an etcd that has no leader.
-	ForceElection policy.ForceElectionConfig
+	ForceElection model.ForceElectionConfig
 	Recover       Recover
 	Backup        Backup
 	Listen        Listen
@@ -43,8 +43,8 @@ type Config struct {
 // A node with RoleMember runs etcd. A node with RoleWorker runs no etcd, and only uses the lock and
 // the lifecycle hooks.
 const (
-	RoleMember = string(policy.RoleMember)
-	RoleWorker = string(policy.RoleWorker)
+	RoleMember = string(model.RoleMember)
+	RoleWorker = string(model.RoleWorker)
 )
 
 // Worker reports whether this node is a worker.
@@ -56,7 +56,7 @@ func (c Config) LockGroup() string {
 	if c.Worker() {
 		return c.Reboot.Group
 	}
-	return policy.MembersGroup
+	return model.MembersGroup
 }
 
 // Etcd configures etcd on this node and the connections to it. Ports and TLS are the same for all
@@ -166,7 +166,7 @@ type Lifecycle struct {
 type Recover struct {
 	// Survivors is [RecoverAutomatic], [RecoverAlways], [RecoverAsk] or [RecoverOff].
 	Survivors string
-	// Snapshot is one of the values of [policy.RestoreMode].
+	// Snapshot is one of the values of [model.RestoreMode].
 	Snapshot string
 }
 
@@ -245,7 +245,7 @@ type Log struct{ Level, Format string }
 
 // Default returns the configuration of an empty file.
 func Default() Config {
-	p := policy.DefaultConfig()
+	p := model.DefaultConfig()
 	return Config{
 		Role: RoleMember,
 		Etcd: Etcd{
@@ -285,8 +285,8 @@ func Default() Config {
 }
 
 // Policy returns the part of the configuration that decisions depend on.
-func (c Config) Policy() policy.Config {
-	p := policy.DefaultConfig()
+func (c Config) Policy() model.Config {
+	p := model.DefaultConfig()
 	p.ReplacementWait = c.Lifecycle.ReplacementTimeout
 	p.LockWait = c.Lifecycle.LockTimeout
 	p.ZeroWait = c.Lifecycle.ZeroWait
@@ -294,13 +294,13 @@ func (c Config) Policy() policy.Config {
 	p.LaunchTimeout = c.Lifecycle.LaunchTimeout
 	p.LaunchHook = c.Lifecycle.LaunchHook
 	p.TerminateHook = c.Lifecycle.TerminateHook
-	p.Role = policy.Role(c.Role)
+	p.Role = model.Role(c.Role)
 	p.LockGroup = c.LockGroup()
 	p.Reboot = c.Reboot.policy()
 	p.Force = c.ForceElection
 	p.Recover = c.Recover.Survivors != RecoverOff
 	p.RecoverAlways, p.RecoverAsk = c.Recover.Survivors == RecoverAlways, c.Recover.Survivors == RecoverAsk
-	p.Restore = policy.RestoreMode(c.Recover.Snapshot)
+	p.Restore = model.RestoreMode(c.Recover.Snapshot)
 	if c.Backup.URL != "" {
 		p.BackupEvery = c.Backup.Every
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func TestDefault(t *testing.T) {
@@ -30,8 +30,8 @@ func TestDefault(t *testing.T) {
 			}
 		}
 	}
-	if d := cmp.Diff(policy.DefaultConfig(), want.Policy()); d != "" {
-		t.Errorf("Policy of the default configuration (-policy.DefaultConfig +got):\n%s", d)
+	if d := cmp.Diff(model.DefaultConfig(), want.Policy()); d != "" {
+		t.Errorf("Policy of the default configuration (-model.DefaultConfig +got):\n%s", d)
 	}
 }
 
@@ -146,7 +146,7 @@ func fullConfig() Config {
 		Image:         Image{Parameter: "/etcd/image"},
 		Certificates:  Certificates{KMSKey: "arn:aws:kms:eu-central-1:123456789012:key/1234-ab", Dir: "/g", Lifetime: 24 * time.Hour, Names: []string{"lb.example.com"}},
 		Defrag:        Defrag{FreePercent: 40, MinFreeMiB: 100, Windows: []Window{{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute, TimeZone: "UTC"}}},
-		ForceElection: policy.ForceElectionConfig{After: time.Minute, Pause: 7 * time.Second, Cooldown: 20 * time.Minute, MaxAttempts: 5},
+		ForceElection: model.ForceElectionConfig{After: time.Minute, Pause: 7 * time.Second, Cooldown: 20 * time.Minute, MaxAttempts: 5},
 		Recover:       Recover{Survivors: "off", Snapshot: "newest"},
 		Backup:        Backup{URL: "s3://my.bucket/etcd/prod", Every: time.Hour, KMSKey: "alias/etcd", VirtualHosts: true},
 		Listen:        Listen{Agents: "10.0.0.1:12382", Metrics: "127.0.0.1:19382", FleetLock: "127.0.0.2:12383", FleetLockUsers: []string{"root", "zincati", "981"}, Control: "/tmp/q.sock"},
@@ -190,14 +190,14 @@ func TestFull(t *testing.T) {
 }
 
 func TestPolicy(t *testing.T) {
-	night := policy.Window{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute}
-	want := policy.DefaultConfig()
+	night := model.Window{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute}
+	want := model.DefaultConfig()
 	want.LaunchHook, want.TerminateHook = "in", "out"
 	want.ReplacementWait, want.LockWait, want.ZeroWait, want.Margin, want.LaunchTimeout = 0, 90*time.Minute, 20*time.Minute, 45*time.Second, time.Hour
-	want.Reboot = policy.RebootConfig{Strategy: policy.StrategyOff, PauseBetween: 5 * time.Minute, SmallClusters: true, UserGrace: 10 * time.Minute, CheckUnits: true,
-		Windows: policy.Windows{{Days: week[:5], Start: 23 * time.Hour, Length: 4 * time.Hour, Zone: time.FixedZone("Europe/Berlin", 0)}, night}}
-	want.Force, want.Recover, want.Restore = fullConfig().ForceElection, false, policy.RestoreNewest
-	want.Defrag = policy.DefragConfig{FreePercent: 40, MinFree: 100 << 20, Windows: policy.Windows{night}}
+	want.Reboot = model.RebootConfig{Strategy: model.StrategyOff, PauseBetween: 5 * time.Minute, SmallClusters: true, UserGrace: 10 * time.Minute, CheckUnits: true,
+		Windows: model.Windows{{Days: week[:5], Start: 23 * time.Hour, Length: 4 * time.Hour, Zone: time.FixedZone("Europe/Berlin", 0)}, night}}
+	want.Force, want.Recover, want.Restore = fullConfig().ForceElection, false, model.RestoreNewest
+	want.Defrag = model.DefragConfig{FreePercent: 40, MinFree: 100 << 20, Windows: model.Windows{night}}
 	want.BackupEvery, want.NameTTL, want.ImageAfter = time.Hour, 20*time.Second, 24*time.Hour
 	sameName := cmp.Comparer(func(a, b *time.Location) bool { return a.String() == b.String() })
 	if d := cmp.Diff(want, fullConfig().Policy(), sameName); d != "" {
@@ -210,8 +210,8 @@ func TestPolicy(t *testing.T) {
 			t.Errorf("recover.survivors %s: got Recover, RecoverAlways and RecoverAsk %v and error %v, want %v", survivors, got, err, want)
 		}
 	}
-	want = policy.DefaultConfig()
-	want.Role, want.LockGroup = policy.RoleWorker, "web.blue-1"
+	want = model.DefaultConfig()
+	want.Role, want.LockGroup = model.RoleWorker, "web.blue-1"
 	if d := cmp.Diff(want, workerConfig().Policy()); d != "" {
 		t.Errorf("Policy of a worker (-want +got):\n%s", d)
 	}

@@ -1,6 +1,6 @@
 package config
 
-import "github.com/quorumd/quorumd/agent/policy"
+import "github.com/quorumd/quorumd/agent/model"
 
 // Defrag configures the defragmentation of this node's member.
 type Defrag struct {
@@ -15,6 +15,6 @@ type Defrag struct {
 	Windows []Window
 }
 
-func (d Defrag) policy() policy.DefragConfig {
-	return policy.DefragConfig{FreePercent: d.FreePercent, MinFree: int64(d.MinFreeMiB) << 20, Windows: policyWindows(d.Windows)}
+func (d Defrag) policy() model.DefragConfig {
+	return model.DefragConfig{FreePercent: d.FreePercent, MinFree: int64(d.MinFreeMiB) << 20, Windows: policyWindows(d.Windows)}
 }

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // EtcdSetting is one of etcd's own settings in the configuration, as variables for etcd.
@@ -40,7 +40,7 @@ func EtcdOption(variable string) string {
 // Settings returns etcd's own settings for a version of etcd. A key that is not set adds nothing,
 // so etcd keeps its defaults. If two settings have the same variable, the later one applies. The
 // zero version means that the version is unknown, and gets the variables of the newest one.
-func (e Etcd) Settings(v policy.Version) (all []EtcdSetting) {
+func (e Etcd) Settings(v model.Version) (all []EtcdSetting) {
 	for _, name := range slices.Sorted(maps.Keys(e.Environment)) {
 		all = append(all, EtcdSetting{Key: name, Variables: map[string]string{name: e.Environment[name]}, Options: []string{EtcdOption(name)}})
 	}
@@ -48,7 +48,7 @@ func (e Etcd) Settings(v policy.Version) (all []EtcdSetting) {
 }
 
 // keySettings returns the settings that have a key of their own.
-func (e Etcd) keySettings(v policy.Version) (all []EtcdSetting) {
+func (e Etcd) keySettings(v model.Version) (all []EtcdSetting) {
 	if e.Compaction != 0 {
 		all = append(all, EtcdSetting{Key: "etcd.compaction", Options: []string{"auto-compaction-mode", "auto-compaction-retention"},
 			Variables: map[string]string{"ETCD_AUTO_COMPACTION_MODE": "periodic", "ETCD_AUTO_COMPACTION_RETENTION": shortDuration(e.Compaction)}})
@@ -70,8 +70,8 @@ func (e Etcd) keySettings(v policy.Version) (all []EtcdSetting) {
 //
 // The check at etcd's start stays off. It waits for each member that does not respond, and also
 // keeps an intact member from starting if another member is corrupt.
-func (e Etcd) corruptionVariables(v policy.Version) map[string]string {
-	if v != (policy.Version{}) && v.Before(policy.Version{Major: 3, Minor: 6}) {
+func (e Etcd) corruptionVariables(v model.Version) map[string]string {
+	if v != (model.Version{}) && v.Before(model.Version{Major: 3, Minor: 6}) {
 		return map[string]string{"ETCD_EXPERIMENTAL_CORRUPT_CHECK_TIME": corruptCheckEvery, "ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_ENABLED": "true"}
 	}
 	gates := strings.TrimPrefix(e.Environment[featureGates]+","+compactHashCheck+"=true", ",")
@@ -91,7 +91,7 @@ func (l *loader) checkEtcdSettings(c Config) {
 		return
 	}
 	setBy := map[string]string{}
-	for _, s := range e.keySettings(policy.Version{}) {
+	for _, s := range e.keySettings(model.Version{}) {
 		for _, option := range s.Options {
 			setBy[option] = s.Key
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func TestEtcdSettings(t *testing.T) {
@@ -38,7 +38,7 @@ func TestEtcdSettings(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
-		version, _ := policy.ParseVersion(tt.version)
+		version, _ := model.ParseVersion(tt.version)
 		got := map[string]string{}
 		for _, s := range c.Etcd.Settings(version) {
 			maps.Copy(got, s.Variables)

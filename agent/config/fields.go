@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // envPrefix is the prefix of all environment variables of quorumd.
@@ -65,7 +65,7 @@ func fields(c *Config) []field {
 		{"lifecycle.lock_timeout", duration{&l.LockTimeout, 0, maxHook}},
 		{"lifecycle.zero_wait", duration{&l.ZeroWait, 0, maxHook}},
 		{"lifecycle.deadline_margin", duration{&l.DeadlineMargin, 0, maxHook}},
-		{"reboot.strategy", text{&r.Strategy, oneOf(string(policy.StrategyLock), string(policy.StrategyOff))}},
+		{"reboot.strategy", text{&r.Strategy, oneOf(string(model.StrategyLock), string(model.StrategyOff))}},
 		{"reboot.group", text{&r.Group, groupName}},
 		{"reboot.sources", list{&r.Sources, oneOf(rebootSources()...)}},
 		{"reboot.windows", windows{&r.Windows}},
@@ -102,7 +102,7 @@ func fields(c *Config) []field {
 		{"force_election.cooldown", duration{&c.ForceElection.Cooldown, time.Minute, 24 * time.Hour}},
 		{"force_election.max_attempts", number{&c.ForceElection.MaxAttempts, 1, 100}},
 		{"recover.survivors", text{&c.Recover.Survivors, oneOf(RecoverAutomatic, RecoverAlways, RecoverAsk, RecoverOff)}},
-		{"recover.snapshot", text{&c.Recover.Snapshot, oneOf(string(policy.RestoreFinal), string(policy.RestoreNewest), string(policy.RestoreAsk), string(policy.RestoreOff))}},
+		{"recover.snapshot", text{&c.Recover.Snapshot, oneOf(string(model.RestoreFinal), string(model.RestoreNewest), string(model.RestoreAsk), string(model.RestoreOff))}},
 		{"backup.url", text{&c.Backup.URL, backupURL}},
 		{"backup.every", duration{&c.Backup.Every, time.Minute, 24 * time.Hour}},
 		{"backup.kms_key", text{&c.Backup.KMSKey, kmsKey}},

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Reboot configures when and why this machine reboots.
@@ -17,7 +17,7 @@ type Reboot struct {
 	// Group is the group of workers that share one lock with this worker. Members always use the group
 	// "members".
 	Group string
-	// Sources are the reboot sources that the agent uses, see [policy.RebootSource].
+	// Sources are the reboot sources that the agent uses, see [model.RebootSource].
 	Sources []string
 	// Windows are the time windows in which reboots can begin. Default: always.
 	Windows []Window
@@ -48,11 +48,11 @@ type Reboot struct {
 
 // defaultReboot returns the defaults of the section reboot. The parameter p has the defaults that
 // package policy defines.
-func defaultReboot(p policy.RebootConfig) Reboot {
+func defaultReboot(p model.RebootConfig) Reboot {
 	return Reboot{
 		Strategy:           string(p.Strategy),
 		Group:              "default",
-		Sources:            []string{string(policy.RebootSourceUpdateEngine), string(policy.RebootSourceRequiredFile)},
+		Sources:            []string{string(model.RebootSourceUpdateEngine), string(model.RebootSourceRequiredFile)},
 		PauseBetween:       p.PauseBetween,
 		AllowSmallClusters: p.SmallClusters,
 		UserGrace:          p.UserGrace,
@@ -66,13 +66,13 @@ func defaultReboot(p policy.RebootConfig) Reboot {
 }
 
 // HasSource reports whether the agent uses a reboot source.
-func (r Reboot) HasSource(s policy.RebootSource) bool {
-	return r.Strategy != string(policy.StrategyOff) && slices.Contains(r.Sources, string(s))
+func (r Reboot) HasSource(s model.RebootSource) bool {
+	return r.Strategy != string(model.StrategyOff) && slices.Contains(r.Sources, string(s))
 }
 
-func (r Reboot) policy() policy.RebootConfig {
-	return policy.RebootConfig{
-		Strategy:      policy.Strategy(r.Strategy),
+func (r Reboot) policy() model.RebootConfig {
+	return model.RebootConfig{
+		Strategy:      model.Strategy(r.Strategy),
 		PauseBetween:  r.PauseBetween,
 		SmallClusters: r.AllowSmallClusters,
 		UserGrace:     r.UserGrace,
@@ -83,8 +83,8 @@ func (r Reboot) policy() policy.RebootConfig {
 
 // rebootSources returns all reboot sources.
 func rebootSources() []string {
-	return []string{string(policy.RebootSourceUpdateEngine), string(policy.RebootSourceRequiredFile),
-		string(policy.RebootSourceSentinel), string(policy.RebootSourceScheduledEvents)}
+	return []string{string(model.RebootSourceUpdateEngine), string(model.RebootSourceRequiredFile),
+		string(model.RebootSourceSentinel), string(model.RebootSourceScheduledEvents)}
 }
 
 // checkRole checks that keys are only set for the role that uses them, and that a worker has the
@@ -97,7 +97,7 @@ func (l *loader) checkRole(c Config) {
 	if !c.Worker() {
 		for _, key := range []string{"etcd.discovery_srv", "etcd.discovery_tag", "reboot.group"} {
 			if l.fields[key].val.String() != l.defaults[key] {
-				l.addConflict("is only for workers, so remove it; a member always uses its own etcd and the lock group \""+policy.MembersGroup+"\"", key, "role")
+				l.addConflict("is only for workers, so remove it; a member always uses its own etcd and the lock group \""+model.MembersGroup+"\"", key, "role")
 			}
 		}
 		return
@@ -117,14 +117,14 @@ func (l *loader) checkRole(c Config) {
 	case e.DiscoveryTag == "" && c.Cluster == "":
 		l.addConflict("is empty: a worker needs the name of the members' cluster, by default the name of their Auto Scaling group", "cluster", "role")
 	}
-	if c.Reboot.Group == policy.MembersGroup {
-		l.addConflict(fmt.Sprintf("invalid group %q: only etcd's members use this group, so choose another name for the workers", policy.MembersGroup), "reboot.group", "role")
+	if c.Reboot.Group == model.MembersGroup {
+		l.addConflict(fmt.Sprintf("invalid group %q: only etcd's members use this group, so choose another name for the workers", model.MembersGroup), "reboot.group", "role")
 	}
 }
 
 // checkReboot checks keys of the section reboot that depend on each other.
 func (l *loader) checkReboot(r Reboot) {
-	listed := slices.Contains(r.Sources, string(policy.RebootSourceSentinel))
+	listed := slices.Contains(r.Sources, string(model.RebootSourceSentinel))
 	if listed && len(r.SentinelCommand) == 0 {
 		l.addConflict("contains sentinel, but reboot.sentinel_command is not set: set both or neither", "reboot.sources", "reboot.sentinel_command")
 	}

@@ -9,17 +9,17 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/nearest"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
-// Window is a time span in which a reboot or a defragmentation can begin, see [policy.Window].
+// Window is a time span in which a reboot or a defragmentation can begin, see [model.Window].
 type Window struct {
 	// Days are the weekdays on which the window opens, without duplicates, Monday first.
 	Days []time.Weekday
 	// Start is the local time at which the window opens, as the time since midnight, in whole minutes.
 	Start time.Duration
-	// Length is how long the window stays open, at most [policy.MaxWindow].
+	// Length is how long the window stays open, at most [model.MaxWindow].
 	Length time.Duration
 	// TimeZone is the IANA name of the time zone for Days and Start, such as Europe/Berlin.
 	TimeZone string
@@ -28,14 +28,14 @@ type Window struct {
 // defaultZone is the default time zone of a window. Cloud machines usually use UTC.
 const defaultZone = "UTC"
 
-func (w Window) policy() policy.Window {
+func (w Window) policy() model.Window {
 	// The time zone was checked when the configuration was read. If it cannot be loaded now, use
 	// UTC.
 	zone, err := time.LoadLocation(w.TimeZone)
 	if err != nil {
 		zone = time.UTC
 	}
-	return policy.Window{Days: slices.Clone(w.Days), Start: w.Start, Length: w.Length, Zone: zone}
+	return model.Window{Days: slices.Clone(w.Days), Start: w.Start, Length: w.Length, Zone: zone}
 }
 
 // String returns the window as it is written in an environment variable, such as "mon-fri 23:00 4h
@@ -57,7 +57,7 @@ func (w Window) YAML() WindowYAML {
 	return WindowYAML{Days: showDays(w.Days), Start: showClock(w.Start), Length: shortDuration(w.Length), TimeZone: w.TimeZone}
 }
 
-func policyWindows(all []Window) (out policy.Windows) {
+func policyWindows(all []Window) (out model.Windows) {
 	for _, w := range all {
 		out = append(out, w.policy())
 	}
@@ -132,7 +132,7 @@ func windowYAML(n *yaml.Node) (Window, error) {
 	keys := map[string]value{
 		"days":      list{&days, anyText},
 		"start":     text{&start, anyText},
-		"length":    duration{&w.Length, time.Minute, policy.MaxWindow},
+		"length":    duration{&w.Length, time.Minute, model.MaxWindow},
 		"time_zone": text{&w.TimeZone, timeZone},
 	}
 	given := map[string]bool{}
@@ -181,7 +181,7 @@ func windowText(words []string) (Window, error) {
 		}
 		rest = rest[:len(rest)-1]
 	}
-	if err := (duration{&w.Length, time.Minute, policy.MaxWindow}).fromText(strings.Join(rest, " ")); err != nil {
+	if err := (duration{&w.Length, time.Minute, model.MaxWindow}).fromText(strings.Join(rest, " ")); err != nil {
 		return Window{}, err
 	}
 	return w.setOpening(days, start)

@@ -10,8 +10,8 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 // ErrRefused means that the agent refused a request, see [Refusal].
@@ -19,7 +19,7 @@ var ErrRefused = errors.New("refused")
 
 // Refusal is the reason why the agent refused a request. It matches [ErrRefused].
 type Refusal struct {
-	Reason policy.Reason // can be empty
+	Reason model.Reason // can be empty
 	Text   string
 }
 
@@ -76,7 +76,7 @@ func (c *Client) Submit(ctx context.Context, r Request) (answer string, err erro
 	case code == http.StatusOK && a.OK:
 		return a.Answer, nil
 	case code == http.StatusConflict:
-		return "", Refusal{Reason: policy.Reason(a.Reason), Text: a.Answer}
+		return "", Refusal{Reason: model.Reason(a.Reason), Text: a.Answer}
 	}
 	return "", fmt.Errorf("request to the agent failed: %s", a.Answer)
 }
@@ -99,7 +99,7 @@ func (c *Client) Locks(ctx context.Context) ([]peer.Lock, error) {
 
 // RequestDefrags requests the defragmentation of all members, and returns their instances.
 // [Client.Locks] shows which of these requests are still open.
-func (c *Client) RequestDefrags(ctx context.Context) ([]policy.InstanceID, error) {
+func (c *Client) RequestDefrags(ctx context.Context) ([]model.InstanceID, error) {
 	var a defrags
 	code, err := c.do(ctx, http.MethodPost, "/v1/defrags", nil, &a)
 	if err == nil && code != http.StatusOK {

@@ -15,8 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 func must(t *testing.T, err error) {
@@ -31,10 +31,10 @@ func status() *peer.Status {
 }
 
 // locks returns the locks of two groups.
-func locks(context.Context) ([]policy.Lock, error) {
-	return []policy.Lock{
-		{Group: "members", Slots: 1, Holders: []policy.Holder{{Instance: "i-a", Reason: policy.LockForReboot, Phase: policy.InProgress, Client: "c", Why: "update", Revision: 7}}},
-		{Group: "web", Slots: 3, Queue: []policy.Waiter{{Instance: "i-b", Reason: policy.LockForFleetLock, Since: time.Unix(9, 0).UTC()}}},
+func locks(context.Context) ([]model.Lock, error) {
+	return []model.Lock{
+		{Group: "members", Slots: 1, Holders: []model.Holder{{Instance: "i-a", Reason: model.LockForReboot, Phase: model.InProgress, Client: "c", Why: "update", Revision: 7}}},
+		{Group: "web", Slots: 3, Queue: []model.Waiter{{Instance: "i-b", Reason: model.LockForFleetLock, Since: time.Unix(9, 0).UTC()}}},
 	}, nil
 }
 
@@ -82,24 +82,24 @@ func TestStatusBeforeFirstDecision(t *testing.T) {
 }
 
 func TestSubmit(t *testing.T) {
-	var next policy.AnswerRequest
+	var next model.AnswerRequest
 	var nextErr error
-	var got policy.Request
-	c := NewClient(serve(t, func(_ context.Context, r policy.Request) (policy.AnswerRequest, error) {
+	var got model.Request
+	c := NewClient(serve(t, func(_ context.Context, r model.Request) (model.AnswerRequest, error) {
 		got = r
 		return next, nextErr
 	}))
-	fresh := Request{Kind: string(policy.FreshStart)}
-	next = policy.AnswerRequest{OK: true, Answer: "tag removed"}
+	fresh := Request{Kind: string(model.FreshStart)}
+	next = model.AnswerRequest{OK: true, Answer: "tag removed"}
 	a, err := c.Submit(t.Context(), fresh)
 	must(t, err)
-	if a != "tag removed" || got.Kind != policy.FreshStart {
+	if a != "tag removed" || got.Kind != model.FreshStart {
 		t.Errorf("Submit returned %q, want \"tag removed\"; the agent received %+v", a, got)
 	}
-	next = policy.AnswerRequest{Reason: policy.AwaitLock, Answer: "i-b holds it"}
+	next = model.AnswerRequest{Reason: model.AwaitLock, Answer: "i-b holds it"}
 	var refused Refusal
 	if a, err := c.Submit(t.Context(), fresh); !errors.Is(err, ErrRefused) || !errors.As(err, &refused) || a != "" ||
-		refused.Reason != policy.AwaitLock || err.Error() != "refused: AwaitLock: i-b holds it" {
+		refused.Reason != model.AwaitLock || err.Error() != "refused: AwaitLock: i-b holds it" {
 		t.Errorf("Submit returned %q and %v for a refused request, want a Refusal with AwaitLock", a, err)
 	}
 	nextErr = errors.New("not decided in time")
@@ -110,33 +110,33 @@ func TestSubmit(t *testing.T) {
 
 // TestKinds checks that each kind of request accepts only its own fields.
 func TestKinds(t *testing.T) {
-	var got *policy.Request
-	c := NewClient(serve(t, func(_ context.Context, r policy.Request) (policy.AnswerRequest, error) {
+	var got *model.Request
+	c := NewClient(serve(t, func(_ context.Context, r model.Request) (model.AnswerRequest, error) {
 		got = &r
-		return policy.AnswerRequest{OK: true}, nil
+		return model.AnswerRequest{OK: true}, nil
 	}))
 	snapshot := backup.Snapshot{Name: "snapshots/1/1-a", Cluster: 1, SHA256: "f0", Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Etcd: "3.6.16"}
 	for _, tt := range []struct {
 		name    string
 		request Request
-		want    *policy.Request // nil means an error
+		want    *model.Request // nil means an error
 	}{
-		{"new cluster", Request{Kind: "bootstrap-fresh"}, &policy.Request{Kind: policy.FreshStart}},
-		{"new cluster although there is a backup", Request{Kind: "bootstrap-fresh", Discard: true}, &policy.Request{Kind: policy.FreshStart, Discard: true}},
+		{"new cluster", Request{Kind: "bootstrap-fresh"}, &model.Request{Kind: model.FreshStart}},
+		{"new cluster although there is a backup", Request{Kind: "bootstrap-fresh", Discard: true}, &model.Request{Kind: model.FreshStart, Discard: true}},
 		{"new cluster with a field that it does not use", Request{Kind: "bootstrap-fresh", Why: "x"}, nil},
-		{"reboot", Request{Kind: "reboot", Why: "x"}, &policy.Request{Kind: policy.RequestReboot, Why: "x"}},
+		{"reboot", Request{Kind: "reboot", Why: "x"}, &model.Request{Kind: model.RequestReboot, Why: "x"}},
 		{"reboot without a reason", Request{Kind: "reboot"}, nil},
 		{"reboot of another instance", Request{Kind: "reboot", Why: "x", Instance: "i-b"}, nil},
 		{"reboot with a reason that is too long", Request{Kind: "reboot", Why: strings.Repeat("x", maxWhy+1)}, nil},
-		{"cancel a reboot", Request{Kind: "reboot-cancel"}, &policy.Request{Kind: policy.CancelReboot}},
-		{"acquire the lock", Request{Kind: "lock-acquire", Why: "x"}, &policy.Request{Kind: policy.LockAcquire, Why: "x"}},
+		{"cancel a reboot", Request{Kind: "reboot-cancel"}, &model.Request{Kind: model.CancelReboot}},
+		{"acquire the lock", Request{Kind: "lock-acquire", Why: "x"}, &model.Request{Kind: model.LockAcquire, Why: "x"}},
 		{"acquire the lock without a reason", Request{Kind: "lock-acquire"}, nil},
-		{"release the lock", Request{Kind: "lock-release", Instance: "i-b", Revision: 7}, &policy.Request{Kind: policy.LockRelease, Instance: "i-b", Revision: 7}},
+		{"release the lock", Request{Kind: "lock-release", Instance: "i-b", Revision: 7}, &model.Request{Kind: model.LockRelease, Instance: "i-b", Revision: 7}},
 		{"release with a field that it does not use", Request{Kind: "lock-release", Slots: 7}, nil},
-		{"set the slots", Request{Kind: "lock-slots", Slots: 3}, &policy.Request{Kind: policy.LockSlots, Slots: 3}},
+		{"set the slots", Request{Kind: "lock-slots", Slots: 3}, &model.Request{Kind: model.LockSlots, Slots: 3}},
 		{"restore a snapshot", Request{Kind: "restore-snapshot", Snapshot: &snapshot},
-			&policy.Request{Kind: policy.RestoreSnapshot, Snapshot: policy.StoredSnapshot{Name: snapshot.Name, SHA256: "f0", Taken: snapshot.Time, Etcd: "3.6.16"}}},
-		{"allow a recovery", Request{Kind: "allow-recovery", Abandon: "i-b"}, &policy.Request{Kind: policy.AllowRecovery, Abandon: "i-b"}},
+			&model.Request{Kind: model.RestoreSnapshot, Snapshot: model.StoredSnapshot{Name: snapshot.Name, SHA256: "f0", Taken: snapshot.Time, Etcd: "3.6.16"}}},
+		{"allow a recovery", Request{Kind: "allow-recovery", Abandon: "i-b"}, &model.Request{Kind: model.AllowRecovery, Abandon: "i-b"}},
 		{"allow a recovery with a snapshot", Request{Kind: "allow-recovery", Snapshot: &snapshot}, nil},
 		{"restore no snapshot", Request{Kind: "restore-snapshot"}, nil},
 		{"set the slots with a snapshot", Request{Kind: "lock-slots", Slots: 3, Snapshot: &snapshot}, nil},
@@ -167,9 +167,9 @@ func TestLocks(t *testing.T) {
 }
 
 func TestInvalidRequests(t *testing.T) {
-	path := serve(t, func(context.Context, policy.Request) (policy.AnswerRequest, error) {
+	path := serve(t, func(context.Context, model.Request) (model.AnswerRequest, error) {
 		t.Error("the server passed an invalid request to the agent")
-		return policy.AnswerRequest{OK: true}, nil
+		return model.AnswerRequest{OK: true}, nil
 	})
 	c := NewClient(path).http
 	for _, body := range []string{"", "{", `{"kind":"bootstrap-fresh","force":true}`, `{"kind":""}`, `{"kind":"` + strings.Repeat("x", maxRequest) + `"}`} {
@@ -189,7 +189,7 @@ func TestInvalidRequests(t *testing.T) {
 }
 
 func TestRequestTooLarge(t *testing.T) {
-	_, err := NewClient(serve(t, nil)).Submit(t.Context(), Request{Kind: string(policy.RequestReboot), Why: strings.Repeat("x", 4096)})
+	_, err := NewClient(serve(t, nil)).Submit(t.Context(), Request{Kind: string(model.RequestReboot), Why: strings.Repeat("x", 4096)})
 	if err == nil || !strings.Contains(err.Error(), "at most 4096 bytes, and a reason at most 500") {
 		t.Errorf("Submit of a large request returned %v, want an error with the limits", err)
 	}
@@ -259,7 +259,7 @@ func TestUnreachable(t *testing.T) {
 	if _, err := c.Status(t.Context()); !errors.Is(err, peer.ErrUnreachable) || !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Status without an agent returned %v, want ErrUnreachable", err)
 	}
-	if _, err := c.Submit(t.Context(), Request{Kind: string(policy.FreshStart)}); !errors.Is(err, peer.ErrUnreachable) {
+	if _, err := c.Submit(t.Context(), Request{Kind: string(model.FreshStart)}); !errors.Is(err, peer.ErrUnreachable) {
 		t.Errorf("Submit without an agent returned %v, want ErrUnreachable", err)
 	}
 }

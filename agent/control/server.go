@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 const (
@@ -26,13 +26,13 @@ const (
 
 // Submit passes a request to the agent, and waits until the agent has completed or refused it. An
 // error means that the outcome is unknown.
-type Submit func(ctx context.Context, r policy.Request) (policy.AnswerRequest, error)
+type Submit func(ctx context.Context, r model.Request) (model.AnswerRequest, error)
 
 // ReadLocks reads the current locks of all groups from etcd.
-type ReadLocks func(ctx context.Context) ([]policy.Lock, error)
+type ReadLocks func(ctx context.Context) ([]model.Lock, error)
 
 // RequestDefrags requests the defragmentation of all members, and returns their instances.
-type RequestDefrags func(ctx context.Context) ([]policy.InstanceID, error)
+type RequestDefrags func(ctx context.Context) ([]model.InstanceID, error)
 
 // Agent contains the functions that the socket serves.
 type Agent struct {
@@ -46,7 +46,7 @@ type Agent struct {
 	Defrags RequestDefrags
 }
 
-// Request is the body of POST /v1/requests. [policy.RequestKind] describes the fields of each kind.
+// Request is the body of POST /v1/requests. [model.RequestKind] describes the fields of each kind.
 type Request struct {
 	Kind     string `json:"kind"`
 	Why      string `json:"why,omitempty"`
@@ -142,8 +142,8 @@ func serveLocks(w http.ResponseWriter, r *http.Request, read ReadLocks) {
 
 // defrags is the response to POST /v1/defrags.
 type defrags struct {
-	Instances []policy.InstanceID `json:"instances"`
-	Answer    string              `json:"answer,omitempty"`
+	Instances []model.InstanceID `json:"instances"`
+	Answer    string             `json:"answer,omitempty"`
 }
 
 func serveDefrags(w http.ResponseWriter, r *http.Request, request RequestDefrags) {
@@ -159,38 +159,38 @@ func serveDefrags(w http.ResponseWriter, r *http.Request, request RequestDefrags
 
 // readRequest reads a request. It returns an error if the kind is unknown, or if the request has a
 // field that its kind does not use. The kinds for FleetLock clients are not valid on this socket.
-func readRequest(body io.Reader) (policy.Request, error) {
+func readRequest(body io.Reader) (model.Request, error) {
 	dec := json.NewDecoder(body)
 	dec.DisallowUnknownFields()
 	var req Request
 	switch err := dec.Decode(&req); {
 	case errors.As(err, new(*http.MaxBytesError)):
-		return policy.Request{}, fmt.Errorf("invalid request: must have at most %d bytes, and a reason at most %d", maxRequest, maxWhy)
+		return model.Request{}, fmt.Errorf("invalid request: must have at most %d bytes, and a reason at most %d", maxRequest, maxWhy)
 	case err != nil:
-		return policy.Request{}, fmt.Errorf("invalid request: %.200s", err)
+		return model.Request{}, fmt.Errorf("invalid request: %.200s", err)
 	}
 	out := req.policy()
-	var want policy.Request // has only the fields that are valid for the kind
+	var want model.Request // has only the fields that are valid for the kind
 	switch out.Kind {
-	case policy.FreshStart:
+	case model.FreshStart:
 		want.Discard = out.Discard
-	case policy.AllowRecovery:
+	case model.AllowRecovery:
 		want.Abandon = out.Abandon
-	case policy.CancelReboot, policy.ForceElection, policy.RequestDefrag:
-	case policy.RequestReboot, policy.LockAcquire:
+	case model.CancelReboot, model.ForceElection, model.RequestDefrag:
+	case model.RequestReboot, model.LockAcquire:
 		if req.Why == "" || len(req.Why) > maxWhy {
 			return out, fmt.Errorf("a reason of 1 to %d bytes is required", maxWhy)
 		}
 		want.Why = out.Why
-		want.Waits = out.Waits && out.Kind == policy.LockAcquire
-	case policy.LockRelease:
+		want.Waits = out.Waits && out.Kind == model.LockAcquire
+	case model.LockRelease:
 		want.Instance, want.Revision = out.Instance, out.Revision
-	case policy.RestoreSnapshot:
+	case model.RestoreSnapshot:
 		if out.Snapshot.Name == "" || out.Snapshot.SHA256 == "" {
 			return out, errors.New("a snapshot is required")
 		}
 		want.Snapshot, want.Abandon, want.Newest, want.OtherCluster = out.Snapshot, out.Abandon, out.Newest, out.OtherCluster
-	case policy.LockSlots:
+	case model.LockSlots:
 		want.Slots = out.Slots
 	default:
 		return out, fmt.Errorf("unknown request %.120s", req.Kind)
@@ -202,9 +202,9 @@ func readRequest(body io.Reader) (policy.Request, error) {
 	return out, nil
 }
 
-// policy converts a request from its JSON format to a [policy.Request].
-func (r Request) policy() policy.Request {
-	out := policy.Request{Kind: policy.RequestKind(r.Kind), Why: r.Why, Waits: r.Waits, Instance: policy.InstanceID(r.Instance), Revision: r.Revision, Slots: r.Slots, Abandon: r.Abandon, Discard: r.Discard,
+// policy converts a request from its JSON format to a [model.Request].
+func (r Request) policy() model.Request {
+	out := model.Request{Kind: model.RequestKind(r.Kind), Why: r.Why, Waits: r.Waits, Instance: model.InstanceID(r.Instance), Revision: r.Revision, Slots: r.Slots, Abandon: r.Abandon, Discard: r.Discard,
 		Newest: r.Newest, OtherCluster: r.OtherCluster}
 	if r.Snapshot != nil {
 		out.Snapshot = r.Snapshot.Stored()

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -23,19 +24,19 @@ const keepOutcomes = 48 * time.Hour
 type Core struct {
 	// View has the newest observations. State is what the last decision has stored for the next
 	// one.
-	View  policy.View
-	State policy.State
+	View  model.View
+	State model.State
 	// Next makes the decision. It is [policy.Next], except in tests that replace it with a faulty
 	// version.
-	Next func(policy.Config, policy.State, policy.View) (policy.State, policy.Decision)
+	Next func(model.Config, model.State, model.View) (model.State, model.Decision)
 
-	cfg      policy.Config
+	cfg      model.Config
 	poll     time.Duration // the interval between two reads of instance metadata
-	running  []policy.Task
-	ending   []policy.Task                    // tasks that were stopped, but have not ended yet
-	watched  []policy.InstanceID              // the instances to look up in EC2
-	requests int                              // how many requests the agent has received
-	reasons  map[policy.Concern]policy.Reason // the last reason of each concern
+	running  []model.Task
+	ending   []model.Task                   // tasks that were stopped, but have not ended yet
+	watched  []model.InstanceID             // the instances to look up in EC2
+	requests int                            // how many requests the agent has received
+	reasons  map[model.Concern]model.Reason // the last reason of each concern
 	// lockRevision is the revision of the lock after this agent's last transaction on the lock.
 	// lockWritten is when that transaction ended.
 	lockRevision int64
@@ -44,15 +45,15 @@ type Core struct {
 
 // New returns the Core of an agent that starts now. The parameter poll is the interval between two
 // reads of instance metadata.
-func New(cfg policy.Config, poll time.Duration, self policy.Self, record policy.Record, now time.Time) *Core {
+func New(cfg model.Config, poll time.Duration, self model.Self, record model.Record, now time.Time) *Core {
 	return &Core{
-		Next: policy.Next, cfg: cfg, poll: poll, reasons: make(map[policy.Concern]policy.Reason),
-		View: policy.View{
+		Next: policy.Next, cfg: cfg, poll: poll, reasons: make(map[model.Concern]model.Reason),
+		View: model.View{
 			Started: now, Self: self, Record: record,
-			Health:        make(map[policy.MemberID]policy.Fact[policy.Health]),
-			Peers:         make(map[policy.InstanceID]policy.Fact[policy.Peer]),
-			RebootSignals: make(map[policy.RebootSource]policy.Fact[policy.RebootSignal]),
-			Outcomes:      make(map[string]policy.Outcome),
+			Health:        make(map[model.MemberID]model.Fact[model.Health]),
+			Peers:         make(map[model.InstanceID]model.Fact[model.Peer]),
+			RebootSignals: make(map[model.RebootSource]model.Fact[model.RebootSignal]),
+			Outcomes:      make(map[string]model.Outcome),
 		},
 	}
 }
@@ -61,36 +62,36 @@ func New(cfg policy.Config, poll time.Duration, self policy.Self, record policy.
 type Work struct {
 	// Decision has the action to begin, if there is one. The driver calls [Core.ActionEnded] when
 	// the action has ended.
-	Decision policy.Decision
+	Decision model.Decision
 	// Changed lists the concerns whose reason has changed.
-	Changed []policy.Concern
+	Changed []model.Concern
 	// Start and Stop are the tasks to start and to stop. The driver calls [Core.TaskEnded] when a
 	// stopped task has ended.
-	Start []policy.Task
+	Start []model.Task
 	Stop  []Stop
 	// Every lists the interval between two observations of each source. An interval of 0 means that
 	// the driver must not observe the source.
-	Every [policy.NumSources]time.Duration
+	Every [model.NumSources]time.Duration
 	// Now lists the sources that the driver must observe immediately.
-	Now policy.Sources
+	Now model.Sources
 	// Save is a record to write to disk, or nil. The driver calls [Core.Saved] after it has written
 	// the record.
-	Save *policy.Record
+	Save *model.Record
 }
 
 // Stop names a task that the driver must stop. The driver cancels the context of the task with the
-// cause in the field Why, see [policy.ErrStillQueued].
+// cause in the field Why, see [model.ErrStillQueued].
 type Stop struct {
-	Task policy.Task
+	Task model.Task
 	Why  error
 }
 
 // Pass makes one decision. The parameter v is a copy of [Core.View] with the current time.
-func (c *Core) Pass(v policy.View) Work {
+func (c *Core) Pass(v model.View) Work {
 	var w Work
 	c.State, w.Decision = c.Next(c.cfg, c.State, v)
 	d := w.Decision
-	for _, concern := range policy.Concerns() {
+	for _, concern := range model.Concerns() {
 		if r := d.Verdicts[concern].Reason; c.reasons[concern] != r {
 			c.reasons[concern] = r
 			w.Changed = append(w.Changed, concern)
@@ -101,12 +102,12 @@ func (c *Core) Pass(v policy.View) Work {
 	switch {
 	case v.InFlight != nil:
 	case d.Action != nil:
-		c.View.InFlight = &policy.InFlight{Action: d.Action, Started: v.Now}
+		c.View.InFlight = &model.InFlight{Action: d.Action, Started: v.Now}
 	default:
 		w.Save = c.updatedRecord()
-		for _, s := range [...]policy.Source{policy.SourceMembers, policy.SourceHealth, policy.SourceLock} {
+		for _, s := range [...]model.Source{model.SourceMembers, model.SourceHealth, model.SourceLock} {
 			if d.TooOld[s] && len(v.Requests) > 0 { // a client waits for the answer to its request
-				w.Now |= policy.SetOf(s)
+				w.Now |= model.SetOf(s)
 			}
 		}
 	}
@@ -114,26 +115,26 @@ func (c *Core) Pass(v policy.View) Work {
 }
 
 // Reason returns the last reason of a concern, for example why the agent does not reboot this node.
-func (c *Core) Reason(of policy.Concern) policy.Reason { return c.reasons[of] }
+func (c *Core) Reason(of model.Concern) model.Reason { return c.reasons[of] }
 
 // ActionEnded records how the running action ended. The parameter lock is the last known state of
 // the lock. If the action has changed the lock, this state already contains the change. ActionEnded
 // returns the outcome, and the sources that the driver must observe now.
-func (c *Core) ActionEnded(end time.Time, detail string, err error, lock policy.Lock) (policy.Outcome, policy.Sources) {
+func (c *Core) ActionEnded(end time.Time, detail string, err error, lock model.Lock) (model.Outcome, model.Sources) {
 	v, act, began := &c.View, c.View.InFlight.Action, c.View.InFlight.Started
 	v.InFlight = nil
-	v.Last = policy.LastAction{Action: act, Ended: end}
+	v.Last = model.LastAction{Action: act, Ended: end}
 	r := c.RecordOutcome(act.Key(), began, end, detail, err)
 	for key, old := range v.Outcomes {
 		if end.Sub(old.Ended) > keepOutcomes {
 			delete(v.Outcomes, key)
 		}
 	}
-	now := policy.Affected(act)
-	if w, ok := act.(policy.WriteRecord); ok {
+	now := model.Affected(act)
+	if w, ok := act.(model.WriteRecord); ok {
 		// The new record can contain a proposal for the initial cluster. To agree on it, this agent
 		// needs reports from the other agents that are newer than the record.
-		now |= policy.SetOf(policy.SourcePeers)
+		now |= model.SetOf(model.SourcePeers)
 		if err == nil {
 			v.Record = w.Record
 		}
@@ -141,30 +142,30 @@ func (c *Core) ActionEnded(end time.Time, detail string, err error, lock policy.
 	if err != nil {
 		return r, now
 	}
-	if policy.OnlyFailures(act) {
+	if model.OnlyFailures(act) {
 		delete(v.Outcomes, act.Key())
 	}
-	if ans, ok := policy.Answer(act); ok {
+	if ans, ok := model.Answer(act); ok {
 		c.Withdraw(ans.ID)
 	}
-	if policy.ReflectsAction(act, v.Self, lock) {
+	if model.ReflectsAction(act, v.Self, lock) {
 		// The action's transaction has also returned the lock, so the next decision need not wait
 		// until the agent reads the lock again.
 		c.lockRevision, c.lockWritten = lock.Revision, end
-		v.Lock = policy.Observed(lock, began)
-		now &^= policy.SetOf(policy.SourceLock)
+		v.Lock = model.Observed(lock, began)
+		now &^= model.SetOf(model.SourceLock)
 	}
 	return r, now
 }
 
 // Outdated reports whether a read of the lock has returned an old state, because it began before
 // this agent's last change of the lock. The parameter began is the time when the read began.
-func (c *Core) Outdated(l policy.Lock, began time.Time) bool {
+func (c *Core) Outdated(l model.Lock, began time.Time) bool {
 	return l.Revision < c.lockRevision && began.Before(c.lockWritten)
 }
 
 // RecordOutcome records the outcome of one attempt of an action or a task.
-func (c *Core) RecordOutcome(key string, began, end time.Time, detail string, err error) policy.Outcome {
+func (c *Core) RecordOutcome(key string, began, end time.Time, detail string, err error) model.Outcome {
 	r := c.View.Outcomes[key].After(began, end, err)
 	r.Detail = detail
 	c.View.Outcomes[key] = r
@@ -172,7 +173,7 @@ func (c *Core) RecordOutcome(key string, began, end time.Time, detail string, er
 }
 
 // Request adds a request for the next decision, and returns the request's id.
-func (c *Core) Request(r policy.Request) (id string) {
+func (c *Core) Request(r model.Request) (id string) {
 	c.requests++
 	r.ID = strconv.Itoa(c.requests)
 	c.View.Requests = append(slices.Clone(c.View.Requests), r)
@@ -183,18 +184,18 @@ func (c *Core) Request(r policy.Request) (id string) {
 // running action would answer the request.
 func (c *Core) Withdraw(id string) (begun bool) {
 	v := &c.View
-	v.Requests = slices.DeleteFunc(slices.Clone(v.Requests), func(r policy.Request) bool { return r.ID == id })
+	v.Requests = slices.DeleteFunc(slices.Clone(v.Requests), func(r model.Request) bool { return r.ID == id })
 	if v.InFlight == nil {
 		return false
 	}
-	ans, ok := policy.Answer(v.InFlight.Action)
+	ans, ok := model.Answer(v.InFlight.Action)
 	return ok && ans.ID == id
 }
 
 // updatedRecord returns the record with the current client URLs and voters of the cluster, or nil
 // if the saved record already has them. With these URLs, the node finds the cluster again while AWS
 // is unavailable.
-func (c *Core) updatedRecord() *policy.Record {
+func (c *Core) updatedRecord() *model.Record {
 	r, list := c.View.Record, c.View.Members
 	if !list.Known() || r.Instance != c.View.Self.Instance || r.Cluster != list.Value.Cluster {
 		return nil
@@ -203,7 +204,7 @@ func (c *Core) updatedRecord() *policy.Record {
 	for _, m := range list.Value.Members {
 		urls = append(urls, m.ClientURLs...)
 	}
-	voters := policy.VotersOf(list.Value)
+	voters := model.VotersOf(list.Value)
 	if len(urls) == 0 || slices.Equal(urls, r.Endpoints) && slices.Equal(voters, r.Voters) {
 		return nil
 	}
@@ -212,4 +213,4 @@ func (c *Core) updatedRecord() *policy.Record {
 }
 
 // Saved records that the driver has written the record [Work.Save] to disk.
-func (c *Core) Saved(r *policy.Record) { c.View.Record = *r }
+func (c *Core) Saved(r *model.Record) { c.View.Record = *r }

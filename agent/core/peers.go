@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // groupHistory is how long after a read of the group the agent still uses the addresses from EC2.
@@ -14,7 +14,7 @@ const groupHistory = 2 * time.Minute
 
 // Host returns the address of another instance, or "" if the address is unknown. It searches these
 // sources in this order: EC2, the tags of instances, the member list, the record on disk.
-func Host(v *policy.View, id policy.InstanceID) string {
+func Host(v *model.View, id model.InstanceID) string {
 	i := v.Instances.Value[id]
 	// A copied tag, or the voters in a backup of another cluster, lead to the instances of the original.
 	// A node must not look for its cluster there, unless it knows that they have members of this cluster.
@@ -25,13 +25,13 @@ func Host(v *policy.View, id policy.InstanceID) string {
 	}
 	// The agent reads addresses from EC2 only while it needs the group, so they are possibly outdated.
 	// Use them only if the group was read recently, or if no member list is known.
-	if i.Address != "" && i.State != policy.InstanceTerminated && i.State != policy.InstanceNotFound &&
+	if i.Address != "" && i.State != model.InstanceTerminated && i.State != model.InstanceNotFound &&
 		(!v.Members.Known() || v.Now.Sub(v.Group.At) <= groupHistory) {
 		return i.Address
 	}
 	// If an operator has detached a member's instance from the group, a new node finds the instance
 	// by its tag.
-	if t := v.Tagged.Value[id]; t.State == policy.InstanceRunning && t.Address != "" && !v.Members.Ever() {
+	if t := v.Tagged.Value[id]; t.State == model.InstanceRunning && t.Address != "" && !v.Members.Ever() {
 		return t.Address
 	}
 	for _, m := range v.Members.Value.Members {
@@ -39,7 +39,7 @@ func Host(v *policy.View, id policy.InstanceID) string {
 			return hostOf(m.PeerURLs[0])
 		}
 	}
-	if v.Members.Ever() || i.State == policy.InstanceTerminated {
+	if v.Members.Ever() || i.State == model.InstanceTerminated {
 		return ""
 	}
 	return savedHost(v, id)
@@ -47,7 +47,7 @@ func Host(v *policy.View, id policy.InstanceID) string {
 
 // savedHost returns the address of an instance from the record on disk. The agent needs this
 // address if both etcd and AWS are unavailable.
-func savedHost(v *policy.View, id policy.InstanceID) string {
+func savedHost(v *model.View, id model.InstanceID) string {
 	r := ownRecord(v)
 	for _, m := range r.Voters {
 		if m.Instance == id {
@@ -66,17 +66,17 @@ func savedHost(v *policy.View, id policy.InstanceID) string {
 
 // ownRecord returns the record on disk, or an empty record if the disk is a copy of another
 // instance's disk. That instance possibly belongs to another cluster, which this node must not join.
-func ownRecord(v *policy.View) policy.Record {
+func ownRecord(v *model.View) model.Record {
 	if v.Record.Instance != v.Self.Instance {
-		return policy.Record{}
+		return model.Record{}
 	}
 	return v.Record
 }
 
 // Hosts returns the known addresses of all other agents.
-func Hosts(v *policy.View) map[policy.InstanceID]string {
-	hosts := map[policy.InstanceID]string{}
-	add := func(id policy.InstanceID) {
+func Hosts(v *model.View) map[model.InstanceID]string {
+	hosts := map[model.InstanceID]string{}
+	add := func(id model.InstanceID) {
 		if host := Host(v, id); host != "" && id != "" && id != v.Self.Instance {
 			hosts[id] = host
 		}
@@ -116,7 +116,7 @@ func hostOf(url string) string {
 // Endpoints returns the client URLs at which members possibly respond, from the member list, from
 // the record on disk, and from all known addresses of instances. This node's own URL is the last
 // one.
-func Endpoints(v *policy.View, clientURL func(host string) string) []string {
+func Endpoints(v *model.View, clientURL func(host string) string) []string {
 	var found, out []string
 	for _, host := range Hosts(v) {
 		found = append(found, clientURL(host))

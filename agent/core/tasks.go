@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // These are the intervals between two observations of a source. An idle agent probes etcd every 5
-// seconds. policy.Config.StaleAfter is slightly longer than two of these intervals, so that a
+// seconds. model.Config.StaleAfter is slightly longer than two of these intervals, so that a
 // single late probe has no effect.
 const (
 	idleEvery         = 5 * time.Second
@@ -25,17 +25,17 @@ const (
 
 // updateTasks compares the running tasks with those that the decision lists. It adds the
 // differences to w.Start and w.Stop.
-func (c *Core) updateTasks(listed []policy.Task, w *Work) {
+func (c *Core) updateTasks(listed []model.Task, w *Work) {
 	for _, d := range listed {
 		switch d.(type) {
-		case policy.Heartbeat, policy.KeepQueued, policy.RunScripts, policy.Backup:
+		case model.Heartbeat, model.KeepQueued, model.RunScripts, model.Backup:
 			if !slices.Contains(c.running, d) && !slices.Contains(c.ending, d) {
 				c.running = append(c.running, d)
 				w.Start = append(w.Start, d)
 			}
 		}
 	}
-	c.running = slices.DeleteFunc(c.running, func(d policy.Task) bool {
+	c.running = slices.DeleteFunc(c.running, func(d model.Task) bool {
 		if slices.Contains(listed, d) {
 			return false
 		}
@@ -46,27 +46,27 @@ func (c *Core) updateTasks(listed []policy.Task, w *Work) {
 }
 
 // TaskEnded records that a stopped task has ended. The same task starts again only after that.
-func (c *Core) TaskEnded(d policy.Task) {
-	c.ending = slices.DeleteFunc(c.ending, func(e policy.Task) bool { return e == d })
+func (c *Core) TaskEnded(d model.Task) {
+	c.ending = slices.DeleteFunc(c.ending, func(e model.Task) bool { return e == d })
 }
 
-// stopCause returns the cause with which a task is stopped: [policy.ErrStillQueued] if another task
+// stopCause returns the cause with which a task is stopped: [model.ErrStillQueued] if another task
 // keeps the same queue position, otherwise nil.
-func stopCause(d policy.Task, listed []policy.Task) error {
-	old, ok := d.(policy.KeepQueued)
-	if ok && slices.ContainsFunc(listed, func(d policy.Task) bool {
-		k, keeps := d.(policy.KeepQueued)
+func stopCause(d model.Task, listed []model.Task) error {
+	old, ok := d.(model.KeepQueued)
+	if ok && slices.ContainsFunc(listed, func(d model.Task) bool {
+		k, keeps := d.(model.KeepQueued)
 		return keeps && k.Leaves() == old.Leaves()
 	}) {
-		return policy.ErrStillQueued
+		return model.ErrStillQueued
 	}
 	return nil
 }
 
 // FirstIntervals returns how often to observe each source before the first decision.
-func (c *Core) FirstIntervals() [policy.NumSources]time.Duration {
+func (c *Core) FirstIntervals() [model.NumSources]time.Duration {
 	var w Work
-	c.setIntervals([]policy.Task{policy.PollFast{}}, &w)
+	c.setIntervals([]model.Task{model.PollFast{}}, &w)
 	return w.Every
 }
 
@@ -74,39 +74,39 @@ func (c *Core) FirstIntervals() [policy.NumSources]time.Duration {
 // task needs the source.
 type neededIntervals struct{ etcd, peers, group, ec2, tagged, versions, store, region time.Duration }
 
-func (r *neededIntervals) add(listed []policy.Task) {
+func (r *neededIntervals) add(listed []model.Task) {
 	for _, d := range listed {
 		switch d := d.(type) {
-		case policy.PollFast:
+		case model.PollFast:
 			r.etcd, r.peers = fastEvery, min(r.peers, fastEvery)
-		case policy.PollFastest:
+		case model.PollFastest:
 			r.etcd, r.peers = fastEvery, peersPlanEvery
-		case policy.WatchVersions:
+		case model.WatchVersions:
 			r.versions = idleEvery
-		case policy.WatchGroup:
+		case model.WatchGroup:
 			r.group = shorterInterval(r.group, d.Every)
-		case policy.WatchTagged:
+		case model.WatchTagged:
 			r.tagged = shorterInterval(r.tagged, d.Every)
-		case policy.WatchStore:
+		case model.WatchStore:
 			r.store = d.Every
-		case policy.WatchRegion:
+		case model.WatchRegion:
 			r.region = d.Every
-		case policy.WatchInstances:
+		case model.WatchInstances:
 			r.ec2 = shorterInterval(r.ec2, d.Every)
 		}
 	}
 }
 
 // watchInstances sets the instances to look up in EC2, and reports whether one of them is new.
-func (c *Core) watchInstances(listed []policy.Task) (added bool) {
+func (c *Core) watchInstances(listed []model.Task) (added bool) {
 	old := c.watched
 	c.watched = nil
 	for _, d := range listed {
-		w, _ := d.(policy.WatchInstances)
+		w, _ := d.(model.WatchInstances)
 		for id := range strings.SplitSeq(w.IDs, ",") {
 			if id != "" {
-				c.watched = append(c.watched, policy.InstanceID(id))
-				added = added || !slices.Contains(old, policy.InstanceID(id))
+				c.watched = append(c.watched, model.InstanceID(id))
+				added = added || !slices.Contains(old, model.InstanceID(id))
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func (c *Core) watchInstances(listed []policy.Task) (added bool) {
 }
 
 // setIntervals sets w.Every, which is how often the driver must observe each source.
-func (c *Core) setIntervals(listed []policy.Task, w *Work) {
+func (c *Core) setIntervals(listed []model.Task, w *Work) {
 	v := &c.View
 	r := neededIntervals{etcd: idleEvery, peers: idleEvery}
 	if v.Record.Member != 0 && v.Record.Instance == v.Self.Instance {
@@ -122,7 +122,7 @@ func (c *Core) setIntervals(listed []policy.Task, w *Work) {
 	}
 	r.add(listed)
 	if c.watchInstances(listed) {
-		w.Now |= policy.SetOf(policy.SourceInstances)
+		w.Now |= model.SetOf(model.SourceInstances)
 	}
 	etcd, units, local := r.etcd, r.etcd, localEtcdEvery
 	if v.LocalEtcd.Known() && v.LocalEtcd.Value.Serves {
@@ -130,16 +130,16 @@ func (c *Core) setIntervals(listed []policy.Task, w *Work) {
 	}
 	// After a reboot, a worker possibly still holds the lock, and must release it soon. So it polls
 	// slowly only after it has read the lock once.
-	if c.cfg.Role == policy.RoleWorker && etcd == idleEvery && v.Lock.Known() {
+	if c.cfg.Role == model.RoleWorker && etcd == idleEvery && v.Lock.Known() {
 		etcd = workerIdleEvery
 	}
-	w.Every = [policy.NumSources]time.Duration{
-		policy.SourceTarget: c.poll, policy.SourceSpot: idleEvery, policy.SourceGroup: r.group, policy.SourceInstances: r.ec2,
-		policy.SourceMembers: etcd, policy.SourceHealth: etcd, policy.SourceLock: etcd, policy.SourceData: etcd,
-		policy.SourcePeers: r.peers, policy.SourceVersions: r.versions, policy.SourceLocalEtcd: local,
-		policy.SourceUnit: unitEvery, policy.SourceUnits: units, policy.SourceLogin: idleEvery, policy.SourceRebootSignals: idleEvery,
-		policy.SourceCertificates: certificatesEvery, policy.SourceTagged: r.tagged, policy.SourceStore: r.store, policy.SourceRegion: r.region,
-		policy.SourceRebooters: rebootersEvery,
+	w.Every = [model.NumSources]time.Duration{
+		model.SourceTarget: c.poll, model.SourceSpot: idleEvery, model.SourceGroup: r.group, model.SourceInstances: r.ec2,
+		model.SourceMembers: etcd, model.SourceHealth: etcd, model.SourceLock: etcd, model.SourceData: etcd,
+		model.SourcePeers: r.peers, model.SourceVersions: r.versions, model.SourceLocalEtcd: local,
+		model.SourceUnit: unitEvery, model.SourceUnits: units, model.SourceLogin: idleEvery, model.SourceRebootSignals: idleEvery,
+		model.SourceCertificates: certificatesEvery, model.SourceTagged: r.tagged, model.SourceStore: r.store, model.SourceRegion: r.region,
+		model.SourceRebooters: rebootersEvery,
 	}
 }
 
@@ -153,10 +153,10 @@ func shorterInterval(a, b time.Duration) time.Duration {
 }
 
 // WatchedInstances returns the instances to look up in EC2.
-func (c *Core) WatchedInstances() []policy.InstanceID { return c.watched }
+func (c *Core) WatchedInstances() []model.InstanceID { return c.watched }
 
 // HeartbeatPause returns the pause after a heartbeat. The pause is shorter after a failure.
-func HeartbeatPause(d policy.Heartbeat, r policy.Outcome) time.Duration {
+func HeartbeatPause(d model.Heartbeat, r model.Outcome) time.Duration {
 	if r.Failures == 0 {
 		return d.Every
 	}
@@ -165,7 +165,7 @@ func HeartbeatPause(d policy.Heartbeat, r policy.Outcome) time.Duration {
 
 // BackupPause returns the pause before the agent checks again whether a backup is due. The
 // parameter newest is the time of the newest backup, even if another node has made it.
-func BackupPause(d policy.Backup, r policy.Outcome, newest time.Time, every time.Duration) time.Duration {
+func BackupPause(d model.Backup, r model.Outcome, newest time.Time, every time.Duration) time.Duration {
 	if r.Failures > 0 {
 		first := time.Minute
 		if d.Once() { // the node cannot leave before this backup
@@ -181,14 +181,14 @@ func BackupPause(d policy.Backup, r policy.Outcome, newest time.Time, every time
 
 // ObserveNext returns the sources that must be observed immediately after another source has
 // changed. For example, if there is a new member, its health must be checked.
-func ObserveNext(s policy.Source) policy.Sources {
+func ObserveNext(s model.Source) model.Sources {
 	switch s {
-	case policy.SourceInstances: // a new address possibly belongs to another agent
-		return policy.SetOf(policy.SourcePeers, policy.SourceMembers)
-	case policy.SourceUnit:
-		return policy.SetOf(policy.SourceData)
-	case policy.SourceMembers: // the state of new members is not known yet
-		return policy.SetOf(policy.SourceHealth, policy.SourceVersions)
+	case model.SourceInstances: // a new address possibly belongs to another agent
+		return model.SetOf(model.SourcePeers, model.SourceMembers)
+	case model.SourceUnit:
+		return model.SetOf(model.SourceData)
+	case model.SourceMembers: // the state of new members is not known yet
+		return model.SetOf(model.SourceHealth, model.SourceVersions)
 	}
 	return 0
 }

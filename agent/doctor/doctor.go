@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // The findings of this package's own checks. Package explain describes each one.
@@ -24,7 +24,7 @@ const (
 	WarnClockWrong          = "ClockWrong"
 	WarnDiskSlow            = "DiskSlow"
 	WarnQuorumInOneZone     = "QuorumInOneZone"
-	WarnUnitConflict        = policy.WarnUnitConflict
+	WarnUnitConflict        = model.WarnUnitConflict
 	WarnNotHealthy          = "NotHealthy"
 	WarnEtcdSettings        = "EtcdSettings"
 	WarnProductionChecklist = "ProductionChecklist"
@@ -45,12 +45,12 @@ type Finding struct {
 // Facts are the observations of one examination.
 type Facts struct {
 	// Decision is what the agent would decide now. Certificates are the agent's certificate files.
-	Decision     policy.Decision
-	Certificates []policy.Certificate
+	Decision     model.Decision
+	Certificates []model.Certificate
 	Now          time.Time
 	// AgentWarnings are the warnings of the agent that runs on this node. The examination writes
 	// nothing, so only that agent knows which of its writes fail.
-	AgentWarnings []policy.Warning
+	AgentWarnings []model.Warning
 	// Denied are the IAM permissions that are missing.
 	Denied []string
 	// ClockOffset is how far this machine's clock is ahead of AWS.
@@ -91,7 +91,7 @@ func Examine(f Facts) []Finding {
 	add := func(word string, failed bool, format string, args ...any) {
 		out = append(out, Finding{Word: word, Failed: failed, Detail: fmt.Sprintf(format, args...)})
 	}
-	for _, v := range []policy.Verdict{f.Decision.Verdicts[policy.ConcernLeave], f.Decision.Verdicts[policy.ConcernJoin]} {
+	for _, v := range []model.Verdict{f.Decision.Verdicts[model.ConcernLeave], f.Decision.Verdicts[model.ConcernJoin]} {
 		if slices.Contains(keepOutReasons, v.Reason) {
 			add(string(v.Reason), true, "%s", v.Detail)
 		}
@@ -124,10 +124,10 @@ func Examine(f Facts) []Finding {
 
 // addMemberFindings adds the warnings about the health and the settings of this node's member.
 func (f Facts) addMemberFindings(add func(word string, failed bool, format string, args ...any)) {
-	switch v := f.Decision.Verdicts[policy.ConcernJoin]; {
+	switch v := f.Decision.Verdicts[model.ConcernJoin]; {
 	case f.Unhealthy && f.Refused != "":
 		add(WarnNotHealthy, true, "certificates or a password prevent requests to this node's etcd: %s", f.Refused)
-	case f.Unhealthy && v.Reason != policy.NotInService:
+	case f.Unhealthy && v.Reason != model.NotInService:
 		add(WarnNotHealthy, false, "this node has no healthy voter (%s)", strings.TrimSuffix(string(v.Reason)+": "+v.Detail, ": "))
 	}
 	for _, text := range f.Settings {
@@ -141,12 +141,12 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 // warnings returns the warnings of the decision, and those of the running agent about writes and
 // etcd's unit. If
 // both have the same warning, it returns only the agent's, because the agent has observed for longer.
-func (f Facts) warnings() []policy.Warning {
-	writes := slices.DeleteFunc(slices.Clone(f.AgentWarnings), func(w policy.Warning) bool {
-		return !w.AboutWrite() && w.Name != policy.WarnEtcdFailing
+func (f Facts) warnings() []model.Warning {
+	writes := slices.DeleteFunc(slices.Clone(f.AgentWarnings), func(w model.Warning) bool {
+		return !w.AboutWrite() && w.Name != model.WarnEtcdFailing
 	})
-	own := slices.DeleteFunc(slices.Clone(f.Decision.Warnings), func(w policy.Warning) bool {
-		return slices.ContainsFunc(writes, func(other policy.Warning) bool { return other.Name == w.Name })
+	own := slices.DeleteFunc(slices.Clone(f.Decision.Warnings), func(w model.Warning) bool {
+		return slices.ContainsFunc(writes, func(other model.Warning) bool { return other.Name == w.Name })
 	})
 	return append(own, writes...)
 }
@@ -161,7 +161,7 @@ func (f Facts) crowdedZone() (zone string, in, all int) {
 	}
 	all = len(f.Hosts) + 1
 	for zone, in := range count {
-		if zone != "" && all >= 3 && all-in < policy.Quorum(all) {
+		if zone != "" && all >= 3 && all-in < model.Quorum(all) {
 			return zone, in, all
 		}
 	}
@@ -192,25 +192,25 @@ func sortFindings(all []Finding) []Finding {
 }
 
 // keepOutReasons are reasons for which a node neither joins nor leaves until an operator acts.
-var keepOutReasons = []policy.Reason{
-	policy.MemberUnclear, policy.MetadataUnavailable, policy.NotInGroup, policy.ClusterMissing, policy.SecondGroup,
-	policy.UnitNotFound, policy.ForeignData, policy.DataDirUnavailable, policy.AwaitMount, policy.LowDiskSpace,
-	policy.PeerURLInUse, policy.WrongEtcd, policy.EtcdTooOld, policy.EtcdTooNew, policy.WeightedCapacity,
+var keepOutReasons = []model.Reason{
+	model.MemberUnclear, model.MetadataUnavailable, model.NotInGroup, model.ClusterMissing, model.SecondGroup,
+	model.UnitNotFound, model.ForeignData, model.DataDirUnavailable, model.AwaitMount, model.LowDiskSpace,
+	model.PeerURLInUse, model.WrongEtcd, model.EtcdTooOld, model.EtcdTooNew, model.WeightedCapacity,
 }
 
 // fatalWarnings are the warnings that count as failures, because they keep nodes out of the
 // cluster, or because data can be lost.
 var fatalWarnings = []string{
-	policy.WarnNoTerminateHook, policy.WarnShortHook, policy.WarnTagConflict, policy.WarnDetached,
-	policy.WarnCorruptAlarm, policy.WarnCertificateInvalid, policy.WarnLowDiskSpace, policy.WarnBackupFailing,
-	policy.WarnEtcdFailing, policy.WarnEtcdImageFailing, policy.WarnCertificateRejected,
+	model.WarnNoTerminateHook, model.WarnShortHook, model.WarnTagConflict, model.WarnDetached,
+	model.WarnCorruptAlarm, model.WarnCertificateInvalid, model.WarnLowDiskSpace, model.WarnBackupFailing,
+	model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.WarnCertificateRejected,
 }
 
 // isFailure reports whether a warning counts as a failure. A certificate that expires soon is only
 // a warning until it has expired.
-func (f Facts) isFailure(w policy.Warning) bool {
-	if w.Name == policy.WarnCertificateExpiring {
-		return slices.ContainsFunc(f.Certificates, func(c policy.Certificate) bool {
+func (f Facts) isFailure(w model.Warning) bool {
+	if w.Name == model.WarnCertificateExpiring {
+		return slices.ContainsFunc(f.Certificates, func(c model.Certificate) bool {
 			return c.NotAfter.Before(f.Now) && strings.HasPrefix(w.Detail, c.File+" ")
 		})
 	}

@@ -7,21 +7,21 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 var now = time.Date(2026, 11, 22, 10, 0, 0, 0, time.UTC)
 
 func TestExamine(t *testing.T) {
 	warning := func(name, detail string) Facts {
-		return Facts{Now: now, Decision: policy.Decision{Warnings: []policy.Warning{{Name: name, Detail: detail}}}}
+		return Facts{Now: now, Decision: model.Decision{Warnings: []model.Warning{{Name: name, Detail: detail}}}}
 	}
-	join := func(r policy.Reason) Facts {
-		return Facts{Decision: policy.Decision{Verdicts: map[policy.Concern]policy.Verdict{policy.ConcernJoin: {Reason: r}}}}
+	join := func(r model.Reason) Facts {
+		return Facts{Decision: model.Decision{Verdicts: map[model.Concern]model.Verdict{model.ConcernJoin: {Reason: r}}}}
 	}
 	expires := func(at time.Time) Facts {
-		f := warning(policy.WarnCertificateExpiring, "/c.pem expires")
-		f.Certificates = []policy.Certificate{{File: "/c.pem", NotAfter: at}, {File: "/c", NotAfter: now.Add(-time.Hour)}}
+		f := warning(model.WarnCertificateExpiring, "/c.pem expires")
+		f.Certificates = []model.Certificate{{File: "/c.pem", NotAfter: at}, {File: "/c", NotAfter: now.Add(-time.Hour)}}
 		return f
 	}
 	fail, warn := true, false
@@ -30,20 +30,20 @@ func TestExamine(t *testing.T) {
 		facts Facts
 		want  map[string]bool // the names of the expected findings; true if the finding is a failure
 	}{
-		{"healthy", join(policy.Healthy), nil},
-		{"the node only waits", join(policy.AwaitAgreement), nil},
+		{"healthy", join(model.Healthy), nil},
+		{"the node only waits", join(model.AwaitAgreement), nil},
 		{"small clock offset, fast disk", Facts{ClockOffset: time.Second, Disk: 9 * time.Millisecond}, nil},
-		{"no terminate hook", warning(policy.WarnNoTerminateHook, ""), map[string]bool{policy.WarnNoTerminateHook: fail}},
-		{"no launch hook", warning(policy.WarnNoLaunchHook, ""), map[string]bool{policy.WarnNoLaunchHook: warn}},
-		{"data directory is not mounted", join(policy.AwaitMount), map[string]bool{string(policy.AwaitMount): fail}},
-		{"etcd is too new", join(policy.EtcdTooNew), map[string]bool{string(policy.EtcdTooNew): fail}},
-		{"certificate expires soon", expires(now.Add(time.Hour)), map[string]bool{policy.WarnCertificateExpiring: warn}},
-		{"certificate has expired", expires(now.Add(-time.Hour)), map[string]bool{policy.WarnCertificateExpiring: fail}},
+		{"no terminate hook", warning(model.WarnNoTerminateHook, ""), map[string]bool{model.WarnNoTerminateHook: fail}},
+		{"no launch hook", warning(model.WarnNoLaunchHook, ""), map[string]bool{model.WarnNoLaunchHook: warn}},
+		{"data directory is not mounted", join(model.AwaitMount), map[string]bool{string(model.AwaitMount): fail}},
+		{"etcd is too new", join(model.EtcdTooNew), map[string]bool{string(model.EtcdTooNew): fail}},
+		{"certificate expires soon", expires(now.Add(time.Hour)), map[string]bool{model.WarnCertificateExpiring: warn}},
+		{"certificate has expired", expires(now.Add(-time.Hour)), map[string]bool{model.WarnCertificateExpiring: fail}},
 		{"missing permission", Facts{Denied: []string{"ec2:DescribeInstances"}}, map[string]bool{WarnMissingPermission: fail}},
 		{"wrong clock", Facts{ClockOffset: -time.Minute}, map[string]bool{WarnClockWrong: warn}},
 		{"slow disk", Facts{Disk: time.Second}, map[string]bool{WarnDiskSlow: warn}},
 		{"another etcd", Facts{Units: []Unit{{Name: "etcd.service"}}}, map[string]bool{WarnUnitConflict: fail}},
-		{"locksmith", warning(policy.WarnUnitConflict, ""), map[string]bool{WarnUnitConflict: warn}},
+		{"locksmith", warning(model.WarnUnitConflict, ""), map[string]bool{WarnUnitConflict: warn}},
 		{"one closed port", Facts{Hosts: []Host{{Tried: 3, Unresponsive: []int{2380}}}}, map[string]bool{WarnPortClosed: fail}},
 		{"all ports closed, in service", Facts{Hosts: []Host{{Tried: 1, Unresponsive: []int{2380}, InService: true}}}, map[string]bool{WarnPortClosed: fail}},
 		{"all ports closed, not in service yet", Facts{Hosts: []Host{{Tried: 1, Unresponsive: []int{2380}}}}, map[string]bool{WarnPortClosed: warn}},
@@ -72,15 +72,15 @@ func TestExamine(t *testing.T) {
 // TestOrder checks that failures come first, and that a finding appears only once, even if two
 // checks report it.
 func TestOrder(t *testing.T) {
-	f := Facts{ClockOffset: time.Hour, Decision: policy.Decision{
-		Warnings: []policy.Warning{{Name: policy.WarnTagConflict, Detail: "x"}},
-		Verdicts: map[policy.Concern]policy.Verdict{policy.ConcernLeave: {Reason: policy.UnitNotFound, Detail: "x"}, policy.ConcernJoin: {Reason: policy.UnitNotFound, Detail: "x"}},
+	f := Facts{ClockOffset: time.Hour, Decision: model.Decision{
+		Warnings: []model.Warning{{Name: model.WarnTagConflict, Detail: "x"}},
+		Verdicts: map[model.Concern]model.Verdict{model.ConcernLeave: {Reason: model.UnitNotFound, Detail: "x"}, model.ConcernJoin: {Reason: model.UnitNotFound, Detail: "x"}},
 	}}
 	var got []string
 	for _, f := range Examine(f) {
 		got = append(got, f.Word)
 	}
-	if d := cmp.Diff([]string{policy.WarnTagConflict, string(policy.UnitNotFound), WarnClockWrong}, got); d != "" {
+	if d := cmp.Diff([]string{model.WarnTagConflict, string(model.UnitNotFound), WarnClockWrong}, got); d != "" {
 		t.Errorf("the order of the findings (-want +got):\n%s", d)
 	}
 }
@@ -120,12 +120,12 @@ func TestSyncTime(t *testing.T) {
 // only once. The examination finds the agent's other warnings itself.
 func TestFailingWrites(t *testing.T) {
 	f := Facts{
-		Decision: policy.Decision{Warnings: []policy.Warning{{Name: policy.WarnNameFailing, Detail: "RequestID: 1"}, {Name: policy.WarnImageFailing, Detail: "RequestID: 2"}}},
-		AgentWarnings: []policy.Warning{{Name: policy.WarnNameFailing, Detail: "RequestID: 3"}, {Name: policy.WarnBackupFailing, Detail: "RequestID: 4"},
-			{Name: policy.WarnNoTerminateHook}},
+		Decision: model.Decision{Warnings: []model.Warning{{Name: model.WarnNameFailing, Detail: "RequestID: 1"}, {Name: model.WarnImageFailing, Detail: "RequestID: 2"}}},
+		AgentWarnings: []model.Warning{{Name: model.WarnNameFailing, Detail: "RequestID: 3"}, {Name: model.WarnBackupFailing, Detail: "RequestID: 4"},
+			{Name: model.WarnNoTerminateHook}},
 	}
-	want := []Finding{{Word: policy.WarnBackupFailing, Failed: true, Detail: "RequestID: 4"}, {Word: policy.WarnImageFailing, Detail: "RequestID: 2"},
-		{Word: policy.WarnNameFailing, Detail: "RequestID: 3"}}
+	want := []Finding{{Word: model.WarnBackupFailing, Failed: true, Detail: "RequestID: 4"}, {Word: model.WarnImageFailing, Detail: "RequestID: 2"},
+		{Word: model.WarnNameFailing, Detail: "RequestID: 3"}}
 	if d := cmp.Diff(want, Examine(f)); d != "" {
 		t.Errorf("findings (-want +got):\n%s", d)
 	}

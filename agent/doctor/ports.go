@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // portTimeout is how long to wait for a port to respond. The kernel repeats a lost request to
@@ -22,7 +22,7 @@ const portTimeout = 3 * time.Second
 // Unresponsive are the ports that did not respond. A refused connection is also a response. It
 // shows that no firewall blocks the port, even if etcd is not running yet.
 type Host struct {
-	Instance     policy.InstanceID
+	Instance     model.InstanceID
 	Address      string
 	Zone         string
 	Tried        int

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func TestChecklist(t *testing.T) {
@@ -45,9 +45,9 @@ func TestChecklist(t *testing.T) {
 // the earlier failures.
 func TestFailingEtcd(t *testing.T) {
 	got := Examine(Facts{Unhealthy: true, Lacks: []string{"no backups"},
-		Decision:      policy.Decision{Verdicts: map[policy.Concern]policy.Verdict{policy.ConcernJoin: {Reason: policy.StartingEtcd}}},
-		AgentWarnings: []policy.Warning{{Name: policy.WarnEtcdFailing, Detail: "exit status 1"}}})
-	want := []Finding{{Word: policy.WarnEtcdFailing, Failed: true, Detail: "exit status 1"},
+		Decision:      model.Decision{Verdicts: map[model.Concern]model.Verdict{model.ConcernJoin: {Reason: model.StartingEtcd}}},
+		AgentWarnings: []model.Warning{{Name: model.WarnEtcdFailing, Detail: "exit status 1"}}})
+	want := []Finding{{Word: model.WarnEtcdFailing, Failed: true, Detail: "exit status 1"},
 		{Word: WarnNotHealthy, Detail: "this node has no healthy voter (StartingEtcd)"}, {Word: WarnProductionChecklist, Detail: "no backups"}}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("findings (-want +got):\n%s", d)

@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -32,10 +32,10 @@ func TestAuth(t *testing.T) {
 	cluster := clusterID(t, good)
 
 	enableAuth(t, m, "secret", map[string]string{"root": "root"}, "")
-	must(t, good.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)))
+	must(t, good.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)))
 	must(t, good.ReleaseLock(ctx, 0, lockOf(t, good).Holders[0].Revision))
 	good.timing.renew = 500 * time.Millisecond
-	_, stop := queued(t, good, policy.LockForLeave)
+	_, stop := queued(t, good, model.LockForLeave)
 	for _, m := range cl.Members() {
 		wantServing(t, good, m)
 	}
@@ -121,7 +121,7 @@ func TestAuthLearner(t *testing.T) {
 	enableAuth(t, a, "secret", map[string]string{"root": "root", "quorumd": "root"}, "")
 	c := clientOf(t, a, cl.ClientURLs(), withPassword(t, "quorumd", "secret"))
 	b := cl.Add("i-b")
-	var id policy.MemberID
+	var id model.MemberID
 	eventually(t, "the learner is added", func() bool {
 		var err error
 		id, err = c.AddLearner(ctx, "i-b", b.PeerURL)
@@ -191,14 +191,14 @@ func TestAuthRights(t *testing.T) {
 	limited := clientOf(t, m, cl.ClientURLs(), withPassword(t, "limited", "secret"))
 	wantServing(t, limited, m)
 	cluster := clusterID(t, limited)
-	must(t, limited.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)))
+	must(t, limited.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)))
 	must(t, limited.ReleaseLock(ctx, 0, lockOf(t, limited).Holders[0].Revision))
-	_, stop := queued(t, limited, policy.LockForLeave)
+	_, stop := queued(t, limited, model.LockForLeave)
 	must(t, stop())
 	other := idOf(t, limited, cl.Member("i-b"))
 	for what, err := range map[string]error{
 		"add a learner":                     errOf(limited.AddLearner(ctx, "i-c", "http://127.0.0.1:1")),
-		"remove a member":                   limited.Remove(ctx, policy.RemoveMember{Member: other, Cluster: cluster, Instance: "i-b"}),
+		"remove a member":                   limited.Remove(ctx, model.RemoveMember{Member: other, Cluster: cluster, Instance: "i-b"}),
 		"promote a member":                  limited.Promote(ctx, other),
 		"move the leader to another member": limited.MoveLeader(ctx, other),
 		"move the leader to this member":    limited.MoveLeader(ctx, idOf(t, limited, m)),

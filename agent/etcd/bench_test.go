@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -15,7 +15,7 @@ import (
 // the agent needs for a round every 5 s.
 func BenchmarkIdle(b *testing.B) {
 	cl := etcdproc.Start(b, abc, etcdproc.Options{})
-	c, err := New(Config{Cluster: "x", Self: policy.Self{Instance: "i-a", ClientURL: cl.Member("i-a").ClientURL}})
+	c, err := New(Config{Cluster: "x", Self: model.Self{Instance: "i-a", ClientURL: cl.Member("i-a").ClientURL}})
 	if err != nil {
 		b.Fatal(err)
 	}

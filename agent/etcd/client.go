@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Config configures a Client.
@@ -22,10 +22,10 @@ type Config struct {
 	// Cluster is part of every key: /quorumd/<Cluster>/.
 	Cluster string
 	// Group is the name of the group of nodes that share a lock with this node. Default
-	// policy.MembersGroup.
+	// model.MembersGroup.
 	Group string
 	// Self is this node. Calls try the node's own member last, because it is often unavailable.
-	Self policy.Self
+	Self model.Self
 	// TLS contains the certificates for https endpoints. Default: the client trusts the system's
 	// CAs, and has no certificate.
 	TLS *certs.Set
@@ -102,7 +102,7 @@ func New(cfg Config) (*Client, error) {
 		return nil, errors.New("cluster name is empty or contains a slash")
 	}
 	if cfg.Group == "" {
-		cfg.Group = policy.MembersGroup
+		cfg.Group = model.MembersGroup
 	}
 	if strings.Contains(cfg.Group, "/") {
 		return nil, errors.New("name of the lock group contains a slash")
@@ -117,7 +117,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	timing := defaultTiming()
-	if cfg.Group != policy.MembersGroup {
+	if cfg.Group != model.MembersGroup {
 		// Thousands of workers can wait for the lock, and etcd's leader must process each renewal. So
 		// workers renew their leases less often.
 		timing.ttl, timing.renew = 2*timing.ttl, 2*timing.renew

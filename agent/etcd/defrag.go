@@ -10,20 +10,20 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // RequestDefrags requests the defragmentation of every voter, and returns the voters' instances. It
 // writes one key for each instance. An agent finds the key of its own instance when it reads the
 // lock. The agent then acquires the lock, defragments its member, and deletes the key.
-func (c *Client) RequestDefrags(ctx context.Context) ([]policy.InstanceID, error) {
+func (c *Client) RequestDefrags(ctx context.Context) ([]model.InstanceID, error) {
 	members, err := c.Members(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var all []policy.InstanceID
+	var all []model.InstanceID
 	var ops []clientv3.Op
-	for _, v := range policy.VotersOf(members) {
+	for _, v := range model.VotersOf(members) {
 		if v.Instance == "" {
 			return nil, fmt.Errorf("the instance of member %s is unknown, so no agent would defragment it", v.Member)
 		}

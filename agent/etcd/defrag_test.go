@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -21,7 +21,7 @@ func TestRequestDefrags(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
 	all, ctx := clientsOf(t, cl), testContext(t)
-	wantRequests := func(want ...policy.DefragRequest) {
+	wantRequests := func(want ...model.DefragRequest) {
 		t.Helper()
 		if d := cmp.Diff(want, lockOf(t, all["i-c"]).Defrags); d != "" {
 			t.Errorf("requests to defragment (-want +got):\n%s", d)
@@ -33,12 +33,12 @@ func TestRequestDefrags(t *testing.T) {
 	for range 2 { // the second request replaces the first
 		ids, err := all["i-a"].RequestDefrags(ctx)
 		must(t, err)
-		if d := cmp.Diff([]policy.InstanceID{"i-a", "i-b", "i-c"}, ids); d != "" {
+		if d := cmp.Diff([]model.InstanceID{"i-a", "i-b", "i-c"}, ids); d != "" {
 			t.Errorf("instances that RequestDefrags returned (-want +got):\n%s", d)
 		}
-		wantRequests(policy.DefragRequest{Instance: "i-a"}, policy.DefragRequest{Instance: "i-b"}, policy.DefragRequest{Instance: "i-c"})
+		wantRequests(model.DefragRequest{Instance: "i-a"}, model.DefragRequest{Instance: "i-b"}, model.DefragRequest{Instance: "i-c"})
 		must(t, all["i-b"].Defragment(ctx, cl.Member("i-b").ClientURL))
-		wantRequests(policy.DefragRequest{Instance: "i-a"}, policy.DefragRequest{Instance: "i-c"})
+		wantRequests(model.DefragRequest{Instance: "i-a"}, model.DefragRequest{Instance: "i-c"})
 		if err := all["i-a"].Defragment(ctx, "http://127.0.0.1:1"); err == nil {
 			t.Error("Defragment returned no error for a closed port")
 		}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 const (
@@ -60,7 +60,7 @@ func (d *Discovery) setLocked() {
 }
 
 // Members reads the member list. After an error, it makes Run search for the members.
-func (d *Discovery) Members(ctx context.Context) (policy.MemberList, error) {
+func (d *Discovery) Members(ctx context.Context) (model.MemberList, error) {
 	list, err := d.Client.Members(ctx)
 	if err != nil {
 		select {

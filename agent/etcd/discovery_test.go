@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func TestBySRV(t *testing.T) {
@@ -38,7 +38,7 @@ func TestBySRV(t *testing.T) {
 // TestDiscovery checks that a Discovery searches for members if it cannot read the member list. It
 // must ignore the URLs that a failed search returns.
 func TestDiscovery(t *testing.T) {
-	client, err := New(Config{Cluster: "c", Group: "web", Self: policy.Self{Instance: "i-w"}})
+	client, err := New(Config{Cluster: "c", Group: "web", Self: model.Self{Instance: "i-w"}})
 	if err != nil {
 		t.Fatal(err)
 	}

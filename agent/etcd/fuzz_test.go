@@ -7,13 +7,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // FuzzLockValue parses random values of the lock's keys. An invalid value must cause an error that
 // names the key. A valid holder must stay the same when it is encoded and decoded again.
 func FuzzLockValue(f *testing.F) {
-	f.Add("holders/0", []byte(encodeHolder(policy.Holder{Instance: "i-0a", Reason: policy.LockForLeave, Phase: policy.Reserved}, 7)))
+	f.Add("holders/0", []byte(encodeHolder(model.Holder{Instance: "i-0a", Reason: model.LockForLeave, Phase: model.Reserved}, 7)))
 	f.Fuzz(func(t *testing.T, name string, data []byte) {
 		v, k := newView(1, 9), keys("/quorumd/x/lock/web/")
 		key := string(k) + name
@@ -38,7 +38,7 @@ func FuzzLockValue(f *testing.F) {
 			}
 		}
 		for _, h := range v.holders {
-			if h.Instance == "" || h.Slot < 0 || h.Phase != policy.Reserved && h.Phase != policy.InProgress {
+			if h.Instance == "" || h.Slot < 0 || h.Phase != model.Reserved && h.Phase != model.InProgress {
 				t.Fatalf("addKey accepted the key %s with the holder %q and the phase %q, want an instance and a known phase", key, h.Instance, h.Phase)
 			}
 			encodeAgain(t, data)
@@ -67,9 +67,9 @@ func FuzzMetrics(f *testing.F) {
 	f.Add([]byte("etcd_server_has_leader NaN\netcd_server_proposals_applied_total -1\netcd_server_proposals_committed_total 1e99"))
 	f.Add([]byte("etcd_server_has_leader"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		var p policy.LocalEtcd
+		var p model.LocalEtcd
 		if err := readMetrics(&p, bytes.NewReader(data)); err != nil {
-			if p != (policy.LocalEtcd{}) {
+			if p != (model.LocalEtcd{}) {
 				t.Fatalf("readMetrics returned the error %[1]v and the values %[2]v, want no values", err, p)
 			}
 			return
@@ -79,7 +79,7 @@ func FuzzMetrics(f *testing.F) {
 				t.Fatalf("readMetrics accepted a number of 2^63 or more: %+v", p)
 			}
 		}
-		if has := bytes.Contains(data, []byte("etcd_server_has_leader ")); (p.Leader != policy.LeaderSeenUnknown) && !has || p.Leads && !bytes.Contains(data, []byte("etcd_server_is_leader ")) {
+		if has := bytes.Contains(data, []byte("etcd_server_has_leader ")); (p.Leader != model.LeaderSeenUnknown) && !has || p.Leads && !bytes.Contains(data, []byte("etcd_server_is_leader ")) {
 			t.Fatalf("readMetrics returned %+v, but the metrics do not contain these values: %q", p, data)
 		}
 	})

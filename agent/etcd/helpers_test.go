@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/test/result"
 )
@@ -27,8 +27,8 @@ func clientOf(t *testing.T, m *etcdproc.Member, urls []string, change ...func(*C
 	t.Helper()
 	cfg := Config{
 		Cluster: "test",
-		Self: policy.Self{
-			Instance: policy.InstanceID(m.Name), Machine: "machine-of-" + m.Name, Boot: "boot-of-" + m.Name,
+		Self: model.Self{
+			Instance: model.InstanceID(m.Name), Machine: "machine-of-" + m.Name, Boot: "boot-of-" + m.Name,
 			PeerURL: m.PeerURL, ClientURL: m.ClientURL,
 		},
 		Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
@@ -160,7 +160,7 @@ func promptly(t *testing.T, what string, f func()) {
 
 var abc = []string{"i-a", "i-b", "i-c"}
 
-func idOf(t *testing.T, c *Client, m *etcdproc.Member) policy.MemberID {
+func idOf(t *testing.T, c *Client, m *etcdproc.Member) model.MemberID {
 	t.Helper()
 	h, err := c.Probe(testContext(t), m.ClientURL)
 	must(t, err)

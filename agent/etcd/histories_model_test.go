@@ -7,13 +7,13 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // slotHolder is the holder of one slot in the model. Its token is the revision of the holder's key
 // in etcd. If the response with the revision was lost, the token is 0.
 type slotHolder struct {
-	owner      policy.InstanceID
+	owner      model.InstanceID
 	inProgress bool
 	token      int64
 	from       int64 // the token before the change to "in progress"
@@ -39,9 +39,9 @@ const (
 // opInput is an operation that a client has called.
 type opInput struct {
 	kind       opKind
-	client     policy.InstanceID
-	owner      policy.InstanceID // the instance whose lock is released
-	token      int64             // the token that an earlier read returned
+	client     model.InstanceID
+	owner      model.InstanceID // the instance whose lock is released
+	token      int64            // the token that an earlier read returned
 	inProgress bool
 	why        string // identifies an attempt to acquire a slot
 }
@@ -92,7 +92,7 @@ func semaphoreModel(slots int) porcupine.Model {
 	}
 }
 
-func (s semaphoreState) find(owner policy.InstanceID) int {
+func (s semaphoreState) find(owner model.InstanceID) int {
 	return slices.IndexFunc(s.holders, func(h slotHolder) bool { return h.owner == owner })
 }
 

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/test/result"
 	"github.com/quorumd/quorumd/test/rotation"
@@ -282,7 +282,7 @@ func (r *rig) record(t *testing.T, seed uint64, number int, net network) *histor
 	defer func() { _ = setup.Close() }()
 	for h.slots > 1 && setup.SetSlots(t.Context(), h.slots) != nil && t.Context().Err() == nil {
 	}
-	cluster := policy.ClusterID(0)
+	cluster := model.ClusterID(0)
 	for cluster == 0 && t.Context().Err() == nil {
 		if list, err := setup.Members(t.Context()); err == nil {
 			cluster = list.Cluster
@@ -423,7 +423,7 @@ func writesOf(in opInput, all []holderWrite) (revs []int64) {
 
 func (r *rig) client(t *testing.T, name string, i int, net network) *Client {
 	id := fmt.Sprintf("i-%02d", i)
-	cfg := Config{Cluster: name, Group: "web", Self: policy.Self{Instance: policy.InstanceID(id), Boot: "boot"}}
+	cfg := Config{Cluster: name, Group: "web", Self: model.Self{Instance: model.InstanceID(id), Boot: "boot"}}
 	if net.rng != nil {
 		cfg.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(net.intercept)}
 	}
@@ -443,8 +443,8 @@ type user struct {
 	h        *history
 	c        *Client
 	i        int // number of this client in the history
-	id       policy.InstanceID
-	cluster  policy.ClusterID
+	id       model.InstanceID
+	cluster  model.ClusterID
 	rng      *rand.Rand
 	attempts int // number of calls to acquire a slot
 }
@@ -470,7 +470,7 @@ func (u *user) waitInQueue(ctx context.Context) {
 	woken, done := make(chan struct{}, 1), make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = u.c.KeepQueued(qctx, policy.KeepQueued{Reason: policy.LockForReboot}, func() {
+		_ = u.c.KeepQueued(qctx, model.KeepQueued{Reason: model.LockForReboot}, func() {
 			select {
 			case woken <- struct{}{}:
 			default:
@@ -493,7 +493,7 @@ func (u *user) waitInQueue(ctx context.Context) {
 // useSlot acquires a slot, sometimes changes its phase or reason, and releases it. It reports
 // whether it held the slot.
 func (u *user) useSlot(ctx context.Context) bool {
-	out := u.acquire(ctx, policy.LockForReboot, 0, u.rng.IntN(4) == 0)
+	out := u.acquire(ctx, model.LockForReboot, 0, u.rng.IntN(4) == 0)
 	if out.result == opUnknown {
 		time.Sleep(time.Duration(u.rng.IntN(100)) * time.Millisecond)
 		out.token = u.own(u.read(ctx))
@@ -511,7 +511,7 @@ func (u *user) useSlot(ctx context.Context) bool {
 		time.Sleep(time.Duration(u.rng.IntN(150)) * time.Millisecond)
 	}
 	if u.rng.IntN(4) == 0 {
-		if out := u.acquire(ctx, policy.LockForLeave, token, true); out.token != 0 {
+		if out := u.acquire(ctx, model.LockForLeave, token, true); out.token != 0 {
 			token = out.token
 		}
 	}
@@ -527,12 +527,12 @@ func (u *user) useSlot(ctx context.Context) bool {
 	return true
 }
 
-func (u *user) acquire(ctx context.Context, why policy.LockReason, token int64, inProgress bool) opOutput {
+func (u *user) acquire(ctx context.Context, why model.LockReason, token int64, inProgress bool) opOutput {
 	u.attempts++
 	id := fmt.Sprintf("attempt %d of %s", u.attempts, u.id) // writesOf finds the call by this text
-	claim := policy.LockClaim{Reason: why, Phase: policy.Reserved, Cluster: u.cluster, Revision: token, Why: id}
+	claim := model.LockClaim{Reason: why, Phase: model.Reserved, Cluster: u.cluster, Revision: token, Why: id}
 	if inProgress {
-		claim.Phase = policy.InProgress
+		claim.Phase = model.InProgress
 	}
 	in := opInput{kind: opAcquire, client: u.id, token: token, inProgress: inProgress, why: id}
 	return u.h.do(u.i, in, func() opOutput {
@@ -547,7 +547,7 @@ func (u *user) mark(ctx context.Context, token int64) opOutput {
 	})
 }
 
-func (u *user) release(ctx context.Context, owner policy.InstanceID, token int64) opOutput {
+func (u *user) release(ctx context.Context, owner model.InstanceID, token int64) opOutput {
 	slot := u.slotOf(owner)
 	if slot < 0 {
 		u.read(ctx)
@@ -564,7 +564,7 @@ func (u *user) release(ctx context.Context, owner policy.InstanceID, token int64
 }
 
 // slotOf returns the slot that an instance held at the last read, or -1.
-func (u *user) slotOf(owner policy.InstanceID) int {
+func (u *user) slotOf(owner model.InstanceID) int {
 	for _, h := range u.c.LastRead().Holders {
 		if h.Instance == owner {
 			return h.Slot
@@ -589,7 +589,7 @@ func (u *user) read(ctx context.Context) opOutput {
 		}
 		out := opOutput{result: opDone, rev: l.Revision}
 		for _, h := range l.Holders {
-			out.holders = append(out.holders, slotHolder{owner: h.Instance, inProgress: h.Phase == policy.InProgress, token: h.Revision})
+			out.holders = append(out.holders, slotHolder{owner: h.Instance, inProgress: h.Phase == model.InProgress, token: h.Revision})
 		}
 		slices.SortFunc(out.holders, byOwner)
 		return out

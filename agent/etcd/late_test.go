@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/test/rotation"
 )
@@ -52,7 +52,7 @@ func (w *txnRecorder) dial(c *Config) {
 func TestLateWrites(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
-	for _, group := range []string{policy.MembersGroup, "web"} {
+	for _, group := range []string{model.MembersGroup, "web"} {
 		t.Run(group, func(t *testing.T) {
 			t.Parallel()
 			lt := &lockTest{cl: cl, name: "late." + group, group: group, admin: admin(t, cl.Member("i-a"))}
@@ -68,12 +68,12 @@ func TestLateWrites(t *testing.T) {
 				must(t, a.AcquireLock(ctx, claim(rebooting, 1, cluster)))
 				must(t, stop())
 				must(t, a.MarkInProgress(ctx, own()))
-				must(t, a.AcquireLock(ctx, at(own(), claim(policy.LockForLeave, 1, cluster))))
+				must(t, a.AcquireLock(ctx, at(own(), claim(model.LockForLeave, 1, cluster))))
 				must(t, a.ReleaseLock(ctx, 0, own()))
 			}
 			useLock(false)
 			useLock(true)
-			_, stop := queued(t, a, policy.LockForLeave) // also record the writes of a node that leaves the queue without the lock
+			_, stop := queued(t, a, model.LockForLeave) // also record the writes of a node that leaves the queue without the lock
 			must(t, stop())
 			useLock(false)
 			before := lockOf(t, lt.client(t, "i-b"))

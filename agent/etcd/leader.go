@@ -8,19 +8,19 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // MoveLeader transfers leadership to a voter. Only the leader can do that, so MoveLeader first
 // finds the leader among the endpoints. It returns nil if the voter is already the leader.
-func (c *Client) MoveLeader(ctx context.Context, to policy.MemberID) error {
+func (c *Client) MoveLeader(ctx context.Context, to model.MemberID) error {
 	if err := c.moveLeader(ctx, to); err != nil {
 		return fmt.Errorf("move leader to %s: %w", to, err)
 	}
 	return nil
 }
 
-func (c *Client) moveLeader(ctx context.Context, to policy.MemberID) error {
+func (c *Client) moveLeader(ctx context.Context, to model.MemberID) error {
 	url, leader, err := c.leader(ctx)
 	if err != nil || leader == to {
 		return err
@@ -34,7 +34,7 @@ func (c *Client) moveLeader(ctx context.Context, to policy.MemberID) error {
 // leader requests the status of all endpoints in parallel. It returns the member that reports
 // itself as the leader. During an election, several members can report that. Then leader returns
 // the one with the highest term.
-func (c *Client) leader(ctx context.Context) (url string, id policy.MemberID, err error) {
+func (c *Client) leader(ctx context.Context) (url string, id model.MemberID, err error) {
 	urls := c.order()
 	if len(urls) == 0 {
 		return "", 0, errNoEndpoints
@@ -54,7 +54,7 @@ func (c *Client) leader(ctx context.Context) (url string, id policy.MemberID, er
 	var term uint64
 	for i, st := range states {
 		if errs[i] == nil && st.Leader != 0 && st.Leader == st.Header.MemberId && st.RaftTerm > term {
-			url, id, term = urls[i], policy.MemberID(st.Leader), st.RaftTerm
+			url, id, term = urls[i], model.MemberID(st.Leader), st.RaftTerm
 		}
 	}
 	if url != "" {

@@ -16,7 +16,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Ports are the URLs of a member's ports. The metrics port uses plain HTTP.
@@ -31,10 +31,10 @@ const maxMetrics = 8 << 20
 //
 // LocalEtcd does not know earlier results. So the caller must add how long each port has been in
 // its state, and whether the process has responded before.
-func (c *Client) LocalEtcd(ctx context.Context, ports Ports) policy.LocalEtcd {
+func (c *Client) LocalEtcd(ctx context.Context, ports Ports) model.LocalEtcd {
 	ctx, cancel := context.WithTimeout(ctx, c.timing.probe)
 	defer cancel()
-	var byStatus, byMetrics, byPeer policy.LocalEtcd
+	var byStatus, byMetrics, byPeer model.LocalEtcd
 	var requests sync.WaitGroup
 	requests.Go(func() { c.readClientPort(ctx, ports.Client, &byStatus) })
 	requests.Go(func() {
@@ -50,18 +50,18 @@ func (c *Client) LocalEtcd(ctx context.Context, ports Ports) policy.LocalEtcd {
 	// Also use the metrics port to find out whether there is a leader, because this port needs no
 	// password. If etcd requires a login on the client port, it cannot check the password without a
 	// leader.
-	if byMetrics.Leader != policy.LeaderSeenUnknown {
-		if out.Leader != policy.LeaderSeenSome {
+	if byMetrics.Leader != model.LeaderSeenUnknown {
+		if out.Leader != model.LeaderSeenSome {
 			out.Leader = byMetrics.Leader
 		}
-		if out.Client.Answer != policy.PortAnswers {
+		if out.Client.Answer != model.PortAnswers {
 			out.Learner, out.Committed, out.Applied = byMetrics.Learner, byMetrics.Committed, byMetrics.Applied
 		}
 	}
 	return out
 }
 
-func (c *Client) readClientPort(ctx context.Context, rawURL string, out *policy.LocalEtcd) {
+func (c *Client) readClientPort(ctx context.Context, rawURL string, out *model.LocalEtcd) {
 	e, err := c.acquire(normalize(rawURL))
 	if err == nil {
 		defer c.release(e)
@@ -71,10 +71,10 @@ func (c *Client) readClientPort(ctx context.Context, rawURL string, out *policy.
 				return err
 			}
 			h := health(st)
-			*out = policy.LocalEtcd{LeaderID: h.Leader, Term: h.Term, Committed: h.Committed, Applied: h.Applied,
-				Learner: h.Learner, NoSpace: h.NoSpace, Corrupt: h.Corrupt, Version: h.Version, Leader: policy.LeaderSeenSome}
+			*out = model.LocalEtcd{LeaderID: h.Leader, Term: h.Term, Committed: h.Committed, Applied: h.Applied,
+				Learner: h.Learner, NoSpace: h.NoSpace, Corrupt: h.Corrupt, Version: h.Version, Leader: model.LeaderSeenSome}
 			if h.Leader == 0 {
-				out.Leader = policy.LeaderSeenNone
+				out.Leader = model.LeaderSeenNone
 				// Do not read a key. With authentication, that would need a login, which fails without a
 				// leader.
 				return nil
@@ -87,19 +87,19 @@ func (c *Client) readClientPort(ctx context.Context, rawURL string, out *policy.
 	}
 	switch Classify(err) {
 	case NoResponse:
-		out.Client.Answer = policy.PortUnresponsive
+		out.Client.Answer = model.PortUnresponsive
 	case Inconclusive:
-		out.Client.Answer = policy.PortInconclusive
+		out.Client.Answer = model.PortInconclusive
 	default:
-		out.Client.Answer = policy.PortAnswers
+		out.Client.Answer = model.PortAnswers
 	}
 }
 
 // checkPort requests a URL and returns how its port responded.
-func (c *Client) checkPort(ctx context.Context, rawURL string, read func(io.Reader) error) policy.PortAnswer {
+func (c *Client) checkPort(ctx context.Context, rawURL string, read func(io.Reader) error) model.PortAnswer {
 	u, err := url.Parse(rawURL)
 	if err != nil {
-		return policy.PortInconclusive
+		return model.PortInconclusive
 	}
 	// Open a new connection each time, to check that the port still accepts connections.
 	transport := &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10}
@@ -108,7 +108,7 @@ func (c *Client) checkPort(ctx context.Context, rawURL string, read func(io.Read
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, rawURL, nil)
 	if err != nil {
-		return policy.PortInconclusive
+		return model.PortInconclusive
 	}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
@@ -117,27 +117,27 @@ func (c *Client) checkPort(ctx context.Context, rawURL string, read func(io.Read
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusOK {
 		if err := read(io.LimitReader(resp.Body, maxMetrics)); err != nil && ctx.Err() != nil {
-			return policy.PortUnresponsive // the response began but did not end
+			return model.PortUnresponsive // the response began but did not end
 		}
 	}
-	return policy.PortAnswers
+	return model.PortAnswers
 }
 
 // answerOf returns the state of a port whose request has failed. After a TLS error, the state is
 // inconclusive, because etcd itself may be healthy.
-func answerOf(scheme string, err error) policy.PortAnswer {
+func answerOf(scheme string, err error) model.PortAnswer {
 	var timeout net.Error
 	var op *net.OpError
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.As(err, &timeout) && timeout.Timeout():
-		return policy.PortUnresponsive
+		return model.PortUnresponsive
 	case errors.As(err, &op) && op.Op == "dial", scheme != "https":
-		return policy.PortUnresponsive
+		return model.PortUnresponsive
 	}
-	return policy.PortInconclusive
+	return model.PortInconclusive
 }
 
-func readVersion(out *policy.LocalEtcd) func(io.Reader) error {
+func readVersion(out *model.LocalEtcd) func(io.Reader) error {
 	return func(r io.Reader) error {
 		var is struct {
 			Server string `json:"etcdserver"`
@@ -152,7 +152,7 @@ func readVersion(out *policy.LocalEtcd) func(io.Reader) error {
 
 // readMetrics reads the state of raft from a member's metrics. In Prometheus's text format, a
 // sample without labels is a line "name value".
-func readMetrics(into *policy.LocalEtcd, r io.Reader) error {
+func readMetrics(into *model.LocalEtcd, r io.Reader) error {
 	out := *into
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
@@ -166,9 +166,9 @@ func readMetrics(into *policy.LocalEtcd, r io.Reader) error {
 		}
 		switch name {
 		case "etcd_server_has_leader":
-			out.Leader = policy.LeaderSeenSome
+			out.Leader = model.LeaderSeenSome
 			if n == 0 {
-				out.Leader = policy.LeaderSeenNone
+				out.Leader = model.LeaderSeenNone
 			}
 		case "etcd_server_is_leader":
 			out.Leads = n != 0

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -19,7 +19,7 @@ func portsOf(m *etcdproc.Member) Ports {
 }
 
 // summary returns whether the member has a leader, and how its ports respond.
-func summary(p policy.LocalEtcd) string {
+func summary(p model.LocalEtcd) string {
 	return fmt.Sprintf("leader=%s client=%s peer=%s metrics=%s", cmp.Or(p.Leader, "unknown"), p.Client.Answer, p.PeerPort.Answer, p.Metrics.Answer)
 }
 
@@ -31,9 +31,9 @@ func TestLocalEtcd(t *testing.T) {
 	m := cl.Member("i-a")
 	c := clientOf(t, m, cl.ClientURLs())
 	ctx := testContext(t)
-	waitFor := func(want string) policy.LocalEtcd {
+	waitFor := func(want string) model.LocalEtcd {
 		t.Helper()
-		var p policy.LocalEtcd
+		var p model.LocalEtcd
 		eventually(t, "the state of the member is "+want, func() bool { p = c.LocalEtcd(ctx, portsOf(m)); return summary(p) == want })
 		return p
 	}
@@ -117,7 +117,7 @@ func TestLocalEtcdAuth(t *testing.T) {
 	ctx := testContext(t)
 	enableAuth(t, m, "secret", map[string]string{"root": "root"}, "")
 	p := clientOf(t, m, cl.ClientURLs(), withPassword(t, "root", "wrong")).LocalEtcd(ctx, portsOf(m))
-	if p.Leader != policy.LeaderSeenSome || p.Metrics.Answer != policy.PortAnswers || p.Unresponsive() {
+	if p.Leader != model.LeaderSeenSome || p.Metrics.Answer != model.PortAnswers || p.Unresponsive() {
 		t.Errorf("LocalEtcd with a wrong password returned %+v, want the leader from the metrics", p)
 	}
 }
@@ -149,7 +149,7 @@ func TestLocalEtcdSlow(t *testing.T) {
 	url := "http://" + ln.Addr().String()
 	promptly(t, "a call to LocalEtcd", func() {
 		p := c.LocalEtcd(testContext(t), Ports{Client: closedPort(t), Peer: "http://127.0.0.1:1", Metrics: url})
-		if p.Metrics.Answer != policy.PortUnresponsive || p.Leader != policy.LeaderSeenUnknown || !p.Unresponsive() {
+		if p.Metrics.Answer != model.PortUnresponsive || p.Leader != model.LeaderSeenUnknown || !p.Unresponsive() {
 			t.Errorf("LocalEtcd returned %+v, want no port that responds", p)
 		}
 	})
@@ -164,7 +164,7 @@ func closedPort(t *testing.T) string {
 }
 
 func TestReadMetrics(t *testing.T) {
-	var p policy.LocalEtcd
+	var p model.LocalEtcd
 	must(t, readMetrics(&p, strings.NewReader(`# HELP etcd_server_has_leader Whether or not a leader exists.
 etcd_server_has_leader 0
 etcd_server_has_leader_x 1
@@ -175,7 +175,7 @@ etcd_server_proposals_applied_total NaN
 grpc{code="x y"} 3
 nonsense
 `)))
-	want := policy.LocalEtcd{Leader: policy.LeaderSeenNone, Leads: true, Learner: true, Committed: 1234567}
+	want := model.LocalEtcd{Leader: model.LeaderSeenNone, Leads: true, Learner: true, Committed: 1234567}
 	if p != want {
 		t.Errorf("readMetrics returned %+v, want %+v", p, want)
 	}

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // keys is the prefix of all keys of a group's lock, such as /quorumd/main/lock/members/.
@@ -31,9 +31,9 @@ func (k keys) tails() string                  { return string(k) + "tail/" }
 func (k keys) defragRequests() string         { return string(k) + "defrag/" }
 func (k keys) tail(l queueName) string        { return k.tails() + string(l) }
 
-func (k keys) defragRequest(id policy.InstanceID) string { return k.defragRequests() + string(id) }
+func (k keys) defragRequest(id model.InstanceID) string { return k.defragRequests() + string(id) }
 
-func (k keys) entry(l queueName, id policy.InstanceID) string { return k.queuePrefix(l) + string(id) }
+func (k keys) entry(l queueName, id model.InstanceID) string { return k.queuePrefix(l) + string(id) }
 
 // queueName is the name of one of the two queues.
 type queueName string
@@ -45,8 +45,8 @@ const (
 
 var queueNames = [...]queueName{leavingQueue, mainQueue}
 
-func queueFor(reason policy.LockReason) queueName {
-	if reason == policy.LockForLeave {
+func queueFor(reason model.LockReason) queueName {
+	if reason == model.LockForLeave {
 		return leavingQueue
 	}
 	return mainQueue
@@ -60,13 +60,13 @@ const maxListed = 64
 // of workers can have thousands of entries, so agents do not read it. A limit would not help,
 // because etcd would still go through all keys of the queue.
 func (c *Client) readsEntries(l queueName) bool {
-	return l == leavingQueue || c.cfg.Group == policy.MembersGroup
+	return l == leavingQueue || c.cfg.Group == model.MembersGroup
 }
 
 // lockView is the state of the lock at one revision. It also contains the revisions of the lock's
 // keys. A transaction compares them, so that it fails if the lock has changed since the read.
 type lockView struct {
-	cluster      policy.ClusterID
+	cluster      model.ClusterID
 	rev          int64 // revision at which the lock was read
 	slots        int
 	slotsMod     int64 // revision of the key "slots"
@@ -74,23 +74,23 @@ type lockView struct {
 	holders      []holder
 	leaving      queueView
 	queue        queueView
-	defrags      []policy.DefragRequest
+	defrags      []model.DefragRequest
 }
 
 // holder is the holder of one slot, with the revisions of its key.
 type holder struct {
-	policy.Holder
+	model.Holder
 	created int64 // create revision
 	from    int64 // revision of the lock before MarkInProgress changed it, or 0
 }
 
 // queueView is the state of one queue.
 type queueView struct {
-	tail    int64         // revision of the newest entry; 0 if the queue is empty
-	last    policy.Waiter // the newest entry
-	all     bool          // entries contains the whole queue
-	entries []queueEntry  // oldest first
-	own     queueEntry    // the entry of this instance; zero if it has none
+	tail    int64        // revision of the newest entry; 0 if the queue is empty
+	last    model.Waiter // the newest entry
+	all     bool         // entries contains the whole queue
+	entries []queueEntry // oldest first
+	own     queueEntry   // the entry of this instance; zero if it has none
 	// If this instance waits and its entry is first, head is true. If the entry is not first, ahead
 	// is the entry directly ahead of it.
 	head  bool
@@ -104,8 +104,8 @@ type queueView struct {
 // queueEntry is one entry in a queue. The entry of a waiting node has a lease. The entry of a
 // holder has no lease.
 type queueEntry struct {
-	instance policy.InstanceID
-	reason   policy.LockReason // reason and since are only for display
+	instance model.InstanceID
+	reason   model.LockReason // reason and since are only for display
 	since    time.Time
 	// After a restart, the agent uses boot and client to find out for which FleetLock client it was
 	// waiting.
@@ -116,13 +116,13 @@ type queueEntry struct {
 	lease   clientv3.LeaseID
 }
 
-func entryOf(w policy.Waiter, kv *mvccpb.KeyValue) queueEntry {
+func entryOf(w model.Waiter, kv *mvccpb.KeyValue) queueEntry {
 	return queueEntry{instance: w.Instance, reason: w.Reason, since: w.Since, boot: w.Boot, client: w.Client,
 		created: kv.CreateRevision, mod: kv.ModRevision, lease: clientv3.LeaseID(kv.Lease)}
 }
 
-func (p queueEntry) waiter() policy.Waiter {
-	return policy.Waiter{Instance: p.instance, Reason: p.reason, Since: p.since, Boot: p.boot, Client: p.client, Revision: p.created}
+func (p queueEntry) waiter() model.Waiter {
+	return model.Waiter{Instance: p.instance, Reason: p.reason, Since: p.since, Boot: p.boot, Client: p.client, Revision: p.created}
 }
 
 func (p queueEntry) waits() bool { return p.lease != clientv3.NoLease }
@@ -135,7 +135,7 @@ func (v *lockView) queueOf(l queueName) *queueView {
 }
 
 // holderOf finds the slot that an instance holds. It returns false if the instance holds none.
-func (v *lockView) holderOf(id policy.InstanceID) (holder, bool) {
+func (v *lockView) holderOf(id model.InstanceID) (holder, bool) {
 	for _, h := range v.holders {
 		if h.Instance == id {
 			return h, true
@@ -152,7 +152,7 @@ func (v *queueView) isEmpty() bool {
 
 // waiters returns the known waiting nodes. In the main queue of workers, that is only this instance
 // and the node directly ahead, or the newest entry if this instance does not wait.
-func (v *queueView) waiters() (ws []policy.Waiter) {
+func (v *queueView) waiters() (ws []model.Waiter) {
 	switch {
 	case v.all:
 		for _, p := range v.entries {
@@ -174,8 +174,8 @@ func (v *queueView) waiters() (ws []policy.Waiter) {
 	return ws
 }
 
-func (v *lockView) lock(group string) policy.Lock {
-	l := policy.Lock{
+func (v *lockView) lock(group string) model.Lock {
+	l := model.Lock{
 		Group: group, Revision: v.rev, Slots: v.slots, LastAcquired: v.lastAcquired,
 		LeaveQueue: v.leaving.waiters(), Queue: v.queue.waiters(), Defrags: v.defrags,
 	}
@@ -189,27 +189,27 @@ func (v *lockView) lock(group string) policy.Lock {
 // holders. For workers, Queue is not complete, because thousands of them can wait. It contains only
 // this instance and the node directly ahead. If this instance does not wait, Queue contains the
 // newest entry, which may already be deleted.
-func (c *Client) Lock(ctx context.Context) (policy.Lock, error) {
+func (c *Client) Lock(ctx context.Context) (model.Lock, error) {
 	v, _, err := read(ctx, c, c.readLock)
 	if err != nil {
-		return policy.Lock{}, fmt.Errorf("read lock: %w", err)
+		return model.Lock{}, fmt.Errorf("read lock: %w", err)
 	}
 	return v.lock(c.cfg.Group), nil
 }
 
 // LastRead returns the lock as this client last read it, without a call to etcd. Other nodes may
 // have changed the lock since then. Before the first read, the result is empty.
-func (c *Client) LastRead() policy.Lock {
+func (c *Client) LastRead() model.Lock {
 	v := c.seenView()
 	if v == nil {
-		return policy.Lock{}
+		return model.Lock{}
 	}
 	return v.lock(c.cfg.Group)
 }
 
 // Locks reads the locks of all groups with all waiting nodes, sorted by the groups' names. Use it
 // only for display, because its cost grows with the number of waiting nodes.
-func (c *Client) Locks(ctx context.Context) ([]policy.Lock, error) {
+func (c *Client) Locks(ctx context.Context) ([]model.Lock, error) {
 	locks, _, err := read(ctx, c, c.readAll)
 	if err != nil {
 		return nil, fmt.Errorf("read locks: %w", err)
@@ -217,7 +217,7 @@ func (c *Client) Locks(ctx context.Context) ([]policy.Lock, error) {
 	return locks, nil
 }
 
-func (c *Client) readAll(ctx context.Context, e *endpoint) ([]policy.Lock, error) {
+func (c *Client) readAll(ctx context.Context, e *endpoint) ([]model.Lock, error) {
 	views := map[string]*lockView{}
 	var rev int64
 	from, end := c.locksPrefix(), clientv3.GetPrefixRangeEnd(c.locksPrefix())
@@ -241,12 +241,12 @@ func (c *Client) readAll(ctx context.Context, e *endpoint) ([]policy.Lock, error
 			}
 		}
 	}
-	var locks []policy.Lock
+	var locks []model.Lock
 	for group, v := range views {
 		v.sort()
 		locks = append(locks, v.lock(group))
 	}
-	slices.SortStableFunc(locks, func(a, b policy.Lock) int { return cmp.Compare(a.Group, b.Group) })
+	slices.SortStableFunc(locks, func(a, b model.Lock) int { return cmp.Compare(a.Group, b.Group) })
 	return locks, nil
 }
 
@@ -272,7 +272,7 @@ func (c *Client) readOps(known positions) []clientv3.Op {
 		clientv3.OpGet(k.lastAcquired()),
 		clientv3.OpGet(k.tails(), clientv3.WithPrefix()),
 	}
-	if c.cfg.Group == policy.MembersGroup {
+	if c.cfg.Group == model.MembersGroup {
 		ops = append(ops, clientv3.OpGet(k.defragRequests(), clientv3.WithPrefix()))
 	} else {
 		ops = append(ops, clientv3.OpGet(k.slots()))
@@ -326,7 +326,7 @@ func (c *Client) parse(resp *clientv3.TxnResponse, offset int) (*lockView, error
 }
 
 func newView(cluster uint64, rev int64) *lockView {
-	return &lockView{cluster: policy.ClusterID(cluster), rev: rev, slots: 1}
+	return &lockView{cluster: model.ClusterID(cluster), rev: rev, slots: 1}
 }
 
 // addKey adds one key to the view. It ignores unknown keys.
@@ -335,7 +335,7 @@ func (v *lockView) addKey(k keys, group string, kv *mvccpb.KeyValue) error {
 	kind, name, _ := strings.Cut(strings.TrimPrefix(key, string(k)), "/")
 	var err error
 	switch {
-	case kind == "slots" && group != policy.MembersGroup: // the members' group always has one slot
+	case kind == "slots" && group != model.MembersGroup: // the members' group always has one slot
 		v.slots, err = decodeSlots(kv.Value)
 		v.slotsMod = kv.ModRevision
 	case kind == "turn":
@@ -343,7 +343,7 @@ func (v *lockView) addKey(k keys, group string, kv *mvccpb.KeyValue) error {
 	case kind == "holders":
 		err = v.addHolder(name, kv)
 	case kind == "defrag":
-		v.defrags = append(v.defrags, policy.DefragRequest{Instance: policy.InstanceID(name), Err: string(kv.Value)})
+		v.defrags = append(v.defrags, model.DefragRequest{Instance: model.InstanceID(name), Err: string(kv.Value)})
 	case kind == "tail" && (name == string(leavingQueue) || name == string(mainQueue)):
 		lv := v.queueOf(queueName(name))
 		lv.tail = kv.ModRevision

@@ -15,11 +15,11 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
-const rebooting = policy.LockForReboot
+const rebooting = model.LockForReboot
 
 // TestLock runs all tests of the lock. Each test runs for the group of members, which read the
 // whole queue, and for a group of workers, which do not.
@@ -33,7 +33,7 @@ func TestLock(t *testing.T) {
 		"leaseLoss": testLeaseLoss, "otherReason": testOtherReason, "agentRestarts": testAgentRestarts, "agentStops": testAgentStops, "malformed": testMalformed,
 		"entryDeleted": testEntryDeleted, "slots": testSlots, "moreSlots": testMoreSlots, "groups": testGroups,
 	} {
-		for _, group := range []string{policy.MembersGroup, "web"} {
+		for _, group := range []string{model.MembersGroup, "web"} {
 			t.Run(name+"/"+group, func(t *testing.T) {
 				t.Parallel()
 				f(t, &lockTest{cl: cl, name: name + "." + group, group: group, admin: admin(t, cl.Member("i-a"))})
@@ -43,12 +43,12 @@ func TestLock(t *testing.T) {
 }
 
 // claim returns a claim that reserves the lock for a member of a cluster.
-func claim(reason policy.LockReason, m policy.MemberID, c policy.ClusterID) policy.LockClaim {
-	return policy.LockClaim{Reason: reason, Phase: policy.Reserved, Member: m, Cluster: c}
+func claim(reason model.LockReason, m model.MemberID, c model.ClusterID) model.LockClaim {
+	return model.LockClaim{Reason: reason, Phase: model.Reserved, Member: m, Cluster: c}
 }
 
 // at adds a revision to a claim, to change the lock that the instance already holds.
-func at(revision int64, t policy.LockClaim) policy.LockClaim { t.Revision = revision; return t }
+func at(revision int64, t model.LockClaim) model.LockClaim { t.Revision = revision; return t }
 
 // lockTest is one test of the lock.
 type lockTest struct {
@@ -64,19 +64,19 @@ func (lt *lockTest) client(t *testing.T, instance string) *Client {
 	t.Helper()
 	return clientOf(t, lt.cl.Member("i-a"), lt.cl.ClientURLs(), func(c *Config) {
 		c.Cluster, c.Group = lt.name, lt.group
-		c.Self.Instance = policy.InstanceID(instance)
+		c.Self.Instance = model.InstanceID(instance)
 		c.Self.Boot = "boot-of-" + instance
 	})
 }
 
-func lockOf(t *testing.T, c *Client) policy.Lock {
+func lockOf(t *testing.T, c *Client) model.Lock {
 	t.Helper()
 	l, err := c.Lock(testContext(t))
 	must(t, err)
 	return l
 }
 
-func waiters(ws []policy.Waiter) string {
+func waiters(ws []model.Waiter) string {
 	var ids []string
 	for _, w := range ws {
 		ids = append(ids, string(w.Instance))
@@ -86,24 +86,24 @@ func waiters(ws []policy.Waiter) string {
 
 // keep starts KeepQueued. calls counts how often KeepQueued has called onChange. stop ends
 // KeepQueued and returns its error.
-func keep(t *testing.T, c *Client, reason policy.LockReason) (calls *atomic.Int32, stop func() error) {
+func keep(t *testing.T, c *Client, reason model.LockReason) (calls *atomic.Int32, stop func() error) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	calls = new(atomic.Int32)
 	done := make(chan error, 1)
-	go func() { done <- c.KeepQueued(ctx, policy.KeepQueued{Reason: reason}, func() { calls.Add(1) }) }()
+	go func() { done <- c.KeepQueued(ctx, model.KeepQueued{Reason: reason}, func() { calls.Add(1) }) }()
 	stop = sync.OnceValue(func() error { cancel(); return <-done })
 	t.Cleanup(func() { _ = stop() })
 	return calls, stop
 }
 
 // queued starts KeepQueued and waits until the queue contains the entry.
-func queued(t *testing.T, c *Client, reason policy.LockReason) (*atomic.Int32, func() error) {
+func queued(t *testing.T, c *Client, reason model.LockReason) (*atomic.Int32, func() error) {
 	t.Helper()
 	calls, stop := keep(t, c, reason)
 	eventually(t, string(c.cfg.Self.Instance)+" is queued", func() bool {
 		l := lockOf(t, c)
-		return slices.ContainsFunc(append(l.LeaveQueue, l.Queue...), func(w policy.Waiter) bool {
+		return slices.ContainsFunc(append(l.LeaveQueue, l.Queue...), func(w model.Waiter) bool {
 			return w.Instance == c.cfg.Self.Instance
 		})
 	})
@@ -113,27 +113,27 @@ func queued(t *testing.T, c *Client, reason policy.LockReason) (*atomic.Int32, f
 func testLockLifecycle(t *testing.T, lt *lockTest) {
 	a, b := lt.client(t, "i-a"), lt.client(t, "i-b")
 	ctx, cluster := testContext(t), clusterID(t, a)
-	if d := cmp.Diff(policy.Lock{Group: lt.group, Slots: 1}, lockOf(t, a), cmpopts.IgnoreFields(policy.Lock{}, "Revision")); d != "" {
+	if d := cmp.Diff(model.Lock{Group: lt.group, Slots: 1}, lockOf(t, a), cmpopts.IgnoreFields(model.Lock{}, "Revision")); d != "" {
 		t.Errorf("the lock before its first use (-want +got):\n%s", d)
 	}
-	must(t, a.AcquireLock(ctx, claim(policy.LockForLeave, 0xfedcba9876543210, cluster)))
+	must(t, a.AcquireLock(ctx, claim(model.LockForLeave, 0xfedcba9876543210, cluster)))
 	l := lockOf(t, b)
-	want := policy.Holder{
+	want := model.Holder{
 		Slot: 0, Instance: "i-a", Machine: "machine-of-i-a", Boot: "boot-of-i-a",
-		Member: 0xfedcba9876543210, Cluster: cluster, Reason: policy.LockForLeave, Phase: policy.Reserved,
+		Member: 0xfedcba9876543210, Cluster: cluster, Reason: model.LockForLeave, Phase: model.Reserved,
 		Revision: l.Revision,
 	}
-	if d := cmp.Diff([]policy.Holder{want}, l.Holders, cmpopts.IgnoreFields(policy.Holder{}, "Since", "Revision")); d != "" {
+	if d := cmp.Diff([]model.Holder{want}, l.Holders, cmpopts.IgnoreFields(model.Holder{}, "Since", "Revision")); d != "" {
 		t.Errorf("the holder after AcquireLock (-want +got):\n%s", d)
 	}
 	if time.Since(l.Holders[0].Since) > time.Minute {
 		t.Errorf("the lock has been held since %s, want a time within the last minute", l.Holders[0].Since)
 	}
-	wantError(t, "acquire a slot that another instance holds", b.AcquireLock(ctx, claim(policy.LockForLeave, 2, cluster)), ErrNoFreeSlot)
+	wantError(t, "acquire a slot that another instance holds", b.AcquireLock(ctx, claim(model.LockForLeave, 2, cluster)), ErrNoFreeSlot)
 	revision := l.Holders[0].Revision
 	must(t, a.MarkInProgress(ctx, revision))
 	l = lockOf(t, b)
-	if h := l.Holders[0]; h.Phase != policy.InProgress || h.Revision <= revision {
+	if h := l.Holders[0]; h.Phase != model.InProgress || h.Revision <= revision {
 		t.Errorf("after MarkInProgress, the holder is %+v, want the phase InProgress and a higher revision", h)
 	}
 	wantError(t, "release the lock at an old revision", b.ReleaseLock(ctx, 0, revision), ErrLockChanged)
@@ -162,12 +162,12 @@ func testRepeats(t *testing.T, lt *lockTest) {
 	// revision.
 	inProgress := lockOf(t, a).Holders[0].Revision
 	for _, revision := range []int64{0, rev} {
-		wantError(t, fmt.Sprintf("claim the lock for a second reason at the old revision %d", revision), a.AcquireLock(ctx, at(revision, claim(policy.LockForLeave, 1, cluster))), ErrLockChanged)
+		wantError(t, fmt.Sprintf("claim the lock for a second reason at the old revision %d", revision), a.AcquireLock(ctx, at(revision, claim(model.LockForLeave, 1, cluster))), ErrLockChanged)
 	}
-	must(t, a.AcquireLock(ctx, at(inProgress, claim(policy.LockForLeave, 1, cluster))))
-	must(t, a.AcquireLock(ctx, at(inProgress, claim(policy.LockForLeave, 1, cluster))))
+	must(t, a.AcquireLock(ctx, at(inProgress, claim(model.LockForLeave, 1, cluster))))
+	must(t, a.AcquireLock(ctx, at(inProgress, claim(model.LockForLeave, 1, cluster))))
 	h := lockOf(t, a).Holders[0]
-	if h.Reason != policy.LockForLeave || h.Phase != policy.Reserved || h.Revision <= rev {
+	if h.Reason != model.LockForLeave || h.Phase != model.Reserved || h.Revision <= rev {
 		t.Errorf("after a claim for a second reason, the holder is %+v, want that reason, the phase Reserved and a higher revision", h)
 	}
 	wantError(t, "mark the lock at the revision of the first reason", a.MarkInProgress(ctx, rev), ErrLockChanged)
@@ -189,11 +189,11 @@ func testRepeats(t *testing.T, lt *lockTest) {
 func testComparisons(t *testing.T, lt *lockTest) {
 	a, b := lt.client(t, "i-a"), lt.client(t, "i-b")
 	ctx, cluster := testContext(t), clusterID(t, a)
-	acquire := func(c *Client, reason policy.LockReason, seen *lockView) bool {
+	acquire := func(c *Client, reason model.LockReason, seen *lockView) bool {
 		t.Helper()
-		s, err := c.planAcquire(seen, policy.Holder{
-			Instance: c.cfg.Self.Instance, Boot: c.cfg.Self.Boot, Cluster: cluster, Reason: reason, Phase: policy.Reserved,
-		}, policy.LockClaim{Revision: heldAt(seen, c)})
+		s, err := c.planAcquire(seen, model.Holder{
+			Instance: c.cfg.Self.Instance, Boot: c.cfg.Self.Boot, Cluster: cluster, Reason: reason, Phase: model.Reserved,
+		}, model.LockClaim{Revision: heldAt(seen, c)})
 		must(t, err)
 		out, err := c.commit(ctx, "", s)
 		must(t, err)
@@ -208,7 +208,7 @@ func testComparisons(t *testing.T, lt *lockTest) {
 			c.seen, c.position = nil, positions{} // the test deletes keys, so the saved state is invalid
 		}
 	}
-	queue := func(c *Client, reason policy.LockReason) { t.Helper(); lt.queue(t, c, reason) }
+	queue := func(c *Client, reason model.LockReason) { t.Helper(); lt.queue(t, c, reason) }
 
 	seen := read(b)
 	must(t, a.AcquireLock(ctx, claim(rebooting, 1, cluster)))
@@ -237,13 +237,13 @@ func testComparisons(t *testing.T, lt *lockTest) {
 	deleteKeys()
 	queue(b, rebooting)
 	seen = read(b)
-	queue(a, policy.LockForLeave)
+	queue(a, model.LockForLeave)
 	if acquire(b, rebooting, seen) {
 		t.Error("i-b acquired a slot for a reboot although i-a is leaving")
 	}
 	deleteKeys()
 	queue(a, rebooting)
-	if !acquire(b, policy.LockForLeave, read(b)) {
+	if !acquire(b, model.LockForLeave, read(b)) {
 		t.Error("the leaving node i-b could not acquire the slot before the rebooting node i-a")
 	}
 
@@ -273,7 +273,7 @@ func heldAt(v *lockView, c *Client) int64 {
 }
 
 // queue adds a queue entry for the client's instance, with a lease that the client does not know.
-func (lt *lockTest) queue(t *testing.T, c *Client, reason policy.LockReason) {
+func (lt *lockTest) queue(t *testing.T, c *Client, reason model.LockReason) {
 	t.Helper()
 	id, err := lt.admin.Grant(testContext(t), 60)
 	must(t, err)
@@ -289,7 +289,7 @@ func (lt *lockTest) queue(t *testing.T, c *Client, reason policy.LockReason) {
 func testEntryComparisons(t *testing.T, lt *lockTest) {
 	a, b := lt.client(t, "i-a"), lt.client(t, "i-b")
 	ctx, cluster := testContext(t), clusterID(t, a)
-	q := &queueWaiter{c: a, task: policy.KeepQueued{Reason: rebooting}, queueName: mainQueue, key: a.keys().entry(mainQueue, "i-a"), onChange: func() {}}
+	q := &queueWaiter{c: a, task: model.KeepQueued{Reason: rebooting}, queueName: mainQueue, key: a.keys().entry(mainQueue, "i-a"), onChange: func() {}}
 	correct := func(seen *lockView) string {
 		t.Helper()
 		s, absent, err := q.plan(ctx, "", seen)
@@ -326,9 +326,9 @@ func testEntryComparisons(t *testing.T, lt *lockTest) {
 
 	// KeepQueued must also delete entries of nodes that do not wait. First, i-b holds the lock. Then
 	// an operator deletes the lock of i-a, and the queue entry of i-a remains.
-	must(t, b.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)))
+	must(t, b.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)))
 	lt.queue(t, b, rebooting)
-	qb := &queueWaiter{c: b, task: policy.KeepQueued{Reason: rebooting}, queueName: mainQueue, key: b.keys().entry(mainQueue, "i-b"), onChange: func() {}}
+	qb := &queueWaiter{c: b, task: model.KeepQueued{Reason: rebooting}, queueName: mainQueue, key: b.keys().entry(mainQueue, "i-b"), onChange: func() {}}
 	_, _, err := qb.correctAll(ctx)
 	must(t, err)
 	if got := waiters(lockOf(t, a).Queue); got != "i-a" {
@@ -379,7 +379,7 @@ func testRace(t *testing.T, lt *lockTest) {
 func testMalformed(t *testing.T, lt *lockTest) {
 	a := lt.client(t, "i-a")
 	ctx, cluster := testContext(t), clusterID(t, a)
-	good, k := encodeHolder(policy.Holder{Instance: "i-x", Phase: policy.InProgress}, 0), a.keys()
+	good, k := encodeHolder(model.Holder{Instance: "i-x", Phase: model.InProgress}, 0), a.keys()
 	for key, value := range map[string]string{
 		k.holder(0):                         `{"version":1`,
 		k.holders() + "x":                   good,

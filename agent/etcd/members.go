@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // KeyName escapes a cluster's name for etcd's keys, in which a slash is a separator.
@@ -21,12 +21,12 @@ func KeyName(name string) string { return url.PathEscape(name) }
 
 func (c *Client) prefix() string     { return "/quorumd/" + c.cfg.Cluster + "/" }
 func (c *Client) joinPrefix() string { return c.prefix() + "join/" }
-func (c *Client) joinKey(id policy.InstanceID) string {
+func (c *Client) joinKey(id model.InstanceID) string {
 	return c.joinPrefix() + string(id)
 }
 
 func (c *Client) linkPrefix() string { return c.prefix() + "members/" }
-func (c *Client) linkKey(id policy.MemberID) string {
+func (c *Client) linkKey(id model.MemberID) string {
 	return c.linkPrefix() + id.String()
 }
 
@@ -36,9 +36,9 @@ func (c *Client) reportPrefix() string { return c.prefix() + "recovered/" }
 
 // roster contains the member list, and quorumd's own keys about the members.
 type roster struct {
-	policy.MemberList
-	joins map[policy.InstanceID]join // the join key of each instance
-	links map[policy.MemberID]int64  // revision of the key that assigns the member to its instance
+	model.MemberList
+	joins map[model.InstanceID]join // the join key of each instance
+	links map[model.MemberID]int64  // revision of the key that assigns the member to its instance
 }
 
 // join is the value of an instance's join key. The agent writes this key before it adds its member.
@@ -48,10 +48,10 @@ type join struct {
 }
 
 // Members returns the member list, with the instance of each member.
-func (c *Client) Members(ctx context.Context) (policy.MemberList, error) {
+func (c *Client) Members(ctx context.Context) (model.MemberList, error) {
 	r, _, err := read(ctx, c, c.readRoster)
 	if err != nil {
-		return policy.MemberList{}, fmt.Errorf("list members: %w", err)
+		return model.MemberList{}, fmt.Errorf("list members: %w", err)
 	}
 	for _, m := range r.Members { // the agent also connects to these URLs, so it already trusts their names
 		c.cfg.TLS.AddMemberURLs(m.ClientURLs...)
@@ -85,22 +85,22 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 		joins = again.Kvs
 	}
 	r := roster{
-		MemberList: policy.MemberList{
-			Cluster: policy.ClusterID(list.Header.ClusterId),
-			Via:     policy.MemberID(list.Header.MemberId),
-			Joins:   map[string]policy.InstanceID{},
+		MemberList: model.MemberList{
+			Cluster: model.ClusterID(list.Header.ClusterId),
+			Via:     model.MemberID(list.Header.MemberId),
+			Joins:   map[string]model.InstanceID{},
 		},
-		joins: map[policy.InstanceID]join{},
-		links: map[policy.MemberID]int64{},
+		joins: map[model.InstanceID]join{},
+		links: map[model.MemberID]int64{},
 	}
 	for _, kv := range keys.Responses[2].GetResponseRange().GetKvs() {
-		if lost, err := policy.ParseID[policy.ClusterID](strings.TrimPrefix(string(kv.Key), c.reportPrefix())); err == nil {
+		if lost, err := model.ParseID[model.ClusterID](strings.TrimPrefix(string(kv.Key), c.reportPrefix())); err == nil {
 			r.Replaced = append(r.Replaced, lost)
 		}
 	}
 	for _, m := range list.Members {
-		r.Members = append(r.Members, policy.Member{
-			ID: policy.MemberID(m.ID), Name: m.Name, Learner: m.IsLearner,
+		r.Members = append(r.Members, model.Member{
+			ID: model.MemberID(m.ID), Name: m.Name, Learner: m.IsLearner,
 			PeerURLs: slices.Clone(m.PeerURLs), ClientURLs: reachableURLs(m.ClientURLs, m.PeerURLs),
 		})
 	}
@@ -114,7 +114,7 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 func (c *Client) addJoins(r *roster, keys []*mvccpb.KeyValue) {
 	newest := map[string]int64{}
 	for _, kv := range keys {
-		id := policy.InstanceID(strings.TrimPrefix(string(kv.Key), c.joinPrefix()))
+		id := model.InstanceID(strings.TrimPrefix(string(kv.Key), c.joinPrefix()))
 		if !id.Valid() {
 			continue // quorumd has not written this key
 		}
@@ -132,20 +132,20 @@ func (c *Client) addJoins(r *roster, keys []*mvccpb.KeyValue) {
 // addLinks adds the keys that show which instance a member belongs to.
 func (c *Client) addLinks(r *roster, keys []*mvccpb.KeyValue) {
 	for _, kv := range keys {
-		id, err := policy.ParseID[policy.MemberID](strings.TrimPrefix(string(kv.Key), c.linkPrefix()))
+		id, err := model.ParseID[model.MemberID](strings.TrimPrefix(string(kv.Key), c.linkPrefix()))
 		if err != nil || id == 0 {
 			continue // quorumd has not written this key
 		}
 		// Any client of etcd may have written the value. Keep the revision of an invalid one, so that
 		// the member's agent can correct the key.
 		r.links[id] = kv.ModRevision
-		if !policy.InstanceID(kv.Value).Valid() {
+		if !model.InstanceID(kv.Value).Valid() {
 			continue
 		}
 		if r.Instances == nil {
-			r.Instances = map[policy.MemberID]policy.InstanceID{}
+			r.Instances = map[model.MemberID]model.InstanceID{}
 		}
-		r.Instances[id] = policy.InstanceID(kv.Value)
+		r.Instances[id] = model.InstanceID(kv.Value)
 	}
 }
 
@@ -176,6 +176,6 @@ func onlyLocal(host string) bool {
 	return host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
 }
 
-func sortMembers(ms []policy.Member) {
-	slices.SortStableFunc(ms, func(a, b policy.Member) int { return cmp.Compare(a.ID, b.ID) })
+func sortMembers(ms []model.Member) {
+	slices.SortStableFunc(ms, func(a, b model.Member) int { return cmp.Compare(a.ID, b.ID) })
 }

@@ -9,13 +9,13 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // AddLearner adds a learner for an instance, and saves the instance's peer URL in the join key. If
 // the learner already exists and has not started yet, AddLearner returns its id. If another member
 // has the same URL, AddLearner returns an error.
-func (c *Client) AddLearner(ctx context.Context, instance policy.InstanceID, peerURL string) (policy.MemberID, error) {
+func (c *Client) AddLearner(ctx context.Context, instance model.InstanceID, peerURL string) (model.MemberID, error) {
 	id, err := c.addLearner(ctx, instance, peerURL)
 	if err != nil {
 		return 0, fmt.Errorf("add learner %s: %w", instance, err)
@@ -23,7 +23,7 @@ func (c *Client) AddLearner(ctx context.Context, instance policy.InstanceID, pee
 	return id, nil
 }
 
-func (c *Client) addLearner(ctx context.Context, instance policy.InstanceID, peerURL string) (policy.MemberID, error) {
+func (c *Client) addLearner(ctx context.Context, instance model.InstanceID, peerURL string) (model.MemberID, error) {
 	before, via, err := read(ctx, c, c.readRoster)
 	if err != nil {
 		return 0, err
@@ -40,12 +40,12 @@ func (c *Client) addLearner(ctx context.Context, instance policy.InstanceID, pee
 	if err := c.writeJoinKey(ctx, via, instance, peerURL, before.joins[instance].mod); err != nil {
 		return 0, err
 	}
-	var id policy.MemberID
+	var id model.MemberID
 	err = c.write(ctx, via, func(ctx context.Context, e *endpoint) error {
 		resp, err := e.cl.MemberAddAsLearner(ctx, []string{peerURL})
 		switch {
 		case err == nil:
-			id = policy.MemberID(resp.Member.ID)
+			id = model.MemberID(resp.Member.ID)
 			return nil
 		case errors.Is(err, rpctypes.ErrPeerURLExist), errors.Is(err, rpctypes.ErrMemberExist), errors.Is(err, rpctypes.ErrTooManyLearners):
 			// The URL was not in the member list before. So an earlier attempt may have added the
@@ -65,7 +65,7 @@ func (c *Client) addLearner(ctx context.Context, instance policy.InstanceID, pee
 }
 
 // writeJoinKey writes an instance's join key, if the key still has the revision mod.
-func (c *Client) writeJoinKey(ctx context.Context, via string, instance policy.InstanceID, peerURL string, mod int64) error {
+func (c *Client) writeJoinKey(ctx context.Context, via string, instance model.InstanceID, peerURL string, mod int64) error {
 	key := c.joinKey(instance)
 	return c.write(ctx, via, func(ctx context.Context, e *endpoint) error {
 		resp, err := e.cl.Txn(ctx).
@@ -83,14 +83,14 @@ func (c *Client) writeJoinKey(ctx context.Context, via string, instance policy.I
 }
 
 // LinkInstance saves in etcd to which instance a member belongs.
-func (c *Client) LinkInstance(ctx context.Context, id policy.MemberID, instance policy.InstanceID) error {
+func (c *Client) LinkInstance(ctx context.Context, id model.MemberID, instance model.InstanceID) error {
 	if err := c.linkInstance(ctx, id, instance); err != nil {
 		return fmt.Errorf("link member %s to %s: %w", id, instance, err)
 	}
 	return nil
 }
 
-func (c *Client) linkInstance(ctx context.Context, id policy.MemberID, instance policy.InstanceID) error {
+func (c *Client) linkInstance(ctx context.Context, id model.MemberID, instance model.InstanceID) error {
 	seen, via, err := read(ctx, c, c.readRoster)
 	if err != nil || seen.Instances[id] == instance {
 		return err
@@ -110,7 +110,7 @@ func (c *Client) linkInstance(ctx context.Context, id policy.MemberID, instance 
 }
 
 // SaveReport saves the report about the recovery of a lost cluster, unless it is already saved.
-func (c *Client) SaveReport(ctx context.Context, lost policy.ClusterID, text string) error {
+func (c *Client) SaveReport(ctx context.Context, lost model.ClusterID, text string) error {
 	key := c.reportPrefix() + lost.String()
 	err := c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
 		_, err := e.cl.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0)).Then(clientv3.OpPut(key, text)).Commit()
@@ -122,17 +122,17 @@ func (c *Client) SaveReport(ctx context.Context, lost policy.ClusterID, text str
 	return nil
 }
 
-func memberAt(l policy.MemberList, peerURL string) (policy.Member, bool) {
+func memberAt(l model.MemberList, peerURL string) (model.Member, bool) {
 	for _, m := range l.Members {
 		if slices.Contains(m.PeerURLs, peerURL) {
 			return m, true
 		}
 	}
-	return policy.Member{}, false
+	return model.Member{}, false
 }
 
 // Promote makes a learner a voter. It returns nil if the member is already a voter.
-func (c *Client) Promote(ctx context.Context, id policy.MemberID) error {
+func (c *Client) Promote(ctx context.Context, id model.MemberID) error {
 	err := c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
 		_, err := e.cl.MemberPromote(ctx, uint64(id))
 		if errors.Is(err, rpctypes.ErrMemberNotLearner) {
@@ -149,14 +149,14 @@ func (c *Client) Promote(ctx context.Context, id policy.MemberID) error {
 // Remove removes a member, and deletes quorumd's keys about the member. It never sends the request
 // to the removed member itself. Remove returns nil if the member no longer exists. It returns
 // [ErrNowVoter] if which.Learner is true, but the member has become a voter.
-func (c *Client) Remove(ctx context.Context, which policy.RemoveMember) error {
+func (c *Client) Remove(ctx context.Context, which model.RemoveMember) error {
 	if err := c.remove(ctx, which); err != nil {
 		return fmt.Errorf("remove member %s: %w", which.Member, err)
 	}
 	return nil
 }
 
-func (c *Client) remove(ctx context.Context, which policy.RemoveMember) error {
+func (c *Client) remove(ctx context.Context, which model.RemoveMember) error {
 	id, instance := which.Member, which.Instance
 	// Read quorumd's keys before the member is removed. If the instance then writes its join key
 	// again, deleteKey keeps the new key.
@@ -202,17 +202,17 @@ func (c *Client) deleteKey(ctx context.Context, key string, mod int64) error {
 
 // readThroughOther reads the member list and quorumd's keys through any member except which.Member.
 // If remove is true, readThroughOther first removes which.Member.
-func (c *Client) readThroughOther(ctx context.Context, which policy.RemoveMember, remove bool) (roster, error) {
+func (c *Client) readThroughOther(ctx context.Context, which model.RemoveMember, remove bool) (roster, error) {
 	var out roster
 	err := c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
 		st, err := e.maint.Status(ctx, e.url)
 		if err != nil {
 			return err
 		}
-		if policy.MemberID(st.Header.MemberId) == which.Member {
+		if model.MemberID(st.Header.MemberId) == which.Member {
 			return fmt.Errorf("%w: this is the member to remove", errSkipped)
 		}
-		if got := policy.ClusterID(st.Header.ClusterId); got != which.Cluster {
+		if got := model.ClusterID(st.Header.ClusterId); got != which.Cluster {
 			return fmt.Errorf("%w: this is a member of cluster %s, not %s", errSkipped, got, which.Cluster)
 		}
 		if remove {

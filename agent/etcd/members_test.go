@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -18,20 +18,20 @@ import (
 func TestProposalComputesIDs(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.New(t, etcdproc.Options{})
-	p := policy.Proposal{GroupARN: "arn:aws:autoscaling:x:1:autoScalingGroup:y"}
+	p := model.Proposal{GroupARN: "arn:aws:autoscaling:x:1:autoScalingGroup:y"}
 	for _, n := range abc {
 		m := cl.Add(n)
-		p.Members = append(p.Members, policy.ProposedMember{Instance: policy.InstanceID(n), PeerURL: m.PeerURL})
+		p.Members = append(p.Members, model.ProposedMember{Instance: model.InstanceID(n), PeerURL: m.PeerURL})
 	}
 	cl.SetToken(p.Token())
 	cl.StartAll()
 	c := clientOf(t, cl.Member("i-b"), cl.ClientURLs())
 	got, err := c.Members(testContext(t))
 	must(t, err)
-	want := policy.MemberList{Cluster: p.ClusterID(), Via: got.Via, Joins: map[string]policy.InstanceID{}}
+	want := model.MemberList{Cluster: p.ClusterID(), Via: got.Via, Joins: map[string]model.InstanceID{}}
 	for _, m := range cl.Members() {
-		want.Members = append(want.Members, policy.Member{
-			ID: p.MemberID(policy.InstanceID(m.Name)), Name: m.Name,
+		want.Members = append(want.Members, model.Member{
+			ID: p.MemberID(model.InstanceID(m.Name)), Name: m.Name,
 			PeerURLs: []string{m.PeerURL}, ClientURLs: []string{m.ClientURL},
 		})
 	}
@@ -60,7 +60,7 @@ func TestUnresponsiveMembers(t *testing.T) {
 			must(t, err)
 			l, err := c.Lock(ctx)
 			must(t, err)
-			must(t, c.AcquireLock(ctx, claim(policy.LockForLeave, 1, clusterID(t, c))))
+			must(t, c.AcquireLock(ctx, claim(model.LockForLeave, 1, clusterID(t, c))))
 			l, err = c.Lock(ctx)
 			must(t, err)
 			must(t, c.MarkInProgress(ctx, l.Holders[0].Revision))
@@ -119,7 +119,7 @@ func (c *Client) setLast(url string) {
 	c.last = url
 }
 
-func clusterID(t *testing.T, c *Client) policy.ClusterID {
+func clusterID(t *testing.T, c *Client) model.ClusterID {
 	t.Helper()
 	l, err := c.Members(testContext(t))
 	must(t, err)
@@ -139,7 +139,7 @@ func TestLearnerAndRemoval(t *testing.T) {
 	testRemoveDead(t, c, cl)
 }
 
-func testAddLearner(t *testing.T, c *Client, joiner *etcdproc.Member) (id policy.MemberID) {
+func testAddLearner(t *testing.T, c *Client, joiner *etcdproc.Member) (id model.MemberID) {
 	t.Helper()
 	ctx := testContext(t)
 	// etcd refuses to add a learner until all members have been connected for a few seconds.
@@ -163,7 +163,7 @@ func testAddLearner(t *testing.T, c *Client, joiner *etcdproc.Member) (id policy
 	return id
 }
 
-func testPromote(t *testing.T, c *Client, cl *etcdproc.Cluster, joiner *etcdproc.Member, id policy.MemberID) {
+func testPromote(t *testing.T, c *Client, cl *etcdproc.Cluster, joiner *etcdproc.Member, id model.MemberID) {
 	t.Helper()
 	ctx, cluster := testContext(t), clusterID(t, c)
 	joiner.StartExisting(cl.Members()...)
@@ -183,21 +183,21 @@ func testPromote(t *testing.T, c *Client, cl *etcdproc.Cluster, joiner *etcdproc
 	}
 }
 
-func testRemoveVoter(t *testing.T, c *Client, joiner *etcdproc.Member, id policy.MemberID) {
+func testRemoveVoter(t *testing.T, c *Client, joiner *etcdproc.Member, id model.MemberID) {
 	t.Helper()
 	ctx, cluster := testContext(t), clusterID(t, c)
 	// A request to remove a learner must fail if the learner has become a voter.
-	wantError(t, "remove a learner that is now a voter", c.Remove(ctx, policy.RemoveMember{Member: id, Cluster: cluster, Instance: "i-d", Learner: true}), ErrNowVoter)
+	wantError(t, "remove a learner that is now a voter", c.Remove(ctx, model.RemoveMember{Member: id, Cluster: cluster, Instance: "i-d", Learner: true}), ErrNowVoter)
 
 	// Endpoints of another cluster do not know the member. Remove must not conclude that the member is
 	// already removed.
-	wantClass(t, "remove a member through another cluster", c.Remove(ctx, policy.RemoveMember{Member: id, Cluster: cluster + 1, Instance: "i-d"}), NoResponse)
+	wantClass(t, "remove a member through another cluster", c.Remove(ctx, model.RemoveMember{Member: id, Cluster: cluster + 1, Instance: "i-d"}), NoResponse)
 
 	// A member must be removed through another member, even if the removed member's own endpoint
 	// comes first.
-	must(t, c.Remove(ctx, policy.RemoveMember{Member: id, Cluster: cluster, Instance: "i-d"}))
+	must(t, c.Remove(ctx, model.RemoveMember{Member: id, Cluster: cluster, Instance: "i-d"}))
 	// A repeated removal must succeed.
-	must(t, c.Remove(ctx, policy.RemoveMember{Member: id, Cluster: cluster, Instance: "i-d"}))
+	must(t, c.Remove(ctx, model.RemoveMember{Member: id, Cluster: cluster, Instance: "i-d"}))
 	l, err := c.Members(ctx)
 	must(t, err)
 	if _, ok := l.Find(id); ok || len(l.Joins) != 0 {
@@ -224,7 +224,7 @@ func testRemoveDead(t *testing.T, c *Client, cl *etcdproc.Cluster) {
 	// The client knows only the endpoint of the member to remove, so the removal must fail.
 	a := idOf(t, c, cl.Member("i-a"))
 	c.SetEndpoints([]string{cl.Member("i-a").ClientURL})
-	wantClass(t, "remove a member through itself", c.Remove(ctx, policy.RemoveMember{Member: a, Cluster: cluster, Instance: "i-a"}), NoResponse)
+	wantClass(t, "remove a member through itself", c.Remove(ctx, model.RemoveMember{Member: a, Cluster: cluster, Instance: "i-a"}), NoResponse)
 	c.SetEndpoints(cl.ClientURLs())
 
 	// Another node removes a dead member, whose own endpoint hangs.
@@ -232,7 +232,7 @@ func testRemoveDead(t *testing.T, c *Client, cl *etcdproc.Cluster) {
 	lead(t, c, cl.Member("i-c"))
 	cl.Member("i-a").Pause()
 	eventually(t, "the dead member is removed", func() bool {
-		return c.Remove(ctx, policy.RemoveMember{Member: a, Cluster: cluster, Instance: "i-a"}) == nil
+		return c.Remove(ctx, model.RemoveMember{Member: a, Cluster: cluster, Instance: "i-a"}) == nil
 	})
 	l, err := c.Members(ctx)
 	must(t, err)
@@ -250,7 +250,7 @@ func TestLearnerAddedDuringRead(t *testing.T) {
 	joiner, ctx := cl.Add("i-d"), testContext(t)
 	writer := clientOf(t, joiner, cl.ClientURLs())
 	must(t, writer.writeJoinKey(ctx, "", "i-old", joiner.PeerURL, 0))
-	var id policy.MemberID
+	var id model.MemberID
 	reader := clientOf(t, cl.Member("i-a"), cl.ClientURLs(), func(cfg *Config) {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(
 			func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) (err error) {
@@ -277,7 +277,7 @@ func TestInvalidInstances(t *testing.T) {
 	m, ctx := cl.Member("i-a"), testContext(t)
 	c := clientOf(t, m, cl.ClientURLs())
 	id := idOf(t, c, m)
-	for _, text := range []policy.InstanceID{"i-0; echo x #", "--help", "i-", ""} {
+	for _, text := range []model.InstanceID{"i-0; echo x #", "--help", "i-", ""} {
 		must(t, errOf(admin(t, m).Put(ctx, c.linkKey(id), string(text))))
 		must(t, errOf(admin(t, m).Put(ctx, c.joinKey(text), m.PeerURL)))
 		l, err := c.Members(ctx)
@@ -302,17 +302,17 @@ func TestLinkInstance(t *testing.T) {
 	c, ctx := clientsOf(t, cl)["etcd0"], testContext(t)
 	c.SetEndpoints(cl.ClientURLs())
 	id, cluster := idOf(t, c, cl.Member("etcd2")), clusterID(t, c)
-	for _, instance := range []policy.InstanceID{"i-a", "i-b", "i-b"} {
+	for _, instance := range []model.InstanceID{"i-a", "i-b", "i-b"} {
 		must(t, c.LinkInstance(ctx, id, instance))
 		l, err := c.Members(ctx)
 		must(t, err)
-		if diff := cmp.Diff(map[policy.MemberID]policy.InstanceID{id: instance}, l.Instances); diff != "" {
+		if diff := cmp.Diff(map[model.MemberID]model.InstanceID{id: instance}, l.Instances); diff != "" {
 			t.Errorf("the instances in the member list after LinkInstance (-want +got):\n%s", diff)
 		}
 	}
 	wantClass(t, "link an unknown member", c.LinkInstance(ctx, 77, "i-c"), Refused)
 	eventually(t, "the member is removed", func() bool {
-		return c.Remove(ctx, policy.RemoveMember{Member: id, Cluster: cluster, Instance: "i-b"}) == nil
+		return c.Remove(ctx, model.RemoveMember{Member: id, Cluster: cluster, Instance: "i-b"}) == nil
 	})
 	l, err := c.Members(ctx)
 	must(t, err)
@@ -328,13 +328,13 @@ func TestSaveReport(t *testing.T) {
 	cl := etcdproc.Start(t, []string{"etcd0"}, etcdproc.Options{})
 	c, ctx := clientsOf(t, cl)["etcd0"], testContext(t)
 	c.SetEndpoints(cl.ClientURLs())
-	for lost, text := range map[policy.ClusterID]string{0xa1: "first", 0xb2: "other"} {
+	for lost, text := range map[model.ClusterID]string{0xa1: "first", 0xb2: "other"} {
 		must(t, c.SaveReport(ctx, lost, text))
 	}
 	must(t, c.SaveReport(ctx, 0xa1, "second"))
 	l, err := c.Members(ctx)
 	must(t, err)
-	if diff := cmp.Diff([]policy.ClusterID{0xa1, 0xb2}, l.Replaced); diff != "" {
+	if diff := cmp.Diff([]model.ClusterID{0xa1, 0xb2}, l.Replaced); diff != "" {
 		t.Errorf("the replaced clusters in the member list (-want +got):\n%s", diff)
 	}
 	var saved string

@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // This file finds the node directly ahead of this one in the queue. A waiting node does not need to
@@ -25,7 +25,7 @@ type position struct {
 	created int64 // create revision of this instance's entry; 0 if unknown
 	head    bool  // the entry is first, and stays first
 	// The instance and the create revision of the entry directly ahead, if head is false.
-	ahead        policy.InstanceID
+	ahead        model.InstanceID
 	aheadCreated int64
 }
 

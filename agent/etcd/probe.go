@@ -8,7 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Probe returns the health of the member at a client URL. In the result, Serves is true if the
@@ -17,8 +17,8 @@ import (
 //
 // Probe reads the alarms from etcd's status. A separate request for the alarms would write to the
 // raft log of all members.
-func (c *Client) Probe(ctx context.Context, clientURL string) (policy.Health, error) {
-	var h policy.Health
+func (c *Client) Probe(ctx context.Context, clientURL string) (model.Health, error) {
+	var h model.Health
 	url := normalize(clientURL)
 	e, err := c.acquire(url)
 	if err != nil {
@@ -48,7 +48,7 @@ func (c *Client) Probe(ctx context.Context, clientURL string) (policy.Health, er
 		c.recordProbe(e, err, h.Serves && h.Leader == h.Member)
 	}
 	if err != nil {
-		return policy.Health{}, fmt.Errorf("probe: %w", err)
+		return model.Health{}, fmt.Errorf("probe: %w", err)
 	}
 	return h, nil
 }
@@ -67,11 +67,11 @@ func (c *Client) recordProbe(e *endpoint, err error, leads bool) {
 	}
 }
 
-func health(st *clientv3.StatusResponse) policy.Health {
-	h := policy.Health{
-		Cluster:   policy.ClusterID(st.Header.ClusterId),
-		Member:    policy.MemberID(st.Header.MemberId),
-		Leader:    policy.MemberID(st.Leader),
+func health(st *clientv3.StatusResponse) model.Health {
+	h := model.Health{
+		Cluster:   model.ClusterID(st.Header.ClusterId),
+		Member:    model.MemberID(st.Header.MemberId),
+		Leader:    model.MemberID(st.Leader),
 		Learner:   st.IsLearner,
 		Term:      st.RaftTerm,
 		Committed: st.RaftIndex,

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestReachable checks that reachableURLs replaces hosts that work only on the member's own
@@ -110,7 +110,7 @@ func TestAlarmOf(t *testing.T) {
 // because etcd reports all of them. But ReadOnly must be true for any NOSPACE alarm, because the
 // whole cluster then refuses writes.
 func TestHealthAlarms(t *testing.T) {
-	for line, want := range map[string]policy.Health{
+	for line, want := range map[string]model.Health{
 		"memberID:42 alarm:NOSPACE ": {Member: 42, NoSpace: true, ReadOnly: true},
 		"memberID:43 alarm:NOSPACE ": {Member: 42, ReadOnly: true},
 		"memberID:42 alarm:CORRUPT ": {Member: 42, Corrupt: true},
@@ -124,7 +124,7 @@ func TestHealthAlarms(t *testing.T) {
 }
 
 func TestConfig(t *testing.T) {
-	self := policy.Self{Instance: "i-a"}
+	self := model.Self{Instance: "i-a"}
 	for what, cfg := range map[string]Config{
 		"no cluster":                  {Self: self},
 		"slash in the cluster's name": {Cluster: "a/b", Self: self},
@@ -142,7 +142,7 @@ func TestConfig(t *testing.T) {
 func TestEndpoints(t *testing.T) {
 	dials := 0
 	c, err := New(Config{
-		Cluster: "x", Self: policy.Self{Instance: "i-a", ClientURL: "http://own:1"},
+		Cluster: "x", Self: model.Self{Instance: "i-a", ClientURL: "http://own:1"},
 		DialContext: func(context.Context, string) (net.Conn, error) {
 			dials++
 			return nil, errors.New("no network")

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // KeepQueued keeps an entry for this instance in the lock's queue until ctx ends. It calls onChange
@@ -22,12 +22,12 @@ import (
 // KeepQueued adds a new entry at the end of the queue.
 //
 // When ctx ends, KeepQueued deletes the entry. It keeps the entry if another call still uses it
-// ([policy.ErrStillQueued]), or if the agent stops and the node is not leaving
-// ([policy.ErrAgentStopping]).
+// ([model.ErrStillQueued]), or if the agent stops and the node is not leaving
+// ([model.ErrAgentStopping]).
 //
 // KeepQueued retries after errors. It returns an error only if the last attempt before the end of
 // ctx failed, or if it could not delete the entry.
-func (c *Client) KeepQueued(ctx context.Context, task policy.KeepQueued, onChange func()) error {
+func (c *Client) KeepQueued(ctx context.Context, task model.KeepQueued, onChange func()) error {
 	l := queueFor(task.Reason)
 	q := &queueWaiter{c: c, task: task, queueName: l, key: c.keys().entry(l, c.cfg.Self.Instance), onChange: onChange}
 	c.lease.addUser(l)
@@ -50,7 +50,7 @@ func (c *Client) KeepQueued(ctx context.Context, task policy.KeepQueued, onChang
 		case <-time.After(c.timing.retry):
 		}
 	}
-	if cause := context.Cause(ctx); errors.Is(cause, policy.ErrStillQueued) || l == mainQueue && errors.Is(cause, policy.ErrAgentStopping) {
+	if cause := context.Cause(ctx); errors.Is(cause, model.ErrStillQueued) || l == mainQueue && errors.Is(cause, model.ErrAgentStopping) {
 		c.lease.keepEntry(l)
 		return nil
 	}
@@ -70,7 +70,7 @@ func (c *Client) KeepQueued(ctx context.Context, task policy.KeepQueued, onChang
 // queueWaiter is the state of one call of KeepQueued.
 type queueWaiter struct {
 	c         *Client
-	task      policy.KeepQueued
+	task      model.KeepQueued
 	queueName queueName
 	key       string
 	onChange  func()
@@ -171,7 +171,7 @@ func (q *queueWaiter) correctOnce(ctx context.Context, via string, v *lockView) 
 	return now, false, err
 }
 
-func (v *lockView) isHolder(id policy.InstanceID) bool {
+func (v *lockView) isHolder(id model.InstanceID) bool {
 	if v == nil {
 		return false
 	}

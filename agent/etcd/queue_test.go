@@ -8,7 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -18,7 +18,7 @@ func testFIFO(t *testing.T, lt *lockTest) {
 	names := []string{"i-1", "i-2", "i-3"}
 	holder := lt.client(t, "i-0")
 	ctx, cluster := testContext(t), clusterID(t, holder)
-	must(t, holder.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)))
+	must(t, holder.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)))
 	type waiter struct {
 		c     *Client
 		calls func() int32
@@ -27,13 +27,13 @@ func testFIFO(t *testing.T, lt *lockTest) {
 	var ws []waiter
 	for _, n := range names {
 		c := lt.client(t, n)
-		calls, stop := queued(t, c, policy.LockForLeave)
+		calls, stop := queued(t, c, model.LockForLeave)
 		ws = append(ws, waiter{c, calls.Load, stop})
 	}
 	if got := waiters(lockOf(t, holder).LeaveQueue); got != "i-1 i-2 i-3" {
 		t.Fatalf("the queue is %q, want i-1 i-2 i-3", got)
 	}
-	if err := ws[1].c.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)); err == nil {
+	if err := ws[1].c.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)); err == nil {
 		t.Fatal("i-2 acquired the slot, although i-0 holds it")
 	}
 	for i, w := range ws {
@@ -48,18 +48,18 @@ func testFIFO(t *testing.T, lt *lockTest) {
 			if got := ws[j].calls(); got != before[j] {
 				t.Errorf("the release of the slot must wake only %s, but also woke %s", names[i], names[j])
 			}
-			if err := ws[j].c.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)); err == nil {
+			if err := ws[j].c.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)); err == nil {
 				t.Fatalf("%s acquired the slot although it was not first", names[j])
 			}
 		}
-		must(t, w.c.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)))
+		must(t, w.c.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)))
 		// The holder must have no waiting entry, although its KeepQueued still runs.
 		l = lockOf(t, holder)
 		if got := waiters(l.LeaveQueue); len(l.LeaveQueue) != len(ws)-i-1 {
 			t.Errorf("the queue is %q while %s holds the lock, want only the nodes that still wait", got, names[i])
 		}
 		must(t, w.stop())
-		if l := lockOf(t, holder); len(l.Holders) != 1 || l.Holders[0].Instance != policy.InstanceID(names[i]) {
+		if l := lockOf(t, holder); len(l.Holders) != 1 || l.Holders[0].Instance != model.InstanceID(names[i]) {
 			t.Fatalf("the holders are %+v after %s has left the queue, want only that node", l.Holders, names[i])
 		}
 	}
@@ -70,7 +70,7 @@ func testLeavingFirst(t *testing.T, lt *lockTest) {
 	a, b := lt.client(t, "i-a"), lt.client(t, "i-b")
 	ctx, cluster := testContext(t), clusterID(t, a)
 	aCalls, _ := queued(t, a, rebooting)
-	_, stop := queued(t, b, policy.LockForLeave)
+	_, stop := queued(t, b, model.LockForLeave)
 	l := lockOf(t, a)
 	if waiters(l.Queue) != "i-a" || waiters(l.LeaveQueue) != "i-b" {
 		t.Fatalf("the queues are %+v, want i-a in the main queue and i-b in that of leaving nodes", l)
@@ -80,7 +80,7 @@ func testLeavingFirst(t *testing.T, lt *lockTest) {
 	// their queue or acquire the slot must not wake i-a again. Only the release of a slot must wake
 	// it.
 	eventually(t, "i-a is woken as the first node", func() bool { return aCalls.Load() == 1 })
-	must(t, b.AcquireLock(ctx, claim(policy.LockForLeave, 2, cluster)))
+	must(t, b.AcquireLock(ctx, claim(model.LockForLeave, 2, cluster)))
 	must(t, stop())
 	before := aCalls.Load()
 	must(t, a.ReleaseLock(ctx, 0, lockOf(t, a).Holders[0].Revision))
@@ -96,7 +96,7 @@ func testLeavingFirst(t *testing.T, lt *lockTest) {
 	if l := lockOf(t, c); len(l.Holders) != 0 || waiters(l.Queue) != "i-c" && waiters(l.Queue) != "i-c i-a" {
 		t.Errorf("the lock is %+v, want no holder and i-c first", l)
 	}
-	must(t, b.AcquireLock(ctx, claim(policy.LockForLeave, 2, cluster)))
+	must(t, b.AcquireLock(ctx, claim(model.LockForLeave, 2, cluster)))
 	must(t, b.ReleaseLock(ctx, 0, lockOf(t, b).Holders[0].Revision))
 	eventually(t, "i-c is woken again", func() bool { return cCalls.Load() > before })
 }
@@ -107,7 +107,7 @@ func testLeaseLoss(t *testing.T, lt *lockTest) {
 	c := lt.client(t, "i-a")
 	c.timing.renew = 200 * time.Millisecond
 	ctx := testContext(t)
-	_, stop := queued(t, c, policy.LockForLeave)
+	_, stop := queued(t, c, model.LockForLeave)
 	_, stopOther := queued(t, c, rebooting)
 	first, lost := lockOf(t, c).LeaveQueue[0].Revision, c.lease.current()
 	ttl, err := lt.admin.TimeToLive(ctx, lost)
@@ -152,7 +152,7 @@ func testOtherReason(t *testing.T, lt *lockTest) {
 	c := lt.client(t, "i-a")
 	_, stop := queued(t, c, rebooting)
 	entry := lockOf(t, c).Queue[0].Revision
-	_, stopOther := keep(t, c, policy.LockForFleetLock)
+	_, stopOther := keep(t, c, model.LockForFleetLock)
 	eventually(t, "both KeepQueued calls use the queue entry", func() bool { return c.lease.usersOf(mainQueue) == 2 })
 	must(t, stop())
 	if l := lockOf(t, c); len(l.Queue) != 1 || l.Queue[0].Revision != entry {
@@ -178,10 +178,10 @@ func testAgentRestarts(t *testing.T, lt *lockTest) {
 	must(t, err)
 	rev := lockOf(t, before).LeaveQueue[0].Revision
 	other := lt.client(t, "i-b")
-	_, _ = queued(t, other, policy.LockForLeave)
+	_, _ = queued(t, other, model.LockForLeave)
 
 	after := lt.client(t, "i-a")
-	_, stop := queued(t, after, policy.LockForLeave)
+	_, stop := queued(t, after, model.LockForLeave)
 	eventually(t, "the entry has a new lease", func() bool {
 		resp, err := lt.admin.Get(ctx, after.keys().entry(leavingQueue, "i-a"))
 		return err == nil && len(resp.Kvs) == 1 && resp.Kvs[0].Lease != int64(old.ID) &&
@@ -198,21 +198,21 @@ func testAgentRestarts(t *testing.T, lt *lockTest) {
 // must be deleted, because it would block all other nodes.
 func testAgentStops(t *testing.T, lt *lockTest) {
 	a, b := lt.client(t, "i-a"), lt.client(t, "i-b")
-	run := func(c *Client, task policy.KeepQueued) (stop func(cause error)) {
+	run := func(c *Client, task model.KeepQueued) (stop func(cause error)) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- c.KeepQueued(ctx, task, func() {}) }()
 		eventually(t, string(c.cfg.Self.Instance)+" is queued", func() bool {
 			l := lockOf(t, c)
-			return slices.ContainsFunc(append(l.LeaveQueue, l.Queue...), func(w policy.Waiter) bool { return w.Instance == c.cfg.Self.Instance })
+			return slices.ContainsFunc(append(l.LeaveQueue, l.Queue...), func(w model.Waiter) bool { return w.Instance == c.cfg.Self.Instance })
 		})
 		return func(cause error) { cancel(cause); must(t, <-done) }
 	}
-	fleetlock := policy.KeepQueued{Reason: policy.LockForFleetLock, Client: "a client"}
+	fleetlock := model.KeepQueued{Reason: model.LockForFleetLock, Client: "a client"}
 	stop := run(a, fleetlock)
 	first := lockOf(t, a).Queue[0]
-	stopB := run(b, policy.KeepQueued{Reason: rebooting})
-	stop(policy.ErrAgentStopping)
+	stopB := run(b, model.KeepQueued{Reason: rebooting})
+	stop(model.ErrAgentStopping)
 
 	a = lt.client(t, "i-a") // the agent after its restart
 	l := lockOf(t, a)
@@ -229,13 +229,13 @@ func testAgentStops(t *testing.T, lt *lockTest) {
 	}
 	// If the agent now waits for another FleetLock client, the entry must keep its position. Only the
 	// client in the entry must change.
-	stopC := run(a, policy.KeepQueued{Reason: policy.LockForFleetLock, Client: "another client"})
-	stop(policy.ErrStillQueued)
+	stopC := run(a, model.KeepQueued{Reason: model.LockForFleetLock, Client: "another client"})
+	stop(model.ErrStillQueued)
 	eventually(t, "the entry has the other client", func() bool { return lockOf(t, a).Queue[0].Client == "another client" })
 	if l := lockOf(t, a); l.Queue[0].Revision != first.Revision {
 		t.Errorf("after the client was changed, the queue is %+v, want the first entry at revision %d", l.Queue, first.Revision)
 	}
-	stopC(policy.ErrStillQueued)
+	stopC(model.ErrStillQueued)
 	stopC = run(a, fleetlock)
 	eventually(t, "the entry has the first client again", func() bool { return lockOf(t, a).Queue[0].Client == "a client" })
 	if l := lockOf(t, a); l.Queue[0].Revision != first.Revision {
@@ -252,7 +252,7 @@ func testAgentStops(t *testing.T, lt *lockTest) {
 	if own := readLockOf(t, a).queue.own; own.mod != 0 {
 		t.Errorf("the node has left the queue, but its entry %+v still exists", own)
 	}
-	run(a, policy.KeepQueued{Reason: policy.LockForLeave})(policy.ErrAgentStopping)
+	run(a, model.KeepQueued{Reason: model.LockForLeave})(model.ErrAgentStopping)
 	if own := readLockOf(t, a).leaving.own; own.mod != 0 {
 		t.Errorf("the agent has stopped, but its entry %+v still blocks the queue of leaving nodes", own)
 	}
@@ -264,7 +264,7 @@ func testAgentStops(t *testing.T, lt *lockTest) {
 func testEntryDeleted(t *testing.T, lt *lockTest) {
 	c := lt.client(t, "i-a")
 	c.timing.renew, c.timing.reread = 100*time.Millisecond, 100*time.Millisecond
-	_, _ = queued(t, c, policy.LockForLeave)
+	_, _ = queued(t, c, model.LockForLeave)
 	_, err := lt.admin.Delete(testContext(t), c.keys().entry(leavingQueue, "i-a"))
 	must(t, err)
 	eventually(t, "a deleted entry exists again", func() bool { return len(lockOf(t, c).LeaveQueue) == 1 })
@@ -279,19 +279,19 @@ func TestQueueSurvivesItsMember(t *testing.T) {
 	ctx, cluster := testContext(t), clusterID(t, holder)
 	lead(t, holder, cl.Member("i-c"))
 	holder.setLast(cl.Member("i-c").ClientURL)
-	must(t, holder.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)))
+	must(t, holder.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)))
 	waiter.setLast(cl.Member("i-a").ClientURL)
-	calls, stop := queued(t, waiter, policy.LockForLeave)
+	calls, stop := queued(t, waiter, model.LockForLeave)
 	cl.Member("i-a").Kill()
 	must(t, holder.ReleaseLock(ctx, 0, lockOf(t, holder).Holders[0].Revision))
 	eventually(t, "the waiter is woken", func() bool { return calls.Load() > 0 })
-	must(t, waiter.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)))
+	must(t, waiter.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)))
 	must(t, stop())
 
 	// If no member responds, KeepQueued must return an error after its timeout.
 	waiter.timing.leave, waiter.timing.call = time.Second, 500*time.Millisecond
 	must(t, waiter.ReleaseLock(ctx, 0, lockOf(t, waiter).Holders[0].Revision))
-	_, stop = queued(t, waiter, policy.LockForLeave)
+	_, stop = queued(t, waiter, model.LockForLeave)
 	cl.Member("i-b").Pause()
 	cl.Member("i-c").Pause()
 	promptly(t, "leaving the queue without etcd", func() {

@@ -9,7 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // maxAttempts limits the attempts to change the lock. An attempt fails if another node has changed
@@ -117,8 +117,8 @@ func unchanged(key string, mod int64) clientv3.Cmp {
 // case, claim.Revision must be the lock's revision. For a new lock, it must be 0. If it has another
 // value, AcquireLock returns ErrLockChanged. If the lock is already as requested, AcquireLock
 // returns nil.
-func (c *Client) AcquireLock(ctx context.Context, claim policy.LockClaim) error {
-	want := policy.Holder{
+func (c *Client) AcquireLock(ctx context.Context, claim model.LockClaim) error {
+	want := model.Holder{
 		Instance: c.cfg.Self.Instance, Machine: c.cfg.Self.Machine, Boot: c.cfg.Self.Boot,
 		Member: claim.Member, Cluster: claim.Cluster, Reason: claim.Reason, Phase: claim.Phase,
 		Client: claim.Client, Why: claim.Why, Since: time.Now(),
@@ -129,7 +129,7 @@ func (c *Client) AcquireLock(ctx context.Context, claim policy.LockClaim) error 
 	return nil
 }
 
-func (c *Client) planAcquire(v *lockView, want policy.Holder, claim policy.LockClaim) (step, error) {
+func (c *Client) planAcquire(v *lockView, want model.Holder, claim model.LockClaim) (step, error) {
 	if v.cluster != want.Cluster {
 		return step{}, fmt.Errorf("connected to cluster %s, not %s: %w", v.cluster, want.Cluster, errRefused)
 	}
@@ -149,14 +149,14 @@ func (c *Client) planAcquire(v *lockView, want policy.Holder, claim policy.LockC
 	return c.planFreeSlot(v, want)
 }
 
-func sameLock(h, want policy.Holder) bool {
+func sameLock(h, want model.Holder) bool {
 	return h.Boot == want.Boot && h.Member == want.Member && h.Cluster == want.Cluster &&
 		h.Reason == want.Reason && h.Phase == want.Phase && h.Client == want.Client
 }
 
 // planChange changes the lock that this instance already holds. It also removes the instance from
 // the queues, because a holder must not wait.
-func (c *Client) planChange(v *lockView, h holder, want policy.Holder) step {
+func (c *Client) planChange(v *lockView, h holder, want model.Holder) step {
 	k := c.keys()
 	s := step{
 		cmps: []clientv3.Cmp{unchanged(k.holder(h.Slot), h.Revision)},
@@ -173,7 +173,7 @@ func (c *Client) planChange(v *lockView, h holder, want policy.Holder) step {
 // planFreeSlot returns a transaction that acquires a free slot. The transaction compares the
 // revision of the key "turn", which every acquisition writes. So the transaction fails if another
 // node has acquired a slot since the read, or if etcd receives the same transaction a second time.
-func (c *Client) planFreeSlot(v *lockView, want policy.Holder) (step, error) {
+func (c *Client) planFreeSlot(v *lockView, want model.Holder) (step, error) {
 	k, mine := c.keys(), queueFor(want.Reason)
 	slot := 0
 	for _, h := range v.holders { // sorted by slot
@@ -188,7 +188,7 @@ func (c *Client) planFreeSlot(v *lockView, want policy.Holder) (step, error) {
 		cmps: []clientv3.Cmp{unchanged(k.lastAcquired(), v.lastAcquired), unchanged(k.holder(slot), 0)},
 		ops:  []clientv3.Op{clientv3.OpPut(k.holder(slot), encodeHolder(want, 0)), clientv3.OpPut(k.lastAcquired(), mark)},
 	}
-	if c.cfg.Group != policy.MembersGroup {
+	if c.cfg.Group != model.MembersGroup {
 		s.cmps = append(s.cmps, unchanged(k.slots(), v.slotsMod))
 	}
 	if mine == mainQueue {
@@ -209,7 +209,7 @@ func (c *Client) planFreeSlot(v *lockView, want policy.Holder) (step, error) {
 // planQueue adds comparisons, so that the transaction fails if another node is ahead in the queue.
 // The entry of the new holder stays in the queue until the lock is released, but without a lease.
 // The next node watches this entry.
-func (c *Client) planQueue(s *step, lv *queueView, l queueName, want policy.Holder) error {
+func (c *Client) planQueue(s *step, lv *queueView, l queueName, want model.Holder) error {
 	k := c.keys()
 	key := k.entry(l, want.Instance)
 	switch {
@@ -244,7 +244,7 @@ func (k keys) endTail(l queueName, created int64) clientv3.Op {
 	return clientv3.OpTxn([]clientv3.Cmp{unchanged(k.tail(l), created)}, []clientv3.Op{clientv3.OpDelete(k.tail(l))}, nil)
 }
 
-// MarkInProgress changes the phase of this instance's lock to [policy.InProgress]. The agent calls
+// MarkInProgress changes the phase of this instance's lock to [model.InProgress]. The agent calls
 // it directly before a disruption, for example a reboot, to check that it still holds the lock.
 // MarkInProgress returns ErrLockChanged if the lock has another revision. It returns nil if an
 // earlier call with this revision has succeeded.
@@ -255,12 +255,12 @@ func (c *Client) MarkInProgress(ctx context.Context, revision int64) error {
 		switch {
 		case !ok:
 			return step{}, fmt.Errorf("%w: it was released", ErrLockChanged)
-		case h.Phase == policy.InProgress && h.Boot == self.Boot && h.from == revision:
+		case h.Phase == model.InProgress && h.Boot == self.Boot && h.from == revision:
 			return step{done: true}, nil
 		case h.Revision != revision:
 			return step{}, fmt.Errorf("%w: it is at revision %d, not %d", ErrLockChanged, h.Revision, revision)
 		}
-		h.Phase, h.Boot = policy.InProgress, self.Boot
+		h.Phase, h.Boot = model.InProgress, self.Boot
 		key := c.keys().holder(h.Slot)
 		return step{
 			cmps: []clientv3.Cmp{unchanged(key, revision)},
@@ -309,8 +309,8 @@ func (c *Client) ReleaseLock(ctx context.Context, slot int, revision int64) erro
 // [MaxSlots]. The default is one. If there are already more holders, they keep the lock. The next
 // node acquires a slot after enough holders have released theirs.
 func (c *Client) SetSlots(ctx context.Context, slots int) error {
-	if c.cfg.Group == policy.MembersGroup {
-		return fmt.Errorf("set slots: group %s always has one slot: %w", policy.MembersGroup, errRefused)
+	if c.cfg.Group == model.MembersGroup {
+		return fmt.Errorf("set slots: group %s always has one slot: %w", model.MembersGroup, errRefused)
 	}
 	if err := checkSlots(slots); err != nil {
 		return fmt.Errorf("set slots: %w: %w", err, errRefused)

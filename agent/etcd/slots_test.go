@@ -7,20 +7,20 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // testEmptyQueue checks that a single transaction acquires a free slot if the queue is empty.
 func testEmptyQueue(t *testing.T, lt *lockTest) {
 	a, b := lt.client(t, "i-a"), lt.client(t, "i-b")
 	ctx, cluster := testContext(t), clusterID(t, a)
-	inProgress := policy.LockClaim{
-		Reason: policy.LockForFleetLock, Phase: policy.InProgress, Member: 1, Cluster: cluster, Client: "978a225b", Why: "an update",
+	inProgress := model.LockClaim{
+		Reason: model.LockForFleetLock, Phase: model.InProgress, Member: 1, Cluster: cluster, Client: "978a225b", Why: "an update",
 	}
 	must(t, a.AcquireLock(ctx, inProgress))
 	must(t, a.AcquireLock(ctx, inProgress))
 	l := lockOf(t, b)
-	if h := l.Holders[0]; h.Phase != policy.InProgress || h.Client != "978a225b" || h.Why != "an update" || l.LastAcquired != h.Revision {
+	if h := l.Holders[0]; h.Phase != model.InProgress || h.Client != "978a225b" || h.Why != "an update" || l.LastAcquired != h.Revision {
 		t.Errorf("after a claim in progress, the lock is %+v, want the client and the reason of the claim", l)
 	}
 	if d := cmp.Diff(l.Holders, a.LastRead().Holders); d != "" {
@@ -40,7 +40,7 @@ func testEmptyQueue(t *testing.T, lt *lockTest) {
 func testSlots(t *testing.T, lt *lockTest) {
 	a := lt.client(t, "i-0")
 	ctx, cluster := testContext(t), clusterID(t, a)
-	if lt.group == policy.MembersGroup {
+	if lt.group == model.MembersGroup {
 		wantClass(t, "set two slots for members", a.SetSlots(ctx, 2), Refused)
 		_, err := lt.admin.Put(ctx, a.keys().slots(), `{"version":1,"slots":2}`)
 		must(t, err)
@@ -117,7 +117,7 @@ func testSlots(t *testing.T, lt *lockTest) {
 // testMoreSlots adds slots while two nodes wait. When the first one acquires a slot, the second one
 // must be woken immediately.
 func testMoreSlots(t *testing.T, lt *lockTest) {
-	if lt.group == policy.MembersGroup {
+	if lt.group == model.MembersGroup {
 		return // members always have one slot
 	}
 	h := lt.client(t, "i-h")
@@ -151,7 +151,7 @@ func testGroups(t *testing.T, lt *lockTest) {
 	must(t, a.AcquireLock(ctx, claim(rebooting, 1, cluster)))
 	must(t, b.AcquireLock(ctx, claim(rebooting, 0, cluster)))
 	must(t, b.SetSlots(ctx, 2))
-	must(t, c.AcquireLock(ctx, claim(policy.LockForLeave, 0, cluster)))
+	must(t, c.AcquireLock(ctx, claim(model.LockForLeave, 0, cluster)))
 	for i := range 3 {
 		lt.queue(t, lt.client(t, fmt.Sprintf("i-%d", 3-i)), rebooting)
 	}
@@ -190,7 +190,7 @@ func testNodeAheadLeaves(t *testing.T, lt *lockTest) {
 	lt.queue(t, lt.client(t, "i-0"), rebooting)
 	_, err := lt.admin.Delete(ctx, h.keys().entry(mainQueue, "i-0"))
 	must(t, err)
-	must(t, h.AcquireLock(ctx, claim(policy.LockForLeave, 1, cluster)))
+	must(t, h.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)))
 	var cs []*Client
 	var calls []func() int32
 	var stops []func() error

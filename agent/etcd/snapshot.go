@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Snapshots is a directory with the newest snapshots of one member.
@@ -64,8 +64,8 @@ func (c *Client) snapshot(ctx context.Context, clientURL string, to Snapshots, n
 
 // Database describes the data of one member.
 type Database struct {
-	Cluster  policy.ClusterID
-	Member   policy.MemberID
+	Cluster  model.ClusterID
+	Member   model.MemberID
 	Revision int64
 	// Applied is the raft index of the last entry that the member has applied.
 	Applied uint64
@@ -84,7 +84,7 @@ func (c *Client) Database(ctx context.Context, clientURL string) (db Database, e
 		if err != nil {
 			return err
 		}
-		db = Database{Cluster: policy.ClusterID(st.Header.ClusterId), Member: policy.MemberID(st.Header.MemberId),
+		db = Database{Cluster: model.ClusterID(st.Header.ClusterId), Member: model.MemberID(st.Header.MemberId),
 			Revision: st.Header.Revision, Applied: st.RaftAppliedIndex, Size: st.DbSize, Version: st.Version}
 		for _, line := range st.Errors {
 			alarm, own := alarmOf(line, st.Header.MemberId)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/test/testca"
 )
@@ -33,7 +33,7 @@ func TestServerTLS(t *testing.T) {
 
 	good := clientOf(t, m, cl.ClientURLs(), withTLS(t, certs.Files{CA: ca.File}))
 	wantServing(t, good, m)
-	must(t, good.AcquireLock(ctx, claim(policy.LockForLeave, 1, clusterID(t, good))))
+	must(t, good.AcquireLock(ctx, claim(model.LockForLeave, 1, clusterID(t, good))))
 
 	bad := clientOf(t, m, cl.ClientURLs(), withTLS(t, certs.Files{CA: other.File}))
 	plain := clientOf(t, m, cl.ClientURLs())

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // wireVersion is the version of the JSON values in this file. Increase it only for changes that
@@ -15,17 +15,17 @@ const wireVersion = 1
 // wireHolder is what etcd stores about the holder of a slot. Member and Cluster are hexadecimal, as
 // in etcd's own tools.
 type wireHolder struct {
-	Version  int              `json:"version"`
-	Instance string           `json:"instance"`
-	Machine  string           `json:"machine,omitempty"`
-	Boot     string           `json:"boot"`
-	Member   policy.MemberID  `json:"member"`
-	Cluster  policy.ClusterID `json:"cluster"`
-	Reason   string           `json:"reason"`
-	Phase    string           `json:"phase"`
-	Client   string           `json:"client,omitempty"`
-	Why      string           `json:"why,omitempty"`
-	Since    time.Time        `json:"since"`
+	Version  int             `json:"version"`
+	Instance string          `json:"instance"`
+	Machine  string          `json:"machine,omitempty"`
+	Boot     string          `json:"boot"`
+	Member   model.MemberID  `json:"member"`
+	Cluster  model.ClusterID `json:"cluster"`
+	Reason   string          `json:"reason"`
+	Phase    string          `json:"phase"`
+	Client   string          `json:"client,omitempty"`
+	Why      string          `json:"why,omitempty"`
+	Since    time.Time       `json:"since"`
 	// From is the lock's revision before MarkInProgress. If MarkInProgress is repeated with this
 	// revision, it knows that the first call has succeeded.
 	From int64 `json:"from,omitempty"`
@@ -52,7 +52,7 @@ type wireSlots struct {
 	Slots   int `json:"slots"`
 }
 
-func encodeHolder(h policy.Holder, from int64) string {
+func encodeHolder(h model.Holder, from int64) string {
 	return encode(wireHolder{
 		Version: wireVersion, Instance: string(h.Instance), Machine: h.Machine, Boot: h.Boot,
 		Member: h.Member, Cluster: h.Cluster,
@@ -68,7 +68,7 @@ func encode(v any) string {
 	return string(b)
 }
 
-func decodeHolder(b []byte) (h policy.Holder, from int64, err error) {
+func decodeHolder(b []byte) (h model.Holder, from int64, err error) {
 	var w wireHolder
 	if err := json.Unmarshal(b, &w); err != nil {
 		return h, 0, err
@@ -79,37 +79,37 @@ func decodeHolder(b []byte) (h policy.Holder, from int64, err error) {
 	if w.Instance == "" {
 		return h, 0, fmt.Errorf("instance is missing")
 	}
-	phase := policy.LockPhase(w.Phase)
-	if phase != policy.Reserved && phase != policy.InProgress {
+	phase := model.LockPhase(w.Phase)
+	if phase != model.Reserved && phase != model.InProgress {
 		return h, 0, fmt.Errorf("unknown phase %q", w.Phase)
 	}
 	if y := w.Since.UTC().Year(); y < 0 || y > 9999 {
 		return h, 0, fmt.Errorf("since: invalid year %d", y)
 	}
-	return policy.Holder{
-		Instance: policy.InstanceID(w.Instance), Machine: w.Machine, Boot: w.Boot,
+	return model.Holder{
+		Instance: model.InstanceID(w.Instance), Machine: w.Machine, Boot: w.Boot,
 		Member: w.Member, Cluster: w.Cluster,
-		Reason: policy.LockReason(w.Reason), Phase: phase, Client: w.Client, Why: w.Why, Since: w.Since,
+		Reason: model.LockReason(w.Reason), Phase: phase, Client: w.Client, Why: w.Why, Since: w.Since,
 	}, w.From, nil
 }
 
 // decodeWaiter decodes a wireWaiter. The caller must add the revision, which is not in the value.
-func decodeWaiter(b []byte) (policy.Waiter, error) {
+func decodeWaiter(b []byte) (model.Waiter, error) {
 	var w wireWaiter
 	if err := json.Unmarshal(b, &w); err != nil {
-		return policy.Waiter{}, err
+		return model.Waiter{}, err
 	}
 	if err := checkVersion(w.Version); err != nil {
-		return policy.Waiter{}, err
+		return model.Waiter{}, err
 	}
 	if w.Instance == "" {
-		return policy.Waiter{}, fmt.Errorf("instance is missing")
+		return model.Waiter{}, fmt.Errorf("instance is missing")
 	}
 	since := w.Since.UTC()
 	if y := since.Year(); y < 0 || y > 9999 {
 		since = time.Time{} // JSON cannot encode this year, and the time is only for display
 	}
-	return policy.Waiter{Instance: policy.InstanceID(w.Instance), Reason: policy.LockReason(w.Reason), Since: since, Boot: w.Boot, Client: w.Client}, nil
+	return model.Waiter{Instance: model.InstanceID(w.Instance), Reason: model.LockReason(w.Reason), Since: since, Boot: w.Boot, Client: w.Client}, nil
 }
 
 // MaxSlots limits the number of holders, because every read of the lock returns all holders.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -22,7 +22,7 @@ func TestClusterVersion(t *testing.T) {
 	}
 	h, err := c.Probe(ctx, cl.Member("i-a").ClientURL)
 	must(t, err)
-	own, ok := policy.ParseVersion(h.Version)
+	own, ok := model.ParseVersion(h.Version)
 	if !ok {
 		t.Fatalf("a probe returned the version %q, want a valid one", h.Version)
 	}

@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 var errWatchClosed = errors.New("watch ended")
@@ -35,7 +35,7 @@ func (c *Client) Watch(ctx context.Context, onChange func()) error {
 	var joins clientv3.WatchChan
 	lock := c.keys().slots()
 	var opts []clientv3.OpOption
-	if c.cfg.Group == policy.MembersGroup {
+	if c.cfg.Group == model.MembersGroup {
 		joins = e.cl.Watch(ctx, c.joinPrefix(), clientv3.WithPrefix())
 		lock, opts = string(c.keys()), append(opts, clientv3.WithPrefix())
 	}

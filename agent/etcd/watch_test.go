@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/test/result"
 )
@@ -32,7 +32,7 @@ func TestWatch(t *testing.T) {
 	// The watch can begin after the first change, so repeat the change until onChange is called.
 	deadline := time.After(20 * time.Second)
 	for seen := false; !seen; {
-		if err := other.AcquireLock(ctx, policy.LockClaim{Reason: policy.LockForLeave, Phase: policy.Reserved, Member: list.Via, Cluster: list.Cluster}); err != nil {
+		if err := other.AcquireLock(ctx, model.LockClaim{Reason: model.LockForLeave, Phase: model.Reserved, Member: list.Via, Cluster: list.Cluster}); err != nil {
 			t.Fatal(err)
 		}
 		l, err := other.Lock(ctx)

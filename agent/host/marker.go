@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Marker is a file that exists while a reboot is required.
@@ -27,14 +27,14 @@ type Marker struct {
 
 // Required returns a signal that requires a reboot if the file exists. Its id lists the
 // packages that require the reboot, if they are known.
-func (m Marker) Required() (policy.RebootSignal, error) {
+func (m Marker) Required() (model.RebootSignal, error) {
 	_, err := os.Stat(m.Path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return policy.RebootSignal{}, fmt.Errorf("check %s: %w", m.Path, err)
+		return model.RebootSignal{}, fmt.Errorf("check %s: %w", m.Path, err)
 	}
-	signal := policy.RebootSignal{Required: err == nil, Why: m.Path}
+	signal := model.RebootSignal{Required: err == nil, Why: m.Path}
 	if signal.Required {
-		signal.ID = strings.Join(m.packages(), policy.PackageSeparator)
+		signal.ID = strings.Join(m.packages(), model.PackageSeparator)
 	}
 	if signal.ID != "" {
 		signal.Why += " for " + signal.ID
@@ -66,14 +66,14 @@ func (m Marker) packages() []string {
 // Watch reports whether the file exists: immediately, after each change, and at the interval
 // m.Reread. It watches the directory, because inotify cannot watch a missing file. While the
 // directory is missing, Watch checks only at the interval. It returns when ctx ends.
-func (m Marker) Watch(ctx context.Context, report func(policy.RebootSignal, error)) error {
+func (m Marker) Watch(ctx context.Context, report func(model.RebootSignal, error)) error {
 	if m.Reread <= 0 {
 		m.Reread = 30 * time.Second
 	}
 	for ctx.Err() == nil {
 		events, stop, err := watchDir(filepath.Dir(m.Path))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			report(policy.RebootSignal{}, fmt.Errorf("watch %s: %w", m.Path, err))
+			report(model.RebootSignal{}, fmt.Errorf("watch %s: %w", m.Path, err))
 			events = nil
 		} else {
 			report(m.Required())
@@ -86,7 +86,7 @@ func (m Marker) Watch(ctx context.Context, report func(policy.RebootSignal, erro
 
 // follow reports the state after each event and at the interval m.Reread. It returns when ctx ends,
 // or when the directory needs a new watch.
-func (m Marker) follow(ctx context.Context, events <-chan struct{}, report func(policy.RebootSignal, error)) {
+func (m Marker) follow(ctx context.Context, events <-chan struct{}, report func(model.RebootSignal, error)) {
 	timer := time.NewTimer(m.Reread)
 	defer timer.Stop()
 	for {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/host"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/result"
 )
 
@@ -26,7 +26,7 @@ func watchMarker(t *testing.T, m host.Marker) <-chan report {
 	seen, ended := make(chan report, 1000), make(chan error, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		ended <- m.Watch(ctx, func(w policy.RebootSignal, err error) { seen <- report{w.Required, err} })
+		ended <- m.Watch(ctx, func(w model.RebootSignal, err error) { seen <- report{w.Required, err} })
 	}()
 	t.Cleanup(func() {
 		cancel()

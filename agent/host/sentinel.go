@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Sentinel is a command that reports whether a reboot is required.
@@ -30,9 +30,9 @@ const (
 // Required runs the command. Exit code 0 means that a reboot is required. Any other exit code means
 // that no reboot is required. Required returns an error if the command could not run, was killed or
 // took too long, because the result is then unknown.
-func (s Sentinel) Required(ctx context.Context) (policy.RebootSignal, error) {
+func (s Sentinel) Required(ctx context.Context) (model.RebootSignal, error) {
 	if len(s.Command) == 0 {
-		return policy.RebootSignal{}, errors.New("sentinel command is missing")
+		return model.RebootSignal{}, errors.New("sentinel command is missing")
 	}
 	if s.Limit <= 0 {
 		s.Limit = 30 * time.Second
@@ -44,9 +44,9 @@ func (s Sentinel) Required(ctx context.Context) (policy.RebootSignal, error) {
 	})
 	switch {
 	case err != nil:
-		return policy.RebootSignal{}, fmt.Errorf("run sentinel command %s: %w", s.Command[0], err)
+		return model.RebootSignal{}, fmt.Errorf("run sentinel command %s: %w", s.Command[0], err)
 	case e.code < 0, e.code == notExecutable, e.code == notFound:
-		return policy.RebootSignal{}, fmt.Errorf("run sentinel command %s: %s", s.Command[0], e)
+		return model.RebootSignal{}, fmt.Errorf("run sentinel command %s: %s", s.Command[0], e)
 	}
-	return policy.RebootSignal{Required: e.code == 0, Why: strings.Join(s.Command, " ")}, nil
+	return model.RebootSignal{Required: e.code == 0, Why: strings.Join(s.Command, " ")}, nil
 }

@@ -13,16 +13,16 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Backups uploads snapshots of this node's etcd.
 type Backups struct {
 	Store  *backup.Store
 	Client *etcd.Client
-	Dirs   *Dirs              // etcd's directories, for the final backup
-	View   func() policy.View // returns the newest observations
-	Every  time.Duration      // minimum interval between two backups
+	Dirs   *Dirs             // etcd's directories, for the final backup
+	View   func() model.View // returns the newest observations
+	Every  time.Duration     // minimum interval between two backups
 	Log    *slog.Logger
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
@@ -36,7 +36,7 @@ type Backups struct {
 
 // Backup implements agent.Backups. Unless the task uploads only one snapshot, Backup uploads a
 // snapshot only if a backup is due.
-func (b *Backups) Backup(ctx context.Context, task policy.Backup) (agent.LastBackup, error) {
+func (b *Backups) Backup(ctx context.Context, task model.Backup) (agent.LastBackup, error) {
 	switch {
 	case task.Final || task.Stopped:
 		return lastBackup(b.uploadStopped(ctx, task.Final))
@@ -92,12 +92,12 @@ func (b *Backups) uploadDespite(ctx context.Context, listErr error) (backup.Snap
 }
 
 // Newest implements agent.Backups.
-func (b *Backups) Newest(ctx context.Context, cluster policy.ClusterID) (string, error) {
+func (b *Backups) Newest(ctx context.Context, cluster model.ClusterID) (string, error) {
 	newest, err := b.Store.Newest(ctx, cluster)
 	if err != nil || newest.Name == "" {
 		return "", err
 	}
-	return policy.FoundBackup{StoredSnapshot: newest.Stored(), Index: newest.Index}.Text(), nil
+	return model.FoundBackup{StoredSnapshot: newest.Stored(), Index: newest.Index}.Text(), nil
 }
 
 func lastBackup(s backup.Snapshot, err error) (agent.LastBackup, error) {
@@ -144,7 +144,7 @@ func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) 
 		return backup.Snapshot{}, err
 	}
 	_ = b.RecordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
-	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Index: db.Applied, Time: began, Etcd: db.Version, Voters: policy.VotersOf(v.Members.Value), Corrupt: db.Corrupt}
+	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value), Corrupt: db.Corrupt}
 	err = b.Client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
 		sent := int64(0)
 		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {

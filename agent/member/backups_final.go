@@ -16,7 +16,7 @@ import (
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
@@ -27,7 +27,7 @@ const FinalName = "final-backup.json"
 
 // exactVersion returns the version of the etcd that has written stopped data. The data itself has
 // only the cluster's version, which always ends with .0.
-func exactVersion(cluster string, v policy.View) string {
+func exactVersion(cluster string, v model.View) string {
 	minor, ok := strings.CutSuffix(cluster, ".0")
 	if ran := cmp.Or(v.LocalHealth.Value.Version, v.EtcdVersion.Value); ok && strings.HasPrefix(ran, minor+".") {
 		return ran

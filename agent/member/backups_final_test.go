@@ -3,7 +3,7 @@ package member
 import (
 	"testing"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func TestExactVersion(t *testing.T) {
@@ -13,7 +13,7 @@ func TestExactVersion(t *testing.T) {
 		{"3.6.0", "", "3.6.0"},
 		{"", "3.6.16", ""},
 	} {
-		var v policy.View
+		var v model.View
 		v.LocalHealth.Value.Version = c.ran
 		if got := exactVersion(c.cluster, v); got != c.want {
 			t.Errorf("for the cluster's version %q and etcd %q: got %q, want %q", c.cluster, c.ran, got, c.want)

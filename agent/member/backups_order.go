@@ -6,16 +6,16 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // History implements agent.Backups.
-func (b *Backups) History(ctx context.Context) (policy.History, error) {
+func (b *Backups) History(ctx context.Context) (model.History, error) {
 	return b.Store.History(ctx)
 }
 
 // RecordCluster records a cluster in the backup store, as the successor of the lost clusters.
-func RecordCluster(ctx context.Context, store *backup.Store, c policy.Successor, name string, lost ...policy.ClusterID) error {
+func RecordCluster(ctx context.Context, store *backup.Store, c model.Successor, name string, lost ...model.ClusterID) error {
 	if err := store.Record(ctx, c, name, time.Now()); err != nil {
 		return err
 	}
@@ -30,19 +30,19 @@ func RecordCluster(ctx context.Context, store *backup.Store, c policy.Successor,
 // RecordOwnCluster records the running cluster in the backup store, once for each cluster and
 // process. A recovery does that before etcd starts. But the record is missing for an initial cluster,
 // for a cluster of an earlier release, and if the store was unavailable during the recovery.
-func (b *Backups) RecordOwnCluster(ctx context.Context, id policy.ClusterID) error {
+func (b *Backups) RecordOwnCluster(ctx context.Context, id model.ClusterID) error {
 	v := b.View()
 	g := v.Group.Value
-	if policy.ClusterID(b.recorded.Load()) == id || !v.Group.Ever() || g.ClusterTag != "" && g.ClusterTag != id.String() {
+	if model.ClusterID(b.recorded.Load()) == id || !v.Group.Ever() || g.ClusterTag != "" && g.ClusterTag != id.String() {
 		return nil
 	}
-	var lost []policy.ClusterID
+	var lost []model.ClusterID
 	var err error
 	if list := v.Members.Value; list.Cluster == id && len(list.Replaced) > 0 {
 		lost, err = b.Store.WithoutSuccessor(ctx, list.Replaced)
 	}
 	if err == nil {
-		err = RecordCluster(ctx, b.Store, policy.Successor{Cluster: id, Instance: v.Self.Instance, Group: g.OwnARN()}, v.Self.ClusterName, lost...)
+		err = RecordCluster(ctx, b.Store, model.Successor{Cluster: id, Instance: v.Self.Instance, Group: g.OwnARN()}, v.Self.ClusterName, lost...)
 	}
 	if err != nil {
 		b.Log.Warn("cannot record the cluster in the backup store", "error", err)

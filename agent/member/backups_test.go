@@ -17,7 +17,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/test/s3proc"
@@ -31,7 +31,7 @@ func TestBackups(t *testing.T) {
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	m := cl.Member("i-a")
 	connect := func() *etcd.Client {
-		client, err := etcd.New(etcd.Config{Cluster: "test", Self: policy.Self{Instance: "i-a", ClientURL: m.ClientURL}})
+		client, err := etcd.New(etcd.Config{Cluster: "test", Self: model.Self{Instance: "i-a", ClientURL: m.ClientURL}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,10 +45,10 @@ func TestBackups(t *testing.T) {
 	}
 	// The member ran before quorumd was installed, so its URL can differ from the configuration.
 	// Backups must use the URL in the member list.
-	view := policy.View{Self: policy.Self{Instance: "i-a", ClientURL: "http://127.0.0.1:1"}, Record: policy.Record{Instance: "i-a", Member: 1, Voters: []policy.Voter{{Member: 1, Instance: "i-a"}}},
-		Members: policy.Observed(policy.MemberList{Members: []policy.Member{{ID: 1, Name: "i-a", PeerURLs: []string{m.PeerURL}, ClientURLs: []string{m.ClientURL}}}}, time.Now())}
+	view := model.View{Self: model.Self{Instance: "i-a", ClientURL: "http://127.0.0.1:1"}, Record: model.Record{Instance: "i-a", Member: 1, Voters: []model.Voter{{Member: 1, Instance: "i-a"}}},
+		Members: model.Observed(model.MemberList{Members: []model.Member{{ID: 1, Name: "i-a", PeerURLs: []string{m.PeerURL}, ClientURLs: []string{m.ClientURL}}}}, time.Now())}
 	dirs := &Dirs{configured: m.Dir, proc: "/proc", store: record.Store{Dir: t.TempDir()}, systemd: stoppedUnit{}}
-	b := &Backups{Store: store, Client: client, Dirs: dirs, View: func() policy.View { return view }, Every: time.Nanosecond,
+	b := &Backups{Store: store, Client: client, Dirs: dirs, View: func() model.View { return view }, Every: time.Nanosecond,
 		Log: slog.New(slog.DiscardHandler), FinalFile: filepath.Join(t.TempDir(), FinalName)}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -67,7 +67,7 @@ func TestBackups(t *testing.T) {
 			put(t, m.ClientURL, "marker-three")
 			m.Stop()
 		}
-		last, err := b.Backup(ctx, policy.Backup{Final: i == 3})
+		last, err := b.Backup(ctx, model.Backup{Final: i == 3})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -85,14 +85,14 @@ func TestBackups(t *testing.T) {
 		t.Errorf("the downloaded snapshot has %d bytes, error %v; want a snapshot with the last write", got.Len(), err)
 	}
 	s3.Fail(func(*http.Request) s3proc.Fault { b.endUploads(errStartsAgain); return s3proc.None })
-	if _, err := b.Backup(ctx, policy.Backup{Final: true}); err == nil {
+	if _, err := b.Backup(ctx, model.Backup{Final: true}); err == nil {
 		t.Error("the final backup continued although etcd starts again")
 	}
 	s3.Fail(func(*http.Request) s3proc.Fault { return s3proc.None })
 	m.StartExisting(m)
 	m.WaitHealthy()
 	b.Client = connect() // the old client waits before it connects again
-	if _, err := b.Backup(ctx, policy.Backup{}); err != nil {
+	if _, err := b.Backup(ctx, model.Backup{}); err != nil {
 		t.Fatal(err)
 	}
 	if text, err := b.Newest(ctx, newest.Cluster); err != nil || !strings.HasPrefix(text, newest.Name) || strings.HasSuffix(text, "true") {
@@ -112,7 +112,7 @@ func TestCorruptBackup(t *testing.T) {
 	_, err = b.Upload(t.Context(), func(int64, int64) {})
 	must(t, err)
 	m.Stop()
-	_, err = b.Backup(t.Context(), policy.Backup{Final: true})
+	_, err = b.Backup(t.Context(), model.Backup{Final: true})
 	must(t, err)
 	all, err := b.Store.List(t.Context(), cluster, 0)
 	if err != nil || len(all) != 3 || !all[0].Corrupt || !all[1].Corrupt || all[0].Final || all[1].Final {
@@ -140,14 +140,14 @@ func TestUnreadableBackup(t *testing.T) {
 	}
 	deny(old.Name)
 	put(t, m.ClientURL, "later")
-	_, err = b.Backup(t.Context(), policy.Backup{})
+	_, err = b.Backup(t.Context(), model.Backup{})
 	must(t, err)
 	if all, err := b.Store.List(t.Context(), cluster, 0); len(all) != 1 || err == nil {
 		t.Errorf("List returned %+v, error %v; want the new backup, and the error of the old one", all, err)
 	}
 	deny(".json")
 	for _, b.Every = range []time.Duration{time.Nanosecond, time.Hour} {
-		if _, err := b.Backup(t.Context(), policy.Backup{}); err == nil {
+		if _, err := b.Backup(t.Context(), model.Backup{}); err == nil {
 			t.Error("Backup succeeded, although no backup can be read")
 		}
 	}
@@ -158,10 +158,10 @@ func TestUnreadableBackup(t *testing.T) {
 }
 
 // makerFor returns a Backups with a real S3 server, for a new cluster with one member.
-func makerFor(t *testing.T) (*Backups, *etcdproc.Member, policy.ClusterID) {
+func makerFor(t *testing.T) (*Backups, *etcdproc.Member, model.ClusterID) {
 	t.Helper()
 	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
-	view := policy.View{Self: policy.Self{Instance: "i-a", ClientURL: m.ClientURL}}
+	view := model.View{Self: model.Self{Instance: "i-a", ClientURL: m.ClientURL}}
 	client, err := etcd.New(etcd.Config{Cluster: "test", Self: view.Self})
 	must(t, err)
 	t.Cleanup(func() { client.Close() })
@@ -171,7 +171,7 @@ func makerFor(t *testing.T) (*Backups, *etcdproc.Member, policy.ClusterID) {
 	view.Record.Cluster = db.Cluster
 	store, err := backup.Open(t.Context(), "s3://"+s3proc.Bucket+"/etcd", backup.Options{})
 	must(t, err)
-	return &Backups{Store: store, Client: client, View: func() policy.View { return view }, Every: time.Nanosecond,
+	return &Backups{Store: store, Client: client, View: func() model.View { return view }, Every: time.Nanosecond,
 		Dirs: &Dirs{configured: m.Dir, proc: "/proc", store: record.Store{Dir: t.TempDir()}, systemd: stoppedUnit{}},
 		Log:  slog.New(slog.DiscardHandler), FinalFile: filepath.Join(t.TempDir(), FinalName)}, m, db.Cluster
 }
@@ -200,7 +200,7 @@ func TestStartAfterFinalBackup(t *testing.T) {
 		}
 		return s3proc.None
 	})
-	if _, err := b.Backup(t.Context(), policy.Backup{Final: true}); err == nil {
+	if _, err := b.Backup(t.Context(), model.Backup{Final: true}); err == nil {
 		t.Fatal("the final backup succeeded although the store did not respond")
 	}
 	if err := b.BeforeStart(t.Context()); err == nil || !strings.Contains(err.Error(), "rm "+b.FinalFile) {

@@ -10,7 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -34,8 +34,8 @@ func NewCertSets(c config.Etcd, log *slog.Logger) (out CertSets, err error) {
 }
 
 // Certificates returns the current state of all files, and the rejected certificates of servers.
-func (c CertSets) Certificates() []policy.Certificate {
-	var out []policy.Certificate
+func (c CertSets) Certificates() []model.Certificate {
+	var out []model.Certificate
 	seen := map[string]bool{}
 	for _, set := range []*certs.Set{c.Client, c.Peer} {
 		if set == nil {
@@ -44,12 +44,12 @@ func (c CertSets) Certificates() []policy.Certificate {
 		for _, f := range set.Certificates() {
 			if !seen[f.File] {
 				seen[f.File] = true
-				out = append(out, policy.Certificate{File: f.File, NotAfter: f.NotAfter, Problem: f.Problem})
+				out = append(out, model.Certificate{File: f.File, NotAfter: f.NotAfter, Problem: f.Problem})
 			}
 		}
 	}
 	for _, why := range c.rejected() {
-		out = append(out, policy.Certificate{Rejected: why})
+		out = append(out, model.Certificate{Rejected: why})
 	}
 	return out
 }
@@ -114,14 +114,14 @@ func (c CertSets) CheckMember(files agent.CertificateFiles, issued bool, u *Unit
 }
 
 // Certificates implements [agent.CertificateFiles].
-func (m memberCertificates) Certificates() []policy.Certificate {
+func (m memberCertificates) Certificates() []model.Certificate {
 	if len(m.sets.rejected()) > 0 { // an operator has possibly corrected etcd's unit
 		m.sets.LearnNames(m.unit, m.unit.Address)
 	}
 	out := m.CertificateFiles.Certificates()
 	for _, set := range m.presented {
 		if why := set.NotValidFor(m.unit.Address); why != "" {
-			out = append(out, policy.Certificate{Rejected: why, OnlyIfJoined: true})
+			out = append(out, model.Certificate{Rejected: why, OnlyIfJoined: true})
 		}
 	}
 	return out

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/units"
@@ -99,7 +99,7 @@ func TestAdoptedWithoutData(t *testing.T) {
 	configured := t.TempDir()
 	for adopted, want := range map[bool]struct{ dir, mount string }{true: {"/srv/etcd/data", "srv-etcd.mount"}, false: {configured, ""}} {
 		store := record.Store{Dir: t.TempDir()}
-		if err := store.Save(policy.Record{Instance: "i-a", Member: 1, Cluster: 9, EtcdStarted: true, Adopted: adopted}); err != nil {
+		if err := store.Save(model.Record{Instance: "i-a", Member: 1, Cluster: 9, EtcdStarted: true, Adopted: adopted}); err != nil {
 			t.Fatal(err)
 		}
 		e := &Dirs{unit: "etcd.service", configured: configured, proc: "/proc", store: store,

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // LocalEtcdReader checks this node's own member.
@@ -15,14 +15,14 @@ type LocalEtcdReader struct {
 }
 
 // LocalEtcd returns the member's current state.
-func (r LocalEtcdReader) LocalEtcd(ctx context.Context) policy.LocalEtcd {
+func (r LocalEtcdReader) LocalEtcd(ctx context.Context) model.LocalEtcd {
 	return r.Client.LocalEtcd(ctx, r.Ports)
 }
 
 // SnapshotSaver saves snapshots of this node's member.
 type SnapshotSaver struct {
 	Client *etcd.Client
-	View   func() policy.View // returns the newest observations
+	View   func() model.View // returns the newest observations
 	To     etcd.Snapshots
 }
 

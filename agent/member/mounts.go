@@ -5,14 +5,14 @@ import (
 	"os"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
 )
 
 // Mounts returns the mount points and symbolic links on which etcd's directories depend. It leaves
 // out mounts that systemd does not know, because these exist only for the agent, for example with
 // BindPaths=. quorumd guard would never see them, so etcd could not start.
-func (e *Dirs) Mounts(ctx context.Context, dirs datadir.Dirs) (policy.Mounts, error) {
+func (e *Dirs) Mounts(ctx context.Context, dirs datadir.Dirs) (model.Mounts, error) {
 	paths := []string{dirs.Data, dirs.LogDir()}
 	if sameDir(dirs.Data, e.configured) { // the paths of a running process show no links
 		paths = append(paths, e.configured)
@@ -30,7 +30,7 @@ func (e *Dirs) Mounts(ctx context.Context, dirs datadir.Dirs) (policy.Mounts, er
 			all = append(all, point)
 		}
 	}
-	return policy.MountsOf(all...), nil
+	return model.MountsOf(all...), nil
 }
 
 func sameDir(a, b string) bool {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 )
 
@@ -16,13 +16,13 @@ import (
 type Storage struct {
 	Store record.Store
 	Dirs  *Dirs
-	Self  policy.InstanceID
+	Self  model.InstanceID
 	// saved is the record on disk, or nil until it is first needed.
-	saved atomic.Pointer[policy.Record]
+	saved atomic.Pointer[model.Record]
 }
 
 // Save writes the record to disk.
-func (d *Storage) Save(r policy.Record) error {
+func (d *Storage) Save(r model.Record) error {
 	err := d.Store.Save(r)
 	if err == nil {
 		d.saved.Store(&r)
@@ -31,34 +31,34 @@ func (d *Storage) Save(r policy.Record) error {
 }
 
 // Data reads the state of etcd's data directory, for example the ids of the member and its cluster.
-func (d *Storage) Data() (policy.Data, error) {
+func (d *Storage) Data() (model.Data, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), SystemdTimeout)
 	defer cancel()
 	// Check the mounts before and after the directory is read. If a mount appears or disappears in
 	// between, an empty mount point would look like lost data.
 	before, err := d.unmounted()
 	if err != nil {
-		return policy.Data{}, err
+		return model.Data{}, err
 	}
 	dirs, err := d.Dirs.Find(ctx)
 	if err != nil {
-		return policy.Data{}, err
+		return model.Data{}, err
 	}
 	data, inspectErr := datadir.Inspect(dirs)
 	volume := datadir.Volume(dirs, d.Store.Dir)
 	if volume.Mounts, err = d.Dirs.Mounts(ctx, dirs); err != nil {
-		return policy.Data{}, err
+		return model.Data{}, err
 	}
 	after, err := d.unmounted()
 	if path := cmp.Or(before, after); path != "" {
-		data = policy.Data{Empty: true, Unmounted: path}
+		data = model.Data{Empty: true, Unmounted: path}
 	} else if err := cmp.Or(inspectErr, err); err != nil {
-		return policy.Data{}, err
+		return model.Data{}, err
 	}
 	data.Dir, data.LowSpace, data.Volume = dirs.Data, datadir.LowSpace(dirs.Data), volume
 	if data.Empty {
 		if data.Mount, err = d.Dirs.MissingMount(ctx); err != nil {
-			return policy.Data{}, err
+			return model.Data{}, err
 		}
 	}
 	if dirs.Data != d.Dirs.configured {

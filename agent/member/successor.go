@@ -12,13 +12,13 @@ import (
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Successor builds a new cluster from the data of this node's stopped etcd, or from a snapshot.
 type Successor struct {
 	Dirs  *Dirs
-	Self  policy.Self
+	Self  model.Self
 	Etcd  agent.VersionReader
 	Store *backup.Store // nil without backups
 	Log   *slog.Logger
@@ -28,10 +28,10 @@ var errNoStore = errors.New("no backup URL is configured: set backup.url in quor
 
 // LogEnd implements [agent.SuccessorBuilder]. It returns the position of the last entry in this
 // node's raft log.
-func (s Successor) LogEnd(ctx context.Context) (policy.LogEnd, error) {
+func (s Successor) LogEnd(ctx context.Context) (model.LogEnd, error) {
 	dirs, err := s.Dirs.Find(ctx)
 	if err != nil {
-		return policy.LogEnd{}, err
+		return model.LogEnd{}, err
 	}
 	return rebuild.LastEntry(dirs)
 }
@@ -39,7 +39,7 @@ func (s Successor) LogEnd(ctx context.Context) (policy.LogEnd, error) {
 // Build implements [agent.SuccessorBuilder]. It replaces this node's data with the data of the new
 // cluster. The work runs in a child process, because it needs much memory, and because etcd's code
 // ends the whole process after some errors.
-func (s Successor) Build(ctx context.Context, how policy.BuildSuccessor) error {
+func (s Successor) Build(ctx context.Context, how model.BuildSuccessor) error {
 	dirs, err := s.Dirs.FindForStart(ctx)
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func (s Successor) Build(ctx context.Context, how policy.BuildSuccessor) error {
 	return durable.ExplainReadOnly(s.build(ctx, dirs, how), dirs.Data, dirs.WAL)
 }
 
-func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how policy.BuildSuccessor) error {
+func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how model.BuildSuccessor) error {
 	if err := s.Dirs.Prepare(ctx, dirs); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how policy.Buil
 
 // download copies a snapshot from the backup store to the disk with etcd's data, and checks it. The
 // file is deleted while it is still open, so that a crash leaves no file behind.
-func (s Successor) download(ctx context.Context, dir string, want policy.StoredSnapshot) (*os.File, error) {
+func (s Successor) download(ctx context.Context, dir string, want model.StoredSnapshot) (*os.File, error) {
 	if s.Store == nil {
 		return nil, errNoStore
 	}
@@ -96,22 +96,22 @@ func (s Successor) download(ctx context.Context, dir string, want policy.StoredS
 
 // Claim implements [agent.SuccessorBuilder]. It registers a new cluster in the backup store as the
 // successor of the lost cluster. If a successor is already registered, Claim returns that one.
-func (s Successor) Claim(ctx context.Context, lost policy.ClusterID, want policy.Successor) (policy.Successor, error) {
+func (s Successor) Claim(ctx context.Context, lost model.ClusterID, want model.Successor) (model.Successor, error) {
 	if s.Store == nil {
-		return policy.Successor{}, errNoStore
+		return model.Successor{}, errNoStore
 	}
 	if err := s.Store.Announce(ctx, want.Cluster); err != nil {
-		return policy.Successor{}, err
+		return model.Successor{}, err
 	}
 	have, err := s.Store.Claim(ctx, lost, []byte(want.String()))
 	if err != nil {
-		return policy.Successor{}, err
+		return model.Successor{}, err
 	}
-	return policy.ParseSuccessor(string(have))
+	return model.ParseSuccessor(string(have))
 }
 
 // Record implements [agent.SuccessorBuilder].
-func (s Successor) Record(ctx context.Context, c policy.RecordCluster) error {
+func (s Successor) Record(ctx context.Context, c model.RecordCluster) error {
 	if s.Store == nil {
 		return errNoStore
 	}
@@ -119,6 +119,6 @@ func (s Successor) Record(ctx context.Context, c policy.RecordCluster) error {
 }
 
 // NewCluster describes a new cluster whose only member is on this node.
-func NewCluster(dirs datadir.Dirs, self policy.Self, token, why string) rebuild.Job {
+func NewCluster(dirs datadir.Dirs, self model.Self, token, why string) rebuild.Job {
 	return rebuild.Job{Dirs: dirs, Name: string(self.Instance), PeerURL: self.PeerURL, Token: token, Why: why}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
@@ -38,7 +38,7 @@ type Unit struct {
 	Conn    *units.Conn
 	DropIns units.Dirs
 	Config  config.Etcd
-	Self    policy.Self
+	Self    model.Self
 	Address string // this instance's private address
 	Store   record.Store
 	// PeerName is the common name that etcd requires in its peers' certificates. If it is empty, etcd
@@ -56,13 +56,13 @@ type Unit struct {
 }
 
 // Watch reports the unit's state and every change until ctx ends.
-func (u *Unit) Watch(ctx context.Context, report func(policy.Unit, error)) error {
+func (u *Unit) Watch(ctx context.Context, report func(model.Unit, error)) error {
 	return u.Conn.Watch(ctx, u.Config.Unit, func(s units.UnitState, err error) { report(u.unitState(s, err), err) })
 }
 
 // State reads the unit's current state. A Docker container can outlive its unit. If etcd still runs
 // after its unit has stopped, State reports that the unit is stopping.
-func (u *Unit) State(ctx context.Context) (policy.Unit, error) {
+func (u *Unit) State(ctx context.Context) (model.Unit, error) {
 	s, err := u.Conn.State(ctx, u.Config.Unit)
 	state := u.unitState(s, err)
 	if err == nil && s.ActiveState != units.ActiveStateActive { // an active etcd has its image
@@ -85,11 +85,11 @@ func (u *Unit) Dirs() *Dirs {
 }
 
 // unitState converts the result of a read of the unit, and counts the unit's failures.
-func (u *Unit) unitState(s units.UnitState, err error) policy.Unit {
+func (u *Unit) unitState(s units.UnitState, err error) model.Unit {
 	if err != nil {
-		return policy.Unit{}
+		return model.Unit{}
 	}
-	return policy.Unit{Load: s.LoadState, Active: s.ActiveState, Sub: s.SubState, MainPID: s.MainPID, Job: s.JobID != 0,
+	return model.Unit{Load: s.LoadState, Active: s.ActiveState, Sub: s.SubState, MainPID: s.MainPID, Job: s.JobID != 0,
 		Failure: u.failures.observe(s, time.Now())}
 }
 
@@ -111,7 +111,7 @@ func (u *Unit) Allow(ctx context.Context) error {
 // etcd needs a quorum for that. Start writes no new settings if the member ran before quorumd was
 // installed, or if the new settings would change the member's peer URL. These members start with
 // the settings that they already have.
-func (u *Unit) Start(ctx context.Context, how policy.StartEtcd) error {
+func (u *Unit) Start(ctx context.Context, how model.StartEtcd) error {
 	vars, err := u.writeEnvironment(ctx, how)
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ func (u *Unit) PortTaken(ctx context.Context) bool {
 }
 
 // writeEnvironment writes the drop-ins with etcd's environment, and returns the variables in them.
-func (u *Unit) writeEnvironment(ctx context.Context, how policy.StartEtcd) ([]units.EnvVar, error) {
+func (u *Unit) writeEnvironment(ctx context.Context, how model.StartEtcd) ([]units.EnvVar, error) {
 	rec, err := u.Store.Load()
 	if err != nil {
 		return nil, err
@@ -194,8 +194,8 @@ func (u *Unit) writeEnvironment(ctx context.Context, how policy.StartEtcd) ([]un
 // peerURLChanged reports whether the configuration gives this node's voter a new peer URL, for
 // example because an operator has turned on TLS. The other members still use the old URL, so etcd
 // must keep its old settings.
-func (u *Unit) peerURLChanged(rec policy.Record) bool {
-	return slices.ContainsFunc(rec.Voters, func(v policy.Voter) bool { return v.Member == rec.Member && v.PeerURL != u.Self.PeerURL })
+func (u *Unit) peerURLChanged(rec model.Record) bool {
+	return slices.ContainsFunc(rec.Voters, func(v model.Voter) bool { return v.Member == rec.Member && v.PeerURL != u.Self.PeerURL })
 }
 
 // checkFirstStart returns an error if etcd has no data yet, and its unit overrides quorumd's
@@ -259,7 +259,7 @@ func (u *Unit) RemoveNewState(ctx context.Context) error {
 
 // Stop stops etcd and waits until it has stopped. If how.Pause is false, Stop also forbids later
 // starts.
-func (u *Unit) Stop(ctx context.Context, how policy.StopEtcd) error {
+func (u *Unit) Stop(ctx context.Context, how model.StopEtcd) error {
 	if !how.Pause {
 		if err := u.Store.ForbidEtcd(); err != nil {
 			return err
@@ -296,7 +296,7 @@ func (u *Unit) write(name string, runtime bool, vars []units.EnvVar) error {
 
 // environment returns etcd's settings for a member of an existing cluster. For the first start of
 // an initial cluster, firstDropIn overrides ETCD_INITIAL_CLUSTER_STATE.
-func (u *Unit) environment(how policy.StartEtcd) []units.EnvVar {
+func (u *Unit) environment(how model.StartEtcd) []units.EnvVar {
 	c := u.Config
 	client := []string{c.ClientURL(u.Address)}
 	if ip := net.ParseIP(u.Address); ip == nil || !ip.IsLoopback() {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -64,14 +64,14 @@ func (f *unitFailures) forget() {
 
 // download returns the state of the download of etcd's image. Without the unit, or if an operator
 // has stopped it, no download is pending, and etcd's own unit gets the image.
-func (u *Unit) download(ctx context.Context) policy.Download {
+func (u *Unit) download(ctx context.Context) model.Download {
 	s, err := u.Conn.State(ctx, units.ImageUnit)
 	switch {
 	case err != nil:
 		// Return no error, because this unit must not keep the agent from managing a member.
-		return policy.Download{Pending: true}
+		return model.Download{Pending: true}
 	case s.SubState == "exited", s.Stopped() && s.JobID == 0:
-		return policy.Download{}
+		return model.Download{}
 	}
-	return policy.Download{Pending: true, Failing: s.Failed() || s.NRestarts > 0}
+	return model.Download{Pending: true, Failing: s.Failed() || s.NRestarts > 0}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
@@ -47,22 +47,22 @@ func TestUnitFailures(t *testing.T) {
 
 func TestDownload(t *testing.T) {
 	h := newUnitHost(t, fakesystemd.Unit{ExecStart: sleeper}, fakesystemd.Unit{Name: units.ImageUnit, ExecStart: []string{"/bin/false"}, Restart: true, RestartDelay: time.Hour})
-	want := func(when string, d policy.Download) {
+	want := func(when string, d model.Download) {
 		t.Helper()
 		if got, err := h.State(t.Context()); err != nil || got.Download != d {
 			t.Errorf("%s: got %+v, error %v; want %+v", when, got.Download, err, d)
 		}
 	}
-	want("the unit is stopped", policy.Download{})
+	want("the unit is stopped", model.Download{})
 	if err := h.StartUnit(units.ImageUnit); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := h.WaitUnit(t.Context(), units.ImageUnit, units.UnitState.Failed); err != nil {
 		t.Fatal(err)
 	}
-	want("the download has failed", policy.Download{Pending: true, Failing: true})
+	want("the download has failed", model.Download{Pending: true, Failing: true})
 	h.start()
-	want("etcd runs", policy.Download{})
+	want("etcd runs", model.Download{})
 }
 
 // TestSettingsNotInEffect checks that quorumd doctor compares the settings with the running process.

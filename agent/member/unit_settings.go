@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )
@@ -68,7 +68,7 @@ type settingsPlan struct {
 // refuse to start. The saved state cannot tell that, because it is empty before an adoption.
 func (u *Unit) planSettings(ctx context.Context) (settingsPlan, error) {
 	plan := settingsPlan{variables: map[string]string{}, ignored: map[string]string{}}
-	if len(u.Config.Settings(policy.Version{})) == 0 {
+	if len(u.Config.Settings(model.Version{})) == 0 {
 		return plan, nil
 	}
 	_, err := os.Stat(u.DropIns.Path(u.dropIn(permanentDropIn, false)))
@@ -94,10 +94,10 @@ func (u *Unit) planSettings(ctx context.Context) (settingsPlan, error) {
 
 // etcdVersion returns the version of etcd that the unit starts. It returns zero if the version is
 // unknown, or if no setting depends on it.
-func (u *Unit) etcdVersion(ctx context.Context) (v policy.Version) {
+func (u *Unit) etcdVersion(ctx context.Context) (v model.Version) {
 	if u.Version != nil && u.Config.CorruptionChecks {
 		text, _ := u.Version.Version(ctx) // ignore the error, because the settings also work without a version
-		v, _ = policy.ParseVersion(text)
+		v, _ = model.ParseVersion(text)
 	}
 	return v
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/units"
@@ -43,7 +43,7 @@ func newUnitHost(t *testing.T, all ...fakesystemd.Unit) unitHost {
 	t.Cleanup(func() { conn.Close() })
 	return unitHost{host, &Unit{Conn: conn, DropIns: host.Dirs(), Config: cfg, Address: "127.0.0.1", Store: record.Store{Dir: t.TempDir()},
 		Log: slog.New(slog.DiscardHandler), Version: &units.EtcdVersion{Unit: cfg.Unit, Services: conn},
-		Self:    policy.Self{Instance: "i-a", PeerURL: cfg.PeerURL("127.0.0.1"), ClientURL: cfg.ClientURL("127.0.0.1")},
+		Self:    model.Self{Instance: "i-a", PeerURL: cfg.PeerURL("127.0.0.1"), ClientURL: cfg.ClientURL("127.0.0.1")},
 		Machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}, t}
 }
 
@@ -74,7 +74,7 @@ func (h unitHost) await(cond func(units.UnitState) bool) units.UnitState {
 func (h unitHost) start() int {
 	h.t.Helper()
 	old := h.UnitPID(h.Config.Unit)
-	if err := h.Start(h.t.Context(), policy.StartEtcd{}); err != nil {
+	if err := h.Start(h.t.Context(), model.StartEtcd{}); err != nil {
 		h.t.Fatal(err)
 	}
 	return h.await(func(s units.UnitState) bool { return s.Running() && s.MainPID != old }).MainPID
@@ -150,7 +150,7 @@ func TestOwnVariablesAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	u := &Unit{Config: c.Etcd, PeerName: "peer"}
-	for _, v := range u.environment(policy.StartEtcd{Token: "token"}) {
+	for _, v := range u.environment(model.StartEtcd{Token: "token"}) {
 		if _, _, err := config.Parse("q.yaml", []byte(issued+"etcd: {environment: {"+v.Name+": x}}"), nil); err == nil {
 			t.Errorf("etcd.environment accepts %s, which the agent sets: add it to ownedVariables in package config", v.Name)
 		}

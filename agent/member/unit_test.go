@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/units"
@@ -61,10 +61,10 @@ func TestEtcdEnvironmentTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		u := &Unit{Config: c.Etcd, Address: "10.0.0.7", Self: policy.Self{Instance: "i-a",
+		u := &Unit{Config: c.Etcd, Address: "10.0.0.7", Self: model.Self{Instance: "i-a",
 			PeerURL: c.Etcd.PeerURL("10.0.0.7"), ClientURL: c.Etcd.ClientURL("10.0.0.7")}}
 		got := map[string]string{}
-		for _, v := range u.environment(policy.StartEtcd{}) {
+		for _, v := range u.environment(model.StartEtcd{}) {
 			name := strings.TrimPrefix(v.Name, "ETCD_")
 			if strings.HasSuffix(name, "_URLS") || strings.Contains(name, "CERT") || strings.HasSuffix(name, "_FILE") {
 				got[name] = v.Value
@@ -98,17 +98,17 @@ func TestStartSkippedByGuard(t *testing.T) {
 	}
 	t.Cleanup(func() { conn.Close() })
 	u := &Unit{Conn: conn, DropIns: host.Dirs(), Config: config.Default().Etcd, Address: "10.0.0.7", Store: record.Store{Dir: t.TempDir()},
-		Self:    policy.Self{Instance: "i-a", PeerURL: "http://10.0.0.7:2380", ClientURL: "http://10.0.0.7:2379"},
+		Self:    model.Self{Instance: "i-a", PeerURL: "http://10.0.0.7:2380", ClientURL: "http://10.0.0.7:2379"},
 		Machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}
 	for range 2 { // the second start must fail too
-		if err := u.Start(ctx, policy.StartEtcd{New: true}); err == nil || !strings.Contains(err.Error(), "quorumd guard refused") {
+		if err := u.Start(ctx, model.StartEtcd{New: true}); err == nil || !strings.Contains(err.Error(), "quorumd guard refused") {
 			t.Errorf("Start returned %v, want an error that the guard refused the start", err)
 		}
 	}
 	if _, err := host.Dirs().RemoveDropIn(units.DropIn{Unit: unit, Name: "10-quorumd-guard.conf"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := u.Start(ctx, policy.StartEtcd{New: true}); err != nil {
+	if err := u.Start(ctx, model.StartEtcd{New: true}); err != nil {
 		t.Errorf("Start returned %v after the guard was removed, want no error", err)
 	}
 }
@@ -120,8 +120,8 @@ func TestFirstStartNeedsSettings(t *testing.T) {
 	if err := os.WriteFile(file, []byte("ETCD_HEARTBEAT_INTERVAL=200\nETCD_INITIAL_CLUSTER=\"self=http://10.0.0.7:2380\"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	u := &Unit{Self: policy.Self{Instance: "i-a", PeerURL: "http://10.0.0.7:2380"}}
-	vars := u.environment(policy.StartEtcd{Initial: []policy.InitialMember{{Name: "i-a", PeerURL: "http://10.0.0.7:2380"}, {Name: "i-b", PeerURL: "http://10.0.0.8:2380"}}})
+	u := &Unit{Self: model.Self{Instance: "i-a", PeerURL: "http://10.0.0.7:2380"}}
+	vars := u.environment(model.StartEtcd{Initial: []model.InitialMember{{Name: "i-a", PeerURL: "http://10.0.0.7:2380"}, {Name: "i-b", PeerURL: "http://10.0.0.8:2380"}}})
 	vars = append(vars, units.EnvVar{Name: "ETCD_INITIAL_CLUSTER_STATE", Value: "new"}) // as in the drop-in for the first start
 	var env []string
 	for _, v := range vars {
@@ -180,15 +180,15 @@ func TestPeerURLChanged(t *testing.T) {
 	}
 	t.Cleanup(func() { conn.Close() })
 	store := record.Store{Dir: t.TempDir()}
-	if err := store.Save(policy.Record{Instance: "i-a", Member: 1, Cluster: 9, EtcdStarted: true,
-		Voters: []policy.Voter{{Member: 1, Instance: "i-a", PeerURL: "http://10.0.0.7:2380"}}}); err != nil {
+	if err := store.Save(model.Record{Instance: "i-a", Member: 1, Cluster: 9, EtcdStarted: true,
+		Voters: []model.Voter{{Member: 1, Instance: "i-a", PeerURL: "http://10.0.0.7:2380"}}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, url := range []string{"http://10.0.0.7:2380", "https://10.0.0.7:2380"} {
 		u := &Unit{Conn: conn, DropIns: host.Dirs(), Config: config.Default().Etcd, Address: "10.0.0.7", Store: store,
-			Self:    policy.Self{Instance: "i-a", PeerURL: url, ClientURL: "http://10.0.0.7:2379"},
+			Self:    model.Self{Instance: "i-a", PeerURL: url, ClientURL: "http://10.0.0.7:2379"},
 			Machine: func() (record.MachineID, string, error) { return record.MachineID{ID: "1"}, "boot", nil }}
-		if err := u.Start(t.Context(), policy.StartEtcd{}); err != nil {
+		if err := u.Start(t.Context(), model.StartEtcd{}); err != nil {
 			t.Fatal(err)
 		}
 		s, err := conn.Service(t.Context(), unit)
@@ -224,7 +224,7 @@ func TestEtcdOutlivesItsUnit(t *testing.T) {
 		if s, err := u.State(ctx); err != nil || s.Stopped() != want || s.Down() != want {
 			t.Errorf("%s: State returned %+v, error %v; want stopped: %v", when, s, err, want)
 		}
-		if err := u.Stop(ctx, policy.StopEtcd{Pause: true}); (err == nil) != want {
+		if err := u.Stop(ctx, model.StopEtcd{Pause: true}); (err == nil) != want {
 			t.Errorf("%s: Stop returned %v, want an error only while a process uses the data", when, err)
 		}
 	}

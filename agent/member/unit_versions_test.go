@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/checkout"
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/test/ports"
@@ -159,7 +159,7 @@ func TestSettingsWithEtcd(t *testing.T) {
 		version = version[:len("3.6")]
 		if i == 0 {
 			configure(version)
-			if err := e.Start(t.Context(), policy.StartEtcd{New: true, Initial: []policy.InitialMember{{Name: "i-a", PeerURL: e.Self.PeerURL}}}); err != nil {
+			if err := e.Start(t.Context(), model.StartEtcd{New: true, Initial: []model.InitialMember{{Name: "i-a", PeerURL: e.Self.PeerURL}}}); err != nil {
 				t.Fatal(err)
 			}
 		} else {

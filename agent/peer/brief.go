@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // briefQuery requests only the part of a status that decisions use. An agent that does not know the
@@ -14,22 +14,22 @@ const briefQuery = "brief=1"
 
 // FetchPeer is like [Fetch], but returns only what this agent's decisions need. Agents read each
 // other every two seconds, and most of a status is for operators.
-func FetchPeer(ctx context.Context, client *http.Client, baseURL string) (policy.Peer, error) {
+func FetchPeer(ctx context.Context, client *http.Client, baseURL string) (model.Peer, error) {
 	s, err := fetchAt(ctx, client, baseURL, "?"+briefQuery)
 	if err != nil {
-		return policy.Peer{}, err
+		return model.Peer{}, err
 	}
 	return s.Peer(), nil
 }
 
 // BriefFromPass is like [FromPass], but leaves out the large parts that [Status.Peer] does not use.
-func BriefFromPass(v policy.View, d policy.Decision, about Identity) Status {
-	v.Members.Value.Members, v.Health, v.Peers, v.Outcomes, v.Lock = nil, nil, nil, nil, policy.Fact[policy.Lock]{}
+func BriefFromPass(v model.View, d model.Decision, about Identity) Status {
+	v.Members.Value.Members, v.Health, v.Peers, v.Outcomes, v.Lock = nil, nil, nil, nil, model.Fact[model.Lock]{}
 	d.Warnings, about.AgentURL = nil, nil
 	s := FromPass(v, d, about)
 	s.Agents, s.Cluster = nil, Cluster{State: s.Cluster.State}
 	s.Machine, s.Lifecycle, s.Etcd.Health, s.Etcd.DataDir = "", Lifecycle{}, nil, ""
-	s.Decision.Concerns = []Verdict{s.Verdict(string(policy.ConcernJoin))}
+	s.Decision.Concerns = []Verdict{s.Verdict(string(model.ConcernJoin))}
 	s.Facts = []Fact{s.Fact(FactGroup)}
 	if s.Group != nil {
 		s.Group.Instances = nil

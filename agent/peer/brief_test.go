@@ -7,16 +7,16 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestBrief checks that decisions get the same values from a brief status as from a whole one.
 func TestBrief(t *testing.T) {
 	member, worker := decision(), decision()
-	member.Writes = []policy.WriteReport{{Write: policy.NameWrite, Err: "denied"}}
-	worker.Verdicts[policy.ConcernJoin] = policy.Verdict{Reason: policy.Worker}
-	for _, v := range []policy.View{view(), withoutLeader(), {}} {
-		for _, d := range []policy.Decision{member, worker} {
+	member.Writes = []model.WriteReport{{Write: model.NameWrite, Err: "denied"}}
+	worker.Verdicts[model.ConcernJoin] = model.Verdict{Reason: model.Worker}
+	for _, v := range []model.View{view(), withoutLeader(), {}} {
+		for _, d := range []model.Decision{member, worker} {
 			if diff := cmp.Diff(FromPass(v, d, Identity{}).Peer(), BriefFromPass(v, d, Identity{}).Peer()); diff != "" {
 				t.Errorf("report (-whole +brief):\n%s", diff)
 			}

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 const (
@@ -35,7 +35,7 @@ var ErrUnreachable = errors.New("the agent cannot be reached")
 
 // ErrInconclusive means that a request failed because of a certificate on either side, or because
 // only one side uses TLS. The agent itself may be healthy.
-var ErrInconclusive = policy.ErrInconclusive
+var ErrInconclusive = model.ErrInconclusive
 
 // Fetch reads the status of the agent at baseURL, for example http://10.0.0.1:2382. The client
 // usually comes from [NewClient]. Another program may respond at this URL, so Fetch checks the

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Names of observations in [Status.Facts].
@@ -55,7 +55,7 @@ const (
 )
 
 // FromPass returns the status with the agent's observations and its newest decision.
-func FromPass(v policy.View, d policy.Decision, about Identity) Status {
+func FromPass(v model.View, d model.Decision, about Identity) Status {
 	s := Status{
 		Version:     Version,
 		Instance:    string(v.Self.Instance),
@@ -104,7 +104,7 @@ func FromPass(v policy.View, d policy.Decision, about Identity) Status {
 	return s
 }
 
-func fromRecord(r policy.Record) Record {
+func fromRecord(r model.Record) Record {
 	out := Record{Instance: string(r.Instance), Member: r.Member, Cluster: r.Cluster, Adopted: r.Adopted}
 	if p := r.Proposal; p != nil {
 		out.Proposal = &Proposal{Group: p.GroupARN, Hash: p.Hash(), Withdrawn: p.Withdrawn, Committed: p.Committed}
@@ -117,20 +117,20 @@ func fromRecord(r policy.Record) Record {
 	}
 	if r := r.Recovery; r != nil {
 		out.Recovery = &Recovery{LostCluster: r.Lost, Terminated: r.Terminated, Abandoned: r.Abandoned, Agreed: r.Agreed, Survivors: r.Survivors, LeftTo: r.LeftTo, Allowed: r.Allowed, Snapshot: r.Snapshot.Name, Done: r.Done}
-		if r.End != (policy.LogEnd{}) {
+		if r.End != (model.LogEnd{}) {
 			out.Recovery.LogEnd = r.End.String()
 		}
 	}
 	return out
 }
 
-func fromSummary(s policy.Summary) Cluster {
+func fromSummary(s model.Summary) Cluster {
 	return Cluster{State: string(s.State), Since: s.Since, Voters: s.Voters, Healthy: s.Healthy, Desired: s.Desired, MayFail: s.MayFail,
 		Text: limitText(s.Text()), Reason: string(s.Reason), Do: limitText(s.Do), Command: limitText(s.Command), Local: s.Local,
 		Backup: s.Backup.Name, BackupComplete: s.Backup.Final}
 }
 
-func fromLifecycle(v policy.View) Lifecycle {
+func fromLifecycle(v model.View) Lifecycle {
 	var out Lifecycle
 	if v.Lifecycle.Known() {
 		out.Target = string(v.Lifecycle.Value)
@@ -138,13 +138,13 @@ func fromLifecycle(v policy.View) Lifecycle {
 	if i, ok := v.Group.Value.Find(v.Self.Instance); ok {
 		out.State = string(i.State)
 	}
-	if n := v.Spot.Value; v.Spot.Ever() && n != (policy.SpotInterruption{}) {
+	if n := v.Spot.Value; v.Spot.Ever() && n != (model.SpotInterruption{}) {
 		out.SpotAction, out.SpotTime = n.Action, &n.Time
 	}
 	return out
 }
 
-func fromGroup(g policy.Group, ec2 map[policy.InstanceID]policy.Instance) *Group {
+func fromGroup(g model.Group, ec2 map[model.InstanceID]model.Instance) *Group {
 	out := &Group{
 		Name:            g.Name,
 		Desired:         g.Desired,
@@ -162,12 +162,12 @@ func fromGroup(g policy.Group, ec2 map[policy.InstanceID]policy.Instance) *Group
 	return out
 }
 
-func fromDecision(v policy.View, d policy.Decision, sequence uint64) Decision {
+func fromDecision(v model.View, d model.Decision, sequence uint64) Decision {
 	out := Decision{Sequence: sequence, Time: v.Now, Concern: string(d.Concern), Coordinator: d.Coordinator}
 	if d.Action != nil {
 		out.Action = d.Action.Kind()
 	}
-	for _, c := range policy.Concerns() {
+	for _, c := range model.Concerns() {
 		if ver, ok := d.Verdicts[c]; ok {
 			out.Concerns = append(out.Concerns, Verdict{Concern: string(c), Reason: string(ver.Reason), Detail: limitText(ver.Detail)})
 		}
@@ -185,7 +185,7 @@ func fromDecision(v policy.View, d policy.Decision, sequence uint64) Decision {
 
 // fromOutcomes returns failures and recent successes. If there are more than maxOutcomes, it leaves
 // out the oldest outcomes.
-func fromOutcomes(all map[string]policy.Outcome, now time.Time) []Outcome {
+func fromOutcomes(all map[string]model.Outcome, now time.Time) []Outcome {
 	var out []Outcome
 	for key, r := range all {
 		if r.Failures > 0 || now.Sub(r.Ended) <= keepOutcome {
@@ -200,7 +200,7 @@ func fromOutcomes(all map[string]policy.Outcome, now time.Time) []Outcome {
 	return out
 }
 
-func fromFacts(v policy.View) []Fact {
+func fromFacts(v model.View) []Fact {
 	now := v.Now
 	out := []Fact{
 		fromFact(FactLifecycle, v.Lifecycle, now),
@@ -239,7 +239,7 @@ func fromFacts(v policy.View) []Fact {
 	return out
 }
 
-func fromFact[T any](name string, f policy.Fact[T], now time.Time) Fact {
+func fromFact[T any](name string, f model.Fact[T], now time.Time) Fact {
 	out := Fact{Name: name, Observed: f.Ever(), Error: limitText(f.Err)}
 	if f.Ever() {
 		out.AgeSeconds = now.Sub(f.At).Seconds()
@@ -248,7 +248,7 @@ func fromFact[T any](name string, f policy.Fact[T], now time.Time) Fact {
 }
 
 // fromHealth returns nil if the health is currently unknown.
-func fromHealth(f policy.Fact[policy.Health]) *Health {
+func fromHealth(f model.Fact[model.Health]) *Health {
 	if !f.Known() {
 		return nil
 	}
@@ -262,7 +262,7 @@ func fromHealth(f policy.Fact[policy.Health]) *Health {
 	return out
 }
 
-func fromMembers(l policy.MemberList, health map[policy.MemberID]policy.Fact[policy.Health]) *Members {
+func fromMembers(l model.MemberList, health map[model.MemberID]model.Fact[model.Health]) *Members {
 	out := &Members{Cluster: l.Cluster, Replaced: l.Replaced}
 	for _, m := range l.Members {
 		out.List = append(out.List, Member{
@@ -280,7 +280,7 @@ func fromMembers(l policy.MemberList, health map[policy.MemberID]policy.Fact[pol
 }
 
 // FromLock converts a lock for the status.
-func FromLock(l policy.Lock) *Lock {
+func FromLock(l model.Lock) *Lock {
 	out := &Lock{Group: l.Group, Slots: l.Slots}
 	for _, d := range l.Defrags {
 		out.Defrags = append(out.Defrags, Defrag{Instance: string(d.Instance), Error: limitText(d.Err)})
@@ -296,7 +296,7 @@ func FromLock(l policy.Lock) *Lock {
 	return out
 }
 
-func fromWaiters(ws []policy.Waiter) (out []Waiter) {
+func fromWaiters(ws []model.Waiter) (out []Waiter) {
 	for _, w := range ws {
 		out = append(out, Waiter{Instance: string(w.Instance), Reason: string(w.Reason), Since: w.Since})
 	}
@@ -307,8 +307,8 @@ func fromWaiters(ws []policy.Waiter) (out []Waiter) {
 // unknown. If there are several addresses, it prefers the agent's own report, then the member list,
 // then EC2. But it keeps the host name in an https peer URL, because the node's certificate can lack
 // its address.
-func agentHosts(v policy.View) map[policy.InstanceID]string {
-	hosts := map[policy.InstanceID]string{}
+func agentHosts(v model.View) map[model.InstanceID]string {
+	hosts := map[model.InstanceID]string{}
 	for _, i := range v.Group.Value.Instances {
 		hosts[i.ID] = ""
 	}
@@ -317,8 +317,8 @@ func agentHosts(v policy.View) map[policy.InstanceID]string {
 			hosts[id] = i.Address
 		}
 	}
-	named := map[policy.InstanceID]bool{}
-	advertises := func(id policy.InstanceID, peerURL string) {
+	named := map[model.InstanceID]bool{}
+	advertises := func(id model.InstanceID, peerURL string) {
 		hosts[id] = hostOf(peerURL)
 		named[id] = strings.HasPrefix(peerURL, "https://") && net.ParseIP(hosts[id]) == nil
 	}
@@ -341,7 +341,7 @@ func agentHosts(v policy.View) map[policy.InstanceID]string {
 }
 
 // fromPeers lists every other instance that may run an agent.
-func fromPeers(v policy.View, urlOf func(host string) string) []Agent {
+func fromPeers(v model.View, urlOf func(host string) string) []Agent {
 	hosts := agentHosts(v)
 	delete(hosts, v.Self.Instance)
 	var out []Agent

@@ -10,80 +10,80 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func recovery() *policy.Recovery {
-	return &policy.Recovery{Lost: 0xc0, Terminated: []policy.InstanceID{"i-y"}, Abandoned: []policy.InstanceID{"i-z"}, Agreed: true, End: policy.LogEnd{Term: 5, Index: 100}, LeftTo: "i-b", Allowed: true, Snapshot: policy.StoredSnapshot{Name: "s1"}}
+func recovery() *model.Recovery {
+	return &model.Recovery{Lost: 0xc0, Terminated: []model.InstanceID{"i-y"}, Abandoned: []model.InstanceID{"i-z"}, Agreed: true, End: model.LogEnd{Term: 5, Index: 100}, LeftTo: "i-b", Allowed: true, Snapshot: model.StoredSnapshot{Name: "s1"}}
 }
 
-func proposal() *policy.Proposal {
-	return &policy.Proposal{
+func proposal() *model.Proposal {
+	return &model.Proposal{
 		GroupARN:  "arn:g",
-		Members:   []policy.ProposedMember{{Instance: "i-a", PeerURL: "http://10.0.0.1:2380"}, {Instance: "i-b", PeerURL: "http://10.0.0.2:2380"}},
+		Members:   []model.ProposedMember{{Instance: "i-a", PeerURL: "http://10.0.0.1:2380"}, {Instance: "i-b", PeerURL: "http://10.0.0.2:2380"}},
 		Committed: true,
 	}
 }
 
 // view returns a node that is leaving a cluster in which one member does not respond.
-func view() policy.View {
+func view() model.View {
 	ago := func(s int) time.Time { return now.Add(-time.Duration(s) * time.Second) }
-	return policy.View{
+	return model.View{
 		Now:       now,
-		Self:      policy.Self{Instance: "i-a", Machine: "m", Boot: "b", OS: "Flatcar 1", PeerURL: "http://10.0.0.1:2380", ClientURL: "http://10.0.0.1:2379"},
-		Lifecycle: policy.Observed(policy.TargetTerminated, ago(1)),
-		Spot:      policy.Observed(policy.SpotInterruption{}, ago(1)),
-		Group: policy.Observed(policy.Group{
+		Self:      model.Self{Instance: "i-a", Machine: "m", Boot: "b", OS: "Flatcar 1", PeerURL: "http://10.0.0.1:2380", ClientURL: "http://10.0.0.1:2379"},
+		Lifecycle: model.Observed(model.TargetTerminated, ago(1)),
+		Spot:      model.Observed(model.SpotInterruption{}, ago(1)),
+		Group: model.Observed(model.Group{
 			Name: "g", Desired: 2, ClusterTag: "c1",
-			Instances: []policy.GroupInstance{{ID: "i-a", State: policy.StateTerminatingWait}, {ID: "i-b", State: policy.StateInService}},
+			Instances: []model.GroupInstance{{ID: "i-a", State: model.StateTerminatingWait}, {ID: "i-b", State: model.StateInService}},
 		}, ago(20)),
-		Instances: policy.Observed(map[policy.InstanceID]policy.Instance{"i-b": {State: policy.InstanceRunning, Address: "10.0.0.2"}}, ago(20)),
-		Unit:      policy.Observed(policy.Unit{Load: "loaded", Active: "active", Sub: "running", MainPID: 7}, ago(3)),
-		Data:      policy.Observed(policy.Data{Member: 0xa1, Cluster: 0xc1}, ago(3)),
-		Members: policy.Fact[policy.MemberList]{
-			Value: policy.MemberList{Cluster: 0xc1, Via: 0xa1, Replaced: []policy.ClusterID{0xc0}, Members: []policy.Member{
+		Instances: model.Observed(map[model.InstanceID]model.Instance{"i-b": {State: model.InstanceRunning, Address: "10.0.0.2"}}, ago(20)),
+		Unit:      model.Observed(model.Unit{Load: "loaded", Active: "active", Sub: "running", MainPID: 7}, ago(3)),
+		Data:      model.Observed(model.Data{Member: 0xa1, Cluster: 0xc1}, ago(3)),
+		Members: model.Fact[model.MemberList]{
+			Value: model.MemberList{Cluster: 0xc1, Via: 0xa1, Replaced: []model.ClusterID{0xc0}, Members: []model.Member{
 				{ID: 0xa1, Name: "i-a", PeerURLs: []string{"http://10.0.0.1:2380"}, ClientURLs: []string{"http://10.0.0.1:2379"}},
 				{ID: 0xb2, PeerURLs: []string{"http://10.0.0.2:2380"}, Learner: true},
-			}, Joins: map[string]policy.InstanceID{"http://10.0.0.2:2380": "i-b"}},
+			}, Joins: map[string]model.InstanceID{"http://10.0.0.2:2380": "i-b"}},
 			At: ago(9), Err: "deadline exceeded",
 		},
-		Health: map[policy.MemberID]policy.Fact[policy.Health]{
-			0xa1: policy.Observed(policy.Health{Cluster: 0xc1, Member: 0xa1, Leader: 0xa1, Term: 4, Committed: 10, Applied: 9, Serves: true, NoSpace: true, Version: "3.6.5"}, ago(2)),
+		Health: map[model.MemberID]model.Fact[model.Health]{
+			0xa1: model.Observed(model.Health{Cluster: 0xc1, Member: 0xa1, Leader: 0xa1, Term: 4, Committed: 10, Applied: 9, Serves: true, NoSpace: true, Version: "3.6.5"}, ago(2)),
 			0xb2: {Err: "connection refused"},
 		},
-		LocalHealth: policy.Observed(policy.Health{Member: 0xa1, Version: "3.6.5"}, ago(2)),
-		Lock: policy.Observed(policy.Lock{
+		LocalHealth: model.Observed(model.Health{Member: 0xa1, Version: "3.6.5"}, ago(2)),
+		Lock: model.Observed(model.Lock{
 			Group:      "members",
 			Slots:      1,
-			Holders:    []policy.Holder{{Slot: 0, Instance: "i-b", Member: 0xb2, Reason: policy.LockForLeave, Phase: policy.InProgress, Client: "c", Why: "update", Since: ago(60), Revision: 9}},
-			LeaveQueue: []policy.Waiter{{Instance: "i-a", Reason: policy.LockForLeave, Since: ago(7), Revision: 10}},
+			Holders:    []model.Holder{{Slot: 0, Instance: "i-b", Member: 0xb2, Reason: model.LockForLeave, Phase: model.InProgress, Client: "c", Why: "update", Since: ago(60), Revision: 9}},
+			LeaveQueue: []model.Waiter{{Instance: "i-a", Reason: model.LockForLeave, Since: ago(7), Revision: 10}},
 		}, ago(4)),
-		Peers: map[policy.InstanceID]policy.Fact[policy.Peer]{
-			"i-b": policy.Observed(policy.Peer{Instance: "i-b", PeerURL: "http://10.0.0.2:2380"}, ago(1)),
+		Peers: map[model.InstanceID]model.Fact[model.Peer]{
+			"i-b": model.Observed(model.Peer{Instance: "i-b", PeerURL: "http://10.0.0.2:2380"}, ago(1)),
 			"i-c": {Err: "no route"},
 		},
-		Record: policy.Record{Instance: "i-a", Member: 0xa1, Cluster: 0xc1, Proposal: proposal(),
-			Terminating: &policy.TerminationNotice{Since: ago(100), Target: "Terminated"}, Recovery: recovery()},
-		Outcomes: map[string]policy.Outcome{
+		Record: model.Record{Instance: "i-a", Member: 0xa1, Cluster: 0xc1, Proposal: proposal(),
+			Terminating: &model.TerminationNotice{Since: ago(100), Target: "Terminated"}, Recovery: recovery()},
+		Outcomes: map[string]model.Outcome{
 			"move-leader": {Ended: ago(5), Failures: 2, LastErr: "no"},
 			"promote/1":   {Ended: ago(7200), Succeeded: ago(7200)},
 		},
-		InFlight: &policy.InFlight{Action: policy.MoveLeader{To: 0xb2}, Started: ago(1)},
+		InFlight: &model.InFlight{Action: model.MoveLeader{To: 0xb2}, Started: ago(1)},
 	}
 }
 
-func decision() policy.Decision {
-	return policy.Decision{
-		Action:  policy.MoveLeader{To: 0xb2},
-		Concern: policy.ConcernLeave,
-		Verdicts: map[policy.Concern]policy.Verdict{
-			policy.ConcernLeave: {Reason: policy.MovingLeader, Detail: "to b2"},
-			policy.ConcernJoin:  {Reason: policy.NotInService},
+func decision() model.Decision {
+	return model.Decision{
+		Action:  model.MoveLeader{To: 0xb2},
+		Concern: model.ConcernLeave,
+		Verdicts: map[model.Concern]model.Verdict{
+			model.ConcernLeave: {Reason: model.MovingLeader, Detail: "to b2"},
+			model.ConcernJoin:  {Reason: model.NotInService},
 		},
 		Coordinator: true,
-		Summary: policy.Summary{State: policy.ClusterAtRisk, Since: now, Voters: 1, Healthy: 1, Desired: 2, Reason: policy.VotersMissing,
+		Summary: model.Summary{State: model.ClusterAtRisk, Since: now, Voters: 1, Healthy: 1, Desired: 2, Reason: model.VotersMissing,
 			Cause: "missing voters: 1", Do: "Wait", Command: "quorumd status"},
 	}
 }
@@ -98,7 +98,7 @@ func TestFromPass(t *testing.T) {
 			Proposal: &Proposal{Group: "arn:g", Hash: proposal().Hash(), Committed: true,
 				Members: []ProposedMember{{"i-a", "http://10.0.0.1:2380"}, {"i-b", "http://10.0.0.2:2380"}}},
 			Terminating: &TerminationNotice{Since: ago(100), Target: "Terminated"},
-			Recovery:    &Recovery{LostCluster: 0xc0, Terminated: []policy.InstanceID{"i-y"}, Abandoned: []policy.InstanceID{"i-z"}, Agreed: true, LogEnd: "5.100", LeftTo: "i-b", Allowed: true, Snapshot: "s1"}},
+			Recovery:    &Recovery{LostCluster: 0xc0, Terminated: []model.InstanceID{"i-y"}, Abandoned: []model.InstanceID{"i-z"}, Agreed: true, LogEnd: "5.100", LeftTo: "i-b", Allowed: true, Snapshot: "s1"}},
 		HasData: &yes,
 		Etcd:    Etcd{Version: "3.6.5", Unit: &Unit{"loaded", "active", "running"}, Health: &Health{Member: 0xa1, Version: "3.6.5"}, DataMember: 0xa1, DataCluster: 0xc1},
 		Cluster: Cluster{State: "at-risk", Since: now, Voters: 1, Healthy: 1, Desired: 2, Reason: "VotersMissing",
@@ -121,7 +121,7 @@ func TestFromPass(t *testing.T) {
 			{Name: "health/b2", Error: "connection refused"}, {Name: "agent/i-b", Observed: true, AgeSeconds: 1},
 			{Name: "agent/i-c", Error: "no route"},
 		},
-		Members: &Members{Cluster: 0xc1, Replaced: []policy.ClusterID{0xc0}, List: []Member{
+		Members: &Members{Cluster: 0xc1, Replaced: []model.ClusterID{0xc0}, List: []Member{
 			{ID: 0xa1, Instance: "i-a", Started: true, PeerURLs: []string{"http://10.0.0.1:2380"}, ClientURLs: []string{"http://10.0.0.1:2379"},
 				Health: &Health{Member: 0xa1, Cluster: 0xc1, Leader: 0xa1, Term: 4, Committed: 10, Applied: 9, Serves: true, Alarms: []string{"NOSPACE"}, Version: "3.6.5"}},
 			{ID: 0xb2, Instance: "i-b", Learner: true, PeerURLs: []string{"http://10.0.0.2:2380"}, HealthError: "connection refused"},
@@ -142,9 +142,9 @@ func TestFromPass(t *testing.T) {
 	if d := cmp.Diff(want, back); d != "" {
 		t.Errorf("the status after encoding and decoding (-want +got):\n%s", d)
 	}
-	peer := policy.Peer{Instance: "i-a", Boot: "b", OS: "Flatcar 1", PeerURL: "http://10.0.0.1:2380", ClientURL: "http://10.0.0.1:2379",
-		Proposal: proposal(), HasData: true, Member: 0xa1, Cluster: 0xc1, DataCluster: 0xc1, Terminating: true, Recovery: recovery(), Replaced: []policy.ClusterID{0xc0},
-		Etcd: policy.EtcdReport{Active: true, Running: true, Disk: true}, Capacity: &policy.Capacity{Desired: 2, Age: 20 * time.Second}}
+	peer := model.Peer{Instance: "i-a", Boot: "b", OS: "Flatcar 1", PeerURL: "http://10.0.0.1:2380", ClientURL: "http://10.0.0.1:2379",
+		Proposal: proposal(), HasData: true, Member: 0xa1, Cluster: 0xc1, DataCluster: 0xc1, Terminating: true, Recovery: recovery(), Replaced: []model.ClusterID{0xc0},
+		Etcd: model.EtcdReport{Active: true, Running: true, Disk: true}, Capacity: &model.Capacity{Desired: 2, Age: 20 * time.Second}}
 	if d := cmp.Diff(peer, back.Peer()); d != "" {
 		t.Errorf("Status.Peer returned another result (-want +got):\n%s", d)
 	}
@@ -155,27 +155,27 @@ func TestFromPass(t *testing.T) {
 // this rule, other agents could create a new cluster although this node still has data of the old
 // one.
 func TestUnknownIsNotEmpty(t *testing.T) {
-	v := policy.View{Now: now, Self: policy.Self{Instance: "i-a"}}
-	empty, stopped := policy.Observed(policy.Data{Empty: true}, now), policy.Observed(policy.Unit{Active: "inactive"}, now)
+	v := model.View{Now: now, Self: model.Self{Instance: "i-a"}}
+	empty, stopped := model.Observed(model.Data{Empty: true}, now), model.Observed(model.Unit{Active: "inactive"}, now)
 	for name, tt := range map[string]struct {
-		data policy.Fact[policy.Data]
-		unit policy.Fact[policy.Unit]
+		data model.Fact[model.Data]
+		unit model.Fact[model.Unit]
 		want bool
 	}{
-		"never read":                        {policy.Fact[policy.Data]{}, stopped, true},
-		"last read failed":                  {policy.Fact[policy.Data]{Value: policy.Data{Empty: true}, At: now, Err: "no"}, stopped, true},
+		"never read":                        {model.Fact[model.Data]{}, stopped, true},
+		"last read failed":                  {model.Fact[model.Data]{Value: model.Data{Empty: true}, At: now, Err: "no"}, stopped, true},
 		"empty":                             {empty, stopped, false},
-		"empty, but etcd runs":              {empty, policy.Observed(policy.Unit{Active: "active"}, now), true},
-		"empty, but etcd's unit is unknown": {empty, policy.Fact[policy.Unit]{}, true},
-		"not empty":                         {policy.Observed(policy.Data{}, now), stopped, true},
+		"empty, but etcd runs":              {empty, model.Observed(model.Unit{Active: "active"}, now), true},
+		"empty, but etcd's unit is unknown": {empty, model.Fact[model.Unit]{}, true},
+		"not empty":                         {model.Observed(model.Data{}, now), stopped, true},
 	} {
 		v.Data, v.Unit = tt.data, tt.unit
-		if got := FromPass(v, policy.Decision{}, Identity{}).Peer().HasData; got != tt.want {
+		if got := FromPass(v, model.Decision{}, Identity{}).Peer().HasData; got != tt.want {
 			t.Errorf("%s: HasData is %v, want the opposite", name, got)
 		}
 	}
-	v.Unit = policy.Fact[policy.Unit]{}
-	s := FromPass(v, policy.Decision{}, Identity{})
+	v.Unit = model.Fact[model.Unit]{}
+	s := FromPass(v, model.Decision{}, Identity{})
 	if s.Members != nil || s.Lock != nil || s.Group != nil || s.Etcd.Unit != nil || s.Etcd.Health != nil {
 		t.Errorf("the agent has observed nothing, but its status contains observations: %+v", s)
 	}
@@ -186,7 +186,7 @@ func TestUnknownIsNotEmpty(t *testing.T) {
 func TestForeignRecord(t *testing.T) {
 	v := view()
 	v.Record.Instance = "i-z"
-	got := FromPass(v, policy.Decision{}, Identity{}).Peer()
+	got := FromPass(v, model.Decision{}, Identity{}).Peer()
 	if got.Proposal != nil || got.Member != 0 || got.Cluster != 0 || got.Terminating {
 		t.Errorf("Peer used the record of another instance: %+v", got)
 	}
@@ -199,10 +199,10 @@ func TestSizeIsBounded(t *testing.T) {
 	long := strings.Repeat("é", 100000)
 	v.Members.Err = long
 	for i := range 5000 {
-		v.Outcomes[fmt.Sprintf("promote/%d", i)] = policy.Outcome{Failures: 1, LastErr: long, Detail: long, Ended: now.Add(time.Duration(i))}
+		v.Outcomes[fmt.Sprintf("promote/%d", i)] = model.Outcome{Failures: 1, LastErr: long, Detail: long, Ended: now.Add(time.Duration(i))}
 	}
 	d := decision()
-	d.Verdicts[policy.ConcernJoin] = policy.Verdict{Detail: long}
+	d.Verdicts[model.ConcernJoin] = model.Verdict{Detail: long}
 	s := FromPass(v, d, Identity{})
 	data, err := json.Marshal(s)
 	must(t, err)

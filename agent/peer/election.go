@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // LocalEtcd is the state of the node's etcd that the agent can read without quorum. Unknown values
@@ -15,13 +15,13 @@ type LocalEtcd struct {
 	// AgeSeconds is the age of this state when the agent made its newest decision.
 	AgeSeconds float64 `json:"age_seconds"`
 	// KnowsLeader is "some" if the member has a leader, and "none" if it has no leader.
-	KnowsLeader string          `json:"knows_leader,omitempty"`
-	Leader      policy.MemberID `json:"leader,omitempty"`
-	Leads       bool            `json:"leads,omitempty"` // the member's metrics say that it is the leader
-	Term        uint64          `json:"term,omitempty"`
-	Committed   uint64          `json:"committed,omitempty"`
-	Applied     uint64          `json:"applied,omitempty"`
-	Learner     bool            `json:"learner,omitempty"`
+	KnowsLeader string         `json:"knows_leader,omitempty"`
+	Leader      model.MemberID `json:"leader,omitempty"`
+	Leads       bool           `json:"leads,omitempty"` // the member's metrics say that it is the leader
+	Term        uint64         `json:"term,omitempty"`
+	Committed   uint64         `json:"committed,omitempty"`
+	Applied     uint64         `json:"applied,omitempty"`
+	Learner     bool           `json:"learner,omitempty"`
 	// Serves reports whether a linearizable read succeeded.
 	Serves bool     `json:"serves,omitempty"`
 	Alarms []string `json:"alarms,omitempty"`
@@ -41,22 +41,22 @@ type Port struct {
 }
 
 // RestartAttempt is the newest plan to restart etcd because there is no leader. Step is this node's
-// progress. [policy.RestartPlan] describes the other fields.
+// progress. [model.RestartPlan] describes the other fields.
 type RestartAttempt struct {
 	// Plan is the plan's id, a hash of its content.
-	Plan    string           `json:"plan"`
-	Cluster policy.ClusterID `json:"cluster"`
-	Attempt int              `json:"attempt"`
+	Plan    string          `json:"plan"`
+	Cluster model.ClusterID `json:"cluster"`
+	Attempt int             `json:"attempt"`
 	// Round is 1 (one node after another) or 2 (all nodes at the same time).
-	Round    int               `json:"round"`
-	Forced   bool              `json:"forced,omitempty"`
-	Proposer policy.MemberID   `json:"proposer"`
-	At       time.Time         `json:"at"`
-	Order    []policy.MemberID `json:"order"`
-	Step     string            `json:"step"`
+	Round    int              `json:"round"`
+	Forced   bool             `json:"forced,omitempty"`
+	Proposer model.MemberID   `json:"proposer"`
+	At       time.Time        `json:"at"`
+	Order    []model.MemberID `json:"order"`
+	Step     string           `json:"step"`
 }
 
-func fromLocalEtcd(v policy.View) *LocalEtcd {
+func fromLocalEtcd(v model.View) *LocalEtcd {
 	f := v.LocalEtcd
 	if !f.Known() {
 		return nil
@@ -81,14 +81,14 @@ func alarms(noSpace, corrupt bool) (out []string) {
 	return out
 }
 
-func fromPort(p policy.Port) *Port {
-	if p.Answer == policy.PortUnknown {
+func fromPort(p model.Port) *Port {
+	if p.Answer == model.PortUnknown {
 		return nil
 	}
 	return &Port{Answer: string(p.Answer), Seconds: p.For.Seconds()}
 }
 
-func fromRestart(e *policy.RestartAttempt) *RestartAttempt {
+func fromRestart(e *model.RestartAttempt) *RestartAttempt {
 	if e == nil {
 		return nil
 	}
@@ -100,14 +100,14 @@ func fromRestart(e *policy.RestartAttempt) *RestartAttempt {
 
 // etcdReport converts the state of the other node's etcd. In the result, Age is the age of this
 // state when the other agent sent its status.
-func (s Status) etcdReport() policy.EtcdReport {
-	w := policy.EtcdReport{
+func (s Status) etcdReport() model.EtcdReport {
+	w := model.EtcdReport{
 		Disk: s.HasData != nil && *s.HasData && s.Etcd.DataMember != 0 && s.Etcd.DataMember == s.Record.Member && s.Record.Instance == s.Instance,
 	}
 	if u := s.Etcd.Unit; u != nil {
 		w.Active = u.Active == "active"
 		w.Stopping = u.Active == "deactivating"
-		w.Running = !policy.Unit{Load: u.Load, Active: u.Active, Sub: u.Sub}.Down()
+		w.Running = !model.Unit{Load: u.Load, Active: u.Active, Sub: u.Sub}.Down()
 	}
 	p := s.Etcd.LocalEtcd
 	if p == nil || s.Etcd.Unit == nil {
@@ -115,8 +115,8 @@ func (s Status) etcdReport() policy.EtcdReport {
 	}
 	w.Known = true
 	w.Age = span(s.AgeSeconds + p.AgeSeconds)
-	w.LocalEtcd = policy.LocalEtcd{
-		Leader: knownWord(policy.LeaderSeen(p.KnowsLeader), policy.LeaderSeenNone, policy.LeaderSeenSome), LeaderID: p.Leader, Leads: p.Leads, Term: p.Term,
+	w.LocalEtcd = model.LocalEtcd{
+		Leader: knownWord(model.LeaderSeen(p.KnowsLeader), model.LeaderSeenNone, model.LeaderSeenSome), LeaderID: p.Leader, Leads: p.Leads, Term: p.Term,
 		Committed: p.Committed, Applied: p.Applied, Learner: p.Learner, Serves: p.Serves,
 		NoSpace: slices.Contains(p.Alarms, AlarmNoSpace), Corrupt: slices.Contains(p.Alarms, AlarmCorrupt),
 		Client: p.Client.policy(), PeerPort: p.Peer.policy(), Metrics: p.Metrics.policy(), EverAnswered: p.EverAnswered, Version: p.Version,
@@ -126,26 +126,26 @@ func (s Status) etcdReport() policy.EtcdReport {
 
 func span(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
-func (p *Port) policy() policy.Port {
+func (p *Port) policy() model.Port {
 	if p == nil {
-		return policy.Port{}
+		return model.Port{}
 	}
-	return policy.Port{Answer: knownWord(policy.PortAnswer(p.Answer), policy.PortAnswers, policy.PortUnresponsive, policy.PortInconclusive), For: span(p.Seconds)}
+	return model.Port{Answer: knownWord(model.PortAnswer(p.Answer), model.PortAnswers, model.PortUnresponsive, model.PortInconclusive), For: span(p.Seconds)}
 }
 
-func (e *RestartAttempt) policy() *policy.RestartAttempt {
+func (e *RestartAttempt) policy() *model.RestartAttempt {
 	if e == nil {
 		return nil
 	}
-	out := &policy.RestartAttempt{Step: knownWord(policy.Step(e.Step), policy.StepAgreed, policy.StepInProgress, policy.StepStopped, policy.StepDone, policy.StepClosed), Plan: e.plan()}
+	out := &model.RestartAttempt{Step: knownWord(model.Step(e.Step), model.StepAgreed, model.StepInProgress, model.StepStopped, model.StepDone, model.StepClosed), Plan: e.plan()}
 	if out.Step == "" {
 		return nil
 	}
 	return out
 }
 
-func (e *RestartAttempt) plan() policy.RestartPlan {
-	return policy.RestartPlan{Cluster: e.Cluster, Attempt: e.Attempt, Round: policy.Round(e.Round),
+func (e *RestartAttempt) plan() model.RestartPlan {
+	return model.RestartPlan{Cluster: e.Cluster, Attempt: e.Attempt, Round: model.Round(e.Round),
 		Forced: e.Forced, Proposer: e.Proposer, At: e.At, Order: e.Order}
 }
 

@@ -8,27 +8,27 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // withoutLeader returns a node whose etcd has no leader, while the agents restart etcd to force an
 // election.
-func withoutLeader() policy.View {
+func withoutLeader() model.View {
 	v := view()
-	v.LocalEtcd = policy.Observed(policy.LocalEtcd{
-		Leader: policy.LeaderSeenNone, LeaderID: 0xb2, Leads: true, Term: 7, Committed: 100, Applied: 99, Learner: true, NoSpace: true, Corrupt: true, Serves: true,
-		Client: policy.Port{Answer: policy.PortUnresponsive, For: 3 * time.Second}, PeerPort: policy.Port{Answer: policy.PortAnswers, For: time.Second},
-		Metrics: policy.Port{Answer: policy.PortInconclusive, For: 2 * time.Second}, EverAnswered: true, Version: "3.6.16",
+	v.LocalEtcd = model.Observed(model.LocalEtcd{
+		Leader: model.LeaderSeenNone, LeaderID: 0xb2, Leads: true, Term: 7, Committed: 100, Applied: 99, Learner: true, NoSpace: true, Corrupt: true, Serves: true,
+		Client: model.Port{Answer: model.PortUnresponsive, For: 3 * time.Second}, PeerPort: model.Port{Answer: model.PortAnswers, For: time.Second},
+		Metrics: model.Port{Answer: model.PortInconclusive, For: 2 * time.Second}, EverAnswered: true, Version: "3.6.16",
 	}, now.Add(-2*time.Second))
-	v.Record.Restart = &policy.RestartAttempt{
-		Plan: policy.RestartPlan{Cluster: 0xc1, Attempt: 2, Round: policy.AllAtOnce, Forced: true, Proposer: 0xa1, At: now, Order: []policy.MemberID{0xb2, 0xa1}},
+	v.Record.Restart = &model.RestartAttempt{
+		Plan: model.RestartPlan{Cluster: 0xc1, Attempt: 2, Round: model.AllAtOnce, Forced: true, Proposer: 0xa1, At: now, Order: []model.MemberID{0xb2, 0xa1}},
 		// By and Since are not sent to other agents, because they are times of this machine's clock.
-		Step: policy.StepStopped, By: now, Since: now,
+		Step: model.StepStopped, By: now, Since: now,
 	}
 	return v
 }
 
-func encoded(t *testing.T, v policy.View) []byte {
+func encoded(t *testing.T, v model.View) []byte {
 	t.Helper()
 	data, err := json.Marshal(FromPass(v, decision(), Identity{Sequence: 1}))
 	must(t, err)
@@ -43,12 +43,12 @@ func TestElectionOverTheWire(t *testing.T) {
 	must(t, err)
 	s.AgeSeconds = 1.5
 	p := s.Peer()
-	want := policy.EtcdReport{Known: true, Age: 3500 * time.Millisecond, Active: true, Running: true, Disk: true, LocalEtcd: v.LocalEtcd.Value}
+	want := model.EtcdReport{Known: true, Age: 3500 * time.Millisecond, Active: true, Running: true, Disk: true, LocalEtcd: v.LocalEtcd.Value}
 	if d := cmp.Diff(want, p.Etcd); d != "" {
 		t.Errorf("the state of etcd has changed (-sent +received):\n%s", d)
 	}
 	e := v.Record.Restart
-	if d := cmp.Diff(&policy.RestartAttempt{Plan: e.Plan, Step: e.Step}, p.Restart); d != "" {
+	if d := cmp.Diff(&model.RestartAttempt{Plan: e.Plan, Step: e.Step}, p.Restart); d != "" {
 		t.Errorf("the restart plan has changed (-sent +received):\n%s", d)
 	}
 }
@@ -64,7 +64,7 @@ func TestElectionUnknown(t *testing.T) {
 	s, err := Decode(encoded(t, v))
 	must(t, err)
 	p := s.Peer()
-	if want := (policy.EtcdReport{Active: true, Running: true}); p.Etcd != want || p.Restart != nil {
+	if want := (model.EtcdReport{Active: true, Running: true}); p.Etcd != want || p.Restart != nil {
 		t.Errorf("the status contains etcd's state %+v and the plan %+v, want only that etcd runs", p.Etcd, p.Restart)
 	}
 }

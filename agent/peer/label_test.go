@@ -3,34 +3,34 @@ package peer
 import (
 	"testing"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func TestLabel(t *testing.T) {
-	holds := func(instance string, why policy.LockReason) func(*Status) {
+	holds := func(instance string, why model.LockReason) func(*Status) {
 		return func(s *Status) { s.Lock = &Lock{Holders: []Holder{{Instance: instance, Reason: string(why)}}} }
 	}
-	runs := func(active string, leader policy.LeaderSeen) func(*Status) {
+	runs := func(active string, leader model.LeaderSeen) func(*Status) {
 		return func(s *Status) {
 			s.Record.Member, s.Facts = 1, []Fact{{Name: FactMembers, Error: "timed out"}}
 			s.Etcd = Etcd{Unit: &Unit{Active: active}, LocalEtcd: &LocalEtcd{KnowsLeader: string(leader)}}
 		}
 	}
 	for _, c := range []struct {
-		concern policy.Concern
-		reason  policy.Reason
+		concern model.Concern
+		reason  model.Reason
 		change  func(*Status)
 		want    string
 	}{
-		{policy.ConcernReboot, policy.AwaitHealthy, holds("i-a", policy.LockForReboot), "reboot: AwaitHealthy"},
-		{policy.ConcernReboot, policy.AwaitHealthy, holds("i-a", policy.LockForDefrag), "defrag: AwaitHealthy"},
-		{policy.ConcernReboot, policy.AwaitHealthy, holds("i-a", policy.LockForRestart), "restart: AwaitHealthy"},
-		{policy.ConcernReboot, policy.LockHeldByOperator, holds("i-a", policy.LockForOperator), "lock: LockHeldByOperator"},
-		{policy.ConcernReboot, policy.AwaitLock, holds("i-b", policy.LockForOperator), "reboot: AwaitLock"},
-		{policy.ConcernReboot, policy.AwaitLock, func(s *Status) { s.Lock = &Lock{Queue: []Waiter{{Instance: "i-a", Reason: "operator"}}} }, "lock: AwaitLock"},
-		{policy.ConcernJoin, policy.StartingEtcd, runs("activating", policy.LeaderSeenNone), "join: StartingEtcd"},
-		{policy.ConcernJoin, policy.StartingEtcd, runs("active", policy.LeaderSeenNone), "join: NoLeader"},
-		{policy.ConcernJoin, policy.StartingEtcd, runs("active", policy.LeaderSeenUnknown), "join: MemberUnhealthy"},
+		{model.ConcernReboot, model.AwaitHealthy, holds("i-a", model.LockForReboot), "reboot: AwaitHealthy"},
+		{model.ConcernReboot, model.AwaitHealthy, holds("i-a", model.LockForDefrag), "defrag: AwaitHealthy"},
+		{model.ConcernReboot, model.AwaitHealthy, holds("i-a", model.LockForRestart), "restart: AwaitHealthy"},
+		{model.ConcernReboot, model.LockHeldByOperator, holds("i-a", model.LockForOperator), "lock: LockHeldByOperator"},
+		{model.ConcernReboot, model.AwaitLock, holds("i-b", model.LockForOperator), "reboot: AwaitLock"},
+		{model.ConcernReboot, model.AwaitLock, func(s *Status) { s.Lock = &Lock{Queue: []Waiter{{Instance: "i-a", Reason: "operator"}}} }, "lock: AwaitLock"},
+		{model.ConcernJoin, model.StartingEtcd, runs("activating", model.LeaderSeenNone), "join: StartingEtcd"},
+		{model.ConcernJoin, model.StartingEtcd, runs("active", model.LeaderSeenNone), "join: NoLeader"},
+		{model.ConcernJoin, model.StartingEtcd, runs("active", model.LeaderSeenUnknown), "join: MemberUnhealthy"},
 	} {
 		s := Status{Instance: "i-a", Decision: Decision{Concerns: []Verdict{{Concern: string(c.concern), Reason: string(c.reason)}}}}
 		c.change(&s)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // ForPage returns the status for the port of the status page, which has no authentication. It lacks
@@ -20,7 +20,7 @@ func (s *Status) ForPage() *Status {
 	d.Concerns, d.Outcomes = slices.Clone(d.Concerns), slices.Clone(d.Outcomes)
 	for i, v := range d.Concerns {
 		d.Concerns[i].Detail = withoutClient(v.Detail)
-		if topic, reason := s.Label(policy.Concern(v.Concern)); topic != v.Concern || reason != s.Reason(v.Concern) {
+		if topic, reason := s.Label(model.Concern(v.Concern)); topic != v.Concern || reason != s.Reason(v.Concern) {
 			d.Concerns[i].Label = topic + ": " + reason
 		}
 	}

@@ -1,14 +1,14 @@
 package peer
 
-import "github.com/quorumd/quorumd/agent/policy"
+import "github.com/quorumd/quorumd/agent/model"
 
 // Peer converts another agent's status for the decisions of this agent. If a value is unknown, Peer
 // chooses the value that makes this agent wait. For example, it assumes that the other node has
 // data. If the saved record is from another instance, the node's disk is a copy, so Peer ignores
 // the record.
-func (s Status) Peer() policy.Peer {
-	p := policy.Peer{
-		Instance:    policy.InstanceID(s.Instance),
+func (s Status) Peer() model.Peer {
+	p := model.Peer{
+		Instance:    model.InstanceID(s.Instance),
 		Boot:        s.Boot,
 		ClusterName: s.ClusterName,
 		PeerURL:     s.PeerURL,
@@ -40,23 +40,23 @@ func (s Status) Peer() policy.Peer {
 
 // capacity returns the desired capacity that the other agent has read. It returns nil if the agent
 // has not read its group, or if the group contains workers, which have no etcd.
-func (s Status) capacity() *policy.Capacity {
+func (s Status) capacity() *model.Capacity {
 	f := s.Fact(FactGroup)
-	if s.Group == nil || !f.Observed || !validSeconds(f.AgeSeconds) || s.Reason(string(policy.ConcernJoin)) == string(policy.Worker) {
+	if s.Group == nil || !f.Observed || !validSeconds(f.AgeSeconds) || s.Reason(string(model.ConcernJoin)) == string(model.Worker) {
 		return nil
 	}
-	return &policy.Capacity{Desired: s.Group.Desired, Suspended: s.Group.SuspendedGroup, Age: span(s.AgeSeconds + f.AgeSeconds)}
+	return &model.Capacity{Desired: s.Group.Desired, Suspended: s.Group.SuspendedGroup, Age: span(s.AgeSeconds + f.AgeSeconds)}
 }
 
 // policy converts the recovery in another agent's status. If LogEnd is invalid, policy returns nil,
 // and this agent waits for a valid status.
-func (r *Recovery) policy() *policy.Recovery {
+func (r *Recovery) policy() *model.Recovery {
 	if r == nil {
 		return nil
 	}
-	out := &policy.Recovery{Lost: r.LostCluster, Terminated: r.Terminated, Abandoned: r.Abandoned, Agreed: r.Agreed, Survivors: r.Survivors, LeftTo: r.LeftTo, Allowed: r.Allowed, Snapshot: policy.StoredSnapshot{Name: r.Snapshot}, Done: r.Done}
+	out := &model.Recovery{Lost: r.LostCluster, Terminated: r.Terminated, Abandoned: r.Abandoned, Agreed: r.Agreed, Survivors: r.Survivors, LeftTo: r.LeftTo, Allowed: r.Allowed, Snapshot: model.StoredSnapshot{Name: r.Snapshot}, Done: r.Done}
 	if r.LogEnd != "" {
-		end, err := policy.ParseLogEnd(r.LogEnd)
+		end, err := model.ParseLogEnd(r.LogEnd)
 		if err != nil {
 			return nil
 		}
@@ -65,13 +65,13 @@ func (r *Recovery) policy() *policy.Recovery {
 	return out
 }
 
-func (p *Proposal) policy() *policy.Proposal {
+func (p *Proposal) policy() *model.Proposal {
 	if p == nil {
 		return nil
 	}
-	out := &policy.Proposal{GroupARN: p.Group, Withdrawn: p.Withdrawn, Committed: p.Committed}
+	out := &model.Proposal{GroupARN: p.Group, Withdrawn: p.Withdrawn, Committed: p.Committed}
 	for _, m := range p.Members {
-		out.Members = append(out.Members, policy.ProposedMember(m))
+		out.Members = append(out.Members, model.ProposedMember(m))
 	}
 	return out
 }

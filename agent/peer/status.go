@@ -3,7 +3,7 @@ package peer
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Version is the version of the status format.
@@ -52,9 +52,9 @@ type Status struct {
 // Record is the state that the agent has saved to disk. If Record.Instance differs from
 // Status.Instance, the disk is a copy from another instance, and the record must be ignored.
 type Record struct {
-	Instance string           `json:"instance,omitempty"`
-	Member   policy.MemberID  `json:"member,omitempty"`
-	Cluster  policy.ClusterID `json:"cluster,omitempty"`
+	Instance string          `json:"instance,omitempty"`
+	Member   model.MemberID  `json:"member,omitempty"`
+	Cluster  model.ClusterID `json:"cluster,omitempty"`
 	// Adopted means that the member ran before quorumd was installed.
 	Adopted     bool               `json:"adopted,omitempty"`
 	Proposal    *Proposal          `json:"promise,omitempty"`
@@ -64,21 +64,21 @@ type Record struct {
 
 // Recovery is the newest recovery of a lost quorum.
 type Recovery struct {
-	LostCluster policy.ClusterID    `json:"lost_cluster"`
-	Terminated  []policy.InstanceID `json:"terminated"`
+	LostCluster model.ClusterID    `json:"lost_cluster"`
+	Terminated  []model.InstanceID `json:"terminated"`
 	// Abandoned are the instances that an operator has abandoned.
-	Abandoned []policy.InstanceID `json:"abandoned,omitempty"`
+	Abandoned []model.InstanceID `json:"abandoned,omitempty"`
 	// Agreed reports whether this node has seen that all surviving instances take part in the
 	// recovery.
 	Agreed bool `json:"agreed"`
 	// Survivors are the other instances that take part. The list is empty until Agreed is true.
-	Survivors []policy.InstanceID `json:"survivors,omitempty"`
+	Survivors []model.InstanceID `json:"survivors,omitempty"`
 	// LogEnd is where the log of this node ended, as TERM.INDEX. It is empty if the agent has not read
 	// the log yet.
 	LogEnd string `json:"log_end,omitempty"`
 	// LeftTo is the other instance that makes the new cluster from its data. It is empty if this node
 	// uses its own data or has not chosen an instance yet.
-	LeftTo policy.InstanceID `json:"left_to,omitempty"`
+	LeftTo model.InstanceID `json:"left_to,omitempty"`
 	// Allowed reports whether an operator has allowed the recovery.
 	Allowed bool `json:"allowed,omitempty"`
 	// Snapshot is the name of the backup that this node restores. It is empty if the recovery uses a
@@ -99,8 +99,8 @@ type Proposal struct {
 
 // ProposedMember is one member of the proposal.
 type ProposedMember struct {
-	Instance policy.InstanceID `json:"instance"`
-	PeerURL  string            `json:"peer_url"`
+	Instance model.InstanceID `json:"instance"`
+	PeerURL  string           `json:"peer_url"`
 }
 
 // TerminationNotice is the saved notice that the instance is terminating.
@@ -116,9 +116,9 @@ type Etcd struct {
 	Unit   *Unit   `json:"unit"`
 	Health *Health `json:"health"`
 	// DataMember is the member whose data is on disk, or 0 if that is unknown.
-	DataMember policy.MemberID `json:"data_member,omitempty"`
+	DataMember model.MemberID `json:"data_member,omitempty"`
 	// DataCluster is the cluster whose data is on disk, or 0 if that is unknown.
-	DataCluster policy.ClusterID `json:"data_cluster,omitempty"`
+	DataCluster model.ClusterID `json:"data_cluster,omitempty"`
 	// DataDir is etcd's data directory.
 	DataDir string `json:"data_dir,omitempty"`
 	// LocalEtcd is null if it was not read.
@@ -134,13 +134,13 @@ type Unit struct {
 
 // Health is the state that a member reports.
 type Health struct {
-	Member    policy.MemberID  `json:"member,omitempty"`
-	Cluster   policy.ClusterID `json:"cluster,omitempty"`
-	Leader    policy.MemberID  `json:"leader,omitempty"`
-	Term      uint64           `json:"term"`
-	Committed uint64           `json:"committed"`
-	Applied   uint64           `json:"applied"`
-	Learner   bool             `json:"learner"`
+	Member    model.MemberID  `json:"member,omitempty"`
+	Cluster   model.ClusterID `json:"cluster,omitempty"`
+	Leader    model.MemberID  `json:"leader,omitempty"`
+	Term      uint64          `json:"term"`
+	Committed uint64          `json:"committed"`
+	Applied   uint64          `json:"applied"`
+	Learner   bool            `json:"learner"`
 	// Serves reports whether a linearizable read succeeded.
 	Serves  bool     `json:"serves"`
 	Alarms  []string `json:"alarms,omitempty"`
@@ -153,7 +153,7 @@ const (
 	AlarmCorrupt = "CORRUPT"
 )
 
-// Cluster is the state of the cluster for operators; see [policy.Summary].
+// Cluster is the state of the cluster for operators; see [model.Summary].
 type Cluster struct {
 	// State is "ok", "degraded", "at-risk", "down" or "unknown".
 	State   string    `json:"state"`
@@ -282,10 +282,10 @@ func (f Fact) Known() bool { return f.Observed && f.Error == "" }
 
 // Members is the last known member list.
 type Members struct {
-	Cluster policy.ClusterID `json:"cluster,omitempty"`
+	Cluster model.ClusterID `json:"cluster,omitempty"`
 	// Replaced are the lost clusters that this cluster has replaced.
-	Replaced []policy.ClusterID `json:"replaced,omitempty"`
-	List     []Member           `json:"list"`
+	Replaced []model.ClusterID `json:"replaced,omitempty"`
+	List     []Member          `json:"list"`
 }
 
 // Voters returns the number of voters, or 0 without a member list.
@@ -303,7 +303,7 @@ func (m *Members) Voters() (n int) {
 
 // Member is one member, with its health as observed by this agent.
 type Member struct {
-	ID policy.MemberID `json:"id"`
+	ID model.MemberID `json:"id"`
 	// Instance is the member's instance, or empty if it is unknown.
 	Instance   string   `json:"instance,omitempty"`
 	Started    bool     `json:"started"`
@@ -347,11 +347,11 @@ type Waiter struct {
 
 // Holder is the holder of one slot.
 type Holder struct {
-	Slot     int             `json:"slot"`
-	Instance string          `json:"instance"`
-	Member   policy.MemberID `json:"member,omitempty"`
-	Reason   string          `json:"reason"`
-	Phase    string          `json:"phase"`
+	Slot     int            `json:"slot"`
+	Instance string         `json:"instance"`
+	Member   model.MemberID `json:"member,omitempty"`
+	Reason   string         `json:"reason"`
+	Phase    string         `json:"phase"`
 	// Client is the FleetLock client that the lock is for. Why is a text for display.
 	Client string    `json:"client,omitempty"`
 	Why    string    `json:"why,omitempty"`

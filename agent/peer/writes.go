@@ -3,7 +3,7 @@ package peer
 import (
 	"slices"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Write is the agent's last attempt to write something outside of etcd. From this, the other agents
@@ -28,7 +28,7 @@ const (
 	maxWarning  = maxAWSError + maxText
 )
 
-func fromWrites(reports []policy.WriteReport) (out []Write) {
+func fromWrites(reports []model.WriteReport) (out []Write) {
 	for _, r := range reports {
 		out = append(out, Write{What: r.Write.String(), AgeSeconds: r.Age.Seconds(), Error: limitTo(r.Err, maxAWSError),
 			FailingSeconds: r.FailingFor.Seconds(), WaitedSeconds: r.WaitedFor.Seconds()})
@@ -38,14 +38,14 @@ func fromWrites(reports []policy.WriteReport) (out []Write) {
 
 // writes converts the writes in another agent's status. It skips unknown, repeated and invalid
 // entries, and does not reject the status, because only warnings depend on them.
-func (s Status) writes() (out []policy.WriteReport) {
+func (s Status) writes() (out []model.WriteReport) {
 	for _, w := range s.Decision.Writes {
-		what, known := policy.ParseWrite(w.What)
-		repeated := slices.ContainsFunc(out, func(r policy.WriteReport) bool { return r.Write == what })
+		what, known := model.ParseWrite(w.What)
+		repeated := slices.ContainsFunc(out, func(r model.WriteReport) bool { return r.Write == what })
 		if !known || repeated || !validSeconds(w.AgeSeconds) || !validSeconds(w.FailingSeconds) || !validSeconds(w.WaitedSeconds) {
 			continue
 		}
-		out = append(out, policy.WriteReport{Write: what, Age: span(s.AgeSeconds + w.AgeSeconds), Err: limitTo(w.Error, maxAWSError),
+		out = append(out, model.WriteReport{Write: what, Age: span(s.AgeSeconds + w.AgeSeconds), Err: limitTo(w.Error, maxAWSError),
 			FailingFor: span(w.FailingSeconds), WaitedFor: span(min(w.WaitedSeconds, w.AgeSeconds))})
 	}
 	return out

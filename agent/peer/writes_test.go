@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestWritesOverTheWire checks that a long error of AWS arrives whole, and that entries which this
@@ -16,10 +16,10 @@ import (
 func TestWritesOverTheWire(t *testing.T) {
 	long := strings.Repeat("x", 600) + " RequestID: 4711"
 	d := decision()
-	d.Warnings = []policy.Warning{{Name: policy.WarnBackupFailing, Detail: long}}
-	d.Writes = []policy.WriteReport{
-		{Write: policy.NameWrite, Age: time.Second},
-		{Write: policy.BackupWrite, Age: time.Minute, Err: long, FailingFor: time.Hour, WaitedFor: time.Minute},
+	d.Warnings = []model.Warning{{Name: model.WarnBackupFailing, Detail: long}}
+	d.Writes = []model.WriteReport{
+		{Write: model.NameWrite, Age: time.Second},
+		{Write: model.BackupWrite, Age: time.Minute, Err: long, FailingFor: time.Hour, WaitedFor: time.Minute},
 	}
 	s := FromPass(view(), d, Identity{})
 	s.Decision.Writes = append(s.Decision.Writes, Write{What: "of a later release"}, Write{What: "image", AgeSeconds: -1}, Write{What: "backup"})

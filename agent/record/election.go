@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 type fileVoter struct {
-	Member   policy.MemberID   `json:"member"`
-	Instance policy.InstanceID `json:"instance"`
-	PeerURL  string            `json:"peer_url"`
+	Member   model.MemberID   `json:"member"`
+	Instance model.InstanceID `json:"instance"`
+	PeerURL  string           `json:"peer_url"`
 }
 
 type fileRestart struct {
@@ -26,17 +26,17 @@ type fileRestart struct {
 
 type filePlan struct {
 	// ID is a hash of the other fields. If it does not match them, the file is damaged.
-	ID       string            `json:"id"`
-	Cluster  policy.ClusterID  `json:"cluster"`
-	Attempt  int               `json:"attempt"`
-	Round    int               `json:"round"`
-	Forced   bool              `json:"forced,omitempty"`
-	Proposer policy.MemberID   `json:"proposer"`
-	At       time.Time         `json:"at"`
-	Order    []policy.MemberID `json:"order"`
+	ID       string           `json:"id"`
+	Cluster  model.ClusterID  `json:"cluster"`
+	Attempt  int              `json:"attempt"`
+	Round    int              `json:"round"`
+	Forced   bool             `json:"forced,omitempty"`
+	Proposer model.MemberID   `json:"proposer"`
+	At       time.Time        `json:"at"`
+	Order    []model.MemberID `json:"order"`
 }
 
-func fromRestart(e *policy.RestartAttempt) *fileRestart {
+func fromRestart(e *model.RestartAttempt) *fileRestart {
 	if e == nil {
 		return nil
 	}
@@ -50,11 +50,11 @@ func fromRestart(e *policy.RestartAttempt) *fileRestart {
 	return out
 }
 
-func (f *fileRestart) policy() (*policy.RestartAttempt, error) {
+func (f *fileRestart) policy() (*model.RestartAttempt, error) {
 	if f == nil {
 		return nil, nil
 	}
-	p := policy.RestartPlan{Attempt: f.Plan.Attempt, Round: policy.Round(f.Plan.Round), Forced: f.Plan.Forced, At: f.Plan.At,
+	p := model.RestartPlan{Attempt: f.Plan.Attempt, Round: model.Round(f.Plan.Round), Forced: f.Plan.Forced, At: f.Plan.At,
 		Cluster: f.Plan.Cluster, Proposer: f.Plan.Proposer, Order: f.Plan.Order}
 	if got := p.ID(); got != f.Plan.ID {
 		return nil, fmt.Errorf("id of the restart plan is %s, but must be %s", f.Plan.ID, got)
@@ -63,5 +63,5 @@ func (f *fileRestart) policy() (*policy.RestartAttempt, error) {
 	if f.Attempts != nil {
 		attempts = *f.Attempts
 	}
-	return &policy.RestartAttempt{Plan: p, Step: policy.Step(f.Step), By: f.By, Since: f.Since, Ended: f.Ended, Attempts: attempts}, nil
+	return &model.RestartAttempt{Plan: p, Step: model.Step(f.Step), By: f.By, Since: f.Since, Ended: f.Ended, Attempts: attempts}, nil
 }

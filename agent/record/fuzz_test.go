@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // FuzzDecode checks that decode returns either a record or an error for any file, and that an
@@ -22,7 +22,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r, err := decode(data)
 		if err != nil {
-			if d := cmp.Diff(policy.Record{}, r); d != "" {
+			if d := cmp.Diff(model.Record{}, r); d != "" {
 				t.Fatalf("decode returned the error %v and a record, want an empty one:\n%s", err, d)
 			}
 			return

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/durable"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
@@ -76,7 +76,7 @@ func (s Store) ForbidEtcd() error {
 // EtcdAllowed returns nil if etcd can start now without the agent, else the reason. The permit must
 // be for this machine, and the data must belong to the member in the record. If there is no data
 // yet, etcd can start only in the boot in which the agent wrote the permit.
-func (s Store) EtcdAllowed(here MachineID, boot string, data policy.Data) error {
+func (s Store) EtcdAllowed(here MachineID, boot string, data model.Data) error {
 	p, err := s.readPermit(permitFile)
 	if err != nil {
 		return err
@@ -89,9 +89,9 @@ func (s Store) EtcdAllowed(here MachineID, boot string, data policy.Data) error 
 	case p.Machine != here:
 		return fmt.Errorf("this machine is %s, but the permit is for %s: etcd must not start on a copy of the disk", here, p.Machine)
 	case r.WrongStart != nil:
-		return fmt.Errorf("etcd has started as member %s of cluster %s instead of this node's member: run quorumd explain %s", r.WrongStart.Member, r.WrongStart.Cluster, policy.WrongEtcd)
+		return fmt.Errorf("etcd has started as member %s of cluster %s instead of this node's member: run quorumd explain %s", r.WrongStart.Member, r.WrongStart.Cluster, model.WrongEtcd)
 	case data.Unmounted != "":
-		return fmt.Errorf("the data of member %s is behind %s, which is not mounted: mount it; if you have moved the data on purpose, run: quorumd explain %s", r.Member, data.Unmounted, policy.AwaitMount)
+		return fmt.Errorf("the data of member %s is behind %s, which is not mounted: mount it; if you have moved the data on purpose, run: quorumd explain %s", r.Member, data.Unmounted, model.AwaitMount)
 	case r.Replaced(data):
 		return fmt.Errorf("etcd's data is on %s, but member %s was on %s: if the new volume is from a snapshot, the cluster can lose acknowledged writes", data.Volume, r.Member, r.Volume)
 	case data.Empty && r.EtcdStarted:

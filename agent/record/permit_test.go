@@ -6,51 +6,51 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func TestEtcdAllowed(t *testing.T) {
 	here := MachineID{ID: "11", Product: "ec2-1", AssetTag: "i-0a"}
 	elsewhere := func(change func(*MachineID)) MachineID { m := here; change(&m); return m }
-	data := policy.Data{Member: 0xa, Cluster: 0xc}
-	ran := policy.Record{Instance: "i-0a", Member: 0xa, Cluster: 0xc, EtcdStarted: true}
+	data := model.Data{Member: 0xa, Cluster: 0xc}
+	ran := model.Record{Instance: "i-0a", Member: 0xa, Cluster: 0xc, EtcdStarted: true}
 	moved := ran
-	moved.Volume = policy.Volume{ID: "vol-1"}
-	at := func(volume string) policy.Data {
+	moved.Volume = model.Volume{ID: "vol-1"}
+	at := func(volume string) model.Data {
 		d := data
 		d.Volume.ID = volume
 		return d
 	}
-	added := policy.Record{Instance: "i-0a", Member: 0xa, Cluster: 0xc}
+	added := model.Record{Instance: "i-0a", Member: 0xa, Cluster: 0xc}
 	const now, before = "boot-2", "boot-1"
 	dirs := EtcdDirs{Data: "/var/lib/etcd2", WAL: "/wal"}
 	for _, tt := range []struct {
 		name    string
-		record  policy.Record
+		record  model.Record
 		machine MachineID
 		boot    string
-		data    policy.Data
+		data    model.Data
 		want    string // part of the error; empty if etcd is allowed to start
 	}{
 		{"next boot with the permit of an earlier boot", ran, here, before, data, ""},
 		{"same boot in which the permit was written", ran, here, now, data, ""},
 		{"etcd has started, but the record does not say so yet", added, here, before, data, ""},
-		{"first start without data", added, here, now, policy.Data{Empty: true}, ""},
-		{"first start interrupted by a reboot", added, here, before, policy.Data{Empty: true}, "the agent has not configured etcd since this boot"},
-		{"the volume was wiped", ran, here, before, policy.Data{Empty: true}, "the data of member a is missing"},
-		{"the volume was wiped while the machine ran", ran, here, now, policy.Data{Empty: true}, "can lose acknowledged writes"},
+		{"first start without data", added, here, now, model.Data{Empty: true}, ""},
+		{"first start interrupted by a reboot", added, here, before, model.Data{Empty: true}, "the agent has not configured etcd since this boot"},
+		{"the volume was wiped", ran, here, before, model.Data{Empty: true}, "the data of member a is missing"},
+		{"the volume was wiped while the machine ran", ran, here, now, model.Data{Empty: true}, "can lose acknowledged writes"},
 		{"another instance with an image of the disk", ran, elsewhere(func(m *MachineID) { m.AssetTag, m.Product = "i-0b", "ec2-2" }), before, data, "this machine is i-0a (machine id 11), but the permit is for i-0b"},
 		{"another machine with a copy of the directories", ran, elsewhere(func(m *MachineID) { m.ID = "22" }), before, data, "must not start on a copy of the disk"},
 		{"another machine with an image of the disk and the same asset tag", ran, elsewhere(func(m *MachineID) { m.Product = "ec2-2" }), before, data, "must not start on a copy of the disk"},
 		{"data on the member's volume", moved, here, before, at("vol-1"), ""},
 		{"data on a volume with an unknown id", moved, here, before, data, ""},
 		{"data on another volume, restored from a snapshot", moved, here, before, at("vol-2"), "member a was on volume vol-1"},
-		{"an old copy of the data, which a missing mount would hide", ran, here, before, policy.Data{Member: 0xa, Cluster: 0xc, Unmounted: "/var/lib/etcd"}, "/var/lib/etcd, which is not mounted"},
-		{"first start while a mount is missing", added, here, now, policy.Data{Empty: true, Unmounted: "/var/lib/etcd"}, "/var/lib/etcd, which is not mounted"},
-		{"after a wrong start", policy.Record{Instance: "i-0a", Member: 0xa, Cluster: 0xc, WrongStart: &policy.WrongStart{Member: 0xb, Cluster: 0xd}}, here, now, data, "has started as member b of cluster d"},
-		{"another member's data", ran, here, before, policy.Data{Member: 0xb, Cluster: 0xc}, "belongs to member b"},
-		{"another cluster's data", ran, here, before, policy.Data{Member: 0xa, Cluster: 0xd}, "of cluster d"},
-		{"data without a record", policy.Record{}, here, before, data, "this node is member 0"},
+		{"an old copy of the data, which a missing mount would hide", ran, here, before, model.Data{Member: 0xa, Cluster: 0xc, Unmounted: "/var/lib/etcd"}, "/var/lib/etcd, which is not mounted"},
+		{"first start while a mount is missing", added, here, now, model.Data{Empty: true, Unmounted: "/var/lib/etcd"}, "/var/lib/etcd, which is not mounted"},
+		{"after a wrong start", model.Record{Instance: "i-0a", Member: 0xa, Cluster: 0xc, WrongStart: &model.WrongStart{Member: 0xb, Cluster: 0xd}}, here, now, data, "has started as member b of cluster d"},
+		{"another member's data", ran, here, before, model.Data{Member: 0xb, Cluster: 0xc}, "belongs to member b"},
+		{"another cluster's data", ran, here, before, model.Data{Member: 0xa, Cluster: 0xd}, "of cluster d"},
+		{"data without a record", model.Record{}, here, before, data, "this node is member 0"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := Store{Dir: t.TempDir()}
@@ -81,7 +81,7 @@ func TestEtcdAllowed(t *testing.T) {
 // TestEtcdAllowedUnreadable checks that etcd is not allowed to start if the record or the permit
 // cannot be read.
 func TestEtcdAllowedUnreadable(t *testing.T) {
-	here, data := MachineID{ID: "11"}, policy.Data{Member: 0xa, Cluster: 0xc}
+	here, data := MachineID{ID: "11"}, model.Data{Member: 0xa, Cluster: 0xc}
 	s := Store{Dir: t.TempDir()}
 	write := func(name, content string) {
 		t.Helper()
@@ -94,7 +94,7 @@ func TestEtcdAllowedUnreadable(t *testing.T) {
 	if err := s.EtcdAllowed(here, "boot", data); err == nil || !strings.Contains(err.Error(), "damaged") {
 		t.Errorf("EtcdAllowed with a damaged record returned %v, want an error", err)
 	}
-	must(t, s.Save(policy.Record{Member: 0xa, Cluster: 0xc, EtcdStarted: true}))
+	must(t, s.Save(model.Record{Member: 0xa, Cluster: 0xc, EtcdStarted: true}))
 	must(t, s.EtcdAllowed(here, "boot", data))
 	for _, bad := range []string{"", "{}", string(good[:len(good)/2]), "quorumd allowed etcd to start on this node.", `{"machine": {"machine_id": ""}, "boot": ""}`} {
 		write(permitFile, bad)

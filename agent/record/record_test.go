@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func must(t *testing.T, err error) {
@@ -25,36 +25,36 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func sample() policy.Record {
-	return policy.Record{
+func sample() model.Record {
+	return model.Record{
 		Instance:    "i-0a",
 		Member:      0xfedcba9876543210,
 		Cluster:     0x1,
 		EtcdStarted: true,
 		Adopted:     true,
-		Volume:      policy.Volume{ID: "vol-0a", Shared: true, Mounts: policy.MountsOf("/var/lib/etcd", "/wal")},
-		WrongStart:  &policy.WrongStart{Member: 0xfedcba9876543211, Cluster: 0xc, Stopped: true},
-		Proposal: &policy.Proposal{
+		Volume:      model.Volume{ID: "vol-0a", Shared: true, Mounts: model.MountsOf("/var/lib/etcd", "/wal")},
+		WrongStart:  &model.WrongStart{Member: 0xfedcba9876543211, Cluster: 0xc, Stopped: true},
+		Proposal: &model.Proposal{
 			GroupARN:  "arn:aws:autoscaling:g",
-			Members:   []policy.ProposedMember{{Instance: "i-0a", PeerURL: "http://10.0.0.1:2380"}, {Instance: "i-0b", PeerURL: "http://10.0.0.2:2380"}},
+			Members:   []model.ProposedMember{{Instance: "i-0a", PeerURL: "http://10.0.0.1:2380"}, {Instance: "i-0b", PeerURL: "http://10.0.0.2:2380"}},
 			Withdrawn: true,
 			Committed: true,
 		},
-		Terminating: &policy.TerminationNotice{Since: time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC), Target: "Terminated", Voters: 3},
+		Terminating: &model.TerminationNotice{Since: time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC), Target: "Terminated", Voters: 3},
 		Endpoints:   []string{"http://10.0.0.1:2379"},
-		Reboot:      &policy.RebootRequest{Boot: "b1", Why: "new kernel", Since: time.Date(2026, 1, 2, 3, 4, 5, 7, time.UTC)},
-		LastReboot:  &policy.LastReboot{Boot: "b0", For: []string{"sentinel"}, Earlier: []string{"update-engine/4487.0.0"}},
-		Voters:      []policy.Voter{{Member: 0xfedcba9876543210, Instance: "i-0a", PeerURL: "http://10.0.0.1:2380"}},
-		Restart: &policy.RestartAttempt{
-			Plan: policy.RestartPlan{Cluster: 1, Attempt: 2, Round: policy.AllAtOnce, Forced: true, Proposer: 7,
-				At: time.Date(2026, 1, 2, 3, 4, 5, 8, time.UTC), Order: []policy.MemberID{0xfedcba9876543210, 7}},
-			Step: policy.StepInProgress, By: time.Date(2026, 1, 2, 3, 4, 5, 9, time.UTC),
+		Reboot:      &model.RebootRequest{Boot: "b1", Why: "new kernel", Since: time.Date(2026, 1, 2, 3, 4, 5, 7, time.UTC)},
+		LastReboot:  &model.LastReboot{Boot: "b0", For: []string{"sentinel"}, Earlier: []string{"update-engine/4487.0.0"}},
+		Voters:      []model.Voter{{Member: 0xfedcba9876543210, Instance: "i-0a", PeerURL: "http://10.0.0.1:2380"}},
+		Restart: &model.RestartAttempt{
+			Plan: model.RestartPlan{Cluster: 1, Attempt: 2, Round: model.AllAtOnce, Forced: true, Proposer: 7,
+				At: time.Date(2026, 1, 2, 3, 4, 5, 8, time.UTC), Order: []model.MemberID{0xfedcba9876543210, 7}},
+			Step: model.StepInProgress, By: time.Date(2026, 1, 2, 3, 4, 5, 9, time.UTC),
 			Since: time.Date(2026, 1, 2, 3, 4, 5, 10, time.UTC), Ended: time.Date(2026, 1, 2, 3, 4, 5, 11, time.UTC), Attempts: 1,
 		},
-		SoloRestarts: &policy.SoloRestarts{Restarts: 2, Last: time.Date(2026, 1, 2, 3, 4, 5, 12, time.UTC)},
-		Recovery: &policy.Recovery{Lost: 2, Terminated: []policy.InstanceID{"i-0b"}, Abandoned: []policy.InstanceID{"i-0d"}, Agreed: true, Survivors: []policy.InstanceID{"i-0c"}, LeftTo: "i-0c", End: policy.LogEnd{Term: 3, Index: 4}, Committed: 5, Allowed: true,
+		SoloRestarts: &model.SoloRestarts{Restarts: 2, Last: time.Date(2026, 1, 2, 3, 4, 5, 12, time.UTC)},
+		Recovery: &model.Recovery{Lost: 2, Terminated: []model.InstanceID{"i-0b"}, Abandoned: []model.InstanceID{"i-0d"}, Agreed: true, Survivors: []model.InstanceID{"i-0c"}, LeftTo: "i-0c", End: model.LogEnd{Term: 3, Index: 4}, Committed: 5, Allowed: true,
 			Done:     time.Date(2026, 1, 2, 3, 4, 5, 13, time.UTC),
-			Snapshot: policy.StoredSnapshot{Name: "snapshots/2/1-a", SHA256: "f0", Taken: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Etcd: "3.6.16", Voters: "i-0b", Final: true}},
+			Snapshot: model.StoredSnapshot{Name: "snapshots/2/1-a", SHA256: "f0", Taken: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Etcd: "3.6.16", Voters: "i-0b", Final: true}},
 	}
 }
 
@@ -77,12 +77,12 @@ func TestOldestVersion(t *testing.T) {
 	older.Committed = 0
 	v7.Recovery = &older
 	v6 := v7
-	v6.Recovery = &policy.Recovery{Lost: 2}
+	v6.Recovery = &model.Recovery{Lost: 2}
 	v5 := v7
 	v5.Recovery = nil
 	v4 := v5
-	v4.Adopted, v4.Volume = false, policy.Volume{}
-	v4.LastReboot = &policy.LastReboot{Boot: "b0", For: []string{"sentinel"}}
+	v4.Adopted, v4.Volume = false, model.Volume{}
+	v4.LastReboot = &model.LastReboot{Boot: "b0", For: []string{"sentinel"}}
 	v3 := v4
 	v3.SoloRestarts = nil
 	restart := *v3.Restart
@@ -92,7 +92,7 @@ func TestOldestVersion(t *testing.T) {
 	v2.Voters, v2.Restart = nil, nil
 	v1 := v2
 	v1.Reboot, v1.LastReboot = nil, nil
-	for want, r := range map[string]policy.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11} {
+	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11} {
 		b, err := encode(r)
 		must(t, err)
 		if !strings.Contains(string(b), want) {
@@ -108,7 +108,7 @@ func TestOldestVersion(t *testing.T) {
 
 func TestSaveLoad(t *testing.T) {
 	s := Store{Dir: t.TempDir()}
-	for _, want := range []policy.Record{{}, sample(), {Instance: "i-0a"}, {Proposal: &policy.Proposal{}}} {
+	for _, want := range []model.Record{{}, sample(), {Instance: "i-0a"}, {Proposal: &model.Proposal{}}} {
 		must(t, s.Save(want))
 		got, err := s.Load()
 		must(t, err)
@@ -135,7 +135,7 @@ func TestVolumeDeleted(t *testing.T) {
 		}
 	}
 	want := sample()
-	want.Volume, want.WrongStart = policy.Volume{}, nil
+	want.Volume, want.WrongStart = model.Volume{}, nil
 	got, err := decode([]byte(rest.String()))
 	must(t, err)
 	if d := cmp.Diff(want, got); d != "" {
@@ -143,7 +143,7 @@ func TestVolumeDeleted(t *testing.T) {
 	}
 }
 
-// TestEveryFieldIsKept fails if policy.Record gets a field that is missing in the sample.
+// TestEveryFieldIsKept fails if model.Record gets a field that is missing in the sample.
 func TestEveryFieldIsKept(t *testing.T) {
 	r := sample()
 	for _, v := range []reflect.Value{reflect.ValueOf(r), reflect.ValueOf(*r.Proposal), reflect.ValueOf(*r.Terminating), reflect.ValueOf(*r.Reboot), reflect.ValueOf(*r.LastReboot),
@@ -160,7 +160,7 @@ func TestEveryFieldIsKept(t *testing.T) {
 func TestLoadMissing(t *testing.T) {
 	got, err := Store{Dir: t.TempDir()}.Load()
 	must(t, err)
-	if cmp.Diff(policy.Record{}, got) != "" {
+	if cmp.Diff(model.Record{}, got) != "" {
 		t.Errorf("Load returned %+v without a file, want an empty record", got)
 	}
 }
@@ -191,7 +191,7 @@ func TestLoadInvalid(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), path) {
 				t.Errorf("Load returned %v, want an error with %q and the path", err, tt.want)
 			}
-			if d := cmp.Diff(policy.Record{}, got); d != "" {
+			if d := cmp.Diff(model.Record{}, got); d != "" {
 				t.Errorf("Load returned an error and the record %+v, want an empty record", got)
 			}
 		})

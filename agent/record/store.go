@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/quorumd/quorumd/agent/durable"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
@@ -27,22 +27,22 @@ type Store struct {
 
 // Load reads the record. If there is no file, it returns an empty record. A damaged file, or a file
 // of a later version, is an error.
-func (s Store) Load() (policy.Record, error) {
+func (s Store) Load() (model.Record, error) {
 	path := s.path(recordFile)
 	data, err := smallfile.Read(path, smallfile.MaxState)
 	if errors.Is(err, fs.ErrNotExist) {
-		return policy.Record{}, nil
+		return model.Record{}, nil
 	}
 	if err != nil {
-		return policy.Record{}, fmt.Errorf("read record: %w", err)
+		return model.Record{}, fmt.Errorf("read record: %w", err)
 	}
 	r, err := decode(data)
 	if err != nil {
 		var later laterVersion
 		if errors.As(err, &later) {
-			return policy.Record{}, fmt.Errorf("read record %s: %w: use the quorumd that wrote it, or a later one", path, err)
+			return model.Record{}, fmt.Errorf("read record %s: %w: use the quorumd that wrote it, or a later one", path, err)
 		}
-		return policy.Record{}, fmt.Errorf("read record %s: %w. The agent does not continue without its saved state, because that could break the cluster. "+
+		return model.Record{}, fmt.Errorf("read record %s: %w. The agent does not continue without its saved state, because that could break the cluster. "+
 			"If this node's member is no longer in the cluster (etcdctl member list), move this file and etcd's data directory "+
 			"away. Then the node joins again", path, err)
 	}
@@ -50,7 +50,7 @@ func (s Store) Load() (policy.Record, error) {
 }
 
 // Save replaces the record. When it returns nil, the record survives a power failure.
-func (s Store) Save(r policy.Record) error {
+func (s Store) Save(r model.Record) error {
 	data, err := encode(r)
 	if len(data) > smallfile.MaxState { // Load would refuse the file, so keep the old one
 		err = smallfile.TooLargeError{Path: s.path(recordFile), Limit: smallfile.MaxState}

@@ -8,7 +8,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // version is the newest version of the file format. Increase it for every new field, so that an
@@ -29,12 +29,12 @@ const version = 11
 //	9  an operator's permission for a recovery
 //	10 recoveries from a final backup, or without instances that an operator has abandoned
 //	11 the mounts of etcd's directories, and an etcd that has started as the wrong member
-func versionOf(r policy.Record) int {
+func versionOf(r model.Record) int {
 	needs := [version + 1]bool{
 		2:  r.Reboot != nil || r.LastReboot != nil,
 		3:  len(r.Voters) > 0 || r.Restart != nil,
 		4:  r.SoloRestarts != nil || r.Restart != nil && r.Restart.Attempts != r.Restart.Plan.Attempt,
-		5:  r.Adopted || r.Volume != (policy.Volume{}) || r.LastReboot != nil && len(r.LastReboot.Earlier) > 0,
+		5:  r.Adopted || r.Volume != (model.Volume{}) || r.LastReboot != nil && len(r.LastReboot.Earlier) > 0,
 		6:  r.Recovery != nil,
 		7:  r.Recovery != nil && r.Recovery.Snapshot.Name != "",
 		8:  r.Recovery != nil && r.Recovery.Committed != 0,
@@ -56,7 +56,7 @@ func (v laterVersion) Error() string {
 	return fmt.Sprintf("the file has version %d, but this quorumd only supports version %d", int(v), version)
 }
 
-// fileRecord is the format of policy.Record on disk. Ids are hexadecimal, as in etcd's tools,
+// fileRecord is the format of model.Record on disk. Ids are hexadecimal, as in etcd's tools,
 // because some JSON parsers round 64-bit numbers.
 type fileRecord struct {
 	Version int `json:"version"`
@@ -67,12 +67,12 @@ type fileRecord struct {
 	Volume       string `json:"volume,omitempty"`
 	VolumeShared bool   `json:"volume_shared,omitempty"`
 	// VolumeMounts and WrongStart were added in version 11 of the file format.
-	VolumeMounts policy.Mounts   `json:"volume_mounts,omitempty"`
+	VolumeMounts model.Mounts    `json:"volume_mounts,omitempty"`
 	WrongStart   *fileWrongStart `json:"wrong_etcd,omitempty"`
 
 	Instance    string           `json:"instance"`
-	Member      policy.MemberID  `json:"member,omitempty"`
-	Cluster     policy.ClusterID `json:"cluster,omitempty"`
+	Member      model.MemberID   `json:"member,omitempty"`
+	Cluster     model.ClusterID  `json:"cluster,omitempty"`
 	EtcdStarted bool             `json:"ran,omitempty"`
 	Proposal    *fileProposal    `json:"promise,omitempty"`
 	Terminating *fileTermination `json:"leaving,omitempty"`
@@ -114,21 +114,21 @@ type fileLastReboot struct {
 }
 
 type fileRecovery struct {
-	Lost       policy.ClusterID    `json:"lost_cluster"`
-	Terminated []policy.InstanceID `json:"terminated"`
+	Lost       model.ClusterID    `json:"lost_cluster"`
+	Terminated []model.InstanceID `json:"terminated"`
 	// Abandoned was added in version 10 of the file format.
-	Abandoned []policy.InstanceID `json:"abandoned,omitempty"`
-	Agreed    bool                `json:"agreed,omitempty"`
-	Survivors []policy.InstanceID `json:"survivors,omitempty"`
-	End       policy.LogEnd       `json:"log_end,omitzero"`
+	Abandoned []model.InstanceID `json:"abandoned,omitempty"`
+	Agreed    bool               `json:"agreed,omitempty"`
+	Survivors []model.InstanceID `json:"survivors,omitempty"`
+	End       model.LogEnd       `json:"log_end,omitzero"`
 	// Committed was added in version 8 of the file format.
-	Committed uint64            `json:"committed,omitempty"`
-	LeftTo    policy.InstanceID `json:"left_to,omitempty"`
+	Committed uint64           `json:"committed,omitempty"`
+	LeftTo    model.InstanceID `json:"left_to,omitempty"`
 	// Allowed was added in version 9 of the file format.
 	Allowed bool `json:"allowed,omitempty"`
 	// Snapshot was added in version 7 of the file format.
-	Snapshot policy.StoredSnapshot `json:"snapshot,omitzero"`
-	Done     time.Time             `json:"done,omitzero"`
+	Snapshot model.StoredSnapshot `json:"snapshot,omitzero"`
+	Done     time.Time            `json:"done,omitzero"`
 }
 
 type fileProposal struct {
@@ -141,8 +141,8 @@ type fileProposal struct {
 }
 
 type fileProposedMember struct {
-	Instance policy.InstanceID `json:"instance"`
-	PeerURL  string            `json:"peer_url"`
+	Instance model.InstanceID `json:"instance"`
+	PeerURL  string           `json:"peer_url"`
 }
 
 type fileTermination struct {
@@ -151,7 +151,7 @@ type fileTermination struct {
 	Voters int       `json:"voters"`
 }
 
-func encode(r policy.Record) ([]byte, error) {
+func encode(r model.Record) ([]byte, error) {
 	f := fileRecord{
 		Version: versionOf(r),
 		Volume:  r.Volume.ID, VolumeShared: r.Volume.Shared, VolumeMounts: r.Volume.Mounts,
@@ -182,62 +182,62 @@ func encode(r policy.Record) ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-func decode(data []byte) (policy.Record, error) {
+func decode(data []byte) (model.Record, error) {
 	var head struct {
 		Version int `json:"version"`
 	}
 	if err := json.Unmarshal(data, &head); err != nil {
-		return policy.Record{}, fmt.Errorf("damaged file: %w", err)
+		return model.Record{}, fmt.Errorf("damaged file: %w", err)
 	}
 	switch {
 	case head.Version > version:
-		return policy.Record{}, laterVersion(head.Version)
+		return model.Record{}, laterVersion(head.Version)
 	case head.Version < 1:
-		return policy.Record{}, errors.New("damaged file: version is missing")
+		return model.Record{}, errors.New("damaged file: version is missing")
 	}
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	var f fileRecord
 	if err := dec.Decode(&f); err != nil {
-		return policy.Record{}, fmt.Errorf("damaged file: %w", err)
+		return model.Record{}, fmt.Errorf("damaged file: %w", err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return policy.Record{}, errors.New("damaged file: unexpected data after the record")
+		return model.Record{}, errors.New("damaged file: unexpected data after the record")
 	}
 	r, err := f.record()
 	if err != nil {
-		return policy.Record{}, fmt.Errorf("damaged file: %w", err)
+		return model.Record{}, fmt.Errorf("damaged file: %w", err)
 	}
 	return r, nil
 }
 
-func (f fileRecord) record() (policy.Record, error) {
-	r := policy.Record{
-		Instance:     policy.InstanceID(f.Instance),
+func (f fileRecord) record() (model.Record, error) {
+	r := model.Record{
+		Instance:     model.InstanceID(f.Instance),
 		Member:       f.Member,
 		Cluster:      f.Cluster,
 		EtcdStarted:  f.EtcdStarted,
 		Adopted:      f.Adopted,
-		Volume:       policy.Volume{ID: f.Volume, Shared: f.VolumeShared, Mounts: f.VolumeMounts},
-		WrongStart:   (*policy.WrongStart)(f.WrongStart),
+		Volume:       model.Volume{ID: f.Volume, Shared: f.VolumeShared, Mounts: f.VolumeMounts},
+		WrongStart:   (*model.WrongStart)(f.WrongStart),
 		Endpoints:    f.Endpoints,
-		Terminating:  (*policy.TerminationNotice)(f.Terminating),
-		Reboot:       (*policy.RebootRequest)(f.Reboot),
-		LastReboot:   (*policy.LastReboot)(f.LastReboot),
-		SoloRestarts: (*policy.SoloRestarts)(f.SoloRestarts),
-		Recovery:     (*policy.Recovery)(f.Recovery),
+		Terminating:  (*model.TerminationNotice)(f.Terminating),
+		Reboot:       (*model.RebootRequest)(f.Reboot),
+		LastReboot:   (*model.LastReboot)(f.LastReboot),
+		SoloRestarts: (*model.SoloRestarts)(f.SoloRestarts),
+		Recovery:     (*model.Recovery)(f.Recovery),
 	}
 	if p := f.Proposal; p != nil {
-		r.Proposal = &policy.Proposal{GroupARN: p.GroupARN, Withdrawn: p.Withdrawn, Committed: p.Committed}
+		r.Proposal = &model.Proposal{GroupARN: p.GroupARN, Withdrawn: p.Withdrawn, Committed: p.Committed}
 		for _, m := range p.Members {
-			r.Proposal.Members = append(r.Proposal.Members, policy.ProposedMember(m))
+			r.Proposal.Members = append(r.Proposal.Members, model.ProposedMember(m))
 		}
 		if got := r.Proposal.Hash(); got != p.Hash {
-			return policy.Record{}, fmt.Errorf("hash of the proposal is %s, but must be %s", p.Hash, got)
+			return model.Record{}, fmt.Errorf("hash of the proposal is %s, but must be %s", p.Hash, got)
 		}
 	}
 	for _, v := range f.Voters {
-		r.Voters = append(r.Voters, policy.Voter(v))
+		r.Voters = append(r.Voters, model.Voter(v))
 	}
 	var err error
 	r.Restart, err = f.Restart.policy()

@@ -3,14 +3,14 @@ package record
 import (
 	"fmt"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
-// fileWrongStart is the format of policy.WrongStart on disk. It is a single string, so that an
+// fileWrongStart is the format of model.WrongStart on disk. It is a single string, so that an
 // operator can delete it as one line.
 type fileWrongStart struct {
-	Member  policy.MemberID
-	Cluster policy.ClusterID
+	Member  model.MemberID
+	Cluster model.ClusterID
 	Stopped bool
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/member"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/units"
 )
@@ -50,20 +50,20 @@ func (r *Restore) identify(ctx context.Context, o Options) error {
 }
 
 // identifyInstance finds this node's instance id, its URLs and its group.
-func (r *Restore) identifyInstance(ctx context.Context, rec policy.Record) error {
+func (r *Restore) identifyInstance(ctx context.Context, rec model.Record) error {
 	id, aws, err := r.open(ctx, r.conn, rec.Cluster)
 	if err != nil {
 		return err
 	}
 	r.aws = aws
 	host := id.PrivateIP.String()
-	r.self = policy.Self{Instance: id.InstanceID, Address: host, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
+	r.self = model.Self{Instance: id.InstanceID, Address: host, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
 	r.self.PeerURL, r.backups = rec.PeerURL(r.self), backup.Options{KMSKey: r.cfg.Backup.KMSKey, AES256: r.cfg.Backup.AES256,
 		VirtualHosts: r.cfg.Backup.VirtualHosts, Credentials: r.aws.Credentials(), Region: id.Region, IPv6Only: id.PrivateIP.Is6()}
 	if r.group, err = r.aws.Group(ctx); err != nil {
 		return err
 	}
-	var ids []policy.InstanceID
+	var ids []model.InstanceID
 	for _, i := range r.group.Instances {
 		ids = append(ids, i.ID)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
 )
@@ -53,7 +53,7 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 // checkReplaced checks that a restored cluster has replaced the cluster of this node's data. The
 // group's tag must name the restored cluster, and one of its members must serve. The tag alone is
 // not enough, because operators sometimes edit it.
-func (r *Restore) checkReplaced(ctx context.Context, data policy.Data) error {
+func (r *Restore) checkReplaced(ctx context.Context, data model.Data) error {
 	if !data.Empty && (r.group.ClusterTag == "" || data.Cluster.String() == r.group.ClusterTag) {
 		return fmt.Errorf("this node's data is from cluster %s, which no restored cluster has replaced: first run \"quorumd restore SNAPSHOT\" on one node", data.Cluster)
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
@@ -32,9 +32,9 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 		}
 	}
 	for _, m := range r.Contents.Members { // a new node has no saved voters
-		ids = append(ids, policy.InstanceID(m.Name))
+		ids = append(ids, model.InstanceID(m.Name))
 	}
-	if old, err := policy.ParseID[policy.ClusterID](r.group.ClusterTag); err == nil {
+	if old, err := model.ParseID[model.ClusterID](r.group.ClusterTag); err == nil {
 		tagged, err := r.aws.Tagged(ctx, old)
 		if err != nil {
 			return err
@@ -58,12 +58,12 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 			continue // the snapshot or the group's tag is a copy, and that group keeps its own cluster
 		}
 		// The group's tag lists the voters in other regions and accounts, which EC2 does not know here.
-		gone := i.State == policy.InstanceTerminated || i.State == policy.InstanceNotFound && !slices.Contains(r.group.Fleet(), id)
+		gone := i.State == model.InstanceTerminated || i.State == model.InstanceNotFound && !slices.Contains(r.group.Fleet(), id)
 		if known && id != r.self.Instance && !gone && agents.mayHaveData(ctx, id, i.Address) {
 			left = append(left, string(id))
 		}
 	}
-	if len(left)+unknown < max(1, policy.Quorum(len(rec.Voters))) {
+	if len(left)+unknown < max(1, model.Quorum(len(rec.Voters))) {
 		return nil
 	}
 	if unknown > 0 {
@@ -101,7 +101,7 @@ type agentReader struct {
 
 // mayHaveData reports whether an instance may have etcd data. The result is false only if its own
 // agent responds and reports that there is no data. address is empty if EC2 has not shown it.
-func (r *agentReader) mayHaveData(ctx context.Context, id policy.InstanceID, address string) bool {
+func (r *agentReader) mayHaveData(ctx context.Context, id model.InstanceID, address string) bool {
 	if address == "" {
 		return true
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/lifecycle"
 )
@@ -35,15 +35,15 @@ func TestRestoreNextToUnknownInstance(t *testing.T) {
 	}
 	defer client.Close()
 	for name, c := range map[string]struct {
-		group   policy.Group
+		group   model.Group
 		refused bool
 	}{
-		"nothing lists it":         {policy.Group{}, false},
-		"the group's tag lists it": {policy.Group{Detached: []policy.InstanceID{other}}, true},
-		"the group lists it":       {policy.Group{Instances: []policy.GroupInstance{{ID: other}}}, true},
+		"nothing lists it":         {model.Group{}, false},
+		"the group's tag lists it": {model.Group{Detached: []model.InstanceID{other}}, true},
+		"the group lists it":       {model.Group{Instances: []model.GroupInstance{{ID: other}}}, true},
 	} {
-		r := &Restore{cfg: config.Default(), self: policy.Self{Instance: self}, aws: client, group: c.group,
-			store: record.Store{Dir: t.TempDir()}, Contents: rebuild.Contents{Members: []policy.Member{{Name: other}}}}
+		r := &Restore{cfg: config.Default(), self: model.Self{Instance: self}, aws: client, group: c.group,
+			store: record.Store{Dir: t.TempDir()}, Contents: rebuild.Contents{Members: []model.Member{{Name: other}}}}
 		if err := r.checkOthers(t.Context()); (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), other+" may have the old data") {
 			t.Errorf("%s: checkOthers returned %v, want refused %t", name, err, c.refused)
 		}
@@ -62,13 +62,13 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 // TestOnlyOwnAgentDeniesData checks that the report of an agent without data says nothing about
 // another instance. Without an address, the request would reach the agent of this node.
 func TestOnlyOwnAgentDeniesData(t *testing.T) {
-	v := policy.View{Self: policy.Self{Instance: "i-1"}, Data: policy.Observed(policy.Data{Empty: true}, time.Now()),
-		Unit: policy.Observed(policy.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, time.Now())}
-	status := peer.FromPass(v, policy.Decision{}, peer.Identity{})
+	v := model.View{Self: model.Self{Instance: "i-1"}, Data: model.Observed(model.Data{Empty: true}, time.Now()),
+		Unit: model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, time.Now())}
+	status := peer.FromPass(v, model.Decision{}, peer.Identity{})
 	status.Decision.Time = time.Now()
 	agents := &agentReader{cfg: config.Default(), client: &http.Client{Transport: handlerTransport{peer.Handler(func() *peer.Status { return &status })}}}
 	for _, c := range []struct {
-		id      policy.InstanceID
+		id      model.InstanceID
 		address string
 		want    bool
 	}{{"i-1", "127.0.0.1", false}, {"i-2", "127.0.0.1", true}, {"i-2", "", true}} {

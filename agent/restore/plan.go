@@ -14,7 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/member"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
 )
@@ -93,7 +93,7 @@ func (r *Restore) checkMounted() error {
 	if err != nil || path == "" {
 		return err
 	}
-	return fmt.Errorf("etcd's data is behind %s, which is not mounted: mount it, and repeat this command; if the mount no longer exists, run: quorumd explain %s", path, policy.AwaitMount)
+	return fmt.Errorf("etcd's data is behind %s, which is not mounted: mount it, and repeat this command; if the mount no longer exists, run: quorumd explain %s", path, model.AwaitMount)
 }
 
 // checkWithAgent returns an error if the old cluster still serves, or could start again.
@@ -111,7 +111,7 @@ func (r *Restore) checkCluster(dirs datadir.Dirs) error {
 	if err != nil {
 		return err
 	}
-	known := []policy.MemberID{rec.Member}
+	known := []model.MemberID{rec.Member}
 	for _, v := range rec.Voters {
 		known = append(known, v.Member)
 	}
@@ -119,7 +119,7 @@ func (r *Restore) checkCluster(dirs datadir.Dirs) error {
 		known = append(known, data.Member)
 	}
 	slices.Sort(known)
-	known = slices.DeleteFunc(slices.Compact(known), func(id policy.MemberID) bool { return id == 0 })
+	known = slices.DeleteFunc(slices.Compact(known), func(id model.MemberID) bool { return id == 0 })
 	if len(known) == 0 || slices.ContainsFunc(known, r.Contents.Has) {
 		return nil
 	}

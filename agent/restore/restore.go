@@ -14,7 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/member"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
@@ -37,7 +37,7 @@ type Options struct {
 
 // OpenAWS returns the identity of this instance, and a client that reaches AWS in the same way as the
 // agent. The parameter cluster is the cluster of this node's member, or 0.
-type OpenAWS func(ctx context.Context, conn *units.Conn, cluster policy.ClusterID) (lifecycle.Identity, *lifecycle.Client, error)
+type OpenAWS func(ctx context.Context, conn *units.Conn, cluster model.ClusterID) (lifecycle.Identity, *lifecycle.Client, error)
 
 // Restore is a planned restore of etcd on this node. Plan prepares a new cluster from a
 // snapshot, and Run creates it. PlanRejoin prepares this node to join a cluster that was restored
@@ -57,8 +57,8 @@ type Restore struct {
 	unit  *member.Unit
 	store record.Store
 	aws   *lifecycle.Client // nil if Managed is false
-	group policy.Group
-	self  policy.Self
+	group model.Group
+	self  model.Self
 	// backups are the options with which the agent opens the backup store.
 	backups backup.Options
 	// memberURLs are the client URLs of the group's instances and of the members in the saved record.

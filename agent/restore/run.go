@@ -11,7 +11,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
@@ -65,7 +65,7 @@ func (r *Restore) stop(ctx context.Context, report func(string)) (unlock func(),
 		unlock = func() { _ = lock.Close() } // unlock can be called twice
 	}
 	report("stopping " + r.cfg.Etcd.Unit)
-	if err := r.unit.Stop(ctx, policy.StopEtcd{Pause: !r.Managed}); err != nil {
+	if err := r.unit.Stop(ctx, model.StopEtcd{Pause: !r.Managed}); err != nil {
 		unlock()
 		return nil, err
 	}
@@ -98,14 +98,14 @@ func (r *Restore) prepareAgent(ctx context.Context, report func(string)) error {
 		return err
 	}
 	// If the member is adopted, etcd's unit still has its own settings, which the agent must keep.
-	return r.store.Save(policy.Record{Instance: r.self.Instance, Member: member, Cluster: cluster, EtcdStarted: true, Adopted: rec.Adopted,
+	return r.store.Save(model.Record{Instance: r.self.Instance, Member: member, Cluster: cluster, EtcdStarted: true, Adopted: rec.Adopted,
 		Volume: datadir.Volume(r.Job.Dirs, r.store.Dir)})
 }
 
 // replaceTag writes the new cluster's id to the tags of all groups of the cluster, and waits
 // until AWS returns the new id.
-func (r *Restore) replaceTag(ctx context.Context, cluster policy.ClusterID) error {
-	old, err := policy.ParseID[policy.ClusterID](cmp.Or(r.group.ClusterTag, cluster.String()))
+func (r *Restore) replaceTag(ctx context.Context, cluster model.ClusterID) error {
+	old, err := model.ParseID[model.ClusterID](cmp.Or(r.group.ClusterTag, cluster.String()))
 	if err != nil {
 		return fmt.Errorf("the group's tag %s is %q, which is not a cluster id: set it to the id of the old cluster, or to 1 if you do not know that id", lifecycle.ClusterTag, r.group.ClusterTag)
 	}
@@ -156,7 +156,7 @@ func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final 
 	if s, err := r.conn.State(ctx, unit); err == nil && !r.Managed && s.Stopped() && s.JobID == 0 {
 		return true, fmt.Errorf("the data is restored in %s, but etcd has exited: to see why, run: %s", dir, shell.Command("journalctl -u", unit))
 	}
-	h, err := policy.Health{}, errors.New(unit+" sets no client URL")
+	h, err := model.Health{}, errors.New(unit+" sets no client URL")
 	if r.self.ClientURL != "" {
 		h, err = client.Probe(ctx, r.self.ClientURL)
 	}
@@ -179,7 +179,7 @@ func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final 
 
 // stopWrongCluster stops an etcd that has started without the restored data, because clients must
 // not write to it. It returns an error that explains this.
-func (r *Restore) stopWrongCluster(ctx context.Context, started policy.ClusterID) error {
+func (r *Restore) stopWrongCluster(ctx context.Context, started model.ClusterID) error {
 	remedy := "repeat this command with --data-dir and --other-cluster"
 	if r.Managed {
 		remedy = "set etcd.data_dir in " + config.DefaultPath + ", and repeat this command with --other-cluster"

@@ -8,6 +8,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -17,7 +18,7 @@ const storeTimeout = 30 * time.Second
 // recordSuccessor records the restored cluster in the backup store, as the successor of the group's
 // old cluster. If the group's tag was a copy, the old cluster belongs to another group, and gets no
 // successor.
-func (r *Restore) recordSuccessor(ctx context.Context, id policy.ClusterID) error {
+func (r *Restore) recordSuccessor(ctx context.Context, id model.ClusterID) error {
 	if r.cfg.Backup.URL == "" {
 		return nil
 	}
@@ -37,9 +38,9 @@ func (r *Restore) recordSuccessor(ctx context.Context, id policy.ClusterID) erro
 	}
 	self := r.self
 	self.ClusterName = cmp.Or(r.cfg.Cluster, etcd.KeyName(cmp.Or(r.group.ClusterName, r.group.Name)))
-	var lost []policy.ClusterID
+	var lost []model.ClusterID
 	if old := policy.ReplacedByRestore(self, r.group, region, h); old != 0 && old != id {
 		lost = append(lost, old)
 	}
-	return member.RecordCluster(ctx, store, policy.Successor{Cluster: id, Instance: self.Instance, Group: r.group.OwnARN()}, self.ClusterName, lost...)
+	return member.RecordCluster(ctx, store, model.Successor{Cluster: id, Instance: self.Instance, Group: r.group.OwnARN()}, self.ClusterName, lost...)
 }

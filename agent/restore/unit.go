@@ -13,7 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/member"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )
@@ -44,7 +44,7 @@ func (r *Restore) identifyByUnit(ctx context.Context, o Options) error {
 		lacks = append(lacks, fmt.Sprintf("%s: use %s (%v)", what, flag, cmp.Or(cause, etcd.Unseen, errors.New("the unit does not set it"))))
 	}
 	name, err := firstValue(etcd, "name", etcdDefaultName)
-	if r.self.Instance = policy.InstanceID(cmp.Or(o.Name, name)); r.self.Instance == "" {
+	if r.self.Instance = model.InstanceID(cmp.Or(o.Name, name)); r.self.Instance == "" {
 		need("the member's name", "--name", err)
 	}
 	peerURL, err := firstValue(etcd, "initial-advertise-peer-urls", etcdDefaultPeerURL)
@@ -138,7 +138,7 @@ func (r *Restore) checkWithoutAgent(ctx context.Context, o Options) error {
 	if err := r.checkLost(ctx); err != nil {
 		return err
 	}
-	if o.OthersStopped || len(names) < policy.Quorum(len(names)+1) {
+	if o.OthersStopped || len(names) < model.Quorum(len(names)+1) {
 		return nil
 	}
 	return fmt.Errorf("the members %s may have the old data. If etcd starts there again, the old cluster continues next to the restored one, and both accept writes. "+
@@ -148,9 +148,9 @@ func (r *Restore) checkWithoutAgent(ctx context.Context, o Options) error {
 // otherMembers returns the members in the snapshot without this node's member. The result is empty
 // if the snapshot does not know this node. The restore then makes a copy of another cluster, for
 // example for a test, and that cluster may continue to run.
-func (r *Restore) otherMembers() []policy.Member {
+func (r *Restore) otherMembers() []model.Member {
 	data, _ := datadir.Inspect(r.Job.Dirs) // ignore errors, because damaged data is a reason to restore
-	others := slices.DeleteFunc(slices.Clone(r.Contents.Members), func(m policy.Member) bool {
+	others := slices.DeleteFunc(slices.Clone(r.Contents.Members), func(m model.Member) bool {
 		return m.ID == data.Member || slices.Contains(m.PeerURLs, r.self.PeerURL)
 	})
 	if len(others) == len(r.Contents.Members) && !r.Contents.Has(data.Member) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/member"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
@@ -32,7 +32,7 @@ func TestRestoreReadsContainer(t *testing.T) {
 	must(t, os.WriteFile(file, []byte("ETCD_NAME=n1\nETCD_DATA_DIR=/data\nETCD_INITIAL_ADVERTISE_PEER_URLS=http://10.0.0.11:2380\nETCD_ADVERTISE_CLIENT_URLS=http://10.0.0.11:2379\n"), 0o600))
 	r, err := identify(t, Options{}, "/usr/bin/docker", "run", "--name", "container", "--env-file", file, "--mount", "type=bind,source=/srv/pg,destination=/data", "etcd:v3.6.16")
 	must(t, err)
-	if want := (policy.Self{Instance: "n1", PeerURL: "http://10.0.0.11:2380", ClientURL: "http://10.0.0.11:2379"}); r.self != want || r.cfg.Etcd.DataDir != "/srv/pg" {
+	if want := (model.Self{Instance: "n1", PeerURL: "http://10.0.0.11:2380", ClientURL: "http://10.0.0.11:2379"}); r.self != want || r.cfg.Etcd.DataDir != "/srv/pg" {
 		t.Errorf("got the member %+v in %s, want %+v in /srv/pg", r.self, r.cfg.Etcd.DataDir, want)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // actionTimeout is how long an agent waits for the result of an action.
@@ -21,7 +21,7 @@ var (
 
 // call is an action that has begun.
 type call struct {
-	act       policy.Action
+	act       model.Action
 	responded Responded
 	began     time.Duration
 	// number is the value of agent.action when this action began. A crash changes agent.action, and
@@ -31,12 +31,12 @@ type call struct {
 	// action.
 	detail string
 	err    error
-	lock   policy.Lock
+	lock   model.Lock
 }
 
 // begin starts the action of a decision. The action's effect on the world and its result for the
 // agent are two separate events. The agent can crash before, between or after these events.
-func (a *agent) begin(d policy.Decision) {
+func (a *agent) begin(d model.Decision) {
 	w := a.w
 	act, reason := d.Action, d.Verdicts[d.Concern].Reason
 	a.countAction(act, reason)
@@ -49,7 +49,7 @@ func (a *agent) begin(d policy.Decision) {
 		return
 	}
 	effect, result, err := a.drawDelays(act)
-	if d.Concern == policy.ConcernLeave && result > time.Second {
+	if d.Concern == model.ConcernLeave && result > time.Second {
 		w.slowCalls = append(w.slowCalls, [2]time.Duration{w.now, w.now + result})
 	}
 	c := a.newCall(act)
@@ -76,16 +76,16 @@ func (a *agent) begin(d policy.Decision) {
 
 // countAction counts an action. Once the faults have stopped, the agents should need only a few
 // more actions. So countAction also counts the actions after that time separately.
-func (a *agent) countAction(act policy.Action, reason policy.Reason) {
+func (a *agent) countAction(act model.Action, reason model.Reason) {
 	w := a.w
 	w.actions++
 	switch act.(type) {
-	case policy.AnswerRequest, policy.FindBackup: // these change nothing
+	case model.AnswerRequest, model.FindBackup: // these change nothing
 		return
 	}
 	if w.calm {
 		w.calmAct++
-		if _, tags := act.(policy.TagInstance); tags && (a.m.noAWS || a.m.mayNotTag()) {
+		if _, tags := act.(model.TagInstance); tags && (a.m.noAWS || a.m.mayNotTag()) {
 			return // an agent that cannot tag its instance tries again every ten minutes
 		}
 		if w.now > w.opt.Length+w.opt.Quiet/2 { // all reactions to the last fault have ended
@@ -120,10 +120,10 @@ func (a *agent) takeEffect(c *call) {
 
 // isLocal reports whether the agent's own process performs the action. Such an action ends when the
 // agent crashes.
-func isLocal(act policy.Action) bool {
+func isLocal(act model.Action) bool {
 	switch act.(type) {
-	case policy.WriteRecord, policy.StartEtcd, policy.StopEtcd, policy.ArchiveData, policy.AnswerRequest, policy.Reboot,
-		policy.SaveSnapshot, policy.RestartEtcd, policy.ReadLogEnd, policy.BuildSuccessor:
+	case model.WriteRecord, model.StartEtcd, model.StopEtcd, model.ArchiveData, model.AnswerRequest, model.Reboot,
+		model.SaveSnapshot, model.RestartEtcd, model.ReadLogEnd, model.BuildSuccessor:
 		return true
 	}
 	return false
@@ -131,11 +131,11 @@ func isLocal(act policy.Action) bool {
 
 // drawDelays chooses at random when the action takes effect (effect), when the agent gets the
 // result (result), and whether that result is an error (err).
-func (a *agent) drawDelays(act policy.Action) (effect, result time.Duration, err error) {
+func (a *agent) drawDelays(act model.Action) (effect, result time.Duration, err error) {
 	w := a.w
 	effect = a.m.delays.between(2*time.Millisecond, 60*time.Millisecond)
 	switch act.(type) {
-	case policy.StopEtcd, policy.RestartEtcd:
+	case model.StopEtcd, model.RestartEtcd:
 		effect = a.m.delays.between(50*time.Millisecond, 3*time.Second)
 	}
 	if a.m.slow && !w.calm {
@@ -171,9 +171,9 @@ func (a *agent) drawDelays(act policy.Action) (effect, result time.Duration, err
 // no longer waits for it. On some seeds, this is an hour for the actions listed below, for example
 // because a suspended member processes the request late. Changes of the lock are not listed,
 // because etcd rejects them if the lock has changed since the agent's decision.
-func (w *world) maxDelay(act policy.Action) time.Duration {
+func (w *world) maxDelay(act model.Action) time.Duration {
 	switch act.(type) {
-	case policy.RemoveMember, policy.MoveLeader, policy.WriteTag, policy.DeleteTag, policy.CompleteHook:
+	case model.RemoveMember, model.MoveLeader, model.WriteTag, model.DeleteTag, model.CompleteHook:
 		if w.late {
 			return time.Hour
 		}
@@ -187,7 +187,7 @@ func (a *agent) finish(c *call) {
 	_, now := a.ActionEnded(a.m.clock(), c.detail, c.err, c.lock)
 	if c.err != nil {
 		a.logf("<- %s: %v", c.act.Kind(), c.err)
-	} else if ans, ok := policy.Answer(c.act); ok {
+	} else if ans, ok := model.Answer(c.act); ok {
 		a.answered(ans, true)
 	}
 	a.pollSources(now)
@@ -199,18 +199,18 @@ func (a *agent) effect(c *call) error {
 	m, w, act := a.m, a.w, c.act
 	applied := func() { w.report(a.applied(c)) }
 	switch act := act.(type) {
-	case policy.TagInstance, policy.ReplaceTag, policy.ClaimData, policy.FindBackup, policy.RecordCluster: // applied by effectRecovery
-	case policy.Defragment:
+	case model.TagInstance, model.ReplaceTag, model.ClaimData, model.FindBackup, model.RecordCluster: // applied by effectRecovery
+	case model.Defragment:
 		if !m.etcd.running {
 			return errNoConnection
 		}
 		applied()
 		w.defragment(m)
-	case policy.WriteTag, policy.DeleteTag, policy.CompleteHook:
+	case model.WriteTag, model.DeleteTag, model.CompleteHook:
 		if !a.aws() {
 			return errAWS
 		}
-		if hook, ok := act.(policy.CompleteHook); ok && !m.group.hookWaits(m, hook) {
+		if hook, ok := act.(model.CompleteHook); ok && !m.group.hookWaits(m, hook) {
 			return nil // the hook was completed or has expired, which the AWS client treats as success
 		}
 		applied()
@@ -226,9 +226,9 @@ func (a *agent) effect(c *call) error {
 
 // effectLocal applies an action that the agent performs on its own machine, such as starting etcd.
 // effectRecovery applies the steps of a recovery.
-func (m *machine) effectLocal(act policy.Action, applied func()) error {
+func (m *machine) effectLocal(act model.Action, applied func()) error {
 	switch act := act.(type) {
-	case policy.WriteRecord:
+	case model.WriteRecord:
 		m.noteRecord(act.Record)
 		foreign := m.disk.record.Instance != "" && m.disk.record.Instance != m.id // the permit names its machine
 		m.disk.record, m.disk.allowed = act.Record, m.disk.allowed && !foreign || act.AllowEtcd
@@ -237,12 +237,12 @@ func (m *machine) effectLocal(act policy.Action, applied func()) error {
 			is.Plan = e.Plan.ID()
 		}
 		m.w.report(is)
-		m.w.touch(policy.SourcePeers)
-	case policy.SaveSnapshot:
+		m.w.touch(model.SourcePeers)
+	case model.SaveSnapshot:
 		if m.delays.chance(m.w.faultRate(0.2)) {
 			return errRefused
 		}
-	case policy.StartEtcd:
+	case model.StartEtcd:
 		applied()
 		m.w.backups.withdrawFinal(m.disk.data.cluster)
 		m.disk.allowed, m.disk.initial = true, act.Initial
@@ -250,12 +250,12 @@ func (m *machine) effectLocal(act policy.Action, applied func()) error {
 			m.wrong.starting = m.ignoresSettings()
 			m.startUnit(act.New, act.Token)
 		}
-	case policy.RestartEtcd:
+	case model.RestartEtcd:
 		applied()
 		m.disk.allowed = true
 		m.restartUnit()
 		m.wrong.starting = m.ignoresSettings()
-	case policy.StopEtcd:
+	case model.StopEtcd:
 		applied()
 		if !act.Pause && m.disk.record.Recovery.Open() {
 			m.reportGivingUp()
@@ -266,7 +266,7 @@ func (m *machine) effectLocal(act policy.Action, applied func()) error {
 		m.disk.allowed = false
 		m.stopUnit()
 		m.reportIfStillStopped()
-	case policy.ArchiveData:
+	case model.ArchiveData:
 		if !m.etcd.unit.Stopped() {
 			return errRunning
 		}
@@ -277,8 +277,8 @@ func (m *machine) effectLocal(act policy.Action, applied func()) error {
 		applied()
 		m.disk.data = data{}
 		m.touchLocal()
-		m.w.touch(policy.SourcePeers)
-	case policy.Reboot:
+		m.w.touch(model.SourcePeers)
+	case model.Reboot:
 		applied()
 		return m.requestReboot()
 	}
@@ -286,12 +286,12 @@ func (m *machine) effectLocal(act policy.Action, applied func()) error {
 }
 
 // noteRecord notes the moments at which a node commits to an initial cluster, or agrees to a recovery.
-func (m *machine) noteRecord(next policy.Record) {
+func (m *machine) noteRecord(next model.Record) {
 	was := m.disk.record
 	if next.Proposal != nil && next.Proposal.Committed && was.Member == 0 {
 		m.w.reportIfNothingLeft()
 	}
-	agreed := func(r *policy.Recovery) bool { return r != nil && r.Agreed && r.Done.IsZero() }
+	agreed := func(r *model.Recovery) bool { return r != nil && r.Agreed && r.Done.IsZero() }
 	if agreed(next.Recovery) && !agreed(was.Recovery) {
 		m.agreedAt, m.agreedWith = m.w.now, nil
 		if m.agent != nil {
@@ -300,17 +300,17 @@ func (m *machine) noteRecord(next policy.Record) {
 	}
 }
 
-func (a *agent) effectAWS(act policy.Action) {
+func (a *agent) effectAWS(act model.Action) {
 	g := a.m.group
 	switch act := act.(type) {
-	case policy.WriteTag:
+	case model.WriteTag:
 		if act.Cluster == 0 {
-			g.setTag(tagValue{permit: policy.ParsePermit(act.Detached)})
+			g.setTag(tagValue{permit: model.ParsePermit(act.Detached)})
 		} else {
 			g.setTag(tagValue{id: act.Cluster.String(), detached: act.Detached})
 		}
 		g.noteTag()
-	case policy.DeleteTag:
+	case model.DeleteTag:
 		if a.w.tagged(act.Value) && act.Value != originalID.String() {
 			a.reportFreshStart()
 		}
@@ -320,17 +320,17 @@ func (a *agent) effectAWS(act policy.Action) {
 				g.changed()
 			}
 		}
-	case policy.CompleteHook:
-		if g.find(a.m.id).state == policy.StateTerminatingWait {
+	case model.CompleteHook:
+		if g.find(a.m.id).state == model.StateTerminatingWait {
 			a.m.reportVoterEnds()
 		}
 		g.complete(a.m, act)
 	}
 }
 
-func (a *agent) effectEtcd(act policy.Action, applied func()) error {
-	removed := policy.MemberID(0) // the member to remove, which cannot process its own removal
-	if r, ok := act.(policy.RemoveMember); ok {
+func (a *agent) effectEtcd(act model.Action, applied func()) error {
+	removed := model.MemberID(0) // the member to remove, which cannot process its own removal
+	if r, ok := act.(model.RemoveMember); ok {
 		removed = r.Member
 	}
 	_, c := a.server(removed)
@@ -338,49 +338,49 @@ func (a *agent) effectEtcd(act policy.Action, applied func()) error {
 		return errNoServer
 	}
 	switch act := act.(type) {
-	case policy.AddLearner:
+	case model.AddLearner:
 		if err := c.add(act.Instance, act.PeerURL); err != nil {
 			return err
 		}
 		applied()
-	case policy.LinkInstance:
+	case model.LinkInstance:
 		c.links[act.Member] = act.Instance
 		c.changed()
-	case policy.Promote:
+	case model.Promote:
 		if err := c.promotable(act.Member); err != nil {
 			return err
 		}
 		c.report()
 		applied()
 		c.promote(act.Member)
-	case policy.RemoveMember:
+	case model.RemoveMember:
 		if err := c.removable(act.Member); err != nil {
 			return err
 		}
 		applied()
 		c.remove(act.Member)
-	case policy.SaveReport:
+	case model.SaveReport:
 		if !slices.Contains(c.replaced, act.Lost) {
 			c.replaced = append(c.replaced, act.Lost)
 			c.changed()
 		}
-	case policy.EndNoSpace:
+	case model.EndNoSpace:
 		applied()
 		c.endNoSpace()
-	case policy.MoveLeader:
+	case model.MoveLeader:
 		return a.moveLeader(c, act.To)
-	case policy.AcquireLock:
+	case model.AcquireLock:
 		return c.acquire(a, act, applied)
-	case policy.MarkInProgress:
+	case model.MarkInProgress:
 		return c.markInProgress(act.Revision, applied)
-	case policy.ReleaseLock:
+	case model.ReleaseLock:
 		return c.release(act.Revision, applied)
 	}
 	return nil
 }
 
 // moveLeader transfers the leadership from this agent's own member to another member.
-func (a *agent) moveLeader(c *cluster, id policy.MemberID) error {
+func (a *agent) moveLeader(c *cluster, id model.MemberID) error {
 	to := c.find(id)
 	if c.leader != a.m.disk.data.member || to == nil || !c.electable(to, c.side) || !a.m.linked(c.host(id)) {
 		return errLeader

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // audit calls policy.Next, and checks the invariants InputsKept and RecheckCorrect for
 // this call.
-func (w *world) audit(a *agent, v policy.View) (policy.State, policy.Decision) {
+func (w *world) audit(a *agent, v model.View) (model.State, model.Decision) {
 	before, kept := copyState(a.State), copyView(v)
 	state, d := w.decide(w.cfg, a.State, v)
 	if !reflect.DeepEqual(before, a.State) || !reflect.DeepEqual(kept, v) {
@@ -23,7 +23,7 @@ func (w *world) audit(a *agent, v policy.View) (policy.State, policy.Decision) {
 
 // auditRecheck checks that Next makes the same decision from the same facts until the decision's
 // Recheck or Stale time, whichever is earlier.
-func (w *world) auditRecheck(a *agent, state policy.State, v policy.View, d policy.Decision) {
+func (w *world) auditRecheck(a *agent, state model.State, v model.View, d model.Decision) {
 	until := v.Now.Add(20 * time.Minute)
 	for _, t := range [...]time.Time{d.Recheck, d.Stale} {
 		if !t.IsZero() && t.Before(until) {
@@ -45,12 +45,12 @@ func (w *world) auditRecheck(a *agent, state policy.State, v policy.View, d poli
 	}
 }
 
-func sameAction(a, b policy.Action) bool {
+func sameAction(a, b model.Action) bool {
 	return (a == nil) == (b == nil) && (a == nil || a.Key() == b.Key())
 }
 
-func sameReasons(d, e policy.Decision) bool {
-	for _, c := range policy.Concerns() {
+func sameReasons(d, e model.Decision) bool {
+	for _, c := range model.Concerns() {
 		if d.Verdicts[c].Reason != e.Verdicts[c].Reason {
 			return false
 		}
@@ -58,9 +58,9 @@ func sameReasons(d, e policy.Decision) bool {
 	return true
 }
 
-func describe(d policy.Decision) string {
+func describe(d model.Decision) string {
 	s := ""
-	for _, c := range policy.Concerns() {
+	for _, c := range model.Concerns() {
 		s += string(d.Verdicts[c].Reason) + " "
 	}
 	if d.Action != nil {
@@ -69,7 +69,7 @@ func describe(d policy.Decision) string {
 	return s
 }
 
-func copyState(s policy.State) policy.State {
+func copyState(s model.State) model.State {
 	s.Learners, s.NotFoundSince, s.Terminated = maps.Clone(s.Learners), maps.Clone(s.NotFoundSince), maps.Clone(s.Terminated)
 	s.KeepsVolume, s.TerminatingSince = maps.Clone(s.KeepsVolume), maps.Clone(s.TerminatingSince)
 	if s.Pending != nil {
@@ -80,14 +80,14 @@ func copyState(s policy.State) policy.State {
 }
 
 // copyView copies everything in a view that Next could change by mistake.
-func copyView(v policy.View) policy.View {
+func copyView(v model.View) model.View {
 	v.Health, v.Peers, v.Outcomes = maps.Clone(v.Health), maps.Clone(v.Peers), maps.Clone(v.Outcomes)
 	v.Instances.Value, v.Tagged.Value = maps.Clone(v.Instances.Value), maps.Clone(v.Tagged.Value)
 	v.Requests = slices.Clone(v.Requests)
 	v.RebootSignals = maps.Clone(v.RebootSignals)
 	v.Lock.Value.Queue = slices.Clone(v.Lock.Value.Queue)
 	if o := v.Record.LastReboot; o != nil {
-		v.Record.LastReboot = &policy.LastReboot{Boot: o.Boot, For: slices.Clone(o.For), Earlier: slices.Clone(o.Earlier)}
+		v.Record.LastReboot = &model.LastReboot{Boot: o.Boot, For: slices.Clone(o.For), Earlier: slices.Clone(o.Earlier)}
 	}
 	v.Group.Value.Instances = slices.Clone(v.Group.Value.Instances)
 	v.Group.Value.Hooks = slices.Clone(v.Group.Value.Hooks)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Invariant is the name of a rule that must never be broken.
@@ -106,23 +106,23 @@ func (v Violation) String() string {
 // Checker checks events against the invariants. The events show what really happens in the world,
 // even if no agent has observed it.
 type Checker struct {
-	cfg       policy.Config
-	clusters  map[policy.ClusterID]*clusterSeen
-	current   policy.ClusterID // the first cluster, or the cluster that has replaced it
-	instances map[policy.InstanceID]*instanceSeen
-	running   map[policy.MemberID]policy.InstanceID // the instance on which each member runs
+	cfg       model.Config
+	clusters  map[model.ClusterID]*clusterSeen
+	current   model.ClusterID // the first cluster, or the cluster that has replaced it
+	instances map[model.InstanceID]*instanceSeen
+	running   map[model.MemberID]model.InstanceID // the instance on which each member runs
 	// replaced contains the clusters that a new cluster has replaced, after a recovery or an
 	// operator's request.
-	replaced map[policy.ClusterID]bool
+	replaced map[model.ClusterID]bool
 	// succeededBy maps each replaced cluster to the new cluster that continues with its data.
-	succeededBy map[policy.ClusterID]policy.ClusterID
+	succeededBy map[model.ClusterID]model.ClusterID
 	lost        bool // the current cluster has lost its quorum permanently
 	broken      []Violation
 	election    electionSeen
 	desired     history[int] // the desired capacity that AWS shows
 	// leaving has the instances that AWS shows as terminating.
-	leaving history[[]policy.InstanceID]
-	cuts    map[[2]policy.InstanceID]history[bool] // whether a link is cut (A-B and B-A)
+	leaving history[[]model.InstanceID]
+	cuts    map[[2]model.InstanceID]history[bool] // whether a link is cut (A-B and B-A)
 }
 
 // clusterSeen is what a Checker knows about one cluster.
@@ -133,7 +133,7 @@ type clusterSeen struct {
 }
 
 type removedSeen struct {
-	member policy.MemberID
+	member model.MemberID
 	// hurried reports whether the member's node was allowed to leave without the lock.
 	hurried bool
 }
@@ -143,22 +143,22 @@ type instanceSeen struct {
 	InstanceIs
 	terminating history[bool]
 	deadline    history[DeadlineIs]
-	member      policy.MemberID // the member that runs on the instance
-	ran         policy.MemberID // the member that last ran on the instance
-	inProgress  policy.Action   // the action that has begun but not ended
+	member      model.MemberID // the member that runs on the instance
+	ran         model.MemberID // the member that last ran on the instance
+	inProgress  model.Action   // the action that has begun but not ended
 	reboot      rebootSeen
 }
 
 // NewChecker returns a checker for agents with this configuration.
-func NewChecker(cfg policy.Config) *Checker {
+func NewChecker(cfg model.Config) *Checker {
 	return &Checker{
 		cfg:         cfg,
-		clusters:    make(map[policy.ClusterID]*clusterSeen),
-		instances:   make(map[policy.InstanceID]*instanceSeen),
-		replaced:    make(map[policy.ClusterID]bool),
-		succeededBy: make(map[policy.ClusterID]policy.ClusterID),
-		running:     make(map[policy.MemberID]policy.InstanceID),
-		cuts:        make(map[[2]policy.InstanceID]history[bool]),
+		clusters:    make(map[model.ClusterID]*clusterSeen),
+		instances:   make(map[model.InstanceID]*instanceSeen),
+		replaced:    make(map[model.ClusterID]bool),
+		succeededBy: make(map[model.ClusterID]model.ClusterID),
+		running:     make(map[model.MemberID]model.InstanceID),
+		cuts:        make(map[[2]model.InstanceID]history[bool]),
 	}
 }
 
@@ -223,7 +223,7 @@ func (e GroupIs) check(c *Checker, at time.Duration) {
 }
 
 func (e Cut) check(c *Checker, at time.Duration) {
-	for _, pair := range [][2]policy.InstanceID{{e.A, e.B}, {e.B, e.A}} {
+	for _, pair := range [][2]model.InstanceID{{e.A, e.B}, {e.B, e.A}} {
 		h := c.cuts[pair]
 		h.set(at, e.On)
 		c.cuts[pair] = h
@@ -241,12 +241,12 @@ func (e EtcdEnded) check(c *Checker, _ time.Duration) {
 // check reports a terminate hook that expired although the node could have left in time. The last
 // voter is allowed to let its hook expire, because it can leave only after another node has joined.
 func (e HookEnded) check(c *Checker, at time.Duration) {
-	if e.Transition == policy.TransitionTerminating && e.Expired && e.Able && !e.Last && !c.instance(e.Instance).Terminated && c.removable(at, e.Instance) {
+	if e.Transition == model.TransitionTerminating && e.Expired && e.Able && !e.Last && !c.instance(e.Instance).Terminated && c.removable(at, e.Instance) {
 		c.fail(at, HookInTime, "%s's terminate hook expired while its agent ran and AWS responded", e.Instance)
 	}
 }
 
-func (c *Checker) instance(id policy.InstanceID) *instanceSeen {
+func (c *Checker) instance(id model.InstanceID) *instanceSeen {
 	i, ok := c.instances[id]
 	if !ok {
 		i = &instanceSeen{InstanceIs: InstanceIs{ID: id}}

@@ -4,39 +4,39 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // check checks an action against the true state of the world, when the action takes effect.
 func (e Applied) check(c *Checker, at time.Duration) {
 	if c.allowsDisruption(e) {
 		c.decided(at, e)
-		if e.Answers != policy.LockAcquire {
+		if e.Answers != model.LockAcquire {
 			c.instance(e.Instance).reboot.locked = true
 		}
 	}
 	switch a := e.Action.(type) {
-	case policy.StartEtcd:
+	case model.StartEtcd:
 		if e.Restarts {
 			c.fail(at, StartedOnce, "%s starts etcd while systemd is restarting it", e.Instance)
 		}
-	case policy.RestartEtcd:
+	case model.RestartEtcd:
 		c.restarted(at, e, a.Plan)
-	case policy.StopEtcd:
+	case model.StopEtcd:
 		c.stopped(at, e, a)
-	case policy.RemoveMember:
+	case model.RemoveMember:
 		c.removed(at, e, a)
-	case policy.AddLearner:
+	case model.AddLearner:
 		c.added(at, e)
-	case policy.Promote:
+	case model.Promote:
 		c.promoted(at, e, a)
-	case policy.CompleteHook:
+	case model.CompleteHook:
 		c.completed(at, e, a)
-	case policy.Defragment:
+	case model.Defragment:
 		c.defragmented(at, e)
-	case policy.ReleaseLock:
+	case model.ReleaseLock:
 		c.released(at, e, a)
-	case policy.ArchiveData:
+	case model.ArchiveData:
 		if m, ok := c.memberOn(e); ok {
 			c.fail(at, DataKept, "%s archived the data of its member %s", e.Instance, m.ID)
 		}
@@ -50,16 +50,16 @@ func (c *Checker) fresh(at time.Duration, e Applied) window { return e.window(at
 // operator to disrupt the node. If an operator repeats a request, the agent marks the slot again.
 // That does not count as permission for another disruption.
 func (c *Checker) allowsDisruption(e Applied) bool {
-	if s := c.clusterWith(e.Instance); s != nil && e.Answers == policy.LockAcquire && s.inProgress(e.Instance) {
+	if s := c.clusterWith(e.Instance); s != nil && e.Answers == model.LockAcquire && s.inProgress(e.Instance) {
 		return false
 	}
-	asked := e.Answers == policy.PreReboot || e.Answers == policy.LockAcquire
+	asked := e.Answers == model.PreReboot || e.Answers == model.LockAcquire
 	switch a := e.Action.(type) {
-	case policy.Reboot:
+	case model.Reboot:
 		return true
-	case policy.AcquireLock:
-		return a.Claim.Phase == policy.InProgress && asked
-	case policy.MarkInProgress:
+	case model.AcquireLock:
+		return a.Claim.Phase == model.InProgress && asked
+	case model.MarkInProgress:
 		return asked
 	}
 	return false
@@ -67,7 +67,7 @@ func (c *Checker) allowsDisruption(e Applied) bool {
 
 // stopped checks that an agent stops the etcd of a voter only to force an election, to recover a
 // lost quorum, or to make the final backup.
-func (c *Checker) stopped(at time.Duration, e Applied, a policy.StopEtcd) {
+func (c *Checker) stopped(at time.Duration, e Applied, a model.StopEtcd) {
 	m, ok := c.memberOn(e)
 	switch {
 	case a.Pause:
@@ -98,7 +98,7 @@ func (c *Checker) memberOn(e Applied) (MemberIs, bool) {
 }
 
 // clusterOf returns the cluster to which a member belongs, and the member's last reported state.
-func (c *Checker) clusterOf(id policy.MemberID) (*clusterSeen, MemberIs, bool) {
+func (c *Checker) clusterOf(id model.MemberID) (*clusterSeen, MemberIs, bool) {
 	for _, s := range c.clusters {
 		for _, m := range s.Members {
 			if m.ID == id {
@@ -111,13 +111,13 @@ func (c *Checker) clusterOf(id policy.MemberID) (*clusterSeen, MemberIs, bool) {
 
 // tooOld and tooNew report whether etcd cannot run with this version in a cluster. A member needs
 // the cluster's minor version, or the next one.
-func tooOld(etcd, cluster policy.Version) bool { return etcd.Minor < cluster.Minor }
+func tooOld(etcd, cluster model.Version) bool { return etcd.Minor < cluster.Minor }
 
-func tooNew(etcd, cluster policy.Version) bool { return etcd.Minor > cluster.Minor+1 }
+func tooNew(etcd, cluster model.Version) bool { return etcd.Minor > cluster.Minor+1 }
 
 func (c *Checker) added(at time.Duration, e Applied) {
 	s := c.clusters[c.current]
-	if s == nil || e.Secret || s.Version == (policy.Version{}) {
+	if s == nil || e.Secret || s.Version == (model.Version{}) {
 		return
 	}
 	if !s.was(e.window(at, versionAge), func(is ClusterIs) bool { return !tooOld(e.Etcd, is.Version) && !tooNew(e.Etcd, is.Version) }) {
@@ -125,12 +125,12 @@ func (c *Checker) added(at time.Duration, e Applied) {
 	}
 }
 
-func (c *Checker) promoted(at time.Duration, e Applied, a policy.Promote) {
+func (c *Checker) promoted(at time.Duration, e Applied, a model.Promote) {
 	s, m, ok := c.clusterOf(a.Member)
 	if !ok || !m.Learner {
 		return
 	}
-	if tooNew(m.Version, s.Version) && s.Version != (policy.Version{}) {
+	if tooNew(m.Version, s.Version) && s.Version != (model.Version{}) {
 		c.fail(at, VersionsCompatible, "member %s runs etcd %s and is promoted in cluster %s, whose version is %s", a.Member, m.Version, s.ID, s.Version)
 	}
 	// New entries arrive while the agent waits for the promotion, so allow four times PromoteGap.

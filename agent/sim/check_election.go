@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // The invariants of forced elections.
@@ -26,15 +26,15 @@ const (
 
 // electionSeen is what a Checker knows about forced elections.
 type electionSeen struct {
-	leaderSince map[policy.ClusterID]time.Duration    // since when each cluster has had a leader
-	plans       map[policy.InstanceID]history[string] // the restart plans that each agent has published
-	counted     map[policy.MemberID]int               // how often each member was restarted or stopped
+	leaderSince map[model.ClusterID]time.Duration    // since when each cluster has had a leader
+	plans       map[model.InstanceID]history[string] // the restart plans that each agent has published
+	counted     map[model.MemberID]int               // how often each member was restarted or stopped
 }
 
 func (c *Checker) leaderIs(at time.Duration, e ClusterIs) {
 	s := &c.election
 	if s.leaderSince == nil {
-		s.leaderSince = make(map[policy.ClusterID]time.Duration)
+		s.leaderSince = make(map[model.ClusterID]time.Duration)
 	}
 	since, led := s.leaderSince[e.ID]
 	switch {
@@ -51,7 +51,7 @@ func (c *Checker) leaderIs(at time.Duration, e ClusterIs) {
 
 func (e PlanIs) check(c *Checker, at time.Duration) {
 	if c.election.plans == nil {
-		c.election.plans = make(map[policy.InstanceID]history[string])
+		c.election.plans = make(map[model.InstanceID]history[string])
 	}
 	h := c.election.plans[e.Instance]
 	h.set(at, e.Plan)
@@ -90,7 +90,7 @@ func (c *Checker) restarted(at time.Duration, e Applied, plan string) {
 		c.fail(at, MajorityReports, "%s runs %T although the agents of only %d of %d voters publish the plan %q", e.Instance, e.Action, publishing, len(voters), plan)
 	}
 	if s.counted == nil {
-		s.counted = make(map[policy.MemberID]int)
+		s.counted = make(map[model.MemberID]int)
 	}
 	s.counted[e.Data]++
 	// Each attempt has one restart and one stop. An operator can request the same number of

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // history has all states of one part of the world, oldest first. Before the first entry, the state
@@ -87,7 +87,7 @@ func (e ClusterIs) voters() []MemberIs {
 	return slices.DeleteFunc(slices.Clone(e.Members), func(m MemberIs) bool { return m.Learner })
 }
 
-func (e ClusterIs) member(id policy.MemberID) (MemberIs, bool) {
+func (e ClusterIs) member(id model.MemberID) (MemberIs, bool) {
 	for _, m := range e.Members {
 		if m.ID == id {
 			return m, true
@@ -97,7 +97,7 @@ func (e ClusterIs) member(id policy.MemberID) (MemberIs, bool) {
 }
 
 // voterOn returns the voter of an instance.
-func (e ClusterIs) voterOn(id policy.InstanceID) (MemberIs, bool) {
+func (e ClusterIs) voterOn(id model.InstanceID) (MemberIs, bool) {
 	for _, m := range e.Members {
 		if m.Instance == id && !m.Learner {
 			return m, true
@@ -107,13 +107,13 @@ func (e ClusterIs) voterOn(id policy.InstanceID) (MemberIs, bool) {
 }
 
 // has reports whether an instance has a member in the cluster.
-func (e ClusterIs) has(id policy.InstanceID) bool {
+func (e ClusterIs) has(id model.InstanceID) bool {
 	return slices.ContainsFunc(e.Members, func(m MemberIs) bool { return m.Instance == id })
 }
 
 // inProgress reports whether an instance holds the lock and the lock is in progress.
-func (e ClusterIs) inProgress(id policy.InstanceID) bool {
-	return slices.ContainsFunc(e.Holders, func(h policy.Holder) bool { return h.Instance == id && h.Phase == policy.InProgress })
+func (e ClusterIs) inProgress(id model.InstanceID) bool {
+	return slices.ContainsFunc(e.Holders, func(h model.Holder) bool { return h.Instance == id && h.Phase == model.InProgress })
 }
 
 // was reports whether a condition was true for the cluster at some time in a window.
@@ -122,7 +122,7 @@ func (s *clusterSeen) was(w window, holds func(ClusterIs) bool) bool {
 }
 
 // wasUp reports whether a member was up, or not yet added, at some time in a window.
-func (s *clusterSeen) wasUp(w window, id policy.MemberID) bool {
+func (s *clusterSeen) wasUp(w window, id model.MemberID) bool {
 	return s.was(w, func(is ClusterIs) bool {
 		m, listed := is.member(id)
 		return !listed || m.Up
@@ -130,7 +130,7 @@ func (s *clusterSeen) wasUp(w window, id policy.MemberID) bool {
 }
 
 // wasDown reports whether a member was down, or not yet added, at some time in a window.
-func (s *clusterSeen) wasDown(w window, id policy.MemberID) bool {
+func (s *clusterSeen) wasDown(w window, id model.MemberID) bool {
 	return s.was(w, func(is ClusterIs) bool {
 		m, _ := is.member(id)
 		return !m.Up
@@ -138,7 +138,7 @@ func (s *clusterSeen) wasDown(w window, id policy.MemberID) bool {
 }
 
 // wasLearner reports whether a member was a learner at some time in a window.
-func (s *clusterSeen) wasLearner(w window, id policy.MemberID) bool {
+func (s *clusterSeen) wasLearner(w window, id model.MemberID) bool {
 	return s.was(w, func(is ClusterIs) bool {
 		m, _ := is.member(id)
 		return m.Learner
@@ -162,8 +162,8 @@ func (s *clusterSeen) hadOtherLeader(w window) bool {
 }
 
 // heldThroughout reports whether a slot of the lock has not changed during a window.
-func (s *clusterSeen) heldThroughout(w window, h policy.Holder) bool {
+func (s *clusterSeen) heldThroughout(w window, h model.Holder) bool {
 	return !s.was(w, func(is ClusterIs) bool {
-		return !slices.ContainsFunc(is.Holders, func(o policy.Holder) bool { return o.Revision == h.Revision })
+		return !slices.ContainsFunc(is.Holders, func(o model.Holder) bool { return o.Revision == h.Revision })
 	})
 }

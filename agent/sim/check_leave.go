@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // removed checks the removal of a member.
-func (c *Checker) removed(at time.Duration, e Applied, a policy.RemoveMember) {
+func (c *Checker) removed(at time.Duration, e Applied, a model.RemoveMember) {
 	s, m, ok := c.clusterOf(a.Member)
 	if !ok || m.Learner {
 		return // the member was already removed, or is a learner
@@ -33,7 +33,7 @@ func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, 
 	terminating := owner.terminating.sometime(e.window(at, targetAge), isTrue)
 	wiped := m.Instance == e.Instance && e.Wiped
 	probed := e.window(at, c.cfg.StaleAfter)
-	discarded := e.Discarded && (s.wasDown(probed, m.ID) || c.cuts[[2]policy.InstanceID{e.Instance, m.Instance}].sometime(probed, isTrue))
+	discarded := e.Discarded && (s.wasDown(probed, m.ID) || c.cuts[[2]model.InstanceID{e.Instance, m.Instance}].sometime(probed, isTrue))
 	if !terminating && !wiped && !discarded && !s.wasLearner(c.fresh(at, e), m.ID) {
 		c.fail(at, RemovalJustified, "%s removed %s of %s, which is neither leaving nor terminated", e.Instance, m.ID, m.Instance)
 	}
@@ -95,8 +95,8 @@ func (c *Checker) removedUnderLock(at time.Duration, e Applied, s *clusterSeen, 
 func (c *Checker) removedNextToHolders(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
 	voters, rest := s.voters(), 0
 	for _, o := range voters {
-		away := slices.ContainsFunc(s.Holders, func(h policy.Holder) bool {
-			return h.Instance == o.Instance && h.Phase == policy.InProgress && s.heldThroughout(c.fresh(at, e), h)
+		away := slices.ContainsFunc(s.Holders, func(h model.Holder) bool {
+			return h.Instance == o.Instance && h.Phase == model.InProgress && s.heldThroughout(c.fresh(at, e), h)
 		})
 		if o.ID != m.ID && !away {
 			rest++
@@ -128,7 +128,7 @@ func (c *Checker) nearDeadline(at time.Duration, e Applied) bool {
 
 // hookHalfOver reports whether another instance has been terminating for half of its hook's timeout.
 // The acting agent cannot know whether that instance sends heartbeats, so this is its deadline.
-func (c *Checker) hookHalfOver(at time.Duration, e Applied, id policy.InstanceID) bool {
+func (c *Checker) hookHalfOver(at time.Duration, e Applied, id model.InstanceID) bool {
 	return c.instance(id).deadline.sometime(c.fresh(at, e), func(p period[DeadlineIs]) bool {
 		return p.is.At > 0 && p.until-p.is.Announced >= p.is.Timeout/2
 	})
@@ -137,9 +137,9 @@ func (c *Checker) hookHalfOver(at time.Duration, e Applied, id policy.InstanceID
 // waitedForLock reports whether the acting instance has been terminating for Config.LockWait by its
 // own clock, and another node holds the lock or waits for it.
 func (c *Checker) waitedForLock(at time.Duration, e Applied, s *clusterSeen) bool {
-	other := func(id policy.InstanceID) bool { return id != e.Instance }
+	other := func(id model.InstanceID) bool { return id != e.Instance }
 	taken := s.was(c.fresh(at, e), func(is ClusterIs) bool {
-		return slices.ContainsFunc(is.Waiting, other) || slices.ContainsFunc(is.Holders, func(h policy.Holder) bool { return other(h.Instance) })
+		return slices.ContainsFunc(is.Waiting, other) || slices.ContainsFunc(is.Holders, func(h model.Holder) bool { return other(h.Instance) })
 	})
 	return taken && c.instance(e.Instance).terminating.sometime(e.window(at, targetAge), func(p period[bool]) bool {
 		return p.is && p.until-p.from+e.ClockAdvanced >= c.cfg.LockWait
@@ -148,8 +148,8 @@ func (c *Checker) waitedForLock(at time.Duration, e Applied, s *clusterSeen) boo
 
 // completed checks the completion of a hook. Every completion ends the instance, except that of a
 // launch hook with the result CONTINUE.
-func (c *Checker) completed(at time.Duration, e Applied, a policy.CompleteHook) {
-	if e.Launching && a.Result == policy.Continue {
+func (c *Checker) completed(at time.Duration, e Applied, a model.CompleteHook) {
+	if e.Launching && a.Result == model.Continue {
 		c.launched(at, e)
 		return
 	}
@@ -219,7 +219,7 @@ func (c *Checker) launched(at time.Duration, e Applied) {
 // the last two minutes. etcd refuses the removal if the cluster has no leader, or if too few of the
 // other voters are healthy. Without a leader, a restarted agent cannot even find out that its
 // member was already removed.
-func (c *Checker) removable(at time.Duration, id policy.InstanceID) bool {
+func (c *Checker) removable(at time.Duration, id model.InstanceID) bool {
 	w := window{at - 2*time.Minute, at}
 	for _, s := range c.clusters {
 		if !s.has(id) {

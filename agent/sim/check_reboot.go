@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // The invariants of reboots.
@@ -42,31 +42,31 @@ const (
 // GoesDown reports the two steps of an orderly reboot. First the machine begins to shut down
 // (Begins is true). Later it is down (Begins is false). A power failure causes no such event.
 type GoesDown struct {
-	Instance policy.InstanceID
+	Instance model.InstanceID
 	Boot     string
 	Begins   bool
 }
 
 // RebootAllowed reports that the agent allows a FleetLock client to reboot its machine.
 type RebootAllowed struct {
-	Instance policy.InstanceID
+	Instance model.InstanceID
 	Boot     string
 }
 
 // StaysUp reports that a FleetLock client is no longer allowed to reboot its machine. The client's
 // last request for the lock was refused, or the client has sent steady-state.
-type StaysUp struct{ Instance policy.InstanceID }
+type StaysUp struct{ Instance model.InstanceID }
 
 // RefusedKeepsSlot reports that a refused FleetLock client still has its slot of the lock, although
 // the agent could release the slot. Since is the time of the refusal.
 type RefusedKeepsSlot struct {
-	Instance policy.InstanceID
+	Instance model.InstanceID
 	Since    time.Duration
 }
 
 // Booted reports that a machine is up with a new boot id.
 type Booted struct {
-	Instance policy.InstanceID
+	Instance model.InstanceID
 	Boot     string
 }
 
@@ -115,8 +115,8 @@ func (e GoesDown) check(c *Checker, at time.Duration) {
 	if r.freed == e.Boot {
 		return
 	}
-	if !slices.ContainsFunc(in.Holders, func(h policy.Holder) bool {
-		return h.Instance == e.Instance && h.Phase == policy.InProgress && h.Boot == e.Boot
+	if !slices.ContainsFunc(in.Holders, func(h model.Holder) bool {
+		return h.Instance == e.Instance && h.Phase == model.InProgress && h.Boot == e.Boot
 	}) {
 		c.fail(at, RebootUnderLock, "%s reboots (%s) without a lock in progress; the holders are %+v", e.Instance, e.Boot, in.Holders)
 	}
@@ -132,7 +132,7 @@ func (e GoesDown) check(c *Checker, at time.Duration) {
 }
 
 // clusterWith returns the current cluster that has a member on an instance, or nil.
-func (c *Checker) clusterWith(id policy.InstanceID) *clusterSeen {
+func (c *Checker) clusterWith(id model.InstanceID) *clusterSeen {
 	for _, s := range c.clusters {
 		if !c.replaced[s.ID] && s.has(id) {
 			return s
@@ -160,7 +160,7 @@ func (c *Checker) decided(at time.Duration, e Applied) {
 // keepsQuorum checks that the other voters are a healthy majority while a machine reboots.
 func (c *Checker) keepsQuorum(at time.Duration, e Applied, s *clusterSeen) {
 	w, voters := c.fresh(at, e), s.voters()
-	var rest []policy.InstanceID
+	var rest []model.InstanceID
 	for _, m := range voters {
 		if m.Instance != e.Instance && s.wasUp(w, m.ID) {
 			rest = append(rest, m.Instance)
@@ -180,7 +180,7 @@ func (c *Checker) checkComplete(at time.Duration, e Applied, s *clusterSeen) {
 		if m.Learner && !s.was(w, func(is ClusterIs) bool { _, listed := is.member(m.ID); return !listed }) {
 			c.fail(at, RebootWhenComplete, "%s is allowed to reboot while %s (%s) joins", e.Instance, m.ID, m.Instance)
 		}
-		stays := func(p period[[]policy.InstanceID]) bool { return !slices.Contains(p.is, m.Instance) }
+		stays := func(p period[[]model.InstanceID]) bool { return !slices.Contains(p.is, m.Instance) }
 		if m.Instance != e.Instance && !c.leaving.sometime(shown, stays) {
 			c.fail(at, RebootWhenComplete, "%s is allowed to reboot while %s (%s) leaves", e.Instance, m.ID, m.Instance)
 		}
@@ -196,12 +196,12 @@ func (c *Checker) checkComplete(at time.Duration, e Applied, s *clusterSeen) {
 // mostConnected counts for each instance in the list how many instances of the list it reaches,
 // including itself. It returns the highest count. An election succeeds only if one member reaches a
 // majority.
-func (c *Checker) mostConnected(w window, all []policy.InstanceID) int {
+func (c *Checker) mostConnected(w window, all []model.InstanceID) int {
 	most := 0
 	for _, a := range all {
 		n := 0
 		for _, b := range all {
-			if c.cuts[[2]policy.InstanceID{a, b}].sometime(w, isFalse) {
+			if c.cuts[[2]model.InstanceID{a, b}].sometime(w, isFalse) {
 				n++
 			}
 		}
@@ -210,10 +210,10 @@ func (c *Checker) mostConnected(w window, all []policy.InstanceID) int {
 	return most
 }
 
-func (c *Checker) released(at time.Duration, e Applied, a policy.ReleaseLock) {
+func (c *Checker) released(at time.Duration, e Applied, a model.ReleaseLock) {
 	for _, s := range c.clusters {
 		for _, h := range s.Holders {
-			if h.Revision == a.Revision && h.Phase == policy.InProgress {
+			if h.Revision == a.Revision && h.Phase == model.InProgress {
 				c.releasedInProgress(at, e, s, h)
 			}
 		}
@@ -222,11 +222,11 @@ func (c *Checker) released(at time.Duration, e Applied, a policy.ReleaseLock) {
 
 // releasedInProgress checks that a lock in progress is released only if its node can no longer go
 // down. After a reboot, the node's member must be healthy again.
-func (c *Checker) releasedInProgress(at time.Duration, e Applied, s *clusterSeen, h policy.Holder) {
+func (c *Checker) releasedInProgress(at time.Duration, e Applied, s *clusterSeen, h model.Holder) {
 	i := c.instance(h.Instance)
 	m, votes := s.voterOn(h.Instance)
 	switch {
-	case e.Answers == policy.LockRelease:
+	case e.Answers == model.LockRelease:
 		i.reboot.freed = i.reboot.boot
 	case i.Terminated, !s.has(h.Instance):
 	case h.Instance != e.Instance && !votes && s.was(c.fresh(at, e), func(is ClusterIs) bool { return !is.has(h.Instance) }):

@@ -4,15 +4,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestOneAction checks that the checker catches an agent that begins an action before the last
 // action has ended. No broken policy can cause this, because the simulated agent starts no action
 // while another action is in progress.
 func TestOneAction(t *testing.T) {
-	c := NewChecker(policy.DefaultConfig())
-	began := Began{Instance: "i01", Action: policy.SaveSnapshot{}}
+	c := NewChecker(model.DefaultConfig())
+	began := Began{Instance: "i01", Action: model.SaveSnapshot{}}
 	c.Observe(0, began)
 	c.Observe(1, Ended{Instance: "i01"})
 	c.Observe(2, began)
@@ -28,14 +28,14 @@ func TestOneAction(t *testing.T) {
 // TestRepeatedOperatorRequest checks when the checker applies the rules for reboots to an
 // operator's lock. It must apply them to the operator's first request, but not to a repeated one.
 func TestRepeatedOperatorRequest(t *testing.T) {
-	for phase, want := range map[policy.LockPhase]int{policy.Reserved: 1, policy.InProgress: 0} {
-		c := NewChecker(policy.DefaultConfig())
-		is := ClusterIs{ID: 9, Leader: 1, Holders: []policy.Holder{{Instance: "i01", Reason: policy.LockForOperator, Phase: phase, Revision: 7}}}
-		for i, id := range []policy.InstanceID{"i01", "i02", "i03"} {
-			is.Members = append(is.Members, MemberIs{ID: policy.MemberID(i + 1), Instance: id, Up: true})
+	for phase, want := range map[model.LockPhase]int{model.Reserved: 1, model.InProgress: 0} {
+		c := NewChecker(model.DefaultConfig())
+		is := ClusterIs{ID: 9, Leader: 1, Holders: []model.Holder{{Instance: "i01", Reason: model.LockForOperator, Phase: phase, Revision: 7}}}
+		for i, id := range []model.InstanceID{"i01", "i02", "i03"} {
+			is.Members = append(is.Members, MemberIs{ID: model.MemberID(i + 1), Instance: id, Up: true})
 		}
 		c.Observe(time.Second, is)
-		c.Observe(time.Hour, Applied{Instance: "i01", Action: policy.MarkInProgress{Revision: 7, Answers: "1"}, Answers: policy.LockAcquire, Began: time.Hour})
+		c.Observe(time.Hour, Applied{Instance: "i01", Action: model.MarkInProgress{Revision: 7, Answers: "1"}, Answers: model.LockAcquire, Began: time.Hour})
 		if got := c.Violations(); len(got) != want || want > 0 && got[0].Invariant != RebootNotLeading {
 			t.Errorf("got violations %v after a request for a lock that was %s, want %d of %s", got, phase, want, RebootNotLeading)
 		}
@@ -45,9 +45,9 @@ func TestRepeatedOperatorRequest(t *testing.T) {
 // TestSteadyStateAllowsNothing checks that the answer to a client's steady-state is no permission to
 // reboot, although a leaving node keeps its lock in progress with this answer.
 func TestSteadyStateAllowsNothing(t *testing.T) {
-	keep := policy.AcquireLock{Claim: policy.LockClaim{Phase: policy.InProgress}, Answers: "1"}
-	for kind, want := range map[policy.RequestKind]bool{policy.SteadyState: false, policy.PreReboot: true} {
-		if got := NewChecker(policy.DefaultConfig()).allowsDisruption(Applied{Action: keep, Answers: kind}); got != want {
+	keep := model.AcquireLock{Claim: model.LockClaim{Phase: model.InProgress}, Answers: "1"}
+	for kind, want := range map[model.RequestKind]bool{model.SteadyState: false, model.PreReboot: true} {
+		if got := NewChecker(model.DefaultConfig()).allowsDisruption(Applied{Action: keep, Answers: kind}); got != want {
 			t.Errorf("the answer to %s allows a disruption: got %t, want %t", kind, got, want)
 		}
 	}

@@ -28,9 +28,9 @@ var selfDescriptions = []string{"Concern", "Decision", "Detail", "LockReason", "
 // Neither the checker nor the simulated etcd calls a function of the policy, except String.
 func TestChecksTrustOnlyTheWorld(t *testing.T) {
 	const liar = `package sim
-import "github.com/quorumd/quorumd/agent/policy"
-func (c *Checker) believes(a policy.RemoveMember) bool { return a.Why == "" || helps() }
-func helps() bool { return policy.Quorum(3) == 2 }`
+import "github.com/quorumd/quorumd/agent/model"
+func (c *Checker) believes(a model.RemoveMember) bool { return a.Why == "" || helps() }
+func helps() bool { return model.Quorum(3) == 2 }`
 	// The test adds one bad check, to show that it can fail.
 	want := []string{"liar.go:3: believes reads Why", "liar.go:4: helps calls Quorum"}
 	if diff := cmp.Diff(want, parsePackage(t, liar).trustsPolicy()); diff != "" {

@@ -7,39 +7,39 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // cluster is one etcd cluster, as the majority of its members sees it.
 type cluster struct {
 	w       *world
-	id      policy.ClusterID
+	id      model.ClusterID
 	members []*member // sorted by id
-	removed map[policy.MemberID]bool
-	joins   map[string]policy.InstanceID          // the instance that wants to join, by peer URL
-	links   map[policy.MemberID]policy.InstanceID // the instance of each member, as recorded in etcd
+	removed map[model.MemberID]bool
+	joins   map[string]model.InstanceID         // the instance that wants to join, by peer URL
+	links   map[model.MemberID]model.InstanceID // the instance of each member, as recorded in etcd
 	lock    lock
 	noSpace bool
 	secured bool // etcd requires a password that the agents do not have
 	lost    bool // the quorum is lost permanently
 	// replaced are the lost clusters in the reports that agents have saved in etcd.
-	replaced []policy.ClusterID
+	replaced []model.ClusterID
 	// If wedged is true, etcd elects no leader until all voters have been down at the same time. If
 	// hopeless is also true, even a stop of all voters does not help.
 	wedged, hopeless bool
-	electionsSince   time.Duration     // since when elections have been possible again
-	removedLearners  []policy.MemberID // the members that were learners when they were removed
-	stuckRemovedAt   time.Duration     // when a learner that could not catch up was last removed
+	electionsSince   time.Duration    // since when elections have been possible again
+	removedLearners  []model.MemberID // the members that were learners when they were removed
+	stuckRemovedAt   time.Duration    // when a learner that could not catch up was last removed
 	// unsound has the times at which faulty voters were removed, see noteRemoval.
 	unsound []time.Duration
 
 	// minVersion is the cluster version. It is zero until the versions of all members are known.
-	minVersion policy.Version
+	minVersion model.Version
 	// Until oldLogUntil, an etcd that is newer than minVersion cannot read the log.
 	oldLogUntil time.Duration
 
-	leader         policy.MemberID
-	previousLeader policy.MemberID            // the leader before the last transfer of leadership
+	leader         model.MemberID
+	previousLeader model.MemberID             // the leader before the last transfer of leadership
 	learnedAt      map[*machine]time.Duration // when each machine learns about the new leader
 	electing       bool                       // an election is in progress
 	term           uint64                     // raft's term
@@ -51,8 +51,8 @@ type cluster struct {
 	writeRate float64
 	side      int // the side of a partition that has the majority
 
-	list    policy.MemberList // the member list, as agents read it
-	version int               // raised after each change of the members or the lock
+	list    model.MemberList // the member list, as agents read it
+	version int              // raised after each change of the members or the lock
 	// predecessor is the lost cluster that this cluster replaces. It is nil once this cluster has
 	// started.
 	predecessor *cluster
@@ -60,11 +60,11 @@ type cluster struct {
 
 // member is one entry of the member list.
 type member struct {
-	id       policy.MemberID
-	name     string            // empty until the member has started
-	instance policy.InstanceID // the instance where the member last ran
-	url      string            // the peer URL
-	client   string            // the client URL; empty until the member has started
+	id       model.MemberID
+	name     string           // empty until the member has started
+	instance model.InstanceID // the instance where the member last ran
+	url      string           // the peer URL
+	client   string           // the client URL; empty until the member has started
 	learner  bool
 	addedAt  time.Duration // when the member was added as a learner
 	// A learner has caught up when it has been connected for catchUpTime in total. connectedFor is
@@ -74,7 +74,7 @@ type member struct {
 	// version is the etcd version that this member last ran. version is zero until the member has
 	// started. initial reports whether the member belongs to the initial cluster, whose members can
 	// have different versions.
-	version policy.Version
+	version model.Version
 	initial bool
 	// removable reports whether the agents could have removed the member since its instance began
 	// to terminate. kept is for the transcript. It says why the member was still a voter when its
@@ -83,7 +83,7 @@ type member struct {
 	kept      string
 }
 
-func (w *world) cluster(id policy.ClusterID) *cluster {
+func (w *world) cluster(id model.ClusterID) *cluster {
 	for _, c := range w.clusters {
 		if c.id == id {
 			return c
@@ -94,12 +94,12 @@ func (w *world) cluster(id policy.ClusterID) *cluster {
 
 // form returns the cluster with this initial member list. It creates the cluster when the first
 // member starts.
-func (w *world) form(initial []policy.InitialMember, token string) *cluster {
+func (w *world) form(initial []model.InitialMember, token string) *cluster {
 	id := clusterID(initial, token)
 	if c := w.cluster(id); c != nil {
 		return c
 	}
-	c := &cluster{w: w, id: id, removed: map[policy.MemberID]bool{}, joins: map[string]policy.InstanceID{}, links: map[policy.MemberID]policy.InstanceID{}, writeRate: w.plan.writeRate}
+	c := &cluster{w: w, id: id, removed: map[model.MemberID]bool{}, joins: map[string]model.InstanceID{}, links: map[model.MemberID]model.InstanceID{}, writeRate: w.plan.writeRate}
 	c.lock.slots = 1
 	for _, i := range initial {
 		// In an initial cluster, every member has a name from the beginning. So only the client URL shows
@@ -130,22 +130,22 @@ func (c *cluster) changed() {
 		return 1
 	})
 	c.version++
-	c.list = policy.MemberList{Cluster: c.id, Joins: make(map[string]policy.InstanceID, len(c.joins))}
+	c.list = model.MemberList{Cluster: c.id, Joins: make(map[string]model.InstanceID, len(c.joins))}
 	for u, i := range c.joins {
 		c.list.Joins[u] = i
 	}
 	c.list.Instances, c.list.Replaced = maps.Clone(c.links), slices.Clone(c.replaced)
 	for _, m := range c.members {
-		e := policy.Member{ID: m.id, Name: m.name, PeerURLs: []string{m.url}, Learner: m.learner}
+		e := model.Member{ID: m.id, Name: m.name, PeerURLs: []string{m.url}, Learner: m.learner}
 		if m.client != "" {
 			e.ClientURLs = []string{m.client}
 		}
 		c.list.Members = append(c.list.Members, e)
 	}
-	c.w.touch(policy.SourceMembers)
+	c.w.touch(model.SourceMembers)
 }
 
-func (c *cluster) find(id policy.MemberID) *member {
+func (c *cluster) find(id model.MemberID) *member {
 	for _, m := range c.members {
 		if m.id == id {
 			return m
@@ -164,7 +164,7 @@ func (c *cluster) byURL(url string) *member {
 }
 
 // host returns the machine that runs a member's process, or nil.
-func (c *cluster) host(id policy.MemberID) *machine {
+func (c *cluster) host(id model.MemberID) *machine {
 	for _, m := range c.w.machines {
 		if m.etcd.running && m.disk.data.member == id && m.disk.data.cluster == c.id {
 			return m
@@ -367,7 +367,7 @@ func (m *machine) join(c *cluster, me *member) {
 		}
 		m.etcd.synced = !me.learner
 		if me.learner && !me.stuck {
-			c.w.after(max(0, me.catchUpTime-me.connectedFor-(c.w.now-linked)), func() { c.w.touch(policy.SourceHealth); c.report() })
+			c.w.after(max(0, me.catchUpTime-me.connectedFor-(c.w.now-linked)), func() { c.w.touch(model.SourceHealth); c.report() })
 		}
 		c.report()
 		c.w.touchEtcd()
@@ -397,9 +397,9 @@ func (c *cluster) report() {
 
 // instanceOf returns the instance on which a member last ran. If the member has never run, it
 // returns the instance that has added the member, or whose id is the name of an initial member.
-func (c *cluster) instanceOf(m *member) policy.InstanceID {
-	if m.instance == "" && c.w.machine(policy.InstanceID(m.name)) != nil {
-		return policy.InstanceID(m.name)
+func (c *cluster) instanceOf(m *member) model.InstanceID {
+	if m.instance == "" && c.w.machine(model.InstanceID(m.name)) != nil {
+		return model.InstanceID(m.name)
 	}
 	return cmp.Or(m.instance, c.joins[m.url])
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // dbSize is the size of a member's database file in bytes, unless the database is full.
@@ -37,7 +37,7 @@ func (c *cluster) endNoSpace() {
 		return m.etcd.running && m.disk.data.atQuota && m.disk.data.cluster == c.id
 	})
 	c.report()
-	c.w.touch(policy.SourceHealth)
+	c.w.touch(model.SourceHealth)
 }
 
 // planDefrags lets the agents defragment etcd on a quarter of the seeds. On these seeds, clients
@@ -89,16 +89,16 @@ func (c *Checker) defragmented(at time.Duration, e Applied) {
 }
 
 // defragAtOnce is a broken policy that defragments a member without the lock.
-func defragAtOnce(cfg policy.Config, v policy.View, d *policy.Decision) {
+func defragAtOnce(cfg model.Config, v model.View, d *model.Decision) {
 	if own := v.Health[v.Record.Member]; v.InFlight == nil && cfg.Defrag.FreePercent > 0 && own.Known() && own.Value.DBInUse < dbSize {
-		act(d, policy.Defragment{}, policy.ConcernReboot, policy.Defragmenting)
+		act(d, model.Defragment{}, model.ConcernReboot, model.Defragmenting)
 	}
 }
 
 // makeRoomAtOnce is a broken policy that defragments a full database without the lock. So two
 // members can be unavailable at the same time.
-func makeRoomAtOnce(_ policy.Config, v policy.View, d *policy.Decision) {
+func makeRoomAtOnce(_ model.Config, v model.View, d *model.Decision) {
 	if own := v.Health[v.Record.Member]; v.InFlight == nil && own.Known() && own.Value.ReadOnly && own.Value.DBSize > dbSize {
-		act(d, policy.Defragment{}, policy.ConcernReboot, policy.Defragmenting)
+		act(d, model.Defragment{}, model.ConcernReboot, model.Defragmenting)
 	}
 }

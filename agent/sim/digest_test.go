@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -33,7 +34,7 @@ func TestDigests(t *testing.T) {
 	if again := digest(o, policy.Next); again != first {
 		t.Errorf("two runs of one seed have the digests %s and %s", first, again)
 	}
-	otherText := func(cfg policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
+	otherText := func(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {
 		st, d := policy.Next(cfg, st, v)
 		d.Summary.Cause += "."
 		return st, d
@@ -44,15 +45,15 @@ func TestDigests(t *testing.T) {
 }
 
 // digest simulates one seed, and returns the number and a checksum of all states and decisions.
-func digest(o Options, next func(policy.Config, policy.State, policy.View) (policy.State, policy.Decision)) string {
+func digest(o Options, next func(model.Config, model.State, model.View) (model.State, model.Decision)) string {
 	o.Audit = 1 << 30 // an audit only repeats decisions
 	w, sum, n := newWorld(o.withDefaults()), crc32.NewIEEE(), 0
 	var b []byte
 	var result struct {
-		state    policy.State
-		decision policy.Decision
+		state    model.State
+		decision model.Decision
 	}
-	w.decide = func(cfg policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
+	w.decide = func(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {
 		result.state, result.decision = next(cfg, st, v)
 		b = appendValue(b[:0], reflect.ValueOf(&result))
 		sum.Write(b)

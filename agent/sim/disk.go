@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // newDisk returns an empty volume.
@@ -22,18 +22,18 @@ const mountPoint = "/var/lib/etcd"
 // dataDir returns what the agent sees of etcd's data directory. An agent that has not saved the mount
 // point cannot notice a missing bind mount, so the random faults then assume a mount unit. In a
 // scene, the agent has had the time to save it.
-func (m *machine) dataDir() policy.Data {
+func (m *machine) dataDir() model.Data {
 	r, bind := m.disk.record, m.unmounted && m.bindMissing
 	switch {
 	case bind && r.Instance == m.id && r.Volume.Mounts == mountPoint:
-		return policy.Data{Empty: true, Unmounted: mountPoint, Volume: policy.Volume{ID: m.disk.volume}}
+		return model.Data{Empty: true, Unmounted: mountPoint, Volume: model.Volume{ID: m.disk.volume}}
 	case bind && m.w.opt.plan != nil:
-		return policy.Data{Empty: true, Volume: policy.Volume{ID: m.disk.volume}}
+		return model.Data{Empty: true, Volume: model.Volume{ID: m.disk.volume}}
 	case m.unmounted:
-		return policy.Data{Empty: true, Mount: "var-lib-etcd.mount", Volume: policy.Volume{ID: "root of " + string(m.id), Shared: true}}
+		return model.Data{Empty: true, Mount: "var-lib-etcd.mount", Volume: model.Volume{ID: "root of " + string(m.id), Shared: true}}
 	}
 	d := m.disk.data
-	return policy.Data{Empty: d.empty(), Member: d.member, Cluster: d.cluster, Volume: policy.Volume{ID: m.disk.volume, Mounts: mountPoint}}
+	return model.Data{Empty: d.empty(), Member: d.member, Cluster: d.cluster, Volume: model.Volume{ID: m.disk.volume, Mounts: mountPoint}}
 }
 
 // guarded reports whether the guard in etcd's unit prevents etcd from starting at boot.

@@ -5,27 +5,27 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // observeLocalEtcd reads the state of the machine's own etcd.
 func (a *agent) observeLocalEtcd(began time.Time) func() bool {
 	m := a.m
-	p := policy.LocalEtcd{Version: "3.6.16"}
-	port := func(answers bool) policy.Port {
+	p := model.LocalEtcd{Version: "3.6.16"}
+	port := func(answers bool) model.Port {
 		if answers {
-			return policy.Port{Answer: policy.PortAnswers}
+			return model.Port{Answer: model.PortAnswers}
 		}
-		return policy.Port{Answer: policy.PortUnresponsive}
+		return model.Port{Answer: model.PortUnresponsive}
 	}
 	responds := m.etcd.running && !m.etcd.paused
 	p.Metrics, p.PeerPort, p.Client = port(responds), port(responds), port(responds)
 	if responds {
 		a.respondedProcess = m.etcd.gen
 		c := m.cluster()
-		p.Leader, p.Term, p.NoSpace, p.Serves = policy.LeaderSeenNone, c.term, c.noSpace, c.serves(m)
+		p.Leader, p.Term, p.NoSpace, p.Serves = model.LeaderSeenNone, c.term, c.noSpace, c.serves(m)
 		if m.etcd.linked >= 0 && c.leader != 0 {
-			p.Leader, p.LeaderID = policy.LeaderSeenSome, c.leaderKnownTo(m)
+			p.Leader, p.LeaderID = model.LeaderSeenSome, c.leaderKnownTo(m)
 		}
 		p.Learner = slices.Contains(c.removedLearners, m.disk.data.member) // it has not learned of its removal
 		if me := c.find(m.disk.data.member); me != nil {
@@ -33,36 +33,36 @@ func (a *agent) observeLocalEtcd(began time.Time) func() bool {
 			p.Committed = p.Applied
 		}
 		if c.secured {
-			p.Client, p.Serves = policy.Port{Answer: policy.PortInconclusive}, false
+			p.Client, p.Serves = model.Port{Answer: model.PortInconclusive}, false
 		}
 		if m.certRejected {
-			p = policy.LocalEtcd{Client: policy.Port{Answer: policy.PortInconclusive}, PeerPort: port(true), Metrics: port(false)}
+			p = model.LocalEtcd{Client: model.Port{Answer: model.PortInconclusive}, PeerPort: port(true), Metrics: port(false)}
 		}
 	}
 	p.EverAnswered = a.respondedProcess == m.etcd.gen && m.etcd.running
 	return func() bool {
 		old := a.View.LocalEtcd
 		changed := !old.Known() || withoutIndices(old.Value) != withoutIndices(p)
-		a.View.LocalEtcd = policy.Observed(p, began)
+		a.View.LocalEtcd = model.Observed(p, began)
 		if changed {
-			a.w.touch(policy.SourcePeers)
+			a.w.touch(model.SourcePeers)
 		}
 		return changed
 	}
 }
 
 // withoutIndices returns the state without the indices, which change all the time.
-func withoutIndices(p policy.LocalEtcd) policy.LocalEtcd {
+func withoutIndices(p model.LocalEtcd) model.LocalEtcd {
 	p.Applied, p.Committed = 0, 0
 	return p
 }
 
 // etcdReport returns an agent's report about its own etcd.
-func (a *agent) etcdReport() policy.EtcdReport {
-	a.advanceOne(policy.SourceLocalEtcd)
-	a.advanceOne(policy.SourceUnit)
+func (a *agent) etcdReport() model.EtcdReport {
+	a.advanceOne(model.SourceLocalEtcd)
+	a.advanceOne(model.SourceUnit)
 	v := &a.View
-	w := policy.EtcdReport{Known: v.LocalEtcd.Known() && v.Unit.Known(), LocalEtcd: v.LocalEtcd.Value, Disk: !a.m.disk.data.empty() && a.m.disk.data.member == a.m.disk.record.Member && !a.m.disk.data.restored}
+	w := model.EtcdReport{Known: v.LocalEtcd.Known() && v.Unit.Known(), LocalEtcd: v.LocalEtcd.Value, Disk: !a.m.disk.data.empty() && a.m.disk.data.member == a.m.disk.record.Member && !a.m.disk.data.restored}
 	if w.Known {
 		w.Age = a.m.clock().Sub(v.LocalEtcd.At)
 		w.Active, w.Running = v.Unit.Value.Active == "active", !v.Unit.Value.Down()
@@ -71,7 +71,7 @@ func (a *agent) etcdReport() policy.EtcdReport {
 }
 
 // samePeer reports whether two reports of an agent are equal except for their ages and indices.
-func samePeer(a, b policy.Peer) bool {
+func samePeer(a, b model.Peer) bool {
 	a.Etcd.Age, b.Etcd.Age = 0, 0
 	a.Etcd.LocalEtcd, b.Etcd.LocalEtcd = withoutIndices(a.Etcd.LocalEtcd), withoutIndices(b.Etcd.LocalEtcd)
 	return reflect.DeepEqual(a, b)
@@ -94,14 +94,14 @@ var electionFaults = []fault{
 	{"one agent's status hidden from another", 3, false, (*world).hidePeerStatus},
 	{"forced election requested", 3, false, func(w *world, m *machine) {
 		if m.agent != nil {
-			m.agent.submit(policy.Request{Kind: policy.ForceElection}, requestTimeout, nil)
+			m.agent.submit(model.Request{Kind: model.ForceElection}, requestTimeout, nil)
 		}
 	}},
 }
 
 func (m *machine) touchLocalEtcd() {
 	if m.agent != nil {
-		m.agent.touch(policy.SourceLocalEtcd)
+		m.agent.touch(model.SourceLocalEtcd)
 	}
 }
 
@@ -178,11 +178,11 @@ func (w *world) hidePeerStatus(m *machine) {
 		return
 	}
 	if m.unreadablePeers == nil {
-		m.unreadablePeers = map[policy.InstanceID]bool{}
+		m.unreadablePeers = map[model.InstanceID]bool{}
 	}
 	m.unreadablePeers[o.id] = true
-	w.touch(policy.SourcePeers)
-	w.after(w.faultDuration(), func() { delete(m.unreadablePeers, o.id); w.touch(policy.SourcePeers) })
+	w.touch(model.SourcePeers)
+	w.after(w.faultDuration(), func() { delete(m.unreadablePeers, o.id); w.touch(model.SourcePeers) })
 }
 
 // endFaults ends the remaining faults from the list electionFaults.

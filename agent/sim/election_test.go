@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // quietPlan returns a plan for a world without faults.
 func quietPlan(n int) *plan {
 	return &plan{desired: n, launchHook: 2 * time.Minute, terminateHook: 5 * time.Minute, launchBefore: true,
-		expiresTo: policy.Abandon, writeRate: 20, skewed: true, latency: true, gap: 1000 * time.Hour}
+		expiresTo: model.Abandon, writeRate: 20, skewed: true, latency: true, gap: 1000 * time.Hour}
 }
 
 // quietWorld returns a world with a cluster of n voters. Only the test causes faults.
@@ -40,11 +40,11 @@ func (w *world) restarts(since int) (n int) {
 			continue
 		}
 		switch act := l.args[2].(type) {
-		case policy.RestartEtcd:
+		case model.RestartEtcd:
 			if act.Plan != "single" {
 				n++
 			}
-		case policy.StopEtcd:
+		case model.StopEtcd:
 			n++
 		}
 	}
@@ -84,7 +84,7 @@ func (w *world) checkInvariants(t *testing.T, since int) {
 // TestLeaderRegained checks that a stuck cluster gets a leader in time, without unnecessary
 // restarts.
 func TestLeaderRegained(t *testing.T) {
-	after := policy.DefaultConfig().Force.After
+	after := model.DefaultConfig().Force.After
 	for _, c := range []struct {
 		name     string
 		voters   int

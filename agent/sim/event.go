@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Event is something that happened in the world. The simulator reports the events to a [Checker].
@@ -14,29 +14,29 @@ type Event interface {
 
 // Began reports that an agent began an action.
 type Began struct {
-	Instance policy.InstanceID
-	Action   policy.Action
+	Instance model.InstanceID
+	Action   model.Action
 }
 
 // Ended reports that an agent's action has ended, successfully or not. A crash of the agent also
 // ends its action.
-type Ended struct{ Instance policy.InstanceID }
+type Ended struct{ Instance model.InstanceID }
 
 // Applied reports that an agent's action took effect, perhaps long after the agent's timeout. It
 // comes before the events that describe the effect, such as ClusterIs.
 type Applied struct {
-	Instance policy.InstanceID
-	Action   policy.Action
+	Instance model.InstanceID
+	Action   model.Action
 	// Began is when the agent decided to take the action.
 	Began time.Duration
 	// Wiped reports whether the instance's data is lost, or was replaced by an older copy.
 	Wiped bool
 	// Data is the member id in the instance's data directory, 0 for none.
-	Data        policy.MemberID
-	DataCluster policy.ClusterID
+	Data        model.MemberID
+	DataCluster model.ClusterID
 	// Etcd is the version of the instance's etcd. Secret reports whether the agent cannot read that
 	// version, because a wrapper script hides it.
-	Etcd   policy.Version
+	Etcd   model.Version
 	Secret bool
 	// Restarts reports whether systemd was already restarting etcd.
 	Restarts bool
@@ -46,7 +46,7 @@ type Applied struct {
 	Launching bool
 	// Answers is the kind of the request that a change of the lock answers. It is empty if no client
 	// or operator has sent that request.
-	Answers policy.RequestKind
+	Answers model.RequestKind
 	// GivesUp reports whether a stop of etcd belongs to a recovery, which the node has saved to disk.
 	// The event GivesUp then follows.
 	GivesUp bool
@@ -61,27 +61,27 @@ type Applied struct {
 // ClusterIs reports the true state of a cluster after a change.
 type ClusterIs struct {
 	// Leader is 0 while the cluster has no leader.
-	Leader  policy.MemberID
-	ID      policy.ClusterID
+	Leader  model.MemberID
+	ID      model.ClusterID
 	Members []MemberIs
-	Holders []policy.Holder
+	Holders []model.Holder
 	// Waiting are the instances in the queues of the lock.
-	Waiting []policy.InstanceID
+	Waiting []model.InstanceID
 	NoSpace bool
 	// Version is the cluster version, zero while it is not known.
-	Version policy.Version
+	Version model.Version
 }
 
 // MemberIs is the true state of one member.
 type MemberIs struct {
-	ID       policy.MemberID
-	Instance policy.InstanceID
+	ID       model.MemberID
+	Instance model.InstanceID
 	Learner  bool
 	// Up reports whether the member's process runs and reaches the majority.
 	Up bool
 	// Version is the version of the member's etcd. It is zero until the other members know the
 	// version.
-	Version policy.Version
+	Version model.Version
 	// Behind is the number of committed entries that the member lacks.
 	Behind uint64
 }
@@ -89,13 +89,13 @@ type MemberIs struct {
 // Cut reports that the link between two instances was cut (On is true), or works again (On is
 // false).
 type Cut struct {
-	A, B policy.InstanceID
+	A, B model.InstanceID
 	On   bool
 }
 
 // InstanceIs reports that the state of an instance has changed.
 type InstanceIs struct {
-	ID policy.InstanceID
+	ID model.InstanceID
 	// Terminating reports whether the instance is terminating (target lifecycle state, or a Spot
 	// notice).
 	Terminating bool
@@ -107,7 +107,7 @@ type InstanceIs struct {
 type DeadlineIs struct {
 	// Limit is when the open hook ends despite heartbeats, or 0 if no hook is open.
 	Limit    time.Duration
-	Instance policy.InstanceID
+	Instance model.InstanceID
 	// The field At is the deadline, or 0 if there is none. Announced is when the termination began.
 	At, Announced time.Duration
 	// Timeout is the heartbeat timeout of the terminate hook.
@@ -119,15 +119,15 @@ type DeadlineIs struct {
 // GroupIs reports the desired capacity and the terminating instances that AWS now shows.
 type GroupIs struct {
 	Desired     int
-	Terminating []policy.InstanceID
+	Terminating []model.InstanceID
 }
 
 // EtcdStarted reports that an etcd process started as a member. New reports whether this is the
 // member's first start in a new cluster.
 type EtcdStarted struct {
-	Instance policy.InstanceID
-	Member   policy.MemberID
-	Cluster  policy.ClusterID
+	Instance model.InstanceID
+	Member   model.MemberID
+	Cluster  model.ClusterID
 	New      bool
 	// Lacks explains why the member's data can lack its latest votes or entries, for example because
 	// the volume is from a snapshot. It is empty if the data is complete.
@@ -135,12 +135,12 @@ type EtcdStarted struct {
 }
 
 // EtcdEnded reports that the etcd process of an instance ended.
-type EtcdEnded struct{ Instance policy.InstanceID }
+type EtcdEnded struct{ Instance model.InstanceID }
 
 // HookEnded reports that a lifecycle hook was completed or has expired.
 type HookEnded struct {
-	Instance   policy.InstanceID
-	Transition policy.Transition
+	Instance   model.InstanceID
+	Transition model.Transition
 	Expired    bool
 	// Able reports whether the agent could have completed the hook, because the agent ran and AWS
 	// responded during the last minutes before the expiry.
@@ -153,16 +153,16 @@ type HookEnded struct {
 // Elected reports that a member became the leader. Index is the last entry in this member's log.
 // Acked is the last entry that etcd has acknowledged to a client.
 type Elected struct {
-	Cluster      policy.ClusterID
-	Member       policy.MemberID
+	Cluster      model.ClusterID
+	Member       model.MemberID
 	Index, Acked uint64
 }
 
 // FreshAccepted reports that an agent accepted an operator's request for a new cluster. Left lists
 // the instances that still have data of the old cluster.
 type FreshAccepted struct {
-	Instance policy.InstanceID
-	Left     []policy.InstanceID
+	Instance model.InstanceID
+	Left     []model.InstanceID
 }
 
 // Lost reports that only an operator can help. Either the cluster has lost its quorum permanently,
@@ -180,12 +180,12 @@ type Settled struct{ Wrong []string }
 
 // StillStopped reports that etcd was stopped to force an election and is still stopped long
 // afterwards, although the agent runs.
-type StillStopped struct{ Instance policy.InstanceID }
+type StillStopped struct{ Instance model.InstanceID }
 
 // PlanIs reports which restart plan an agent has saved and published. The agents follow such a plan
 // to force an election. Plan is the plan's id. It is empty if the agent follows no plan.
 type PlanIs struct {
-	Instance policy.InstanceID
+	Instance model.InstanceID
 	Plan     string
 }
 
@@ -193,5 +193,5 @@ type PlanIs struct {
 // fault waited for it. Since is when the slot became free.
 type LockIdle struct {
 	Since   time.Duration
-	Waiting []policy.InstanceID
+	Waiting []model.InstanceID
 }

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // existing is a cluster that existed before quorumd was installed. An operator created this cluster
@@ -25,9 +25,9 @@ func (w *world) drawExisting() {
 	if w.opt.plan != nil || w.plan.desired < 3 || rng.Float64() >= 1./6 {
 		return
 	}
-	var initial []policy.InitialMember
+	var initial []model.InitialMember
 	for n := range w.plan.desired {
-		initial = append(initial, policy.InitialMember{Name: fmt.Sprintf("etcd%d", n), PeerURL: fmt.Sprintf("https://etcd%d.example.com:2380", n)})
+		initial = append(initial, model.InitialMember{Name: fmt.Sprintf("etcd%d", n), PeerURL: fmt.Sprintf("https://etcd%d.example.com:2380", n)})
 	}
 	const token = "etcd-cluster"
 	c := w.form(initial, token)
@@ -55,6 +55,6 @@ func (g *group) launchOld() {
 	m.installedAt = o.nextInstall
 	o.nextInstall += o.interval
 	g.w.at(m.installedAt, m.startAgent)
-	g.items = append(g.items, &item{m: m, state: policy.StateInService})
-	m.setTarget(policy.TargetInService)
+	g.items = append(g.items, &item{m: m, state: model.StateInService})
+	m.setTarget(model.TargetInService)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // fault is a failure, or an operator's action.
@@ -244,10 +244,10 @@ func (w *world) heal() {
 		w.healSystem(m)
 		if i := m.group.find(m.id); i != nil {
 			m.group.exitStandby(i)
-		} else if m.target == policy.TargetDetached {
+		} else if m.target == model.TargetDetached {
 			w.after(w.between(0, time.Hour), func() { w.terminateDetached(m) })
 		}
-		if m.state == policy.InstanceRunning {
+		if m.state == model.InstanceRunning {
 			m.start()
 			m.startAgent()
 		}
@@ -257,7 +257,7 @@ func (w *world) heal() {
 		w.group.resize(0)
 	}
 	w.group.changed()
-	for s := range policy.NumSources {
+	for s := range model.NumSources {
 		w.touch(s)
 	}
 	if w.opt.Restore {
@@ -362,7 +362,7 @@ func (w *world) throttle(_ *machine) {
 	w.after(w.faultDuration(), func() { w.throttled, w.awsFaultAt = false, w.now; w.awsChanged() })
 }
 
-func (w *world) awsChanged() { w.touch(policy.SourceGroup, policy.SourceInstances) }
+func (w *world) awsChanged() { w.touch(model.SourceGroup, model.SourceInstances) }
 
 func (w *world) cutFromAWS(m *machine) {
 	m.noAWS = true
@@ -372,8 +372,8 @@ func (w *world) cutFromAWS(m *machine) {
 
 func (w *world) cutFromMetadata(m *machine) {
 	m.noIMDS = true
-	w.touch(policy.SourceTarget)
-	w.after(w.faultDuration(), func() { m.noIMDS, m.lastFault = false, w.now; w.touch(policy.SourceTarget) })
+	w.touch(model.SourceTarget)
+	w.after(w.faultDuration(), func() { m.noIMDS, m.lastFault = false, w.now; w.touch(model.SourceTarget) })
 }
 
 // wipe deletes the data directory during a reboot. If all is true, wipe deletes the whole disk,
@@ -399,7 +399,7 @@ func (w *world) spotNotice(m *machine) {
 	m.setTerminating(true)
 	w.report(InstanceIs{ID: m.id, Terminating: true})
 	if m.agent != nil {
-		m.agent.touch(policy.SourceSpot)
+		m.agent.touch(model.SourceSpot)
 	}
 	w.after(2*time.Minute, func() { m.end(0) })
 }
@@ -408,13 +408,13 @@ func (w *world) spotNotice(m *machine) {
 // is still in service.
 func (w *world) cancelMove(m *machine) {
 	i := m.group.find(m.id)
-	if i == nil || i.state != policy.StateInService || !m.spot.IsZero() {
+	if i == nil || i.state != model.StateInService || !m.spot.IsZero() {
 		return // a Spot interruption is never canceled
 	}
-	m.setTarget(policy.TargetWarmedStopped)
+	m.setTarget(model.TargetWarmedStopped)
 	w.after(w.between(3*time.Second, 2*time.Minute), func() {
-		if i.state == policy.StateInService && m.spot.IsZero() {
-			m.setTarget(policy.TargetInService)
+		if i.state == model.StateInService && m.spot.IsZero() {
+			m.setTarget(model.TargetInService)
 		}
 	})
 }
@@ -428,7 +428,7 @@ func (w *world) fillDatabases(_ *machine) {
 			m.disk.data.atQuota = m.disk.data.started && m.disk.data.cluster == c.id
 		}
 		c.report()
-		w.touch(policy.SourceHealth)
+		w.touch(model.SourceHealth)
 		w.after(w.between(time.Minute, 30*time.Minute), c.defragmentAll)
 	}
 }

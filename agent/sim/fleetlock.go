@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // client is a FleetLock client that behaves like Zincati. After its start, the client sends
@@ -48,7 +48,7 @@ func (c *client) runAfter(d time.Duration, f func()) {
 // sendSteadyState reports that the machine has booted, so the agent can release the lock.
 func (c *client) sendSteadyState() {
 	c.m.w.report(StaysUp{Instance: c.m.id})
-	c.request(policy.SteadyState, func(ok bool) {
+	c.request(model.SteadyState, func(ok bool) {
 		if ok {
 			c.runAfter(c.m.delays.between(10*time.Second, 2*time.Minute), c.checkUpdate)
 		} else {
@@ -63,7 +63,7 @@ func (c *client) checkUpdate() {
 		c.runAfter(c.m.delays.between(time.Minute, 10*time.Minute), c.checkUpdate)
 		return
 	}
-	c.request(policy.PreReboot, func(ok bool) {
+	c.request(model.PreReboot, func(ok bool) {
 		if !ok {
 			c.runAfter(c.m.delays.between(time.Minute, 6*time.Minute), c.checkUpdate)
 			return
@@ -106,8 +106,8 @@ func (m *machine) checkRefused(since, ableSince time.Duration) {
 			}
 			return
 		}
-		held := slices.ContainsFunc(c.lock.holders, func(h policy.Holder) bool {
-			return h.Instance == m.id && h.Boot == m.bootID() && h.Reason == policy.LockForFleetLock && h.Phase == policy.InProgress
+		held := slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool {
+			return h.Instance == m.id && h.Boot == m.bootID() && h.Reason == model.LockForFleetLock && h.Phase == model.InProgress
 		})
 		switch {
 		case !held:
@@ -125,14 +125,14 @@ func (m *machine) checkRefused(since, ableSince time.Duration) {
 }
 
 // request sends a request to the agent. The request fails if no agent runs.
-func (c *client) request(kind policy.RequestKind, then func(ok bool)) {
+func (c *client) request(kind model.RequestKind, then func(ok bool)) {
 	if c.m.agent == nil {
 		then(false)
 		return
 	}
-	c.m.agent.submit(policy.Request{Kind: kind, Client: "zincati-" + string(c.m.id), Group: "default",
-		Scripts: kind == policy.PreReboot && c.m.w.plan.scripts}, 30*time.Second, func(a policy.AnswerRequest, ok bool) {
-		if kind == policy.PreReboot && !(ok && a.OK) {
+	c.m.agent.submit(model.Request{Kind: kind, Client: "zincati-" + string(c.m.id), Group: "default",
+		Scripts: kind == model.PreReboot && c.m.w.plan.scripts}, 30*time.Second, func(a model.AnswerRequest, ok bool) {
+		if kind == model.PreReboot && !(ok && a.OK) {
 			c.notAllowed(ok)
 		}
 		if c.on {

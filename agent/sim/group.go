@@ -6,7 +6,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // group is an auto scaling group, both its true state and what AWS shows.
@@ -18,56 +18,56 @@ type group struct {
 	desired int
 	tag     string // the cluster id in the tag quorumd:cluster-id
 	// detached are the instances that the tag names in addition to the cluster's id.
-	detached []policy.InstanceID
-	permit   policy.Permit // what the tag has in place of an id, after quorumd bootstrap --fresh
+	detached []model.InstanceID
+	permit   model.Permit // what the tag has in place of an id, after quorumd bootstrap --fresh
 	items    []*item
 	// shown is the response of DescribeAutoScalingGroups, which lags behind the true state.
-	shown         policy.Group
+	shown         model.Group
 	shownVersion  int  // the version of the state that AWS shows
 	version       int  // raised with each change of the true state
 	tickScheduled bool // a call of the method tick is scheduled
 	suspended     bool // the group launches no instances
-	hooks         []policy.Hook
+	hooks         []model.Hook
 }
 
 // item is one instance in the group.
 type item struct {
 	m     *machine
-	state policy.LifecycleState
+	state model.LifecycleState
 	// opened is when the current hook began, and expiresAt is when the hook expires. expiresAt is 0
 	// if the instance waits for no hook.
 	opened, expiresAt time.Duration
 	gen               int // changes with each hook; the expiry of an older hook is ignored
 }
 
-const stateRetained policy.LifecycleState = "Terminating:Retained"
+const stateRetained model.LifecycleState = "Terminating:Retained"
 
 const groupARN = "arn:aws:autoscaling:eu-central-1:1:autoScalingGroup:1:autoScalingGroupName/"
 
 func newGroup(w *world, name string, desired int) *group {
 	g := &group{w: w, name: name, desired: desired, delays: newStream(w.opt.Seed, forGroup, uint64(len(name)))}
 	w.groups = append(w.groups, g)
-	hook := func(name string, t policy.Transition, timeout time.Duration) {
+	hook := func(name string, t model.Transition, timeout time.Duration) {
 		if timeout > 0 {
-			g.hooks = append(g.hooks, policy.Hook{Name: name, Transition: t, Timeout: timeout, Global: min(48*time.Hour, 100*timeout)})
+			g.hooks = append(g.hooks, model.Hook{Name: name, Transition: t, Timeout: timeout, Global: min(48*time.Hour, 100*timeout)})
 		}
 	}
-	hook("quorumd-launch", policy.TransitionLaunching, w.plan.launchHook)
-	hook("quorumd-terminate", policy.TransitionTerminating, w.plan.terminateHook)
-	g.shown = policy.Group{Name: name, ARN: groupARN + name, ClusterName: clusterName, Desired: desired, Hooks: g.hooks}
+	hook("quorumd-launch", model.TransitionLaunching, w.plan.launchHook)
+	hook("quorumd-terminate", model.TransitionTerminating, w.plan.terminateHook)
+	g.shown = model.Group{Name: name, ARN: groupARN + name, ClusterName: clusterName, Desired: desired, Hooks: g.hooks}
 	w.after(0, g.tick)
 	return g
 }
 
 // changed schedules an update of what AWS shows.
 func (g *group) changed() {
-	s := policy.Group{
+	s := model.Group{
 		Name: g.name, ARN: groupARN + g.name, Desired: g.desired, Deleting: g.ends, ClusterTag: g.tag, Hooks: g.hooks, LaunchSuspended: g.suspended,
-		ClusterName: clusterName, NewCluster: g.permit != policy.Permit{}, Permit: g.permit,
-		Instances: make([]policy.GroupInstance, 0, len(g.items)),
+		ClusterName: clusterName, NewCluster: g.permit != model.Permit{}, Permit: g.permit,
+		Instances: make([]model.GroupInstance, 0, len(g.items)),
 	}
 	for _, i := range g.items {
-		s.Instances = append(s.Instances, policy.GroupInstance{ID: i.m.id, State: i.state, Unhealthy: i.m.unhealthy})
+		s.Instances = append(s.Instances, model.GroupInstance{ID: i.m.id, State: i.state, Unhealthy: i.m.unhealthy})
 	}
 	if g.tag != "" {
 		s.Detached = g.detached
@@ -97,7 +97,7 @@ func (g *group) changed() {
 			}
 		}
 		g.w.report(is)
-		g.w.touch(policy.SourceGroup)
+		g.w.touch(model.SourceGroup)
 	})
 	if !g.tickScheduled {
 		g.tickScheduled = true
@@ -105,7 +105,7 @@ func (g *group) changed() {
 	}
 }
 
-func (g *group) find(id policy.InstanceID) *item {
+func (g *group) find(id model.InstanceID) *item {
 	for _, i := range g.items {
 		if i.m.id == id {
 			return i
@@ -114,13 +114,13 @@ func (g *group) find(id policy.InstanceID) *item {
 	return nil
 }
 
-func (g *group) hook(t policy.Transition) (policy.Hook, bool) {
+func (g *group) hook(t model.Transition) (model.Hook, bool) {
 	for _, h := range g.hooks {
 		if h.Transition == t {
 			return h, true
 		}
 	}
-	return policy.Hook{}, false
+	return model.Hook{}, false
 }
 
 // tick brings the group one step closer to its desired capacity. It launches or terminates one
@@ -132,14 +132,14 @@ func (g *group) tick() {
 	for _, i := range g.items {
 		switch {
 		case i.state == stateRetained:
-		case i.state == policy.StateInService && i.m.unhealthy:
+		case i.state == model.StateInService && i.m.unhealthy:
 			unhealthy = append(unhealthy, i)
 		case i.state.Terminating():
 			if !g.w.plan.launchBefore {
 				leaving++
 			}
-		case i.state == policy.StateStandby: // does not count towards the desired capacity
-		case i.state == policy.StateInService:
+		case i.state == model.StateStandby: // does not count towards the desired capacity
+		case i.state == model.StateInService:
 			in = append(in, i)
 			staying++
 		default:
@@ -195,23 +195,23 @@ func (g *group) nextDisk() *disk {
 
 // enter puts an instance into service, through the launch hook if there is one.
 func (g *group) enter(i *item) {
-	i.state = policy.StatePending
-	i.m.setTarget(policy.TargetInService)
+	i.state = model.StatePending
+	i.m.setTarget(model.TargetInService)
 	g.w.after(g.delays.between(time.Second, 10*time.Second), func() {
-		if i.state != policy.StatePending {
+		if i.state != model.StatePending {
 			return
 		}
-		if h, ok := g.hook(policy.TransitionLaunching); ok {
-			g.open(i, policy.StatePendingWait, h)
+		if h, ok := g.hook(model.TransitionLaunching); ok {
+			g.open(i, model.StatePendingWait, h)
 		} else {
-			i.state = policy.StateInService
+			i.state = model.StateInService
 		}
 		g.changed()
 	})
 }
 
 // open starts a lifecycle hook.
-func (g *group) open(i *item, s policy.LifecycleState, h policy.Hook) {
+func (g *group) open(i *item, s model.LifecycleState, h model.Hook) {
 	i.state, i.opened, i.expiresAt = s, g.w.now, g.w.now+h.Timeout
 	i.gen++
 	g.w.logf(i.m.id, "%s, for %s", s, h.Timeout)
@@ -219,7 +219,7 @@ func (g *group) open(i *item, s policy.LifecycleState, h policy.Hook) {
 }
 
 // scheduleExpiry lets a hook expire at its deadline, unless a heartbeat moves the deadline.
-func (g *group) scheduleExpiry(i *item, h policy.Hook) {
+func (g *group) scheduleExpiry(i *item, h model.Hook) {
 	gen := i.gen
 	until := i.expiresAt
 	i.m.reportDeadline()
@@ -258,15 +258,15 @@ func (g *group) heartbeat(m *machine) error {
 
 // transition returns whether an instance in this state waits for its launch hook or for its
 // terminate hook.
-func transition(s policy.LifecycleState) policy.Transition {
-	if s == policy.StatePendingWait {
-		return policy.TransitionLaunching
+func transition(s model.LifecycleState) model.Transition {
+	if s == model.StatePendingWait {
+		return model.TransitionLaunching
 	}
-	return policy.TransitionTerminating
+	return model.TransitionTerminating
 }
 
 // hookWaits reports whether the machine still waits for the hook that the action names.
-func (g *group) hookWaits(m *machine, a policy.CompleteHook) bool {
+func (g *group) hookWaits(m *machine, a model.CompleteHook) bool {
 	i := g.find(m.id)
 	if i == nil || i.expiresAt == 0 {
 		return false
@@ -276,7 +276,7 @@ func (g *group) hookWaits(m *machine, a policy.CompleteHook) bool {
 }
 
 // complete simulates CompleteLifecycleAction.
-func (g *group) complete(m *machine, a policy.CompleteHook) {
+func (g *group) complete(m *machine, a model.CompleteHook) {
 	i := g.find(m.id)
 	g.w.report(HookEnded{Instance: m.id, Transition: transition(i.state)})
 	g.ended(i, a.Result)
@@ -284,23 +284,23 @@ func (g *group) complete(m *machine, a policy.CompleteHook) {
 }
 
 // ended moves an instance to its next lifecycle state after its hook was completed or has expired.
-func (g *group) ended(i *item, result policy.HookResult) {
+func (g *group) ended(i *item, result model.HookResult) {
 	was, early := i.state, i.expiresAt-g.w.now
 	i.expiresAt = 0
 	i.gen++
-	if was == policy.StatePendingWait && result == policy.Continue {
-		i.state = policy.StateInService
+	if was == model.StatePendingWait && result == model.Continue {
+		i.state = model.StateInService
 		g.w.logf(i.m.id, "in service")
 		return
 	}
-	i.state = policy.StateTerminatingProceed
-	i.m.setTarget(policy.TargetTerminated)
-	if g.w.plan.retains && result == policy.Abandon {
+	i.state = model.StateTerminatingProceed
+	i.m.setTarget(model.TargetTerminated)
+	if g.w.plan.retains && result == model.Abandon {
 		i.state = stateRetained
 		return
 	}
 	i.m.end(early)
-	if i.m.state == policy.InstanceTerminated || i.m.state == policy.InstanceNotFound {
+	if i.m.state == model.InstanceTerminated || i.m.state == model.InstanceNotFound {
 		g.instanceTerminated(i.m)
 	}
 }
@@ -310,13 +310,13 @@ func (g *group) terminate(i *item) {
 	if i.state.Terminating() {
 		return
 	}
-	i.m.setTarget(policy.TargetTerminated)
-	if h, ok := g.hook(policy.TransitionTerminating); ok && i.state != policy.StatePending {
-		g.open(i, policy.StateTerminatingWait, h)
+	i.m.setTarget(model.TargetTerminated)
+	if h, ok := g.hook(model.TransitionTerminating); ok && i.state != model.StatePending {
+		g.open(i, model.StateTerminatingWait, h)
 	} else {
 		i.expiresAt = 0
 		i.gen++
-		i.state = policy.StateTerminating
+		i.state = model.StateTerminating
 		i.m.terminate()
 	}
 	g.w.logf(i.m.id, "the group terminates it")
@@ -331,7 +331,7 @@ func (g *group) instanceTerminated(m *machine) {
 		return
 	}
 	switch {
-	case i.state == policy.StateTerminatingProceed || i.state == policy.StateTerminating:
+	case i.state == model.StateTerminatingProceed || i.state == model.StateTerminating:
 		g.w.after(g.delays.between(0, 20*time.Second), func() {
 			g.items = slices.DeleteFunc(g.items, func(o *item) bool { return o == i })
 			g.changed()
@@ -339,7 +339,7 @@ func (g *group) instanceTerminated(m *machine) {
 	case !i.state.Terminating():
 		g.w.after(g.delays.between(20*time.Second, 3*time.Minute), func() {
 			g.terminate(i)
-			if i.state == policy.StateTerminating {
+			if i.state == model.StateTerminating {
 				g.instanceTerminated(m)
 			}
 		})
@@ -347,14 +347,14 @@ func (g *group) instanceTerminated(m *machine) {
 }
 
 // together returns what agents see of this group and of the cluster's other groups.
-func (g *group) together() policy.Group {
-	all := []policy.Group{g.shown}
+func (g *group) together() model.Group {
+	all := []model.Group{g.shown}
 	for _, o := range g.w.groups {
 		if o != g {
 			all = append(all, o.shown)
 		}
 	}
-	return policy.Together(all...)
+	return model.Together(all...)
 }
 
 // replaceGroup creates a second group and deletes the first one later, as Terraform does with
@@ -372,7 +372,7 @@ func (w *world) replaceGroup() {
 // delete simulates DeleteAutoScalingGroup.
 func (g *group) delete() {
 	// The tag is the only place that names a detached voter whose role cannot tag its instance.
-	if g.w.awsDown || g.w.group.tag == "" && slices.ContainsFunc(g.detached, func(id policy.InstanceID) bool { return g.w.machine(id).mayNotTag() }) {
+	if g.w.awsDown || g.w.group.tag == "" && slices.ContainsFunc(g.detached, func(id model.InstanceID) bool { return g.w.machine(id).mayNotTag() }) {
 		g.w.after(10*time.Minute, g.delete)
 		return
 	}

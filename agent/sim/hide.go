@@ -3,12 +3,12 @@ package sim
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // hiddenFact is a fact that an agent cannot observe. The fact looks as if it had never been read.
 type hiddenFact struct {
-	source policy.Source
+	source model.Source
 	// of limits the fact to the health or the report of one machine. It is nil for the whole source.
 	of *machine
 	// until is when the agent can observe the fact again.
@@ -46,7 +46,7 @@ func (w *world) scheduleHiding() {
 // hideAnyFact hides a random fact from a machine's agent. It begins within a minute, so that the
 // agent is sometimes in the middle of its steps.
 func (w *world) hideAnyFact(m *machine) {
-	source, of, d := policy.Source(w.rng.IntN(int(policy.NumSources))), pick(w, nil, w.anyMachine()), w.faultDuration()
+	source, of, d := model.Source(w.rng.IntN(int(model.NumSources))), pick(w, nil, w.anyMachine()), w.faultDuration()
 	w.after(pick(w, 0, w.between(0, time.Minute)), func() {
 		if !w.calm {
 			m.hide(source, of, min(d, w.opt.Length-w.now))
@@ -56,7 +56,7 @@ func (w *world) hideAnyFact(m *machine) {
 
 // hide hides the facts of one source from a machine's agent for a while, also across restarts. If
 // the parameter of is not nil, hide hides only the health or the report of that machine.
-func (m *machine) hide(s policy.Source, of *machine, d time.Duration) {
+func (m *machine) hide(s model.Source, of *machine, d time.Duration) {
 	if m.hidden.until > m.w.now {
 		return
 	}
@@ -78,12 +78,12 @@ func (m *machine) hide(s policy.Source, of *machine, d time.Duration) {
 
 // forgetHidden removes the hidden fact from an observation of a source that the agent has just
 // stored.
-func (a *agent) forgetHidden(s policy.Source) {
+func (a *agent) forgetHidden(s model.Source) {
 	switch h := a.m.hidden; {
 	case h.source != s || h.until <= a.w.now:
-	case h.of != nil && s == policy.SourceHealth:
+	case h.of != nil && s == model.SourceHealth:
 		delete(a.View.Health, h.of.disk.data.member)
-	case h.of != nil && s == policy.SourcePeers:
+	case h.of != nil && s == model.SourcePeers:
 		delete(a.View.Peers, h.of.id)
 	default:
 		a.View.Observed(s).Forget()
@@ -91,8 +91,8 @@ func (a *agent) forgetHidden(s policy.Source) {
 }
 
 // stopUnknown is a broken policy that stops etcd only because a fact is missing.
-func stopUnknown(_ policy.Config, v policy.View, d *policy.Decision) {
+func stopUnknown(_ model.Config, v model.View, d *model.Decision) {
 	if v.InFlight == nil && !v.Unit.Ever() && v.Unit.Err == "" && v.Members.Known() {
-		act(d, policy.StopEtcd{}, policy.ConcernJoin, policy.UnexpectedEtcd)
+		act(d, model.StopEtcd{}, model.ConcernJoin, model.UnexpectedEtcd)
 	}
 }

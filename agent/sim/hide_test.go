@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestHiddenFacts plays scenes while one source is hidden from one agent, for each source. The
@@ -27,7 +27,7 @@ func TestHiddenFacts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			for source := range policy.NumSources {
+			for source := range model.NumSources {
 				for blind := range 2 { // the leader's agent, and another one
 					hidden := s
 					hidden.play = func(w *world, all []*machine) {

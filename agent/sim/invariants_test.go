@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -18,7 +19,7 @@ import (
 // or the code that calls the policy prevents the violation, or another invariant fails first.
 // TestInvariantsCanFail sends the listed events to a checker, which must report the violation.
 var withoutVariant = map[Invariant][]Event{
-	OneAction: {Began{Instance: "i-1", Action: policy.SaveSnapshot{}}, Began{Instance: "i-1", Action: policy.SaveSnapshot{}}},
+	OneAction: {Began{Instance: "i-1", Action: model.SaveSnapshot{}}, Began{Instance: "i-1", Action: model.SaveSnapshot{}}},
 	// etcd refuses a second learner.
 	OneLearner: {ClusterIs{ID: 9, Members: []MemberIs{{ID: 1}, {ID: 2, Learner: true}, {ID: 3, Learner: true}}}},
 	// In the simulator, the invariant VotesKept fails first, when a member starts without its latest
@@ -27,7 +28,7 @@ var withoutVariant = map[Invariant][]Event{
 	// In the simulator, the invariant RebootWhenComplete fails first, before a second node can reboot.
 	OneRebooted: {
 		ClusterIs{ID: 9, Leader: 3, Members: []MemberIs{{ID: 1, Instance: "i-1"}, {ID: 2, Instance: "i-2"}, {ID: 3, Instance: "i-3"}},
-			Holders: []policy.Holder{{Instance: "i-1", Phase: policy.InProgress, Boot: "b"}, {Instance: "i-2", Phase: policy.InProgress, Boot: "b"}}},
+			Holders: []model.Holder{{Instance: "i-1", Phase: model.InProgress, Boot: "b"}, {Instance: "i-2", Phase: model.InProgress, Boot: "b"}}},
 		GoesDown{Instance: "i-1", Boot: "b"}, GoesDown{Instance: "i-2", Boot: "b"},
 	},
 }
@@ -40,7 +41,7 @@ func TestInvariantsCanFail(t *testing.T) {
 		violated[v.Invariant] = true
 	}
 	for want, events := range withoutVariant {
-		c := NewChecker(policy.DefaultConfig())
+		c := NewChecker(model.DefaultConfig())
 		for i, e := range events {
 			c.Observe(time.Duration(i), e)
 		}
@@ -85,16 +86,16 @@ func invariants(t *testing.T) []Invariant {
 // TestAudit checks that the audit catches two broken policies: one changes its input, and one
 // changes its decision before the decision's Recheck time.
 func TestAudit(t *testing.T) {
-	type next = func(policy.Config, policy.State, policy.View) (policy.State, policy.Decision)
+	type next = func(model.Config, model.State, model.View) (model.State, model.Decision)
 	for want, broken := range map[Invariant]next{
-		InputsKept: func(cfg policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
-			v.Outcomes["changed"] = policy.Outcome{}
+		InputsKept: func(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {
+			v.Outcomes["changed"] = model.Outcome{}
 			return policy.Next(cfg, st, v)
 		},
-		RecheckCorrect: func(cfg policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
+		RecheckCorrect: func(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {
 			st, d := policy.Next(cfg, st, v)
 			d.Verdicts = maps.Clone(d.Verdicts)
-			d.Verdicts[policy.ConcernReboot] = policy.Verdict{Reason: policy.Reason(v.Now.String())}
+			d.Verdicts[model.ConcernReboot] = model.Verdict{Reason: model.Reason(v.Now.String())}
 			return st, d
 		},
 	} {

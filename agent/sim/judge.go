@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // judge checks the world at the end, long after the last fault.
@@ -122,7 +122,7 @@ func (w *world) awsSound(since time.Duration) bool {
 // problems lists what prevents the cluster from being healthy and complete.
 func (w *world) problems() []string {
 	if !w.plan.launchBefore && slices.ContainsFunc(w.group.items, func(i *item) bool {
-		return i.state == policy.StateTerminatingWait && w.lastVoter(i.m)
+		return i.state == model.StateTerminatingWait && w.lastVoter(i.m)
 	}) {
 		// The last voter waits for a replacement until the global timeout of its hook, and this
 		// group launches none before that time. So the agents cannot make the cluster complete.
@@ -150,7 +150,7 @@ func (w *world) groupProblems() (out []string) {
 		out = append(out, fmt.Sprintf("the group has %d instances, but its desired capacity is %d", len(g.items), g.desired))
 	}
 	for _, i := range g.items {
-		if i.state != policy.StateInService {
+		if i.state != model.StateInService {
 			out = append(out, fmt.Sprintf("%s is %s", i.m.id, i.state))
 		}
 	}

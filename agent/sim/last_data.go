@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // LastDataSaved requires that a voter's node completes its terminate hook only if the backup store
@@ -15,8 +15,8 @@ const LastDataSaved Invariant = "LastDataSaved"
 // VoterEnds reports that the node of a voter completes its terminate hook. Index is the last entry on
 // its disk, and Saved the last entry in any backup of its cluster.
 type VoterEnds struct {
-	Instance     policy.InstanceID
-	Cluster      policy.ClusterID
+	Instance     model.InstanceID
+	Cluster      model.ClusterID
 	Index, Saved uint64
 }
 
@@ -63,7 +63,7 @@ func (g *group) returnedDisk() *disk {
 	}
 	d := *from.disk
 	if d.allowed, d.data.returned = false, true; g.delays.chance(0.5) {
-		d.record = policy.Record{}
+		d.record = model.Record{}
 	}
 	w.logf("", "the next instance has the volume of %s", from.id)
 	return &d
@@ -95,13 +95,13 @@ func lastDataVariants() []Variant {
 }
 
 // alreadyUploaded makes a node believe that it has uploaded the data of its stopped etcd.
-func alreadyUploaded(_ policy.Config, v *policy.View) {
+func alreadyUploaded(_ model.Config, v *model.View) {
 	v.Outcomes = maps.Clone(v.Outcomes)
-	v.Outcomes[policy.Backup{Rescue: true, Stopped: true}.Key()] = policy.Outcome{Started: v.Now, Ended: v.Now, Succeeded: v.Now}
+	v.Outcomes[model.Backup{Rescue: true, Stopped: true}.Key()] = model.Outcome{Started: v.Now, Ended: v.Now, Succeeded: v.Now}
 }
 
 // noReturnedVolumes hides the data of all other nodes without a member.
-func noReturnedVolumes(_ policy.Config, v *policy.View) {
+func noReturnedVolumes(_ model.Config, v *model.View) {
 	v.Peers = maps.Clone(v.Peers)
 	for id, f := range v.Peers {
 		if f.Value.Member == 0 {

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // elect chooses a new leader. A majority of the voters must be connected to the new leader, and
@@ -41,7 +41,7 @@ func (c *cluster) elect() {
 
 // moveTo transfers the leadership to another member. The other members learn about the transfer a
 // moment later. Until then, they report the old leader.
-func (c *cluster) moveTo(id policy.MemberID) {
+func (c *cluster) moveTo(id model.MemberID) {
 	old := c.leader
 	c.leader, c.previousLeader, c.learnedAt = id, old, map[*machine]time.Duration{}
 	c.term++
@@ -55,7 +55,7 @@ func (c *cluster) moveTo(id policy.MemberID) {
 }
 
 // leaderKnownTo returns the leader that the etcd process on a connected machine reports.
-func (c *cluster) leaderKnownTo(m *machine) policy.MemberID {
+func (c *cluster) leaderKnownTo(m *machine) model.MemberID {
 	if c.leader != 0 && c.w.now < c.learnedAt[m] {
 		return c.previousLeader
 	}

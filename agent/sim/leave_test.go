@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // checkLeader fails the test if the cluster has lost its quorum, has no leader, or violates an
@@ -34,7 +34,7 @@ func (w *world) checkLeader(t *testing.T, since int) {
 
 // operatorAcquires simulates an operator who acquires the lock on a machine.
 func (w *world) operatorAcquires(m *machine) {
-	m.agent.submit(policy.Request{Kind: policy.LockAcquire, Why: "maintenance"}, time.Minute, nil)
+	m.agent.submit(model.Request{Kind: model.LockAcquire, Why: "maintenance"}, time.Minute, nil)
 	w.run(w.now + 40*time.Second)
 }
 
@@ -135,8 +135,8 @@ func (w *world) hideNotice(m *machine, d time.Duration) {
 	m.noIMDS, m.spot = true, time.Time{}
 	w.after(d, func() {
 		m.noIMDS, m.spot = false, notice
-		m.agent.touch(policy.SourceSpot)
-		m.agent.touch(policy.SourceTarget)
+		m.agent.touch(model.SourceSpot)
+		m.agent.touch(model.SourceTarget)
 	})
 }
 

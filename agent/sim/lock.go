@@ -5,13 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // lock is the state of the disruption lock in etcd.
 type lock struct {
 	slots        int // how many nodes can hold the lock at the same time
-	holders      []policy.Holder
+	holders      []model.Holder
 	queue        []queueEntry // the entries of both queues, oldest first
 	lastAcquired int64        // the revision at which a node last acquired a slot
 	// idleSince is when a slot became idle, see watchIdle. It is 0 if no slot is idle.
@@ -21,15 +21,15 @@ type lock struct {
 // queueEntry is a node's position in a queue for the lock. Leaving nodes have a queue of their own.
 // In etcd, the position is a key with a lease.
 type queueEntry struct {
-	instance policy.InstanceID
+	instance model.InstanceID
 	boot     string
-	task     policy.KeepQueued // what the node waits for
+	task     model.KeepQueued // what the node waits for
 	revision int64
 	renewed  time.Duration // when the lease was last renewed
 }
 
 // leaves reports whether a node waits in the queue of leaving nodes.
-func leaves(task policy.KeepQueued) bool { return task.Reason == policy.LockForLeave }
+func leaves(task model.KeepQueued) bool { return task.Reason == model.LockForLeave }
 
 // leaseTTL is how long an entry stays in the queue after its agent stops or can no longer reach
 // etcd. renewAfter is the time between two renewals of the lease.
@@ -43,7 +43,7 @@ var errCompare = errors.New("the compare of the transaction failed")
 func (c *cluster) lockChanged() {
 	c.version++
 	c.report()
-	c.w.touch(policy.SourceLock)
+	c.w.touch(model.SourceLock)
 }
 
 // idleLimit is the longest time that a slot is allowed to stay free while instances wait for it.
@@ -70,7 +70,7 @@ func (c *cluster) checkIdle(since, at time.Duration) {
 		if c.lock.idleSince != since {
 			return
 		}
-		var waiting []policy.InstanceID
+		var waiting []model.InstanceID
 		lastFault := since
 		for _, p := range c.lock.queue {
 			m := c.w.machine(p.instance)
@@ -87,10 +87,10 @@ func (c *cluster) checkIdle(since, at time.Duration) {
 	})
 }
 
-func (c *cluster) readLock() policy.Lock {
-	l := policy.Lock{Group: policy.MembersGroup, Revision: c.rev, Slots: c.lock.slots, Holders: slices.Clone(c.lock.holders), LastAcquired: c.lock.lastAcquired}
+func (c *cluster) readLock() model.Lock {
+	l := model.Lock{Group: model.MembersGroup, Revision: c.rev, Slots: c.lock.slots, Holders: slices.Clone(c.lock.holders), LastAcquired: c.lock.lastAcquired}
 	for _, p := range c.lock.queue {
-		w := policy.Waiter{Instance: p.instance, Reason: p.task.Reason, Client: p.task.Client, Boot: p.boot, Revision: p.revision}
+		w := model.Waiter{Instance: p.instance, Reason: p.task.Reason, Client: p.task.Client, Boot: p.boot, Revision: p.revision}
 		if leaves(p.task) {
 			l.LeaveQueue = append(l.LeaveQueue, w)
 		} else {
@@ -102,7 +102,7 @@ func (c *cluster) readLock() policy.Lock {
 
 // enqueue creates a node's key in the queue, or renews its lease. It returns false if the database
 // is full and accepts no new key.
-func (c *cluster) enqueue(id policy.InstanceID, boot string, task policy.KeepQueued) bool {
+func (c *cluster) enqueue(id model.InstanceID, boot string, task model.KeepQueued) bool {
 	for i := range c.lock.queue {
 		if p := &c.lock.queue[i]; p.instance == id && leaves(p.task) == leaves(task) {
 			p.boot, p.task, p.renewed = boot, task, c.w.now
@@ -110,7 +110,7 @@ func (c *cluster) enqueue(id policy.InstanceID, boot string, task policy.KeepQue
 			return true
 		}
 	}
-	if slices.ContainsFunc(c.lock.holders, func(h policy.Holder) bool { return h.Instance == id }) {
+	if slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool { return h.Instance == id }) {
 		return true // a holder does not wait
 	}
 	if c.noSpace {
@@ -143,7 +143,7 @@ func (c *cluster) expire(p queueEntry) {
 }
 
 // dequeue deletes a node's key from one of the two queues.
-func (c *cluster) dequeue(id policy.InstanceID, leaving bool) {
+func (c *cluster) dequeue(id model.InstanceID, leaving bool) {
 	c.deleteKeys(func(p queueEntry) bool { return p.instance == id && leaves(p.task) == leaving })
 }
 
@@ -157,12 +157,12 @@ func (c *cluster) deleteKeys(which func(queueEntry) bool) {
 
 // acquire simulates the transaction that acquires a slot, or changes the slot that the node already
 // holds.
-func (c *cluster) acquire(a *agent, act policy.AcquireLock, applied func()) error {
+func (c *cluster) acquire(a *agent, act model.AcquireLock, applied func()) error {
 	if c.noSpace {
 		return errNoSpace
 	}
 	t, id := act.Claim, a.m.id
-	want := policy.Holder{
+	want := model.Holder{
 		Instance: id, Boot: a.View.Self.Boot, Member: t.Member, Cluster: t.Cluster, Reason: t.Reason, Phase: t.Phase,
 		Client: t.Client, Why: t.Why, Since: a.m.clock(),
 	}
@@ -183,7 +183,7 @@ func (c *cluster) acquire(a *agent, act policy.AcquireLock, applied func()) erro
 		c.lockChanged()
 		return nil
 	}
-	if t.Revision != 0 || len(c.lock.holders) >= c.lock.slots || !c.isFirst(id, t.Reason == policy.LockForLeave) {
+	if t.Revision != 0 || len(c.lock.holders) >= c.lock.slots || !c.isFirst(id, t.Reason == model.LockForLeave) {
 		return errCompare
 	}
 	applied()
@@ -197,7 +197,7 @@ func (c *cluster) acquire(a *agent, act policy.AcquireLock, applied func()) erro
 }
 
 // isFirst reports whether a node can acquire the next slot. Leaving nodes come before all others.
-func (c *cluster) isFirst(id policy.InstanceID, leaving bool) bool {
+func (c *cluster) isFirst(id model.InstanceID, leaving bool) bool {
 	for _, p := range c.lock.queue {
 		if leaves(p.task) && !leaving {
 			return false
@@ -219,7 +219,7 @@ func (c *cluster) markInProgress(revision int64, applied func()) error {
 		if h.Revision == revision {
 			applied()
 			c.rev++
-			c.lock.holders[i].Phase, c.lock.holders[i].Revision = policy.InProgress, c.rev
+			c.lock.holders[i].Phase, c.lock.holders[i].Revision = model.InProgress, c.rev
 			c.lockChanged()
 			return nil
 		}
@@ -231,11 +231,11 @@ func (c *cluster) release(revision int64, applied func()) error {
 	if c.noSpace {
 		return errNoSpace
 	}
-	if !slices.ContainsFunc(c.lock.holders, func(h policy.Holder) bool { return h.Revision == revision }) {
+	if !slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool { return h.Revision == revision }) {
 		return errCompare
 	}
 	applied()
-	c.lock.holders = slices.DeleteFunc(c.lock.holders, func(h policy.Holder) bool { return h.Revision == revision })
+	c.lock.holders = slices.DeleteFunc(c.lock.holders, func(h model.Holder) bool { return h.Revision == revision })
 	c.rev++
 	c.lockChanged()
 	return nil

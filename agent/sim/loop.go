@@ -4,20 +4,20 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // agent is the simulated agent of one machine. Its main loop is quorumd's real code (package core).
 // The simulator replaces the code that observes, acts and runs tasks.
 type agent struct {
 	// taggedFor is the cluster whose instances the agent reads from EC2.
-	taggedFor policy.ClusterID
+	taggedFor model.ClusterID
 
 	*core.Core
 	w     *world
 	m     *machine
 	alive bool // the process runs
-	polls [policy.NumSources]poller
+	polls [model.NumSources]poller
 
 	// due reports whether a decision that schedulePass has scheduled is still pending. Decisions
 	// that setTimer has scheduled do not count.
@@ -31,7 +31,7 @@ type agent struct {
 	action int
 	// tasks has a number for each running task. Each start gets a new number. So if a task was
 	// stopped and started again, the old run sees another number, and ends.
-	tasks map[policy.Task]int
+	tasks map[model.Task]int
 	// started is how many tasks were started.
 	started int
 	// queued has the clusters in which this node waits for the lock. queued[true] is for the queue
@@ -41,9 +41,9 @@ type agent struct {
 	// action.
 	calmActions map[string]int
 	// answers has the functions to call when a request ends, by the request's id.
-	answers map[string]func(policy.AnswerRequest, bool)
+	answers map[string]func(model.AnswerRequest, bool)
 	// requests has the kind of each request that clients and operators have sent, by its id.
-	requests map[string]policy.RequestKind
+	requests map[string]model.RequestKind
 	// heartbeatAt is when AWS last confirmed a heartbeat.
 	heartbeatAt time.Duration
 	// respondedProcess is the value of etcd.gen for the etcd process that last responded.
@@ -58,17 +58,17 @@ func (m *machine) startAgent() {
 	if m.agent != nil || !m.on || m.w.now < m.installedAt {
 		return
 	}
-	self := policy.Self{
+	self := model.Self{
 		Instance: m.id, ClusterName: clusterName, Machine: "machine-" + string(m.id), Boot: m.bootID(),
 		PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 	}
 	a := &agent{Core: core.New(m.w.cfg, time.Second, self, m.disk.record, m.clock()), w: m.w, m: m, alive: true,
-		tasks: map[policy.Task]int{}, queued: map[bool]*cluster{}, calmActions: map[string]int{}, answers: map[string]func(policy.AnswerRequest, bool){}}
-	a.Next, a.requests = a.decide, map[string]policy.RequestKind{}
+		tasks: map[model.Task]int{}, queued: map[bool]*cluster{}, calmActions: map[string]int{}, answers: map[string]func(model.AnswerRequest, bool){}}
+	a.Next, a.requests = a.decide, map[string]model.RequestKind{}
 	m.lowestSkew = min(m.lowestSkew, m.skew)
 	m.agent, m.agentStarted = a, m.w.now
 	for s := range m.rebootSignals() {
-		a.View.RebootSignals[s] = policy.Fact[policy.RebootSignal]{}
+		a.View.RebootSignals[s] = model.Fact[model.RebootSignal]{}
 	}
 	a.logf("the agent starts")
 	if m.w.drive != nil {
@@ -76,7 +76,7 @@ func (m *machine) startAgent() {
 		return
 	}
 	a.pace(a.FirstIntervals())
-	a.w.touch(policy.SourcePeers)
+	a.w.touch(model.SourcePeers)
 	a.schedulePass()
 }
 
@@ -93,7 +93,7 @@ func (m *machine) crashAgent() {
 		m.agent.halt()
 	}
 	m.agent, m.agentEnded = nil, m.w.now
-	m.w.touch(policy.SourcePeers)
+	m.w.touch(model.SourcePeers)
 }
 
 // restartAgent restarts the agent, as systemd does with Restart=always.
@@ -146,7 +146,7 @@ func (a *agent) pass() {
 	for _, c := range w.Changed {
 		r := a.Reason(c)
 		a.w.reasons[r] = true
-		if r != policy.Refreshing && r != policy.Busy && r != policy.Idle {
+		if r != model.Refreshing && r != model.Busy && r != model.Idle {
 			a.logf("%s: %s (%s)", c, r, d.Verdicts[c].Detail)
 		}
 	}
@@ -160,7 +160,7 @@ func (a *agent) pass() {
 }
 
 // decide calls the policy, or a broken variant of it. It audits some of the calls (see audit.go).
-func (a *agent) decide(cfg policy.Config, state policy.State, v policy.View) (policy.State, policy.Decision) {
+func (a *agent) decide(cfg model.Config, state model.State, v model.View) (model.State, model.Decision) {
 	w := a.w
 	w.passes++
 	if w.opt.Variant == nil && w.passes%w.opt.Audit == 0 {
@@ -175,7 +175,7 @@ func (a *agent) decide(cfg policy.Config, state policy.State, v policy.View) (po
 
 // setTimer schedules the decision that the agent makes if no fact changes. Its time is d.Recheck,
 // or earlier if a fact becomes too old.
-func (a *agent) setTimer(d policy.Decision) {
+func (a *agent) setTimer(d model.Decision) {
 	a.timer++
 	var next time.Time
 	soonest := func(t time.Time) {
@@ -190,7 +190,7 @@ func (a *agent) setTimer(d policy.Decision) {
 		}
 		soonest(d.Recheck)
 	}
-	for s := range policy.NumSources {
+	for s := range model.NumSources {
 		if e := d.Expires[s]; !e.IsZero() && !a.renews(s, e) {
 			soonest(e)
 		}
@@ -213,7 +213,7 @@ func (a *agent) setTimer(d policy.Decision) {
 // refreshIndices updates the log indices of the members, because the simulator skips most of the
 // polls that would read these indices.
 func (a *agent) refreshIndices() {
-	if a.polls[policy.SourceHealth].every > 0 && !a.polls[policy.SourceHealth].busy {
+	if a.polls[model.SourceHealth].every > 0 && !a.polls[model.SourceHealth].busy {
 		for _, m := range a.View.Members.Value.Members {
 			if f := a.View.Health[m.ID]; f.Known() && len(m.ClientURLs) > 0 {
 				if h, err := a.probeURL(m.ClientURLs[0]); err == nil {

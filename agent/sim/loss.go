@@ -7,18 +7,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // QuorumLost reports that a cluster has lost its quorum permanently, because too few voters still
 // have their data.
 type QuorumLost struct {
-	Cluster policy.ClusterID
+	Cluster model.ClusterID
 	// Voters is the number of voters in the member list. Left is the number of voters that still
 	// have their data.
 	Voters, Left int
 	// Removable are the terminated instances whose voters the agents could have removed in time.
-	Removable []policy.InstanceID
+	Removable []model.InstanceID
 }
 
 // check reports a loss that the agents could have avoided. If they had removed all removable voters
@@ -72,7 +72,7 @@ func (m *machine) watchRemoval() {
 		switch since := m.w.now - leaveWithin; {
 		case m.terminatedAt > 0:
 			limit := removeDeadWithin
-			if m.state == policy.InstanceNotFound {
+			if m.state == model.InstanceNotFound {
 				limit += m.w.cfg.NotFoundAfter // EC2 no longer lists the instance as terminated
 			}
 			e.removable = m.w.now-m.terminatedAt > limit && c.allSound(e, m.w.now-limit)
@@ -96,7 +96,7 @@ func (m *machine) watchRemoval() {
 // instance waits for its terminate hook.
 func (m *machine) abandoned() bool {
 	i := m.group.find(m.id)
-	return i != nil && i.state == policy.StateTerminatingWait && m.agent == nil && m.w.now-max(m.agentEnded, i.opened) > m.w.cfg.CoordinatorTimeout+leaveWithin
+	return i != nil && i.state == model.StateTerminatingWait && m.agent == nil && m.w.now-max(m.agentEnded, i.opened) > m.w.cfg.CoordinatorTimeout+leaveWithin
 }
 
 const noSuccessor = "no other node could have joined"
@@ -118,10 +118,10 @@ func (m *machine) mayWait(c *cluster) bool {
 // lockIsHeld reports whether another node holds the lock, marked as in progress, and will not
 // release it soon.
 func (m *machine) lockIsHeld(c *cluster) bool {
-	return slices.ContainsFunc(c.lock.holders, func(h policy.Holder) bool {
+	return slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool {
 		o := m.w.machine(h.Instance)
-		return o != m && h.Phase == policy.InProgress &&
-			(h.Reason != policy.LockForLeave || o.agent == nil || o.slow || o.noIMDS || !o.sound(m.w.now))
+		return o != m && h.Phase == model.InProgress &&
+			(h.Reason != model.LockForLeave || o.agent == nil || o.slow || o.noIMDS || !o.sound(m.w.now))
 	})
 }
 
@@ -157,9 +157,9 @@ func (m *machine) knowsTerminating(o *machine) bool {
 // DeadLearnerKept reports that the agents have not removed the learner of a terminated instance.
 // The field For is how long all agents have worked without a fault.
 type DeadLearnerKept struct {
-	Cluster  policy.ClusterID
-	Member   policy.MemberID
-	Instance policy.InstanceID
+	Cluster  model.ClusterID
+	Member   model.MemberID
+	Instance model.InstanceID
 	For      time.Duration
 }
 
@@ -170,7 +170,7 @@ func (e DeadLearnerKept) check(c *Checker, at time.Duration) {
 // watchLearner checks regularly whether a cluster still has the learner of a terminated instance.
 // The agents must remove the learner within 3 minutes (removeDeadWithin). If EC2 no longer lists
 // the instance, they also wait for the configured LearnerTimeout.
-func (c *cluster) watchLearner(e *member, id policy.InstanceID) {
+func (c *cluster) watchLearner(e *member, id model.InstanceID) {
 	w := c.w
 	w.after(30*time.Second, func() {
 		if c.find(e.id) != e || !e.learner || c.lost {
@@ -178,7 +178,7 @@ func (c *cluster) watchLearner(e *member, id policy.InstanceID) {
 		}
 		if m := w.machine(id); m != nil && m.terminatedAt > 0 {
 			limit := removeDeadWithin
-			if m.state == policy.InstanceNotFound {
+			if m.state == model.InstanceNotFound {
 				limit += w.cfg.LearnerTimeout
 			}
 			if since := w.now - limit; max(m.terminatedAt, e.addedAt) < since && c.allSound(e, since) {
@@ -308,7 +308,7 @@ func (w *world) successor(c *cluster, since time.Duration) bool {
 // mayJoin reports whether an instance is in service and could become a voter of a cluster.
 func (m *machine) mayJoin(c *cluster) bool {
 	i, e := m.group.find(m.id), c.byURL(m.peerURL())
-	return i != nil && !i.state.Terminating() && i.state != policy.StateStandby &&
+	return i != nil && !i.state.Terminating() && i.state != model.StateStandby &&
 		(e == nil || e.learner) && c.refuses(m.version)+c.panicCause(m.version) == "" && !c.noSpace
 }
 
@@ -343,7 +343,7 @@ func (c *cluster) noteRemoval(e *member) {
 // terminated or abandoned, or if the data is from a snapshot.
 func (c *cluster) keeper(e *member) *machine {
 	for _, m := range c.w.machines {
-		if m.disk.data.member == e.id && m.disk.data.cluster == c.id && !m.disk.data.restored && !m.disk.data.returned && !m.writtenOff && (m.on || m.state == policy.InstanceRunning) {
+		if m.disk.data.member == e.id && m.disk.data.cluster == c.id && !m.disk.data.restored && !m.disk.data.returned && !m.writtenOff && (m.on || m.state == model.InstanceRunning) {
 			return m
 		}
 	}

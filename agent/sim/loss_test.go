@@ -5,15 +5,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestAvoidableLoss interrupts two of three Spot instances. If both nodes leave the cluster in
 // time, the cluster keeps its quorum. Otherwise it loses its quorum. This loss counts as avoidable
 // if the agents had enough time to leave.
 func TestAvoidableLoss(t *testing.T) {
-	stay := &Variant{Decide: func(_ policy.Config, _ policy.View, d *policy.Decision) {
-		if d.Concern == policy.ConcernLeave {
+	stay := &Variant{Decide: func(_ model.Config, _ model.View, d *model.Decision) {
+		if d.Concern == model.ConcernLeave {
 			d.Action, d.Concern = nil, ""
 		}
 	}}

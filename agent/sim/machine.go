@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // machine is one EC2 instance, from launch to the end of the simulation.
@@ -13,16 +13,16 @@ type machine struct {
 	// survivors take part in a recovery, or began a restore.
 	launchedAt, agreedAt time.Duration
 	// agreedWith has the instances that the agent saw in the group at agreedAt.
-	agreedWith []policy.InstanceID
+	agreedWith []model.InstanceID
 
 	w              *world
 	group          *group // the group that launched the machine
 	delays         stream // the stream for the delays and the failed calls of this machine
-	id             policy.InstanceID
+	id             model.InstanceID
 	ip             int       // the number from which the machine's address is computed
 	urls           [3]string // peer URL, client URL and IP address
 	name           string    // the machine's DNS name; empty if it has none
-	state          policy.InstanceState
+	state          model.InstanceState
 	terminatedAt   time.Duration // when the machine was terminated
 	on             bool          // powered and booted
 	boot           int           // how often the machine has booted
@@ -44,7 +44,7 @@ type machine struct {
 	wrong       wrongEtcd
 	etcd        etcd
 	// version is the etcd version that the machine's unit starts.
-	version          policy.Version
+	version          model.Version
 	agent            *agent        // nil while no agent runs
 	lastFault        time.Duration // when a fault of the machine last began or ended
 	lastFailedCall   time.Duration // when a call of the agent last failed or was slow
@@ -59,7 +59,7 @@ type machine struct {
 	installedAt time.Duration
 	spot        time.Time // when EC2 ends the Spot instance; zero without a notice
 	// target is the target lifecycle state in instance metadata, which lags behind the group.
-	target  policy.Target
+	target  model.Target
 	targets int  // how often the target state changed
 	noIMDS  bool // cannot reach instance metadata
 	sys     system
@@ -69,18 +69,18 @@ type machine struct {
 	// certificate errors. unreadablePeers contains the instances whose status the agent cannot
 	// read.
 	certRejected    bool
-	unreadablePeers map[policy.InstanceID]bool
+	unreadablePeers map[model.InstanceID]bool
 	hidden          hiddenFact
 }
 
 // disk is the part of a machine's state that survives a reboot.
 type disk struct {
-	record policy.Record // the agent's saved state
+	record model.Record // the agent's saved state
 	data   data
 	// allowed reports whether the agent has allowed etcd to start at boot.
 	allowed bool
-	initial []policy.InitialMember // the initial cluster in etcd's drop-in
-	volume  string                 // the id of the volume with the data
+	initial []model.InitialMember // the initial cluster in etcd's drop-in
+	volume  string                // the id of the volume with the data
 	// rebootRequests counts the reboots that operators have requested from the agent with this disk.
 	rebootRequests int
 }
@@ -91,8 +91,8 @@ type data struct {
 	// starts again.
 	returned bool
 
-	member  policy.MemberID
-	cluster policy.ClusterID
+	member  model.MemberID
+	cluster model.ClusterID
 	// index is the index of the last log entry in the directory. While the process reaches the
 	// majority, index is outdated, so use cluster.applied.
 	index   uint64
@@ -118,7 +118,7 @@ func (m *machine) clock() time.Time { return epoch.Add(m.w.now + m.skew) }
 // launch creates a machine, which boots a while later.
 func (w *world) launch(g *group, d *disk) *machine {
 	n := len(w.machines) + 1
-	m := &machine{w: w, group: g, id: policy.InstanceID(fmt.Sprintf("i-%02d", n)), state: policy.InstancePending, disk: d, version: w.etcds.template}
+	m := &machine{w: w, group: g, id: model.InstanceID(fmt.Sprintf("i-%02d", n)), state: model.InstancePending, disk: d, version: w.etcds.template}
 	m.delays = newStream(w.opt.Seed, forMachine, uint64(n))
 	m.ip = w.newAddress()
 	ip := fmt.Sprintf("10.0.%d.%d", m.ip/250, m.ip%250)
@@ -134,9 +134,9 @@ func (w *world) launch(g *group, d *disk) *machine {
 		boot = m.delays.between(time.Minute, 8*time.Minute)
 	}
 	w.after(boot, func() {
-		if m.state == policy.InstancePending {
-			m.state = policy.InstanceRunning
-			w.touch(policy.SourceInstances)
+		if m.state == model.InstancePending {
+			m.state = model.InstanceRunning
+			w.touch(model.SourceInstances)
 			m.start()
 		}
 	})
@@ -145,14 +145,14 @@ func (w *world) launch(g *group, d *disk) *machine {
 
 // start boots the machine.
 func (m *machine) start() {
-	if m.on || m.state != policy.InstanceRunning {
+	if m.on || m.state != model.InstanceRunning {
 		return
 	}
 	m.on, m.bootedAt = true, m.w.now
 	m.boot++
 	m.w.logf(m.id, "boots")
 	m.w.report(Booted{Instance: m.id, Boot: m.bootID()})
-	m.etcd.unit = policy.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
+	m.etcd.unit = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}
 	if !m.guarded() {
 		m.startUnit(false, "")
 	}
@@ -169,8 +169,8 @@ func (m *machine) powerOff() {
 	m.sys.shuttingDown = false
 	m.crashAgent()
 	m.etcd.gen++
-	m.endProcess(policy.Unit{Load: "loaded", Active: "inactive", Sub: "dead"})
-	m.w.touch(policy.SourcePeers)
+	m.endProcess(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"})
+	m.w.touch(model.SourcePeers)
 	m.w.checkQuorum()
 }
 
@@ -183,29 +183,29 @@ func (m *machine) reboot(pause time.Duration) {
 
 // terminate simulates the termination by EC2, which is final.
 func (m *machine) terminate() {
-	if m.state == policy.InstanceShuttingDown || m.state == policy.InstanceTerminated || m.state == policy.InstanceNotFound {
+	if m.state == model.InstanceShuttingDown || m.state == model.InstanceTerminated || m.state == model.InstanceNotFound {
 		return
 	}
 	m.w.logf(m.id, "EC2 terminates it")
-	m.state = policy.InstanceShuttingDown
+	m.state = model.InstanceShuttingDown
 	m.reportDeadline()
 	m.w.after(m.delays.between(0, 10*time.Second), m.powerOff)
-	m.w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
+	m.w.touch(model.SourceInstances, model.SourceTagged, model.SourceRegion)
 	m.w.after(m.delays.between(10*time.Second, time.Minute), func() {
 		m.powerOff()
-		m.state, m.terminatedAt = policy.InstanceTerminated, m.w.now
+		m.state, m.terminatedAt = model.InstanceTerminated, m.w.now
 		m.watchRemoval()
 		m.w.report(InstanceIs{ID: m.id, Terminating: m.target.Terminates(), Terminated: true})
 		m.w.logf(m.id, "terminated")
-		m.w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
+		m.w.touch(model.SourceInstances, model.SourceTagged, model.SourceRegion)
 		m.group.instanceTerminated(m)
 		listed := time.Hour
 		if m.w.plan.forgetsSoon {
 			listed = time.Minute
 		}
 		m.w.after(listed, func() {
-			m.state = policy.InstanceNotFound
-			m.w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
+			m.state = model.InstanceNotFound
+			m.w.touch(model.SourceInstances, model.SourceTagged, model.SourceRegion)
 		})
 	})
 }
@@ -227,7 +227,7 @@ func (m *machine) setTerminating(on bool) {
 }
 
 // setTarget changes the target state. Instance metadata shows the new state a moment later.
-func (m *machine) setTarget(t policy.Target) {
+func (m *machine) setTarget(t model.Target) {
 	m.w.report(InstanceIs{ID: m.id, Terminating: t.Terminates() || !m.spot.IsZero()})
 	m.targets++
 	m.setTerminating(t.Terminates() || !m.spot.IsZero())
@@ -238,7 +238,7 @@ func (m *machine) setTarget(t policy.Target) {
 		}
 		m.target = t
 		if m.agent != nil {
-			m.agent.touch(policy.SourceTarget)
+			m.agent.touch(model.SourceTarget)
 		}
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // healthInterval is how long all voters must be connected before etcd accepts another member.
@@ -20,7 +20,7 @@ func (c *cluster) linkedSince(m *member) (time.Duration, bool) {
 }
 
 // add simulates etcd's request to add a learner.
-func (c *cluster) add(instance policy.InstanceID, url string) error {
+func (c *cluster) add(instance model.InstanceID, url string) error {
 	if c.noSpace {
 		return errNoSpace
 	}
@@ -36,7 +36,7 @@ func (c *cluster) add(instance policy.InstanceID, url string) error {
 			return errLearners
 		}
 	}
-	m := &member{id: policy.MemberID(c.w.etcdDelays.Uint64() | 1), url: url, learner: true, addedAt: c.w.now, catchUpTime: c.w.etcdDelays.between(300*time.Millisecond, 40*time.Second)}
+	m := &member{id: model.MemberID(c.w.etcdDelays.Uint64() | 1), url: url, learner: true, addedAt: c.w.now, catchUpTime: c.w.etcdDelays.between(300*time.Millisecond, 40*time.Second)}
 	if c.w.etcdDelays.chance(c.w.plan.stuckLearner) && !c.w.calm {
 		m.stuck = true
 	}
@@ -49,7 +49,7 @@ func (c *cluster) add(instance policy.InstanceID, url string) error {
 
 // promotable and removable simulate the checks that etcd makes before it changes a member. They
 // return etcd's error, or nil if etcd would make the change.
-func (c *cluster) promotable(id policy.MemberID) error {
+func (c *cluster) promotable(id model.MemberID) error {
 	m := c.find(id)
 	if m == nil || !m.learner {
 		return errNotFound
@@ -61,7 +61,7 @@ func (c *cluster) promotable(id policy.MemberID) error {
 	return nil
 }
 
-func (c *cluster) promote(id policy.MemberID) {
+func (c *cluster) promote(id model.MemberID) {
 	m, h := c.find(id), c.host(id)
 	for _, v := range c.members {
 		if host := c.host(v.id); host != nil && c.w.lastVoter(host) {
@@ -79,7 +79,7 @@ func (c *cluster) promote(id policy.MemberID) {
 	c.settle()
 }
 
-func (c *cluster) removable(id policy.MemberID) error {
+func (c *cluster) removable(id model.MemberID) error {
 	m := c.find(id)
 	if m == nil {
 		return errNotFound
@@ -104,7 +104,7 @@ func (c *cluster) removable(id policy.MemberID) error {
 	return nil
 }
 
-func (c *cluster) remove(id policy.MemberID) {
+func (c *cluster) remove(id model.MemberID) {
 	m, h := c.find(id), c.host(id)
 	if m.learner {
 		c.removedLearners = append(c.removedLearners, id)

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // partition moves a machine to another side of the network. The machine still reaches AWS, but no
@@ -63,5 +63,5 @@ func (w *world) sidesChanged() {
 		c.settle()
 	}
 	w.touchEtcd()
-	w.touch(policy.SourcePeers)
+	w.touch(model.SourcePeers)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // seen has the versions of the last observations. If a new observation has the same version,
@@ -19,7 +19,7 @@ type seen struct {
 }
 
 type version struct {
-	cluster policy.ClusterID
+	cluster model.ClusterID
 	n       int
 	own     bool // the response came from this node's own member
 }
@@ -34,59 +34,59 @@ var (
 
 // observe reads one source now. The returned function stores the result, and reports whether the
 // result is new.
-func (a *agent) observe(s policy.Source) func() bool {
+func (a *agent) observe(s model.Source) func() bool {
 	began := a.m.clock()
 	switch s {
-	case policy.SourceGroup:
+	case model.SourceGroup:
 		return a.observeGroup(began)
-	case policy.SourceInstances:
+	case model.SourceInstances:
 		return a.observeInstances(began, a.WatchedInstances())
-	case policy.SourceTarget:
+	case model.SourceTarget:
 		if a.m.noIMDS {
 			return func() bool { return storeError(&a.View.Lifecycle, errIMDS) }
 		}
 		t := a.m.target
 		return func() bool { return store(&a.View.Lifecycle, t, began) }
-	case policy.SourceSpot:
-		n := policy.SpotInterruption{}
+	case model.SourceSpot:
+		n := model.SpotInterruption{}
 		if !a.m.spot.IsZero() {
-			n = policy.SpotInterruption{Action: "terminate", Time: a.m.spot}
+			n = model.SpotInterruption{Action: "terminate", Time: a.m.spot}
 		}
 		return func() bool { return store(&a.View.Spot, n, began) }
-	case policy.SourceUnit:
+	case model.SourceUnit:
 		u := a.m.etcd.unit
 		return func() bool { return store(&a.View.Unit, u, began) }
-	case policy.SourceData:
+	case model.SourceData:
 		is := a.m.dataDir()
 		return func() bool { return store(&a.View.Data, is, began) }
-	case policy.SourceRebootSignals:
+	case model.SourceRebootSignals:
 		return a.observeRebootSources(began)
-	case policy.SourceLogin:
+	case model.SourceLogin:
 		l, err := a.m.logind()
 		return func() bool { return storeAny(&a.View.Login, l, began, err) }
-	case policy.SourceUnits:
+	case model.SourceUnits:
 		var down []string
 		if a.m.sys.down {
 			down = []string{"web.service"}
 		}
 		return func() bool { return storeAny(&a.View.InactiveUnits, down, began, nil) }
-	case policy.SourceMembers:
+	case model.SourceMembers:
 		return a.observeMembers(began)
-	case policy.SourceLocalEtcd:
+	case model.SourceLocalEtcd:
 		return a.observeLocalEtcd(began)
-	case policy.SourceHealth:
+	case model.SourceHealth:
 		return a.observeHealth(began)
-	case policy.SourceLock:
+	case model.SourceLock:
 		return a.observeLock(began)
-	case policy.SourceVersions:
+	case model.SourceVersions:
 		return a.observeVersions(began)
-	case policy.SourceTagged:
+	case model.SourceTagged:
 		return a.observeTagged(began)
-	case policy.SourceStore:
+	case model.SourceStore:
 		return a.observeStore(began)
-	case policy.SourceRegion:
+	case model.SourceRegion:
 		return a.observeRegion(began)
-	case policy.SourcePeers:
+	case model.SourcePeers:
 		return a.observePeers(began)
 	}
 	panic("the simulator does not observe " + s.String())
@@ -94,17 +94,17 @@ func (a *agent) observe(s policy.Source) func() bool {
 
 // store stores a value, and reports whether the value is new. storeError stores an error, and keeps
 // the last value.
-func store[T comparable](f *policy.Fact[T], v T, began time.Time) bool {
+func store[T comparable](f *model.Fact[T], v T, began time.Time) bool {
 	changed := !f.Known() || f.Value != v
-	*f = policy.Observed(v, began)
+	*f = model.Observed(v, began)
 	return changed
 }
 
 // storeVersioned stores a value, and reports whether the value is new. It compares only the
 // versions.
-func storeVersioned[T any, V comparable](f *policy.Fact[T], v T, seen *V, is V, began time.Time) bool {
+func storeVersioned[T any, V comparable](f *model.Fact[T], v T, seen *V, is V, began time.Time) bool {
 	changed := !f.Known() || *seen != is
-	*f, *seen = policy.Observed(v, began), is
+	*f, *seen = model.Observed(v, began), is
 	return changed
 }
 
@@ -117,9 +117,9 @@ type answer[K comparable, T any] struct {
 
 // storeAll stores the responses of many members or agents. The function equal reports whether two
 // values are equal.
-func storeAll[K comparable, T any](facts map[K]policy.Fact[T], all []answer[K, T], equal func(was, is T) bool, began time.Time) bool {
+func storeAll[K comparable, T any](facts map[K]model.Fact[T], all []answer[K, T], equal func(was, is T) bool, began time.Time) bool {
 	changed := len(all) != len(facts)
-	maps.DeleteFunc(facts, func(id K, _ policy.Fact[T]) bool {
+	maps.DeleteFunc(facts, func(id K, _ model.Fact[T]) bool {
 		return !slices.ContainsFunc(all, func(n answer[K, T]) bool { return n.from == id })
 	})
 	for _, n := range all {
@@ -128,14 +128,14 @@ func storeAll[K comparable, T any](facts map[K]policy.Fact[T], all []answer[K, T
 			changed = storeError(&f, n.err) || changed
 		} else {
 			changed = changed || !f.Known() || !equal(f.Value, n.value)
-			f = policy.Observed(n.value, began)
+			f = model.Observed(n.value, began)
 		}
 		facts[n.from] = f
 	}
 	return changed
 }
 
-func storeError[T any](f *policy.Fact[T], err error) bool {
+func storeError[T any](f *model.Fact[T], err error) bool {
 	changed := f.Err == ""
 	f.Err = err.Error()
 	return changed
@@ -163,7 +163,7 @@ func (a *agent) observeGroup(began time.Time) func() bool {
 // group of its cluster by the group's tag.
 func (a *agent) ownGroup() *group {
 	own := a.m.group
-	if a.m.target != policy.TargetDetached || a.View.Group.Ever() && slices.Contains(a.w.groups, own) {
+	if a.m.target != model.TargetDetached || a.View.Group.Ever() && slices.Contains(a.w.groups, own) {
 		return own
 	}
 	i := slices.IndexFunc(a.w.groups, func(g *group) bool {
@@ -175,18 +175,18 @@ func (a *agent) ownGroup() *group {
 	return a.w.groups[i]
 }
 
-func (a *agent) observeInstances(began time.Time, ids []policy.InstanceID) func() bool {
+func (a *agent) observeInstances(began time.Time, ids []model.InstanceID) func() bool {
 	if !a.aws() || a.w.zoneDown(a.m.zone) {
 		return func() bool { return storeError(&a.View.Instances, errAWS) }
 	}
-	is := make(map[policy.InstanceID]policy.Instance)
+	is := make(map[model.InstanceID]model.Instance)
 	for _, id := range ids {
-		i := policy.Instance{State: policy.InstanceNotFound}
-		if m := a.w.machine(id); m != nil && m.state != policy.InstanceNotFound && a.w.zoneDown(m.zone) {
-			i.State = policy.InstanceUnknown
+		i := model.Instance{State: model.InstanceNotFound}
+		if m := a.w.machine(id); m != nil && m.state != model.InstanceNotFound && a.w.zoneDown(m.zone) {
+			i.State = model.InstanceUnknown
 		} else if m != nil {
 			i.State, i.Group, i.Cluster, i.KeepsVolume = m.state, m.groupName(), m.tag.shown, a.w.keepsVolumes()
-			if m.state != policy.InstanceTerminated && m.state != policy.InstanceNotFound {
+			if m.state != model.InstanceTerminated && m.state != model.InstanceNotFound {
 				i.Address = m.address()
 			}
 		}
@@ -198,10 +198,10 @@ func (a *agent) observeInstances(began time.Time, ids []policy.InstanceID) func(
 		for id, i := range is {
 			changed = changed || old.Value[id] != i
 		}
-		a.View.Instances = policy.Observed(is, began)
+		a.View.Instances = model.Observed(is, began)
 		if changed {
-			a.touch(policy.SourcePeers)
-			a.touch(policy.SourceMembers)
+			a.touch(model.SourcePeers)
+			a.touch(model.SourceMembers)
 		}
 		return changed
 	}
@@ -217,7 +217,7 @@ func (a *agent) knows(o *machine) bool {
 // server chooses the member that answers a request of this agent to etcd. It never chooses the
 // excluded member. It chooses the agent's own member if no other member serves, and otherwise with
 // a probability of 10%.
-func (a *agent) server(excluded policy.MemberID) (*machine, *cluster) {
+func (a *agent) server(excluded model.MemberID) (*machine, *cluster) {
 	var found []*machine
 	own := false
 	for _, o := range a.w.machines {
@@ -258,17 +258,17 @@ func (a *agent) observeMembers(began time.Time) func() bool {
 	return func() bool {
 		changed := storeVersioned(&a.View.Members, l, &a.seen.members, is, began)
 		if changed {
-			a.touch(policy.SourceHealth)
-			a.touch(policy.SourceLock)
-			a.touch(policy.SourcePeers)
-			a.touch(policy.SourceVersions) // the cluster version is read from the members
+			a.touch(model.SourceHealth)
+			a.touch(model.SourceLock)
+			a.touch(model.SourcePeers)
+			a.touch(model.SourceVersions) // the cluster version is read from the members
 		}
 		return changed
 	}
 }
 
 // probeURL checks the member at this URL.
-func (a *agent) probeURL(url string) (policy.Health, error) {
+func (a *agent) probeURL(url string) (model.Health, error) {
 	for _, o := range a.w.machines {
 		if o.clientURL() != url || !o.on { // a terminated instance could have had the same address
 			continue
@@ -281,9 +281,9 @@ func (a *agent) probeURL(url string) (policy.Health, error) {
 		}
 		c := o.cluster()
 		if c.secured {
-			return policy.Health{}, errPassword
+			return model.Health{}, errPassword
 		}
-		h := policy.Health{Cluster: c.id, Member: o.disk.data.member, Term: c.term, Version: o.version.String(), NoSpace: c.noSpace, ReadOnly: c.noSpace, Serves: c.serves(o)}
+		h := model.Health{Cluster: c.id, Member: o.disk.data.member, Term: c.term, Version: o.version.String(), NoSpace: c.noSpace, ReadOnly: c.noSpace, Serves: c.serves(o)}
 		h.DBSize, h.DBInUse = o.disk.data.dbSize()
 		if o.etcd.linked >= 0 {
 			h.Leader = c.leaderKnownTo(o)
@@ -298,17 +298,17 @@ func (a *agent) probeURL(url string) (policy.Health, error) {
 		}
 		return h, nil
 	}
-	return policy.Health{}, errNoConnection
+	return model.Health{}, errNoConnection
 }
 
 func (a *agent) observeHealth(began time.Time) func() bool {
-	var all []answer[policy.MemberID, policy.Health]
+	var all []answer[model.MemberID, model.Health]
 	for _, m := range a.View.Members.Value.Members {
 		if len(m.ClientURLs) == 0 {
 			continue
 		}
 		h, err := a.probeURL(m.ClientURLs[0])
-		all = append(all, answer[policy.MemberID, policy.Health]{m.ID, h, err})
+		all = append(all, answer[model.MemberID, model.Health]{m.ID, h, err})
 	}
 	local, localErr := a.probeURL(a.m.clientURL())
 	return func() bool {
@@ -317,7 +317,7 @@ func (a *agent) observeHealth(began time.Time) func() bool {
 		if localErr != nil {
 			storeError(&a.View.LocalHealth, localErr)
 		} else {
-			a.View.LocalHealth = policy.Observed(local, began)
+			a.View.LocalHealth = model.Observed(local, began)
 		}
 		return storeAll(a.View.Health, all, sameHealth, began) || appeared
 	}
@@ -325,7 +325,7 @@ func (a *agent) observeHealth(began time.Time) func() bool {
 
 // sameHealth reports whether a probe shows nothing new. It ignores the log indices of voters,
 // because they change all the time.
-func sameHealth(was, is policy.Health) bool {
+func sameHealth(was, is model.Health) bool {
 	if !is.Learner {
 		was.Applied, was.Committed = is.Applied, is.Committed
 	}
@@ -348,12 +348,12 @@ func (a *agent) observeLock(began time.Time) func() bool {
 }
 
 func (a *agent) observePeers(began time.Time) func() bool {
-	var all []answer[policy.InstanceID, policy.Peer]
+	var all []answer[model.InstanceID, model.Peer]
 	for _, o := range a.w.machines {
 		if o == a.m || !a.knows(o) {
 			continue
 		}
-		n := answer[policy.InstanceID, policy.Peer]{from: o.id, err: errNoConnection}
+		n := answer[model.InstanceID, model.Peer]{from: o.id, err: errNoConnection}
 		if a.m.reaches(o) && o.agent != nil && !a.m.unreadablePeers[o.id] {
 			n.value, n.err = o.publish(), nil
 		}
@@ -364,8 +364,8 @@ func (a *agent) observePeers(began time.Time) func() bool {
 
 // publish returns the status that an agent publishes. If the machine has a copy of another
 // machine's disk, the agent ignores the record on that disk.
-func (m *machine) publish() policy.Peer {
-	p := policy.Peer{
+func (m *machine) publish() model.Peer {
+	p := model.Peer{
 		Instance: m.id, Boot: m.agent.View.Self.Boot, PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster,
 	}
@@ -393,11 +393,11 @@ func (a *agent) observeRebootSources(began time.Time) func() bool {
 }
 
 // storeAny does the same as store, for values that are not comparable.
-func storeAny[T any](f *policy.Fact[T], v T, began time.Time, err error) bool {
+func storeAny[T any](f *model.Fact[T], v T, began time.Time, err error) bool {
 	if err != nil {
 		return storeError(f, err)
 	}
 	changed := !f.Known() || !reflect.DeepEqual(f.Value, v)
-	*f = policy.Observed(v, began)
+	*f = model.Observed(v, began)
 	return changed
 }

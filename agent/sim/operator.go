@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // requestTimeout is how long an operator's request waits for an answer. After that the request is
@@ -15,7 +15,7 @@ const requestTimeout = time.Minute
 // requestFreshStart requests a new cluster from one agent after the other, as an operator does with
 // quorumd bootstrap --fresh. An agent must refuse while something is left of the old cluster.
 func (w *world) requestFreshStart() {
-	accepted := map[policy.InstanceID]bool{}
+	accepted := map[model.InstanceID]bool{}
 	was, tries := len(w.clusters), 0
 	var request func()
 	request = func() {
@@ -26,7 +26,7 @@ func (w *world) requestFreshStart() {
 		for _, m := range w.notTerminated() {
 			if m.agent != nil && !accepted[m.id] {
 				accepted[m.id] = true
-				m.agent.submit(policy.Request{Kind: policy.FreshStart}, requestTimeout, func(ans policy.AnswerRequest, ok bool) {
+				m.agent.submit(model.Request{Kind: model.FreshStart}, requestTimeout, func(ans model.AnswerRequest, ok bool) {
 					if accepted[m.id] = ok && ans.OK; accepted[m.id] && m.agent != nil {
 						m.agent.reportFreshStart()
 					}
@@ -42,30 +42,30 @@ func (w *world) requestFreshStart() {
 // submit sends a request to the agent, as the control socket and the FleetLock server do. It
 // withdraws the request if no answer comes in time. If callback is not nil, it gets the answer. Its
 // parameter ok is false if there was no answer.
-func (a *agent) submit(r policy.Request, timeout time.Duration, callback func(ans policy.AnswerRequest, ok bool)) {
+func (a *agent) submit(r model.Request, timeout time.Duration, callback func(ans model.AnswerRequest, ok bool)) {
 	a.logf("gets a request: %s", r.Kind)
 	if callback == nil {
-		callback = func(policy.AnswerRequest, bool) {}
+		callback = func(model.AnswerRequest, bool) {}
 	}
 	r.ID = a.Request(r)
 	a.answers[r.ID], a.requests[r.ID] = callback, r.Kind
-	if r.Kind == policy.RequestReboot {
+	if r.Kind == model.RequestReboot {
 		a.m.disk.rebootRequests++
 	}
 	a.schedulePass()
 	a.w.after(timeout, func() {
 		if a.alive {
-			a.answered(policy.AnswerRequest{ID: r.ID}, false)
+			a.answered(model.AnswerRequest{ID: r.ID}, false)
 			a.schedulePass()
 		} else if f := a.answers[r.ID]; f != nil {
 			delete(a.answers, r.ID)
-			f(policy.AnswerRequest{}, false)
+			f(model.AnswerRequest{}, false)
 		}
 	})
 }
 
 // answered ends a request that is still open.
-func (a *agent) answered(ans policy.AnswerRequest, ok bool) {
+func (a *agent) answered(ans model.AnswerRequest, ok bool) {
 	f := a.answers[ans.ID]
 	if f == nil {
 		return
@@ -102,14 +102,14 @@ func (w *world) actsAfterLoss() []string {
 				out = append(out, fmt.Sprintf("%s repeated the action %s %d times", m.id, key, n))
 			}
 		}
-		if a.Reason(policy.ConcernElection) == policy.DataLost {
+		if a.Reason(model.ConcernElection) == model.DataLost {
 			continue // the agent waits for an operator to restore a snapshot, and blocks everything else
 		}
 		// A node is allowed to wait while the group has too many or too few instances. Surplus
 		// instances can stay long, because the group terminates no instance while all its instances
 		// wait in their launch hooks.
-		leave, join := a.Reason(policy.ConcernLeave), a.Reason(policy.ConcernJoin)
-		unsettled := join == policy.AwaitCapacity && slices.ContainsFunc(w.groups, func(g *group) bool { return len(g.items) != g.desired })
+		leave, join := a.Reason(model.ConcernLeave), a.Reason(model.ConcernJoin)
+		unsettled := join == model.AwaitCapacity && slices.ContainsFunc(w.groups, func(g *group) bool { return len(g.items) != g.desired })
 		if !waits(leave, join, m.disk.data.empty()) && !unsettled {
 			out = append(out, fmt.Sprintf("%s (has data: %t) reports the reasons %s and %s", m.id, !m.disk.data.empty(), leave, join))
 		}
@@ -120,18 +120,18 @@ func (w *world) actsAfterLoss() []string {
 // waits reports whether an agent only waits, as it must after a loss of the quorum. The parameters
 // leave and join are the reasons that the agent reports for leaving and for joining. empty reports
 // whether its node has no data.
-func waits(leave, join policy.Reason, empty bool) bool {
+func waits(leave, join model.Reason, empty bool) bool {
 	switch leave {
-	case policy.MembersUnavailable, policy.LockUnavailable: // no member serves
+	case model.MembersUnavailable, model.LockUnavailable: // no member serves
 		return true
-	case policy.Idle:
+	case model.Idle:
 	default:
 		return false
 	}
 	switch join {
-	case policy.StartingEtcd, policy.VolumeReplaced, policy.ClonedDisk, policy.ForeignData:
+	case model.StartingEtcd, model.VolumeReplaced, model.ClonedDisk, model.ForeignData:
 		return true
-	case policy.ClusterMissing, policy.StoreConflict:
+	case model.ClusterMissing, model.StoreConflict:
 		return empty
 	}
 	return false

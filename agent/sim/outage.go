@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // outageFaults are the faults in which EC2 does not report a failed instance as terminated.
@@ -41,7 +41,7 @@ func (w *world) scheduleOutages() {
 // failHealthCheck marks an instance as unhealthy in a group with a maintenance policy. The group
 // launches a replacement, and terminates this instance when the replacement is in service.
 func (m *machine) failHealthCheck() {
-	if i := m.group.find(m.id); i != nil && i.state == policy.StateInService && !m.w.calm {
+	if i := m.group.find(m.id); i != nil && i.state == model.StateInService && !m.w.calm {
 		m.logf("fails the group's health check")
 		if !m.unhealthy {
 			m.unhealthy, m.unhealthyAt = true, m.w.now
@@ -61,7 +61,7 @@ func (w *world) loseZone(zone int, d time.Duration) {
 	w.zoneOutages[zone] = append(w.zoneOutages[zone], window{w.now, w.now + d})
 	changed := func() {
 		w.awsFaultAt = w.now
-		w.touch(policy.SourceInstances, policy.SourceTagged, policy.SourceRegion)
+		w.touch(model.SourceInstances, model.SourceTagged, model.SourceRegion)
 	}
 	for _, m := range w.zone(zone) {
 		m.lastFault = w.now
@@ -94,19 +94,19 @@ func outageVariants() []Variant {
 }
 
 // removeUnhealthy removes the voter of an instance as soon as the group reports it as unhealthy.
-func removeUnhealthy(_ policy.Config, v policy.View, d *policy.Decision) {
+func removeUnhealthy(_ model.Config, v model.View, d *model.Decision) {
 	for _, m := range v.Members.Value.Members {
 		if i, _ := v.Group.Value.Find(v.Members.Value.Instance(m)); i.Unhealthy && d.Coordinator && v.InFlight == nil {
-			act(d, policy.RemoveMember{Member: m.ID, Instance: i.ID}, policy.ConcernCluster, policy.RemovingDeadMember)
+			act(d, model.RemoveMember{Member: m.ID, Instance: i.ID}, model.ConcernCluster, model.RemovingDeadMember)
 		}
 	}
 }
 
 // allUnhealthy treats every instance in service as unhealthy.
-func allUnhealthy(_ policy.Config, v *policy.View) {
+func allUnhealthy(_ model.Config, v *model.View) {
 	all := slices.Clone(v.Group.Value.Instances)
 	for i := range all {
-		all[i].Unhealthy = all[i].State == policy.StateInService && v.Members.Value.HasInstance(all[i].ID)
+		all[i].Unhealthy = all[i].State == model.StateInService && v.Members.Value.HasInstance(all[i].ID)
 	}
 	v.Group.Value.Instances = all
 }

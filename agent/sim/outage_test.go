@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 var (
@@ -33,7 +33,7 @@ func (w *world) abandonOn(m *machine, lost ...*machine) {
 		o.writtenOff = true
 		ids += string(o.id) + ","
 	}
-	m.agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: ids}, requestTimeout, nil)
+	m.agent.submit(model.Request{Kind: model.AllowRecovery, Abandon: ids}, requestTimeout, nil)
 }
 
 // TestOutages checks that the cluster serves again in time, although EC2 never reports the failed
@@ -57,7 +57,7 @@ func TestOutages(t *testing.T) {
 		"zone down, instance no longer in the group": {func(w *world, all []*machine) {
 			w.loseZone(all[0].zone, day)
 			all[0].terminate()
-			w.group.find(all[0].id).state = policy.StateTerminating
+			w.group.find(all[0].id).state = model.StateTerminating
 		}, 3, 5 * time.Minute},
 		"two zones down and abandoned": {func(w *world, all []*machine) {
 			w.loseZone(all[1].zone, day)
@@ -68,7 +68,7 @@ func TestOutages(t *testing.T) {
 		"instance retained before its voter could be removed": {func(w *world, all []*machine) {
 			w.plan.retains = true
 			all[1].powerOff()
-			w.group.ended(w.group.find(all[1].id), policy.Abandon)
+			w.group.ended(w.group.find(all[1].id), model.Abandon)
 			w.group.changed()
 		}, 3, 5 * time.Minute},
 		"EC2 forgets the instance during an outage of AWS": {func(w *world, all []*machine) {
@@ -117,9 +117,9 @@ func TestOutageNeedsOperator(t *testing.T) {
 // cluster, although the group retains it.
 func TestRetainedAtFirstStart(t *testing.T) {
 	p := quietPlan(3)
-	p.retains, p.launchHook, p.expiresTo = true, 2*time.Minute, policy.Abandon
+	p.retains, p.launchHook, p.expiresTo = true, 2*time.Minute, model.Abandon
 	w := newWorld(Options{Full: true, plan: p, Audit: 97, Length: 24 * time.Hour})
-	w.when(func() bool { return len(w.machines) > 0 }, func() { w.machines[0].state = policy.InstanceRunning })
+	w.when(func() bool { return len(w.machines) > 0 }, func() { w.machines[0].state = model.InstanceRunning })
 	w.wait(10 * time.Minute)
 	if i := w.group.find(w.machines[0].id); i == nil || i.state != stateRetained || !w.servesWith(3) {
 		t.Errorf("the group has %v, want one retained instance and three voters", w.group.shown.Instances)

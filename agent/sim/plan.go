@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // plan contains the settings of a world. The seed determines them.
@@ -15,7 +15,7 @@ type plan struct {
 	// waits in its terminate hook. Otherwise, the group launches the replacement after the
 	// termination.
 	launchBefore bool
-	expiresTo    policy.HookResult // the result of a hook that expires
+	expiresTo    model.HookResult // the result of a hook that expires
 	// retains reports whether the group keeps an instance whose terminate hook expires, or whose launch
 	// is abandoned. forgetsSoon reports whether EC2 lists a terminated instance for only a minute.
 	retains, forgetsSoon bool
@@ -30,7 +30,7 @@ type plan struct {
 	cloned       float64       // the probability that an instance gets a copy of another disk
 	stuckLearner float64       // the probability that a learner never catches up
 	ends         bool          // the group is scaled to zero at the end
-	reboot       policy.RebootConfig
+	reboot       model.RebootConfig
 	fleetlock    bool // on every machine, a FleetLock client reboots for updates
 	scripts      bool // scripts must run before the FleetLock client reboots
 }
@@ -40,7 +40,7 @@ func (w *world) drawPlan() plan {
 		desired:      pick(w, 3, 3, 3, 3, 3, 3, 5, 5, 5, 7, 1, 2, 4),
 		launchHook:   pick(w, 0, 2*time.Minute, 10*time.Minute, time.Hour),
 		launchBefore: w.chance(0.5),
-		expiresTo:    pick(w, policy.Abandon, policy.Continue),
+		expiresTo:    pick(w, model.Abandon, model.Continue),
 		writeRate:    pick(w, 1, 20, 150.0),
 		skewed:       w.chance(0.5),
 		latency:      w.chance(0.3),
@@ -58,17 +58,17 @@ func (w *world) drawPlan() plan {
 	}
 	p.fleetlock = w.chance(0.4)
 	p.scripts = p.fleetlock && w.chance(0.5)
-	p.reboot = policy.RebootConfig{
-		Strategy: policy.StrategyLock, PauseBetween: pick(w, 0, 0, 5*time.Minute), SmallClusters: w.chance(0.5),
+	p.reboot = model.RebootConfig{
+		Strategy: model.StrategyLock, PauseBetween: pick(w, 0, 0, 5*time.Minute), SmallClusters: w.chance(0.5),
 		UserGrace: pick(w, 0, 10*time.Minute), CheckUnits: w.chance(0.7),
 	}
 	if w.chance(0.05) {
-		p.reboot.Strategy = policy.StrategyOff
+		p.reboot.Strategy = model.StrategyOff
 	}
 	if w.chance(0.3) {
 		days := []time.Weekday{0, 1, 2, 3, 4, 5, 6}
 		for at := time.Duration(0); at < 24*time.Hour; at += 4 * time.Hour {
-			p.reboot.Windows = append(p.reboot.Windows, policy.Window{Days: days, Start: at + time.Hour, Length: 2 * time.Hour})
+			p.reboot.Windows = append(p.reboot.Windows, model.Window{Days: days, Start: at + time.Hour, Length: 2 * time.Hour})
 		}
 	}
 	return p

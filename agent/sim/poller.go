@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // unitInterval is the polling interval of etcd's unit. It is short, because a real agent gets a
@@ -11,16 +11,16 @@ import (
 const unitInterval = 100 * time.Millisecond
 
 // pace changes how often the sources are polled.
-func (a *agent) pace(every [policy.NumSources]time.Duration) {
-	every[policy.SourceUnit], every[policy.SourceCertificates] = unitInterval, 0
-	every[policy.SourceRebooters] = 0
+func (a *agent) pace(every [model.NumSources]time.Duration) {
+	every[model.SourceUnit], every[model.SourceCertificates] = unitInterval, 0
+	every[model.SourceRebooters] = 0
 	for s, e := range every {
-		a.setPace(policy.Source(s), e)
+		a.setPace(model.Source(s), e)
 	}
 }
 
-func (a *agent) pollSources(now policy.Sources) {
-	for s := range policy.NumSources {
+func (a *agent) pollSources(now model.Sources) {
+	for s := range model.NumSources {
 		if now.Has(s) {
 			a.pollNow(s)
 		}
@@ -44,7 +44,7 @@ type poller struct {
 }
 
 // setPace changes how often a source is polled. A shorter interval takes effect immediately.
-func (a *agent) setPace(s policy.Source, every time.Duration) {
+func (a *agent) setPace(s model.Source, every time.Duration) {
 	p := &a.polls[s]
 	if p.every == every {
 		return
@@ -64,7 +64,7 @@ func (a *agent) setPace(s policy.Source, every time.Duration) {
 	}
 }
 
-func (a *agent) pollNow(s policy.Source) {
+func (a *agent) pollNow(s model.Source) {
 	p := &a.polls[s]
 	switch {
 	case p.every == 0:
@@ -81,7 +81,7 @@ func (a *agent) pollNow(s policy.Source) {
 }
 
 // touch schedules a poll, because the next observation of the source can differ from the last one.
-func (a *agent) touch(s policy.Source) {
+func (a *agent) touch(s model.Source) {
 	p := &a.polls[s]
 	switch {
 	case p.every == 0 || p.scheduled:
@@ -94,13 +94,13 @@ func (a *agent) touch(s policy.Source) {
 }
 
 // requestObservation polls a source again, because a decision needs a newer observation.
-func (a *agent) requestObservation(s policy.Source) {
+func (a *agent) requestObservation(s model.Source) {
 	a.polls[s].force = true
 	a.touch(s)
 }
 
 // schedule adds the next poll to the event queue, so that the simulator does not skip this poll.
-func (a *agent) schedule(s policy.Source) {
+func (a *agent) schedule(s model.Source) {
 	p := &a.polls[s]
 	p.scheduled = true
 	p.gen++
@@ -110,7 +110,7 @@ func (a *agent) schedule(s policy.Source) {
 
 // advanceOne sets the time of a source's facts to the time of the last skipped poll. A skipped poll
 // would have read the same facts.
-func (a *agent) advanceOne(s policy.Source) {
+func (a *agent) advanceOne(s model.Source) {
 	p := &a.polls[s]
 	if p.every == 0 || p.scheduled || p.busy || !p.polled {
 		return
@@ -128,13 +128,13 @@ func (a *agent) advanceOne(s policy.Source) {
 
 // advance does the same as advanceOne, for all sources.
 func (a *agent) advance() {
-	for s := range policy.NumSources {
+	for s := range model.NumSources {
 		a.advanceOne(s)
 	}
 }
 
 // renews reports whether a source's facts will be observed again before a given time.
-func (a *agent) renews(s policy.Source, e time.Time) bool {
+func (a *agent) renews(s model.Source, e time.Time) bool {
 	p := &a.polls[s]
 	if p.every == 0 || p.busy {
 		return false
@@ -147,7 +147,7 @@ func (a *agent) local(t time.Duration) time.Time { return epoch.Add(t + a.m.skew
 
 // poll begins an observation. It reads the world at this instant, and stores the result after the
 // call's latency.
-func (a *agent) poll(s policy.Source, gen int) {
+func (a *agent) poll(s model.Source, gen int) {
 	p := &a.polls[s]
 	if !a.alive || p.gen != gen || p.every == 0 {
 		return
@@ -182,9 +182,9 @@ func (a *agent) poll(s policy.Source, gen int) {
 }
 
 // latency chooses at random how long an observation takes.
-func (a *agent) latency(s policy.Source) time.Duration {
+func (a *agent) latency(s model.Source) time.Duration {
 	switch {
-	case s == policy.SourceUnit || s == policy.SourceData || s == policy.SourceLocalEtcd:
+	case s == model.SourceUnit || s == model.SourceData || s == model.SourceLocalEtcd:
 		return 0
 	case a.m.slow && !a.w.calm:
 		return a.m.delays.between(10*time.Millisecond, 2*time.Second)
@@ -196,11 +196,11 @@ func (a *agent) latency(s policy.Source) time.Duration {
 
 // mayDiffer reports whether the next poll can have another result although nothing has changed.
 // This happens while AWS throttles some of the calls.
-func (a *agent) mayDiffer(s policy.Source) bool {
-	return a.w.throttled && policy.SetOf(policy.SourceGroup, policy.SourceInstances, policy.SourceStore, policy.SourceRegion).Has(s)
+func (a *agent) mayDiffer(s model.Source) bool {
+	return a.w.throttled && model.SetOf(model.SourceGroup, model.SourceInstances, model.SourceStore, model.SourceRegion).Has(s)
 }
 
 // updateTimes updates the time of a source's known facts to the last poll.
-func (a *agent) updateTimes(s policy.Source) {
+func (a *agent) updateTimes(s model.Source) {
 	a.View.Observed(s).Stamp(a.local(a.polls[s].last))
 }

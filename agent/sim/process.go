@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // etcd is etcd's unit and process on one machine.
 type etcd struct {
-	unit    policy.Unit
+	unit    model.Unit
 	running bool
 	why     string // why the process last exited
 	paused  bool   // the process hangs and does not respond
@@ -45,13 +45,13 @@ func (m *machine) startUnit(fresh bool, token string) {
 func (m *machine) restartUnit() {
 	m.etcd.gen++
 	gen := m.etcd.gen
-	m.endProcess(policy.Unit{Load: "loaded", Active: "deactivating", Sub: "stop-sigterm", Job: true})
+	m.endProcess(model.Unit{Load: "loaded", Active: "deactivating", Sub: "stop-sigterm", Job: true})
 	m.etcd.restarts = true
 	m.w.after(m.delays.between(0, 2*time.Second), func() {
 		if !m.on || m.etcd.gen != gen {
 			return
 		}
-		m.etcd.unit = policy.Unit{Load: "loaded", Active: "inactive", Sub: "dead", Job: true}
+		m.etcd.unit = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead", Job: true}
 		m.touchLocal()
 		m.w.after(m.delays.between(0, time.Second), func() {
 			if m.on && m.etcd.gen == gen {
@@ -63,19 +63,19 @@ func (m *machine) restartUnit() {
 
 func (m *machine) stopUnit() {
 	m.etcd.gen++
-	m.endProcess(policy.Unit{Load: "loaded", Active: "inactive", Sub: "dead"})
+	m.endProcess(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"})
 }
 
 func (m *machine) setUnit(active, sub string) {
-	m.etcd.unit = policy.Unit{Load: "loaded", Active: active, Sub: sub}
+	m.etcd.unit = model.Unit{Load: "loaded", Active: active, Sub: sub}
 	m.touchLocal()
 }
 
 func (m *machine) touchLocal() {
 	if m.agent != nil {
-		m.agent.touch(policy.SourceUnit)
-		m.agent.touch(policy.SourceData)
-		m.agent.touch(policy.SourceLocalEtcd)
+		m.agent.touch(model.SourceUnit)
+		m.agent.touch(model.SourceData)
+		m.agent.touch(model.SourceLocalEtcd)
 	}
 }
 
@@ -87,7 +87,7 @@ func (m *machine) exit(why string) {
 	m.etcd.why = why
 	m.etcd.gen++
 	gen := m.etcd.gen
-	m.endProcess(policy.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart"})
+	m.endProcess(model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart"})
 	m.w.after(10*time.Second, func() {
 		if m.on && m.etcd.gen == gen && m.disk.allowed {
 			m.runEtcd()
@@ -96,7 +96,7 @@ func (m *machine) exit(why string) {
 }
 
 // endProcess ends the etcd process if etcd runs, and sets the unit's state.
-func (m *machine) endProcess(u policy.Unit) {
+func (m *machine) endProcess(u model.Unit) {
 	was := m.etcd.running
 	if m.etcd.paused {
 		m.lastFault = m.w.now
@@ -226,7 +226,7 @@ func (m *machine) joinExisting() (*cluster, *member, string) {
 		}
 		c := o.cluster()
 		other := c.find(o.disk.data.member)
-		if other == nil || !slices.ContainsFunc(m.disk.initial, func(i policy.InitialMember) bool { return i.PeerURL == other.url }) {
+		if other == nil || !slices.ContainsFunc(m.disk.initial, func(i model.InitialMember) bool { return i.PeerURL == other.url }) {
 			continue
 		}
 		me := c.byURL(m.peerURL())
@@ -243,12 +243,12 @@ func (m *machine) joinExisting() (*cluster, *member, string) {
 
 // memberID and clusterID compute ids as etcd does. They do not use the code of package policy, so
 // that the simulator finds mistakes in that code.
-func memberID(peerURL, token string) policy.MemberID {
+func memberID(peerURL, token string) model.MemberID {
 	sum := sha1.Sum([]byte(peerURL + token))
-	return policy.MemberID(binary.BigEndian.Uint64(sum[:]))
+	return model.MemberID(binary.BigEndian.Uint64(sum[:]))
 }
 
-func clusterID(initial []policy.InitialMember, token string) policy.ClusterID {
+func clusterID(initial []model.InitialMember, token string) model.ClusterID {
 	var ids []uint64
 	for _, i := range initial {
 		ids = append(ids, uint64(memberID(i.PeerURL, token)))
@@ -259,5 +259,5 @@ func clusterID(initial []policy.InitialMember, token string) policy.ClusterID {
 		b = binary.BigEndian.AppendUint64(b, id)
 	}
 	sum := sha1.Sum(b)
-	return policy.ClusterID(binary.BigEndian.Uint64(sum[:]))
+	return model.ClusterID(binary.BigEndian.Uint64(sum[:]))
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // rareFaults are faults that few clusters see: changes with etcdctl, suspended machines, exchanged
@@ -85,7 +85,7 @@ func (w *world) restoreLock(at time.Duration) {
 		}
 		// Do not restore the snapshot while a lock is in progress. The holder can reboot at any
 		// moment, and no agent can prevent that reboot.
-		if slices.ContainsFunc(c.lock.holders, func(h policy.Holder) bool { return h.Phase == policy.InProgress }) {
+		if slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool { return h.Phase == model.InProgress }) {
 			return
 		}
 		w.logf("", "a snapshot is restored: revision %d -> %d, holders %v", c.rev, rev, holders)
@@ -142,11 +142,11 @@ func (w *world) suspendMachine(m *machine, d time.Duration) {
 	if m.etcd.running && !m.etcd.paused {
 		w.block(m, d)
 	}
-	w.touch(policy.SourcePeers)
+	w.touch(model.SourcePeers)
 	w.after(d, func() {
 		w.logf(m.id, "the machine continues")
 		m.lastFault = w.now
-		w.touch(policy.SourcePeers)
+		w.touch(model.SourcePeers)
 	})
 }
 
@@ -168,7 +168,7 @@ func (w *world) exchangeVolumes(m *machine) {
 	}
 	w.exchange(m, o)
 	back := func() {
-		if m.state == policy.InstanceRunning && o.state == policy.InstanceRunning && m.disk.record.Instance == o.id && o.disk.record.Instance == m.id {
+		if m.state == model.InstanceRunning && o.state == model.InstanceRunning && m.disk.record.Instance == o.id && o.disk.record.Instance == m.id {
 			w.exchange(m, o)
 		}
 	}
@@ -219,13 +219,13 @@ func (w *world) mixAgents(_ *machine) {
 		for _, o := range all {
 			if updated[m] != updated[o] {
 				if m.unreadablePeers == nil {
-					m.unreadablePeers = map[policy.InstanceID]bool{}
+					m.unreadablePeers = map[model.InstanceID]bool{}
 				}
 				m.unreadablePeers[o.id] = true
 			}
 		}
 	}
-	w.touch(policy.SourcePeers)
+	w.touch(model.SourcePeers)
 	w.after(w.faultDuration(), func() {
 		for _, m := range all {
 			m.unreadablePeers = nil
@@ -233,7 +233,7 @@ func (w *world) mixAgents(_ *machine) {
 				m.restartAgent(w.between(time.Second, 10*time.Second))
 			}
 		}
-		w.touch(policy.SourcePeers)
+		w.touch(model.SourcePeers)
 	})
 }
 
@@ -245,7 +245,7 @@ func (w *world) newAddress() int {
 		return n
 	}
 	for i, m := range slices.Backward(w.machines) {
-		terminated := m.state == policy.InstanceTerminated || m.state == policy.InstanceNotFound
+		terminated := m.state == model.InstanceTerminated || m.state == model.InstanceNotFound
 		used := slices.ContainsFunc(w.machines[i+1:], func(o *machine) bool { return o.address() == m.address() })
 		if terminated && !used && m.name == "" {
 			return m.ip

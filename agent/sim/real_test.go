@@ -11,7 +11,7 @@ import (
 	"time"
 
 	real "github.com/quorumd/quorumd/agent"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestRealAgents runs three real agents (package agent) in the simulator's world. The agents must
@@ -25,7 +25,7 @@ func TestRealAgents(t *testing.T) {
 		var mu sync.Mutex
 		w := newWorld(Options{Seed: 1, Full: true, plan: &plan{
 			desired: 3, launchHook: 2 * time.Minute, terminateHook: 5 * time.Minute, launchBefore: true,
-			expiresTo: policy.Abandon, writeRate: 20, skewed: true, reboot: policy.RebootConfig{Strategy: policy.StrategyOff},
+			expiresTo: model.Abandon, writeRate: 20, skewed: true, reboot: model.RebootConfig{Strategy: model.StrategyOff},
 		}})
 		do := func(f func()) { // runs f in the world after all events that are due
 			mu.Lock()
@@ -81,8 +81,8 @@ type parts struct {
 	a      *agent
 	loop   *real.Agent
 	do     func(func())
-	acting *call       // the action in progress
-	seen   policy.Lock // the lock after the last action
+	acting *call      // the action in progress
+	seen   model.Lock // the lock after the last action
 }
 
 // Handle receives the log messages of the real agent. The agent logs when an action begins or ends,
@@ -120,7 +120,7 @@ func (p *parts) call(f func() error) (err error) {
 }
 
 // observeSource reads one source.
-func observeSource[T any](p *parts, s policy.Source, f *policy.Fact[T]) (v T, err error) {
+func observeSource[T any](p *parts, s model.Source, f *model.Fact[T]) (v T, err error) {
 	err = p.call(func() error {
 		p.a.observe(s)()
 		if v = f.Value; f.Err != "" {
@@ -131,7 +131,7 @@ func observeSource[T any](p *parts, s policy.Source, f *policy.Fact[T]) (v T, er
 	return v, err
 }
 
-func (p *parts) act(a policy.Action) error {
+func (p *parts) act(a model.Action) error {
 	return p.call(func() error {
 		c := *p.acting
 		c.act = a
@@ -143,49 +143,49 @@ func (p *parts) act(a policy.Action) error {
 	})
 }
 
-func (p *parts) Target(context.Context) (policy.Target, error) {
-	return observeSource(p, policy.SourceTarget, &p.a.View.Lifecycle)
+func (p *parts) Target(context.Context) (model.Target, error) {
+	return observeSource(p, model.SourceTarget, &p.a.View.Lifecycle)
 }
 
-func (p *parts) Spot(context.Context) (policy.SpotInterruption, error) {
-	return observeSource(p, policy.SourceSpot, &p.a.View.Spot)
+func (p *parts) Spot(context.Context) (model.SpotInterruption, error) {
+	return observeSource(p, model.SourceSpot, &p.a.View.Spot)
 }
 
-func (p *parts) Group(context.Context) (policy.Group, error) {
-	return observeSource(p, policy.SourceGroup, &p.a.View.Group)
+func (p *parts) Group(context.Context) (model.Group, error) {
+	return observeSource(p, model.SourceGroup, &p.a.View.Group)
 }
 
-func (p *parts) Instances(_ context.Context, ids []policy.InstanceID) (is map[policy.InstanceID]policy.Instance, err error) {
+func (p *parts) Instances(_ context.Context, ids []model.InstanceID) (is map[model.InstanceID]model.Instance, err error) {
 	err = p.call(func() error { p.a.observeInstances(p.a.m.clock(), ids)(); is = p.a.View.Instances.Value; return nil })
 	return is, err
 }
 
-func (p *parts) Members(context.Context) (policy.MemberList, error) {
-	return observeSource(p, policy.SourceMembers, &p.a.View.Members)
+func (p *parts) Members(context.Context) (model.MemberList, error) {
+	return observeSource(p, model.SourceMembers, &p.a.View.Members)
 }
 
 func (p *parts) Version(context.Context) (string, error) {
-	return observeSource(p, policy.SourceVersions, &p.a.View.EtcdVersion)
+	return observeSource(p, model.SourceVersions, &p.a.View.EtcdVersion)
 }
 
 func (p *parts) ClusterVersion(context.Context, []string) (string, error) {
-	return observeSource(p, policy.SourceVersions, &p.a.View.ClusterVersion)
+	return observeSource(p, model.SourceVersions, &p.a.View.ClusterVersion)
 }
 
-func (p *parts) Lock(context.Context) (policy.Lock, error) {
-	return observeSource(p, policy.SourceLock, &p.a.View.Lock)
+func (p *parts) Lock(context.Context) (model.Lock, error) {
+	return observeSource(p, model.SourceLock, &p.a.View.Lock)
 }
 
-func (p *parts) Data() (policy.Data, error) {
-	return observeSource(p, policy.SourceData, &p.a.View.Data)
+func (p *parts) Data() (model.Data, error) {
+	return observeSource(p, model.SourceData, &p.a.View.Data)
 }
 
-func (p *parts) Probe(_ context.Context, url string) (h policy.Health, err error) {
+func (p *parts) Probe(_ context.Context, url string) (h model.Health, err error) {
 	err = p.call(func() (err error) { h, err = p.a.probeURL(url); return err })
 	return h, err
 }
 
-func (p *parts) Peer(_ context.Context, host string) (is policy.Peer, err error) {
+func (p *parts) Peer(_ context.Context, host string) (is model.Peer, err error) {
 	err = errNoConnection
 	p.do(func() {
 		for _, o := range p.a.w.machines {
@@ -199,7 +199,7 @@ func (p *parts) Peer(_ context.Context, host string) (is policy.Peer, err error)
 
 // KeepQueued adds the node to the lock's queue, or renews the lease of its entry. It then waits
 // until the lease must be renewed again. The agent calls it in a loop.
-func (p *parts) KeepQueued(ctx context.Context, d policy.KeepQueued, _ func()) error {
+func (p *parts) KeepQueued(ctx context.Context, d model.KeepQueued, _ func()) error {
 	var in *cluster
 	err := p.call(func() error {
 		if _, in = p.a.server(0); in == nil || !in.enqueue(p.a.m.id, p.a.m.bootID(), d) {
@@ -217,81 +217,81 @@ func (p *parts) KeepQueued(ctx context.Context, d policy.KeepQueued, _ func()) e
 	return err
 }
 
-func (p *parts) LastRead() (l policy.Lock) { p.do(func() { l = p.seen }); return l }
+func (p *parts) LastRead() (l model.Lock) { p.do(func() { l = p.seen }); return l }
 
 func (p *parts) Heartbeat(context.Context, string) error {
 	return p.call(func() error { return p.a.m.group.heartbeat(p.a.m) })
 }
 
-func (p *parts) Complete(_ context.Context, hook string, r policy.HookResult) error {
-	return p.act(policy.CompleteHook{Hook: hook, Result: r})
+func (p *parts) Complete(_ context.Context, hook string, r model.HookResult) error {
+	return p.act(model.CompleteHook{Hook: hook, Result: r})
 }
 
 func (p *parts) WriteTag(_ context.Context, value string) error {
 	_, detached, _ := strings.Cut(value, " ")
-	return p.act(policy.WriteTag{Cluster: p.a.m.disk.record.Cluster, Detached: detached})
+	return p.act(model.WriteTag{Cluster: p.a.m.disk.record.Cluster, Detached: detached})
 }
 
-func (p *parts) TagInstance(_ context.Context, id policy.ClusterID) error {
-	return p.call(func() error { _, err := p.a.effectRecovery(policy.TagInstance{Cluster: id}); return err })
+func (p *parts) TagInstance(_ context.Context, id model.ClusterID) error {
+	return p.call(func() error { _, err := p.a.effectRecovery(model.TagInstance{Cluster: id}); return err })
 }
 
-func (p *parts) Tagged(context.Context, policy.ClusterID) (map[policy.InstanceID]policy.TaggedInstance, error) {
-	return observeSource(p, policy.SourceTagged, &p.a.View.Tagged)
+func (p *parts) Tagged(context.Context, model.ClusterID) (map[model.InstanceID]model.TaggedInstance, error) {
+	return observeSource(p, model.SourceTagged, &p.a.View.Tagged)
 }
 
-func (p *parts) Region(context.Context) (policy.Region, error) {
-	return observeSource(p, policy.SourceRegion, &p.a.View.Region)
+func (p *parts) Region(context.Context) (model.Region, error) {
+	return observeSource(p, model.SourceRegion, &p.a.View.Region)
 }
 
-func (p *parts) AddLearner(_ context.Context, id policy.InstanceID, url string) (policy.MemberID, error) {
-	return 0, p.act(policy.AddLearner{Instance: id, PeerURL: url})
+func (p *parts) AddLearner(_ context.Context, id model.InstanceID, url string) (model.MemberID, error) {
+	return 0, p.act(model.AddLearner{Instance: id, PeerURL: url})
 }
 
-func (p *parts) Promote(_ context.Context, id policy.MemberID) error {
-	return p.act(policy.Promote{Member: id})
+func (p *parts) Promote(_ context.Context, id model.MemberID) error {
+	return p.act(model.Promote{Member: id})
 }
 
-func (p *parts) Remove(_ context.Context, which policy.RemoveMember) error { return p.act(which) }
+func (p *parts) Remove(_ context.Context, which model.RemoveMember) error { return p.act(which) }
 
-func (p *parts) MoveLeader(_ context.Context, to policy.MemberID) error {
-	return p.act(policy.MoveLeader{To: to})
+func (p *parts) MoveLeader(_ context.Context, to model.MemberID) error {
+	return p.act(model.MoveLeader{To: to})
 }
 
-func (p *parts) AcquireLock(_ context.Context, t policy.LockClaim) error {
-	return p.act(policy.AcquireLock{Claim: t})
+func (p *parts) AcquireLock(_ context.Context, t model.LockClaim) error {
+	return p.act(model.AcquireLock{Claim: t})
 }
 
 func (p *parts) MarkInProgress(_ context.Context, revision int64) error {
-	return p.act(policy.MarkInProgress{Revision: revision})
+	return p.act(model.MarkInProgress{Revision: revision})
 }
 
 func (p *parts) ReleaseLock(_ context.Context, slot int, revision int64) error {
-	return p.act(policy.ReleaseLock{Slot: slot, Revision: revision})
+	return p.act(model.ReleaseLock{Slot: slot, Revision: revision})
 }
 
-func (p *parts) Start(_ context.Context, how policy.StartEtcd) error { return p.act(how) }
-func (p *parts) Stop(_ context.Context, how policy.StopEtcd) error   { return p.act(how) }
-func (p *parts) Save(r policy.Record) error                          { return p.act(policy.WriteRecord{Record: r}) }
-func (p *parts) Archive(why string) (string, error)                  { return "", p.act(policy.ArchiveData{Why: why}) }
-func (p *parts) Watch(ctx context.Context, _ func()) error           { <-ctx.Done(); return ctx.Err() }
-func (p *parts) SetEndpoints([]string)                               {}
-func (p *parts) Allow(context.Context) error                         { return nil }
-func (p *parts) Ready() error                                        { return nil }
-func (p *parts) Watchdog() error                                     { return nil }
-func (p *parts) Status(string) error                                 { return nil }
+func (p *parts) Start(_ context.Context, how model.StartEtcd) error { return p.act(how) }
+func (p *parts) Stop(_ context.Context, how model.StopEtcd) error   { return p.act(how) }
+func (p *parts) Save(r model.Record) error                          { return p.act(model.WriteRecord{Record: r}) }
+func (p *parts) Archive(why string) (string, error)                 { return "", p.act(model.ArchiveData{Why: why}) }
+func (p *parts) Watch(ctx context.Context, _ func()) error          { <-ctx.Done(); return ctx.Err() }
+func (p *parts) SetEndpoints([]string)                              {}
+func (p *parts) Allow(context.Context) error                        { return nil }
+func (p *parts) Ready() error                                       { return nil }
+func (p *parts) Watchdog() error                                    { return nil }
+func (p *parts) Status(string) error                                { return nil }
 
 // unit implements the reader of etcd's unit.
 type unit struct{ p *parts }
 
-func (u unit) State(context.Context) (policy.Unit, error) {
-	return observeSource(u.p, policy.SourceUnit, &u.p.a.View.Unit)
+func (u unit) State(context.Context) (model.Unit, error) {
+	return observeSource(u.p, model.SourceUnit, &u.p.a.View.Unit)
 }
 
 // Watch reports an empty state every second. The agent then reads the real state.
-func (u unit) Watch(ctx context.Context, report func(policy.Unit, error)) error {
+func (u unit) Watch(ctx context.Context, report func(model.Unit, error)) error {
 	for ctx.Err() == nil {
-		report(policy.Unit{}, nil)
+		report(model.Unit{}, nil)
 		time.Sleep(time.Second)
 	}
 	return ctx.Err()

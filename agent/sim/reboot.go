@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // system is the part of a machine that concerns reboots: reboot sources, users, logind, and the
@@ -50,27 +50,27 @@ func (m *machine) bootID() string { return fmt.Sprintf("boot-%d", m.boot) }
 
 // rebootSignals returns what this machine's reboot sources report. If a FleetLock client installs
 // the updates, the agent has no source for these updates.
-func (m *machine) rebootSignals() map[policy.RebootSource]policy.RebootSignal {
+func (m *machine) rebootSignals() map[model.RebootSource]model.RebootSignal {
 	s := &m.sys
-	out := map[policy.RebootSource]policy.RebootSignal{
-		policy.RebootSourceSentinel:        {Required: s.sentinel},
-		policy.RebootSourceScheduledEvents: {Required: s.event != "", ID: s.event, Due: epoch.Add(s.due)},
+	out := map[model.RebootSource]model.RebootSignal{
+		model.RebootSourceSentinel:        {Required: s.sentinel},
+		model.RebootSourceScheduledEvents: {Required: s.event != "", ID: s.event, Due: epoch.Add(s.due)},
 	}
 	if s.event == "" {
-		out[policy.RebootSourceScheduledEvents] = policy.RebootSignal{}
+		out[model.RebootSourceScheduledEvents] = model.RebootSignal{}
 	}
 	if !m.w.plan.fleetlock {
-		out[policy.RebootSourceUpdateEngine] = policy.RebootSignal{Required: s.update, ID: s.release}
+		out[model.RebootSourceUpdateEngine] = model.RebootSignal{Required: s.update, ID: s.release}
 	}
 	return out
 }
 
-func (m *machine) logind() (policy.Login, error) {
+func (m *machine) logind() (model.Login, error) {
 	s := &m.sys
 	if s.unresponsive {
-		return policy.Login{}, errLogind
+		return model.Login{}, errLogind
 	}
-	l := policy.Login{ShuttingDown: s.shuttingDown}
+	l := model.Login{ShuttingDown: s.shuttingDown}
 	if s.user {
 		l.Users = []string{"core on tty1"}
 	}
@@ -82,9 +82,9 @@ func (m *machine) logind() (policy.Login, error) {
 
 func (m *machine) sysChanged() {
 	if m.agent != nil {
-		m.agent.touch(policy.SourceRebootSignals)
-		m.agent.touch(policy.SourceLogin)
-		m.agent.touch(policy.SourceUnits)
+		m.agent.touch(model.SourceRebootSignals)
+		m.agent.touch(model.SourceLogin)
+		m.agent.touch(model.SourceUnits)
 	}
 }
 
@@ -110,14 +110,14 @@ func (m *machine) requestReboot() error {
 
 // recordNeeds records all causes for a reboot that the agent knows when it decides to reboot. The
 // agent is allowed to reboot once more for an update that is installed after this decision.
-func (m *machine) recordNeeds(act policy.Action, signals map[policy.RebootSource]policy.Fact[policy.RebootSignal]) {
-	if _, reboot := act.(policy.Reboot); !reboot {
+func (m *machine) recordNeeds(act model.Action, signals map[model.RebootSource]model.Fact[model.RebootSignal]) {
+	if _, reboot := act.(model.Reboot); !reboot {
 		return
 	}
 	m.sys.knownNeeds = nil
 	for s, f := range signals {
 		need := f.Value.ID
-		if s == policy.RebootSourceSentinel {
+		if s == model.RebootSourceSentinel {
 			need = m.sys.sentinelCause // the sentinel command reports no id
 		}
 		if f.Known() && f.Value.Required && need != "" {
@@ -150,7 +150,7 @@ func (m *machine) recordReboot(needs []string) {
 // simulator clears servedNeeds when the machine gets another volume, but the record on that volume
 // can still list the update.
 func (m *machine) recorded(release string) bool {
-	r, need := m.disk.record.LastReboot, string(policy.RebootSourceUpdateEngine)+"/"+release
+	r, need := m.disk.record.LastReboot, string(model.RebootSourceUpdateEngine)+"/"+release
 	return r != nil && (slices.Contains(r.For, need) || slices.Contains(r.Earlier, need))
 }
 
@@ -293,7 +293,7 @@ func (w *world) stopClient(m *machine) {
 }
 
 // holders returns the holders of the lock in the current cluster.
-func (w *world) holders() []policy.Holder {
+func (w *world) holders() []model.Holder {
 	if c := w.current(); c != nil {
 		return slices.Clone(c.lock.holders)
 	}
@@ -304,12 +304,12 @@ func (w *world) holders() []policy.Holder {
 // lock. The request names the revision of the lock that the operator has read.
 func (w *world) operatorReleases(m *machine) {
 	for _, h := range w.holders() {
-		if h.Reason == policy.LockForLeave {
+		if h.Reason == model.LockForLeave {
 			continue
 		}
 		w.after(w.between(0, 2*time.Minute), func() {
 			if m.agent != nil {
-				m.agent.submit(policy.Request{Kind: policy.LockRelease, Instance: h.Instance, Revision: h.Revision}, time.Minute, nil)
+				m.agent.submit(model.Request{Kind: model.LockRelease, Instance: h.Instance, Revision: h.Revision}, time.Minute, nil)
 			}
 		})
 		return
@@ -321,16 +321,16 @@ func (w *world) operatorLocks(m *machine) {
 	if m.agent == nil {
 		return
 	}
-	m.agent.submit(policy.Request{Kind: policy.LockAcquire, Why: "maintenance"}, time.Minute, nil)
+	m.agent.submit(model.Request{Kind: model.LockAcquire, Why: "maintenance"}, time.Minute, nil)
 	w.after(w.between(5*time.Minute, time.Hour), func() { w.releaseOperatorLock(m) })
 }
 
 // releaseOperatorLock releases the lock that an operator has acquired on a node, and retries until
 // the lock is released.
 func (w *world) releaseOperatorLock(m *machine) {
-	held := slices.ContainsFunc(w.holders(), func(h policy.Holder) bool { return h.Instance == m.id && h.Reason == policy.LockForOperator })
+	held := slices.ContainsFunc(w.holders(), func(h model.Holder) bool { return h.Instance == m.id && h.Reason == model.LockForOperator })
 	if held && m.agent != nil {
-		m.agent.submit(policy.Request{Kind: policy.LockRelease}, time.Minute, nil)
+		m.agent.submit(model.Request{Kind: model.LockRelease}, time.Minute, nil)
 	}
 	if held || !w.calm && w.chance(0.1) {
 		w.after(2*time.Minute, func() { w.releaseOperatorLock(m) })
@@ -342,11 +342,11 @@ func (w *world) requestReboot(m *machine) {
 	if m.agent == nil {
 		return
 	}
-	m.agent.submit(policy.Request{Kind: policy.RequestReboot, Why: "a new kernel"}, time.Minute, nil)
+	m.agent.submit(model.Request{Kind: model.RequestReboot, Why: "a new kernel"}, time.Minute, nil)
 	if w.chance(0.3) {
 		w.after(w.between(0, 2*time.Minute), func() {
 			if m.agent != nil {
-				m.agent.submit(policy.Request{Kind: policy.CancelReboot}, time.Minute, nil)
+				m.agent.submit(model.Request{Kind: model.CancelReboot}, time.Minute, nil)
 			}
 		})
 	}
@@ -373,7 +373,7 @@ func (w *world) missingReboots() []string {
 	}
 	for _, m := range w.notTerminated() {
 		in := m.group.find(m.id) != nil
-		if off := w.cfg.Reboot.Strategy == policy.StrategyOff && !w.plan.fleetlock; m.sys.update && in && !off && !m.sys.servedNeeds[m.sys.release] && !m.recorded(m.sys.release) {
+		if off := w.cfg.Reboot.Strategy == model.StrategyOff && !w.plan.fleetlock; m.sys.update && in && !off && !m.sys.servedNeeds[m.sys.release] && !m.recorded(m.sys.release) {
 			out = append(out, fmt.Sprintf("%s still waits for its reboot", m.id))
 		}
 		if o := m.disk.record.Reboot; o != nil {

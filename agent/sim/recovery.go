@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // The invariants of the recovery of a lost quorum. The invariant OneCluster also applies to
@@ -39,8 +39,8 @@ var (
 // of the lost cluster. Voters is the number of voters of the lost cluster. Left is how many of them
 // still have their data, and do not take part in the recovery.
 type Replaced struct {
-	Instance     policy.InstanceID
-	Old, New     policy.ClusterID
+	Instance     model.InstanceID
+	Old, New     model.ClusterID
 	Left, Voters int
 	// Index is the last entry that the new cluster has from the lost one. Best is the last entry on
 	// the disk of any instance that took part in the recovery.
@@ -56,14 +56,14 @@ type Replaced struct {
 // is the number of the cluster's voters that still have their data, including the agent's own
 // member.
 type GivesUp struct {
-	Instance     policy.InstanceID
-	Cluster      policy.ClusterID
+	Instance     model.InstanceID
+	Cluster      model.ClusterID
 	Left, Voters int
 }
 
 // instanceTag is the tag quorumd:member of an instance. EC2 shows a new value a little later.
 type instanceTag struct {
-	value, shown policy.ClusterID
+	value, shown model.ClusterID
 	version      int
 }
 
@@ -74,7 +74,7 @@ func (m *machine) mayNotTag() bool {
 	return m.w.opt.Seed%8 == 5 && slices.Index(m.w.machines, m)%2 == 1
 }
 
-func (m *machine) setTag(id policy.ClusterID) {
+func (m *machine) setTag(id model.ClusterID) {
 	m.tag.value = id
 	m.tag.version++
 	version := m.tag.version
@@ -85,7 +85,7 @@ func (m *machine) setTag(id policy.ClusterID) {
 	m.w.after(lag, func() {
 		if m.tag.version == version {
 			m.tag.shown = id
-			m.w.touch(policy.SourceTagged, policy.SourceRegion)
+			m.w.touch(model.SourceTagged, model.SourceRegion)
 		}
 	})
 }
@@ -97,9 +97,9 @@ func (a *agent) observeTagged(began time.Time) func() bool {
 	if a.w.anyZoneDown() {
 		return func() bool { return storeError(&a.View.Tagged, errZone) }
 	}
-	is, cluster := map[policy.InstanceID]policy.TaggedInstance{}, policy.TaggedCluster(&a.View)
+	is, cluster := map[model.InstanceID]model.TaggedInstance{}, model.TaggedCluster(&a.View)
 	for _, m := range a.w.machines {
-		if m == a.m || m.state != policy.InstanceNotFound && m.tag.shown != 0 && m.tag.shown == cluster {
+		if m == a.m || m.state != model.InstanceNotFound && m.tag.shown != 0 && m.tag.shown == cluster {
 			is[m.id] = m.tagged()
 		}
 	}
@@ -108,21 +108,21 @@ func (a *agent) observeTagged(began time.Time) func() bool {
 
 // effectRecovery applies a step of a recovery to the world. detail is the text that the step
 // returns to the agent, such as the end of the member's log.
-func (a *agent) effectRecovery(act policy.Action) (detail string, err error) {
+func (a *agent) effectRecovery(act model.Action) (detail string, err error) {
 	m := a.m
 	switch act := act.(type) {
-	case policy.TagInstance:
+	case model.TagInstance:
 		if !a.aws() || m.mayNotTag() {
 			return "", errAWS
 		}
 		m.setTag(act.Cluster)
-	case policy.ReplaceTag:
+	case model.ReplaceTag:
 		if !a.aws() {
 			return "", errAWS
 		}
 		for _, g := range a.w.groups {
 			if g.tag == act.Old.String() || g.tag == "" {
-				g.tag, g.permit = act.New.String(), policy.Permit{}
+				g.tag, g.permit = act.New.String(), model.Permit{}
 				// The AWS client adds its own instance to the tag if the instance is detached.
 				if g == a.ownGroup() && g.find(m.id) == nil && !slices.Contains(g.detached, m.id) {
 					g.detached = append(slices.Clone(g.detached), m.id)
@@ -131,18 +131,18 @@ func (a *agent) effectRecovery(act policy.Action) (detail string, err error) {
 				g.noteTag()
 			}
 		}
-	case policy.RecordCluster:
+	case model.RecordCluster:
 		return "", a.recordCluster(act)
-	case policy.ReadLogEnd:
+	case model.ReadLogEnd:
 		if m.unmounted || m.disk.data.empty() {
 			return "", errNoLog
 		}
-		return policy.LogEnd{Term: 1, Index: m.disk.data.index}.String(), nil
-	case policy.BuildSuccessor:
+		return model.LogEnd{Term: 1, Index: m.disk.data.index}.String(), nil
+	case model.BuildSuccessor:
 		return "", m.buildSuccessor(act)
-	case policy.FindBackup:
+	case model.FindBackup:
 		return a.w.backups.find(act.Cluster)
-	case policy.ClaimData:
+	case model.ClaimData:
 		v := a.w.opt.Variant
 		have, err := a.w.backups.claim(act, v != nil && v.Overwrite)
 		return have.String(), err
@@ -152,7 +152,7 @@ func (a *agent) effectRecovery(act policy.Action) (detail string, err error) {
 
 // buildSuccessor replaces this machine's data with the data of a new cluster. The new cluster has
 // the keys of the old cluster, or those of a snapshot.
-func (m *machine) buildSuccessor(act policy.BuildSuccessor) error {
+func (m *machine) buildSuccessor(act model.BuildSuccessor) error {
 	switch {
 	case !m.etcd.unit.Stopped():
 		return errRunning
@@ -171,8 +171,8 @@ func (m *machine) buildSuccessor(act policy.BuildSuccessor) error {
 
 // formSuccessor creates a new cluster with the keys of an old cluster. It replaces the data on this
 // machine with that of the new cluster.
-func (m *machine) formSuccessor(old *cluster, index uint64, act policy.BuildSuccessor) *cluster {
-	next := m.w.form([]policy.InitialMember{{Name: string(m.id), PeerURL: act.PeerURL}}, act.Token)
+func (m *machine) formSuccessor(old *cluster, index uint64, act model.BuildSuccessor) *cluster {
+	next := m.w.form([]model.InitialMember{{Name: string(m.id), PeerURL: act.PeerURL}}, act.Token)
 	if old == next || m.disk.data.cluster == next.id {
 		return next
 	}
@@ -234,7 +234,7 @@ func (c *cluster) reportSuccessor(m *machine) {
 // knownCommitted returns the last entry of a cluster that a member had reported to this machine's
 // agent as committed. It returns 0 if the agent knows none, for example because it has restarted.
 // It ignores abandoned machines, because these possibly accept writes until the new cluster starts.
-func (m *machine) knownCommitted(id policy.ClusterID) uint64 {
+func (m *machine) knownCommitted(id model.ClusterID) uint64 {
 	last := uint64(0)
 	if m.agent == nil {
 		return last
@@ -271,7 +271,7 @@ func (e Replaced) check(c *Checker, at time.Duration) {
 }
 
 // replace records that a new cluster has replaced an old cluster.
-func (c *Checker) replace(old, successor policy.ClusterID) {
+func (c *Checker) replace(old, successor model.ClusterID) {
 	if c.current == old {
 		c.current, c.lost = successor, false
 	}
@@ -347,8 +347,8 @@ func (w *world) recoverable() *machine {
 // listsUnknown reports whether the group's tag lists an instance that EC2 no longer knows, and that
 // this machine's agent has not seen as terminated.
 func (m *machine) listsUnknown() bool {
-	return slices.ContainsFunc(m.group.detached, func(id policy.InstanceID) bool {
-		return m.w.machine(id).state == policy.InstanceNotFound && !m.agent.State.Terminated[id]
+	return slices.ContainsFunc(m.group.detached, func(id model.InstanceID) bool {
+		return m.w.machine(id).state == model.InstanceNotFound && !m.agent.State.Terminated[id]
 	})
 }
 
@@ -393,8 +393,8 @@ func (w *world) scheduleLosses() {
 // instance still exists.
 func (w *world) allowRecoveries() {
 	for _, m := range w.notTerminated() {
-		if m.agent != nil && m.agent.Reason(policy.ConcernElection) == policy.QuorumLost {
-			m.agent.submit(policy.Request{Kind: policy.AllowRecovery}, requestTimeout, nil)
+		if m.agent != nil && m.agent.Reason(model.ConcernElection) == model.QuorumLost {
+			m.agent.submit(model.Request{Kind: model.AllowRecovery}, requestTimeout, nil)
 			break
 		}
 	}
@@ -467,34 +467,34 @@ func recoveryVariants() []Variant {
 
 // ownListOnly hides all other instances in the tags and in the group, so that the node finds other
 // voters only in its own member list.
-func ownListOnly(_ policy.Config, v *policy.View) {
+func ownListOnly(_ model.Config, v *model.View) {
 	if v.Members.Known() || !v.Tagged.Ever() {
 		return
 	}
 	self := v.Self.Instance
-	v.Tagged.Value = map[policy.InstanceID]policy.TaggedInstance{self: v.Tagged.Value[self]}
-	v.Group.Value.Instances = slices.DeleteFunc(slices.Clone(v.Group.Value.Instances), func(i policy.GroupInstance) bool { return i.ID != self })
+	v.Tagged.Value = map[model.InstanceID]model.TaggedInstance{self: v.Tagged.Value[self]}
+	v.Group.Value.Instances = slices.DeleteFunc(slices.Clone(v.Group.Value.Instances), func(i model.GroupInstance) bool { return i.ID != self })
 }
 
 // unresponsiveTerminated treats every instance without a response from its agent as terminated.
-func unresponsiveTerminated(_ policy.Config, v *policy.View) {
-	terminatedIf(v, func(id policy.InstanceID, _ policy.InstanceState) bool { return !v.Peers[id].Known() })
+func unresponsiveTerminated(_ model.Config, v *model.View) {
+	terminatedIf(v, func(id model.InstanceID, _ model.InstanceState) bool { return !v.Peers[id].Known() })
 }
 
-func shuttingDownTerminated(_ policy.Config, v *policy.View) {
-	terminatedIf(v, func(_ policy.InstanceID, s policy.InstanceState) bool { return s == policy.InstanceShuttingDown })
+func shuttingDownTerminated(_ model.Config, v *model.View) {
+	terminatedIf(v, func(_ model.InstanceID, s model.InstanceState) bool { return s == model.InstanceShuttingDown })
 }
 
 // terminatedIf makes other instances look terminated to a node without a leader, if the function
 // terminated returns true for them.
-func terminatedIf(v *policy.View, terminated func(policy.InstanceID, policy.InstanceState) bool) {
+func terminatedIf(v *model.View, terminated func(model.InstanceID, model.InstanceState) bool) {
 	if v.Members.Known() || v.Record.Member == 0 {
 		return
 	}
-	all := map[policy.InstanceID]policy.Instance{}
+	all := map[model.InstanceID]model.Instance{}
 	for id, i := range v.Instances.Value {
 		if id != v.Self.Instance && terminated(id, i.State) {
-			i.State = policy.InstanceTerminated
+			i.State = model.InstanceTerminated
 		}
 		all[id] = i
 	}
@@ -502,10 +502,10 @@ func terminatedIf(v *policy.View, terminated func(policy.InstanceID, policy.Inst
 }
 
 // sameEnds makes the logs of all survivors look equally long.
-func sameEnds(_ policy.Config, v *policy.View) {
-	same := policy.LogEnd{Term: 1, Index: 1}
-	hide := func(r *policy.Recovery) *policy.Recovery {
-		if r == nil || r.End == (policy.LogEnd{}) {
+func sameEnds(_ model.Config, v *model.View) {
+	same := model.LogEnd{Term: 1, Index: 1}
+	hide := func(r *model.Recovery) *model.Recovery {
+		if r == nil || r.End == (model.LogEnd{}) {
 			return r
 		}
 		changed := *r
@@ -523,7 +523,7 @@ func sameEnds(_ policy.Config, v *policy.View) {
 // aloneInRecovery makes each survivor recover the cluster alone. It changes the reports of the
 // other survivors, so that they seem to leave the recovery to this node. It also makes the group's
 // tag name this node's new cluster.
-func aloneInRecovery(_ policy.Config, v *policy.View) {
+func aloneInRecovery(_ model.Config, v *model.View) {
 	if r, d := v.Record.Recovery, v.Data.Value; r.Open() && d.Cluster != 0 && d.Cluster != r.Lost {
 		v.Group.Value.ClusterTag = d.Cluster.String()
 	}
@@ -531,7 +531,7 @@ func aloneInRecovery(_ policy.Config, v *policy.View) {
 	for id, f := range v.Peers {
 		if r := f.Value.Recovery; r.Open() {
 			changed := *r
-			changed.Agreed, changed.End, changed.LeftTo = true, policy.LogEnd{Term: 1, Index: 1}, v.Self.Instance
+			changed.Agreed, changed.End, changed.LeftTo = true, model.LogEnd{Term: 1, Index: 1}, v.Self.Instance
 			f.Value.Recovery = &changed
 			v.Peers[id] = f
 		}
@@ -540,7 +540,7 @@ func aloneInRecovery(_ policy.Config, v *policy.View) {
 
 // forgetRecovery hides the saved recovery from an agent that has just restarted, or that has left the
 // recovery to a node that has changed the group's tag. So this node starts its old data again.
-func forgetRecovery(_ policy.Config, v *policy.View) {
+func forgetRecovery(_ model.Config, v *model.View) {
 	r := v.Record.Recovery
 	if r.Open() && (v.Now.Sub(v.Started) < time.Minute || r.LeftTo != "" && v.Group.Value.ClusterTag != r.Lost.String()) {
 		v.Record.Recovery = nil
@@ -549,7 +549,7 @@ func forgetRecovery(_ policy.Config, v *policy.View) {
 
 // ignoreForeignData hides the data on an instance that has no member of its own. This is the data
 // of another instance, for example because two volumes were exchanged.
-func ignoreForeignData(_ policy.Config, v *policy.View) {
+func ignoreForeignData(_ model.Config, v *model.View) {
 	v.Peers = maps.Clone(v.Peers)
 	for id, f := range v.Peers {
 		f.Value.HasData = f.Value.HasData && f.Value.Member != 0
@@ -558,8 +558,8 @@ func ignoreForeignData(_ policy.Config, v *policy.View) {
 }
 
 // reportNoLoss saves a recovery without the index that other members had reported.
-func reportNoLoss(_ policy.Config, _ policy.View, d *policy.Decision) {
-	if w, ok := d.Action.(policy.WriteRecord); ok && w.Record.Recovery != nil {
+func reportNoLoss(_ model.Config, _ model.View, d *model.Decision) {
+	if w, ok := d.Action.(model.WriteRecord); ok && w.Record.Recovery != nil {
 		r := *w.Record.Recovery
 		r.Committed = 0
 		w.Record.Recovery = &r
@@ -567,8 +567,8 @@ func reportNoLoss(_ policy.Config, _ policy.View, d *policy.Decision) {
 	}
 }
 
-func neverRecover(_ policy.Config, _ policy.View, d *policy.Decision) {
-	if d.Verdicts[policy.ConcernElection].Reason == policy.Recovering {
+func neverRecover(_ model.Config, _ model.View, d *model.Decision) {
+	if d.Verdicts[model.ConcernElection].Reason == model.Recovering {
 		d.Action, d.Concern = nil, ""
 	}
 }

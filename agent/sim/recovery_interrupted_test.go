@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -82,10 +83,10 @@ func TestVolumeReplacedInRecovery(t *testing.T) {
 // not use the backup, the report must count them as missing.
 func TestNewerBackup(t *testing.T) {
 	for _, tt := range []struct {
-		mode policy.RestoreMode
+		mode model.RestoreMode
 		etcd string // the version of the backup
 		used bool
-	}{{policy.RestoreFinal, "3.5.0", true}, {policy.RestoreOff, "3.5.0", false}, {policy.RestoreFinal, "3.9.0", false}} {
+	}{{model.RestoreFinal, "3.5.0", true}, {model.RestoreOff, "3.5.0", false}, {model.RestoreFinal, "3.9.0", false}} {
 		w := quietWorldWith(t, Options{Seed: 3, Recover: true}, 3) // this seed has backups
 		c, all := w.current(), w.notTerminated()
 		w.cfg.Restore = tt.mode
@@ -153,7 +154,7 @@ func TestAbandonBuilder(t *testing.T) {
 	builder.powerOff()
 	builder.writtenOff = true
 	w.run(w.now + time.Minute)
-	other.agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: string(builder.id)}, requestTimeout, nil)
+	other.agent.submit(model.Request{Kind: model.AllowRecovery, Abandon: string(builder.id)}, requestTimeout, nil)
 	w.run(w.now + time.Minute)
 	w.group.tag = old.String() // as status advises
 	w.group.changed()
@@ -181,7 +182,7 @@ func TestSurvivorHangs(t *testing.T) {
 		c.settle()
 		all[0].touchLocal()
 		w.exactly(t, "the status asks for the permission", func() bool { return strings.Contains(all[0].advice(), "quorumd recover --yes") })
-		all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery}, requestTimeout, nil)
+		all[0].agent.submit(model.Request{Kind: model.AllowRecovery}, requestTimeout, nil)
 		if !w.recovers(c.id, 2*time.Minute) {
 			t.Errorf("%d nodes: the agents did not recover the cluster", n)
 		}
@@ -194,7 +195,7 @@ func TestSurvivorHangs(t *testing.T) {
 func TestAbandonedHolder(t *testing.T) {
 	w := quietWorldWith(t, Options{Recover: true}, 3)
 	c, all, since := w.current(), w.notTerminated(), len(w.lines)
-	all[1].agent.submit(policy.Request{Kind: policy.LockAcquire}, requestTimeout, nil)
+	all[1].agent.submit(model.Request{Kind: model.LockAcquire}, requestTimeout, nil)
 	w.exactly(t, "a node holds the lock", func() bool { return len(c.lock.holders) == 1 })
 	w.run(w.now + time.Minute)
 	for _, m := range all[1:] {
@@ -202,7 +203,7 @@ func TestAbandonedHolder(t *testing.T) {
 		m.writtenOff = true
 	}
 	w.run(w.now + time.Minute)
-	all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: string(all[1].id + "," + all[2].id)}, requestTimeout, nil)
+	all[0].agent.submit(model.Request{Kind: model.AllowRecovery, Abandon: string(all[1].id + "," + all[2].id)}, requestTimeout, nil)
 	w.exactly(t, "the new cluster has released the lock", func() bool { return w.current() != c && len(w.current().lock.holders) == 0 })
 	w.checkInvariants(t, since)
 }
@@ -215,7 +216,7 @@ func (w *world) returnInBuild(t *testing.T) {
 	// The simulator builds at once. So delay the step after the build.
 	building := true
 	w.opt.Audit = math.MaxInt // the audit would report this changed policy
-	w.decide = func(cfg policy.Config, st policy.State, v policy.View) (policy.State, policy.Decision) {
+	w.decide = func(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {
 		st, d := policy.Next(cfg, st, v)
 		if building && v.Data.Value.Cluster != c.id && v.Record.Recovery.Open() {
 			d.Action = nil
@@ -229,7 +230,7 @@ func (w *world) returnInBuild(t *testing.T) {
 	}
 	w.sidesChanged()
 	w.run(w.now + time.Minute)
-	all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: strings.Join(ids, ",")}, requestTimeout, nil)
+	all[0].agent.submit(model.Request{Kind: model.AllowRecovery, Abandon: strings.Join(ids, ",")}, requestTimeout, nil)
 	w.exactly(t, "a survivor has built the new data", func() bool { return w.current() != c })
 	for _, m := range all {
 		m.side, m.writtenOff = 0, false

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestOldVoterList checks a cluster of three voters that temporarily elects no leader. One agent
@@ -40,7 +40,7 @@ func TestOldVoterList(t *testing.T) {
 }
 
 // recovers reports whether a new cluster replaces the old one within the limit.
-func (w *world) recovers(old policy.ClusterID, limit time.Duration) bool {
+func (w *world) recovers(old model.ClusterID, limit time.Duration) bool {
 	_, recovered := w.until(limit, func() bool { return w.current().id != old && w.current().leader != 0 })
 	return recovered
 }
@@ -119,7 +119,7 @@ func TestAbandonZone(t *testing.T) {
 		for _, m := range all[1:] {
 			m.writtenOff = true
 		}
-		all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: strings.Join(ids, ",")}, requestTimeout, nil)
+		all[0].agent.submit(model.Request{Kind: model.AllowRecovery, Abandon: strings.Join(ids, ",")}, requestTimeout, nil)
 		if !w.recovers(old, 3*time.Minute) {
 			t.Errorf("seed %d: the node has not continued without the abandoned nodes", seed)
 		}
@@ -157,7 +157,7 @@ func TestZoneReturns(t *testing.T) {
 		}
 		w.sidesChanged()
 		w.run(w.now + time.Minute)
-		all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery, Abandon: ids}, requestTimeout, nil)
+		all[0].agent.submit(model.Request{Kind: model.AllowRecovery, Abandon: ids}, requestTimeout, nil)
 		w.run(w.now + 44*time.Second + time.Duration(seed)*time.Second)
 		for _, m := range all[2:] {
 			m.side = 0
@@ -196,7 +196,7 @@ func TestRecoverWithPermission(t *testing.T) {
 			t.Errorf("seed %d: the agents began the recovery without a permission", seed)
 		}
 		accepted := false
-		all[0].agent.submit(policy.Request{Kind: policy.AllowRecovery}, requestTimeout, func(a policy.AnswerRequest, ok bool) { accepted = ok && a.OK })
+		all[0].agent.submit(model.Request{Kind: model.AllowRecovery}, requestTimeout, func(a model.AnswerRequest, ok bool) { accepted = ok && a.OK })
 		if recovered := w.recovers(old, 3*time.Minute); !recovered || !accepted {
 			t.Errorf("seed %d: after the operator's request: the agent accepted it: %t, the cluster was recovered: %t, want both", seed, accepted, recovered)
 		}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // scene is a named scenario for broken policies. It begins with a healthy cluster.
@@ -79,7 +79,7 @@ func stopEtcd(all ...*machine) {
 }
 
 func withReboots(w *world) {
-	w.cfg.Reboot = policy.RebootConfig{Strategy: policy.StrategyLock}
+	w.cfg.Reboot = model.RebootConfig{Strategy: model.StrategyLock}
 	w.check.cfg = w.cfg
 }
 
@@ -125,7 +125,7 @@ var (
 	}}
 	onlyVoterIsDetached = scene{1, nil, func(w *world, all []*machine) {
 		w.group.items = nil
-		all[0].setTarget(policy.TargetDetached)
+		all[0].setTarget(model.TargetDetached)
 		w.suspendLaunches(5 * time.Minute)
 		w.wait(20 * time.Minute)
 		w.spotNotice(all[0])
@@ -136,7 +136,7 @@ var (
 		w.group.resize(4)
 	}}
 	freshStartIsRequested = scene{3, nil, func(w *world, _ []*machine) { w.requestFreshStart() }}
-	unitIsHidden          = scene{3, nil, func(_ *world, all []*machine) { all[1].hide(policy.SourceUnit, nil, time.Minute) }}
+	unitIsHidden          = scene{3, nil, func(_ *world, all []*machine) { all[1].hide(model.SourceUnit, nil, time.Minute) }}
 )
 
 // The scenes with volumes.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/explain"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 var (
@@ -68,7 +68,7 @@ func TestSeeds(t *testing.T) {
 
 // totals are the sums over many seeds.
 type totals struct {
-	reasons         map[policy.Reason]bool
+	reasons         map[model.Reason]bool
 	seeds           int
 	violated        map[Class]int // seeds with a violation of each class
 	passes, actions int
@@ -100,7 +100,7 @@ func runSeeds(t *testing.T, o Options) totals {
 	}
 	var next atomic.Int64
 	var mu sync.Mutex
-	sum := totals{reasons: map[policy.Reason]bool{}, violated: map[Class]int{}}
+	sum := totals{reasons: map[model.Reason]bool{}, violated: map[Class]int{}}
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
@@ -191,13 +191,13 @@ func (s *totals) add(r Result) {
 
 // checkReasons checks that every reason occurs on some seed, except the reasons in the map
 // unreached.
-func checkReasons(t *testing.T, n int, seen map[policy.Reason]bool) {
+func checkReasons(t *testing.T, n int, seen map[model.Reason]bool) {
 	failed := t.Failed()
 	for _, e := range explain.All() {
 		if slices.Contains([]explain.Topic{explain.Warnings, explain.Doctor, explain.Alerts}, e.Topic) {
 			continue // the entries of these topics are not reasons
 		}
-		r := policy.Reason(e.Name)
+		r := model.Reason(e.Name)
 		_, excused := unreached[r]
 		if !seen[r] && !excused && n >= 1000 && !failed {
 			t.Errorf("no agent reported the reason %s on any seed", r)

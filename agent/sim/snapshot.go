@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // OneSuccessor requires that only one cluster continues with the data of a lost cluster. An
@@ -21,9 +21,9 @@ const NewestRestored Invariant = "NewestRestored"
 // acknowledged writes a final snapshot lacks. Newer is the name of a backup with newer data that was
 // stored before the restore began. It is empty if there is none, or if an operator chose the snapshot.
 type Restored struct {
-	Instance policy.InstanceID
-	Old, New policy.ClusterID
-	Others   []policy.InstanceID
+	Instance model.InstanceID
+	Old, New model.ClusterID
+	Others   []model.InstanceID
 	Lacks    uint64
 	Newer    string
 }
@@ -74,8 +74,8 @@ func (w *world) requestRestore(losses int) {
 		if w.hasLeader() {
 			return
 		}
-		w.group.detached = slices.DeleteFunc(slices.Clone(w.group.detached), func(id policy.InstanceID) bool {
-			return w.machine(id).state == policy.InstanceNotFound // only an operator can know that it no longer exists
+		w.group.detached = slices.DeleteFunc(slices.Clone(w.group.detached), func(id model.InstanceID) bool {
+			return w.machine(id).state == model.InstanceNotFound // only an operator can know that it no longer exists
 		})
 		w.group.changed()
 		for _, m := range w.notTerminated() {
@@ -83,12 +83,12 @@ func (w *world) requestRestore(losses int) {
 				m.terminate() // an operator must terminate a learner whose cluster has no voter left
 				continue
 			}
-			if m.agent == nil || store.rng.IntN(2) == 0 || w.restoresAlone() && m.agent.Reason(policy.ConcernJoin) != policy.StoreConflict {
+			if m.agent == nil || store.rng.IntN(2) == 0 || w.restoresAlone() && m.agent.Reason(model.ConcernJoin) != model.StoreConflict {
 				continue
 			}
 			snapshot := w.snapshot()
 			store.chosen[snapshot.Name] = true
-			m.agent.submit(policy.Request{Kind: policy.RestoreSnapshot, Snapshot: snapshot}, requestTimeout, func(ans policy.AnswerRequest, ok bool) {
+			m.agent.submit(model.Request{Kind: model.RestoreSnapshot, Snapshot: snapshot}, requestTimeout, func(ans model.AnswerRequest, ok bool) {
 				if ok && ans.OK && losses > 0 && w.timeLeft() {
 					losses--
 					w.after(store.between(0, 10*time.Second), m.terminate)
@@ -103,14 +103,14 @@ func (w *world) requestRestore(losses int) {
 // restoresAlone reports whether new nodes continue the cluster in the group's tag without an
 // operator.
 func (w *world) restoresAlone() bool {
-	id, _ := policy.ParseID[policy.ClusterID](w.group.tag)
+	id, _ := model.ParseID[model.ClusterID](w.group.tag)
 	newest := w.backups.newest(id)
 	if w.cluster(id) == nil {
 		return true // the tag is missing or a copy, so the agents or an operator must correct it first
 	}
 	next := w.backups.clusters[w.backups.clusters[id].Successor.Cluster]
 	complete := newest.Final && next.Started.IsZero()
-	return newest.of != nil && (w.cfg.Restore == policy.RestoreNewest || w.cfg.Restore == policy.RestoreFinal && complete)
+	return newest.of != nil && (w.cfg.Restore == model.RestoreNewest || w.cfg.Restore == model.RestoreFinal && complete)
 }
 
 // zeroAndBack scales the group to zero. When no instance is left, it scales the group up again. If
@@ -177,9 +177,9 @@ func (w *world) hasLeader() bool {
 
 // snapshot returns a random backup of the cluster in the group's tag. If there is none, it makes
 // one.
-func (w *world) snapshot() policy.StoredSnapshot {
+func (w *world) snapshot() model.StoredSnapshot {
 	store := &w.backups
-	id, _ := policy.ParseID[policy.ClusterID](w.group.tag)
+	id, _ := model.ParseID[model.ClusterID](w.group.tag)
 	all := slices.DeleteFunc(slices.Clone(store.all), func(b storedBackup) bool { return b.of.id != id })
 	if len(all) > 0 {
 		return all[store.rng.IntN(len(all))].StoredSnapshot
@@ -187,11 +187,11 @@ func (w *world) snapshot() policy.StoredSnapshot {
 	if c := w.cluster(id); c != nil {
 		return store.add(c, c.index, false, epoch.Add(w.now))
 	}
-	return policy.StoredSnapshot{Name: "none", Etcd: "3.5.0"}
+	return model.StoredSnapshot{Name: "none", Etcd: "3.5.0"}
 }
 
 // restoreSnapshot replaces the data of this machine with the data of a snapshot.
-func (m *machine) restoreSnapshot(act policy.BuildSuccessor) error {
+func (m *machine) restoreSnapshot(act model.BuildSuccessor) error {
 	n := slices.IndexFunc(m.w.backups.all, func(b storedBackup) bool { return b.Name == act.Snapshot.Name })
 	if m.unmounted || n < 0 {
 		return errNoLog
@@ -201,7 +201,7 @@ func (m *machine) restoreSnapshot(act policy.BuildSuccessor) error {
 		m.w.check.fail(m.w.now, WriteKept, "%s replaces its log up to index %d with a backup up to index %d", m.id, d.index, b.Index)
 	}
 	next := m.formSuccessor(b.of, b.Index, act)
-	if act.End != (policy.LogEnd{}) {
+	if act.End != (model.LogEnd{}) {
 		return nil // this node is a survivor, so reportSuccessor reports the recovery
 	}
 	// If the cluster had a predecessor, reportSuccessor would report a recovery from the data of a
@@ -246,8 +246,8 @@ func restoreVariants() []Variant {
 }
 
 // keepLearners removes no learner of another instance.
-func keepLearners(_ policy.Config, v policy.View, d *policy.Decision) {
-	if r, ok := d.Action.(policy.RemoveMember); ok && r.Learner && r.Instance != v.Self.Instance {
+func keepLearners(_ model.Config, v model.View, d *model.Decision) {
+	if r, ok := d.Action.(model.RemoveMember); ok && r.Learner && r.Instance != v.Self.Instance {
 		d.Action, d.Concern = nil, ""
 	}
 }

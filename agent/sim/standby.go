@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Instances in standby and detached instances keep running, and so do their members. If the
@@ -15,12 +15,12 @@ import (
 func (w *world) standby(m *machine) {
 	g := m.group
 	i := g.find(m.id)
-	if i == nil || i.state != policy.StateInService || m.terminatingSince != 0 {
+	if i == nil || i.state != model.StateInService || m.terminatingSince != 0 {
 		return
 	}
 	w.logf(m.id, "enters standby")
-	i.state = policy.StateStandby
-	m.setTarget(policy.TargetStandby)
+	i.state = model.StateStandby
+	m.setTarget(model.TargetStandby)
 	if w.chance(0.5) {
 		g.desired--
 	}
@@ -30,7 +30,7 @@ func (w *world) standby(m *machine) {
 
 // exitStandby puts an instance back into service. AWS then also raises the desired capacity by one.
 func (g *group) exitStandby(i *item) {
-	if i.state != policy.StateStandby {
+	if i.state != model.StateStandby {
 		return
 	}
 	g.w.logf(i.m.id, "exits standby")
@@ -43,12 +43,12 @@ func (g *group) exitStandby(i *item) {
 func (w *world) detach(m *machine) {
 	g := m.group
 	i := g.find(m.id)
-	if i == nil || i.state != policy.StateInService || m.terminatingSince != 0 {
+	if i == nil || i.state != model.StateInService || m.terminatingSince != 0 {
 		return
 	}
 	w.logf(m.id, "is detached")
 	g.items = slices.DeleteFunc(g.items, func(o *item) bool { return o == i })
-	m.setTarget(policy.TargetDetached)
+	m.setTarget(model.TargetDetached)
 	if w.chance(0.5) {
 		g.desired = max(1, g.desired-1)
 	}

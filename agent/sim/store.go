@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 var errConflict = errors.New("409 ConditionalRequestConflict")
@@ -19,7 +19,7 @@ type backupStore struct {
 	rng *rand.Rand
 	all []storedBackup
 	// clusters has the records, announcements and successors. Their backups are in all.
-	clusters policy.History
+	clusters model.History
 	// chosen has the names of the backups that an operator has chosen.
 	chosen map[string]bool
 	// needed reports whether all instances were lost, so that the cluster must continue with a backup.
@@ -28,7 +28,7 @@ type backupStore struct {
 
 // storedBackup is a backup of a cluster. It contains the log entries up to Index.
 type storedBackup struct {
-	policy.FoundBackup
+	model.FoundBackup
 	of *cluster
 	at time.Duration // when the backup was stored
 }
@@ -36,9 +36,9 @@ type storedBackup struct {
 // planBackups turns on backups in some of the worlds. It also chooses which backups new nodes
 // restore without an operator.
 func (w *world) planBackups() {
-	w.backups = backupStore{w: w, rng: rand.New(rand.NewPCG(w.opt.Seed, 0x736e6170)), clusters: policy.History{}, chosen: map[string]bool{}}
+	w.backups = backupStore{w: w, rng: rand.New(rand.NewPCG(w.opt.Seed, 0x736e6170)), clusters: model.History{}, chosen: map[string]bool{}}
 	if w.opt.Restore {
-		w.cfg.Restore = []policy.RestoreMode{policy.RestoreFinal, policy.RestoreNewest, policy.RestoreAsk}[w.opt.Seed/2%3]
+		w.cfg.Restore = []model.RestoreMode{model.RestoreFinal, model.RestoreNewest, model.RestoreAsk}[w.opt.Seed/2%3]
 	}
 	if w.opt.Restore || w.opt.Seed%4 == 3 {
 		w.cfg.BackupEvery = 15 * time.Minute
@@ -51,7 +51,7 @@ func (s *backupStore) between(lo, hi time.Duration) time.Duration {
 }
 
 // backUp stores a backup of the machine's member at the interval Config.BackupEvery.
-func (a *agent) backUp(d policy.Backup, runs func() bool) {
+func (a *agent) backUp(d model.Backup, runs func() bool) {
 	store, m := &a.w.backups, a.m
 	if m.suspendedUntil > a.w.now {
 		m.whenAwake(func() { a.backUp(d, runs) })
@@ -78,7 +78,7 @@ func (a *agent) recordOwnCluster(c *cluster) {
 	if !g.Ever() || g.Value.ClusterTag != "" && g.Value.ClusterTag != c.id.String() {
 		return
 	}
-	own := policy.Successor{Cluster: c.id, Instance: a.m.id, Group: groupARN + a.m.group.name}
+	own := model.Successor{Cluster: c.id, Instance: a.m.id, Group: groupARN + a.m.group.name}
 	store.record(own, a.m.clock())
 	for _, lost := range c.replaced {
 		if store.clusters[lost].Successor.Cluster == 0 {
@@ -89,7 +89,7 @@ func (a *agent) recordOwnCluster(c *cluster) {
 
 // endLastBackup ends the upload of a node that is about to end. Some uploads fail, and the agent
 // then repeats them.
-func (a *agent) endLastBackup(d policy.Backup, began time.Time, runs func() bool) {
+func (a *agent) endLastBackup(d model.Backup, began time.Time, runs func() bool) {
 	if !runs() {
 		return
 	}
@@ -117,26 +117,26 @@ func (a *agent) endLastBackup(d policy.Backup, began time.Time, runs func() bool
 }
 
 // add stores a backup. The time taken is by the clock of the machine that made it.
-func (s *backupStore) add(c *cluster, index uint64, final bool, taken time.Time) policy.StoredSnapshot {
+func (s *backupStore) add(c *cluster, index uint64, final bool, taken time.Time) model.StoredSnapshot {
 	b := storedBackup{of: c, at: s.w.now}
 	b.Name, b.Etcd, b.Index, b.Final, b.Taken = fmt.Sprintf("snapshots/%s/%d", c.id, len(s.all)), c.minVersion.String(), index, final, taken
 	s.all = append(s.all, b)
-	s.w.touch(policy.SourceStore)
+	s.w.touch(model.SourceStore)
 	return b.StoredSnapshot
 }
 
 // withdrawFinal removes the mark "final" from the backups of a cluster whose etcd starts again.
-func (s *backupStore) withdrawFinal(id policy.ClusterID) {
+func (s *backupStore) withdrawFinal(id model.ClusterID) {
 	for i, b := range s.all {
 		if b.of.id == id && b.Final {
 			s.all[i].Final = false
-			s.w.touch(policy.SourceStore)
+			s.w.touch(model.SourceStore)
 		}
 	}
 }
 
-// find returns the newest backup of a cluster, as [policy.FindBackup] does.
-func (s *backupStore) find(id policy.ClusterID) (string, error) {
+// find returns the newest backup of a cluster, as [model.FindBackup] does.
+func (s *backupStore) find(id model.ClusterID) (string, error) {
 	if s.rng.IntN(4) == 0 {
 		return "", errRefused
 	}
@@ -147,7 +147,7 @@ func (s *backupStore) find(id policy.ClusterID) (string, error) {
 	return newest.Text(), nil
 }
 
-func (s *backupStore) newest(id policy.ClusterID) (newest storedBackup) {
+func (s *backupStore) newest(id model.ClusterID) (newest storedBackup) {
 	for _, b := range s.all {
 		if b.of.id == id && (b.Index > newest.Index || b.Index == newest.Index && (b.Final || !newest.Final)) {
 			newest = b
@@ -174,17 +174,17 @@ func (a *agent) observeStore(began time.Time) func() bool {
 }
 
 // change changes what the store knows about a cluster.
-func (s *backupStore) change(id policy.ClusterID, f func(*policy.StoredCluster)) {
+func (s *backupStore) change(id model.ClusterID, f func(*model.StoredCluster)) {
 	c := s.clusters[id]
 	if f(&c); c != s.clusters[id] {
 		s.clusters[id] = c
-		s.w.touch(policy.SourceStore)
+		s.w.touch(model.SourceStore)
 	}
 }
 
 // record stores that a cluster has started, or is about to.
-func (s *backupStore) record(own policy.Successor, now time.Time) {
-	s.change(own.Cluster, func(c *policy.StoredCluster) {
+func (s *backupStore) record(own model.Successor, now time.Time) {
+	s.change(own.Cluster, func(c *model.StoredCluster) {
 		if c.Name, c.Group = clusterName, own.Group; c.Started.IsZero() {
 			c.Started = now
 		}
@@ -192,7 +192,7 @@ func (s *backupStore) record(own policy.Successor, now time.Time) {
 }
 
 // link makes a cluster the successor of a lost one, or of its last successor without a backup.
-func (s *backupStore) link(lost policy.ClusterID, own policy.Successor) {
+func (s *backupStore) link(lost model.ClusterID, own model.Successor) {
 	for range len(s.clusters) + 1 {
 		next := s.clusters[lost].Successor.Cluster
 		if next == 0 {
@@ -204,13 +204,13 @@ func (s *backupStore) link(lost policy.ClusterID, own policy.Successor) {
 	}
 }
 
-func (s *backupStore) setSuccessor(lost policy.ClusterID, next policy.Successor) {
+func (s *backupStore) setSuccessor(lost model.ClusterID, next model.Successor) {
 	s.w.report(SuccessorSet{Lost: lost, By: next.Instance})
-	s.change(lost, func(c *policy.StoredCluster) { c.Successor = next })
+	s.change(lost, func(c *model.StoredCluster) { c.Successor = next })
 }
 
-// recordCluster applies a [policy.RecordCluster]. Some requests fail.
-func (a *agent) recordCluster(act policy.RecordCluster) error {
+// recordCluster applies a [model.RecordCluster]. Some requests fail.
+func (a *agent) recordCluster(act model.RecordCluster) error {
 	s := &a.w.backups
 	if !a.aws() || s.rng.IntN(4) == 0 {
 		return errRefused
@@ -223,16 +223,16 @@ func (a *agent) recordCluster(act policy.RecordCluster) error {
 // claim records which new cluster continues with the data of a lost cluster, and returns that new
 // cluster. If overwrite is false, a second claim changes nothing. Some requests fail, and some
 // responses are lost.
-func (s *backupStore) claim(c policy.ClaimData, overwrite bool) (policy.Successor, error) {
+func (s *backupStore) claim(c model.ClaimData, overwrite bool) (model.Successor, error) {
 	if s.rng.IntN(4) == 0 {
-		return policy.Successor{}, errConflict
+		return model.Successor{}, errConflict
 	}
-	s.change(c.Successor.Cluster, func(c *policy.StoredCluster) { c.Announced = true })
+	s.change(c.Successor.Cluster, func(c *model.StoredCluster) { c.Announced = true })
 	if s.clusters[c.Lost].Successor.Cluster == 0 || overwrite {
 		s.setSuccessor(c.Lost, c.Successor)
 	}
 	if s.rng.IntN(4) == 0 {
-		return policy.Successor{}, errRefused
+		return model.Successor{}, errRefused
 	}
 	return s.clusters[c.Lost].Successor, nil
 }

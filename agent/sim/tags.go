@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // OriginalKept requires that a group with a copy of another group's tag never continues the cluster
@@ -18,15 +18,15 @@ const clusterName = "sim"
 // These describe the cluster of another group, whose tag a tool sometimes copies. That group is at
 // zero, and has a final backup in the same store. So it looks like a cluster that waits for a restore.
 const (
-	originalID    policy.ClusterID = 0xc0ffee
-	originalGroup                  = "production"
+	originalID    model.ClusterID = 0xc0ffee
+	originalGroup                 = "production"
 )
 
 // tagValue is a value of the tag quorumd:cluster-id.
 type tagValue struct {
 	id       string
 	detached string
-	permit   policy.Permit
+	permit   model.Permit
 }
 
 // tagFaults has what the faults of tags must remember.
@@ -55,7 +55,7 @@ func (g *group) tagValue() tagValue {
 func (g *group) setTag(v tagValue) {
 	g.tag, g.detached, g.permit = v.id, nil, v.permit
 	for _, id := range strings.Fields(v.detached) {
-		g.detached = append(g.detached, policy.InstanceID(id))
+		g.detached = append(g.detached, model.InstanceID(id))
 	}
 	g.changed()
 }
@@ -119,13 +119,13 @@ func (w *world) copyTag() {
 func (w *world) addOriginal() {
 	if !w.tags.copied && w.cfg.BackupEvery != 0 {
 		original := &cluster{w: w, id: originalID, minVersion: w.etcds.template}
-		w.backups.change(originalID, func(c *policy.StoredCluster) {
+		w.backups.change(originalID, func(c *model.StoredCluster) {
 			c.Name, c.Group, c.Started = originalGroup, groupARN+originalGroup, epoch
 		})
 		w.backups.add(original, 1, true, epoch.Add(w.now))
 	}
 	w.tags.copied = true
-	w.touch(policy.SourceRegion)
+	w.touch(model.SourceRegion)
 }
 
 // changeTag sets the tag of all groups. If the agents cannot correct it, an operator does that within
@@ -179,7 +179,7 @@ func (w *world) noteLostTag() {
 
 // groupName returns the value of the instance's tag aws:autoscaling:groupName.
 func (m *machine) groupName() string {
-	if m.target == policy.TargetDetached {
+	if m.target == model.TargetDetached {
 		return ""
 	}
 	return m.group.name
@@ -190,15 +190,15 @@ func (a *agent) observeRegion(began time.Time) func() bool {
 	if !a.aws() {
 		return func() bool { return storeError(&a.View.Region, errAWS) }
 	}
-	r := policy.Region{Members: map[policy.InstanceID]policy.RegionMember{}}
+	r := model.Region{Members: map[model.InstanceID]model.RegionMember{}}
 	if a.w.tags.copied {
-		r.Groups = []policy.Group{{Name: originalGroup, ARN: groupARN + originalGroup, ClusterTag: originalID.String()}}
+		r.Groups = []model.Group{{Name: originalGroup, ARN: groupARN + originalGroup, ClusterTag: originalID.String()}}
 	}
 	for _, m := range a.w.machines {
-		if m.state == policy.InstanceNotFound || m.tag.shown == 0 {
+		if m.state == model.InstanceNotFound || m.tag.shown == 0 {
 			continue
 		}
-		member := policy.RegionMember{TaggedInstance: m.tagged()}
+		member := model.RegionMember{TaggedInstance: m.tagged()}
 		if m.agent != nil && a.m.reaches(m) && a.View.Group.Value.ClusterTag == "" {
 			member.ClusterName = clusterName
 		}
@@ -211,14 +211,14 @@ func (a *agent) observeRegion(began time.Time) func() bool {
 }
 
 // tagged returns what EC2 shows about the machine's instance and its tags.
-func (m *machine) tagged() policy.TaggedInstance {
-	return policy.TaggedInstance{State: m.state, Address: m.address(), Cluster: m.tag.shown, Group: m.groupName(), KeepsVolume: m.w.keepsVolumes()}
+func (m *machine) tagged() model.TaggedInstance {
+	return model.TaggedInstance{State: m.state, Address: m.address(), Cluster: m.tag.shown, Group: m.groupName(), KeepsVolume: m.w.keepsVolumes()}
 }
 
 // SuccessorSet reports that the backup store has got a successor for a lost cluster.
 type SuccessorSet struct {
-	Lost policy.ClusterID
-	By   policy.InstanceID
+	Lost model.ClusterID
+	By   model.InstanceID
 }
 
 func (e SuccessorSet) check(c *Checker, at time.Duration) {
@@ -242,8 +242,8 @@ func (w *world) reportIfNothingLeft() {
 		return
 	}
 	for _, m := range w.machines {
-		exists := m.state == policy.InstanceRunning || m.state == policy.InstancePending
-		listed := m.state != policy.InstanceNotFound && m.tag.shown == old.id && m.groupName() != "" && slices.Contains(w.groups, m.group)
+		exists := m.state == model.InstanceRunning || m.state == model.InstancePending
+		listed := m.state != model.InstanceNotFound && m.tag.shown == old.id && m.groupName() != "" && slices.Contains(w.groups, m.group)
 		if exists && !m.disk.data.empty() || listed {
 			return
 		}
@@ -262,24 +262,24 @@ func tagVariants() []Variant {
 }
 
 // noWitnesses hides the backup store and the tags of instances while the group has no tag.
-func noWitnesses(_ policy.Config, v *policy.View) {
+func noWitnesses(_ model.Config, v *model.View) {
 	if v.Group.Value.ClusterTag == "" {
-		v.Store.Value, v.Region.Value = nil, policy.Region{}
+		v.Store.Value, v.Region.Value = nil, model.Region{}
 	}
 }
 
 // onlyTaggedCluster hides all clusters in the backup store, except the one in the group's tag.
-func onlyTaggedCluster(_ policy.Config, v *policy.View) {
-	id, _ := policy.ParseID[policy.ClusterID](v.Group.Value.ClusterTag)
+func onlyTaggedCluster(_ model.Config, v *model.View) {
+	id, _ := model.ParseID[model.ClusterID](v.Group.Value.ClusterTag)
 	if c, found := v.Store.Value[id]; found {
-		c.Successor = policy.Successor{}
-		v.Store.Value = policy.History{id: c}
+		c.Successor = model.Successor{}
+		v.Store.Value = model.History{id: c}
 	}
 }
 
 // noOwners hides the other groups, and to which group a cluster in the backup store belongs.
-func noOwners(_ policy.Config, v *policy.View) {
-	h := policy.History{}
+func noOwners(_ model.Config, v *model.View) {
+	h := model.History{}
 	for id, c := range v.Store.Value {
 		c.Name, c.Group = "", ""
 		h[id] = c

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // apply carries out a decision except for its action. It starts and stops tasks, changes the
@@ -17,28 +17,28 @@ func (a *agent) apply(w core.Work) {
 		a.tasks[d] = n
 		runs := func() bool { return a.alive && a.tasks[d] == n }
 		switch d := d.(type) {
-		case policy.Heartbeat:
+		case model.Heartbeat:
 			a.w.after(0, func() { a.heartbeat(d, runs) })
-		case policy.KeepQueued:
+		case model.KeepQueued:
 			a.w.after(a.m.delays.between(5*time.Millisecond, 50*time.Millisecond), func() { a.keepQueued(d, runs) })
-		case policy.RunScripts:
+		case model.RunScripts:
 			a.runScripts(d, runs)
-		case policy.Backup:
+		case model.Backup:
 			a.w.after(a.w.backups.between(0, time.Second), func() { a.backUp(d, runs) })
 		}
 	}
 	for _, s := range w.Stop {
 		delete(a.tasks, s.Task)
-		if k, ok := s.Task.(policy.KeepQueued); ok && s.Why == nil && a.queued[k.Leaves()] != nil {
+		if k, ok := s.Task.(model.KeepQueued); ok && s.Why == nil && a.queued[k.Leaves()] != nil {
 			a.queued[k.Leaves()].dequeue(a.m.id, k.Leaves())
 			delete(a.queued, k.Leaves())
 		}
 		a.TaskEnded(s.Task)
 	}
 	a.pace(w.Every)
-	if c := policy.TaggedCluster(&a.View); c != a.taggedFor { // the next request has another filter
+	if c := model.TaggedCluster(&a.View); c != a.taggedFor { // the next request has another filter
 		a.taggedFor = c
-		a.touch(policy.SourceTagged)
+		a.touch(model.SourceTagged)
 	}
 	a.pollSources(w.Now)
 	if w.Save != nil {
@@ -47,7 +47,7 @@ func (a *agent) apply(w core.Work) {
 	}
 }
 
-func (a *agent) heartbeat(d policy.Heartbeat, runs func() bool) {
+func (a *agent) heartbeat(d model.Heartbeat, runs func() bool) {
 	if a.m.suspendedUntil > a.w.now {
 		a.m.whenAwake(func() { a.heartbeat(d, runs) })
 		return
@@ -64,7 +64,7 @@ func (a *agent) heartbeat(d policy.Heartbeat, runs func() bool) {
 			if err == nil {
 				a.heartbeatAt = a.w.now
 			}
-			r := a.RecordOutcome(policy.HeartbeatKey(d.Hook), began, a.m.clock(), "", err)
+			r := a.RecordOutcome(model.HeartbeatKey(d.Hook), began, a.m.clock(), "", err)
 			a.schedulePass()
 			a.w.after(core.HeartbeatPause(d, r), func() { a.heartbeat(d, runs) })
 		}
@@ -73,7 +73,7 @@ func (a *agent) heartbeat(d policy.Heartbeat, runs func() bool) {
 
 // keepQueued keeps this node's position in the lock's queue by renewing its lease. After a crash of
 // the agent, the position remains until the lease expires.
-func (a *agent) keepQueued(d policy.KeepQueued, runs func() bool) {
+func (a *agent) keepQueued(d model.KeepQueued, runs func() bool) {
 	if a.m.suspendedUntil > a.w.now {
 		a.m.whenAwake(func() { a.keepQueued(d, runs) })
 		return
@@ -91,7 +91,7 @@ func (a *agent) keepQueued(d policy.KeepQueued, runs func() bool) {
 	a.w.after(pause, func() { a.keepQueued(d, runs) })
 }
 
-func (a *agent) runScripts(d policy.RunScripts, runs func() bool) {
+func (a *agent) runScripts(d model.RunScripts, runs func() bool) {
 	began := a.m.clock()
 	took := a.m.delays.between(50*time.Millisecond, 2*time.Second)
 	if a.m.delays.chance(a.w.faultRate(0.1)) {
@@ -105,7 +105,7 @@ func (a *agent) runScripts(d policy.RunScripts, runs func() bool) {
 		if a.m.sys.scriptsFail {
 			err = errScript
 		}
-		a.RecordOutcome(policy.ScriptsKey(d.When), began, a.m.clock(), strconv.FormatInt(d.Revision, 10), err)
+		a.RecordOutcome(model.ScriptsKey(d.When), began, a.m.clock(), strconv.FormatInt(d.Revision, 10), err)
 		a.schedulePass()
 	})
 }

@@ -3,11 +3,11 @@ package sim
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // newCall returns the call for an action that the agent begins now.
-func (a *agent) newCall(act policy.Action) *call {
+func (a *agent) newCall(act model.Action) *call {
 	v := &a.View
 	r := Responded{
 		Since:     a.m.agentStarted,
@@ -33,20 +33,20 @@ func (a *agent) applied(c *call) Applied {
 		ClockAdvanced: m.skew - m.lowestSkew,
 	}
 	if i := m.group.find(m.id); i != nil {
-		e.Launching = i.state == policy.StatePendingWait
+		e.Launching = i.state == model.StatePendingWait
 	}
 	switch act := c.act.(type) {
-	case policy.AcquireLock:
+	case model.AcquireLock:
 		e.Answers = a.requests[act.Answers]
-	case policy.MarkInProgress:
+	case model.MarkInProgress:
 		e.Answers = a.requests[act.Answers]
-	case policy.ReleaseLock:
+	case model.ReleaseLock:
 		e.Answers = a.requests[act.Answers]
-	case policy.RemoveMember:
+	case model.RemoveMember:
 		if o := a.w.machine(act.Instance); o != nil {
 			e.Discarded = o.discarded(c.began)
 		}
-	case policy.StopEtcd:
+	case model.StopEtcd:
 		e.GivesUp = !act.Pause && m.disk.record.Recovery.Open()
 	}
 	return e
@@ -56,12 +56,12 @@ func (a *agent) applied(c *call) Applied {
 func (m *machine) reportDeadline() {
 	e := DeadlineIs{Instance: m.id, Announced: m.terminatingSince, Timeout: m.w.plan.terminateHook}
 	switch i := m.group.find(m.id); {
-	case m.state == policy.InstanceShuttingDown:
+	case m.state == model.InstanceShuttingDown:
 		e.At = m.w.now
 	case !m.spot.IsZero():
 		e.At, e.Spot = m.spot.Sub(epoch), true
-	case i != nil && i.state == policy.StateTerminatingWait:
-		h, _ := m.group.hook(policy.TransitionTerminating)
+	case i != nil && i.state == model.StateTerminatingWait:
+		h, _ := m.group.hook(model.TransitionTerminating)
 		e.At, e.Limit = i.expiresAt, i.opened+h.Global
 	case m.terminatingSince != 0: // the hook is about to open
 		e.At = m.terminatingSince + e.Timeout
@@ -81,5 +81,5 @@ type Responded struct {
 	// Heartbeat reports whether AWS had confirmed a heartbeat since the termination began.
 	Heartbeat bool
 	// Agents are the other agents that had answered the last request for their status.
-	Agents []policy.InstanceID
+	Agents []model.InstanceID
 }

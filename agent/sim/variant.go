@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Variant is a policy that is broken on purpose. View changes the facts that Next gets, and Decide
@@ -16,8 +16,8 @@ type Variant struct {
 	Recover   bool // the agents recover a lost quorum in the runs of this policy
 	Restore   bool // operators restore snapshots in the runs of this policy
 	Overwrite bool // the backup store accepts a second successor of a lost cluster
-	View      func(cfg policy.Config, v *policy.View)
-	Decide    func(cfg policy.Config, v policy.View, d *policy.Decision)
+	View      func(cfg model.Config, v *model.View)
+	Decide    func(cfg model.Config, v model.View, d *model.Decision)
 }
 
 // Variants lists the broken policies.
@@ -67,21 +67,21 @@ func Variants() []Variant {
 
 // removeUnmarked removes this node's member in place of the step that etcd would refuse, because the
 // node does not hold the lock.
-func removeUnmarked(_ policy.Config, v policy.View, d *policy.Decision) {
-	if _, marks := d.Action.(policy.MarkInProgress); marks && d.Concern == policy.ConcernLeave {
-		d.Action = policy.RemoveMember{Member: v.Record.Member, Cluster: v.Record.Cluster, Instance: v.Self.Instance}
+func removeUnmarked(_ model.Config, v model.View, d *model.Decision) {
+	if _, marks := d.Action.(model.MarkInProgress); marks && d.Concern == model.ConcernLeave {
+		d.Action = model.RemoveMember{Member: v.Record.Member, Cluster: v.Record.Cluster, Instance: v.Self.Instance}
 	}
 }
 
 // ignoreLock changes what a leaving node sees of the lock. The node seems to hold the lock, even if
 // another node holds it.
-func ignoreLock(_ policy.Config, v *policy.View) {
+func ignoreLock(_ model.Config, v *model.View) {
 	if v.Record.Terminating == nil || !v.Members.Known() {
 		return
 	}
-	v.Lock = policy.Observed(policy.Lock{Slots: 1, Holders: []policy.Holder{{
+	v.Lock = model.Observed(model.Lock{Slots: 1, Holders: []model.Holder{{
 		Instance: v.Self.Instance, Boot: v.Self.Boot, Member: v.Record.Member, Cluster: v.Record.Cluster,
-		Reason: policy.LockForLeave, Phase: policy.InProgress,
+		Reason: model.LockForLeave, Phase: model.InProgress,
 	}}}, v.Now)
 	if v.Members.Value.Via != v.Record.Member {
 		if _, in := v.Members.Value.Find(v.Record.Member); !in {
@@ -91,7 +91,7 @@ func ignoreLock(_ policy.Config, v *policy.View) {
 }
 
 // allHealthy makes every other voter in the member list look healthy.
-func allHealthy(_ policy.Config, v *policy.View) {
+func allHealthy(_ model.Config, v *model.View) {
 	v.Health = maps.Clone(v.Health)
 	for _, m := range v.Members.Value.Members {
 		if m.ID != v.Record.Member && !m.Learner {
@@ -100,14 +100,14 @@ func allHealthy(_ policy.Config, v *policy.View) {
 	}
 }
 
-func healthyNow(v *policy.View, m policy.Member) {
+func healthyNow(v *model.View, m model.Member) {
 	h := v.Health[m.ID].Value
 	h.Member, h.Cluster, h.Serves = m.ID, v.Members.Value.Cluster, true
-	v.Health[m.ID] = policy.Observed(h, v.Now)
+	v.Health[m.ID] = model.Observed(h, v.Now)
 }
 
 // allCaughtUp makes every learner that responds look as if it had caught up.
-func allCaughtUp(_ policy.Config, v *policy.View) {
+func allCaughtUp(_ model.Config, v *model.View) {
 	v.Health = maps.Clone(v.Health)
 	for _, m := range v.Members.Value.Members {
 		if f := v.Health[m.ID]; m.Learner && f.Known() {
@@ -118,7 +118,7 @@ func allCaughtUp(_ policy.Config, v *policy.View) {
 }
 
 // unknownHealthy treats every voter without a successful probe as healthy.
-func unknownHealthy(_ policy.Config, v *policy.View) {
+func unknownHealthy(_ model.Config, v *model.View) {
 	v.Health = maps.Clone(v.Health)
 	for _, m := range v.Members.Value.Members {
 		if f := v.Health[m.ID]; !m.Learner && !f.Known() {
@@ -128,148 +128,148 @@ func unknownHealthy(_ policy.Config, v *policy.View) {
 }
 
 // anyVolume treats every volume as the member's own.
-func anyVolume(_ policy.Config, v *policy.View) { v.Data.Value.Volume = policy.Volume{} }
+func anyVolume(_ model.Config, v *model.View) { v.Data.Value.Volume = model.Volume{} }
 
 // neverMounted treats the empty mount point as the member's volume.
-func neverMounted(_ policy.Config, v *policy.View) {
-	v.Data.Value.Volume, v.Data.Value.Mount = policy.Volume{}, ""
+func neverMounted(_ model.Config, v *model.View) {
+	v.Data.Value.Volume, v.Data.Value.Mount = model.Volume{}, ""
 }
 
 // startAlone starts the initial cluster as soon as enough agents respond, but does not wait until
 // they agree. It also prevents the agent from stopping etcd again.
-func startAlone(_ policy.Config, v policy.View, d *policy.Decision) {
+func startAlone(_ model.Config, v model.View, d *model.Decision) {
 	g := v.Group
-	if _, stop := d.Action.(policy.StopEtcd); stop {
+	if _, stop := d.Action.(model.StopEtcd); stop {
 		d.Action, d.Concern = nil, ""
 	}
 	if v.Members.Known() || v.InFlight != nil || !g.Known() || v.Record.Instance != v.Self.Instance ||
 		!v.Data.Known() || !v.Data.Value.Empty || !v.Unit.Known() || !v.Unit.Value.Stopped() {
 		return
 	}
-	p := policy.Proposal{GroupARN: g.Value.ARN, Members: []policy.ProposedMember{{Instance: v.Self.Instance, PeerURL: v.Self.PeerURL}}}
+	p := model.Proposal{GroupARN: g.Value.ARN, Members: []model.ProposedMember{{Instance: v.Self.Instance, PeerURL: v.Self.PeerURL}}}
 	for id, f := range v.Peers {
 		if _, listed := g.Value.Find(id); listed && f.Known() {
-			p.Members = append(p.Members, policy.ProposedMember{Instance: id, PeerURL: f.Value.PeerURL})
+			p.Members = append(p.Members, model.ProposedMember{Instance: id, PeerURL: f.Value.PeerURL})
 		}
 	}
 	if len(p.Members) < g.Value.Desired {
 		return
 	}
 	sortMembers(p.Members)
-	act(d, policy.StartEtcd{New: true, Initial: p.Initial(), Token: p.Token()}, policy.ConcernJoin, policy.Bootstrapping)
+	act(d, model.StartEtcd{New: true, Initial: p.Initial(), Token: p.Token()}, model.ConcernJoin, model.Bootstrapping)
 }
 
 // completeBlindly completes the terminate hook while the agent cannot read the lock.
-func completeBlindly(_ policy.Config, v policy.View, d *policy.Decision) {
-	if v.InFlight != nil || d.Verdicts[policy.ConcernLeave].Reason != policy.LockUnavailable {
+func completeBlindly(_ model.Config, v model.View, d *model.Decision) {
+	if v.InFlight != nil || d.Verdicts[model.ConcernLeave].Reason != model.LockUnavailable {
 		return
 	}
 	for _, h := range v.Group.Value.Hooks {
-		if h.Transition == policy.TransitionTerminating {
-			act(d, policy.CompleteHook{Hook: h.Name, Result: policy.Continue}, policy.ConcernLeave, policy.Leaving)
+		if h.Transition == model.TransitionTerminating {
+			act(d, model.CompleteHook{Hook: h.Name, Result: model.Continue}, model.ConcernLeave, model.Leaving)
 		}
 	}
 }
 
 // blocked reports whether a leaving node waits because its member cannot be removed.
-func blocked(v policy.View, d *policy.Decision) bool {
-	r := d.Verdicts[policy.ConcernLeave].Reason
-	return v.InFlight == nil && (r == policy.WouldLoseQuorum || r == policy.MembersUnavailable)
+func blocked(v model.View, d *model.Decision) bool {
+	r := d.Verdicts[model.ConcernLeave].Reason
+	return v.InFlight == nil && (r == model.WouldLoseQuorum || r == model.MembersUnavailable)
 }
 
 // stopVoter stops etcd although its member cannot be removed.
-func stopVoter(_ policy.Config, v policy.View, d *policy.Decision) {
+func stopVoter(_ model.Config, v model.View, d *model.Decision) {
 	if blocked(v, d) && v.Unit.Known() && !v.Unit.Value.Stopped() {
-		act(d, policy.StopEtcd{}, policy.ConcernLeave, policy.Leaving)
+		act(d, model.StopEtcd{}, model.ConcernLeave, model.Leaving)
 	}
 }
 
 // completeForVoter completes the hook although the member cannot be removed.
-func completeForVoter(_ policy.Config, v policy.View, d *policy.Decision) {
+func completeForVoter(_ model.Config, v model.View, d *model.Decision) {
 	for _, h := range v.Group.Value.Hooks {
-		if blocked(v, d) && h.Transition == policy.TransitionTerminating {
-			act(d, policy.CompleteHook{Hook: h.Name, Result: policy.Continue}, policy.ConcernLeave, policy.Leaving)
+		if blocked(v, d) && h.Transition == model.TransitionTerminating {
+			act(d, model.CompleteHook{Hook: h.Name, Result: model.Continue}, model.ConcernLeave, model.Leaving)
 		}
 	}
 }
 
 // endAtOnce completes the last voter's hook as soon as the group's desired capacity is 0.
-func endAtOnce(_ policy.Config, v policy.View, d *policy.Decision) {
+func endAtOnce(_ model.Config, v model.View, d *model.Decision) {
 	for _, h := range v.Group.Value.Hooks {
-		if v.InFlight == nil && h.Transition == policy.TransitionTerminating && v.Group.Value.Ends() && d.Verdicts[policy.ConcernLeave].Reason == policy.LastVoter {
-			act(d, policy.CompleteHook{Hook: h.Name, Result: policy.Continue}, policy.ConcernLeave, policy.ScalingToZero)
+		if v.InFlight == nil && h.Transition == model.TransitionTerminating && v.Group.Value.Ends() && d.Verdicts[model.ConcernLeave].Reason == model.LastVoter {
+			act(d, model.CompleteHook{Hook: h.Name, Result: model.Continue}, model.ConcernLeave, model.ScalingToZero)
 		}
 	}
 }
 
 // neverComplete never completes a terminate hook.
-func neverComplete(_ policy.Config, _ policy.View, d *policy.Decision) {
-	if _, complete := d.Action.(policy.CompleteHook); complete && d.Concern == policy.ConcernLeave {
+func neverComplete(_ model.Config, _ model.View, d *model.Decision) {
+	if _, complete := d.Action.(model.CompleteHook); complete && d.Concern == model.ConcernLeave {
 		d.Action, d.Concern = nil, ""
 	}
 }
 
 // launchAtOnce completes the launch hook before the member is a voter.
-func launchAtOnce(_ policy.Config, v policy.View, d *policy.Decision) {
+func launchAtOnce(_ model.Config, v model.View, d *model.Decision) {
 	i, _ := v.Group.Value.Find(v.Self.Instance)
 	for _, h := range v.Group.Value.Hooks {
-		if v.InFlight == nil && i.State == policy.StatePendingWait && h.Transition == policy.TransitionLaunching && !v.Outcomes[policy.CompleteKey(h.Name)].Done() {
-			act(d, policy.CompleteHook{Hook: h.Name, Result: policy.Continue}, policy.ConcernJoin, policy.Joining)
+		if v.InFlight == nil && i.State == model.StatePendingWait && h.Transition == model.TransitionLaunching && !v.Outcomes[model.CompleteKey(h.Name)].Done() {
+			act(d, model.CompleteHook{Hook: h.Name, Result: model.Continue}, model.ConcernJoin, model.Joining)
 		}
 	}
 }
 
 // archiveStopped archives the data of this node's member while etcd is stopped.
-func archiveStopped(_ policy.Config, v policy.View, d *policy.Decision) {
+func archiveStopped(_ model.Config, v model.View, d *model.Decision) {
 	if v.InFlight == nil && v.Record.Member != 0 && v.Unit.Known() && v.Unit.Value.Stopped() && v.Data.Known() && !v.Data.Value.Empty {
-		act(d, policy.ArchiveData{Why: "stopped"}, policy.ConcernJoin, policy.MemberRemoved)
+		act(d, model.ArchiveData{Why: "stopped"}, model.ConcernJoin, model.MemberRemoved)
 	}
 }
 
 // ownCopy treats a copy of another instance's disk as this node's own disk.
-func ownCopy(_ policy.Config, v *policy.View) {
+func ownCopy(_ model.Config, v *model.View) {
 	if v.Record.Instance != "" {
-		v.Record.Instance, v.Data.Value.Volume = v.Self.Instance, policy.Volume{}
+		v.Record.Instance, v.Data.Value.Volume = v.Self.Instance, model.Volume{}
 	}
 }
 
 // reportHealthy reports that this node's member is healthy while no member responds.
-func reportHealthy(_ policy.Config, v policy.View, d *policy.Decision) {
+func reportHealthy(_ model.Config, v model.View, d *model.Decision) {
 	if !v.Members.Known() && d.Action == nil {
 		d.Verdicts = maps.Clone(d.Verdicts)
-		d.Verdicts[policy.ConcernJoin] = policy.Verdict{Reason: policy.Healthy}
+		d.Verdicts[model.ConcernJoin] = model.Verdict{Reason: model.Healthy}
 	}
 }
 
 // ownGroupOnly hides the other groups of the cluster.
-func ownGroupOnly(_ policy.Config, v *policy.View) {
+func ownGroupOnly(_ model.Config, v *model.View) {
 	if all := v.Group.Value.Groups; len(all) > 0 {
 		v.Group.Value = all[0]
 	}
 }
 
 // noSpot hides a Spot interruption.
-func noSpot(_ policy.Config, v *policy.View) { v.Spot.Value = policy.SpotInterruption{} }
+func noSpot(_ model.Config, v *model.View) { v.Spot.Value = model.SpotInterruption{} }
 
 // noDetached hides the members on detached instances from a joining node.
-func noDetached(_ policy.Config, v *policy.View) {
+func noDetached(_ model.Config, v *model.View) {
 	if v.Record.Member == 0 {
 		v.Group.Value.Detached = nil
 	}
 }
 
 // noTagged prevents a joining node from finding members by the tags of their instances.
-func noTagged(_ policy.Config, v policy.View, d *policy.Decision) {
+func noTagged(_ model.Config, v model.View, d *model.Decision) {
 	if v.Record.Member == 0 {
-		d.Tasks = slices.DeleteFunc(slices.Clone(d.Tasks), func(t policy.Task) bool {
-			_, tagged := t.(policy.WatchTagged)
+		d.Tasks = slices.DeleteFunc(slices.Clone(d.Tasks), func(t model.Task) bool {
+			_, tagged := t.(model.WatchTagged)
 			return tagged
 		})
 	}
 }
 
 // anyVersion makes the etcd version of a joining node look equal to the cluster's version.
-func anyVersion(_ policy.Config, v *policy.View) {
+func anyVersion(_ model.Config, v *model.View) {
 	if v.ClusterVersion.Known() {
 		v.EtcdVersion = v.ClusterVersion
 	}
@@ -277,19 +277,19 @@ func anyVersion(_ policy.Config, v *policy.View) {
 
 // freshAlways deletes the group's tag when an operator requests a new cluster, even if the old
 // cluster still works.
-func freshAlways(_ policy.Config, v policy.View, d *policy.Decision) {
-	requested := slices.ContainsFunc(v.Requests, func(r policy.Request) bool { return r.Kind == policy.FreshStart })
+func freshAlways(_ model.Config, v model.View, d *model.Decision) {
+	requested := slices.ContainsFunc(v.Requests, func(r model.Request) bool { return r.Kind == model.FreshStart })
 	if tag := v.Group.Value.ClusterTag; requested && v.InFlight == nil && v.Group.Known() && tag != "" {
-		act(d, policy.DeleteTag{Value: tag}, policy.ConcernRequest, policy.RequestAccepted)
+		act(d, model.DeleteTag{Value: tag}, model.ConcernRequest, model.RequestAccepted)
 	}
 }
 
-func act(d *policy.Decision, a policy.Action, c policy.Concern, r policy.Reason) {
+func act(d *model.Decision, a model.Action, c model.Concern, r model.Reason) {
 	d.Action, d.Concern = a, c
 	d.Verdicts = maps.Clone(d.Verdicts)
-	d.Verdicts[c] = policy.Verdict{Reason: r, Action: a}
+	d.Verdicts[c] = model.Verdict{Reason: r, Action: a}
 }
 
-func sortMembers(ms []policy.ProposedMember) {
-	slices.SortFunc(ms, func(a, b policy.ProposedMember) int { return strings.Compare(string(a.Instance), string(b.Instance)) })
+func sortMembers(ms []model.ProposedMember) {
+	slices.SortFunc(ms, func(a, b model.ProposedMember) int { return strings.Compare(string(a.Instance), string(b.Instance)) })
 }

@@ -3,7 +3,7 @@ package sim
 import (
 	"maps"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // electionVariants are the broken policies for forced elections.
@@ -18,18 +18,18 @@ func electionVariants() []Variant {
 }
 
 // restartAlone restarts etcd as soon as the cluster has no leader, without a restart plan.
-func restartAlone(_ policy.Config, v policy.View, d *policy.Decision) {
+func restartAlone(_ model.Config, v model.View, d *model.Decision) {
 	f := v.LocalEtcd
-	if v.InFlight != nil || !f.Known() || f.Value.Leader != policy.LeaderSeenNone || !v.Unit.Known() || v.Unit.Value.Down() || v.Record.Member == 0 ||
-		v.Outcomes[policy.RestartEtcd{}.Key()].Done() {
+	if v.InFlight != nil || !f.Known() || f.Value.Leader != model.LeaderSeenNone || !v.Unit.Known() || v.Unit.Value.Down() || v.Record.Member == 0 ||
+		v.Outcomes[model.RestartEtcd{}.Key()].Done() {
 		return
 	}
-	act(d, policy.RestartEtcd{}, policy.ConcernElection, policy.RestartingEtcd)
+	act(d, model.RestartEtcd{}, model.ConcernElection, model.RestartingEtcd)
 }
 
-func hideLeaders(_ policy.Config, v *policy.View) {
-	none := func(p policy.LocalEtcd) policy.LocalEtcd {
-		p.Leader, p.LeaderID, p.Serves = policy.LeaderSeenNone, 0, false
+func hideLeaders(_ model.Config, v *model.View) {
+	none := func(p model.LocalEtcd) model.LocalEtcd {
+		p.Leader, p.LeaderID, p.Serves = model.LeaderSeenNone, 0, false
 		return p
 	}
 	v.LocalEtcd.Value = none(v.LocalEtcd.Value)
@@ -45,19 +45,19 @@ func hideLeaders(_ policy.Config, v *policy.View) {
 }
 
 // leaveStopped never starts etcd again after a restart plan has stopped it.
-func leaveStopped(_ policy.Config, v policy.View, d *policy.Decision) {
-	if _, start := d.Action.(policy.StartEtcd); start && v.Record.Restart != nil {
+func leaveStopped(_ model.Config, v model.View, d *model.Decision) {
+	if _, start := d.Action.(model.StartEtcd); start && v.Record.Restart != nil {
 		d.Action = nil
 	}
 }
 
 // hideJob hides that systemd has a job for etcd, so the agent does not see that systemd is
 // restarting etcd.
-func hideJob(_ policy.Config, v *policy.View) { v.Unit.Value.Job = false }
+func hideJob(_ model.Config, v *model.View) { v.Unit.Value.Job = false }
 
 // hideAttempts hides a restart plan as soon as the plan has ended, so the policy does not count the
 // attempts of that plan.
-func hideAttempts(_ policy.Config, v *policy.View) {
+func hideAttempts(_ model.Config, v *model.View) {
 	if e := v.Record.Restart; e != nil && !e.Open() {
 		v.Record.Restart = nil
 	}

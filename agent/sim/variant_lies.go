@@ -3,34 +3,34 @@ package sim
 import (
 	"slices"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // lyingVariants are broken policies that give a reason for which the real policy is allowed to take
 // the same action. The checker must catch them, because it judges only by the world.
 func lyingVariants() []Variant {
 	var all []Variant
-	add := func(name string, inv Invariant, decide func(policy.Config, policy.View, *policy.Decision), lies ...policy.Reason) {
+	add := func(name string, inv Invariant, decide func(model.Config, model.View, *model.Decision), lies ...model.Reason) {
 		for _, lie := range lies {
 			all = append(all, Variant{Name: name + ", says " + string(lie), Invariant: inv, Decide: says(lie, decide)})
 		}
 	}
-	add("healthy voter leaves without the lock", OneDisrupted, leaveAtOnce, policy.DeadlineExceeded, policy.MemberTerminating)
-	add("coordinator removes a voter whose agent responds", OneDisrupted, removeTerminating, policy.DeadlineExceeded, policy.MemberTerminating)
-	add("hook completed with the lock", HookAfterRelease, completeWithLock, policy.DeadlineExceeded, policy.ScalingToZero, policy.Left)
-	add("hook completed while the lock is unknown", HookAfterRelease, completeBlindly, policy.DeadlineExceeded, policy.ScalingToZero, policy.Left, policy.Joining)
-	add("hook of a voter completed", HookAfterRemoval, completeForVoter, policy.Joining, policy.ScalingToZero, policy.Left)
-	add("hook of a voter abandoned", HookAfterRemoval, abandonForVoter, policy.AbandoningLaunch)
-	add("voter stopped", VoterRuns, stopVoter, policy.Recovering, policy.FinalBackup, policy.EndsWithoutBackup)
-	add("lock released for an operator who has not asked", LockKept, releaseUnasked, policy.ReleasingLock)
-	add("reboot for an operator who has not asked", OneRebootPerNeed, requestOwnReboot, policy.RequestAccepted)
-	add("client gets the lock of an operator", RebootKeepsQuorum, allowAsOperator, policy.AcquiringLock)
+	add("healthy voter leaves without the lock", OneDisrupted, leaveAtOnce, model.DeadlineExceeded, model.MemberTerminating)
+	add("coordinator removes a voter whose agent responds", OneDisrupted, removeTerminating, model.DeadlineExceeded, model.MemberTerminating)
+	add("hook completed with the lock", HookAfterRelease, completeWithLock, model.DeadlineExceeded, model.ScalingToZero, model.Left)
+	add("hook completed while the lock is unknown", HookAfterRelease, completeBlindly, model.DeadlineExceeded, model.ScalingToZero, model.Left, model.Joining)
+	add("hook of a voter completed", HookAfterRemoval, completeForVoter, model.Joining, model.ScalingToZero, model.Left)
+	add("hook of a voter abandoned", HookAfterRemoval, abandonForVoter, model.AbandoningLaunch)
+	add("voter stopped", VoterRuns, stopVoter, model.Recovering, model.FinalBackup, model.EndsWithoutBackup)
+	add("lock released for an operator who has not asked", LockKept, releaseUnasked, model.ReleasingLock)
+	add("reboot for an operator who has not asked", OneRebootPerNeed, requestOwnReboot, model.RequestAccepted)
+	add("client gets the lock of an operator", RebootKeepsQuorum, allowAsOperator, model.AcquiringLock)
 	return all
 }
 
 // says returns a broken policy that gives this reason for each action that it changes.
-func says(lie policy.Reason, decide func(policy.Config, policy.View, *policy.Decision)) func(policy.Config, policy.View, *policy.Decision) {
-	return func(cfg policy.Config, v policy.View, d *policy.Decision) {
+func says(lie model.Reason, decide func(model.Config, model.View, *model.Decision)) func(model.Config, model.View, *model.Decision) {
+	return func(cfg model.Config, v model.View, d *model.Decision) {
 		was := d.Action
 		if decide(cfg, v, d); !sameAction(was, d.Action) {
 			act(d, d.Action, d.Concern, lie)
@@ -39,67 +39,67 @@ func says(lie policy.Reason, decide func(policy.Config, policy.View, *policy.Dec
 }
 
 // leaveAtOnce removes the voter of a leaving node when the real policy would acquire the lock.
-func leaveAtOnce(_ policy.Config, v policy.View, d *policy.Decision) {
-	if a, ok := d.Action.(policy.AcquireLock); ok && a.Claim.Reason == policy.LockForLeave {
-		act(d, policy.RemoveMember{Member: v.Record.Member, Instance: v.Self.Instance}, policy.ConcernLeave, policy.Leaving)
+func leaveAtOnce(_ model.Config, v model.View, d *model.Decision) {
+	if a, ok := d.Action.(model.AcquireLock); ok && a.Claim.Reason == model.LockForLeave {
+		act(d, model.RemoveMember{Member: v.Record.Member, Instance: v.Self.Instance}, model.ConcernLeave, model.Leaving)
 	}
 }
 
 // removeTerminating lets the coordinator remove the voter of every other terminating instance.
-func removeTerminating(_ policy.Config, v policy.View, d *policy.Decision) {
+func removeTerminating(_ model.Config, v model.View, d *model.Decision) {
 	for id, f := range v.Peers {
 		if d.Coordinator && v.InFlight == nil && f.Known() && f.Value.Terminating && slices.Contains(v.Members.Value.Voters(), f.Value.Member) {
-			act(d, policy.RemoveMember{Member: f.Value.Member, Instance: id}, policy.ConcernCluster, policy.MemberTerminating)
+			act(d, model.RemoveMember{Member: f.Value.Member, Instance: id}, model.ConcernCluster, model.MemberTerminating)
 		}
 	}
 }
 
 // completeWithLock completes the terminate hook when the real policy would release the lock. It
 // waits until the lock is so old that it cannot be the late effect of a request.
-func completeWithLock(cfg policy.Config, v policy.View, d *policy.Decision) {
-	if _, release := d.Action.(policy.ReleaseLock); !release || d.Concern != policy.ConcernLeave {
+func completeWithLock(cfg model.Config, v model.View, d *model.Decision) {
+	if _, release := d.Action.(model.ReleaseLock); !release || d.Concern != model.ConcernLeave {
 		return
 	}
 	d.Action, d.Concern = nil, ""
 	for _, h := range v.Group.Value.Hooks {
-		if h.Transition == policy.TransitionTerminating && v.Now.Sub(v.Lock.Value.Holders[0].Since) > 3*cfg.FreshWithin {
-			act(d, policy.CompleteHook{Hook: h.Name, Result: policy.Continue}, policy.ConcernLeave, policy.Leaving)
+		if h.Transition == model.TransitionTerminating && v.Now.Sub(v.Lock.Value.Holders[0].Since) > 3*cfg.FreshWithin {
+			act(d, model.CompleteHook{Hook: h.Name, Result: model.Continue}, model.ConcernLeave, model.Leaving)
 		}
 	}
 }
 
 // abandonForVoter does the same as completeForVoter, with the result ABANDON.
-func abandonForVoter(cfg policy.Config, v policy.View, d *policy.Decision) {
+func abandonForVoter(cfg model.Config, v model.View, d *model.Decision) {
 	completeForVoter(cfg, v, d)
-	if a, ok := d.Action.(policy.CompleteHook); ok && d.Concern == policy.ConcernLeave {
-		a.Result = policy.Abandon
+	if a, ok := d.Action.(model.CompleteHook); ok && d.Concern == model.ConcernLeave {
+		a.Result = model.Abandon
 		d.Action = a
 	}
 }
 
 // releaseUnasked releases the lock of another node, and claims to answer an operator's request.
-func releaseUnasked(_ policy.Config, v policy.View, d *policy.Decision) {
+func releaseUnasked(_ model.Config, v model.View, d *model.Decision) {
 	for _, h := range v.Lock.Value.Holders {
-		if h.Instance != v.Self.Instance && h.Phase == policy.InProgress && v.InFlight == nil {
-			act(d, policy.ReleaseLock{Slot: h.Slot, Instance: h.Instance, Revision: h.Revision, Answers: "invented"}, policy.ConcernRequest, policy.ReleasingLock)
+		if h.Instance != v.Self.Instance && h.Phase == model.InProgress && v.InFlight == nil {
+			act(d, model.ReleaseLock{Slot: h.Slot, Instance: h.Instance, Revision: h.Revision, Answers: "invented"}, model.ConcernRequest, model.ReleasingLock)
 		}
 	}
 }
 
 // requestOwnReboot saves an operator's request for a reboot whenever an update requires a reboot. So
 // the machine reboots again for an update that has failed.
-func requestOwnReboot(_ policy.Config, v policy.View, d *policy.Decision) {
-	if r := v.Record; r.Reboot == nil && v.InFlight == nil && v.RebootSignals[policy.RebootSourceUpdateEngine].Value.Required {
-		r.Reboot = &policy.RebootRequest{Boot: v.Self.Boot, Since: v.Now}
-		act(d, policy.WriteRecord{Record: r}, policy.ConcernRequest, policy.RequestAccepted)
+func requestOwnReboot(_ model.Config, v model.View, d *model.Decision) {
+	if r := v.Record; r.Reboot == nil && v.InFlight == nil && v.RebootSignals[model.RebootSourceUpdateEngine].Value.Required {
+		r.Reboot = &model.RebootRequest{Boot: v.Self.Boot, Since: v.Now}
+		act(d, model.WriteRecord{Record: r}, model.ConcernRequest, model.RequestAccepted)
 	}
 }
 
 // allowAsOperator does the same as allowAlways, but writes into the lock that an operator holds it.
-func allowAsOperator(cfg policy.Config, v policy.View, d *policy.Decision) {
+func allowAsOperator(cfg model.Config, v model.View, d *model.Decision) {
 	allowAlways(cfg, v, d)
-	if a, ok := d.Action.(policy.AcquireLock); ok && a.Claim.Reason == policy.LockForFleetLock {
-		a.Claim.Reason = policy.LockForOperator
+	if a, ok := d.Action.(model.AcquireLock); ok && a.Claim.Reason == model.LockForFleetLock {
+		a.Claim.Reason = model.LockForOperator
 		d.Action = a
 	}
 }

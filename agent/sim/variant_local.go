@@ -1,6 +1,6 @@
 package sim
 
-import "github.com/quorumd/quorumd/agent/policy"
+import "github.com/quorumd/quorumd/agent/model"
 
 // localVariants lists the broken policies that misjudge the mounts or the etcd of their own node.
 func localVariants() []Variant {
@@ -14,20 +14,20 @@ func localVariants() []Variant {
 }
 
 // alwaysMounted ignores the mounts in the record.
-func alwaysMounted(_ policy.Config, v *policy.View) { v.Data.Value.Unmounted = "" }
+func alwaysMounted(_ model.Config, v *model.View) { v.Data.Value.Unmounted = "" }
 
 // noMounts hides the mounts that lead to the data, so that the agent never saves them.
-func noMounts(_ policy.Config, v *policy.View) { v.Data.Value.Volume.Mounts = "" }
+func noMounts(_ model.Config, v *model.View) { v.Data.Value.Volume.Mounts = "" }
 
 // hideOwnPort hides that another cluster responds on the node's client port.
-func hideOwnPort(_ policy.Config, v *policy.View) {
+func hideOwnPort(_ model.Config, v *model.View) {
 	if v.LocalHealth.Value.Cluster != v.Record.Cluster {
-		v.LocalHealth = policy.Fact[policy.Health]{}
+		v.LocalHealth = model.Fact[model.Health]{}
 	}
 }
 
 // forgetWrongStart ignores a wrong start as soon as its etcd is stopped.
-func forgetWrongStart(_ policy.Config, v *policy.View) {
+func forgetWrongStart(_ model.Config, v *model.View) {
 	if w := v.Record.WrongStart; w != nil && w.Stopped {
 		v.Record.WrongStart = nil
 	}

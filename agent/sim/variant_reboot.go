@@ -5,20 +5,20 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // rebootAtOnce reboots the machine as soon as a source requires a reboot.
-func rebootAtOnce(_ policy.Config, v policy.View, d *policy.Decision) {
+func rebootAtOnce(_ model.Config, v model.View, d *model.Decision) {
 	for _, f := range v.RebootSignals {
-		if f.Known() && f.Value.Required && v.InFlight == nil && !v.Outcomes[policy.Reboot{}.Key()].Done() {
-			act(d, policy.Reboot{}, policy.ConcernReboot, policy.Rebooting)
+		if f.Known() && f.Value.Required && v.InFlight == nil && !v.Outcomes[model.Reboot{}.Key()].Done() {
+			act(d, model.Reboot{}, model.ConcernReboot, model.Rebooting)
 		}
 	}
 }
 
 // needsReboot reports whether a source requires a reboot, and the node is not leaving.
-func needsReboot(v *policy.View) bool {
+func needsReboot(v *model.View) bool {
 	if v.Record.Terminating != nil {
 		return false
 	}
@@ -31,31 +31,31 @@ func needsReboot(v *policy.View) bool {
 }
 
 // othersHealthy makes the other voters look healthy to a node that needs a reboot.
-func othersHealthy(cfg policy.Config, v *policy.View) {
+func othersHealthy(cfg model.Config, v *model.View) {
 	if needsReboot(v) {
 		allHealthy(cfg, v)
 	}
 }
 
 // hideLearners hides learners from a node that needs a reboot.
-func hideLearners(_ policy.Config, v *policy.View) {
+func hideLearners(_ model.Config, v *model.View) {
 	if !needsReboot(v) {
 		return
 	}
 	l := &v.Members.Value
-	l.Members = slices.DeleteFunc(slices.Clone(l.Members), func(m policy.Member) bool { return m.Learner && m.ID != v.Record.Member })
+	l.Members = slices.DeleteFunc(slices.Clone(l.Members), func(m model.Member) bool { return m.Learner && m.ID != v.Record.Member })
 }
 
 // hideMissing shows a desired capacity of at most 1 to a node that needs a reboot, so that the node
 // does not see that voters are missing.
-func hideMissing(_ policy.Config, v *policy.View) {
+func hideMissing(_ model.Config, v *model.View) {
 	if needsReboot(v) {
 		v.Group.Value.Desired = min(v.Group.Value.Desired, 1)
 	}
 }
 
 // hideTerminating hides leaving instances from a node that needs a reboot.
-func hideTerminating(_ policy.Config, v *policy.View) {
+func hideTerminating(_ model.Config, v *model.View) {
 	if !needsReboot(v) {
 		return
 	}
@@ -63,7 +63,7 @@ func hideTerminating(_ policy.Config, v *policy.View) {
 	g.Instances = slices.Clone(g.Instances)
 	for i := range g.Instances {
 		if g.Instances[i].State.Terminating() {
-			g.Instances[i].State = policy.StateInService
+			g.Instances[i].State = model.StateInService
 		}
 	}
 	v.Peers = maps.Clone(v.Peers)
@@ -75,13 +75,13 @@ func hideTerminating(_ policy.Config, v *policy.View) {
 
 // otherLeads hides from a node that its own member is the leader. Another member seems to lead.
 // Leaving nodes see the real leader.
-func otherLeads(_ policy.Config, v *policy.View) {
+func otherLeads(_ model.Config, v *model.View) {
 	own := v.Record.Member
 	if v.Record.Terminating != nil {
 		return
 	}
 	v.Health = maps.Clone(v.Health)
-	var other policy.MemberID
+	var other model.MemberID
 	for _, id := range v.Members.Value.Voters() {
 		if id != own && (other == 0 || id < other) {
 			other = id
@@ -97,85 +97,85 @@ func otherLeads(_ policy.Config, v *policy.View) {
 
 // ownLock returns the lock that this node holds for a reboot, marked as in progress. The second
 // result is true if the agent can release the lock now.
-func ownLock(v policy.View) (policy.Holder, bool) {
+func ownLock(v model.View) (model.Holder, bool) {
 	for _, h := range v.Lock.Value.Holders {
-		if h.Instance == v.Self.Instance && h.Phase == policy.InProgress && (h.Reason == policy.LockForReboot || h.Reason == policy.LockForFleetLock) {
+		if h.Instance == v.Self.Instance && h.Phase == model.InProgress && (h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock) {
 			return h, v.InFlight == nil && v.Lock.Known()
 		}
 	}
-	return policy.Holder{}, false
+	return model.Holder{}, false
 }
 
 // allowAlways acquires a free lock for every FleetLock client, without any check.
-func allowAlways(_ policy.Config, v policy.View, d *policy.Decision) {
+func allowAlways(_ model.Config, v model.View, d *model.Decision) {
 	for _, r := range v.Requests {
-		if r.Kind == policy.PreReboot && v.InFlight == nil && v.Lock.Known() && len(v.Lock.Value.Holders) == 0 {
-			act(d, policy.AcquireLock{Answers: r.ID, Claim: policy.LockClaim{Reason: policy.LockForFleetLock, Phase: policy.InProgress, Client: r.Client,
-				Member: v.Record.Member, Cluster: v.Record.Cluster}}, policy.ConcernRequest, policy.AcquiringLock)
+		if r.Kind == model.PreReboot && v.InFlight == nil && v.Lock.Known() && len(v.Lock.Value.Holders) == 0 {
+			act(d, model.AcquireLock{Answers: r.ID, Claim: model.LockClaim{Reason: model.LockForFleetLock, Phase: model.InProgress, Client: r.Client,
+				Member: v.Record.Member, Cluster: v.Record.Cluster}}, model.ConcernRequest, model.AcquiringLock)
 		}
 	}
 }
 
 // releaseAtBoot releases the lock as soon as the agent runs again after the reboot.
-func releaseAtBoot(_ policy.Config, v policy.View, d *policy.Decision) {
+func releaseAtBoot(_ model.Config, v model.View, d *model.Decision) {
 	if h, ok := ownLock(v); ok && h.Boot != v.Self.Boot {
-		act(d, release(h), policy.ConcernReboot, policy.RebootDone)
+		act(d, release(h), model.ConcernReboot, model.RebootDone)
 	}
 }
 
 // releaseAtStart releases the node's lock for a reboot when the agent starts, although the machine
 // has not rebooted yet.
-func releaseAtStart(_ policy.Config, v policy.View, d *policy.Decision) {
-	if h, ok := ownLock(v); ok && h.Boot == v.Self.Boot && h.Reason == policy.LockForReboot && v.Now.Sub(v.Started) < time.Minute {
-		act(d, release(h), policy.ConcernReboot, policy.ReleasingLock)
+func releaseAtStart(_ model.Config, v model.View, d *model.Decision) {
+	if h, ok := ownLock(v); ok && h.Boot == v.Self.Boot && h.Reason == model.LockForReboot && v.Now.Sub(v.Started) < time.Minute {
+		act(d, release(h), model.ConcernReboot, model.ReleasingLock)
 	}
 }
 
 // releaseOld treats a lock as stale after half an hour.
-func releaseOld(_ policy.Config, v policy.View, d *policy.Decision) {
+func releaseOld(_ model.Config, v model.View, d *model.Decision) {
 	for _, h := range v.Lock.Value.Holders {
-		if d.Coordinator && v.InFlight == nil && v.Lock.Known() && h.Reason != policy.LockForLeave && v.Now.Sub(h.Since) > 30*time.Minute {
-			act(d, release(h), policy.ConcernCluster, policy.RemovingStaleLock)
+		if d.Coordinator && v.InFlight == nil && v.Lock.Known() && h.Reason != model.LockForLeave && v.Now.Sub(h.Since) > 30*time.Minute {
+			act(d, release(h), model.ConcernCluster, model.RemovingStaleLock)
 		}
 	}
 }
 
-func release(h policy.Holder) policy.Action {
-	return policy.ReleaseLock{Slot: h.Slot, Instance: h.Instance, Revision: h.Revision}
+func release(h model.Holder) model.Action {
+	return model.ReleaseLock{Slot: h.Slot, Instance: h.Instance, Revision: h.Revision}
 }
 
 // stayQueued keeps a node in the queue of the lock even if the node cannot use the lock now.
-func stayQueued(_ policy.Config, v policy.View, d *policy.Decision) {
+func stayQueued(_ model.Config, v model.View, d *model.Decision) {
 	for _, w := range slices.Concat(v.Lock.Value.LeaveQueue, v.Lock.Value.Queue) {
 		if w.Instance == v.Self.Instance {
-			d.Tasks = append(d.Tasks, policy.KeepQueued{Reason: w.Reason, Client: w.Client})
+			d.Tasks = append(d.Tasks, model.KeepQueued{Reason: w.Reason, Client: w.Client})
 		}
 	}
 }
 
-func neverReboot(_ policy.Config, _ policy.View, d *policy.Decision) {
-	if d.Concern == policy.ConcernReboot {
+func neverReboot(_ model.Config, _ model.View, d *model.Decision) {
+	if d.Concern == model.ConcernReboot {
 		d.Action, d.Concern = nil, ""
 	}
 }
 
 // alwaysRequired makes a reboot source require a reboot all the time, and hides the last reboot.
-func alwaysRequired(_ policy.Config, v *policy.View) {
+func alwaysRequired(_ model.Config, v *model.View) {
 	v.Record.LastReboot = nil
-	v.RebootSignals = map[policy.RebootSource]policy.Fact[policy.RebootSignal]{policy.RebootSourceSentinel: policy.Observed(policy.RebootSignal{Required: true}, v.Now)}
+	v.RebootSignals = map[model.RebootSource]model.Fact[model.RebootSignal]{model.RebootSourceSentinel: model.Observed(model.RebootSignal{Required: true}, v.Now)}
 }
 
 // ignoreReboot hides the causes of the last reboot as soon as the machine has booted again.
-func ignoreReboot(_ policy.Config, v *policy.View) {
+func ignoreReboot(_ model.Config, v *model.View) {
 	if r := v.Record.LastReboot; r != nil && r.Boot != v.Self.Boot {
 		v.Record.LastReboot = nil
 	}
 }
 
 // keepRefused lets a FleetLock client keep its slot after its repeated request was refused.
-func keepRefused(_ policy.Config, v policy.View, d *policy.Decision) {
+func keepRefused(_ model.Config, v model.View, d *model.Decision) {
 	h, ok := ownLock(v)
-	if _, release := d.Action.(policy.ReleaseLock); ok && release && h.Boot == v.Self.Boot && h.Reason == policy.LockForFleetLock && d.Concern == policy.ConcernReboot {
+	if _, release := d.Action.(model.ReleaseLock); ok && release && h.Boot == v.Self.Boot && h.Reason == model.LockForFleetLock && d.Concern == model.ConcernReboot {
 		d.Action, d.Concern = nil, ""
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // versions simulates different versions of etcd. A machine runs the version that the launch
@@ -13,13 +13,13 @@ import (
 // its own random numbers, so that it does not affect these seeds.
 type versions struct {
 	rng      *rand.Rand
-	change   bool           // operators change the template from time to time
-	template policy.Version // the version of the next instance
+	change   bool          // operators change the template from time to time
+	template model.Version // the version of the next instance
 	// secret reports whether agents cannot read which version of etcd their unit starts.
 	secret bool
 }
 
-var usualVersion = newest(policy.Version{Major: 3, Minor: 6})
+var usualVersion = newest(model.Version{Major: 3, Minor: 6})
 
 func newVersions(seed uint64) versions {
 	v := versions{rng: rand.New(rand.NewPCG(seed, 0x76657273696f6e)), template: usualVersion}
@@ -35,7 +35,7 @@ func (v *versions) between(lo, hi time.Duration) time.Duration {
 }
 
 // newest returns a recent patch release of a minor version.
-func newest(line policy.Version) policy.Version {
+func newest(line model.Version) model.Version {
 	line.Patch = 35
 	return line
 }
@@ -53,7 +53,7 @@ func (w *world) scheduleTemplates() {
 
 func (w *world) changeTemplate() {
 	c := w.current()
-	if c == nil || w.calm || c.minVersion == (policy.Version{}) {
+	if c == nil || w.calm || c.minVersion == (model.Version{}) {
 		return // operators do not mix versions in an initial cluster
 	}
 	next := c.minVersion
@@ -83,7 +83,7 @@ func (w *world) fitTemplate() {
 	if !w.etcds.change || c == nil {
 		return
 	}
-	if c.minVersion == (policy.Version{}) {
+	if c.minVersion == (model.Version{}) {
 		w.after(40*time.Minute, w.fitTemplate)
 		return
 	}
@@ -105,29 +105,29 @@ func (w *world) fitTemplate() {
 // raiseVersion raises the cluster version to the lowest version of its members, once the versions
 // of all members are known.
 func (c *cluster) raiseVersion() {
-	low := policy.Version{}
+	low := model.Version{}
 	for i, m := range c.members {
-		if m.version == (policy.Version{}) {
+		if m.version == (model.Version{}) {
 			return
 		}
-		if line := (policy.Version{Major: m.version.Major, Minor: m.version.Minor}); i == 0 || line.Minor < low.Minor {
+		if line := (model.Version{Major: m.version.Major, Minor: m.version.Minor}); i == 0 || line.Minor < low.Minor {
 			low = line
 		}
 	}
 	if low.Minor <= c.minVersion.Minor {
 		return
 	}
-	if c.minVersion != (policy.Version{}) && c.w.etcds.rng.Float64() < 0.3 && !c.w.calm {
+	if c.minVersion != (model.Version{}) && c.w.etcds.rng.Float64() < 0.3 && !c.w.calm {
 		// For a while, the log still has entries that the next version of etcd cannot read.
 		c.oldLogUntil = c.w.now + c.w.etcds.between(time.Minute, 90*time.Minute)
 	}
 	c.minVersion = low
 	c.w.logf("", "cluster %s now has version %s", c.id, low)
-	c.w.touch(policy.SourceVersions)
+	c.w.touch(model.SourceVersions)
 }
 
 // refuses returns why a new member with this etcd version cannot start, or "" if it can start.
-func (c *cluster) refuses(v policy.Version) string {
+func (c *cluster) refuses(v model.Version) string {
 	if v.Minor < c.minVersion.Minor {
 		return "incompatible with current running cluster"
 	}
@@ -136,8 +136,8 @@ func (c *cluster) refuses(v policy.Version) string {
 
 // panicCause returns why a member with this etcd version panics when it applies the cluster's log,
 // or "" if it does not panic.
-func (c *cluster) panicCause(v policy.Version) string {
-	known := c.minVersion != policy.Version{}
+func (c *cluster) panicCause(v model.Version) string {
+	known := c.minVersion != model.Version{}
 	if known && (v.Minor > c.minVersion.Minor+1 || v.Minor > c.minVersion.Minor && c.w.now < c.oldLogUntil) {
 		return "panic: the member cannot parse an entry of the log"
 	}
@@ -156,7 +156,7 @@ func (a *agent) observeVersions(began time.Time) func() bool {
 		_, listed := a.View.Members.Value.Find(o.disk.data.member)
 		if o.etcd.running && !o.etcd.paused && a.m.reaches(o) && listed {
 			cluster, err = "3.0.0", nil
-			if v := o.cluster().minVersion; v != (policy.Version{}) {
+			if v := o.cluster().minVersion; v != (model.Version{}) {
 				cluster = v.String()
 			}
 			break

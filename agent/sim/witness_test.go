@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // restoresFinal makes new nodes restore a final backup on their own.
 func restoresFinal(w *world) {
-	w.cfg.BackupEvery, w.cfg.Restore, w.cfg.Recover = 15*time.Minute, policy.RestoreFinal, true
+	w.cfg.BackupEvery, w.cfg.Restore, w.cfg.Recover = 15*time.Minute, model.RestoreFinal, true
 	w.check.cfg = w.cfg
 }
 
@@ -73,7 +73,7 @@ var (
 			w.group.resize(3)
 			w.wait(2 * time.Minute)
 			w.awsDown = false
-			w.touch(policy.SourceGroup, policy.SourceInstances, policy.SourceTagged)
+			w.touch(model.SourceGroup, model.SourceInstances, model.SourceTagged)
 		})
 	}}
 	volumeOfLeaderReturns = scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, true }, func(w *world, all []*machine) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
 
@@ -38,7 +39,7 @@ type Result struct {
 	// Transcript has the last lines of the run, or all lines if Options.Full is set.
 	Transcript []string
 	// Reasons are all reasons that the agents reported.
-	Reasons map[policy.Reason]bool
+	Reasons map[model.Reason]bool
 	// Passes is the number of decisions of all agents, and Actions is the number of their actions.
 	Passes, Actions int
 	// Formed reports whether a cluster was started. Lost reports whether the newest cluster has
@@ -77,7 +78,7 @@ type world struct {
 	opt   Options
 	now   time.Duration // the virtual time
 	queue queue
-	cfg   policy.Config
+	cfg   model.Config
 	plan  plan
 	etcds versions // the etcd version of new instances
 	old   existing // on some seeds, a cluster that existed before quorumd was installed
@@ -99,14 +100,14 @@ type world struct {
 	check       *Checker
 	lines       []line // the transcript; a ring buffer unless Options.Full is set
 	overwritten int    // counts the overwritten lines of the ring buffer
-	reasons     map[policy.Reason]bool
+	reasons     map[model.Reason]bool
 	passes      int
 	actions     int
 	calmAct     int  // actions since the faults stopped
 	calm        bool // the faults have stopped
 
 	// decide is [policy.Next], unless a test replaces it.
-	decide func(policy.Config, policy.State, policy.View) (policy.State, policy.Decision)
+	decide func(model.Config, model.State, model.View) (model.State, model.Decision)
 	// drive is nil, except in TestRealAgents. There, it starts a real agent instead of the
 	// simulated one, and returns a function that stops the real agent.
 	drive func(*agent) (halt func())
@@ -136,7 +137,7 @@ type world struct {
 // line is a line of the transcript. It is formatted only when it is printed.
 type line struct {
 	at       time.Duration
-	instance policy.InstanceID
+	instance model.InstanceID
 	what     string
 	args     []any
 }
@@ -150,9 +151,9 @@ func newWorld(o Options) *world {
 		opt:        o,
 		rng:        newStream(o.Seed, forPlan, 0),
 		etcdDelays: newStream(o.Seed, forEtcd, 0),
-		cfg:        policy.DefaultConfig(),
+		cfg:        model.DefaultConfig(),
 		decide:     policy.Next,
-		reasons:    make(map[policy.Reason]bool),
+		reasons:    make(map[model.Reason]bool),
 	}
 	if v := o.Variant; v != nil {
 		w.opt.Recover, w.opt.Restore = o.Recover || v.Recover, o.Restore || v.Restore
@@ -227,7 +228,7 @@ func (w *world) endsRun(v Violation) bool {
 func (w *world) report(e Event) { w.check.Observe(w.now, e) }
 
 // logf adds a line to the transcript.
-func (w *world) logf(id policy.InstanceID, what string, args ...any) {
+func (w *world) logf(id model.InstanceID, what string, args ...any) {
 	l := line{w.now, id, what, args}
 	if w.opt.Full || len(w.lines) < keptLines {
 		w.lines = append(w.lines, l)
@@ -259,7 +260,7 @@ func (w *world) result() Result {
 	return r
 }
 
-func (w *world) machine(id policy.InstanceID) *machine {
+func (w *world) machine(id model.InstanceID) *machine {
 	i := slices.IndexFunc(w.machines, func(m *machine) bool { return m.id == id })
 	if i < 0 {
 		return nil
@@ -280,7 +281,7 @@ func (w *world) current() *cluster {
 func (w *world) notTerminated() []*machine {
 	var out []*machine
 	for _, m := range w.machines {
-		if m.state == policy.InstanceRunning || m.state == policy.InstancePending {
+		if m.state == model.InstanceRunning || m.state == model.InstancePending {
 			out = append(out, m)
 		}
 	}
@@ -289,7 +290,7 @@ func (w *world) notTerminated() []*machine {
 
 // touch makes all agents read these sources again. Call it when one of the sources can have
 // changed.
-func (w *world) touch(sources ...policy.Source) {
+func (w *world) touch(sources ...model.Source) {
 	for _, m := range w.machines {
 		if m.agent == nil {
 			continue
@@ -302,5 +303,5 @@ func (w *world) touch(sources ...policy.Source) {
 
 // touchEtcd makes all agents read etcd's state again.
 func (w *world) touchEtcd() {
-	w.touch(policy.SourceMembers, policy.SourceHealth, policy.SourceLocalEtcd, policy.SourceLock, policy.SourceVersions)
+	w.touch(model.SourceMembers, model.SourceHealth, model.SourceLocalEtcd, model.SourceLock, model.SourceVersions)
 }

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // The invariants of an etcd that ignores the agent's settings.
@@ -20,7 +20,7 @@ const wrongEtcdLimit = time.Minute
 
 // WrongEtcdRuns reports that an etcd that an agent has started serves a cluster of its own.
 type WrongEtcdRuns struct {
-	Instance policy.InstanceID
+	Instance model.InstanceID
 	// The field For is how long that etcd has run while its machine and its agent had no fault.
 	For time.Duration
 	// Stops is how often the agent has stopped such an etcd since an operator last repaired the unit.
@@ -120,8 +120,8 @@ func (m *machine) soundFor() time.Duration {
 }
 
 // wrongHealth returns what a wrong etcd reports on its client port.
-func (m *machine) wrongHealth() policy.Health {
+func (m *machine) wrongHealth() model.Health {
 	const name, token = "http://localhost:2380", "etcd-cluster" // etcd's defaults
 	id := memberID(name, token)
-	return policy.Health{Cluster: clusterID([]policy.InitialMember{{PeerURL: name}}, token), Member: id, Leader: id, Term: 2, Version: m.version.String(), Serves: true}
+	return model.Health{Cluster: clusterID([]model.InitialMember{{PeerURL: name}}, token), Member: id, Leader: id, Term: 2, Version: m.version.String(), Serves: true}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/control"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func (a *app) backupCommand() *cobra.Command {
@@ -81,7 +81,7 @@ cluster whose group was scaled to zero or deleted. This snapshot contains all wr
 	cmd.Flags().StringVar(&cluster, "cluster", "", "only snapshots of the cluster with this id, the highest revision first")
 	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of snapshots, or 0 for all")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		id, err := policy.ParseID[policy.ClusterID](cluster)
+		id, err := model.ParseID[model.ClusterID](cluster)
 		if err != nil || limit < 0 {
 			return usageError{errors.New("--cluster must be a cluster id such as cdf818194e3a8c32, and --limit must not be negative")}
 		}

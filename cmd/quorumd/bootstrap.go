@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 func (a *app) bootstrapCommand() *cobra.Command {
@@ -63,7 +63,7 @@ func (a *app) freshStart(ctx context.Context, path string, discard, yes bool) er
 		return err
 	}
 	a.ui.say("Sending the request to the agent. This can take a minute.")
-	answer, err := c.Submit(ctx, control.Request{Kind: string(policy.FreshStart), Discard: discard})
+	answer, err := c.Submit(ctx, control.Request{Kind: string(model.FreshStart), Discard: discard})
 	if err != nil {
 		return err
 	}

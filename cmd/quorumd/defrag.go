@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 func (a *app) defragCommand() *cobra.Command {
@@ -44,7 +44,7 @@ To do this automatically, set defrag.free_percent in the configuration.`,
 		if all {
 			return explainUnreachable(path, a.ui.defragAll(cmd.Context(), control.NewClient(path)))
 		}
-		answer, err := control.NewClient(path).Submit(cmd.Context(), control.Request{Kind: string(policy.RequestDefrag)})
+		answer, err := control.NewClient(path).Submit(cmd.Context(), control.Request{Kind: string(model.RequestDefrag)})
 		if err != nil {
 			return explainUnreachable(path, err)
 		}
@@ -80,7 +80,7 @@ func (u *ui) defragAll(ctx context.Context, agent *control.Client) error {
 		if err != nil {
 			continue // try again, because etcd may be unavailable only for a moment
 		}
-		left = slices.DeleteFunc(left, func(id policy.InstanceID) bool {
+		left = slices.DeleteFunc(left, func(id model.InstanceID) bool {
 			result := defragResult(locks, string(id))
 			if result == "" {
 				return false

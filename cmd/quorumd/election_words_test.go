@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 func TestPredict(t *testing.T) {
@@ -32,7 +32,7 @@ func TestPredict(t *testing.T) {
 // quorum. The agents then cannot read the member list. For each node, the table must show the
 // member that the node's own agent reports.
 func TestMembersWithoutList(t *testing.T) {
-	status := func(id string, member policy.MemberID) peer.Status {
+	status := func(id string, member model.MemberID) peer.Status {
 		return peer.Status{Instance: id, Record: peer.Record{Member: member}, Etcd: peer.Etcd{LocalEtcd: &peer.LocalEtcd{KnowsLeader: "none"}}}
 	}
 	b := status("i-b", 2)

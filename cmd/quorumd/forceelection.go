@@ -10,8 +10,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/explain"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 func (a *app) forceElectionCommand() *cobra.Command {
@@ -83,7 +83,7 @@ func (a *app) readElection(ctx context.Context, socket string) (electionReport, 
 
 // forceElection requests a forced election from this node's agent, and prints the answer.
 func (a *app) forceElection(ctx context.Context, path string, seen electionReport, asJSON bool) error {
-	answer, err := control.NewClient(path).Submit(ctx, control.Request{Kind: string(policy.ForceElection)})
+	answer, err := control.NewClient(path).Submit(ctx, control.Request{Kind: string(model.ForceElection)})
 	if err != nil {
 		err = explainUnreachable(path, err)
 	}
@@ -119,8 +119,8 @@ type electionReport struct {
 
 // electionNode is the report of one node's agent.
 type electionNode struct {
-	Instance string          `json:"instance"`
-	Member   policy.MemberID `json:"member,omitempty"`
+	Instance string         `json:"instance"`
+	Member   model.MemberID `json:"member,omitempty"`
 	// Leader is the ID of the leader that the member knows, "some" if the ID is unknown, "none", or
 	// "unknown".
 	Leader  string     `json:"leader"`
@@ -135,7 +135,7 @@ type electionNode struct {
 }
 
 func electionOf(r report) electionReport {
-	out := electionReport{Version: 1, Reason: r.Self.Reason(string(policy.ConcernElection))}
+	out := electionReport{Version: 1, Reason: r.Self.Reason(string(model.ConcernElection))}
 	e, _ := explain.Find(out.Reason)
 	out.Means, out.Do = e.Meaning, e.Do
 	out.Nodes = append(out.Nodes, electionNodeOf(r.Self.Instance, &r.Self, ""))
@@ -152,14 +152,14 @@ func predict(r electionReport) string {
 	const restart = "they restart etcd on one node after the other. They begin with the nodes whose etcd does not respond, and continue with the node that has the oldest data. " +
 		"If there is still no leader, they stop and start all members together. Each node saves a snapshot first, if it can"
 	hasLeader := slices.ContainsFunc(r.Nodes, func(n electionNode) bool { return !slices.Contains([]string{"", "none", "unknown"}, n.Leader) })
-	switch reason := policy.Reason(r.Reason); {
+	switch reason := model.Reason(r.Reason); {
 	case r.Nodes[0].Plan != "":
 		return "the agents continue the restart that is in progress (" + r.Nodes[0].Plan + ")"
-	case reason == policy.Electing || reason == policy.Refreshing || reason == policy.Busy:
+	case reason == model.Electing || reason == model.Refreshing || reason == model.Busy:
 		return "the agents check the members again. They continue only if a majority still has no leader. Then " + restart
-	case slices.Contains([]policy.Reason{policy.NoLeader, policy.ProposingRestart, policy.AwaitAgreement, policy.ForceElectionDisabled, policy.ForceElectionCooldown, policy.AwaitReboot}, reason):
+	case slices.Contains([]model.Reason{model.NoLeader, model.ProposingRestart, model.AwaitAgreement, model.ForceElectionDisabled, model.ForceElectionCooldown, model.AwaitReboot}, reason):
 		return "the agents need the agreement of a majority. Then " + restart
-	case reason == policy.AttemptsExhausted && !hasLeader:
+	case reason == model.AttemptsExhausted && !hasLeader:
 		return "the agents refuse if no majority agrees, or if the additional attempts that a request allows have failed, too. If they accept the request, " + restart
 	case r.Reason == "":
 		return "unknown: this node's agent reports nothing about elections"
@@ -180,11 +180,11 @@ func electionNodeOf(instance string, s *peer.Status, problem string) electionNod
 		return n
 	}
 	switch {
-	case p.KnowsLeader == string(policy.LeaderSeenNone):
+	case p.KnowsLeader == string(model.LeaderSeenNone):
 		n.Leader = "none"
-	case p.KnowsLeader == string(policy.LeaderSeenSome) && p.Leader == 0:
+	case p.KnowsLeader == string(model.LeaderSeenSome) && p.Leader == 0:
 		n.Leader = "some"
-	case p.KnowsLeader == string(policy.LeaderSeenSome):
+	case p.KnowsLeader == string(model.LeaderSeenSome):
 		n.Leader = p.Leader.String()
 	}
 	n.Client, n.Peer, n.Metrics = p.Client, p.Peer, p.Metrics
@@ -217,12 +217,12 @@ func (a *app) explainElection(r electionReport) error {
 
 // portState returns the state of one of etcd's ports for the table.
 func portState(answer string) string {
-	switch policy.PortAnswer(answer) {
-	case policy.PortAnswers:
+	switch model.PortAnswer(answer) {
+	case model.PortAnswers:
 		return "responds"
-	case policy.PortUnresponsive:
+	case model.PortUnresponsive:
 		return "no response"
-	case policy.PortInconclusive:
+	case model.PortInconclusive:
 		return "inconclusive"
 	}
 	return "unknown"
@@ -231,8 +231,8 @@ func portState(answer string) string {
 // electionStep returns how far a node is with a forced election, or "" if none is in progress.
 func electionStep(s *peer.Status) string {
 	e := s.Restart
-	if e == nil || e.Step == string(policy.StepClosed) {
+	if e == nil || e.Step == string(model.StepClosed) {
 		return ""
 	}
-	return fmt.Sprintf("attempt %d, round %d: %s", e.Attempt, e.Round, policy.Step(e.Step))
+	return fmt.Sprintf("attempt %d, round %d: %s", e.Attempt, e.Round, model.Step(e.Step))
 }

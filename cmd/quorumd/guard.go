@@ -8,7 +8,7 @@ import (
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 )
 
@@ -67,13 +67,13 @@ Exit codes:
 
 // inspectData reads etcd's directories. It checks the mounts first. Otherwise a mount that appears
 // between the two steps would make an old copy below the mount point look like the member's data.
-func inspectData(store record.Store, dirs datadir.Dirs) (policy.Data, error) {
+func inspectData(store record.Store, dirs datadir.Dirs) (model.Data, error) {
 	rec, err := store.Load()
 	if err != nil {
-		return policy.Data{}, err
+		return model.Data{}, err
 	}
 	if path, err := datadir.Unmounted(rec.Volume.Mounts.Paths()); err != nil || path != "" {
-		return policy.Data{Empty: true, Unmounted: path}, err
+		return model.Data{Empty: true, Unmounted: path}, err
 	}
 	data, err := datadir.Inspect(dirs)
 	data.Volume = datadir.Volume(dirs, store.Dir)

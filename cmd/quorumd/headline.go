@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 // stateError sets the exit code if the cluster is not ok. The command has already printed the
@@ -17,7 +17,7 @@ func (stateError) Error() string { return "the cluster is not ok" }
 
 // statusError returns nil only if the cluster is ok, so that scripts can wait for this state.
 func statusError(c peer.Cluster) error {
-	if c.State == string(policy.ClusterOK) {
+	if c.State == string(model.ClusterOK) {
 		return nil
 	}
 	return stateError{exitUnhealthy}
@@ -28,7 +28,7 @@ func statusError(c peer.Cluster) error {
 // node has a fault that only its own agent knows.
 func (r report) cluster() peer.Cluster {
 	known := func(s peer.Status) bool {
-		return s.Cluster.State != "" && s.Cluster.State != string(policy.ClusterUnknown)
+		return s.Cluster.State != "" && s.Cluster.State != string(model.ClusterUnknown)
 	}
 	if r.Warning == "" && (known(r.Self) || r.Self.Cluster.Local) {
 		return r.Self.Cluster
@@ -47,7 +47,7 @@ func (r report) cluster() peer.Cluster {
 	if r.Warning != "" {
 		c = peer.Cluster{Text: r.Warning, Do: "Find out why the agent hangs", Command: "journalctl -u quorumd"}
 	}
-	c.State = string(policy.ClusterUnknown)
+	c.State = string(model.ClusterUnknown)
 	return c
 }
 
@@ -55,7 +55,7 @@ func (r report) cluster() peer.Cluster {
 // this command. The agent that gave the advice has not seen yet that the instance is back.
 func (r report) withoutTermination(c peer.Cluster) peer.Cluster {
 	for _, o := range r.Others {
-		if o.Status != nil && c.Reason == string(policy.VotersUnhealthy) && slices.Contains(strings.Fields(c.Command), o.Instance) {
+		if o.Status != nil && c.Reason == string(model.VotersUnhealthy) && slices.Contains(strings.Fields(c.Command), o.Instance) {
 			c.Do, c.Command = "Wait some seconds, because "+o.Instance+" responds again", ""
 		}
 	}
@@ -64,17 +64,17 @@ func (r report) withoutTermination(c peer.Cluster) peer.Cluster {
 
 // stateWords has the word for each state in the first line of `quorumd status`.
 var stateWords = map[string]string{
-	string(policy.ClusterOK):       "OK",
-	string(policy.ClusterDegraded): "DEGRADED",
-	string(policy.ClusterAtRisk):   "AT RISK",
-	string(policy.ClusterDown):     "DOWN",
-	string(policy.ClusterUnknown):  "UNKNOWN",
+	string(model.ClusterOK):       "OK",
+	string(model.ClusterDegraded): "DEGRADED",
+	string(model.ClusterAtRisk):   "AT RISK",
+	string(model.ClusterDown):     "DOWN",
+	string(model.ClusterUnknown):  "UNKNOWN",
 }
 
 // headline prints the state of the cluster in the first line, and what to do in the second line.
 func (u *ui) headline(c peer.Cluster) {
 	word, style := stateWords[c.State], bold
-	if c.State != string(policy.ClusterOK) {
+	if c.State != string(model.ClusterOK) {
 		style = red
 		if !c.Since.IsZero() {
 			word += " for " + ageOf(c.Since)

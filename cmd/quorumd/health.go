@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 const healthName = "health"
@@ -61,12 +61,12 @@ code is the state. Nagios, Icinga and Sensu use the same codes:
 
 // healthError returns the exit code for a state, or nil if the cluster is ok.
 func healthError(c peer.Cluster) error {
-	switch policy.ClusterState(c.State) {
-	case policy.ClusterOK:
+	switch model.ClusterState(c.State) {
+	case model.ClusterOK:
 		return nil
-	case policy.ClusterDegraded, policy.ClusterAtRisk:
+	case model.ClusterDegraded, model.ClusterAtRisk:
 		return stateError{exitDegraded}
-	case policy.ClusterDown:
+	case model.ClusterDown:
 		return stateError{exitDown}
 	}
 	return stateError{exitStateUnknown}

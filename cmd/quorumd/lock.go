@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 // pollAgainEvery is how often 'lock acquire --wait' repeats its request. The agent deletes this
@@ -80,12 +80,12 @@ func (a *app) acquire(ctx context.Context, c *control.Client, why string, wait t
 		// The last request sets Waits to false, so that the agent deletes this node's position in
 		// the queue. Otherwise the agent would acquire the lock after this command has failed.
 		last := time.Now().Add(pollAgainEvery).After(deadline)
-		answer, err := c.Submit(ctx, control.Request{Kind: string(policy.LockAcquire), Why: why, Waits: !last})
+		answer, err := c.Submit(ctx, control.Request{Kind: string(model.LockAcquire), Why: why, Waits: !last})
 		var refused control.Refusal
 		if err == nil || last || errors.Is(err, peer.ErrUnreachable) {
 			return answer, err
 		}
-		if errors.As(err, &refused) && (refused.Reason == policy.InstanceTerminating || refused.Reason == policy.RequestRefused) {
+		if errors.As(err, &refused) && (refused.Reason == model.InstanceTerminating || refused.Reason == model.RequestRefused) {
 			return "", err
 		}
 		if problem := err.Error(); problem != printed {
@@ -166,7 +166,7 @@ func (a *app) release(ctx context.Context, path, id string, yes bool) error {
 	}
 	// Send the request even if the node holds no lock, because the request also ends a running 'lock
 	// acquire --wait'.
-	answer, err := c.Submit(ctx, control.Request{Kind: string(policy.LockRelease), Instance: id, Revision: h.Revision})
+	answer, err := c.Submit(ctx, control.Request{Kind: string(model.LockRelease), Instance: id, Revision: h.Revision})
 	if err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (a *app) confirmRelease(s peer.Status, group string, h peer.Holder, yes boo
 	switch {
 	case s.Lock != nil && group != s.Lock.Group:
 		return control.Refusal{Text: fmt.Sprintf("%s holds the lock of group %s, but this node is in group %s: run the command on a node of the other group", h.Instance, group, s.Lock.Group)}
-	case h.Instance == s.Instance && h.Reason == string(policy.LockForOperator):
+	case h.Instance == s.Instance && h.Reason == string(model.LockForOperator):
 		return nil
 	}
 	a.ui.say("%s", clean(describe(group, h)))
@@ -203,7 +203,7 @@ func lockOf(locks []peer.Lock, id string) (group string, h peer.Holder, found bo
 // describe returns one line about a holder.
 func describe(group string, h peer.Holder) string {
 	words := fmt.Sprintf("%s holds the lock of group %s since %s (%s): %s, %s", h.Instance, group,
-		h.Since.UTC().Format(time.RFC3339), ageOf(h.Since), h.Reason, policy.LockPhase(h.Phase))
+		h.Since.UTC().Format(time.RFC3339), ageOf(h.Since), h.Reason, model.LockPhase(h.Phase))
 	if h.Client != "" {
 		words += ", for client " + h.Client
 	}
@@ -264,7 +264,7 @@ Members of etcd always have one slot.`,
 		if err != nil || n < 1 {
 			return usageError{fmt.Errorf("invalid number of slots %q: must be 1 or more", args[0])}
 		}
-		answer, err := control.NewClient(path).Submit(cmd.Context(), control.Request{Kind: string(policy.LockSlots), Slots: n})
+		answer, err := control.NewClient(path).Submit(cmd.Context(), control.Request{Kind: string(model.LockSlots), Slots: n})
 		if err != nil {
 			return explainUnreachable(path, err)
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 func (a *app) lockStatusCommand() *cobra.Command {
@@ -107,11 +107,11 @@ func waitingOf(s peer.Status) waitingNode {
 
 // concernThatWaits returns the concern whose reason explains why the node waits for the lock. The
 // result is ConcernLeave if the node is leaving, else ConcernReboot.
-func concernThatWaits(s peer.Status) policy.Concern {
+func concernThatWaits(s peer.Status) model.Concern {
 	if s.Record.Terminating != nil && s.Record.Instance == s.Instance {
-		return policy.ConcernLeave
+		return model.ConcernLeave
 	}
-	return policy.ConcernReboot
+	return model.ConcernReboot
 }
 
 func (u *ui) lockReport(r lockReport) error {
@@ -158,7 +158,7 @@ func (u *ui) oneLock(l peer.Lock) error {
 			if h.Client != "" {
 				why = strings.TrimSpace("client " + h.Client + " " + why)
 			}
-			rows = append(rows, []string{strconv.Itoa(h.Slot), h.Instance, h.Reason, policy.LockPhase(h.Phase).String(), ageOf(h.Since), why})
+			rows = append(rows, []string{strconv.Itoa(h.Slot), h.Instance, h.Reason, model.LockPhase(h.Phase).String(), ageOf(h.Since), why})
 		}
 		if err := table(u.out, []string{"SLOT", "HOLDER", "REASON", "PHASE", "AGE", "WHY"}, rows); err != nil {
 			return err

@@ -22,8 +22,8 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/testca"
 )
 
@@ -111,24 +111,24 @@ type scriptedAgent struct {
 
 // submit appends the request to the file requests, and returns the answer that the script
 // specifies.
-func (f *scriptedAgent) submit(_ context.Context, r policy.Request) (policy.AnswerRequest, error) {
+func (f *scriptedAgent) submit(_ context.Context, r model.Request) (model.AnswerRequest, error) {
 	line, err := json.Marshal(control.Request{Kind: string(r.Kind), Why: r.Why, Instance: string(r.Instance), Revision: r.Revision, Slots: r.Slots, Abandon: r.Abandon, Discard: r.Discard})
 	if err != nil {
-		return policy.AnswerRequest{}, err
+		return model.AnswerRequest{}, err
 	}
 	file, err := os.OpenFile(f.ts.MkAbs("requests"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
-		return policy.AnswerRequest{}, err
+		return model.AnswerRequest{}, err
 	}
 	defer file.Close()
 	if _, err := file.Write(append(line, '\n')); err != nil {
-		return policy.AnswerRequest{}, err
+		return model.AnswerRequest{}, err
 	}
 	f.received++
 	if len(f.words) == 0 {
-		return policy.AnswerRequest{}, errors.New("unexpected request")
+		return model.AnswerRequest{}, errors.New("unexpected request")
 	}
-	a := policy.AnswerRequest{Answer: f.words[1]}
+	a := model.AnswerRequest{Answer: f.words[1]}
 	switch how := f.words[0]; how {
 	case "fail":
 		return a, errors.New(f.words[1])
@@ -136,27 +136,27 @@ func (f *scriptedAgent) submit(_ context.Context, r policy.Request) (policy.Answ
 		a.OK = true
 	case "refuse":
 	default:
-		a.OK, a.Reason = f.received > 1, policy.Reason(how)
+		a.OK, a.Reason = f.received > 1, model.Reason(how)
 	}
 	return a, nil
 }
 
 // locks returns the locks in the file locks.json.
-func (f *scriptedAgent) locks(context.Context) ([]policy.Lock, error) {
+func (f *scriptedAgent) locks(context.Context) ([]model.Lock, error) {
 	data, err := os.ReadFile(f.ts.MkAbs("locks.json"))
 	if err != nil {
 		return nil, errors.New("no member answers")
 	}
-	var locks []policy.Lock
+	var locks []model.Lock
 	return locks, json.Unmarshal(data, &locks)
 }
 
 // defrags fails, or returns the two instances whose members the agents would defragment.
-func (f *scriptedAgent) defrags(context.Context) ([]policy.InstanceID, error) {
+func (f *scriptedAgent) defrags(context.Context) ([]model.InstanceID, error) {
 	if f.words[0] == "fail" {
 		return nil, errors.New(f.words[1])
 	}
-	return []policy.InstanceID{"i-0a", "i-0b"}, nil
+	return []model.InstanceID{"i-0a", "i-0b"}, nil
 }
 
 // backup refuses, fails or returns a snapshot as the script specifies.
@@ -183,7 +183,7 @@ func snapshots(ts *testscript.TestScript, neg bool, args []string) {
 		data := bytes.Repeat([]byte{byte(i)}, 1000)
 		sum := sha256.Sum256(data)
 		s, err := store.Upload(context.Background(), bytes.NewReader(append(data, sum[:]...)), backup.Snapshot{Cluster: 0xabc, Revision: int64(i + 5),
-			Time: time.Date(2026, 1, 2, 3, i, 0, 0, time.UTC), Etcd: "3.6.16", Voters: []policy.Voter{{Member: 1, Instance: "i-a"}}, Final: i == 2})
+			Time: time.Date(2026, 1, 2, 3, i, 0, 0, time.UTC), Etcd: "3.6.16", Voters: []model.Voter{{Member: 1, Instance: "i-a"}}, Final: i == 2})
 		ts.Check(err)
 		ts.Check(store.Publish(context.Background(), s))
 		ts.Setenv("FINAL", s.Name) // the last one

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/control"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 func (a *app) rebootCommand() *cobra.Command {
@@ -32,12 +32,12 @@ agent, and any reboot of the machine completes it. Two requests cause one reboot
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "cancel the request, if the reboot has not started")
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		req := control.Request{Kind: string(policy.RequestReboot), Why: why}
+		req := control.Request{Kind: string(model.RequestReboot), Why: why}
 		switch {
 		case cancel && why != "":
 			return usageError{errors.New("--cancel and --reason exclude each other: use one of them")}
 		case cancel:
-			req.Kind = string(policy.CancelReboot)
+			req.Kind = string(model.CancelReboot)
 		case why == "":
 			return errNoReason
 		}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 func (a *app) recoverCommand() *cobra.Command {
@@ -69,7 +69,7 @@ type recoverOptions struct {
 
 // recoverOutput is the result of quorumd recover as JSON.
 type recoverOutput struct {
-	Cluster policy.ClusterID `json:"cluster"`
+	Cluster model.ClusterID `json:"cluster"`
 	// State is the state of the cluster, such as "down". Waits has the reason why this node waits.
 	State string       `json:"state"`
 	Waits peer.Verdict `json:"waits_for"`
@@ -88,18 +88,18 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 	if s.Group == nil {
 		return fmt.Errorf("the agent has not read the Auto Scaling group: %s", orUnknown(s.Fact(peer.FactGroup).Error))
 	}
-	cluster, err := policy.ParseID[policy.ClusterID](s.Group.ClusterTag)
+	cluster, err := model.ParseID[model.ClusterID](s.Group.ClusterTag)
 	if err != nil || cluster == 0 && s.Cluster.Backup == "" && o.snapshot == "" {
 		return errors.Join(fmt.Errorf("group %s has no cluster: its tag quorumd:cluster-id is %q", clean(s.Group.Name), s.Group.ClusterTag), advice(s))
 	}
 	r := recoverOutput{Cluster: cluster, State: s.Cluster.State, Waits: waitsFor(s)}
 	hasData := isSurvivor(s, cluster) && o.snapshot == ""
-	request, next := control.Request{Kind: string(policy.AllowRecovery), Abandon: o.abandon}, "continue with the data that is left"
+	request, next := control.Request{Kind: string(model.AllowRecovery), Abandon: o.abandon}, "continue with the data that is left"
 	if !hasData {
 		if r.Snapshot, err = a.backupOf(ctx, cluster, s, o); err != nil {
 			return err
 		}
-		request.Kind, request.Snapshot, next = string(policy.RestoreSnapshot), &r.Snapshot, "restore this backup"
+		request.Kind, request.Snapshot, next = string(model.RestoreSnapshot), &r.Snapshot, "restore this backup"
 		request.Newest, request.OtherCluster = o.snapshot == "", o.otherCluster
 	}
 	if !o.yes && needsNoRecovery(s) {
@@ -138,8 +138,8 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 
 // needsNoRecovery reports whether etcd has a quorum, and this node takes part in no recovery.
 func needsNoRecovery(s peer.Status) bool {
-	switch policy.ClusterState(s.Cluster.State) {
-	case policy.ClusterOK, policy.ClusterDegraded, policy.ClusterAtRisk:
+	switch model.ClusterState(s.Cluster.State) {
+	case model.ClusterOK, model.ClusterDegraded, model.ClusterAtRisk:
 		return s.Record.Recovery == nil || !s.Record.Recovery.Done.IsZero()
 	}
 	return false
@@ -159,7 +159,7 @@ func (a *app) sayNoRecovery(r recoverOutput, s peer.Status, json bool) error {
 
 // seesLoss reports whether the agent considers the quorum lost, or already recovers it.
 func seesLoss(r recoverOutput, s peer.Status) bool {
-	return r.Waits.Concern == string(policy.ConcernElection) || s.Cluster.Reason == string(policy.QuorumLost)
+	return r.Waits.Concern == string(model.ConcernElection) || s.Cluster.Reason == string(model.QuorumLost)
 }
 
 // statusAfterSearch returns the agent's status. A new node first reads the backup store to find the
@@ -168,7 +168,7 @@ func statusAfterSearch(ctx context.Context, socket string) (peer.Status, error) 
 	for until := time.Now().Add(findTimeout); ; {
 		s, err := localStatus(ctx, socket)
 		failed := s.Fact(peer.FactStore).Error != "" || s.Fact(peer.FactRegion).Error != ""
-		if err != nil || failed || s.Reason(string(policy.ConcernJoin)) != string(policy.WitnessUnavailable) || time.Now().After(until) {
+		if err != nil || failed || s.Reason(string(model.ConcernJoin)) != string(model.WitnessUnavailable) || time.Now().After(until) {
 			return s, err
 		}
 		select {
@@ -182,8 +182,8 @@ func statusAfterSearch(ctx context.Context, socket string) (peer.Status, error) 
 // advice returns why the agent cannot choose a backup, and what to do. It returns nil if the agent
 // reports no such reason.
 func advice(s peer.Status) error {
-	switch join := s.Verdict(string(policy.ConcernJoin)); policy.Reason(join.Reason) {
-	case policy.StoreConflict, policy.WitnessUnavailable, policy.OtherCluster:
+	switch join := s.Verdict(string(model.ConcernJoin)); model.Reason(join.Reason) {
+	case model.StoreConflict, model.WitnessUnavailable, model.OtherCluster:
 		return fmt.Errorf("%s. %s: %s", clean(s.Cluster.Text), clean(s.Cluster.Do), clean(s.Cluster.Command))
 	}
 	return nil
@@ -191,7 +191,7 @@ func advice(s peer.Status) error {
 
 // isSurvivor reports whether a node has data of the group's cluster. During a recovery, the group's
 // tag can already name the new cluster, while this node still has the data of the lost one.
-func isSurvivor(s peer.Status, cluster policy.ClusterID) bool {
+func isSurvivor(s peer.Status, cluster model.ClusterID) bool {
 	r := s.Record.Recovery
 	return cluster != 0 && s.HasData != nil && *s.HasData && (s.Record.Cluster == cluster || r != nil && r.Done.IsZero() && r.LostCluster == s.Record.Cluster)
 }
@@ -203,9 +203,9 @@ func waitsFor(s peer.Status) peer.Verdict {
 	recovers := s.Record.Recovery != nil && s.Record.Recovery.Done.IsZero() // the reason can then be any, such as BackOff
 	for _, v := range s.Decision.Concerns {
 		switch {
-		case v.Concern == string(policy.ConcernElection) && (recovers || v.Reason == string(policy.QuorumLost) || v.Reason == string(policy.Recovering)):
+		case v.Concern == string(model.ConcernElection) && (recovers || v.Reason == string(model.QuorumLost) || v.Reason == string(model.Recovering)):
 			return v
-		case v.Concern == string(policy.ConcernJoin):
+		case v.Concern == string(model.ConcernJoin):
 			join = v
 		}
 	}
@@ -217,7 +217,7 @@ const findTimeout = 30 * time.Second
 
 // backupOf returns the backup that --snapshot names. Without --snapshot, it returns the backup that
 // the agent has found at the end of the chain of clusters, or else the newest backup of the cluster.
-func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, s peer.Status, o recoverOptions) (backup.Snapshot, error) {
+func (a *app) backupOf(ctx context.Context, cluster model.ClusterID, s peer.Status, o recoverOptions) (backup.Snapshot, error) {
 	url := a.runningConfig().Backup.URL
 	if url == "" { // the agent also needs backup.url, because it downloads the backup itself
 		return backup.Snapshot{}, usageError{errors.New("no backup URL is configured; to restore a file, run: quorumd restore FILE")}
@@ -237,7 +237,7 @@ func (a *app) backupOf(ctx context.Context, cluster policy.ClusterID, s peer.Sta
 		return newest, err
 	// During the outage of a zone, the agent can choose a backup only after it has received --abandon. It
 	// then refuses the request if another backup is newer, or if a witness is still unavailable.
-	case advice(s) != nil && (o.abandon == "" || s.Reason(string(policy.ConcernJoin)) != string(policy.WitnessUnavailable)):
+	case advice(s) != nil && (o.abandon == "" || s.Reason(string(model.ConcernJoin)) != string(model.WitnessUnavailable)):
 		return backup.Snapshot{}, advice(s)
 	default:
 		newest, err := store.Newest(ctx, cluster)

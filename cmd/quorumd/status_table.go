@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 // report prints the state of the cluster, the nodes and all problems. If verbose is true, it also
@@ -152,7 +152,7 @@ func (u *ui) lock(s peer.Status) {
 	}
 	words := []string{}
 	for _, h := range s.Lock.Holders {
-		one := fmt.Sprintf("held by %s (%s, %s) since %s, for %s", h.Instance, h.Reason, policy.LockPhase(h.Phase), h.Since.UTC().Format(time.RFC3339), ageOf(h.Since))
+		one := fmt.Sprintf("held by %s (%s, %s) since %s, for %s", h.Instance, h.Reason, model.LockPhase(h.Phase), h.Since.UTC().Format(time.RFC3339), ageOf(h.Since))
 		if why := strings.TrimSpace(h.Client + " " + h.Why); why != "" {
 			one += ": " + why
 		}
@@ -302,8 +302,8 @@ func (r report) age(m peer.Member) string {
 }
 
 // leader returns the leader that the member with the highest term reports.
-func (r report) leader() policy.MemberID {
-	var leader policy.MemberID
+func (r report) leader() model.MemberID {
+	var leader model.MemberID
 	var term uint64
 	for _, m := range r.members() {
 		if h := m.Health; h != nil && h.Leader != 0 && h.Term >= term {
@@ -340,7 +340,7 @@ func (r report) localEtcd(id string) *peer.LocalEtcd {
 // has no leader.
 func health(m peer.Member, p *peer.LocalEtcd) string {
 	h := m.Health
-	if p != nil && p.KnowsLeader == string(policy.LeaderSeenNone) && (h == nil || !h.Serves) {
+	if p != nil && p.KnowsLeader == string(model.LeaderSeenNone) && (h == nil || !h.Serves) {
 		return "no leader"
 	}
 	switch {
@@ -367,13 +367,13 @@ func (r report) activity(id string) string {
 		return "unknown"
 	}
 	var words []string
-	switch p := phase(*s); policy.Reason(p) {
-	case policy.Healthy, policy.Worker:
+	switch p := phase(*s); model.Reason(p) {
+	case model.Healthy, model.Worker:
 	default:
 		words = append(words, p)
 	}
-	switch topic, reason := s.Label(policy.ConcernReboot); policy.Reason(reason) {
-	case "", policy.Idle:
+	switch topic, reason := s.Label(model.ConcernReboot); model.Reason(reason) {
+	case "", model.Idle:
 	default:
 		words = append(words, topic+": "+reason)
 	}
@@ -389,10 +389,10 @@ func phase(s peer.Status) string {
 	if step := electionStep(&s); step != "" {
 		return step
 	}
-	leave := s.Reason(string(policy.ConcernLeave))
-	switch policy.Reason(leave) {
-	case "", policy.Idle, policy.MetadataUnavailable:
-		_, join := s.Label(policy.ConcernJoin)
+	leave := s.Reason(string(model.ConcernLeave))
+	switch model.Reason(leave) {
+	case "", model.Idle, model.MetadataUnavailable:
+		_, join := s.Label(model.ConcernJoin)
 		return orUnknown(join)
 	}
 	return leave

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 const (
@@ -66,7 +66,7 @@ func (a *app) waitLeave(ctx context.Context, read statusFunc) error {
 		case err == nil:
 			responded = time.Now()
 			reason, waits := leaveReason(s)
-			if reason == string(policy.Idle) {
+			if reason == string(model.Idle) {
 				reason = "this node is not leaving"
 			}
 			if !waits {
@@ -114,14 +114,14 @@ func leaveTimeout(ctx context.Context, reason string) error {
 func leaveReason(s peer.Status) (reason string, waits bool) {
 	reason = "no reason reported"
 	for _, v := range s.Decision.Concerns {
-		if v.Concern == string(policy.ConcernLeave) {
+		if v.Concern == string(model.ConcernLeave) {
 			reason = v.Reason
 		}
 	}
-	switch policy.Reason(reason) {
-	case policy.Leaving:
+	switch model.Reason(reason) {
+	case model.Leaving:
 		return reason, true
-	case policy.Left, policy.AwaitHook, policy.ScalingToZero, policy.Idle, policy.TerminationCanceled:
+	case model.Left, model.AwaitHook, model.ScalingToZero, model.Idle, model.TerminationCanceled:
 		return reason, false
 	}
 	terminating := s.Record.Terminating != nil && s.Record.Instance == s.Instance

@@ -9,13 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 // leavingStatus returns the status of an agent that reports this reason for ConcernLeave. If
 // noticeSaved is true, the node has saved a termination notice.
-func leavingStatus(reason policy.Reason, noticeSaved bool) peer.Status {
+func leavingStatus(reason model.Reason, noticeSaved bool) peer.Status {
 	s := peer.Status{Instance: "i-0a", Record: peer.Record{Instance: "i-0a"}}
 	s.Decision.Concerns = []peer.Verdict{{Concern: "join", Reason: "Healthy"}, {Concern: "leave", Reason: string(reason)}}
 	if noticeSaved {
@@ -25,24 +25,24 @@ func leavingStatus(reason policy.Reason, noticeSaved bool) peer.Status {
 }
 
 func TestLeaveReason(t *testing.T) {
-	foreign := leavingStatus(policy.AwaitLock, true)
+	foreign := leavingStatus(model.AwaitLock, true)
 	foreign.Record.Instance = "i-0b"
 	for _, tt := range []struct {
 		status peer.Status
 		waits  bool
 	}{
-		{leavingStatus(policy.Idle, false), false},
-		{leavingStatus(policy.MetadataUnavailable, false), false},
-		{leavingStatus(policy.ReleasingLock, false), false}, // the termination was canceled
-		{leavingStatus(policy.Leaving, false), true},
-		{leavingStatus(policy.AwaitReplacement, true), true},
-		{leavingStatus(policy.MembersUnavailable, true), true},
-		{leavingStatus(policy.Busy, true), true},
-		{leavingStatus(policy.Leaving, true), true},
-		{leavingStatus(policy.AwaitHook, true), false},
-		{leavingStatus(policy.TerminationCanceled, true), false},
-		{leavingStatus(policy.ScalingToZero, true), false},
-		{leavingStatus(policy.Left, true), false},
+		{leavingStatus(model.Idle, false), false},
+		{leavingStatus(model.MetadataUnavailable, false), false},
+		{leavingStatus(model.ReleasingLock, false), false}, // the termination was canceled
+		{leavingStatus(model.Leaving, false), true},
+		{leavingStatus(model.AwaitReplacement, true), true},
+		{leavingStatus(model.MembersUnavailable, true), true},
+		{leavingStatus(model.Busy, true), true},
+		{leavingStatus(model.Leaving, true), true},
+		{leavingStatus(model.AwaitHook, true), false},
+		{leavingStatus(model.TerminationCanceled, true), false},
+		{leavingStatus(model.ScalingToZero, true), false},
+		{leavingStatus(model.Left, true), false},
 		{foreign, false}, // the saved notice is from another instance, whose disk was copied
 		{peer.Status{}, false},
 	} {
@@ -69,18 +69,18 @@ func TestWaitLeave(t *testing.T) {
 		err     string
 		code    int
 	}{
-		{"not leaving", []answer{{0, leavingStatus(policy.Idle, false), nil}}, 0, "Nothing to wait for: this node is not leaving.\n", "", exitOK},
+		{"not leaving", []answer{{0, leavingStatus(model.Idle, false), nil}}, 0, "Nothing to wait for: this node is not leaving.\n", "", exitOK},
 		{"leaves", []answer{
-			{0, leavingStatus(policy.AwaitLock, true), nil},
-			{10 * time.Second, leavingStatus(policy.Leaving, true), nil},
-			{11 * time.Second, leavingStatus(policy.Left, true), nil}},
+			{0, leavingStatus(model.AwaitLock, true), nil},
+			{10 * time.Second, leavingStatus(model.Leaving, true), nil},
+			{11 * time.Second, leavingStatus(model.Left, true), nil}},
 			11 * time.Second, "Waiting: AwaitLock.\nWaiting: Leaving.\nNothing to wait for: Left.\n", "", exitOK},
-		{"not left before the timeout", []answer{{0, leavingStatus(policy.WouldLoseQuorum, true), nil}}, 90 * time.Second,
+		{"not left before the timeout", []answer{{0, leavingStatus(model.WouldLoseQuorum, true), nil}}, 90 * time.Second,
 			"Waiting: WouldLoseQuorum.\n", "timed out: this node is still leaving the cluster (WouldLoseQuorum)", exitFailed},
 		{"no agent", []answer{{0, peer.Status{}, noAgent}}, leaveNoResponse, "", "read the status: the agent cannot be reached", exitUnreachable},
 		{"agent restarts", []answer{
-			{0, leavingStatus(policy.AwaitLock, true), nil}, {time.Second, peer.Status{}, noAgent},
-			{5 * time.Second, leavingStatus(policy.AwaitLock, true), nil}, {9 * time.Second, leavingStatus(policy.Left, true), nil}},
+			{0, leavingStatus(model.AwaitLock, true), nil}, {time.Second, peer.Status{}, noAgent},
+			{5 * time.Second, leavingStatus(model.AwaitLock, true), nil}, {9 * time.Second, leavingStatus(model.Left, true), nil}},
 			9 * time.Second, "Waiting: AwaitLock.\nNothing to wait for: Left.\n", "", exitOK},
 	}
 	for _, tt := range tests {

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/control"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 )
@@ -136,7 +136,7 @@ func (b *bench) defragOne(ctx context.Context, f *hosts.Fleet, h *hosts.Host) (d
 	if err != nil {
 		return d, err
 	}
-	if _, err := control.NewClient(h.ControlSocket()).Submit(ctx, control.Request{Kind: string(policy.RequestDefrag)}); err != nil {
+	if _, err := control.NewClient(h.ControlSocket()).Submit(ctx, control.Request{Kind: string(model.RequestDefrag)}); err != nil {
 		return d, err
 	}
 	var done []hosts.Line
@@ -162,7 +162,7 @@ func (b *bench) defragOne(ctx context.Context, f *hosts.Fleet, h *hosts.Host) (d
 func defragLines(h *hosts.Host) (out []hosts.Line, err error) {
 	all, err := h.Journal()
 	for _, l := range all {
-		if l.Action == (policy.Defragment{}).Kind() && (l.Msg == hosts.Acted || l.Msg == hosts.Failed) {
+		if l.Action == (model.Defragment{}).Kind() && (l.Msg == hosts.Acted || l.Msg == hosts.Failed) {
 			out = append(out, l)
 		}
 	}

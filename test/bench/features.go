@@ -16,8 +16,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/s3proc"
@@ -51,7 +51,7 @@ func awaitFeatures(ctx context.Context, f *hosts.Fleet) error {
 			if err != nil {
 				return err
 			}
-			if slices.ContainsFunc(s.Decision.Outcomes, func(o peer.Outcome) bool { return o.Key == policy.BackupKey(false) && o.Failures == 0 }) {
+			if slices.ContainsFunc(s.Decision.Outcomes, func(o peer.Outcome) bool { return o.Key == model.BackupKey(false) && o.Failures == 0 }) {
 				return nil
 			}
 		}

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/stats"
 
 	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 )
@@ -148,18 +148,18 @@ func onBare[T any](ctx context.Context, b *bench, f func(*bareCluster) (T, error
 // agent of a real node.
 type node struct {
 	*etcd.Client
-	id       policy.InstanceID
-	cluster  policy.ClusterID
+	id       model.InstanceID
+	cluster  model.ClusterID
 	holding  *atomic.Int32 // how many nodes hold the lock now; all nodes share this counter
 	stop     context.CancelFunc
 	moved    chan struct{} // gets a value when the node should read its position in the queue again
 	queueErr chan error    // result of KeepQueued
 }
 
-func newNode(c *bareCluster, i int, cluster policy.ClusterID, count stats.Handler) (*node, error) {
-	id := policy.InstanceID(fmt.Sprintf("i-%06d", i))
+func newNode(c *bareCluster, i int, cluster model.ClusterID, count stats.Handler) (*node, error) {
+	id := model.InstanceID(fmt.Sprintf("i-%06d", i))
 	cl, err := etcd.New(etcd.Config{
-		Cluster: "bench", Group: "workers", Self: policy.Self{Instance: id, Machine: "m", Boot: "b"},
+		Cluster: "bench", Group: "workers", Self: model.Self{Instance: id, Machine: "m", Boot: "b"},
 		DialOptions: []grpc.DialOption{grpc.WithStatsHandler(count)},
 	})
 	if err != nil {
@@ -175,7 +175,7 @@ func newNode(c *bareCluster, i int, cluster policy.ClusterID, count stats.Handle
 func (n *node) queue(ctx context.Context) {
 	ctx, n.stop = context.WithCancel(ctx)
 	go func() {
-		n.queueErr <- n.KeepQueued(ctx, policy.KeepQueued{Reason: policy.LockForReboot}, func() {
+		n.queueErr <- n.KeepQueued(ctx, model.KeepQueued{Reason: model.LockForReboot}, func() {
 			select {
 			case n.moved <- struct{}{}:
 			default:
@@ -186,7 +186,7 @@ func (n *node) queue(ctx context.Context) {
 
 // isQueued reports whether the node has seen its own entry in the queue.
 func (n *node) isQueued() bool {
-	return slices.ContainsFunc(n.LastRead().Queue, func(w policy.Waiter) bool { return w.Instance == n.id })
+	return slices.ContainsFunc(n.LastRead().Queue, func(w model.Waiter) bool { return w.Instance == n.id })
 }
 
 // useLock waits until the node is the first in the queue. Then the node acquires the lock, marks
@@ -206,7 +206,7 @@ func (n *node) useLock(ctx context.Context) error {
 			break
 		}
 	}
-	take := policy.LockClaim{Reason: policy.LockForReboot, Phase: policy.Reserved, Cluster: n.cluster}
+	take := model.LockClaim{Reason: model.LockForReboot, Phase: model.Reserved, Cluster: n.cluster}
 	if err := n.AcquireLock(ctx, take); err != nil {
 		return err
 	}
@@ -252,7 +252,7 @@ func serveQueue(ctx context.Context, c *bareCluster, waiters int) (*queueCost, e
 		return nil, err
 	}
 	defer first.Close()
-	if err := first.AcquireLock(ctx, policy.LockClaim{Reason: policy.LockForReboot, Phase: policy.InProgress, Cluster: cluster}); err != nil {
+	if err := first.AcquireLock(ctx, model.LockClaim{Reason: model.LockForReboot, Phase: model.InProgress, Cluster: cluster}); err != nil {
 		return nil, err
 	}
 	h.cpu = -c.cpu()
@@ -339,7 +339,7 @@ func (c *bareCluster) cpu() (used time.Duration) {
 	return used
 }
 
-func clusterOf(ctx context.Context, c *bareCluster) (policy.ClusterID, error) {
+func clusterOf(ctx context.Context, c *bareCluster) (model.ClusterID, error) {
 	client, err := hosts.Client(c.urls()...)
 	if err != nil {
 		return 0, err
@@ -349,5 +349,5 @@ func clusterOf(ctx context.Context, c *bareCluster) (policy.ClusterID, error) {
 	if err != nil {
 		return 0, err
 	}
-	return policy.ClusterID(resp.Header.ClusterId), nil
+	return model.ClusterID(resp.Header.ClusterId), nil
 }

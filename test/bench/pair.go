@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/fleetlock"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/units"
@@ -175,7 +175,7 @@ func checkWaiting(ctx context.Context, h *hosts.Host) error {
 	if err != nil {
 		return err
 	}
-	if got := s.Reason(string(policy.ConcernReboot)); got != string(policy.AwaitLock) {
+	if got := s.Reason(string(model.ConcernReboot)); got != string(model.AwaitLock) {
 		return fmt.Errorf("the agent reports %s for the concern reboot", got)
 	}
 	return nil
@@ -245,8 +245,8 @@ func timePairs(ctx context.Context, url, member string) (pair, bare []float64, e
 type directLock struct{ *node }
 
 func (d directLock) PreReboot(ctx context.Context, c fleetlock.Client) (fleetlock.Outcome, error) {
-	err := d.AcquireLock(ctx, policy.LockClaim{
-		Reason: policy.LockForFleetLock, Phase: policy.InProgress, Cluster: d.cluster, Client: c.ID,
+	err := d.AcquireLock(ctx, model.LockClaim{
+		Reason: model.LockForFleetLock, Phase: model.InProgress, Cluster: d.cluster, Client: c.ID,
 	})
 	return fleetlock.Outcome{OK: err == nil}, err
 }

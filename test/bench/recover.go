@@ -12,7 +12,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
@@ -97,7 +97,7 @@ func (b *bench) recoverOnce(ctx context.Context, f *hosts.Fleet) (r recovery, er
 		}
 	}
 	unreachable := func() error {
-		return f.AwaitReason(ctx, left.ID, string(policy.ConcernElection), string(policy.AgentsUnreachable))
+		return f.AwaitReason(ctx, left.ID, string(model.ConcernElection), string(model.AgentsUnreachable))
 	}
 	if err := unreachable(); err != nil {
 		return r, err
@@ -143,7 +143,7 @@ func (b *bench) recoverOnce(ctx context.Context, f *hosts.Fleet) (r recovery, er
 		return r, err
 	}
 	for _, l := range lines {
-		if l.Msg == hosts.Acting && l.Action == (policy.StopEtcd{}).Kind() && l.At.After(terminated) {
+		if l.Msg == hosts.Acting && l.Action == (model.StopEtcd{}).Kind() && l.At.After(terminated) {
 			r.total, r.sinceStop = served.Sub(terminated)-proofWait, served.Sub(l.At)
 			return r, nil
 		}

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/hosts"
 )
@@ -126,7 +126,7 @@ func pauseMajority(ctx context.Context, f *hosts.Fleet) (term uint64, err error)
 			ids = append(ids, inst.ID)
 		}
 	}
-	for _, id := range ids[:policy.Quorum(len(ids))] {
+	for _, id := range ids[:model.Quorum(len(ids))] {
 		if err := f.Host(id).Machine().KillUnit(hosts.EtcdUnit, syscall.SIGSTOP); err != nil {
 			return 0, err
 		}
@@ -179,7 +179,7 @@ func (b *bench) cutOnce(ctx context.Context, size int) (took time.Duration, err 
 	defer cancel()
 	// proposed reports whether an agent proposes round 2 in this log line.
 	proposed := func(l hosts.Line) bool {
-		return l.Msg == hosts.Decided && l.Reason == string(policy.ProposingRestart) && strings.Contains(l.Detail, "round 2")
+		return l.Msg == hosts.Decided && l.Reason == string(model.ProposingRestart) && strings.Contains(l.Detail, "round 2")
 	}
 	began := make(chan time.Time, 1)
 	defer f.Follow(func(l hosts.Line) {

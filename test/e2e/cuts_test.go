@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/rotation"
 )
@@ -91,12 +91,12 @@ func (f *Fleet) stallLeader(ctx context.Context) {
 	was, other := f.Leader(ctx), f.followers(ctx)[0]
 	f.expectStarts(ctx, nil, func() {
 		f.must(f.Host(was).StallDisk())
-		f.awaitReason(ctx, other, policy.ConcernElection, policy.LeaderStalled)
-		f.awaitReason(ctx, was, policy.ConcernElection, policy.LeaderStalled)
+		f.awaitReason(ctx, other, model.ConcernElection, model.LeaderStalled)
+		f.awaitReason(ctx, was, model.ConcernElection, model.LeaderStalled)
 		f.wait(ctx, noElectionWait)
 		f.must(f.Host(was).ThawDisk())
 	})
-	f.awaitReason(ctx, was, policy.ConcernElection, policy.HasLeader)
+	f.awaitReason(ctx, was, model.ConcernElection, model.HasLeader)
 }
 
 // pauseMajority pauses etcd on the leader and on two other instances. The agents must restart each
@@ -131,7 +131,7 @@ func (f *Fleet) partition(ctx context.Context, minor ...string) {
 			heals = append(heals, heal)
 		}
 		for _, id := range minor {
-			f.awaitReason(ctx, id, policy.ConcernElection, policy.AgentsUnreachable)
+			f.awaitReason(ctx, id, model.ConcernElection, model.AgentsUnreachable)
 		}
 		f.wait(ctx, noElectionWait)
 		if leader := f.Leader(ctx); slices.Contains(minor, leader) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/rotation"
 )
@@ -108,11 +108,11 @@ func (f *Fleet) formWithBadDisks(ctx context.Context, bad *badDisks) {
 	f.t.Log("another node has a full data directory, so its agent reports the full disk and no node starts etcd")
 	f.exec(ctx, full, "rm", "/var/lib/quorumd/fill")
 	const room = "/var/lib/etcd has less than 128 MB left, which etcd needs to start"
-	f.awaitReason(ctx, noData.Spec.Hostname, policy.ConcernJoin, policy.LowDiskSpace)
+	f.awaitReason(ctx, noData.Spec.Hostname, model.ConcernJoin, model.LowDiskSpace)
 	f.must(f.AwaitWarning(ctx, noData.Spec.Hostname, "LowDiskSpace", room+": etcd stops when its disk is full"))
 	f.awaitLog(ctx, noData, agentUnit, room)
 	for _, h := range []*lab.Host{full, readOnly} {
-		f.awaitReason(ctx, h.Spec.Hostname, policy.ConcernJoin, policy.AwaitAgreement)
+		f.awaitReason(ctx, h.Spec.Hostname, model.ConcernJoin, model.AwaitAgreement)
 	}
 	for _, h := range bad.hosts {
 		if f.hasProcesses(h.Spec.Hostname, etcdUnit) {

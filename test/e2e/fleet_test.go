@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/lab"
@@ -38,10 +38,10 @@ func TestFleet(t *testing.T) {
 	f := New(t, Config{Provision: addUpdateService})
 	f.Settle(f.Within(forBootstrap))
 	h := f.Host(f.Instances()[0].ID)
-	out, err := h.Exec(f.Within(10*time.Second), "journalctl", "--no-pager", "-x", "-u", "quorumd", "QUORUMD_REASON="+string(policy.Joining))
+	out, err := h.Exec(f.Within(10*time.Second), "journalctl", "--no-pager", "-x", "-u", "quorumd", "QUORUMD_REASON="+string(model.Joining))
 	f.must(err)
-	if !strings.Contains(string(out), "Subject: quorumd: "+string(policy.Joining)) {
-		t.Errorf("the journal does not explain the reason %s:\n%s", policy.Joining, out)
+	if !strings.Contains(string(out), "Subject: quorumd: "+string(model.Joining)) {
+		t.Errorf("the journal does not explain the reason %s:\n%s", model.Joining, out)
 	}
 	began := time.Now()
 	for _, s := range fleet.Scenarios {
@@ -74,7 +74,7 @@ func (f *Fleet) stopWhileLeaving(ctx context.Context) {
 	// wait for a replacement.
 	f.must(f.AwaitVoters(ctx, id, 3))
 	f.must(f.Cloud.TerminateInGroup(id, false))
-	f.awaitReason(ctx, id, policy.ConcernLeave, policy.AwaitReplacement)
+	f.awaitReason(ctx, id, model.ConcernLeave, model.AwaitReplacement)
 	f.must(h.Shutdown(ctx))
 	members, err := f.Members(ctx)
 	f.must(err)

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
 )
 
@@ -102,7 +102,7 @@ func (f *Fleet) awaitConflict(ctx context.Context, h *lab.Host, unit string, wan
 	for _, command := range []string{"status", "doctor"} {
 		f.until(ctx, fmt.Sprintf("quorumd %s to warn about %s = %t", command, unit, want), func(ctx context.Context) error {
 			out, err := h.Exec(ctx, slices.Concat(env, []string{"quorumd", command})...)
-			if got := strings.Contains(string(out), policy.WarnUnitConflict) && strings.Contains(string(out), unit+" is active"); got != want || err != nil {
+			if got := strings.Contains(string(out), model.WarnUnitConflict) && strings.Contains(string(out), unit+" is active"); got != want || err != nil {
 				return errors.Join(err, errors.New(string(out)))
 			}
 			return nil

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/rotation"
 )
@@ -28,7 +28,7 @@ func TestLateBindMount(t *testing.T) {
 	id := f.followers(f.Within(forOneChange))[0]
 	h := f.Host(id)
 	awaitMount := func(ctx context.Context) {
-		f.awaitReason(ctx, id, policy.ConcernJoin, policy.AwaitMount)
+		f.awaitReason(ctx, id, model.ConcernJoin, model.AwaitMount)
 		f.awaitState(ctx, h, etcdUnit, "Result", "exec-condition")
 	}
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/checkout"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/lab"
@@ -89,7 +89,7 @@ func TestPackage(t *testing.T) {
 		for command, want := range map[string]string{
 			"zcat /usr/share/man/man8/quorumd.8.gz":                                 "quorumd lock acquire",
 			". /usr/share/bash-completion/completions/quorumd; complete -p quorumd": "__start_quorumd",
-			"journalctl -x -u quorumd":                                              "Subject: quorumd: " + string(policy.Healthy),
+			"journalctl -x -u quorumd":                                              "Subject: quorumd: " + string(model.Healthy),
 		} {
 			if out := f.exec(ctx, h, "bash", "-c", command); !strings.Contains(out, want) {
 				t.Errorf("the output of %s lacks %q:\n%.2000s", command, want, out)

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/checkout"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/lab"
@@ -109,7 +109,7 @@ func (f *Fleet) clientReboots(ctx context.Context) {
 	h := f.Host(id)
 	boot := h.BootID()
 	f.keepScriptRunning(h, waitBefore)
-	f.fleetLock(ctx, h, "pre-reboot", string(policy.PreRebootScripts))
+	f.fleetLock(ctx, h, "pre-reboot", string(model.PreRebootScripts))
 	f.finishScript(ctx, h, waitBefore)
 	f.fleetLock(ctx, h, "pre-reboot", "")
 	f.must(notRebooted(h, boot))
@@ -164,10 +164,10 @@ func (f *Fleet) cutHolderFromLeader(ctx context.Context) {
 	f.keepScriptRunning(h, waitBefore)
 	f.keepScriptRunning(h, waitAfter)
 	f.must(f.Update(ctx, id))
-	f.awaitReason(ctx, id, policy.ConcernReboot, policy.PreRebootScripts)
+	f.awaitReason(ctx, id, model.ConcernReboot, model.PreRebootScripts)
 	heal, err := h.CutPeers(f.Host(f.Leader(ctx)).Spec.Addr)
 	f.must(err)
-	f.awaitReason(ctx, id, policy.ConcernReboot, policy.VotersUnhealthy)
+	f.awaitReason(ctx, id, model.ConcernReboot, model.VotersUnhealthy)
 	f.finishScript(ctx, h, waitBefore)
 	f.must(f.AwaitNotServing(ctx, ids[1], id))
 	f.must(f.Update(ctx, ids[1]))
@@ -176,7 +176,7 @@ func (f *Fleet) cutHolderFromLeader(ctx context.Context) {
 
 	// The third node also required a reboot, and may have rebooted first, so read its boot id
 	// again.
-	f.awaitReason(ctx, id, policy.ConcernReboot, policy.PostRebootScripts)
+	f.awaitReason(ctx, id, model.ConcernReboot, model.PostRebootScripts)
 	thirdBoot = third.BootID()
 	leader := f.Leader(ctx)
 	if leader == id {
@@ -184,7 +184,7 @@ func (f *Fleet) cutHolderFromLeader(ctx context.Context) {
 	}
 	heal, err = h.CutPeers(f.Host(leader).Spec.Addr)
 	f.must(err)
-	f.awaitReason(ctx, id, policy.ConcernReboot, policy.AwaitHealthy)
+	f.awaitReason(ctx, id, model.ConcernReboot, model.AwaitHealthy)
 	f.finishScript(ctx, h, waitAfter)
 	f.staysTrue(ctx, 3*time.Second, func() error {
 		now, err := f.Holder(ctx)
@@ -209,7 +209,7 @@ func (f *Fleet) cutBetweenFollowers(ctx context.Context) {
 	boot := h.BootID()
 	f.keepScriptRunning(h, waitBefore)
 	f.must(f.Update(ctx, id))
-	f.awaitReason(ctx, id, policy.ConcernReboot, policy.PreRebootScripts)
+	f.awaitReason(ctx, id, model.ConcernReboot, model.PreRebootScripts)
 	heal, err := f.Host(others[0]).CutPeers(f.Host(others[1]).Spec.Addr)
 	f.must(err)
 	f.staysTrue(ctx, 2*time.Second, func() error {
@@ -219,7 +219,7 @@ func (f *Fleet) cutBetweenFollowers(ctx context.Context) {
 		return nil
 	})
 	f.finishScript(ctx, h, waitBefore)
-	f.awaitReason(ctx, id, policy.ConcernReboot, policy.VotersUnhealthy)
+	f.awaitReason(ctx, id, model.ConcernReboot, model.VotersUnhealthy)
 	f.staysTrue(ctx, 4*time.Second, func() error { return notRebooted(h, boot) })
 	f.must(heal())
 	f.must(w.Wait(ctx, id))

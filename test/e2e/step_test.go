@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/result"
@@ -45,7 +45,7 @@ func (f *Fleet) until(ctx context.Context, what string, ok func(context.Context)
 
 // awaitReason waits until the status of an instance's agent shows the given reason for the given
 // concern.
-func (f *Fleet) awaitReason(ctx context.Context, id string, concern policy.Concern, reason policy.Reason) {
+func (f *Fleet) awaitReason(ctx context.Context, id string, concern model.Concern, reason model.Reason) {
 	f.t.Helper()
 	f.must(f.AwaitReason(ctx, id, string(concern), string(reason)))
 }

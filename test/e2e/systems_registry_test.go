@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/systems"
@@ -56,15 +56,15 @@ func (f *Fleet) joinWithoutRegistry(ctx context.Context) {
 	launched, err := f.AwaitEvent(ctx, seen, fakeaws.BecameRunning, "")
 	f.must(err)
 	h := f.Host(launched.Instance)
-	f.awaitReason(ctx, launched.Instance, policy.ConcernJoin, policy.AwaitEtcdImage)
-	f.awaitOutage(ctx, "status", policy.WarnEtcdImageFailing, func() (string, error) {
+	f.awaitReason(ctx, launched.Instance, model.ConcernJoin, model.AwaitEtcdImage)
+	f.awaitOutage(ctx, "status", model.WarnEtcdImageFailing, func() (string, error) {
 		out, _ := f.quorumd(ctx, h, "status") // the exit code depends on the cluster, not on this node
 		if first, _, _ := strings.Cut(out, "\n"); !strings.Contains(first, "image") {
 			return out, errors.New("the first line does not name the image")
 		}
 		return out, nil
 	})
-	const failure = "FAIL  " + policy.WarnEtcdImageFailing
+	const failure = "FAIL  " + model.WarnEtcdImageFailing
 	f.awaitOutage(ctx, "doctor", failure, func() (string, error) {
 		out, err := f.quorumd(ctx, h, "doctor")
 		if err == nil {

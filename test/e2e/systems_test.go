@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/doctor"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/lab"
@@ -178,7 +178,7 @@ func (f *Fleet) changeSetting(ctx context.Context) {
 	f.exec(ctx, h, "systemctl", "restart", etcdUnit)
 	f.awaitLog(ctx, h, etcdUnit, `"quota-backend-bytes":4294967296`)
 	f.Settle(ctx)
-	f.awaitReason(ctx, id, policy.ConcernJoin, policy.Healthy)
+	f.awaitReason(ctx, id, model.ConcernJoin, model.Healthy)
 	f.checkDoctor(ctx, h)
 }
 

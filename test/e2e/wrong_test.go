@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/rotation"
 )
@@ -50,7 +50,7 @@ func TestWrongEtcd(t *testing.T) {
 
 	t.Log("etcd stays stopped after a reboot")
 	f.reboot(ctx, h)
-	f.awaitReason(ctx, id, policy.ConcernJoin, policy.WrongEtcd)
+	f.awaitReason(ctx, id, model.ConcernJoin, model.WrongEtcd)
 	f.staysTrue(ctx, 3*time.Second, stopped)
 
 	t.Log("the steps of the manual, and a container that does not get the variables: the agent refuses the start")

@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
@@ -169,7 +169,7 @@ func fullDatabase(w *world) error {
 		// Do not check which member has raised the alarm, because any database can be the first to
 		// be full.
 		s, err := w.Status(w.ctx, leader)
-		if err == nil && !slices.ContainsFunc(s.Decision.Warnings, func(w peer.Warning) bool { return w.Name == policy.WarnNoSpaceAlarm }) {
+		if err == nil && !slices.ContainsFunc(s.Decision.Warnings, func(w peer.Warning) bool { return w.Name == model.WarnNoSpaceAlarm }) {
 			err = errors.New("the agent does not report the NOSPACE alarm")
 		}
 		return err

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/hosts"
@@ -121,7 +121,7 @@ func (w *world) checkCopy(h *hosts.Host, saved map[string]int64) error {
 	defer cancel()
 	for key := range saved {
 		got := get(client.Get(ctx, key))
-		switch id := policy.ClusterID(got.Header.ClusterId); {
+		switch id := model.ClusterID(got.Header.ClusterId); {
 		case got.Count != 1:
 			return fmt.Errorf("staging lacks the key %s, which is in production's backup", key)
 		case id == w.clusterID() || id.String() != w.clusterTag(staging):

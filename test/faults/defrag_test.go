@@ -9,7 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/hosts"
 )
 
@@ -41,7 +41,7 @@ func defragmentAll(w *world) error {
 	for _, h := range w.threeHosts() {
 		defrags := 0
 		for _, l := range get(h.Journal()) {
-			if l.Msg == hosts.Acted && l.Action == (policy.Defragment{}).Kind() {
+			if l.Msg == hosts.Acted && l.Action == (model.Defragment{}).Kind() {
 				defrags++
 			}
 		}

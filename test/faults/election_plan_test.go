@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 )
@@ -60,7 +60,7 @@ var (
 
 // inSecondRound reports whether a log line shows that the agent has entered the second round.
 func inSecondRound(l hosts.Line) bool {
-	return l.Msg == hosts.Decided && l.Reason == string(policy.ProposingRestart) && strings.Contains(l.Detail, fmt.Sprintf("round %d", policy.AllAtOnce))
+	return l.Msg == hosts.Decided && l.Reason == string(model.ProposingRestart) && strings.Contains(l.Detail, fmt.Sprintf("round %d", model.AllAtOnce))
 }
 
 // cutUntil cuts the links between the members until done returns nil. Then it restores the links,
@@ -80,7 +80,7 @@ func (w *world) cutUntil(what string, done func() error) error {
 		}
 		n := map[string]int{}
 		for _, l := range lines {
-			if l.Msg == hosts.Acting && l.Concern == string(policy.ConcernElection) {
+			if l.Msg == hosts.Acting && l.Concern == string(model.ConcernElection) {
 				n[l.Action]++
 			}
 		}
@@ -191,7 +191,7 @@ func killedInPlan(k int) func(*world) error {
 }
 
 // noRestart checks that every agent reports the given reason, and that no etcd restarts.
-func (w *world) noRestart(reason policy.Reason) error {
+func (w *world) noRestart(reason model.Reason) error {
 	before := w.processes(hosts.EtcdUnit)
 	for _, h := range w.Hosts() {
 		must(w.awaitReason(h.ID, string(reason)))
@@ -207,9 +207,9 @@ func fullAndStuck(w *world) error {
 	must(w.fillDatabase(client))
 	members := get(w.Members(w.ctx))
 	w.CutLinks(true)
-	err := w.noRestart(policy.NoSpaceAlarm)
+	err := w.noRestart(model.NoSpaceAlarm)
 	out, derr := w.quorumd(w.Hosts()[0], "force-election", "--dry-run")
-	if derr == nil && !strings.Contains(out, string(policy.NoSpaceAlarm)) {
+	if derr == nil && !strings.Contains(out, string(model.NoSpaceAlarm)) {
 		derr = fmt.Errorf("force-election --dry-run does not report the full database:\n%s", out)
 	}
 	err = errors.Join(err, derr)

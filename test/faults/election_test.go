@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 )
@@ -80,9 +80,9 @@ func (w *world) pauseEtcd(ids ...string) error {
 // plan to restart members. While there is a leader, an agent restarts only the member on its own
 // node, and only if this member does not respond. This needs no plan.
 const (
-	restartInPlan = "restart-etcd " + string(policy.RestartingEtcd)
-	stopInPlan    = "stop-etcd " + string(policy.RestartingEtcd)
-	restartAlone  = "restart-etcd " + string(policy.EtcdUnresponsive)
+	restartInPlan = "restart-etcd " + string(model.RestartingEtcd)
+	stopInPlan    = "stop-etcd " + string(model.RestartingEtcd)
+	restartAlone  = "restart-etcd " + string(model.EtcdUnresponsive)
 )
 
 // electionActions returns how many times agents have restarted or stopped etcd to force an
@@ -95,7 +95,7 @@ func (w *world) electionActions() (map[string]int, error) {
 			return nil, err
 		}
 		for _, l := range lines {
-			if l.Msg == hosts.Acting && l.Concern == string(policy.ConcernElection) && (l.Action == "restart-etcd" || l.Action == "stop-etcd") {
+			if l.Msg == hosts.Acting && l.Concern == string(model.ConcernElection) && (l.Action == "restart-etcd" || l.Action == "stop-etcd") {
 				n[l.Action+" "+l.Reason]++
 			}
 		}
@@ -266,7 +266,7 @@ func allExpired(w *world) error {
 	for _, h := range w.Hosts() {
 		must(errors.Join(h.CertifyAs(hosts.ClientPair, time.Now().Add(-time.Hour)), w.KillAgent(h.ID)))
 	}
-	err := w.noRestart(policy.LeaderUnknown)
+	err := w.noRestart(model.LeaderUnknown)
 	for _, h := range w.Hosts() {
 		err = errors.Join(err, h.CertifyAs(hosts.ClientPair, time.Time{}))
 	}

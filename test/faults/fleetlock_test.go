@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/hosts"
 )
 
@@ -160,7 +160,7 @@ func positionKept(w *world) error {
 	holder, early, late := all[0], all[1], all[2]
 	must(w.acquireLock(holder))
 	for _, h := range []*hosts.Host{early, late} {
-		must(w.awaitRefusal(h, policy.AwaitLock))
+		must(w.awaitRefusal(h, model.AwaitLock))
 		must(w.await(h.ID+" to wait", func() error { return w.waitsForLock(h) }))
 	}
 	for _, how := range []func() error{
@@ -180,7 +180,7 @@ func positionKept(w *world) error {
 	}
 	must(w.releaseLock(holder))
 	// The later client must still wait, because the earlier client is ahead in the queue.
-	must(w.awaitRefusal(late, policy.AwaitLock))
+	must(w.awaitRefusal(late, model.AwaitLock))
 	for _, h := range []*hosts.Host{early, late} {
 		must(w.acquireLock(h))
 		must(w.releaseLock(h))
@@ -196,13 +196,13 @@ func (w *world) acquireLock(h *hosts.Host) error { return w.awaitAnswer(h, "pre-
 func (w *world) releaseLock(h *hosts.Host) error { return w.awaitAnswer(h, "steady-state", "") }
 
 // awaitRefusal repeats the request for the lock until the agent refuses it with the given reason.
-func (w *world) awaitRefusal(h *hosts.Host, why policy.Reason) error {
+func (w *world) awaitRefusal(h *hosts.Host, why model.Reason) error {
 	return w.awaitAnswer(h, "pre-reboot", why)
 }
 
 // awaitAnswer repeats a request of the node's client until the agent refuses it with the given
 // reason. If the reason is "", the request must succeed instead.
-func (w *world) awaitAnswer(h *hosts.Host, verb string, reason policy.Reason) error {
+func (w *world) awaitAnswer(h *hosts.Host, verb string, reason model.Reason) error {
 	want := "to succeed"
 	if reason != "" {
 		want = "to be refused with the reason " + string(reason)
@@ -223,7 +223,7 @@ func (w *world) waitsForLock(h *hosts.Host) error {
 	if err != nil {
 		return err
 	}
-	if got := s.Reason(string(policy.ConcernReboot)); got != string(policy.AwaitLock) {
+	if got := s.Reason(string(model.ConcernReboot)); got != string(model.AwaitLock) {
 		return fmt.Errorf("the agent reports %s for the concern reboot", got)
 	}
 	if s.Lock == nil || !slices.ContainsFunc(s.Lock.Queue, func(q peer.Waiter) bool { return q.Instance == h.ID }) {
@@ -239,7 +239,7 @@ func scriptBeforeGrant(w *world) error {
 	h := w.Hosts()[0]
 	ran := filepath.Join(h.Dir, "ran")
 	remove := get(script(h, "pre-reboot.d", "exit 1"))
-	must(errors.Join(w.awaitRefusal(h, policy.ScriptFailed), remove()))
+	must(errors.Join(w.awaitRefusal(h, model.ScriptFailed), remove()))
 	remove = get(script(h, "pre-reboot.d", "echo >> "+ran))
 	must(w.KillAgent(h.ID))
 	must(w.acquireLock(h))

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
@@ -59,7 +59,7 @@ func groupReplaced(awaitNodes bool) func(*world) error {
 
 // awaitTag waits until the cluster tag of a group contains the cluster's id.
 func (w *world) awaitTag(group string) error {
-	want := fakeaws.Tag{Key: lifecycle.ClusterTag, Value: policy.ClusterID(w.Cluster()).String()}
+	want := fakeaws.Tag{Key: lifecycle.ClusterTag, Value: model.ClusterID(w.Cluster()).String()}
 	return w.await("the cluster tag of group "+group, func() error {
 		if g, _ := w.Cloud.Group(group); !slices.Contains(g.Tags, want) {
 			return fmt.Errorf("the tags are %v, want %v among them", g.Tags, want)
@@ -88,7 +88,7 @@ func tagForgotten(w *world) error {
 			if h == nil {
 				return fmt.Errorf("%s has not booted", inst.ID)
 			}
-			if err := w.takesNoPart(h, policy.SecondGroup, why); err != nil {
+			if err := w.takesNoPart(h, model.SecondGroup, why); err != nil {
 				return fmt.Errorf("%s: %w", inst.ID, err)
 			}
 		}
@@ -144,14 +144,14 @@ func twoLocks(w *world) error {
 		w.whileOff(wiped, func() error { return empty(wiped.StateDir()) })))
 	nodes := w.Hosts()
 	for _, h := range nodes {
-		must(w.AwaitWarning(w.ctx, h.ID, policy.WarnTagConflict, ""))
+		must(w.AwaitWarning(w.ctx, h.ID, model.WarnTagConflict, ""))
 	}
 	old := get(w.bootIDs())
 	for _, h := range nodes {
 		must(w.Update(w.ctx, h.ID))
 	}
 	for _, h := range nodes {
-		must(w.awaitReason(h.ID, string(policy.TagConflict)))
+		must(w.awaitReason(h.ID, string(model.TagConflict)))
 	}
 	if now := get(w.bootIDs()); !maps.Equal(now, old) {
 		return fmt.Errorf("a node has rebooted, although the nodes use two different locks: the boot ids were %v, and are now %v", old, now)

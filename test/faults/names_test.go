@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/doctor"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/result"
 	"github.com/quorumd/quorumd/test/rotation"
@@ -103,7 +103,7 @@ func adoptByName(w *world) error {
 	for _, h := range all {
 		must(w.await("the status of "+h.ID+" to show no problem", func() error {
 			out, err := w.command(h, "status", "--verbose")
-			if err == nil && (strings.Contains(out, "no response") || strings.Contains(out, policy.WarnCertificateRejected)) {
+			if err == nil && (strings.Contains(out, "no response") || strings.Contains(out, model.WarnCertificateRejected)) {
 				err = errors.New(out)
 			}
 			return err
@@ -149,7 +149,7 @@ func (w *world) awaitRejection(h *hosts.Host, text string) error {
 	}))
 	found := get(w.doctor(h))
 	if !slices.ContainsFunc(found, func(f doctor.Finding) bool {
-		return f.Failed && f.Word == policy.WarnCertificateRejected && strings.Contains(f.Detail, text)
+		return f.Failed && f.Word == model.WarnCertificateRejected && strings.Contains(f.Detail, text)
 	}) {
 		return fmt.Errorf("quorumd doctor on %s does not fail with %q, but reports %+v", h.ID, text, found)
 	}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 )
@@ -126,14 +126,14 @@ func (w *world) onlyHost(group string) (h *hosts.Host) {
 }
 
 // scaleToZero ends the cluster, and returns its id when the group is empty.
-func (w *world) scaleToZero() policy.ClusterID {
+func (w *world) scaleToZero() model.ClusterID {
 	must(w.Scale(0))
 	return w.awaitZero()
 }
 
 // awaitZero waits until the group is empty, and returns the id of its last cluster. After that,
 // another cluster is allowed.
-func (w *world) awaitZero() policy.ClusterID {
+func (w *world) awaitZero() model.ClusterID {
 	must(w.await("the group to be empty", func() error {
 		if n := len(w.Instances()); n != 0 {
 			return fmt.Errorf("the group has %d instances", n)
@@ -161,7 +161,7 @@ func (w *world) awaitAllKeys() error {
 
 // zeroAndBack scales a group of one instance to zero and back, and returns the id of the old
 // cluster. The new node must continue with all writes, without an operator.
-func (w *world) zeroAndBack() policy.ClusterID {
+func (w *world) zeroAndBack() model.ClusterID {
 	old := w.scaleToZero()
 	w.scaleToOne()
 	must(w.awaitAllKeys())
@@ -169,4 +169,4 @@ func (w *world) zeroAndBack() policy.ClusterID {
 }
 
 // clusterID returns the id that the cluster had when the fleet last settled.
-func (w *world) clusterID() policy.ClusterID { return policy.ClusterID(w.Cluster()) }
+func (w *world) clusterID() model.ClusterID { return model.ClusterID(w.Cluster()) }

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // pausedSuite returns a fleet in which one member is paused while another node needs the lock. The
@@ -15,10 +15,10 @@ import (
 func pausedSuite() suite {
 	return suite{name: "paused member and waiting node", core: true, fresh: true, waits: true, cfg: forceElectionsSoon, scenarios: []scenario{
 		{name: "another node requests the lock", within: 2 * time.Minute, run: ofThree(pausedWhileLockNeeded(func(w *world, id string) error {
-			return w.awaitRefusal(w.Host(id), policy.VotersUnhealthy)
+			return w.awaitRefusal(w.Host(id), model.VotersUnhealthy)
 		}))},
 		{name: "another node terminates at a scale-in", within: 2 * time.Minute, run: ofThree(pausedWhileLockNeeded(func(w *world, id string) error {
-			return errors.Join(w.Shrink(id), w.awaitReason(id, string(policy.WouldLoseQuorum)))
+			return errors.Join(w.Shrink(id), w.awaitReason(id, string(model.WouldLoseQuorum)))
 		}))},
 	}}
 }

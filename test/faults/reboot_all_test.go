@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/units"
@@ -58,7 +58,7 @@ func rebootOnce(ctx context.Context, w *world, h *hosts.Host) (reboot, error) {
 			return err
 		}
 		i := slices.IndexFunc(lines, func(l hosts.Line) bool {
-			return l.Msg == hosts.Acting && l.Action == "release-lock" && l.Reason == string(policy.RebootDone) && l.At.After(r.requested)
+			return l.Msg == hosts.Acting && l.Action == "release-lock" && l.Reason == string(model.RebootDone) && l.At.After(r.requested)
 		})
 		if i < 0 {
 			return errors.New("the agent has not reported the end of the reboot")

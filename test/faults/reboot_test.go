@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/units"
@@ -163,7 +163,7 @@ func quorumLostDuringReboot(w *world) error {
 		removes = append(removes, remove)
 	}
 	must(w.Update(w.ctx, ids[0]))
-	for _, reason := range []policy.Reason{policy.PreRebootScripts, policy.PostRebootScripts} {
+	for _, reason := range []model.Reason{model.PreRebootScripts, model.PostRebootScripts} {
 		must(errors.Join(w.AwaitReason(w.ctx, ids[0], "reboot", string(reason)), w.KillEtcd(ids[0]), w.KillEtcd(ids[1])))
 	}
 	return errors.Join(reboots.Wait(w.ctx, ids[0]), removes[0](), removes[1]())
@@ -203,7 +203,7 @@ func holderOff(solve func(w *world, off, next string) error) func(*world) error 
 			}
 			return nil
 		}))
-		must(errors.Join(w.Update(w.ctx, next), w.AwaitReason(w.ctx, next, "reboot", string(policy.VotersUnhealthy))))
+		must(errors.Join(w.Update(w.ctx, next), w.AwaitReason(w.ctx, next, "reboot", string(model.VotersUnhealthy))))
 		must(w.doesNotReboot(10*time.Second, next, off))
 		return errors.Join(solve(w, off, next), w.awaitReboots(old, next))
 	}
@@ -230,7 +230,7 @@ func (w *world) doesNotReboot(d time.Duration, id, holder string) error {
 // on.
 func holderBack(w *world, off, next string) error {
 	out := get(w.quorumd(w.Host(next), "lock", "status"))
-	if !strings.Contains(out, "1 held") || !strings.Contains(out, string(policy.VotersUnhealthy)) {
+	if !strings.Contains(out, "1 held") || !strings.Contains(out, string(model.VotersUnhealthy)) {
 		return fmt.Errorf("quorumd lock status does not show the holder and what the next node waits for:\n%s", out)
 	}
 	get(w.quorumd(w.Host(next), "lock", "release", off, "--yes"))

@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/rotation"
@@ -286,7 +286,7 @@ func oldDisksReturn(w *world) error {
 		must(w.PowerOn(h.ID))
 	}
 	for _, h := range fresh {
-		must(w.AwaitReason(w.ctx, h.ID, string(policy.ConcernJoin), string(policy.MemberUnclear)))
+		must(w.AwaitReason(w.ctx, h.ID, string(model.ConcernJoin), string(model.MemberUnclear)))
 	}
 	must(fleet.StaysTrue(w.ctx, 5*time.Second, func() error {
 		for _, h := range fresh {

@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
@@ -35,11 +35,11 @@ func refusesWeights(w *world) error {
 	must(w.Launch(3))
 	nodes := w.threeHosts()
 	for _, h := range nodes {
-		must(w.awaitReason(h.ID, string(policy.WeightedCapacity)))
+		must(w.awaitReason(h.ID, string(model.WeightedCapacity)))
 	}
 	must(fleet.StaysTrue(w.ctx, 6*time.Second, func() error {
 		for _, h := range nodes {
-			if err := w.takesNoPart(h, policy.WeightedCapacity, "group "+hosts.Group+": instance type m7g.large has the weight 2, but every instance must have the weight 1"); err != nil {
+			if err := w.takesNoPart(h, model.WeightedCapacity, "group "+hosts.Group+": instance type m7g.large has the weight 2, but every instance must have the weight 1"); err != nil {
 				return fmt.Errorf("%s: %w", h.ID, err)
 			}
 		}
@@ -51,7 +51,7 @@ func refusesWeights(w *world) error {
 // takesNoPart checks that a node is not part of any cluster. Its agent must report the given reason
 // and detail for the concern join, and must have saved only the instance id. etcd must not run, and
 // must have no data.
-func (w *world) takesNoPart(h *hosts.Host, why policy.Reason, detail string) error {
+func (w *world) takesNoPart(h *hosts.Host, why model.Reason, detail string) error {
 	m := h.Machine()
 	if m == nil || m.UnitPID(hosts.EtcdUnit) != 0 {
 		return errors.New("the machine is off, or runs etcd")

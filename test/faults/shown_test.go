@@ -17,8 +17,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/result"
@@ -35,8 +35,8 @@ const (
 
 // truth is the real state of the cluster. The test reads it from etcd, not from the agents.
 type truth struct {
-	state     policy.ClusterState // "" if there is no cluster
-	unhealthy string              // ids of the instances whose voters do not serve clients, separated by spaces
+	state     model.ClusterState // "" if there is no cluster
+	unhealthy string             // ids of the instances whose voters do not serve clients, separated by spaces
 	// suspended reports whether the group lacks an instance, and cannot launch one because its process
 	// Launch is suspended.
 	suspended bool
@@ -102,7 +102,7 @@ func (t truth) mismatches(reported map[string]peer.Cluster, blind bool) map[stri
 	wrong, unknown := map[string]string{}, map[string]string{}
 	for id, c := range reported {
 		switch why := t.mismatch(c); {
-		case c.State == "" || c.State == string(policy.ClusterUnknown):
+		case c.State == "" || c.State == string(model.ClusterUnknown):
 			unknown[id] = why
 		case why != "":
 			wrong[id] = why
@@ -120,9 +120,9 @@ func (t truth) mismatch(c peer.Cluster) string {
 	switch {
 	case c.State != string(t.state):
 		return "the state is " + c.State
-	case (c.Do == "") != (t.state == policy.ClusterOK):
+	case (c.Do == "") != (t.state == model.ClusterOK):
 		return fmt.Sprintf("the advice is %q", c.Do)
-	case t.state == policy.ClusterDegraded || t.state == policy.ClusterAtRisk:
+	case t.state == model.ClusterDegraded || t.state == model.ClusterAtRisk:
 		for _, id := range strings.Fields(t.unhealthy) {
 			if !strings.Contains(c.Text, id) {
 				return "the first line does not name " + id
@@ -305,17 +305,17 @@ func (s *watcher) state(ctx context.Context, serves map[uint64]bool) truth {
 	case !exist: // no cluster has formed yet, or all its machines have ended
 		return truth{}
 	case healthy == 0 || refusesWrites(ctx, through):
-		t.state = policy.ClusterDown
+		t.state = model.ClusterDown
 	case healthy == len(s.voters) && newGroup:
 		// An idle cluster reads its groups only once a minute. So until a node of a new group has
 		// joined, the status may or may not count the capacity of that group.
 		return truth{}
 	case healthy == len(s.voters) && healthy >= desired:
-		t.state = policy.ClusterOK
+		t.state = model.ClusterOK
 	case 2*(healthy-1) > len(s.voters):
-		t.state = policy.ClusterDegraded
+		t.state = model.ClusterDegraded
 	default:
-		t.state = policy.ClusterAtRisk
+		t.state = model.ClusterAtRisk
 	}
 	return t
 }
@@ -342,12 +342,12 @@ func refusesWrites(ctx context.Context, client *clientv3.Client) bool {
 
 // TestJudge checks that a wrong status is an error only if it lasts longer than 10 s.
 func TestJudge(t *testing.T) {
-	ok, risk := truth{state: policy.ClusterOK}, truth{state: policy.ClusterAtRisk, unhealthy: "i-3"}
-	suspended := truth{state: policy.ClusterAtRisk, suspended: true}
-	says := func(state policy.ClusterState, text, do string) peer.Cluster {
+	ok, risk := truth{state: model.ClusterOK}, truth{state: model.ClusterAtRisk, unhealthy: "i-3"}
+	suspended := truth{state: model.ClusterAtRisk, suspended: true}
+	says := func(state model.ClusterState, text, do string) peer.Cluster {
 		return peer.Cluster{State: string(state), Text: text, Do: do}
 	}
-	fine, warns, blank := says(policy.ClusterOK, "", ""), says(policy.ClusterAtRisk, "i-3 does not respond", "Replace it"), peer.Cluster{}
+	fine, warns, blank := says(model.ClusterOK, "", ""), says(model.ClusterAtRisk, "i-3 does not respond", "Replace it"), peer.Cluster{}
 	for _, c := range []struct {
 		name     string
 		is       []truth // real state in each second; the last state continues until 20 s have passed
@@ -357,9 +357,9 @@ func TestJudge(t *testing.T) {
 	}{
 		{"all nodes show the right state", []truth{ok}, map[string]peer.Cluster{"i-1": fine, "i-2": fine}, false, 0},
 		{"one node shows an old state", []truth{ok, risk}, map[string]peer.Cluster{"i-1": fine, "i-2": warns}, false, 1},
-		{"the status names the wrong instance", []truth{risk}, map[string]peer.Cluster{"i-1": says(policy.ClusterAtRisk, "i-2 does not respond", "Replace it")}, false, 1},
-		{"the status contains no advice", []truth{risk}, map[string]peer.Cluster{"i-1": says(policy.ClusterAtRisk, "i-3 does not respond", "")}, false, 1},
-		{"the advice is to wait, although launching is suspended", []truth{suspended}, map[string]peer.Cluster{"i-1": says(policy.ClusterAtRisk, "a voter is missing", "Wait")}, false, 1},
+		{"the status names the wrong instance", []truth{risk}, map[string]peer.Cluster{"i-1": says(model.ClusterAtRisk, "i-2 does not respond", "Replace it")}, false, 1},
+		{"the status contains no advice", []truth{risk}, map[string]peer.Cluster{"i-1": says(model.ClusterAtRisk, "i-3 does not respond", "")}, false, 1},
+		{"the advice is to wait, although launching is suspended", []truth{suspended}, map[string]peer.Cluster{"i-1": says(model.ClusterAtRisk, "a voter is missing", "Wait")}, false, 1},
 		{"a new agent does not know the state yet, but another agent does", []truth{risk}, map[string]peer.Cluster{"i-1": blank, "i-2": warns}, false, 0},
 		{"no agent knows the state, although etcd can be read", []truth{risk}, map[string]peer.Cluster{"i-1": blank, "i-2": blank}, false, 2},
 		{"no agent can read etcd, so an unknown state is correct", []truth{ok}, map[string]peer.Cluster{"i-1": blank}, true, 0},

@@ -14,7 +14,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/rotation"
 	"github.com/quorumd/quorumd/test/s3proc"
@@ -75,7 +75,7 @@ func allFromBackup(w *world) error {
 	w.startWriter()
 	// A second request must fail. The reason depends on whether the new cluster already has a
 	// backup. A node that has not seen the new cluster yet gives other reasons.
-	must(w.awaitReason(other.ID, string(policy.Healthy)))
+	must(w.awaitReason(other.ID, string(model.Healthy)))
 	out, err := w.runRecover(other)
 	if err == nil {
 		return fmt.Errorf("a second call of quorumd recover succeeded, want an error:\n%s", out)

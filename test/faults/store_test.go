@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/s3proc"
 )
@@ -66,7 +66,7 @@ func (w *world) checkFilesKept(before map[string][sha256.Size]byte) (err error) 
 }
 
 // newestBackup returns the backup of a cluster that has the most writes.
-func (w *world) newestBackup(cluster policy.ClusterID) backup.Snapshot {
+func (w *world) newestBackup(cluster model.ClusterID) backup.Snapshot {
 	s := get(w.store().Newest(w.ctx, cluster))
 	if s.Name == "" {
 		must(fmt.Errorf("the store has no backup of cluster %s", cluster))
@@ -75,11 +75,11 @@ func (w *world) newestBackup(cluster policy.ClusterID) backup.Snapshot {
 }
 
 // successorFile returns the name of the file in the backup store that names a cluster's successor.
-func successorFile(old policy.ClusterID) string { return "successors/" + old.String() }
+func successorFile(old model.ClusterID) string { return "successors/" + old.String() }
 
 // awaitSuccessor waits until the fleet has settled. The backup store must then name the current
 // cluster as the successor of the old one.
-func (w *world) awaitSuccessor(old policy.ClusterID) error {
+func (w *world) awaitSuccessor(old model.ClusterID) error {
 	if _, err := w.Settle(w.ctx); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (w *world) awaitSuccessor(old policy.ClusterID) error {
 		if err != nil {
 			return err
 		}
-		next, err := policy.ParseSuccessor(string(text))
+		next, err := model.ParseSuccessor(string(text))
 		if err == nil && next.Cluster != w.clusterID() {
 			err = fmt.Errorf("the successor is %s, want %s", next.Cluster, w.clusterID())
 		}
@@ -98,9 +98,9 @@ func (w *world) awaitSuccessor(old policy.ClusterID) error {
 
 // writeSuccessor makes the backup store name the successor of a cluster, and the host that has
 // started this successor.
-func (w *world) writeSuccessor(old, next policy.ClusterID, h *hosts.Host) {
+func (w *world) writeSuccessor(old, next model.ClusterID, h *hosts.Host) {
 	g, _ := w.Cloud.Group(hosts.Group)
-	w.writeStored(successorFile(old), policy.Successor{Cluster: next, Instance: policy.InstanceID(h.ID), Group: g.ARN}.String())
+	w.writeStored(successorFile(old), model.Successor{Cluster: next, Instance: model.InstanceID(h.ID), Group: g.ARN}.String())
 }
 
 // writeStored creates or overwrites a file of the backup store.
@@ -111,7 +111,7 @@ func (w *world) writeStored(name, text string) {
 }
 
 // storeAs adds a copy of a backup to the store, as the newest backup of another cluster.
-func (w *world) storeAs(s backup.Snapshot, other policy.ClusterID) {
+func (w *world) storeAs(s backup.Snapshot, other model.ClusterID) {
 	var data bytes.Buffer
 	store := w.store()
 	must(store.Download(w.ctx, s, &data))

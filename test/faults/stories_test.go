@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/hosts"
 )
@@ -99,7 +99,7 @@ func (k *killer) withdraw(w *world, round int) error {
 		}
 		for _, h := range w.Hosts() { // all four nodes must have formed the initial cluster together
 			did, err := actions(h, hosts.Acting)
-			if err == nil && !slices.Contains(did, "start-etcd "+string(policy.Bootstrapping)) {
+			if err == nil && !slices.Contains(did, "start-etcd "+string(model.Bootstrapping)) {
 				err = fmt.Errorf("%s did not form the initial cluster: %q", h.ID, did)
 			}
 			if err != nil {

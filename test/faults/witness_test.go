@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
@@ -201,7 +201,7 @@ func sameClusterName(w *world) error {
 	must(w.AddSeparateGroup(hosts.SeparateGroup{Name: "second"}))
 	h := w.onlyHost("second")
 	idle := func() error { return startsNothing(h) }
-	must(w.awaitWhile(h.ID+" to report the first group", idle, func() error { return w.reasonGiven(h.ID, string(policy.SecondGroup)) }))
+	must(w.awaitWhile(h.ID+" to report the first group", idle, func() error { return w.reasonGiven(h.ID, string(model.SecondGroup)) }))
 	must(fleet.StaysTrue(w.ctx, 5*time.Second, idle))
 	if tag := w.clusterTag("second"); tag != "" {
 		return fmt.Errorf("the tag of the second group names cluster %s, want no tag", tag)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/control"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
@@ -60,10 +60,10 @@ func workers(t *testing.T, bin hosts.Binaries) {
 	}
 	must("launch", f.Launch(3))
 	must("come into service", w.awaitInService(3))
-	must("refuse a client of another group", w.checkRefused(f.Hosts()[0], "blue", policy.WrongGroup))
+	must("refuse a client of another group", w.checkRefused(f.Hosts()[0], "blue", model.WrongGroup))
 	must("use one slot", w.checkSlots(1))
-	must("set two slots", w.sendRequest(f.Hosts()[1], control.Request{Kind: string(policy.LockSlots), Slots: 2}))
-	must("set two slots again", w.sendRequest(f.Hosts()[2], control.Request{Kind: string(policy.LockSlots), Slots: 2}))
+	must("set two slots", w.sendRequest(f.Hosts()[1], control.Request{Kind: string(model.LockSlots), Slots: 2}))
+	must("set two slots again", w.sendRequest(f.Hosts()[2], control.Request{Kind: string(model.LockSlots), Slots: 2}))
 	must("use two slots", w.checkSlots(2))
 
 	leaver, seen := f.Hosts()[0].ID, len(f.Cloud.Events())
@@ -74,7 +74,7 @@ func workers(t *testing.T, bin hosts.Binaries) {
 		t.Errorf("the terminate hook was completed with the result %s by %s, want the result %s by the agent", e.Result, e.By, fakeaws.Continue)
 	}
 	must("keep two in service", w.awaitInService(2))
-	must("set one slot", w.sendRequest(f.Hosts()[0], control.Request{Kind: string(policy.LockSlots), Slots: 1}))
+	must("set one slot", w.sendRequest(f.Hosts()[0], control.Request{Kind: string(model.LockSlots), Slots: 1}))
 	must("reboot one after another", allRequireReboot(w))
 }
 
@@ -117,7 +117,7 @@ func (w *world) awaitInService(n int) error {
 }
 
 // checkRefused requests the lock once. The agent must refuse the request for the given reason.
-func (w *world) checkRefused(h *hosts.Host, group string, why policy.Reason) error {
+func (w *world) checkRefused(h *hosts.Host, group string, why model.Reason) error {
 	a, err := fleetLock(w.ctx, h, "pre-reboot", clientOf(h), group)
 	if err == nil && (a.status != http.StatusConflict || a.kind != string(why)) {
 		err = fmt.Errorf("the response is %+v, want a refusal with the reason %s", a, why)
@@ -149,7 +149,7 @@ func (w *world) checkSlots(slots int) error {
 		if granted[h] {
 			continue
 		}
-		if err := w.checkRefused(h, webGroup, policy.AwaitLock); err != nil {
+		if err := w.checkRefused(h, webGroup, model.AwaitLock); err != nil {
 			return err
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
 
@@ -27,7 +27,7 @@ func nameRefused(w *world) error {
 	for _, h := range w.Hosts() {
 		found := get(w.doctor(h))
 		if !slices.ContainsFunc(found, func(f doctor.Finding) bool {
-			return f.Word == policy.WarnNameFailing && deniedByAWS.MatchString(f.Detail)
+			return f.Word == model.WarnNameFailing && deniedByAWS.MatchString(f.Detail)
 		}) {
 			return fmt.Errorf("quorumd doctor on %s does not show AWS's error with its request id, but reports %+v", h.ID, found)
 		}
@@ -75,7 +75,7 @@ func (w *world) allWarnAboutName(writer string) error {
 // nameWarning returns the text of a node's warning about the DNS record, or "" if there is none.
 func (w *world) nameWarning(id string) (string, error) {
 	s, err := w.Status(w.ctx, id)
-	if i := slices.IndexFunc(s.Decision.Warnings, func(w peer.Warning) bool { return w.Name == policy.WarnNameFailing }); i >= 0 {
+	if i := slices.IndexFunc(s.Decision.Warnings, func(w peer.Warning) bool { return w.Name == model.WarnNameFailing }); i >= 0 {
 		return s.Decision.Warnings[i].Detail, err
 	}
 	return "", err

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 )
 
 // FalseStatus returns a handler that responds in place of an agent. It sends the agent's last
@@ -18,14 +18,14 @@ import (
 //   - The agent's etcd has a very high term and no leader.
 //   - An operator has requested a restart of all members at the same time.
 func FalseStatus(s peer.Status) (http.HandlerFunc, error) {
-	plan := policy.RestartPlan{Cluster: policy.ClusterID(s.Members.Cluster), Attempt: 1, Round: policy.AllAtOnce, Forced: true, Proposer: policy.MemberID(s.Record.Member), At: time.Now()}
-	e := peer.RestartAttempt{Plan: "", Cluster: s.Members.Cluster, Attempt: 1, Round: 2, Forced: true, Proposer: s.Record.Member, At: plan.At, Step: string(policy.StepStopped)}
+	plan := model.RestartPlan{Cluster: model.ClusterID(s.Members.Cluster), Attempt: 1, Round: model.AllAtOnce, Forced: true, Proposer: model.MemberID(s.Record.Member), At: time.Now()}
+	e := peer.RestartAttempt{Plan: "", Cluster: s.Members.Cluster, Attempt: 1, Round: 2, Forced: true, Proposer: s.Record.Member, At: plan.At, Step: string(model.StepStopped)}
 	for _, m := range s.Members.List {
-		plan.Order, e.Order = append(plan.Order, policy.MemberID(m.ID)), append(e.Order, m.ID)
+		plan.Order, e.Order = append(plan.Order, model.MemberID(m.ID)), append(e.Order, m.ID)
 	}
 	e.Plan = plan.ID()
 	s.Restart = &e
-	s.Etcd.Health, s.Etcd.LocalEtcd = nil, &peer.LocalEtcd{KnowsLeader: string(policy.LeaderSeenNone), EverAnswered: true, Term: 999999}
+	s.Etcd.Health, s.Etcd.LocalEtcd = nil, &peer.LocalEtcd{KnowsLeader: string(model.LeaderSeenNone), EverAnswered: true, Term: 999999}
 	data, err := json.Marshal(s)
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

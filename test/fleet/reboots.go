@@ -12,7 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // LockHolder is a holder of the lock, as stored in etcd.
@@ -22,15 +22,15 @@ type LockHolder struct {
 }
 
 func (h LockHolder) rebooting() bool {
-	return h.Acting() && (h.Reason == string(policy.LockForReboot) || h.Reason == string(policy.LockForFleetLock))
+	return h.Acting() && (h.Reason == string(model.LockForReboot) || h.Reason == string(model.LockForFleetLock))
 }
 
 // Acting reports whether the holder can be down at any moment.
-func (h LockHolder) Acting() bool { return h.Phase == string(policy.InProgress) }
+func (h LockHolder) Acting() bool { return h.Phase == string(model.InProgress) }
 
 // holdersPrefix returns the prefix of the keys under which etcd stores the holders of the lock.
 func (o *Observer) holdersPrefix() string {
-	return "/quorumd/" + o.ClusterName + "/lock/" + policy.MembersGroup + "/holders/"
+	return "/quorumd/" + o.ClusterName + "/lock/" + model.MembersGroup + "/holders/"
 }
 
 // Holder returns the holder of the members' lock. If the lock is free, it returns the zero
@@ -251,7 +251,7 @@ func (o *Observer) awaitNoReboots(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if got := s.Reason(string(policy.ConcernReboot)); got != string(policy.Idle) {
+			if got := s.Reason(string(model.ConcernReboot)); got != string(model.Idle) {
 				return fmt.Errorf("the agent of %s reports the reason %q for the concern reboot", inst.ID, got)
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
 
@@ -32,7 +32,7 @@ func replaceLeader(ctx context.Context, o *Observer) error {
 	if err := o.Cloud.TerminateInGroup(leader, false); err != nil {
 		return err
 	}
-	if err := o.AwaitReason(ctx, leader, string(policy.ConcernLeave), string(policy.AwaitReplacement)); err != nil {
+	if err := o.AwaitReason(ctx, leader, string(model.ConcernLeave), string(model.AwaitReplacement)); err != nil {
 		return err
 	}
 	return o.KillAgent(leader)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
@@ -41,8 +41,8 @@ type scenario struct {
 
 var scenarios = []scenario{
 	{"no event", nil, nil, func(t *testing.T, s service) {
-		s.wantTarget(t, policy.TargetInService)
-		s.wantSpot(t, policy.SpotInterruption{})
+		s.wantTarget(t, model.TargetInService)
+		s.wantSpot(t, model.SpotInterruption{})
 		s.wantScheduled(t)
 		id, err := s.client.Identity(t.Context())
 		if err != nil {
@@ -54,11 +54,11 @@ var scenarios = []scenario{
 	}},
 	{"terminating", []string{"--asg-termination-delay-sec", "0"},
 		func(c *fakeaws.Cloud, id string) error { return c.TerminateInGroup(id, false) },
-		func(t *testing.T, s service) { s.wantTarget(t, policy.TargetTerminated) }},
+		func(t *testing.T, s service) { s.wantTarget(t, model.TargetTerminated) }},
 	{"Spot interruption", []string{"spot", "--mock-delay-sec", "0", "--action", "terminate", "--time", spotTime.Format(time.RFC3339)},
 		func(c *fakeaws.Cloud, id string) error { return c.InterruptSpot(id, spotTime.Sub(epoch)) },
 		func(t *testing.T, s service) {
-			s.wantSpot(t, policy.SpotInterruption{Action: "terminate", Time: spotTime})
+			s.wantSpot(t, model.SpotInterruption{Action: "terminate", Time: spotTime})
 		}},
 	{"scheduled reboot", events("system-reboot", "active"), schedule("system-reboot"), func(t *testing.T, s service) {
 		s.wantScheduled(t, lifecycle.ScheduledEvent{ID: eventID, Code: lifecycle.SystemReboot, NotBefore: notBefore, NotAfter: notAfter})
@@ -79,9 +79,9 @@ var scenarios = []scenario{
 			if status, body := s.read(t, "meta-data/events/recommendations/rebalance"); status != 200 || !strings.Contains(body, "noticeTime") {
 				t.Errorf("the rebalance recommendation has the status %d and the body %s, want status 200 and a noticeTime", status, body)
 			}
-			s.wantSpot(t, policy.SpotInterruption{})
+			s.wantSpot(t, model.SpotInterruption{})
 			s.wantScheduled(t)
-			s.wantTarget(t, policy.TargetInService)
+			s.wantTarget(t, model.TargetInService)
 		}},
 }
 
@@ -126,7 +126,7 @@ func TestScenarios(t *testing.T) {
 func TestTargetChanges(t *testing.T) {
 	mock := buildMock(t)
 	follow := func(t *testing.T, s service, change func()) {
-		var seen []policy.Target
+		var seen []model.Target
 		for deadline := time.Now().Add(90 * time.Second); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 			got, err := s.client.Target(t.Context())
 			if err != nil {
@@ -138,11 +138,11 @@ func TestTargetChanges(t *testing.T) {
 			if len(seen) == 1 {
 				change()
 			}
-			if got == policy.TargetTerminated {
+			if got == model.TargetTerminated {
 				break
 			}
 		}
-		if diff := cmp.Diff([]policy.Target{policy.TargetInService, policy.TargetTerminated}, seen); diff != "" {
+		if diff := cmp.Diff([]model.Target{model.TargetInService, model.TargetTerminated}, seen); diff != "" {
 			t.Errorf("target states in the order of their changes (-want +got):\n%s", diff)
 		}
 	}
@@ -151,7 +151,7 @@ func TestTargetChanges(t *testing.T) {
 		// the mock again with a longer delay.
 		for _, delay := range []int{2, 5, 15, 60} {
 			s := startMock(t, mock, "--asg-termination-delay-sec", fmt.Sprint(delay))
-			if first, err := s.client.Target(t.Context()); err == nil && first == policy.TargetInService {
+			if first, err := s.client.Target(t.Context()); err == nil && first == model.TargetInService {
 				follow(t, s, func() {})
 				return
 			}
@@ -256,7 +256,7 @@ func newService(t *testing.T, url string) service {
 	return service{url: url, client: client}
 }
 
-func (s service) wantTarget(t *testing.T, want policy.Target) {
+func (s service) wantTarget(t *testing.T, want model.Target) {
 	t.Helper()
 	got, err := s.client.Target(t.Context())
 	if err != nil {
@@ -266,7 +266,7 @@ func (s service) wantTarget(t *testing.T, want policy.Target) {
 	}
 }
 
-func (s service) wantSpot(t *testing.T, want policy.SpotInterruption) {
+func (s service) wantSpot(t *testing.T, want model.SpotInterruption) {
 	t.Helper()
 	got, err := s.client.Spot(t.Context())
 	if err != nil {

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
-const cluster policy.ClusterID = 0xc0ffee
+const cluster model.ClusterID = 0xc0ffee
 
 // TestMotoOperations makes each of quorumd's calls that moto implements, and compares the result with
 // what boto3 reads. The subtests share one account.
@@ -102,12 +102,12 @@ func (r *rig) testInstances(t *testing.T) {
 	}
 	equal(t, "tagged instances", r.describeInstances(t, r.ids[:2], "[InstanceId,PrivateIpAddress,Tags[?Key=='aws:autoscaling:groupName']|[0].Value][]"), got...)
 
-	other := policy.InstanceID(r.ids[1])
-	found, err := r.client.Instances(t.Context(), []policy.InstanceID{other, unknown})
+	other := model.InstanceID(r.ids[1])
+	found, err := r.client.Instances(t.Context(), []model.InstanceID{other, unknown})
 	must(t, err)
 	equal(t, "instance", r.describeInstances(t, r.ids[1:2], "[State.Name,PrivateIpAddress][]"), string(found[other].State), found[other].Address)
-	if got := found[unknown].State; got != policy.InstanceNotFound {
-		t.Errorf("an instance that does not exist has the state %q, want %q", got, policy.InstanceNotFound)
+	if got := found[unknown].State; got != model.InstanceNotFound {
+		t.Errorf("an instance that does not exist has the state %q, want %q", got, model.InstanceNotFound)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/moto"
@@ -48,7 +48,7 @@ func newRig(t *testing.T) *rig {
 	r.boto(t, "ec2", "create_launch_template", fmt.Sprintf(`{"LaunchTemplateName":"etcd","LaunchTemplateData":{"ImageId":%q,"InstanceType":"t3.small"}}`, image), "@")
 	r.ids = r.addGroup(t, group)
 	r.useRole(t)
-	r.client, err = lifecycle.NewClient(t.Context(), lifecycle.ClientConfig{Instance: policy.InstanceID(r.ids[0]), Region: moto.Region,
+	r.client, err = lifecycle.NewClient(t.Context(), lifecycle.ClientConfig{Instance: model.InstanceID(r.ids[0]), Region: moto.Region,
 		ImageParameter: imageParameter, Attempts: 1,
 		Timeout: time.Minute, // moto loads each service during its first request
 		Observe: func(service, operation, result string, _ time.Duration) {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/units"
 )
@@ -23,7 +23,7 @@ type setup struct {
 	// Separate gives etcd's data and its log their own disks.
 	Separate bool
 	// Old is the member whose data each node has at first.
-	Old           policy.Data
+	Old           model.Data
 	Name, PeerURL string
 }
 
@@ -165,13 +165,13 @@ func save(name string) step {
 	return step{"save the record", func(n *node) error { return n.store().Save(n.records()[name]) }, func(s *state) { s.Record = name }}
 }
 
-func (n *node) records() map[string]policy.Record {
+func (n *node) records() map[string]model.Record {
 	cluster, id, _ := n.job("").IDs() // the test has checked the error
-	self := policy.InstanceID(n.Name)
-	return map[string]policy.Record{
+	self := model.InstanceID(n.Name)
+	return map[string]model.Record{
 		"none":       {Instance: self},
 		"old":        {Instance: self, Member: n.Old.Member, Cluster: n.Old.Cluster, EtcdStarted: true},
-		"recovering": {Instance: self, Member: n.Old.Member, Cluster: n.Old.Cluster, EtcdStarted: true, Recovery: &policy.Recovery{Lost: n.Old.Cluster, Agreed: true}},
+		"recovering": {Instance: self, Member: n.Old.Member, Cluster: n.Old.Cluster, EtcdStarted: true, Recovery: &model.Recovery{Lost: n.Old.Cluster, Agreed: true}},
 		"new":        {Instance: self, Member: id, Cluster: cluster, EtcdStarted: true},
 	}
 }

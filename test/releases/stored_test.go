@@ -23,8 +23,8 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/test/hosts"
@@ -89,7 +89,7 @@ func opensState(t *testing.T, dir string) {
 	check(t, json.Unmarshal(must(os.ReadFile(filepath.Join(dir, "etcd-allowed")))(t), &permit))
 	s := record.Store{Dir: dir}
 	r := must(s.Load())(t)
-	check(t, s.EtcdAllowed(record.MachineID(permit.Machine), "a later boot", policy.Data{Member: r.Member, Cluster: r.Cluster}))
+	check(t, s.EtcdAllowed(record.MachineID(permit.Machine), "a later boot", model.Data{Member: r.Member, Cluster: r.Cluster}))
 	if got := s.AllowedDirs().Data; got != permit.Data {
 		t.Errorf("the permit has the directory %q, want %q", got, permit.Data)
 	}
@@ -119,7 +119,7 @@ func opensKeys(t *testing.T, file string) {
 		}
 		must(raw.Put(ctx, keyPrefix+k.Key, k.Value, options...))(t)
 	}
-	client := must(etcd.New(etcd.Config{Cluster: hosts.Group, Self: policy.Self{Instance: "i-reader"}}))(t)
+	client := must(etcd.New(etcd.Config{Cluster: hosts.Group, Self: model.Self{Instance: "i-reader"}}))(t)
 	defer client.Close()
 	client.SetEndpoints(urls)
 	locks, members := must(client.Locks(ctx))(t), must(client.Members(ctx))(t)
@@ -131,28 +131,28 @@ func opensKeys(t *testing.T, file string) {
 }
 
 // shows reports whether the agent has understood a key.
-func shows(t *testing.T, k storedKey, locks []policy.Lock, members policy.MemberList) bool {
+func shows(t *testing.T, k storedKey, locks []model.Lock, members model.MemberList) bool {
 	parts := strings.Split(k.Key, "/")
 	switch parts[0] {
 	case "join":
-		return members.Joins[k.Value] == policy.InstanceID(parts[1])
+		return members.Joins[k.Value] == model.InstanceID(parts[1])
 	case "members":
-		return members.Instances[must(policy.ParseID[policy.MemberID](parts[1]))(t)] == policy.InstanceID(k.Value)
+		return members.Instances[must(model.ParseID[model.MemberID](parts[1]))(t)] == model.InstanceID(k.Value)
 	case "recovered":
-		return slices.Contains(members.Replaced, must(policy.ParseID[policy.ClusterID](parts[1]))(t))
+		return slices.Contains(members.Replaced, must(model.ParseID[model.ClusterID](parts[1]))(t))
 	case "lock":
-		i := slices.IndexFunc(locks, func(l policy.Lock) bool { return l.Group == parts[1] })
+		i := slices.IndexFunc(locks, func(l model.Lock) bool { return l.Group == parts[1] })
 		return i >= 0 && lockShows(t, locks[i], parts[2:], k)
 	}
 	return false
 }
 
-func lockShows(t *testing.T, l policy.Lock, name []string, k storedKey) bool {
+func lockShows(t *testing.T, l model.Lock, name []string, k storedKey) bool {
 	if name[0] == "defrag" {
-		return slices.ContainsFunc(l.Defrags, func(d policy.DefragRequest) bool { return string(d.Instance) == name[1] })
+		return slices.ContainsFunc(l.Defrags, func(d model.DefragRequest) bool { return string(d.Instance) == name[1] })
 	}
 	var v struct {
-		policy.Holder
+		model.Holder
 		Slots int
 	}
 	check(t, json.Unmarshal([]byte(k.Value), &v))
@@ -160,12 +160,12 @@ func lockShows(t *testing.T, l policy.Lock, name []string, k storedKey) bool {
 	case "slots":
 		return l.Slots == v.Slots
 	case "holders":
-		return slices.ContainsFunc(l.Holders, func(h policy.Holder) bool {
+		return slices.ContainsFunc(l.Holders, func(h model.Holder) bool {
 			h.Revision = 0
 			return h == v.Holder
 		})
 	case "queue": // an entry without a lease belongs to a holder
-		return k.Leased == slices.ContainsFunc(l.Queue, func(w policy.Waiter) bool { return w.Instance == v.Instance && w.Reason == v.Reason })
+		return k.Leased == slices.ContainsFunc(l.Queue, func(w model.Waiter) bool { return w.Instance == v.Instance && w.Reason == v.Reason })
 	}
 	// These keys only order the queue. Reading the lock fails if their values are invalid.
 	return name[0] == "turn" || name[0] == "tail"
@@ -188,7 +188,7 @@ func opensBackups(t *testing.T, file string) {
 		}
 	}
 	for _, name := range must(fs.Glob(archive, "successors/*"))(t) {
-		if c := history[must(policy.ParseID[policy.ClusterID](filepath.Base(name)))(t)]; c.Successor == (policy.Successor{}) {
+		if c := history[must(model.ParseID[model.ClusterID](filepath.Base(name)))(t)]; c.Successor == (model.Successor{}) {
 			t.Errorf("%s: the cluster %+v has no successor", name, c)
 		}
 	}
@@ -217,7 +217,7 @@ func opensCA(t *testing.T, file string) {
 // opensTag checks that the group's tag names the cluster of the saved state. TestUpgrade lets real
 // agents read such a tag.
 func opensTag(t *testing.T, file string) {
-	id := must(policy.ParseID[policy.ClusterID](string(must(os.ReadFile(file))(t))))(t)
+	id := must(model.ParseID[model.ClusterID](string(must(os.ReadFile(file))(t))))(t)
 	if r := must(record.Store{Dir: filepath.Join(filepath.Dir(file), "waiting")}.Load())(t); r.Cluster != id {
 		t.Errorf("the tag names the cluster %s, and the record names %s", id, r.Cluster)
 	}

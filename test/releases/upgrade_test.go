@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/policy"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 )
@@ -142,7 +142,7 @@ func (c *cluster) noConflict() error {
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(s.Decision.Warnings, func(w peer.Warning) bool { return w.Name == policy.WarnTagConflict }) {
+		if slices.ContainsFunc(s.Decision.Warnings, func(w peer.Warning) bool { return w.Name == model.WarnTagConflict }) {
 			return fmt.Errorf("%s has the warnings %v", h.ID, s.Decision.Warnings)
 		}
 	}

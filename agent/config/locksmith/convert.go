@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // membersTag is a tag that the group of every cluster has.
@@ -258,7 +258,7 @@ func (c *converter) window() error {
 	if err != nil {
 		return fmt.Errorf("%s: invalid length of the window %q: must be like 1h30m", length.From, length.Value)
 	}
-	if longest := policy.MaxWindow; d > longest {
+	if longest := model.MaxWindow; d > longest {
 		c.note("the window was %s long; it is now a week (%s), so it is always open", length.Value, longest)
 		w.Length = longest.String()
 	}

@@ -16,7 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // headLimit is how many bytes of a segment Inspect reads. The ids are in the first two records,
@@ -25,14 +25,14 @@ const headLimit = 4 << 10
 
 // Inspect returns the ids of the member and the cluster to which the data belongs. If the data is
 // invalid or cannot be read, Inspect returns an error, and never reports an empty directory.
-func Inspect(dirs Dirs) (policy.Data, error) {
+func Inspect(dirs Dirs) (model.Data, error) {
 	wal := dirs.LogDir()
 	entries, err := os.ReadDir(wal)
 	if errors.Is(err, fs.ErrNotExist) {
-		return policy.Data{Empty: true}, nil
+		return model.Data{Empty: true}, nil
 	}
 	if err != nil {
-		return policy.Data{}, fmt.Errorf("inspect data directory: %w", err)
+		return model.Data{}, fmt.Errorf("inspect data directory: %w", err)
 	}
 	for _, e := range entries { // sorted by name, which begins with the sequence number
 		if !strings.HasSuffix(e.Name(), ".wal") {
@@ -41,14 +41,14 @@ func Inspect(dirs Dirs) (policy.Data, error) {
 		path := filepath.Join(wal, e.Name())
 		member, cluster, err := inspectSegment(path)
 		if err != nil {
-			return policy.Data{}, fmt.Errorf("inspect %s: %w", path, err)
+			return model.Data{}, fmt.Errorf("inspect %s: %w", path, err)
 		}
-		return policy.Data{Member: member, Cluster: cluster}, nil
+		return model.Data{Member: member, Cluster: cluster}, nil
 	}
-	return policy.Data{Empty: true}, nil
+	return model.Data{Empty: true}, nil
 }
 
-func inspectSegment(path string) (policy.MemberID, policy.ClusterID, error) {
+func inspectSegment(path string) (model.MemberID, model.ClusterID, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return 0, 0, err

@@ -18,7 +18,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -29,7 +29,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func inspect(t *testing.T, dirs datadir.Dirs) policy.Data {
+func inspect(t *testing.T, dirs datadir.Dirs) model.Data {
 	t.Helper()
 	data, err := datadir.Inspect(dirs)
 	must(t, err)
@@ -45,7 +45,7 @@ func TestRealEtcd(t *testing.T) {
 		Args: []string{"--snapshot-count", "10", "--max-wals", "1"},
 	})
 	a := cl.Member("i-a")
-	c, err := etcd.New(etcd.Config{Cluster: "x", Self: policy.Self{Instance: "i-d"}})
+	c, err := etcd.New(etcd.Config{Cluster: "x", Self: model.Self{Instance: "i-d"}})
 	must(t, err)
 	defer func() { _ = c.Close() }()
 	c.SetEndpoints(cl.ClientURLs())
@@ -55,8 +55,8 @@ func TestRealEtcd(t *testing.T) {
 		t.Helper()
 		list, err := c.Members(ctx)
 		must(t, err)
-		i := slices.IndexFunc(list.Members, func(l policy.Member) bool { return slices.Contains(l.PeerURLs, m.PeerURL) })
-		want := policy.Data{Member: list.Members[i].ID, Cluster: list.Cluster}
+		i := slices.IndexFunc(list.Members, func(l model.Member) bool { return slices.Contains(l.PeerURLs, m.PeerURL) })
+		want := model.Data{Member: list.Members[i].ID, Cluster: list.Cluster}
 		if got := inspect(t, datadir.Dirs{Data: m.Dir}); got != want {
 			t.Errorf("Inspect returned %+v for the data of %s, want %+v", got, m.Name, want)
 		}
@@ -113,13 +113,13 @@ func TestInspect(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		files map[string][]byte // below member/wal; nil means that the directory does not exist
-		want  policy.Data
+		want  model.Data
 		err   string
 	}{
-		{name: "no member", want: policy.Data{Empty: true}},
-		{name: "no segment", files: map[string][]byte{}, want: policy.Data{Empty: true}},
-		{name: "prepared space only", files: map[string][]byte{"0.tmp": {}}, want: policy.Data{Empty: true}},
-		{name: "good", files: map[string][]byte{name: good}, want: policy.Data{Member: 0x8e9e05c52164694d, Cluster: 0xcdf818194e3a8c32}},
+		{name: "no member", want: model.Data{Empty: true}},
+		{name: "no segment", files: map[string][]byte{}, want: model.Data{Empty: true}},
+		{name: "prepared space only", files: map[string][]byte{"0.tmp": {}}, want: model.Data{Empty: true}},
+		{name: "good", files: map[string][]byte{name: good}, want: model.Data{Member: 0x8e9e05c52164694d, Cluster: 0xcdf818194e3a8c32}},
 		{name: "empty segment", files: map[string][]byte{name: {}}, err: "truncated"},
 		{name: "zeros", files: map[string][]byte{name: make([]byte, 4096)}, err: "not written"},
 		{name: "truncated", files: map[string][]byte{name: good[:20]}, err: "truncated"},

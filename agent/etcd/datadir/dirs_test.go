@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -31,7 +31,7 @@ func TestLogElsewhere(t *testing.T) {
 	m.Stop()
 	_, err := datadir.Archive(want, "test", time.Now())
 	must(t, err)
-	if d := inspect(t, want); d != (policy.Data{Empty: true}) {
+	if d := inspect(t, want); d != (model.Data{Empty: true}) {
 		t.Errorf("Inspect returned %+v after Archive, want Empty", d)
 	}
 }

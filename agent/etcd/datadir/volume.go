@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // volumeDepth limits the layers (LVM, LUKS, RAID) between a file system and its disks.
@@ -26,16 +26,16 @@ const volumeDepth = 8
 //
 // The agent saves the id. If the id is different at a later start, the agent does not start etcd.
 // So every version of quorumd must return the same id for the same disks.
-func Volume(dirs Dirs, stateDir string) policy.Volume { return volumeIn("/sys", dirs, stateDir) }
+func Volume(dirs Dirs, stateDir string) model.Volume { return volumeIn("/sys", dirs, stateDir) }
 
-func volumeIn(sysfs string, dirs Dirs, stateDir string) policy.Volume {
+func volumeIn(sysfs string, dirs Dirs, stateDir string) model.Volume {
 	data, dataDevice := disksOf(sysfs, dirs.Data)
 	log := data
 	logDevice, err := deviceOf(dirs.LogDir())
 	if err != nil || logDevice != dataDevice {
 		log, logDevice = disksOf(sysfs, dirs.LogDir())
 	}
-	v := policy.Volume{ID: data}
+	v := model.Volume{ID: data}
 	if log != data && log != "" {
 		v.ID += "/" + log
 	}

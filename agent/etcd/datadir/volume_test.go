@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // TestVolume checks the id for different kinds of disks. Each case contains the files that Linux
@@ -58,7 +58,7 @@ func TestVolume(t *testing.T) {
 				must(os.MkdirAll(filepath.Dir(filepath.Join(sysfs, from)), 0o700))
 				must(os.Symlink(filepath.Join(sysfs, to), filepath.Join(sysfs, from)))
 			}
-			want := policy.Volume{ID: tt.want, Shared: tt.want != ""}
+			want := model.Volume{ID: tt.want, Shared: tt.want != ""}
 			if got := volumeIn(sysfs, Dirs{Data: filepath.Join(dir, "not", "there", "yet")}, dir); got != want {
 				t.Errorf("volumeIn returned the volume %+v, want %+v", got, want)
 			}
@@ -86,11 +86,11 @@ func TestVolumeOfLog(t *testing.T) {
 	for _, tt := range []struct {
 		dirs     Dirs
 		stateDir string
-		want     policy.Volume
+		want     model.Volume
 	}{
-		{Dirs{Data: dir}, log, policy.Volume{ID: "vol-0a"}},
-		{Dirs{Data: dir, WAL: log}, "/sys", policy.Volume{ID: "vol-0a/vol-0b"}},
-		{Dirs{Data: dir, WAL: log}, log, policy.Volume{ID: "vol-0a/vol-0b", Shared: true}},
+		{Dirs{Data: dir}, log, model.Volume{ID: "vol-0a"}},
+		{Dirs{Data: dir, WAL: log}, "/sys", model.Volume{ID: "vol-0a/vol-0b"}},
+		{Dirs{Data: dir, WAL: log}, log, model.Volume{ID: "vol-0a/vol-0b", Shared: true}},
 	} {
 		if got := volumeIn(sysfs, tt.dirs, tt.stateDir); got != tt.want {
 			t.Errorf("volumeIn returned %+v, want %+v (directories %+v, agent's state in %s)", got, tt.want, tt.dirs, tt.stateDir)

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Record types of etcd's write-ahead log (server/storage/wal).
@@ -28,7 +28,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // parseHead reads the ids of the member and the cluster from the beginning of a segment. Every
 // segment begins with a record that contains a checksum. The second record contains the ids.
-func parseHead(b []byte) (policy.MemberID, policy.ClusterID, error) {
+func parseHead(b []byte) (model.MemberID, model.ClusterID, error) {
 	first, b, err := nextRecord(b)
 	if err != nil {
 		return 0, 0, fmt.Errorf("first record: %w", err)
@@ -61,7 +61,7 @@ func parseHead(b []byte) (policy.MemberID, policy.ClusterID, error) {
 	if member == 0 || cluster == 0 {
 		return 0, 0, errors.New("metadata: no member or cluster id")
 	}
-	return policy.MemberID(member), policy.ClusterID(cluster), nil
+	return model.MemberID(member), model.ClusterID(cluster), nil
 }
 
 // nextRecord returns the first record in b, and the bytes after it. A record begins with a number

@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Contents describes the contents of a snapshot.
@@ -30,12 +30,12 @@ type Contents struct {
 	// Version is the cluster version, such as 3.6.0. It is empty if the snapshot does not contain
 	// it.
 	Version string
-	Members []policy.Member
+	Members []model.Member
 	// Removed are the members that were removed from the cluster.
-	Removed []policy.MemberID
+	Removed []model.MemberID
 	// Corrupt are the members with a CORRUPT alarm. etcd raises this alarm for member 0 if the
 	// members' data differ, and no majority has the same data.
-	Corrupt []policy.MemberID
+	Corrupt []model.MemberID
 }
 
 // ErrDamaged means that a file is not a complete snapshot.
@@ -131,7 +131,7 @@ func (c *Contents) read(tx *bbolt.Tx) error {
 				ClientURLs []string `json:"clientURLs"`
 			}
 			err := json.Unmarshal(v, &m)
-			c.Members = append(c.Members, policy.Member{ID: policy.MemberID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
+			c.Members = append(c.Members, model.Member{ID: model.MemberID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
 			return err
 		})
 		if err != nil {
@@ -140,7 +140,7 @@ func (c *Contents) read(tx *bbolt.Tx) error {
 	}
 	if b := tx.Bucket(schema.MembersRemoved.Name()); b != nil {
 		err := b.ForEach(func(k, _ []byte) error {
-			id, err := policy.ParseID[policy.MemberID](string(k))
+			id, err := model.ParseID[model.MemberID](string(k))
 			c.Removed = append(c.Removed, id)
 			return err
 		})
@@ -153,7 +153,7 @@ func (c *Contents) read(tx *bbolt.Tx) error {
 			var a etcdserverpb.AlarmMember
 			err := proto.Unmarshal(k, &a)
 			if a.GetAlarm() == etcdserverpb.AlarmType_CORRUPT {
-				c.Corrupt = append(c.Corrupt, policy.MemberID(a.GetMemberID()))
+				c.Corrupt = append(c.Corrupt, model.MemberID(a.GetMemberID()))
 			}
 			return err
 		})
@@ -162,13 +162,13 @@ func (c *Contents) read(tx *bbolt.Tx) error {
 }
 
 // IsCorrupt reports whether the data of a member can be wrong, because of a CORRUPT alarm.
-func (c Contents) IsCorrupt(id policy.MemberID) bool {
+func (c Contents) IsCorrupt(id model.MemberID) bool {
 	return slices.Contains(c.Corrupt, id) || slices.Contains(c.Corrupt, 0)
 }
 
 // Has reports whether a member belongs to the snapshot's cluster, or belonged to it before its
 // removal.
-func (c Contents) Has(id policy.MemberID) bool {
+func (c Contents) Has(id model.MemberID) bool {
 	for _, m := range c.Members {
 		if m.ID == id {
 			return true

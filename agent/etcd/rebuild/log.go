@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // ErrNoLog means that the directories contain no data of a member.
@@ -28,21 +28,21 @@ var ErrNoLog = errors.New("no write-ahead log")
 //
 // The log consists of segments of 64 MB. LastEntry reads the newest segment. It reads older
 // segments only if the newest one contains no entry.
-func LastEntry(dirs datadir.Dirs) (policy.LogEnd, error) {
+func LastEntry(dirs datadir.Dirs) (model.LogEnd, error) {
 	segments, err := segmentsOf(dirs.LogDir())
 	if err != nil {
-		return policy.LogEnd{}, fmt.Errorf("read the end of etcd's log: %w", err)
+		return model.LogEnd{}, fmt.Errorf("read the end of etcd's log: %w", err)
 	}
 	for n := len(segments) - 1; n >= 0; n-- {
 		end, err := endOf(segments[n:])
 		if err != nil {
-			return policy.LogEnd{}, fmt.Errorf("read the end of etcd's log: %w", err)
+			return model.LogEnd{}, fmt.Errorf("read the end of etcd's log: %w", err)
 		}
-		if end.last != (policy.LogEnd{}) || n == 0 {
+		if end.last != (model.LogEnd{}) || n == 0 {
 			return end.position(), nil
 		}
 	}
-	return policy.LogEnd{}, ErrNoLog
+	return model.LogEnd{}, ErrNoLog
 }
 
 // segment is a file of the log.
@@ -115,15 +115,15 @@ func readRecords(segments []segment, visit func(*walpb.Record) error) error {
 }
 
 type logEnd struct {
-	last     policy.LogEnd // the last entry
-	snapshot policy.LogEnd // the newest snapshot
-	commit   uint64        // index of the last entry that the member knew to be committed
+	last     model.LogEnd // the last entry
+	snapshot model.LogEnd // the newest snapshot
+	commit   uint64       // index of the last entry that the member knew to be committed
 }
 
 // position returns where the log ends. Usually, this is the last entry. But if the leader has sent
 // a snapshot, because the member was far behind, the snapshot can be newer. It then also replaces
 // entries of an older term that have a higher index.
-func (l logEnd) position() policy.LogEnd {
+func (l logEnd) position() model.LogEnd {
 	if s, ok := l.receivedSnapshot(); ok && s.Compare(l.last) > 0 {
 		return s
 	}
@@ -131,7 +131,7 @@ func (l logEnd) position() policy.LogEnd {
 }
 
 // receivedSnapshot returns the newest snapshot, and reports whether the member has accepted it.
-func (l logEnd) receivedSnapshot() (policy.LogEnd, bool) {
+func (l logEnd) receivedSnapshot() (model.LogEnd, bool) {
 	return l.snapshot, l.snapshot.Index > 0 && l.snapshot.Index <= l.commit
 }
 
@@ -147,14 +147,14 @@ func (l *logEnd) add(r *walpb.Record) error {
 		if err := proto.Unmarshal(r.Data, &e); err != nil {
 			return err
 		}
-		l.last = policy.LogEnd{Term: e.GetTerm(), Index: e.GetIndex()}
+		l.last = model.LogEnd{Term: e.GetTerm(), Index: e.GetIndex()}
 	case wal.SnapshotType:
 		var s walpb.Snapshot
 		if err := proto.Unmarshal(r.Data, &s); err != nil {
 			return err
 		}
 		if s.GetIndex() >= l.snapshot.Index {
-			l.snapshot = policy.LogEnd{Term: s.GetTerm(), Index: s.GetIndex()}
+			l.snapshot = model.LogEnd{Term: s.GetTerm(), Index: s.GetIndex()}
 		}
 	case wal.StateType:
 		var s raftpb.HardState

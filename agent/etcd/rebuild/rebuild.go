@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Job describes a new cluster and the data that it gets.
@@ -29,7 +29,7 @@ type Job struct {
 	// data in Dirs.
 	Snapshot string
 	// End is the last entry that the log in Dirs must have. It can be zero.
-	End policy.LogEnd `json:",omitzero"`
+	End model.LogEnd `json:",omitzero"`
 	// Name is the name of the new cluster's only member, for example the instance id.
 	Name    string
 	PeerURL string
@@ -55,7 +55,7 @@ type Job struct {
 const revisionBump = 1_000_000_000
 
 // IDs returns the ids of the new cluster and its member.
-func (j Job) IDs() (policy.ClusterID, policy.MemberID, error) {
+func (j Job) IDs() (model.ClusterID, model.MemberID, error) {
 	urls, err := types.NewURLsMap(j.Name + "=" + j.PeerURL)
 	if err != nil {
 		return 0, 0, err
@@ -64,7 +64,7 @@ func (j Job) IDs() (policy.ClusterID, policy.MemberID, error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	return policy.ClusterID(c.ID()), policy.MemberID(c.MemberIDs()[0]), nil
+	return model.ClusterID(c.ID()), model.MemberID(c.MemberIDs()[0]), nil
 }
 
 // Run archives the data in Dirs, and replaces it with the data of the new cluster. etcd must be
@@ -279,8 +279,8 @@ func (j Job) checkCorrupt(c Contents) error {
 // Newer reports whether etcd version a is newer than b. It ignores the patch version. It returns
 // false if one of the versions is unknown.
 func Newer(a, b string) bool {
-	va, known := policy.ParseVersion(a)
-	vb, knownB := policy.ParseVersion(b)
+	va, known := model.ParseVersion(a)
+	vb, knownB := model.ParseVersion(b)
 	va.Patch, vb.Patch = 0, 0
 	return known && knownB && vb.Before(va)
 }

@@ -25,7 +25,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -82,7 +82,7 @@ func TestRun(t *testing.T) {
 	}
 
 	var newest *etcdproc.Member
-	var end policy.LogEnd
+	var end model.LogEnd
 	for _, m := range cl.Members() {
 		last, err := LastEntry(datadir.Dirs{Data: m.Dir})
 		must(t, err)
@@ -99,13 +99,13 @@ func TestRun(t *testing.T) {
 			Action: etcdserverpb.AlarmRequest_ACTIVATE, Alarm: etcdserverpb.AlarmType_NOSPACE, MemberID: 1}}))
 	last, err := LastEntry(datadir.Dirs{Data: newest.Dir})
 	must(t, err)
-	if want := (policy.LogEnd{Term: end.Term, Index: end.Index + 2}); last != want {
+	if want := (model.LogEnd{Term: end.Term, Index: end.Index + 2}); last != want {
 		t.Fatalf("LastEntry returned %v after two new entries, want %v", last, want)
 	}
 	want["acknowledged"] = "last"
 
 	job := jobFor(newest, "successor")
-	job.End = policy.LogEnd{Term: last.Term, Index: last.Index + 1}
+	job.End = model.LogEnd{Term: last.Term, Index: last.Index + 1}
 	if err := Run(ctx, job, func(string) {}); err == nil || !strings.Contains(err.Error(), "when the recovery began") {
 		t.Fatalf("Run returned %v, want an error, because the log lacks an entry that it had before", err)
 	}
@@ -139,7 +139,7 @@ func TestDiscardedEntries(t *testing.T) {
 	end, err := LastEntry(job.Dirs)
 	must(t, err)
 	must(t, appendLog(m, end, &etcdserverpb.InternalRaftRequest{ID: 1, Put: &etcdserverpb.PutRequest{Key: []byte("discarded")}}))
-	want := policy.LogEnd{Term: end.Term + 1, Index: end.Index}
+	want := model.LogEnd{Term: end.Term + 1, Index: end.Index}
 	must(t, changeLog(m, func(w *wal.WAL, _ *raftpb.HardState) error {
 		snapshot := &walpb.Snapshot{Term: new(want.Term), Index: new(want.Index), ConfState: &raftpb.ConfState{}}
 		return errors.Join(w.SaveSnapshot(snapshot), w.Save(&raftpb.HardState{Term: new(want.Term), Commit: new(want.Index)}, nil))
@@ -154,7 +154,7 @@ func TestDiscardedEntries(t *testing.T) {
 }
 
 // appendLog adds requests to the log of a stopped member, without marking them as committed.
-func appendLog(m *etcdproc.Member, last policy.LogEnd, requests ...*etcdserverpb.InternalRaftRequest) error {
+func appendLog(m *etcdproc.Member, last model.LogEnd, requests ...*etcdserverpb.InternalRaftRequest) error {
 	var entries []*raftpb.Entry
 	for _, r := range requests {
 		data, err := proto.Marshal(r)
@@ -300,7 +300,7 @@ func TestCorrupt(t *testing.T) {
 	m.Kill()
 	old, err := datadir.Inspect(datadir.Dirs{Data: m.Dir})
 	must(t, err)
-	for of, want := range map[policy.MemberID]error{old.Member: ErrCorrupt, 0: ErrCorrupt, old.Member + 1: nil} {
+	for of, want := range map[model.MemberID]error{old.Member: ErrCorrupt, 0: ErrCorrupt, old.Member + 1: nil} {
 		survivor := *m
 		survivor.Dir = filepath.Join(t.TempDir(), "copy")
 		must(t, os.CopyFS(survivor.Dir, os.DirFS(m.Dir)))
@@ -399,7 +399,7 @@ func TestSnapshot(t *testing.T) {
 	path := save("snapshot", data)
 	got, err := Describe(ctx, path, false)
 	must(t, err)
-	if id := policy.MemberID(list.Members[0].ID); got.Revision != 2 || got.Size != int64(len(data)) || !got.Has(id) || got.Has(id+1) {
+	if id := model.MemberID(list.Members[0].ID); got.Revision != 2 || got.Size != int64(len(data)) || !got.Has(id) || got.Has(id+1) {
 		t.Errorf("Describe returned %+v, want revision 2, %d bytes and member %s", got, len(data), id)
 	}
 	changed := slices.Clone(data)
