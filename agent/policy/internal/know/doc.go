@@ -1,0 +1,15 @@
+// Package know has what follows from the observed facts. It starts nothing on its own. A function
+// belongs here only if at least two packages of rules need it.
+//
+// All rules receive a [Pass], which has the data of one decision. They rely on these answers:
+//
+//   - fresh.go: A fact counts only while it is recent. Each question about its age also records when
+//     it expires, so that the agent reads it again. So even the order of two conditions matters.
+//   - members.go: A member whose state is unknown is never healthy. A member can be removed only if
+//     the healthy voters that remain are a quorum of the new size.
+//   - identity.go: etcd's port and its data directory tell which member belongs to this node. Names
+//     and the saved state are only hints. If the evidence contradicts itself, the member is unclear.
+//   - terminated.go: Only EC2 proves that a machine is gone. Silence proves nothing.
+//   - reports.go: What the other agents report about their etcd, and whether it has a leader.
+//   - survivors.go: Which nodes can still have a vote or data of the cluster.
+package know

@@ -1,0 +1,21 @@
+// Package reboot decides when this machine reboots, and answers the requests for the lock from
+// operators and FleetLock clients.
+//
+// need.go finds out why a reboot is needed. reboot.go checks the window and the logged-in users.
+// under_lock.go reboots, with the steps and the conditions of package disrupt. In detail:
+//
+//   - After the node has reserved the lock, it checks again whether the rules allow the reboot.
+//     Then it marks the lock as in progress, checks once more, and reboots.
+//   - The node releases the lock when it has a new boot id and is healthy.
+//   - If the reboot does not happen, for example because logind refuses it, the node tries again.
+//   - If the rules no longer allow the reboot, the node releases the lock. An earlier request to
+//     reboot can still take effect. So the node first waits until that request is a minute old, and
+//     until logind reports that no shutdown is in progress.
+//   - A release of the lock that timed out can still take effect later. So before the reboot, the
+//     node marks the lock again, which gives the lock a new revision. The late release then fails,
+//     because it is valid only for the old revision.
+//   - A reboot that an operator requests does not wait for a reboot window or for logged-in users.
+//     All other rules apply.
+//   - If EC2 has scheduled a reboot, the node only warns, because an earlier reboot does not cancel
+//     that event.
+package reboot

@@ -1,0 +1,76 @@
+package imports
+
+import (
+	"bytes"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// arrow matches a line of the picture in docs/design.md: a package, and the packages that it calls.
+var arrow = regexp.MustCompile(`(?m)^    ([a-z]+)  .*  ──▶([a-z ]*)$`)
+
+// TestPicture checks that the packages of rules import each other as the page about the design shows.
+func TestPicture(t *testing.T) {
+	page, err := os.ReadFile("../../docs/design.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	shown, imported := map[string][]string{}, map[string][]string{}
+	for _, m := range arrow.FindAllStringSubmatch(string(page), -1) {
+		shown[m[1]] = slices.Sorted(strings.FieldsSeq(m[2]))
+	}
+	for name, p := range list(t) {
+		if !below(name, rulesDir) {
+			continue
+		}
+		var rules []string
+		for _, i := range p.Imports {
+			if below(i, rulesDir) {
+				rules = append(rules, path.Base(i))
+			}
+		}
+		imported[path.Base(name)] = rules
+	}
+	if diff := cmp.Diff(shown, imported); diff != "" || len(shown) == 0 {
+		t.Errorf("the imports differ from the picture in docs/design.md (-picture +imports):\n%s", diff)
+	}
+}
+
+// TestOnlyTheLoopCallsRules checks that all other packages need only the vocabulary in agent/model.
+func TestOnlyTheLoopCallsRules(t *testing.T) {
+	// A restore runs while the loop is stopped, and asks the rules which cluster it replaces.
+	callers := []string{module + "/agent", module + "/agent/core", module + "/agent/restore", module + "/agent/sim"}
+	for name, p := range list(t) {
+		if slices.Contains(p.Imports, module+"/agent/policy") && !slices.Contains(callers, name) {
+			t.Errorf("%s imports agent/policy; use agent/model", name)
+		}
+	}
+}
+
+// TestRulesStaySmall checks that one person can still read each package of rules.
+func TestRulesStaySmall(t *testing.T) {
+	const limit = 2500
+	for name, p := range list(t) {
+		if !below(name, module+"/agent/policy") {
+			continue
+		}
+		lines := 0
+		for _, file := range p.GoFiles {
+			text, err := os.ReadFile(filepath.Join(p.Dir, file))
+			if err != nil {
+				t.Fatal(err)
+			}
+			lines += bytes.Count(text, []byte("\n"))
+		}
+		if lines > limit {
+			t.Errorf("%s has %d lines, want at most %d: give one kind of its decisions a package of its own", name, lines, limit)
+		}
+	}
+}
