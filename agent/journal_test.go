@@ -102,7 +102,7 @@ func TestUnreachableAgentLog(t *testing.T) {
 	for id, want := range map[model.InstanceID]int{"i-b": 1, "i-left": 0} {
 		var log logLines
 		w, now := newWorld(), time.Unix(1000, 0) // no other agent responds in this world
-		a := New(Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Now: func() time.Time { return now }}, Deps{Metadata: w, States: unitStates{w}, Peers: w})
+		a := New(Options{Log: slog.New(slog.NewTextHandler(&log, nil)), Now: func() time.Time { return now }}, Deps{Platform: Platform{Metadata: w}, States: unitStates{w}, Peers: w})
 		a.facts.View.Members = model.Observed(w.list, now)
 		for range 3 {
 			a.readPeer(t.Context(), id, "10.0.0.2")
@@ -134,7 +134,7 @@ func TestProbeLog(t *testing.T) {
 		w, now := newWorld(), time.Unix(1000, 0)
 		w.list.Members[1].Learner = c.learner
 		a := New(Options{Self: model.Self{ClientURL: selfURL + ":2379"}, Log: slog.New(slog.NewTextHandler(&log, nil)), Now: func() time.Time { return now }},
-			Deps{Metadata: w, States: unitStates{w}, MemberReader: w})
+			Deps{Platform: Platform{Metadata: w}, States: unitStates{w}, MemberReader: w})
 		a.facts.View.Members = model.Observed(w.list, now)
 		for _, w.probeErr = range c.probes {
 			id, url := model.MemberID(2), "http://10.0.0.2:2379"

@@ -91,7 +91,7 @@ func TestOutdatedLock(t *testing.T) {
 	old := model.Lock{Revision: 6}
 	now := time.Unix(1000, 0)
 	lock := &slowLock{read: old}
-	a := New(Options{Now: func() time.Time { return now }}, Deps{Lock: lock, Metadata: newWorld(), States: unitStates{}})
+	a := New(Options{Now: func() time.Time { return now }}, Deps{Lock: lock, Platform: Platform{Metadata: newWorld()}, States: unitStates{}})
 	a.facts.View.Members = model.Observed(model.MemberList{}, now)
 	lock.onRead = func() { // the action ends during the read
 		now = now.Add(time.Second)

@@ -6,16 +6,10 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Deps are the interfaces through which the agent reaches etcd, AWS and systemd. Every call ends
+// Deps are the interfaces through which the agent reaches etcd, its platform and systemd. Every call ends
 // when its context ends.
 type Deps struct {
-	Metadata      Metadata
-	Group         GroupReader
-	Hooks         LifecycleHooks
-	Tags          Tagger
-	MemberTags    MemberTagger // nil on a worker
-	Name          NameWriter   // nil if clients use no DNS name
-	Image         ImageWriter  // nil if the agent does not change the image of new instances
+	Platform
 	MemberReader  MemberReader
 	Members       MemberChanger
 	Lock          Lock
@@ -40,6 +34,18 @@ type Deps struct {
 	// PortTaken reports whether a process possibly listens on this node's client port. If PortTaken is
 	// nil, the port counts as free.
 	PortTaken func(context.Context) bool
+}
+
+// Platform has the interfaces that tell the agent about machines: which ones should be there, which
+// ones end, and to which cluster they belong. [model.Platform] says what their facts can prove.
+type Platform struct {
+	Metadata   Metadata
+	Group      GroupReader
+	Hooks      LifecycleHooks // nil without model.Platform.Hooks
+	Tags       Tagger         // nil without model.Platform.SharedFence
+	MemberTags MemberTagger   // nil without model.Platform.SharedFence
+	Name       NameWriter     // nil if clients use no DNS name
+	Image      ImageWriter    // nil if the agent does not change the image of new instances
 }
 
 // Metadata reads this instance's metadata.

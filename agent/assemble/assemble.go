@@ -27,9 +27,8 @@ import (
 
 // commonDeps returns the dependencies that members and workers share.
 func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
-	calls := p.aws.Calls()
 	all := agent.Deps{
-		Metadata: p.metadata, Group: lifecycle.NewTemplateWatch(calls, p.aws.Template, lifecycle.TemplateEvery), Hooks: calls, Tags: calls, MemberTags: calls,
+		Platform:     p.deps(n.cfg),
 		MemberReader: p.client, Members: member.Changer{Client: p.client, Backups: &n.backups}, Lock: p.client,
 		Peers:         &peerReader{client: peer.NewClient(n.certs.Peer), cfg: n.cfg},
 		Certs:         n.certs,
@@ -39,12 +38,6 @@ func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
 		Scripts: scriptRunner{cfg: n.cfg.Reboot, log: n.log,
 			env: []string{"QUORUMD_INSTANCE=" + string(self.Instance), "QUORUMD_CLUSTER=" + p.cluster}},
 		Notify: n.notify,
-	}
-	if e := n.cfg.Endpoint; e.Name != "" {
-		all.Name = p.aws.Name(e.Name, e.Zone, e.TTL)
-	}
-	if n.cfg.Image.Parameter != "" {
-		all.Image = p.aws
 	}
 	if c := n.cfg.Certificates; c.CA != "" {
 		all.Certs = issuedCertificates{CertSets: n.certs, files: c, issuer: p.issuer}

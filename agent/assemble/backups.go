@@ -29,7 +29,7 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 		return err
 	}
 	store, err := backup.Open(ctx, c.URL, backup.Options{Mounted: mounted, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts,
-		Credentials: p.aws.Credentials(), Region: p.region, IPv6Only: net.ParseIP(p.address).To4() == nil})
+		Credentials: p.aws.Credentials(), Region: p.id.Region, IPv6Only: net.ParseIP(p.address).To4() == nil})
 	if err != nil {
 		return err
 	}

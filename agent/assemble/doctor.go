@@ -54,7 +54,7 @@ func Examine(ctx context.Context, cfg config.Config, b Build) ([]doctor.Finding,
 		return []doctor.Finding{{Word: string(model.SystemdUnavailable), Failed: true, Detail: err.Error()}}, nil
 	}
 	defer conn.Close()
-	p := parts{metadata: on.metadata, aws: on.aws, conn: conn, address: on.id.PrivateIP.String()}
+	p := parts{platform: on, conn: conn, address: on.id.PrivateIP.String()}
 	f, err := n.examine(ctx, on.id, rec, p)
 	if err != nil {
 		return nil, err

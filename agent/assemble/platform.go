@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
@@ -57,6 +58,19 @@ func openPlatform(ctx context.Context, o platformOptions) (p platform, err error
 func (p platform) close() {
 	p.aws.Close()
 	p.metadata.Close()
+}
+
+// deps returns the interfaces through which the agent's loop uses the platform.
+func (p platform) deps(cfg config.Config) agent.Platform {
+	calls := p.aws.Calls()
+	all := agent.Platform{Metadata: p.metadata, Group: lifecycle.NewTemplateWatch(calls, p.aws.Template, lifecycle.TemplateEvery), Hooks: calls, Tags: calls, MemberTags: calls}
+	if e := cfg.Endpoint; e.Name != "" {
+		all.Name = p.aws.Name(e.Name, e.Zone, e.TTL)
+	}
+	if cfg.Image.Parameter != "" {
+		all.Image = p.aws
+	}
+	return all
 }
 
 // clientConfig returns the settings of the agent's client for AWS.

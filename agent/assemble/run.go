@@ -137,19 +137,17 @@ func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
 		return err
 	}
 	defer conn.Close()
-	return n.runLoop(ctx, self, rec, parts{metadata: on.metadata, aws: aws, client: client, conn: conn, address: id.PrivateIP.String(), region: id.Region, cluster: cluster, issuer: renewal})
+	return n.runLoop(ctx, self, rec, parts{platform: on, client: client, conn: conn, address: id.PrivateIP.String(), cluster: cluster, issuer: renewal})
 }
 
-// parts has the clients for AWS, etcd and systemd, and the properties of this instance.
+// parts has the platform, the clients for etcd and systemd, and the properties of this node.
 type parts struct {
-	metadata *lifecycle.Metadata
-	aws      *lifecycle.Client
-	client   *etcd.Client
-	conn     *units.Conn
-	address  string
-	region   string
-	cluster  string
-	issuer   *issuer.Issuer // nil if the agents issue no certificates
+	platform
+	client  *etcd.Client
+	conn    *units.Conn
+	address string
+	cluster string
+	issuer  *issuer.Issuer // nil if the agents issue no certificates
 }
 
 // runLoop runs the agent's loop until ctx ends.

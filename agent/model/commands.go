@@ -22,9 +22,11 @@ func TerminateCommand(ids ...InstanceID) string {
 	return shell.Command("aws ec2 terminate-instances --instance-ids", ids...)
 }
 
+const replaceInstance = "aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id"
+
 // ReplaceCommand lets the group replace an instance.
 func ReplaceCommand(id InstanceID) string {
-	return shell.Command("aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id", id)
+	return shell.Command(replaceInstance, id)
 }
 
 func AttachCommand(group, instance string) string {

@@ -5,6 +5,8 @@ import "time"
 // Config is the part of the agent's configuration that decisions depend on. Create it with
 // [DefaultConfig], because the zero value has no useful limits.
 type Config struct {
+	// Platform is what the facts about machines can prove.
+	Platform Platform
 	// ReplacementWait is how long a leaving node waits for its replacement.
 	ReplacementWait time.Duration
 	// LockWait is how long a leaving node waits for the lock.
@@ -157,6 +159,7 @@ type DefragConfig struct {
 // DefaultConfig returns the defaults of quorumd.yaml.
 func DefaultConfig() Config {
 	return Config{
+		Platform:           AWS(),
 		ReplacementWait:    10 * time.Minute,
 		LockWait:           15 * time.Minute,
 		ZeroWait:           5 * time.Minute,

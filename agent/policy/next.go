@@ -94,6 +94,9 @@ func trackWaiting(p *know.Pass) {
 }
 
 func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
+	if !cfg.Platform.SharedFence { // nothing could choose between two new clusters
+		cfg.Recover, cfg.Restore = false, model.RestoreOff
+	}
 	p := &know.Pass{Config: cfg, View: v, Next: st, Now: v.Now}
 	p.List = v.Members.Value
 	p.Listed = know.IsFresh(p, model.SourceMembers, v.Members, cfg.StaleAfter)

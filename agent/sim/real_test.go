@@ -40,7 +40,7 @@ func TestRealAgents(t *testing.T) {
 				Self: a.View.Self, Policy: w.cfg, Record: a.m.disk.record, Log: slog.New(p),
 				ClientURL: func(host string) string { return "https://" + host + ":2379" },
 				Now:       func() time.Time { return epoch.Add(a.m.skew + time.Since(began)) },
-			}, real.Deps{Metadata: p, Group: p, Hooks: p, Tags: p, MemberTags: p, MemberReader: p, Members: p, Lock: p, States: unit{p}, Unit: p,
+			}, real.Deps{Platform: real.Platform{Metadata: p, Group: p, Hooks: p, Tags: p, MemberTags: p}, MemberReader: p, Members: p, Lock: p, States: unit{p}, Unit: p,
 				Storage: p, Peers: p, Version: p, Notify: p})
 			agents.Go(func() {
 				if err := p.loop.Run(ctx); err != nil {

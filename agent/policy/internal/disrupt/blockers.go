@@ -46,7 +46,7 @@ func membersUnsettled(p *know.Pass) model.Verdict {
 	case !p.View.Group.Known():
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: p.View.Group.Err}
 	case !know.IsFresh(p, model.SourceGroup, p.View.Group, know.LifecycleStale):
-		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the group again"}
+		return model.Verdict{Reason: model.HealthUnknown, Detail: p.Config.Platform.Advice.ReadingGroup.With()}
 	}
 	if why, conflict := p.TwoLocks(); conflict {
 		return model.Verdict{Reason: model.TagConflict, Detail: why}
@@ -77,7 +77,7 @@ func unhealthyVoters(p *know.Pass, maxAge time.Duration) model.Verdict {
 	n := len(p.List.Voters())
 	switch {
 	case n < p.View.Group.Value.Desired:
-		return model.Verdict{Reason: model.VotersMissing, Detail: fmt.Sprintf("%d voters, desired capacity %d", n, p.View.Group.Value.Desired)}
+		return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(n, p.View.Group.Value.Desired)}
 	case n <= 2 && !p.Config.Reboot.SmallClusters:
 		return model.Verdict{Reason: model.ClusterTooSmall, Detail: fmt.Sprintf("%d voters", n)}
 	case !know.IsFresh(p, model.SourceMembers, p.View.Members, maxAge):

@@ -50,7 +50,7 @@ func diagnoseWithoutLeader(p *know.Pass, t know.ReportCounts) know.Diagnosis {
 	case t.In[know.Inconclusive] > 0:
 		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: membersIn(p, know.Inconclusive) + ": certificates, passwords or an unknown response prevent the check for a leader"}
 	case t.Voters-lostVoters(p) < t.Need:
-		return know.Diagnosis{Reason: model.QuorumLost, Detail: t.OutOf(lostVoters(p)) + " are terminated or have no data"}
+		return know.Diagnosis{Reason: model.QuorumLost, Detail: p.Config.Platform.Advice.VotersLost.With(t.OutOf(lostVoters(p)))}
 	case len(t.Corrupt) > 0:
 		return know.Diagnosis{Reason: model.CorruptAlarm, Detail: strings.Join(t.Corrupt, ", ")}
 	case len(t.NoSpace) > 0:

@@ -12,6 +12,9 @@ import (
 
 // UpdateTag writes the tag quorumd:cluster-id of this node's group if it is missing or outdated.
 func UpdateTag(p *know.Pass) (model.Verdict, bool) {
+	if !p.Config.Platform.SharedFence {
+		return model.Verdict{}, false
+	}
 	if ver, ok := correctTag(p); ok {
 		return ver, true
 	}

@@ -31,7 +31,7 @@ func hasTag(p *know.Pass, c model.ClusterID) bool {
 // only by their tags. Without these tags, such a member could mistake a healthy cluster for a lost
 // one.
 func TagFirst(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
-	if hasTag(p, c) {
+	if !p.Config.Platform.SharedFence || hasTag(p, c) {
 		return model.Verdict{}, false
 	}
 	p.IsUntagged = true
@@ -138,7 +138,7 @@ func ListedWithoutTag(p *know.Pass, m model.Member) bool {
 // could miss a voter, and start a second cluster.
 func TagUnread(p *know.Pass, m model.Member) bool {
 	id, t := p.List.Instance(m), p.View.Tagged
-	return id != "" && t.Value[id].Cluster != p.List.Cluster && !isListed(p, id) && !p.IsTerminated(id) && t.Err == "" && !know.IsFresh(p, model.SourceTagged, t, know.GroupFresh)
+	return p.Config.Platform.SharedFence && id != "" && t.Value[id].Cluster != p.List.Cluster && !isListed(p, id) && !p.IsTerminated(id) && t.Err == "" && !know.IsFresh(p, model.SourceTagged, t, know.GroupFresh)
 }
 
 // AwaitTags returns the verdict of a coordinator that first reads the tags of the instances again.

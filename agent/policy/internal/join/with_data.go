@@ -159,7 +159,7 @@ func removeReplaced(p *know.Pass) model.Verdict {
 // resetReplaced waits until the member list can be read.
 func resetReplaced(p *know.Pass) model.Verdict {
 	if !p.Listed {
-		return replacedVolume(p, "the node joins when a member of the cluster responds; if there is no cluster yet, terminate this instance")
+		return replacedVolume(p, p.Config.Platform.Advice.NewVolume.With())
 	}
 	rec := p.Record()
 	rec.Join(0, 0, model.Volume{})

@@ -26,8 +26,8 @@ func (p *Pass) Identify() (own model.Identity, problem string) {
 	case answers && p.EtcdRuns():
 		return p.identifyByPort(runs, disk, saved)
 	case answers && disk.IsZero() && saved.IsZero(): // for example a static pod of Kubernetes
-		return model.Identity{}, fmt.Sprintf("etcd responds at %s as %s, but its unit does not run: set etcd.unit to the unit that runs etcd; if no unit runs etcd, and this instance is terminating, run: %s",
-			p.View.Self.ClientURL, runs, model.RemoveMemberCommand(runs.Member))
+		return model.Identity{}, fmt.Sprintf("etcd responds at %s as %s, but its unit does not run: set etcd.unit to the unit that runs etcd; %s",
+			p.View.Self.ClientURL, runs, p.Config.Platform.Advice.WithoutUnit.With(model.RemoveMemberCommand(runs.Member)))
 	}
 	return p.identifyByDisk(disk, saved)
 }

@@ -12,7 +12,7 @@ import (
 // instance as terminated, or EC2 has reported it as not found for an hour (Config.NotFoundAfter)
 // and the group does not list it. A recovery needs the stricter IsLost.
 func (p *Pass) IsTerminated(id model.InstanceID) bool {
-	if id == "" || id == p.View.Self.Instance {
+	if !p.Config.Platform.ProvesDeath || id == "" || id == p.View.Self.Instance {
 		return false
 	}
 	if p.Next.Terminated[id] {
@@ -40,6 +40,9 @@ func (p *Pass) IsTerminated(id model.InstanceID) bool {
 // never comes back, but EC2 lists it for at most about an hour. TrackTerminated also records the
 // instances whose volumes remain after a termination.
 func (p *Pass) TrackTerminated() {
+	if !p.Config.Platform.ProvesDeath {
+		return // a machine can return under its old name
+	}
 	for id, i := range p.View.Instances.Value {
 		if i.State == model.InstanceTerminated {
 			addInstance(&p.Next.Terminated, id)

@@ -179,6 +179,7 @@ const replacedAfter = 30 * time.Second
 // these cases, EC2 possibly never reports the instance as terminated while the replacement waits.
 func whyReplaced(p *know.Pass, id model.InstanceID) string {
 	switch i, listed := p.View.Group.Value.Find(id); {
+	case !p.Config.Platform.Hooks: // nothing replaces machines
 	case i.State.Retained():
 		return "the group only retains its instance"
 	case i.Unhealthy && i.State == model.StateInService:

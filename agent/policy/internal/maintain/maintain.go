@@ -1,7 +1,6 @@
 package maintain
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,7 @@ import (
 // this group must write it.
 func coordinatorElsewhere(p *know.Pass) bool {
 	me, ok := p.List.Find(p.Own)
-	if !p.Listed || !ok || !p.IsHealthy(me, p.Config.StaleAfter) {
+	if !p.Config.Platform.SharedFence || !p.Listed || !ok || !p.IsHealthy(me, p.Config.StaleAfter) {
 		return false
 	}
 	leader, ok := p.List.Find(p.View.Health[me.ID].Value.Leader)
@@ -121,6 +120,6 @@ func clusterTasks(p *know.Pass, hasAction bool) []model.Task {
 // verdict has no action, because the group launches new nodes, and these join by themselves.
 func reportMissingVoters(p *know.Pass) (model.Verdict, bool) {
 	voters, g := len(p.List.Voters()), p.View.Group
-	return model.Verdict{Reason: model.VotersMissing, Detail: fmt.Sprintf("%d voters, desired capacity %d", voters, g.Value.Desired)},
+	return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(voters, g.Value.Desired)},
 		g.Known() && voters < g.Value.Desired
 }

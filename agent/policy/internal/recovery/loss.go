@@ -96,6 +96,9 @@ func WatchLoss(p *know.Pass) []model.Task {
 // Decide returns the next step of a recovery if too few voters are left for a quorum.
 // Otherwise it returns false.
 func Decide(p *know.Pass) (model.Verdict, bool) {
+	if !p.Config.Platform.SharedFence {
+		return model.Verdict{}, false
+	}
 	if ver, due := saveReport(p); due {
 		return ver, true
 	}

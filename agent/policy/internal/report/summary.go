@@ -84,7 +84,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 	case quorumUnproven(p):
 		summarizeUnhealthy(p, &s, unhealthy)
 		s.State, s.Cause = model.ClusterUnknown, "too few voters are healthy, so etcd is probably down: "+s.Cause
-		s.Do, s.Command = "Wait some seconds, and terminate no instance. Then run", "quorumd status"
+		s.Do, s.Command = "Wait some seconds, and "+p.Config.Platform.Advice.Refrain.With()+". Then run", "quorumd status"
 	case len(unhealthy) > 0:
 		summarizeUnhealthy(p, &s, unhealthy)
 	case s.Voters < s.Desired:
@@ -181,9 +181,9 @@ func summarizeMissing(p *know.Pass, s *model.Summary, c model.Capacity) {
 			return
 		}
 	}
-	s.Do = "Wait some minutes, because the group launches an instance"
+	s.Do = p.Config.Platform.Advice.AwaitVoter.With()
 	if p.Now.Sub(stateSince(p, s.State)) > JoinsWithin {
-		s.Do, s.Command = "Find out why no new instance joins", "quorumd explain "+string(model.VotersMissing)
+		s.Do, s.Command = p.Config.Platform.Advice.FindVoter.With(), "quorumd explain "+string(model.VotersMissing)
 	}
 }
 

@@ -39,7 +39,7 @@ func summarizeDown(p *know.Pass, s *model.Summary, ver model.Verdict) {
 	case model.ForceElectionDisabled, model.ForceElectionCooldown, model.AttemptsExhausted:
 		s.Reason = ver.Reason
 	}
-	if summarizeNoVoterLeft(p, s) {
+	if p.Config.Platform.SharedFence && summarizeNoVoterLeft(p, s) {
 		return
 	}
 	if p.Config.Recover && p.HidesLeader() && recovery.QuorumLost(p) {
@@ -56,7 +56,7 @@ func summarizeDown(p *know.Pass, s *model.Summary, ver model.Verdict) {
 		if !allProbed(p) {
 			s.State = model.ClusterUnknown
 		}
-		s.Do, s.Command = "Wait a minute, and terminate no instance. If that does not help, run on each member", "journalctl -u etcd-member"
+		s.Do, s.Command = "Wait a minute, and "+p.Config.Platform.Advice.Refrain.With()+". If that does not help, run on each member", "journalctl -u etcd-member"
 		return
 	case model.LeaderUnknown:
 		s.State = model.ClusterUnknown
@@ -72,7 +72,7 @@ func summarizeDown(p *know.Pass, s *model.Summary, ver model.Verdict) {
 			s.Do, s.Command = recoveryAdvice(p)
 			return
 		}
-		s.Do = "Bring a lost machine back, or let the agents continue with the data that is left"
+		s.Do = p.Config.Platform.Advice.QuorumLost.With()
 	case model.AgentsUnreachable:
 		s.Do = "Check the other machines and the network"
 		if p.View.Record.Restart.Open() { // a member that restarts cannot report its state

@@ -99,15 +99,16 @@ func explainUnhealthy(p *know.Pass, v know.MemberReport) (cause, do, command str
 // It suggests a termination only if the machine has been away for longer than a reboot takes. A
 // shorter failure can also be an old observation of a node that is back already.
 func explainNoReport(p *know.Pass, v know.MemberReport) (cause, do, command string) {
+	advice := p.Config.Platform.Advice
 	switch since := p.Next.Cluster.UnhealthySince[v.Member]; {
 	case v.AuthFailed:
 		return "has an agent with which no TLS connection is possible", "Check the certificates of this node and of " + v.Name() + ". Run on both", "quorumd doctor"
 	case v.Member == p.Own || p.View.Peers[v.Instance].Fresh(p.Now, p.Config.StaleAfter):
 		return "runs, but its etcd does not respond", "Wait a minute. If that does not help, run on " + v.Name(), "quorumd doctor"
 	case p.Now.Sub(since) < know.RebootWithin:
-		return "does not respond", "Wait some minutes, because " + v.Name() + " may be rebooting. The group replaces an instance that fails its health checks", ""
+		return "does not respond", advice.MayReboot.With(v.Name()), ""
 	case v.Instance == "":
 		return "does not respond", "Check that the machine of " + v.Name() + " runs. To see its address, run", "etcdctl member list"
 	}
-	return "does not respond", "Check that " + v.Name() + " runs. If it is lost, replace it", model.ReplaceCommand(v.Instance)
+	return "does not respond", advice.Unresponsive.With(v.Name()), advice.UnresponsiveCommand.Command(string(v.Instance))
 }

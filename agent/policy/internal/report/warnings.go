@@ -72,6 +72,21 @@ func groupWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	if !g.Ever() || g.Value.Name == "" {
 		return
 	}
+	if p.Config.Platform.Hooks {
+		hookWarnings(p, warn)
+	}
+	if p.Config.Platform.SharedFence {
+		detachedWarnings(p, warn)
+		templateWarnings(p, warn)
+		if why := join.Conflict(p); why != "" {
+			warn(model.WarnTagConflict, "%s", why)
+		}
+	}
+}
+
+// hookWarnings warns about missing or wrong lifecycle hooks.
+func hookWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+	g := p.View.Group
 	if g.Value.HooksErr != "" {
 		warn(model.WarnHooksUnavailable, "the lifecycle hooks of group %s cannot be read: %s", g.Value.Name, g.Value.HooksErr)
 	}
@@ -83,11 +98,6 @@ func groupWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	}
 	leave.HookWarnings(p, warn)
 	retainedWarnings(p, warn)
-	detachedWarnings(p, warn)
-	templateWarnings(p, warn)
-	if why := join.Conflict(p); why != "" {
-		warn(model.WarnTagConflict, "%s", why)
-	}
 }
 
 // alarmWarnings warns about members that have raised an alarm.
@@ -219,7 +229,7 @@ func capacityWarning(p *know.Pass, warn func(name, format string, args ...any)) 
 	case voters < g.Desired && suspended != "":
 		warn(model.WarnVoterCountMismatch, "%d voters, desired capacity %d, because the process Launch of group %s is suspended: %s", voters, g.Desired, suspended, model.ResumeLaunch(suspended))
 	case p.Now.Sub(since) > capacityAfter:
-		warn(model.WarnVoterCountMismatch, "%d voters, desired capacity %d", voters, g.Desired)
+		warn(model.WarnVoterCountMismatch, "%s", p.Config.Platform.Advice.Voters(voters, g.Desired))
 	}
 }
 

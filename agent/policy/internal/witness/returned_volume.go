@@ -45,6 +45,9 @@ func OwnerEnded(p *know.Pass) (ended, known bool) {
 // mayBeReturned reports whether the data of another instance on this disk is possibly the newest
 // data of the group's cluster. If that instance still exists, it has the same data or newer data.
 func mayBeReturned(p *know.Pass) bool {
+	if !p.Config.Platform.ProvesDeath {
+		return true // nothing shows whether that machine still exists
+	}
 	if ended, known := OwnerEnded(p); !p.Config.Recover || p.View.Group.Ever() && known && !ended {
 		return false
 	}
@@ -64,6 +67,6 @@ func AttachedHere(p *know.Pass) string {
 	case !moved:
 		return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds, so the cluster may need this data", d.Dir, r.Instance, r.Member, r.Cluster)
 	}
-	return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds: attach the volume to %s again; if that instance is terminated, the data takes part in the recovery",
-		r.Volume, r.Instance, r.Member, r.Cluster, r.Instance)
+	return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds: %s",
+		r.Volume, r.Instance, r.Member, r.Cluster, p.Config.Platform.Advice.MovedVolume.With(string(r.Instance)))
 }
