@@ -1,19 +1,18 @@
 package rebuild
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"runtime/debug"
 	"slices"
+	"time"
 
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"google.golang.org/protobuf/proto"
@@ -41,65 +40,65 @@ type Contents struct {
 // ErrDamaged means that a file is not a complete snapshot.
 var ErrDamaged = errors.New("the snapshot is incomplete or damaged: use another snapshot")
 
+// ErrInUse means that a file is the database of a running etcd.
+var ErrInUse = errors.New("a running etcd uses this database: stop etcd first, or make a snapshot with 'etcdctl snapshot save'")
+
 // Describe reads the contents of a snapshot. It first checks the checksum at the end of the file,
 // except if noChecksum is true.
-func Describe(ctx context.Context, path string, noChecksum bool) (Contents, error) {
-	c, err := describe(ctx, path, noChecksum)
+func Describe(ctx context.Context, path string, noChecksum bool) (c Contents, err error) {
+	err = viewFile(path, func(f *os.File, size int64, tx *bbolt.Tx) error {
+		if !noChecksum {
+			if err := checkSum(ctx, f, size, func(int64, int64) {}); err != nil {
+				return err
+			}
+		}
+		c.Size = size
+		return c.read(tx)
+	})
 	if err != nil {
-		return c, fmt.Errorf("read snapshot %s: %w", path, err)
+		return Contents{}, fmt.Errorf("read snapshot %s: %w", path, err)
 	}
 	return c, nil
 }
 
-func describe(ctx context.Context, path string, noChecksum bool) (c Contents, err error) {
+// lockTimeout is how long viewFile waits for the lock of a database. etcd holds it while it runs.
+const lockTimeout = time.Second
+
+// viewFile calls view with a snapshot or a database, unless the file was cut off.
+func viewFile(path string, view func(f *os.File, size int64, tx *bbolt.Tx) error) (err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return c, err
+		return err
 	}
 	defer f.Close() // ignore the error, because the file was only read
 	info, err := f.Stat()
 	if err != nil {
-		return c, err
+		return err
 	}
-	if c.Size = info.Size(); c.Size == 0 {
-		return c, fmt.Errorf("%w (the file is empty)", ErrDamaged)
+	if info.Size() == 0 {
+		return fmt.Errorf("%w (the file is empty)", ErrDamaged)
 	}
-	if !noChecksum {
-		if err := checkSum(ctx, f, c.Size); err != nil {
-			return c, err
-		}
-	}
-	// bbolt panics if a page is damaged, and reads beyond the end of a file that was cut off.
+	// bbolt panics if a page is damaged, and follows a wrong page number beyond the end of the file.
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if cause := recover(); cause != nil {
-			c, err = Contents{}, fmt.Errorf("%w (%v)", ErrDamaged, cause)
+			err = fmt.Errorf("%w (%v)", ErrDamaged, cause)
 		}
 	}()
-	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true})
+	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout})
+	if errors.Is(err, bolterrors.ErrTimeout) {
+		return ErrInUse
+	}
 	if err != nil {
-		return c, fmt.Errorf("%w (%w)", ErrDamaged, err)
+		return fmt.Errorf("%w (%w)", ErrDamaged, err)
 	}
 	defer db.Close() // ignore the error, because the database was only read
-	return c, db.View(c.read)
-}
-
-// checkSum returns an error if a snapshot does not match the checksum that etcd has appended to it.
-func checkSum(ctx context.Context, f io.Reader, size int64) error {
-	if size%512 != sha256.Size {
-		return fmt.Errorf("%w. If the file was copied from etcd's data directory (member/snap/db), use --no-checksum", ErrDamaged)
-	}
-	hash := sha256.New()
-	for left := size - sha256.Size; left > 0; {
-		n, err := io.CopyN(hash, f, min(left, 64<<20))
-		if left -= n; err != nil || ctx.Err() != nil {
-			return errors.Join(err, ctx.Err())
+	return db.View(func(tx *bbolt.Tx) error {
+		if tx.Size() > info.Size() {
+			return fmt.Errorf("%w (it was cut off after %d of %d bytes)", ErrDamaged, info.Size(), tx.Size())
 		}
-	}
-	if end, err := io.ReadAll(f); err != nil || !bytes.Equal(end, hash.Sum(nil)) {
-		return errors.Join(ErrDamaged, err)
-	}
-	return nil
+		return view(f, info.Size(), tx)
+	})
 }
 
 func (c *Contents) read(tx *bbolt.Tx) error {

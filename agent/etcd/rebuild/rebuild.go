@@ -28,6 +28,9 @@ type Job struct {
 	// Snapshot is the path of the snapshot to restore. Without a path, the new cluster gets the
 	// data in Dirs.
 	Snapshot string
+	// Source identifies the content of Snapshot if that is a temporary file, whose path differs in each
+	// attempt.
+	Source string `json:",omitzero"`
 	// End is the last entry that the log in Dirs must have. It can be zero.
 	End model.LogEnd `json:",omitzero"`
 	// Name is the name of the new cluster's only member, for example the instance id.

@@ -405,11 +405,14 @@ func TestSnapshot(t *testing.T) {
 	changed := slices.Clone(data)
 	changed[len(changed)/2]++
 	for name, data := range map[string][]byte{
-		"empty": nil, "incomplete": data[:len(data)/2], "incomplete sector": data[:len(data)-100], "changed": changed, "without checksum": data[:len(data)-32],
+		"empty": nil, "incomplete": data[:len(data)/2], "incomplete sector": data[:len(data)-100], "changed": changed, "half a checksum": data[:len(data)-16],
 	} {
 		if _, err := Describe(ctx, save(name, data), false); !errors.Is(err, ErrDamaged) {
 			t.Errorf("Describe of a damaged snapshot (%s) returned %v, want the error %q", name, err, ErrDamaged)
 		}
+	}
+	if _, err := Describe(ctx, save("without checksum", data[:len(data)-32]), false); !errors.Is(err, ErrNoChecksum) {
+		t.Errorf("Describe of a snapshot without its checksum returned %v, want the error %q", err, ErrNoChecksum)
 	}
 
 	const headers = 2 * 4096 // the first two pages of the database
