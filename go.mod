@@ -30,6 +30,8 @@ require (
 	github.com/dustin/go-humanize v1.0.1
 	// Tests: compares whole values.
 	github.com/google/go-cmp v0.7.0
+	// zstd for backups, and the formats that restore unpacks. It needs no C compiler.
+	github.com/klauspost/compress v1.20.1
 	// Metrics.
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3

@@ -2,7 +2,8 @@
 //
 // The files of a store are:
 //
-//	snapshots/<cluster id>/<revision>-<random>.db     a snapshot
+//	snapshots/<cluster id>/<revision>-<random>.db     a snapshot, or a note if it is compressed
+//	snapshots/<cluster id>/<revision>-<random>.db.zst a compressed snapshot
 //	snapshots/<cluster id>/<revision>-<random>.json   its description, written last
 //	final/<cluster id>/...                            the last snapshots of a cluster whose
 //	                                                  group was scaled to zero or deleted

@@ -26,9 +26,12 @@ type Snapshot struct {
 	Term uint64
 	// Time is when the snapshot began, by the clock of the node that made it.
 	Time time.Time
-	// Size is the size of the whole file in bytes, and SHA256 is its checksum.
+	// Size is the size of the whole snapshot in bytes, and SHA256 is its checksum, both without
+	// compression.
 	Size   int64
 	SHA256 string
+	// CompressedSize is the size of the compressed file in bytes, or 0 without compression.
+	CompressedSize int64
 	// Etcd is the version of etcd that made the snapshot.
 	Etcd   string
 	Voters []model.Voter
@@ -38,6 +41,9 @@ type Snapshot struct {
 	// Corrupt reports whether etcd had raised a CORRUPT alarm for the member, so the data can be wrong.
 	Corrupt bool
 }
+
+// Compressed reports whether the store has the snapshot in the format of zstd.
+func (s Snapshot) Compressed() bool { return s.CompressedSize > 0 }
 
 // Stored returns the part of the description that the agent's decisions depend on.
 func (s Snapshot) Stored() model.StoredSnapshot {
@@ -50,9 +56,14 @@ func (s Snapshot) Stored() model.StoredSnapshot {
 
 func (s Snapshot) logEnd() model.LogEnd { return model.LogEnd{Term: s.Term, Index: s.Index} }
 
-// manifestVersion is the version of the JSON format. Increase it only if older agents would
-// misunderstand the new format.
-const manifestVersion = 1
+// The versions of the JSON format. Add one only if older agents would misunderstand the new format.
+const (
+	manifestVersion   = 1
+	compressedVersion = 2 // only for compressed snapshots, so that older agents can read all others
+)
+
+// compression is the only valid value of manifest.Compression.
+const compression = "zstd"
 
 // manifest is a Snapshot as JSON.
 type manifest struct {
@@ -69,6 +80,9 @@ type manifest struct {
 	Voters   []voter         `json:"voters"`
 	Final    bool            `json:"final"`
 	Corrupt  bool            `json:"corrupt,omitempty"`
+
+	Compression    string `json:"compression,omitempty"`
+	CompressedSize int64  `json:"compressed_size,omitempty"`
 }
 
 type voter struct {
@@ -81,6 +95,9 @@ type voter struct {
 func (s Snapshot) MarshalJSON() ([]byte, error) {
 	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index, Term: s.Term,
 		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final, Corrupt: s.Corrupt}
+	if s.Compressed() {
+		m.Version, m.Compression, m.CompressedSize = compressedVersion, compression, s.CompressedSize
+	}
 	for _, v := range s.Voters {
 		m.Voters = append(m.Voters, voter(v))
 	}
@@ -93,14 +110,19 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &m); err != nil {
 		return err
 	}
-	if m.Version != manifestVersion {
-		return fmt.Errorf("format %d is not supported: use the quorumd that made this backup, or a newer one", m.Version)
-	}
-	if m.Cluster == 0 {
+	const useNewer = "use the quorumd that made this backup, or a newer one"
+	switch compressed := m.Version == compressedVersion; {
+	case m.Version != manifestVersion && !compressed:
+		return fmt.Errorf("format %d is not supported: %s", m.Version, useNewer)
+	case compressed && m.Compression != compression:
+		return fmt.Errorf("the compression %.40q is not supported: %s", m.Compression, useNewer)
+	case compressed != (m.CompressedSize > 0):
+		return fmt.Errorf("the compressed size %d is invalid in format %d", m.CompressedSize, m.Version)
+	case m.Cluster == 0:
 		return errors.New("the cluster id is missing")
 	}
 	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Term: m.Term, Time: m.Time,
-		Size: m.Size, SHA256: m.SHA256, Etcd: m.Etcd, Final: m.Final, Corrupt: m.Corrupt}
+		Size: m.Size, SHA256: m.SHA256, CompressedSize: m.CompressedSize, Etcd: m.Etcd, Final: m.Final, Corrupt: m.Corrupt}
 	for _, v := range m.Voters {
 		s.Voters = append(s.Voters, model.Voter(v))
 	}

@@ -23,8 +23,10 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Options are the settings of a Store. Mounted is for a directory, and the others are for S3.
+// Options are the settings of a Store. Mounted is for a directory, and those after it are for S3.
 type Options struct {
+	// Compress makes the store compress new snapshots with zstd. It reads both kinds in any case.
+	Compress bool
 	// Mounted returns an error if a file system should be mounted at the directory, but is not. It can
 	// be nil.
 	Mounted func(ctx context.Context, dir string) error
@@ -52,6 +54,8 @@ type Store struct {
 	url   string
 	files storage
 	cache historyCache
+
+	compress bool // see Options.Compress
 }
 
 // storage is where a Store keeps its files. Their names are relative paths with slashes. The error
@@ -80,7 +84,7 @@ func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open backup store: %w", err)
 	}
-	s := &Store{url: strings.TrimRight(rawURL, "/"), cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}
+	s := &Store{url: strings.TrimRight(rawURL, "/"), compress: o.Compress, cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}
 	switch {
 	case u.Scheme == "s3" && u.Host != "":
 		s.files, err = openBucket(ctx, u.Host, strings.Trim(u.Path, "/"), o)
@@ -109,7 +113,7 @@ func parseURL(raw string) (*url.URL, error) {
 }
 
 // URL returns the URL of a snapshot's file.
-func (s *Store) URL(snapshot Snapshot) string { return s.url + "/" + snapshot.Name + dataSuffix }
+func (s *Store) URL(snapshot Snapshot) string { return s.url + "/" + snapshot.dataFile() }
 
 const (
 	dataSuffix     = ".db"
@@ -130,15 +134,20 @@ const (
 var namePattern = regexp.MustCompile(`^(snapshots|final)/[0-9a-f]{1,16}/[0-9]{20}-[a-z0-9]+$`)
 
 // Upload reads a snapshot from r, checks its checksum, and stores it. info describes the snapshot.
-// Upload adds the name, the size and the checksum, and returns the result for [Store.Publish].
-func (s *Store) Upload(ctx context.Context, r io.Reader, info Snapshot) (Snapshot, error) {
+// Upload adds the name, the sizes and the checksum, and returns the result for [Store.Publish].
+func (s *Store) Upload(ctx context.Context, r io.Reader, info Snapshot) (_ Snapshot, err error) {
 	dir := regularDir
 	if info.Final || info.Term != 0 {
 		dir = finalDir
 	}
 	info.Name = fmt.Sprintf("%s%s/%020d-%s", dir, info.Cluster, info.Revision, strings.ToLower(rand.Text()[:8]))
 	c := newChecker(r)
-	if err := s.files.write(ctx, info.Name+dataSuffix, c); err != nil {
+	if s.compress {
+		info.CompressedSize, err = s.writeCompressed(ctx, info.Name, c)
+	} else {
+		info.CompressedSize, err = 0, s.files.write(ctx, info.Name+dataSuffix, c)
+	}
+	if err != nil {
 		return Snapshot{}, fmt.Errorf("upload snapshot: %w", err)
 	}
 	info.Size, info.SHA256 = c.size, c.sum
@@ -267,7 +276,7 @@ func (s *Store) filesOf(ctx context.Context, cluster model.ClusterID) (found []f
 	return found, nil
 }
 
-// completeSnapshots returns the names of the snapshots that have a .json file and a .db file. If
+// completeSnapshots returns the names of the snapshots that have a .json file and their data. If
 // byTime is true, the snapshot that was written last comes first. Otherwise the one with the
 // highest revision comes first. If the revisions are the same, the last one is first, because it
 // can be the final one.
@@ -278,7 +287,7 @@ func completeSnapshots(found []file, byTime bool) []string {
 	}
 	found = slices.DeleteFunc(slices.Clone(found), func(f file) bool {
 		name, manifest := strings.CutSuffix(f.name, manifestSuffix)
-		return !manifest || !namePattern.MatchString(name) || !have[name+dataSuffix]
+		return !manifest || !namePattern.MatchString(name) || !have[name+dataSuffix] && !have[name+compressedSuffix]
 	})
 	slices.SortStableFunc(found, func(a, b file) int {
 		later := b.changed.Compare(a.changed)
@@ -321,21 +330,37 @@ func (s *Store) Info(ctx context.Context, name string) (Snapshot, error) {
 	return snapshot, nil
 }
 
-// Download writes a snapshot to w, and checks its checksum. After an error, w may contain a part of
-// the snapshot.
+// Download writes a snapshot to w, without compression, and checks its checksum. After an error, w may
+// contain a part of the snapshot.
 func (s *Store) Download(ctx context.Context, snapshot Snapshot, w io.Writer) error {
-	r, err := s.files.open(ctx, snapshot.Name+dataSuffix)
-	if err != nil {
+	if err := s.download(ctx, snapshot, w); err != nil {
 		return fmt.Errorf("download snapshot %s: %w", snapshot.Name, err)
 	}
-	defer r.Close() // ignore the error, because the file was only read
-	c := newChecker(r)
+	return nil
+}
+
+func (s *Store) download(ctx context.Context, snapshot Snapshot, w io.Writer) error {
+	file, err := s.files.open(ctx, snapshot.dataFile())
+	if err != nil {
+		return err
+	}
+	defer file.Close() // ignore the error, because the file was only read
+	r := io.Reader(file)
+	if snapshot.Compressed() {
+		d, err := newDecompressor(file)
+		if err != nil {
+			return err
+		}
+		defer d.Close()
+		r = d
+	}
+	// Callers have checked the disk space for snapshot.Size, and a wrong file can unpack to any size.
+	c := newChecker(io.LimitReader(r, snapshot.Size+1))
 	if _, err := io.Copy(w, c); err != nil {
-		return fmt.Errorf("download snapshot %s: %w", snapshot.Name, err)
+		return err
 	}
 	if c.size != snapshot.Size || c.sum != snapshot.SHA256 {
-		return fmt.Errorf("download snapshot %s: %w: it has %d bytes and SHA-256 %s, expected %d and %s",
-			snapshot.Name, ErrDamaged, c.size, c.sum, snapshot.Size, snapshot.SHA256)
+		return fmt.Errorf("%w: it has %d bytes and SHA-256 %s, expected %d and %s", ErrDamaged, c.size, c.sum, snapshot.Size, snapshot.SHA256)
 	}
 	return nil
 }

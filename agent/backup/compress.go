@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// compressedSuffix ends the name of the file with the data of a compressed snapshot.
+const compressedSuffix = dataSuffix + ".zst"
+
+// dataFile returns the name of the file with the snapshot's data.
+func (s Snapshot) dataFile() string {
+	if s.Compressed() {
+		return s.Name + compressedSuffix
+	}
+	return s.Name + dataSuffix
+}
+
+// writeCompressed stores the files of a compressed snapshot, except its description. It returns the
+// size of the compressed data.
+//
+// It also stores a note under the name of an uncompressed snapshot. Agents that cannot read a
+// compressed snapshot ignore a description without that file, so they would restore an older
+// snapshot as the newest one. With the note, they read the description, and refuse its format.
+func (s *Store) writeCompressed(ctx context.Context, name string, r io.Reader) (int64, error) {
+	c, err := newCompressor(r)
+	if err != nil {
+		return 0, err
+	}
+	if err := s.files.write(ctx, name+compressedSuffix, c); err != nil {
+		return 0, err
+	}
+	note := "This backup is compressed: its data is in " + path.Base(name) + compressedSuffix + "\n" +
+		"Keep this file. Without it, an older quorumd would take an older backup for the newest one.\n"
+	return c.size, s.files.write(ctx, name+dataSuffix, strings.NewReader(note))
+}
+
+// compressor reads from r, and returns the data as one zstd stream. It returns an error of r instead
+// of the end of the stream, so that a damaged snapshot is never stored.
+type compressor struct {
+	r       io.Reader
+	chunk   []byte
+	encoder *zstd.Encoder // writes to ready
+	ready   bytes.Buffer
+	end     error // the error that Read returns after the data in ready
+	size    int64 // how many bytes Read has returned
+}
+
+func newCompressor(r io.Reader) (c *compressor, err error) {
+	c = &compressor{r: r, chunk: make([]byte, 128<<10)}
+	// The agent shares the processors with etcd, so use one goroutine and the fastest level.
+	c.encoder, err = zstd.NewWriter(&c.ready, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
+	return c, err
+}
+
+// Read implements io.Reader.
+func (c *compressor) Read(p []byte) (int, error) {
+	for c.ready.Len() == 0 && c.end == nil {
+		c.end = c.compressChunk()
+	}
+	if c.ready.Len() == 0 {
+		return 0, c.end
+	}
+	n, err := c.ready.Read(p)
+	c.size += int64(n)
+	return n, err
+}
+
+func (c *compressor) compressChunk() error {
+	n, end := c.r.Read(c.chunk)
+	if _, err := c.encoder.Write(c.chunk[:n]); err != nil {
+		return err
+	}
+	if errors.Is(end, io.EOF) {
+		return cmp.Or(c.encoder.Close(), io.EOF)
+	}
+	return end
+}
+
+// decompressor reads a zstd stream from a file of the store. It returns ErrDamaged if the stream is
+// invalid, but not if the store has failed.
+type decompressor struct {
+	*zstd.Decoder
+	file *watchedReader
+}
+
+func newDecompressor(r io.Reader) (decompressor, error) {
+	file := &watchedReader{r: r}
+	d, err := zstd.NewReader(file, zstd.WithDecoderConcurrency(1))
+	return decompressor{d, file}, err
+}
+
+// Read implements io.Reader.
+func (d decompressor) Read(p []byte) (int, error) {
+	n, err := d.Decoder.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = cmp.Or(d.file.failure, fmt.Errorf("%w: zstd: %v", ErrDamaged, err))
+	}
+	return n, err
+}
+
+// watchedReader saves the error of r, unless that is the end of the data.
+type watchedReader struct {
+	r       io.Reader
+	failure error
+}
+
+func (w *watchedReader) Read(p []byte) (int, error) {
+	n, err := w.r.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		w.failure = err
+	}
+	return n, err
+}
