@@ -115,6 +115,7 @@ certificates:
   ca: %s
 %sbackup:
   url: %s
+  compress: true
 endpoint:
   name: %s
   zone: %s

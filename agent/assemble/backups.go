@@ -28,12 +28,12 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 		}
 		return err
 	}
-	store, err := backup.Open(ctx, c.URL, backup.Options{Mounted: mounted, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts,
+	store, err := backup.Open(ctx, c.URL, backup.Options{Compress: c.Compress, Mounted: mounted, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts,
 		Credentials: p.aws.Credentials(), Region: p.id.Region, IPv6Only: net.ParseIP(p.address).To4() == nil})
 	if err != nil {
 		return err
 	}
-	b := &member.Backups{Store: store, Client: p.client, View: n.view(self), Every: c.Every, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
+	b := &member.Backups{Store: store, Client: p.client, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
 	all.Backups = b
 	n.backups.Store(b)
 	return nil

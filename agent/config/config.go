@@ -191,6 +191,11 @@ type Backup struct {
 	URL string
 	// Every is how often a snapshot is uploaded, if the data has changed.
 	Every time.Duration
+	// Compress makes the agents compress new snapshots with zstd.
+	Compress bool
+	// Rate is how many bytes of a snapshot an agent reads from a running etcd in a second, or 0 for no
+	// limit.
+	Rate int64
 	// KMSKey encrypts the snapshots in S3. Default: the encryption of the bucket.
 	KMSKey string
 	// AES256 requests S3's own encryption with a header, which the policy of a bucket can require.
@@ -276,7 +281,7 @@ func Default() Config {
 		Certificates:  Certificates{Dir: "/etc/ssl/certs/etcd", Lifetime: 30 * 24 * time.Hour},
 		ForceElection: p.Force,
 		Recover:       Recover{Survivors: RecoverAutomatic, Snapshot: string(p.Restore)},
-		Backup:        Backup{Every: 15 * time.Minute},
+		Backup:        Backup{Every: 15 * time.Minute, Rate: 16 << 20},
 		StateDir:      "/var/lib/quorumd",
 		Systemd: Systemd{SystemDir: "/etc/systemd/system", RuntimeDir: "/run/systemd/system",
 			BootIDFile: "/proc/sys/kernel/random/boot_id", MachineIDFile: "/etc/machine-id", DMIDir: "/sys/class/dmi/id"},

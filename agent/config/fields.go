@@ -105,6 +105,8 @@ func fields(c *Config) []field {
 		{"recover.snapshot", text{&c.Recover.Snapshot, oneOf(string(model.RestoreFinal), string(model.RestoreNewest), string(model.RestoreAsk), string(model.RestoreOff))}},
 		{"backup.url", text{&c.Backup.URL, backupURL}},
 		{"backup.every", duration{&c.Backup.Every, time.Minute, 24 * time.Hour}},
+		{"backup.compress", flag{&c.Backup.Compress}},
+		{"backup.rate", size{&c.Backup.Rate, 1 << 20, 16 << 30}},
 		{"backup.kms_key", text{&c.Backup.KMSKey, kmsKey}},
 		{"backup.aes256", flag{&c.Backup.AES256}},
 		{"backup.virtual_hosts", flag{&c.Backup.VirtualHosts}},

@@ -171,6 +171,8 @@ var meanings = map[string]string{
 
 	"backup.url":           "The place for [backups](backups.md): `s3://BUCKET/PREFIX` or `file:///DIRECTORY`. Default: no backups.",
 	"backup.every":         "How often an agent uploads a snapshot, if the data has changed.",
+	"backup.compress":      "Whether the agents [compress](backups.md#compression) new backups with zstd.",
+	"backup.rate":          "How many bytes of a snapshot an agent reads from etcd in a second, before the compression. A faster backup delays writes more. 0 means no limit.",
 	"backup.kms_key":       "The KMS key that encrypts the backups in S3: its ARN, its id, `alias/NAME`, or `aws/s3` for the AWS managed key. Default: the bucket's own encryption.",
 	"backup.aes256":        "Whether each upload requests S3's own encryption with a header, which the policy of a bucket can require. Not together with `backup.kms_key`.",
 	"backup.virtual_hosts": "Whether the bucket's name is in the host name of another S3 server (`AWS_ENDPOINT_URL_S3`), instead of the path.",

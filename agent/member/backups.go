@@ -23,6 +23,7 @@ type Backups struct {
 	Dirs   *Dirs             // etcd's directories, for the final backup
 	View   func() model.View // returns the newest observations
 	Every  time.Duration     // minimum interval between two backups
+	Rate   int64             // maximum speed of a regular backup in bytes per second, or 0
 	Log    *slog.Logger
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
@@ -40,8 +41,8 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (agent.LastBack
 	switch {
 	case task.Final || task.Stopped:
 		return lastBackup(b.uploadStopped(ctx, task.Final))
-	case task.Rescue:
-		return lastBackup(b.Upload(ctx, func(int64, int64) {}))
+	case task.Rescue: // the machine ends soon, and etcd has no writes that could be delayed
+		return lastBackup(b.uploadAt(ctx, 0, func(int64, int64) {}))
 	}
 	v := b.View()
 	db, err := b.Client.Database(ctx, v.MemberURL())
@@ -133,6 +134,11 @@ func (b *Backups) endUploads(why error) {
 // Upload uploads a snapshot. It calls the function progress with the number of bytes sent so far,
 // and with the approximate size of the whole snapshot.
 func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
+	return b.uploadAt(ctx, b.Rate, progress)
+}
+
+// uploadAt is like Upload, with a maximum speed in bytes per second, or 0.
+func (b *Backups) uploadAt(ctx context.Context, rate int64, progress func(sent, total int64)) (backup.Snapshot, error) {
 	ctx, end := b.beginUpload(ctx)
 	defer end()
 	// An idle agent allocates little, so Go would keep the buffers of the upload for minutes.
@@ -150,7 +156,7 @@ func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) 
 		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {
 			sent += int64(len(p))
 			progress(sent, db.Size)
-			return len(p), pace(ctx, began, sent)
+			return len(p), pace(ctx, began, sent, rate)
 		}))
 		s, err = b.Store.Upload(ctx, counted, s)
 		return err
@@ -170,13 +176,13 @@ func (b *Backups) publish(ctx context.Context, s backup.Snapshot) error {
 	return nil
 }
 
-// backupRate is the maximum speed of a backup, in bytes per second. Without this limit, the backup
-// would use so much CPU time and network that clients wait longer for their writes.
-const backupRate = 30e6
-
-// pace waits if a backup has sent its bytes faster than backupRate.
-func pace(ctx context.Context, began time.Time, sent int64) error {
-	early := time.Until(began.Add(time.Duration(float64(sent) / backupRate * float64(time.Second))))
+// pace waits if a backup has sent more bytes per second than rate, unless that is 0. Without this
+// limit, the backup would use so much CPU time and network that clients wait longer for their writes.
+func pace(ctx context.Context, began time.Time, sent, rate int64) error {
+	if rate == 0 {
+		return nil
+	}
+	early := time.Until(began.Add(time.Duration(float64(sent) / float64(rate) * float64(time.Second))))
 	if early < 10*time.Millisecond {
 		return nil // do not wait after each small part
 	}
