@@ -1,10 +1,11 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
-	"path/filepath"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,34 +16,53 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/restore/internal/source"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
 )
 
 // Plan checks whether the snapshot can be restored on this node now.
 func Plan(ctx context.Context, cfg config.Config, open OpenAWS, o Options) (*Restore, error) {
-	contents, err := rebuild.Describe(ctx, o.Snapshot, o.NoChecksum)
-	if err != nil {
-		return nil, err
-	}
-	path, err := filepath.Abs(o.Snapshot)
+	snapshot, err := source.Open(ctx, o.Snapshot, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
+		TempDirs: tempDirs(cmp.Or(o.DataDir, cfg.Etcd.DataDir)), Progress: o.Progress})
 	if err != nil {
 		return nil, err
 	}
 	r, err := openRestore(ctx, cfg, open, o)
 	if err != nil {
+		snapshot.Close()
 		return nil, err
 	}
-	r.Contents = contents
-	if err := r.plan(ctx, path, o); err != nil {
+	r.snapshot, r.Contents, r.Entry = snapshot, snapshot.Contents, snapshot.Entry
+	if err := r.plan(ctx, o); err != nil {
 		r.Close()
 		return nil, err
 	}
 	return r, nil
 }
 
+// tempDirs returns the possible directories for an unpacked snapshot. /tmp is not among them, because
+// it is usually in memory.
+func tempDirs(dataDir string) []string {
+	if dir := os.Getenv("TMPDIR"); dir != "" {
+		return []string{dir}
+	}
+	return []string{dataDir, "/var/tmp"}
+}
+
+// resumes returns an interrupted job with the current path of its snapshot. ok is false if the job has
+// another snapshot than next.
+func resumes(old *rebuild.Job, next rebuild.Job) (j rebuild.Job, ok bool) {
+	if old == nil || old.Source != next.Source || old.Source == "" && old.Snapshot != next.Snapshot {
+		return j, false
+	}
+	j = *old
+	j.Snapshot, j.NoChecksum = next.Snapshot, next.NoChecksum
+	return j, true
+}
+
 // plan checks everything that could prevent the restore, and prepares the job.
-func (r *Restore) plan(ctx context.Context, path string, o Options) error {
+func (r *Restore) plan(ctx context.Context, o Options) error {
 	version := &units.EtcdVersion{Unit: r.cfg.Etcd.Unit, Command: r.cfg.Etcd.VersionCommand, Services: r.conn}
 	if installed, err := version.Version(ctx); err != nil {
 		return fmt.Errorf("%w. For example, write this line to %s: etcd: {version_command: [/usr/bin/etcd, --version]}", err, config.DefaultPath)
@@ -62,16 +82,17 @@ func (r *Restore) plan(ctx context.Context, path string, o Options) error {
 		return err
 	}
 	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
-	r.Job.Snapshot, r.Job.NoChecksum = path, o.NoChecksum
+	r.Job.Snapshot, r.Job.Source, r.Job.NoChecksum = r.snapshot.Path, r.snapshot.ID(), r.snapshot.NoChecksum
 	if old, err := rebuild.Interrupted(dirs); err != nil {
 		return err
-	} else if old != nil && old.Snapshot == path {
-		r.Job = *old // continue the interrupted restore
+	} else if job, ok := resumes(old, r.Job); ok {
+		r.Job = job
 		return nil
 	}
 	if err := r.checkCluster(dirs); err != nil && !o.OtherCluster {
 		return err
 	}
+	o.Report("checking that the old cluster is lost")
 	check := r.checkWithoutAgent
 	if r.Managed {
 		check = r.checkWithAgent

@@ -8,6 +8,7 @@ package restore
 
 import (
 	"context"
+	"io"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
@@ -16,13 +17,14 @@ import (
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/restore/internal/source"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
 )
 
 // Options are the options of `quorumd restore`.
 type Options struct {
-	Snapshot     string // path of the file
+	Snapshot     string // a file, a data directory, a backup's name, a URL, or "-" for Stdin
 	NoChecksum   bool   // the file is a copy of etcd's database, which has no checksum
 	OtherCluster bool   // allow a snapshot from another cluster
 	// OthersStopped skips the check whether other instances can start the old cluster again.
@@ -33,6 +35,15 @@ type Options struct {
 	// Unit and DataDir are etcd's unit and data directory on a machine without the agent. If they are
 	// empty, the restore finds them itself, or refuses.
 	Unit, DataDir string
+
+	Stdin io.Reader
+	// Store opens the backup store at a URL, or the configured one if the URL is empty.
+	Store func(ctx context.Context, url string) (*backup.Store, error)
+	// Report is called at the beginning of each long step of Plan.
+	Report func(step string)
+	// Progress is called often while Plan reads the snapshot, with a verb such as "downloaded" and a
+	// number of bytes. total is 0 if it is unknown.
+	Progress func(verb string, done, total int64)
 }
 
 // OpenAWS returns the identity of this instance, and a client that reaches AWS in the same way as the
@@ -45,6 +56,8 @@ type OpenAWS func(ctx context.Context, conn *units.Conn, cluster model.ClusterID
 type Restore struct {
 	Job      rebuild.Job
 	Contents rebuild.Contents
+	// Entry is the snapshot's name in an archive, or empty.
+	Entry string
 	// Managed is set if quorumd's agent runs etcd on this machine.
 	Managed bool
 	// Unchecked is why Run could not check the health of the restored etcd, for example because of a
@@ -59,6 +72,8 @@ type Restore struct {
 	aws   *lifecycle.Client // nil if Managed is false
 	group model.Group
 	self  model.Self
+	// snapshot is nil for a node that joins.
+	snapshot *source.Snapshot
 	// backups are the options with which the agent opens the backup store.
 	backups backup.Options
 	// memberURLs are the client URLs of the group's instances and of the members in the saved record.
@@ -66,8 +81,11 @@ type Restore struct {
 	memberURLs []string
 }
 
-// Close ends the connections.
+// Close ends the connections, and frees the disk space of an unpacked snapshot.
 func (r *Restore) Close() {
+	if r.snapshot != nil {
+		r.snapshot.Close()
+	}
 	if r.aws != nil {
 		r.aws.Close()
 	}

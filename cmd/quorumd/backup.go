@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -96,12 +97,18 @@ cluster whose group was scaled to zero or deleted. This snapshot contains all wr
 		if output.value == "json" {
 			return errors.Join(a.ui.json(list), err)
 		}
-		rows := make([][]string, len(list))
+		header, rows := []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "FINAL"}, make([][]string, len(list))
 		for i, s := range list {
 			a.ui.warnIfCorrupt(s)
 			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), yesOrNo(s.Final)}
 		}
-		return errors.Join(table(a.ui.out, []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "FINAL"}, rows), err)
+		if slices.ContainsFunc(list, backup.Snapshot.Compressed) { // scripts can expect FINAL to be the last column
+			header = append(header, "COMPRESSED")
+			for i, s := range list {
+				rows[i] = append(rows[i], compressedSize(s))
+			}
+		}
+		return errors.Join(table(a.ui.out, header, rows), err)
 	}
 	return cmd
 }
@@ -191,7 +198,11 @@ func (u *ui) snapshot(format string, s backup.Snapshot) error {
 	if format == "json" {
 		return u.json(s)
 	}
-	_, err := fmt.Fprintf(u.out, "%s (%s, etcd %s)\n", clean(s.Name), megabytes(s.Size), clean(s.Etcd))
+	size := megabytes(s.Size)
+	if s.Compressed() {
+		size += ", compressed to " + megabytes(s.CompressedSize)
+	}
+	_, err := fmt.Fprintf(u.out, "%s (%s, etcd %s)\n", clean(s.Name), size, clean(s.Etcd))
 	return err
 }
 
@@ -207,10 +218,20 @@ const transferEvery = 5 * time.Second
 
 // transfer returns a function that reports the progress of a long transfer every 5 seconds.
 func (u *ui) transfer(what string) func(done, total int64) {
+	report := u.progress()
+	return func(done, total int64) { report(what, done, total) }
+}
+
+// progress is like transfer, for work that has several steps. total is 0 if it is unknown.
+func (u *ui) progress() func(what string, done, total int64) {
 	last := time.Now()
-	return func(done, total int64) {
-		if time.Since(last) >= transferEvery {
-			last = time.Now()
+	return func(what string, done, total int64) {
+		if time.Since(last) < transferEvery {
+			return
+		}
+		if last = time.Now(); total == 0 {
+			u.say("%s %s", what, megabytes(done))
+		} else {
 			u.say("%s %s of about %s", what, megabytes(done), megabytes(total))
 		}
 	}
@@ -229,6 +250,13 @@ func (c *counter) Write(p []byte) (int, error) {
 }
 
 func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+
+func compressedSize(s backup.Snapshot) string {
+	if !s.Compressed() {
+		return "no"
+	}
+	return megabytes(s.CompressedSize)
+}
 
 func yesOrNo(b bool) string {
 	if b {

@@ -59,7 +59,7 @@ func (a *app) freshStart(ctx context.Context, path string, discard, yes bool) er
 		return err
 	}
 	a.explainFresh(s)
-	if err := a.ui.confirm(yes); err != nil {
+	if err := a.ui.confirm(ctx, yes); err != nil {
 		return err
 	}
 	a.ui.say("Sending the request to the agent. This can take a minute.")

@@ -59,7 +59,7 @@ help, because there are too few members, an alarm, or invalid certificates.`,
 				return err
 			}
 		}
-		if err := a.ui.confirm(yes); err != nil {
+		if err := a.ui.confirm(cmd.Context(), yes); err != nil {
 			return err
 		}
 		return a.forceElection(cmd.Context(), a.controlPath(socket), seen, asJSON)

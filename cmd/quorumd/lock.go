@@ -160,7 +160,7 @@ func (a *app) release(ctx context.Context, path, id string, yes bool) error {
 		return err
 	}
 	if found {
-		if err := a.confirmRelease(s, group, h, yes); err != nil {
+		if err := a.confirmRelease(ctx, s, group, h, yes); err != nil {
 			return err
 		}
 	}
@@ -176,7 +176,7 @@ func (a *app) release(ctx context.Context, path, id string, yes bool) error {
 
 // confirmRelease shows the holder of the lock and asks for confirmation, because the holder may be
 // down. It does not ask if an operator has acquired the lock for work on this node.
-func (a *app) confirmRelease(s peer.Status, group string, h peer.Holder, yes bool) error {
+func (a *app) confirmRelease(ctx context.Context, s peer.Status, group string, h peer.Holder, yes bool) error {
 	switch {
 	case s.Lock != nil && group != s.Lock.Group:
 		return control.Refusal{Text: fmt.Sprintf("%s holds the lock of group %s, but this node is in group %s: run the command on a node of the other group", h.Instance, group, s.Lock.Group)}
@@ -185,7 +185,7 @@ func (a *app) confirmRelease(s peer.Status, group string, h peer.Holder, yes boo
 	}
 	a.ui.say("%s", clean(describe(group, h)))
 	a.ui.say("If the holder is still down, the release allows another node to go down at the same time.")
-	return a.ui.confirm(yes)
+	return a.ui.confirm(ctx, yes)
 }
 
 // lockOf returns the lock that an instance holds, in any group.

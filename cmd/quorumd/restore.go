@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/restore"
 )
 
@@ -23,11 +25,15 @@ func (a *app) restoreCommand() *cobra.Command {
 		Long: `Replace etcd's data with a snapshot. Use this command only after the cluster has permanently
 lost its quorum. If only a minority of the members is lost, the cluster recovers on its own.
 
-1. On one node, run 'quorumd restore SNAPSHOT'. SNAPSHOT is a file that 'etcdctl snapshot
-   save' has written. The command stops etcd and the agent, archives the old data, and
-   starts a new cluster of one member with the data of the snapshot.
+1. On one node, run 'quorumd restore SNAPSHOT'. The command checks the whole snapshot. Then
+   it stops etcd and the agent, archives the old data, and starts a new cluster of one
+   member with the data of the snapshot.
 2. On each other node, run 'quorumd restore --join'. The command archives the node's old
    data, and the node joins the new cluster. New instances join on their own.
+
+SNAPSHOT is a name from 'quorumd backup list', an s3:// URL, a file, - for standard input, or
+the data directory of a stopped member. A file can be in the formats gzip, zstd, bzip2, zip and
+tar. The command unpacks it to etcd's data directory or to /var/tmp, or to TMPDIR if that is set.
 
 Nothing is deleted. The old data stays next to the new data, in a directory whose name ends
 in .archive. If a command is interrupted, run it again to continue. The revisions of the new
@@ -37,7 +43,8 @@ The command also works without quorumd's agent, for example outside AWS. It then
 member's name, URLs and directories from etcd's unit. After the restore, add the other
 members yourself with 'etcdctl member add'.`,
 		Example: `  quorumd restore snapshot.db
-  quorumd restore snapshot.db --yes --output json
+  quorumd restore snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab
+  quorumd restore s3://my-bucket/old/snapshot.db.gz --yes --output json
   quorumd restore --join`,
 		Args: cobra.MaximumNArgs(1),
 	}
@@ -52,12 +59,12 @@ members yourself with 'etcdctl member add'.`,
 	f.StringVar(&o.PeerURL, "peer-url", "", "peer URL of the member on a machine without the agent (default: from etcd's unit)")
 	f.StringVar(&o.Unit, "unit", "", "etcd's unit on a machine without the agent (default: etcd-member.service or etcd.service)")
 	f.StringVar(&o.DataDir, "data-dir", "", "etcd's data directory on a machine without the agent (default: from etcd's unit)")
-	f.DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time until etcd serves")
+	f.DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time until etcd serves, including the download")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if join == (len(args) == 1) {
 			return usageError{errors.New("either a snapshot or --join is required, for example quorumd restore snapshot.db")}
 		}
-		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+		ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("timed out after %s: to allow more time, use --timeout", timeout))
 		defer cancel()
 		if join {
 			return a.rejoin(ctx, yes)
@@ -82,12 +89,25 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 	if err != nil {
 		return err
 	}
-	a.ui.say("Checking %s.", o.Snapshot)
+	if isStdin(o.Snapshot) && isTerminal(os.Stdin) {
+		return usageError{errors.New("standard input is a terminal: pipe the snapshot into the command, or name its file")}
+	}
+	o.Stdin, o.Report, o.Progress = a.ui.in, a.step, a.ui.progress()
+	o.Store = func(ctx context.Context, url string) (*backup.Store, error) {
+		if url == "" && cfg.Backup.URL == "" {
+			return nil, usageError{errors.New("no backup URL is configured: set backup.url in quorumd.yaml, or name the backup by its URL")}
+		}
+		return a.backupStore(ctx, url)
+	}
+	a.step("checking the snapshot")
 	r, err := assemble.PlanRestore(ctx, cfg, o)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+	if r.Entry != "" {
+		a.ui.say("The snapshot is the file %s in the archive.", clean(r.Entry))
+	}
 	a.ui.say("Snapshot: %d MB, revision %d, etcd %s, members:", r.Contents.Size/1_000_000, r.Contents.Revision, orUnknown(r.Contents.Version))
 	for _, m := range r.Contents.Members {
 		a.ui.say("  %s %s %s", m.ID, orUnknown(m.Name), clean(strings.Join(m.PeerURLs, ",")))
@@ -97,7 +117,7 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 	}
 	a.ui.say("This node becomes the only member (%s, %s). If there is data in %s, it is archived.", r.Job.Name, r.Job.PeerURL, r.Job.Dirs.Data)
 	a.ui.say("Everything that was written after the snapshot is lost.")
-	if err := a.ui.confirm(yes); err != nil {
+	if err := a.confirmRestore(ctx, o.Snapshot, yes); err != nil {
 		return err
 	}
 	if err := r.Run(ctx, a.step); err != nil {
@@ -128,6 +148,26 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 	return err
 }
 
+// isStdin reports whether the argument of restore names standard input.
+func isStdin(argument string) bool {
+	named, _ := os.Stat(argument) // SameFile returns false after an error
+	stdin, _ := os.Stdin.Stat()
+	return argument == "-" || os.SameFile(named, stdin)
+}
+
+// confirmRestore asks on the terminal if the snapshot has come from standard input.
+func (a *app) confirmRestore(ctx context.Context, snapshot string, yes bool) error {
+	if !yes && isStdin(snapshot) {
+		terminal, err := os.Open("/dev/tty")
+		if err != nil {
+			return errors.New("not confirmed, nothing was changed: without a terminal, a snapshot from standard input needs --yes")
+		}
+		defer terminal.Close() // ignore the error, because the terminal was only read
+		a.ui.in = terminal
+	}
+	return a.ui.confirm(ctx, yes)
+}
+
 func (a *app) rejoin(ctx context.Context, yes bool) error {
 	cfg, _, err := a.load()
 	if err != nil {
@@ -139,7 +179,7 @@ func (a *app) rejoin(ctx context.Context, yes bool) error {
 	}
 	defer r.Close()
 	a.ui.say("If you continue, this node's data in %s is archived, and the node joins the restored cluster.", r.Job.Dirs.Data)
-	if err := a.ui.confirm(yes); err != nil {
+	if err := a.ui.confirm(ctx, yes); err != nil {
 		return err
 	}
 	if err := r.Rejoin(ctx, a.step); err != nil {

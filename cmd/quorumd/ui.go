@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -60,15 +61,25 @@ func isTerminal(w io.Writer) bool {
 func (u *ui) say(format string, args ...any) { fmt.Fprintf(u.err, format+"\n", args...) }
 
 // confirm asks the operator for a "yes". With --yes, it does not ask.
-func (u *ui) confirm(yes bool) error {
+func (u *ui) confirm(ctx context.Context, yes bool) error {
 	if yes {
 		return nil
 	}
 	u.say("Type 'yes' to continue:")
-	// Treat a read error as a missing confirmation.
-	word, _ := bufio.NewReader(u.in).ReadString('\n')
-	if strings.TrimSpace(word) != "yes" {
-		return errors.New("not confirmed, nothing was changed")
+	// Ctrl-C only cancels ctx, and does not end the read. The process exits soon after that.
+	typed := make(chan string, 1)
+	go func() {
+		word, _ := bufio.NewReader(u.in).ReadString('\n') // treat an error as a missing confirmation
+		typed <- word
+	}()
+	const refused = "not confirmed, nothing was changed"
+	select {
+	case <-ctx.Done():
+		return fmt.Errorf("%s: %w", refused, context.Cause(ctx))
+	case word := <-typed:
+		if strings.TrimSpace(word) != "yes" {
+			return errors.New(refused)
+		}
 	}
 	return nil
 }

@@ -1,0 +1,117 @@
+package source
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
+)
+
+// scratch has the temporary files of one snapshot. They have no names, so that they also disappear if
+// the process is killed.
+type scratch struct {
+	dirs  []string // see Options.TempDirs
+	free  func(dir string) (int64, error)
+	files []*os.File
+}
+
+// reserve is the free space that a temporary file leaves, because etcd possibly runs on the same disk.
+const reserve = datadir.StartSpace
+
+// checkEvery is after how many bytes a temporary file checks the free space again.
+const checkEvery = 8 << 20
+
+func freeSpace(dir string) (int64, error) {
+	if err := unix.Access(dir, unix.W_OK); err != nil {
+		return 0, &os.PathError{Op: "write to", Path: dir, Err: err}
+	}
+	var s unix.Statfs_t
+	err := unix.Statfs(dir, &s)
+	return int64(s.Bavail) * int64(s.Bsize), err
+}
+
+// create returns an empty file in the directory with the most free space. size is the least that the
+// file will get.
+func (s *scratch) create(size int64) (*tempFile, error) {
+	t, most := &tempFile{free: s.free}, int64(-1)
+	var failure error
+	for _, dir := range s.dirs {
+		if free, err := s.free(dir); err != nil {
+			failure = err
+		} else if free > most {
+			t.dir, most = dir, free
+		}
+	}
+	if t.dir == "" {
+		return nil, fmt.Errorf("create a temporary file: %w; set TMPDIR to a directory with enough space", failure)
+	}
+	if err := t.checkSpace(size); err != nil {
+		return nil, err
+	}
+	f, err := os.CreateTemp(t.dir, ".snapshot")
+	if err != nil {
+		return nil, err
+	}
+	t.file, s.files = f, append(s.files, f)
+	return t, os.Remove(f.Name())
+}
+
+// Store implements unpack.Disk.
+func (s *scratch) Store(r io.Reader, size int64) (*os.File, error) {
+	t, err := s.create(size)
+	if err != nil {
+		return nil, err
+	}
+	_, err = io.Copy(t, r)
+	return t.file, err
+}
+
+// closeExcept frees the disk space of all files except one, which can be nil.
+func (s *scratch) closeExcept(keep *os.File) {
+	for _, f := range s.files {
+		if f != keep {
+			_ = f.Close() // ignore the error, because the content is no longer needed
+		}
+	}
+}
+
+// tempFile is a temporary file that does not fill its disk.
+type tempFile struct {
+	file             *os.File
+	dir              string
+	free             func(dir string) (int64, error)
+	written, allowed int64
+}
+
+// errNoSpace is part of the error of a snapshot that does not fit on the disk.
+var errNoSpace = errors.New("set TMPDIR to a directory with more space, or enlarge the volume")
+
+// checkSpace returns an error if the file cannot grow by this many bytes.
+func (t *tempFile) checkSpace(more int64) error {
+	free, err := t.free(t.dir)
+	if err == nil && free < more+reserve {
+		err = fmt.Errorf("the unpacked data needs at least %d MB, but %s has only %d MB for it: %w",
+			(t.written+more+999_999)/1_000_000, t.dir, max(0, t.written+free-reserve)/1_000_000, errNoSpace)
+	}
+	return err
+}
+
+// Write implements io.Writer.
+func (t *tempFile) Write(p []byte) (int, error) {
+	if t.written+int64(len(p)) > t.allowed {
+		if err := t.checkSpace(int64(len(p))); err != nil {
+			return 0, err
+		}
+		t.allowed = t.written + checkEvery
+	}
+	n, err := t.file.Write(p)
+	t.written += int64(n)
+	return n, err
+}
+
+// pathOf returns a path under which a child process can open a file without a name.
+func pathOf(f *os.File) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()) }
