@@ -219,8 +219,8 @@ func toZero(w *world) error {
 		return fmt.Errorf("%d of %d nodes reported that they left as the last voter, want 1", last, len(all))
 	}
 	out, err := exec.CommandContext(w.ctx, w.Binaries().Quorumd, "backup", "verify", "--url", w.BackupURL()).CombinedOutput()
-	if err == nil && !bytes.Contains(out, []byte("final/")) {
-		err = errors.New("it is not a final backup")
+	if err == nil && (!bytes.Contains(out, []byte("final/")) || !bytes.Contains(out, []byte("compressed to"))) {
+		err = errors.New("it is not a compressed final backup")
 	}
 	if err != nil {
 		return fmt.Errorf("verify the newest backup: %w\n%s", err, out)

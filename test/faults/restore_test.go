@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/quorumd/quorumd/test/hosts"
@@ -65,15 +66,17 @@ func restoreSnapshot(w *world) error {
 	return w.awaitSuccessor(old)
 }
 
-// restoreOnNewNode loses all three machines. Then it restores a snapshot on one of the new nodes,
-// which has no saved state.
+// restoreOnNewNode loses all three machines. Then it restores a backup by its name on one of the
+// new nodes, which has no saved state.
 func restoreOnNewNode(w *world) error {
-	file := filepath.Join(w.Dir(), "new-node.db")
-	must(w.saveSnapshot(file))
+	saved := w.writtenKeys()
+	_, leader := w.followers()
+	name := regexp.MustCompile(`snapshots/\S+`).FindString(get(w.quorumd(w.Host(leader), "backup", "now")))
 	w.writer.Stop()
 	old, nodes := w.clusterID(), w.loseAll()
 	w.AllowNewCluster()
-	get(w.restore(nodes[0], file))
+	get(w.restore(nodes[0], name))
+	must(w.hasKeys(saved))
 	w.startWriter()
 	return w.awaitSuccessor(old)
 }

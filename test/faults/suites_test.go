@@ -50,7 +50,7 @@ func suites() []suite {
 			{name: "all three nodes replaced, one after the other", within: 4 * time.Minute, run: replaceAllBehindName},
 			{name: "Route 53 refuses the record", within: 3 * time.Minute, run: nameRefused},
 		}},
-		{name: "disks", cfg: zeroSoon, scenarios: []scenario{
+		{name: "disks", cfg: compressAndZeroSoon, scenarios: []scenario{
 			{name: "the root volume of a node wiped", run: wipe(true)},
 			{name: "the etcd data of a node wiped, with wrong start parameters left", run: wipe(false)},
 			{name: "the disk of a node replaced by a copy of another node's disk", run: diskOfAnother},
@@ -59,7 +59,7 @@ func suites() []suite {
 			{name: "the group scaled to zero and back", within: 90 * time.Second, run: toZero},
 			{name: "all machines lost and replaced, then bootstrap --fresh --discard", within: 90 * time.Second, run: allLost},
 			{name: "the data of two nodes wiped, then a snapshot restored", within: 2 * time.Minute, run: restoreSnapshot},
-			{name: "all machines lost and replaced, then a snapshot restored", within: 2 * time.Minute, run: restoreOnNewNode},
+			{name: "all machines lost and replaced, then a backup restored by its name", within: 2 * time.Minute, run: restoreOnNewNode},
 		}},
 		{name: "short timeouts", cfg: shortTimes, scenarios: []scenario{
 			{name: "the leader replaced with a heartbeat timeout of 6 s", run: replaceLeader},
@@ -147,6 +147,11 @@ func replaceLate(c *hosts.Config) {
 func zeroSoon(c *hosts.Config) {
 	c.Backups = true
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_LIFECYCLE_ZERO_WAIT="+zeroWait.String())
+}
+
+func compressAndZeroSoon(c *hosts.Config) {
+	zeroSoon(c)
+	c.AgentEnv = append(c.AgentEnv, "QUORUMD_BACKUP_COMPRESS=true")
 }
 
 const zeroWait = 5 * time.Second
