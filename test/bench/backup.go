@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -17,19 +16,22 @@ import (
 // backupRuns is how many backups the benchmark makes.
 const backupRuns = 5
 
-// backupBaseline is how long the benchmark measures normal writes before each backup.
-const backupBaseline = 10 * time.Second
+// backupBaseline is how long the benchmark measures normal writes before and after each backup.
+const backupBaseline = 6 * time.Second
 
-// measureBackup backs up a database of 1 GiB. It compares how long a write takes before the backup
-// and during the backup.
+// measureBackup makes compressed backups of 400 MB with the default rate. It compares how long a write
+// takes during a backup with the writes before and after it, because the speed of the machine drifts.
+// With a limited rate, a larger database only makes each backup longer.
 func measureBackup(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *hosts.Config) { c.Backups = true })
+	f, remove, err := b.launchLarge(ctx, func(c *hosts.Config) {
+		c.Backups, c.AgentEnv = true, append(c.AgentEnv, "QUORUMD_BACKUP_COMPRESS=true", "QUORUMD_BACKUP_EVERY=24h")
+	})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	b.say("backup: writing 1 GiB")
-	if err := fill(ctx, f, values); err != nil {
+	size := b.scaled(400e6)
+	if err := errors.Join(b.fillObjects(ctx, f, size), settle(ctx, f)); err != nil {
 		return err
 	}
 	client, err := hosts.Client(f.Endpoints()...)
@@ -37,43 +39,51 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	defer client.Close()
+	baseline := func() (time.Duration, error) {
+		ctx, stop := context.WithTimeout(ctx, backupBaseline)
+		defer stop()
+		return medianWrite(ctx, client)
+	}
+	before, err := baseline()
+	if err != nil {
+		return err
+	}
 	var usual, during, more []float64
 	for run := range backupRuns {
-		if err := settle(ctx, f); err != nil {
-			return err
-		}
-		followers, _, err := f.Followers(ctx)
+		while, err := b.writeDuringBackup(ctx, f, client)
 		if err != nil {
 			return err
 		}
-		baseline, stop := context.WithTimeout(ctx, backupBaseline)
-		before, err := medianWrite(baseline, client)
-		stop()
+		after, err := baseline()
 		if err != nil {
 			return err
 		}
-		backup, stop := context.WithCancel(ctx)
-		ended := make(chan error, 1)
-		go func() {
-			defer stop()
-			out, err := exec.CommandContext(ctx, b.bin.Quorumd, "backup", "now", "--socket", f.Host(followers[0]).ControlSocket()).CombinedOutput()
-			if err != nil {
-				err = fmt.Errorf("quorumd backup now: %w\n%s", err, out)
-			}
-			ended <- err
-		}()
-		while, err := medianWrite(backup, client)
-		if err := errors.Join(err, <-ended); err != nil {
-			return err
-		}
-		b.say("backup: run %d of %d: median write %s before the backup, %s during the backup", run+1, backupRuns, before, while)
-		usual, during = append(usual, before.Seconds()*1000), append(during, while.Seconds()*1000)
-		more = append(more, 100*(while.Seconds()/before.Seconds()-1))
+		b.say("backup: run %d of %d: median write %s before the backup, %s during it, %s after it", run+1, backupRuns, before, while, after)
+		around := (before + after) / 2
+		usual, during = append(usual, around.Seconds()*1000), append(during, while.Seconds()*1000)
+		more, before = append(more, 100*(while.Seconds()/around.Seconds()-1)), after
 	}
-	b.add("backup", "median write before a backup of 1 GiB", "ms", usual)
+	b.add("backup", "median write before and after a backup of "+sizeName(size), "ms", usual)
 	b.add("backup", "median write during the backup", "ms", during)
 	b.add("backup", "how much longer a write takes during the backup", "%", more).atMost(10)
 	return nil
+}
+
+// writeDuringBackup returns the median duration of a write while a follower's agent makes a backup.
+func (b *bench) writeDuringBackup(ctx context.Context, f *hosts.Fleet, client *clientv3.Client) (time.Duration, error) {
+	followers, _, err := f.Followers(ctx)
+	if err != nil {
+		return 0, err
+	}
+	backup, stop := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() {
+		defer stop()
+		_, _, err := b.backupNow(ctx, f.Host(followers[0]))
+		ended <- err
+	}()
+	while, err := medianWrite(backup, client)
+	return while, errors.Join(err, <-ended)
 }
 
 // medianWrite writes to etcd until ctx ends, and returns the median duration of a write.

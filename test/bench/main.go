@@ -23,7 +23,9 @@
 //	poll     the cost of status requests between idle agents, in bytes and CPU time
 //	defrag   how long a write to the other members takes while one member is defragmented
 //	backup   how much longer a write takes while an agent uploads a backup
-//	upload   the memory of an agent that uploads 200 MB and 2 GB to S3
+//	compress how long a compressed backup takes, compared with etcdctl, zstd and an upload
+//	upload   the memory of an agent that uploads 200 MB and 2 GB to S3; how the time of a backup and
+//	         of a restore grows
 //	recover  how long the remaining member takes to serve clients again after the loss of two of
 //	         three members, compared with an operator who uses etcd's own tools
 //
@@ -85,6 +87,7 @@ type options struct {
 	etcd    string        // minor version of etcd, such as "3.6"
 	quorumd string        // path of the agent's binary; if it is "", the benchmark builds the agent
 	mib     int           // size of the large database for the part "recover", in MiB
+	scale   float64       // factor for the sizes of the databases in the parts "backup", "compress" and "upload"
 	logs    string        // directory for the logs of all nodes; if it is "", no logs are kept
 	json    bool          // whether to print JSON instead of a table
 }
@@ -103,6 +106,7 @@ var parts = []struct {
 	{"poll", measurePoll},
 	{"defrag", measureDefrag},
 	{"backup", measureBackup},
+	{"compress", measureCompress},
 	{"upload", measureUpload},
 	{"recover", measureRecover},
 }
@@ -140,6 +144,7 @@ func newRoot() *cobra.Command {
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
 	f.IntVar(&o.mib, "mib", values, `size of the large database for the part "recover", in MiB`)
+	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "compress" and "upload"`)
 	f.StringVar(&o.etcd, "etcd", "3.6", "minor version of etcd; must be the name of a directory in test/etcd")
 	f.StringVar(&o.quorumd, "quorumd", "", "path of the agent's stripped binary (default: build the agent from this checkout)")
 	f.StringVar(&o.logs, "logs", "", "directory for the logs of all nodes (default: no logs)")

@@ -3,28 +3,37 @@
 package main
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fleet"
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/s3proc"
 )
 
-// measureUpload measures the memory of an agent that uploads backups of 200 MB and of 2 GB to S3.
-// The cluster has one member, because only one agent uploads.
+// withoutRate makes the agents compress their backups, and upload them as fast as they can. They make
+// only one backup on their own.
+func withoutRate(c *hosts.Config) {
+	c.AgentEnv = append(c.AgentEnv, "QUORUMD_BACKUP_COMPRESS=true", "QUORUMD_BACKUP_RATE=0", "QUORUMD_BACKUP_EVERY=24h")
+	c.EtcdEnv = append(c.EtcdEnv, "ETCD_QUOTA_BACKEND_BYTES=8000000000", "ETCD_SNAPSHOT_COUNT=100", "ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES=50")
+}
+
+// measureUpload makes compressed backups of 200 MB and of 2 GB in S3, and restores them. It measures
+// the agent's memory, and how the durations grow. The cluster has one member, because only one agent
+// uploads.
 func measureUpload(ctx context.Context, b *bench) (err error) {
 	s3URL, err := s3proc.Run(ctx, b.progress)
 	if err != nil {
 		return err
 	}
-	f, err := b.launchAs(ctx, 1, func(c *hosts.Config) {
-		allFeatures(s3URL)(c)
-		c.EtcdEnv = append(c.EtcdEnv, "ETCD_QUOTA_BACKEND_BYTES=8000000000", "ETCD_SNAPSHOT_COUNT=100", "ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES=50")
-	})
+	f, err := b.launchAs(ctx, 1, func(c *hosts.Config) { allFeatures(s3URL)(c); withoutRate(c) })
 	if err != nil {
 		return err
 	}
@@ -32,49 +41,83 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 	if err := awaitFeatures(ctx, f); err != nil {
 		return err
 	}
-	h := f.Hosts()[0]
-	pid, written := h.Machine().UnitPID(hosts.AgentUnit), 0
-	for _, size := range []struct {
-		name  string
-		bytes int
-	}{{"200 MB", 200e6}, {"2 GB", 2e9}} {
-		b.say("upload: filling the database to %s", size.name)
-		// etcd keeps the old revisions, so each call of fill adds to the database.
-		more := (size.bytes+valueSize-1)/valueSize - written
-		if err := fill(ctx, f, more); err != nil {
+	h, sizes := f.Hosts()[0], []int64{b.scaled(200e6), b.scaled(2e9)}
+	var uploads, restores []float64 // in seconds per byte, because a database grows in steps
+	for _, size := range sizes {
+		if err := b.fillObjects(ctx, f, size); err != nil {
 			return err
 		}
-		written += more
-		if err := checkSize(ctx, f, h, size.bytes); err != nil {
-			return err
-		}
-		if out, err := exec.CommandContext(ctx, b.bin.Quorumd, "backup", "now", "--socket", h.ControlSocket()).CombinedOutput(); err != nil {
-			return fmt.Errorf("quorumd backup now: %w\n%s", err, out)
-		}
-		kib, err := peakKiB(pid)
+		s, upload, err := b.backupNow(ctx, h)
 		if err != nil {
 			return err
 		}
-		b.add("upload", "highest resident memory of an agent that uploads "+size.name, "MiB", []float64{kib / 1024}).atMost(100)
+		kib, err := peakKiB(h.Machine().UnitPID(hosts.AgentUnit))
+		if err != nil {
+			return err
+		}
+		restore, err := b.restoreBackup(ctx, f, h, s.Name)
+		if err != nil {
+			return err
+		}
+		b.add("upload", "highest resident memory of an agent that uploads "+sizeName(size), "MiB", []float64{kib / 1024}).atMost(100)
+		b.add("upload", "time of a backup of "+sizeName(size), "s", []float64{upload.Seconds()})
+		b.add("upload", "time of a restore of "+sizeName(size), "s", []float64{restore.Seconds()})
+		uploads, restores = append(uploads, upload.Seconds()/float64(s.Size)), append(restores, restore.Seconds()/float64(s.Size))
 	}
+	b.add("upload", "time of a backup with ten times the data", "x", []float64{10 * uploads[1] / uploads[0]}).atMost(12)
+	b.add("upload", "time of a restore with ten times the data", "x", []float64{10 * restores[1] / restores[0]}).atMost(12)
 	return nil
 }
 
-// checkSize returns an error if the database of a host is smaller than the benchmark claims.
-func checkSize(ctx context.Context, f *hosts.Fleet, h *hosts.Host, bytes int) error {
-	client, err := f.Client(h.ClientURL())
+// backupNow runs quorumd backup now, and returns the backup and how long the command took.
+func (b *bench) backupNow(ctx context.Context, h *hosts.Host) (s backup.Snapshot, took time.Duration, err error) {
+	began := time.Now()
+	cmd := exec.CommandContext(ctx, b.bin.Quorumd, "backup", "now", "--output", "json", "--socket", h.ControlSocket())
+	cmd.Stderr = b.progress
+	out, err := cmd.Output()
 	if err != nil {
-		return err
+		return s, 0, fmt.Errorf("quorumd backup now: %w", err)
 	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	// etcd writes to the file some time after it has acknowledged a value.
-	return fleet.Until(ctx, time.Second, "the size of the database", func(ctx context.Context) error {
-		s, err := client.Status(ctx, h.ClientURL())
-		if err == nil && s.DbSize < int64(bytes) {
-			err = fmt.Errorf("the database has %d bytes, want at least %d", s.DbSize, bytes)
+	took = time.Since(began)
+	if err = json.Unmarshal(out, &s); err == nil && !s.Compressed() {
+		err = fmt.Errorf("the backup %s is not compressed", s.Name)
+	}
+	return s, took, err
+}
+
+// restoreBackup stops the only member, and restores a backup by its name. It returns the time until
+// etcd serves. That omits the check that the old cluster is lost, which takes 10 s for each size.
+func (b *bench) restoreBackup(ctx context.Context, f *hosts.Fleet, h *hosts.Host, name string) (took time.Duration, err error) {
+	m := h.Machine()
+	environ, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", m.UnitPID(hosts.AgentUnit)))
+	if err := errors.Join(err, m.StopUnit(ctx, hosts.AgentUnit), m.StopUnit(ctx, hosts.EtcdUnit)); err != nil {
+		return 0, err
+	}
+	f.AllowNewCluster()
+	cmd := exec.CommandContext(ctx, b.bin.Quorumd, "restore", "--yes", "--config", h.ConfigFile(), name)
+	cmd.Env = strings.Split(strings.Trim(string(environ), "\x00"), "\x00")
+	messages, err := cmd.StderrPipe()
+	if err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+	for lines := bufio.NewScanner(messages); lines.Scan(); {
+		b.say("restore: %s", lines.Text())
+		switch {
+		case strings.HasSuffix(lines.Text(), "checking that the old cluster is lost"):
+			took = time.Since(began)
+		case took > 0 && strings.HasPrefix(lines.Text(), "Snapshot: "):
+			began = time.Now()
 		}
-		return err
-	})
+	}
+	if err := cmd.Wait(); err != nil {
+		return 0, fmt.Errorf("quorumd restore: %w", err)
+	}
+	if took == 0 {
+		return 0, errors.New("quorumd restore has not reported its check of the old cluster")
+	}
+	return took + time.Since(began), settle(ctx, f)
 }
