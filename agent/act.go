@@ -196,6 +196,10 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return "", a.deps.Lock.ReleaseLock(ctx, act.Slot, act.Revision)
 	case model.SetSlots:
 		return "", a.setSlots(ctx, act.Slots)
+	case model.WritePause:
+		return act.Why, a.withPauser(func(p Pauser) error { return p.WritePause(ctx, act.Why, act.Until) })
+	case model.DeletePause:
+		return "", a.withPauser(func(p Pauser) error { return p.DeletePause(ctx, act.Revision) })
 	case model.Reboot:
 		return "", a.deps.Machine.Reboot(ctx)
 	case model.CompleteHook:

@@ -40,6 +40,7 @@ type view struct {
 	members model.MemberList
 	leader  model.MemberID
 	holders []model.Holder
+	pause   model.Pause // zero unless it is active
 }
 
 // Timeline returns the events that this agent has observed in the cluster since it started, the
@@ -52,7 +53,7 @@ func (a *Agent) Timeline() []Event {
 
 // addChanges adds an event for each change since the last decision.
 func (t *history) addChanges(p *Pass) {
-	now := view{members: p.View.Members.Value, leader: leaderOf(p.View), holders: p.View.Lock.Value.Holders}
+	now := view{members: p.View.Members.Value, leader: leaderOf(p.View), holders: p.View.Lock.Value.Holders, pause: p.View.Lock.Value.Pause.At(p.View.Now)}
 	if now.leader == 0 {
 		now.leader = t.lastView.leader // the leader is unknown at this moment, so keep the last known leader
 	}
@@ -70,6 +71,7 @@ func (t *history) addChanges(p *Pass) {
 		now.compareMembers(t.lastView, add)
 	}
 	now.compareHolders(t.lastView, add)
+	now.comparePause(t.lastView, add)
 	if s := p.Decision.Summary; s.State != t.lastState && p.At.Sub(s.Since) >= stateShownAfter {
 		found = append(found, Event{Time: s.Since, Text: s.Text(), State: s.State})
 		t.lastState = s.State
@@ -138,5 +140,15 @@ func (v view) compareHolders(before view, add func(string, ...any)) {
 		if !holds(v.holders, h) {
 			add("%s has released the lock", h.Instance)
 		}
+	}
+}
+
+func (v view) comparePause(before view, add func(string, ...any)) {
+	switch v.pause.Revision {
+	case before.pause.Revision:
+	case 0:
+		add("the pause of reboots has ended")
+	default:
+		add("reboots are paused %s", v.pause)
 	}
 }

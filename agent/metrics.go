@@ -25,6 +25,7 @@ type metrics struct {
 	queue          prometheus.Gauge // nil on a worker
 	waiting        prometheus.Gauge
 	lockHeld       prometheus.Gauge
+	paused         prometheus.Gauge
 	lifecycle      *prometheus.GaugeVec
 	deadline       prometheus.Gauge
 	heartbeats     *prometheus.CounterVec
@@ -83,6 +84,7 @@ func newMetrics(r prometheus.Registerer, group string, self model.Self) *metrics
 		slots:          lock("lock_slots", "Slots of the disruption lock."),
 		waiting:        lock("lock_waiting", "1 while this node waits in the lock's queue. The sum over a group is the queue's length."),
 		lockHeld:       lock("lock_held_seconds", "How long this node has held the disruption lock; 0 if this node does not hold it."),
+		paused:         lock("reboots_paused", "1 while an operator has paused the reboots of this node's group."),
 		lifecycle:      gauges("lifecycle_state", "1 for the target lifecycle state of this instance.", "state"),
 		deadline:       gauge("hook_deadline_seconds", "Seconds until the open lifecycle hook expires, counted from its last acknowledged heartbeat; 0 if no hook is open."),
 		heartbeats:     counters("hook_heartbeats_total", "Lifecycle hook heartbeats, by outcome.", "result"),
@@ -212,6 +214,7 @@ func (m *metrics) setLock(v model.View) {
 		}
 	}
 	m.lockHeld.Set(held)
+	m.paused.Set(boolValue(l.Pause.Active(v.Now)))
 }
 
 // hookDeadline returns the seconds until the open lifecycle hook times out, or 0 if no hook is

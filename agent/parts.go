@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -150,6 +151,13 @@ type Lock interface {
 // `quorumd lock slots` only works if the agent's Lock also implements SlotSetter.
 type SlotSetter interface {
 	SetSlots(ctx context.Context, slots int) error
+}
+
+// Pauser changes the pause of reboots. `quorumd pause-reboots` only works if the agent's Lock also
+// implements Pauser.
+type Pauser interface {
+	WritePause(ctx context.Context, why string, until time.Time) error
+	DeletePause(ctx context.Context, revision int64) error
 }
 
 // Machine reads the state of logind, and reboots this machine through logind.

@@ -79,3 +79,11 @@ func (a *Agent) PreReboot(ctx context.Context, client, group string) (model.Answ
 func (a *Agent) SteadyState(ctx context.Context, client, group string) (model.AnswerRequest, error) {
 	return a.submit(ctx, model.Request{Kind: model.SteadyState, Client: client, Group: group}, fleetLockTimeout)
 }
+
+func (a *Agent) withPauser(change func(Pauser) error) error {
+	p, ok := a.deps.Lock.(Pauser)
+	if !ok {
+		return errors.New("this lock cannot store a pause")
+	}
+	return change(p)
+}

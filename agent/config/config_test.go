@@ -80,6 +80,7 @@ reboot:
   - {days: [mon-fri], start: "23:00", length: 4h, time_zone: Europe/Berlin}
   - start: 02:30
     length: 90m
+  exclusions: [2026-12-24]
   pause_between: 5m
   allow_small_clusters: true
   user_grace: 10m
@@ -137,6 +138,7 @@ func fullConfig() Config {
 				{Days: week[:5], Start: 23 * time.Hour, Length: 4 * time.Hour, TimeZone: "Europe/Berlin"},
 				{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute, TimeZone: "UTC"},
 			},
+			Exclusions:   []string{"2026-12-24 UTC"},
 			PauseBetween: 5 * time.Minute, AllowSmallClusters: true, UserGrace: 10 * time.Minute,
 			RequiredUnits: []string{"docker.service", "app.target"}, SentinelFile: "/e",
 			SentinelCommand: []string{"/opt/bin/check", "-v", "-v"}, SentinelInterval: 2 * time.Minute,
@@ -196,6 +198,8 @@ func TestPolicy(t *testing.T) {
 	want.ReplacementWait, want.LockWait, want.ZeroWait, want.Margin, want.LaunchTimeout = 0, 90*time.Minute, 20*time.Minute, 45*time.Second, time.Hour
 	want.Reboot = model.RebootConfig{Strategy: model.StrategyOff, PauseBetween: 5 * time.Minute, SmallClusters: true, UserGrace: 10 * time.Minute, CheckUnits: true,
 		Windows: model.Windows{{Days: week[:5], Start: 23 * time.Hour, Length: 4 * time.Hour, Zone: time.FixedZone("Europe/Berlin", 0)}, night}}
+	christmas := time.Date(2026, 12, 24, 0, 0, 0, 0, time.UTC)
+	want.Reboot.Exclusions = model.Exclusions{{From: christmas, Until: christmas.Add(24 * time.Hour)}}
 	want.Force, want.Recover, want.Restore = fullConfig().ForceElection, false, model.RestoreNewest
 	want.Defrag = model.DefragConfig{FreePercent: 40, MinFree: 100 << 20, Windows: model.Windows{night}}
 	want.BackupEvery, want.NameTTL, want.ImageAfter = time.Hour, 20*time.Second, 24*time.Hour

@@ -69,6 +69,7 @@ func fields(c *Config) []field {
 		{"reboot.group", text{&r.Group, groupName}},
 		{"reboot.sources", list{&r.Sources, oneOf(rebootSources()...)}},
 		{"reboot.windows", windows{&r.Windows}},
+		{"reboot.exclusions", list{&r.Exclusions, exclusion}},
 		{"reboot.pause_between", duration{&r.PauseBetween, 0, 24 * time.Hour}},
 		{"reboot.allow_small_clusters", flag{&r.AllowSmallClusters}},
 		{"reboot.user_grace", duration{&r.UserGrace, 0, 24 * time.Hour}},

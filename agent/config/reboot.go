@@ -21,6 +21,8 @@ type Reboot struct {
 	Sources []string
 	// Windows are the time windows in which reboots can begin. Default: always.
 	Windows []Window
+	// Exclusions are the days on which no reboot begins, such as "2026-12-24..2027-01-01 UTC".
+	Exclusions []string
 	// PauseBetween is the pause between the reboots of two nodes. The first node keeps the lock
 	// during this time.
 	PauseBetween time.Duration
@@ -78,6 +80,7 @@ func (r Reboot) policy() model.RebootConfig {
 		UserGrace:     r.UserGrace,
 		CheckUnits:    len(r.RequiredUnits) > 0,
 		Windows:       policyWindows(r.Windows),
+		Exclusions:    policyExclusions(r.Exclusions),
 	}
 }
 

@@ -133,6 +133,7 @@ var meanings = map[string]string{
 	"reboot.group":                "For workers: the group of machines that share a lock. It must not be `members`.",
 	"reboot.sources":              "The [sources](reboots.md#sources) that can require a reboot.",
 	"reboot.windows":              "The [windows](reboots.md#windows) in which a reboot may begin. Default: always.",
+	"reboot.exclusions":           "The [days](reboots.md#excluded-dates) on which no reboot begins, such as `2026-12-24..2027-01-01 Europe/Berlin`.",
 	"reboot.pause_between":        "How long a node keeps the lock after it is healthy again.",
 	"reboot.allow_small_clusters": "Also reboot with one or two voters, although etcd is down during the reboot.",
 	"reboot.user_grace":           "The longest time that a reboot waits until users have logged out.",

@@ -54,6 +54,8 @@ type Request struct {
 	Instance string `json:"instance,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
 	Slots    int    `json:"slots,omitempty"`
+	// Until is when a pause of reboots ends.
+	Until time.Time `json:"until,omitzero"`
 	// Snapshot has the format that 'quorumd backup list --output json' prints.
 	Snapshot *backup.Snapshot `json:"snapshot,omitempty"`
 	// Newest reports whether the operator has named no snapshot. OtherCluster is the flag
@@ -135,7 +137,7 @@ func serveLocks(w http.ResponseWriter, r *http.Request, read ReadLocks) {
 	}
 	out := Locks{Version: 1, Locks: []peer.Lock{}}
 	for _, l := range locks {
-		out.Locks = append(out.Locks, *peer.FromLock(l))
+		out.Locks = append(out.Locks, *peer.FromLockAt(l, time.Now()))
 	}
 	reply(w, http.StatusOK, out)
 }
@@ -176,13 +178,16 @@ func readRequest(body io.Reader) (model.Request, error) {
 		want.Discard = out.Discard
 	case model.AllowRecovery:
 		want.Abandon = out.Abandon
-	case model.CancelReboot, model.ForceElection, model.RequestDefrag:
-	case model.RequestReboot, model.LockAcquire:
+	case model.CancelReboot, model.ForceElection, model.RequestDefrag, model.ResumeReboots:
+	case model.RequestReboot, model.LockAcquire, model.PauseReboots:
 		if req.Why == "" || len(req.Why) > maxWhy {
 			return out, fmt.Errorf("a reason of 1 to %d bytes is required", maxWhy)
 		}
 		want.Why = out.Why
 		want.Waits = out.Waits && out.Kind == model.LockAcquire
+		if out.Kind == model.PauseReboots && out.Until.Year() <= 9999 { // JSON cannot encode a later year
+			want.Until = out.Until
+		}
 	case model.LockRelease:
 		want.Instance, want.Revision = out.Instance, out.Revision
 	case model.RestoreSnapshot:
@@ -205,7 +210,7 @@ func readRequest(body io.Reader) (model.Request, error) {
 // policy converts a request from its JSON format to a [model.Request].
 func (r Request) policy() model.Request {
 	out := model.Request{Kind: model.RequestKind(r.Kind), Why: r.Why, Waits: r.Waits, Instance: model.InstanceID(r.Instance), Revision: r.Revision, Slots: r.Slots, Abandon: r.Abandon, Discard: r.Discard,
-		Newest: r.Newest, OtherCluster: r.OtherCluster}
+		Newest: r.Newest, OtherCluster: r.OtherCluster, Until: r.Until.UTC()}
 	if r.Snapshot != nil {
 		out.Snapshot = r.Snapshot.Stored()
 	}

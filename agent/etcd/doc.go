@@ -44,6 +44,7 @@
 //	tail/leaving        the newest entry of each queue. If the key is missing, the
 //	tail/queue          queue is empty
 //	turn                the node that acquired a slot last
+//	pause               an operator's pause of reboots. It stays after its end
 //	defrag/<instance>   an operator's request to defragment the member of this
 //	                    instance, or the error of the attempt; plain text
 //

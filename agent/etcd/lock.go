@@ -75,6 +75,7 @@ type lockView struct {
 	leaving      queueView
 	queue        queueView
 	defrags      []model.DefragRequest
+	pause        model.Pause
 }
 
 // holder is the holder of one slot, with the revisions of its key.
@@ -177,7 +178,7 @@ func (v *queueView) waiters() (ws []model.Waiter) {
 func (v *lockView) lock(group string) model.Lock {
 	l := model.Lock{
 		Group: group, Revision: v.rev, Slots: v.slots, LastAcquired: v.lastAcquired,
-		LeaveQueue: v.leaving.waiters(), Queue: v.queue.waiters(), Defrags: v.defrags,
+		LeaveQueue: v.leaving.waiters(), Queue: v.queue.waiters(), Defrags: v.defrags, Pause: v.pause,
 	}
 	for _, h := range v.holders {
 		l.Holders = append(l.Holders, h.Holder)
@@ -270,6 +271,7 @@ func (c *Client) readOps(known positions) []clientv3.Op {
 	ops := []clientv3.Op{
 		clientv3.OpGet(k.holders(), clientv3.WithPrefix()),
 		clientv3.OpGet(k.lastAcquired()),
+		clientv3.OpGet(k.pause()),
 		clientv3.OpGet(k.tails(), clientv3.WithPrefix()),
 	}
 	if c.cfg.Group == model.MembersGroup {
@@ -338,6 +340,8 @@ func (v *lockView) addKey(k keys, group string, kv *mvccpb.KeyValue) error {
 	case kind == "slots" && group != model.MembersGroup: // the members' group always has one slot
 		v.slots, err = decodeSlots(kv.Value)
 		v.slotsMod = kv.ModRevision
+	case key == k.pause():
+		v.pause = decodePause(kv)
 	case kind == "turn":
 		v.lastAcquired = kv.ModRevision
 	case kind == "holders":

@@ -247,7 +247,8 @@ func (k keys) endTail(l queueName, created int64) clientv3.Op {
 // MarkInProgress changes the phase of this instance's lock to [model.InProgress]. The agent calls
 // it directly before a disruption, for example a reboot, to check that it still holds the lock.
 // MarkInProgress returns ErrLockChanged if the lock has another revision. It returns nil if an
-// earlier call with this revision has succeeded.
+// earlier call with this revision has succeeded. It returns ErrPaused if the lock is reserved for a
+// reboot, and reboots are paused.
 func (c *Client) MarkInProgress(ctx context.Context, revision int64) error {
 	self := c.cfg.Self
 	err := c.changeLock(ctx, func(v *lockView) (step, error) {
@@ -260,10 +261,14 @@ func (c *Client) MarkInProgress(ctx context.Context, revision int64) error {
 		case h.Revision != revision:
 			return step{}, fmt.Errorf("%w: it is at revision %d, not %d", ErrLockChanged, h.Revision, revision)
 		}
+		notPaused, err := c.unlessPaused(v, h.Holder)
+		if err != nil {
+			return step{}, err
+		}
 		h.Phase, h.Boot = model.InProgress, self.Boot
 		key := c.keys().holder(h.Slot)
 		return step{
-			cmps: []clientv3.Cmp{unchanged(key, revision)},
+			cmps: append(notPaused, unchanged(key, revision)),
 			ops:  []clientv3.Op{clientv3.OpPut(key, encodeHolder(h.Holder, revision))},
 		}, nil
 	})

@@ -14,8 +14,8 @@ var errWatchClosed = errors.New("watch ended")
 
 // Watch calls onChange when the agent should read its data from etcd again. It returns when ctx
 // ends or the watch fails. For a member, it watches the members' lock and the join keys of new
-// nodes. For a worker, it watches only the lock's number of slots, which is how many nodes may hold
-// the lock at the same time. [Client.KeepQueued] reports the other changes of the lock. The agent
+// nodes. For a worker, it watches only the lock's number of slots and the pause of reboots.
+// [Client.KeepQueued] reports the other changes of the lock. The agent
 // must also read the data regularly, because a disconnected member reports no changes.
 func (c *Client) Watch(ctx context.Context, onChange func()) error {
 	_, url, err := read(ctx, c, func(ctx context.Context, e *endpoint) (struct{}, error) {
@@ -32,19 +32,21 @@ func (c *Client) Watch(ctx context.Context, onChange func()) error {
 	defer c.release(e)
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
-	var joins clientv3.WatchChan
+	var more clientv3.WatchChan
 	lock := c.keys().slots()
 	var opts []clientv3.OpOption
 	if c.cfg.Group == model.MembersGroup {
-		joins = e.cl.Watch(ctx, c.joinPrefix(), clientv3.WithPrefix())
+		more = e.cl.Watch(ctx, c.joinPrefix(), clientv3.WithPrefix())
 		lock, opts = string(c.keys()), append(opts, clientv3.WithPrefix())
+	} else {
+		more = e.cl.Watch(ctx, c.keys().pause())
 	}
 	changes := e.cl.Watch(ctx, lock, opts...)
 	for {
 		var resp clientv3.WatchResponse
 		var ok bool
 		select {
-		case resp, ok = <-joins:
+		case resp, ok = <-more:
 		case resp, ok = <-changes:
 		}
 		switch err := resp.Err(); {

@@ -37,7 +37,7 @@ func SetOf(sources ...Source) (set Sources) {
 // successful outcomes would only fill the memory.
 func OnlyFailures(a Action) bool {
 	switch a.(type) {
-	case ReleaseLock, AnswerRequest:
+	case ReleaseLock, AnswerRequest, WritePause, DeletePause:
 		return true
 	}
 	return false
@@ -94,6 +94,8 @@ func Answer(a Action) (AnswerRequest, bool) {
 		ans.ID, ans.Answer = a.Answers, "this node holds the lock"
 	case ReleaseLock:
 		ans.ID, ans.Answer = a.Answers, "the lock of "+string(a.Instance)+" is released"
+	case DeletePause:
+		ans.ID, ans.Answer = a.Answers, "reboots are resumed"
 	case SetSlots:
 		ans.ID, ans.Answer = a.Answers, fmt.Sprintf("the group has %d slots", a.Slots)
 	}

@@ -113,6 +113,8 @@ type RebootConfig struct {
 	// Windows are the times in which reboots can begin. Without windows, reboots can begin at any
 	// time.
 	Windows Windows
+	// Exclusions are the times in which no reboot begins, even while a window is open.
+	Exclusions Exclusions
 	// PauseBetween is how long a healthy node keeps its slot after a reboot, before the next node can
 	// reboot.
 	PauseBetween time.Duration

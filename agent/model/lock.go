@@ -28,6 +28,8 @@ type Lock struct {
 	// Defrags are the open and the failed requests of the command quorumd defrag --all, one for each
 	// member.
 	Defrags []DefragRequest
+	// Pause is the operator's pause of reboots. It can have ended, see [Pause.Active].
+	Pause Pause
 }
 
 // DefragRequest is a request to defragment the member of an instance (quorumd defrag --all).
@@ -94,7 +96,8 @@ type Holder struct {
 	Client string
 	// Why describes the reason to operators; it can be empty.
 	Why string
-	// Since is when the node acquired the slot, by that node's own clock. No decision depends on it.
+	// Since is when the node acquired the slot, by that node's own clock. No decision depends on its
+	// age.
 	Since time.Time
 	// Revision is etcd's revision when the slot last changed.
 	Revision int64

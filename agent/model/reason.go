@@ -118,6 +118,8 @@ const (
 	RebootDidNotHelp        Reason = "RebootDidNotHelp"
 	RebootSourceUnavailable Reason = "RebootSourceUnavailable"
 	InstanceTerminating     Reason = "InstanceTerminating"
+	RebootsPaused           Reason = "RebootsPaused"
+	DateExcluded            Reason = "DateExcluded"
 	AwaitWindow             Reason = "AwaitWindow"
 	UsersLoggedIn           Reason = "UsersLoggedIn"
 	LogindUnavailable       Reason = "LogindUnavailable"

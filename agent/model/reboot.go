@@ -8,7 +8,8 @@ type RebootRequest struct {
 	Boot string
 	// The field Why has the reason that the operator gave.
 	Why string
-	// Since is when the request was made, by this machine's clock.
+	// Since is when the request was made, by this machine's clock. If an operator held this node's slot
+	// of the lock at that time, it is the Holder.Since of that slot. The reboot then uses that slot.
 	Since time.Time
 }
 

@@ -1,6 +1,9 @@
 package model
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // Request is a request of an operator through the control socket, or of a FleetLock client.
 type Request struct {
@@ -24,6 +27,8 @@ type Request struct {
 	Revision int64
 	// Slots is the new number of slots of the group.
 	Slots int
+	// Until is when a pause of reboots ends, or zero if it has no end.
+	Until time.Time
 	// Snapshot is the snapshot to restore.
 	Snapshot StoredSnapshot
 	// Newest reports whether the operator has named no snapshot, and expects the newest one.
@@ -71,6 +76,10 @@ const (
 	// LockSlots sets how many nodes of a workers' group can hold the lock at the same time. Field:
 	// Slots.
 	LockSlots RequestKind = "lock-slots"
+	// PauseReboots pauses the reboots of this node's group (quorumd pause-reboots). Fields: Why, Until.
+	PauseReboots RequestKind = "pause-reboots"
+	// ResumeReboots ends that pause (quorumd resume-reboots).
+	ResumeReboots RequestKind = "resume-reboots"
 	// PreReboot and SteadyState are requests of a FleetLock client. With PreReboot, the client
 	// acquires the lock before a reboot. With SteadyState, it releases the lock after the reboot.
 	// Fields: Client, Group.

@@ -63,6 +63,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		Boot:        v.Self.Boot,
 		OS:          v.Self.OS,
 		Quorumd:     about.Quorumd,
+		KnowsPause:  true,
 		ClusterName: v.Self.ClusterName,
 		PeerURL:     v.Self.PeerURL,
 		ClientURL:   v.Self.ClientURL,
@@ -99,7 +100,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		s.Members = fromMembers(v.Members.Value, v.Health)
 	}
 	if v.Lock.Ever() {
-		s.Lock = FromLock(v.Lock.Value)
+		s.Lock = FromLockAt(v.Lock.Value, v.Now)
 	}
 	return s
 }
@@ -281,7 +282,7 @@ func fromMembers(l model.MemberList, health map[model.MemberID]model.Fact[model.
 
 // FromLock converts a lock for the status.
 func FromLock(l model.Lock) *Lock {
-	out := &Lock{Group: l.Group, Slots: l.Slots}
+	out := &Lock{Group: l.Group, Slots: l.Slots, Pause: fromPause(l.Pause)}
 	for _, d := range l.Defrags {
 		out.Defrags = append(out.Defrags, Defrag{Instance: string(d.Instance), Error: limitText(d.Err)})
 	}

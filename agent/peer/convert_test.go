@@ -92,7 +92,8 @@ func TestFromPass(t *testing.T) {
 	yes := true
 	ago := func(s int) time.Time { return now.Add(-time.Duration(s) * time.Second) }
 	want := Status{
-		Version: 1, Instance: "i-a", Machine: "m", Boot: "b", OS: "Flatcar 1", Quorumd: "v1",
+		KnowsPause: true,
+		Version:    1, Instance: "i-a", Machine: "m", Boot: "b", OS: "Flatcar 1", Quorumd: "v1",
 		PeerURL: "http://10.0.0.1:2380", ClientURL: "http://10.0.0.1:2379",
 		Record: Record{Instance: "i-a", Member: 0xa1, Cluster: 0xc1,
 			Proposal: &Proposal{Group: "arn:g", Hash: proposal().Hash(), Committed: true,

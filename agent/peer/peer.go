@@ -17,6 +17,7 @@ func (s Status) Peer() model.Peer {
 		DataCluster: s.Etcd.DataCluster,
 	}
 	p.ReadsOnlyID = s.Cluster.State == "" // only the release 59c8699 publishes no state
+	p.IgnoresPause = !s.KnowsPause
 	p.Etcd = s.etcdReport()
 	// An etcd that runs has data, even if its agent does not know the directory.
 	p.HasData = s.HasData == nil || *s.HasData || s.Etcd.Unit == nil || p.Etcd.Running

@@ -25,6 +25,8 @@ type Status struct {
 	Quorumd   string `json:"quorumd,omitempty"`
 	PeerURL   string `json:"peer_url,omitempty"`
 	ClientURL string `json:"client_url,omitempty"`
+	// KnowsPause reports whether the agent obeys a [Pause]. Older releases do not.
+	KnowsPause bool `json:"knows_pause,omitempty"`
 
 	Record Record `json:"record"`
 	// HasData reports whether etcd's data directory contains data. It is null if that is unknown.
@@ -326,6 +328,8 @@ type Lock struct {
 	// Defrags contains the members that quorumd defrag --all has not defragmented yet, or could not
 	// defragment.
 	Defrags []Defrag `json:"defrags,omitempty"`
+	// Pause is missing unless reboots are paused.
+	Pause *Pause `json:"pause,omitempty"`
 }
 
 // Defrag is an operator's request to defragment the member of an instance.

@@ -63,6 +63,10 @@ func handleRequest(p *know.Pass, r model.Request) model.Verdict {
 		return reboot.RequestLock(p, r, &model.PendingClaim{Reason: model.LockForOperator, Why: r.Why, RequestedAt: p.Now})
 	case model.LockRelease:
 		return reboot.LockRelease(p, r)
+	case model.PauseReboots:
+		return reboot.Pause(p, r)
+	case model.ResumeReboots:
+		return reboot.Resume(p, r)
 	case model.LockSlots:
 		return reboot.LockSlots(p, r)
 	}

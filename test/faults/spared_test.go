@@ -27,6 +27,8 @@ var spared = map[point]string{
 	{"write-record", "attempts reset"}:                "planSuites kills agents during forced elections",
 	{"write-record", "restart of one member"}:         "electionSuites tests the restart of an etcd that does not respond",
 	{"set-slots", ""}:                                 "only the agents of workers take this action",
+	{"write-pause", ""}:                               "an operator repeats the request",
+	{"delete-pause", ""}:                              "an operator repeats the request",
 	{"read-log-end", ""}:                              "the action changes nothing",
 	{"find-backup", ""}:                               "the action changes nothing",
 	{"claim-data", ""}:                                "a restarted agent finds its claim in the backup store",

@@ -49,12 +49,17 @@ func Step(p *know.Pass, d Disruption) model.Verdict {
 		return model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("this node holds the lock for another reason (%s)", h.Reason)}
 	case held:
 		ver := continueDisruption(p, d, h, why)
-		ver.Tasks = append(ver.Tasks, model.WatchGroup{Every: rebootWatch}, model.PollFast{})
+		ver.Tasks = append(ver.Tasks, Watch()...)
 		return WithFreshLock(p, ver)
 	case why.Reason != "": // do not queue, because that could block the nodes behind this one for hours
 		return why
 	}
 	return acquireLock(p, d)
+}
+
+// Watch returns the tasks that keep the observations recent enough for a disruption.
+func Watch() []model.Task {
+	return []model.Task{model.WatchGroup{Every: rebootWatch}, model.PollFast{}}
 }
 
 // continueDisruption returns the next step of a disruption when this node holds the slot h. The
@@ -67,7 +72,7 @@ func continueDisruption(p *know.Pass, d Disruption, h model.Holder, notReady mod
 		case nil, model.ReleaseLock, model.AcquireLock, model.MoveLeader: // these are safe even if the lock was released
 			return ver
 		}
-		if releasePending(p, h) {
+		if ReleasePending(p, h) {
 			return begin
 		}
 		return ver
@@ -98,12 +103,12 @@ func WithFreshLock(p *know.Pass, ver model.Verdict) model.Verdict {
 	return model.Verdict{Reason: model.LockUnavailable, Detail: "reading the lock again", Tasks: append(ver.Tasks, model.PollFast{})}
 }
 
-// releasePending reports whether an earlier release of the slot h can still take effect, because
+// ReleasePending reports whether an earlier release of the slot h can still take effect, because
 // the request timed out. The result is also true after a restart of the agent, because the agent
 // then does not know whether it has sent a release. If the result is true, the node must mark the
 // lock as in progress again before the disruption begins. The slot then gets a new revision, so the
 // late release fails.
-func releasePending(p *know.Pass, h model.Holder) bool {
+func ReleasePending(p *know.Pass, h model.Holder) bool {
 	wrote := !p.View.Outcomes[model.MarkInProgress{}.Key()].Succeeded.IsZero() || !p.View.Outcomes[model.AcquireLock{}.Key()].Succeeded.IsZero()
 	return p.View.Outcomes[h.Release().Key()].Failures > 0 || !wrote
 }

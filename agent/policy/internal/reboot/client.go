@@ -16,7 +16,7 @@ const RefusedWait = 30 * time.Second
 // the other nodes. It does not check for logged-in users either, because the client does that
 // itself. The Reason is empty if the client can reboot the machine.
 func clientBlocked(p *know.Pass) model.Verdict {
-	if ver := windowBlocker(p, rebootCause{}); ver.Reason != "" {
+	if ver := scheduleBlocker(p, rebootCause{}); ver.Reason != "" {
 		return ver
 	}
 	return loginBlocker(p)

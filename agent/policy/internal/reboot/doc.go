@@ -14,8 +14,14 @@
 //   - A release of the lock that timed out can still take effect later. So before the reboot, the
 //     node marks the lock again, which gives the lock a new revision. The late release then fails,
 //     because it is valid only for the old revision.
-//   - A reboot that an operator requests does not wait for a reboot window or for logged-in users.
-//     All other rules apply.
+//   - A reboot that an operator requests does not wait for a reboot window, for the end of an
+//     excluded date, or for logged-in users. All other rules apply.
+//   - During a pause (pause.go), no node queues for a reboot, and a node that has not requested its
+//     reboot from logind yet releases the lock. The pause is part of each read of the lock, and
+//     etcd refuses to mark a slot for a reboot during a pause. A value that cannot be read counts as
+//     a pause.
+//   - If an operator holds the lock and then requests a reboot, the reboot uses that slot
+//     (operator.go), also during a pause. The slot stays the operator's.
 //   - If EC2 has scheduled a reboot, the node only warns, because an earlier reboot does not cancel
 //     that event.
 package reboot

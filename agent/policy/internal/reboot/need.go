@@ -22,8 +22,10 @@ const causesKept = 16
 // rebootCause describes why the agent should reboot this machine now.
 type rebootCause struct {
 	requested bool // an operator requested the reboot, so it waits for no window and no user
-	why       string
-	causes    []string // as in LastReboot.For
+	// underOperatorLock reports whether the operator also holds the lock, so that no pause applies.
+	underOperatorLock bool
+	why               string
+	causes            []string // as in LastReboot.For
 }
 
 // sourceOrder is the order in which the agent checks the reboot sources. It lacks
@@ -63,6 +65,7 @@ func rebootCauses(p *know.Pass) (rebootCause, model.Verdict) {
 	}
 	if o := rec.Reboot; o != nil && o.Boot == p.View.Self.Boot {
 		w.requested, w.why = true, strings.TrimSuffix("an operator: "+o.Why, ": ")
+		w.underOperatorLock = requestedUnderLock(p)
 	}
 	return w, none
 }
@@ -167,7 +170,7 @@ func updateReboots(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	change := false
-	if r.Reboot != nil && r.Reboot.Boot != p.View.Self.Boot {
+	if r.Reboot != nil && r.Reboot.Boot != p.View.Self.Boot && !awaitsScripts(p) {
 		r.Reboot, change = nil, true
 	}
 	if done := r.LastReboot; done != nil && done.Boot != p.View.Self.Boot {

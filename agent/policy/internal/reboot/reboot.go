@@ -87,8 +87,8 @@ func Track(p *know.Pass) {
 		n.ReservedRevision, n.ReservedSince = h.Revision, p.Now
 	}
 	w, _ := rebootCauses(p)
-	n.UsersSince = know.TrackSince(n.UsersSince, p.Now, w.exists() && !w.requested && len(p.View.Login.Value.Users) > 0 && windowBlocker(p, w).Reason == "")
-	if held && h.Boot != p.View.Self.Boot && (h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock) {
+	n.UsersSince = know.TrackSince(n.UsersSince, p.Now, w.exists() && !w.requested && len(p.View.Login.Value.Users) > 0 && scheduleBlocker(p, w).Reason == "")
+	if held && h.Boot != p.View.Self.Boot && isReboot(h) {
 		trackHealthAfterReboot(p, h)
 	} else {
 		n.HealthySince, n.UnhealthySince = time.Time{}, time.Time{}
@@ -133,7 +133,7 @@ func requestWaits(p *know.Pass, a *model.PendingClaim) bool {
 // localBlocker returns why this node must not reboot now, for example because users are logged in.
 // It does not check the other nodes. The Reason is empty if this node can reboot.
 func localBlocker(p *know.Pass, w rebootCause) model.Verdict {
-	if ver := windowBlocker(p, w); ver.Reason != "" {
+	if ver := scheduleBlocker(p, w); ver.Reason != "" {
 		return ver
 	}
 	if ver := loginBlocker(p); ver.Reason != "" {
@@ -175,10 +175,7 @@ const loginStale = 30 * time.Second
 
 // windowBlocker returns a verdict if a reboot must wait for a reboot window. The Reason is empty if
 // it need not wait.
-func windowBlocker(p *know.Pass, w rebootCause) model.Verdict {
-	if w.requested {
-		return model.Verdict{}
-	}
+func windowBlocker(p *know.Pass) model.Verdict {
 	open, next := p.Config.Reboot.Windows.At(p.Now)
 	p.Recheck = model.FirstOf(p.Recheck, next)
 	if open {

@@ -17,7 +17,7 @@ func Request(p *know.Pass, r model.Request) model.Verdict {
 		return know.Refuse(r, p.FirstRecord().Reason, "this node has not saved its first record yet: try again in a moment")
 	}
 	if r.Kind == model.CancelReboot {
-		if h, ok := p.OwnLock(); ok && h.Reason == model.LockForReboot && h.Phase == model.InProgress && h.Boot == p.View.Self.Boot {
+		if rebootBegun(p) {
 			return know.Refuse(r, model.Rebooting, "the reboot has begun")
 		}
 		if !have {
@@ -29,12 +29,28 @@ func Request(p *know.Pass, r model.Request) model.Verdict {
 	if ver, terminating := p.InstanceTerminating(); terminating {
 		return know.Refuse(r, ver.Reason, "the instance is terminating: this node leaves, and does not reboot")
 	}
-	if have {
-		return know.Accept(r, fmt.Sprintf("reboot requested at %s (%s); quorumd status shows what the reboot waits for",
-			rec.Reboot.Since.UTC().Format("2006-01-02 15:04:05"), rec.Reboot.Why))
+	h, underLock := operatorSlot(p)
+	if have && underLock == requestedUnderLock(p) {
+		return know.Accept(r, requestedText(p, *rec.Reboot))
 	}
 	rec.Reboot = &model.RebootRequest{Boot: p.View.Self.Boot, Why: r.Why, Since: p.Now}
+	if underLock {
+		rec.Reboot.Since = h.Since
+	}
 	return model.Verdict{Reason: model.RequestAccepted, Detail: r.Why, Action: model.WriteRecord{Why: "reboot request", Record: rec}}
+}
+
+// requestedText returns the answer to a reboot request that is saved.
+func requestedText(p *know.Pass, r model.RebootRequest) string {
+	const rest = "quorumd status shows what the reboot waits for"
+	if requestedUnderLock(p) {
+		return fmt.Sprintf("reboot requested (%s); this node keeps the operator's lock until quorumd lock release; %s", r.Why, rest)
+	}
+	text := fmt.Sprintf("reboot requested at %s (%s); ", r.Since.UTC().Format(time.DateTime), r.Why)
+	if pause, ok := activePause(p); ok {
+		return text + "the request waits, because reboots are paused " + pause.String()
+	}
+	return text + rest
 }
 
 // PreReboot answers a FleetLock client's request for the lock.

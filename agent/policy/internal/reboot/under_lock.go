@@ -30,9 +30,7 @@ func withLock(p *know.Pass, h model.Holder) model.Verdict {
 	case h.Phase == model.Reserved:
 		return keepReserved(p, h)
 	case h.Reason == model.LockForOperator:
-		// Do not release an operator's lock after a reboot. The operator is possibly still working on the
-		// machine.
-		return model.Verdict{Reason: model.LockHeldByOperator, Detail: h.Why}
+		return withOperatorLock(p, h)
 	case !same:
 		return finishReboot(p, h)
 	}
@@ -126,15 +124,11 @@ func notReady(p *know.Pass) model.Verdict {
 // rebootNow returns the action that reboots the machine, after this node has marked the lock as in
 // progress. If logind has accepted a reboot that did not happen, rebootNow requests it again.
 func rebootNow(p *know.Pass, h model.Holder) model.Verdict {
-	l, tried := p.View.Login, p.View.Outcomes[model.Reboot{}.Key()]
-	if l.Known() && l.Value.ShuttingDown {
-		return model.Verdict{Reason: model.Rebooting, Detail: "the machine is shutting down"}
+	if ver, ok := rebootUnderWay(p); ok {
+		return ver
 	}
 	reason := model.Rebooting
-	if tried.Done() {
-		if until := tried.Succeeded.Add(know.RebootWithin); p.Now.Before(until) {
-			return model.Verdict{Reason: model.Rebooting, Detail: "logind has accepted the reboot", Recheck: until}
-		}
+	if p.View.Outcomes[model.Reboot{}.Key()].Done() {
 		reason = model.RebootStalled
 	}
 	w, ver := rebootCauses(p)
@@ -151,10 +145,23 @@ func rebootNow(p *know.Pass, h model.Holder) model.Verdict {
 	}
 	// ver has an action only if this node's member has become the leader again. The action transfers
 	// the leadership.
-	if ver.Action != nil || disrupt.KeepDespite(p, ver, disrupt.BlockedLimit) {
+	if ver.Action != nil || h.Reason == model.LockForOperator || disrupt.KeepDespite(p, ver, disrupt.BlockedLimit) {
 		return ver
 	}
 	return releaseWithoutReboot(p, h, ver)
+}
+
+// rebootUnderWay reports whether the machine is shutting down, or logind has just accepted the reboot.
+func rebootUnderWay(p *know.Pass) (model.Verdict, bool) {
+	if l := p.View.Login; l.Known() && l.Value.ShuttingDown {
+		return model.Verdict{Reason: model.Rebooting, Detail: "the machine is shutting down"}, true
+	}
+	tried := p.View.Outcomes[model.Reboot{}.Key()]
+	if until := tried.Succeeded.Add(know.RebootWithin); tried.Done() && p.Now.Before(until) {
+		p.Recheck = model.FirstOf(p.Recheck, until)
+		return model.Verdict{Reason: model.Rebooting, Detail: "logind has accepted the reboot", Recheck: until}, true
+	}
+	return model.Verdict{}, false
 }
 
 // releaseWithoutReboot releases the lock because this node must not reboot now, for example because
@@ -178,7 +185,7 @@ func releaseWithoutReboot(p *know.Pass, h model.Holder, blocker model.Verdict) m
 // lastCheck returns why this node must not reboot, according to the newest observations. The Reason
 // is empty if the node can reboot.
 func lastCheck(p *know.Pass, w rebootCause) model.Verdict {
-	if ver := windowBlocker(p, w); ver.Reason != "" {
+	if ver := scheduleBlocker(p, w); ver.Reason != "" {
 		return ver
 	}
 	if ver := loginBlocker(p); ver.Reason != "" {

@@ -56,6 +56,7 @@ func Warnings(p *know.Pass) []model.Warning {
 		join.VersionWarnings(p, warn)
 		alarmWarnings(p, warn)
 	}
+	reboot.PauseWarnings(p, warn)
 	reboot.RepeatedWarnings(p, warn)
 	reboot.ScheduledWarning(p, warn)
 	reboot.RebooterWarnings(p, warn)

@@ -1,0 +1,85 @@
+package reboot
+
+import (
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// operatorSlot returns the slot that this node holds for an operator's work.
+func operatorSlot(p *know.Pass) (model.Holder, bool) {
+	h, held := p.OwnLock()
+	return h, held && h.Reason == model.LockForOperator && h.Phase == model.InProgress
+}
+
+// requestedUnderLock reports whether the saved reboot request was made while an operator held the
+// current slot. An earlier request must wait, because it would interrupt that operator's work.
+func requestedUnderLock(p *know.Pass) bool {
+	h, held := operatorSlot(p)
+	r := p.Record().Reboot
+	return held && r != nil && r.Since.Equal(h.Since)
+}
+
+// awaitsScripts reports whether the machine has possibly rebooted under an operator's lock, and the
+// post-reboot scripts have not succeeded yet. Only the saved request shows that they must run.
+func awaitsScripts(p *know.Pass) bool {
+	h, _ := operatorSlot(p)
+	done := p.View.Outcomes[model.ScriptsKey(model.ScriptsAfter)]
+	return !p.View.Lock.Ever() || requestedUnderLock(p) && !(done.Done() && done.Detail == disrupt.RevisionText(h))
+}
+
+// withOperatorLock returns the next step while an operator holds the slot h. The agent never releases
+// this slot, not even after a reboot, because the operator is possibly still working on the machine.
+func withOperatorLock(p *know.Pass, h model.Holder) model.Verdict {
+	held := model.Verdict{Reason: model.LockHeldByOperator, Detail: h.Why}
+	switch r := p.Record().Reboot; {
+	case !requestedUnderLock(p):
+		if r != nil && r.Boot == p.View.Self.Boot {
+			held.Detail += "; an earlier reboot request waits for the release: to reboot now, repeat the request"
+		}
+	case r.Boot == p.View.Self.Boot:
+		return rebootForOperator(p, h)
+	default:
+		if ver := whyNotRecovered(p, h); ver.Reason != "" {
+			return ver
+		}
+	}
+	return held
+}
+
+// rebootForOperator returns the next step of a reboot under an operator's slot h. The slot can be
+// hours old, so all conditions of a reboot are checked again.
+func rebootForOperator(p *know.Pass, h model.Holder) model.Verdict {
+	if ver, ok := rebootUnderWay(p); ok {
+		return ver
+	}
+	ver := notReady(p)
+	if ver.Reason == "" {
+		ver = disrupt.Blocker(p, p.Config.StaleAfter)
+	}
+	switch {
+	case ver.Reason != "" && !disrupt.IsTransient(ver):
+		return ver
+	case ver.Reason != "":
+		ver.Tasks = append(ver.Tasks, disrupt.ScriptsBegun(p, h)...)
+	case h.Boot != p.View.Self.Boot || disrupt.ReleasePending(p, h):
+		ver = model.Verdict{Reason: model.Rebooting, Detail: h.Why, Action: model.MarkInProgress{Revision: h.Revision}}
+	case !disrupt.PreRebootScriptsRan(p, h):
+		p.Next.ScriptsFor = h.Revision
+		ver = model.Verdict{Reason: model.PreRebootScripts, Tasks: disrupt.ScriptsBegun(p, h)}
+	default:
+		ver = rebootNow(p, h)
+	}
+	ver.Tasks = append(ver.Tasks, disrupt.Watch()...)
+	return ver
+}
+
+// rebootBegun reports whether it is too late to cancel an operator's reboot request.
+func rebootBegun(p *know.Pass) bool {
+	if requestedUnderLock(p) {
+		_, underWay := rebootUnderWay(p)
+		return underWay
+	}
+	h, held := p.OwnLock()
+	return held && h.Reason == model.LockForReboot && h.Phase == model.InProgress && h.Boot == p.View.Self.Boot
+}
