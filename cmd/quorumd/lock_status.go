@@ -151,6 +151,7 @@ func (u *ui) oneLock(l peer.Lock) error {
 		waits = fmt.Sprintf("%d waiting", n)
 	}
 	fmt.Fprintf(u.out, "%s\n", clean(fmt.Sprintf("group %s: slots %d, %s, %s", orUnknown(l.Group), l.Slots, state, waits)))
+	u.printPause(&l)
 	if len(l.Holders) > 0 {
 		var rows [][]string
 		for _, h := range l.Holders {

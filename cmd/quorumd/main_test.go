@@ -112,7 +112,7 @@ type scriptedAgent struct {
 // submit appends the request to the file requests, and returns the answer that the script
 // specifies.
 func (f *scriptedAgent) submit(_ context.Context, r model.Request) (model.AnswerRequest, error) {
-	line, err := json.Marshal(control.Request{Kind: string(r.Kind), Why: r.Why, Instance: string(r.Instance), Revision: r.Revision, Slots: r.Slots, Abandon: r.Abandon, Discard: r.Discard})
+	line, err := json.Marshal(control.Request{Kind: string(r.Kind), Why: r.Why, Instance: string(r.Instance), Revision: r.Revision, Slots: r.Slots, Until: r.Until, Abandon: r.Abandon, Discard: r.Discard})
 	if err != nil {
 		return model.AnswerRequest{}, err
 	}

@@ -18,8 +18,11 @@ func (a *app) rebootCommand() *cobra.Command {
 		Short: "Reboot this machine as soon as it holds the lock",
 		Long: `Request a reboot of this machine. The agent saves the request to disk and responds. The
 agent reboots the machine when this node holds the lock, the cluster can do without this
-node, and the scripts of pre-reboot.d have run. The agent does not wait for a reboot window
-(reboot.windows) or for users who are logged in.
+node, and the scripts of pre-reboot.d have run. The agent ignores reboot.windows,
+reboot.exclusions and users who are logged in, but it waits during 'quorumd pause-reboots'.
+
+After 'quorumd lock acquire' on this node, the reboot uses that lock, also during a pause.
+The node then keeps the lock until 'quorumd lock release'.
 
 'quorumd status' shows what the reboot waits for. The request survives a restart of the
 agent, and any reboot of the machine completes it. Two requests cause one reboot.`,

@@ -24,6 +24,7 @@ func (u *ui) report(r report, verbose bool) error {
 			fmt.Fprintf(u.out, "%s: the agent of %s: %s\n", u.paint(red, "no response"), clean(o.Instance), clean(o.Error))
 		}
 	}
+	u.printPause(r.Self.Lock)
 	for _, w := range r.Self.Decision.Warnings {
 		if c := r.Cluster.Command; c != "" && strings.HasSuffix(w.Detail, c) {
 			continue // the headline already shows this problem and its command
