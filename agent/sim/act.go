@@ -24,6 +24,7 @@ type call struct {
 	act       model.Action
 	responded Responded
 	began     time.Duration
+	clock     time.Time // the machine's clock when the action began
 	// number is the value of agent.action when this action began. A crash changes agent.action, and
 	// the result is then ignored.
 	number int
@@ -367,12 +368,16 @@ func (a *agent) effectEtcd(act model.Action, applied func()) error {
 	case model.EndNoSpace:
 		applied()
 		c.endNoSpace()
+	case model.WritePause:
+		return c.writePause(a.m, act)
+	case model.DeletePause:
+		return c.deletePause(act.Revision)
 	case model.MoveLeader:
 		return a.moveLeader(c, act.To)
 	case model.AcquireLock:
 		return c.acquire(a, act, applied)
 	case model.MarkInProgress:
-		return c.markInProgress(act.Revision, applied)
+		return c.markInProgress(a.m, a.View.Self.Boot, act.Revision, applied)
 	case model.ReleaseLock:
 		return c.release(act.Revision, applied)
 	}

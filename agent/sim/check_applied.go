@@ -11,6 +11,7 @@ import (
 func (e Applied) check(c *Checker, at time.Duration) {
 	if c.allowsDisruption(e) {
 		c.decided(at, e)
+		c.checkPause(at, e)
 		if e.Answers != model.LockAcquire {
 			c.instance(e.Instance).reboot.locked = true
 		}

@@ -23,6 +23,8 @@
 // client also makes mistakes. For example, it requests the lock for the next update before it has
 // released the lock of the last reboot.
 //
+// Operators pause and resume reboots, and reboot a node whose lock they hold (pause.go).
+//
 // With Options.Recover, the members that remain after a loss of the quorum recover the cluster
 // (recovery.go). Such runs lose the quorum in one of two ways: EC2 terminates most instances at
 // once, or the group replaces all members except one, while that one is cut off from the others.

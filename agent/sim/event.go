@@ -56,6 +56,8 @@ type Applied struct {
 	// ClockAdvanced is how far the machine's clock was set forward since its termination began.
 	ClockAdvanced time.Duration
 	Responded     Responded
+	// PausedFor is for how long reboots have been paused for this node, or 0 if they are not.
+	PausedFor time.Duration
 }
 
 // ClusterIs reports the true state of a cluster after a change.

@@ -167,6 +167,7 @@ func (w *world) scenario() {
 	w.scheduleHiding()
 	w.scheduleTags()
 	w.scheduleOutages()
+	w.schedulePauses()
 	w.at(w.opt.Length, w.heal)
 }
 

@@ -14,6 +14,7 @@ type lock struct {
 	holders      []model.Holder
 	queue        []queueEntry // the entries of both queues, oldest first
 	lastAcquired int64        // the revision at which a node last acquired a slot
+	pause        pause
 	// idleSince is when a slot became idle, see watchIdle. It is 0 if no slot is idle.
 	idleSince time.Duration
 }
@@ -88,7 +89,8 @@ func (c *cluster) checkIdle(since, at time.Duration) {
 }
 
 func (c *cluster) readLock() model.Lock {
-	l := model.Lock{Group: model.MembersGroup, Revision: c.rev, Slots: c.lock.slots, Holders: slices.Clone(c.lock.holders), LastAcquired: c.lock.lastAcquired}
+	l := model.Lock{Group: model.MembersGroup, Revision: c.rev, Slots: c.lock.slots, Holders: slices.Clone(c.lock.holders), LastAcquired: c.lock.lastAcquired,
+		Pause: c.lock.pause.Pause}
 	for _, p := range c.lock.queue {
 		w := model.Waiter{Instance: p.instance, Reason: p.task.Reason, Client: p.task.Client, Boot: p.boot, Revision: p.revision}
 		if leaves(p.task) {
@@ -211,14 +213,19 @@ func (c *cluster) isFirst(id model.InstanceID, leaving bool) bool {
 	return true
 }
 
-func (c *cluster) markInProgress(revision int64, applied func()) error {
+func (c *cluster) markInProgress(m *machine, boot string, revision int64, applied func()) error {
 	if c.noSpace {
 		return errNoSpace
 	}
 	for i, h := range c.lock.holders {
 		if h.Revision == revision {
+			reboots := h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock
+			if reboots && h.Phase == model.Reserved && c.lock.pause.lasts(m.clock()) && !c.w.opt.Variant.marksInPause() {
+				return errCompare
+			}
 			applied()
 			c.rev++
+			c.lock.holders[i].Boot = boot
 			c.lock.holders[i].Phase, c.lock.holders[i].Revision = model.InProgress, c.rev
 			c.lockChanged()
 			return nil

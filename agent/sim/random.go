@@ -22,6 +22,7 @@ const (
 	forHiding                     // the times at which facts are hidden
 	forTags                       // the times at which the group's tag is changed
 	forOutages                    // the times of outageFaults
+	forPauses                     // the times of pauseFaults
 )
 
 // newStream returns a seed's stream with the number n for a purpose.

@@ -17,6 +17,7 @@ var unreached = map[model.Reason]string{
 	model.Worker:                   "every node runs a member",
 	model.WrongGroup:               "only workers report this reason, and every node runs a member",
 	model.RebootSourceUnavailable:  "reboot sources always respond",
+	model.DateExcluded:             "no world excludes dates",
 	model.ForceElectionDisabled:    "forced elections are enabled in every world",
 	model.CorruptAlarm:             "data is never corrupt",
 	model.FinalBackup:              "only TestRestore keeps a group at zero",

@@ -178,7 +178,7 @@ func (m *machine) formSuccessor(old *cluster, index uint64, act model.BuildSucce
 	}
 	next.predecessor, next.index, next.minVersion, next.rev = old, index, old.minVersion, old.rev+1e9
 	next.replaced, next.electionsSince = slices.Clone(old.replaced), m.w.now
-	next.lock = lock{slots: old.lock.slots, holders: slices.Clone(old.lock.holders), lastAcquired: old.lock.lastAcquired}
+	next.lock = lock{slots: old.lock.slots, holders: slices.Clone(old.lock.holders), lastAcquired: old.lock.lastAcquired, pause: old.lock.pause}
 	me := next.members[0]
 	me.client, me.instance = m.clientURL(), m.id
 	next.changed()

@@ -20,7 +20,7 @@ func (a *agent) newCall(act model.Action) *call {
 			r.Agents = append(r.Agents, id)
 		}
 	}
-	return &call{act: act, began: a.w.now, number: a.action, responded: r}
+	return &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
 }
 
 // applied describes the agent's machine at the moment when a call takes effect.
@@ -32,6 +32,7 @@ func (a *agent) applied(c *call) Applied {
 		Etcd: m.version, Secret: a.w.etcds.secret, Restarts: m.etcd.restarts, WrongEtcd: m.wrong.runs,
 		ClockAdvanced: m.skew - m.lowestSkew,
 	}
+	e.PausedFor = a.pausedFor(c)
 	if i := m.group.find(m.id); i != nil {
 		e.Launching = i.state == model.StatePendingWait
 	}

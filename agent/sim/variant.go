@@ -11,18 +11,19 @@ import (
 // Variant is a policy that is broken on purpose. View changes the facts that Next gets, and Decide
 // changes the decision that Next returns. Invariant is the rule that must catch the broken policy.
 type Variant struct {
-	Name      string
-	Invariant Invariant
-	Recover   bool // the agents recover a lost quorum in the runs of this policy
-	Restore   bool // operators restore snapshots in the runs of this policy
-	Overwrite bool // the backup store accepts a second successor of a lost cluster
-	View      func(cfg model.Config, v *model.View)
-	Decide    func(cfg model.Config, v model.View, d *model.Decision)
+	Name         string
+	Invariant    Invariant
+	Recover      bool // the agents recover a lost quorum in the runs of this policy
+	Restore      bool // operators restore snapshots in the runs of this policy
+	Overwrite    bool // the backup store accepts a second successor of a lost cluster
+	MarksInPause bool // etcd does not compare the pause when it marks a slot as in progress
+	View         func(cfg model.Config, v *model.View)
+	Decide       func(cfg model.Config, v model.View, d *model.Decision)
 }
 
 // Variants lists the broken policies.
 func Variants() []Variant {
-	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), tagVariants(), lastDataVariants(), lyingVariants(), localVariants(), outageVariants()), []Variant{
+	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), tagVariants(), lastDataVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants()), []Variant{
 		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
 		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock, Decide: removeUnmarked},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},
