@@ -46,18 +46,24 @@ func (a *Agent) begin(ctx context.Context, d model.Decision) {
 	// Let the action finish even if the agent shuts down. After a cancellation, it would be unknown
 	// whether the action has taken effect.
 	parent, timeout := context.WithoutCancel(ctx), actionTimeout
-	switch d.Action.(type) {
+	switch act := d.Action.(type) {
 	case model.StartEtcd, model.RestartEtcd, model.StopEtcd, model.ArchiveData: // systemd and the disk can be slow
 		timeout = stopTimeout
 	case model.Defragment:
 		timeout = defragTimeout
+		if act.Offline { // this action starts etcd again when it is canceled
+			parent = ctx
+		}
 	case model.BuildSuccessor:
 		// Cancel this action when the agent shuts down, because the action can take half an hour. The
 		// agent repeats it after its next start.
 		parent, timeout = ctx, buildTimeout
 	}
+	parent, interrupt := context.WithCancelCause(parent)
+	a.interrupt = interrupt
 	ctx, cancel := context.WithTimeout(parent, timeout)
 	go func() {
+		defer interrupt(nil)
 		defer cancel()
 		e.detail, e.err = a.perform(ctx, d.Action)
 		a.ended <- e
@@ -185,7 +191,12 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 	case model.MoveLeader:
 		return "", a.deps.Members.MoveLeader(ctx, act.To)
 	case model.Defragment:
-		return "", a.deps.Members.Defragment(ctx, act.ClientURL)
+		if act.Offline {
+			return a.deps.Offline.Defragment(ctx, act.ClientURL)
+		}
+		return model.DefragOnline(act.Why), a.deps.Members.Defragment(ctx, act.ClientURL)
+	case model.EndDefragRequest:
+		return act.Err, a.deps.Members.EndDefragRequest(ctx, act.Err)
 	case model.EndNoSpace:
 		return "", a.deps.Members.EndNoSpace(ctx)
 	case model.AcquireLock:

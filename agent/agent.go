@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -75,10 +76,11 @@ type Agent struct {
 	history history
 
 	// Only the loop's goroutine uses the following fields.
-	seq       uint64             // number of decisions so far
-	warned    map[string]string  // details of the active warnings, by name
-	decisions logFilter          // selects the decisions and failures to log
-	cluster   model.ClusterState // the last logged state of the cluster
+	seq       uint64                  // number of decisions so far
+	warned    map[string]string       // details of the active warnings, by name
+	decisions logFilter               // selects the decisions and failures to log
+	cluster   model.ClusterState      // the last logged state of the cluster
+	interrupt context.CancelCauseFunc // cancels the newest action
 }
 
 // New creates an agent.
@@ -246,6 +248,8 @@ func (a *Agent) runPass(ctx context.Context) time.Time {
 	took := a.now().Sub(began)
 	if d.Action != nil {
 		a.begin(ctx, d)
+	} else if d.Interrupt != "" {
+		a.interrupt(errors.New("interrupted, because " + d.Interrupt))
 	}
 	if changed {
 		a.status.trigger()

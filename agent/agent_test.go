@@ -184,8 +184,10 @@ func (w *world) SaveReport(context.Context, model.ClusterID, string) error {
 	return w.note("save-report")
 }
 func (w *world) Defragment(context.Context, string) error { return w.note("defragment") }
-func (w *world) EndNoSpace(context.Context) error         { return w.note("end-no-space") }
-func (w *world) Version(context.Context) (string, error)  { return "3.6.16", nil }
+
+func (w *world) EndDefragRequest(context.Context, string) error { return w.note("end-defrag-request") }
+func (w *world) EndNoSpace(context.Context) error               { return w.note("end-no-space") }
+func (w *world) Version(context.Context) (string, error)        { return "3.6.16", nil }
 func (w *world) ClusterVersion(context.Context, []string) (string, error) {
 	return "3.6.0", nil
 }

@@ -17,7 +17,8 @@ type Deps struct {
 	States        UnitWatcher
 	Unit          Unit
 	Storage       Storage
-	Successor     SuccessorBuilder // nil if this node has no etcd
+	Successor     SuccessorBuilder    // nil if this node has no etcd
+	Offline       OfflineDefragmenter // nil if this node has no etcd
 	Peers         PeerReader
 	Certs         CertificateFiles // nil if there are no certificates to check
 	Version       VersionReader
@@ -122,6 +123,9 @@ type MemberChanger interface {
 	// SaveReport saves the report about the recovery of a lost cluster, unless it is already saved.
 	SaveReport(ctx context.Context, lost model.ClusterID, text string) error
 	Defragment(ctx context.Context, clientURL string) error
+	// EndDefragRequest ends the request of quorumd defrag --all for this node's member. The parameter
+	// failure is empty after a success.
+	EndDefragRequest(ctx context.Context, failure string) error
 	EndNoSpace(ctx context.Context) error
 }
 
@@ -203,6 +207,14 @@ type Unit interface {
 	// Stop stops etcd, and waits until it has stopped. If how.Pause is false, Stop also prevents
 	// systemd from starting etcd again.
 	Stop(ctx context.Context, how model.StopEtcd) error
+}
+
+// OfflineDefragmenter defragments this node's member while etcd is stopped.
+type OfflineDefragmenter interface {
+	// Defragment stops etcd, replaces its database with a copy, and starts etcd again, also after an
+	// error or if ctx ends. If the file cannot be replaced, the running etcd defragments it instead.
+	// The result is [model.DefragOffline], or the text of [model.DefragOnline].
+	Defragment(ctx context.Context, clientURL string) (how string, err error)
 }
 
 // VersionReader reads which version of etcd this node's unit starts.

@@ -15,6 +15,9 @@ type Service struct {
 	launch.Unit
 	// User is the value of User=: a name or a number. It is empty if the service runs as root.
 	User string
+	// Dependents are the units that need this one to run. With Requires= and similar settings, systemd
+	// stops them together with this unit, and does not start them again. With Upholds=, it undoes a stop.
+	Dependents []string
 }
 
 // ErrNoUnit means that systemd knows no unit with that name.
@@ -61,6 +64,10 @@ func parseService(props map[string]any) (out Service) {
 	out.StateDirectory, _ = props["StateDirectory"].([]string)
 	out.User, _ = props["User"].(string)
 	out.PassEnvironment, _ = props["PassEnvironment"].([]string)
+	for _, key := range []string{"RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "PropagatesStopTo", "UpheldBy"} {
+		names, _ := props[key].([]string)
+		out.Dependents = append(out.Dependents, names...)
+	}
 	parseMounts(props, &out.Unit)
 	files, _ := props["EnvironmentFiles"].([][]any)
 	for _, f := range files {

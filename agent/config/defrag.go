@@ -13,8 +13,10 @@ type Defrag struct {
 	MinFreeMiB int
 	// Windows are the time windows in which a defragmentation can begin. Default: always.
 	Windows []Window
+	// Online forbids the agent to stop etcd for a defragmentation. Default false.
+	Online bool
 }
 
 func (d Defrag) policy() model.DefragConfig {
-	return model.DefragConfig{FreePercent: d.FreePercent, MinFree: int64(d.MinFreeMiB) << 20, Windows: policyWindows(d.Windows)}
+	return model.DefragConfig{FreePercent: d.FreePercent, MinFree: int64(d.MinFreeMiB) << 20, Windows: policyWindows(d.Windows), Online: d.Online}
 }

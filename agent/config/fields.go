@@ -84,6 +84,7 @@ func fields(c *Config) []field {
 		{"defrag.free_percent", spelled{number{&c.Defrag.FreePercent, 0, 99}, percent}},
 		{"defrag.min_free_mib", spelled{number{&c.Defrag.MinFreeMiB, 0, 1 << 20}, mebibytes}},
 		{"defrag.windows", windows{&c.Defrag.Windows}},
+		{"defrag.online", flag{&c.Defrag.Online}},
 		{"endpoint.name", text{&c.Endpoint.Name, domain}},
 		{"endpoint.zone", text{&c.Endpoint.Zone, zone}},
 		{"endpoint.ttl", spelled{duration{&c.Endpoint.TTL, time.Second, 5 * time.Minute}, seconds}},

@@ -147,6 +147,7 @@ var meanings = map[string]string{
 
 	"defrag.free_percent": "The percentage of the database file that must be free before the agent [defragments](operate.md#defragment-etcd) it. With 0, the agent does so only on request.",
 	"defrag.min_free_mib": "How many MiB of the database file must also be free.",
+	"defrag.online":       "With `true`, the agent never stops etcd for a defragmentation. The member's clients then wait until it has ended.",
 	"defrag.windows":      "The [windows](reboots.md#windows) in which a defragmentation may begin. Default: always.",
 
 	"endpoint.name": "The [DNS name](clients.md#a-name-for-clients) that the agents point to the voters.",

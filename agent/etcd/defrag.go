@@ -52,21 +52,28 @@ func (c *Client) RequestDefrags(ctx context.Context) ([]model.InstanceID, error)
 // An operator can request the defragmentation with [Client.RequestDefrags]. After a success,
 // Defragment deletes the request. After a failure, Defragment adds the error to the request.
 func (c *Client) Defragment(ctx context.Context, clientURL string) error {
-	err := c.defragment(ctx, clientURL)
+	failure, err := "", c.defragment(ctx, clientURL)
 	if err != nil {
 		err = fmt.Errorf("defragment: %w", err)
-	}
-	key := c.keys().defragRequest(c.cfg.Self.Instance)
-	done := clientv3.OpDelete(key)
-	if err != nil {
-		done = clientv3.OpPut(key, err.Error())
+		failure = err.Error()
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timing.call)
 	defer cancel()
-	return errors.Join(err, c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
+	return errors.Join(err, c.EndDefragRequest(ctx, failure))
+}
+
+// EndDefragRequest deletes the request to defragment this node's member, if there is one. If failure
+// is not empty, it adds that text to the request instead.
+func (c *Client) EndDefragRequest(ctx context.Context, failure string) error {
+	key := c.keys().defragRequest(c.cfg.Self.Instance)
+	done := clientv3.OpDelete(key)
+	if failure != "" {
+		done = clientv3.OpPut(key, failure)
+	}
+	return c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
 		_, err := e.cl.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), ">", 0)).Then(done).Commit()
 		return err
-	}))
+	})
 }
 
 // defragment opens a separate connection, on which gRPC sends no pings. On an overloaded machine,

@@ -208,10 +208,14 @@ type Changer struct {
 
 // Defragment ends the uploads, and then defragments the member.
 func (m Changer) Defragment(ctx context.Context, clientURL string) error {
+	m.endUploads()
+	return m.Client.Defragment(ctx, clientURL)
+}
+
+func (m Changer) endUploads() {
 	if b := m.Backups.Load(); b != nil {
 		b.endUploads(errDefragments)
 	}
-	return m.Client.Defragment(ctx, clientURL)
 }
 
 type writerFunc func([]byte) (int, error)

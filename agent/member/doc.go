@@ -4,6 +4,7 @@
 //   - [Unit] writes etcd's settings, and starts and stops etcd through systemd.
 //   - [Dirs] finds etcd's directories, and [Storage] reads and archives their data.
 //   - [Backups] uploads snapshots of the member.
+//   - [Defragmenter] stops etcd to defragment its database.
 //   - [Successor] builds a new cluster from the member's data or from a backup.
 //   - [CertSets] has the certificates for the connections to members and agents.
 package member

@@ -56,6 +56,7 @@ func (d *Storage) Data() (model.Data, error) {
 		return model.Data{}, err
 	}
 	data.Dir, data.LowSpace, data.Volume = dirs.Data, datadir.LowSpace(dirs.Data), volume
+	data.Free = datadir.Free(dirs.Data)
 	if data.Empty {
 		if data.Mount, err = d.Dirs.MissingMount(ctx); err != nil {
 			return model.Data{}, err

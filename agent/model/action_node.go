@@ -59,12 +59,45 @@ func (ArchiveData) Kind() string            { return "archive-data" }
 func (a ArchiveData) Key() string           { return a.Kind() }
 func (ArchiveData) ChangedSources() Sources { return SetOf(SourceData) }
 
-// Defragment removes the free space from the database file of this node's member.
-type Defragment struct{ ClientURL string }
+// Defragment removes the free space from the database file of this node's member. The Detail of the
+// action's [Outcome] is [DefragOffline] if the agent has stopped etcd.
+type Defragment struct {
+	ClientURL string
+	// If Offline is set, the agent stops etcd, replaces the file with a copy, and starts etcd again.
+	// The member's clients then move to other members. If the agent finds that it cannot replace the
+	// file, it leaves etcd running, as without Offline. etcd then does the work, and its clients wait.
+	Offline bool
+	// The field Why tells why Offline is not set. It is only for the log, and can be empty.
+	Why string
+}
 
-func (Defragment) Kind() string            { return "defragment" }
-func (a Defragment) Key() string           { return a.Kind() }
-func (Defragment) ChangedSources() Sources { return SetOf(SourceHealth, SourceLocalEtcd) }
+// DefragOffline is the Detail of a [Defragment] that has stopped etcd, even if it failed later.
+const DefragOffline = "offline"
+
+// DefragOnline describes a defragmentation that leaves etcd running, and why it does.
+func DefragOnline(why string) string {
+	if why == "" {
+		return "online"
+	}
+	return "online, so the member's clients wait: " + why
+}
+
+// EndDefragRequest ends the request of quorumd defrag --all for this node's member, if there is one.
+// Err is why the member was not defragmented, or empty after a success.
+type EndDefragRequest struct{ Err string }
+
+func (EndDefragRequest) Kind() string            { return "end-defrag-request" }
+func (a EndDefragRequest) Key() string           { return a.Kind() }
+func (EndDefragRequest) ChangedSources() Sources { return SetOf(SourceLock) }
+
+func (Defragment) Kind() string  { return "defragment" }
+func (a Defragment) Key() string { return a.Kind() }
+func (a Defragment) ChangedSources() Sources {
+	if a.Offline {
+		return SetOf(SourceHealth, SourceLocalEtcd, SourceUnit, SourceData)
+	}
+	return SetOf(SourceHealth, SourceLocalEtcd)
+}
 
 // Reboot reboots the machine through logind.
 type Reboot struct{ Why string }

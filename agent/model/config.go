@@ -156,6 +156,8 @@ type DefragConfig struct {
 	// Windows are the times in which a defragmentation can begin. Without windows, it can begin at any
 	// time.
 	Windows Windows
+	// Online forbids the agent to stop etcd for a defragmentation.
+	Online bool
 }
 
 // DefaultConfig returns the defaults of quorumd.yaml.

@@ -43,6 +43,9 @@ type Decision struct {
 	Action Action
 	// Concern is the concern that returned the action, or empty if there is none.
 	Concern Concern
+	// Interrupt is why the running action must end early, or empty. Only an offline [Defragment] can be
+	// interrupted.
+	Interrupt string
 	// Tasks are the tasks that must run, without duplicates.
 	Tasks []Task
 	// Verdicts has the result of each concern.

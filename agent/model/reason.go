@@ -139,6 +139,7 @@ const (
 	AwaitSteadyState        Reason = "AwaitSteadyState"
 	RebootDone              Reason = "RebootDone"
 	Defragmenting           Reason = "Defragmenting"
+	NoRoomToDefragment      Reason = "NoRoomToDefragment"
 	LockHeldByOperator      Reason = "LockHeldByOperator"
 	LockReserved            Reason = "LockReserved"
 )

@@ -128,6 +128,9 @@ type Data struct {
 	Cluster ClusterID
 	// LowSpace names the file system if it has too little free space to start etcd.
 	LowSpace string
+	// Free is the free space on that file system in bytes, rounded down to MiB. It is 0 if it is
+	// unknown. On a full file system, LowSpace is set.
+	Free int64
 	// Volume is the volume on which the directory is stored now.
 	Volume Volume
 	// Mount is the directory's systemd mount unit if that unit is not active. Otherwise it is empty.

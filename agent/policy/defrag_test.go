@@ -65,7 +65,7 @@ func TestDefrag(t *testing.T) {
 		}, model.MovingLeader, model.MoveLeader{To: 2}},
 		"the lock is reserved, and all checks pass": {model.DefragConfig{FreePercent: 50}, func(v *model.View, _ *model.State) { v.Lock.Value.Holders = defragSlot(model.Reserved) }, model.Defragmenting, model.MarkInProgress{Revision: 7}},
 		"the lock is marked as in progress": {model.DefragConfig{FreePercent: 50}, func(v *model.View, _ *model.State) { defragmented(v, 48*time.Hour) }, model.Defragmenting,
-			model.Defragment{ClientURL: "https://1:2379"}},
+			model.Defragment{ClientURL: "https://1:2379", Offline: true}},
 		"the member is defragmented": {model.DefragConfig{FreePercent: 50}, func(v *model.View, _ *model.State) { defragmented(v, time.Second) }, model.ReleasingLock, model.ReleaseLock{Instance: "i-1", Revision: 7}},
 		"the member is defragmented, but does not serve": {model.DefragConfig{FreePercent: 50}, func(v *model.View, _ *model.State) {
 			defragmented(v, time.Second)

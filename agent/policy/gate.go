@@ -1,11 +1,13 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/election"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
@@ -118,7 +120,7 @@ func protectVoter(p *know.Pass, ver model.Verdict) string {
 	case model.RestartEtcd:
 		return needsAgreement(p, a)
 	case model.Defragment:
-		return defragForbidden(p)
+		return defragForbidden(p, a)
 	case model.StartEtcd:
 		return startForbidden(p)
 	case model.ArchiveData:
@@ -163,11 +165,27 @@ func cannotStartAgain(p *know.Pass) string {
 
 // defragForbidden returns why this node's member must not be defragmented now, or "" if it can be
 // defragmented.
-func defragForbidden(p *know.Pass) string {
+func defragForbidden(p *know.Pass, a model.Defragment) string {
+	if why := defrag.NoRoom(p); why != "" {
+		return why
+	}
+	if a.Offline {
+		return cmp.Or(needsLock(p, model.LockForDefrag), cannotStartAgain(p), needsOtherVoters(p))
+	}
 	if p.NoSpace() {
 		return "" // no node can acquire the lock now, so defrag.MakeRoom defragments one member after another
 	}
 	return needsLock(p, model.LockForDefrag)
+}
+
+// needsOtherVoters returns why the cluster cannot spare this node's voter for a while. It returns ""
+// if all other voters are healthy, and are a quorum.
+func needsOtherVoters(p *know.Pass) string {
+	total, others := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != p.Own })
+	if !p.ListIsFresh() || others < total-1 || others < model.Quorum(total) {
+		return fmt.Sprintf("%d other voters are known to be healthy, in a cluster of %d", others, total)
+	}
+	return ""
 }
 
 // startForbidden returns why etcd must not be started now, or "" if it can be started.

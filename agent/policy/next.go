@@ -70,6 +70,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	if p.Backups && !slices.Contains(d.Tasks, model.Task(model.Backup{Final: true})) {
 		d.Tasks = append(d.Tasks, model.Backup{})
 	}
+	d.Interrupt = defrag.Interrupt(p)
 	trackWaiting(p)
 	d.Writes = report.TrackWrites(p, d.Tasks)
 	d.Warnings, d.Recovered = report.Warnings(p), recovery.Recovered(p)

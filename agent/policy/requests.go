@@ -2,6 +2,7 @@ package policy
 
 import (
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/election"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
@@ -44,11 +45,7 @@ func handleRequest(p *know.Pass, r model.Request) model.Verdict {
 	case model.RequestReboot, model.CancelReboot:
 		return reboot.Request(p, r)
 	case model.RequestDefrag:
-		if _, ok := p.List.Find(p.Own); !ok {
-			return know.Refuse(r, model.NotVoter, "this node has no member to defragment")
-		}
-		p.Next.DefragRequestedAt = p.Now
-		return know.Accept(r, "the agent defragments this node's member as soon as it holds the lock; to watch the progress, run: quorumd status")
+		return defrag.Request(p, r)
 	}
 	// All other requests depend on the current state of the lock.
 	if !p.LockIsFresh() {

@@ -49,6 +49,10 @@ func (a *agent) begin(d model.Decision) {
 		a.m.restartAgent(a.m.delays.between(time.Second, 15*time.Second))
 		return
 	}
+	if d, ok := act.(model.Defragment); ok && d.Offline {
+		a.beginOffline(a.newCall(act))
+		return
+	}
 	effect, result, err := a.drawDelays(act)
 	if d.Concern == model.ConcernLeave && result > time.Second {
 		w.slowCalls = append(w.slowCalls, [2]time.Duration{w.now, w.now + result})
@@ -365,6 +369,8 @@ func (a *agent) effectEtcd(act model.Action, applied func()) error {
 			c.replaced = append(c.replaced, act.Lost)
 			c.changed()
 		}
+	case model.EndDefragRequest:
+		return c.endDefragRequest(a.m.id, act.Err)
 	case model.EndNoSpace:
 		applied()
 		c.endNoSpace()

@@ -35,6 +35,7 @@ func (e Applied) check(c *Checker, at time.Duration) {
 		c.completed(at, e, a)
 	case model.Defragment:
 		c.defragmented(at, e)
+		c.defragmentedOffline(at, e, a)
 	case model.ReleaseLock:
 		c.released(at, e, a)
 	case model.ArchiveData:

@@ -15,7 +15,8 @@ const (
 	// of the voters' agents publish the same restart plan.
 	MajorityReports Invariant = "MajorityReports"
 	// StartedAgain requires that etcd starts again after an agent has stopped it to force an
-	// election, even if agents or machines crash.
+	// election, even if agents or machines crash. After a stop for a defragmentation, etcd must start
+	// as soon as the cluster needs it.
 	StartedAgain Invariant = "StartedAgain"
 	// StartedOnce requires that no agent starts etcd while systemd is restarting it.
 	StartedOnce Invariant = "StartedOnce"

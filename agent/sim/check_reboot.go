@@ -233,6 +233,8 @@ func (c *Checker) releasedInProgress(at time.Duration, e Applied, s *clusterSeen
 		// The node had no member at the decision, and has only a learner when the request takes effect.
 	case h.Instance != e.Instance:
 		c.fail(at, LockKept, "%s removed the lock of %s, which is not terminated", e.Instance, h.Instance)
+	case h.Reason == model.LockForDefrag && votes && !s.wasUp(c.fresh(at, e), m.ID):
+		c.fail(at, LockKept, "%s released its lock after a defragmentation while its member is down", e.Instance)
 	case !i.reboot.locked:
 	case h.Boot == i.reboot.boot && i.reboot.rebooting:
 		c.fail(at, LockKept, "%s released its lock during its reboot", e.Instance)

@@ -56,6 +56,9 @@ func (w *world) planDefrags() {
 				m.disk.data.halfFree = m.disk.data.started
 			}
 			w.touchEtcd()
+			if c := w.current(); c != nil && rng.IntN(3) == 0 {
+				c.requestDefrags()
+			}
 		})
 	}
 }

@@ -25,6 +25,8 @@ type Ended struct{ Instance model.InstanceID }
 // Applied reports that an agent's action took effect, perhaps long after the agent's timeout. It
 // comes before the events that describe the effect, such as ClusterIs.
 type Applied struct {
+	// NoRoom reports whether the disk has no room for a copy of the database.
+	NoRoom   bool
 	Instance model.InstanceID
 	Action   model.Action
 	// Began is when the agent decided to take the action.

@@ -151,6 +151,9 @@ func (a *agent) pass() {
 		}
 	}
 	a.apply(w)
+	if d.Interrupt != "" {
+		a.interruptOffline(d.Interrupt)
+	}
 	if d.Action != nil && v.InFlight == nil {
 		a.begin(d)
 	} else if d.Action != nil {

@@ -42,6 +42,7 @@ type machine struct {
 	// bindMissing reports whether the missing mount is a bind mount that a script makes.
 	bindMissing bool
 	wrong       wrongEtcd
+	offline     offlineDefrag
 	etcd        etcd
 	// version is the etcd version that the machine's unit starts.
 	version          model.Version

@@ -12,6 +12,7 @@ var unreached = map[model.Reason]string{
 	model.UnitNotFound:             "every machine has etcd's unit",
 	model.PeerURLInUse:             "an old member is removed before a new instance with its address joins",
 	model.LowDiskSpace:             "disks are never full",
+	model.NoRoomToDefragment:       "only TestDefragWithoutRoom has a small disk",
 	model.AwaitEtcdImage:           "no machine downloads an image",
 	model.WeightedCapacity:         "no group gives weights to its instance types",
 	model.Worker:                   "every node runs a member",

@@ -47,6 +47,9 @@ func (a *agent) applied(c *call) Applied {
 		if o := a.w.machine(act.Instance); o != nil {
 			e.Discarded = o.discarded(c.began)
 		}
+	case model.Defragment:
+		_, inUse := d.dbSize()
+		e.NoRoom = m.freeSpace() < inUse
 	case model.StopEtcd:
 		e.GivesUp = !act.Pause && m.disk.record.Recovery.Open()
 	}

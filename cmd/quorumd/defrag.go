@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/etcd/defrag"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 )
@@ -28,8 +29,9 @@ is defragmented.
 With --all, the agents defragment all members, one after the other. The command shows which
 members are done. If you interrupt the command, the agents continue.
 
-While the member is defragmented, it does not respond. That time grows with the size of
-the database. Clients of the other members can continue to read and write.
+The agent stops etcd, copies its database, and starts etcd again. So the member's clients move
+to other members. If that is not possible or not safe, etcd defragments its database while it
+runs, and the member's clients wait. Nothing begins without room for a copy of the database.
 'quorumd status' shows what the node waits for.
 
 To do this automatically, set defrag.free_percent in the configuration.`,
@@ -52,6 +54,17 @@ To do this automatically, set defrag.free_percent in the configuration.`,
 		return err
 	}
 	return cmd
+}
+
+// copyDatabaseCommand is not for operators. The agent runs it as a child process.
+func copyDatabaseCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:    defrag.ChildCommand,
+		Short:  "Copy the open database of a stopped etcd to an empty file",
+		Hidden: true,
+		Args:   cobra.NoArgs,
+		RunE:   func(*cobra.Command, []string) error { return defrag.Child() },
+	}
 }
 
 // defragEvery is how often defragAll checks which requests are complete.

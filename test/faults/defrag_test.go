@@ -3,18 +3,24 @@
 package faults
 
 import (
+	"cmp"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/units"
 )
 
 // defragmentAll leaves 40 MB of free space in every database, and then runs quorumd defrag --all on
-// one node. Each member must be defragmented once.
+// one node. Each member must be defragmented once, while its etcd is stopped.
 func defragmentAll(w *world) error {
 	const maxSize = 10 << 20 // limit for the size of a defragmented database
 	client := get(w.Client(w.Endpoints()...))
@@ -39,15 +45,90 @@ func defragmentAll(w *world) error {
 		}
 	}
 	for _, h := range w.threeHosts() {
-		defrags := 0
-		for _, l := range get(h.Journal()) {
-			if l.Msg == hosts.Acted && l.Action == (model.Defragment{}).Kind() {
-				defrags++
-			}
-		}
-		if defrags != 1 {
-			return fmt.Errorf("%s was defragmented %d times, want once", h.ID, defrags)
+		if got := defragsOf(h); !slices.Equal(got, []string{model.DefragOffline}) {
+			return fmt.Errorf("the defragmentations of %s were %q, want one with a stopped etcd", h.ID, got)
 		}
 	}
 	return nil
+}
+
+// defragsOf returns how each defragmentation on a host has ended: with its detail, or with its error.
+func defragsOf(h *hosts.Host) (out []string) {
+	for _, l := range get(h.Journal()) {
+		if l.Action == (model.Defragment{}).Kind() && (l.Msg == hosts.Acted || l.Msg == hosts.Failed) {
+			out = append(out, cmp.Or(l.Error, l.Detail))
+		}
+	}
+	return out
+}
+
+// defragSuite returns a fleet in which defragmentations cannot stop etcd, or are interrupted.
+func defragSuite() suite {
+	const terminating = "defragment: interrupted, because this instance is terminating"
+	return suite{name: "interrupted defragmentations", waits: true, scenarios: []scenario{
+		{name: "the agent killed while etcd stops", smooth: true, within: 2 * time.Minute, run: defragInterrupted(model.DefragOffline, func(w *world, h *hosts.Host) error {
+			return w.KillAgent(h.ID) // the next agent process starts etcd, and repeats the work
+		})},
+		{name: "the agent stopped while etcd stops", smooth: true, run: defragInterrupted(model.DefragOffline, func(w *world, h *hosts.Host) error {
+			old := h.Machine().UnitPID(hosts.EtcdUnit)
+			must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
+			get(h.Machine().WaitUnit(w.ctx, hosts.EtcdUnit, func(s units.UnitState) bool { return s.Running() && s.MainPID != old }))
+			return h.Machine().StartUnit(hosts.AgentUnit)
+		})},
+		{name: "the instance terminated while etcd stops", smooth: true, within: 2 * time.Minute, run: defragInterrupted(terminating, func(w *world, h *hosts.Host) error {
+			return w.Terminate(h.ID)
+		})},
+		{name: "the database has a second hard link", run: defragLinkedFile},
+	}}
+}
+
+// defragInterrupted requests the defragmentation of a follower, and causes a fault while etcd stops.
+// The stop takes 7 s, because etcd waits that long for the end of a watch. A defragmentation must
+// then end with the given result.
+func defragInterrupted(result string, fault func(*world, *hosts.Host) error) func(*world) error {
+	return func(w *world) error {
+		ids, _ := w.followers()
+		h := w.Host(ids[0])
+		client := get(w.Client(h.ClientURL()))
+		defer client.Close()
+		<-client.Watch(w.ctx, "unused", clientv3.WithCreatedNotify())
+		before := len(defragsOf(h))
+		must(w.requestDefrag(h))
+		get(h.Machine().WaitUnit(w.ctx, hosts.EtcdUnit, func(s units.UnitState) bool { return !s.Running() }))
+		must(fault(w, h))
+		return w.awaitDefrag(h, before, result)
+	}
+}
+
+// defragLinkedFile checks that etcd keeps running if the agent cannot replace its database.
+func defragLinkedFile(w *world) error {
+	h := w.threeHosts()[0]
+	link, pid := filepath.Join(h.Dir, "link"), h.Machine().UnitPID(hosts.EtcdUnit)
+	db := filepath.Join(h.DataDir(), "member", "snap", "db")
+	must(os.Link(db, link))
+	before := len(defragsOf(h))
+	must(w.requestDefrag(h))
+	must(w.awaitDefrag(h, before, model.DefragOnline(db+" has a second hard link")))
+	if now := h.Machine().UnitPID(hosts.EtcdUnit); now != pid {
+		return fmt.Errorf("etcd on %s has the process id %d, want still %d", h.ID, now, pid)
+	}
+	return os.Remove(link)
+}
+
+func (w *world) requestDefrag(h *hosts.Host) error {
+	if out, err := exec.CommandContext(w.ctx, w.Binaries().Quorumd, "defrag", "--socket", h.ControlSocket()).CombinedOutput(); err != nil {
+		return fmt.Errorf("quorumd defrag: %w\n%s", err, out)
+	}
+	return nil
+}
+
+// awaitDefrag waits until a defragmentation on a host has ended with this result. It ignores the
+// given number of earlier ones.
+func (w *world) awaitDefrag(h *hosts.Host, before int, want string) error {
+	return w.await(fmt.Sprintf("a defragmentation on %s that ends with %q", h.ID, want), func() error {
+		if all := defragsOf(h)[before:]; !slices.Contains(all, want) {
+			return fmt.Errorf("the results are %q", all)
+		}
+		return nil
+	})
 }

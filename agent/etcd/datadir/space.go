@@ -23,6 +23,16 @@ func LowSpace(dir string) string {
 	return fmt.Sprintf("%s has less than %d MB left, which etcd needs to start", dir, StartSpace/1_000_000)
 }
 
+// Free returns the free space of a directory's file system in bytes, or 0 if it is unknown. It rounds
+// down to MiB, so that the result changes less often.
+func Free(dir string) int64 {
+	free, err := freeSpace(dir)
+	if err != nil {
+		return 0
+	}
+	return free >> 20 << 20
+}
+
 // CheckSpace returns an error if the file system of a directory has less free space than need, in
 // bytes. The directory need not exist.
 func CheckSpace(dir string, need int64) error {

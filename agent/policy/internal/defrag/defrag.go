@@ -1,6 +1,8 @@
 package defrag
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -14,10 +16,57 @@ import (
 const defragAgain = 24 * time.Hour
 
 // Disruption returns the disruption that defragments this node's member. During the
-// defragmentation, the member does not respond for about 3 s per GB of its database.
+// defragmentation, the member does not serve.
 func Disruption(p *know.Pass) disrupt.Disruption {
-	return disrupt.Disruption{LockReason: model.LockForDefrag, Text: "defragmentation", StartReason: model.Defragmenting, OwnBlocker: func() model.Verdict { return defragNotNeeded(p) },
-		OthersBlocker: func(maxAge time.Duration) model.Verdict { return disrupt.Blocker(p, maxAge) }, Prepare: func(model.Holder) model.Verdict { return disrupt.NoOtherLeader(p) }, Do: func(h model.Holder) model.Verdict { return defragNow(p, h) }}
+	return disrupt.Disruption{
+		LockReason: model.LockForDefrag, Text: "defragmentation", StartReason: model.Defragmenting,
+		OwnBlocker:    func() model.Verdict { return defragNotNeeded(p) },
+		OthersBlocker: func(maxAge time.Duration) model.Verdict { return disrupt.Blocker(p, maxAge) },
+		Prepare:       func(model.Holder) model.Verdict { return disrupt.NoOtherLeader(p) },
+		Do:            func(h model.Holder) model.Verdict { return defragNow(p, h) },
+	}
+}
+
+// Request answers an operator's request to defragment this node's member (quorumd defrag).
+func Request(p *know.Pass, r model.Request) model.Verdict {
+	if _, ok := p.List.Find(p.Own); !ok {
+		return know.Refuse(r, model.NotVoter, "this node has no member to defragment")
+	}
+	if why := NoRoom(p); why != "" {
+		return know.Refuse(r, model.NoRoomToDefragment, why)
+	}
+	p.Next.DefragRequestedAt = p.Now
+	how := ""
+	if why := whyOnline(p); why != "" {
+		how = "; the defragmentation is " + model.DefragOnline(why)
+	}
+	return know.Accept(r, "the agent defragments this node's member as soon as it holds the lock"+how+"; to watch the progress, run: quorumd status")
+}
+
+// requestIsOpen reports whether quorumd defrag --all waits for this node's member.
+func requestIsOpen(p *know.Pass) bool {
+	return slices.Contains(p.View.Lock.Value.Defrags, model.DefragRequest{Instance: p.View.Self.Instance})
+}
+
+// spareSpace is how many bytes must stay free next to the copy of the database. etcd needs them for
+// two segments of its log.
+const spareSpace = 128_000_000
+
+// NoRoom returns why a copy of the database does not fit on the disk. It returns "" if the copy
+// fits, or if the agent does not know the member's disk.
+func NoRoom(p *know.Pass) string {
+	d, need := p.View.Data.Value, p.View.Health[p.Own].Value.DBInUse+spareSpace
+	if !hasOwnData(p) || d.Free == 0 && d.LowSpace == "" || d.Free >= need {
+		return ""
+	}
+	return fmt.Sprintf("%s has %d MB left, but a defragmentation needs %d MB: enlarge the volume, or move old archives away",
+		d.Dir, d.Free/1_000_000, need/1_000_000)
+}
+
+// hasOwnData reports whether the data directory that the agent observes has the member's data.
+func hasOwnData(p *know.Pass) bool {
+	d := p.View.Data
+	return d.Known() && !d.Value.Empty && model.Identity{Member: d.Value.Member, Cluster: d.Value.Cluster} == p.ID
 }
 
 // defragNotNeeded returns why this node should not defragment its member now. It does not check the
@@ -25,7 +74,7 @@ func Disruption(p *know.Pass) disrupt.Disruption {
 func defragNotNeeded(p *know.Pass) model.Verdict {
 	own, last := p.View.Health[p.Own], p.View.Outcomes[model.Defragment{}.Key()]
 	size, free := own.Value.DBSize, own.Value.DBSize-own.Value.DBInUse
-	requested := p.Next.DefragRequestedAt.After(last.Ended) || slices.Contains(p.View.Lock.Value.Defrags, model.DefragRequest{Instance: p.View.Self.Instance})
+	requested := p.Next.DefragRequestedAt.After(last.Ended) || requestIsOpen(p)
 	again := last.Ended.Add(defragAgain)
 	switch limit := int64(p.Config.Defrag.FreePercent); {
 	case p.Config.Role == model.RoleWorker || !own.Known() || !requested && (limit == 0 || free < p.Config.Defrag.MinFree || free*100 < size*limit):
@@ -33,11 +82,26 @@ func defragNotNeeded(p *know.Pass) model.Verdict {
 	case !requested && p.Now.Before(again):
 		return model.Verdict{Reason: model.Idle, Recheck: again}
 	}
+	if why := NoRoom(p); why != "" {
+		ver := model.Verdict{Reason: model.NoRoomToDefragment, Detail: why}
+		if requestIsOpen(p) {
+			ver.Action = model.EndDefragRequest{Err: why}
+		}
+		return ver
+	}
 	if ver, unknown := p.TargetUnavailable(); unknown {
 		return ver
 	}
 	if open, next := p.Config.Defrag.Windows.At(p.Now); !open && !requested {
 		return model.Verdict{Reason: model.AwaitWindow, Detail: "the defragmentation waits until " + next.UTC().Format(time.DateTime), Recheck: next}
+	}
+	return unhealthy(p, p.Config.StaleAfter)
+}
+
+// unhealthy returns why this node is not healthy. The Reason is empty if it is healthy.
+func unhealthy(p *know.Pass, maxAge time.Duration) model.Verdict {
+	if ok, what := p.NodeHealthy(maxAge); !ok {
+		return model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}
 	}
 	return model.Verdict{}
 }
@@ -45,13 +109,18 @@ func defragNotNeeded(p *know.Pass) model.Verdict {
 // defragNow defragments the member once while this node holds the lock, and releases the lock when
 // the member serves again.
 func defragNow(p *know.Pass, h model.Holder) model.Verdict {
-	ver, last := model.Verdict{Reason: model.Defragmenting, Detail: "the defragmentation is complete"}, p.View.Outcomes[model.Defragment{}.Key()]
-	if !last.Ended.After(p.View.Outcomes[model.MarkInProgress{}.Key()].Succeeded) {
-		if ver = disrupt.Blocker(p, p.Config.FreshWithin); ver.Reason == "" {
-			ver = disrupt.NoOtherLeader(p)
-		}
-		if ver.Reason == "" {
-			return model.Verdict{Reason: model.Defragmenting, Action: model.Defragment{ClientURL: p.View.MemberURL()}}
+	if a, runs := running(p); runs {
+		return defragmenting(a)
+	}
+	last := p.View.Outcomes[model.Defragment{}.Key()]
+	tried := last.Ended.After(p.View.Outcomes[model.MarkInProgress{}.Key()].Succeeded)
+	ver := model.Verdict{Reason: model.Defragmenting, Detail: cmp.Or(last.LastErr, "the defragmentation is complete")}
+	if !tried {
+		if ver = lastCheck(p); ver.Reason == "" {
+			why := whyOnline(p)
+			a := model.Defragment{ClientURL: p.View.MemberURL(), Offline: why == "", Why: why}
+			ver = defragmenting(a)
+			ver.Action = a
 		}
 		if ver.Action != nil || disrupt.KeepDespite(p, ver, disrupt.BlockedLimit) {
 			return ver
@@ -59,11 +128,45 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 	}
 	// If the last request timed out, or if the agent sent a request and then restarted, etcd is
 	// possibly still defragmenting. So keep the lock for a minute (know.LateLimit).
-	if until := model.LastOf(last.Ended, p.View.Started).Add(know.LateLimit); !last.Done() && p.Now.Before(until) {
-		return model.Verdict{Reason: model.Defragmenting, Detail: last.LastErr, Recheck: until}
+	ended := last.Done() || last.Detail == model.DefragOffline
+	if until := model.LastOf(last.Ended, p.View.Started).Add(know.LateLimit); !ended && p.Now.Before(until) {
+		return model.Verdict{Reason: model.Defragmenting, Detail: ver.Detail, Recheck: until}
 	}
-	if ok, what := p.NodeHealthy(p.Config.FreshWithin); !ok {
-		return model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}
+	if wait := unhealthy(p, p.Config.FreshWithin); wait.Reason != "" {
+		return wait
+	}
+	// Without this step, the open request would cause the next defragmentation. While the database is
+	// full, etcd does not accept the text of an error.
+	if tried && requestIsOpen(p) && (last.Done() || !p.NoSpace()) {
+		ver.Action = model.EndDefragRequest{Err: last.LastErr}
+		return ver
 	}
 	return disrupt.ReleaseBecause(h, ver)
+}
+
+// lastCheck returns why the defragmentation must not begin, according to the newest observations.
+// The Reason is empty if it can begin.
+func lastCheck(p *know.Pass) model.Verdict {
+	if ver := disrupt.Blocker(p, p.Config.FreshWithin); ver.Reason != "" {
+		return ver
+	}
+	if why := NoRoom(p); why != "" {
+		return model.Verdict{Reason: model.NoRoomToDefragment, Detail: why}
+	}
+	// If an earlier agent process has ended during its defragmentation, etcd must first run again.
+	if ver := unhealthy(p, p.Config.FreshWithin); ver.Reason != "" {
+		return ver
+	}
+	if u := p.View.Unit.Value; u.Active == "deactivating" || u.Queued() {
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "systemd stops or restarts etcd"}
+	}
+	return disrupt.NoOtherLeader(p)
+}
+
+// defragmenting returns the verdict that describes a defragmentation, without an action.
+func defragmenting(a model.Defragment) model.Verdict {
+	if a.Offline {
+		return model.Verdict{Reason: model.Defragmenting, Detail: "the agent stops etcd, copies its database, and starts it again"}
+	}
+	return model.Verdict{Reason: model.Defragmenting, Detail: model.DefragOnline(a.Why)}
 }

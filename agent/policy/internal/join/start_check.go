@@ -42,6 +42,9 @@ func openStartCheck(p *know.Pass) {
 	}
 	_, starts := last.Action.(model.StartEtcd)
 	_, restarts := last.Action.(model.RestartEtcd)
+	if _, ok := last.Action.(model.Defragment); ok {
+		restarts = p.View.Outcomes[last.Action.Key()].Detail == model.DefragOffline
+	}
 	if (starts || restarts) && !last.Ended.Equal(c.At) {
 		c.At, c.Open = last.Ended, true
 		c.OwnPort = p.View.Outcomes[last.Action.Key()].Detail != model.PortTaken || restarts && c.PortConfirmed

@@ -1,0 +1,151 @@
+package policy
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// aboutToDefragment returns the view of a node that has marked the lock for a defragmentation.
+func aboutToDefragment() model.View {
+	v, marked := halfEmpty(), t0.Add(-time.Minute)
+	v.Lock.Value.Holders = defragSlot(model.InProgress)
+	v.Outcomes[model.MarkInProgress{}.Key()] = model.Outcome{Ended: marked, Succeeded: marked}
+	return v
+}
+
+func smallCluster(cfg *model.Config, v *model.View) {
+	cfg.Reboot.SmallClusters = true
+	twoVoters(v)
+}
+
+// TestDefragStopsEtcd checks that the agent stops etcd for a defragmentation only if that is safe.
+func TestDefragStopsEtcd(t *testing.T) {
+	for why, change := range map[string]func(*model.Config, *model.View){
+		"":                      func(*model.Config, *model.View) {},
+		"defrag.online is true": func(cfg *model.Config, _ *model.View) { cfg.Defrag.Online = true },
+		"the cluster has no quorum without this member":                    smallCluster,
+		"systemd does not report that etcd's unit runs":                    func(_ *model.Config, v *model.View) { v.Unit = model.Fact[model.Unit]{Err: "no bus"} },
+		"the member's data directory is unknown, and so is its free space": func(_ *model.Config, v *model.View) { v.Data.Err = "denied" },
+	} {
+		cfg, v := model.DefaultConfig(), aboutToDefragment()
+		change(&cfg, &v)
+		_, d := Next(cfg, model.State{}, v)
+		if diff := cmp.Diff(model.Action(model.Defragment{ClientURL: "https://1:2379", Offline: why == "", Why: why}), d.Action); diff != "" {
+			t.Errorf("action (-want +got):\n%s\nverdict: %+v", diff, d.Verdicts[model.ConcernReboot])
+		}
+	}
+}
+
+// TestGateOfOfflineDefrag checks the gate alone, as if a concern had made a mistake.
+func TestGateOfOfflineDefrag(t *testing.T) {
+	for name, change := range map[string]func(*model.Config, *model.View){
+		"":                      func(*model.Config, *model.View) {},
+		"two voters":            smallCluster,
+		"another voter is down": func(_ *model.Config, v *model.View) { v.Health[3] = model.Fact[model.Health]{Err: "refused"} },
+		"no room":               func(_ *model.Config, v *model.View) { v.Data.Value.Free = 1 << 29 },
+		"a mount is missing":    func(_ *model.Config, v *model.View) { v.Data.Value.Unmounted = "/var/lib/etcd" },
+		"no lock during the NOSPACE alarm": func(_ *model.Config, v *model.View) {
+			own := v.Health[1]
+			own.Value.ReadOnly = true
+			v.Health[1], v.Lock.Value.Holders = own, nil
+		},
+	} {
+		cfg, v := model.DefaultConfig(), aboutToDefragment()
+		change(&cfg, &v)
+		why := protectVoter(newPass(cfg, model.State{}, &v), model.Verdict{Action: model.Defragment{Offline: true}})
+		if (why == "") != (name == "") {
+			t.Errorf("case %q: the gate's objection is %q", name, why)
+		}
+	}
+}
+
+// TestDefragNeedsRoom checks that a node without room for a copy does not acquire the lock, and that
+// an operator learns why.
+func TestDefragNeedsRoom(t *testing.T) {
+	const why = "/var/lib/etcd has 536 MB left, but a defragmentation needs 664 MB: enlarge the volume, or move old archives away"
+	for name, c := range map[string]struct {
+		change func(*model.View)
+		want   model.Action
+	}{
+		"automatic":    {func(*model.View) {}, nil},
+		"defrag --all": {func(v *model.View) { v.Lock.Value.Defrags = []model.DefragRequest{{Instance: "i-1"}} }, model.EndDefragRequest{Err: why}},
+		"defrag": {func(v *model.View) { v.Requests = []model.Request{{ID: "1", Kind: model.RequestDefrag}} },
+			model.AnswerRequest{ID: "1", Reason: model.NoRoomToDefragment, Answer: why}},
+	} {
+		cfg, v := model.DefaultConfig(), halfEmpty()
+		cfg.Defrag.FreePercent, v.Data.Value.Free = 50, 1<<29
+		c.change(&v)
+		_, d := Next(cfg, model.State{}, v)
+		if ver := d.Verdicts[model.ConcernReboot]; ver.Reason != model.NoRoomToDefragment || !cmp.Equal(c.want, d.Action) {
+			t.Errorf("%s: got the action %+v and the verdict %+v, want the action %+v", name, d.Action, ver, c.want)
+		}
+	}
+}
+
+func TestDefragInterrupted(t *testing.T) {
+	down := model.Fact[model.Health]{Err: "refused"}
+	for name, c := range map[string]struct {
+		change func(*model.View)
+		want   string
+	}{
+		"nothing happens": {func(*model.View) {}, ""},
+		"one probe fails": {func(v *model.View) { v.Health[3] = down }, ""},
+		"the quorum is lost": {func(v *model.View) { v.Health[3], v.Members.Err = down, "timeout" },
+			"the other voters have no quorum without this member"},
+		"this instance terminates":    {func(v *model.View) { v.Lifecycle.Value = model.TargetTerminated }, "this instance is terminating"},
+		"another instance terminates": {func(v *model.View) { v.Group.Value.Instances[2].State = model.StateTerminatingWait }, "the instance i-3 is terminating"},
+	} {
+		v := aboutToDefragment()
+		v.InFlight = &model.InFlight{Action: model.Defragment{Offline: true}, Started: t0}
+		v.Health[1], v.Unit.Value = down, model.Unit{Load: "loaded", Active: "inactive"}
+		c.change(&v)
+		if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Interrupt != c.want || d.Action != nil {
+			t.Errorf("%s: got the interruption %q and the action %v, want %q and no action", name, d.Interrupt, d.Action, c.want)
+		}
+	}
+}
+
+// TestAfterOfflineDefrag checks the steps after the action, and after a crash of the agent.
+func TestAfterOfflineDefrag(t *testing.T) {
+	at := t0.Add(-time.Second)
+	ended := func(v *model.View, err string) {
+		last := model.Outcome{Ended: at, Succeeded: at, Detail: model.DefragOffline}
+		if err != "" {
+			last = model.Outcome{Ended: at, Failures: 1, LastErr: err, Detail: model.DefragOffline}
+		}
+		v.Outcomes[model.Defragment{}.Key()], v.Last = last, model.LastAction{Action: model.Defragment{Offline: true}, Ended: at}
+	}
+	open := []model.DefragRequest{{Instance: "i-1"}}
+	for name, c := range map[string]struct {
+		change func(*model.View)
+		want   string // the kind of the action, and the request's error
+	}{
+		"the request is open":          {func(v *model.View) { ended(v, ""); v.Lock.Value.Defrags = open }, "end-defrag-request"},
+		"it failed, and etcd is back":  {func(v *model.View) { ended(v, "damaged") }, "release-lock"},
+		"it failed, with open request": {func(v *model.View) { ended(v, "damaged"); v.Lock.Value.Defrags = open }, "end-defrag-request damaged"},
+		"the agent crashed while etcd was stopped": {func(v *model.View) {
+			v.Health[1], v.Unit.Value = model.Fact[model.Health]{Err: "refused"}, model.Unit{Load: "loaded", Active: "inactive"}
+		}, "start-etcd"},
+		"the agent crashed, and etcd starts": {func(v *model.View) { v.Health[1] = model.Fact[model.Health]{Err: "refused"} }, ""},
+	} {
+		v := aboutToDefragment()
+		c.change(&v)
+		st, d := Next(model.DefaultConfig(), model.State{}, v)
+		got := ""
+		if d.Action != nil {
+			end, _ := d.Action.(model.EndDefragRequest)
+			got = strings.TrimSpace(d.Action.Kind() + " " + end.Err)
+		}
+		if got != c.want {
+			t.Errorf("%s: got the action %q, want %q; verdict: %+v", name, got, c.want, d.Verdicts[model.ConcernReboot])
+		}
+		if v.Last.Action != nil && !st.Start.At.Equal(at) {
+			t.Errorf("%s: the agent does not check the etcd that the defragmentation has started", name)
+		}
+	}
+}
