@@ -12,6 +12,8 @@
 //	         the completed hook
 //	stall    how long a client waits for a write while the leader's node leaves, and after the
 //	         leader's etcd is killed
+//	connected
+//	         how long a client with one connection waits for a write while its member's node leaves
 //	idle     memory, CPU time and AWS calls of idle agents with backups, a DNS name and
 //	         certificates; size of the binary
 //	replace  how long the replacement of a node takes, compared with a script that replaces an etcd
@@ -80,7 +82,7 @@ func exitCode(err error) int {
 // options are the flags of a run.
 type options struct {
 	parts   []string      // names of the parts to measure
-	samples int           // number of samples for the parts "leave" and "stall"
+	samples int           // number of samples for the parts "leave", "stall" and "connected"
 	idle    time.Duration // how long to measure idle agents
 	sizes   []int         // cluster sizes for the parts "replace" and "stuck"
 	waiters []int         // numbers of waiting nodes for the part "lock"
@@ -100,6 +102,7 @@ var parts = []struct {
 	{"idle", measureIdle},
 	{"leave", measureLeave},
 	{"stall", measureStall},
+	{"connected", measureConnected},
 	{"replace", measureReplace},
 	{"lock", measureLock},
 	{"stuck", measureStuck},
@@ -139,7 +142,7 @@ func newRoot() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&o.parts, "parts", partNames(), "names of the parts to measure")
-	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave" and "stall"; the parts "stuck" and "recover" take half as many`)
+	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave", "stall" and "connected"; the parts "stuck" and "recover" take half as many`)
 	f.DurationVar(&o.idle, "idle", 2*time.Minute, "how long to measure idle agents")
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
