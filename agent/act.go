@@ -34,7 +34,7 @@ type endedAction struct {
 	concern model.Concern
 	reason  model.Reason
 	began   time.Time
-	detail  string
+	result  model.Result // nil if the action has returned nothing
 	err     error
 }
 
@@ -65,7 +65,7 @@ func (a *Agent) begin(ctx context.Context, d model.Decision) {
 	go func() {
 		defer interrupt(nil)
 		defer cancel()
-		e.detail, e.err = a.perform(ctx, d.Action)
+		e.result, e.err = a.resultOf(ctx, d.Action)
 		a.ended <- e
 	}()
 }
@@ -140,8 +140,26 @@ func (a *Agent) failureLevel(key string, r model.Outcome) slog.Level {
 	return slog.LevelDebug
 }
 
-// perform runs an action. It returns the result as text for later decisions, for example the id of
-// a new learner.
+// resultOf runs an action, and returns its result for later decisions.
+func (a *Agent) resultOf(ctx context.Context, act model.Action) (result model.Result, err error) {
+	switch act := act.(type) {
+	case model.ReadLogEnd:
+		result, err = a.deps.Successor.LogEnd(ctx)
+	case model.ClaimData:
+		result, err = a.deps.Successor.Claim(ctx, act.Lost, act.Successor)
+	case model.FindBackup:
+		result, err = a.deps.Backups.Newest(ctx, act.Cluster)
+	default:
+		detail, err := a.perform(ctx, act)
+		return model.Note(detail), err
+	}
+	if err != nil {
+		return nil, err
+	}
+	return result, nil
+}
+
+// perform runs an action whose result is only text, for example the id of a new learner.
 func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, err error) {
 	switch act := act.(type) {
 	case model.WriteRecord:
@@ -158,16 +176,10 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return "", a.deps.Tags.ReplaceTag(ctx, act.Old, act.New)
 	case model.TagInstance:
 		return "", a.deps.MemberTags.TagInstance(ctx, act.Cluster)
-	case model.ReadLogEnd:
-		return resultText(a.deps.Successor.LogEnd(ctx))
 	case model.BuildSuccessor:
 		return "", a.deps.Successor.Build(ctx, act)
-	case model.ClaimData:
-		return resultText(a.deps.Successor.Claim(ctx, act.Lost, act.Successor))
 	case model.RecordCluster:
 		return "", a.deps.Successor.Record(ctx, act)
-	case model.FindBackup:
-		return a.deps.Backups.Newest(ctx, act.Cluster)
 	case model.StartEtcd:
 		return a.startEtcd(ctx, act)
 	case model.StopEtcd:
@@ -262,7 +274,7 @@ func (a *Agent) setSlots(ctx context.Context, n int) error {
 func (a *Agent) finish(e endedAction) {
 	end, lock := a.now(), a.deps.Lock.LastRead()
 	a.facts.mu.Lock()
-	r, now := a.facts.ActionEnded(end, e.detail, e.err, lock)
+	r, now := a.facts.EndAction(end, e.result, e.err, lock)
 	lockKnown := a.facts.View.Lock.Known()
 	waitingSince := cmp.Or(a.facts.State.QueuedSince, a.facts.State.WaitingSince)
 	ans, _ := model.Answer(e.action)
@@ -299,8 +311,8 @@ func (a *Agent) logEnd(e endedAction, end time.Time, result string, r model.Outc
 	if t := target(e.action); t != "" {
 		attrs = append(attrs, "target", t)
 	}
-	if e.detail != "" {
-		attrs = append(attrs, "detail", e.detail)
+	if r.Detail != "" {
+		attrs = append(attrs, "detail", r.Detail)
 	}
 	if e.err != nil {
 		a.log.Log(context.Background(), a.failureLevel(e.action.Key(), r), "action failed", append(attrs, "result", result, "failures", r.Failures, "error", e.err)...)

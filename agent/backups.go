@@ -18,9 +18,8 @@ type Backups interface {
 	Backup(ctx context.Context, task model.Backup) (LastBackup, error)
 	// History returns what the store knows about all clusters.
 	History(ctx context.Context) (model.History, error)
-	// Newest returns the newest backup of a cluster, formatted by [model.FoundBackup.Text]. It
-	// returns "" if there is none.
-	Newest(ctx context.Context, cluster model.ClusterID) (string, error)
+	// Newest returns the newest backup of a cluster, or zero if there is none.
+	Newest(ctx context.Context, cluster model.ClusterID) (model.FoundBackup, error)
 }
 
 // LastBackup is the newest backup of the cluster.

@@ -22,7 +22,9 @@ type store struct {
 	fail  int // how many uploads fail, counted from the first one
 }
 
-func (s *store) Newest(context.Context, model.ClusterID) (string, error) { return "", nil }
+func (s *store) Newest(context.Context, model.ClusterID) (model.FoundBackup, error) {
+	return model.FoundBackup{}, nil
+}
 
 func (s *store) History(context.Context) (model.History, error) { return nil, nil }
 

@@ -96,7 +96,7 @@ func TestOutdatedLock(t *testing.T) {
 	lock.onRead = func() { // the action ends during the read
 		now = now.Add(time.Second)
 		a.facts.View.InFlight = &model.InFlight{Action: model.ReleaseLock{Revision: 5}, Started: now}
-		a.facts.ActionEnded(now, "", nil, model.Lock{Revision: 7})
+		a.facts.EndAction(now, nil, nil, model.Lock{Revision: 7})
 	}
 	a.observeLock(t.Context())
 	if got := a.facts.snapshot().Lock.Value.Revision; got != 7 {

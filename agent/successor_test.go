@@ -76,11 +76,11 @@ func TestRecoveryActions(t *testing.T) {
 		if got := v.Tagged.Value["i-a"].Cluster; got != 77 {
 			t.Errorf("the tag of this instance names cluster %s, want 4d", got)
 		}
-		if got := v.Outcomes[model.ReadLogEnd{}.Key()].Detail; got != "3.17" {
-			t.Errorf("the log ends at %q, want 3.17 (term 3, index 17)", got)
+		if got := v.Outcomes[model.ReadLogEnd{}.Key()]; got.Result != (model.LogEnd{Term: 3, Index: 17}) || got.Detail != "3.17" {
+			t.Errorf("the log ends at %+v, want 3.17 (term 3, index 17)", got)
 		}
-		if got := v.Outcomes[model.ClaimData{Lost: 77}.Key()].Detail; got != "4f i-b arn" {
-			t.Errorf("the successor is %q, want 4f i-b arn (its cluster, instance and group)", got)
+		if got := v.Outcomes[model.ClaimData{Lost: 77}.Key()]; got.Result != (model.Successor{Cluster: 0x4f, Instance: "i-b", Group: "arn"}) || got.Detail != "4f i-b arn" {
+			t.Errorf("the successor is %+v, want 4f i-b arn (its cluster, instance and group)", got)
 		}
 		stop()
 		w.wantActions(t, "tag-instance", "read-log-end", "claim-data", "replace-tag", "record-cluster", "build-successor canceled")

@@ -60,7 +60,7 @@ func New(cfg model.Config, poll time.Duration, self model.Self, record model.Rec
 
 // Work is what the driver must do after a call of [Core.Pass].
 type Work struct {
-	// Decision has the action to begin, if there is one. The driver calls [Core.ActionEnded] when
+	// Decision has the action to begin, if there is one. The driver calls [Core.EndAction] when
 	// the action has ended.
 	Decision model.Decision
 	// Changed lists the concerns whose reason has changed.
@@ -117,14 +117,18 @@ func (c *Core) Pass(v model.View) Work {
 // Reason returns the last reason of a concern, for example why the agent does not reboot this node.
 func (c *Core) Reason(of model.Concern) model.Reason { return c.reasons[of] }
 
-// ActionEnded records how the running action ended. The parameter lock is the last known state of
-// the lock. If the action has changed the lock, this state already contains the change. ActionEnded
-// returns the outcome, and the sources that the driver must observe now.
-func (c *Core) ActionEnded(end time.Time, detail string, err error, lock model.Lock) (model.Outcome, model.Sources) {
+// EndAction records how the running action ended. The parameter lock is the last known state of
+// the lock. If the action has changed the lock, this state already contains the change. EndAction
+// returns the outcome, and the sources that the driver must observe now. result can be nil.
+func (c *Core) EndAction(end time.Time, result model.Result, err error, lock model.Lock) (model.Outcome, model.Sources) {
 	v, act, began := &c.View, c.View.InFlight.Action, c.View.InFlight.Started
 	v.InFlight = nil
 	v.Last = model.LastAction{Action: act, Ended: end}
-	r := c.RecordOutcome(act.Key(), began, end, detail, err)
+	r := v.Outcomes[act.Key()].After(began, end, err)
+	if r.Result, r.Detail = result, ""; result != nil {
+		r.Detail = result.Text()
+	}
+	v.Outcomes[act.Key()] = r
 	for key, old := range v.Outcomes {
 		if end.Sub(old.Ended) > keepOutcomes {
 			delete(v.Outcomes, key)
@@ -164,7 +168,7 @@ func (c *Core) Outdated(l model.Lock, began time.Time) bool {
 	return l.Revision < c.lockRevision && began.Before(c.lockWritten)
 }
 
-// RecordOutcome records the outcome of one attempt of an action or a task.
+// RecordOutcome records the outcome of one attempt of a task.
 func (c *Core) RecordOutcome(key string, began, end time.Time, detail string, err error) model.Outcome {
 	r := c.View.Outcomes[key].After(began, end, err)
 	r.Detail = detail

@@ -93,12 +93,12 @@ func (b *Backups) uploadDespite(ctx context.Context, listErr error) (backup.Snap
 }
 
 // Newest implements agent.Backups.
-func (b *Backups) Newest(ctx context.Context, cluster model.ClusterID) (string, error) {
+func (b *Backups) Newest(ctx context.Context, cluster model.ClusterID) (model.FoundBackup, error) {
 	newest, err := b.Store.Newest(ctx, cluster)
 	if err != nil || newest.Name == "" {
-		return "", err
+		return model.FoundBackup{}, err
 	}
-	return model.FoundBackup{StoredSnapshot: newest.Stored(), Index: newest.Index}.Text(), nil
+	return model.FoundBackup{StoredSnapshot: newest.Stored(), Index: newest.Index}, nil
 }
 
 func lastBackup(s backup.Snapshot, err error) (agent.LastBackup, error) {

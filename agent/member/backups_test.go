@@ -95,8 +95,8 @@ func TestBackups(t *testing.T) {
 	if _, err := b.Backup(ctx, model.Backup{}); err != nil {
 		t.Fatal(err)
 	}
-	if text, err := b.Newest(ctx, newest.Cluster); err != nil || !strings.HasPrefix(text, newest.Name) || strings.HasSuffix(text, "true") {
-		t.Errorf("after etcd has started again, the newest backup is %q, error %v; want %s, and not as a final one", text, err, newest.Name)
+	if found, err := b.Newest(ctx, newest.Cluster); err != nil || found.Name != newest.Name || found.Final {
+		t.Errorf("after etcd has started again, the newest backup is %+v, error %v; want %s, and not as a final one", found, err, newest.Name)
 	}
 }
 

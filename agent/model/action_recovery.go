@@ -1,7 +1,7 @@
 package model
 
 // ReadLogEnd reads the position of the last entry in the raft log of this node's stopped etcd. The
-// Detail of the action's [Outcome] is that position, formatted by [LogEnd.String].
+// action's [Result] is a [LogEnd].
 type ReadLogEnd struct {
 	// Cluster is the cluster that lost its quorum. It is part of the action's Key, so a later recovery
 	// does not use an old result.
@@ -34,7 +34,7 @@ func (BuildSuccessor) ChangedSources() Sources { return SetOf(SourceData) }
 
 // ClaimData reserves the data of a lost cluster in the backup store, so that two nodes never
 // restore the same data. If the data is already reserved, ClaimData changes nothing. In both cases,
-// the Detail of the action's [Outcome] is the [Successor] that has reserved the data.
+// the action's [Result] is the [Successor] that has reserved the data.
 type ClaimData struct {
 	Lost      ClusterID
 	Successor Successor
@@ -66,8 +66,8 @@ func (SaveReport) Kind() string            { return "save-report" }
 func (a SaveReport) Key() string           { return a.Kind() + "/" + a.Lost.String() }
 func (SaveReport) ChangedSources() Sources { return SetOf(SourceMembers) }
 
-// FindBackup finds the newest backup of a lost cluster. The Detail of the action's [Outcome] is the
-// backup, formatted by [FoundBackup.Text], or empty if there is none.
+// FindBackup finds the newest backup of a lost cluster. The action's [Result] is a [FoundBackup],
+// which is zero if there is none.
 type FindBackup struct{ Cluster ClusterID }
 
 func (FindBackup) Kind() string            { return "find-backup" }

@@ -1,7 +1,6 @@
 package model
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -100,21 +99,12 @@ type FoundBackup struct {
 	Index uint64
 }
 
-// Text returns all fields of the backup, for [ParseFoundBackup].
+// Text returns all fields of the backup, or "" if there is no backup.
 func (s FoundBackup) Text() string {
-	return strings.Join([]string{s.Name, s.SHA256, s.Taken.Format(time.RFC3339Nano), s.Etcd, s.Voters, strconv.FormatUint(s.Index, 10), strconv.FormatBool(s.Final)}, " ")
-}
-
-// ParseFoundBackup reads what [FoundBackup.Text] has written.
-func ParseFoundBackup(text string) (FoundBackup, error) {
-	words := strings.Split(text, " ")
-	if len(words) != 7 {
-		return FoundBackup{}, fmt.Errorf("invalid description of a backup: %.200q", text)
+	if s.Name == "" {
+		return ""
 	}
-	taken, err := time.Parse(time.RFC3339Nano, words[2])
-	index, errIndex := strconv.ParseUint(words[5], 10, 64)
-	s := StoredSnapshot{Name: words[0], SHA256: words[1], Taken: taken, Etcd: words[3], Voters: words[4], Final: words[6] == "true"}
-	return FoundBackup{s, index}, errors.Join(err, errIndex)
+	return strings.Join([]string{s.Name, s.SHA256, s.Taken.Format(time.RFC3339Nano), s.Etcd, s.Voters, strconv.FormatUint(s.Index, 10), strconv.FormatBool(s.Final)}, " ")
 }
 
 // String returns the snapshot's name and the time when it was taken.

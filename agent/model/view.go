@@ -205,7 +205,9 @@ type Outcome struct {
 	// Failures counts the failures since the last success.
 	Failures int
 	LastErr  string
-	// Detail is a result of the action, for example the id of the member that it added.
+	// Result is what the last attempt of an action has returned, or nil. Detail is its text, for example
+	// the id of the member that the action added.
+	Result Result
 	Detail string
 }
 

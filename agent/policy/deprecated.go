@@ -1,6 +1,10 @@
 package policy
 
 import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -477,7 +481,6 @@ var (
 	MountsOf            = model.MountsOf
 	OnlyFailures        = model.OnlyFailures
 	OpenTransition      = model.OpenTransition
-	ParseFoundBackup    = model.ParseFoundBackup
 	ParseLogEnd         = model.ParseLogEnd
 	ParsePermit         = model.ParsePermit
 	ParseSuccessor      = model.ParseSuccessor
@@ -500,3 +503,17 @@ func Observed[T any](v T, at time.Time) model.Fact[T] { return model.Observed(v,
 
 // Deprecated: Use the same name in package model.
 func ParseID[T model.MemberID | model.ClusterID](s string) (T, error) { return model.ParseID[T](s) }
+
+// ParseFoundBackup reads what [model.FoundBackup.Text] has written.
+//
+// Deprecated: Use the field Result of [model.Outcome].
+func ParseFoundBackup(text string) (model.FoundBackup, error) {
+	words := strings.Split(text, " ")
+	if len(words) != 7 {
+		return model.FoundBackup{}, fmt.Errorf("invalid description of a backup: %.200q", text)
+	}
+	taken, err := time.Parse(time.RFC3339Nano, words[2])
+	index, errIndex := strconv.ParseUint(words[5], 10, 64)
+	s := model.StoredSnapshot{Name: words[0], SHA256: words[1], Taken: taken, Etcd: words[3], Voters: words[4], Final: words[6] == "true"}
+	return model.FoundBackup{StoredSnapshot: s, Index: index}, errors.Join(err, errIndex)
+}

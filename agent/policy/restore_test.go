@@ -15,18 +15,6 @@ func storeWith(s model.StoredSnapshot) model.Fact[model.History] {
 	return model.Observed(model.History{9: {LastBackup: s.Taken, Backup: s}}, t0.Add(-time.Second))
 }
 
-func TestParseFoundBackup(t *testing.T) {
-	for _, s := range []model.StoredSnapshot{stored, {Name: "final/9/1-a", SHA256: "f0", Taken: t0, Voters: "i-1,i-2", Final: true}} {
-		want := model.FoundBackup{StoredSnapshot: s, Index: 81239}
-		if got, err := model.ParseFoundBackup(want.Text()); err != nil || !cmp.Equal(got, want) {
-			t.Errorf("ParseFoundBackup(%q) = %+v, %v; want %+v", want.Text(), got, err, want)
-		}
-	}
-	if got, err := model.ParseFoundBackup("final/9/1-a"); err == nil {
-		t.Errorf("ParseFoundBackup of a text without all fields returned %+v, want an error", got)
-	}
-}
-
 // TestRestoreNewest checks new nodes after all members of their cluster are lost. They must
 // continue with the newest backup only if the configuration allows that, and if no other data is
 // left.
@@ -61,14 +49,14 @@ func TestRestoreNewest(t *testing.T) {
 			func(_ *model.Config, st *model.State, _ *model.View) { st.NoVotersSince = t0 }, "reading the backup store"},
 		{"another node has reserved the data", model.RestoreFinal, storeWith(final), func(_ *model.Config, _ *model.State, v *model.View) {
 			v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-2": {State: model.InstanceRunning}}, t0)
-			v.Outcomes[model.ClaimData{Lost: 9}.Key()] = model.Outcome{Succeeded: t0, Detail: model.Successor{Cluster: 10, Instance: "i-2", Group: v.Group.Value.ARN}.String()}
+			v.Outcomes[model.ClaimData{Lost: 9}.Key()] = model.Outcome{Succeeded: t0, Result: model.Successor{Cluster: 10, Instance: "i-2", Group: v.Group.Value.ARN}}
 		}, "i-2 continues with a backup"},
 		{"EC2 does not know the node that has reserved the data", model.RestoreFinal, storeWith(final), func(_ *model.Config, _ *model.State, v *model.View) {
 			v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-9": {State: model.InstanceNotFound}}, t0)
-			v.Outcomes[model.ClaimData{Lost: 9}.Key()] = model.Outcome{Succeeded: t0, Detail: model.Successor{Cluster: 10, Instance: "i-9", Group: v.Group.Value.ARN}.String()}
+			v.Outcomes[model.ClaimData{Lost: 9}.Key()] = model.Outcome{Succeeded: t0, Result: model.Successor{Cluster: 10, Instance: "i-9", Group: v.Group.Value.ARN}}
 		}, "if it no longer exists, run: quorumd recover --yes --abandon i-9"},
 		{"an operator has abandoned that node", model.RestoreFinal, storeWith(final), func(_ *model.Config, _ *model.State, v *model.View) {
-			v.Outcomes[model.ClaimData{Lost: 9}.Key()] = model.Outcome{Succeeded: t0, Detail: model.Successor{Cluster: 10, Instance: "i-9", Group: v.Group.Value.ARN}.String()}
+			v.Outcomes[model.ClaimData{Lost: 9}.Key()] = model.Outcome{Succeeded: t0, Result: model.Successor{Cluster: 10, Instance: "i-9", Group: v.Group.Value.ARN}}
 			v.Requests = []model.Request{{ID: "1", Kind: model.RestoreSnapshot, Snapshot: final, Abandon: "i-9"}}
 		}, "write-record"},
 		{"a detached voter runs", model.RestoreFinal, storeWith(final), func(_ *model.Config, _ *model.State, v *model.View) {

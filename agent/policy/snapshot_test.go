@@ -142,7 +142,7 @@ func TestStepsOfRestore(t *testing.T) {
 		case model.AnswerRequest:
 			v.Requests = nil
 		case model.ClaimData:
-			v.Outcomes[a.Key()] = model.Outcome{Started: t0, Succeeded: t0, Detail: a.Successor.String()}
+			v.Outcomes[a.Key()] = model.Outcome{Started: t0, Succeeded: t0, Result: a.Successor}
 		case model.BuildSuccessor:
 			next := fence.Successor((&know.Pass{View: &v}), v.Record.Recovery)
 			if a.Snapshot != stored || a.Token != next.Token() {
@@ -183,7 +183,7 @@ func TestClaims(t *testing.T) {
 			v.Record.Recovery = &model.Recovery{Lost: 9, Agreed: true, Snapshot: stored}
 			v.Group.Value.ClusterTag = c.tag
 			v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-2": {State: c.state}}, t0)
-			v.Outcomes[model.ClaimData{Lost: 9}.Key()] = model.Outcome{Started: t0.Add(-time.Minute), Succeeded: t0.Add(-time.Minute), Detail: c.first.String()}
+			v.Outcomes[model.ClaimData{Lost: 9}.Key()] = model.Outcome{Started: t0.Add(-time.Minute), Succeeded: t0.Add(-time.Minute), Result: c.first}
 			_, d := Next(cfg, st, v)
 			got := d.Verdicts[model.ConcernElection].Detail
 			if d.Action != nil {
@@ -199,7 +199,7 @@ func TestClaims(t *testing.T) {
 			// Before its termination, the first instance possibly served clients with this data. Only the
 			// group's tag shows that, so the agent must read the tag again after ClaimData.
 			for began, want := range map[time.Duration]bool{-know.GroupFresh: true, -know.GroupFresh + 1: false} {
-				v.Outcomes[claim.Key()] = model.Outcome{Started: t0.Add(began), Succeeded: t0, Detail: claim.Successor.String()}
+				v.Outcomes[claim.Key()] = model.Outcome{Started: t0.Add(began), Succeeded: t0, Result: claim.Successor}
 				_, d := Next(cfg, st, v)
 				if _, got := d.Action.(model.BuildSuccessor); got != want && c.first.Instance != "i-1" {
 					t.Errorf("after ClaimData: got BuildSuccessor %t, want %t; verdict %+v", got, want, d.Verdicts[model.ConcernElection])
@@ -231,7 +231,7 @@ func TestRestoreFails(t *testing.T) {
 	if !ok {
 		t.Fatalf("got action %v, want claim-data", d.Action)
 	}
-	v.Outcomes[claim.Key()] = model.Outcome{Started: t0, Succeeded: t0, Detail: claim.Successor.String()}
+	v.Outcomes[claim.Key()] = model.Outcome{Started: t0, Succeeded: t0, Result: claim.Successor}
 	requests := v.Requests
 	v.Requests = nil
 	_, d = Next(cfg, st, v)

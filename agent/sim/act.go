@@ -28,9 +28,9 @@ type call struct {
 	// number is the value of agent.action when this action began. A crash changes agent.action, and
 	// the result is then ignored.
 	number int
-	// detail and err are the action's result. lock is the state of the disruption lock after the
+	// result and err are the action's result. lock is the state of the disruption lock after the
 	// action.
-	detail string
+	result model.Result
 	err    error
 	lock   model.Lock
 }
@@ -105,14 +105,14 @@ func (a *agent) takeEffect(c *call) {
 	if isLocal(c.act) && (a.m.agent != a || a.action != c.number) {
 		return
 	}
-	detail, err := a.effectRecovery(c.act)
+	result, err := a.effectRecovery(c.act)
 	if err == nil {
 		err = a.effect(c)
 	}
 	if errors.Is(err, errUnhealthy) { // etcd refuses for some seconds after a member has connected
 		a.m.lastFailedCall = w.now
 	}
-	if c.detail = detail; c.err == nil {
+	if c.result = result; c.err == nil {
 		c.err = err
 	}
 	if _, cluster := a.server(0); cluster != nil && a.m.delays.chance(0.8) {
@@ -189,7 +189,7 @@ func (w *world) maxDelay(act model.Action) time.Duration {
 // finish gives an action's result to the agent.
 func (a *agent) finish(c *call) {
 	a.w.report(Ended{Instance: a.m.id})
-	_, now := a.ActionEnded(a.m.clock(), c.detail, c.err, c.lock)
+	_, now := a.EndAction(a.m.clock(), c.result, c.err, c.lock)
 	if c.err != nil {
 		a.logf("<- %s: %v", c.act.Kind(), c.err)
 	} else if ans, ok := model.Answer(c.act); ok {

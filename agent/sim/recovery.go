@@ -106,19 +106,19 @@ func (a *agent) observeTagged(began time.Time) func() bool {
 	return func() bool { return storeAny(&a.View.Tagged, is, began, nil) }
 }
 
-// effectRecovery applies a step of a recovery to the world. detail is the text that the step
-// returns to the agent, such as the end of the member's log.
-func (a *agent) effectRecovery(act model.Action) (detail string, err error) {
+// effectRecovery applies a step of a recovery to the world. It returns the result for the agent, such
+// as the end of the member's log.
+func (a *agent) effectRecovery(act model.Action) (model.Result, error) {
 	m := a.m
 	switch act := act.(type) {
 	case model.TagInstance:
 		if !a.aws() || m.mayNotTag() {
-			return "", errAWS
+			return nil, errAWS
 		}
 		m.setTag(act.Cluster)
 	case model.ReplaceTag:
 		if !a.aws() {
-			return "", errAWS
+			return nil, errAWS
 		}
 		for _, g := range a.w.groups {
 			if g.tag == act.Old.String() || g.tag == "" {
@@ -132,22 +132,25 @@ func (a *agent) effectRecovery(act model.Action) (detail string, err error) {
 			}
 		}
 	case model.RecordCluster:
-		return "", a.recordCluster(act)
+		return nil, a.recordCluster(act)
 	case model.ReadLogEnd:
 		if m.unmounted || m.disk.data.empty() {
-			return "", errNoLog
+			return nil, errNoLog
 		}
-		return model.LogEnd{Term: 1, Index: m.disk.data.index}.String(), nil
+		return model.LogEnd{Term: 1, Index: m.disk.data.index}, nil
 	case model.BuildSuccessor:
-		return "", m.buildSuccessor(act)
+		return nil, m.buildSuccessor(act)
 	case model.FindBackup:
 		return a.w.backups.find(act.Cluster)
 	case model.ClaimData:
 		v := a.w.opt.Variant
 		have, err := a.w.backups.claim(act, v != nil && v.Overwrite)
-		return have.String(), err
+		if err != nil {
+			return nil, err
+		}
+		return have, nil
 	}
-	return "", nil
+	return nil, nil
 }
 
 // buildSuccessor replaces this machine's data with the data of a new cluster. The new cluster has

@@ -136,15 +136,11 @@ func (s *backupStore) withdrawFinal(id model.ClusterID) {
 }
 
 // find returns the newest backup of a cluster, as [model.FindBackup] does.
-func (s *backupStore) find(id model.ClusterID) (string, error) {
+func (s *backupStore) find(id model.ClusterID) (model.Result, error) {
 	if s.rng.IntN(4) == 0 {
-		return "", errRefused
+		return nil, errRefused
 	}
-	newest := s.newest(id)
-	if newest.of == nil {
-		return "", nil
-	}
-	return newest.Text(), nil
+	return s.newest(id).FoundBackup, nil
 }
 
 func (s *backupStore) newest(id model.ClusterID) (newest storedBackup) {

@@ -41,7 +41,7 @@ func cannotAbandon(p *know.Pass, r model.Request) string {
 // store, as far as this node knows.
 func hasReserved(p *know.Pass, id model.InstanceID) bool {
 	for _, o := range p.View.Outcomes {
-		if s, err := model.ParseSuccessor(o.Detail); err == nil && s.Instance == id {
+		if s, ok := o.Result.(model.Successor); ok && s.Instance == id {
 			return true
 		}
 	}

@@ -303,10 +303,10 @@ func dataOwner(p *know.Pass, r *model.Recovery) (have model.Successor, since tim
 	for range len(p.View.Outcomes) + 1 { // the limit ends a circle of successors
 		action := model.ClaimData{Lost: have.Cluster, Successor: mine}
 		last := p.View.Outcomes[action.Key()]
-		var err error
-		have, err = model.ParseSuccessor(last.Detail)
+		var reserved bool
+		have, reserved = last.Result.(model.Successor)
 		switch {
-		case err != nil:
+		case !reserved:
 			return have, since, &action
 		case have.Cluster == mine.Cluster && served:
 			return have, last.Started.Add(know.GroupFresh), nil

@@ -90,12 +90,12 @@ func compareBackup(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	case !last.Done():
 		return p.Step(find, "looking for a newer backup"), true
 	}
-	s, err := model.ParseFoundBackup(last.Detail)
+	s, _ := last.Result.(model.FoundBackup) // zero if there is no backup
 	if version := p.View.EtcdVersion; s.Index > r.End.Index && !version.Ever() && version.Err == "" {
 		return model.Verdict{Reason: model.Recovering, Detail: "reading the version of etcd", Tasks: []model.Task{model.WatchVersions{}}}, true
 	}
 	allowed = allowed && !isTooNew(p, s.StoredSnapshot)
-	if err != nil || s.Index <= r.End.Index || !allowed && s.Index <= r.Committed {
+	if s.Index <= r.End.Index || !allowed && s.Index <= r.Committed {
 		return model.Verdict{}, false
 	}
 	r.Committed = max(r.Committed, s.Index) // so the report counts the entries of an unused backup as missing
@@ -143,11 +143,11 @@ func lostInRecovery(p *know.Pass) model.Verdict {
 func saveLogEnd(p *know.Pass, rec model.Record) model.Verdict {
 	read := model.ReadLogEnd{Cluster: rec.Recovery.Lost}
 	last := sinceStop(p, read)
-	end, err := model.ParseLogEnd(last.Detail)
+	end, known := last.Result.(model.LogEnd)
 	switch {
-	case err != nil && p.View.Data.Value.Empty && last.Failures >= know.SaveAttempts:
+	case !known && p.View.Data.Value.Empty && last.Failures >= know.SaveAttempts:
 		return lostInRecovery(p)
-	case err != nil:
+	case !known:
 		return p.Step(read, "reading the end of etcd's log")
 	}
 	r := *rec.Recovery
