@@ -185,3 +185,6 @@ func DefaultConfig() Config {
 		Reboot:             RebootConfig{Strategy: StrategyLock, UserGrace: 5 * time.Minute},
 	}
 }
+
+// Backups reports whether the nodes have a backup store, and upload snapshots to it.
+func (c Config) Backups() bool { return c.BackupEvery != 0 }

@@ -97,7 +97,7 @@ const storeFresh = 5 * time.Minute
 // History returns the content of the backup store, which is empty if backups are off. The result is
 // false until the agent has read the store at the given time or later.
 func (p *Pass) History(since time.Time) (model.History, bool) {
-	if p.Config.BackupEvery == 0 {
+	if !p.Config.Backups() {
 		return nil, true
 	}
 	return watched(p, model.SourceStore, p.View.Store, since, storeFresh, time.Minute)

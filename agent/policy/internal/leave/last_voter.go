@@ -122,7 +122,7 @@ func (l *leaver) neededAgain() bool {
 func SummarizeZero(p *know.Pass, s *model.Summary) {
 	s.Reason = model.ScalingToZero
 	s.Cause = "the group was scaled to zero while etcd has no quorum, so this node's data is about to be lost"
-	if p.Config.BackupEvery != 0 {
+	if p.Config.Backups() {
 		s.Cause = "the group was scaled to zero while etcd has no quorum, so this node uploads its data as a backup that may lack writes, and then ends"
 	}
 	s.Do = "To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster"
@@ -203,7 +203,7 @@ func (l *leaver) rescueTasks() []model.Task {
 func (l *leaver) saveData() (ver model.Verdict, wait bool) {
 	task := model.Backup{Rescue: true, Stopped: true}
 	switch d := l.View.Data; {
-	case l.Config.BackupEvery != 0 && !d.Known():
+	case l.Config.Backups() && !d.Known():
 		return model.Verdict{Reason: model.DataDirUnavailable, Detail: d.Err}, true
 	case !l.HasDataToSave() || !l.OwnVotes() && l.View.Outcomes[task.Key()].Failures >= know.FailureLimit:
 		return model.Verdict{}, false
@@ -221,7 +221,7 @@ func (l *leaver) lastBackup(task model.Backup) (ver model.Verdict, wait bool) {
 	last, u := l.View.Outcomes[task.Key()], l.View.Unit
 	stopped := u.Known() && u.Value.Stopped()
 	switch {
-	case l.Config.BackupEvery == 0 || l.hookCompleted() || stopped && last.Done() && !last.Started.Before(l.Next.DownSince):
+	case !l.Config.Backups() || l.hookCompleted() || stopped && last.Done() && !last.Started.Before(l.Next.DownSince):
 		return model.Verdict{}, false
 	case !u.Known():
 		return model.Verdict{Reason: model.SystemdUnavailable, Detail: u.Err}, true

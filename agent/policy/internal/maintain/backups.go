@@ -10,7 +10,7 @@ import (
 // so its node uploads snapshots only if no follower is healthy. If the agents observe different
 // states, two nodes upload snapshots for a while, which is harmless.
 func MakesBackups(p *know.Pass) bool {
-	if p.Config.BackupEvery == 0 || !p.Listed || p.Own == 0 || p.MemberUnclear != "" {
+	if !p.Config.Backups() || !p.Listed || p.Own == 0 || p.MemberUnclear != "" {
 		return false
 	}
 	leader := p.View.Health[p.Own].Value.Leader

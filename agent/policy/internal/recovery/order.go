@@ -72,7 +72,7 @@ func recordSuccessor(p *know.Pass, r *model.Recovery, id model.ClusterID) (model
 	write := model.RecordCluster{Lost: r.Lost, Successor: model.Successor{Cluster: id, Instance: p.View.Self.Instance, Group: p.View.Group.Value.OwnARN()}}
 	last := p.View.Outcomes[write.Key()]
 	failures := last.Failures + p.View.Outcomes[model.FindBackup{Cluster: r.Lost}.Key()].Failures
-	if p.Config.BackupEvery == 0 || last.Done() || !r.WithoutSurvivor() && last.Failures > 0 && failures >= know.FailureLimit {
+	if !p.Config.Backups() || last.Done() || !r.WithoutSurvivor() && last.Failures > 0 && failures >= know.FailureLimit {
 		return model.Verdict{}, false
 	}
 	return p.Step(write, "recording cluster "+id.String()+" in the backup store"), true

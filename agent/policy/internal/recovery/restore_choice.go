@@ -73,7 +73,7 @@ func AskForBackup(p *know.Pass, c backupChoice, cause string) model.Verdict {
 			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", model.DiscardCommand)
 	case c.backup.Name == "":
 		lacks := ", and backup.url has no backup of it"
-		if p.Config.BackupEvery == 0 {
+		if !p.Config.Backups() {
 			lacks = ", and backup.url is not set"
 		}
 		return witness.AskOperator(p, model.ClusterMissing, cause+lacks,

@@ -78,14 +78,14 @@ func compareBackup(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	r := *rec.Recovery
 	rec.Recovery = &r
 	find := model.FindBackup{Cluster: r.Lost}
-	last, allowed := sinceStop(p, find), p.Config.BackupEvery != 0 && p.Config.Restore != model.RestoreOff
+	last, allowed := sinceStop(p, find), p.Config.Backups() && p.Config.Restore != model.RestoreOff
 	switch {
 	case p.View.Data.Value.Cluster != r.Lost: // an interrupted build has already archived the old data
 		return model.Verdict{}, false
 	case r.Snapshot.Name != "" && !allowed:
 		r.Snapshot, r.End = model.StoredSnapshot{}, model.LogEnd{} // the node reads the end of its own log again
 		return p.Step(model.WriteRecord{Why: "backup compared", Record: rec}, "this node continues without the backup"), true
-	case r.Snapshot.Name != "" || p.Config.BackupEvery == 0 || last.Failures >= know.FailureLimit:
+	case r.Snapshot.Name != "" || !p.Config.Backups() || last.Failures >= know.FailureLimit:
 		return model.Verdict{}, false
 	case !last.Done():
 		return p.Step(find, "looking for a newer backup"), true
