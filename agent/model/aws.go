@@ -260,8 +260,7 @@ func TaggedCluster(v *View) ClusterID {
 	if v.Members.Ever() {
 		return v.Members.Value.Cluster
 	}
-	id, _ := ParseID[ClusterID](v.Group.Value.ClusterTag)
-	return id
+	return v.Group.Value.TagID()
 }
 
 // Ends reports whether the group is being deleted, or its desired capacity is zero.

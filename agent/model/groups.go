@@ -109,6 +109,12 @@ func (g Group) OwnARN() string { return g.OwnGroup().ARN }
 // the group's tag quorumd:cluster, or the group's name if there is no tag.
 func (g Group) KeyName() string { return url.PathEscape(cmp.Or(g.ClusterName, g.Name)) }
 
+// TagID returns the cluster that the group's tag names, or 0 if the tag is missing or has no id.
+func (g Group) TagID() ClusterID {
+	id, _ := ParseID[ClusterID](g.ClusterTag)
+	return id
+}
+
 // TagValue returns the value of the tag quorumd:cluster-id. It has the cluster's id, and then the
 // instances in Detached.
 func (g Group) TagValue() string { return strings.TrimSpace(g.ClusterTag + " " + JoinIDs(g.Detached)) }

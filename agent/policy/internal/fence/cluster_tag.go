@@ -28,10 +28,7 @@ func UpdateTag(p *know.Pass) (model.Verdict, bool) {
 		return AwaitTags(), true
 	case g.Value.OwnGroup().TagValue() != write.Value():
 		// Each group needs its own tag, because the tag of another group is deleted with that group.
-		if ver, wait := NotShownYet(p, model.WritingTag, write); wait {
-			return ver, true
-		}
-		return WriteAWS(p, model.WritingTag, write.Value(), write), true
+		return maintainTag(p, write, write.Value()), true
 	}
 	return model.Verdict{}, false
 }
@@ -73,29 +70,35 @@ func detachedVoters(p *know.Pass) []model.InstanceID {
 // group would start an empty cluster. CopyTag returns false if there is nothing to copy.
 func CopyTag(p *know.Pass) (model.Verdict, bool) {
 	g := p.View.Group.Value
-	id, err := model.ParseID[model.ClusterID](g.ClusterTag)
-	if g.OwnGroup().ClusterTag != "" || err != nil || id == 0 {
+	id := g.TagID()
+	if g.OwnGroup().ClusterTag != "" || id == 0 {
 		return model.Verdict{}, false
 	}
-	if ver, wait := NotShownYet(p, model.WritingTag, model.WriteTag{}); wait {
-		return ver, true
-	}
-	return model.Verdict{Reason: model.WritingTag, Detail: "copying the tag from another group of the cluster", Action: model.WriteTag{Cluster: id, Detached: model.JoinIDs(g.Detached)}}, true
+	write := model.WriteTag{Cluster: id, Detached: model.JoinIDs(g.Detached)}
+	return ChangeTag(p, model.WritingTag, write, "copying the tag from another group of the cluster"), true
 }
 
 // ChangeTag returns the verdict with the action change, which changes the group's tag. After the
 // action, the verdict waits until AWS shows the change.
 func ChangeTag(p *know.Pass, why model.Reason, change model.Action, detail string) model.Verdict {
-	if ver, wait := NotShownYet(p, why, change); wait {
+	if ver, wait := notShownYet(p, why, change); wait {
 		return ver
 	}
 	return model.Verdict{Reason: why, Detail: detail, Action: change}
 }
 
-// NotShownYet returns a verdict without an action for 15 s (know.GroupFresh) after the agent has changed
-// a tag. AWS shows the change only after some seconds. Until then, the agent must not repeat it.
-// After that time, NotShownYet returns false.
-func NotShownYet(p *know.Pass, why model.Reason, change model.Action) (model.Verdict, bool) {
+// maintainTag is like ChangeTag for the coordinator, whose other work must continue after a failure.
+func maintainTag(p *know.Pass, change model.Action, detail string) model.Verdict {
+	if ver := ChangeTag(p, model.WritingTag, change, detail); ver.Action == nil {
+		return ver
+	}
+	return WriteAWS(p, model.WritingTag, detail, change)
+}
+
+// notShownYet returns a verdict without an action for 15 s (know.GroupFresh) after the agent has
+// changed a tag. AWS shows the change only after some seconds. Until then, the agent must not repeat
+// it. After that time, notShownYet returns false.
+func notShownYet(p *know.Pass, why model.Reason, change model.Action) (model.Verdict, bool) {
 	again := p.View.Outcomes[change.Key()].Succeeded.Add(know.GroupFresh)
 	return model.Verdict{Reason: why, Detail: "AWS does not show the change of the tag yet", Recheck: again}, p.Now.Before(again)
 }
@@ -112,12 +115,7 @@ func WriteTagAgain(p *know.Pass, id model.ClusterID, found []witness.Witness) mo
 		}
 		return ver
 	}
-	write := model.WriteTag{Cluster: id}
-	if later, wait := NotShownYet(p, model.ClusterMissing, write); wait {
-		return later
-	}
-	ver.Action = write
-	return ver
+	return ChangeTag(p, ver.Reason, model.WriteTag{Cluster: id}, ver.Detail)
 }
 
 // ReplaceTag replaces the old cluster's id with the new cluster's id in the tags of all groups. It
@@ -133,11 +131,8 @@ func ReplaceTag(p *know.Pass, old, id model.ClusterID) (model.Verdict, bool) {
 	case !left && g.Value.ClusterTag != "":
 		return model.Verdict{Reason: model.TagConflict, Detail: OtherTagText(p, id)}, true
 	}
-	write := model.ReplaceTag{Old: old, New: id}
-	if ver, wait := NotShownYet(p, model.Recovering, write); wait {
-		return ver, true
-	}
-	return p.Step(write, "the group's tag changes from "+old.String()+" to "+id.String()), true
+	step := p.Step(model.ReplaceTag{Old: old, New: id}, "the group's tag changes from "+old.String()+" to "+id.String())
+	return ChangeTag(p, step.Reason, step.Action, step.Detail), true
 }
 
 // correctTag writes this cluster's id to the tags of its groups if one of them names a cluster that
@@ -152,10 +147,7 @@ func correctTag(p *know.Pass) (model.Verdict, bool) {
 			continue
 		}
 		write := model.ReplaceTag{Old: lost, New: p.List.Cluster}
-		if ver, wait := NotShownYet(p, model.WritingTag, write); wait {
-			return ver, true
-		}
-		return WriteAWS(p, model.WritingTag, "a group's tag names cluster "+lost.String()+", which is older or of another group", write), true
+		return maintainTag(p, write, "a group's tag names cluster "+lost.String()+", which is older or of another group"), true
 	}
 	return model.Verdict{}, false
 }

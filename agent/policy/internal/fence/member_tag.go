@@ -40,7 +40,7 @@ func TagFirst(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 		return ver, true
 	}
 	write := model.TagInstance{Cluster: c}
-	if later, wait := NotShownYet(p, ver.Reason, write); wait {
+	if later, wait := notShownYet(p, ver.Reason, write); wait {
 		later.Tasks = ver.Tasks
 		return later, true
 	}

@@ -210,10 +210,7 @@ func finishBootstrap(p *know.Pass, rec model.Record) model.Verdict {
 		return Commit(p, rec)
 	}
 	if p.View.Group.Value.ClusterTag == "" {
-		if ver, wait := fence.NotShownYet(p, model.WritingTag, model.WriteTag{}); wait {
-			return ver
-		}
-		return model.Verdict{Reason: model.WritingTag, Detail: rec.Cluster.String(), Action: model.WriteTag{Cluster: rec.Cluster}}
+		return fence.ChangeTag(p, model.WritingTag, model.WriteTag{Cluster: rec.Cluster}, rec.Cluster.String())
 	}
 	if why, conflict := p.View.Group.Value.TagConflict(); conflict {
 		return model.Verdict{Reason: model.TagConflict, Detail: why}

@@ -46,7 +46,7 @@ func superseded(p *know.Pass, lost model.ClusterID, since time.Time) (model.Verd
 // again.
 func tagOwnCluster(p *know.Pass, own model.ClusterID) model.Verdict {
 	tag := p.View.Group.Value.ClusterTag
-	switch old, _ := model.ParseID[model.ClusterID](tag); {
+	switch old := p.View.Group.Value.TagID(); {
 	case tag == "" && isOnlyCluster(p, own):
 		return fence.ChangeTag(p, model.QuorumLost, model.WriteTag{Cluster: own}, "the group's tag quorumd:cluster-id is missing, so this node writes it again")
 	case fence.IsWrongTag(p, old):

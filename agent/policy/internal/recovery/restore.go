@@ -115,7 +115,7 @@ func beginRestore(p *know.Pass, s model.StoredSnapshot) model.Verdict {
 	}
 	if ver.Reason == "" {
 		rec := p.Record()
-		lost, _ := model.ParseID[model.ClusterID](p.View.Group.Value.ClusterTag) // onlySnapshotLeft has checked the id
+		lost := p.View.Group.Value.TagID() // onlySnapshotLeft has checked the id
 		rec.Join(0, 0, model.Volume{})
 		rec.Proposal, rec.Restart, rec.SoloRestarts = nil, nil, nil
 		rec.Recovery = &model.Recovery{Lost: lost, Agreed: true, Snapshot: s, Abandoned: p.AbandonedInstances()}
@@ -160,7 +160,7 @@ func answerRestore(p *know.Pass, r model.Request, old *model.Recovery) model.Ver
 // onlySnapshotLeft does not check the instances in the group. ClusterMayExist does that.
 func onlySnapshotLeft(p *know.Pass, s model.StoredSnapshot) model.Verdict {
 	g, etcd := p.View.Group, p.View.EtcdVersion
-	lost, _ := model.ParseID[model.ClusterID](g.Value.ClusterTag)
+	lost := g.Value.TagID()
 	switch {
 	case lost == 0:
 		return refused("the group's tag quorumd:cluster-id is %q, so the group has no lost cluster", g.Value.ClusterTag)

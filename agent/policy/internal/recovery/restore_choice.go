@@ -333,7 +333,7 @@ func askToRepeatCopy(p *know.Pass) model.Verdict {
 // tagIsCopy reports whether the cluster in the group's tag belongs to another group that still
 // needs it.
 func tagIsCopy(p *know.Pass) bool {
-	tagged, _ := model.ParseID[model.ClusterID](p.View.Group.Value.ClusterTag)
+	tagged := p.View.Group.Value.TagID()
 	return tagged != 0 && witness.OwnerOf(p, tagged).InUse
 }
 

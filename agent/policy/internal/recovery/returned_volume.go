@@ -25,7 +25,7 @@ func HasReturnedData(p *know.Pass) bool {
 // tag, which was deleted or reset. Possibly all nodes have such volumes, so that no other one does it.
 func tagReturnedCluster(p *know.Pass, id model.ClusterID) model.Verdict {
 	g := p.View.Group
-	old, _ := model.ParseID[model.ClusterID](g.Value.ClusterTag)
+	old := g.Value.TagID()
 	var ver model.Verdict
 	switch {
 	case !know.IsFresh(p, model.SourceGroup, g, know.GroupFresh):

@@ -77,7 +77,7 @@ func OwnerOf(p *know.Pass, id model.ClusterID) Ownership {
 		return Ownership{}
 	}
 	for _, o := range r.Groups {
-		if tag, _ := model.ParseID[model.ClusterID](o.ClusterTag); g.IsOther(o.Name) && same(tag) {
+		if tag := o.TagID(); g.IsOther(o.Name) && same(tag) {
 			return Ownership{Elsewhere: fmt.Sprintf("the tag of group %s names cluster %s", o.Name, tag), InUse: true}
 		}
 	}

@@ -23,7 +23,7 @@ func IsGroupCluster(p *know.Pass, id model.ClusterID) (is, known bool) {
 		p.Decision = model.Summary{} // this node waits for a witness only to keep its data
 		return id != 0 && unread.Reason == "" && KnownCluster(p, found) == id, unread.Reason == ""
 	}
-	tagged, _ := model.ParseID[model.ClusterID](g.Value.ClusterTag)
+	tagged := g.Value.TagID()
 	h, storeRead := p.History(time.Time{})
 	if !storeRead || tagged == 0 || h.Newest(tagged) != id {
 		return false, storeRead
