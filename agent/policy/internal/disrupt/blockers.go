@@ -2,6 +2,7 @@ package disrupt
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -139,17 +140,31 @@ func BlockedByHolder(p *know.Pass, member model.Member, ignoredReason model.Lock
 	if !p.LockIsFresh() {
 		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}
 	}
-	inProgress := make(map[model.InstanceID]bool)
-	var ver model.Verdict
-	for _, h := range p.View.Lock.Value.Holders {
-		if h.Instance != p.List.Instance(member) && h.Phase == model.InProgress && h.Reason != ignoredReason {
-			inProgress[h.Instance] = true
-			ver = model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("%s holds the lock (%s, %s) and can go down at any moment", h.Instance, h.Reason, h.Phase)}
-		}
-	}
-	total, rest := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != member.ID && !inProgress[p.List.Instance(m)] })
-	if model.RemovalKeepsQuorum(total, rest) {
+	holders := slices.DeleteFunc(HoldersInProgress(p), func(h model.Holder) bool {
+		return h.Instance == p.List.Instance(member) || h.Reason == ignoredReason
+	})
+	if model.RemovalKeepsQuorum(holders.VotersWithout(p, member)) || len(holders) == 0 {
 		return model.Verdict{}
 	}
-	return ver
+	h := holders[len(holders)-1]
+	return model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("%s holds the lock (%s, %s) and can go down at any moment", h.Instance, h.Reason, h.Phase)}
+}
+
+// Holders are nodes that hold the lock, and can go down at any moment.
+type Holders []model.Holder
+
+// HoldersInProgress returns the nodes that have marked their slot of the lock as in progress.
+func HoldersInProgress(p *know.Pass) Holders {
+	return slices.DeleteFunc(slices.Clone(p.View.Lock.Value.Holders), func(h model.Holder) bool { return h.Phase != model.InProgress })
+}
+
+// Has reports whether an instance is one of the holders.
+func (hs Holders) Has(id model.InstanceID) bool {
+	return slices.ContainsFunc(hs, func(h model.Holder) bool { return h.Instance == id })
+}
+
+// VotersWithout returns the number of all voters, and how many healthy ones remain if the member and
+// the holders go down.
+func (hs Holders) VotersWithout(p *know.Pass, member model.Member) (total, rest int) {
+	return p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != member.ID && !hs.Has(p.List.Instance(m)) })
 }

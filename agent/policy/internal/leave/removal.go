@@ -107,19 +107,18 @@ const Turn = 10 * time.Second
 // earlierNode returns a verdict if another node must leave before this node. Without the lock,
 // several nodes could leave at the same time and break the quorum, so they leave in the order of
 // their instance ids. If this instance ends soon, the node waits at most 10 seconds (Turn) for
-// each earlier node. Until then, a node that holds the lock counts as down, as in disrupt.BlockedByHolder.
+// each earlier node. Until then, a node that holds the lock counts as down.
 func (l *leaver) earlierNode() model.Verdict {
-	away := func(m model.Member) bool {
-		return !l.DeadlinePassed && slices.ContainsFunc(l.View.Lock.Value.Holders, func(h model.Holder) bool {
-			return h.Phase == model.InProgress && h.Instance == l.List.Instance(m)
-		})
+	var away disrupt.Holders
+	if !l.DeadlinePassed {
+		away = disrupt.HoldersInProgress(l.Pass)
 	}
-	total, rest := l.CountVoters(l.Config.FreshWithin, func(m model.Member) bool { return m.ID != l.member.ID && !away(m) })
+	total, rest := away.VotersWithout(l.Pass, l.member)
 	var first model.InstanceID
 	ahead, safe := 0, true
 	for _, m := range l.List.Members {
 		id := l.List.Instance(m)
-		if m.ID == l.member.ID || !l.IsHealthy(m, l.Config.FreshWithin) || !l.TerminatingInstance(id) || l.AgentUnresponsive(id) || away(m) {
+		if m.ID == l.member.ID || !l.IsHealthy(m, l.Config.FreshWithin) || !l.TerminatingInstance(id) || l.AgentUnresponsive(id) || away.Has(id) {
 			continue
 		}
 		// This voter might leave at the same time.

@@ -162,11 +162,8 @@ func builderOf(p *know.Pass, id model.ClusterID) model.InstanceID {
 	if p.View.Store.Value[id].Served() {
 		return ""
 	}
-	for _, i := range p.View.Group.Value.Instances {
-		f := p.View.Peers[i.ID]
-		if (f.Value.Recovery.UnderWay() || f.Value.HasData && f.Value.Cluster == id) && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
-			return i.ID
-		}
+	for builder := range witness.Nodes(p, func(o model.Peer) bool { return o.Recovery.UnderWay() || o.HasData && o.Cluster == id }) {
+		return builder
 	}
 	return ""
 }

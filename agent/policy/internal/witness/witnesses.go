@@ -3,6 +3,7 @@ package witness
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -84,17 +85,27 @@ func AskOperator(p *know.Pass, why model.Reason, cause, do, command string) mode
 }
 
 // nodeWitnesses returns the nodes of the group that have had a member. Data without a saved member
-// names no cluster for certain, because it can be a copy. It prevents a proposal, see candidate.
+// names no cluster for certain, because it can be a copy. It prevents a proposal, see package join.
 func nodeWitnesses(p *know.Pass) (found []Witness) {
 	if rec := p.Record(); rec.Member != 0 {
 		found = append(found, Witness{ByNode, fmt.Sprintf("this node was member %s of cluster %s", rec.Member, rec.Cluster), rec.Cluster})
 	}
-	for _, i := range p.View.Group.Value.Instances {
-		if f := p.View.Peers[i.ID]; f.Value.HasData && f.Value.Member != 0 && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
-			found = append(found, Witness{ByNode, fmt.Sprintf("%s has data of cluster %s", i.ID, f.Value.Cluster), f.Value.Cluster})
-		}
+	for id, o := range Nodes(p, func(o model.Peer) bool { return o.HasData && o.Member != 0 }) {
+		found = append(found, Witness{ByNode, fmt.Sprintf("%s has data of cluster %s", id, o.Cluster), o.Cluster})
 	}
 	return found
+}
+
+// Nodes returns the other nodes of the group whose agents have recently made a report that matches.
+func Nodes(p *know.Pass, match func(model.Peer) bool) iter.Seq2[model.InstanceID, model.Peer] {
+	return func(yield func(model.InstanceID, model.Peer) bool) {
+		for _, i := range p.View.Group.Value.Instances {
+			f := p.View.Peers[i.ID]
+			if match(f.Value) && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) && !yield(i.ID, f.Value) {
+				return
+			}
+		}
+	}
 }
 
 // instanceWitnesses returns the instances with the tag quorumd:member that are or were in this
