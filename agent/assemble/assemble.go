@@ -30,7 +30,7 @@ func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
 	all := agent.Deps{
 		Platform:     p.deps(n.cfg),
 		MemberReader: p.client, Members: member.Changer{Client: p.client, Backups: &n.backups}, Lock: p.client,
-		Peers:         &peerReader{client: peer.NewClient(n.certs.Peer), cfg: n.cfg},
+		Peers:         peer.Reader{Client: peer.NewClient(n.certs.Peer), URL: n.cfg.AgentURL},
 		Certs:         n.certs,
 		Machine:       p.conn,
 		RebootSources: n.rebootSources(p),

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"net/http"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,21 +16,9 @@ import (
 	"github.com/quorumd/quorumd/agent/fleetlock"
 	"github.com/quorumd/quorumd/agent/host"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/units"
 )
-
-// peerReader reads the status that other agents publish.
-type peerReader struct {
-	client *http.Client
-	cfg    config.Config
-}
-
-// Peer reads the status of the agent on a host.
-func (r *peerReader) Peer(ctx context.Context, host string) (model.Peer, error) {
-	return peer.FetchPeer(ctx, r.client, r.cfg.AgentURL(host))
-}
 
 // keepSnapshots is how many snapshots stay in state_dir.
 const keepSnapshots = 3

@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/shell"
@@ -50,7 +48,7 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	agents := &agentReader{client: peer.NewClient(certs.Peer), cfg: r.cfg}
+	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
 	var left []string
 	for _, id := range slices.Compact(ids) {
 		i, known := instances[id]
@@ -59,7 +57,7 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 		}
 		// The group's tag lists the voters in other regions and accounts, which EC2 does not know here.
 		gone := i.State == model.InstanceTerminated || i.State == model.InstanceNotFound && !slices.Contains(r.group.Fleet(), id)
-		if known && id != r.self.Instance && !gone && agents.mayHaveData(ctx, id, i.Address) {
+		if known && id != r.self.Instance && !gone && mayHaveData(ctx, agents, id, i.Address) {
 			left = append(left, string(id))
 		}
 	}
@@ -93,20 +91,14 @@ func (r *Restore) disableCommands() string {
 	return shell.Command("systemctl disable --now quorumd; systemctl stop", r.cfg.Etcd.Unit) + "; " + shell.Command("rm", filepath.Join(r.cfg.StateDir, "etcd-allowed"))
 }
 
-// agentReader reads the status of the agents on other instances.
-type agentReader struct {
-	client *http.Client
-	cfg    config.Config
-}
-
 // mayHaveData reports whether an instance may have etcd data. The result is false only if its own
 // agent responds and reports that there is no data. address is empty if EC2 has not shown it.
-func (r *agentReader) mayHaveData(ctx context.Context, id model.InstanceID, address string) bool {
+func mayHaveData(ctx context.Context, agents peer.Reader, id model.InstanceID, address string) bool {
 	if address == "" {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	p, err := peer.FetchPeer(ctx, r.client, r.cfg.AgentURL(address))
+	p, err := agents.Peer(ctx, address)
 	return err != nil || p.Instance != id || p.HasData
 }

@@ -66,13 +66,13 @@ func TestOnlyOwnAgentDeniesData(t *testing.T) {
 		Unit: model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, time.Now())}
 	status := peer.FromPass(v, model.Decision{}, peer.Identity{})
 	status.Decision.Time = time.Now()
-	agents := &agentReader{cfg: config.Default(), client: &http.Client{Transport: handlerTransport{peer.Handler(func() *peer.Status { return &status })}}}
+	agents := peer.Reader{URL: config.Default().AgentURL, Client: &http.Client{Transport: handlerTransport{peer.Handler(func() *peer.Status { return &status })}}}
 	for _, c := range []struct {
 		id      model.InstanceID
 		address string
 		want    bool
 	}{{"i-1", "127.0.0.1", false}, {"i-2", "127.0.0.1", true}, {"i-2", "", true}} {
-		if got := agents.mayHaveData(t.Context(), c.id, c.address); got != c.want {
+		if got := mayHaveData(t.Context(), agents, c.id, c.address); got != c.want {
 			t.Errorf("mayHaveData(%s, %q) = %t, want %t", c.id, c.address, got, c.want)
 		}
 	}
