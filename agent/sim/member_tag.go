@@ -1,0 +1,53 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// instanceTag is the tag quorumd:member of an instance. EC2 shows a new value a little later.
+type instanceTag struct {
+	value, shown model.ClusterID
+	version      int
+}
+
+// mayNotTag reports whether this machine's role lacks the permission to tag the instance. On some
+// seeds, every second instance lacks this permission, for example because a newer launch template
+// names another role.
+func (m *machine) mayNotTag() bool {
+	return m.w.opt.Seed%8 == 5 && slices.Index(m.w.machines, m)%2 == 1
+}
+
+func (m *machine) setTag(id model.ClusterID) {
+	m.tag.value = id
+	m.tag.version++
+	version := m.tag.version
+	lag := m.delays.between(0, time.Second)
+	if m.delays.chance(m.w.faultRate(m.w.plan.staleAWS)) {
+		lag = m.delays.between(0, 12*time.Second)
+	}
+	m.w.after(lag, func() {
+		if m.tag.version == version {
+			m.tag.shown = id
+			m.w.touch(model.SourceTagged, model.SourceRegion)
+		}
+	})
+}
+
+func (a *agent) observeTagged(began time.Time) func() bool {
+	if !a.aws() {
+		return func() bool { return storeError(&a.View.Tagged, errAWS) }
+	}
+	if a.w.anyZoneDown() {
+		return func() bool { return storeError(&a.View.Tagged, errZone) }
+	}
+	is, cluster := map[model.InstanceID]model.TaggedInstance{}, model.TaggedCluster(&a.View)
+	for _, m := range a.w.machines {
+		if m == a.m || m.state != model.InstanceNotFound && m.tag.shown != 0 && m.tag.shown == cluster {
+			is[m.id] = m.tagged()
+		}
+	}
+	return func() bool { return storeAny(&a.View.Tagged, is, began, nil) }
+}
