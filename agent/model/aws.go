@@ -272,7 +272,7 @@ type Region struct {
 	Groups []Group
 	// Members are the instances with the tag quorumd:member.
 	Members map[InstanceID]RegionMember
-	// MembersErr is why EC2 did not return Members, or empty if it did. See recovery.ReadByID.
+	// MembersErr is why EC2 did not return Members, or empty if it did. See recovery.UseTagsByID.
 	MembersErr string
 }
 
@@ -284,8 +284,8 @@ type RegionMember struct {
 	ClusterName string
 }
 
-// Ids returns the instances of all members, sorted.
-func (r Region) Ids() []InstanceID { return slices.Sorted(maps.Keys(r.Members)) }
+// IDs returns the instances of all members, sorted.
+func (r Region) IDs() []InstanceID { return slices.Sorted(maps.Keys(r.Members)) }
 
 // IsOther reports whether the group with this name is none of the groups of this cluster. An
 // instance that is in no group has the empty name, for which the result is false.

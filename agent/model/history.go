@@ -53,8 +53,8 @@ func (s StoredSnapshot) Cluster() ClusterID {
 	return id
 }
 
-// Ids returns all clusters, sorted.
-func (h History) Ids() []ClusterID { return slices.Sorted(maps.Keys(h)) }
+// IDs returns all clusters, sorted.
+func (h History) IDs() []ClusterID { return slices.Sorted(maps.Keys(h)) }
 
 // Chain returns a cluster and all its successors, in their order. If the end of the chain is
 // unknown, broken says why.
@@ -92,7 +92,7 @@ func (h History) Follows(later, earlier ClusterID) bool {
 // Ends returns the clusters that have started, and that no started cluster follows. The one that
 // ran last comes first.
 func (h History) Ends() []ClusterID {
-	ids := slices.DeleteFunc(h.Ids(), func(id ClusterID) bool {
+	ids := slices.DeleteFunc(h.IDs(), func(id ClusterID) bool {
 		next := h[id].Successor.Cluster
 		_, broken := h.Chain(id)
 		return broken == "" && (!h[id].Served() || next != 0 && h.Newest(id) != id)
@@ -104,7 +104,7 @@ func (h History) Ends() []ClusterID {
 // predecessor returns the cluster that id directly follows, or 0. If there are several, it returns
 // the one that ran last.
 func (h History) predecessor(id ClusterID) (found ClusterID) {
-	for _, other := range h.Ids() {
+	for _, other := range h.IDs() {
 		if h[other].Successor.Cluster == id && (found == 0 || h[other].LastSeen().After(h[found].LastSeen())) {
 			found = other
 		}
@@ -153,5 +153,5 @@ func ParsePermit(text string) Permit {
 
 // MayHaveBackups reports whether the store has a backup, or a file that cannot be read.
 func (h History) MayHaveBackups() bool {
-	return slices.ContainsFunc(h.Ids(), func(id ClusterID) bool { return !h[id].LastBackup.IsZero() || h[id].Damaged != "" })
+	return slices.ContainsFunc(h.IDs(), func(id ClusterID) bool { return !h[id].LastBackup.IsZero() || h[id].Damaged != "" })
 }

@@ -128,7 +128,7 @@ func TestAbandonedTakesPart(t *testing.T) {
 	w := model.EtcdReport{LocalEtcd: model.LocalEtcd{Leader: model.LeaderSeenNone}}
 	v.Peers["i-2"] = model.Observed(model.Peer{Instance: "i-2", HasData: true, Member: 2, Cluster: 9, Etcd: w, Recovery: &model.Recovery{Lost: 9}}, t0)
 	v.Record.Voters = append(model.VotersOf(v.Members.Value), model.Voter{Member: 4, Instance: "i-4"}, model.Voter{Member: 5, Instance: "i-5"})
-	v.Members, st.SurvivorsSince = model.Fact[model.MemberList]{}, t0.Add(-recovery.SurvivorsElect)
+	v.Members, st.SurvivorsSince = model.Fact[model.MemberList]{}, t0.Add(-recovery.ElectionWait)
 	st.Terminated = map[model.InstanceID]bool{"i-4": true, "i-5": true}
 	_, d := Next(cfg, st, v)
 	rec, _ := d.Action.(model.WriteRecord)

@@ -141,7 +141,7 @@ func stopForbidden(p *know.Pass, a model.StopEtcd, ver model.Verdict) string {
 	case a.Pause && cannotStartAgain(p) != "":
 		return cannotStartAgain(p)
 	case a.Pause:
-		return needsPlan(p, election.Plan(p))
+		return needsPlan(p, election.OwnAttempt(p))
 	case join.MayStopWrongEtcd(p):
 		return ""
 	case p.Record().Recovery.UnderWay():
@@ -219,7 +219,7 @@ func needsAgreement(p *know.Pass, a model.RestartEtcd) string {
 	if a.Plan == election.SingleRestart {
 		return needsLock(p, model.LockForRestart)
 	}
-	e := election.Plan(p)
+	e := election.OwnAttempt(p)
 	if e != nil && e.Plan.ID() != a.Plan {
 		e = nil
 	}

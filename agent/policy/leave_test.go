@@ -454,13 +454,13 @@ func alsoEnds(id model.InstanceID, down model.MemberID) func(*model.View) {
 
 // TestLeaveInTurn checks two instances that end at the same time, in a cluster that would lose its
 // quorum if both left at once. The instance with the lower id must leave first. The instance with
-// the higher id must wait for that, but for at most 10 seconds (leave.Turn).
+// the higher id must wait for that, but for at most 10 seconds (leave.WaitPerNode).
 func TestLeaveInTurn(t *testing.T) {
 	for name, c := range map[string]struct {
 		since time.Duration // time since the deadline
 		want  model.Reason
 	}{
-		"just after the deadline": {time.Second, model.AwaitLock}, "leaveTurn after the deadline": {leave.Turn, model.DeadlineExceeded},
+		"just after the deadline": {time.Second, model.AwaitLock}, "one wait after the deadline": {leave.WaitPerNode, model.DeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, v := atZero(0, 1, model.StateInService)
@@ -678,8 +678,8 @@ func TestHookOpenedBeforeNotice(t *testing.T) {
 		}
 		v.Group.Err = c.aws
 		p := &know.Pass{Config: model.DefaultConfig(), View: &v, Now: t0, List: v.Members.Value, Next: model.State{StayedAt: v.Record.Terminating.Since.Add(-c.stayed)}}
-		if l := leave.NewLeaver(p, v.Record.Terminating); l.DeadlinePassed != c.tooLate {
-			t.Errorf("if the metadata showed InService until %s before the notice, and AWS returns the error %q: got deadlinePassed %t, want %t", c.stayed, c.aws, l.DeadlinePassed, c.tooLate)
+		if got := leave.DeadlinePassed(p, v.Record.Terminating); got != c.tooLate {
+			t.Errorf("if the metadata showed InService until %s before the notice, and AWS returns the error %q: got deadlinePassed %t, want %t", c.stayed, c.aws, got, c.tooLate)
 		}
 	}
 }

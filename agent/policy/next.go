@@ -104,7 +104,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	p.ID, p.MemberUnclear = p.Identify()
 	p.Own = p.ID.Member
 	p.Coordinator = p.IsCoordinator()
-	recovery.ReadByID(p)
+	recovery.UseTagsByID(p)
 	p.TrackDown()
 	join.TrackStart(p)
 	reboot.TrackLock(p)
@@ -128,7 +128,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	recovery.TrackLoss(p)
 	recovery.TrackNoVoters(p)
 	leave.TrackServing(p)
-	join.Track(p)
+	join.TrackJoining(p)
 	reboot.Track(p)
 	report.TrackCapacity(p)
 	p.Backups = maintain.MakesBackups(p)

@@ -16,8 +16,8 @@ func ResumePaused(v model.View) (model.StartEtcd, bool) {
 	if stop.Done() && stop.Succeeded.After(v.Unit.At) {
 		v.Unit.Value = model.Unit{Active: "inactive"} // systemd will report this state at the next read
 	}
-	e := election.Plan(p)
-	if !v.Unit.Known() || !election.StoppedHere(p, e) {
+	e := election.OwnAttempt(p)
+	if !v.Unit.Known() || !election.StoppedForPlan(p, e) {
 		return model.StartEtcd{}, false
 	}
 	return model.StartEtcd{Initial: p.InitialMembers()}, true

@@ -326,7 +326,7 @@ func TestSurvivorsElect(t *testing.T) {
 	if agreed() {
 		t.Error("the node stops etcd as soon as the other survivor takes part, want a wait for an election")
 	}
-	advance(&v, recovery.SurvivorsElect-time.Second)
+	advance(&v, recovery.ElectionWait-time.Second)
 	if agreed() {
 		t.Error("the node stops etcd before the wait is over")
 	}

@@ -18,9 +18,9 @@ const (
 	planSlack = time.Minute
 )
 
-// Plan returns this node's saved part in a restart plan for its current cluster, or nil if there is
+// OwnAttempt returns this node's saved part in a restart plan for its current cluster, or nil if there is
 // none.
-func Plan(p *know.Pass) *model.RestartAttempt {
+func OwnAttempt(p *know.Pass) *model.RestartAttempt {
 	r := p.View.Record
 	if r.Instance != p.View.Self.Instance || r.Restart == nil || r.Restart.Plan.Cluster != r.Cluster {
 		return nil
@@ -49,7 +49,7 @@ func propose(p *know.Pass, pl model.RestartPlan, notBefore time.Time) model.Verd
 
 // joinPlan joins the plan pl. The node saves that to disk, and then publishes the plan.
 func joinPlan(p *know.Pass, pl model.RestartPlan) model.Verdict {
-	e := Plan(p)
+	e := OwnAttempt(p)
 	spent := e.AttemptCount()
 	if !e.Open() { // a plan that replaces an open plan belongs to the same attempt, which is already counted
 		spent++
@@ -58,7 +58,7 @@ func joinPlan(p *know.Pass, pl model.RestartPlan) model.Verdict {
 }
 
 // checkSupport returns whether the plan e has the support of a majority. The result agreed reports
-// whether a majority publishes the plan. The result RestartHelps reports whether a majority still
+// whether a majority publishes the plan. The result restartHelps reports whether a majority still
 // has no leader, so that a restart can help. This majority includes members that restart for the
 // plan, because they had no leader before.
 func checkSupport(p *know.Pass, e *model.RestartAttempt) (agreed, restartHelps bool) {

@@ -10,7 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// forcedAfter replaces ForceElectionConfig.After if an operator requests the election. It is
+// forcedAfter replaces model.ForceElectionConfig.After if an operator requests the election. It is
 // longer than an election by etcd itself, which takes a second or two.
 const forcedAfter = 5 * time.Second
 

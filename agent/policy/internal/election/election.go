@@ -16,7 +16,7 @@ func Decide(p *know.Pass) model.Verdict {
 		p.Recovering, p.RecoveryFails = ver.Detail, needsOperator(p, ver)
 		return ver
 	}
-	f, e := p.Diagnosis, Plan(p)
+	f, e := p.Diagnosis, OwnAttempt(p)
 	ver := followDiagnosis(p, f, e)
 	if ver.Reason == model.QuorumLost {
 		ver.Detail += recovery.UnterminatedText(p)
@@ -47,7 +47,7 @@ func followDiagnosis(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) mo
 		return model.Verdict{Reason: model.NotVoter}
 	case e.Open() && !e.By.Equal(p.View.Started) && e.Step != model.StepDone:
 		return endInterrupted(p, e)
-	case StoppedHere(p, e) && (f.HasLeader || p.View.Record.Terminating != nil):
+	case StoppedForPlan(p, e) && (f.HasLeader || p.View.Record.Terminating != nil):
 		return resumeEtcd(p, e)
 	case f.HasLeader && e.Open():
 		return saveStep(p, e, model.StepClosed, model.LeaderElected, e.Plan.ID())
@@ -62,7 +62,7 @@ func followDiagnosis(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) mo
 }
 
 // withLeader returns the verdict while there is a leader. After etcd has had a leader for 10
-// minutes (ForceElectionConfig.Cooldown), withLeader resets the saved counts of attempts.
+// minutes (model.ForceElectionConfig.Cooldown), withLeader resets the saved counts of attempts.
 func withLeader(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.Verdict {
 	ver := model.Verdict{Reason: f.Reason, Detail: f.Detail}
 	if release, held := releaseAfterRestart(p); held && (f.Reason != model.EtcdUnresponsive || release.Action != nil) {
@@ -156,9 +156,9 @@ const forcedGap = time.Minute
 
 // Force starts a restart plan for an operator (quorumd force-election). It first waits
 // until there has been no leader for some seconds (forcedAfter). Without a request, the agents wait
-// longer (ForceElectionConfig.After). Force refuses the request if a restart cannot help.
+// longer (model.ForceElectionConfig.After). Force refuses the request if a restart cannot help.
 func Force(p *know.Pass, r model.Request) model.Verdict {
-	f, e := p.Diagnosis, Plan(p)
+	f, e := p.Diagnosis, OwnAttempt(p)
 	refuse := func(why model.Reason, detail string) model.Verdict {
 		return model.Verdict{Reason: model.RequestRefused, Detail: string(why),
 			Action: model.AnswerRequest{ID: r.ID, Reason: why, Answer: string(why) + ": " + detail}}

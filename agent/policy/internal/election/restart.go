@@ -11,16 +11,16 @@ import (
 // endInterrupted ends this node's part in a plan, because the agent has restarted since it joined
 // the plan.
 func endInterrupted(p *know.Pass, e *model.RestartAttempt) model.Verdict {
-	if StoppedHere(p, e) {
+	if StoppedForPlan(p, e) {
 		return resumeEtcd(p, e) // immediately, because an agent that crashes repeatedly must not leave etcd stopped
 	}
 	return saveStep(p, e, model.StepDone, model.ForceElectionInterrupted, "interrupted by a restart of the agent")
 }
 
-// StoppedHere reports whether this node's etcd is stopped or stopping for the plan e. If the state
+// StoppedForPlan reports whether this node's etcd is stopped or stopping for the plan e. If the state
 // of etcd's unit is unknown, etcd is possibly stopped, so the result is also true. ConcernElection
 // must then start etcd again, because ConcernJoin does not start it on a terminating node.
-func StoppedHere(p *know.Pass, e *model.RestartAttempt) bool {
+func StoppedForPlan(p *know.Pass, e *model.RestartAttempt) bool {
 	u := p.View.Unit
 	return e.Open() && e.Plan.Round == model.AllAtOnce && (e.Step == model.StepInProgress || e.Step == model.StepStopped) &&
 		(!u.Known() || u.Value.Stopped() || u.Value.Active == "deactivating")
@@ -62,7 +62,7 @@ func followPlan(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.V
 		limit = st.Since.Add(2*model.TurnTime + p.Config.Force.Pause + planSlack)
 	}
 	if !p.Now.Before(limit) {
-		if StoppedHere(p, e) {
+		if StoppedForPlan(p, e) {
 			return resumeEtcd(p, e)
 		}
 		return saveStep(p, e, model.StepClosed, model.ForceElectionFailed, fmt.Sprintf("attempt %d, round %d: no leader", e.Plan.Attempt, e.Plan.Round))
@@ -134,9 +134,9 @@ func snapshotTried(p *know.Pass, id string) bool {
 // trackPlan records the progress of the restart plan that this node takes part in. It records
 // nothing if the node is about to leave the plan, for example because there is a leader again.
 func trackPlan(p *know.Pass) {
-	e, st := Plan(p), &p.Next.Leader
+	e, st := OwnAttempt(p), &p.Next.Leader
 	interrupted := e.Open() && !e.By.Equal(p.View.Started) && e.Step != model.StepDone
-	if !e.Open() || interrupted || p.Diagnosis.HasLeader || StoppedHere(p, e) && p.View.Record.Terminating != nil {
+	if !e.Open() || interrupted || p.Diagnosis.HasLeader || StoppedForPlan(p, e) && p.View.Record.Terminating != nil {
 		return
 	}
 	if id := e.Plan.ID(); st.Plan != id {

@@ -25,7 +25,7 @@ func UpdateTag(p *know.Pass) (model.Verdict, bool) {
 	case g.Value.ClusterTag != "" && g.Value.ClusterTag != p.List.Cluster.String():
 		return model.Verdict{Reason: model.TagConflict, Detail: fmt.Sprintf("the tag quorumd:cluster-id names cluster %s, but this is cluster %s", g.Value.ClusterTag, p.List.Cluster)}, true
 	case g.Value.OwnGroup().ClusterTag != "" && g.Value.OwnGroup().TagValue() != write.Value() && slices.ContainsFunc(p.List.Members, func(m model.Member) bool { return TagUnread(p, m) }):
-		return AwaitTags(), true
+		return ReadTagsAgain(), true
 	case g.Value.OwnGroup().TagValue() != write.Value():
 		// Each group needs its own tag, because the tag of another group is deleted with that group.
 		return maintainTag(p, write, write.Value()), true
@@ -33,10 +33,10 @@ func UpdateTag(p *know.Pass) (model.Verdict, bool) {
 	return model.Verdict{}, false
 }
 
-// WriteAWS returns the verdict of a step that changes something in AWS. After a failure, the
+// WithBackOff returns the verdict of a step that changes something in AWS. After a failure, the
 // verdict has no action until the next attempt is due. So a missing permission does not delay the
 // other steps of the cluster maintenance.
-func WriteAWS(p *know.Pass, why model.Reason, detail string, a model.Action) model.Verdict {
+func WithBackOff(p *know.Pass, why model.Reason, detail string, a model.Action) model.Verdict {
 	if at := p.RetryAt(a); p.Now.Before(at) {
 		return model.Verdict{Reason: model.BackOff, Detail: string(why) + ": " + detail, Recheck: at}
 	}
@@ -92,7 +92,7 @@ func maintainTag(p *know.Pass, change model.Action, detail string) model.Verdict
 	if ver := ChangeTag(p, model.WritingTag, change, detail); ver.Action == nil {
 		return ver
 	}
-	return WriteAWS(p, model.WritingTag, detail, change)
+	return WithBackOff(p, model.WritingTag, detail, change)
 }
 
 // notShownYet returns a verdict without an action for 15 s (know.GroupFresh) after the agent has

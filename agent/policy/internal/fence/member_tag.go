@@ -25,12 +25,12 @@ func hasTag(p *know.Pass, c model.ClusterID) bool {
 	return t.Ever() && t.Value[p.View.Self.Instance].Cluster == c
 }
 
-// TagFirst returns the next step to write this instance's tag quorumd:member. It returns false if
+// RequireMemberTag returns the next step to write this instance's tag quorumd:member. It returns false if
 // AWS already shows the tag. The tag must be there before the node's member can vote. A member that
 // was disconnected from the others for a while has an old member list, and finds the newer voters
 // only by their tags. Without these tags, such a member could mistake a healthy cluster for a lost
 // one.
-func TagFirst(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
+func RequireMemberTag(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 	if !p.Config.Platform.SharedFence || hasTag(p, c) {
 		return model.Verdict{}, false
 	}
@@ -56,10 +56,10 @@ func TagFirst(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 	return ver, true
 }
 
-// AwaitTag is like TagFirst, but returns false after 20 seconds (TagTimeout), so that the node
+// AwaitMemberTag is like RequireMemberTag, but returns false after 20 seconds (TagTimeout), so that the node
 // continues without the tag.
-func AwaitTag(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
-	ver, missing := TagFirst(p, c)
+func AwaitMemberTag(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
+	ver, missing := RequireMemberTag(p, c)
 	since := p.Next.UntaggedSince
 	if !missing || !since.IsZero() && !p.Now.Before(since.Add(TagTimeout)) {
 		return model.Verdict{}, false
@@ -141,8 +141,8 @@ func TagUnread(p *know.Pass, m model.Member) bool {
 	return p.Config.Platform.SharedFence && id != "" && t.Value[id].Cluster != p.List.Cluster && !isListed(p, id) && !p.IsTerminated(id) && t.Err == "" && !know.IsFresh(p, model.SourceTagged, t, know.GroupFresh)
 }
 
-// AwaitTags returns the verdict of a coordinator that first reads the tags of the instances again.
-func AwaitTags() model.Verdict {
+// ReadTagsAgain returns the verdict of a coordinator that first reads the tags of the instances again.
+func ReadTagsAgain() model.Verdict {
 	return model.Verdict{Reason: model.WritingTag, Detail: "reading the tags of the instances", Tasks: []model.Task{model.WatchTagged{Every: 5 * time.Second}}}
 }
 

@@ -61,7 +61,7 @@ func agree(p *know.Pass, rec model.Record) model.Verdict {
 	if missing := notAgreed(p, own); len(missing) > 0 {
 		return model.Verdict{Reason: model.AwaitAgreement, Detail: strings.Join(missing, ", ")}
 	}
-	return Commit(p, rec)
+	return CommitProposal(p, rec)
 }
 
 // candidate returns the proposal that this node would make now. The proposal lists all instances of
@@ -192,9 +192,9 @@ func notAgreed(p *know.Pass, own *model.Proposal) []string {
 	return missing
 }
 
-// Commit saves that this node is about to start the proposed cluster. The agent saves this before
+// CommitProposal saves that this node is about to start the proposed cluster. The agent saves this before
 // it writes the tag or starts etcd, so that the node continues with the same cluster after a crash.
-func Commit(p *know.Pass, rec model.Record) model.Verdict {
+func CommitProposal(p *know.Pass, rec model.Record) model.Verdict {
 	pr := *rec.Proposal
 	pr.Committed = true
 	rec.Proposal = &pr
@@ -207,7 +207,7 @@ func Commit(p *know.Pass, rec model.Record) model.Verdict {
 // new node could start another cluster.
 func finishBootstrap(p *know.Pass, rec model.Record) model.Verdict {
 	if !rec.Proposal.Committed {
-		return Commit(p, rec)
+		return CommitProposal(p, rec)
 	}
 	if p.View.Group.Value.ClusterTag == "" {
 		return fence.ChangeTag(p, model.WritingTag, model.WriteTag{Cluster: rec.Cluster}, rec.Cluster.String())
@@ -215,12 +215,12 @@ func finishBootstrap(p *know.Pass, rec model.Record) model.Verdict {
 	if why, conflict := p.View.Group.Value.TagConflict(); conflict {
 		return model.Verdict{Reason: model.TagConflict, Detail: why}
 	}
-	return StartFirst(p, rec)
+	return StartInitialMember(p, rec)
 }
 
-// StartFirst starts etcd as a member of the initial cluster.
-func StartFirst(p *know.Pass, rec model.Record) model.Verdict {
-	if ver, wait := fence.AwaitTag(p, rec.Cluster); wait {
+// StartInitialMember starts etcd as a member of the initial cluster.
+func StartInitialMember(p *know.Pass, rec model.Record) model.Verdict {
+	if ver, wait := fence.AwaitMemberTag(p, rec.Cluster); wait {
 		return ver
 	}
 	return model.Verdict{Reason: model.Bootstrapping, Detail: "cluster " + rec.Cluster.String(),

@@ -10,7 +10,7 @@ import (
 )
 
 // Decide returns the next step to add this node to the cluster, or to keep its member running. When
-// the member is a healthy voter, join completes the launch hook.
+// the member is a healthy voter, the node completes the launch hook.
 func Decide(p *know.Pass) model.Verdict {
 	if p.Config.Role == model.RoleWorker {
 		return joinWorker(p)

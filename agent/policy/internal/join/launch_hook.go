@@ -66,10 +66,10 @@ func isSurplus(p *know.Pass) bool {
 	return false
 }
 
-// Track records since when this node has tried to join. This time begins only when the node's
-// etcd version fits the cluster. Track also records since when etcd has failed to run as a
+// TrackJoining records since when this node has tried to join. This time begins only when the node's
+// etcd version fits the cluster. TrackJoining also records since when etcd has failed to run as a
 // learner.
-func Track(p *know.Pass) {
+func TrackJoining(p *know.Pass) {
 	n := &p.Next
 	if cannotJoin(p) {
 		return
@@ -129,7 +129,7 @@ func completeLaunch(p *know.Pass, m model.Member) model.Verdict {
 		// which instance the member belongs to. Without this link, the other agents could not see that
 		// the member is dead after this instance is terminated.
 		ver.Action = model.LinkInstance{Member: m.ID, Instance: p.View.Self.Instance}
-	} else if tag, missing := fence.TagFirst(p, p.List.Cluster); missing {
+	} else if tag, missing := fence.RequireMemberTag(p, p.List.Cluster); missing {
 		// Write the tag quorumd:member. It is missing if quorumd did not add this member, or if the tag
 		// was removed.
 		ver.Action, ver.Recheck = tag.Action, tag.Recheck

@@ -87,7 +87,7 @@ func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
 		return model.Verdict{Reason: model.Joining, Detail: m.ID.String(), Action: model.WriteRecord{Why: "member added", Record: rec}}
 	case !known && isProposed(p, rec, m):
 		// The other nodes have already started the initial cluster that this node also proposed.
-		return Commit(p, rec)
+		return CommitProposal(p, rec)
 	}
 	// etcd might have written its first data after the agent last read the directory. So read the
 	// directory again before the data is considered lost.
@@ -114,7 +114,7 @@ func isProposed(p *know.Pass, rec model.Record, m model.Member) bool {
 // and starts with the members in the list.
 func startListed(p *know.Pass, rec model.Record) model.Verdict {
 	if rec.Proposal != nil && rec.Proposal.ClusterID() == rec.Cluster {
-		return StartFirst(p, rec)
+		return StartInitialMember(p, rec)
 	}
 	if !p.ListIsFresh() {
 		return model.Verdict{Reason: model.Refreshing, Detail: "reading the member list again before etcd starts"}
@@ -146,7 +146,7 @@ func joinAsLearner(p *know.Pass) model.Verdict {
 		// A learner that cannot start would keep all other nodes from joining.
 		return waitOrAbandon(p, model.Verdict{Reason: model.AwaitEtcdImage, Detail: "the download of etcd's image is not complete"}, model.Member{})
 	}
-	if ver, wait := fence.AwaitTag(p, p.List.Cluster); wait {
+	if ver, wait := fence.AwaitMemberTag(p, p.List.Cluster); wait {
 		return ver
 	}
 	for _, m := range p.List.Members {

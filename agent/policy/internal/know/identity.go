@@ -145,7 +145,7 @@ func (p *Pass) ClusterEnded() bool {
 // after a new cluster has replaced it, joined by commas.
 func (p *Pass) InOldCluster() string {
 	return SurvivorNames(p.Survivors(), func(s Survivor) bool {
-		f := p.View.Peers[s.Id]
+		f := p.View.Peers[s.ID]
 		return f.Value.Cluster != p.List.Cluster || !IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter)
 	})
 }

@@ -24,7 +24,7 @@ func (p *Pass) KnowsVoterOn(id model.InstanceID) bool {
 
 // Survivor is another instance that possibly has the data of this node's cluster.
 type Survivor struct {
-	Id model.InstanceID // empty if the member's instance is unknown
+	ID model.InstanceID // empty if the member's instance is unknown
 	// HasVoter reports whether the instance possibly runs a voter of the cluster.
 	HasVoter bool
 	// isUnknown reports whether EC2 does not know the instance, but the group's tag lists it.
@@ -47,7 +47,7 @@ func (p *Pass) Survivors() []Survivor {
 		if id == p.View.Self.Instance || known || p.IsLost(id) {
 			continue
 		}
-		s, f := Survivor{Id: id, HasVoter: !p.isNewInstance(id), isUnknown: p.IsTerminated(id)}, p.View.Peers[id]
+		s, f := Survivor{ID: id, HasVoter: !p.isNewInstance(id), isUnknown: p.IsTerminated(id)}, p.View.Peers[id]
 		if IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
 			if p.withoutVote(f.Value) {
 				continue
@@ -185,7 +185,7 @@ func SurvivorNames(all []Survivor, keep func(Survivor) bool) string {
 		if !keep(s) {
 			continue
 		}
-		name := cmp.Or(string(s.Id), "a member on an unknown instance")
+		name := cmp.Or(string(s.ID), "a member on an unknown instance")
 		if s.isUnknown {
 			name += NotInEC2
 		}

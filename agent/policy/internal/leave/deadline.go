@@ -8,7 +8,12 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// findDeadline sets DeadlinePassed if EC2 ends this instance so soon that the node must leave
+// DeadlinePassed reports whether a node with this notice must leave without further waiting.
+func DeadlinePassed(p *know.Pass, notice *model.TerminationNotice) bool {
+	return newLeaver(p, notice).deadlinePassed
+}
+
+// findDeadline sets deadlinePassed if EC2 ends this instance so soon that the node must leave
 // without further waiting. EC2 ends the instance at a Spot interruption, or when a terminate hook
 // expires. The hooks of other programs matter only if their default result is ABANDON. If the group
 // has no hook for this agent, EC2 can end the instance at any time.
@@ -129,7 +134,7 @@ func (l *leaver) addDeadline(at time.Time, maxMargin time.Duration) {
 	}
 	act := at.Add(-min(leaving*l.Config.Margin, maxMargin))
 	if !l.Now.Before(act) {
-		l.DeadlinePassed, l.deadlineAt = true, model.FirstOf(l.deadlineAt, act)
+		l.deadlinePassed, l.deadlineAt = true, model.FirstOf(l.deadlineAt, act)
 	}
 	l.endTime = model.FirstOf(l.endTime, at)
 	l.deadlines = append(l.deadlines, act, at.Add(-lastTransfer))

@@ -190,8 +190,8 @@ func (l *leaver) rescueTasks() []model.Task {
 	switch {
 	case !l.HasDataToSave() || !u.Known():
 	case u.Value.Stopped() && l.Record().Member == 0 && l.View.Members.Err != "":
-		return []model.Task{model.Backup{Rescue: true, Stopped: true}} // a returned volume, see offerData in package recovery
-	case l.DeadlinePassed && !u.Value.Down():
+		return []model.Task{model.Backup{Rescue: true, Stopped: true}} // a returned volume, see package recovery
+	case l.deadlinePassed && !u.Value.Down():
 		return []model.Task{model.Backup{Rescue: true}}
 	}
 	return nil
@@ -231,7 +231,7 @@ func (l *leaver) lastBackup(task model.Backup) (ver model.Verdict, wait bool) {
 		ver = model.Verdict{Detail: last.LastErr, Tasks: []model.Task{task}}
 	}
 	ver.Reason = model.FinalBackup
-	if l.DeadlinePassed {
+	if l.deadlinePassed {
 		ver.Reason = model.EndsWithoutBackup
 	}
 	return ver, true

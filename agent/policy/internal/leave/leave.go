@@ -33,7 +33,7 @@ func Decide(p *know.Pass) model.Verdict {
 		return model.Verdict{Reason: model.TerminationCanceled, Blocks: []model.Concern{model.ConcernJoin},
 			Action: model.WriteRecord{Why: "termination canceled", Record: r}}
 	}
-	l := NewLeaver(p, notice)
+	l := newLeaver(p, notice)
 	var ver model.Verdict
 	if !terminating && !l.open && mayBeCanceled(l.Pass) {
 		// AWS might have canceled the termination. Wait until both the metadata and the group show the
@@ -74,20 +74,20 @@ type leaver struct {
 	hook           model.Hook
 	hooked         bool // the group has a terminate hook that this agent completes
 	open           bool // the instance waits until the agent completes the hook
-	DeadlinePassed bool // the instance ends so soon that the node must not wait
+	deadlinePassed bool // the instance ends so soon that the node must not wait
 	// deadlines are the times at which the node must decide again, because the instance ends soon.
 	deadlines []time.Time
 	// endTime is the earliest time at which EC2 can end this instance.
 	endTime time.Time
-	// deadlineAt is when DeadlinePassed became true, or zero if it is false.
+	// deadlineAt is when deadlinePassed became true, or zero if it is false.
 	deadlineAt time.Time
 	member     model.Member
 	isMember   bool // the member list has this node's member
 	notMember  bool // it is certain that this node has no member
 }
 
-// NewLeaver returns the data for the decisions of a leaving node.
-func NewLeaver(p *know.Pass, notice *model.TerminationNotice) *leaver {
+// newLeaver returns the data for the decisions of a leaving node.
+func newLeaver(p *know.Pass, notice *model.TerminationNotice) *leaver {
 	l := &leaver{Pass: p, notice: notice}
 	l.hook, l.hooked = p.Hook(model.TransitionTerminating)
 	if s, ok := p.LifecycleState(); ok {
@@ -186,7 +186,7 @@ func (l *leaver) decide() model.Verdict {
 	case l.isStoppedAlone():
 		return l.stoppedAlone()
 	case !l.isMember && !l.Listed && l.voteExpected():
-		return join.StartFirst(l.Pass, l.Record())
+		return join.StartInitialMember(l.Pass, l.Record())
 	case !l.isMember:
 		ver := l.withoutList()
 		if ver.Reason == model.MembersUnavailable && l.mustStartAgain() {
@@ -197,7 +197,7 @@ func (l *leaver) decide() model.Verdict {
 		return model.Verdict{Reason: model.Leaving, Detail: "learner " + l.member.ID.String(), Action: l.remove()}
 	case len(l.List.Voters()) == 1:
 		return l.lastVoter()
-	case l.DeadlinePassed:
+	case l.deadlinePassed:
 		return l.withoutLock(model.DeadlineExceeded, model.DeadlineExceeded)
 	}
 	return l.leaveAsVoter()
@@ -263,12 +263,12 @@ func (l *leaver) withdrawProposal() (model.Verdict, bool) {
 	r, g := l.Record(), l.View.Group
 	proposal := r.Proposal
 	switch {
-	case proposal == nil || r.Member != 0 || l.DeadlinePassed || l.ListIsFresh():
+	case proposal == nil || r.Member != 0 || l.deadlinePassed || l.ListIsFresh():
 		return model.Verdict{}, false
 	case !proposal.Withdrawn:
 		return l.Withdraw(r), true
 	case know.IsFresh(l.Pass, model.SourceGroup, g, know.GroupFresh) && g.Value.ClusterTag == proposal.ClusterID().String():
-		return join.Commit(l.Pass, r), true
+		return join.CommitProposal(l.Pass, r), true
 	}
 	name, active := join.ActiveProposer(l.Pass, proposal)
 	return model.Verdict{Reason: model.AwaitAgreement, Detail: name}, active

@@ -40,7 +40,7 @@ func saveNotice(p *know.Pass, target string) model.Verdict {
 	ver := model.Verdict{Reason: model.Leaving, Detail: target, Blocks: []model.Concern{model.ConcernJoin},
 		Action: model.WriteRecord{Why: "termination notice", Record: r},
 		Tasks:  []model.Task{model.WatchGroup{Every: 2 * time.Second}}}
-	if l := NewLeaver(p, r.Terminating); l.needsHeartbeat() {
+	if l := newLeaver(p, r.Terminating); l.needsHeartbeat() {
 		ver.Tasks = append(ver.Tasks, model.Heartbeat{Hook: l.hook.Name, Every: model.HeartbeatInterval(l.hook)})
 	}
 	return ver

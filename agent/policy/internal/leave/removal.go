@@ -70,17 +70,17 @@ func (l *leaver) remove() model.Action {
 // leadership moves, and removeReason when the member is removed.
 func (l *leaver) withoutLock(moveReason, removeReason model.Reason) model.Verdict {
 	why := l.cannotRemove()
-	if why.Reason == "" && !l.DeadlinePassed {
+	if why.Reason == "" && !l.deadlinePassed {
 		why = disrupt.BlockedByHolder(l.Pass, l.member, "")
 	}
 	if why.Reason == "" {
 		why = l.earlierNode()
 	}
-	if why.Reason != "" && !l.DeadlinePassed {
+	if why.Reason != "" && !l.deadlinePassed {
 		return why
 	}
 	tries := 2
-	if l.DeadlinePassed { // a transfer that times out costs 10 s
+	if l.deadlinePassed { // a transfer that times out costs 10 s
 		tries = 1
 		if why.Reason == "" && l.endTime.Sub(l.Now) <= lastTransfer {
 			tries = 0
@@ -100,17 +100,17 @@ func (l *leaver) withoutLock(moveReason, removeReason model.Reason) model.Verdic
 	return model.Verdict{Reason: removeReason, Detail: l.member.ID.String(), Action: l.remove()}
 }
 
-// Turn is how long a node waits for each node that leaves before it, if its own instance ends
+// WaitPerNode is how long a node waits for each node that leaves before it, if its own instance ends
 // soon.
-const Turn = 10 * time.Second
+const WaitPerNode = 10 * time.Second
 
 // earlierNode returns a verdict if another node must leave before this node. Without the lock,
 // several nodes could leave at the same time and break the quorum, so they leave in the order of
-// their instance ids. If this instance ends soon, the node waits at most 10 seconds (Turn) for
+// their instance ids. If this instance ends soon, the node waits at most 10 seconds (WaitPerNode) for
 // each earlier node. Until then, a node that holds the lock counts as down.
 func (l *leaver) earlierNode() model.Verdict {
 	var away disrupt.Holders
-	if !l.DeadlinePassed {
+	if !l.deadlinePassed {
 		away = disrupt.HoldersInProgress(l.Pass)
 	}
 	total, rest := away.VotersWithout(l.Pass, l.member)
@@ -133,8 +133,8 @@ func (l *leaver) earlierNode() model.Verdict {
 		return model.Verdict{}
 	}
 	ver := model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("%s leaves first", first)}
-	if l.DeadlinePassed {
-		ver.Recheck = model.LastOf(l.deadlineAt, l.View.Started).Add(time.Duration(ahead) * Turn)
+	if l.deadlinePassed {
+		ver.Recheck = model.LastOf(l.deadlineAt, l.View.Started).Add(time.Duration(ahead) * WaitPerNode)
 		if !l.Now.Before(ver.Recheck) {
 			return model.Verdict{}
 		}
@@ -149,7 +149,7 @@ func (l *leaver) afterRemoval() model.Verdict {
 	why := model.Leaving
 	if l.Config.Role != model.RoleWorker { // a worker runs no etcd
 		switch u := l.View.Unit; {
-		case !u.Known() && !l.DeadlinePassed:
+		case !u.Known() && !l.deadlinePassed:
 			return model.Verdict{Reason: model.SystemdUnavailable, Detail: u.Err}
 		case !u.Known():
 			why = model.DeadlineExceeded // it is unknown whether etcd is stopped, but there is no time to wait
@@ -168,7 +168,7 @@ func (l *leaver) releaseThenComplete(reason model.Reason) model.Verdict {
 		return l.completeHook(model.Left)
 	}
 	if !l.LockIsFresh() {
-		if l.DeadlinePassed {
+		if l.deadlinePassed {
 			return l.completeHook(model.DeadlineExceeded)
 		}
 		// If the group is at zero, the last voter has possibly left, so the lock never responds again.
@@ -185,7 +185,7 @@ func (l *leaver) releaseThenComplete(reason model.Reason) model.Verdict {
 	if h, ok := l.OwnLock(); ok {
 		// If the instance ends soon, do not retry for long, because the hook could expire. The
 		// coordinator removes the stale lock later.
-		if l.DeadlinePassed && l.View.Outcomes[h.Release().Key()].Failures >= 3 {
+		if l.deadlinePassed && l.View.Outcomes[h.Release().Key()].Failures >= 3 {
 			return l.completeHook(model.DeadlineExceeded)
 		}
 		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}
@@ -203,7 +203,7 @@ func (l *leaver) completeHook(reason model.Reason) model.Verdict {
 	switch {
 	case done:
 		return model.Verdict{Reason: model.Left, Detail: l.hook.Name}
-	case l.open && !l.DeadlinePassed && l.Now.Before(nameExpires(l.Pass)):
+	case l.open && !l.deadlinePassed && l.Now.Before(nameExpires(l.Pass)):
 		return model.Verdict{Reason: model.AwaitNameExpiry, Recheck: nameExpires(l.Pass)}
 	case l.open:
 		return model.Verdict{Reason: reason, Detail: l.hook.Name, Action: model.CompleteHook{Hook: l.hook.Name, Result: model.Continue}}

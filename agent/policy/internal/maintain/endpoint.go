@@ -46,7 +46,7 @@ func updateClientName(p *know.Pass) (model.Verdict, bool) {
 	if write.Addresses == "" || last.Done() && last.Detail == write.Addresses && !last.Ended.Before(p.Next.CoordinatorSince) {
 		return model.Verdict{}, false
 	}
-	return fence.WriteAWS(p, model.WritingName, write.Addresses, write), true
+	return fence.WithBackOff(p, model.WritingName, write.Addresses, write), true
 }
 
 // clientAddresses returns the addresses that the DNS record for clients should have, sorted. A

@@ -49,5 +49,5 @@ func updateImage(p *know.Pass) (model.Verdict, bool) {
 			return model.Verdict{}, false // the voter's node has possibly changed its release since its last report
 		}
 	}
-	return fence.WriteAWS(p, model.WritingImage, r.OS, write), true
+	return fence.WithBackOff(p, model.WritingImage, r.OS, write), true
 }

@@ -80,7 +80,7 @@ func promote(p *know.Pass, m model.Member, name string) model.Verdict {
 		return model.Verdict{Reason: r, Detail: name + ": " + detail}
 	}
 	if fence.TagUnread(p, m) {
-		return fence.AwaitTags()
+		return fence.ReadTagsAgain()
 	}
 	return model.Verdict{Reason: model.PromotingLearner, Detail: name, Action: model.Promote{Member: m.ID}}
 }

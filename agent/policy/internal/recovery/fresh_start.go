@@ -64,7 +64,7 @@ func dataLeft(p *know.Pass, discard bool) model.Verdict {
 	permitted, _ := witness.FreshStartAllowed(p)
 	knows := len(found) > 0 && found[0].Kind == witness.ByTag || permitted || p.Now.Before(deleted.Add(know.LateLimit))
 	h := p.View.Store.Value
-	for _, id := range h.Ids() {
+	for _, id := range h.IDs() {
 		if s := h[id].Backup; s.Name != "" {
 			return refused("cluster %s has the backup %s; to continue with a backup, run: %s%s", id, s, model.RecoverCommand, remedy)
 		}

@@ -70,13 +70,13 @@ func newerRecovery(p *know.Pass) bool {
 		}
 	}
 	return slices.ContainsFunc(p.Survivors(), func(s know.Survivor) bool {
-		if p.View.Peers[s.Id].Value.OffersData() {
+		if p.View.Peers[s.ID].Value.OffersData() {
 			return false // that node has no member, so it has no member list either
 		}
 		if s.Recovery.UnderWay() {
 			return p.Record().Recovery.Open()
 		}
-		applied, own := p.View.Peers[s.Id].Value.Etcd.Applied, p.View.LocalEtcd.Value.Applied
+		applied, own := p.View.Peers[s.ID].Value.Etcd.Applied, p.View.LocalEtcd.Value.Applied
 		return s.Recovery != nil && (applied > own || applied+p.Config.PromoteGap >= own && tooFewOf(p, possible))
 	})
 }
@@ -166,7 +166,7 @@ func proveLoss(p *know.Pass, rec model.Record) model.Verdict {
 	if g.Value.ClusterTag != rec.Cluster.String() {
 		return tagOwnCluster(p, rec.Cluster)
 	}
-	if ver, wait := fence.TagFirst(p, rec.Cluster); wait {
+	if ver, wait := fence.RequireMemberTag(p, rec.Cluster); wait {
 		return ver
 	}
 	if awaitsOperator(p) {
@@ -194,18 +194,18 @@ func lastCommitted(p *know.Pass) uint64 {
 	return last
 }
 
-// SurvivorsElect is how long all survivors must have taken part in the recovery before they stop
+// ElectionWait is how long all survivors must have taken part in the recovery before they stop
 // etcd. In this time, etcd elects a leader if the survivors still have a quorum. A node can wrongly
 // consider the quorum lost if members were removed while it was disconnected, because its old list
 // still has these members.
-const SurvivorsElect = 15 * time.Second
+const ElectionWait = 15 * time.Second
 
 // agreeToRecover returns the verdict that saves this node's part in the recovery, or waits until
 // all other survivors take part. It must wait for a survivor that does not respond, because that
 // survivor possibly has newer data, or knows a leader.
 func agreeToRecover(p *know.Pass, rec model.Record) model.Verdict {
 	others := p.Survivors()
-	missing, until := missingSurvivors(others), p.Next.SurvivorsSince.Add(SurvivorsElect)
+	missing, until := missingSurvivors(others), p.Next.SurvivorsSince.Add(ElectionWait)
 	agreed := len(others) == 0 || !p.Next.SurvivorsSince.IsZero() && !p.Now.Before(until)
 	switch {
 	case rec.Recovery.Open() && missing != "":
@@ -220,7 +220,7 @@ func agreeToRecover(p *know.Pass, rec model.Record) model.Verdict {
 	if r.Agreed {
 		r.Abandoned = lostByOperator(p)
 		for _, s := range others {
-			r.Survivors = append(r.Survivors, s.Id)
+			r.Survivors = append(r.Survivors, s.ID)
 		}
 	}
 	if p.OwnVotes() && !p.IsIn(rec.Voters) { // when etcd has stopped, only the record shows that this member votes

@@ -84,7 +84,7 @@ func recordSuccessor(p *know.Pass, r *model.Recovery, id model.ClusterID) (model
 func laterMember(p *know.Pass, lost model.ClusterID) model.InstanceID {
 	r, h := p.View.Region.Value, p.View.Store.Value
 	rival := witness.Rival(p, lost)
-	for _, id := range r.Ids() {
+	for _, id := range r.IDs() {
 		m := r.Members[id]
 		later := h.Follows(m.Cluster, lost) || rival != 0 && m.Cluster == rival
 		if later && m.State != model.InstanceTerminated && mayRunOutside(p, id) {

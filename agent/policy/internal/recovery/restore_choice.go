@@ -12,8 +12,8 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
-// backupChoice is the backup with which a group continues after all its members are lost.
-type backupChoice struct {
+// BackupChoice is the backup with which a group continues after all its members are lost.
+type BackupChoice struct {
 	// lost is the newest cluster of the chain. The group's tag must name it before a restore begins.
 	lost model.ClusterID
 	// backup has the newest data of that chain, or is zero if there is none.
@@ -30,9 +30,9 @@ type backupChoice struct {
 // ChooseBackup follows the chain of clusters from the cluster in the group's tag to its end, and
 // returns the newest backup there. If the tag is missing, tagged is 0, and ChooseBackup uses the
 // chain that ran last. The caller must have read the region and the backup store.
-func ChooseBackup(p *know.Pass, tagged model.ClusterID) backupChoice {
+func ChooseBackup(p *know.Pass, tagged model.ClusterID) BackupChoice {
 	h := p.View.Store.Value
-	var c backupChoice
+	var c BackupChoice
 	if ends := h.Ends(); tagged == 0 && len(ends) > 0 {
 		tagged, c.several = ends[0], len(ends) > 1
 	}
@@ -43,7 +43,7 @@ func ChooseBackup(p *know.Pass, tagged model.ClusterID) backupChoice {
 }
 
 // disagreement says why only an operator can choose the backup, or returns "".
-func (c backupChoice) disagreement() string {
+func (c BackupChoice) disagreement() string {
 	switch {
 	case c.broken != "":
 		return "the order of clusters in the backup store is unknown: " + c.broken
@@ -57,7 +57,7 @@ func (c backupChoice) disagreement() string {
 
 // AskForBackup returns the verdict of a node that waits until an operator chooses how to continue.
 // The parameter cause says why there is no cluster.
-func AskForBackup(p *know.Pass, c backupChoice, cause string) model.Verdict {
+func AskForBackup(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 	if why := c.disagreement(); why != "" {
 		return witness.AskOperator(p, model.StoreConflict, cause+"; "+why,
 			"Take the name of the right backup from 'quorumd backup list', or start an empty cluster with '"+model.DiscardCommand+"'. To restore the backup, run",
@@ -171,20 +171,20 @@ func builderOf(p *know.Pass, id model.ClusterID) model.InstanceID {
 // prefersOwnChain reports whether this group has a cluster that it must continue instead of the other
 // group's cluster in its tag. A later cluster of a deleted group is possibly this stack's under
 // another name, so only an operator can decide about it.
-func prefersOwnChain(p *know.Pass, c backupChoice) bool {
+func prefersOwnChain(p *know.Pass, c BackupChoice) bool {
 	h, own := p.View.Store.Value, witness.OwnChainEnd(p)
 	return own != 0 && (c.InUse || c.Hidden || h[own].LastSeen().After(h[c.lost].LastSeen()))
 }
 
 // restoresAlone reports whether the configuration allows the restore of a backup without an
 // operator. A backup of an earlier cluster needs an operator, unless it contains all writes.
-func restoresAlone(p *know.Pass, c backupChoice) bool {
+func restoresAlone(p *know.Pass, c BackupChoice) bool {
 	newest := p.Config.Restore == model.RestoreNewest
 	return c.backup.Final && (newest || p.Config.Restore == model.RestoreFinal) || newest && c.backup.Cluster() == c.lost
 }
 
 // restoreAlone returns the next step to restore a backup without an operator.
-func restoreAlone(p *know.Pass, c backupChoice) (ver model.Verdict) {
+func restoreAlone(p *know.Pass, c BackupChoice) (ver model.Verdict) {
 	have, _, claim := dataOwner(p, &model.Recovery{Lost: c.lost, Snapshot: c.backup})
 	if claim == nil && have.Instance != p.View.Self.Instance {
 		ver = awaitState(have.Instance) // if EC2 has terminated it, another node must continue
@@ -258,7 +258,7 @@ func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver 
 
 // refuseChoice refuses a request that would continue another group's cluster, or that would restore
 // an older backup which the operator has not named.
-func refuseChoice(p *know.Pass, r model.Request, c backupChoice, tagged model.ClusterID) model.Verdict {
+func refuseChoice(p *know.Pass, r model.Request, c BackupChoice, tagged model.ClusterID) model.Verdict {
 	switch {
 	case r.OtherCluster && (!r.Newest || beginsChain(p, tagged)):
 	case c.disagreement() != "" && (r.Newest || c.broken != ""):
@@ -277,7 +277,7 @@ func refuseChoice(p *know.Pass, r model.Request, c backupChoice, tagged model.Cl
 
 // tagForRestore returns the next step to write the missing tag before a restore. If the group has no
 // cluster of its own, a copy begins a new chain, so that the chain of the original stays as it is.
-func tagForRestore(p *know.Pass, r model.Request, c backupChoice) model.Verdict {
+func tagForRestore(p *know.Pass, r model.Request, c BackupChoice) model.Verdict {
 	found, unread := witness.All(p)
 	if unread.Reason != "" {
 		return unread

@@ -91,7 +91,7 @@ func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
 	for _, s := range others {
 		if s.Recovery.UnderWay() && slices.Contains(s.Recovery.Survivors, self) {
 			r.Terminated, r.Abandoned = s.Recovery.Terminated, s.Recovery.Abandoned
-			return agree(append(slices.Clone(s.Recovery.Survivors), s.Id))
+			return agree(append(slices.Clone(s.Recovery.Survivors), s.ID))
 		}
 	}
 	ver := model.Verdict{Reason: model.QuorumLost, Detail: fmt.Sprintf("this node has data of cluster %s from another instance, and no member responds", r.Lost)}
@@ -113,7 +113,7 @@ func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
 	r.Abandoned = lostByOperator(p)
 	var ids []model.InstanceID
 	for _, s := range others {
-		ids = append(ids, s.Id)
+		ids = append(ids, s.ID)
 	}
 	return agree(ids)
 }
@@ -123,7 +123,7 @@ func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
 func awaitsMembers(p *know.Pass, others []know.Survivor) string {
 	g := p.View.Group.Value
 	_, read := p.Region(time.Time{})
-	members := know.SurvivorNames(others, func(s know.Survivor) bool { return s.Recovery == nil || !p.View.Peers[s.Id].Value.OffersData() })
+	members := know.SurvivorNames(others, func(s know.Survivor) bool { return s.Recovery == nil || !p.View.Peers[s.ID].Value.OffersData() })
 	switch {
 	case !read:
 		return "reading the tags of other groups and instances: " + p.View.Region.Err

@@ -116,7 +116,7 @@ func adoptData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	if ver, wait := recordSuccessor(p, rec.Recovery, id); wait {
 		return ver
 	}
-	if ver, wait := fence.AwaitTag(p, id); wait {
+	if ver, wait := fence.AwaitMemberTag(p, id); wait {
 		return ver
 	}
 	// An abandoned zone has possibly returned, so that its members have accepted writes since etcd
@@ -199,8 +199,8 @@ func chooseData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 func newestData(p *know.Pass, end model.LogEnd, others []know.Survivor) model.InstanceID {
 	best := p.View.Self.Instance
 	for _, s := range others {
-		if c := s.Recovery.End.Compare(end); c > 0 || c == 0 && s.Id < best {
-			best, end = s.Id, s.Recovery.End
+		if c := s.Recovery.End.Compare(end); c > 0 || c == 0 && s.ID < best {
+			best, end = s.ID, s.Recovery.End
 		}
 	}
 	return best

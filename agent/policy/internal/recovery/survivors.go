@@ -30,7 +30,7 @@ func emptyVoters(p *know.Pass) []model.InstanceID {
 	var ids []model.InstanceID
 	others := p.Survivors()
 	for _, v := range p.LastVoters() {
-		if v.Member != p.Own && !p.IsLost(v.Instance) && !slices.ContainsFunc(others, func(s know.Survivor) bool { return s.Id == v.Instance }) {
+		if v.Member != p.Own && !p.IsLost(v.Instance) && !slices.ContainsFunc(others, func(s know.Survivor) bool { return s.ID == v.Instance }) {
 			ids = append(ids, v.Instance)
 		}
 	}
@@ -51,11 +51,11 @@ func mayReturn(p *know.Pass, r *model.Recovery) bool {
 	}
 	chosen := r.LeftTo
 	for _, s := range p.Survivors() {
-		f := p.View.Peers[s.Id]
+		f := p.View.Peers[s.ID]
 		if !know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) || s.Recovery != nil && s.Recovery.LeftTo == p.View.Self.Instance {
 			return false
 		}
-		if s.Id == chosen && f.Value.Cluster == r.Lost && !f.Value.Recovery.UnderWay() {
+		if s.ID == chosen && f.Value.Cluster == r.Lost && !f.Value.Recovery.UnderWay() {
 			chosen = ""
 		}
 	}
@@ -111,7 +111,7 @@ func awaitedText(p *know.Pass) string {
 	return "the recovery waits for this node, because recover.survivors is off here, but not on " + names
 }
 
-// ReadByID handles the outage of a zone, in which EC2 fails every search by tag, and answers only for
+// UseTagsByID handles the outage of a zone, in which EC2 fails every search by tag, and answers only for
 // the ids of instances in other zones. Without the search, a voter outside the group could be missed.
 // So the tags count as unread, and no recovery begins on its own.
 //
@@ -119,8 +119,8 @@ func awaitedText(p *know.Pass) string {
 // the search. An instance of the group for which EC2 does not answer counts as tagged, so it must
 // take part in the recovery, or be abandoned, too.
 //
-// ReadByID changes only this pass's copy of the view.
-func ReadByID(p *know.Pass) {
+// UseTagsByID changes only this pass's copy of the view.
+func UseTagsByID(p *know.Pass) {
 	t, r, ec2 := &p.View.Tagged, &p.View.Region, p.View.Instances
 	partial := r.Known() && r.Value.MembersErr != ""
 	if t.Err == "" && !partial {

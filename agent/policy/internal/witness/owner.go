@@ -68,7 +68,7 @@ func OwnerOf(p *know.Pass, id model.ClusterID) Ownership {
 	r, h, g := p.View.Region.Value, p.View.Store.Value, p.View.Group.Value
 	last := h.Newest(id)
 	same := func(c model.ClusterID) bool { return c != 0 && h.Newest(c) == last }
-	for _, i := range r.Ids() {
+	for _, i := range r.IDs() {
 		if m := r.Members[i]; m.State != model.InstanceTerminated && same(m.Cluster) && OtherGroupOf(p, i) != "" {
 			return Ownership{Elsewhere: fmt.Sprintf("cluster %s runs in group %s", m.Cluster, OtherGroupOf(p, i)), InUse: true}
 		}
@@ -94,7 +94,7 @@ func OwnerOf(p *know.Pass, id model.ClusterID) Ownership {
 func Rival(p *know.Pass, last model.ClusterID) (found model.ClusterID) {
 	h := p.View.Store.Value
 	seen := model.LastOf(h[last].LastSeen(), h[h.BackupFor(last).Cluster()].LastSeen())
-	for _, id := range h.Ids() {
+	for _, id := range h.IDs() {
 		c := h[id]
 		mayBeOwn := IsOwn(p, c) || c.Group == ""
 		if id != last && c.LastSeen().After(seen) && mayBeOwn && !h.Follows(id, last) && OwnerOf(p, id).Elsewhere == "" {

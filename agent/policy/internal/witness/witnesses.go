@@ -113,7 +113,7 @@ func Nodes(p *know.Pass, match func(model.Peer) bool) iter.Seq2[model.InstanceID
 // another cluster.
 func instanceWitnesses(p *know.Pass, r model.Region) (found []Witness) {
 	g := p.View.Group.Value
-	for _, id := range r.Ids() {
+	for _, id := range r.IDs() {
 		m := r.Members[id]
 		_, listed := g.Find(id)
 		text := fmt.Sprintf("%s (%s) has the tag quorumd:member=%s", id, m.State, m.Cluster)
@@ -148,7 +148,7 @@ func storeWitnesses(p *know.Pass, h model.History) (found []Witness) {
 		found = append(found, w)
 	}
 	if len(found) == 0 && len(h) > 0 { // the store has partly expired, or is still being copied
-		found = append(found, Witness{Kind: ByStore, Text: "the backup store has files of cluster " + h.Ids()[0].String()})
+		found = append(found, Witness{Kind: ByStore, Text: "the backup store has files of cluster " + h.IDs()[0].String()})
 	}
 	return found
 }
@@ -163,7 +163,7 @@ func groupWitnesses(p *know.Pass, r model.Region) (found []Witness) {
 	}
 	groups := slices.Clone(r.Groups)
 	sameName := map[string]bool{}
-	for _, id := range r.Ids() {
+	for _, id := range r.IDs() {
 		m := r.Members[id]
 		if m.ClusterName == "" || m.ClusterName != name {
 			continue
