@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -17,12 +18,14 @@ import (
 )
 
 // The IAM permissions that a store in S3 needs. permitAbort is needed only to remove the parts of a
-// failed upload. A lifecycle rule of the bucket can also remove them.
+// failed upload. A lifecycle rule of the bucket can also remove them. Only [Store.Prune] needs
+// permitDelete.
 const (
-	permitPut   = "s3:PutObject"
-	permitGet   = "s3:GetObject"
-	permitList  = "s3:ListBucket"
-	permitAbort = "s3:AbortMultipartUpload"
+	permitPut    = "s3:PutObject"
+	permitGet    = "s3:GetObject"
+	permitList   = "s3:ListBucket"
+	permitAbort  = "s3:AbortMultipartUpload"
+	permitDelete = "s3:DeleteObject"
 )
 
 func (b *bucket) list(ctx context.Context, prefix string) ([]file, error) {
@@ -126,6 +129,17 @@ func (b *bucket) write(ctx context.Context, name string, r io.Reader) error {
 
 func (b *bucket) create(ctx context.Context, name string, data []byte) error {
 	return b.put(ctx, b.key(name), data, aws.String("*"))
+}
+
+// remove names no version. A bucket with versioning or Object Lock then only hides the object, and
+// keeps its data until a rule of the bucket deletes the old version.
+func (b *bucket) remove(ctx context.Context, name string) error {
+	key := b.key(name)
+	_, err := send(ctx, b, permitDelete, key, b.s3.DeleteObject, &s3.DeleteObjectInput{Bucket: &b.name, Key: &key})
+	if errors.Is(err, fs.ErrNotExist) { // S3 itself reports success, but some other servers do not
+		return nil
+	}
+	return err
 }
 
 // put stores an object with one request. ifNoneMatch is the header If-None-Match, or nil.

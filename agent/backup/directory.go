@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/durable"
@@ -136,6 +137,21 @@ func (d directory) write(ctx context.Context, name string, r io.Reader) error {
 
 func (d directory) create(ctx context.Context, name string, data []byte) error {
 	return d.do(ctx, func() error { return d.store(name, bytes.NewReader(data), os.Link) })
+}
+
+// remove also removes the file's directory if it is empty then, because each recovery adds one.
+func (d directory) remove(ctx context.Context, name string) error {
+	return d.do(ctx, func() error {
+		path := d.path(name)
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		dir := filepath.Dir(path)
+		// Ignore the errors. Several calls can clean up at once, and the directory is usually not empty.
+		_ = sweep(dir)
+		_ = syscall.Rmdir(dir)
+		return nil
+	})
 }
 
 // store writes a temporary file, and then calls publish, which gives the file its final name.

@@ -17,8 +17,8 @@
 // directories.
 //
 // A snapshot without its description is ignored, because its upload may be incomplete. The package
-// never overwrites or deletes a snapshot. It replaces a description only if etcd runs again after
-// the final snapshot.
+// never overwrites a snapshot. It replaces a description only if etcd runs again after the final
+// snapshot. Only [Store.Prune] deletes snapshots, and only in snapshots/.
 //
 // # S3
 //

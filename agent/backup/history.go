@@ -150,6 +150,15 @@ type cachedCluster struct {
 // History reads what the store knows about all clusters. A file that cannot be read is reported
 // with its cluster, so that it does not hide the other clusters.
 func (s *Store) History(ctx context.Context) (model.History, error) {
+	all, err := s.allFiles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.historyOf(ctx, all)
+}
+
+// allFiles returns the files of each cluster.
+func (s *Store) allFiles(ctx context.Context) (map[model.ClusterID][]file, error) {
 	// List the successors first. A cluster that starts between two requests then has its record or its
 	// backups in the result.
 	var files []file
@@ -160,7 +169,10 @@ func (s *Store) History(ctx context.Context) (model.History, error) {
 		}
 		files = append(files, found...)
 	}
-	all := byCluster(files)
+	return byCluster(files), nil
+}
+
+func (s *Store) historyOf(ctx context.Context, all map[model.ClusterID][]file) (model.History, error) {
 	ids := slices.Collect(maps.Keys(all))
 	clusters := make([]model.StoredCluster, len(ids))
 	var g errgroup.Group

@@ -55,7 +55,8 @@ type Store struct {
 	files storage
 	cache historyCache
 
-	compress bool // see Options.Compress
+	compress  bool // see Options.Compress
+	described descriptions
 }
 
 // storage is where a Store keeps its files. Their names are relative paths with slashes. The error
@@ -69,6 +70,8 @@ type storage interface {
 	write(ctx context.Context, name string, r io.Reader) error
 	// create stores a small file, unless a file with this name exists.
 	create(ctx context.Context, name string, data []byte) error
+	// remove deletes a file. It is no error if the file does not exist.
+	remove(ctx context.Context, name string) error
 }
 
 // file is one of the files that list returns.
@@ -186,6 +189,9 @@ func (s *Store) List(ctx context.Context, cluster model.ClusterID, limit int) ([
 	for i, name := range names {
 		g.Go(func() (err error) {
 			out[i], err = s.Info(ctx, name)
+			if i > 0 && errors.Is(err, fs.ErrNotExist) {
+				return nil // an agent has just deleted this old backup
+			}
 			return err
 		})
 	}

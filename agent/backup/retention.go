@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Retention tells which regular backups stay in a store. A backup stays if any field keeps it. The
+// zero value keeps all backups.
+type Retention struct {
+	// Last is how many of the newest backups stay.
+	Last int
+	// Hourly, Daily and Weekly are the numbers of hours, days and weeks whose last backup stays. Only
+	// periods with a backup count, so neither a long outage nor a jump of a clock empties the store.
+	// Days and weeks begin at midnight UTC, and weeks on Monday.
+	Hourly, Daily, Weekly int
+}
+
+// On reports whether old backups are deleted.
+func (r Retention) On() bool { return r != Retention{} }
+
+// minLast is the lowest value of Retention.Last that takes effect. A restore that has just chosen
+// the newest backup then has at least one interval to download it.
+const minLast = 2
+
+// Keep is a reason why a backup stays.
+type Keep string
+
+// The reasons.
+const (
+	KeepLast   Keep = "last"
+	KeepHourly Keep = "hourly"
+	KeepDaily  Keep = "daily"
+	KeepWeekly Keep = "weekly"
+	// KeepNewest is for the good backup with the most writes of its cluster.
+	KeepNewest Keep = "newest of its cluster"
+	// KeepFuture is for a backup whose time has not come yet, so a clock is wrong.
+	KeepFuture Keep = "time in the future"
+	// KeepLate is for a backup that a cluster has made after another cluster replaced it. The cluster
+	// possibly still runs, with other data.
+	KeepLate Keep = "made after its cluster was replaced"
+	// KeepFinal is for a final backup among the regular ones.
+	KeepFinal Keep = "final"
+	// KeepUnreadable is for a backup whose description cannot be read.
+	KeepUnreadable Keep = "unreadable"
+)
+
+// Entry is what a [Retention] means for one backup.
+type Entry struct {
+	Name string `json:"name"`
+	// Time is when the backup was made, as far as the store shows it.
+	Time time.Time `json:"time"`
+	// Keep has the reasons why the backup stays. Without a reason, it is deleted.
+	Keep []Keep `json:"keep"`
+	// Incomplete reports whether these are only the remains of an upload or of a deletion.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Error is why the description cannot be read.
+	Error string `json:"error,omitempty"`
+
+	files   []string  // the description is first
+	stored  time.Time // when the description was written, by the store's clock
+	corrupt bool
+	// apart reports whether the backup stays without taking the place of another one.
+	apart bool
+}
+
+// setApart keeps a backup whose position among the others is unknown.
+func (e *Entry) setApart(why Keep) { e.Keep, e.apart = append(e.Keep, why), true }
+
+// correctTimes corrects the times of one cluster's backups if the clock of a node was wrong. The
+// store's own time is no replacement in general, because a copy of the store changes it.
+func correctTimes(backups []*Entry) {
+	slices.SortStableFunc(backups, func(a, b *Entry) int {
+		return cmp.Or(cmp.Compare(revisionOf(a.Name), revisionOf(b.Name)), a.stored.Compare(b.stored))
+	})
+	var latest *Entry
+	for _, e := range backups {
+		// No backup is made after it is stored, or before one that has fewer writes and was stored earlier.
+		if e.Time.After(e.stored) || latest != nil && e.Time.Before(latest.Time) && e.stored.After(latest.stored) {
+			e.Time = e.stored
+		}
+		if latest == nil || e.Time.After(latest.Time) {
+			latest = e
+		}
+	}
+}
+
+// choose adds the reasons of the retention to the backups that stay. The backups must be sorted, the
+// newest first. A corrupt backup never takes the place of a good one.
+func (r Retention) choose(backups []*Entry) {
+	periods := []struct {
+		why    Keep
+		length time.Duration
+		left   int
+		last   time.Time // the beginning of the last period that has got its backup
+	}{
+		{why: KeepHourly, length: time.Hour, left: r.Hourly},
+		{why: KeepDaily, length: 24 * time.Hour, left: r.Daily},
+		{why: KeepWeekly, length: 7 * 24 * time.Hour, left: r.Weekly}, // Truncate counts from a Monday
+	}
+	last := max(r.Last, minLast)
+	for _, e := range backups {
+		if e.apart || e.Incomplete {
+			continue
+		}
+		if last > 0 {
+			e.Keep = append(e.Keep, KeepLast)
+		}
+		if e.corrupt {
+			continue
+		}
+		last--
+		for i := range periods {
+			p := &periods[i]
+			if begin := e.Time.Truncate(p.length); p.left > 0 && !begin.Equal(p.last) {
+				p.left, p.last = p.left-1, begin
+				e.Keep = append(e.Keep, p.why)
+			}
+		}
+	}
+}
