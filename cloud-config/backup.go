@@ -31,13 +31,14 @@ func checkBackupPrefix(file string, c config.Config, f Format) error {
 		Problem: `a generated policy cannot name a prefix with one of the characters * ? { " \: choose another prefix, or use a policy of your own`}}
 }
 
-// backupRights returns the IAM statements for backups. None of them allows deleting a backup.
+// backupRights returns the IAM statements for backups. Only a retention adds the permission to
+// delete, and only for regular backups. It does not include the old versions in a bucket.
 func backupRights(c config.Config, a arns) []object {
 	bucket, prefix := backupLocation(c)
 	if bucket == "" {
 		return nil
 	}
-	return append([]object{{
+	rights := []object{{
 		{key: "Sid", value: "Backups"},
 		{key: "Effect", value: "Allow"},
 		{key: "Action", value: []string{"s3:AbortMultipartUpload", "s3:GetObject", "s3:PutObject"}},
@@ -48,7 +49,16 @@ func backupRights(c config.Config, a arns) []object {
 		{key: "Action", value: "s3:ListBucket"},
 		{key: "Resource", value: a.globalARN("s3", bucket)},
 		{key: "Condition", value: object{{key: "StringLike", value: object{{key: "s3:prefix", value: prefix + "*"}}}}},
-	}}, backupKeyRights(c.Backup.KMSKey, a)...)
+	}}
+	if c.Backup.Keep.On() {
+		rights = append(rights, object{
+			{key: "Sid", value: "DeleteOldBackups"},
+			{key: "Effect", value: "Allow"},
+			{key: "Action", value: "s3:DeleteObject"},
+			{key: "Resource", value: a.globalARN("s3", bucket+"/"+prefix+"snapshots/*")},
+		})
+	}
+	return append(rights, backupKeyRights(c.Backup.KMSKey, a)...)
 }
 
 // backupKeyRights returns the IAM statements for the KMS key that encrypts the backups. key is an
@@ -92,20 +102,34 @@ const (
 	oldVersionDays = 7
 )
 
-func createBucketParameter() pair {
-	return pair{key: "CreateBackupBucket", value: parameter("String", "Whether to create the bucket that backup.url names. Use false if the bucket already exists",
+// bucketParameters returns the template's parameters for the bucket. With a retention, the bucket
+// deletes no backup because of its age, because it would also delete those that the retention keeps.
+func bucketParameters(keep config.Retention) object {
+	create := pair{key: "CreateBackupBucket", value: parameter("String", "Whether to create the bucket that backup.url names. Use false if the bucket already exists",
 		pair{key: "Default", value: "true"}, pair{key: "AllowedValues", value: []string{"true", "false"}})}
+	if keep.On() {
+		return object{create}
+	}
+	return object{create, {key: "BackupDays", value: parameter("Number", "Days after which the new bucket deletes regular backups. It never deletes the final backup of a cluster",
+		pair{key: "Default", value: backupDays}, pair{key: "MinValue", value: 2})}}
 }
 
-func backupDaysParameter() pair {
-	return pair{key: "BackupDays", value: parameter("Number", "Days after which the new bucket deletes regular backups. It never deletes the final backup of a cluster",
-		pair{key: "Default", value: backupDays}, pair{key: "MinValue", value: 2})}
+// versioningNote returns the comment that says why the bucket has versioning.
+func versioningNote(keep config.Retention) string {
+	if keep.On() {
+		return "The nodes can delete and overwrite a backup, but not its old versions."
+	}
+	return "The nodes cannot delete a backup, but they can overwrite one."
 }
 
 // backupBucket returns the template's resource for the bucket. AWS keeps the bucket when the stack
 // is deleted. deletion is Retain or RetainExceptOnCreate. The second is only for a stack without a
 // group, because nodes can write to the bucket before the creation of their stack fails.
-func backupBucket(bucket, prefix, deletion string) object {
+func backupBucket(bucket, prefix, deletion string, keep config.Retention) object {
+	expiration := pair{key: "ExpirationInDays", value: ref("BackupDays")}
+	if keep.On() {
+		expiration = pair{key: "ExpiredObjectDeleteMarker", value: true}
+	}
 	return object{
 		{key: "Type", value: "AWS::S3::Bucket"},
 		{key: "Condition", value: "HasNewBucket"},
@@ -114,7 +138,7 @@ func backupBucket(bucket, prefix, deletion string) object {
 		{key: "Properties", value: object{
 			{key: "BucketName", value: bucket},
 			{key: "VersioningConfiguration", value: object{{key: "Status", value: "Enabled"}},
-				note: "The nodes cannot delete a backup, but they can overwrite one."},
+				note: versioningNote(keep)},
 			{key: "PublicAccessBlockConfiguration", value: object{
 				{key: "BlockPublicAcls", value: true},
 				{key: "BlockPublicPolicy", value: true},
@@ -126,7 +150,7 @@ func backupBucket(bucket, prefix, deletion string) object {
 				{key: "Status", value: "Enabled"},
 				{key: "Prefix", value: prefix + "snapshots/",
 					note: "Do not delete the objects below successors/ and clusters/. They record which cluster continues with the\ndata of a backup. Without them, two clusters could continue with the same data."},
-				{key: "ExpirationInDays", value: ref("BackupDays")},
+				expiration,
 				{key: "NoncurrentVersionExpiration", value: object{{key: "NoncurrentDays", value: oldVersionDays}}},
 			}, {
 				{key: "Id", value: "uploads-that-were-cut-off"},

@@ -81,9 +81,9 @@ func renderCloudFormation(o Options, userData string, c config.Config) ([]byte, 
 		return nil, err
 	}
 	if bucket != "" {
-		s.parameters = append(s.parameters, createBucketParameter(), backupDaysParameter())
+		s.parameters = append(s.parameters, bucketParameters(c.Backup.Keep)...)
 		s.conditions = append(s.conditions, pair{key: "HasNewBucket", value: equals("CreateBackupBucket", "true")})
-		s.resources = append(s.resources, pair{key: "BackupBucket", value: backupBucket(bucket, prefix, "Retain")})
+		s.resources = append(s.resources, pair{key: "BackupBucket", value: backupBucket(bucket, prefix, "Retain", c.Backup.Keep)})
 	}
 	return s.render("# aws cloudformation deploy --capabilities CAPABILITY_IAM --template-file ...\n")
 }

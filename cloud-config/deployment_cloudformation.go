@@ -71,10 +71,10 @@ func (p plan) stackParameters() [][2]string {
 func (p plan) baseStack() stack {
 	s := stack{
 		description: "What outlives the group of an etcd cluster: its backups, its image and its DNS zone",
-		parameters:  object{createBucketParameter(), backupDaysParameter()},
+		parameters:  bucketParameters(p.config.Backup.Keep),
 		conditions:  object{{key: "HasNewBucket", value: equals("CreateBackupBucket", "true")}},
 		resources: object{
-			{key: "BackupBucket", value: backupBucket(p.Bucket(), backupPrefix, "RetainExceptOnCreate")},
+			{key: "BackupBucket", value: backupBucket(p.Bucket(), backupPrefix, "RetainExceptOnCreate", p.config.Backup.Keep)},
 			{key: "Image", value: resource("AWS::SSM::Parameter", object{
 				{key: "Name", value: p.imageParameter()},
 				{key: "Type", value: "String"},

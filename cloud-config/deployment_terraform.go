@@ -8,6 +8,8 @@ import (
 )
 
 var (
+	//go:embed deployment/expiry.tf.tmpl
+	expiryText string
 	//go:embed deployment/cluster.tf.tmpl
 	clusterText string
 	//go:embed deployment/zone.tf.tmpl
@@ -55,11 +57,16 @@ func (p plan) terraformFiles() ([]File, error) {
 	for _, s := range p.checksums() {
 		sums = append(sums, fmt.Sprintf(`filesha256("${path.module}/%s") == %q`, s[0], s[1]))
 	}
+	daysVariable, expiration := strings.ReplaceAll(expiryText, "{{.BackupDays}}", strconv.Itoa(backupDays)), "days = var.backup_days"
+	if p.config.Backup.Keep.On() { // see bucketParameters
+		daysVariable, expiration = "", "expired_object_delete_marker = true"
+	}
 	groups, ports := p.terraformAccess()
 	return []File{
 		{"group.tf", 0o644, append([]byte(generatedHead), group...)},
 		{"cluster.tf", 0o644, p.fill(cluster, "{{.Image}}", p.Image, "{{.ImageParameter}}", p.imageParameter(),
-			"{{.BackupPrefix}}", backupPrefix, "{{.BackupDays}}", strconv.Itoa(backupDays), "{{.OldVersionDays}}", strconv.Itoa(oldVersionDays),
+			"{{.BackupPrefix}}", backupPrefix, "{{.OldVersionDays}}", strconv.Itoa(oldVersionDays),
+			"{{.BackupDaysVariable}}\n", daysVariable, "{{.Expiration}}", expiration, "{{.VersioningNote}}", versioningNote(p.config.Backup.Keep),
 			"{{.Groups}}\n", groups, "{{.Ports}}\n", ports, "{{.Unchanged}}", strings.Join(sums, ",\n        "))},
 		{"outputs.tf", 0o644, []byte(generatedHead + p.terraformOutputs())},
 		{"provider.tf", 0o644, p.fill(providerText)},

@@ -196,6 +196,8 @@ type Backup struct {
 	// Rate is how many bytes of a snapshot an agent reads from a running etcd in a second, or 0 for no
 	// limit.
 	Rate int64
+	// Keep is which regular snapshots stay. Default: all.
+	Keep Retention
 	// KMSKey encrypts the snapshots in S3. Default: the encryption of the bucket.
 	KMSKey string
 	// AES256 requests S3's own encryption with a header, which the policy of a bucket can require.
@@ -203,6 +205,13 @@ type Backup struct {
 	// VirtualHosts puts the bucket's name into the host name of another S3 server, instead of the path.
 	VirtualHosts bool
 }
+
+// Retention is how many of the newest snapshots stay, and for how many hours, days and weeks the last
+// one stays.
+type Retention struct{ Last, Hourly, Daily, Weekly int }
+
+// On reports whether the agents delete old snapshots.
+func (r Retention) On() bool { return r != Retention{} }
 
 // Listen contains the agent's addresses.
 type Listen struct {
@@ -307,7 +316,7 @@ func (c Config) Policy() model.Config {
 	p.RecoverAlways, p.RecoverAsk = c.Recover.Survivors == RecoverAlways, c.Recover.Survivors == RecoverAsk
 	p.Restore = model.RestoreMode(c.Recover.Snapshot)
 	if c.Backup.URL != "" {
-		p.BackupEvery = c.Backup.Every
+		p.BackupEvery, p.BackupRate = c.Backup.Every, c.Backup.Rate
 	}
 	p.Defrag = c.Defrag.policy()
 	p.NameTTL = c.Endpoint.nameTTL()

@@ -97,7 +97,8 @@ certificates: {ca: "", kms_key: "arn:aws:kms:eu-central-1:123456789012:key/1234-
 defrag: {online: true, free_percent: 40, min_free_mib: 100, windows: [{start: 02:30, length: 90m}]}
 force_election: {enabled: false, after: 1m, pause: 7s, cooldown: 20m, max_attempts: 5}
 recover: {survivors: "off", snapshot: newest}
-backup: {url: "s3://my.bucket/etcd/prod", every: 1h, compress: true, rate: 50MiB, kms_key: alias/etcd, aes256: false, virtual_hosts: true}
+backup: {url: "s3://my.bucket/etcd/prod", every: 1h, compress: true, rate: 50MiB, keep: 8, keep_hourly: 24, keep_daily: 14, keep_weekly: 52,
+  kms_key: alias/etcd, aes256: false, virtual_hosts: true}
 listen: {agents: "10.0.0.1:12382", metrics: "127.0.0.1:19382", status_page: false, fleetlock: "127.0.0.2:12383", fleetlock_users: [root, zincati, "981"], control: /tmp/q.sock}
 state_dir: /data/quorumd
 systemd:
@@ -150,7 +151,7 @@ func fullConfig() Config {
 		Defrag:        Defrag{Online: true, FreePercent: 40, MinFreeMiB: 100, Windows: []Window{{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute, TimeZone: "UTC"}}},
 		ForceElection: model.ForceElectionConfig{After: time.Minute, Pause: 7 * time.Second, Cooldown: 20 * time.Minute, MaxAttempts: 5},
 		Recover:       Recover{Survivors: "off", Snapshot: "newest"},
-		Backup:        Backup{URL: "s3://my.bucket/etcd/prod", Every: time.Hour, Compress: true, Rate: 50 << 20, KMSKey: "alias/etcd", VirtualHosts: true},
+		Backup:        Backup{URL: "s3://my.bucket/etcd/prod", Every: time.Hour, Compress: true, Rate: 50 << 20, Keep: Retention{8, 24, 14, 52}, KMSKey: "alias/etcd", VirtualHosts: true},
 		Listen:        Listen{Agents: "10.0.0.1:12382", Metrics: "127.0.0.1:19382", FleetLock: "127.0.0.2:12383", FleetLockUsers: []string{"root", "zincati", "981"}, Control: "/tmp/q.sock"},
 		StateDir:      "/data/quorumd",
 		Systemd:       Systemd{SystemDir: "/a", RuntimeDir: "/b", BootIDFile: "/c", MachineIDFile: "/d", DMIDir: "/e"},
@@ -202,6 +203,7 @@ func TestPolicy(t *testing.T) {
 	want.Reboot.Exclusions = model.Exclusions{{From: christmas, Until: christmas.Add(24 * time.Hour)}}
 	want.Force, want.Recover, want.Restore = fullConfig().ForceElection, false, model.RestoreNewest
 	want.Defrag = model.DefragConfig{Online: true, FreePercent: 40, MinFree: 100 << 20, Windows: model.Windows{night}}
+	want.BackupRate = 50 << 20
 	want.BackupEvery, want.NameTTL, want.ImageAfter = time.Hour, 20*time.Second, 24*time.Hour
 	sameName := cmp.Comparer(func(a, b *time.Location) bool { return a.String() == b.String() })
 	if d := cmp.Diff(want, fullConfig().Policy(), sameName); d != "" {

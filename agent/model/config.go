@@ -63,6 +63,8 @@ type Config struct {
 	ImageAfter time.Duration
 	// BackupEvery is how often a snapshot is uploaded. If it is 0, no snapshots are uploaded.
 	BackupEvery time.Duration
+	// BackupRate is the maximum speed of an upload in bytes per second, or 0 if there is none.
+	BackupRate int64
 	// Recover reports whether the nodes build a new cluster from the data of one remaining member
 	// after the cluster has permanently lost its quorum. All remaining nodes must have this setting.
 	Recover bool

@@ -27,6 +27,7 @@ func TestMotoOperations(t *testing.T) {
 	t.Run("secret", r.testSecret)
 	t.Run("DNS name", r.testName)
 	t.Run("backups", r.testBackups)
+	t.Run("old backups", r.testPrune)
 	t.Run("missing permission", r.testMissingPermission)
 	t.Run("no call is left out", func(t *testing.T) {
 		notInMoto := []string{"autoscaling:CompleteLifecycleAction", "autoscaling:RecordLifecycleActionHeartbeat"}

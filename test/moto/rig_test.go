@@ -91,10 +91,13 @@ type statement struct {
 
 // statements returns the policy that quorumd cloud-config generates. moto knows the resource of a
 // request only in S3, so the statements for other services apply to all resources.
-func (r *rig) statements(t *testing.T) []statement {
+func (r *rig) statements(t *testing.T) []statement { return r.statementsWith(t, "") }
+
+// statementsWith is like statements, with further keys in the section backup.
+func (r *rig) statementsWith(t *testing.T, keys string) []statement {
 	text, err := cloudconfig.Render(cloudconfig.IAM, cloudconfig.Options{Group: group, Region: moto.Region, Config: fmt.Appendf(nil,
-		"backup: {url: 's3://%s/etcd'}\nendpoint: {name: %s, zone: %s}\nimage: {parameter: %s}\ncertificates: {ca: %s}\n",
-		bucket, dnsName, r.zone, imageParameter, caParameter)})
+		"backup: {url: 's3://%s/etcd'%s}\nendpoint: {name: %s, zone: %s}\nimage: {parameter: %s}\ncertificates: {ca: %s}\n",
+		bucket, keys, dnsName, r.zone, imageParameter, caParameter)})
 	must(t, err)
 	var generated struct{ Statement []statement }
 	must(t, json.Unmarshal(text, &generated))

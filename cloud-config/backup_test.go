@@ -1,0 +1,70 @@
+package cloudconfig_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
+)
+
+// withRetention adds a retention to the configuration of a deployment.
+func withRetention(configuration []byte) []byte {
+	return bytes.Replace(configuration, []byte("\nbackup:\n"), []byte("\nbackup:\n  keep_weekly: 52\n"), 1)
+}
+
+// TestRetentionInTemplates checks each format with and without a retention. Only with it, the nodes
+// may delete. Only without it, the bucket deletes backups because of their age.
+func TestRetentionInTemplates(t *testing.T) {
+	for _, on := range []bool{false, true} {
+		o := cloudconfig.Options{Group: "payments", Config: []byte("\nbackup:\n  url: s3://payments-backups/etcd\n")}
+		if on {
+			o.Config = withRetention(o.Config)
+		}
+		check := func(what, text string, hasBucket bool) {
+			t.Helper()
+			has := func(words ...string) bool {
+				return strings.Contains(text, words[0]) || strings.Contains(text, words[1])
+			}
+			got := [3]bool{strings.Contains(text, "s3:Delete"), has("ExpirationInDays", "backup_days"), has("ExpiredObjectDeleteMarker: true", "expired_object_delete_marker = true")}
+			if want := [3]bool{on, hasBucket && !on, hasBucket && on}; got != want {
+				t.Errorf("%s, retention %t: the permission to delete, the rule for old backups, and the rule for delete markers exist: %v, want %v", what, on, got, want)
+			}
+		}
+		check("IAM", render(t, cloudconfig.IAM, o), false)
+		o.Group, o.Binary = "", download()
+		for _, f := range []cloudconfig.Format{cloudconfig.Terraform, cloudconfig.CloudFormation} {
+			check(string(f), render(t, f, o), f == cloudconfig.CloudFormation)
+			d, _ := deployments(f)
+			configuration := d.Config()
+			if on {
+				configuration = withRetention(configuration)
+			}
+			files, err := d.Files(configuration, cloudconfig.ConfigFile)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var all []byte
+			for _, file := range files {
+				all = append(all, file.Content...)
+			}
+			check("deployment with "+string(f), string(all), true)
+		}
+	}
+}
+
+// TestDeleteInPolicy checks that the nodes can delete only regular backups, and no old versions.
+func TestDeleteInPolicy(t *testing.T) {
+	o := cloudconfig.Options{Group: "payments", Region: "eu-central-1", Config: []byte("backup: {url: 's3://payments-backups/etcd', keep: 5}\n")}
+	var p struct{ Statement []map[string]any }
+	if err := json.Unmarshal([]byte(render(t, cloudconfig.IAM, o)), &p); err != nil {
+		t.Fatal(err)
+	}
+	want := map[string]any{"Sid": "DeleteOldBackups", "Effect": "Allow", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::payments-backups/etcd/snapshots/*"}
+	if d := cmp.Diff(want, p.Statement[len(p.Statement)-1]); d != "" {
+		t.Errorf("the last statement of the policy (-want +got):\n%s", d)
+	}
+}
