@@ -22,22 +22,24 @@ import (
 func (a *app) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "Make, list and check snapshots of etcd",
+		Short: "Make, list, check and prune snapshots of etcd",
 		Long: `One agent of the cluster uploads snapshots of etcd to backup.url, at the interval that
 backup.every sets. If the data has not changed since the last snapshot, the agent uploads
-the next one only after a day. quorumd never deletes a backup.
+the next one only after a day. The agents delete old snapshots only if backup.keep,
+keep_hourly, keep_daily or keep_weekly is set.
 
-'backup now' sends a request to the agent of this node. 'backup list' and 'backup verify'
-read backup.url themselves, so they also work on machines without an agent.`,
+'backup now' sends a request to the agent of this node. The other subcommands read
+backup.url themselves, so they also work on machines without an agent.`,
 		Example: `  quorumd backup now
   quorumd backup list
-  quorumd backup verify`,
+  quorumd backup verify
+  quorumd backup prune --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usageError{errors.New("a subcommand is required: now, list or verify")}
+			return usageError{errors.New("a subcommand is required: now, list, verify or prune")}
 		},
 	}
-	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand())
+	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupPruneCommand())
 	return cmd
 }
 

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// pruneFlags are the flags of `quorumd backup prune`.
+type pruneFlags struct {
+	url, cluster, socket string
+	keep                 backup.Retention
+	dryRun, yes          bool
+	output               *choice
+}
+
+func (a *app) backupPruneCommand() *cobra.Command {
+	var f pruneFlags
+	cmd := &cobra.Command{
+		Use:   "prune",
+		Short: "Show or delete the old snapshots that backup.keep does not keep",
+		Long: `Show which regular snapshots stay and why, and delete the others after a confirmation.
+The agents do the same after each backup if backup.keep, keep_hourly, keep_daily or
+keep_weekly is set. If you use one of the flags --keep..., only the flags count.
+
+The command handles the snapshots of one cluster, and of the clusters that it has replaced.
+It never deletes the two newest snapshots, the newest good snapshot of a cluster, a final
+snapshot, or a snapshot whose description it cannot read.`,
+		Example: `  quorumd backup prune --dry-run
+  quorumd backup prune --dry-run --keep 8 --keep-daily 7    # try other settings
+  quorumd backup prune --url s3://bucket/etcd --cluster cdf818194e3a8c32 --keep 2`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.prune(cmd.Context(), f) },
+	}
+	f.output = outputFlag(cmd, "table", "json")
+	urlFlag(cmd, &f.url)
+	socketFlag(cmd, &f.socket)
+	flags := cmd.Flags()
+	flags.StringVar(&f.cluster, "cluster", "", "id of the cluster (default: this node's cluster)")
+	flags.IntVar(&f.keep.Last, "keep", 0, "number of newest snapshots to keep (default backup.keep)")
+	flags.IntVar(&f.keep.Hourly, "keep-hourly", 0, "number of hours whose last snapshot is kept (default backup.keep_hourly)")
+	flags.IntVar(&f.keep.Daily, "keep-daily", 0, "number of days whose last snapshot is kept (default backup.keep_daily)")
+	flags.IntVar(&f.keep.Weekly, "keep-weekly", 0, "number of weeks whose last snapshot is kept (default backup.keep_weekly)")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only show what would be deleted")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	return cmd
+}
+
+func (a *app) prune(ctx context.Context, f pruneFlags) error {
+	keep := f.keep
+	if !keep.On() {
+		keep = backup.Retention(a.runningConfig().Backup.Keep)
+	}
+	switch {
+	case min(keep.Last, keep.Hourly, keep.Daily, keep.Weekly) < 0:
+		return usageError{errors.New("--keep, --keep-hourly, --keep-daily and --keep-weekly must not be negative")}
+	case !keep.On():
+		return usageError{errors.New("all backups are kept: set backup.keep in quorumd.yaml, or use a flag such as --keep 10")}
+	}
+	store, err := a.backupStore(ctx, f.url)
+	if err != nil {
+		return err
+	}
+	cluster, err := a.clusterToPrune(ctx, f)
+	if err != nil {
+		return err
+	}
+	plan, err := store.Plan(ctx, cluster, keep, time.Now())
+	if err != nil {
+		return err
+	}
+	if err := a.ui.plan(f.output.value, plan); err != nil {
+		return err
+	}
+	old := len(plan.ToDelete())
+	a.ui.say("Backups of cluster %s and its predecessors: %d to keep, %d to delete.", cluster, len(plan)-old, old)
+	if f.dryRun || old == 0 {
+		a.ui.say("Nothing was deleted.")
+		return nil
+	}
+	if err := a.ui.confirm(ctx, f.yes); err != nil {
+		return err
+	}
+	deleted, err := store.Prune(ctx, plan)
+	a.ui.say("Deleted %d of %d.", deleted, old)
+	return err
+}
+
+// clusterToPrune returns the cluster that --cluster names, or else the cluster of this node. It never
+// guesses from the store, because several clusters can share one.
+func (a *app) clusterToPrune(ctx context.Context, f pruneFlags) (model.ClusterID, error) {
+	if f.cluster != "" {
+		id, err := model.ParseID[model.ClusterID](f.cluster)
+		if err != nil || id == 0 {
+			return 0, usageError{errors.New("--cluster must be a cluster id such as cdf818194e3a8c32")}
+		}
+		return id, nil
+	}
+	s, err := localStatus(ctx, a.controlPath(f.socket))
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("%w\nWithout an agent, add --cluster ID. The id is in the names that 'quorumd backup list' shows", err)
+	case s.Record.Instance != s.Instance || s.Record.Cluster == 0:
+		return 0, usageError{errors.New("this node has no member: add --cluster ID; the id is in the names that 'quorumd backup list' shows")}
+	}
+	return s.Record.Cluster, nil
+}
+
+// plan prints each backup, and why it stays.
+func (u *ui) plan(format string, plan backup.Plan) error {
+	if format == "json" {
+		return u.json(append(backup.Plan{}, plan...))
+	}
+	rows := make([][]string, len(plan))
+	for i, e := range plan {
+		var why []string
+		for _, k := range e.Keep {
+			why = append(why, string(k))
+		}
+		action := "keep"
+		if len(why) == 0 {
+			action = "delete"
+		}
+		if e.Incomplete {
+			why = append(why, "incomplete")
+		}
+		if e.Error != "" {
+			u.say("warning: %s", clean(e.Error))
+		}
+		rows[i] = []string{e.Name, e.Time.UTC().Format(time.DateTime), action, strings.Join(why, ", ")}
+	}
+	return table(u.out, []string{"NAME", "TIME (UTC)", "ACTION", "WHY"}, rows)
+}
