@@ -22,10 +22,16 @@ type Backups interface {
 	Newest(ctx context.Context, cluster model.ClusterID) (model.FoundBackup, error)
 }
 
+// BackupPruner deletes the old backups of a cluster.
+type BackupPruner func(context.Context, model.ClusterID) error
+
 // LastBackup is the newest backup of the cluster.
 type LastBackup struct {
-	At    time.Time
-	Bytes int64
+	Cluster model.ClusterID
+	At      time.Time
+	Bytes   int64
+	// Unchanged reports whether etcd still had the revision of an earlier backup, so none was uploaded.
+	Unchanged bool
 	// Unrecorded is why the cluster could not be recorded in the store, or nil. Backups work without
 	// the record, but the agent retries and warns as after a failed backup.
 	Unrecorded error
@@ -44,7 +50,12 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 		}
 		end, failure := a.now(), cmp.Or(err, last.Unrecorded)
 		var r model.Outcome
-		a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(task.Key(), began, end, "", failure) })
+		a.facts.change(func(v *model.View) {
+			r = a.facts.RecordOutcome(task.Key(), began, end, "", failure)
+			if err == nil {
+				v.Backup = last.known(began, end)
+			}
+		})
 		a.metrics.backups.update(last, err)
 		if r.Failures == 1 && err != nil {
 			a.log.Warn("backup failed", "error", err)
@@ -52,17 +63,53 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 		if task.Once() && err == nil {
 			return
 		}
+		next := time.After(core.BackupPause(task, r, last.At, a.opts.Policy.BackupEvery))
+		if err == nil {
+			a.pruneBackups(taskCtx, last.Cluster)
+		}
 		select {
 		case <-taskCtx.Done():
-		case <-time.After(core.BackupPause(task, r, last.At, a.opts.Policy.BackupEvery)):
+		case <-next:
 		}
+	}
+}
+
+// known returns the backup that an attempt has made or found. Its times are relative to the end of the
+// attempt, so that a later step of the wall clock does not change its age.
+func (b LastBackup) known(began, end time.Time) model.KnownBackup {
+	taken := end.Add(-max(0, end.Sub(b.At)))
+	if b.Unchanged {
+		return model.KnownBackup{Cluster: b.Cluster, Taken: taken, Current: began}
+	}
+	return model.KnownBackup{Cluster: b.Cluster, Taken: taken, Current: taken}
+}
+
+// pruneBackups deletes old backups, if a retention is configured. A failure has its own outcome, because
+// it must neither delay the next backup nor make another node take over.
+func (a *Agent) pruneBackups(ctx context.Context, cluster model.ClusterID) {
+	if a.deps.PruneBackups == nil {
+		return
+	}
+	began := a.now()
+	err := a.deps.PruneBackups(ctx, cluster)
+	if ctx.Err() != nil {
+		return
+	}
+	var r model.Outcome
+	a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(model.PruneKey, began, a.now(), "", err) })
+	if r.Failures == 1 {
+		a.log.Warn("cannot delete old backups", "error", err)
 	}
 }
 
 // BackupMade records that an operator's backup has succeeded. The warning about failed backups then
 // ends on all nodes, and not only after the next retry.
-func (a *Agent) BackupMade(began time.Time) {
-	a.facts.change(func(*model.View) { a.facts.RecordOutcome(model.BackupKey(false), began, a.now(), "", nil) })
+func (a *Agent) BackupMade(b LastBackup) {
+	a.facts.change(func(v *model.View) {
+		end := a.now()
+		a.facts.RecordOutcome(model.BackupKey(false), b.At, end, "", nil)
+		v.Backup = b.known(b.At, end)
+	})
 }
 
 // backupMetrics exist only if backups are configured, because otherwise an alert on the age of the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -45,6 +46,13 @@ func (s *store) Backup(ctx context.Context, _ model.Backup) (LastBackup, error) 
 	return LastBackup{At: at, Bytes: 5}, nil
 }
 
+// otherAgents are the agents of the other two members. They respond, so this agent need not take over.
+type otherAgents struct{}
+
+func (otherAgents) Peer(_ context.Context, host string) (model.Peer, error) {
+	return model.Peer{Instance: map[string]model.InstanceID{"10.0.0.2": "i-b", "10.0.0.3": "i-c"}[host]}, nil
+}
+
 // TestMakeBackups checks that the agent makes backups in parallel with its other work, and repeats
 // a failed backup after a pause. If another node becomes responsible for backups, a running upload
 // must continue. If the agent stops, the upload must be canceled.
@@ -53,7 +61,7 @@ func TestMakeBackups(t *testing.T) {
 		began := time.Now()
 		w, s := newWorld(), &store{began: began, fail: 2}
 		w.leader, w.cfg.BackupEvery = 2, time.Hour // this node makes the backups, because its member has the lowest id and is not the leader
-		w.more = func(p *Deps) { p.Backups = s }
+		w.more = func(p *Deps) { p.Backups, p.Peers = s, otherAgents{} }
 		a, stop := w.run(t, nil)
 		// The first two attempts fail, each after ten minutes. After the first failure, the agent waits
 		// for one minute, and after the second failure for two minutes.
@@ -117,8 +125,39 @@ func TestUnrecordedCluster(t *testing.T) {
 		}
 		time.Sleep(90 * time.Second)
 		check("after two failures", true)
-		a.BackupMade(time.Now())
+		a.BackupMade(LastBackup{At: time.Now()})
 		time.Sleep(time.Second)
 		check("after an operator's backup", false)
+	})
+}
+
+// idleStore has a backup from the start of the test, and etcd's data never changes.
+type idleStore struct{ store }
+
+func (s *idleStore) Backup(context.Context, model.Backup) (LastBackup, error) {
+	return LastBackup{Cluster: 77, At: s.began, Unchanged: true}, nil
+}
+
+// TestPruneFails checks that a failed deletion has its own warning, and does not disturb the backups.
+// An old backup of unchanged data must cause no warning.
+func TestPruneFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, s := newWorld(), &idleStore{store{began: time.Now()}}
+		w.leader, w.cfg.BackupEvery = 2, time.Minute
+		w.more = func(p *Deps) {
+			p.Backups = s
+			p.PruneBackups = func(_ context.Context, id model.ClusterID) error { return errors.New("denied for " + id.String()) }
+		}
+		a, stop := w.run(t, nil)
+		defer stop()
+		time.Sleep(5*time.Minute + 30*time.Second)
+		d := a.Published().Decision
+		got := slices.DeleteFunc(slices.Clone(d.Warnings), func(w model.Warning) bool { return !w.AboutWrite() && w.Name != model.WarnBackupLate })
+		if len(got) != 1 || got[0].Name != model.WarnPruneFailing || !strings.HasSuffix(got[0].Detail, "denied for 4d") {
+			t.Errorf("the warnings about backups are %v, want only PruneFailing with the error", got)
+		}
+		if b := d.NewestBackup; d.BackupRole != model.BackupsWorking || !b.Taken.Equal(s.began) || time.Since(b.Current) > time.Minute {
+			t.Errorf("the role is %s, and the newest backup %+v; want working, and a backup from the start that was confirmed recently", d.BackupRole, b)
+		}
 	})
 }

@@ -24,6 +24,7 @@ type Deps struct {
 	Version       VersionReader
 	Snapshot      Snapshotter
 	Backups       Backups         // nil if no backups are configured
+	PruneBackups  BackupPruner    // nil if all backups stay
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
 	Machine       Machine
 	RebootSources map[model.RebootSource]RebootWatcher // the configured sources

@@ -35,6 +35,9 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	}
 	b := &member.Backups{Store: store, Client: p.client, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
 	all.Backups = b
+	if b.Keep = backup.Retention(c.Keep); b.Keep.On() {
+		all.PruneBackups = b.Prune
+	}
 	n.backups.Store(b)
 	return nil
 }
@@ -68,7 +71,7 @@ func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64))
 		return s, fmt.Errorf("back up this node's member: %w", err)
 	}
 	if loop := n.loop.Load(); loop != nil && b.RecordOwnCluster(ctx, s.Cluster) == nil {
-		loop.BackupMade(s.Time)
+		loop.BackupMade(agent.LastBackup{Cluster: s.Cluster, At: s.Time})
 	}
 	return s, nil
 }

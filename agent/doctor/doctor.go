@@ -203,7 +203,7 @@ var keepOutReasons = []model.Reason{
 var fatalWarnings = []string{
 	model.WarnNoTerminateHook, model.WarnShortHook, model.WarnTagConflict, model.WarnDetached,
 	model.WarnCorruptAlarm, model.WarnCertificateInvalid, model.WarnLowDiskSpace, model.WarnBackupFailing,
-	model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.WarnCertificateRejected,
+	model.WarnBackupLate, model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.WarnCertificateRejected,
 }
 
 // isFailure reports whether a warning counts as a failure. A certificate that expires soon is only

@@ -24,6 +24,7 @@ type Backups struct {
 	View   func() model.View // returns the newest observations
 	Every  time.Duration     // minimum interval between two backups
 	Rate   int64             // maximum speed of a regular backup in bytes per second, or 0
+	Keep   backup.Retention  // for Prune
 	Log    *slog.Logger
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
@@ -70,7 +71,9 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.Last
 		}
 	}
 	if len(newest) > 0 && !isDue(newest[0], db.Revision, time.Now(), b.Every) {
-		return lastBackup(newest[0], nil)
+		last, _ := lastBackup(newest[0], nil)
+		last.Unchanged = newest[0].Revision == db.Revision
+		return last, nil
 	}
 	return lastBackup(b.Upload(ctx, func(int64, int64) {}))
 }
@@ -102,7 +105,7 @@ func (b *Backups) Newest(ctx context.Context, cluster model.ClusterID) (model.Fo
 }
 
 func lastBackup(s backup.Snapshot, err error) (agent.LastBackup, error) {
-	return agent.LastBackup{At: s.Time, Bytes: s.Size}, err
+	return agent.LastBackup{Cluster: s.Cluster, At: s.Time, Bytes: s.Size}, err
 }
 
 // refreshAfter is the age at which a new backup is due even if etcd's data has not changed.

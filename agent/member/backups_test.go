@@ -75,7 +75,8 @@ func TestBackups(t *testing.T) {
 		if err != nil || len(list) != want {
 			t.Fatalf("step %d: the store has %d snapshots, error %v; want %d", i, len(list), err, want)
 		}
-		if newest = list[0]; !last.At.Equal(newest.Time) || last.Bytes != newest.Size || newest.Final != (i == 3) || newest.Revision < 2 || newest.Index < uint64(newest.Revision) ||
+		if newest = list[0]; !last.At.Equal(newest.Time) || last.Cluster != newest.Cluster || last.Unchanged != (i == 1) ||
+			last.Bytes != newest.Size || newest.Final != (i == 3) || newest.Revision < 2 || newest.Index < uint64(newest.Revision) ||
 			!strings.HasPrefix(newest.Etcd, "3.") || len(newest.Voters) != 1 {
 			t.Errorf("step %d: Backup returned %+v, want the values of the newest snapshot in the store, %+v", i, last, newest)
 		}

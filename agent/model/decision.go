@@ -67,6 +67,9 @@ type Decision struct {
 	Warnings []Warning
 	// Writes are this agent's recent attempts of each [Write], for the warnings of the other agents.
 	Writes []WriteReport
+	// BackupRole is this agent's part in the backups. NewestBackup is for operators only.
+	BackupRole   BackupRole
+	NewestBackup KnownBackup
 	// Recovered is the recovery that the warning Recovered describes, or nil if there is no such
 	// warning.
 	Recovered *Recovery

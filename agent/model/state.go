@@ -137,6 +137,8 @@ type State struct {
 	// Writes has the newest attempt of each [Write] on any node. For MemberTagWrite, it has this
 	// node's own attempt.
 	Writes [NumWrites]WriteAttempt
+	// Backups has the newest backup of the cluster, and since when this agent makes the backups.
+	Backups BackupTracking
 }
 
 // Release is a release of the operating system. OS is its name, or empty if the voters run

@@ -25,6 +25,8 @@ type View struct {
 	// store. The agent reads them only while a decision depends on them.
 	Region Fact[Region]
 	Store  Fact[History]
+	// Backup is the newest backup that this agent has made or found in the store, or zero.
+	Backup KnownBackup
 
 	// Unit is etcd's systemd unit on this node.
 	Unit Fact[Unit]
@@ -183,6 +185,9 @@ type Peer struct {
 	Capacity *Capacity
 	// Writes are that agent's recent attempts of each [Write].
 	Writes []WriteReport
+	// BackupRole is that agent's part in the backups, and Backup the newest one that it has found.
+	BackupRole BackupRole
+	Backup     BackupAge
 }
 
 // InFlight is the action that runs now.

@@ -37,6 +37,8 @@ const (
 	WarnRebootDidNotHelp    = "RebootDidNotHelp"
 	WarnScheduledEvent      = "ScheduledEvent"
 	WarnBackupFailing       = "BackupFailing"
+	WarnBackupLate          = "BackupLate"
+	WarnPruneFailing        = "PruneFailing"
 	WarnRecovered           = "Recovered"
 	WarnAbandoned           = "Abandoned"
 	WarnNoMemberTag         = "NoMemberTag"

@@ -13,6 +13,7 @@ const (
 	MemberTagWrite
 	ImageWrite
 	BackupWrite // also the record of the cluster in the backup store
+	PruneWrite  // the deletion of old backups
 	NumWrites
 )
 
@@ -29,6 +30,7 @@ var WriteDescriptions = [NumWrites]struct {
 	MemberTagWrite: {"member-tag", WarnNoMemberTag, "write its instance's tag quorumd:member", []string{TagInstance{}.Kind()}},
 	ImageWrite:     {"image", WarnImageFailing, "write the image parameter", []string{WriteImage{}.Kind()}},
 	BackupWrite:    {"backup", WarnBackupFailing, "write to the backup store", []string{BackupKey(false), RecordCluster{}.Kind()}},
+	PruneWrite:     {"prune", WarnPruneFailing, "delete old backups", []string{PruneKey}},
 }
 
 // String returns the name of the write in an agent's status.

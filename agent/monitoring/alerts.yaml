@@ -40,16 +40,18 @@ groups:
       summary: "restarts did not help, and the agents do not restart etcd again"
       runbook: "quorumd explain EtcdRestartsExhausted"
   - alert: BackupOverdue
-    # The agents make a backup every day, even if no data has changed. Without backup.url, this
-    # metric does not exist.
-    expr: time() - max by (job, cluster) (quorumd_backup_last_timestamp_seconds) > 25 * 3600
-    for: 1h
+    # The agents warn with BackupLate after three times backup.every. They also make a backup every
+    # day, even if no data has changed. Without backup.url, neither metric exists.
+    expr: >-
+      max by (job, cluster) (quorumd_warning{name="BackupLate"}) == 1
+      or time() - max by (job, cluster) (quorumd_backup_last_timestamp_seconds) > 25 * 3600
+    for: 15m # the first upload of a large database takes minutes
     labels: {severity: ticket}
     annotations:
-      summary: "the newest backup of etcd is more than a day old, or there is none"
+      summary: "the newest backup of etcd is too old, or there is none"
       runbook: "quorumd explain BackupOverdue"
   - alert: QuorumdWarning
-    expr: max by (job, cluster, name) (quorumd_warning) == 1
+    expr: max by (job, cluster, name) (quorumd_warning{name!="BackupLate"}) == 1 # see BackupOverdue
     for: 5m
     labels: {severity: ticket}
     annotations:

@@ -111,6 +111,19 @@ tests:
     alertname: EtcdStateUnknown
     exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: "off"}, exp_annotations: {summary: "no agent knows whether etcd works", runbook: "quorumd explain EtcdStateUnknown"}}]
 
+- name: backups are late, although the newest one is less than a day old
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_backup_last_timestamp_seconds{job="quorumd",instance="a"}', values: '0x100'}
+  - {series: 'quorumd_warning{job="quorumd",instance="b",name="BackupLate"}', values: '1x70 stale'}
+  alert_rule_test:
+  - {eval_time: 14m, alertname: BackupOverdue}
+  - eval_time: 16m
+    alertname: BackupOverdue
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd}, exp_annotations: {summary: "the newest backup of etcd is too old, or there is none", runbook: "quorumd explain BackupOverdue"}}]
+  - {eval_time: 16m, alertname: QuorumdWarning}
+  - {eval_time: 19m, alertname: BackupOverdue}
+
 - name: the DNS record cannot be written, and the coordinator is replaced before the alert fires
   interval: 15s
   input_series:

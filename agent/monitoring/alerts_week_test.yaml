@@ -22,4 +22,4 @@ tests:
   - {eval_time: 72h, alertname: BackupOverdue}
   - eval_time: 76h
     alertname: BackupOverdue
-    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd}, exp_annotations: {summary: "the newest backup of etcd is more than a day old, or there is none", runbook: "quorumd explain BackupOverdue"}}]
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd}, exp_annotations: {summary: "the newest backup of etcd is too old, or there is none", runbook: "quorumd explain BackupOverdue"}}]

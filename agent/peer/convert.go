@@ -71,6 +71,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		Cluster:     fromSummary(d.Summary),
 		Lifecycle:   fromLifecycle(v),
 		Decision:    fromDecision(v, d, about.Sequence),
+		Backups:     fromBackups(v, d),
 		Facts:       fromFacts(v),
 		Agents:      fromPeers(v, about.AgentURL),
 	}

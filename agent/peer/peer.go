@@ -23,6 +23,7 @@ func (s Status) Peer() model.Peer {
 	p.HasData = s.HasData == nil || *s.HasData || s.Etcd.Unit == nil || p.Etcd.Running
 	p.Capacity = s.capacity()
 	p.Writes = s.writes()
+	p.BackupRole, p.Backup = s.backups()
 	r := s.Record
 	if r.Instance != s.Instance {
 		return p

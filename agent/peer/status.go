@@ -47,6 +47,8 @@ type Status struct {
 	Facts   []Fact   `json:"facts"`
 	Members *Members `json:"members"`
 	Lock    *Lock    `json:"lock"`
+	// Backups is null in the status of earlier releases.
+	Backups *Backups `json:"backups,omitempty"`
 	// Agents are the other agents, as observed by this agent.
 	Agents []Agent `json:"agents"`
 }

@@ -9,7 +9,7 @@ import (
 // Write is the agent's last attempt to write something outside of etcd. From this, the other agents
 // learn that the write keeps failing, or has succeeded.
 type Write struct {
-	// What is dns-record, group-tag, member-tag, image or backup.
+	// What is dns-record, group-tag, member-tag, image, backup or prune.
 	What string `json:"what"`
 	// AgeSeconds is the time from the end of the attempt to the decision.
 	AgeSeconds float64 `json:"age_seconds"`

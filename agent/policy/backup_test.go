@@ -25,11 +25,13 @@ func TestOneNodeMakesBackups(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for own := model.MemberID(1); own <= 3; own++ {
-				v := model.View{Now: t0, Started: t0.Add(-time.Hour), Health: map[model.MemberID]model.Fact[model.Health]{}}
+				v := model.View{Now: t0, Started: t0.Add(-time.Hour), Health: map[model.MemberID]model.Fact[model.Health]{},
+					Peers: map[model.InstanceID]model.Fact[model.Peer]{}}
 				list := model.MemberList{Cluster: 9, Via: own}
 				for id := model.MemberID(1); id <= 3; id++ {
 					instance := "i-" + id.String()
 					list.Members = append(list.Members, model.Member{ID: id, Name: instance, PeerURLs: []string{"http://" + instance}, ClientURLs: []string{"http://" + instance}})
+					v.Peers[model.InstanceID(instance)] = model.Observed(model.Peer{BackupRole: model.BackupsStandby}, t0)
 					v.Health[id] = model.Observed(model.Health{Cluster: 9, Member: id, Leader: c.leader, Serves: c.healthy[id-1]}, t0)
 				}
 				v.Members = model.Observed(list, t0)

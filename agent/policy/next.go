@@ -67,7 +67,8 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		ver.Detail = strings.TrimSuffix(ver.Detail, ": ") // some details end with an error, which can be empty
 		d.Verdicts[c.name] = ver
 	}
-	if p.Backups && !slices.Contains(d.Tasks, model.Task(model.Backup{Final: true})) {
+	d.BackupRole, d.NewestBackup = maintain.BackupRole(p), p.Next.Backups.Newest
+	if d.BackupRole.Makes() && !slices.Contains(d.Tasks, model.Task(model.Backup{Final: true})) {
 		d.Tasks = append(d.Tasks, model.Backup{})
 	}
 	d.Interrupt = defrag.Interrupt(p)
@@ -131,6 +132,6 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	join.TrackJoining(p)
 	reboot.Track(p)
 	report.TrackCapacity(p)
-	p.Backups = maintain.MakesBackups(p)
+	maintain.TrackBackups(p)
 	return p
 }

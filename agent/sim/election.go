@@ -72,7 +72,7 @@ func (a *agent) etcdReport() model.EtcdReport {
 
 // samePeer reports whether two reports of an agent are equal except for their ages and indices.
 func samePeer(a, b model.Peer) bool {
-	a.Etcd.Age, b.Etcd.Age = 0, 0
+	a.Etcd.Age, b.Etcd.Age, a.Backup = 0, 0, b.Backup
 	a.Etcd.LocalEtcd, b.Etcd.LocalEtcd = withoutIndices(a.Etcd.LocalEtcd), withoutIndices(b.Etcd.LocalEtcd)
 	return reflect.DeepEqual(a, b)
 }

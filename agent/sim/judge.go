@@ -27,7 +27,11 @@ func (w *world) judge() {
 		w.report(AfterLoss{Wrong: w.actsAfterLoss()})
 		return
 	}
-	w.report(Settled{Wrong: w.problems()})
+	wrong := w.problems()
+	w.report(Settled{Wrong: wrong})
+	if len(wrong) == 0 {
+		w.checkBackups()
+	}
 }
 
 // lossReason returns why the remaining nodes cannot form a quorum, or "" if they can.

@@ -48,6 +48,8 @@ type agent struct {
 	heartbeatAt time.Duration
 	// respondedProcess is the value of etcd.gen for the etcd process that last responded.
 	respondedProcess int
+	// backupRole is the role in the last decision. It stays empty in a world without backups.
+	backupRole model.BackupRole
 	// halt stops the real agent that runs instead of this simulated one in TestRealAgents.
 	halt func()
 }
@@ -150,6 +152,7 @@ func (a *agent) pass() {
 			a.logf("%s: %s (%s)", c, r, d.Verdicts[c].Detail)
 		}
 	}
+	a.publishBackupRole(d.BackupRole)
 	a.apply(w)
 	if d.Interrupt != "" {
 		a.interruptOffline(d.Interrupt)

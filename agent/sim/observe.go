@@ -368,6 +368,7 @@ func (m *machine) publish() model.Peer {
 	p := model.Peer{
 		Instance: m.id, Boot: m.agent.View.Self.Boot, PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster,
+		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()),
 	}
 	if r := m.disk.record; r.Instance == m.id {
 		p.Proposal, p.Member, p.Cluster, p.Terminating = r.Proposal, r.Member, r.Cluster, r.Terminating != nil

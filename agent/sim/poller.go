@@ -202,5 +202,8 @@ func (a *agent) mayDiffer(s model.Source) bool {
 
 // updateTimes updates the time of a source's known facts to the last poll.
 func (a *agent) updateTimes(s model.Source) {
+	if s == model.SourcePeers && a.w.cfg.BackupEvery != 0 {
+		a.ageBackups(a.local(a.polls[s].last))
+	}
 	a.View.Observed(s).Stamp(a.local(a.polls[s].last))
 }

@@ -22,6 +22,8 @@ type backupStore struct {
 	clusters model.History
 	// chosen has the names of the backups that an operator has chosen.
 	chosen map[string]bool
+	// faults has the machines whose regular backups do not work.
+	faults map[model.InstanceID]uploadFault
 	// needed reports whether all instances were lost, so that the cluster must continue with a backup.
 	needed bool
 }
@@ -36,7 +38,8 @@ type storedBackup struct {
 // planBackups turns on backups in some of the worlds. It also chooses which backups new nodes
 // restore without an operator.
 func (w *world) planBackups() {
-	w.backups = backupStore{w: w, rng: rand.New(rand.NewPCG(w.opt.Seed, 0x736e6170)), clusters: model.History{}, chosen: map[string]bool{}}
+	w.backups = backupStore{w: w, rng: rand.New(rand.NewPCG(w.opt.Seed, 0x736e6170)), clusters: model.History{}, chosen: map[string]bool{},
+		faults: map[model.InstanceID]uploadFault{}}
 	if w.opt.Restore {
 		w.cfg.Restore = []model.RestoreMode{model.RestoreFinal, model.RestoreNewest, model.RestoreAsk}[w.opt.Seed/2%3]
 	}
@@ -65,11 +68,7 @@ func (a *agent) backUp(d model.Backup, runs func() bool) {
 		a.w.after(store.between(time.Second, time.Minute), func() { a.endLastBackup(d, began, runs) })
 		return
 	}
-	if c := m.cluster(); c != nil && m.etcd.running && m.etcd.linked >= 0 {
-		a.recordOwnCluster(c)
-		store.add(c, c.committed(a.w.now), false, m.clock())
-	}
-	a.w.after(a.w.cfg.BackupEvery, func() { a.backUp(d, runs) })
+	a.backUpRegularly(d, runs)
 }
 
 // recordOwnCluster records the running cluster in the store, as the real agent does before a backup.

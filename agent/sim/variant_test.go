@@ -12,6 +12,8 @@ var caughtIn = map[string]scene{
 	"Spot interruptions ignored":                             twoSpotInterruptions,
 	"all other voters treated as healthy":                    nodeLeavesNextToHungVoter,
 	"attempts not counted":                                   electionsFailForHours,
+	"backups left to an agent that hangs":                    backupScene(1, uploadHangs),
+	"backups left to an agent that is down":                  backupScene(1, agentIsDown),
 	"blocked nodes stay in the queue":                        waitingNodeIsBlocked,
 	"bootstrap without agreement":                            groupIsResizedWhileForming,
 	"client gets the lock of an operator":                    clientNextToStoppedVoter,

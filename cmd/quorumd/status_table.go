@@ -19,6 +19,7 @@ func (u *ui) report(r report, verbose bool) error {
 	if err := table(u.out, []string{"NODE", "STATE", "MEMBER", "HEALTH", "LEADER", "AGE", "DOING"}, r.nodes()); err != nil {
 		return err
 	}
+	u.newestBackup(r.Self)
 	for _, o := range r.Others {
 		if o.Error != "" {
 			fmt.Fprintf(u.out, "%s: the agent of %s: %s\n", u.paint(red, "no response"), clean(o.Instance), clean(o.Error))

@@ -21,7 +21,6 @@ type Pass struct {
 	Own           model.MemberID
 	MemberUnclear string
 	Coordinator   bool
-	Backups       bool      // this node uploads the cluster's snapshots
 	Recheck       time.Time // when to decide again, in addition to the times in the verdicts
 	// These two fields become Decision.Expires and Decision.TooOld.
 	Expires [model.NumSources]time.Time

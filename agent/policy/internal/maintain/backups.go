@@ -1,28 +1,113 @@
 package maintain
 
 import (
+	"slices"
+	"time"
+
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// MakesBackups reports whether this node uploads the cluster's snapshots. Only one node does that:
-// the node of the healthy follower with the lowest member id. The leader already has the most work,
-// so its node uploads snapshots only if no follower is healthy. If the agents observe different
-// states, two nodes upload snapshots for a while, which is harmless.
-func MakesBackups(p *know.Pass) bool {
-	if !p.Config.Backups() || !p.Listed || p.Own == 0 || p.MemberUnclear != "" {
+// TrackBackups records the newest backup that this agent or another one has found in the store. An
+// agent reports only what it has read itself, so an error in an age cannot grow from node to node.
+func TrackBackups(p *know.Pass) {
+	t := &p.Next.Backups
+	if p.Listed && t.Newest.Cluster != p.List.Cluster {
+		*t = model.BackupTracking{Newest: model.KnownBackup{Cluster: p.List.Cluster}, SeenSince: p.Now}
+	}
+	if t.Newest.Cluster == 0 {
+		return
+	}
+	add := func(b model.KnownBackup) {
+		if b.Cluster == t.Newest.Cluster {
+			t.Newest.Taken, t.Newest.Current = model.LastOf(t.Newest.Taken, b.Taken), model.LastOf(t.Newest.Current, b.Current)
+		}
+	}
+	add(p.View.Backup)
+	for _, f := range p.View.Peers {
+		add(f.Value.Backup.ReadAt(f.At))
+	}
+}
+
+// BackupRole returns this agent's part in the regular backups.
+func BackupRole(p *know.Pass) model.BackupRole {
+	if !p.Config.Backups() || p.Config.Role == model.RoleWorker {
+		return model.BackupsOff
+	}
+	t := &p.Next.Backups
+	if t.MakingSince = know.TrackSince(t.MakingSince, p.Now, makesBackups(p)); t.MakingSince.IsZero() {
+		return model.BackupsStandby
+	}
+	last, every := p.View.Outcomes[model.Backup{}.Key()], p.Config.BackupEvery
+	due := model.LastOf(t.MakingSince, last.Succeeded).Add(every)
+	if last.Failures >= 2 && last.Ended.After(t.MakingSince) || reached(p, due.Add(max(every/2, time.Minute)+uploadTime(p))) {
+		return model.BackupsStalled
+	}
+	return model.BackupsWorking
+}
+
+// makesBackups reports whether this node uploads the cluster's snapshots. Usually only the first
+// candidate does that. A node also does if no agent before it can, or if the backups are late for
+// another reason. If two nodes make backups, the second one usually finds that none is due.
+func makesBackups(p *know.Pass) bool {
+	if !p.Listed || p.Own == 0 || p.MemberUnclear != "" {
 		return false
 	}
-	leader := p.View.Health[p.Own].Value.Leader
-	chosen := model.MemberID(0)
-	for _, m := range p.List.Members { // sorted by id
-		if !p.IsHealthy(m, p.Config.StaleAfter) {
-			continue
-		}
-		if m.ID != leader {
-			return m.ID == p.Own
-		}
-		chosen = m.ID
+	all := backupCandidates(p)
+	own := slices.IndexFunc(all, func(m model.Member) bool { return m.ID == p.Own })
+	if own < 0 {
+		return false
 	}
-	return chosen == p.Own
+	before := 0
+	for _, m := range all[:own] {
+		id := p.List.Instance(m)
+		if role := p.View.Peers[id].Value.BackupRole; role != model.BackupsOff && role != model.BackupsStalled && !p.AgentUnresponsive(id) {
+			before++
+		}
+	}
+	if before == 0 {
+		return true
+	}
+	// The agents before this one can see other members as healthy, or be of a release that reports
+	// nothing. Each node gives the one before it the time for an upload.
+	wait := 2*(p.Config.BackupEvery+uploadTime(p)) + time.Duration(before-1)*(uploadTime(p)+15*time.Second)
+	return reached(p, p.Next.Backups.Unconfirmed().Add(wait))
+}
+
+// backupCandidates returns the healthy voters, sorted by id. The leader is last, because it already has
+// the most work.
+func backupCandidates(p *know.Pass) []model.Member {
+	var followers, leader []model.Member
+	for _, m := range p.List.Members {
+		switch {
+		case !p.IsHealthy(m, p.Config.StaleAfter):
+		case m.ID == p.View.Health[p.Own].Value.Leader:
+			leader = append(leader, m)
+		default:
+			followers = append(followers, m)
+		}
+	}
+	return append(followers, leader...)
+}
+
+// slowUpload is the speed at which an upload still counts as working, in bytes per second, unless
+// the configuration limits it to less.
+const slowUpload = 10e6
+
+// uploadTime returns how long the upload of a snapshot may take.
+func uploadTime(p *know.Pass) time.Duration {
+	speed := int64(slowUpload)
+	if limit := p.Config.BackupRate / 2; limit > 0 {
+		speed = min(speed, limit)
+	}
+	return time.Duration(p.View.Health[p.Own].Value.DBSize/speed) * time.Second
+}
+
+// reached reports whether a time has come. If not, the agent decides again at that time.
+func reached(p *know.Pass, t time.Time) bool {
+	if p.Now.Before(t) {
+		p.Recheck = model.FirstOf(p.Recheck, t)
+		return false
+	}
+	return true
 }

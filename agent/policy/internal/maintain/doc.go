@@ -8,5 +8,6 @@
 //   - learner.go promotes a learner that has caught up, and removes one that makes no progress.
 //   - endpoint.go keeps the addresses of the serving voters in the DNS record for clients.
 //   - image.go writes the image for new instances.
-//   - backups.go chooses the node that uploads backups.
+//   - backups.go chooses the node that uploads backups. The next node takes over if that agent is
+//     down, fails or hangs, or if the backups are late.
 package maintain

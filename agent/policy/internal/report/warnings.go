@@ -63,6 +63,7 @@ func Warnings(p *know.Pass) []model.Warning {
 	machineWarnings(p, warn)
 	certificateWarnings(p, warn)
 	WriteWarnings(p, warn)
+	backupWarning(p, warn)
 	recovery.RecoveredWarning(p, warn)
 	return out
 }

@@ -57,7 +57,7 @@ func ownAttempts(p *know.Pass, tasks []model.Task) (all [model.NumWrites]model.W
 // longer than model.WriteKeptFor.
 func waitsToRetry(p *know.Pass, w model.Write, a model.WriteAttempt, tasks []model.Task) bool {
 	switch w {
-	case model.BackupWrite:
+	case model.BackupWrite, model.PruneWrite:
 		return slices.ContainsFunc(tasks, func(t model.Task) bool { _, ok := t.(model.Backup); return ok })
 	case model.MemberTagWrite:
 		return p.IsUntagged

@@ -1,0 +1,50 @@
+package peer
+
+import (
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Backups is an agent's part in the regular backups, and what it knows about them.
+type Backups struct {
+	// Role is off, standby, working or stalled, see [model.BackupRole].
+	Role model.BackupRole `json:"role"`
+	// Newest is the newest backup that any agent has found in the store, and Found the one that this
+	// agent has found. Each is null if there is none.
+	Newest *BackupAge `json:"newest,omitempty"`
+	Found  *BackupAge `json:"found,omitempty"`
+}
+
+// BackupAge is the age of a backup at the time of the decision.
+type BackupAge struct {
+	Cluster    model.ClusterID `json:"cluster"`
+	AgeSeconds float64         `json:"age_seconds"`
+	// CurrentSeconds is how long ago the backup was last known to have all data.
+	CurrentSeconds float64 `json:"current_seconds"`
+}
+
+func fromBackups(v model.View, d model.Decision) *Backups {
+	if d.BackupRole == "" {
+		return nil
+	}
+	return &Backups{Role: d.BackupRole, Newest: fromBackupAge(d.NewestBackup.AgeAt(v.Now)), Found: fromBackupAge(v.Backup.AgeAt(v.Now))}
+}
+
+func fromBackupAge(a model.BackupAge) *BackupAge {
+	if a.Cluster == 0 {
+		return nil
+	}
+	return &BackupAge{Cluster: a.Cluster, AgeSeconds: a.Taken.Seconds(), CurrentSeconds: a.Current.Seconds()}
+}
+
+// backups converts the backups in another agent's status. It ignores invalid ages, so that this agent
+// reads the store itself.
+func (s Status) backups() (model.BackupRole, model.BackupAge) {
+	if s.Backups == nil {
+		return "", model.BackupAge{}
+	}
+	f := s.Backups.Found
+	if f == nil || !validSeconds(f.AgeSeconds) || !validSeconds(f.CurrentSeconds) {
+		return s.Backups.Role, model.BackupAge{}
+	}
+	return s.Backups.Role, model.BackupAge{Cluster: f.Cluster, Taken: span(s.AgeSeconds + f.AgeSeconds), Current: span(s.AgeSeconds + f.CurrentSeconds)}
+}

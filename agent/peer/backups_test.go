@@ -1,0 +1,31 @@
+package peer
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// TestBackupsOverTheWire checks that another agent gets the role, and only the backup that this agent
+// has found itself. Invalid ages must not make a backup look new.
+func TestBackupsOverTheWire(t *testing.T) {
+	v, d := view(), decision()
+	v.Backup = model.KnownBackup{Cluster: 9, Taken: v.Now.Add(-time.Hour), Current: v.Now.Add(-time.Minute)}
+	d.BackupRole, d.NewestBackup = model.BackupsStalled, model.KnownBackup{Cluster: 9, Taken: v.Now, Current: v.Now}
+	s := BriefFromPass(v, d, Identity{})
+	s.AgeSeconds = 2
+	data, err := json.Marshal(s)
+	must(t, err)
+	s, err = Decode(data)
+	must(t, err)
+	want := model.BackupAge{Cluster: 9, Taken: time.Hour + 2*time.Second, Current: 62 * time.Second}
+	if p := s.Peer(); p.BackupRole != model.BackupsStalled || p.Backup != want {
+		t.Errorf("the other agent reads %s and %+v, want stalled and %+v", p.BackupRole, p.Backup, want)
+	}
+	s.Backups.Found.CurrentSeconds = -1000
+	if got := s.Peer().Backup; got != (model.BackupAge{}) {
+		t.Errorf("with a negative age, the other agent reads %+v, want no backup", got)
+	}
+}

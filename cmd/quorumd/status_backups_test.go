@@ -1,0 +1,28 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+)
+
+func TestNewestBackupInStatus(t *testing.T) {
+	for _, c := range []struct {
+		backups *peer.Backups
+		want    string
+	}{
+		{nil, ""},
+		{&peer.Backups{Role: model.BackupsOff}, ""},
+		{&peer.Backups{Role: model.BackupsStandby}, "newest backup: not known yet\n"},
+		{&peer.Backups{Role: model.BackupsOff, Newest: &peer.BackupAge{AgeSeconds: 250, CurrentSeconds: 250}}, "newest backup: 4m12s old\n"},
+		{&peer.Backups{Role: model.BackupsWorking, Newest: &peer.BackupAge{AgeSeconds: 7198, CurrentSeconds: 58}}, "newest backup: 2h0m0s old; it still had all data 1m0s ago\n"},
+	} {
+		var out strings.Builder
+		(&ui{out: &out}).newestBackup(peer.Status{AgeSeconds: 2, Backups: c.backups})
+		if out.String() != c.want {
+			t.Errorf("for %+v, status prints %q, want %q", c.backups, out.String(), c.want)
+		}
+	}
+}
