@@ -44,7 +44,7 @@ func (d *demo) printCommands(out io.Writer) {
 	fmt.Fprintf(out, "\nThe cluster runs until you press Ctrl-C. Try these commands in another shell:\n\n")
 	fmt.Fprintln(out, "  # choose a node for the commands of quorumd")
 	for _, h := range f.Hosts() {
-		fmt.Fprintf(out, "  export QUORUMD_CONFIG=%s   # %s, %s\n", h.ConfigFile(), h.Name, h.ID)
+		fmt.Fprintf(out, "  export QUORUMD_CONFIG=%s QUORUMD_BACKUP_URL=%s   # %s, %s\n", h.ConfigFile(), f.BackupURL(), h.Name, h.ID)
 	}
 	fmt.Fprintln(out, "\n  # show the state of the cluster, and why each node acts or waits")
 	fmt.Fprintf(out, "  %s status\n", f.Binaries().Quorumd)
@@ -63,5 +63,6 @@ func (d *demo) printCommands(out io.Writer) {
 	if all := f.Hosts(); len(all) > 0 {
 		fmt.Fprintf(out, "  curl -d '{}' %s/_fake/instances/%s/terminate\n", f.AWS(), all[0].ID)
 	}
+	d.printBackupCommands(out)
 	fmt.Fprintf(out, "\n  # the logs of all nodes\n  ls %s\n", f.LogDir())
 }

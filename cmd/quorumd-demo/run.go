@@ -48,6 +48,9 @@ While a client continuously writes keys, the demo does these steps:
   4. An agent is killed with SIGKILL while its node leaves the cluster.
   5. The client reads every write that etcd acknowledged.
 
+The agents make a backup every minute. With --keep, the demo prints commands with which
+you can lose all nodes and restore a backup.
+
 Exit codes: 0 success, 1 failure, 2 wrong usage, 130 interrupted.`,
 		Example: `  quorumd-demo                                  # runs all steps in about a minute
   quorumd-demo --keep                           # does the same, then keeps the cluster running
@@ -97,7 +100,8 @@ func runDemo(ctx context.Context, o runOptions, out, progress io.Writer) error {
 			return err
 		}
 	}
-	f, err := hosts.New(hosts.Config{Binaries: bin, Logs: o.logs, ReplaceWhen: replace})
+	f, err := hosts.New(hosts.Config{Binaries: bin, Logs: o.logs, ReplaceWhen: replace,
+		Backups: true, AgentEnv: []string{"QUORUMD_BACKUP_EVERY=1m", "QUORUMD_BACKUP_KEEP=10"}})
 	if err != nil {
 		return err
 	}
@@ -158,7 +162,7 @@ func (d *demo) play(ctx context.Context, o runOptions) error {
 	d.report(d.screen.out)
 	if o.keep {
 		d.printCommands(d.screen.out)
-		<-ctx.Done()
+		return errors.Join(err, d.keepScripts(ctx))
 	}
 	return err
 }
