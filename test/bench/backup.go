@@ -48,9 +48,9 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	var usual, during, more []float64
+	var usual, during, more, agent, etcd []float64
 	for run := range backupRuns {
-		while, err := b.writeDuringBackup(ctx, f, client)
+		load, err := b.duringBackup(ctx, f, client)
 		if err != nil {
 			return err
 		}
@@ -58,6 +58,8 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 		if err != nil {
 			return err
 		}
+		while := load.write
+		agent, etcd = append(agent, load.agent), append(etcd, load.etcd)
 		b.say("backup: run %d of %d: median write %s before the backup, %s during it, %s after it", run+1, backupRuns, before, while, after)
 		around := (before + after) / 2
 		usual, during = append(usual, around.Seconds()*1000), append(during, while.Seconds()*1000)
@@ -66,24 +68,46 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 	b.add("backup", "median write before and after a backup of "+sizeName(size), "ms", usual)
 	b.add("backup", "median write during the backup", "ms", during)
 	b.add("backup", "how much longer a write takes during the backup", "%", more).atMost(10)
+	b.add("backup", "CPU time of the agent during the backup, in percent of one core", "%", agent)
+	b.add("backup", "CPU time of its etcd during the backup, in percent of one core", "%", etcd)
 	return nil
 }
 
-// writeDuringBackup returns the median duration of a write while a follower's agent makes a backup.
-func (b *bench) writeDuringBackup(ctx context.Context, f *hosts.Fleet, client *clientv3.Client) (time.Duration, error) {
+// backupLoad is the effect of one backup.
+type backupLoad struct {
+	write       time.Duration // the median duration of a write
+	agent, etcd float64       // CPU time on the node that makes the backup, in percent of one core
+}
+
+// duringBackup writes to etcd while a follower's agent makes a backup.
+func (b *bench) duringBackup(ctx context.Context, f *hosts.Fleet, client *clientv3.Client) (load backupLoad, err error) {
 	followers, _, err := f.Followers(ctx)
 	if err != nil {
-		return 0, err
+		return load, err
 	}
+	h := f.Host(followers[0])
+	agent, etcd := cpuShare(h, hosts.AgentUnit), cpuShare(h, hosts.EtcdUnit)
 	backup, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() {
 		defer stop()
-		_, _, err := b.backupNow(ctx, f.Host(followers[0]))
+		_, _, err := b.backupNow(ctx, h)
 		ended <- err
 	}()
-	while, err := medianWrite(backup, client)
-	return while, errors.Join(err, <-ended)
+	load.write, err = medianWrite(backup, client)
+	return load, errors.Join(err, <-ended, agent(&load.agent), etcd(&load.etcd))
+}
+
+// cpuShare begins to measure the CPU time of a unit. The result ends that, and sets percent to the
+// unit's share of one core.
+func cpuShare(h *hosts.Host, unit string) (end func(percent *float64) error) {
+	pid, began := h.Machine().UnitPID(unit), time.Now()
+	before, failure := cpuTime(pid)
+	return func(percent *float64) error {
+		after, err := cpuTime(pid)
+		*percent = 100 * (after - before).Seconds() / time.Since(began).Seconds()
+		return errors.Join(failure, err)
+	}
 }
 
 // medianWrite writes to etcd until ctx ends, and returns the median duration of a write.
