@@ -290,7 +290,7 @@ func Default() Config {
 		Certificates:  Certificates{Dir: "/etc/ssl/certs/etcd", Lifetime: 30 * 24 * time.Hour},
 		ForceElection: p.Force,
 		Recover:       Recover{Survivors: RecoverAutomatic, Snapshot: string(p.Restore)},
-		Backup:        Backup{Every: 15 * time.Minute, Rate: 16 << 20},
+		Backup:        Backup{Every: 15 * time.Minute, Rate: 12 << 20},
 		StateDir:      "/var/lib/quorumd",
 		Systemd: Systemd{SystemDir: "/etc/systemd/system", RuntimeDir: "/run/systemd/system",
 			BootIDFile: "/proc/sys/kernel/random/boot_id", MachineIDFile: "/etc/machine-id", DMIDir: "/sys/class/dmi/id"},

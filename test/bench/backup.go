@@ -19,7 +19,7 @@ const backupRuns = 5
 // backupBaseline is how long the benchmark measures normal writes before and after each backup.
 const backupBaseline = 6 * time.Second
 
-// measureBackup makes compressed backups of 400 MB with the default rate. It compares how long a write
+// measureBackup makes compressed backups of 300 MB with the default rate. It compares how long a write
 // takes during a backup with the writes before and after it, because the speed of the machine drifts.
 // With a limited rate, a larger database only makes each backup longer.
 func measureBackup(ctx context.Context, b *bench) (err error) {
@@ -30,7 +30,7 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	size := b.scaled(400e6)
+	size := b.scaled(300e6)
 	if err := errors.Join(b.fillObjects(ctx, f, size), settle(ctx, f)); err != nil {
 		return err
 	}
