@@ -25,7 +25,7 @@ import (
 
 const dnsName = "etcd.example.com"
 
-// allFeatures turns on backups to the S3 server at s3URL, the DNS name, and certificates that the
+// allFeatures turns on compressed backups to the S3 server at s3URL, the DNS name, and certificates that the
 // agents issue. The agents log as much as by default, and not as much as in tests.
 func allFeatures(s3URL string) func(*hosts.Config) {
 	return func(c *hosts.Config) {
@@ -33,7 +33,7 @@ func allFeatures(s3URL string) func(*hosts.Config) {
 		c.Security = hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: defaults.Certificates.Lifetime}
 		c.Backups, c.BackupURL = true, "s3://"+s3proc.Bucket+"/"+rand.Text()
 		c.AgentEnv = append(c.AgentEnv, "AWS_ENDPOINT_URL_S3="+s3URL, "QUORUMD_ENDPOINT_NAME="+dnsName, "QUORUMD_ENDPOINT_ZONE=Z0123",
-			"QUORUMD_LOG_LEVEL="+defaults.Log.Level)
+			"QUORUMD_BACKUP_COMPRESS=true", "QUORUMD_LOG_LEVEL="+defaults.Log.Level)
 	}
 }
 
