@@ -8,6 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
+	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,37 +27,43 @@ const (
 	values    = 1024
 )
 
-// defragRuns is how many times the benchmark defragments each member.
-const defragRuns = 5
-
-// measureDefrag defragments the members one by one. While it defragments a member, a client writes
-// to the other members.
+// measureDefrag defragments one member in each run, first with etcdctl, and then with its agent. One
+// client is connected to that member, and another one writes to the other members.
 func measureDefrag(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(*hosts.Config) {})
+	f, remove, err := b.launchLarge(ctx, func(c *hosts.Config) {
+		// With so few entries for a member that returns, the leader would send its whole database.
+		c.EtcdEnv = slices.DeleteFunc(c.EtcdEnv, func(v string) bool { return strings.Contains(v, "CATCHUP_ENTRIES") })
+	})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	b.say("defrag: writing 1 GiB")
-	if err := fill(ctx, f, values); err != nil {
+	b.say("defrag: writing %d MiB", b.mib)
+	if err := fill(ctx, f, b.mib); err != nil {
 		return err
 	}
-	var longest, usual, took []float64
-	for run := range defragRuns {
-		var wait, before time.Duration
-		for _, h := range f.Hosts() {
-			d, err := b.defragOne(ctx, f, h)
-			if err != nil {
-				return err
-			}
-			wait, before, took = max(wait, d.stallDuring), max(before, d.stallBefore), append(took, d.took.Seconds())
+	var byAgent, byHand, ratio, others, took []float64
+	runs := max(1, b.samples/2)
+	for run := range runs {
+		h := f.Hosts()[run%len(f.Hosts())]
+		hand, err := b.defragOne(ctx, f, h, fmt.Sprint("etcdctl", run), b.defragByHand)
+		if err != nil {
+			return err
 		}
-		b.say("defrag: run %d of %d: longest write %s during the defragmentations, %s before them", run+1, defragRuns, wait, before)
-		longest, usual = append(longest, float64(wait.Microseconds())/1000), append(usual, float64(before.Microseconds())/1000)
+		agent, err := b.defragOne(ctx, f, h, fmt.Sprint("agent", run), defragByAgent)
+		if err != nil {
+			return err
+		}
+		b.say("defrag: run %d of %d: the member's client waited %s with the agent, and %s with etcdctl", run+1, runs, agent.connected, hand.connected)
+		byAgent, byHand = append(byAgent, milliseconds(agent.connected)), append(byHand, milliseconds(hand.connected))
+		ratio = append(ratio, hand.connected.Seconds()/agent.connected.Seconds())
+		others, took = append(others, milliseconds(agent.others)), append(took, agent.took.Seconds())
 	}
-	b.add("defrag", "time for which a member with 1 GiB does not respond", "s", took)
-	b.add("defrag", "longest write to the other members during a defragmentation", "ms", longest).atMost(200)
-	b.add("defrag", "longest write to the other members before a defragmentation, for comparison", "ms", usual)
+	b.add("defrag", fmt.Sprintf("longest write of a client of the defragmented member, %d MiB", b.mib), "ms", byAgent).atMost(1000)
+	b.add("defrag", "longest write of that client with etcdctl defrag", "ms", byHand)
+	b.add("defrag", "longest write of that client, etcdctl compared with the agent", "x", ratio).atLeast(10)
+	b.add("defrag", "longest write to the other members during a defragmentation", "ms", others).atMost(200)
+	b.add("defrag", "time from the request until the member is healthy again", "s", took)
 	return nil
 }
 
@@ -101,61 +110,69 @@ func fill(ctx context.Context, f *hosts.Fleet, n int) error {
 	return g.Wait()
 }
 
-// baselineTime is how long the benchmark measures normal writes before each defragmentation.
-const baselineTime = 3 * time.Second
-
 // defragmentation is the result of one defragmentation.
 type defragmentation struct {
-	took time.Duration // how long the member did not respond
-	// the client's longest wait for a write, during and before the defragmentation
-	stallDuring, stallBefore time.Duration
+	took time.Duration // from the request until the member is healthy again
+	// the longest wait for a write of the member's client, and of a client of the other members
+	connected, others time.Duration
 }
 
-// defragOne requests a defragmentation on one node, as an operator does, and measures it. At the
-// same time, a client writes to the other members.
-func (b *bench) defragOne(ctx context.Context, f *hosts.Fleet, h *hosts.Host) (d defragmentation, err error) {
+// defragOne defragments the member on a host with the function run, and measures that. The parameter
+// name must differ in each call, because the clients use it in their keys.
+func (b *bench) defragOne(ctx context.Context, f *hosts.Fleet, h *hosts.Host, name string, run func(context.Context, *hosts.Host) error) (d defragmentation, err error) {
+	const timeout = 10 * time.Second
 	if err := settle(ctx, f); err != nil {
 		return d, err
 	}
-	var others []string
-	for _, o := range f.Hosts() {
-		if o != h {
-			others = append(others, o.ClientURL())
-		}
-	}
-	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: func() []string { return others }, Client: hosts.Client, Pause: writePause, Timeout: 10 * time.Second})
-	defer w.Stop()
-	began := time.Now()
-	select {
-	case <-time.After(baselineTime):
-	case <-ctx.Done():
-		return d, context.Cause(ctx)
-	}
-	d.stallBefore = w.Stall(began, time.Now())
-	before, err := defragLines(h)
+	urls := slices.DeleteFunc(f.Endpoints(), func(url string) bool { return url == h.ClientURL() })
+	others := fleet.StartWriter(fleet.WriterConfig{Endpoints: func() []string { return urls }, Client: hosts.Client,
+		Prefix: name + "/others/", Pause: writePause, Timeout: timeout})
+	defer others.Stop()
+	connected, err := startConnectedWriter(ctx, f, h, name+"/connected/", timeout)
 	if err != nil {
 		return d, err
 	}
-	if _, err := control.NewClient(h.ControlSocket()).Submit(ctx, control.Request{Kind: string(model.RequestDefrag)}); err != nil {
+	defer connected.Stop()
+	began := time.Now()
+	if err := run(ctx, h); err != nil {
+		return d, fmt.Errorf("defragment the member of %s: %w", h.ID, err)
+	}
+	if err := settle(ctx, f); err != nil {
 		return d, err
 	}
+	ended := time.Now()
+	d = defragmentation{took: ended.Sub(began), connected: connected.Stall(began, ended), others: others.Stall(began, ended)}
+	return d, errors.Join(b.checkWrites(ctx, urls, connected), b.checkWrites(ctx, urls, others))
+}
+
+func (b *bench) defragByHand(ctx context.Context, h *hosts.Host) error {
+	out, err := exec.CommandContext(ctx, b.bin.Etcdctl, "defrag", "--endpoints", h.ClientURL(), "--command-timeout", "10m").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("etcdctl defrag: %w: %s", err, out)
+	}
+	return nil
+}
+
+// defragByAgent requests a defragmentation as an operator does, and waits until the action has ended.
+func defragByAgent(ctx context.Context, h *hosts.Host) error {
+	before, err := defragLines(h)
+	if err != nil {
+		return err
+	}
+	if _, err := control.NewClient(h.ControlSocket()).Submit(ctx, control.Request{Kind: string(model.RequestDefrag)}); err != nil {
+		return err
+	}
 	var done []hosts.Line
-	err = fleet.Until(ctx, 100*time.Millisecond, "the defragmentation of "+h.ID, func(context.Context) (err error) {
+	err = fleet.Until(ctx, 100*time.Millisecond, "the defragmentation", func(context.Context) (err error) {
 		if done, err = defragLines(h); err == nil && len(done) == len(before) {
 			err = errors.New("the defragmentation has not ended")
 		}
 		return err
 	})
-	if err != nil {
-		return d, err
+	if err == nil && done[len(done)-1].Msg == hosts.Failed {
+		err = errors.New(done[len(done)-1].Raw)
 	}
-	last := done[len(done)-1]
-	if last.Msg == hosts.Failed {
-		return d, fmt.Errorf("defragment the member of %s: %s", h.ID, last.Raw)
-	}
-	d.took = time.Duration(last.Seconds * float64(time.Second))
-	d.stallDuring = w.Stall(last.At.Add(-d.took), last.At)
-	return d, b.checkWrites(ctx, others, w)
+	return err
 }
 
 // defragLines returns the log line of each completed or failed defragmentation on a host.

@@ -23,7 +23,8 @@
 //	stuck    how long the agents take to force an election, compared with an operator who restarts
 //	         all members at the same time
 //	poll     the cost of status requests between idle agents, in bytes and CPU time
-//	defrag   how long a write to the other members takes while one member is defragmented
+//	defrag   how long a client waits for a write while its member is defragmented, compared with
+//	         etcdctl defrag
 //	backup   how much longer a write takes while an agent uploads a backup
 //	compress how long a compressed backup takes, compared with etcdctl, zstd and an upload
 //	upload   the memory of an agent that uploads 200 MB and 2 GB to S3; how the time of a backup and
@@ -88,7 +89,7 @@ type options struct {
 	waiters []int         // numbers of waiting nodes for the part "lock"
 	etcd    string        // minor version of etcd, such as "3.6"
 	quorumd string        // path of the agent's binary; if it is "", the benchmark builds the agent
-	mib     int           // size of the large database for the part "recover", in MiB
+	mib     int           // size of the large database for the parts "defrag" and "recover", in MiB
 	scale   float64       // factor for the sizes of the databases in the parts "backup", "compress" and "upload"
 	logs    string        // directory for the logs of all nodes; if it is "", no logs are kept
 	json    bool          // whether to print JSON instead of a table
@@ -142,11 +143,11 @@ func newRoot() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&o.parts, "parts", partNames(), "names of the parts to measure")
-	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave", "stall" and "connected"; the parts "stuck" and "recover" take half as many`)
+	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave", "stall" and "connected"; the parts "stuck", "defrag" and "recover" take half as many`)
 	f.DurationVar(&o.idle, "idle", 2*time.Minute, "how long to measure idle agents")
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
-	f.IntVar(&o.mib, "mib", values, `size of the large database for the part "recover", in MiB`)
+	f.IntVar(&o.mib, "mib", values, `size of the large database for the parts "defrag" and "recover", in MiB`)
 	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "compress" and "upload"`)
 	f.StringVar(&o.etcd, "etcd", "3.6", "minor version of etcd; must be the name of a directory in test/etcd")
 	f.StringVar(&o.quorumd, "quorumd", "", "path of the agent's stripped binary (default: build the agent from this checkout)")
