@@ -29,6 +29,8 @@
 //	               leader whose disk stalls; a minority without links; a paused majority
 //	TestDisks      full disks and a read-only /etc/systemd/system while the initial cluster forms;
 //	               a full disk of a running member
+//	TestDefrag     a defragmentation in the agent's sandbox and for etcd's user; next to a unit that
+//	               needs etcd; on a disk without room
 //	TestGuard      a start of etcd without the agent: after a reboot, on a wiped disk, on a copied
 //	               disk
 //	TestLateBindMount

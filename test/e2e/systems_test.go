@@ -45,6 +45,7 @@ func TestSystems(t *testing.T) {
 			f.step("the nodes run as the user data says", time.Minute, f.checkNodes)
 			f.step("an operator runs the commands of the manual", time.Minute, f.runManual)
 			f.step("an operator changes a setting of etcd", 2*time.Minute, f.changeSetting)
+			f.step("an operator defragments a member", 2*time.Minute, f.defragmentFollower)
 			// The old node also waits more than a minute until clients have forgotten its address.
 			f.step("the leader's node is replaced", 2*forOneChange, func(ctx context.Context) {
 				f.must(f.Cloud.TerminateInGroup(f.Leader(ctx), false))

@@ -1,0 +1,39 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/test/fakesystemd"
+	"github.com/quorumd/quorumd/units"
+)
+
+// unitVersion is the version of etcd that a unit starts.
+type unitVersion string
+
+func (v unitVersion) Version(context.Context) (string, error) { return string(v), nil }
+
+// TestDefragDoesNotUpgrade checks that a defragmentation does not restart etcd if its unit was
+// changed to another minor version.
+func TestDefragDoesNotUpgrade(t *testing.T) {
+	const unit = "etcd-member.service"
+	host, err := fakesystemd.New(fakesystemd.HostConfig{Dir: t.TempDir(), Units: []fakesystemd.Unit{{Name: unit, ExecStart: []string{"/bin/sleep", "60"}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(host.PowerOff)
+	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", host.Address())
+	conn, err := units.Dial(t.Context(), units.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(conn.Close)
+	for next, want := range map[unitVersion]string{"": "<nil>", "3.6.17": "<nil>", "3.7.3": unit + " would start etcd 3.7.3 instead of 3.6.16"} {
+		u := &Unit{Conn: conn, Config: config.Etcd{Unit: unit}, Version: next}
+		if got := fmt.Sprint(u.checkRestart(t.Context(), "3.6.16")); got != want {
+			t.Errorf("the unit has the version %q: got %s, want %s", next, got, want)
+		}
+	}
+}

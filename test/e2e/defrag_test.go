@@ -1,0 +1,70 @@
+//go:build e2e && linux
+
+package e2e
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/rotation"
+)
+
+// TestDefrag checks the parts of a defragmentation that need systemd, users, or a small disk.
+func TestDefrag(t *testing.T) {
+	rotation.Skip(t, 7, 10)
+	t.Parallel()
+	f := New(t, Config{Booted: func(ctx context.Context, h *lab.Host) error {
+		_, err := h.Exec(ctx, "sh", "-ec", "mkdir -p /var/lib/etcd; mount -t tmpfs -o size=400m,mode=0700 tmpfs /var/lib/etcd")
+		return err
+	}})
+	f.Settle(f.Within(forBootstrap))
+	f.step("an operator defragments a member", 2*time.Minute, f.defragmentFollower)
+
+	h := f.Host(f.followers(f.Within(time.Minute))[0])
+	f.step("etcd keeps running for a unit that needs it", time.Minute, func(ctx context.Context) {
+		f.exec(ctx, h, "systemd-run", "--unit=client", "--property=Requires="+etcdUnit, "sleep", "infinity")
+		f.expectStarts(ctx, map[string]int{}, func() {
+			f.exec(ctx, h, f.program(), "defrag")
+			f.awaitLog(ctx, h, agentUnit, model.DefragOnline("client.service runs, and depends on "+etcdUnit))
+		})
+		f.exec(ctx, h, "systemctl", "is-active", "client")
+	})
+	f.step("no defragmentation begins without room", 2*time.Minute, func(ctx context.Context) {
+		f.exec(ctx, h, "sh", "-ec", "fallocate -l $(($(df -B1 --output=avail /var/lib/etcd | tail -1) - 100000000)) /var/lib/etcd/fill")
+		f.must(f.AwaitWarning(ctx, h.Spec.Hostname, "LowDiskSpace", "/var/lib/etcd"))
+		for _, command := range []string{"defrag", "defrag --all"} {
+			if out := f.exec(ctx, h, "sh", "-c", "! "+f.program()+" "+command+" 2>&1"); !strings.Contains(out, "but a defragmentation needs 128 MB") {
+				t.Errorf("quorumd %s printed %q, want the missing room", command, out)
+			}
+		}
+		f.exec(ctx, h, "rm", "/var/lib/etcd/fill")
+	})
+}
+
+// program returns the path of quorumd on the hosts.
+func (f *Fleet) program() string {
+	if f.cfg.System != nil {
+		return f.cfg.System.Quorumd
+	}
+	return "/opt/bin/quorumd"
+}
+
+// defragmentFollower checks that the agent stops etcd, and replaces its database with a file
+// of the same owner and mode.
+func (f *Fleet) defragmentFollower(ctx context.Context) {
+	h := f.Host(f.followers(ctx)[0])
+	describe := func(format string) string {
+		return f.exec(ctx, h, "stat", "-c", format, "/var/lib/etcd/member/snap/db")
+	}
+	inode, owner := describe("%i"), describe("%u:%g %a")
+	f.exec(ctx, h, f.program(), "defrag")
+	f.awaitLog(ctx, h, agentUnit, "detail="+model.DefragOffline)
+	f.Settle(ctx)
+	if describe("%i") == inode || describe("%u:%g %a") != owner {
+		f.t.Errorf("the database is %q, want another inode than %s, with the owner and the mode %q", describe("%i %u:%g %a"), inode, owner)
+	}
+}
