@@ -46,7 +46,9 @@ func runChild(ctx context.Context, db, to *os.File) error {
 // disk. Both files must be open, as [Copy.Replace] passes them.
 func Child() error {
 	from, to := os.NewFile(databaseFD, "database"), os.NewFile(copyFD, "copy")
-	if info, err := to.Stat(); err != nil || !info.Mode().IsRegular() || info.Size() != 0 {
+	// Without the agent, these descriptors belong to other files, for example of Go's runtime. Only the
+	// copy has no name.
+	if info, err := to.Stat(); err != nil || !info.Mode().IsRegular() || info.Size() != 0 || stat(info).Nlink != 0 {
 		return errors.New("only the agent can run this command; to defragment etcd, run: quorumd defrag")
 	}
 	return fill(to, from)
