@@ -9,7 +9,8 @@
 //
 // The new cluster has a new id. Its revision is one billion higher than in the old data, and all
 // older revisions are compacted. So clients that watch keys get an error, and read everything
-// again.
+// again. Its log begins above the end of the old log, so etcd refuses old tokens immediately, and
+// clients log in again.
 //
 // The package uses etcd's Go packages and does not start etcd. So it also works if etcd runs in a
 // container.

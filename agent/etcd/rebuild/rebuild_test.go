@@ -112,8 +112,10 @@ func TestRun(t *testing.T) {
 	job.End = last
 	must(t, Run(ctx, job, func(step string) { t.Log(step) }))
 	// With a higher index, etcd would skip the first entries of its new log.
-	if c, err := Describe(ctx, databaseIn(newest.Dir), true); err != nil || c.Applied != 1 {
-		t.Errorf("the new database has the raft index %d, error %v; want 1, where the new log ends", c.Applied, err)
+	first, err := LastEntry(job.Dirs)
+	must(t, err)
+	if c, err := Describe(ctx, databaseIn(newest.Dir), true); err != nil || c.Applied != first.Index {
+		t.Errorf("the new database has the raft index %d, error %v; want %d, where the new log ends", c.Applied, err, first.Index)
 	}
 	cl.SetToken(job.Token)
 	newest.StartExisting(newest)
