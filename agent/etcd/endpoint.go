@@ -126,10 +126,15 @@ func (e *endpoint) do(ctx context.Context, bound time.Duration, f func(context.C
 		token = e.login.current()
 	}
 	err := f(bctx, e)
-	if e.login != nil && e.login.needsToken(err) {
+	switch {
+	case e.login == nil:
+	case e.login.needsToken(err):
+		e.login.forget(token)
 		if err = e.login.renew(bctx, token, e.cl); err == nil {
 			err = f(bctx, e)
 		}
+	case errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded:
+		e.login.replace(ctx, token, e.cl)
 	}
 	switch {
 	case err == nil:

@@ -26,11 +26,16 @@ type login struct {
 
 	mu    sync.Mutex
 	token string
+	// replaced is when a timeout last caused a login.
+	replaced time.Time
 }
 
 // loginWithin is the timeout of a login. It is long, because many clients log in at the same time
 // after a member has failed, and etcd needs 0.1 s of CPU time to check each password.
 const loginWithin = 15 * time.Second
+
+// replaceEvery limits the logins after timeouts, because an overloaded member also causes timeouts.
+const replaceEvery = 30 * time.Second
 
 // needsToken reports whether an error means that the call needs a new token.
 func (l *login) needsToken(err error) bool {
@@ -53,20 +58,39 @@ func (l *login) renew(ctx context.Context, used string, cl *clientv3.Client) err
 		return nil
 	}
 	ended := make(chan error, 1)
-	l.tasks.Go(func() {
-		_, err, _ := l.one.Do("", func() (any, error) {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loginWithin)
-			defer cancel()
-			return nil, l.logIn(ctx, cl)
-		})
-		ended <- err
-	})
+	l.tasks.Go(func() { ended <- l.logInOnce(ctx, cl) })
 	select {
 	case err := <-ended:
 		return err
 	case <-ctx.Done():
 		return &InconclusiveError{Err: fmt.Errorf("log in as %s: %w", l.user, context.Cause(ctx))}
 	}
+}
+
+// replace begins a login after a call with the token used has timed out. etcd's default tokens end
+// with a raft index, and etcd responds only when it has applied this index. So if a restore has
+// lowered the index, etcd never refuses the old token.
+//
+// The old token stays in use until the login succeeds, because a cluster without quorum also causes
+// timeouts. Such a cluster accepts the old token, but no login.
+func (l *login) replace(ctx context.Context, used string, cl *clientv3.Client) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if used == "" || used != l.token || time.Since(l.replaced) < replaceEvery {
+		return
+	}
+	l.replaced = time.Now()
+	l.tasks.Go(func() { _ = l.logInOnce(ctx, cl) }) // ignore the error, because the call has returned its own
+}
+
+// logInOnce logs in, or waits for a running login. It continues after ctx has ended.
+func (l *login) logInOnce(ctx context.Context, cl *clientv3.Client) error {
+	_, err, _ := l.one.Do("", func() (any, error) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), loginWithin)
+		defer cancel()
+		return nil, l.logIn(ctx, cl)
+	})
+	return err
 }
 
 // logIn gets a token. A learner cannot check passwords, so logIn gets the learner's token from
@@ -91,7 +115,7 @@ func (l *login) renewHere(ctx context.Context, cl *clientv3.Client) error {
 	if err != nil {
 		return &InconclusiveError{Err: err}
 	}
-	l.set("") // etcd refuses every call with an invalid token, even a login
+	ctx = context.WithValue(ctx, withoutToken{}, true)
 	var resp *clientv3.AuthenticateResponse
 	for _, word := range words {
 		if resp, err = cl.Authenticate(ctx, l.user, word); !errors.Is(err, rpctypes.ErrAuthFailed) {
@@ -102,6 +126,7 @@ func (l *login) renewHere(ctx context.Context, cl *clientv3.Client) error {
 		return &InconclusiveError{Err: fmt.Errorf("log in as %s with %s: %w", l.user, l.password.describe(words[0]), err)}
 	}
 	if errors.Is(err, rpctypes.ErrAuthNotEnabled) {
+		l.set("")
 		return nil
 	}
 	if err != nil {
@@ -150,10 +175,23 @@ func (l *login) set(token string) {
 	l.token = token
 }
 
+// forget drops a token that etcd has refused, so that calls that need no token work again.
+func (l *login) forget(refused string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.token == refused {
+		l.token = ""
+	}
+}
+
+// withoutToken marks the context of a login. etcd refuses every call with an invalid token, even a
+// login.
+type withoutToken struct{}
+
 // GetRequestMetadata implements gRPC's credentials.PerRPCCredentials. It adds the token to each
 // call, if there is one.
-func (l *login) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	if token := l.current(); token != "" {
+func (l *login) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+	if token := l.current(); token != "" && ctx.Value(withoutToken{}) == nil {
 		return map[string]string{rpctypes.TokenFieldNameGRPC: token}, nil
 	}
 	return nil, nil
