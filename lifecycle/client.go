@@ -98,6 +98,11 @@ func NewClient(ctx context.Context, cfg ClientConfig) (*Client, error) {
 	case cfg.Region == "":
 		return nil, fmt.Errorf("create AWS clients: region is missing")
 	}
+	return newClient(ctx, cfg)
+}
+
+// newClient is like NewClient, but needs no instance. Without a region, it uses the SDK's settings.
+func newClient(ctx context.Context, cfg ClientConfig) (*Client, error) {
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = defaultTimeout
 	}

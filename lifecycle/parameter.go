@@ -22,6 +22,31 @@ type Parameter struct {
 // Create encrypts a secret. If kmsKey is empty, AWS uses its own key.
 func (c *Client) Parameter(name, kmsKey string) *Parameter { return &Parameter{c, name, kmsKey} }
 
+// ParameterConfig names a parameter for [OpenParameter].
+type ParameterConfig struct {
+	Name string
+	// Region can be empty if the SDK's settings or the instance metadata have a region.
+	Region string
+	// IPv6Only is like the field of [ClientConfig].
+	IPv6Only bool
+}
+
+// OpenParameter returns the client for one parameter, and a function that closes it. It also works on
+// a machine that is not an instance.
+func OpenParameter(ctx context.Context, cfg ParameterConfig) (_ *Parameter, closeClient func(), err error) {
+	c, err := newClient(ctx, ClientConfig{Region: cfg.Region, IPv6Only: cfg.IPv6Only})
+	switch {
+	case err != nil && cfg.Region == "":
+		return nil, nil, fmt.Errorf("%w; if no region is set, add --region, or set AWS_REGION", err)
+	case err != nil:
+		return nil, nil, err
+	case c.ssm.Options().Region == "":
+		c.Close()
+		return nil, nil, errors.New("no region is set: add --region, or set AWS_REGION")
+	}
+	return c.Parameter(cfg.Name, ""), c.Close, nil
+}
+
 // Read returns the secret, or "" if AWS reports that the parameter does not exist. For a short time
 // after the parameter was created, AWS sometimes still reports that it does not exist.
 func (p *Parameter) Read(ctx context.Context) (string, error) {

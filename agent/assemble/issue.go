@@ -118,14 +118,3 @@ func overdueFiles(all []model.Certificate, c config.Certificates, problem string
 	}
 	return out
 }
-
-// ClientCertificate issues a certificate for an application that connects to etcd.
-func ClientCertificate(ctx context.Context, cfg config.Config, name string, life time.Duration) ([]byte, error) {
-	_ = UseAgentSettings(ctx) // ignore the error, because the command also works without the agent
-	on, err := openPlatform(ctx, platformOptions{})
-	if err != nil {
-		return nil, err
-	}
-	defer on.close()
-	return issuer.ClientCertificate(ctx, on.aws.Parameter(cfg.Certificates.CA, ""), name, life, time.Now())
-}

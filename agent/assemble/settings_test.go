@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
@@ -58,9 +58,7 @@ func TestCertificateUsesAgentSettings(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	must(t, os.Unsetenv("AWS_ENDPOINT_URL_SSM"))
-	cfg := config.Default()
-	cfg.Certificates.CA = "/ca"
-	if _, err := ClientCertificate(t.Context(), cfg, "billing", time.Hour); err == nil || !strings.Contains(err.Error(), "asked /agent") {
+	if _, err := ClientCertificate(t.Context(), "/ca", issuer.Application{Name: "billing", Life: time.Hour}); err == nil || !strings.Contains(err.Error(), "asked /agent") {
 		t.Errorf("got the error %v, want the one from the agent's endpoint", err)
 	}
 }

@@ -6,6 +6,8 @@
 //	POST /v1/requests   a request to the agent, for example {"kind": "bootstrap-fresh"}
 //	POST /v1/backups    uploads a backup, and reports the progress
 //	POST /v1/defrags    requests the defragmentation of all members
+//	POST /v1/certificates
+//	                    saves or deletes the date of an application's certificate
 //
 // The agent's next decision accepts or refuses a request to /v1/requests. The response has status
 // 200 if the request was completed, 409 with the reason if it was refused, and 503 if there was no

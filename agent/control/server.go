@@ -44,6 +44,8 @@ type Agent struct {
 	Locks   ReadLocks
 	Backup  MakeBackup
 	Defrags RequestDefrags
+
+	Certificate NoteCertificate
 }
 
 // Request is the body of POST /v1/requests. [model.RequestKind] describes the fields of each kind.
@@ -97,6 +99,7 @@ func NewServer(a Agent) *http.Server {
 	mux.HandleFunc("POST /v1/requests", func(w http.ResponseWriter, r *http.Request) { serveRequest(w, r, a.Submit) })
 	mux.HandleFunc("POST /v1/backups", func(w http.ResponseWriter, r *http.Request) { serveBackup(w, r, a.Backup) })
 	mux.HandleFunc("POST /v1/defrags", func(w http.ResponseWriter, r *http.Request) { serveDefrags(w, r, a.Defrags) })
+	mux.HandleFunc("POST /v1/certificates", func(w http.ResponseWriter, r *http.Request) { serveCertificate(w, r, a.Certificate) })
 	mux.HandleFunc("GET /v1/locks", func(w http.ResponseWriter, r *http.Request) { serveLocks(w, r, a.Locks) })
 	return &http.Server{
 		Handler:           mux,

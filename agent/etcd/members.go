@@ -64,7 +64,7 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 	// Read the keys before the member list, because a removal deletes a member's keys last. If the
 	// list came first, it could still contain a member whose keys are already deleted.
 	keys, err := e.cl.Txn(ctx).Then(clientv3.OpGet(c.joinPrefix(), clientv3.WithPrefix()), clientv3.OpGet(c.linkPrefix(), clientv3.WithPrefix()),
-		clientv3.OpGet(c.reportPrefix(), clientv3.WithPrefix(), clientv3.WithKeysOnly())).Commit()
+		clientv3.OpGet(c.reportPrefix(), clientv3.WithPrefix(), clientv3.WithKeysOnly()), c.getCertificates()).Commit()
 	if err != nil {
 		return roster{}, err
 	}
@@ -107,6 +107,7 @@ func (c *Client) readRoster(ctx context.Context, e *endpoint) (roster, error) {
 	sortMembers(r.Members)
 	c.addJoins(&r, joins)
 	c.addLinks(&r, links)
+	r.Certificates = c.parseCertificates(keys.Responses[3].GetResponseRange().GetKvs())
 	return r, nil
 }
 

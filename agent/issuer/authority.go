@@ -168,7 +168,8 @@ func parseKey(block *pem.Block) (crypto.Signer, error) {
 
 // leaf describes a certificate to issue.
 type leaf struct {
-	name  string // common name
+	name  string   // common name
+	units []string // organizational units
 	ips   []net.IP
 	hosts []string
 	life  time.Duration
@@ -190,7 +191,7 @@ func (a *authority) issue(l leaf, now time.Time) ([]byte, error) {
 		return nil, err
 	}
 	c := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: l.name},
+		Subject:   pkix.Name{CommonName: l.name, OrganizationalUnit: l.units},
 		NotBefore: now.Add(-backdate), NotAfter: now.Add(l.life),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},

@@ -2,28 +2,58 @@ package issuer
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
 )
 
-// ClientCertificate issues a certificate for an application that connects to etcd, and returns it
-// with its key. The parameter name is the common name of the certificate. If etcd's authentication
-// is enabled, this name is also the application's user name.
-func ClientCertificate(ctx context.Context, from Store, name string, life time.Duration, now time.Time) ([]byte, error) {
-	if name == NodeName || name == PeerName {
-		return nil, fmt.Errorf("invalid name %q: it is reserved for the certificates of the nodes", name)
+// Application describes the certificate of an application that connects to etcd.
+type Application struct {
+	// Name is the common name of the certificate. If etcd's authentication is on, it is also the user.
+	Name string
+	Life time.Duration
+	// Gateway omits the common name. With authentication, etcd's HTTP gateway refuses each certificate
+	// that has one.
+	Gateway bool
+}
+
+// Issued is the certificate of an application.
+type Issued struct {
+	// Pair is the certificate with its key, and CAs are the CAs that the application must trust. Both
+	// are in PEM.
+	Pair, CAs []byte
+	// Expires is earlier than the application has requested if the CA expires before.
+	Expires time.Time
+}
+
+// ClientCertificate issues a certificate for an application.
+func ClientCertificate(ctx context.Context, from Store, app Application, now time.Time) (Issued, error) {
+	if app.Name == NodeName || app.Name == PeerName {
+		return Issued{}, fmt.Errorf("invalid name %q: it is reserved for the certificates of the nodes", app.Name)
 	}
 	text, err := from.Read(ctx)
 	if err != nil {
-		return nil, err
+		return Issued{}, err
 	}
 	if text == "" {
-		return nil, errors.New("the SSM parameter with the CA does not exist: the first node of the cluster creates it")
+		return Issued{}, errors.New("the SSM parameter with the CA does not exist: check its name, the account and the region; the first node of a cluster creates it")
 	}
 	ca, err := parseAuthority(text)
 	if err != nil {
-		return nil, fmt.Errorf("the SSM parameter with the CA is invalid: it %w", err)
+		return Issued{}, fmt.Errorf("the SSM parameter with the CA is invalid: it %w", err)
 	}
-	return ca.issue(leaf{name: name, life: life, clientOnly: true}, now)
+	l := leaf{name: app.Name, life: app.Life, clientOnly: true}
+	if app.Gateway && app.Name != "" {
+		l.name, l.units = "", []string{app.Name}
+	}
+	pair, err := ca.issue(l, now)
+	if err != nil {
+		return Issued{}, err
+	}
+	parsed, err := tls.X509KeyPair(pair, pair)
+	if err != nil {
+		return Issued{}, fmt.Errorf("read the new certificate: %w", err)
+	}
+	return Issued{Pair: pair, CAs: ca.acceptedCAs, Expires: parsed.Leaf.NotAfter}, nil
 }

@@ -3,7 +3,6 @@ package issuer
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -415,26 +414,6 @@ func TestEndOfCA(t *testing.T) {
 		}
 		if err := n.checkAccepts(n, now); err != nil {
 			t.Errorf("day %d: the certificate is not valid: %v", day, err)
-		}
-	}
-}
-
-func TestClientCertificate(t *testing.T) {
-	s := &store{}
-	if _, err := ClientCertificate(t.Context(), s, "app", time.Hour, epoch); err == nil {
-		t.Error("ClientCertificate issued a certificate without a CA")
-	}
-	newNode(t, s, "10.0.0.1", time.Hour).mustRenew(epoch)
-	data, err := ClientCertificate(t.Context(), s, "app", time.Hour, epoch)
-	must(t, err)
-	pair, err := tls.X509KeyPair(data, data)
-	must(t, err)
-	if pair.Leaf.Subject.CommonName != "app" || !slices.Equal(pair.Leaf.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}) {
-		t.Errorf("ClientCertificate returned a certificate for %s with the usages %v, want one for the client app", pair.Leaf.Subject, pair.Leaf.ExtKeyUsage)
-	}
-	for _, name := range []string{NodeName, PeerName} {
-		if _, err := ClientCertificate(t.Context(), s, name, time.Hour, epoch); err == nil {
-			t.Errorf("ClientCertificate issued a certificate with the name %s, which is reserved for nodes", name)
 		}
 	}
 }

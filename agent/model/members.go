@@ -3,6 +3,7 @@ package model
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // MemberList is etcd's member list, from a linearizable read, together with what quorumd has
@@ -22,6 +23,16 @@ type MemberList struct {
 	// Replaced are the lost clusters that this cluster has replaced, directly or through other lost
 	// clusters. They come from the reports that [SaveReport] has written to etcd.
 	Replaced []ClusterID
+	// Certificates are the certificates of applications that `quorumd certificate` has saved in etcd,
+	// sorted by Warn. If there are many, the list has only the first ones.
+	Certificates []ClientCertificate
+}
+
+// ClientCertificate is the newest certificate of an application.
+type ClientCertificate struct {
+	Name string
+	// Warn is when the agents begin to warn.
+	Warn, Expires time.Time
 }
 
 // Find returns the member with an id.

@@ -33,6 +33,7 @@ const (
 	WarnLowDiskSpace        = "LowDiskSpace"
 	WarnActionFailing       = "ActionFailing"
 	WarnCertificateExpiring = "CertificateExpiring"
+	WarnClientCertificate   = "ClientCertificateExpiring"
 	WarnCertificateRenewal  = "CertificateRenewal"
 	WarnRebootDidNotHelp    = "RebootDidNotHelp"
 	WarnScheduledEvent      = "ScheduledEvent"

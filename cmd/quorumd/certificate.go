@@ -1,52 +1,132 @@
 package main
 
 import (
-	"errors"
+	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/lifecycle"
 )
 
+// certificateFlags are the flags of quorumd certificate.
+type certificateFlags struct {
+	app                                issuer.Application
+	parameter, region, writeCA, socket string
+}
+
 func (a *app) certificateCommand() *cobra.Command {
-	var life time.Duration
+	var f certificateFlags
+	var forget bool
 	cmd := &cobra.Command{
 		Use:   "certificate NAME",
 		Short: "Issue a certificate for an application that connects to etcd",
 		Long: `Issue a certificate for an application that connects to etcd, and print it with its key. Run
-the command on a member, because the instance role of a member has the permission to read
-the CA.
+the command on a member. With --parameter, it runs on any machine that may read the SSM
+parameter with the CA.
 
 NAME is the common name of the certificate. If etcd's authentication is on, NAME is also the
-user. The application must also trust the CAs in the file ca.pem. On members, this file is in
-the directory certificates.dir.
+user. Clients of etcd's HTTP gateway, such as Patroni, then need --gateway and a password. The
+application must also trust the CAs that --write-ca writes.
 
-quorumd cannot renew or revoke this certificate.`,
-		Example: `  quorumd certificate billing > billing.pem
+quorumd cannot renew or revoke this certificate. On a member, the command saves its date in
+etcd, and 'quorumd status' warns before that date. The warning ends with a new certificate for
+NAME, or with --forget.`,
+		Example: `  quorumd certificate billing --write-ca ca.pem > billing.pem
   quorumd certificate billing --lifetime 720h > billing.pem
+  quorumd certificate billing --parameter /quorumd/etcd/ca --region eu-central-1 > billing.pem
+  quorumd certificate patroni --gateway > patroni.pem
   etcdctl --cacert ca.pem --cert billing.pem --key billing.pem get key`,
 		Args: cobra.ExactArgs(1),
 	}
-	cmd.Flags().DurationVar(&life, "lifetime", 365*24*time.Hour, "how long the certificate is valid")
+	flags := cmd.Flags()
+	flags.DurationVar(&f.app.Life, "lifetime", 365*24*time.Hour, "how long the certificate is valid")
+	flags.BoolVar(&f.app.Gateway, "gateway", false, "omit the common name, as etcd's HTTP gateway requires")
+	flags.StringVar(&f.writeCA, "write-ca", "", "also write the CAs that the application must trust to this file")
+	flags.StringVar(&f.parameter, "parameter", "", "the SSM parameter with the CA, on a machine that is not a member")
+	flags.StringVar(&f.region, "region", "", "region of --parameter (default: from AWS_REGION or your AWS profile)")
+	flags.BoolVar(&forget, "forget", false, "issue nothing, and stop warning about the certificate of NAME")
+	socketFlag(cmd, &f.socket)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		cfg, _, err := a.load()
-		if err != nil {
+		f.app.Name = args[0]
+		if !forget {
+			return a.printCertificate(cmd.Context(), f)
+		}
+		for _, name := range []string{"lifetime", "gateway", "write-ca", "parameter", "region"} {
+			if flags.Changed(name) {
+				return mistake("--forget issues no certificate, and runs only on a member: omit --%s", name)
+			}
+		}
+		if err := a.noteCertificate(cmd.Context(), f.socket, control.Certificate{Name: f.app.Name, Forget: true}); err != nil {
 			return err
 		}
-		if cfg.Certificates.CA == "" {
-			return usageError{errors.New("the agents issue no certificates: certificates.ca is not set")}
-		}
-		if life <= 0 {
-			return usageError{fmt.Errorf("invalid --lifetime %s: must be positive, such as 720h", life)}
-		}
-		pair, err := assemble.ClientCertificate(cmd.Context(), cfg, args[0], life)
-		if err != nil {
-			return err
-		}
-		_, err = a.ui.out.Write(pair)
-		return err
+		a.ui.say("The agents no longer warn about the certificate of %s. It stays valid until it expires.", clean(f.app.Name))
+		return nil
 	}
 	return cmd
+}
+
+// printCertificate issues and prints a certificate. It saves the date last, because a saved date ends
+// the warning about the certificate that is still in use.
+func (a *app) printCertificate(ctx context.Context, f certificateFlags) error {
+	issued, err := a.issue(ctx, f)
+	if err != nil {
+		return err
+	}
+	if f.writeCA != "" {
+		if err := os.WriteFile(f.writeCA, issued.CAs, 0o644); err != nil {
+			return fmt.Errorf("--write-ca: %w", err)
+		}
+	}
+	if _, err := a.ui.out.Write(issued.Pair); err != nil {
+		return err
+	}
+	const format = "2006-01-02 15:04 MST"
+	a.ui.say("The certificate expires on %s.", issued.Expires.UTC().Format(format))
+	if f.parameter != "" {
+		a.ui.say("quorumd will not warn before that date, because it knows only the certificates that are issued on a member without --parameter.")
+		return nil
+	}
+	warn := issued.Expires.Add(-min(warnBeforeExpiry, time.Until(issued.Expires)/3))
+	// The certificate works without its date, and an operator may need it while etcd is down.
+	if err := a.noteCertificate(ctx, f.socket, control.Certificate{Name: f.app.Name, Warn: warn, Expires: issued.Expires}); err != nil {
+		a.ui.say("quorumd will not warn before that date: %s", clean(err.Error()))
+		return nil
+	}
+	a.ui.say("'quorumd status' warns from %s on.", warn.UTC().Format(format))
+	return nil
+}
+
+// warnBeforeExpiry is how long the agents warn before the certificate of an application expires. For
+// a short lifetime, they warn during its last third.
+const warnBeforeExpiry = 30 * 24 * time.Hour
+
+func (a *app) issue(ctx context.Context, f certificateFlags) (issuer.Issued, error) {
+	switch {
+	case f.app.Life <= 0:
+		return issuer.Issued{}, mistake("invalid --lifetime %s: must be positive, such as 720h", f.app.Life)
+	case f.parameter != "":
+		return assemble.ClientCertificateFrom(ctx, lifecycle.ParameterConfig{Name: f.parameter, Region: f.region, IPv6Only: !hasIPv4()}, f.app)
+	case f.region != "":
+		return issuer.Issued{}, mistake("--region needs --parameter, for example --parameter /quorumd/etcd/ca")
+	}
+	cfg, _, err := a.load()
+	if err != nil {
+		return issuer.Issued{}, err
+	}
+	if cfg.Certificates.CA == "" {
+		return issuer.Issued{}, mistake("the agents issue no certificates: certificates.ca is not set; " +
+			"if this machine is not a member, name the SSM parameter with the CA, for example --parameter /quorumd/etcd/ca")
+	}
+	return assemble.ClientCertificate(ctx, cfg.Certificates.CA, f.app)
+}
+
+func (a *app) noteCertificate(ctx context.Context, socket string, c control.Certificate) error {
+	path := a.controlPath(socket)
+	return explainUnreachable(path, control.NewClient(path).NoteCertificate(ctx, c))
 }

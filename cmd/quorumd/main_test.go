@@ -44,6 +44,9 @@ func TestMain(m *testing.M) {
 //	node NAME STATUS [DIR]       serve the status of another agent; its URL becomes $NAME.
 //	                             With DIR, the server uses mutual TLS, and writes ca.pem,
 //	                             cert.pem and key.pem to DIR
+//	aws PARAMETER                serve an emulated AWS with a CA in PARAMETER, and set the variables
+//	                             for it and for the metadata of an instance
+//	subject PAIR CA              print the subject of a client's certificate, which CA must accept
 //
 // STATUS is a JSON file in which $VARIABLES are replaced. If the file has no decision.time, the
 // current time is used.
@@ -60,6 +63,8 @@ func TestScripts(t *testing.T) {
 			"agent":     fakeAgent,
 			"snapshots": snapshots,
 			"node":      fakeNode,
+			"aws":       fakeAWS,
+			"subject":   subject,
 		},
 	})
 }
@@ -91,7 +96,7 @@ func fakeAgent(ts *testscript.TestScript, neg bool, args []string) {
 	l, err := control.Listen(ts.MkAbs(args[0]))
 	ts.Check(err)
 	fake := &scriptedAgent{ts: ts, words: args[min(2, len(args)):]}
-	srv := control.NewServer(control.Agent{Status: func() *peer.Status { return s }, Submit: fake.submit, Locks: fake.locks, Backup: fake.backup, Defrags: fake.defrags})
+	srv := control.NewServer(control.Agent{Status: func() *peer.Status { return s }, Submit: fake.submit, Locks: fake.locks, Backup: fake.backup, Defrags: fake.defrags, Certificate: fake.certificate})
 	done := make(chan error, 1)
 	go func() { done <- srv.Serve(l) }()
 	ts.Defer(func() {

@@ -62,6 +62,7 @@ func Warnings(p *know.Pass) []model.Warning {
 	reboot.RebooterWarnings(p, warn)
 	machineWarnings(p, warn)
 	certificateWarnings(p, warn)
+	clientCertificateWarnings(p, warn)
 	WriteWarnings(p, warn)
 	backupWarning(p, warn)
 	recovery.RecoveredWarning(p, warn)

@@ -1,0 +1,83 @@
+package etcd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// certificatePrefix is the prefix of the dates of applications' certificates. Each key ends with the
+// name of the application.
+func (c *Client) certificatePrefix() string { return c.prefix() + "certificates/" }
+
+// certificateDates is the value of such a key. Warn comes first and is in UTC, so that etcd can sort
+// the values by it.
+type certificateDates struct {
+	Warn    time.Time `json:"warn"`
+	Expires time.Time `json:"expires"`
+}
+
+// applicationName matches the names that a warning can show, and that no command reads as a flag.
+var applicationName = regexp.MustCompile(`^[\pL\pN][\pL\pN\pP\pS ]{0,127}$`)
+
+// SaveCertificate saves when the certificate of an application expires, and when the agents begin to
+// warn. It replaces the dates of an earlier certificate with this name.
+func (c *Client) SaveCertificate(ctx context.Context, name string, warn, expires time.Time) error {
+	if !applicationName.MatchString(name) {
+		return fmt.Errorf("invalid name %.140q: must begin with a letter or a digit, and have at most 128 printable characters", name)
+	}
+	value, err := json.Marshal(certificateDates{warn.UTC().Truncate(time.Second), expires.UTC()})
+	if err == nil {
+		err = c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
+			_, err := e.cl.Put(ctx, c.certificatePrefix()+name, string(value))
+			return err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("save the date of the certificate: %w", err)
+	}
+	return nil
+}
+
+// ForgetCertificate deletes the dates of an application's certificate, and reports whether they
+// existed.
+func (c *Client) ForgetCertificate(ctx context.Context, name string) (existed bool, err error) {
+	err = c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
+		resp, err := e.cl.Delete(ctx, c.certificatePrefix()+name)
+		existed = err == nil && resp.Deleted > 0
+		return err
+	})
+	if err != nil {
+		return false, fmt.Errorf("delete the date of the certificate: %w", err)
+	}
+	return existed, nil
+}
+
+// maxCertificates limits the response, because the agents read the dates with each member list.
+const maxCertificates = 10
+
+// getCertificates returns the operation that reads the dates of the most urgent certificates.
+func (c *Client) getCertificates() clientv3.Op {
+	return clientv3.OpGet(c.certificatePrefix(), clientv3.WithPrefix(),
+		clientv3.WithSort(clientv3.SortByValue, clientv3.SortAscend), clientv3.WithLimit(maxCertificates))
+}
+
+// parseCertificates ignores the keys that quorumd has not written.
+func (c *Client) parseCertificates(keys []*mvccpb.KeyValue) (all []model.ClientCertificate) {
+	for _, kv := range keys {
+		var d certificateDates
+		name := strings.TrimPrefix(string(kv.Key), c.certificatePrefix())
+		if json.Unmarshal(kv.Value, &d) == nil && !d.Expires.IsZero() && applicationName.MatchString(name) {
+			all = append(all, model.ClientCertificate{Name: name, Warn: d.Warn, Expires: d.Expires})
+		}
+	}
+	return all
+}
