@@ -4,6 +4,7 @@
 #   make test            run the unit tests, the tests against a real etcd, and the simulator
 #   make e2e             test on booted systemd hosts in network namespaces, as root
 #   make systems-check   boot the user data with Ignition, Docker, podman and cloud-init, as root
+#   make clients         run Kubernetes, Patroni and a Go program while the cluster changes, as root
 #   make faults          kill real agents after each action, and inject many other faults
 #   make power           cut the power of nodes in QEMU while they archive, rebuild and save their state
 #   make fuzz            run the fuzz tests of the parsers of data from the network or from disk
@@ -53,7 +54,7 @@ ETCDS   := 3.5 3.6 3.7
 FLATCAR := 3.5.16
 # The targets that make check runs, in this order. Quick targets come first, so that they report
 # errors early.
-CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz power faults upgrade e2e systems-check package-check
+CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz power faults upgrade e2e systems-check package-check clients
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
 
@@ -144,6 +145,14 @@ e2e-repeat: build etcd
 systems-check: etcd
 	test/lab/prepare.sh --full
 	$(TEST) -tags e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e
+
+# Runs real clients with the settings of docs/clients.md. STAGES selects some of the changes of the
+# cluster. For example: make clients STAGES=recovery,reboots
+# prepare.sh exits with 3 if micromamba is not installed. The check is then skipped.
+.PHONY: clients
+clients: etcd
+	@test/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
+	$(TEST) -tags e2e,systems -count=1 -timeout 40m -v -run '^TestClients$$' ./test/e2e -stages '$(STAGES)'
 
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
 # action, and inject many other faults.

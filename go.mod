@@ -57,6 +57,8 @@ require (
 	go.uber.org/zap v1.27.1
 	// The configuration. The YAML organization maintains it; it has a strict mode and line numbers.
 	go.yaml.in/yaml/v3 v3.0.6
+	// The messages of the name server in test/clients. gRPC needs this module, too.
+	golang.org/x/net v0.61.0
 	// errgroup waits for groups of goroutines.
 	golang.org/x/sync v0.24.0
 	// inotify for the file /run/reboot-required. Tests also use mounts and file locks.
@@ -103,7 +105,6 @@ require (
 	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/exp/typeparams v0.0.0-20231108232855-2478ac86f678 // indirect
 	golang.org/x/mod v0.41.0 // indirect
-	golang.org/x/net v0.61.0 // indirect
 	golang.org/x/text v0.43.0 // indirect
 	golang.org/x/time v0.15.0 // indirect
 	golang.org/x/tools v0.51.0 // indirect

@@ -49,6 +49,8 @@
 // The tests with the build tag systems (make systems-check) boot hosts that resemble the supported
 // operating systems, see package systems.
 //
+// TestClients (make clients) also has this tag. It runs real clients of etcd, see package clients.
+//
 // The tests with the build tag packages (make package-check) install the agent without user-data.
 // They read their commands from the manual.
 //

@@ -35,6 +35,9 @@ type Config struct {
 	Hook  time.Duration // heartbeat timeout of the launch hook and the terminate hook; default 1 min
 	IPv6  bool          // whether the hosts have only IPv6 addresses
 	Size  int           // desired capacity; default 3
+	// NewAddresses gives each instance an address that no earlier instance had. So no machine responds
+	// at the address of a terminated instance.
+	NewAddresses bool
 	// System is the operating system of the hosts. It reads UserData from instance metadata. Without
 	// a system, the hosts are small, and the test applies the user-data.
 	System *systems.System
@@ -166,7 +169,7 @@ func (f *Fleet) startCloud() {
 		Driver: driver{f},
 		// Use the lowest free address first, so that a replacement gets the address of the old
 		// instance. The replacement must still become a new member.
-		IPs: fakeaws.NewIPPool(f.cfg.address(11), f.cfg.address(250), true),
+		IPs: fakeaws.NewIPPool(f.cfg.address(11), f.cfg.address(250), !f.cfg.NewAddresses),
 	})
 	if err != nil {
 		result.Fatal(f.t, err)

@@ -27,6 +27,7 @@ type HostSpec struct {
 	Addr      netip.Addr // in Subnet or Subnet6
 	Hostname  string     // default Name
 	MachineID string     // 32 hex digits; the default is random, and stays the same after a reboot
+	Root      string     // a root file system with further programs; default: the lab's
 }
 
 // Host is an emulated machine. It keeps its disk when it reboots or loses power.
@@ -63,6 +64,9 @@ var ErrDown = errors.New("host is down")
 func (l *Lab) AddHost(spec HostSpec) (*Host, error) {
 	if spec.Hostname == "" {
 		spec.Hostname = spec.Name
+	}
+	if spec.Root == "" {
+		spec.Root = l.base
 	}
 	if spec.MachineID == "" {
 		id := make([]byte, 16)
@@ -178,7 +182,7 @@ func (h *Host) ReadFile(path string) ([]byte, error) {
 	defer disk.Close()
 	data, err := disk.ReadFile(inTree(path))
 	if errors.Is(err, fs.ErrNotExist) && !h.Running() {
-		return os.ReadFile(filepath.Join(h.lab.base, inTree(path)))
+		return os.ReadFile(filepath.Join(h.Spec.Root, inTree(path)))
 	}
 	return data, err
 }

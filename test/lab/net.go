@@ -148,6 +148,20 @@ func (l *Lab) Listen(where Place, addr string) (net.Listener, error) {
 	return ln, nil
 }
 
+// ListenUDP is like Listen, for UDP.
+func (l *Lab) ListenUDP(where Place, addr netip.AddrPort) (*net.UDPConn, error) {
+	conn, err := inNamespace(where.net().path(), func() (*net.UDPConn, error) {
+		return net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := l.closeLater(conn); err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
+
 // Dial connects from the bridge's namespace into the lab, like a client in the same network. An
 // http.Transport can use Dial as its DialContext. addr must be a literal address.
 func (l *Lab) Dial(ctx context.Context, network, addr string) (net.Conn, error) {

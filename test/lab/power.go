@@ -240,7 +240,7 @@ exec "$@"
 // nspawn returns the command that runs the host. The arguments say what runs in it.
 func (h *Host) nspawn(ctx context.Context, boot int, args ...string) *exec.Cmd {
 	argv := []string{"--mount", "--propagation=private", "sh", "-c", spawn, "sh",
-		fmt.Sprintf("%s/%s-%d", h.lab.id, filepath.Base(h.dir), boot), h.dir, h.lab.base,
+		fmt.Sprintf("%s/%s-%d", h.lab.id, filepath.Base(h.dir), boot), h.dir, h.Spec.Root,
 		"systemd-nspawn", "--quiet", "--directory=" + filepath.Join(h.dir, "root"),
 		"--machine=" + h.namespace(), "--hostname=" + h.Spec.Hostname,
 		"--network-namespace-path=" + h.path(),

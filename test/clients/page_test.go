@@ -1,0 +1,30 @@
+package clients
+
+import (
+	"go/parser"
+	"go/token"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// TestPage checks that make clients finds its settings in the manual, because the gate does not run
+// make clients.
+func TestPage(t *testing.T) {
+	p, err := ReadPage()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := parser.ParseFile(token.NewFileSet(), "connect.go", "package main\n"+p.Go, 0); err != nil {
+		t.Errorf("the settings for Go are invalid: %v", err)
+	}
+	if err := yaml.Unmarshal([]byte(p.Patroni), &struct{}{}); err != nil {
+		t.Errorf("the settings for Patroni are invalid: %v", err)
+	}
+	for _, settings := range []string{p.Kubernetes, p.Patroni, p.Go} {
+		if !strings.Contains(settings, Name+":2379") || !strings.Contains(settings, Dir+"/ca.pem") {
+			t.Errorf("these settings lack the name %s or the CA in %s:\n%s", Name, Dir, settings)
+		}
+	}
+}
