@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -45,6 +46,17 @@ func (m *Machine) PrimarySince(ctx context.Context) (string, error) {
 	out, err := m.Exec(ctx, "psql", "--host=/tmp", "--username=postgres", "--quiet", "--tuples-only",
 		"--command=create temporary table written (); select pg_postmaster_start_time()")
 	return strings.TrimSpace(string(out)), err
+}
+
+// refusedRenewal matches the log of a known fault of Patroni 4.0. If etcd refuses its token while it
+// renews its lease, it demotes the primary before it logs in again.
+var refusedRenewal = regexp.MustCompile(`etcd3\.Unknown: .*invalid auth token.*\n.*failed to update leader lock`)
+
+// Demotions returns how often Patroni has demoted the primary, and how often the fault of Patroni 4.0
+// that docs/clients.md describes was the cause.
+func (m *Machine) Demotions(ctx context.Context) (all, byToken int, err error) {
+	log, err := m.Journal(ctx, Patroni)
+	return strings.Count(string(log), "Demoting self ("), len(refusedRenewal.FindAll(log, -1)), err
 }
 
 // SetInPatroni lets Patroni add a field to its configuration in etcd.

@@ -31,6 +31,7 @@ type applications struct {
 	runs      map[string]string // the run of each unit
 	holder    string            // of kube-scheduler's lease
 	primary   string            // when PostgreSQL started
+	demotions int               // of PostgreSQL, until that start
 	inPatroni []string          // the fields that Patroni has acknowledged
 }
 
@@ -197,7 +198,13 @@ func (a *applications) checkPatroni(ctx context.Context, s stage) {
 		return err
 	})
 	if a.primary != "" && since != a.primary {
-		a.late("%s: Patroni has restarted PostgreSQL at %s", s.name, since)
+		all, byToken, err := a.machine.Demotions(ctx)
+		a.must(err)
+		if all > byToken || all == a.demotions {
+			a.late("%s: Patroni has restarted PostgreSQL at %s, and not only because etcd has refused its token", s.name, since)
+		}
+		a.t.Logf("%s: Patroni has demoted PostgreSQL %d times, and has promoted it again", s.name, all-a.demotions)
+		a.demotions = all
 	}
 	a.primary = since
 }
