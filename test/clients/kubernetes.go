@@ -25,8 +25,8 @@ users: [{name: test, user: {token: ` + kubernetesToken + `}}]
 contexts: [{name: test, context: {cluster: test, user: test}}]
 `
 
-// addKubernetes installs the units. kube-apiserver compacts etcd more often than by default, so that
-// the test covers this permission.
+// addKubernetes installs the units. Unless the page sets another interval, kube-apiserver compacts etcd
+// more often than by default, so that the test covers this permission.
 func (m *Machine) addKubernetes(p Page) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -36,7 +36,7 @@ func (m *Machine) addKubernetes(p Page) error {
 	if err != nil {
 		return err
 	}
-	flags := append(strings.Fields(p.Kubernetes), "--etcd-compaction-interval=30s",
+	flags := append(strings.Fields("--etcd-compaction-interval=30s "+p.Kubernetes),
 		"--advertise-address="+m.Addr().String(), "--service-cluster-ip-range=10.96.0.0/24", "--token-auth-file=/etc/kubernetes/tokens",
 		"--service-account-issuer=test", "--service-account-key-file=/etc/kubernetes/key", "--service-account-signing-key-file=/etc/kubernetes/key")
 	return errors.Join(

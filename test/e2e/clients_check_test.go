@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -52,6 +53,9 @@ const (
 	// maxFailures is how many writes of one client may fail while each of three members stops once.
 	maxFailures = 6
 )
+
+// denied matches the log of a request that etcd has refused. Clients only log some of these errors.
+var denied = regexp.MustCompile(`.*etcdserver: permission denied`)
 
 // await is like until, but polls less often, because its checks start processes.
 func (a *applications) await(ctx context.Context, what string, ok func(context.Context) error) {
@@ -117,6 +121,11 @@ func (a *applications) check(s stage) {
 	a.checkScheduler(ctx, s)
 	runs := map[string]string{}
 	for _, unit := range clients.Units {
+		log, err := a.machine.Journal(ctx, unit)
+		a.must(err)
+		if line := denied.Find(log); line != nil {
+			a.t.Errorf("%s: the user of %s lacks a permission: %s", s.name, unit, line)
+		}
 		run, err := a.machine.Run(ctx, unit)
 		a.must(err)
 		if runs[unit] = run; a.runs != nil && run != a.runs[unit] && (unit != clients.Scheduler || !s.outage) {
