@@ -288,3 +288,22 @@ func TestDue(t *testing.T) {
 		}
 	}
 }
+
+// TestPrune checks that the agent deletes only the backups of a real cluster that it must not keep.
+func TestPrune(t *testing.T) {
+	s3proc.Start(t)
+	b, m, cluster := makerFor(t)
+	var made []string
+	for range 4 {
+		put(t, m.ClientURL, "key")
+		s, err := b.Upload(t.Context(), func(int64, int64) {})
+		must(t, err)
+		made = append(made, s.Name)
+	}
+	b.Every, b.Keep = time.Hour, backup.Retention{Last: 2}
+	must(t, b.Prune(t.Context(), cluster))
+	left, err := b.Store.List(t.Context(), cluster, 0)
+	if err != nil || len(left) != 2 || left[0].Name != made[3] || left[1].Name != made[2] {
+		t.Errorf("the store has the backups %+v, error %v; want the last two of %v", left, err, made)
+	}
+}
