@@ -108,6 +108,8 @@ func target(act model.Action) string {
 		return act.Hook + " " + string(act.Result)
 	case model.TagInstance:
 		return act.Cluster.String()
+	case model.WriteFence:
+		return act.Fence.Cluster.String()
 	case model.ReplaceTag:
 		return act.New.String()
 	}
@@ -166,6 +168,8 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return "", a.save(ctx, act)
 	case model.WriteTag:
 		return "", a.deps.Tags.WriteTag(ctx, act.Value())
+	case model.WriteFence:
+		return "", a.deps.Fence.WriteFence(ctx, act.Fence)
 	case model.WriteName:
 		return act.Addresses, a.deps.Name.WriteName(ctx, strings.Split(act.Addresses, ","))
 	case model.WriteImage:

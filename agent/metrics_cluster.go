@@ -22,7 +22,7 @@ func newClusterMetrics(r prometheus.Registerer, self model.Self) clusterMetrics 
 		mayFail: prometheus.NewGauge(prometheus.GaugeOpts{Name: "quorumd_members_may_fail",
 			Help: "How many more voters can fail while etcd still accepts writes."}),
 		desired: prometheus.NewGauge(prometheus.GaugeOpts{Name: "quorumd_desired_voters",
-			Help: "Voters that the Auto Scaling groups should have; 0 if that is unknown."}),
+			Help: "Voters that the cluster should have; 0 if that is unknown."}),
 		expiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_certificate_expiry_timestamp_seconds",
 			Help: "Unix time at which a certificate of this node expires. Certificates that the agent renews by itself appear only if the renewal is overdue."}, []string{"file"}),
 		recovered: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_recovered_timestamp_seconds",

@@ -47,6 +47,7 @@ type Platform struct {
 	Hooks      LifecycleHooks // nil without model.Platform.Hooks
 	Tags       Tagger         // nil without model.Platform.SharedFence
 	MemberTags MemberTagger   // nil without model.Platform.SharedFence
+	Fence      FenceWriter    // nil with model.Platform.SharedFence
 	Name       NameWriter     // nil if clients use no DNS name
 	Image      ImageWriter    // nil if the agent does not change the image of new instances
 }
@@ -85,6 +86,11 @@ type MemberTagger interface {
 	Tagged(ctx context.Context, cluster model.ClusterID) (map[model.InstanceID]model.TaggedInstance, error)
 	// Region returns the tagged groups and instances of all clusters.
 	Region(ctx context.Context) (model.Region, error)
+}
+
+// FenceWriter saves this node's own fence.
+type FenceWriter interface {
+	WriteFence(ctx context.Context, f model.Fence) error
 }
 
 // ImageWriter updates the AMI for new instances, so that they start with the same release of the

@@ -27,14 +27,16 @@ func (a *Agent) readPeer(ctx context.Context, id model.InstanceID, host string) 
 	began := a.now()
 	p, err := a.deps.Peers.Peer(ctx, host)
 	a.metrics.agentPoll.Observe(a.now().Sub(began).Seconds())
+	var answersAs model.InstanceID
 	if err == nil && p.Instance != id {
+		answersAs = p.Instance
 		err = &wrongPeerError{want: id, got: p.Instance, host: host}
 	}
 	name := "agent of " + string(id)
 	if err != nil {
 		a.facts.change(func(v *model.View) {
 			f := v.Peers[id]
-			f.Value.AuthFailed = errors.Is(err, model.ErrInconclusive)
+			f.Value.AuthFailed, f.Value.AnswersAs = errors.Is(err, model.ErrInconclusive), answersAs
 			v.Peers[id] = f
 			// Do not log the failure if that agent's node leaves the cluster, or has left it.
 			if f.Value.Terminating || v.Members.Known() && !v.Members.Value.HasInstance(id) {

@@ -14,6 +14,7 @@ const (
 	ForcedElections Topic = "an etcd without a leader"
 	Reboots         Topic = "rebooting"
 	Requests        Topic = "requests of operators and FleetLock clients"
+	Listed          Topic = "only on the platform static"
 	Warnings        Topic = "warnings"
 	Doctor          Topic = "findings of quorumd doctor"
 	Alerts          Topic = "alerts of Prometheus"
@@ -21,7 +22,7 @@ const (
 
 // Topics returns every topic in order.
 func Topics() []Topic {
-	return []Topic{General, Leaving, Cluster, Joining, ForcedElections, Reboots, Requests, Warnings, Doctor, Alerts}
+	return []Topic{General, Leaving, Cluster, Joining, ForcedElections, Reboots, Requests, Listed, Warnings, Doctor, Alerts}
 }
 
 // Entry describes one reason or warning.

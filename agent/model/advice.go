@@ -70,3 +70,25 @@ var awsAdvice = Advice{
 	NewVolume:           "the node joins when a member of the cluster responds; if there is no cluster yet, terminate this instance",
 	MovedVolume:         "attach the volume to {1} again; if that instance is terminated, the data takes part in the recovery",
 }
+
+var staticAdvice = Advice{
+	VoterCount:          "{1} voters, but the list has {2} nodes",
+	ReadingGroup:        "reading the list of nodes again",
+	VotersLost:          "{1} have no data",
+	Refrain:             "reboot no node",
+	MayReboot:           "Wait some minutes, because {1} may be rebooting",
+	Unresponsive:        "Check that {1} runs. If it is lost, replace its machine or remove its member, with the steps in",
+	UnresponsiveCommand: Phrase("quorumd explain " + MemberUnhealthy),
+	AwaitVoter:          "Wait some minutes, because a listed node without a member joins on its own",
+	FindVoter:           "Find out why a listed node does not join",
+	QuorumLost:          "Bring back the data of a lost node, or restore a snapshot, with the steps in",
+	WithoutUnit:         "the agent can only work with an etcd that systemd runs",
+	NewVolume:           "the node joins when a member of the cluster responds",
+	MovedVolume:         "put the disk back into {1}, or give this machine the name and the address of {1}",
+}
+
+// RestoreInstead is the answer to a request for a new cluster or a recovery, on a platform without a
+// shared fence.
+const RestoreInstead = "on the platform static, the agents start no new cluster and no recovery, because nothing proves that a machine is lost. " +
+	"To continue with a snapshot, run 'quorumd restore FILE' on one node, then 'quorumd restore --join' on each other node. " +
+	"To start an empty cluster, start etcd with its own settings, and the agents adopt it (docs/static.md)"

@@ -79,6 +79,11 @@ type Group struct {
 	// HooksErr is why the hooks could not be read, or empty if they were read. After a failure, Hooks
 	// has the last known hooks.
 	HooksErr string
+	// The next three fields exist only on the platform static, where the group is a list of nodes, and
+	// ClusterTag is from this node's own fence (see [Group.Fence]). ListHash identifies the list.
+	// ListErr is why the list cannot be confirmed now. The group then has the last complete list.
+	ListHash, ListErr string
+	Replaced          []ClusterID
 	// Instances are sorted by id.
 	Instances []GroupInstance
 }

@@ -57,6 +57,11 @@ func RemoveMemberCommand(id MemberID) string {
 	return shell.Command("etcdctl member remove", id.String())
 }
 
+// EtcdJournal returns the command that shows etcd's log.
+func (c Config) EtcdJournal() string {
+	return shell.Command("journalctl -u", strings.TrimSuffix(c.EtcdUnit, ".service"))
+}
+
 func unitStatusCommand(unit string) string { return shell.Command("systemctl status", unit) }
 
 // AbandonFlag returns the flag of quorumd recover that abandons instances.

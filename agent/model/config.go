@@ -7,6 +7,8 @@ import "time"
 type Config struct {
 	// Platform is what the facts about machines can prove.
 	Platform Platform
+	// EtcdUnit is the name of etcd's unit, for advice.
+	EtcdUnit string
 	// ReplacementWait is how long a leaving node waits for its replacement.
 	ReplacementWait time.Duration
 	// LockWait is how long a leaving node waits for the lock.
@@ -166,6 +168,7 @@ type DefragConfig struct {
 func DefaultConfig() Config {
 	return Config{
 		Platform:           AWS(),
+		EtcdUnit:           "etcd-member.service",
 		ReplacementWait:    10 * time.Minute,
 		LockWait:           15 * time.Minute,
 		ZeroWait:           5 * time.Minute,

@@ -64,7 +64,9 @@ func (l MemberList) Instance(m Member) InstanceID {
 		return id
 	}
 	if m.Name != "" {
-		if !isInstanceID(m.Name) {
+		// An agent on the platform static also names its member after its node, and has written that
+		// name to Joins. Any other name can be a coincidence.
+		if !isInstanceID(m.Name) && !slices.ContainsFunc(m.PeerURLs, func(u string) bool { return string(l.Joins[u]) == m.Name }) {
 			return ""
 		}
 		return InstanceID(m.Name)

@@ -103,6 +103,16 @@ const (
 	WeightedCapacity   Reason = "WeightedCapacity"
 )
 
+// Reasons of the platform static. The agent also warns with ListUnavailable, ListDiffers and
+// ClusterReplaced.
+const (
+	ListUnavailable    Reason = "ListUnavailable"
+	ListDiffers        Reason = "ListDiffers"
+	WritingFence       Reason = "WritingFence"
+	ClusterUnconfirmed Reason = "ClusterUnconfirmed"
+	ClusterReplaced    Reason = "ClusterReplaced"
+)
+
 // Reasons of requests (from operators and FleetLock clients).
 const (
 	RequestAccepted  Reason = "RequestAccepted"

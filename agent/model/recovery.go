@@ -130,9 +130,13 @@ func ParseSuccessor(text string) (Successor, error) {
 	words := strings.SplitN(text, " ", 3) // the ARN has the group's name, which can have spaces
 	if len(words) == 3 {
 		id, err := ParseID[ClusterID](words[0])
-		if s := (Successor{id, InstanceID(words[1]), words[2]}); err == nil && id != 0 && s.Instance.Valid() && s.String() == text {
+		if s := (Successor{id, InstanceID(words[1]), words[2]}); err == nil && id != 0 && s.validInstance() && s.String() == text {
 			return s, nil
 		}
 	}
 	return Successor{}, fmt.Errorf("invalid successor %.200q: must be a cluster id, an instance id and the ARN of a group", text)
+}
+
+func (s Successor) validInstance() bool {
+	return s.Instance.Valid() || strings.HasPrefix(s.Group, staticGroupPrefix) && s.Instance.ValidName()
 }

@@ -148,8 +148,15 @@ type Peer struct {
 	// AuthFailed reports whether certificates prevent requests to that agent. It is set only while
 	// that agent's report cannot be read.
 	AuthFailed bool
-	Instance   InstanceID
-	Boot       string
+	// AnswersAs is the other node whose agent responds at that node's address. It is also set only
+	// while the report cannot be read.
+	AnswersAs InstanceID
+	// ListHash and Fence are that agent's list of nodes and its fence, on the platform static. They are
+	// zero until the agent has read them.
+	ListHash string
+	Fence    Fence
+	Instance InstanceID
+	Boot     string
 	// ClusterName is the cluster's name that the agent uses in its keys in etcd, or empty if the agent
 	// does not publish it.
 	ClusterName        string

@@ -61,7 +61,7 @@ func (r Record) NotMounted(d Data) string {
 	case d.Mount != "":
 		return fmt.Sprintf("%s is not active: %s", d.Mount, unitStatusCommand(d.Mount))
 	case d.Volume.Shared && !r.Volume.Shared && r.Replaced(d):
-		return fmt.Sprintf("etcd's data is on %s, which is not mounted: mount it, or terminate this instance if the volume is lost", r.Volume)
+		return fmt.Sprintf("etcd's data is on %s, which is not mounted: mount it; if the volume is lost, run: quorumd explain %s", r.Volume, AwaitMount)
 	}
 	return ""
 }

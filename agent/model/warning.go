@@ -45,5 +45,6 @@ const (
 	WarnNoMemberTag         = "NoMemberTag"
 	WarnNameFailing         = "NameFailing"
 	WarnGroupTagFailing     = "GroupTagFailing"
+	WarnUnlistedVoter       = "UnlistedVoter"
 	WarnImageFailing        = "ImageFailing"
 )

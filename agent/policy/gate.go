@@ -18,6 +18,7 @@ import (
 
 // gate removes the action from a verdict if the action must not run now. That is the case if
 //   - another action still runs,
+//   - this node's own list or fence forbids it (see listForbids),
 //   - the cluster could lose this node's vote (see protectVoter),
 //   - the agent has not yet observed the effects of the last action,
 //   - the same action failed recently, or
@@ -31,6 +32,10 @@ func gate(p *know.Pass, ver model.Verdict, recheck time.Time) (model.Verdict, ti
 	}
 	if p.View.InFlight != nil {
 		return noAction(model.Busy), recheck
+	}
+	if why := listForbids(p, ver.Action); why.Reason != "" {
+		ver.Detail = strings.TrimPrefix(ver.Detail+"; "+why.Detail, "; ")
+		return noAction(why.Reason), recheck
 	}
 	if why := protectVoter(p, ver); why != "" {
 		ver.Detail = strings.TrimPrefix(ver.Detail+"; "+why, "; ")
@@ -142,7 +147,7 @@ func stopForbidden(p *know.Pass, a model.StopEtcd, ver model.Verdict) string {
 		return cannotStartAgain(p)
 	case a.Pause:
 		return needsPlan(p, election.OwnAttempt(p))
-	case join.MayStopWrongEtcd(p):
+	case join.MayStopWrongEtcd(p), p.IsFencedOff(p.ID.Cluster):
 		return ""
 	case p.Record().Recovery.UnderWay():
 		return "" // the agent starts a recovery only after a proof that the quorum is permanently lost

@@ -33,6 +33,9 @@ func handleRequests(p *know.Pass) model.Verdict {
 
 // handleRequest returns the next step for one request.
 func handleRequest(p *know.Pass, r model.Request) model.Verdict {
+	if !p.Config.Platform.SharedFence && (r.Kind == model.FreshStart || r.Kind == model.RestoreSnapshot || r.Kind == model.AllowRecovery) {
+		return know.Refuse(r, model.RequestRefused, model.RestoreInstead)
+	}
 	switch r.Kind {
 	case model.FreshStart:
 		return recovery.FreshStart(p, r)

@@ -37,6 +37,7 @@ var spared = map[point]string{
 	{"write-record", "offer withdrawn"}:               "the agent repeats this action until it succeeds",
 	{"write-record", "snapshot"}:                      "an operator repeats the request",
 	{"write-record", "recovery allowed"}:              "an operator repeats the request",
+	{"write-fence", ""}:                               "the agent repeats this action until it succeeds",
 	{"write-name", ""}:                                "every coordinator writes the name again when it starts",
 	{"write-image", ""}:                               "the next coordinator repeats the action, because it compares the image once a day",
 	{"defragment", ""}:                                "defragInterrupted kills an agent while etcd is stopped, and the simulator kills agents at each step",

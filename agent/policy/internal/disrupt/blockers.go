@@ -49,7 +49,10 @@ func membersUnsettled(p *know.Pass) model.Verdict {
 	case !know.IsFresh(p, model.SourceGroup, p.View.Group, know.LifecycleStale):
 		return model.Verdict{Reason: model.HealthUnknown, Detail: p.Config.Platform.Advice.ReadingGroup.With()}
 	}
-	if why, conflict := p.TwoLocks(); conflict {
+	if ver := p.ListProblem(); ver.Reason != "" {
+		return ver
+	}
+	if why, conflict := p.TwoLocks(); conflict && !p.HasOwnFence() { // ListProblem compares only recent names
 		return model.Verdict{Reason: model.TagConflict, Detail: why}
 	}
 	if h, held := p.OwnLock(); held && h.Phase == model.Reserved && len(p.View.Lock.Value.LeaveQueue) > 0 {

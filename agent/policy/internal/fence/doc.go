@@ -7,6 +7,8 @@
 //   - cluster_tag.go: The group's tag quorumd:cluster-id names a cluster before its etcd starts.
 //     After the tag has changed, no node starts etcd for the old cluster. If the tag is missing, or
 //     names a cluster that the running one has replaced, the agents correct it.
+//   - own_fence.go: The platform static has no tags. Each node has a fence in a file, which only moves
+//     to a cluster that has replaced its own. The etcd of a replaced cluster stops, and never starts.
 //
 // AWS shows a changed tag only after some seconds, so each change is followed by a wait.
 package fence

@@ -25,7 +25,7 @@ func Decide(p *know.Pass) model.Verdict {
 	} else {
 		ver = joinStep(p)
 	}
-	ver.Tasks = append(ver.Tasks, joinTasks(p, ver)...)
+	ver.Tasks = append(append(ver.Tasks, joinTasks(p, ver)...), watchList(p)...)
 	return ver
 }
 
@@ -109,6 +109,9 @@ func joinStep(p *know.Pass) model.Verdict {
 	v := p.View
 	if v.Record.Instance != v.Self.Instance {
 		return replaceRecord(p)
+	}
+	if ver, due := fence.KeepOwn(p); due {
+		return ver
 	}
 	if why := whyUnclear(p); why.Reason != "" {
 		return why

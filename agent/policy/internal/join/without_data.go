@@ -32,6 +32,9 @@ func withoutData(p *know.Pass) model.Verdict {
 	if p.VolumeReplaced() {
 		return resetReplaced(p)
 	}
+	if !p.Listed && p.HasOwnFence() {
+		return awaitCluster(p)
+	}
 	if !p.Listed {
 		return firstCluster(p)
 	}
@@ -47,6 +50,9 @@ func withoutData(p *know.Pass) model.Verdict {
 // OtherCluster returns why the cluster that responds might not be the one that this node should
 // join. The Reason is empty if it is the right cluster.
 func OtherCluster(p *know.Pass) model.Verdict {
+	if p.HasOwnFence() {
+		return unconfirmedCluster(p)
+	}
 	g := p.View.Group
 	if why := Conflict(p); why != "" && g.Known() {
 		return model.Verdict{Reason: model.TagConflict, Detail: why}

@@ -12,4 +12,6 @@
 //   - terminated.go: Only EC2 proves that a machine is gone. Silence proves nothing.
 //   - reports.go: What the other agents report about their etcd, and whether it has a leader.
 //   - survivors.go: Which nodes can still have a vote or data of the cluster.
+//   - node_list.go: Without a shared fence, the agents compare their lists and fences. While these
+//     disagree, no node disrupts its member or changes the member list.
 package know

@@ -67,6 +67,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 			s = model.Summary{State: model.ClusterUnknown, Desired: s.Desired}
 		}
 		s.Reason, s.Cause, s.Do, s.Command = p.Decision.Reason, p.Decision.Cause, p.Decision.Do, p.Decision.Command
+		s.Local = p.Decision.Local
 	case s.Voters == 0:
 		s.SummarizeMissingCluster(verdicts[model.ConcernJoin])
 	case full != "":
@@ -207,7 +208,7 @@ func summarizeLocalFault(p *know.Pass, s *model.Summary) {
 		s.Reason, cause, s.Do, s.Command = certificate.Reason, certificate.Cause, certificate.Do, certificate.Command
 	case unitFails && s.Reason != model.QuorumLost: // the advice for a lost quorum is more important
 		s.Reason, cause = model.Reason(unit.Name), unit.Detail
-		s.Do, s.Command = unitAdvice(unit)
+		s.Do, s.Command = unitAdvice(p, unit)
 	case startFails(p, start):
 		s.Reason, cause = model.StartingEtcd, "the agent cannot start etcd on this node ("+start.LastErr+")"
 		s.Do, s.Command = "Correct this error, and the agent starts etcd. To read the agent's log, run on this node", "journalctl -u quorumd"
@@ -242,9 +243,9 @@ func unitFault(p *know.Pass) (model.Warning, bool) {
 
 // unitAdvice returns what an operator should do about a warning of unitFault, and the command for
 // that.
-func unitAdvice(w model.Warning) (do, command string) {
+func unitAdvice(p *know.Pass, w model.Warning) (do, command string) {
 	if w.Name == model.WarnEtcdImageFailing {
 		return "Check the image's name, and that this node reaches the registry. To read the error, run on this node", "journalctl -u quorumd-etcd-image"
 	}
-	return "Correct the error, and etcd starts again. To read etcd's log, run on this node", "journalctl -u etcd-member"
+	return "Correct the error, and etcd starts again. To read etcd's log, run on this node", p.Config.EtcdJournal()
 }

@@ -56,7 +56,7 @@ func summarizeDown(p *know.Pass, s *model.Summary, ver model.Verdict) {
 		if !allProbed(p) {
 			s.State = model.ClusterUnknown
 		}
-		s.Do, s.Command = "Wait a minute, and "+p.Config.Platform.Advice.Refrain.With()+". If that does not help, run on each member", "journalctl -u etcd-member"
+		s.Do, s.Command = "Wait a minute, and "+p.Config.Platform.Advice.Refrain.With()+". If that does not help, run on each member", p.Config.EtcdJournal()
 		return
 	case model.LeaderUnknown:
 		s.State = model.ClusterUnknown

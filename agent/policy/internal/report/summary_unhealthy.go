@@ -81,7 +81,7 @@ func explainUnhealthy(p *know.Pass, v know.MemberReport) (cause, do, command str
 	if h, ok := disruptionOf(p, v); ok {
 		return fmt.Sprintf("holds the lock (%s)", h.Reason), "Wait until " + v.Name() + " has released the lock", ""
 	}
-	journal := "journalctl -u etcd-member"
+	journal := p.Config.EtcdJournal()
 	switch v.State {
 	case know.NoReport:
 		return explainNoReport(p, v)

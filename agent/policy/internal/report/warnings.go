@@ -42,6 +42,7 @@ func Warnings(p *know.Pass) []model.Warning {
 		out = append(out, model.Warning{Name: name, Detail: fmt.Sprintf(format, args...)})
 	}
 	groupWarnings(p, warn)
+	listWarnings(p, warn)
 	if since := p.Next.Leader.LeaderlessSince; !since.IsZero() && p.Now.Sub(since) > noLeaderAfter {
 		warn(model.WarnNoLeader, "this node has known no leader since %s: %s: %s", since.UTC().Format(time.DateTime), p.Diagnosis.Reason, p.Diagnosis.Detail)
 	}

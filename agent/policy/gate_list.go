@@ -1,0 +1,66 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// listForbids returns why a node with its own list and its own fence must not run an action now. The
+// Reason is empty if it can run the action.
+func listForbids(p *know.Pass, a model.Action) model.Verdict {
+	if !p.HasOwnFence() {
+		return model.Verdict{}
+	}
+	switch a := a.(type) {
+	case model.StartEtcd, model.RestartEtcd:
+		return fenceForbidsStart(p)
+	case model.StopEtcd:
+		if a.Pause { // etcd must be able to start again
+			return fenceForbidsStart(p)
+		}
+	case model.AddLearner, model.Promote, model.RemoveMember:
+		return listForbidsChange(p, a)
+	}
+	return model.Verdict{}
+}
+
+// fenceForbidsStart returns a verdict unless the fence names the cluster of this node's member.
+func fenceForbidsStart(p *know.Pass) model.Verdict {
+	switch g, c := p.View.Group, p.Record().Cluster; {
+	case p.IsFencedOff(c):
+		return model.Verdict{Reason: model.ClusterReplaced, Detail: "a restore has replaced cluster " + c.String()}
+	case !g.Known():
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
+	case c == 0 || g.Value.Fence().Cluster != c:
+		return model.Verdict{Reason: model.ClusterUnconfirmed, Detail: "this node's fence does not name cluster " + c.String()}
+	}
+	return model.Verdict{}
+}
+
+// listForbidsChange returns why this node must not change the member list.
+func listForbidsChange(p *know.Pass, a model.Action) model.Verdict {
+	if ver := p.ListProblem(); ver.Reason != "" {
+		return ver
+	}
+	g := p.View.Group.Value
+	if g.Fence().Cluster != p.List.Cluster {
+		return model.Verdict{Reason: model.ClusterUnconfirmed, Detail: "this node's fence does not name cluster " + p.List.Cluster.String()}
+	}
+	switch a := a.(type) {
+	case model.AddLearner:
+		// If an operator has taken this node from the other lists, only the other agents know that.
+		confirms := func(o model.Peer) bool { return o.ListHash == g.ListHash && o.Fence.Cluster == p.List.Cluster }
+		if !slices.ContainsFunc(p.RecentPeers(), confirms) {
+			return model.Verdict{Reason: model.AgentsUnreachable, Detail: "no agent of the cluster confirms that this node is on its list"}
+		}
+	case model.Promote:
+		m, _ := p.List.Find(a.Member)
+		if _, listed := g.Find(p.List.Instance(m)); !listed {
+			return model.Verdict{Reason: model.ListDiffers, Detail: fmt.Sprintf("the learner %s belongs to no node on the list", m.ID)}
+		}
+	}
+	return model.Verdict{}
+}

@@ -1,0 +1,49 @@
+package join
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
+)
+
+// This file has the steps of a node that has its own list and its own fence.
+
+// listInterval is how often such a node reads its list and its fence. The other agents compare them
+// with their own, so they must be recent even while nothing happens.
+const listInterval = 5 * time.Second
+
+// watchList returns the tasks that read the list, the fence and the addresses of the listed nodes.
+func watchList(p *know.Pass) []model.Task {
+	if !p.HasOwnFence() {
+		return nil
+	}
+	return append(p.WatchOthers(listInterval), model.WatchGroup{Every: listInterval})
+}
+
+// awaitCluster returns the verdict of a node without data while no member responds. The node never
+// starts a cluster, because the other machines can have one, however long they have not responded.
+func awaitCluster(p *know.Pass) model.Verdict {
+	return witness.AskOperator(p, model.ClusterMissing, "this node has no data, and no member responds",
+		"Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in", "quorumd explain "+string(model.ClusterMissing))
+}
+
+// unconfirmedCluster returns why a node without data must not join the cluster that responds. The
+// Reason is empty if the node's fence names this cluster, and the agents agree.
+func unconfirmedCluster(p *know.Pass) model.Verdict {
+	if ver := p.ListProblem(); ver.Reason != "" {
+		return ver
+	}
+	if p.View.Group.Value.Fence().Cluster == 0 {
+		return witness.AskOperator(p, model.ClusterUnconfirmed, fmt.Sprintf("members of cluster %s respond, but the agents of too few listed nodes belong to it", p.List.Cluster),
+			"Start the other agents. Or, if this is the right cluster, run on this node", know.JoinCommand)
+	}
+	if m, ok := p.OwnMember(); ok && p.IsHealthy(m, p.Config.StaleAfter) {
+		// A new machine has the name of the machine that it replaces, which can still run.
+		return model.Verdict{Reason: model.MemberUnclear, Detail: fmt.Sprintf("member %s belongs to this node's name, but serves although no etcd runs here: "+
+			"if this machine replaces another one, stop etcd and the agent there", m.ID)}
+	}
+	return model.Verdict{}
+}
