@@ -116,7 +116,7 @@ func (c *Client) addJoins(r *roster, keys []*mvccpb.KeyValue) {
 	newest := map[string]int64{}
 	for _, kv := range keys {
 		id := model.InstanceID(strings.TrimPrefix(string(kv.Key), c.joinPrefix()))
-		if !id.Valid() {
+		if !id.ValidNextTo(c.cfg.Self.Instance) {
 			continue // quorumd has not written this key
 		}
 		url := string(kv.Value)
@@ -140,7 +140,7 @@ func (c *Client) addLinks(r *roster, keys []*mvccpb.KeyValue) {
 		// Any client of etcd may have written the value. Keep the revision of an invalid one, so that
 		// the member's agent can correct the key.
 		r.links[id] = kv.ModRevision
-		if !model.InstanceID(kv.Value).Valid() {
+		if !model.InstanceID(kv.Value).ValidNextTo(c.cfg.Self.Instance) {
 			continue
 		}
 		if r.Instances == nil {

@@ -42,6 +42,8 @@ type Identity struct {
 	Sequence uint64
 	// Quorumd is the version of the agent.
 	Quorumd string
+	// Platform is the value of the key platform.kind.
+	Platform string
 	// AgentURL returns the base URL of the agent on a host. If it is nil, the status has no URLs of
 	// other agents.
 	AgentURL func(host string) string
@@ -58,6 +60,7 @@ const (
 func FromPass(v model.View, d model.Decision, about Identity) Status {
 	s := Status{
 		Version:     Version,
+		Platform:    about.Platform,
 		Instance:    string(v.Self.Instance),
 		Machine:     v.Self.Machine,
 		Boot:        v.Self.Boot,
@@ -102,6 +105,9 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 	}
 	if v.Lock.Ever() {
 		s.Lock = FromLockAt(v.Lock.Value, v.Now)
+	}
+	if s.Static() {
+		s.dropAWS()
 	}
 	return s
 }
@@ -154,6 +160,9 @@ func fromGroup(g model.Group, ec2 map[model.InstanceID]model.Instance) *Group {
 		LaunchSuspended: g.LaunchSuspended,
 		SuspendedGroup:  g.Capacity().Suspended,
 		ClusterTag:      g.ClusterTag,
+		ListHash:        g.ListHash,
+		ListError:       limitText(g.ListErr),
+		Replaced:        g.Replaced,
 	}
 	for _, one := range g.Groups {
 		out.Groups = append(out.Groups, one.Name)

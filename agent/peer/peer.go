@@ -24,6 +24,7 @@ func (s Status) Peer() model.Peer {
 	p.Capacity = s.capacity()
 	p.Writes = s.writes()
 	p.BackupRole, p.Backup = s.backups()
+	p.ListHash, p.Fence = s.list()
 	r := s.Record
 	if r.Instance != s.Instance {
 		return p

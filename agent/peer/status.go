@@ -15,6 +15,8 @@ type Status struct {
 	// AgeSeconds is the age of the decision when the agent sent the status.
 	AgeSeconds float64 `json:"age_seconds"`
 
+	// Platform is the value of the key platform.kind. Older agents leave it out, and run on AWS.
+	Platform string `json:"platform,omitempty"`
 	Instance string `json:"instance"`
 	// ClusterName is part of the cluster's keys in etcd: /quorumd/<ClusterName>/.
 	ClusterName string `json:"cluster_name,omitempty"`
@@ -195,7 +197,7 @@ type Lifecycle struct {
 	SpotTime   *time.Time `json:"spot_time,omitempty"`
 }
 
-// Group is the Auto Scaling group.
+// Group is the Auto Scaling group, or the list of nodes on the platform static.
 type Group struct {
 	Name     string `json:"name"`
 	Desired  int    `json:"desired"`
@@ -206,6 +208,11 @@ type Group struct {
 	// because its process Launch is suspended. Usually it is empty.
 	SuspendedGroup string `json:"suspended_group,omitempty"`
 	ClusterTag     string `json:"cluster_tag,omitempty"`
+	// The next three fields exist only on the platform static. ListHash identifies the list. ListError
+	// is why the agent cannot confirm it now. ClusterTag and Replaced are this node's own fence.
+	ListHash  string            `json:"list_hash,omitempty"`
+	ListError string            `json:"list_error,omitempty"`
+	Replaced  []model.ClusterID `json:"replaced,omitempty"`
 	// Groups are the names of all groups of the cluster, if there are several.
 	Groups    []string   `json:"groups,omitempty"`
 	Instances []Instance `json:"instances"`

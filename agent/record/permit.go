@@ -85,6 +85,9 @@ func (s Store) EtcdAllowed(here MachineID, boot string, data model.Data) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkFence(r.Cluster); err != nil {
+		return err
+	}
 	switch {
 	case p.Machine != here:
 		return fmt.Errorf("this machine is %s, but the permit is for %s: etcd must not start on a copy of the disk", here, p.Machine)
@@ -110,14 +113,19 @@ func (s Store) EtcdAllowed(here MachineID, boot string, data model.Data) error {
 // AllowedDirs returns the directories in the last permit, even if the agent has withdrawn it. They
 // are empty if there is no valid permit.
 func (s Store) AllowedDirs() EtcdDirs {
-	p, err := s.readPermit(permitFile)
-	if err != nil {
-		p, err = s.readPermit(withdrawnFile)
-	}
+	p, err := s.lastPermit()
 	if err != nil {
 		return EtcdDirs{} // ignore the error, because EtcdAllowed also returns it
 	}
 	return p.EtcdDirs
+}
+
+// lastPermit reads the last permit, even if the agent has withdrawn it.
+func (s Store) lastPermit() (permit, error) {
+	if p, err := s.readPermit(permitFile); err == nil {
+		return p, nil
+	}
+	return s.readPermit(withdrawnFile)
 }
 
 // readPermit reads a permit. It returns an error if there is none, or if it is invalid.

@@ -32,6 +32,7 @@ var adapters = []string{
 	module + "/agent/host",
 	module + "/agent/page",
 	module + "/agent/peer",
+	module + "/agent/static",
 	module + "/lifecycle",
 	module + "/units",
 }

@@ -1,0 +1,102 @@
+package record
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/smallfile"
+)
+
+// fenceFile exists only on the platform static. It is not part of record.json, because older agents
+// reject new fields there.
+const fenceFile = "fence.json"
+
+const fenceVersion = 1
+
+// savedFence is the content of fenceFile. Node is the node that has written it.
+type savedFence struct {
+	Version  int               `json:"version"`
+	Node     model.InstanceID  `json:"node"`
+	Cluster  model.ClusterID   `json:"cluster"`
+	Replaced []model.ClusterID `json:"replaced,omitempty"`
+}
+
+// LoadFence reads the fence of a node. The result is zero if there is no file, or if the disk is a
+// copy from another node, which possibly belongs to another cluster.
+func (s Store) LoadFence(node model.InstanceID) (model.Fence, error) {
+	f, err := s.readFence()
+	if err != nil || f.Node != node {
+		return model.Fence{}, err
+	}
+	return model.Fence{Cluster: f.Cluster, Replaced: f.Replaced}, nil
+}
+
+func (s Store) readFence() (f savedFence, err error) {
+	path := s.path(fenceFile)
+	data, err := smallfile.Read(path, smallfile.MaxState)
+	if errors.Is(err, fs.ErrNotExist) {
+		return f, nil
+	}
+	if err != nil {
+		return f, fmt.Errorf("read fence: %w", err)
+	}
+	switch err := json.Unmarshal(data, &f); {
+	case f.Version > fenceVersion:
+		return f, fmt.Errorf("read fence %s: it has the version %d: use the quorumd that wrote it, or a later one", path, f.Version)
+	case err != nil || f.Version != fenceVersion || f.Node == "" || f.Cluster == 0:
+		return f, fmt.Errorf("read fence %s: the file is damaged; move it away while the other agents run, and the agent writes it again", path)
+	}
+	return f, nil
+}
+
+// SaveFence replaces the fence. When it returns nil, the fence survives a power failure.
+func (s Store) SaveFence(node model.InstanceID, f model.Fence) error {
+	data, err := json.MarshalIndent(savedFence{fenceVersion, node, f.Cluster, f.Replaced}, "", "  ")
+	if len(data) >= smallfile.MaxState { // LoadFence would refuse the file, so keep the old one
+		err = smallfile.TooLargeError{Path: s.path(fenceFile), Limit: smallfile.MaxState}
+	}
+	if err == nil {
+		err = durable.WriteFile(s.path(fenceFile), append(data, '\n'), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("write fence: %w", err)
+	}
+	return nil
+}
+
+// checkFence returns an error if a restore has replaced a cluster.
+func (s Store) checkFence(cluster model.ClusterID) error {
+	f, err := s.readFence()
+	if err == nil && (model.Fence{Replaced: f.Replaced}).HasReplaced(cluster) {
+		err = fmt.Errorf("a restore has replaced cluster %s: to join the new cluster, run: quorumd restore --join", cluster)
+	}
+	return err
+}
+
+// CheckNode returns an error if the agent must not run as the node self with the saved record r.
+//
+// A record with another name looks like a copied disk, whose data the agent archives. An instance id
+// never changes, but an operator can rename a node or change its platform by mistake. In the same
+// way, only an instance id changes with the machine. A disk that keeps its name on another machine
+// can be an old copy, whose member has forgotten votes.
+//
+// The parameter self is empty for an instance whose id is not known yet.
+func (s Store) CheckNode(r model.Record, self model.InstanceID, here MachineID) error {
+	if r.Member == 0 || r.Instance.Valid() && (self == "" || self.Valid()) {
+		return nil
+	}
+	p, err := s.lastPermit()
+	switch moved := err == nil && p.Machine != here; {
+	case moved && r.Instance == self:
+		return fmt.Errorf("member %s ran on another machine (%s), so this disk can be an old copy. To join as a new member, move etcd's data directory and %s away. "+
+			"If you have moved the disk itself, delete only %s and %s in that directory. Then run: systemctl restart quorumd", r.Member, p.Machine, s.Dir, permitFile, withdrawnFile)
+	case moved || r.Instance == self:
+		return nil
+	}
+	return fmt.Errorf("this machine has member %s as the node %s, but quorumd.yaml gives it another name or platform: correct the section platform. "+
+		"To make the change on purpose, delete %s while etcd runs. Then run: systemctl restart quorumd", r.Member, r.Instance, s.path(recordFile))
+}

@@ -1,0 +1,124 @@
+package static
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/smallfile"
+)
+
+// Resolver has the methods of [net.Resolver] that this package uses.
+type Resolver interface {
+	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
+	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
+}
+
+// lookupTimeout lets the resolver try a second server, for which it waits 5 s by default.
+const lookupTimeout = 8 * time.Second
+
+// lookup reads the list from DNS. A response with more or fewer nodes than the configured size is an
+// error, because one missing record must not make the cluster look complete.
+func (c Config) lookup(ctx context.Context) (list, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	record, names, err := c.targets(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(names) != c.Size {
+		return nil, fmt.Errorf("%s has %d names (%s), but platform.size is %d", record, len(names), strings.Join(names, ", "), c.Size)
+	}
+	l := make(list, len(names))
+	var g errgroup.Group
+	for i, name := range names {
+		l[i].Name = model.InstanceID(name)
+		g.Go(func() (err error) {
+			l[i].Address, err = c.addressOf(ctx, name+".")
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(l, Node.isLoopback); i >= 0 && slices.ContainsFunc(l, func(n Node) bool { return !n.isLoopback() }) {
+		return nil, fmt.Errorf("%s has the address %s, which other nodes cannot reach: correct it in /etc/hosts or in DNS", l[i].Name, l[i].Address)
+	}
+	return l.sorted()
+}
+
+func (n Node) isLoopback() bool { return n.Address.IsLoopback() }
+
+// targets returns the name of the SRV records that etcd itself uses for its peers, and their targets.
+func (c Config) targets(ctx context.Context) (record string, names []string, err error) {
+	for _, service := range []string{"etcd-server-ssl", "etcd-server"} {
+		record = "_" + service + "._tcp." + c.SRV
+		_, found, err := c.Resolver.LookupSRV(ctx, service, "tcp", c.SRV)
+		if dns := (*net.DNSError)(nil); errors.As(err, &dns) && dns.IsNotFound {
+			continue
+		}
+		if err != nil {
+			return "", nil, err
+		}
+		for _, r := range found {
+			names = append(names, strings.ToLower(strings.TrimSuffix(r.Target, ".")))
+		}
+		slices.Sort(names)
+		return record, slices.Compact(names), nil
+	}
+	return "", nil, fmt.Errorf("DNS has no SRV records _etcd-server-ssl._tcp.%s or %s", c.SRV, record)
+}
+
+// addressOf returns the lowest address of a host, so that all nodes choose the same one. IPv4
+// addresses are lower than IPv6 addresses.
+func (c Config) addressOf(ctx context.Context, host string) (netip.Addr, error) {
+	all, err := c.Resolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	if len(all) == 0 {
+		return netip.Addr{}, fmt.Errorf("%s has no address", host)
+	}
+	return slices.MinFunc(all, func(a, b netip.Addr) int { return a.Unmap().Compare(b.Unmap()) }).Unmap(), nil
+}
+
+// savedList is the file nodes.json, which has the last complete list from DNS. With it, the agent
+// also starts while DNS fails, for example because DNS itself needs this etcd.
+type savedList struct {
+	Version int    `json:"version"`
+	SRV     string `json:"srv"`
+	Nodes   list   `json:"nodes"`
+}
+
+func (c Config) savedPath() string { return filepath.Join(c.Store.Dir, "nodes.json") }
+
+func (c Config) save(l list) error {
+	data, err := json.MarshalIndent(savedList{1, c.SRV, l}, "", "  ")
+	if err == nil {
+		_, err = durable.Update(c.savedPath(), append(data, '\n'), 0o600)
+	}
+	return err
+}
+
+// saved returns the saved list. It returns nil if there is no valid one for the configured domain,
+// because the next complete response of DNS replaces the file.
+func (c Config) saved() list {
+	var s savedList
+	data, err := smallfile.Read(c.savedPath(), smallfile.MaxState)
+	if err != nil || json.Unmarshal(data, &s) != nil || s.Version != 1 || s.SRV != c.SRV {
+		return nil
+	}
+	l, _ := s.Nodes.sorted()
+	return l
+}
