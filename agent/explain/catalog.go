@@ -30,14 +30,19 @@ func (e Entry) Advice() string {
 // Catalog writes all descriptions as a message catalog for systemd's journal. `journalctl -x` then
 // shows the description below each log entry of the agent.
 func Catalog(w io.Writer) error {
+	var b strings.Builder
+	add := func(id string, e Entry) {
+		fmt.Fprintf(&b, "-- %s\nSubject: quorumd: %s (%s)\nDefined-By: quorumd\n\n%s\n\n%s\n\n",
+			id, e.Name, e.Topic, wrap(e.Meaning), wrap("What to do: "+e.Advice()))
+	}
 	for _, e := range slices.Concat(entries, oldEntries()) {
-		_, err := fmt.Fprintf(w, "-- %s\nSubject: quorumd: %s (%s)\nDefined-By: quorumd\n\n%s\n\n%s\n\n",
-			MessageID(e.Name), e.Name, e.Topic, wrap(e.Meaning), wrap("What to do: "+e.Advice()))
-		if err != nil {
-			return err
+		add(MessageID(e.Name), e)
+		if id := StaticMessageID(e.Name); id != MessageID(e.Name) {
+			add(id, e.OnStatic())
 		}
 	}
-	return nil
+	_, err := io.WriteString(w, b.String())
+	return err
 }
 
 // wrap breaks a text into lines that fit a terminal.

@@ -1,0 +1,123 @@
+package explain
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Static returns the descriptions for a node on the platform static, by topic. It leaves out what
+// cannot happen there.
+func Static() []Entry {
+	var all []Entry
+	for _, e := range entries {
+		if !slices.Contains(awsOnly, e.Name) {
+			all = append(all, e.OnStatic())
+		}
+	}
+	return all
+}
+
+// OnStatic returns the entry with its texts for the platform static.
+func (e Entry) OnStatic() Entry {
+	t := staticTexts[e.Name]
+	e.Meaning, e.Do = cmp.Or(t.meaning, e.Meaning), cmp.Or(t.do, e.Do)
+	return e
+}
+
+// StaticMessageID is like [MessageID], for a node on the platform static. One catalog serves both
+// platforms, so a description that differs needs its own id.
+func StaticMessageID(word string) string {
+	if _, differs := staticTexts[word]; differs {
+		return MessageID("static " + word)
+	}
+	return MessageID(word)
+}
+
+// awsOnly has the reasons, warnings and alerts that cannot occur on the platform static.
+var awsOnly = []string{
+	"MetadataUnavailable", "Leaving", "ScalingToZero", "LastVoter", "FinalBackup", "EndsWithoutBackup", "AwaitReplacement",
+	"AwaitNameExpiry", "AwaitHook", "Left", "DeadlineExceeded", "TerminationCanceled", "InstanceTerminating", "MemberTerminating",
+	"WritingName", "WritingImage", "WritingTag", "RemovingDeadMember", "TerminatedMemberResponds",
+	"NotInService", "NotInGroup", "WitnessUnavailable", "StoreConflict", "OtherCluster", "SecondGroup", "AwaitCapacity", "ExistingData",
+	"Bootstrapping", "TaggingInstance", "AbandoningLaunch", "WeightedCapacity", "AwaitEtcdImage", "Recovering",
+	"NoLaunchHook", "NoTerminateHook", "ShortHook", "Retained", "Detached", "ImageGone", "ImageOld", "TemplateOld", "HooksUnavailable",
+	"ScheduledEvent", "Recovered", "Abandoned", "NoMemberTag", "NameFailing", "GroupTagFailing", "ImageFailing", "CertificateRenewal",
+	"EtcdImageFailing", "MissingPermission", "ClockWrong", "QuorumInOneZone", "LifecycleHookExpires",
+}
+
+// These steps are part of several descriptions.
+const (
+	replaceMachine = "If the machine is lost, install a new one with the same name and address, and it joins on its own. " +
+		"To continue without it, run `etcdctl member remove`, and take it from the list (docs/static.md, Replace a machine)."
+	restoreSnapshot = "run `quorumd restore FILE` on one node, then `quorumd restore --join` on each other node (docs/static.md, Restore)."
+)
+
+// staticTexts has the texts that differ on the platform static. An empty text is the same as on AWS.
+var staticTexts = map[string]struct{ meaning, do string }{
+	"Blocked":       {meaning: "Another task of this agent comes first. For example, a node does not reboot while the agents restart etcd."},
+	"MemberUnclear": {meaning: "etcd, its data directory and the agent's saved state disagree about which member belongs to this node. The agent neither starts nor stops etcd."},
+	"Idle":          {meaning: "There is nothing to do. The cluster needs no maintenance, and no source requires a reboot."},
+	"AgentsUnreachable": {"The agents of some other nodes do not respond, so it is unknown whether these nodes have a leader. Until they respond, this agent does not restart etcd.",
+		"Run `quorumd status --verbose`, which names the nodes. Check the network between the nodes, that the agents run (`systemctl status quorumd`), and that port 2382 is open. " +
+			"If a majority of the machines cannot return, " + restoreSnapshot},
+	"AwaitLock": {do: "If this reason stays, run `quorumd status` on that node. If its machine cannot return, run `quorumd lock release` with its name."},
+	"TagConflict": {"The nodes of the list belong to two clusters, or this node has the data of another cluster than its own. " +
+		"No node reboots, no agent changes the member list, and no data is archived.",
+		"Run `quorumd status` on each node, and decide which cluster has the right data. Then run `quorumd restore --join` on each node of the other cluster."},
+	"RemovingStaleLock": {meaning: "The agent releases the lock of another node, because that node has left the cluster."},
+	"LeaderTooOld":      {do: "Update etcd to the newest 3.5, one member after another."},
+	"ClonedDisk": {"The disk has the state that the agent of another node saved on another machine. If the disk also has that node's etcd data, " +
+		"the agent archives the data as soon as a member responds. Then it saves a new state for this node.",
+		"Make images only of machines that have never run the agent. If the disks of two machines were exchanged, put each disk back."},
+	"ForeignData": {meaning: "The data directory has the data of a member that is not in the agent's saved state. If the member belongs to this node, the agent adopts it. " +
+		"If the member belongs to another node, the agent archives the data. Until another member responds, the agent cannot know which of the two is true, so it waits."},
+	"WrongEtcd": {do: "Correct etcd's unit, so that etcd gets the variables of `90-quorumd.conf` and uses this node's data directory, and run `systemctl daemon-reload`. " +
+		"Move away the data that the wrong etcd has created, but keep the data of this node's member. " +
+		"Then run `systemctl stop quorumd; sed -i '/\"wrong_etcd/d' /var/lib/quorumd/record.json; systemctl start quorumd` (docs/operate.md, A wrong etcd)."},
+	"GroupUnavailable": {"The agent cannot read the file `fence.json` in `state_dir`, so it does not know this node's cluster. etcd does not start, and the node does not reboot.",
+		"Run `quorumd status`, which shows the error and what to do."},
+	"ClusterMissing": {"This node has no data, and no member responds. The agents never start a cluster on their own.",
+		"Start etcd on the other nodes, or repair the network to them. If all data is lost, " + restoreSnapshot},
+	"AwaitAgreement": {"The agents do not agree yet on a plan to restart an etcd without a leader.",
+		"If this reason stays, run `quorumd status --verbose`, which shows what is missing. Then run `quorumd status` on the nodes that it names."},
+	"PeerURLInUse": {do: "Run `quorumd status --verbose`, which names the member. If this machine replaces that member's machine, run `etcdctl member remove` with its id. " +
+		"Otherwise two nodes have the same address: correct the address of one of them."},
+	"AwaitMount": {do: "Run `quorumd status --verbose`, which names the mount unit, the path or the volume. Mount it. " +
+		"If the volume is lost, mount an empty one, and the node joins again. If you have moved the data on purpose, check that etcd's directories have the complete and newest data of this member. " +
+		"Only then run `systemctl stop quorumd; sed -i '/\"volume/d' /var/lib/quorumd/record.json; systemctl start quorumd` (docs/operate.md, Late mounts)."},
+	"LowDiskSpace": {"The file system of etcd's data directory has less free space than etcd's next two log segments need (128 MB). " +
+		"When the disk is full, etcd stops, and cannot start until there is free space. Its data stays unchanged. A new node does not join.",
+		"Run `quorumd status`, which names the directory. Free some space on its file system, or enlarge it. The agent and systemd then continue by themselves."},
+	"EtcdTooOld": {"etcd on this node is older than the cluster. The node waits.", "Install the cluster's minor version of etcd on this node."},
+	"EtcdTooNew": {"etcd on this node is too new for the cluster. Either it is more than one minor version ahead, or it is one minor version ahead and has failed in this cluster. The node waits.",
+		"Install the cluster's minor version of etcd on this node, or upgrade the cluster first."},
+	"Joining": {meaning: "This node joins the cluster. The agent adds the node's member as a learner, and saves the member's id. `quorumd status --verbose` shows the current step."},
+	"Worker":  {meaning: "This node runs no etcd. It only uses the lock."},
+	"MemberUnhealthy": {"This node's member or another voter does not serve clients. The agents never remove the voter of another node, because its machine can return.",
+		"Run `quorumd status`, which names the voter. Read etcd's journal on its node, and check the disk, the network and etcd's alarms. " + replaceMachine},
+	"VotersUnhealthy": {do: "Repair the members that do not serve. `quorumd status` lists them. The agents then continue by themselves. " + replaceMachine},
+	"QuorumLost": {"There is no leader, and a majority of the members has no data. A restart of etcd cannot help, and the agents start no recovery.",
+		"If the data of a node still exists, for example on a disk that is not mounted, bring it back. Otherwise " + restoreSnapshot},
+	"LeaderStalled": {do: "Run `quorumd status --verbose`, which names the member. Check the disk of its machine (`etcd_disk_wal_fsync_duration_seconds`, kernel log). " +
+		"If the disk does not recover, switch the machine off."},
+	"AttemptsExhausted": {do: "Read etcd's journal on each node, and check the network between the members (2380), the certificates of peers, the disks and the memory. " +
+		"If etcd has no leader, run `quorumd force-election`, which allows the same number of attempts again. " +
+		"If that does not help, stop quorumd and etcd on all nodes, wait five seconds, and start both on all nodes. If only this node's etcd hangs, restart it while the others are healthy."},
+	"VotersMissing": {"There are fewer voters than nodes on the list. Until the missing voters have joined, no node reboots.",
+		"If this reason stays, run `quorumd status` on the node that has not joined. If the cluster should be smaller, take that node from the list on all nodes."},
+	"AwaitHealthy": {do: "If this reason stays, run `quorumd status --verbose`, which shows the problem, for example a unit that is not active. " +
+		"If the node never returns, run `quorumd lock release` with its name on another node."},
+	"WrongGroup": {meaning: "A FleetLock client has sent another value than this worker's `reboot.group`."},
+	"UnitConflict": {do: "Do what `quorumd status` or `quorumd doctor` shows, on each node. Mask locksmithd, because `systemctl disable` does not stop it at the next boot. " +
+		"If the unit runs this node's etcd, set `etcd.unit`, and do not stop the unit."},
+	"VoterCountMismatch": {"The number of voters has differed from the number of nodes on the list for over 15 minutes.",
+		"Run `quorumd status` on the nodes that do not vote, or correct the list on all nodes."},
+	"BackupFailing": {do: "Run `quorumd doctor`, which shows the store's error. Correct the store or the agent's credentials. Then run `quorumd backup now`."},
+	"PortClosed": {"Another node does not respond on a port that the members need. A refused connection counts as a response, so a stopped etcd does not cause this finding.",
+		"In each firewall, allow etcd's client and peer port and the agents' port between the members (by default 2379, 2380 and 2382). Check that the other machine runs."},
+	"DiskSlow":            {do: "Use an SSD. If other programs write to the same disk, move them."},
+	"ProductionChecklist": {"This cluster lacks something that a cluster in production should have. The finding never changes the exit code.", "Set the key that `quorumd doctor` names, on all nodes."},
+	"EtcdAtRisk":          {do: "Run `quorumd status`. It names the voter that is missing or not healthy. Do not reboot another node."},
+	"QuorumdDown": {"An agent has not responded for five minutes. etcd keeps running, but that node does not reboot for updates, and takes no part in a forced election.",
+		"On that node, run `systemctl status quorumd` and `journalctl -u quorumd`. " + replaceMachine},
+}
