@@ -14,17 +14,22 @@ import (
 // NewJournal returns a handler that sends records to the journal. Each attribute becomes a field,
 // so that `journalctl -u quorumd QUORUMD_REASON=AwaitLock` works. The message contains the
 // attributes too.
-func NewJournal(min slog.Level) slog.Handler { return &journalHandler{min: min} }
+//
+// The function messageID returns the id under which the catalog explains a reason or warning.
+func NewJournal(min slog.Level, messageID func(word string) string) slog.Handler {
+	return &journalHandler{min: min, messageID: messageID}
+}
 
 type journalHandler struct {
-	min   slog.Level
-	attrs []slog.Attr
+	min       slog.Level
+	attrs     []slog.Attr
+	messageID func(string) string
 }
 
 func (h *journalHandler) Enabled(_ context.Context, l slog.Level) bool { return l >= h.min }
 
 func (h *journalHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &journalHandler{min: h.min, attrs: append(append([]slog.Attr(nil), h.attrs...), attrs...)}
+	return &journalHandler{min: h.min, messageID: h.messageID, attrs: append(append([]slog.Attr(nil), h.attrs...), attrs...)}
 }
 
 // WithGroup ignores the group, because journal fields have no structure.
@@ -41,7 +46,7 @@ func (h *journalHandler) Handle(_ context.Context, r slog.Record) error {
 		}
 		fields["QUORUMD_"+fieldName(a.Key)] = v
 		if _, ok := explain.Find(v); ok && (a.Key == "reason" || a.Key == "warning") {
-			fields["MESSAGE_ID"] = explain.MessageID(v) // for journalctl -x
+			fields["MESSAGE_ID"] = h.messageID(v) // for journalctl -x
 		}
 		fmt.Fprintf(&line, " %s=%s", a.Key, quoted(v))
 		return true

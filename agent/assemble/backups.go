@@ -3,7 +3,6 @@ package assemble
 import (
 	"context"
 	"fmt"
-	"net"
 	"path/filepath"
 
 	"github.com/quorumd/quorumd/agent"
@@ -28,8 +27,7 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 		}
 		return err
 	}
-	store, err := backup.Open(ctx, c.URL, backup.Options{Compress: c.Compress, Mounted: mounted, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts,
-		Credentials: p.aws.Credentials(), Region: p.id.Region, IPv6Only: net.ParseIP(p.address).To4() == nil})
+	store, err := backup.Open(ctx, c.URL, p.forStore(backup.Options{Compress: c.Compress, Mounted: mounted, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts}))
 	if err != nil {
 		return err
 	}

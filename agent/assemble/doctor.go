@@ -41,9 +41,9 @@ func Examine(ctx context.Context, cfg config.Config, b Build) ([]doctor.Finding,
 		return nil, err
 	}
 	var denied denials
-	on, err := openPlatform(ctx, platformOptions{client: n.clientConfig(rec, denied.observe)})
-	if errors.As(err, new(unidentifiedError)) { // without the instance id, nothing else can be examined
-		return []doctor.Finding{{Word: string(model.MetadataUnavailable), Failed: true, Detail: err.Error()}}, nil
+	on, err := openPlatform(ctx, cfg, platformOptions{record: rec, client: n.clientConfig(rec, denied.observe)})
+	if e := (unidentifiedError{}); errors.As(err, &e) { // without the identity, nothing else can be examined
+		return []doctor.Finding{{Word: string(e.reason), Failed: true, Detail: err.Error()}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -89,7 +89,9 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	g, ctx := errgroup.WithContext(ctx)
 	ctx, stop := context.WithCancel(ctx)
 	all := n.commonDeps(self, p)
-	all.Group = lifecycle.NewTemplateWatch(p.aws.Calls(), p.aws.Template, 0) // read the template now, and not only after an hour
+	if p.aws != nil {
+		all.Group = lifecycle.NewTemplateWatch(p.aws.Calls(), p.aws.Template, 0) // read the template now, and not only after an hour
+	}
 	var unit *member.Unit
 	if n.cfg.Worker() {
 		n.addWorkerDeps(ctx, g, &all, p)
@@ -99,7 +101,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	once := agent.New(agent.Options{Self: self, Policy: n.cfg.Policy(), Endpoints: n.cfg.Etcd.Endpoints,
 		ClientURL: n.cfg.Etcd.ClientURL, Record: rec, Log: n.log}, all)
 	view, decision := once.Examine(ctx)
-	f := doctor.Facts{Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
+	f := doctor.Facts{Platform: n.cfg.Platform, Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
 	f.AgentWarnings = n.agentWarnings(ctx)
 	f.FleetLock = n.fleetLockFacts()
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
@@ -110,15 +112,17 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		}
 		unit.ExamineSettings(ctx, n.cfg, &f)
 		f.Address, f.Zone = p.address, id.AZ
-		f.Hosts = n.checkPorts(ctx, p, view)
+		f.Hosts = n.checkPorts(ctx, all.Group, p.address, view)
 		// Ignore an error, because SyncTime does not work on some file systems.
 		f.Disk, _ = doctor.SyncTime(existingDir(n.cfg.Etcd.DataDir))
 	}
-	_ = p.aws.CheckPermissions(ctx) // ignore the error, because denials.observe collects the missing permissions
-	if c := n.cfg.Certificates; c.CA != "" {
-		_, _ = p.aws.Parameter(c.CA, c.KMSKey).Read(ctx)
+	if p.aws != nil {
+		_ = p.aws.CheckPermissions(ctx) // ignore the error, because denials.observe collects the missing permissions
+		if c := n.cfg.Certificates; c.CA != "" {
+			_, _ = p.aws.Parameter(c.CA, c.KMSKey).Read(ctx)
+		}
+		f.ClockOffset = p.aws.ClockOffset()
 	}
-	f.ClockOffset = p.aws.ClockOffset()
 	stop()
 	if err := g.Wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return f, err
@@ -141,7 +145,7 @@ func (n *node) agentWarnings(ctx context.Context) (out []model.Warning) {
 }
 
 // checkPorts checks the ports between this node and the other nodes, in both directions.
-func (n *node) checkPorts(ctx context.Context, p parts, v model.View) []doctor.Host {
+func (n *node) checkPorts(ctx context.Context, group agent.GroupReader, address string, v model.View) []doctor.Host {
 	var ids []model.InstanceID
 	for _, i := range v.Group.Value.Instances {
 		if i.ID != v.Self.Instance && (i.State == model.StateInService || i.State.Pending()) {
@@ -151,7 +155,7 @@ func (n *node) checkPorts(ctx context.Context, p parts, v model.View) []doctor.H
 	if len(ids) == 0 {
 		return nil
 	}
-	found, err := p.aws.Instances(ctx, ids)
+	found, err := group.Instances(ctx, ids)
 	if err != nil {
 		return nil // a missing permission is reported separately
 	}
@@ -163,7 +167,7 @@ func (n *node) checkPorts(ctx context.Context, p parts, v model.View) []doctor.H
 		}
 	}
 	doctor.Try(ctx, hosts, []int{n.cfg.Etcd.ClientPort, n.cfg.Etcd.PeerPort, n.cfg.Listen.AgentPort()})
-	n.checkInbound(ctx, p.address, string(v.Self.Instance), hosts)
+	n.checkInbound(ctx, address, string(v.Self.Instance), hosts)
 	return hosts
 }
 
@@ -208,9 +212,11 @@ func existingDir(dir string) string {
 
 // conflictingUnits returns the active units that prevent etcd's unit from starting.
 func conflictingUnits(ctx context.Context, conn *units.Conn, cfg config.Config) (out []doctor.Unit) {
+	own, _ := conn.State(ctx, cfg.Etcd.Unit) // after an error, no process is known
 	active := func(name string) bool {
 		s, err := conn.State(ctx, name)
-		return err == nil && s.LoadState == units.LoadStateLoaded && s.ActiveState == units.ActiveStateActive
+		alias := s.MainPID != 0 && s.MainPID == own.MainPID // in Debian, etcd2.service is another name of etcd.service
+		return err == nil && s.LoadState == units.LoadStateLoaded && s.ActiveState == units.ActiveStateActive && !alias
 	}
 	for _, name := range []string{"etcd.service", "etcd2.service", "etcd-member.service"} {
 		if !cfg.Worker() && name != cfg.Etcd.Unit && active(name) {

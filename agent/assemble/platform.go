@@ -2,50 +2,73 @@ package assemble
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/quorumd/quorumd/agent"
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
+	"github.com/quorumd/quorumd/agent/static"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
 )
 
-// platform has the connections to AWS, and the identity of this instance.
+// platform has the identity of this node, and either the connections to AWS or the list of nodes.
 type platform struct {
-	id       lifecycle.Identity
+	id       lifecycle.Identity // on the platform static, it has only the name and the address
 	metadata *lifecycle.Metadata
 	aws      *lifecycle.Client
+	static   *static.Platform
 }
 
 // platformOptions say how openPlatform connects. The zero value works.
 type platformOptions struct {
+	record   model.Record // this node's saved state
 	metadata lifecycle.MetadataConfig
 	client   lifecycle.ClientConfig // without the fields that follow from the instance's identity
-	// identify reads the identity. If it is nil, openPlatform asks instance metadata once.
-	identify func(context.Context, *lifecycle.Metadata) (lifecycle.Identity, error)
+	// retry repeats a step until it succeeds. Only the agent sets it. A command tries each step once.
+	retry func(ctx context.Context, what string, step func(context.Context) error) error
+	log   *slog.Logger
 }
 
-// unidentifiedError means that the identity of this instance could not be read.
-type unidentifiedError struct{ error }
+func (o platformOptions) try(ctx context.Context, what string, step func(context.Context) error) error {
+	if o.retry == nil {
+		return step(ctx)
+	}
+	return o.retry(ctx, what, step)
+}
+
+// unidentifiedError means that the identity of this node could not be read.
+type unidentifiedError struct {
+	reason model.Reason
+	error
+}
 
 func (e unidentifiedError) Unwrap() error { return e.error }
 
-// openPlatform reads the identity of this instance, and connects to AWS. The agent and all commands
-// that need this instance's identity use it.
-func openPlatform(ctx context.Context, o platformOptions) (p platform, err error) {
+// openPlatform reads the identity of this node, and opens the configured platform. The agent and all
+// commands that need this node's identity use it.
+func openPlatform(ctx context.Context, cfg config.Config, o platformOptions) (p platform, err error) {
+	if cfg.Platform.Static() {
+		return openStatic(ctx, cfg, o)
+	}
+	// AWS is the default, so a node of a list gets here if its configuration file is missing.
+	if err := checkNode(ctx, cfg, "", o); err != nil {
+		return platform{}, err
+	}
 	if p.metadata, err = lifecycle.NewMetadata(ctx, o.metadata); err != nil {
 		return platform{}, err
 	}
-	if o.identify != nil {
-		p.id, err = o.identify(ctx, p.metadata)
-	} else {
+	// After a boot, it can take a while until instance metadata responds.
+	err = o.try(ctx, "instance metadata", func(ctx context.Context) (err error) {
 		p.id, err = p.metadata.Identity(ctx)
-	}
+		return err
+	})
 	if err != nil {
 		p.metadata.Close()
-		return platform{}, unidentifiedError{err}
+		return platform{}, unidentifiedError{model.MetadataUnavailable, err}
 	}
 	o.client.Instance, o.client.Region, o.client.IPv6Only = p.id.InstanceID, p.id.Region, p.id.PrivateIP.Is6()
 	if p.aws, err = lifecycle.NewClient(ctx, o.client); err != nil {
@@ -56,12 +79,26 @@ func openPlatform(ctx context.Context, o platformOptions) (p platform, err error
 }
 
 func (p platform) close() {
-	p.aws.Close()
-	p.metadata.Close()
+	if p.aws != nil {
+		p.aws.Close()
+		p.metadata.Close()
+	}
+}
+
+// forStore adds to the options of a backup store how this node reaches S3.
+func (p platform) forStore(o backup.Options) backup.Options {
+	o.IPv6Only, o.NoMetadata = p.id.PrivateIP.Is6(), p.aws == nil
+	if p.aws != nil {
+		o.Credentials, o.Region = p.aws.Credentials(), p.id.Region
+	}
+	return o
 }
 
 // deps returns the interfaces through which the agent's loop uses the platform.
 func (p platform) deps(cfg config.Config) agent.Platform {
+	if s := p.static; s != nil {
+		return agent.Platform{Metadata: s, Group: s, Fence: s}
+	}
 	calls := p.aws.Calls()
 	all := agent.Platform{Metadata: p.metadata, Group: lifecycle.NewTemplateWatch(calls, p.aws.Template, lifecycle.TemplateEvery), Hooks: calls, Tags: calls, MemberTags: calls}
 	if e := cfg.Endpoint; e.Name != "" {
@@ -81,22 +118,28 @@ func (n *node) clientConfig(rec model.Record, observe func(service, operation, r
 
 // PlanRestore calls [restore.Plan] for this instance.
 func PlanRestore(ctx context.Context, cfg config.Config, o restore.Options) (*restore.Restore, error) {
-	return restore.Plan(ctx, cfg, openForRestore, o)
+	return restore.Plan(ctx, cfg, openForRestore(cfg), o)
 }
 
 // PlanRejoin calls [restore.PlanRejoin] for this instance.
 func PlanRejoin(ctx context.Context, cfg config.Config) (*restore.Restore, error) {
-	return restore.PlanRejoin(ctx, cfg, openForRestore)
+	return restore.PlanRejoin(ctx, cfg, openForRestore(cfg))
 }
 
-// openForRestore is a [restore.OpenAWS]. It uses the AWS and proxy settings of the agent's unit.
-func openForRestore(ctx context.Context, conn *units.Conn, cluster model.ClusterID) (lifecycle.Identity, *lifecycle.Client, error) {
-	if err := useAgentSettings(ctx, conn); err != nil {
-		return lifecycle.Identity{}, nil, err
+// openForRestore returns a [restore.OpenPlatform]. It uses the settings for S3, AWS and proxies of the
+// agent's unit.
+func openForRestore(cfg config.Config) restore.OpenPlatform {
+	return func(ctx context.Context, conn *units.Conn, rec model.Record) (restore.Platform, error) {
+		if err := useAgentSettings(ctx, conn); err != nil {
+			return restore.Platform{}, err
+		}
+		p, err := openPlatform(ctx, cfg, platformOptions{record: rec, client: lifecycle.ClientConfig{Cluster: rec.Cluster}})
+		if err != nil {
+			return restore.Platform{}, err
+		}
+		if p.metadata != nil {
+			p.metadata.Close()
+		}
+		return restore.Platform{Name: p.id.InstanceID, Address: p.id.PrivateIP.String(), AWS: p.aws, Static: p.static, ForStore: p.forStore}, nil
 	}
-	p, err := openPlatform(ctx, platformOptions{client: lifecycle.ClientConfig{Cluster: cluster}})
-	if err == nil {
-		p.metadata.Close()
-	}
-	return p.id, p.aws, err
 }

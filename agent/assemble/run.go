@@ -100,10 +100,11 @@ func (n *node) run(ctx context.Context) error {
 
 // waitAndRun reads the instance's identity and the cluster's name, then runs the loop.
 func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
-	on, err := openPlatform(ctx, platformOptions{metadata: lifecycle.MetadataConfig{Observe: n.observeAWS}, client: n.clientConfig(rec, n.observeAWS),
-		// After a boot, it can take a while until instance metadata responds.
-		identify: func(ctx context.Context, m *lifecycle.Metadata) (lifecycle.Identity, error) {
-			return await(ctx, n, "instance metadata", m.Identity)
+	on, err := openPlatform(ctx, n.cfg, platformOptions{record: rec, log: n.log,
+		metadata: lifecycle.MetadataConfig{Observe: n.observeAWS}, client: n.clientConfig(rec, n.observeAWS),
+		retry: func(ctx context.Context, what string, step func(context.Context) error) error {
+			_, err := await(ctx, n, what, func(ctx context.Context) (struct{}, error) { return struct{}{}, step(ctx) })
+			return err
 		}})
 	if err != nil {
 		return err
@@ -214,7 +215,7 @@ func (n *node) requestDefrags(ctx context.Context) ([]model.InstanceID, error) {
 	return client.RequestDefrags(ctx)
 }
 
-var errTooEarly = errors.New("the agent is still starting: it waits for instance metadata, the cluster's name or its first certificates (see journalctl -u quorumd)")
+var errTooEarly = errors.New("the agent is still starting; to see what it waits for, run: quorumd status")
 
 // timeline returns the events for the status page.
 func (n *node) timeline() any {
@@ -238,7 +239,7 @@ func (n *node) statusBy(convert func(model.View, model.Decision, peer.Identity) 
 	if p == nil {
 		return nil
 	}
-	s := convert(p.View, p.Decision, peer.Identity{Sequence: p.Seq, Quorumd: n.build.Version,
+	s := convert(p.View, p.Decision, peer.Identity{Sequence: p.Seq, Quorumd: n.build.Version, Platform: n.cfg.Platform.Kind,
 		AgentURL: n.cfg.AgentURL})
 	return &s
 }

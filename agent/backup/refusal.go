@@ -22,8 +22,9 @@ type refusal struct {
 // permission of KMS.
 var notAllowed = regexp.MustCompile(`because no identity-based policy allows the ([\w-]+:\w+) action`)
 
-// explain adds advice to an error of the SDK. action is the IAM permission that the call needs.
-func explain(action string, err error) error {
+// explain adds advice to an error of the SDK. action is the IAM permission that the call needs,
+// and principal is what must have it.
+func explain(action, principal string, err error) error {
 	var api smithy.APIError
 	if !errors.As(err, &api) {
 		return err
@@ -35,13 +36,13 @@ func explain(action string, err error) error {
 	message := api.ErrorMessage()
 	switch named := notAllowed.FindStringSubmatch(message); {
 	case named != nil:
-		r.permission, r.advice = named[1], "the instance role needs "+named[1]
+		r.permission, r.advice = named[1], principal+" needs "+named[1]
 	case strings.Contains(message, "s3:PutObject") && strings.Contains(message, "explicit deny in a resource-based policy"):
 		r.advice = "if the bucket's policy requires a header for encryption, set backup.aes256 or backup.kms_key"
 	case strings.Contains(message, "not authorized to perform"):
 		// AWS's message names the policy that has denied the request. It is not the role's policy.
 	default: // S3 gives no reason to another account, and most other servers never give one
-		r.permission, r.advice = action, "check that the instance role and the bucket's policy allow "+action
+		r.permission, r.advice = action, "check that "+principal+" and the bucket's policy allow "+action
 	}
 	return r
 }

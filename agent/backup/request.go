@@ -24,6 +24,7 @@ import (
 
 // bucket keeps the files of a Store in S3.
 type bucket struct {
+	principal    string // what needs the permissions, for advice
 	name, prefix string
 	// encryption and kmsKey are for new objects. If they are empty, the bucket's default applies.
 	encryption types.ServerSideEncryption
@@ -49,14 +50,14 @@ const (
 )
 
 func openBucket(ctx context.Context, name, prefix string, o Options) (*bucket, error) {
-	sdk, err := awssdk.Load(ctx, o.Region, &http.Client{Transport: awssdk.MetadataTransport()})
+	sdk, principal, err := loadSDK(ctx, o)
 	if err != nil {
-		return nil, fmt.Errorf("load AWS configuration (outside EC2, set AWS_REGION): %w", err)
+		return nil, err
 	}
 	if o.Credentials != nil {
 		sdk.Credentials = o.Credentials
 	}
-	b := &bucket{name: name, prefix: prefix, http: &wholeResponses{next: sdk.HTTPClient, timeout: partTimeout}}
+	b := &bucket{name: name, principal: principal, prefix: prefix, http: &wholeResponses{next: sdk.HTTPClient, timeout: partTimeout}}
 	if b.http.next == nil { // the SDK's configuration has a client only with a custom CA bundle
 		b.http.next = awshttp.NewBuildableClient()
 	}
@@ -81,6 +82,20 @@ func openBucket(ctx context.Context, name, prefix string, o Options) (*bucket, e
 	return b, nil
 }
 
+// loadSDK returns the SDK's configuration, and what an operator must give missing permissions to.
+func loadSDK(ctx context.Context, o Options) (sdk aws.Config, principal string, err error) {
+	if o.NoMetadata {
+		if sdk, err = awssdk.LoadWithoutMetadata(ctx); err != nil {
+			err = fmt.Errorf("load the settings for S3: %w", err)
+		}
+		return sdk, "the access key", err
+	}
+	if sdk, err = awssdk.Load(ctx, o.Region, &http.Client{Transport: awssdk.MetadataTransport()}); err != nil {
+		err = fmt.Errorf("load AWS configuration (outside EC2, set AWS_REGION): %w", err)
+	}
+	return sdk, "the instance role", err
+}
+
 // key returns the key of a file's object in the bucket.
 func (b *bucket) key(name string) string { return strings.TrimPrefix(b.prefix+"/"+name, "/") }
 
@@ -100,7 +115,7 @@ func send[In, Out any](ctx context.Context, b *bucket, action, key string,
 			b.region.Store(&there)
 			continue
 		}
-		return nil, fmt.Errorf("s3://%s/%s: %w", b.name, key, explain(action, err))
+		return nil, fmt.Errorf("s3://%s/%s: %w", b.name, key, explain(action, b.principal, err))
 	}
 }
 

@@ -47,6 +47,8 @@ type Options struct {
 	// IPv6Only reports whether this machine has no IPv4 address. The store then uses the dual-stack
 	// endpoint of S3, unless the SDK's configuration names another one.
 	IPv6Only bool
+	// NoMetadata keeps the store from contacting instance metadata for its region or its credentials.
+	NoMetadata bool
 }
 
 // Store keeps the snapshots of one or several clusters. Its methods are safe for concurrent use.

@@ -20,6 +20,7 @@ type Config struct {
 	Cluster string
 	// Role is [RoleMember] or [RoleWorker].
 	Role      string
+	Platform  Platform
 	Etcd      Etcd
 	Lifecycle Lifecycle
 	Reboot    Reboot
@@ -261,7 +262,8 @@ type Log struct{ Level, Format string }
 func Default() Config {
 	p := model.DefaultConfig()
 	return Config{
-		Role: RoleMember,
+		Role:     RoleMember,
+		Platform: Platform{Kind: PlatformAWS},
 		Etcd: Etcd{
 			Unit:        "etcd-member.service",
 			DataDir:     "/var/lib/etcd",
@@ -301,6 +303,7 @@ func Default() Config {
 // Policy returns the part of the configuration that decisions depend on.
 func (c Config) Policy() model.Config {
 	p := model.DefaultConfig()
+	p.Platform, p.EtcdUnit = c.Platform.Model(), c.Etcd.Unit
 	p.ReplacementWait = c.Lifecycle.ReplacementTimeout
 	p.LockWait = c.Lifecycle.LockTimeout
 	p.ZeroWait = c.Lifecycle.ZeroWait

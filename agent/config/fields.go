@@ -30,6 +30,11 @@ func fields(c *Config) []field {
 	return []field{
 		{"cluster", text{&c.Cluster, clusterName}},
 		{"role", text{&c.Role, oneOf(RoleMember, RoleWorker)}},
+		{"platform.kind", text{&c.Platform.Kind, oneOf(PlatformAWS, PlatformStatic)}},
+		{"platform.nodes", nodeList{list{&c.Platform.Nodes, nodeEntry}}},
+		{"platform.srv", text{&c.Platform.SRV, searchDomain}},
+		{"platform.size", number{&c.Platform.Size, 0, maxNodes}},
+		{"platform.self", text{&c.Platform.Self, nodeName}},
 		{"etcd.unit", text{&e.Unit, serviceUnit}},
 		{"etcd.version_command", commandValue{&e.VersionCommand, ","}},
 		{"etcd.endpoints", list{&e.Endpoints, endpoint}},

@@ -130,6 +130,8 @@ func apply(file, content string, environ []string) (Config, *loader) {
 		l.applyYAML(content)
 	}
 	l.applyEnviron(environ)
+	l.setPlatformDefaults(&c)
+	l.checkPlatform(c)
 	l.setCertificateFiles(&c)
 	l.checkCombinations(c)
 	l.checkDoubtful(c)

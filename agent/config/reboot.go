@@ -113,11 +113,13 @@ func (l *loader) checkRole(c Config) {
 		}
 	}
 	switch {
+	case len(given) == 0 && c.Platform.Static():
+		l.addConflict("a worker needs one of "+strings.Join(ways[:2], ", "), "role", ways...)
 	case len(given) == 0:
 		l.addConflict("a worker needs one of "+strings.Join(ways, ", "), "role", ways...)
 	case len(given) > 1:
 		l.addConflict("is set together with "+strings.Join(given[1:], " and ")+": set only one of them", given[0], given[1:]...)
-	case e.DiscoveryTag == "" && c.Cluster == "":
+	case e.DiscoveryTag == "" && c.Cluster == "" && !c.Platform.Static(): // checkPlatform reports that
 		l.addConflict("is empty: a worker needs the name of the members' cluster, by default the name of their Auto Scaling group", "cluster", "role")
 	}
 	if c.Reboot.Group == model.MembersGroup {

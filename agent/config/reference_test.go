@@ -90,9 +90,15 @@ func allowedWords(r rule) string {
 
 // meanings describes each key to operators. Links are relative to the directory docs.
 var meanings = map[string]string{
-	"cluster":   "The cluster's name, which is part of quorumd's keys in etcd. Default: the group's tag `quorumd:cluster`, or the name of the group.",
+	"cluster":   "The cluster's name, which is part of quorumd's keys in etcd. Default: the group's tag `quorumd:cluster`, or the name of the group. The platform `static` needs this key.",
 	"role":      "A `member` runs etcd. A [`worker`](reboots.md#workers) only uses the lock and the lifecycle hooks.",
 	"state_dir": "The directory of the agent's saved state. [The guard](design.md#the-guard) must have the same path.",
+
+	"platform.kind":  "With `aws`, the nodes are the instances of an Auto Scaling group. With [`static`](static.md), they are in a list, and the agent never contacts instance metadata. The other keys of this section are only for `static`.",
+	"platform.nodes": "The nodes that run etcd, each as `NAME=ADDRESS` with an IP address. The list must be the same on all of them.",
+	"platform.srv":   "Instead of `platform.nodes`: the domain whose [SRV records](static.md#a-list-in-dns) list the nodes.",
+	"platform.size":  "How many nodes the SRV records must list. With `platform.nodes`, 0 means the length of that list.",
+	"platform.self":  "This node's name. Default: the only node whose address is on this machine. A worker needs this key.",
 
 	"etcd.unit":             "The systemd unit of etcd.",
 	"etcd.version_command":  "A program, with its arguments, that prints etcd's version. Default: the agent [reads the version from the unit](upgrade.md#upgrade-etcd).",

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -44,6 +45,7 @@ type Finding struct {
 
 // Facts are the observations of one examination.
 type Facts struct {
+	Platform config.Platform
 	// Decision is what the agent would decide now. Certificates are the agent's certificate files.
 	Decision     model.Decision
 	Certificates []model.Certificate
@@ -99,7 +101,7 @@ func Examine(f Facts) []Finding {
 	for _, w := range f.warnings() {
 		add(w.Name, f.isFailure(w), "%s", w.Detail)
 	}
-	addClosedPorts(f.Address, f.Hosts, add)
+	addClosedPorts(adviceFor(f.Platform), f.Address, f.Hosts, add)
 	out = append(out, f.FleetLock.findings()...)
 	if zone, in, all := f.crowdedZone(); zone != "" {
 		add(WarnQuorumInOneZone, false, "%d of %d members are in %s, so etcd stops if that zone fails; give the group subnets in three zones", in, all, zone)
@@ -111,8 +113,8 @@ func Examine(f Facts) []Finding {
 		add(WarnClockWrong, false, "this machine's clock is %s %s; check its NTP client: timedatectl", off.Abs().Round(time.Second), aheadOf(off))
 	}
 	if f.Disk > maxSync {
-		add(WarnDiskSlow, false, "99 %% of the writes to etcd's disk take up to %s, but should take at most %s; check the volume's type and the instance's burst credits",
-			f.Disk.Round(time.Millisecond), maxSync)
+		add(WarnDiskSlow, false, "99 %% of the writes to etcd's disk take up to %s, but should take at most %s; %s",
+			f.Disk.Round(time.Millisecond), maxSync, adviceFor(f.Platform).disk)
 	}
 	for _, u := range f.Units {
 		// This is possibly the etcd of this node, so never advise to stop it.
@@ -195,12 +197,13 @@ func sortFindings(all []Finding) []Finding {
 var keepOutReasons = []model.Reason{
 	model.MemberUnclear, model.MetadataUnavailable, model.NotInGroup, model.ClusterMissing, model.SecondGroup,
 	model.UnitNotFound, model.ForeignData, model.DataDirUnavailable, model.AwaitMount, model.LowDiskSpace,
-	model.PeerURLInUse, model.WrongEtcd, model.EtcdTooOld, model.EtcdTooNew, model.WeightedCapacity,
+	model.PeerURLInUse, model.WrongEtcd, model.EtcdTooOld, model.EtcdTooNew, model.WeightedCapacity, model.ClusterUnconfirmed,
 }
 
 // fatalWarnings are the warnings that count as failures, because they keep nodes out of the
 // cluster, or because data can be lost.
 var fatalWarnings = []string{
+	string(model.ListUnavailable), string(model.ListDiffers), string(model.ClusterReplaced), string(model.GroupUnavailable),
 	model.WarnNoTerminateHook, model.WarnShortHook, model.WarnTagConflict, model.WarnDetached,
 	model.WarnCorruptAlarm, model.WarnCertificateInvalid, model.WarnLowDiskSpace, model.WarnBackupFailing,
 	model.WarnBackupLate, model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.WarnCertificateRejected,

@@ -70,13 +70,13 @@ func unresponsive(ctx context.Context, address string, ports []int) (out []int) 
 // addClosedPorts adds a finding for each host with ports that do not respond. If no port of a host
 // responds, the instance may still be booting, so the finding is only a warning. The parameter self
 // is this machine's address.
-func addClosedPorts(self string, hosts []Host, add func(word string, failed bool, format string, args ...any)) {
+func addClosedPorts(a advice, self string, hosts []Host, add func(word string, failed bool, format string, args ...any)) {
 	for _, h := range hosts {
 		name := fmt.Sprintf("%s (%s)", h.Address, h.Instance)
-		const remedy = "allow etcd's ports and listen.agents (by default 2379, 2380 and 2382) between the members in the security group"
+		remedy := "allow etcd's ports and listen.agents (by default 2379, 2380 and 2382) between the members in " + a.firewall
 		switch {
 		case strings.Contains(h.Address, ":") != strings.Contains(self, ":"):
-			add(WarnPortClosed, true, "%s and this node (%s) cannot connect, because only one of them has an IPv4 address; all subnets of the group must be IPv6-only, or none", name, self)
+			add(WarnPortClosed, true, "%s and this node (%s) cannot connect, because only one of them has an IPv4 address; %s", name, self, a.ipVersions)
 			continue
 		case len(h.Unresponsive) == 0:
 		case len(h.Unresponsive) == h.Tried && !h.InService:

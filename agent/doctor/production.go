@@ -12,23 +12,22 @@ func Checklist(c config.Config, sets func(option string) bool) (lacks []string) 
 	if c.Worker() {
 		return nil
 	}
-	e := c.Etcd
+	e, a := c.Etcd, adviceFor(c.Platform)
 	for _, part := range []struct {
 		has  bool
 		text string
 	}{
-		{e.CAFile != "" && e.PeerCAFile != "",
-			"no TLS for clients or between the members, so the network alone protects etcd; only a new cluster can get it, with certificates.ca"},
-		{c.Backup.URL != "", "no backups, so the data ends with the last instance; set backup.url"},
+		{e.CAFile != "" && e.PeerCAFile != "", a.noTLS},
+		{c.Backup.URL != "", a.noBackups},
 		{e.Compaction != 0 || sets("auto-compaction-retention"),
 			"no compaction, so the database grows until etcd refuses writes; set etcd.compaction, unless your application compacts"},
 		{e.CorruptionChecks || sets("corrupt-check-time") || sets("compact-hash-check-enabled"),
 			"no corruption checks, so a member with wrong data can become the source of a backup; set etcd.corruption_checks"},
 		{c.Defrag.FreePercent != 0, "no automatic defragmentation, so a full database needs an operator; set defrag.free_percent"},
-		{c.Endpoint.Name != "", "no DNS name, so clients can lose the cluster when its nodes are replaced; set endpoint.name, unless clients use a load balancer"},
-		{c.Image.Parameter != "", "no update of the machine image, so the group cannot launch instances once that image is deleted; set image.parameter, unless you update the launch template"},
+		{c.Endpoint.Name != "", a.noName},
+		{c.Image.Parameter != "", a.noImage},
 	} {
-		if !part.has {
+		if !part.has && part.text != "" {
 			lacks = append(lacks, part.text)
 		}
 	}

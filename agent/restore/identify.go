@@ -13,7 +13,7 @@ import (
 )
 
 // openRestore connects to systemd, and finds the name and the URLs of this node's member.
-func openRestore(ctx context.Context, cfg config.Config, open OpenAWS, o Options) (*Restore, error) {
+func openRestore(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) (*Restore, error) {
 	conn, err := units.Dial(ctx, units.Options{})
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (r *Restore) identify(ctx context.Context, o Options) error {
 	if !r.Managed {
 		return r.identifyByUnit(ctx, o)
 	}
-	if err = r.identifyInstance(ctx, rec); err != nil && rec.Instance == "" {
+	if err = r.identifyInstance(ctx, rec); err != nil && rec.Instance == "" && !r.cfg.Platform.Static() {
 		err = fmt.Errorf("%w. If this machine is not in an Auto Scaling group, run 'systemctl disable --now quorumd', and repeat this command", err)
 	}
 	return err
@@ -51,15 +51,18 @@ func (r *Restore) identify(ctx context.Context, o Options) error {
 
 // identifyInstance finds this node's instance id, its URLs and its group.
 func (r *Restore) identifyInstance(ctx context.Context, rec model.Record) error {
-	id, aws, err := r.open(ctx, r.conn, rec.Cluster)
+	p, err := r.open(ctx, r.conn, rec)
 	if err != nil {
 		return err
 	}
-	r.aws = aws
-	host := id.PrivateIP.String()
-	r.self = model.Self{Instance: id.InstanceID, Address: host, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
-	r.self.PeerURL, r.backups = rec.PeerURL(r.self), backup.Options{KMSKey: r.cfg.Backup.KMSKey, AES256: r.cfg.Backup.AES256,
-		VirtualHosts: r.cfg.Backup.VirtualHosts, Credentials: r.aws.Credentials(), Region: id.Region, IPv6Only: id.PrivateIP.Is6()}
+	r.aws = p.AWS
+	host := p.Address
+	r.self = model.Self{Instance: p.Name, Address: host, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
+	r.self.PeerURL, r.backups = rec.PeerURL(r.self), p.ForStore(backup.Options{KMSKey: r.cfg.Backup.KMSKey, AES256: r.cfg.Backup.AES256,
+		VirtualHosts: r.cfg.Backup.VirtualHosts})
+	if p.Static != nil {
+		return r.identifyListed(ctx, p.Static, rec)
+	}
 	if r.group, err = r.aws.Group(ctx); err != nil {
 		return err
 	}

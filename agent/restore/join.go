@@ -15,7 +15,7 @@ import (
 
 // PlanRejoin checks whether this node can join a restored cluster that has replaced the node's old
 // cluster (quorumd restore --join).
-func PlanRejoin(ctx context.Context, cfg config.Config, open OpenAWS) (*Restore, error) {
+func PlanRejoin(ctx context.Context, cfg config.Config, open OpenPlatform) (*Restore, error) {
 	r, err := openRestore(ctx, cfg, open, Options{})
 	if err != nil {
 		return nil, err
@@ -47,6 +47,9 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 		}
 		data.Cluster = rec.Cluster
 	}
+	if r.listed != nil {
+		return r.checkListedRejoin(ctx, data)
+	}
 	return r.checkReplaced(ctx, data)
 }
 
@@ -77,6 +80,11 @@ func (r *Restore) Rejoin(ctx context.Context, report func(string)) error {
 		return err
 	}
 	defer unlock()
+	if r.listed != nil {
+		if err := r.store.SaveFence(r.self.Instance, r.listed.fence); err != nil {
+			return err
+		}
+	}
 	report("archiving the old data")
 	if _, err := datadir.Archive(r.Job.Dirs, "replaced", time.Now()); err != nil {
 		return err

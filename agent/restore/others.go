@@ -23,6 +23,9 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.listed != nil {
+		return r.checkListedOthers(rec)
+	}
 	ids, unknown := r.group.Fleet(), 0
 	for _, v := range rec.Voters {
 		if ids = append(ids, v.Instance); v.Instance == "" && v.Member != rec.Member {

@@ -22,7 +22,7 @@ import (
 )
 
 // Plan checks whether the snapshot can be restored on this node now.
-func Plan(ctx context.Context, cfg config.Config, open OpenAWS, o Options) (*Restore, error) {
+func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) (*Restore, error) {
 	snapshot, err := source.Open(ctx, o.Snapshot, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
 		TempDirs: tempDirs(cmp.Or(o.DataDir, cfg.Etcd.DataDir)), Progress: o.Progress})
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/restore/internal/source"
+	"github.com/quorumd/quorumd/agent/static"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
 )
@@ -46,9 +47,19 @@ type Options struct {
 	Progress func(verb string, done, total int64)
 }
 
-// OpenAWS returns the identity of this instance, and a client that reaches AWS in the same way as the
-// agent. The parameter cluster is the cluster of this node's member, or 0.
-type OpenAWS func(ctx context.Context, conn *units.Conn, cluster model.ClusterID) (lifecycle.Identity, *lifecycle.Client, error)
+// Platform has the identity of this node, and either a client for AWS or the list of nodes.
+type Platform struct {
+	Name    model.InstanceID
+	Address string
+	AWS     *lifecycle.Client
+	Static  *static.Platform
+	// ForStore adds to the options of a backup store how this node reaches S3.
+	ForStore func(backup.Options) backup.Options
+}
+
+// OpenPlatform opens the platform in the same way as the agent. The parameter rec is this node's
+// saved state.
+type OpenPlatform func(ctx context.Context, conn *units.Conn, rec model.Record) (Platform, error)
 
 // Restore is a planned restore of etcd on this node. Plan prepares a new cluster from a
 // snapshot, and Run creates it. PlanRejoin prepares this node to join a cluster that was restored
@@ -64,14 +75,15 @@ type Restore struct {
 	// missing certificate. It is nil if etcd is healthy.
 	Unchecked error
 
-	cfg   config.Config
-	open  OpenAWS
-	conn  *units.Conn
-	unit  *member.Unit
-	store record.Store
-	aws   *lifecycle.Client // nil if Managed is false
-	group model.Group
-	self  model.Self
+	cfg    config.Config
+	open   OpenPlatform
+	conn   *units.Conn
+	unit   *member.Unit
+	store  record.Store
+	aws    *lifecycle.Client // nil if Managed is false, and on the platform static
+	listed *listedNodes      // nil unless Managed is true, and the platform is static
+	group  model.Group
+	self   model.Self
 	// snapshot is nil for a node that joins.
 	snapshot *source.Snapshot
 	// backups are the options with which the agent opens the backup store.

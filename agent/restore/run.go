@@ -72,13 +72,31 @@ func (r *Restore) stop(ctx context.Context, report func(string)) (unlock func(),
 	return unlock, nil
 }
 
-// prepareAgent writes the new cluster's id to the group's tag, and then saves the new member as
-// this node's own. The agent starts etcd only after that, so the tag is correct before etcd serves.
+// prepareAgent writes the new cluster's id to the group's tag or to the fence, and then saves the new
+// member as this node's own. The agent starts etcd only after that, so the id is there before etcd serves.
 func (r *Restore) prepareAgent(ctx context.Context, report func(string)) error {
 	cluster, member, err := r.Job.IDs()
 	if err != nil {
 		return err
 	}
+	announce := r.tagCluster
+	if r.listed != nil {
+		announce = r.fenceCluster
+	}
+	if err := announce(ctx, cluster, report); err != nil {
+		return err
+	}
+	rec, err := r.store.Load()
+	if err != nil {
+		return err
+	}
+	// If the member is adopted, etcd's unit still has its own settings, which the agent must keep.
+	return r.store.Save(model.Record{Instance: r.self.Instance, Member: member, Cluster: cluster, EtcdStarted: true, Adopted: rec.Adopted,
+		Volume: datadir.Volume(r.Job.Dirs, r.store.Dir)})
+}
+
+// tagCluster writes the restored cluster to the tags, and to the backup store.
+func (r *Restore) tagCluster(ctx context.Context, cluster model.ClusterID, report func(string)) error {
 	report("writing cluster " + cluster.String() + " to the tag of the Auto Scaling group")
 	if err := r.replaceTag(ctx, cluster); err != nil {
 		return err
@@ -93,13 +111,7 @@ func (r *Restore) prepareAgent(ctx context.Context, report func(string)) error {
 	if err := r.aws.TagInstance(ctx, cluster); err != nil {
 		report(err.Error())
 	}
-	rec, err := r.store.Load()
-	if err != nil {
-		return err
-	}
-	// If the member is adopted, etcd's unit still has its own settings, which the agent must keep.
-	return r.store.Save(model.Record{Instance: r.self.Instance, Member: member, Cluster: cluster, EtcdStarted: true, Adopted: rec.Adopted,
-		Volume: datadir.Volume(r.Job.Dirs, r.store.Dir)})
+	return nil
 }
 
 // replaceTag writes the new cluster's id to the tags of all groups of the cluster, and waits

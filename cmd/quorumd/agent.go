@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/explain"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -26,7 +28,7 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 			if err != nil {
 				return err
 			}
-			log := newLog(a.ui.err, r.Config.Log.Format, r.Config.Log.Level)
+			log := newLog(a.ui.err, r.Config.Log.Format, r.Config.Log.Level, r.Config.Platform)
 			logOldNames(log, r.From)
 			logWarnings(log, r)
 			return assemble.Run(cmd.Context(), r.Config, thisBuild(), log)
@@ -36,7 +38,7 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 
 // newLog returns the agent's logger. The format "auto" selects the journal if systemd started the
 // agent. Otherwise, it selects text on a terminal, and JSON without a terminal.
-func newLog(w io.Writer, format, level string) *slog.Logger {
+func newLog(w io.Writer, format, level string, on config.Platform) *slog.Logger {
 	var min slog.Level
 	if err := min.UnmarshalText([]byte(level)); err != nil {
 		min = slog.LevelInfo // cannot happen, because a loaded configuration has a valid level
@@ -55,7 +57,10 @@ func newLog(w io.Writer, format, level string) *slog.Logger {
 	}
 	switch format {
 	case "journal":
-		return slog.New(units.NewJournal(min))
+		if on.Static() {
+			return slog.New(units.NewJournal(min, explain.StaticMessageID))
+		}
+		return slog.New(units.NewJournal(min, explain.MessageID))
 	case "text":
 		return slog.New(slog.NewTextHandler(w, opts))
 	}

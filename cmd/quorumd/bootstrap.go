@@ -41,6 +41,9 @@ To continue with a backup instead, run 'quorumd recover'. If you have only a sna
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if a.platform().Static() {
+			return errors.New(model.RestoreInstead)
+		}
 		if !fresh {
 			return usageError{errors.New("--fresh is required; a group that has never had a cluster forms a cluster without this command")}
 		}

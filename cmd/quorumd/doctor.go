@@ -66,7 +66,7 @@ Exit codes:
 				return err
 			}
 		} else {
-			a.ui.printFindings(found)
+			a.ui.printFindings(found, doctor.Checks(cfg.Platform))
 		}
 		return failedChecks(found)
 	}
@@ -102,7 +102,7 @@ func failedChecks(found []doctor.Finding) error {
 
 // printFindings writes one line for each finding, and then the command that explains the first
 // finding.
-func (u *ui) printFindings(found []doctor.Finding) {
+func (u *ui) printFindings(found []doctor.Finding, checks string) {
 	failed := 0
 	for _, f := range found {
 		level := "warn"
@@ -114,7 +114,7 @@ func (u *ui) printFindings(found []doctor.Finding) {
 		u.printJournal(f.Journal)
 	}
 	if !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Word != doctor.WarnProductionChecklist }) {
-		fmt.Fprintln(u.out, "ok    ports, hooks, permissions, zones, disk, clock, mounts, certificates, versions, units")
+		fmt.Fprintln(u.out, "ok    "+checks)
 	}
 	if len(found) > 0 {
 		fmt.Fprintf(u.out, "failures: %d, warnings: %d. Details: quorumd explain %s\n", failed, len(found)-failed, found[0].Word)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -30,7 +31,7 @@ and user data for cloud-init install the catalog. To install it manually, run:
   quorumd explain --output json`,
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			var words []string
-			for _, e := range explain.All() {
+			for _, e := range a.explanations() {
 				words = append(words, cobra.CompletionWithDesc(e.Name, e.Meaning))
 			}
 			return words, cobra.ShellCompDirectiveNoFileComp
@@ -59,10 +60,18 @@ and user data for cloud-init install the catalog. To install it manually, run:
 	return cmd
 }
 
+// explanations returns all descriptions for the configured platform.
+func (a *app) explanations() []explain.Entry {
+	if a.platform().Static() {
+		return explain.Static()
+	}
+	return explain.All()
+}
+
 // findEntries returns the entries with these names, which can be in upper or lower case. Without
 // names, it returns all entries.
 func (a *app) findEntries(words []string) ([]explain.Entry, error) {
-	all := explain.All()
+	all := a.explanations()
 	if len(words) == 0 {
 		return all, nil
 	}
@@ -75,7 +84,15 @@ func (a *app) findEntries(words []string) ([]explain.Entry, error) {
 			}
 		}
 		if len(found) == n {
-			found = append(found, a.explainOldWord(w)...)
+			for _, e := range a.explainOldWord(w) {
+				if i := slices.IndexFunc(all, func(o explain.Entry) bool { return o.Name == e.Name }); i >= 0 {
+					e = all[i] // with the texts for this platform
+				}
+				found = append(found, e)
+			}
+		}
+		if e, known := explain.Find(w); len(found) == n && known {
+			found = append(found, explain.Entry{Name: e.Name, Topic: e.Topic, Meaning: "This does not occur on the platform static."})
 		}
 		if len(found) == n {
 			return nil, unknownReason(w, all)

@@ -137,6 +137,9 @@ type electionNode struct {
 func electionOf(r report) electionReport {
 	out := electionReport{Version: 1, Reason: r.Self.Reason(string(model.ConcernElection))}
 	e, _ := explain.Find(out.Reason)
+	if r.Self.Static() {
+		e = e.OnStatic()
+	}
 	out.Means, out.Do = e.Meaning, e.Do
 	out.Nodes = append(out.Nodes, electionNodeOf(r.Self.Instance, &r.Self, ""))
 	for _, o := range r.Others {

@@ -55,6 +55,9 @@ archives the old data and joins the new cluster.`,
 	cmd.Flags().StringVar(&o.abandon, "abandon", "", "continue without these instances, which EC2 cannot terminate (ids separated by commas)")
 	cmd.Flags().BoolVar(&o.otherCluster, "other-cluster", false, "allow a backup of another cluster, and leave that cluster as it is")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if a.platform().Static() {
+			return errors.New(model.RestoreInstead)
+		}
 		o.socket, o.json = a.controlPath(socket), output.value == "json"
 		return a.recover(cmd.Context(), o)
 	}

@@ -137,7 +137,9 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 	} else {
 		_, err = fmt.Fprintf(a.ui.out, "Restored: member %s of the new cluster %s %s.\n", member, cluster, state)
 	}
-	if r.Managed {
+	if r.Managed && cfg.Platform.Static() { // a node without data needs the command, too
+		a.ui.say("On each other node, run: systemctl enable quorumd; quorumd restore --join")
+	} else if r.Managed {
 		a.ui.say("On each other node with old data, run: systemctl enable quorumd; quorumd restore --join")
 	} else {
 		a.ui.say("Now add one member after the other:")

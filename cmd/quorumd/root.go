@@ -55,7 +55,7 @@ func run(ctx context.Context, args, environ []string, u *ui) int {
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "quorumd",
-		Short: "Run etcd safely in an EC2 Auto Scaling group",
+		Short: "Run etcd safely in an EC2 Auto Scaling group, or on a fixed list of machines",
 		Long: `quorumd runs next to etcd on every node of an EC2 Auto Scaling group. When the group
 launches an instance, its member joins the etcd cluster before the instance is in service.
 When the group terminates an instance, its member first leaves the cluster.
@@ -125,6 +125,12 @@ func (a *app) runningConfig() config.Config {
 		a.ui.say("warning: the agent cannot restart with this configuration:\n%v", err)
 	}
 	return c
+}
+
+// platform returns the configured platform, even if other keys are invalid.
+func (a *app) platform() config.Platform {
+	c, _ := config.LoadValid(a.configPath, a.environ) // commands that need a valid configuration report the error
+	return c.Platform
 }
 
 // controlPath returns the path of the control socket: from the flag, else from the configuration.

@@ -25,6 +25,9 @@ func (r report) newestGroup() *groupFact {
 		return &groupFact{Group: *s.Group, Observer: s.Instance, AgeSeconds: s.AgeSeconds + s.Fact(peer.FactGroup).AgeSeconds}
 	}
 	newest := observed(&r.Self)
+	if r.Self.Static() {
+		return newest // each node has its own list
+	}
 	for _, o := range r.Others {
 		if o.Status == nil || o.Status.Group == nil || !o.Status.Fact(peer.FactGroup).Observed {
 			continue

@@ -69,6 +69,22 @@ func (u *ui) printSummary(r report) {
 	if s.ClusterName != "" {
 		line("cluster", "%s", s.ClusterName)
 	}
+	if s.Static() {
+		r.listLines(line)
+	} else {
+		r.groupLines(line)
+	}
+	coordinator := ""
+	if s.Decision.Coordinator {
+		coordinator = ", coordinator of the cluster"
+	}
+	line("last decision", "%s ago%s", seconds(s.AgeSeconds), coordinator)
+	line("action", "%s", actionWord(s))
+}
+
+// groupLines prints the Auto Scaling group, and this instance's state in it.
+func (r report) groupLines(line func(name, format string, args ...any)) {
+	s := r.Self
 	state := ""
 	if g := r.Group; g != nil {
 		line("group", "%s, desired capacity %d, tag %s, observed %s ago by %s", cmp.Or(strings.Join(g.Groups, " + "), g.Name), g.Desired,
@@ -85,12 +101,24 @@ func (u *ui) printSummary(r report) {
 	if s.Lifecycle.SpotTime != nil {
 		line("spot", "%s at %s", s.Lifecycle.SpotAction, s.Lifecycle.SpotTime.Format(time.RFC3339))
 	}
-	coordinator := ""
-	if s.Decision.Coordinator {
-		coordinator = ", coordinator of the cluster"
+}
+
+// listLines prints this node's list and its fence. A worker has neither.
+func (r report) listLines(line func(name, format string, args ...any)) {
+	g := r.Group
+	if g == nil || g.ListHash == "" {
+		return
 	}
-	line("last decision", "%s ago%s", seconds(s.AgeSeconds), coordinator)
-	line("action", "%s", actionWord(s))
+	var names []string
+	for _, i := range g.Instances {
+		names = append(names, i.ID)
+	}
+	line("list", "%s, hash %s", strings.Join(names, " "), g.ListHash)
+	replaced := ""
+	if len(g.Replaced) > 0 {
+		replaced = ", replaced: " + strings.Trim(fmt.Sprint(g.Replaced), "[]")
+	}
+	line("fence", "cluster %s%s", cmp.Or(g.ClusterTag, "not known yet"), replaced)
 }
 
 func targetWord(s peer.Status) string {

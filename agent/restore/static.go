@@ -1,0 +1,190 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/member"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/static"
+)
+
+// This file has the steps that differ on the platform static. Nothing there proves that a machine is
+// gone, and each node has its own fence in place of the group's tag.
+
+// listedNodes is what a restore knows about the other nodes of the list.
+type listedNodes struct {
+	// reports has the reports of the agents that have responded.
+	reports map[model.InstanceID]model.Peer
+	// fence is what this node's fence becomes. Its field Replaced is known before its field Cluster.
+	fence model.Fence
+}
+
+// identifyListed reads the list, this node's fence, and the reports of the other agents.
+func (r *Restore) identifyListed(ctx context.Context, p *static.Platform, rec model.Record) (err error) {
+	if r.group, err = p.Group(ctx); err != nil {
+		return err
+	}
+	nodes, err := p.Instances(ctx, r.group.Fleet())
+	if err != nil {
+		return err
+	}
+	certs, err := r.certificates()
+	if err != nil {
+		return err
+	}
+	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
+	r.listed = &listedNodes{reports: map[model.InstanceID]model.Peer{}}
+	for id, n := range nodes {
+		r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(n.Address))
+		if id == r.self.Instance {
+			continue
+		}
+		once, cancel := context.WithTimeout(ctx, 3*time.Second)
+		if report, err := agents.Peer(once, n.Address); err == nil {
+			r.listed.reports[id] = report
+		}
+		cancel()
+	}
+	r.memberURLs = append(r.memberURLs, rec.Endpoints...)
+	return r.checkSameList()
+}
+
+// checkSameList returns an error if an agent has another list. This node could then overlook a node
+// with data, or take the cluster of other machines for its own.
+func (r *Restore) checkSameList() error {
+	for _, id := range slices.Sorted(maps.Keys(r.listed.reports)) {
+		if o := r.listed.reports[id]; o.Instance != id || o.ClusterName != r.cfg.Cluster || o.ListHash != "" && o.ListHash != r.group.ListHash {
+			return fmt.Errorf("the agent at the address of %s has another list of nodes or another cluster name than this node: "+
+				"make quorumd.yaml the same on all nodes, restart the agents that you change, and repeat this command", id)
+		}
+	}
+	return nil
+}
+
+// planFence decides which clusters the restored one replaces: all that this node and the other agents
+// have known. None of them serves, see checkLost. The result is the newest one, or 0.
+func (r *Restore) planFence(rec model.Record) (newest model.ClusterID) {
+	fences := []model.Fence{r.group.Fence(), {Cluster: rec.Cluster}}
+	for _, id := range slices.Sorted(maps.Keys(r.listed.reports)) {
+		fences = append(fences, r.listed.reports[id].Fence)
+	}
+	var older model.Fence
+	for _, f := range fences {
+		older = older.Replacing(f.Replaced...)
+	}
+	r.listed.fence = older
+	for _, f := range fences {
+		r.listed.fence = r.listed.fence.Replacing(f.Cluster)
+		if newest == 0 && !older.HasReplaced(f.Cluster) {
+			newest = f.Cluster
+		}
+	}
+	return newest
+}
+
+// checkListedOthers returns an error if other nodes can start the old cluster again. Only the report
+// of a node's own agent shows that it has no data.
+func (r *Restore) checkListedOthers(rec model.Record) error {
+	ids := r.group.Fleet()
+	for _, v := range rec.Voters {
+		if v.Instance == "" && v.Member != rec.Member {
+			v.Instance = model.InstanceID("member " + v.Member.String())
+		}
+		ids = append(ids, v.Instance)
+	}
+	slices.Sort(ids)
+	var left []string
+	for _, id := range slices.Compact(ids) {
+		if o, responds := r.listed.reports[id]; id != "" && id != r.self.Instance && (!responds || o.HasData) {
+			left = append(left, string(id))
+		}
+	}
+	if len(left) < max(1, model.Quorum(len(rec.Voters))) {
+		return nil
+	}
+	return fmt.Errorf("%s may have the old data. If etcd starts there again, the old cluster can continue next to the restored one, and both accept writes. "+
+		"Run this on each of these machines that runs: %s. Do the same on a machine that is off, before it reaches clients again. Then repeat this command with --others-stopped",
+		strings.Join(left, ", "), r.disableCommands())
+}
+
+// fenceCluster writes the restored cluster to this node's fence, and to the backup store.
+func (r *Restore) fenceCluster(ctx context.Context, cluster model.ClusterID, report func(string)) error {
+	rec, err := r.store.Load()
+	if err != nil {
+		return err
+	}
+	lost := slices.DeleteFunc([]model.ClusterID{r.planFence(rec)}, func(c model.ClusterID) bool { return c == 0 || c == cluster })
+	f := &r.listed.fence
+	f.Cluster, f.Replaced = cluster, slices.DeleteFunc(f.Replaced, func(c model.ClusterID) bool { return c == cluster }) // the command can be repeated
+	report("saving that this node belongs to cluster " + cluster.String())
+	if err := r.store.SaveFence(r.self.Instance, *f); err != nil || r.cfg.Backup.URL == "" {
+		return err
+	}
+	// Continue even if the backup store is unavailable. The agent records the new cluster later.
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	store, err := backup.Open(ctx, r.cfg.Backup.URL, r.backups)
+	if err == nil {
+		err = member.RecordCluster(ctx, store, model.Successor{Cluster: cluster, Instance: r.self.Instance, Group: r.group.OwnARN()}, r.cfg.Cluster, lost...)
+	}
+	if err != nil {
+		report("the backup store does not know yet that this cluster replaces the old one: " + err.Error())
+	}
+	return nil
+}
+
+// chooseCluster finds the cluster that this node joins, and prepares its fence. The function serves
+// returns the cluster that serves at a client URL, or 0. There must be exactly one such cluster that
+// no restore has replaced, apart from the cluster of this node's data.
+func (r *Restore) chooseCluster(data model.Data, serves func(clientURL string) model.ClusterID) error {
+	all := model.Fence{Replaced: r.group.Replaced}
+	for _, o := range r.listed.reports {
+		all = all.Replacing(o.Fence.Replaced...)
+	}
+	own := data.Cluster
+	if data.Empty {
+		own = 0
+	}
+	var found []model.ClusterID
+	for _, o := range r.listed.reports {
+		if c := o.Fence.Cluster; c != 0 && c != own && !all.HasReplaced(c) && !slices.Contains(found, c) && serves(o.ClientURL) == c {
+			found = append(found, c)
+		}
+	}
+	slices.Sort(found)
+	switch {
+	case len(found) == 0:
+		return errors.New("no other node of the list serves a cluster that this node could join instead of its own: " +
+			"first run \"quorumd restore SNAPSHOT\" on one node, and check there that etcd and the agent run")
+	case len(found) > 1:
+		return fmt.Errorf("the clusters %s and %s both serve: run '%s' on the nodes of the wrong one, and repeat this command", found[0], found[1], r.stopCommand())
+	case own != 0 && !all.HasReplaced(own) && serves(r.self.ClientURL) == own:
+		return fmt.Errorf("cluster %s serves on this node, and no restore has replaced it: if cluster %s is the right one, run '%s' here, and repeat this command", own, found[0], r.stopCommand())
+	}
+	all.Cluster = found[0]
+	r.listed.fence = all
+	return nil
+}
+
+// checkListedRejoin calls chooseCluster with real requests to etcd.
+func (r *Restore) checkListedRejoin(ctx context.Context, data model.Data) error {
+	client, err := r.client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return r.chooseCluster(data, func(clientURL string) model.ClusterID {
+		if h, err := client.Probe(ctx, clientURL); err == nil && h.Serves {
+			return h.Cluster
+		}
+		return 0
+	})
+}

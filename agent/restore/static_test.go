@@ -1,0 +1,98 @@
+package restore
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/test/wording"
+)
+
+func fenceOf(c model.ClusterID, replaced ...model.ClusterID) model.Fence {
+	return model.Fence{Cluster: c, Replaced: replaced}
+}
+
+// onListA returns a restore on the node a of the list a, b, c. Only the agents with a report respond.
+func onListA(t *testing.T, own model.Fence, reports ...model.Peer) *Restore {
+	r := &Restore{cfg: config.Default(), Managed: true, self: model.Self{Instance: "a", ClientURL: "a"}, store: record.Store{Dir: t.TempDir()},
+		group:  model.Group{ListHash: "abc", Instances: []model.GroupInstance{{ID: "a"}, {ID: "b"}, {ID: "c"}}},
+		listed: &listedNodes{reports: map[model.InstanceID]model.Peer{}}}
+	r.group.SetFence(own)
+	for _, o := range reports {
+		o.ClientURL = string(o.Instance)
+		r.listed.reports[o.Instance] = o
+	}
+	return r
+}
+
+func wantError(t *testing.T, name string, err error, want string) {
+	t.Helper()
+	if text := fmt.Sprint(err); !strings.Contains(text, want) || wording.AboutAWS(text) != "" {
+		t.Errorf("%s: got %v, want %q, and no word about AWS", name, err, want)
+	}
+}
+
+func TestListedOthers(t *testing.T) {
+	three := model.Record{Member: 1, Voters: []model.Voter{{Member: 1, Instance: "a"}, {Member: 2, Instance: "b"}, {Member: 3, Instance: "c"}}}
+	unlisted := model.Record{Member: 1, Voters: []model.Voter{{Member: 1}, {Member: 2, Instance: "x"}, {Member: 3}}}
+	b, c := model.Peer{Instance: "b"}, model.Peer{Instance: "c"}
+	for name, test := range map[string]struct {
+		rec     model.Record
+		reports []model.Peer
+		want    string
+	}{
+		"two do not respond":           {three, nil, "b, c may have the old data"},
+		"one has data, and one is off": {three, []model.Peer{{Instance: "b", HasData: true}}, "b, c may have"},
+		"one has no data":              {three, []model.Peer{b}, "<nil>"},
+		"a new node knows no voters":   {model.Record{}, []model.Peer{b}, "c may have"},
+		"voters outside the list":      {unlisted, []model.Peer{b, c}, "member 3, x may have"},
+	} {
+		wantError(t, name, onListA(t, model.Fence{}, test.reports...).checkListedOthers(test.rec), test.want)
+	}
+	wantError(t, "another list", onListA(t, model.Fence{}, model.Peer{Instance: "b", ListHash: "abd"}).checkSameList(), "another list")
+}
+
+// TestRestoreMovesFence checks that the restored cluster replaces each known one, but never itself.
+func TestRestoreMovesFence(t *testing.T) {
+	for _, own := range []model.Fence{fenceOf(1), fenceOf(9, 1)} { // the second is from an interrupted restore
+		r := onListA(t, own, model.Peer{Instance: "b", Fence: fenceOf(3, 2)})
+		if err := r.fenceCluster(t.Context(), 9, func(string) {}); err != nil {
+			t.Fatal(err)
+		}
+		got, err := r.store.LoadFence("a")
+		if diff := cmp.Diff(fenceOf(9, 1, 2, 3), got); diff != "" || err != nil {
+			t.Errorf("after %+v, with the error %v (-want +got):\n%s", own, err, diff)
+		}
+	}
+}
+
+func TestChooseCluster(t *testing.T) {
+	type serving = map[string]model.ClusterID
+	for name, c := range map[string]struct {
+		own, b, c model.Fence
+		serves    serving
+		want      string
+	}{
+		"b has restored":                  {fenceOf(1), fenceOf(2, 1), fenceOf(1), serving{"a": 1, "b": 2, "c": 1}, "{2 [1]}"},
+		"a new node":                      {model.Fence{}, fenceOf(2, 1), fenceOf(1), serving{"b": 2, "c": 1}, "{2 [1]}"},
+		"no restore":                      {fenceOf(1), fenceOf(1), fenceOf(1), serving{"b": 1}, "first run"},
+		"the restored cluster is down":    {fenceOf(1), fenceOf(2, 1), fenceOf(1), nil, "first run"},
+		"the fence never moves back":      {fenceOf(2, 1), fenceOf(1), fenceOf(1), serving{"b": 1}, "first run"},
+		"two successors":                  {fenceOf(1, 1), fenceOf(2, 1), fenceOf(3, 1), serving{"b": 2, "c": 3}, "2 and 3 both serve"},
+		"this node is a serving rival":    {fenceOf(3, 1), fenceOf(2, 1), fenceOf(1), serving{"a": 3, "b": 2}, "serves on this node"},
+		"an operator has stopped a rival": {fenceOf(3, 1), fenceOf(2, 1), fenceOf(1), serving{"b": 2}, "{2 [1]}"},
+	} {
+		r := onListA(t, c.own, model.Peer{Instance: "b", Fence: c.b}, model.Peer{Instance: "c", Fence: c.c})
+		err := r.chooseCluster(model.Data{Cluster: c.own.Cluster, Empty: c.own.Cluster == 0}, func(url string) model.ClusterID { return c.serves[url] })
+		if err != nil {
+			wantError(t, name, err, c.want)
+		} else if got := fmt.Sprint(r.listed.fence); got != c.want {
+			t.Errorf("%s: got the fence %s, want %s", name, got, c.want)
+		}
+	}
+}
