@@ -85,7 +85,7 @@ write_files:
       # The comments of this file are in quorumd's repository, in units/quorumd.service.
 
       [Unit]
-      Description=quorumd, keeps etcd in step with its Auto Scaling group
+      Description=quorumd, the agent next to etcd
       Documentation=https://github.com/quorumd/quorumd
       Wants=network-online.target
       After=network-online.target
