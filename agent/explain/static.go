@@ -42,7 +42,7 @@ var awsOnly = []string{
 	"Bootstrapping", "TaggingInstance", "AbandoningLaunch", "WeightedCapacity", "AwaitEtcdImage", "Recovering",
 	"NoLaunchHook", "NoTerminateHook", "ShortHook", "Retained", "Detached", "ImageGone", "ImageOld", "TemplateOld", "HooksUnavailable",
 	"ScheduledEvent", "Recovered", "Abandoned", "NoMemberTag", "NameFailing", "GroupTagFailing", "ImageFailing", "CertificateRenewal",
-	"EtcdImageFailing", "MissingPermission", "ClockWrong", "QuorumInOneZone", "LifecycleHookExpires",
+	"ClientCertificateExpiring", "EtcdImageFailing", "MissingPermission", "ClockWrong", "QuorumInOneZone", "LifecycleHookExpires",
 }
 
 // These steps are part of several descriptions.
@@ -113,6 +113,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 	"VoterCountMismatch": {"The number of voters has differed from the number of nodes on the list for over 15 minutes.",
 		"Run `quorumd status` on the nodes that do not vote, or correct the list on all nodes."},
 	"BackupFailing": {do: "Run `quorumd doctor`, which shows the store's error. Correct the store or the agent's credentials. Then run `quorumd backup now`."},
+	"PruneFailing":  {do: "Run `quorumd doctor`, which shows the store's error. Allow the agents to delete files in the store. They retry after `backup.every`."},
 	"PortClosed": {"Another node does not respond on a port that the members need. A refused connection counts as a response, so a stopped etcd does not cause this finding.",
 		"In each firewall, allow etcd's client and peer port and the agents' port between the members (by default 2379, 2380 and 2382). Check that the other machine runs."},
 	"DiskSlow":            {do: "Use an SSD. If other programs write to the same disk, move them."},

@@ -108,6 +108,8 @@ const warnBeforeExpiry = 30 * 24 * time.Hour
 
 func (a *app) issue(ctx context.Context, f certificateFlags) (issuer.Issued, error) {
 	switch {
+	case a.platform().Static(): // even --parameter can contact instance metadata
+		return issuer.Issued{}, mistake("the agents issue no certificates on the platform static: use your own CA")
 	case f.app.Life <= 0:
 		return issuer.Issued{}, mistake("invalid --lifetime %s: must be positive, such as 720h", f.app.Life)
 	case f.parameter != "":
