@@ -6,8 +6,8 @@ import "time"
 // every concern returns a [Verdict].
 type Concern string
 
-// The concerns, in the order in which Next evaluates them. If two concerns have an action, only the
-// action of the earlier one runs.
+// The concerns, in the order in which policy.Next evaluates them. If two concerns have an action,
+// only the action of the earlier one runs.
 const (
 	ConcernRequest  Concern = "request"
 	ConcernElection Concern = "election"
@@ -28,8 +28,8 @@ type Verdict struct {
 	// Detail names the member, hook or instance, for operators. No code compares it.
 	Detail string
 	Action Action
-	// Blocks names concerns whose actions must not run now. Only concerns that Next evaluates later
-	// can be blocked.
+	// Blocks names concerns whose actions must not run now. Only concerns that policy.Next evaluates
+	// later can be blocked.
 	Blocks []Concern
 	// Recheck is when the agent must decide again even if no observation has changed, for example
 	// because a time limit is over. It is zero if that is not necessary.

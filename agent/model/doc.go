@@ -11,6 +11,7 @@
 //   - [Decision] has at most one [Action], the tasks that must keep running (see [Task]), and a
 //     [Verdict] with a [Reason] for each [Concern].
 //
-// The clocks of two machines are never compared. Every time in a View is from this machine's clock,
-// except the deadlines that AWS sets.
+// The time of each observation is from this machine's clock. Some observed values have times from
+// other clocks, for example deadlines and launch times from AWS, and the times of backups and
+// certificates.
 package model

@@ -57,8 +57,8 @@ func HeartbeatInterval(h Hook) time.Duration { return h.Timeout / 3 }
 // OpenTransition returns the transition whose hooks are open in a lifecycle state, or "" if no
 // hooks are open. In the state Warmed:Pending:Wait, a terminate hook is open if the instance
 // returns to a warm pool. If the instance was launched into the pool, a launch hook is open
-// instead. OpenTransition assumes the terminate hook, and the method poolHook handles the launch
-// hook.
+// instead. OpenTransition assumes the terminate hook, and poolHook in package leave handles the
+// launch hook.
 func OpenTransition(s LifecycleState) Transition {
 	switch s {
 	case StatePendingWait:

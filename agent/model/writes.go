@@ -80,7 +80,7 @@ type WriteAttempt struct {
 	By    InstanceID
 	Ended time.Time
 	Err   string
-	// Since is when the first failure in a row ended. needed is the last time at which the write was
+	// Since is when the first failure in a row ended. Needed is the last time at which the write was
 	// known to be necessary.
 	Since, Needed time.Time
 }

@@ -212,7 +212,7 @@ func TestMajorityStaysLost(t *testing.T) {
 	}
 }
 
-// TestRestartHelpsAgainstModel checks diagnosis.RestartHelps, which reports whether there is no
+// TestRestartHelpsAgainstModel checks Diagnosis.RestartHelps, which reports whether there is no
 // leader and restarts of etcd could help. For every combination of states of up to five voters, a
 // simple model must give the same result. In the model, restarts could help if two conditions are
 // true:

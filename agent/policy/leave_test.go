@@ -684,9 +684,9 @@ func TestHookOpenedBeforeNotice(t *testing.T) {
 	}
 }
 
-// TestLastTransfer checks a leader whose instance ends soon. If less than 20 seconds (lastTransfer in package leave)
-// are left, the node must remove its member without transferring the leadership. If the transfer
-// timed out, there would be no time for the removal.
+// TestLastTransfer checks a leader whose instance ends soon. If less than 20 seconds (lastTransfer
+// in package leave) are left, the node must remove its member without transferring the leadership.
+// If the transfer timed out, there would be no time for the removal.
 func TestLastTransfer(t *testing.T) {
 	for left, want := range map[time.Duration]model.Action{
 		25 * time.Second: model.MoveLeader{To: 2},

@@ -11,10 +11,10 @@ import (
 )
 
 // Disruption is an operation during which this node's member does not serve, such as a reboot or a
-// defragmentation. The method disrupt runs the same steps for all disruptions.
+// defragmentation. [Step] runs the same steps for all disruptions.
 type Disruption struct {
-	// LockReason, client and text are written to the lock. The field client is the FleetLock client
-	// that requested the disruption, or empty. The field text describes the cause to operators.
+	// LockReason, Client and Text are written to the lock. Client is the FleetLock client that
+	// requested the disruption, or empty. Text describes the cause to operators.
 	LockReason   model.LockReason
 	Client, Text string
 	// StartReason is the Reason of the verdict that marks the lock as in progress. RequestID is the id
@@ -30,14 +30,14 @@ type Disruption struct {
 	// Prepare returns what to do before the lock is marked as in progress. The Reason is empty if
 	// there is nothing to do. The function can be nil.
 	Prepare func(model.Holder) model.Verdict
-	// The function do returns the verdict with the disruption itself. It must check again whether the
+	// Do returns the verdict with the disruption itself. It must check again whether the
 	// disruption is still allowed.
 	Do func(model.Holder) model.Verdict
 }
 
 // Step returns the next step of a disruption. The steps are to wait in the lock's queue, reserve
 // a slot, check everything again, mark the lock as in progress, and begin the disruption. The
-// function d.do also decides when the node releases the lock.
+// function d.Do also decides when the node releases the lock.
 func Step(p *know.Pass, d Disruption) model.Verdict {
 	var why model.Verdict
 	if d.OwnBlocker != nil {
@@ -63,7 +63,7 @@ func Watch() []model.Task {
 }
 
 // continueDisruption returns the next step of a disruption when this node holds the slot h. The
-// verdict notReady in package reboot is the result of d.OwnBlocker.
+// parameter notReady is the result of d.OwnBlocker.
 func continueDisruption(p *know.Pass, d Disruption, h model.Holder, notReady model.Verdict) model.Verdict {
 	begin := model.Verdict{Reason: d.StartReason, Detail: d.Text, Action: model.MarkInProgress{Revision: h.Revision, Answers: d.RequestID}}
 	if h.Phase == model.InProgress {

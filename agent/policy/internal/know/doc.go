@@ -1,5 +1,5 @@
-// Package know has what follows from the observed facts. It starts nothing on its own. A function
-// belongs here only if at least two packages of rules need it.
+// Package know has what follows from the observed facts. It starts nothing on its own. It is for what
+// several packages of rules need, with the functions that belong to it.
 //
 // All rules receive a [Pass], which has the data of one decision. They rely on these answers:
 //

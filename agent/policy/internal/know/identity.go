@@ -12,7 +12,7 @@ import (
 // the data directory, and then the agent's saved record. A member's name or URL is no proof,
 // because operators choose both freely.
 //
-// If the sources contradict each other, identify returns no member. The result problem then tells
+// If the sources contradict each other, Identify returns no member. The result problem then tells
 // the operator what is wrong and how to correct it. Until then, the agent leaves this etcd as it
 // is, because it might be a voter.
 func (p *Pass) Identify() (own model.Identity, problem string) {

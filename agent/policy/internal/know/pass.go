@@ -15,7 +15,7 @@ type Pass struct {
 
 	List   model.MemberList
 	Listed bool // the member list is known and at most StaleAfter old
-	// ID has the ids of this node's member and its cluster, and own is only the member's id. If the
+	// ID has the ids of this node's member and its cluster, and Own is only the member's id. If the
 	// agent cannot find out which member belongs to this node, MemberUnclear has the reason.
 	ID            model.Identity
 	Own           model.MemberID
@@ -54,7 +54,7 @@ type Pass struct {
 	watch [model.NumSources]time.Duration
 
 	collected []MemberReport // the result of AllReports, or nil before its first call
-	Diagnosis Diagnosis      // whether etcd has a leader, see diagnose
+	Diagnosis Diagnosis      // whether etcd has a leader, set by election.TrackLeader
 }
 
 // Record returns a copy of this node's saved record. It is empty if the disk has the record of

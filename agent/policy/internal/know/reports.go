@@ -34,7 +34,7 @@ type MemberReport struct {
 	model.Voter
 	State  MemberState
 	Report model.EtcdReport
-	// The field at is the time when the report was made, or zero if there is none.
+	// The field At is the time when the report was made, or zero if there is none.
 	At time.Time
 	// AuthFailed reports whether certificates prevent requests to the voter's agent.
 	AuthFailed bool

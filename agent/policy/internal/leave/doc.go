@@ -2,7 +2,7 @@
 //
 //   - leave.go decides whether a voter may leave. A healthy voter leaves only when its instance
 //     terminates. If the group will launch a replacement, it first waits for that (replacement.go).
-//   - removal.go: The node needs the lock, unless etcd refuses writes, the node has waited for
+//   - removal.go: A healthy voter needs the lock, unless etcd refuses writes, the node has waited for
 //     lifecycle.lock_timeout, or the instance ends soon. In each case, the healthy voters must be a
 //     quorum of all voters that remain. The node transfers the leadership, removes its member, stops
 //     etcd, and completes the hook. The hook stays open as long as the member is in the list.

@@ -36,7 +36,8 @@ func IsGroupCluster(p *know.Pass, id model.ClusterID) (is, known bool) {
 // exists. The result known is false until EC2 has shown that instance.
 //
 // An id that EC2 does not know counts at once, because the result only makes the node keep and offer
-// its data. A wait could lose the newest writes. The recovery itself needs IsLost or an operator.
+// its data. A wait could lose the newest writes. The recovery itself needs
+// [know.Pass.IsLost].
 func OwnerEnded(p *know.Pass) (ended, known bool) {
 	i, known := p.View.Instances.Value[p.View.Record.Instance]
 	return i.State == model.InstanceTerminated || i.State == model.InstanceNotFound, known && i.State != model.InstanceUnknown
