@@ -141,6 +141,14 @@ func (s *shelf) hourly(n int, id model.ClusterID, changes ...func(*Snapshot)) (n
 	return names
 }
 
+// copyInOrder gives the descriptions of backups the times that they have in a copy of the store.
+func (s *shelf) copyInOrder(names []string) {
+	for _, name := range names {
+		s.memory.files[name+manifestSuffix] = memoryFile{s.memory.files[name+manifestSuffix].data, time.Now()}
+		time.Sleep(time.Second)
+	}
+}
+
 func (s *shelf) prune(id model.ClusterID, r Retention) {
 	s.t.Helper()
 	plan, err := s.Plan(s.t.Context(), id, r, time.Now())
@@ -281,6 +289,18 @@ func TestRetention(t *testing.T) {
 				s.memory.files[name] = memoryFile{f.data, time.Now()}
 			}
 			s.deletes(1, Retention{Daily: 2}, slices.Concat(names[:23], names[24:46])...)
+		},
+		"a copy of the store keeps its days if two backups have the same revision": func(s *shelf) {
+			idle := s.hourly(2, 1, func(b *Snapshot) { b.Revision = 1 })
+			recent := s.hourly(46, 1)
+			slices.Reverse(idle) // a copy goes by the names, whose ends are random
+			s.copyInOrder(slices.Concat(idle, recent))
+			s.deletes(1, Retention{Daily: 2}, slices.Concat(idle, recent[:21], recent[22:44])...)
+		},
+		"a copy of the store keeps its days if one backup has a wrong time": func(s *shelf) {
+			names := slices.Concat(s.hourly(1, 1), s.hourly(1, 1, at(1970)), s.hourly(46, 1))
+			s.copyInOrder(names) // the second backup then counts for the day of the copy
+			s.deletes(1, Retention{Daily: 3}, slices.Concat(names[:1], names[2:23], names[24:47])...)
 		},
 		"the highest revision stays if revisions go back": func(s *shelf) {
 			s.revision = 100

@@ -74,13 +74,17 @@ func correctTimes(backups []*Entry) {
 	slices.SortStableFunc(backups, func(a, b *Entry) int {
 		return cmp.Or(cmp.Compare(revisionOf(a.Name), revisionOf(b.Name)), a.stored.Compare(b.stored))
 	})
-	var latest *Entry
-	for _, e := range backups {
-		// No backup is made after it is stored, or before one that has fewer writes and was stored earlier.
-		if e.Time.After(e.stored) || latest != nil && e.Time.Before(latest.Time) && e.stored.After(latest.stored) {
-			e.Time = e.stored
+	// Only uncorrected times count here. Otherwise, one correction in a copy of the store would give all
+	// later backups the time of the copy.
+	var latest, older *Entry // older is the latest backup with fewer writes than e
+	for i, e := range backups {
+		if i > 0 && revisionOf(e.Name) != revisionOf(backups[i-1].Name) {
+			older = latest
 		}
-		if latest == nil || e.Time.After(latest.Time) {
+		// No backup is made after it is stored, or before one that has fewer writes and was stored earlier.
+		if e.Time.After(e.stored) || older != nil && e.Time.Before(older.Time) && e.stored.After(older.stored) {
+			e.Time = e.stored
+		} else if latest == nil || e.Time.After(latest.Time) {
 			latest = e
 		}
 	}
