@@ -88,12 +88,13 @@ type Client struct {
 	nextRead chan struct{} // closed at the next read of the lock
 	position positions
 
-	mu        sync.Mutex
-	closed    bool
-	endpoints []string // the URLs from SetEndpoints, without a slash at the end
-	pool      map[string]*endpoint
-	last      string // URL of the endpoint that responded last
-	leaderURL string // URL of the endpoint that was the leader at its last probe, or empty
+	mu         sync.Mutex
+	closed     bool
+	endpoints  []string // the URLs from SetEndpoints, without a slash at the end
+	pool       map[string]*endpoint
+	last       string // URL of the endpoint that responded last
+	leaderURL  string // URL of the endpoint that was the leader at its last probe, or empty
+	compaction knownCompaction
 }
 
 // New creates a client. It does not connect yet.

@@ -90,6 +90,9 @@ func (c *Client) defragment(ctx context.Context, clientURL string) error {
 	}
 	defer e.close()
 	return e.do(ctx, time.Until(until), func(ctx context.Context, e *endpoint) error {
+		if err := awaitCompaction(ctx, e); err != nil {
+			return err
+		}
 		_, err := e.maint.Defragment(ctx, e.url)
 		return err
 	})

@@ -30,9 +30,10 @@ type endpoint struct {
 	certs   *certs.Set // nil if Config has no TLS files
 
 	// Guarded by Client.mu.
-	busy   int       // number of running calls
-	used   time.Time // end of the last call, or the last time when SetEndpoints listed the URL
-	failed bool      // the last call or probe failed, but not because etcd refused the request
+	busy   int        // number of running calls
+	used   time.Time  // end of the last call, or the last time when SetEndpoints listed the URL
+	failed bool       // the last call or probe failed, but not because etcd refused the request
+	quota  knownQuota // only for members whose status has no quota
 }
 
 // pingInterval is how often gRPC pings a member during a call. By default, etcd closes connections

@@ -37,7 +37,11 @@ func (c *Client) addLearner(ctx context.Context, instance model.InstanceID, peer
 		}
 		return 0, fmt.Errorf("peer URL %s belongs to member %s: %w", peerURL, m.ID, errRefused)
 	}
-	if err := c.writeJoinKey(ctx, via, instance, peerURL, before.joins[instance].mod); err != nil {
+	err = c.writeJoinKey(ctx, via, instance, peerURL, before.joins[instance].mod)
+	if errors.Is(err, rpctypes.ErrNoSpace) { // members still leave, so new ones must join without the key
+		err = c.deleteOldJoins(ctx, before, instance, peerURL)
+	}
+	if err != nil {
 		return 0, err
 	}
 	var id model.MemberID

@@ -19,6 +19,7 @@ import (
 // raft log of all members.
 func (c *Client) Probe(ctx context.Context, clientURL string) (model.Health, error) {
 	var h model.Health
+	var st *clientv3.StatusResponse
 	url := normalize(clientURL)
 	e, err := c.acquire(url)
 	if err != nil {
@@ -27,9 +28,8 @@ func (c *Client) Probe(ctx context.Context, clientURL string) (model.Health, err
 	defer c.release(e)
 	ctx, cancel := context.WithTimeout(ctx, c.timing.probe)
 	defer cancel()
-	err = e.do(ctx, c.timing.probe, func(ctx context.Context, e *endpoint) error {
-		st, err := e.maint.Status(ctx, url)
-		if err == nil {
+	err = e.do(ctx, c.timing.probe, func(ctx context.Context, e *endpoint) (err error) {
+		if st, err = e.maint.Status(ctx, url); err == nil {
 			h = health(st)
 		}
 		return err
@@ -43,6 +43,9 @@ func (c *Client) Probe(ctx context.Context, clientURL string) (model.Health, err
 		if Classify(rerr) == Inconclusive {
 			err = rerr
 		}
+	}
+	if err == nil {
+		c.addSpace(ctx, e, st, &h)
 	}
 	if ctx.Err() != context.Canceled { // a canceled probe does not show whether the endpoint responds
 		c.recordProbe(e, err, h.Serves && h.Leader == h.Member)

@@ -57,6 +57,9 @@ func (d *Storage) Data() (model.Data, error) {
 	}
 	data.Dir, data.LowSpace, data.Volume = dirs.Data, datadir.LowSpace(dirs.Data), volume
 	data.Free = datadir.Free(dirs.Data)
+	if !data.Empty {
+		data.NoRecoverySpace = datadir.NoRecoverySpace(dirs.Data)
+	}
 	if data.Empty {
 		if data.Mount, err = d.Dirs.MissingMount(ctx); err != nil {
 			return model.Data{}, err

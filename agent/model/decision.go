@@ -73,6 +73,10 @@ type Decision struct {
 	// Recovered is the recovery that the warning Recovered describes, or nil if there is no such
 	// warning.
 	Recovered *Recovery
+	// Space is this agent's report for the other agents during a NOSPACE alarm. Spaces has the state of
+	// each member's database, and is nil without the alarm.
+	Space  SpaceReport
+	Spaces []MemberSpace
 	// Summary is the state of the cluster, also for operators only.
 	Summary Summary
 }

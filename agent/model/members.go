@@ -120,6 +120,11 @@ type Health struct {
 	Version  string
 	// DBSize is the size of the member's database file, and DBInUse the part that has data, in bytes.
 	DBSize, DBInUse int64
+	// Quota is the size at which this member raises the alarm NOSPACE, or 0 if it is unknown.
+	Quota int64
+	// Revision is the member's newest revision, and Compacted its oldest one. They are read only during
+	// the alarm, and are 0 if they are unknown.
+	Revision, Compacted int64
 }
 
 // Quorum returns the majority of n voters, or 0 if n <= 0.

@@ -67,6 +67,9 @@ const (
 	CancelReboot RequestKind = "reboot-cancel"
 	// RequestDefrag defragments this node's member as soon as the node has the lock (quorumd defrag).
 	RequestDefrag RequestKind = "defrag"
+	// RequestDefragAll defragments all full members during the NOSPACE alarm, when etcd cannot store
+	// the request (quorumd defrag --all).
+	RequestDefragAll RequestKind = "defrag-all"
 	// LockAcquire makes this node acquire the lock on behalf of an operator (quorumd lock acquire).
 	// Fields: Why, Waits.
 	LockAcquire RequestKind = "lock-acquire"

@@ -130,6 +130,8 @@ type State struct {
 	// FullSize is the size in bytes that the largest database has had during the current NOSPACE
 	// alarm. It is 0 if there is no alarm.
 	FullSize int64
+	// Space is this node's part in ending the alarm.
+	Space SpaceTracking
 	// Leader tracks since when etcd has had no leader, and the progress of the restart plan.
 	Leader LeaderTracking
 	// Cluster is the cluster's state in the summary, and since when it has had this state.

@@ -133,6 +133,8 @@ type Data struct {
 	// Free is the free space on that file system in bytes, rounded down to MiB. It is 0 if it is
 	// unknown. On a full file system, LowSpace is set.
 	Free int64
+	// NoRecoverySpace names the file system if a recovery's copy of the database would not fit.
+	NoRecoverySpace string
 	// Volume is the volume on which the directory is stored now.
 	Volume Volume
 	// Mount is the directory's systemd mount unit if that unit is not active. Otherwise it is empty.
@@ -190,6 +192,8 @@ type Peer struct {
 	// Capacity is what that agent last read about the cluster's groups. It is nil if the agent has
 	// read nothing, or runs on a worker.
 	Capacity *Capacity
+	// Space is that agent's part in ending a NOSPACE alarm.
+	Space SpaceReport
 	// Writes are that agent's recent attempts of each [Write].
 	Writes []WriteReport
 	// BackupRole is that agent's part in the backups, and Backup the newest one that it has found.

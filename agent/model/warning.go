@@ -23,6 +23,8 @@ const (
 	WarnNoLeader            = "NoLeader"
 	WarnVoterCountMismatch  = "VoterCountMismatch"
 	WarnNoSpaceAlarm        = "NoSpaceAlarm"
+	WarnNearQuota           = "NearQuota"
+	WarnNoRecoverySpace     = "NoRecoverySpace"
 	WarnCorruptAlarm        = "CorruptAlarm"
 	WarnCertificateInvalid  = "CertificateInvalid"
 	WarnCertificateRejected = "CertificateRejected"

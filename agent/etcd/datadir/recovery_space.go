@@ -1,0 +1,46 @@
+package datadir
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// NoRecoverySpace returns a message if the file system of a data directory has no room for a
+// recovery, which keeps the old data and writes a copy of the database. It returns "" if there is
+// enough space, no database, or if the free space is unknown.
+func NoRecoverySpace(dir string) string {
+	db, err := os.Stat(filepath.Join(dir, "member", "snap", "db"))
+	if err != nil {
+		return ""
+	}
+	need := db.Size() + StartSpace
+	if free, err := freeSpace(dir); err != nil || free >= need {
+		return ""
+	}
+	text := fmt.Sprintf("%s has less than %d MB left, which a recovery needs", dir, megabytes(need))
+	for _, archive := range []string{filepath.Clean(dir) + ".archive", filepath.Join(dir, insideName)} {
+		if size := sizeOf(archive); size > 0 {
+			text += fmt.Sprintf("; old data in %s uses %d MB", archive, megabytes(size))
+		}
+	}
+	return text
+}
+
+// megabytes rounds up.
+func megabytes(bytes int64) int64 { return (bytes + 999_999) / 1_000_000 }
+
+// sizeOf returns the size of all files below a directory that can be read.
+func sizeOf(dir string) (bytes int64) {
+	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error { // the function returns no error
+		if err != nil || !d.Type().IsRegular() {
+			return nil
+		}
+		if info, err := d.Info(); err == nil {
+			bytes += info.Size()
+		}
+		return nil
+	})
+	return bytes
+}
