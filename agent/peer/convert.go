@@ -72,6 +72,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		ClientURL:   v.Self.ClientURL,
 		Record:      fromRecord(v.Record),
 		Cluster:     fromSummary(d.Summary),
+		Space:       fromSpace(d),
 		Lifecycle:   fromLifecycle(v),
 		Decision:    fromDecision(v, d, about.Sequence),
 		Backups:     fromBackups(v, d),

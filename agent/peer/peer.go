@@ -25,6 +25,7 @@ func (s Status) Peer() model.Peer {
 	p.Writes = s.writes()
 	p.BackupRole, p.Backup = s.backups()
 	p.ListHash, p.Fence = s.list()
+	p.Space = s.Space.report()
 	r := s.Record
 	if r.Instance != s.Instance {
 		return p

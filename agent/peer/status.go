@@ -37,6 +37,9 @@ type Status struct {
 	// Restart is the newest plan to restart etcd because there was no leader, or null.
 	Restart *RestartAttempt `json:"election,omitempty"`
 
+	// Space is set only during a NOSPACE alarm.
+	Space *Space `json:"space,omitempty"`
+
 	// Cluster is the state of the cluster as this agent observes it.
 	Cluster Cluster `json:"cluster"`
 

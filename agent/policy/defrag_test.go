@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -85,60 +84,6 @@ func TestDefrag(t *testing.T) {
 			}
 			if diff := cmp.Diff(c.action, ver.Action); diff != "" {
 				t.Errorf("action (-want +got):\n%s", diff)
-			}
-		})
-	}
-}
-
-// TestDefragFullDatabases checks the steps during a NOSPACE alarm, when no node can acquire the
-// lock. The nodes must defragment the members with full databases in the order of the member ids.
-// Then the coordinator must end the alarm.
-func TestDefragFullDatabases(t *testing.T) {
-	const large, small = 2 << 30, 1 << 28
-	for name, c := range map[string]struct {
-		own    model.MemberID // the member of this node
-		sizes  [3]int64       // the database sizes of the members 1, 2 and 3
-		change func(*model.Config, *model.State, *model.View)
-		action model.Action
-	}{
-		"all databases are full, and this node has the first member":          {1, [3]int64{large, large, large}, nil, model.Defragment{ClientURL: "https://1:2379"}},
-		"all databases are full, and this node has the second member":         {2, [3]int64{large, large, large}, nil, nil},
-		"the first database is not full, and this node has the second member": {2, [3]int64{small, large, large}, nil, model.Defragment{ClientURL: "https://2:2379"}},
-		"only the third database is full, and this node has the third member": {3, [3]int64{small, small, large}, nil, model.Defragment{ClientURL: "https://3:2379"}},
-		"no database is full, and this node is the coordinator":               {1, [3]int64{small, small, small}, func(_ *model.Config, _ *model.State, v *model.View) { setLeader(v, 1) }, model.EndNoSpace{}},
-		"no database is full, and another node is the coordinator":            {2, [3]int64{small, small, small}, nil, nil},
-		"defragmentation is disabled":                                         {1, [3]int64{large, large, large}, func(cfg *model.Config, _ *model.State, _ *model.View) { cfg.Defrag.FreePercent = 0 }, nil},
-		"another member does not serve": {1, [3]int64{large, large, large}, func(_ *model.Config, _ *model.State, v *model.View) {
-			v.Health[3] = model.Fact[model.Health]{Err: "timeout"}
-		}, nil},
-		"another node reboots": {1, [3]int64{large, large, large}, func(_ *model.Config, _ *model.State, v *model.View) {
-			v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Reason: model.LockForReboot, Phase: model.InProgress}}
-		}, nil},
-		"the last defragmentation, a minute ago, did not help": {1, [3]int64{large, large, large}, func(_ *model.Config, _ *model.State, v *model.View) {
-			v.Outcomes[model.Defragment{}.Key()] = model.Outcome{Ended: t0.Add(-time.Minute), Succeeded: t0.Add(-time.Minute)}
-		}, nil},
-	} {
-		t.Run(name, func(t *testing.T) {
-			v, st, cfg := steady(), model.State{FullSize: large}, model.DefaultConfig()
-			cfg.Defrag.FreePercent = 50
-			setLeader(&v, 3)
-			if c.own == 3 {
-				setLeader(&v, 1)
-			}
-			v.Record.Member, v.Data.Value.Member = c.own, c.own
-			v.Self.Instance = model.InstanceID(fmt.Sprintf("i-%d", c.own))
-			v.Self.PeerURL, v.Record.Instance = fmt.Sprintf("https://%d:2380", c.own), v.Self.Instance
-			for n, size := range c.sizes {
-				h := v.Health[model.MemberID(n+1)]
-				h.Value.ReadOnly, h.Value.DBSize = true, size
-				v.Health[model.MemberID(n+1)] = h
-			}
-			if c.change != nil {
-				c.change(&cfg, &st, &v)
-			}
-			_, d := Next(cfg, st, v)
-			if ver := d.Verdicts[model.ConcernReboot]; !cmp.Equal(c.action, ver.Action) {
-				t.Errorf("ConcernReboot returned the verdict %+v, want action %+v", ver, c.action)
 			}
 		})
 	}

@@ -178,7 +178,7 @@ func defragForbidden(p *know.Pass, a model.Defragment) string {
 		return cmp.Or(needsLock(p, model.LockForDefrag), cannotStartAgain(p), needsOtherVoters(p))
 	}
 	if p.NoSpace() {
-		return "" // no node can acquire the lock now, so defrag.MakeRoom defragments one member after another
+		return defrag.TurnBlocker(p) // no node can acquire the lock now
 	}
 	return needsLock(p, model.LockForDefrag)
 }

@@ -75,6 +75,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	trackWaiting(p)
 	d.Writes = report.TrackWrites(p, d.Tasks)
 	d.Warnings, d.Recovered = report.Warnings(p), recovery.Recovered(p)
+	d.Space, d.Spaces = p.Next.Space.Report, p.Spaces
 	d.Summary = report.Summarize(p, d.Verdicts)
 	d.Tasks = append(d.Tasks, p.WatchTasks()...)
 	d.Expires, d.TooOld = p.Expires, p.TooOld
@@ -101,6 +102,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	}
 	p := &know.Pass{Config: cfg, View: v, Next: st, Now: v.Now}
 	p.List = v.Members.Value
+	join.ClaimLearner(p)
 	p.Listed = know.IsFresh(p, model.SourceMembers, v.Members, cfg.StaleAfter)
 	p.ID, p.MemberUnclear = p.Identify()
 	p.Own = p.ID.Member

@@ -47,6 +47,8 @@ func handleRequest(p *know.Pass, r model.Request) model.Verdict {
 		return election.Force(p, r)
 	case model.RequestReboot, model.CancelReboot:
 		return reboot.Request(p, r)
+	case model.RequestDefragAll:
+		return defrag.RequestAll(p, r)
 	case model.RequestDefrag:
 		return defrag.Request(p, r)
 	}

@@ -110,11 +110,9 @@ func TestSummary(t *testing.T) {
 		}), model.State{}, model.Summary{State: model.ClusterDegraded, Voters: 3, Healthy: 3, Desired: 5, MayFail: 1, Reason: model.VotersMissing, Cause: "2 voters are missing",
 			Do: "Wait some minutes, because the group launches an instance"}},
 		{"the database is full", changed(func(v *model.View) {
-			h := v.Health[2]
-			h.Value.NoSpace = true
-			v.Health[2] = h
+			fillDatabases(v, 100, 100, 100)
 		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Healthy: 3, Reason: model.Reason(model.WarnNoSpaceAlarm),
-			Cause: "the database of i-2 is full", Do: "Compact etcd's history, defragment each member, then disarm the alarm", Command: explain(model.Reason(model.WarnNoSpaceAlarm))}},
+			Cause: "the database of i-2 is full", Do: "Compact etcd's history (etcdctl compaction 50), unless that has just happened. Then defragment the members", Command: model.DefragAllCommand}},
 		{"two machines are terminated", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}},
 			model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.QuorumLost, Cause: "2 of 3 voters are terminated or have no data; not terminated: i-4",
 				Do: waitForRecovery, Command: "quorumd status"}},

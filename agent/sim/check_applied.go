@@ -36,6 +36,8 @@ func (e Applied) check(c *Checker, at time.Duration) {
 	case model.Defragment:
 		c.defragmented(at, e)
 		c.defragmentedOffline(at, e, a)
+	case model.EndNoSpace:
+		c.alarmEnded(at, e)
 	case model.ReleaseLock:
 		c.released(at, e, a)
 	case model.ArchiveData:

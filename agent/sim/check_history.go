@@ -146,7 +146,7 @@ func (s *clusterSeen) wasLearner(w window, id model.MemberID) bool {
 }
 
 // wasFull reports whether a NOSPACE alarm was active at some time in a window. etcd then refuses all
-// writes, including changes of the lock.
+// writes, so no node can acquire the lock.
 func (s *clusterSeen) wasFull(w window) bool {
 	return s.was(w, func(is ClusterIs) bool { return is.NoSpace })
 }

@@ -14,7 +14,7 @@ const (
 // Class returns the invariant's class. An invariant that is not listed here is a safety invariant.
 func (i Invariant) Class() Class {
 	switch i {
-	case BackupsContinue, Converges, DeadLearnerRemoved, FewActions, FreeLockAcquired, HookInTime, LossUnavoidable,
+	case AlarmEnded, BackupsContinue, Converges, DeadLearnerRemoved, FewActions, FreeLockAcquired, HookInTime, LossUnavoidable,
 		QuietAfterLoss, Recovers, RefusedReleasesSlot, StartedAgain:
 		return Progress
 	}

@@ -12,14 +12,17 @@ import (
 
 // cluster is one etcd cluster, as the majority of its members sees it.
 type cluster struct {
-	w       *world
-	id      model.ClusterID
-	members []*member // sorted by id
-	removed map[model.MemberID]bool
-	joins   map[string]model.InstanceID         // the instance that wants to join, by peer URL
-	links   map[model.MemberID]model.InstanceID // the instance of each member, as recorded in etcd
-	lock    lock
-	noSpace bool
+	w        *world
+	id       model.ClusterID
+	members  []*member // sorted by id
+	removed  map[model.MemberID]bool
+	joins    map[string]model.InstanceID         // the instance that wants to join, by peer URL
+	links    map[model.MemberID]model.InstanceID // the instance of each member, as recorded in etcd
+	lock     lock
+	noSpace  bool
+	contents contents
+	// unsaved has the peer URLs in joins whose key etcd has refused, because of the alarm.
+	unsaved map[string]bool
 	secured bool // etcd requires a password that the agents do not have
 	lost    bool // the quorum is lost permanently
 	// replaced are the lost clusters in the reports that agents have saved in etcd.
@@ -132,7 +135,9 @@ func (c *cluster) changed() {
 	c.version++
 	c.list = model.MemberList{Cluster: c.id, Joins: make(map[string]model.InstanceID, len(c.joins))}
 	for u, i := range c.joins {
-		c.list.Joins[u] = i
+		if !c.unsaved[u] {
+			c.list.Joins[u] = i
+		}
 	}
 	c.list.Instances, c.list.Replaced = maps.Clone(c.links), slices.Clone(c.replaced)
 	for _, m := range c.members {
@@ -377,7 +382,7 @@ func (m *machine) join(c *cluster, me *member) {
 
 // report sends the cluster's state to the checker.
 func (c *cluster) report() {
-	e := ClusterIs{ID: c.id, Leader: c.leader, NoSpace: c.noSpace, Version: c.minVersion}
+	e := ClusterIs{ID: c.id, Leader: c.leader, NoSpace: c.noSpace, AtQuota: c.noSpace && c.atQuota(), Version: c.minVersion}
 	for _, m := range c.members {
 		is := MemberIs{ID: m.id, Instance: c.instanceOf(m), Learner: m.learner, Version: m.version}
 		is.Behind = c.committed(c.w.now)

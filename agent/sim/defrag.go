@@ -14,8 +14,8 @@ const dbSize = 1 << 30
 // dbSize returns the size of the database file and the size of the data in use, in bytes.
 func (d data) dbSize() (size, inUse int64) {
 	switch {
-	case d.atQuota:
-		return 4 * dbSize, dbSize
+	case d.grown > 0:
+		return d.grown, d.grown
 	case d.halfFree:
 		return dbSize, dbSize / 2
 	}
@@ -24,8 +24,9 @@ func (d data) dbSize() (size, inUse int64) {
 
 // defragmentAll defragments all members, as an operator does, and ends the NOSPACE alarm.
 func (c *cluster) defragmentAll() {
+	c.contents.size = 0
 	for _, m := range c.w.machines {
-		m.disk.data.atQuota = false
+		m.disk.data.grown = 0
 	}
 	c.endNoSpace()
 }
@@ -34,7 +35,7 @@ func (c *cluster) defragmentAll() {
 // full.
 func (c *cluster) endNoSpace() {
 	c.noSpace = slices.ContainsFunc(c.w.machines, func(m *machine) bool {
-		return m.etcd.running && m.disk.data.atQuota && m.disk.data.cluster == c.id
+		return m.etcd.running && m.fills(m.disk.data.grown, 99) && m.disk.data.cluster == c.id
 	})
 	c.report()
 	c.w.touch(model.SourceHealth)
@@ -71,7 +72,8 @@ func (w *world) defragment(m *machine) {
 			w.check.fail(w.now, OneDisrupted, "%s and %s defragment their members at the same time", o.id, m.id)
 		}
 	}
-	if m.disk.data.halfFree, m.disk.data.atQuota = false, false; m.etcd.running && !m.etcd.paused {
+	m.shrink()
+	if m.etcd.running && !m.etcd.paused {
 		d := m.delays.between(100*time.Millisecond, 20*time.Second)
 		m.defragUntil = w.now + d
 		w.block(m, d)

@@ -39,6 +39,9 @@
 // A group can keep an unhealthy instance until its replacement is in service. During the outage of a
 // zone, EC2 answers only for the ids of instances in other zones (outage.go).
 //
+// Databases fill up with history or with live data. Operators then compact, delete keys or raise the
+// quota, and leave the rest to the agents (full.go).
+//
 // Each machine also has an agent. Its main loop is quorumd's real code (package agent/core). The
 // simulator replaces the code that observes (observe.go), acts (act.go) and runs tasks (tasks.go).
 // The agent can crash between any two steps.

@@ -72,6 +72,8 @@ type ClusterIs struct {
 	// Waiting are the instances in the queues of the lock.
 	Waiting []model.InstanceID
 	NoSpace bool
+	// AtQuota reports whether a voter's database has nearly no room during that alarm.
+	AtQuota bool
 	// Version is the cluster version, zero while it is not known.
 	Version model.Version
 }

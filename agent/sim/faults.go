@@ -168,6 +168,7 @@ func (w *world) scenario() {
 	w.scheduleTags()
 	w.scheduleOutages()
 	w.schedulePauses()
+	w.scheduleFullDatabases()
 	w.at(w.opt.Length, w.heal)
 }
 
@@ -229,13 +230,13 @@ func (w *world) heal() {
 	w.endFaults()
 	w.awsDown, w.throttled, w.group.suspended = false, false, false
 	for _, c := range w.clusters {
-		c.noSpace, c.oldLogUntil = false, 0
+		c.noSpace, c.oldLogUntil, c.contents.size = false, 0, 0
 		for _, m := range c.members {
 			m.stuck = false
 		}
 	}
 	for _, m := range w.machines {
-		m.noAWS, m.noIMDS, m.slow, m.etcd.broken, m.disk.data.atQuota = false, false, false, false, false
+		m.noAWS, m.noIMDS, m.slow, m.etcd.broken, m.disk.data.grown = false, false, false, false, 0
 		w.resume(m)
 		w.rejoin(m)
 		m.mount()
@@ -424,12 +425,8 @@ func (w *world) cancelMove(m *machine) {
 // the agents defragment them.
 func (w *world) fillDatabases(_ *machine) {
 	for _, c := range w.clusters {
-		c.noSpace = true
-		for _, m := range w.machines {
-			m.disk.data.atQuota = m.disk.data.started && m.disk.data.cluster == c.id
-		}
-		c.report()
-		w.touch(model.SourceHealth)
+		c.raiseAlarm()
+		c.compact(dbSize)
 		w.after(w.between(time.Minute, 30*time.Minute), c.defragmentAll)
 	}
 }

@@ -236,10 +236,8 @@ func (c *cluster) markInProgress(m *machine, boot string, revision int64, applie
 	return errCompare
 }
 
+// release only deletes keys, so it also works during the NOSPACE alarm.
 func (c *cluster) release(revision int64, applied func()) error {
-	if c.noSpace {
-		return errNoSpace
-	}
 	if !slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool { return h.Revision == revision }) {
 		return errCompare
 	}

@@ -50,6 +50,8 @@ type agent struct {
 	respondedProcess int
 	// backupRole is the role in the last decision. It stays empty in a world without backups.
 	backupRole model.BackupRole
+	// space is the report that the agent publishes during a NOSPACE alarm.
+	space model.SpaceReport
 	// halt stops the real agent that runs instead of this simulated one in TestRealAgents.
 	halt func()
 }
@@ -145,6 +147,10 @@ func (a *agent) pass() {
 	}
 	w := a.Pass(v)
 	d := w.Decision
+	if a.space != d.Space {
+		a.space = d.Space
+		a.w.touch(model.SourcePeers)
+	}
 	for _, c := range w.Changed {
 		r := a.Reason(c)
 		a.w.reasons[r] = true

@@ -309,7 +309,7 @@ func (w *world) successor(c *cluster, since time.Duration) bool {
 func (m *machine) mayJoin(c *cluster) bool {
 	i, e := m.group.find(m.id), c.byURL(m.peerURL())
 	return i != nil && !i.state.Terminating() && i.state != model.StateStandby &&
-		(e == nil || e.learner) && c.refuses(m.version)+c.panicCause(m.version) == "" && !c.noSpace
+		(e == nil || e.learner) && c.refuses(m.version)+c.panicCause(m.version) == ""
 }
 
 // versionFailed reports whether the machine failed to join the cluster in the last hour because of

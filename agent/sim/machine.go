@@ -102,9 +102,10 @@ type data struct {
 	// restored reports whether the data is from a snapshot. Such data lacks entries that the member
 	// has acknowledged.
 	restored bool
-	// halfFree reports whether half of the database file is free space. atQuota reports whether the
-	// file is so large that etcd refuses writes.
-	halfFree, atQuota bool
+	// halfFree reports whether half of the database file is free space.
+	halfFree bool
+	// grown is the size of the file in bytes if it has been full, otherwise 0.
+	grown int64
 }
 
 func (d data) empty() bool { return !d.started }

@@ -21,9 +21,10 @@ func (c *cluster) linkedSince(m *member) (time.Duration, bool) {
 
 // add simulates etcd's request to add a learner.
 func (c *cluster) add(instance model.InstanceID, url string) error {
-	if c.noSpace {
-		return errNoSpace
+	if c.unsaved == nil {
+		c.unsaved = map[string]bool{}
 	}
+	c.unsaved[url] = c.noSpace && (c.unsaved[url] || c.joins[url] != instance)
 	c.joins[url] = instance
 	for _, m := range c.members {
 		if since, ok := c.linkedSince(m); !m.learner && (!ok || c.w.now-since < healthInterval) {

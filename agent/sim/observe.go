@@ -284,7 +284,7 @@ func (a *agent) probeURL(url string) (model.Health, error) {
 			return model.Health{}, errPassword
 		}
 		h := model.Health{Cluster: c.id, Member: o.disk.data.member, Term: c.term, Version: o.version.String(), NoSpace: c.noSpace, ReadOnly: c.noSpace, Serves: c.serves(o)}
-		h.DBSize, h.DBInUse = o.disk.data.dbSize()
+		o.addSpace(&h, c)
 		if o.etcd.linked >= 0 {
 			h.Leader = c.leaderKnownTo(o)
 		}
@@ -367,7 +367,7 @@ func (a *agent) observePeers(began time.Time) func() bool {
 func (m *machine) publish() model.Peer {
 	p := model.Peer{
 		Instance: m.id, Boot: m.agent.View.Self.Boot, PeerURL: m.peerURL(), ClientURL: m.clientURL(),
-		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster,
+		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space,
 		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()),
 	}
 	if r := m.disk.record; r.Instance == m.id {

@@ -191,7 +191,7 @@ func (m *machine) firstStart() bool {
 		m.exit(problem)
 		return false
 	}
-	m.disk.data = data{member: me.id, cluster: c.id, started: true}
+	m.disk.data = data{member: me.id, cluster: c.id, started: true, grown: c.contents.size}
 	return true
 }
 

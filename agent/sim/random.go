@@ -14,15 +14,16 @@ type stream struct{ *rand.Rand }
 type purpose uint64
 
 const (
-	forPlan    purpose = iota + 1 // the settings of the world, and the times of the faults
-	forFault                      // one fault, with everything that it schedules
-	forMachine                    // the delays and the failed calls of one machine
-	forGroup                      // the delays of one group
-	forEtcd                       // elections and replication
-	forHiding                     // the times at which facts are hidden
-	forTags                       // the times at which the group's tag is changed
-	forOutages                    // the times of outageFaults
-	forPauses                     // the times of pauseFaults
+	forPlan          purpose = iota + 1 // the settings of the world, and the times of the faults
+	forFault                            // one fault, with everything that it schedules
+	forMachine                          // the delays and the failed calls of one machine
+	forGroup                            // the delays of one group
+	forEtcd                             // elections and replication
+	forHiding                           // the times at which facts are hidden
+	forTags                             // the times at which the group's tag is changed
+	forOutages                          // the times of outageFaults
+	forPauses                           // the times of pauseFaults
+	forFullDatabases                    // the times at which the databases fill up
 )
 
 // newStream returns a seed's stream with the number n for a purpose.

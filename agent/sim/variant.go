@@ -23,7 +23,7 @@ type Variant struct {
 
 // Variants lists the broken policies.
 func Variants() []Variant {
-	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), tagVariants(), lastDataVariants(), backupVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), offlineVariants()), []Variant{
+	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), tagVariants(), lastDataVariants(), backupVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), offlineVariants(), fullVariants()), []Variant{
 		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
 		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock, Decide: removeUnmarked},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},

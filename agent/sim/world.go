@@ -115,6 +115,7 @@ type world struct {
 	zoneBack    [zones]time.Duration // when the last outage of each zone ends, see loseZone
 	zoneOutages [zones][]window      // all outages of each zone
 
+	quotas  quotas
 	backups backupStore
 	tags    tagFaults
 	// kept are the machines whose volumes can return in new instances, see keepsVolumes.

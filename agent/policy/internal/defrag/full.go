@@ -1,103 +1,159 @@
 package defrag
 
 import (
-	"fmt"
-	"time"
+	"cmp"
+	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// fullAgain is the pause after a defragmentation that did not make a full database smaller. Another
-// defragmentation helps only after etcd has compacted its history. With auto-compaction, etcd does
-// that at least once an hour.
-const fullAgain = 5 * time.Minute
-
-// TrackFull records the largest size that any member's database has had during the NOSPACE alarm.
+// TrackFull updates this agent's report about the NOSPACE alarm, and finds out what the database of
+// each member needs.
 func TrackFull(p *know.Pass) {
-	if !p.NoSpace() {
-		p.Next.FullSize = 0
+	if p.Config.Role == model.RoleWorker {
 		return
 	}
+	if !p.NoSpace() {
+		// While no member responds, for example because the only one is being defragmented, the alarm
+		// can still be active.
+		for _, h := range p.View.Health {
+			if h.Known() {
+				p.Next.FullSize, p.Next.Space = 0, model.SpaceTracking{}
+			}
+		}
+		return
+	}
+	var revision int64
 	for _, h := range p.View.Health {
 		if h.Known() {
-			p.Next.FullSize = max(p.Next.FullSize, h.Value.DBSize)
+			p.Next.FullSize, revision = max(p.Next.FullSize, h.Value.DBSize), max(revision, h.Value.Revision)
 		}
 	}
+	p.Next.Space.Revision = cmp.Or(p.Next.Space.Revision, revision)
+	trackRequest(p)
+	trackResult(p)
+	trackTurn(p)
+	if p.Listed {
+		p.Spaces = memberSpaces(p)
+	}
 }
 
-// MakeRoom defragments full databases, and then ends the NOSPACE alarm. During the alarm, etcd
-// refuses writes, so the nodes cannot use the lock. Instead, they defragment their members in the
-// order of the member ids. Each node waits until the databases of all members with lower ids are no
-// longer full.
-func MakeRoom(p *know.Pass) model.Verdict {
-	me, ok := p.List.Find(p.Own)
-	if p.Config.Defrag.FreePercent == 0 || !p.NoSpace() || !p.Listed || !ok || me.Learner {
-		return model.Verdict{Reason: model.Idle}
+// RequestAll answers an operator who has run quorumd defrag --all during the alarm. The other agents
+// find the request in this agent's report.
+func RequestAll(p *know.Pass, r model.Request) model.Verdict {
+	if p.Spaces == nil {
+		return know.Refuse(r, model.HealthUnknown, "this node sees no NOSPACE alarm; run the command again, on a node with a member")
 	}
-	turn, full := firstFull(p)
-	ver := notMyTurn(p, turn, full)
-	if ver.Reason != "" {
-		return ver
-	}
-	if ver = othersDisrupted(p); ver.Reason == "" && full {
-		ver = disrupt.NoOtherLeader(p)
-	}
-	switch {
-	case ver.Reason != "":
-	case full:
-		ver = model.Verdict{Reason: model.Defragmenting, Detail: "the database of this node's member is full", Action: model.Defragment{ClientURL: me.ClientURLs[0]}}
-	default:
-		ver = model.Verdict{Reason: model.NoSpaceAlarm, Detail: "no database is full any more", Action: model.EndNoSpace{}}
-	}
-	ver.Tasks = append(ver.Tasks, model.PollFast{})
-	return ver
+	p.Next.Space.Report.Requested, p.Next.Space.Report.NeedsRequest = true, false
+	return know.Accept(r, "the agents defragment the full members, one after the other")
 }
 
-// notMyTurn returns why this node must wait before it defragments its member or ends the alarm. The
-// Reason is empty if the node need not wait. The parameters are the results of firstFull.
-func notMyTurn(p *know.Pass, first model.Member, anyFull bool) model.Verdict {
-	last := p.View.Outcomes[model.Defragment{}.Key()]
-	again := last.Ended.Add(fullAgain)
-	switch {
-	case anyFull && first.ID != p.Own:
-		return model.Verdict{Reason: model.NoSpaceAlarm, Detail: fmt.Sprintf("%s (%s) must be defragmented first", first.ID, p.List.Instance(first))}
-	case anyFull && !last.Ended.IsZero() && p.Now.Before(again):
-		return model.Verdict{Reason: model.NoSpaceAlarm, Detail: "a defragmentation did not free enough space; compact etcd's history", Recheck: again}
-	case !anyFull && !p.Coordinator:
-		return model.Verdict{Reason: model.NoSpaceAlarm, Detail: "no database is full any more; the coordinator ends the alarm"}
-	}
-	return model.Verdict{}
-}
-
-// firstFull returns the member with the lowest id whose database is still full. It returns false if
-// no database is full. A database counts as full until it is smaller than half of the largest size
-// that any database had during the alarm (FullSize).
-func firstFull(p *know.Pass) (model.Member, bool) {
-	for _, m := range p.List.Members { // sorted by id
-		if p.View.Health[m.ID].Value.DBSize*2 >= p.Next.FullSize {
-			return m, true
-		}
-	}
-	return model.Member{}, false
-}
-
-// othersDisrupted returns which member does not serve, or can stop at any moment. A member can stop
-// if its node has marked the lock as in progress. The Reason is empty if there is no such member.
-func othersDisrupted(p *know.Pass) model.Verdict {
-	if !p.LockIsFresh() {
-		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}
-	}
-	for _, h := range p.View.Lock.Value.Holders {
-		if h.Phase == model.InProgress {
-			return model.Verdict{Reason: model.NoSpaceAlarm, Detail: fmt.Sprintf("%s holds the lock (%s)", h.Instance, h.Reason)}
-		}
-	}
+// trackRequest copies an operator's request from the other agents, so that it survives the restart
+// of an agent. A request in etcd, from before the alarm, also counts.
+func trackRequest(p *know.Pass) {
+	r := &p.Next.Space.Report
 	for _, m := range p.List.Members {
-		if !p.IsHealthy(m, p.Config.FreshWithin) {
-			return model.Verdict{Reason: model.NoSpaceAlarm, Detail: fmt.Sprintf("%s (%s) does not serve", m.ID, p.List.Instance(m))}
+		if f := p.View.Peers[p.List.Instance(m)]; f.Known() && f.Value.Space.Requested {
+			r.Requested = true
 		}
 	}
-	return model.Verdict{}
+	r.Requested = r.Requested || slices.Contains(p.View.Lock.Value.Defrags, model.DefragRequest{Instance: p.View.Self.Instance})
+	r.NeedsRequest = p.Config.Defrag.FreePercent == 0 && !r.Requested && !requestedHere(p)
+}
+
+// requestedHere reports whether an operator has run quorumd defrag on this node, and still waits.
+func requestedHere(p *know.Pass) bool {
+	return p.Next.DefragRequestedAt.After(p.View.Outcomes[model.Defragment{}.Key()].Ended)
+}
+
+// trackResult records the result of this agent's last attempt to defragment its member. A success
+// counts only after the next probe, which shows the new size.
+func trackResult(p *know.Pass) {
+	s, own, last := &p.Next.Space, p.View.Health[p.Own], p.View.Outcomes[model.Defragment{}.Key()]
+	s.Report.Err = ""
+	switch {
+	case s.Attempted.IsZero() || last.Started.Before(s.Attempted):
+	case last.Failures > 0:
+		s.LateUntil = last.Ended.Add(know.LateLimit)
+	case own.Known() && know.ReadSince(p, model.SourceHealth, own, last.Ended):
+		s.Report.Defragmented = s.Compacted
+	}
+	if own.Known() {
+		s.Report.StillFull = s.Report.Defragmented > 0 && !hasRoom(p, own.Value)
+	}
+	if !needsDefrag(p) {
+		return
+	}
+	if s.Report.Err = NoRoom(p); s.Report.Err == "" && !s.LateUntil.IsZero() && last.Failures >= know.FailureLimit {
+		s.Report.Err = last.LastErr
+	}
+}
+
+// hasRoom reports whether a member's database is safely below its quota. If the quota cannot be read,
+// the largest size during the alarm is the best estimate.
+func hasRoom(p *know.Pass, h model.Health) bool {
+	h.Quota = cmp.Or(h.Quota, p.Next.FullSize)
+	return h.HasRoom()
+}
+
+// compacted returns the revision of a member's last compaction. An unknown one counts as none.
+func compacted(h model.Health) int64 { return max(h.Compacted, 1) }
+
+// needsDefrag reports whether this node's voter has no room, and a defragmentation can change that.
+// Only a compaction frees space, so one defragmentation after each compaction is enough.
+func needsDefrag(p *know.Pass) bool {
+	me, ok := p.List.Find(p.Own)
+	own, r := p.View.Health[p.Own].Value, p.Next.Space.Report
+	return ok && !me.Learner && own.ReadOnly && !hasRoom(p, own) && !r.NeedsRequest && (r.Defragmented < compacted(own) || requestedHere(p))
+}
+
+// memberSpaces returns the state of each member's database. It omits a learner that does not respond,
+// because such a learner possibly never starts.
+func memberSpaces(p *know.Pass) []model.MemberSpace {
+	all := make([]model.MemberSpace, 0, len(p.List.Members))
+	for _, m := range p.List.Members {
+		if s := memberSpace(p, m); !m.Learner || s.State != model.SpaceUnknown {
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+func memberSpace(p *know.Pass, m model.Member) model.MemberSpace {
+	h := p.View.Health[m.ID]
+	r, reported := reportOf(p, m)
+	s := model.MemberSpace{Member: m.ID, Name: nameOf(p, m), State: model.SpacePending, Defragmented: r.Defragmented > 0}
+	responds := know.IsFresh(p, model.SourceHealth, h, p.Config.StaleAfter) && h.Value.Member == m.ID && h.Value.Cluster == p.List.Cluster
+	switch {
+	case responds && hasRoom(p, h.Value):
+		s.State = model.SpaceEnough
+	case r.Err != "":
+		s.State, s.Detail = model.SpaceFailed, r.Err
+	case r.Turn, responds && m.Learner:
+	case !responds:
+		s.State, s.Detail = model.SpaceUnknown, "etcd does not respond"
+	case !reported:
+		s.State, s.Detail = model.SpaceUnknown, "the agent does not respond"
+	case r.NeedsRequest && !p.Next.Space.Report.Requested:
+		s.State = model.SpaceNeedsRequest
+	case r.StillFull && r.Defragmented >= compacted(h.Value):
+		s.State = model.SpaceStillFull
+	}
+	return s
+}
+
+// reportOf returns the report of a member's agent, and whether there is a recent one.
+func reportOf(p *know.Pass, m model.Member) (model.SpaceReport, bool) {
+	if m.ID == p.Own {
+		return p.Next.Space.Report, true
+	}
+	if f := p.View.Peers[p.List.Instance(m)]; know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
+		return f.Value.Space, true
+	}
+	return model.SpaceReport{}, false
+}
+
+func nameOf(p *know.Pass, m model.Member) string {
+	return cmp.Or(string(p.List.Instance(m)), "member "+m.ID.String())
 }

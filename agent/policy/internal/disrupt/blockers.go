@@ -157,8 +157,15 @@ func BlockedByHolder(p *know.Pass, member model.Member, ignoredReason model.Lock
 type Holders []model.Holder
 
 // HoldersInProgress returns the nodes that have marked their slot of the lock as in progress.
+// During the NOSPACE alarm, a published turn to defragment replaces the lock.
 func HoldersInProgress(p *know.Pass) Holders {
-	return slices.DeleteFunc(slices.Clone(p.View.Lock.Value.Holders), func(h model.Holder) bool { return h.Phase != model.InProgress })
+	all := slices.DeleteFunc(slices.Clone(p.View.Lock.Value.Holders), func(h model.Holder) bool { return h.Phase != model.InProgress })
+	for _, m := range p.List.Members {
+		if id := p.List.Instance(m); p.View.Peers[id].Known() && p.View.Peers[id].Value.Space.Turn {
+			all = append(all, model.Holder{Instance: id, Member: m.ID, Reason: model.LockForDefrag, Phase: model.InProgress})
+		}
+	}
+	return all
 }
 
 // Has reports whether an instance is one of the holders.

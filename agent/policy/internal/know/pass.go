@@ -26,6 +26,9 @@ type Pass struct {
 	Expires [model.NumSources]time.Time
 	TooOld  [model.NumSources]bool
 
+	// Spaces has the state of each member's database during the NOSPACE alarm. Otherwise it is nil.
+	Spaces []model.MemberSpace
+
 	// IsBlocked reports whether something prevents this node from using or acquiring the lock.
 	IsBlocked bool
 	// IsWaiting reports whether this node waits for the lock.

@@ -6,6 +6,7 @@
 //     terminating instance does not respond, its voter is removed before the hook expires. The lock of
 //     a terminated instance is released.
 //   - learner.go promotes a learner that has caught up, and removes one that makes no progress.
+//   - alarm.go ends the NOSPACE alarm when all databases are safely below their quotas.
 //   - endpoint.go keeps the addresses of the serving voters in the DNS record for clients.
 //   - image.go writes the image for new instances.
 //   - backups.go chooses the node that uploads backups. The next node takes over if that agent is

@@ -29,7 +29,8 @@ func coordinatorElsewhere(p *know.Pass) bool {
 // Decide returns the next step of the cluster maintenance, if this agent is the
 // coordinator.
 func Decide(p *know.Pass) model.Verdict {
-	steps := []clusterStep{removeDeadMembers, removeAbandoned, removeReplaced, removeStaleLocks, fence.UpdateTag, handleLearner, reportMissingVoters, updateClientName, updateImage}
+	steps := []clusterStep{removeDeadMembers, removeAbandoned, removeReplaced, removeStaleLocks, endAlarm,
+		fence.UpdateTag, handleLearner, reportMissingVoters, updateClientName, updateImage}
 	switch {
 	case p.Coordinator:
 	case coordinatorElsewhere(p):

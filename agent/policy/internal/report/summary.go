@@ -71,12 +71,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 	case s.Voters == 0:
 		s.SummarizeMissingCluster(verdicts[model.ConcernJoin])
 	case full != "":
-		s.State, s.MayFail, s.Reason = model.ClusterDown, 0, model.Reason(model.WarnNoSpaceAlarm)
-		s.Cause = "the database of " + full + " is full"
-		s.Do, s.Command = "Compact etcd's history, defragment each member, then disarm the alarm", "quorumd explain "+model.WarnNoSpaceAlarm
-		if p.Config.Defrag.FreePercent > 0 {
-			s.Do = "Compact etcd's history, unless that happens automatically; the agents do the rest"
-		}
+		summarizeFull(p, &s, full, verdicts[model.ConcernReboot])
 	case s.Healthy == 0:
 		summarizeDown(p, &s, verdicts[model.ConcernElection])
 	case len(unhealthy) > 0 && cannotCheck(p, unhealthy):

@@ -56,12 +56,14 @@ func Warnings(p *know.Pass) []model.Warning {
 		capacityWarning(p, warn)
 		join.VersionWarnings(p, warn)
 		alarmWarnings(p, warn)
+		quotaWarning(p, warn)
 	}
 	reboot.PauseWarnings(p, warn)
 	reboot.RepeatedWarnings(p, warn)
 	reboot.ScheduledWarning(p, warn)
 	reboot.RebooterWarnings(p, warn)
 	machineWarnings(p, warn)
+	recoverySpaceWarning(p, warn)
 	certificateWarnings(p, warn)
 	clientCertificateWarnings(p, warn)
 	WriteWarnings(p, warn)
@@ -109,7 +111,7 @@ func alarmWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	for _, m := range p.List.Members {
 		h := p.View.Health[m.ID]
 		if h.Known() && h.Value.NoSpace {
-			warn(model.WarnNoSpaceAlarm, "the database of member %s (%s) is full: compact etcd's history, defragment each member, then disarm the alarm; a restart does not help", m.ID, p.List.Instance(m))
+			warn(model.WarnNoSpaceAlarm, "the database of member %s (%s) is full, so etcd refuses writes; for the next step, run: quorumd status", m.ID, p.List.Instance(m))
 		}
 		if h.Known() && h.Value.Corrupt {
 			warn(model.WarnCorruptAlarm, "the data of member %s (%s) is corrupt: remove the member and let the node join again; never copy this data", m.ID, p.List.Instance(m))

@@ -1,0 +1,143 @@
+package defrag
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// MakeRoom returns the next step to defragment this node's member during the NOSPACE alarm. The
+// Reason is Idle if no agent has such work. The member keeps running, because only the lock allows
+// to stop a voter, and because no client can write anyway.
+func MakeRoom(p *know.Pass) model.Verdict {
+	pending := slices.IndexFunc(p.Spaces, func(s model.MemberSpace) bool { return s.State == model.SpacePending })
+	ver := model.Verdict{Reason: model.NoSpaceAlarm}
+	switch {
+	case p.Spaces == nil || p.Own == 0:
+		return model.Verdict{Reason: model.Idle}
+	case needsDefrag(p):
+		ver = defragmentInTurn(p)
+	case pending >= 0:
+		ver.Detail = "waiting for the defragmentation of " + p.Spaces[pending].Name
+	default:
+		return model.Verdict{Reason: model.Idle}
+	}
+	ver.Tasks = append(ver.Tasks, model.PollFast{})
+	return ver
+}
+
+// trackTurn decides whether this agent publishes that it is its turn. Two agents can do that at the
+// same time. The one with the higher member id then withdraws, and both wait in TurnBlocker.
+func trackTurn(p *know.Pass) {
+	s := &p.Next.Space
+	was := s.Report.Turn
+	s.Report.Turn = was && mayStillDefragment(p) || needsDefrag(p) && cannotTakeTurn(p) == ""
+	switch {
+	case !s.Report.Turn || !was:
+		s.TurnPublished = time.Time{}
+	case s.TurnPublished.IsZero(): // the agent has published the previous decision
+		s.TurnPublished = p.Now
+	}
+}
+
+// mayStillDefragment reports whether a request of this agent can keep its member from serving.
+func mayStillDefragment(p *know.Pass) bool {
+	if f := p.View.InFlight; f != nil && f.Action.Kind() == (model.Defragment{}).Kind() {
+		return true
+	}
+	if until := p.Next.Space.LateUntil; p.Now.Before(until) {
+		p.Recheck = model.FirstOf(p.Recheck, until)
+		return true
+	}
+	return false
+}
+
+// cannotTakeTurn returns why this node must leave the turn to others, or "" if it can take it.
+func cannotTakeTurn(p *know.Pass) string {
+	if _, terminating := p.InstanceTerminating(); terminating {
+		return "this node leaves the cluster"
+	}
+	if why := NoRoom(p); why != "" {
+		return why
+	}
+	for _, h := range p.View.Lock.Value.Holders {
+		if h.Phase == model.InProgress || h.Instance == p.View.Self.Instance {
+			return fmt.Sprintf("%s holds the lock (%s)", h.Instance, h.Reason)
+		}
+	}
+	for _, m := range p.List.Members {
+		r, reported := reportOf(p, m)
+		switch {
+		case m.Learner:
+		case m.ID < p.Own && r.Turn:
+			return "waiting for the defragmentation of " + nameOf(p, m)
+		case !p.IsHealthy(m, p.Config.StaleAfter):
+			return nameOf(p, m) + " does not serve"
+		case m.ID != p.Own && p.TerminatingInstance(p.List.Instance(m)): // it leaves without the lock
+			return nameOf(p, m) + " leaves the cluster"
+		case !reported && !hasRoom(p, p.View.Health[m.ID].Value):
+			return "the agent of " + nameOf(p, m) + " does not respond"
+		}
+	}
+	return ""
+}
+
+// TurnBlocker returns why this node must not begin a defragmentation during the alarm, or "" if it
+// can. It needs reports that it has requested after it published its own turn. So of two agents
+// that take the turn, at least one sees the other. The agent of a member with room never takes it.
+func TurnBlocker(p *know.Pass) string {
+	published := p.Next.Space.TurnPublished
+	if published.IsZero() {
+		p.TooOld[model.SourcePeers] = true
+		return "this node has not published its turn yet"
+	}
+	for _, m := range p.List.Members {
+		if m.Learner {
+			continue
+		}
+		f, h := p.View.Peers[p.List.Instance(m)], p.View.Health[m.ID]
+		switch {
+		case m.ID != p.Own && f.Known() && f.Value.Space.Turn:
+			return "waiting for the defragmentation of " + nameOf(p, m)
+		case !p.IsHealthy(m, p.Config.FreshWithin) || !know.ReadSince(p, model.SourceHealth, h, published):
+			return "checking " + nameOf(p, m) + " again"
+		case m.ID != p.Own && (f.Known() || !hasRoom(p, h.Value)) && !know.ReadSince(p, model.SourcePeers, f, published):
+			return "reading the report of " + nameOf(p, m) + " again"
+		}
+	}
+	return ""
+}
+
+func defragmentInTurn(p *know.Pass) model.Verdict {
+	defragments := model.Verdict{Reason: model.Defragmenting, Detail: "the database of this node's member is full"}
+	if p.View.InFlight != nil && p.View.InFlight.Action.Kind() == (model.Defragment{}).Kind() {
+		return defragments
+	}
+	why := cannotTakeTurn(p)
+	if why == "" {
+		why = TurnBlocker(p)
+	}
+	switch {
+	case why != "":
+		return model.Verdict{Reason: model.NoSpaceAlarm, Detail: why}
+	case !p.ListIsFresh():
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the member list again"}
+	case !p.LockIsFresh():
+		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}
+	}
+	if ver := disrupt.NoOtherLeader(p); ver.Reason != "" {
+		return ver
+	}
+	// Until the next probe, the size is that from before the last defragmentation.
+	own := p.View.Health[p.Own]
+	if !know.ReadSince(p, model.SourceHealth, own, p.View.Outcomes[model.Defragment{}.Key()].Ended) {
+		return defragments
+	}
+	p.Next.Space.Attempted, p.Next.Space.Compacted = p.Now, compacted(own.Value)
+	defragments.Action = model.Defragment{ClientURL: p.View.MemberURL()}
+	return defragments
+}

@@ -1,0 +1,113 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// summarizeFull explains what the NOSPACE alarm waits for. The parameter raisedBy names the member
+// that has raised it, and step is the verdict of this node's own defragmentation.
+func summarizeFull(p *know.Pass, s *model.Summary, raisedBy string, step model.Verdict) {
+	s.State, s.MayFail, s.Reason = model.ClusterDown, 0, model.Reason(model.WarnNoSpaceAlarm)
+	s.Cause = "the database of " + raisedBy + " is full"
+	if p.Spaces == nil {
+		s.Do, s.Command = "To see what the alarm waits for, run on a node with a member", "quorumd status"
+		return
+	}
+	switch m := firstToSolve(p.Spaces); m.State {
+	case model.SpaceFailed:
+		s.Cause += fmt.Sprintf(", and %s cannot be defragmented: %s", m.Name, m.Detail)
+		s.Do = "Correct this error on " + m.Name + ", and the agents continue"
+	case model.SpaceUnknown:
+		s.Cause += fmt.Sprintf(", and on %s, %s", m.Name, m.Detail)
+		s.Do, s.Command = "If this stays, run on "+m.Name, "quorumd doctor"
+	case model.SpaceNeedsRequest:
+		s.Do, s.Command = "Defragment the members, and the agents end the alarm", model.DefragAllCommand
+		if h := p.View.Health[m.Member].Value; hasHistory(p, h) {
+			s.Do = "Compact etcd's history (" + model.CompactCommand(h.Revision) + "), unless that has just happened. Then defragment the members"
+		}
+	case model.SpacePending:
+		if step.Reason == model.NoSpaceAlarm && step.Detail != "" {
+			s.Cause += "; " + step.Detail
+		}
+		s.Do = "Wait until the agents have defragmented the members, one after the other"
+	case model.SpaceStillFull:
+		summarizeStillFull(p, s, m)
+	default:
+		s.Cause = "the NOSPACE alarm is still active, although no database is full any more"
+		s.Do = "Wait some seconds, because the agents end the alarm"
+	}
+}
+
+// firstToSolve returns the member that keeps the alarm from ending, or zero if all have room.
+func firstToSolve(all []model.MemberSpace) model.MemberSpace {
+	for _, state := range []model.SpaceState{model.SpaceFailed, model.SpaceUnknown, model.SpaceNeedsRequest, model.SpacePending, model.SpaceStillFull} {
+		if i := slices.IndexFunc(all, func(m model.MemberSpace) bool { return m.State == state }); i >= 0 {
+			return all[i]
+		}
+	}
+	return model.MemberSpace{}
+}
+
+// hasHistory reports whether a member still has revisions from before the alarm. It ignores later
+// ones, because leases that expire create revisions all the time.
+func hasHistory(p *know.Pass, h model.Health) bool { return h.Compacted < p.Next.Space.Revision }
+
+// summarizeStillFull explains why a member has no room after its defragmentation.
+func summarizeStillFull(p *know.Pass, s *model.Summary, m model.MemberSpace) {
+	h := p.View.Health[m.Member].Value
+	s.Command = "quorumd explain " + model.WarnNoSpaceAlarm
+	switch {
+	case hasHistory(p, h):
+		s.Cause = "the database of " + m.Name + " is full"
+		s.Do, s.Command = "Compact etcd's history, and the agents do the rest. Clients can then no longer read older revisions", model.CompactCommand(h.Revision)
+	case h.Quota == 0:
+		s.Cause = fmt.Sprintf("the database of %s has %s after a compaction and a defragmentation, and its quota cannot be read", m.Name, mebibytes(h.DBSize))
+		s.Do = "If the quota is higher, end the alarm yourself. Otherwise delete keys, or raise the quota. The steps are in"
+	default:
+		s.Cause = fmt.Sprintf("live data fills the quota: after a compaction and a defragmentation, the database of %s has %s of %s",
+			m.Name, mebibytes(h.DBSize), mebibytes(h.Quota))
+		s.Do = "Delete keys and compact again, or raise the quota. The steps are in"
+	}
+}
+
+// quotaWarning warns about the database that is nearest to its quota, from 80 % on. etcd compares the
+// size of the file with the quota, even if most of the file is free.
+func quotaWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+	if p.NoSpace() {
+		return
+	}
+	var fullest model.Member
+	var share float64
+	for _, m := range p.List.Members {
+		// Use the last known size, so that the warning and its alert continue while a member restarts.
+		if h := p.View.Health[m.ID].Value; h.Quota > 0 && float64(h.DBSize)/float64(h.Quota) > share {
+			fullest, share = m, float64(h.DBSize)/float64(h.Quota)
+		}
+	}
+	if share < nearQuota {
+		return
+	}
+	h := p.View.Health[fullest.ID].Value
+	advice := "compact etcd's history or delete keys, or raise the quota"
+	if float64(h.DBInUse) < nearQuota*float64(h.Quota) {
+		advice = "to free the rest, run: " + model.DefragAllCommand
+	}
+	warn(model.WarnNearQuota, "the database of member %s (%s) has %d %% of its quota of %s, and etcd refuses writes at 100 %%; %s are in use; %s",
+		fullest.ID, p.List.Instance(fullest), int(100*share), mebibytes(h.Quota), mebibytes(h.DBInUse), advice)
+}
+
+// nearQuota is the share of the quota at which the agents begin to warn.
+const nearQuota = 0.8
+
+// recoverySpaceWarning warns while there is still time to enlarge the disk.
+func recoverySpaceWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+	if d := p.View.Data.Value; d.NoRecoverySpace != "" && d.LowSpace == "" {
+		warn(model.WarnNoRecoverySpace, "%s; after a loss of the quorum, etcd would stay down: free some space or enlarge the disk", d.NoRecoverySpace)
+	}
+}
+
+func mebibytes(bytes int64) string { return fmt.Sprintf("%d MiB", (bytes+1<<19)>>20) }

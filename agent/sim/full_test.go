@@ -1,0 +1,76 @@
+package sim
+
+import (
+	"testing"
+	"time"
+)
+
+func withDefrag(w *world) { w.cfg.Defrag.FreePercent = 50 }
+
+// fillAndCompact fills the databases, and compacts two minutes later. The live data is this
+// percentage of the quota.
+func (w *world) fillAndCompact(percent int64) {
+	c := w.current()
+	c.raiseAlarm()
+	w.wait(2 * time.Minute)
+	c.compact(c.contents.size / 100 * percent)
+}
+
+// The scenes with full databases.
+var (
+	mostDataIsLive = scene{5, withDefrag, func(w *world, _ []*machine) { w.fillAndCompact(60) }}
+	quotaIsRaised  = scene{3, withDefrag, func(w *world, _ []*machine) {
+		w.fillAndCompact(97)
+		w.wait(3 * time.Minute)
+		w.raiseQuota()
+	}}
+)
+
+// TestFullDatabases checks that the agents end the alarm. No operator does that in these scenes.
+func TestFullDatabases(t *testing.T) {
+	for name, s := range map[string]scene{
+		"most data is live":   mostDataIsLive,
+		"the quota is raised": quotaIsRaised,
+		"an operator requests the defragmentation, and that agent restarts": {3, nil, func(w *world, all []*machine) {
+			w.fillAndCompact(60)
+			w.current().requestInAlarm()
+			w.wait(10 * time.Second)
+			all[1].restartAgent(time.Second)
+		}},
+		"all agents restart after the defragmentations": {3, withDefrag, func(w *world, all []*machine) {
+			w.fillAndCompact(60)
+			w.when(func() bool { return !w.current().atQuota() }, func() {
+				for _, m := range all {
+					m.restartAgent(time.Minute)
+				}
+			})
+		}},
+		"a node reboots when the alarm begins": {3, func(w *world) { withReboots(w); withDefrag(w) }, func(w *world, all []*machine) {
+			w.installUpdate(all[1])
+			w.when(func() bool { return !all[1].on }, func() { w.fillAndCompact(60) })
+		}},
+		"all nodes are replaced by nodes with a higher quota": {3, nil, func(w *world, all []*machine) {
+			w.fillAndCompact(97)
+			w.quotas = quotas{launch: 8 * dbSize, old: map[*machine]int64{all[0]: 4 * dbSize, all[1]: 4 * dbSize, all[2]: 4 * dbSize}}
+			for _, m := range all {
+				w.groupTerminates(m)
+				w.wait(12 * time.Minute)
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for seed := range uint64(3) {
+				w := s.run(Options{Seed: seed})
+				r, c := w.result(), w.current()
+				if len(r.Violations) > 0 || c.noSpace || c.contents.revision == 0 || c.voters() != s.voters {
+					t.Errorf("seed %d: the alarm is active: %t, %d voters, violations %v; want no alarm and %d voters", seed, c.noSpace, c.voters(), r.Violations, s.voters)
+					for _, line := range r.Transcript[max(0, len(r.Transcript)-60):] {
+						t.Log(line)
+					}
+					return
+				}
+			}
+		})
+	}
+}
