@@ -34,6 +34,9 @@ to other members. If that is not possible or not safe, etcd defragments its data
 runs, and the member's clients wait. Nothing begins without room for a copy of the database.
 'quorumd status' shows what the node waits for.
 
+While a database is full, etcd cannot store the lock. The agents then defragment only the full
+members, one after the other, without stopping etcd. They end the alarm when all have room.
+
 To do this automatically, set defrag.free_percent in the configuration.`,
 		Example: `  quorumd defrag
   quorumd defrag --all`,
@@ -73,6 +76,9 @@ const defragEvery = time.Second
 // defragAll requests the defragmentation of all members, and reports the result of each one.
 func (u *ui) defragAll(ctx context.Context, agent *control.Client) error {
 	left, err := agent.RequestDefrags(ctx)
+	if isNoSpace(err) {
+		return u.defragFull(ctx, agent)
+	}
 	if err != nil {
 		return err
 	}

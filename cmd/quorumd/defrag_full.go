@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+)
+
+// isNoSpace reports whether the agent has passed on etcd's error for a write during the NOSPACE alarm.
+func isNoSpace(err error) bool {
+	return err != nil && strings.Contains(err.Error(), rpctypes.ErrNoSpace.Error())
+}
+
+// defragFull does the work of defragAll during the NOSPACE alarm. etcd cannot store the request, so
+// the agent on this node publishes it, and its status shows the progress.
+func (u *ui) defragFull(ctx context.Context, agent *control.Client) error {
+	// An older status can lack the alarm, or a compaction that the operator has just made.
+	began := time.Now()
+	if _, err := awaitStatus(ctx, agent, began); err != nil {
+		return err
+	}
+	if _, err := agent.Submit(ctx, control.Request{Kind: string(model.RequestDefragAll)}); err != nil {
+		return err
+	}
+	u.say("A database is full. The agents defragment the full members, one after the other, and end the alarm. They continue if you interrupt this command.")
+	f := fullProgress{u: u, shown: map[string]model.SpaceState{}}
+	for {
+		s, err := awaitStatus(ctx, agent, time.Now())
+		if err != nil {
+			return err
+		}
+		if done, err := f.show(s); done {
+			return err
+		}
+	}
+}
+
+// awaitStatus returns the first status with a probe of etcd that began after a given time. If no
+// member responds, it returns the status after probeWithin.
+func awaitStatus(ctx context.Context, agent *control.Client, after time.Time) (peer.Status, error) {
+	const probeWithin = 10 * time.Second
+	tick := time.NewTicker(defragEvery / 4)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return peer.Status{}, context.Cause(ctx)
+		case <-tick.C:
+		}
+		s, err := agent.Status(ctx)
+		if err != nil || time.Since(after) > probeWithin || slices.ContainsFunc(s.Facts, func(f peer.Fact) bool {
+			return strings.HasPrefix(f.Name, peer.FactHealth) && f.Observed && f.AgeSeconds < s.Decision.Time.Sub(after).Seconds()
+		}) {
+			return s, err
+		}
+	}
+}
+
+// fullProgress prints each member's result once.
+type fullProgress struct {
+	u *ui
+	// names are the members in the order of the status, and shown has the last state of each.
+	names []string
+	shown map[string]model.SpaceState
+}
+
+// show prints what has changed in a status, and reports whether the command is done.
+func (f *fullProgress) show(s peer.Status) (done bool, err error) {
+	if s.Space == nil {
+		if s.Cluster.State == string(model.ClusterDown) || s.Cluster.State == string(model.ClusterUnknown) {
+			return false, nil // the agent has just restarted, or no member responds
+		}
+		for _, name := range f.names { // the agents end the alarm only when all members have room
+			f.print(peer.MemberSpace{Name: name, State: model.SpaceEnough, Defragmented: true})
+		}
+		f.u.say("The alarm has ended.")
+		return true, nil
+	}
+	open, full := len(s.Space.Members) == 0, false
+	for _, m := range s.Space.Members {
+		f.print(m)
+		switch m.State {
+		case model.SpaceFailed:
+			err = fmt.Errorf("%s was not defragmented, so the alarm stays", clean(m.Name))
+		case model.SpaceNeedsRequest:
+			err = fmt.Errorf("the agent has restarted, and has lost the request; run again: %s", model.DefragAllCommand)
+		case model.SpaceStillFull:
+			full = true
+		case model.SpaceEnough:
+		default:
+			open = true
+		}
+	}
+	if err != nil || open || !full {
+		return err != nil, err
+	}
+	f.u.say("The alarm stays: %s. %s: %s", clean(s.Cluster.Text), clean(s.Cluster.Do), clean(s.Cluster.Command))
+	return true, nil
+}
+
+func (f *fullProgress) print(m peer.MemberSpace) {
+	was, known := f.shown[m.Name]
+	if !known {
+		f.names = append(f.names, m.Name)
+	}
+	if was == m.State || was == model.SpaceEnough || was == model.SpaceStillFull {
+		return
+	}
+	f.shown[m.Name] = m.State
+	switch {
+	case m.State == model.SpaceUnknown:
+		f.u.say("Waiting for %s, where %s.", clean(m.Name), clean(m.Detail))
+	case m.State == model.SpaceFailed:
+		fmt.Fprintf(f.u.out, "%s: %s\n", clean(m.Name), clean(m.Detail))
+	case m.State == model.SpaceEnough && !m.Defragmented && !known:
+		fmt.Fprintf(f.u.out, "%s: not needed, because its database is not full\n", clean(m.Name))
+	case m.State == model.SpaceEnough, m.State == model.SpaceStillFull:
+		fmt.Fprintf(f.u.out, "%s: %s\n", clean(m.Name), defragDone)
+	}
+}
