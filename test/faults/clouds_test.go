@@ -6,18 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
 )
 
 // deadlineWithoutLock terminates a node that cannot acquire the lock in time. Another node holds
@@ -150,114 +141,6 @@ func longWait(d time.Duration) func(*world) error {
 		}
 		return errors.Join(err, unlock(), w.reasonGiven(leaver, "AwaitLock"))
 	}
-}
-
-// quota is the maximum size of etcd's database in bytes. It is small, so that a test can quickly
-// fill the database.
-const quota = 8 << 20
-
-// fullDatabase fills etcd's database until etcd raises the NOSPACE alarm and refuses writes. Then
-// it terminates the leader's instance. The leader's node must leave without the lock, because etcd
-// also refuses to write the lock. The replacement joins after an operator has freed space and
-// disarmed the alarm.
-func fullDatabase(w *world) error {
-	leader := get(w.Leader(w.ctx))
-	client := get(w.Client(w.Endpoints()...))
-	defer client.Close()
-	must(w.fillDatabase(client))
-	must(w.await(leader+" to report the NOSPACE alarm", func() error {
-		// Do not check which member has raised the alarm, because any database can be the first to
-		// be full.
-		s, err := w.Status(w.ctx, leader)
-		if err == nil && !slices.ContainsFunc(s.Decision.Warnings, func(w peer.Warning) bool { return w.Name == model.WarnNoSpaceAlarm }) {
-			err = errors.New("the agent does not report the NOSPACE alarm")
-		}
-		return err
-	}))
-	must(w.Terminate(leader))
-	get(w.awaitEvent(fakeaws.HookCompleted, leader))
-	now := get(w.Members(w.ctx))
-	if now[leader] != nil || now.Voters() != 2 {
-		return fmt.Errorf("the members are %s, want two members without %s, which has left", now, leader)
-	}
-	lines := get(w.Host(leader).Journal())
-	if slices.ContainsFunc(lines, func(l hosts.Line) bool { return l.Action == "acquire-lock" }) {
-		return errors.New("the agent tried to acquire the lock, although etcd refuses all writes during the alarm")
-	}
-	if alarms := get(client.AlarmList(w.ctx)); len(alarms.Alarms) == 0 {
-		return errors.New("the NOSPACE alarm ended before the test freed space")
-	}
-	return w.makeRoom(now)
-}
-
-// filling is the prefix of the keys with which a test fills the database.
-const filling = "filling/"
-
-// fillDatabase writes until etcd refuses a write.
-func (w *world) fillDatabase(client *clientv3.Client) error {
-	value := strings.Repeat("x", 256<<10)
-	for n := range 4 * quota / len(value) {
-		_, err := client.Put(w.ctx, fmt.Sprintf("%s%d", filling, n), value)
-		if errors.Is(err, rpctypes.ErrNoSpace) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return errors.New("the database never became full")
-}
-
-// makeRoom frees space in the databases, with the steps that agent/explain describes for
-// NoSpaceAlarm.
-func (w *world) makeRoom(members fleet.Members) error {
-	var urls []string
-	for _, m := range members {
-		urls = append(urls, m.ClientURLs...)
-	}
-	client := get(w.Client(urls...))
-	defer client.Close()
-	resp := get(client.Delete(w.ctx, filling, clientv3.WithPrefix()))
-	return fleet.FreeSpace(w.ctx, client, urls, resp.Header.Revision, quota)
-}
-
-// fullCompacted fills etcd's database until etcd raises the NOSPACE alarm. Then it deletes the data
-// and compacts the history. The agents must defragment one member after the other, and disarm the
-// alarm.
-//
-// The test stops the agents until the compaction has ended. An agent that defragments too early
-// frees too little space, and tries again only after minutes.
-func fullCompacted(w *world) error {
-	client := get(w.Client(w.Endpoints()...))
-	defer client.Close()
-	for _, h := range w.threeHosts() {
-		must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
-	}
-	members := get(w.Members(w.ctx))
-	for name := range members {
-		get(client.Put(w.ctx, "compacted/"+name, ""))
-	}
-	must(w.fillDatabase(client))
-	get(client.Delete(w.ctx, filling, clientv3.WithPrefix()))
-	for name, m := range members {
-		// Each member compacts only its own database before it responds, so send a request to each
-		// member. Each request needs a new revision, because etcd does not compact a revision
-		// twice.
-		one := get(w.Client(m.ClientURLs...))
-		defer one.Close()
-		resp := get(one.Delete(w.ctx, "compacted/"+name))
-		get(one.Compact(w.ctx, resp.Header.Revision, clientv3.WithCompactPhysical()))
-	}
-	if alarms := get(client.AlarmList(w.ctx)); len(alarms.Alarms) == 0 {
-		return errors.New("the NOSPACE alarm ended before the test started the agents")
-	}
-	for _, h := range w.threeHosts() {
-		must(h.Machine().StartUnit(hosts.AgentUnit))
-	}
-	return w.await("etcd to accept writes", func() error {
-		_, err := client.Put(w.ctx, filling+"last", "")
-		return err
-	})
 }
 
 // killFollower kills the etcd of a follower, and systemd starts it again.

@@ -204,7 +204,7 @@ func (w *world) noRestart(reason model.Reason) error {
 func fullAndStuck(w *world) error {
 	client := get(w.Client(w.Endpoints()...))
 	defer client.Close()
-	must(w.fillDatabase(client))
+	must(w.fillDatabase(client, 100))
 	members := get(w.Members(w.ctx))
 	w.CutLinks(true)
 	err := w.noRestart(model.NoSpaceAlarm)

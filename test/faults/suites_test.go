@@ -77,10 +77,11 @@ func suites() []suite {
 			{name: "the etcd of a follower killed", run: killFollower},
 		}},
 		{name: "full database", cfg: smallQuota, scenarios: []scenario{
-			{name: "the leader terminated, then the database compacted", within: 2 * time.Minute, run: fullDatabase},
+			{name: "the leader replaced, then a compaction and defrag --all", within: 2 * time.Minute, run: fullDatabase},
 		}},
 		{name: "full database, automatic defragmentation", cfg: smallQuotaDefrag, scenarios: []scenario{
 			{name: "the history compacted, then all members defragmented", within: 2 * time.Minute, run: fullCompacted},
+			{name: "live data fills the quota, then the quota raised", within: 3 * time.Minute, run: fullOfLiveData},
 		}},
 	})
 }
@@ -130,11 +131,6 @@ func slowLinks(c *hosts.Config) { c.Links = hosts.Links{Delay: 50 * time.Millise
 // smallQuota limits the size of etcd's database, so that the writes of one second fill it.
 func smallQuota(c *hosts.Config) {
 	c.EtcdEnv = append(c.EtcdEnv, fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d", quota))
-}
-
-func smallQuotaDefrag(c *hosts.Config) {
-	smallQuota(c)
-	c.AgentEnv = append(c.AgentEnv, "QUORUMD_DEFRAG_FREE_PERCENT=50")
 }
 
 func replaceLate(c *hosts.Config) {
