@@ -25,6 +25,7 @@
 //	poll     the cost of status requests between idle agents, in bytes and CPU time
 //	defrag   how long a client waits for a write while its member is defragmented, compared with
 //	         etcdctl defrag
+//	full     how long a cluster with full databases refuses writes after a compaction
 //	backup   how much longer a write takes while an agent uploads a backup
 //	compress how long a compressed backup takes, compared with etcdctl, zstd and an upload
 //	upload   the memory of an agent that uploads 200 MB and 2 GB to S3; how the time of a backup and
@@ -109,6 +110,7 @@ var parts = []struct {
 	{"stuck", measureStuck},
 	{"poll", measurePoll},
 	{"defrag", measureDefrag},
+	{"full", measureFull},
 	{"backup", measureBackup},
 	{"compress", measureCompress},
 	{"upload", measureUpload},
@@ -143,7 +145,7 @@ func newRoot() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&o.parts, "parts", partNames(), "names of the parts to measure")
-	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave", "stall" and "connected"; the parts "stuck", "defrag" and "recover" take half as many`)
+	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave", "stall" and "connected"; the parts "stuck", "defrag", "full" and "recover" take half as many`)
 	f.DurationVar(&o.idle, "idle", 2*time.Minute, "how long to measure idle agents")
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
