@@ -86,16 +86,13 @@ func (s Store) checkFence(cluster model.ClusterID) error {
 //
 // The parameter self is empty for an instance whose id is not known yet.
 func (s Store) CheckNode(r model.Record, self model.InstanceID, here MachineID) error {
-	if r.Member == 0 || r.Instance.Valid() && (self == "" || self.Valid()) {
-		return nil
-	}
 	p, err := s.lastPermit()
 	switch moved := err == nil && p.Machine != here; {
-	case moved && r.Instance == self:
+	case r.MayRunAs(self, moved):
+		return nil
+	case moved:
 		return fmt.Errorf("member %s ran on another machine (%s), so this disk can be an old copy. To join as a new member, move etcd's data directory and %s away. "+
 			"If you have moved the disk itself, delete only %s and %s in that directory. Then run: systemctl restart quorumd", r.Member, p.Machine, s.Dir, permitFile, withdrawnFile)
-	case moved || r.Instance == self:
-		return nil
 	}
 	return fmt.Errorf("this machine has member %s as the node %s, but quorumd.yaml gives it another name or platform: correct the section platform. "+
 		"To make the change on purpose, delete %s while etcd runs. Then run: systemctl restart quorumd", r.Member, r.Instance, s.path(recordFile))
