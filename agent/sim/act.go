@@ -44,7 +44,7 @@ func (a *agent) begin(d model.Decision) {
 	a.action++
 	a.logf("-> %s (%s) %+v", act.Kind(), reason, act)
 	a.m.recordNeeds(act, a.View.RebootSignals)
-	w.report(Began{Instance: a.m.id, Action: act})
+	w.report(a.began(act))
 	if a.m.delays.chance(w.faultRate(0.004)) {
 		a.m.restartAgent(a.m.delays.between(time.Second, 15*time.Second))
 		return
@@ -128,7 +128,7 @@ func (a *agent) takeEffect(c *call) {
 func isLocal(act model.Action) bool {
 	switch act.(type) {
 	case model.WriteRecord, model.StartEtcd, model.StopEtcd, model.ArchiveData, model.AnswerRequest, model.Reboot,
-		model.SaveSnapshot, model.RestartEtcd, model.ReadLogEnd, model.BuildSuccessor:
+		model.SaveSnapshot, model.RestartEtcd, model.ReadLogEnd, model.BuildSuccessor, model.WriteFence:
 		return true
 	}
 	return false
@@ -243,6 +243,8 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 		}
 		m.w.report(is)
 		m.w.touch(model.SourcePeers)
+	case model.WriteFence:
+		m.writeFence(act.Fence)
 	case model.SaveSnapshot:
 		if m.delays.chance(m.w.faultRate(0.2)) {
 			return errRefused
@@ -270,7 +272,10 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 		}
 		m.disk.allowed = false
 		m.stopUnit()
-		m.reportIfStillStopped()
+		// On the platform static, a node whose member was removed can wait for an operator for days.
+		if act.Pause || m.w.static == nil {
+			m.reportIfStillStopped()
+		}
 	case model.ArchiveData:
 		if !m.etcd.unit.Stopped() {
 			return errRunning
@@ -342,6 +347,7 @@ func (a *agent) effectEtcd(act model.Action, applied func()) error {
 	if c == nil {
 		return errNoServer
 	}
+	a.via = c.id
 	switch act := act.(type) {
 	case model.AddLearner:
 		if err := c.add(act.Instance, act.PeerURL); err != nil {

@@ -119,6 +119,7 @@ type Checker struct {
 	lost        bool // the current cluster has lost its quorum permanently
 	broken      []Violation
 	election    electionSeen
+	static      *staticSeen  // nil on AWS
 	desired     history[int] // the desired capacity that AWS shows
 	// leaving has the instances that AWS shows as terminating.
 	leaving history[[]model.InstanceID]
@@ -338,4 +339,7 @@ func (e Began) check(c *Checker, at time.Duration) {
 		c.fail(at, OneAction, "%s began %T while %T is in progress", e.Instance, e.Action, i.inProgress)
 	}
 	i.inProgress = e.Action
+	if c.static != nil {
+		c.checkBegun(at, e)
+	}
 }

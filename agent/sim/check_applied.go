@@ -9,6 +9,9 @@ import (
 
 // check checks an action against the true state of the world, when the action takes effect.
 func (e Applied) check(c *Checker, at time.Duration) {
+	if c.static != nil {
+		c.checkStatic(at, e)
+	}
 	if c.allowsDisruption(e) {
 		c.decided(at, e)
 		c.checkPause(at, e)

@@ -15,7 +15,7 @@ const (
 func (i Invariant) Class() Class {
 	switch i {
 	case AlarmEnded, BackupsContinue, Converges, DeadLearnerRemoved, FewActions, FreeLockAcquired, HookInTime, LossUnavoidable,
-		QuietAfterLoss, Recovers, RefusedReleasesSlot, StartedAgain:
+		QuietAfterLoss, Recovers, RefusedReleasesSlot, ReplacedStopped, StartedAgain:
 		return Progress
 	}
 	return Safety

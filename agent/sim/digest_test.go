@@ -23,7 +23,7 @@ var digests = flag.Bool("digests", false, "print a digest of all decisions for e
 func TestDigests(t *testing.T) {
 	if *digests {
 		for seed := *from; seed < *from+uint64(*seeds); seed++ {
-			for _, o := range []Options{{Seed: seed}, {Seed: seed, Recover: true}, {Seed: seed, Restore: true}} {
+			for _, o := range []Options{{Seed: seed}, {Seed: seed, Recover: true}, {Seed: seed, Restore: true}, {Seed: seed, Static: true}} {
 				fmt.Println(mode(o), seed, digest(o, policy.Next))
 			}
 		}

@@ -39,7 +39,7 @@ func (m *machine) dataDir() model.Data {
 // guarded reports whether the guard in etcd's unit prevents etcd from starting at boot.
 func (m *machine) guarded() bool {
 	return !m.disk.allowed || m.disk.record.Instance != "" && m.disk.record.Instance != m.id || m.unmounted ||
-		m.disk.record.Replaced(m.dataDir()) || m.disk.record.WrongStart != nil
+		m.disk.record.Replaced(m.dataDir()) || m.disk.record.WrongStart != nil || m.disk.files.moved || m.disk.files.fencedOff(m.disk.record.Cluster)
 }
 
 // snapshot returns a copy of the machine's volume.

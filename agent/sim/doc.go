@@ -36,6 +36,12 @@
 // another group, at any moment (tags.go). Volumes return in new instances, and groups go to zero
 // without a quorum (last_data.go).
 //
+// With Options.Static, there is no AWS (static.go). The agents adopt a running cluster. Machines are
+// off for days, or are replaced under their names. DNS fails or is wrong, and the lists differ
+// (static_faults.go). An operator restores snapshots, also while a majority of the old cluster is off
+// (static_operator.go). check_static.go has the additional invariants. The simulator imitates the
+// adapter of this platform and the command quorumd restore, which have their own tests.
+//
 // A group can keep an unhealthy instance until its replacement is in service. During the outage of a
 // zone, EC2 answers only for the ids of instances in other zones (outage.go).
 //
@@ -60,8 +66,8 @@
 //
 // [Checker] receives events and checks them against the rules. Each rule is an [Invariant], and has
 // a [Class]. One violation of safety ends the run and fails the test. A violation of progress fails
-// a named scenario. It fails TestSeeds, TestRecovery or TestRestore if more than 1 % of the seeds
-// have one. These three tests print the counts of both classes, and one line for each violation.
+// a named scenario. It fails TestSeeds, TestRecovery, TestRestore or TestStatic if more than 1 % of
+// the seeds have one. These tests print the counts of both classes, and one line for each violation.
 //
 // The checker judges only by the world (truth.go). It sees no reason of the policy, and neither it
 // nor the simulated etcd calls a function of package policy. TestChecksTrustOnlyTheWorld enforces
@@ -107,4 +113,6 @@
 //   - A volume returns in an instance whose etcd is too old for its data (group.returnedDisk). That
 //     etcd would refuse to start until an operator installs a newer one.
 //   - A fault happens while an operator installs the agents on an existing cluster (existing.go).
+//   - On the platform static, two machines with one name run at the same time, or a virtual machine
+//     is reset to a snapshot (static_faults.go). The manual forbids both.
 package sim

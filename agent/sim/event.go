@@ -16,6 +16,8 @@ type Event interface {
 type Began struct {
 	Instance model.InstanceID
 	Action   model.Action
+	// MemberOf is the name under which this machine has saved a member, or empty.
+	MemberOf model.InstanceID
 }
 
 // Ended reports that an agent's action has ended, successfully or not. A crash of the agent also
@@ -60,6 +62,11 @@ type Applied struct {
 	Responded     Responded
 	// PausedFor is for how long reboots have been paused for this node, or 0 if they are not.
 	PausedFor time.Duration
+	// Fence is the fence on the instance's disk. Via is the cluster that an action in etcd changes.
+	Fence model.Fence
+	Via   model.ClusterID
+	// StillListed reports whether the cluster of the instance's data still has its member.
+	StillListed bool
 }
 
 // ClusterIs reports the true state of a cluster after a change.

@@ -172,7 +172,13 @@ func (w *world) scenario() {
 	w.at(w.opt.Length, w.heal)
 }
 
-func (w *world) causeFault() { w.causeOneOf(slices.Concat(faults, electionFaults)) }
+func (w *world) causeFault() {
+	if w.static != nil {
+		w.causeOneOf(slices.Concat(staticFaults, electionFaults))
+		return
+	}
+	w.causeOneOf(slices.Concat(faults, electionFaults))
+}
 
 // causeOneOf causes one of these faults. Faults with a higher weight are more likely.
 func (w *world) causeOneOf(all []fault) {
@@ -276,7 +282,7 @@ func (w *world) heal() {
 }
 
 func (w *world) groupTerminates(m *machine) {
-	if m == nil {
+	if m == nil || w.static != nil {
 		return
 	}
 	if i := m.group.find(m.id); i != nil {
@@ -388,6 +394,7 @@ func (w *world) wipe(m *machine, all bool) {
 	m.disk.data = data{}
 	if all {
 		m.disk = w.newDisk()
+		m.reportFence()
 		m.sys.servedNeeds = nil // without its record, the agent is allowed to repeat its last reboots
 	}
 	w.checkQuorum()

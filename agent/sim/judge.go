@@ -18,7 +18,7 @@ func (w *world) judge() {
 		w.check.fail(w.now, FewActions, "the agents needed %d actions after the faults had stopped, want at most %d", w.calmAct, limit)
 		return
 	}
-	if w.lossReason() != "" && !w.backups.needed {
+	if w.static == nil && w.lossReason() != "" && !w.backups.needed {
 		if m := w.recoverable(); m != nil {
 			w.check.fail(w.now, Recovers, "%s has the data of the lost cluster %s, but its agent has not recovered the cluster", m.id, w.current().id)
 			return
@@ -125,6 +125,9 @@ func (w *world) awsSound(since time.Duration) bool {
 
 // problems lists what prevents the cluster from being healthy and complete.
 func (w *world) problems() []string {
+	if w.static != nil {
+		return w.staticProblems()
+	}
 	if !w.plan.launchBefore && slices.ContainsFunc(w.group.items, func(i *item) bool {
 		return i.state == model.StateTerminatingWait && w.lastVoter(i.m)
 	}) {

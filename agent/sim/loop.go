@@ -12,6 +12,8 @@ import (
 type agent struct {
 	// taggedFor is the cluster whose instances the agent reads from EC2.
 	taggedFor model.ClusterID
+	// via is the cluster that has received the last change of this agent.
+	via model.ClusterID
 
 	*core.Core
 	w     *world
@@ -66,7 +68,17 @@ func (m *machine) startAgent() {
 		Instance: m.id, ClusterName: clusterName, Machine: "machine-" + string(m.id), Boot: m.bootID(),
 		PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 	}
-	a := &agent{Core: core.New(m.w.cfg, time.Second, self, m.disk.record, m.clock()), w: m.w, m: m, alive: true,
+	cfg := m.w.cfg
+	if v := m.w.opt.Variant; v != nil && v.Config != nil {
+		v.Config(&cfg)
+	}
+	if m.w.static != nil {
+		var starts bool
+		if self.Instance, starts = m.openStatic(); !starts {
+			return
+		}
+	}
+	a := &agent{Core: core.New(cfg, time.Second, self, m.disk.record, m.clock()), w: m.w, m: m, alive: true,
 		tasks: map[model.Task]int{}, queued: map[bool]*cluster{}, calmActions: map[string]int{}, answers: map[string]func(model.AnswerRequest, bool){}}
 	a.Next, a.requests = a.decide, map[string]model.RequestKind{}
 	m.lowestSkew = min(m.lowestSkew, m.skew)

@@ -72,6 +72,7 @@ type machine struct {
 	certRejected    bool
 	unreadablePeers map[model.InstanceID]bool
 	hidden          hiddenFact
+	node            node
 }
 
 // disk is the part of a machine's state that survives a reboot.
@@ -84,6 +85,7 @@ type disk struct {
 	volume  string                // the id of the volume with the data
 	// rebootRequests counts the reboots that operators have requested from the agent with this disk.
 	rebootRequests int
+	files          nodeFiles
 }
 
 // data is etcd's data directory.
@@ -147,7 +149,7 @@ func (w *world) launch(g *group, d *disk) *machine {
 
 // start boots the machine.
 func (m *machine) start() {
-	if m.on || m.state != model.InstanceRunning {
+	if m.on || m.state != model.InstanceRunning || m.w.now < m.node.offUntil {
 		return
 	}
 	m.on, m.bootedAt = true, m.w.now

@@ -36,6 +36,9 @@ var (
 // result is new.
 func (a *agent) observe(s model.Source) func() bool {
 	began := a.m.clock()
+	if store := a.observeStatic(s, began); store != nil {
+		return store
+	}
 	switch s {
 	case model.SourceGroup:
 		return a.observeGroup(began)
@@ -210,9 +213,11 @@ func (a *agent) observeInstances(began time.Time, ids []model.InstanceID) func()
 // knows reports whether the agent has found another machine's address.
 func (a *agent) knows(o *machine) bool {
 	a.View.Now = a.m.clock()
-	host := core.Host(&a.View, o.id)
+	host := a.hostOf(o.id)
 	return host != "" && (host == o.address() || host == o.name)
 }
+
+func (a *agent) hostOf(id model.InstanceID) string { return core.Host(&a.View, id) }
 
 // server chooses the member that answers a request of this agent to etcd. It never chooses the
 // excluded member. It chooses the agent's own member if no other member serves, and otherwise with

@@ -169,7 +169,7 @@ func (m *machine) runEtcd() {
 		started.Lacks = "its volume is from a snapshot"
 	}
 	c.reportSuccessor(m)
-	if !m.writtenOff { // its old cluster is allowed to start again, because no other agent can prevent that
+	if !m.writtenOff && (m.w.static == nil || c == m.w.current()) { // its old cluster is allowed to start again, because no other agent can prevent that
 		m.w.report(started)
 	}
 	m.etcd.fresh = false

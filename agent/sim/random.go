@@ -24,6 +24,7 @@ const (
 	forOutages                          // the times of outageFaults
 	forPauses                           // the times of pauseFaults
 	forFullDatabases                    // the times at which the databases fill up
+	forStatic                           // the settings of the platform static
 )
 
 // newStream returns a seed's stream with the number n for a purpose.

@@ -42,14 +42,14 @@ func report(t *testing.T, r Result) {
 		for _, l := range r.Transcript {
 			t.Log(l)
 		}
-		t.Logf("replay: go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -v", r.Options.Seed, r.Options.Recover, r.Options.Restore)
+		t.Logf("replay: go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -v", r.Options.Seed, r.Options.Recover, r.Options.Restore, r.Options.Static)
 	}
 }
 
 // TestSeeds runs the real policy on many seeds, for one virtual day on each seed.
 func TestSeeds(t *testing.T) {
 	if *oneSeed >= 0 {
-		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore})
+		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static})
 		if len(r.Violations) == 0 {
 			for _, l := range r.Transcript {
 				t.Log(l)
@@ -80,6 +80,8 @@ type totals struct {
 // mode returns the name of the test that runs seeds with these options.
 func mode(o Options) string {
 	switch {
+	case o.Static:
+		return "TestStatic"
 	case o.Restore:
 		return "TestRestore"
 	case o.Recover:
@@ -95,6 +97,9 @@ const maxTranscripts = 3
 // line for each violation, and the counts, also if the test passes.
 func runSeeds(t *testing.T, o Options) totals {
 	n := *seeds
+	if o.Static {
+		n = *staticSeeds
+	}
 	if testing.Short() {
 		n = min(n, 20)
 	}
@@ -125,7 +130,7 @@ func runSeeds(t *testing.T, o Options) totals {
 	t.Logf("%d decisions, %d actions; %d seeds formed a cluster, %d of them a second one; %d lost the quorum permanently",
 		sum.passes, sum.actions, sum.formed, sum.renewed, sum.lost)
 	if err := sum.verdict(); err != nil {
-		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -v -seed N", err, o.Recover, o.Restore)
+		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -static=%t -v -seed N", err, o.Recover, o.Restore, o.Static)
 	}
 	return sum
 }

@@ -172,7 +172,7 @@ func (w *world) loseLearner() {
 
 // hasLeader reports whether the cluster in the group's tag has a leader.
 func (w *world) hasLeader() bool {
-	return slices.ContainsFunc(w.clusters, func(c *cluster) bool { return c.leader != 0 && w.tagged(c.id.String()) })
+	return slices.ContainsFunc(w.clusters, func(c *cluster) bool { return c.leader != 0 && (w.static != nil || w.tagged(c.id.String())) })
 }
 
 // snapshot returns a random backup of the cluster in the group's tag. If there is none, it makes

@@ -23,6 +23,15 @@ func (a *agent) newCall(act model.Action) *call {
 	return &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
 }
 
+// began describes the agent's machine at the moment when the agent begins an action.
+func (a *agent) began(act model.Action) Began {
+	e := Began{Instance: a.m.id, Action: act}
+	if d := a.m.disk; d.record.Member != 0 && !d.files.moved {
+		e.MemberOf = d.record.Instance
+	}
+	return e
+}
+
 // applied describes the agent's machine at the moment when a call takes effect.
 func (a *agent) applied(c *call) Applied {
 	m, d := a.m, a.m.disk.data
@@ -33,6 +42,7 @@ func (a *agent) applied(c *call) Applied {
 		ClockAdvanced: m.skew - m.lowestSkew,
 	}
 	e.PausedFor = a.pausedFor(c)
+	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.cluster() != nil && m.cluster().find(d.member) != nil
 	if i := m.group.find(m.id); i != nil {
 		e.Launching = i.state == model.StatePendingWait
 	}

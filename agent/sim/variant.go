@@ -9,7 +9,8 @@ import (
 )
 
 // Variant is a policy that is broken on purpose. View changes the facts that Next gets, and Decide
-// changes the decision that Next returns. Invariant is the rule that must catch the broken policy.
+// changes the decision that Next returns. Config changes the settings that Next gets.
+// Invariant is the rule that must catch the broken policy.
 type Variant struct {
 	Name         string
 	Invariant    Invariant
@@ -17,13 +18,16 @@ type Variant struct {
 	Restore      bool // operators restore snapshots in the runs of this policy
 	Overwrite    bool // the backup store accepts a second successor of a lost cluster
 	MarksInPause bool // etcd does not compare the pause when it marks a slot as in progress
+	Static       bool // the runs of this policy are on the platform static
+	AnyName      bool // the agent starts under a changed name, and on a changed machine
+	Config       func(cfg *model.Config)
 	View         func(cfg model.Config, v *model.View)
 	Decide       func(cfg model.Config, v model.View, d *model.Decision)
 }
 
 // Variants lists the broken policies.
 func Variants() []Variant {
-	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), tagVariants(), lastDataVariants(), backupVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), offlineVariants(), fullVariants()), []Variant{
+	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), tagVariants(), lastDataVariants(), backupVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), offlineVariants(), fullVariants(), staticVariants()), []Variant{
 		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
 		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock, Decide: removeUnmarked},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},

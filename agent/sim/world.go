@@ -20,6 +20,8 @@ type Options struct {
 	// Restore terminates all instances after the other faults, and lets operators restore
 	// snapshots.
 	Restore bool
+	// Static runs the agents on the platform static, without AWS (static.go).
+	Static bool
 	// Variant is a broken policy, or nil for the real policy.
 	Variant *Variant
 	// Full keeps the whole transcript, not only its last lines.
@@ -57,6 +59,9 @@ func (o Options) withDefaults() Options {
 		if o.Restore || o.Variant != nil && o.Variant.Restore {
 			o.Length, o.Quiet = 2*time.Hour, 4*time.Hour
 		}
+		if o.Static || o.Variant != nil && o.Variant.Static { // machines return after days
+			o.Length = 66 * time.Hour
+		}
 	}
 	if o.Audit == 0 {
 		o.Audit = 97
@@ -67,7 +72,11 @@ func (o Options) withDefaults() Options {
 // simulate plans the faults of the seed, and runs them.
 func (w *world) simulate() Result {
 	w.planning = true
-	w.scenario()
+	if w.static != nil {
+		w.staticScenario()
+	} else {
+		w.scenario()
+	}
 	w.planning = false
 	w.run(w.opt.Length + w.opt.Quiet)
 	return w.result()
@@ -89,6 +98,8 @@ type world struct {
 	planning bool
 	// etcdDelays is the stream for elections and replication.
 	etcdDelays stream
+
+	static *staticWorld // nil on AWS
 
 	group  *group   // the current group
 	groups []*group // all groups, including one that is being deleted
@@ -158,6 +169,7 @@ func newWorld(o Options) *world {
 	}
 	if v := o.Variant; v != nil {
 		w.opt.Recover, w.opt.Restore = o.Recover || v.Recover, o.Restore || v.Restore
+		w.opt.Static = o.Static || v.Static
 	}
 	w.cfg.Recover = w.opt.Recover || w.opt.Restore
 	w.planBackups()
@@ -171,6 +183,10 @@ func newWorld(o Options) *world {
 	w.cfg.Reboot = w.plan.reboot
 	w.planDefrags()
 	w.check.cfg = w.cfg
+	if w.opt.Static {
+		w.newStatic()
+		return w
+	}
 	w.group = newGroup(w, "sim", w.plan.desired)
 	w.drawExisting()
 	return w
