@@ -39,6 +39,8 @@ HISTORIES ?= 1000
 # FROM, make sweep derives the first seed from the round.
 SEEDS   ?= 2000
 FROM    ?= 0
+# The number of seeds on the platform static. Each of them simulates three days.
+STATIC_SEEDS ?= $(SEEDS)
 # How long make fuzz runs each fuzz test.
 FUZZTIME ?= 40s
 # RUN and PACKAGES select some of the tests. For example: make faults RUN=TestFaults/matrix/leaving,
@@ -104,10 +106,10 @@ lock-histories: etcd
 	$(TEST) ./agent/etcd -run TestHistories -count=1 -timeout 60m -v -histories $(HISTORIES)
 
 # Simulates one day of a group with faults for each of SEEDS seeds. It does this three times: without
-# a loss of the quorum, with such losses, and with the loss of all instances. make test simulates
-# only a few seeds.
+# a loss of the quorum, with such losses, and with the loss of all instances. It also simulates the
+# platform static. make test simulates only a few seeds.
 sim:
-	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore)$$") -count=1 -timeout 60m -seeds $(SEEDS) -from $(FROM)
+	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static)$$") -count=1 -timeout 90m -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS)
 
 # Runs the tests with the race detector. The skipped tests have no concurrent code, or would take
 # ten times longer.
@@ -118,7 +120,7 @@ sim:
 CONCURRENT := $(addprefix ./,agent agent/certs agent/control agent/etcd agent/fleetlock agent/host agent/peer units)
 OTHERS = $(filter-out $(CONCURRENT),$(patsubst github.com/quorumd/quorumd/%,./%,$(shell $(GO) list ./...)))
 race: etcd
-	CGO_ENABLED=1 $(TEST) -race -short -skip '^Test(Variants|Seeds|KnownSeeds|Histories)$$' $(only) $(or $(PACKAGES),./...)
+	CGO_ENABLED=1 $(TEST) -race -short -skip '^Test(Variants|Seeds|Static|KnownSeeds|Histories)$$' $(only) $(or $(PACKAGES),./...)
 
 # -parallel can be high, because a test starts its hosts only when the processors are free
 # (test/start).

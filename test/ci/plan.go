@@ -28,8 +28,9 @@ type plan struct {
 }
 
 const (
-	gateSeeds  = 200  // the gate simulates the first seeds in each mode
-	sweepSeeds = 2000 // default number of seeds of a sweep in each mode
+	gateSeeds       = 200  // the gate simulates the first seeds in each mode
+	gateStaticSeeds = 4    // but few on the platform static, where a seed takes about a second
+	sweepSeeds      = 2000 // default number of seeds of a sweep in each mode
 	// Each round has its own range of seeds for its sweep. The first range begins above all seeds
 	// that the tests name.
 	firstSweepSeed = 10_000_000
@@ -64,7 +65,7 @@ func gatePlan(round int) plan {
 			faults,
 			e2e,
 			{name: "cloud-config-check", lowPriority: true},
-			simulate(0, gateSeeds),
+			simulate(0, gateSeeds, gateStaticSeeds),
 			{name: "emulator-check"},
 		},
 	}}
@@ -77,7 +78,7 @@ func sweepPlan(round int, from int64, n int) plan {
 		from = firstSweepSeed + int64(round)*seedsOfRound
 	}
 	return plan{round: round, sweep: true, phases: [][]part{
-		{simulate(from, n)},
+		{simulate(from, n, n)},
 		{{name: "fuzz", vars: []string{"ROTATION="}}}, // all targets
 		{race},
 		{{name: "etcd-versions"}},
@@ -85,9 +86,11 @@ func sweepPlan(round int, from int64, n int) plan {
 	}}
 }
 
-// simulate returns the part that simulates n seeds in each of the three modes.
-func simulate(from int64, n int) part {
-	return part{name: "sim", vars: []string{fmt.Sprintf("FROM=%d", from), fmt.Sprintf("SEEDS=%d", n)}, lowPriority: true}
+// simulate returns the part that simulates n seeds in each of the three modes of AWS, and static seeds
+// on the platform static.
+func simulate(from int64, n, static int) part {
+	vars := []string{fmt.Sprintf("FROM=%d", from), fmt.Sprintf("SEEDS=%d", n), fmt.Sprintf("STATIC_SEEDS=%d", static)}
+	return part{name: "sim", vars: vars, lowPriority: true}
 }
 
 // only returns the plan with only the named parts.

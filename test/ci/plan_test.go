@@ -29,13 +29,13 @@ func commands(t *testing.T, p plan) string {
 
 // TestPlans checks the plans against the real Makefile.
 func TestPlans(t *testing.T) {
-	const sim = `./agent/sim -run "^Test(Seeds|Recovery|Restore)$" -count=1 -timeout 60m `
+	const sim = `./agent/sim -run "^Test(Seeds|Recovery|Restore|Static)$" -count=1 -timeout 90m `
 	for _, c := range []struct {
 		plan      plan
 		want, not []string
 	}{
-		{gatePlan(3), []string{sim + "-seeds 200 -from 0", " ./agent/sim ./", " vet ./...", "staticcheck -tags e2e,faults,power,packages,systems,terraform ./..."}, []string{"test/fuzz"}},
-		{sweepPlan(4, -1, sweepSeeds), []string{sim + "-seeds 2000 -from 10400000", "test/fuzz", "./test/faults", "./test/e2e"}, nil},
+		{gatePlan(3), []string{sim + "-seeds 200 -from 0 -static-seeds 4", " ./agent/sim ./", " vet ./...", "staticcheck -tags e2e,faults,power,packages,systems,terraform ./..."}, []string{"test/fuzz"}},
+		{sweepPlan(4, -1, sweepSeeds), []string{sim + "-seeds 2000 -from 10400000 -static-seeds 2000", "test/fuzz", "./test/faults", "./test/e2e"}, nil},
 		{sweepPlan(4, 0, 5), []string{sim + "-seeds 5 -from 0"}, nil},
 	} {
 		got := commands(t, c.plan)
