@@ -53,7 +53,7 @@ func tempDirs(dataDir string) []string {
 // resumes returns an interrupted job with the current path of its snapshot. ok is false if the job has
 // another snapshot than next.
 func resumes(old *rebuild.Job, next rebuild.Job) (j rebuild.Job, ok bool) {
-	if old == nil || old.Source != next.Source || old.Source == "" && old.Snapshot != next.Snapshot {
+	if old == nil || old.Source != next.Source {
 		return j, false
 	}
 	j = *old
@@ -83,13 +83,21 @@ func (r *Restore) plan(ctx context.Context, o Options) error {
 	}
 	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
 	r.Job.Snapshot, r.Job.Source, r.Job.NoChecksum = r.snapshot.Path, r.snapshot.ID(), r.snapshot.NoChecksum
-	if old, err := rebuild.Interrupted(dirs); err != nil {
+	return r.checkJob(ctx, o)
+}
+
+// checkJob returns an error if the job must not run now. It replaces the job with an interrupted one
+// that has the same snapshot. That job can be months old, so its checks of the old cluster no longer
+// prove anything.
+func (r *Restore) checkJob(ctx context.Context, o Options) error {
+	old, err := rebuild.Interrupted(r.Job.Dirs)
+	if err != nil {
 		return err
-	} else if job, ok := resumes(old, r.Job); ok {
-		r.Job = job
-		return nil
 	}
-	if err := r.checkCluster(dirs); err != nil && !o.OtherCluster {
+	job, resumed := resumes(old, r.Job)
+	if resumed {
+		r.Job = job
+	} else if err := r.checkCluster(r.Job.Dirs); err != nil && !o.OtherCluster {
 		return err
 	}
 	o.Report("checking that the old cluster is lost")
@@ -97,7 +105,7 @@ func (r *Restore) plan(ctx context.Context, o Options) error {
 	if r.Managed {
 		check = r.checkWithAgent
 	}
-	if err := check(ctx, o); err != nil {
+	if err := check(ctx, o); err != nil || resumed { // an interrupted job can already use its disk space
 		return err
 	}
 	return r.Job.CheckSpace()

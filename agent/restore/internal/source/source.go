@@ -58,12 +58,9 @@ func (s *Snapshot) Close() {
 	}
 }
 
-// ID identifies the content of a temporary copy, whose path differs in each process. It is empty if
-// there is no copy.
+// ID identifies the content. The path does not: that of a temporary copy differs in each process, and
+// the operator can overwrite a file.
 func (s *Snapshot) ID() string {
-	if s.temporary == nil {
-		return ""
-	}
 	c := s.Contents
 	id := fmt.Sprintf("revision %d, entry %d, %d bytes, members", c.Revision, c.Applied, c.Size)
 	for _, m := range c.Members {

@@ -179,7 +179,7 @@ func (f fixture) testFormats(t *testing.T) {
 			if file.Entry != c.entry || stream.Entry != c.entry {
 				t.Errorf("got the entries %q and %q, want %q", file.Entry, stream.Entry, c.entry)
 			}
-			if want := stream.ID(); want == "" || name != "plain" && file.ID() != want {
+			if want := stream.ID(); want == "" || file.ID() != want {
 				t.Errorf("two copies of the snapshot have the ids %q and %q, want the same one", file.ID(), want)
 			}
 		})
