@@ -101,6 +101,7 @@ backup: {url: "s3://my.bucket/etcd/prod", every: 1h, compress: true, rate: 50MiB
   kms_key: alias/etcd, aes256: false, virtual_hosts: true}
 listen: {agents: "10.0.0.1:12382", metrics: "127.0.0.1:19382", status_page: false, fleetlock: "127.0.0.2:12383", fleetlock_users: [root, zincati, "981"], control: /tmp/q.sock}
 state_dir: /data/quorumd
+platform: {kind: aws, nodes: [], srv: "", size: 0, self: ""}
 systemd:
   system_dir: /a
   runtime_dir: /b
@@ -114,8 +115,9 @@ log:
 
 func fullConfig() Config {
 	return Config{
-		Cluster: "prod",
-		Role:    "member",
+		Cluster:  "prod",
+		Role:     "member",
+		Platform: Platform{Kind: PlatformAWS},
 		Etcd: Etcd{
 			Unit:           "etcd.service",
 			VersionCommand: []string{"/opt/bin/etcd-version", "--short"},
@@ -195,7 +197,7 @@ func TestFull(t *testing.T) {
 func TestPolicy(t *testing.T) {
 	night := model.Window{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute}
 	want := model.DefaultConfig()
-	want.LaunchHook, want.TerminateHook = "in", "out"
+	want.EtcdUnit, want.LaunchHook, want.TerminateHook = "etcd.service", "in", "out"
 	want.ReplacementWait, want.LockWait, want.ZeroWait, want.Margin, want.LaunchTimeout = 0, 90*time.Minute, 20*time.Minute, 45*time.Second, time.Hour
 	want.Reboot = model.RebootConfig{Strategy: model.StrategyOff, PauseBetween: 5 * time.Minute, SmallClusters: true, UserGrace: 10 * time.Minute, CheckUnits: true,
 		Windows: model.Windows{{Days: week[:5], Start: 23 * time.Hour, Length: 4 * time.Hour, Zone: time.FixedZone("Europe/Berlin", 0)}, night}}
