@@ -273,7 +273,7 @@ func (e ClusterIs) check(c *Checker, at time.Duration) {
 			r.away, r.freed = false, ""
 		}
 		if s.inProgress(m.Instance) && !e.inProgress(m.Instance) {
-			r.locked = false
+			r.locked, r.defragmented = false, false
 		}
 		if m.Learner {
 			learners++

@@ -76,6 +76,8 @@ type rebootSeen struct {
 	rebooting bool // a reboot has begun or was allowed since the last boot
 	// locked reports whether the node has used its lock in progress to allow a reboot.
 	locked bool
+	// defragmented reports whether the node has defragmented its member under its current lock.
+	defragmented bool
 	// away reports whether the machine went down for a reboot and its member is not up again.
 	away bool
 	// freed is the id of the boot in which an operator released the machine's lock. Until the next
@@ -233,7 +235,7 @@ func (c *Checker) releasedInProgress(at time.Duration, e Applied, s *clusterSeen
 		// The node had no member at the decision, and has only a learner when the request takes effect.
 	case h.Instance != e.Instance:
 		c.fail(at, LockKept, "%s removed the lock of %s, which is not terminated", e.Instance, h.Instance)
-	case h.Reason == model.LockForDefrag && votes && !s.wasUp(c.fresh(at, e), m.ID):
+	case i.reboot.defragmented && votes && !s.wasUp(c.fresh(at, e), m.ID):
 		c.fail(at, LockKept, "%s released its lock after a defragmentation while its member is down", e.Instance)
 	case !i.reboot.locked:
 	case h.Boot == i.reboot.boot && i.reboot.rebooting:

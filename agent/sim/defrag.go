@@ -84,6 +84,7 @@ func (w *world) defragment(m *machine) {
 // member does not respond during that time.
 func (c *Checker) defragmented(at time.Duration, e Applied) {
 	cl, ok := c.clusters[e.DataCluster]
+	c.instance(e.Instance).reboot.defragmented = ok && cl.inProgress(e.Instance)
 	if ok && cl.wasFull(c.fresh(at, e)) {
 		return
 	}
