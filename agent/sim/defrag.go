@@ -26,7 +26,9 @@ func (d data) dbSize() (size, inUse int64) {
 func (c *cluster) defragmentAll() {
 	c.contents.size = 0
 	for _, m := range c.w.machines {
-		m.disk.data.grown = 0
+		if m.disk.data.cluster == c.id {
+			m.disk.data.grown = 0
+		}
 	}
 	c.endNoSpace()
 }
