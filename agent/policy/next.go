@@ -103,6 +103,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	p := &know.Pass{Config: cfg, View: v, Next: st, Now: v.Now}
 	p.List = v.Members.Value
 	join.ClaimLearner(p)
+	join.ClaimNamedMembers(p)
 	p.Listed = know.IsFresh(p, model.SourceMembers, v.Members, cfg.StaleAfter)
 	p.ID, p.MemberUnclear = p.Identify()
 	p.Own = p.ID.Member

@@ -74,3 +74,25 @@ func TestFullDatabases(t *testing.T) {
 		})
 	}
 }
+
+// TestStaticJoinWhileFull checks that a listed node gets its vote back during the alarm, although etcd
+// cannot store which node the new member belongs to. The node stores that after the alarm.
+func TestStaticJoinWhileFull(t *testing.T) {
+	var m *machine
+	w := staticScene(false, func(w *world, all []*machine) {
+		w.fillAndCompact(97)
+		m = all[1]
+		c, before := w.current(), m.disk.data.member
+		w.changeDisk(m, w.newDisk())
+		w.wait(10 * time.Minute)
+		if !c.noSpace || c.voters() != 3 || m.disk.data.member == before {
+			t.Errorf("the alarm is active: %t, with %d voters; want the alarm, and 3 voters with a new member", c.noSpace, c.voters())
+		}
+		c.compact(dbSize)
+		c.requestInAlarm()
+	}).run(Options{Seed: 1, Static: true})
+	report(t, w.result())
+	if c := w.current(); c.noSpace || c.links[m.disk.data.member] != m.id {
+		t.Errorf("the alarm is active: %t, and the links are %v; want no alarm, and a link to %s", c.noSpace, c.links, m.id)
+	}
+}

@@ -25,3 +25,28 @@ func ClaimLearner(p *know.Pass) {
 		}
 	}
 }
+
+// ClaimNamedMembers assigns each member without an instance to the listed node whose name it has, if
+// that node's record confirms the member. On the platform static, a name alone proves nothing, and
+// during the NOSPACE alarm, etcd stores neither the join key nor a link. A voter is assigned only
+// during the alarm, so that its node saves the link afterwards.
+func ClaimNamedMembers(p *know.Pass) {
+	if !p.HasOwnFence() {
+		return
+	}
+	for _, m := range p.List.Members {
+		if m.Name == "" || p.List.Instance(m) != "" || !m.Learner && !p.NoSpace() {
+			continue
+		}
+		node := model.InstanceID(m.Name)
+		member, cluster := p.View.Peers[node].Value.Member, p.View.Peers[node].Value.Cluster
+		if r := p.Record(); node == p.View.Self.Instance {
+			member, cluster = r.Member, r.Cluster
+		}
+		if _, listed := p.View.Group.Value.Find(node); listed && member == m.ID && cluster == p.List.Cluster {
+			links := map[model.MemberID]model.InstanceID{m.ID: node}
+			maps.Copy(links, p.List.Instances) // the view must not change
+			p.List.Instances = links
+		}
+	}
+}
