@@ -24,11 +24,11 @@ func summarizeFull(p *know.Pass, s *model.Summary, raisedBy string, step model.V
 	case model.SpaceUnknown:
 		s.Cause += fmt.Sprintf(", and on %s, %s", m.Name, m.Detail)
 		s.Do, s.Command = "If this stays, run on "+m.Name, "quorumd doctor"
-	case model.SpaceNeedsRequest:
-		s.Do, s.Command = "Defragment the members, and the agents end the alarm", model.DefragAllCommand
-		if h := p.View.Health[m.Member].Value; hasHistory(p, h) {
-			s.Do = "Compact etcd's history (" + model.CompactCommand(h.Revision) + "), unless that has just happened. Then defragment the members"
+		if p.IgnoresTurns(model.InstanceID(m.Name)) && p.View.Health[m.Member].Known() {
+			s.Do, s.Command = compactFirst(p, m, "Upgrade quorumd on "+m.Name, "upgrade quorumd on "+m.Name), ""
 		}
+	case model.SpaceNeedsRequest:
+		s.Do, s.Command = compactFirst(p, m, "Defragment the members, and the agents end the alarm", "defragment the members"), model.DefragAllCommand
 	case model.SpacePending:
 		if step.Reason == model.NoSpaceAlarm && step.Detail != "" {
 			s.Cause += "; " + step.Detail
@@ -39,7 +39,19 @@ func summarizeFull(p *know.Pass, s *model.Summary, raisedBy string, step model.V
 	default:
 		s.Cause = "the NOSPACE alarm is still active, although no database is full any more"
 		s.Do = "Wait some seconds, because the agents end the alarm"
+		if slices.ContainsFunc(p.List.Members, func(m model.Member) bool { return p.IgnoresTurns(p.List.Instance(m)) }) {
+			s.Do, s.Command = "An agent of an older release may never end the alarm. If it stays, end it yourself", "etcdctl alarm disarm"
+		}
 	}
+}
+
+// compactFirst returns the advice alone if a member's history is compacted. Otherwise it advises a
+// compaction, and then the next step.
+func compactFirst(p *know.Pass, m model.MemberSpace, alone, next string) string {
+	if h := p.View.Health[m.Member].Value; hasHistory(p, h) {
+		return "Compact etcd's history (" + model.CompactCommand(h.Revision) + "), unless that has just happened. Then " + next
+	}
+	return alone
 }
 
 // firstToSolve returns the member that keeps the alarm from ending, or zero if all have room.
