@@ -128,13 +128,13 @@ e2e: build etcd
 	@test "$$(id -u)" = 0 || { echo 'make e2e needs root: it boots real systemd hosts in network namespaces (try: sudo make e2e)'; exit 1; }
 	$(TEST) -tags e2e -count=1 -p 3 -parallel 64 -timeout 40m -v $(only) $(or $(PACKAGES),./test/lab ./test/e2e ./cloud-config)
 
-# Runs the manual's commands for the .deb, the system extension and an installation by hand. It builds
-# the packages only for this machine's architecture.
+# Runs the manual's commands for the .deb, the system extension, an installation by hand and the
+# platform static. It builds the packages only for this machine's architecture.
 .PHONY: package-check
 package-check: etcd
 	@test "$$(id -u)" = 0 || { echo 'make package-check needs root: it boots real systemd hosts (try: sudo make package-check)'; exit 1; }
 	@command -v mksquashfs >/dev/null || { apt-get update -q && apt-get install -y -q --no-install-recommends squashfs-tools; }
-	$(TEST) -tags e2e,packages -count=1 -timeout 40m -v $(or $(only),-run '^Test(Package|Extension|ByHand)') ./test/e2e
+	$(TEST) -tags e2e,packages -count=1 -timeout 40m -v $(or $(only),-run '^Test(Package|Extension|ByHand|Static)') ./test/e2e
 
 # Runs TestFleet N times, to find out whether it fails sometimes.
 N ?= 10

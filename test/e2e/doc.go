@@ -52,7 +52,8 @@
 // TestClients (make clients) also has this tag. It runs real clients of etcd, see package clients.
 //
 // The tests with the build tag packages (make package-check) install the agent without user-data.
-// They read their commands from the manual.
+// They read their commands from the manual. TestStatic follows docs/static.md with Debian's unit for
+// etcd, and without the emulated AWS.
 //
 // When a test fails, the journals of all hosts and the group's event log are in .cache/e2e/<test>.
 package e2e

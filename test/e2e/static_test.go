@@ -1,0 +1,349 @@
+//go:build e2e && packages && linux
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+
+	"github.com/quorumd/quorumd/test/checkout"
+	"github.com/quorumd/quorumd/test/fleet"
+	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/wording"
+)
+
+// TestStatic follows docs/static.md on three hosts with Debian's unit for etcd. There is no emulated
+// AWS, and each connection to the address of instance metadata fails the test.
+func TestStatic(t *testing.T) {
+	s := startStatic(t)
+	a, b, c := s.all[0], s.all[1], s.all[2]
+	writer := s.startWriter("before/")
+
+	t.Log("install next to etcd, which keeps running")
+	before := s.etcdRuns()
+	s.onAll("dpkg -i", "nodes: [etcd-a", "systemctl enable --now quorumd")
+	for _, m := range s.all {
+		m.await(s.commands("grep 'member .* adopted'"))
+	}
+	s.onAll("/etc/default/etcd")
+	s.awaitHealthy()
+	s.onAll("sudo quorumd doctor")
+	if after := s.etcdRuns(); after != before {
+		t.Errorf("the installation has restarted etcd: its runs were %s, and are %s", before, after)
+	}
+	a.refuses("quorumd bootstrap --fresh --yes", "quorumd restore --join")
+	a.refuses("quorumd recover --yes", "quorumd restore --join")
+
+	t.Log("no node reboots while the lists differ; then all reboot, one at a time")
+	c.run("sed -i.right 's/]$/, etcd-d=10.77.0.14]/' /etc/quorumd/quorumd.yaml; systemctl restart quorumd")
+	boots := map[*plainMachine]string{}
+	for _, m := range s.all {
+		m.await("quorumd status | grep 'warning: ListDiffers'")
+		boots[m] = m.BootID()
+		m.run("touch /run/reboot-required")
+	}
+	for _, m := range s.all {
+		m.await("quorumd status | grep 'reboot: ListDiffers'")
+		s.show(m)
+	}
+	c.run("mv /etc/quorumd/quorumd.yaml.right /etc/quorumd/quorumd.yaml; systemctl restart quorumd")
+	s.awaitReboots(boots)
+	s.awaitHealthy()
+
+	t.Log("etcd hangs on all nodes")
+	before = s.etcdRuns()
+	for _, m := range s.all {
+		if m.Kill("etcd.service", syscall.SIGSTOP) == 0 {
+			t.Fatalf("no etcd runs on %s", m.Name())
+		}
+	}
+	a.await("quorumd status | grep '^etcd DOWN'")
+	s.show(a)
+	s.awaitHealthy()
+	if s.etcdRuns() == before {
+		t.Error("etcd is healthy without a restart, so it has not hung")
+	}
+
+	t.Log("back up, and restore while one machine is off")
+	writer.Stop()
+	s.check(writer)
+	name := regexp.MustCompile(`snapshots/\S+`).FindString(a.run(s.commands("quorumd backup now")))
+	a.await("etcdctl put after-the-backup yes")
+	a.refuses("quorumd restore --yes "+name, "is healthy")
+	s.must(c.Shutdown(t.Context()))
+	s.follow(b, "rm /var/lib/quorumd/etcd-allowed")
+	a.run("systemctl stop etcd")
+	a.refuses("quorumd restore --yes "+name, "etcd-b, etcd-c may have the old data")
+	s.said(a.run(strings.Replace(s.commands("--others-stopped"), "NAME", "--yes "+name, 1)))
+	later := s.startWriter("after/")
+	s.said(b.run(strings.Replace(s.commands("systemctl enable quorumd"), "--join", "--join --yes", 1)))
+
+	t.Log("that machine returns with the old data")
+	s.must(c.Boot())
+	s.must(c.WaitBooted(t.Context()))
+	c.await("quorumd status | grep '^do: .*quorumd restore --join' && ! pgrep -x etcd")
+	c.refuses("quorumd guard", "not allowed to start")
+	s.show(c)
+	s.said(c.run(strings.Replace(s.commands("systemctl enable quorumd"), "--join", "--join --yes", 1)))
+	s.awaitHealthy()
+	if got := c.run("etcdctl get after-the-backup"); got != "" {
+		t.Errorf("the restored cluster has a key from after the backup: %s", got)
+	}
+
+	t.Log("a new machine has the name of an old one")
+	old := c.run("systemctl stop quorumd etcd; etcdctl --endpoints " + a.url(2379) + " member list | grep etcd-c | cut -d, -f1")
+	c.run("rm -r /var/lib/etcd/default /var/lib/quorumd; systemctl start quorumd")
+	a.await("members=$(etcdctl member list); echo $members | grep etcd-c | grep -v " + old)
+	s.awaitHealthy()
+	later.Stop()
+	s.check(writer, later)
+	for _, m := range s.all {
+		s.show(m)
+		s.said(m.run("journalctl --catalog --unit quorumd --output short; quorumd explain"))
+	}
+}
+
+// staticCluster has three machines on which an operator has installed etcd from Debian's package.
+type staticCluster struct {
+	t   *testing.T
+	lab *lab.Lab
+	all []*plainMachine
+}
+
+func (s *staticCluster) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// buildStaticRelease builds the packages, and returns their directory.
+var buildStaticRelease = sync.OnceValues(func() (string, error) {
+	root, err := checkout.Root()
+	if err != nil {
+		return "", err
+	}
+	const version = "v0.0.3"
+	if out, err := exec.Command(filepath.Join(root, "units/release/build.sh"), "--test", version).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build release %s: %w\n%s", version, err, out)
+	}
+	return filepath.Join(root, ".cache/dist", version), nil
+})
+
+// debianUnit returns etcd's unit from Debian's package. The hosts do not use the package's program,
+// because the etcd of Debian 12 is too old.
+func (s *staticCluster) debianUnit() []byte {
+	cmd := exec.CommandContext(s.t.Context(), "sh", "-ec",
+		"{ apt-get download -q etcd-server || { apt-get update -q; apt-get download -q etcd-server; }; } >&2; dpkg-deb -x *.deb x; cat $(find x -name etcd.service)")
+	cmd.Dir, cmd.Stderr = s.t.TempDir(), os.Stderr
+	unit, err := cmd.Output()
+	s.must(err)
+	return unit
+}
+
+func startStatic(t *testing.T) *staticCluster {
+	s, ctx := &staticCluster{t: t}, t.Context()
+	var cfg Config
+	cfg.setDefaults()
+	etcd, err := checkout.Etcd(ctx, cfg.Etcd, os.Stderr)
+	s.must(err)
+	release, err := buildStaticRelease()
+	s.must(err)
+	unit := s.debianUnit()
+	s.lab, err = lab.New(ctx, lab.Options{Logf: t.Logf})
+	s.must(err)
+	t.Cleanup(s.close)
+	for n, name := range []string{"etcd-a", "etcd-b", "etcd-c"} {
+		h, err := s.lab.AddHost(lab.HostSpec{Name: name, Addr: cfg.address(11 + byte(n))})
+		s.must(err)
+		h.Bind(release, "/srv/release")
+		h.Bind(filepath.Join(etcd, "etcd"), "/usr/bin/etcd")
+		h.Bind(filepath.Join(etcd, "etcdctl"), "/usr/bin/etcdctl")
+		s.must(h.WriteFile("/usr/lib/systemd/system/etcd.service", unit, 0o644))
+		s.shareBootID(h)
+		s.must(h.Start(ctx))
+		s.forbidMetadata(h)
+		m := &plainMachine{Host: h, t: t}
+		m.env = "ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s ETCDCTL_ENDPOINTS=" + m.url(2379)
+		m.run("systemd-sysusers --inline 'u etcd'; install -d -m 700 -o etcd -g etcd /var/lib/etcd")
+		s.all = append(s.all, m)
+	}
+	for _, m := range s.all {
+		m.run(fmt.Sprintf(`printf 'ETCD_%%s\n' NAME=%s INITIAL_CLUSTER=%s INITIAL_CLUSTER_STATE=new LISTEN_PEER_URLS=%s INITIAL_ADVERTISE_PEER_URLS=%[3]s \
+			LISTEN_CLIENT_URLS=%s ADVERTISE_CLIENT_URLS=%[4]s LISTEN_METRICS_URLS=%s >/etc/default/etcd`, m.Name(), initialCluster(s.all), m.url(2380), m.url(2379), m.url(2381)))
+		m.run("systemctl enable --now --no-block etcd")
+	}
+	s.all[0].await("etcdctl endpoint health --cluster")
+	return s
+}
+
+// shareBootID copies the host's boot id to a file before each start of the agent, because in the
+// agent's sandbox, /proc shows the boot id of the real machine.
+func (s *staticCluster) shareBootID(h *lab.Host) {
+	for path, text := range map[string]string{
+		"quorumd.service.d/50-lab.conf": "[Unit]\nRequires=lab-boot-id.service\nAfter=lab-boot-id.service\n[Service]\nEnvironment=QUORUMD_SYSTEMD_BOOT_ID_FILE=/run/boot-id\n",
+		"lab-boot-id.service":           "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/cp /proc/sys/kernel/random/boot_id /run/boot-id\n",
+	} {
+		s.must(h.WriteFile("/etc/systemd/system/"+path, []byte(text), 0o644))
+	}
+}
+
+// close removes the lab. After a failure, it first shows the end of each agent's journal.
+func (s *staticCluster) close() {
+	for _, m := range s.all {
+		if journal, err := m.Journal(context.Background(), agentUnit); s.t.Failed() && err == nil {
+			s.t.Logf("%s:\n%s", m.Name(), journal[max(0, len(journal)-6000):])
+		}
+	}
+	s.must(s.lab.Close())
+}
+
+// forbidMetadata listens at the address of instance metadata, in the host's own network namespace.
+func (s *staticCluster) forbidMetadata(h *lab.Host) {
+	ln, err := s.lab.Listen(h, h.MetadataAddr().String())
+	s.must(err)
+	var listener sync.WaitGroup
+	listener.Go(func() {
+		if conn, err := ln.Accept(); err == nil {
+			s.t.Errorf("%s has contacted instance metadata", h.Name())
+			conn.Close()
+		}
+	})
+	s.t.Cleanup(func() { ln.Close(); listener.Wait() })
+}
+
+// commands returns a block of the page as a script. The only change is the network of the addresses.
+// A block with a configuration becomes the command that writes it.
+func (s *staticCluster) commands(text string) string {
+	s.t.Helper()
+	block, err := documented("static.md", text)
+	s.must(err)
+	block = regexp.MustCompile(`(?m)^ {4}( {3})?`).ReplaceAllString(strings.ReplaceAll(block, "10.0.0.", "10.77.0.1"), "")
+	if strings.HasPrefix(block, "cluster:") {
+		return "cat >/etc/quorumd/quorumd.yaml <<'END'\n" + block + "\nEND"
+	}
+	return shellHead + "cd /srv/release\n" + block
+}
+
+func (s *staticCluster) follow(m *plainMachine, text string) {
+	s.t.Helper()
+	s.said(m.run(s.commands(text)))
+}
+
+// onAll runs each block of the page on all machines before the next block.
+func (s *staticCluster) onAll(texts ...string) {
+	s.t.Helper()
+	for _, text := range texts {
+		for _, m := range s.all {
+			s.follow(m, text)
+		}
+	}
+}
+
+// said checks that an output has no word about AWS.
+func (s *staticCluster) said(output string) {
+	s.t.Helper()
+	for line := range strings.Lines(output) {
+		if word := wording.AboutAWS(line); word != "" {
+			s.t.Errorf("an output has the word %q: %s", word, line)
+		}
+	}
+}
+
+// show checks all that a node shows about its current state, including the page.
+func (s *staticCluster) show(m *plainMachine) {
+	s.t.Helper()
+	out := m.run("quorumd status --verbose || true; quorumd doctor || true; quorumd lock status || true")
+	s.t.Logf("%s:\n%s", m.Name(), out)
+	s.said(out)
+	// The page has no texts of its own about a node. It shows the values in these two responses.
+	values := m.run("curl -sf localhost:9382/v1/status localhost:9382/v1/timeline")
+	s.said(regexp.MustCompile(`"\w+":`).ReplaceAllString(values, "\n"))
+}
+
+// etcdRuns identifies the current run of etcd on each machine.
+func (s *staticCluster) etcdRuns() (ids string) {
+	for _, m := range s.all {
+		ids += m.run("systemctl show --value --property=InvocationID etcd") + " "
+	}
+	return ids
+}
+
+// awaitHealthy waits until each node reports three healthy voters, no warning, and a free lock.
+func (s *staticCluster) awaitHealthy() {
+	s.t.Helper()
+	for _, m := range s.all {
+		m.await("out=$(quorumd status) || true; echo \"$out\"; echo \"$out\" | grep -q '^etcd OK: 3 of 3' && ! echo \"$out\" | grep -q 'warning\\|reboot:'")
+	}
+}
+
+// awaitReboots waits until each machine has another boot id than in the map. At no time may the
+// members of two machines be down.
+func (s *staticCluster) awaitReboots(boots map[*plainMachine]string) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), 3*forOneChange)
+	defer cancel()
+	s.must(fleet.Until(ctx, 20*time.Millisecond, "all machines to reboot", func(context.Context) (err error) {
+		var down []string
+		for m, old := range boots {
+			if m.Kill("etcd.service", 0) == 0 {
+				down = append(down, m.Name())
+			}
+			if boot := m.BootID(); boot == old || boot == "" {
+				err = errors.New(m.Name() + " has not rebooted")
+			}
+		}
+		if len(down) > 1 {
+			s.t.Fatalf("etcd is down on %s at the same time", down)
+		}
+		return err
+	}))
+	for _, m := range s.all {
+		s.must(m.WaitBooted(ctx))
+	}
+}
+
+func (s *staticCluster) client(endpoints ...string) (*clientv3.Client, error) {
+	return clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: 2 * time.Second, DialKeepAliveTime: 2 * time.Second, DialKeepAliveTimeout: 2 * time.Second,
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(s.lab.DialGRPC)}, Logger: zap.NewNop()})
+}
+
+func (s *staticCluster) endpoints() (urls []string) {
+	for _, m := range s.all {
+		urls = append(urls, m.url(2379))
+	}
+	return urls
+}
+
+func (s *staticCluster) startWriter(prefix string) *fleet.Writer {
+	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: s.endpoints, Client: s.client, Prefix: prefix})
+	s.t.Cleanup(w.Stop)
+	return w
+}
+
+// check reads each write that etcd has acknowledged.
+func (s *staticCluster) check(writers ...*fleet.Writer) {
+	s.t.Helper()
+	client, err := s.client(s.endpoints()...)
+	s.must(err)
+	defer client.Close()
+	for _, w := range writers {
+		s.must(w.Check(s.t.Context(), client))
+		if s.t.Logf("%d acknowledged writes are there", w.Acked()); w.Acked() == 0 {
+			s.t.Error("etcd has acknowledged no write")
+		}
+	}
+}
