@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +23,8 @@ import (
 
 // listedNodes is what a restore knows about the other nodes of the list.
 type listedNodes struct {
+	// nodes has the addresses of all nodes of the list.
+	nodes map[model.InstanceID]model.Instance
 	// reports has the reports of the agents that have responded.
 	reports map[model.InstanceID]model.Peer
 	// fence is what this node's fence becomes. Its field Replaced is known before its field Cluster.
@@ -41,7 +45,7 @@ func (r *Restore) identifyListed(ctx context.Context, p *static.Platform, rec mo
 		return err
 	}
 	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
-	r.listed = &listedNodes{reports: map[model.InstanceID]model.Peer{}}
+	r.listed = &listedNodes{nodes: nodes, reports: map[model.InstanceID]model.Peer{}}
 	for id, n := range nodes {
 		r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(n.Address))
 		if id == r.self.Instance {
@@ -90,6 +94,50 @@ func (r *Restore) planFence(rec model.Record) (newest model.ClusterID) {
 	return newest
 }
 
+// ownSource returns the snapshot's cluster if it has run on the nodes of this list, or 0. A new
+// machine has no other way to learn which cluster it replaces.
+//
+// The result is 0 for a copy of a cluster that has other machines or another name. That cluster
+// continues, and its agents would stop etcd if a node of the copy ever came onto their list.
+func (r *Restore) ownSource(ctx context.Context) model.ClusterID {
+	s, listed := r.snapshot, 0
+	for _, m := range s.Contents.Members {
+		if slices.ContainsFunc(m.PeerURLs, r.listed.hasHost) {
+			listed++
+		}
+	}
+	if s.Cluster == 0 || listed == 0 || listed < model.Quorum(len(s.Contents.Members)) {
+		return 0
+	}
+	if s.Store != nil {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		h, err := s.Store.History(ctx)
+		if name := h[s.Cluster].Name; err != nil || name != "" && name != r.cfg.Cluster {
+			return 0
+		}
+	}
+	return s.Cluster
+}
+
+// hasHost reports whether a URL has the address or the name of a node of the list.
+func (l *listedNodes) hasHost(rawURL string) bool {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return false
+	}
+	host := u.Hostname()
+	if ip, err := netip.ParseAddr(host); err == nil {
+		host = ip.String()
+	}
+	for name, n := range l.nodes {
+		if host == n.Address || strings.EqualFold(host, string(name)) {
+			return true
+		}
+	}
+	return false
+}
+
 // checkListedOthers returns an error if other nodes can start the old cluster again. Only the report
 // of a node's own agent shows that it has no data.
 func (r *Restore) checkListedOthers(rec model.Record) error {
@@ -123,6 +171,7 @@ func (r *Restore) fenceCluster(ctx context.Context, cluster model.ClusterID, rep
 	}
 	lost := slices.DeleteFunc([]model.ClusterID{r.planFence(rec)}, func(c model.ClusterID) bool { return c == 0 || c == cluster })
 	f := &r.listed.fence
+	*f = f.Replacing(r.ownSource(ctx))
 	f.Cluster, f.Replaced = cluster, slices.DeleteFunc(f.Replaced, func(c model.ClusterID) bool { return c == cluster }) // the command can be repeated
 	report("saving that this node belongs to cluster " + cluster.String())
 	if err := r.store.SaveFence(r.self.Instance, *f); err != nil || r.cfg.Backup.URL == "" {

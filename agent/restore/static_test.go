@@ -4,12 +4,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/restore/internal/source"
 	"github.com/quorumd/quorumd/test/wording"
 )
 
@@ -21,7 +24,8 @@ func fenceOf(c model.ClusterID, replaced ...model.ClusterID) model.Fence {
 func onListA(t *testing.T, own model.Fence, reports ...model.Peer) *Restore {
 	r := &Restore{cfg: config.Default(), Managed: true, self: model.Self{Instance: "a", ClientURL: "a"}, store: record.Store{Dir: t.TempDir()},
 		group:  model.Group{ListHash: "abc", Instances: []model.GroupInstance{{ID: "a"}, {ID: "b"}, {ID: "c"}}},
-		listed: &listedNodes{reports: map[model.InstanceID]model.Peer{}}}
+		listed: &listedNodes{reports: map[model.InstanceID]model.Peer{}}, snapshot: &source.Snapshot{}}
+	r.listed.nodes = map[model.InstanceID]model.Instance{"a": {Address: "10.0.0.1"}, "b": {Address: "10.0.0.2"}, "c": {Address: "fd00::3"}}
 	r.group.SetFence(own)
 	for _, o := range reports {
 		o.ClientURL = string(o.Instance)
@@ -68,6 +72,51 @@ func TestRestoreMovesFence(t *testing.T) {
 		if diff := cmp.Diff(fenceOf(9, 1, 2, 3), got); diff != "" || err != nil {
 			t.Errorf("after %+v, with the error %v (-want +got):\n%s", own, err, diff)
 		}
+	}
+}
+
+// TestNewMachineFencesSource restores on a machine that knows no cluster, while no other agent responds.
+func TestNewMachineFencesSource(t *testing.T) {
+	const own = "10.0.0.1 10.0.0.2 [fd00:0::3]"
+	for name, c := range map[string]struct {
+		source   model.ClusterID
+		hosts    string // of the snapshot's members
+		recorded string // the cluster's name in the backup store; empty if the source is no backup
+		want     model.Fence
+	}{
+		"a data directory":           {1, own, "", fenceOf(9, 1)},
+		"a backup":                   {1, own, "payments", fenceOf(9, 1)},
+		"URLs with names":            {1, "a B c", "", fenceOf(9, 1)},
+		"one node has moved":         {1, "10.0.0.7 10.0.0.2 [fd00:0::3]", "", fenceOf(9, 1)},
+		"a file":                     {0, own, "", fenceOf(9)},
+		"the restored data itself":   {9, own, "", fenceOf(9)},
+		"a copy with another name":   {1, own, "production", fenceOf(9)},
+		"a copy on other machines":   {1, "10.1.0.1 10.1.0.2 10.1.0.3", "payments", fenceOf(9)},
+		"a copy on a former machine": {1, "10.0.0.1 10.1.0.2 10.1.0.3", "", fenceOf(9)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := onListA(t, model.Fence{})
+			r.cfg.Cluster, r.snapshot.Cluster = "payments", c.source
+			for host := range strings.FieldsSeq(c.hosts) {
+				r.snapshot.Contents.Members = append(r.snapshot.Contents.Members, model.Member{PeerURLs: []string{"http://" + host + ":2380"}})
+			}
+			if c.recorded != "" {
+				store, err := backup.Open(t.Context(), "file://"+t.TempDir(), backup.Options{})
+				if err == nil {
+					err = store.Record(t.Context(), model.Successor{Cluster: c.source, Group: model.StaticGroup(c.recorded)}, c.recorded, time.Now())
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				r.snapshot.Store = store
+			}
+			if err := r.fenceCluster(t.Context(), 9, func(string) {}); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := r.store.LoadFence("a"); err != nil || !got.Equal(c.want) {
+				t.Errorf("got the fence %+v and the error %v, want %+v", got, err, c.want)
+			}
+		})
 	}
 }
 

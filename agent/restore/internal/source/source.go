@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore/internal/unpack"
 	"github.com/quorumd/quorumd/agent/shell"
 )
@@ -47,6 +48,11 @@ type Snapshot struct {
 	NoChecksum bool
 	// Entry is the snapshot's name in an archive, or empty.
 	Entry string
+	// Cluster is the cluster that has written the data, or 0. Only the description of a backup and the
+	// log of a data directory name it.
+	Cluster model.ClusterID
+	// Store has the snapshot if it is a backup. Otherwise it is nil.
+	Store *backup.Store
 
 	temporary *os.File // nil if Path is the operator's own file
 }
@@ -216,7 +222,8 @@ func (o *opener) fromDirectory(ctx context.Context, dir string) (*Snapshot, erro
 	if err := rebuild.RunChild(ctx, rebuild.Job{Dirs: dirs, CopyTo: pathOf(whole.file)}, func(string) {}); err != nil {
 		return nil, withoutLog(err, db.Name())
 	}
-	return o.check(ctx, &Snapshot{Path: pathOf(whole.file), temporary: whole.file, NoChecksum: true})
+	data, _ := datadir.Inspect(dirs) // the copy is complete, so an unknown cluster must not prevent the restore
+	return o.check(ctx, &Snapshot{Path: pathOf(whole.file), temporary: whole.file, NoChecksum: true, Cluster: data.Cluster})
 }
 
 // withoutLog adds the remedy to an error that the log of a data directory has caused.
@@ -252,7 +259,7 @@ func (o *opener) fromBackup(ctx context.Context, storeURL, name, argument string
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{Path: pathOf(t.file), temporary: t.file}
+	s := &Snapshot{Path: pathOf(t.file), temporary: t.file, Cluster: b.Cluster, Store: store}
 	s.Contents, err = rebuild.Verify(ctx, s.Path, true, nil) // Download has checked the checksum
 	return s, err
 }

@@ -287,9 +287,12 @@ func (f fixture) testBackups(t *testing.T) {
 	for _, url := range []string{"s3://" + s3proc.Bucket + "/etcd", "file://" + dir} {
 		for _, compress := range []bool{false, true} {
 			store, b := f.upload(t, url, compress)
-			f.opens(t, b.Name, func(o *opener) {
+			s := f.opens(t, b.Name, func(o *opener) {
 				o.Store = func(context.Context, string) (*backup.Store, error) { return store, nil }
 			})
+			if s.Cluster != b.Cluster || s.Store != store {
+				t.Errorf("Open(%q) returned %+v, want cluster %s and its store", b.Name, s, b.Cluster)
+			}
 			for _, argument := range []string{store.URL(b), url + "/" + b.Name, url + "/" + b.Name + ".db"} {
 				f.opens(t, argument, nil)
 			}
@@ -329,6 +332,8 @@ func (f fixture) testDataDirectory(t *testing.T) {
 	refuses(t, db, noChecksum, rebuild.ErrInUse.Error())
 	// With the database of the snapshot, the last writes are certainly only in the log.
 	want := f.write(t, 3)
+	resp, err := f.client.Get(t.Context(), "key-0")
+	must(t, err)
 	f.member.Kill()
 	old := f.snapshot[:len(f.snapshot)-32]
 	must(t, os.WriteFile(db, old, 0o600))
@@ -337,6 +342,9 @@ func (f fixture) testDataDirectory(t *testing.T) {
 		must(t, err)
 		if s.Contents.Revision != want || !s.NoChecksum {
 			t.Errorf("Open(%q) returned %+v, want revision %d without a checksum", argument, s, want)
+		}
+		if uint64(s.Cluster) != resp.Header.ClusterId {
+			t.Errorf("Open(%q) returned cluster %s, want %x", argument, s.Cluster, resp.Header.ClusterId)
 		}
 	}
 	if now, err := os.ReadFile(db); err != nil || !bytes.Equal(now, old) {
