@@ -145,6 +145,7 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 		a.ui.say("Now add one member after the other:")
 		a.ui.say("  1. Run: etcdctl member add NAME --peer-urls=URL --learner")
 		a.ui.say("  2. On its machine, move the old data away, use the settings that step 1 prints, and enable and start etcd.")
+		a.ui.say("     If that etcd logs \"too many requests\" and does not serve, run here: etcdctl alarm list")
 		a.ui.say("  3. Run: etcdctl member promote ID")
 	}
 	return err

@@ -35,6 +35,8 @@ type Contents struct {
 	// Corrupt are the members with a CORRUPT alarm. etcd raises this alarm for member 0 if the
 	// members' data differ, and no majority has the same data.
 	Corrupt []model.MemberID
+	// HasUsers reports whether etcd has users, so that clients can have tokens.
+	HasUsers bool
 }
 
 // ErrDamaged means that a file is not a complete snapshot.
@@ -117,6 +119,10 @@ func (c *Contents) read(tx *bbolt.Tx) error {
 		if compacted := b.Get(schema.FinishedCompactKeyName); len(compacted) >= 8 {
 			c.Revision = max(c.Revision, int64(binary.BigEndian.Uint64(compacted)))
 		}
+	}
+	if b := tx.Bucket(schema.AuthUsers.Name()); b != nil {
+		first, _ := b.Cursor().First()
+		c.HasUsers = first != nil
 	}
 	if b := tx.Bucket(schema.Cluster.Name()); b != nil {
 		c.Version = string(b.Get(schema.ClusterClusterVersionKeyName))

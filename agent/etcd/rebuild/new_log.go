@@ -38,13 +38,23 @@ func firstIndex(last uint64, now time.Time) uint64 {
 	return last + revisionBump
 }
 
-// lastOldIndex returns the highest raft index in the source and in the data that the job replaces. It
-// ignores errors, because missing or damaged data is a reason to restore.
-func (j Job) lastOldIndex(ctx context.Context, from source) uint64 {
-	c, _ := Describe(ctx, from.path, true)
+// expireTokens moves the new log in built above the old index, if the new or the replaced data has
+// users. Without users, there are no tokens, and the log keeps its low index. That matters for a
+// member that an operator adds by hand: if the index is above 5,000, etcd starts a new member only
+// after a further entry, and a cluster without clients has none.
+func (j Job) expireTokens(ctx context.Context, from source, built datadir.Dirs) error {
+	now, err := Describe(ctx, databaseIn(built.Data), true)
+	if err != nil {
+		return err
+	}
+	// Ignore these errors, because missing or damaged data is a reason to restore.
 	old, _ := Describe(ctx, databaseIn(j.Dirs.Data), true)
+	if !now.HasUsers && !old.HasUsers {
+		return nil
+	}
+	c, _ := Describe(ctx, from.path, true)
 	end, _ := LastEntry(j.Dirs)
-	return max(c.Applied, old.Applied, end.Index)
+	return beginLogAt(built, firstIndex(max(c.Applied, old.Applied, end.Index), time.Now()))
 }
 
 // beginLogAt moves the log that etcdutl has written to the given index, because etcdutl always begins

@@ -87,8 +87,10 @@ func getWith(ctx context.Context, t *testing.T, m *etcdproc.Member, token string
 // as the source of a further cluster.
 func TestNewLog(t *testing.T) {
 	ctx := withTimeout(t)
-	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--snapshot-count", "10"}}).Member("i-a")
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--snapshot-count", "10", "--bcrypt-cost", "4"}}).Member("i-a")
 	_, err := client(t, m).Put(ctx, "key", "value")
+	must(t, err)
+	_, err = client(t, m).UserAdd(ctx, "root", "secret")
 	must(t, err)
 	m.Kill()
 	var last uint64
@@ -118,6 +120,20 @@ func TestNewLog(t *testing.T) {
 			t.Errorf("after %d writes, the log has grown from %d to %s", writes, last, end)
 		}
 		last = end.Index
+	}
+}
+
+// TestLowIndexWithoutUsers checks that a cluster without users gets a log that a new member can join
+// without a further write.
+func TestLowIndexWithoutUsers(t *testing.T) {
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	m.Kill()
+	job := jobFor(m, "no users")
+	must(t, Run(withTimeout(t), job, func(string) {}))
+	end, err := LastEntry(job.Dirs)
+	must(t, err)
+	if end.Index >= 5000 {
+		t.Errorf("the new log ends at %s, want an index below 5000", end)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -178,7 +177,7 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	if err := j.finishDatabase(ctx, databaseIn(part)); err != nil {
 		return err
 	}
-	if err := beginLogAt(datadir.Dirs{Data: part, WAL: log}, firstIndex(j.lastOldIndex(ctx, from), time.Now())); err != nil {
+	if err := j.expireTokens(ctx, from, datadir.Dirs{Data: part, WAL: log}); err != nil {
 		return fmt.Errorf("write the log of the new cluster: %w", err)
 	}
 	for _, root := range []string{part, log} {
