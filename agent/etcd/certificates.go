@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -25,13 +26,19 @@ type certificateDates struct {
 	Expires time.Time `json:"expires"`
 }
 
-// applicationName matches the names that a warning can show, and that no command reads as a flag.
-var applicationName = regexp.MustCompile(`^[\pL\pN][\pL\pN\pP\pS ]{0,127}$`)
+// nameCharacters does not limit the length. With a count, the compiled pattern would have one copy of
+// Unicode's tables for each character, which takes 5 MB.
+var nameCharacters = regexp.MustCompile(`^[\pL\pN][\pL\pN\pP\pS ]*$`)
+
+// isApplicationName reports whether a warning can show the name, and no command reads it as a flag.
+func isApplicationName(name string) bool {
+	return utf8.RuneCountInString(name) <= 128 && nameCharacters.MatchString(name)
+}
 
 // SaveCertificate saves when the certificate of an application expires, and when the agents begin to
 // warn. It replaces the dates of an earlier certificate with this name.
 func (c *Client) SaveCertificate(ctx context.Context, name string, warn, expires time.Time) error {
-	if !applicationName.MatchString(name) {
+	if !isApplicationName(name) {
 		return fmt.Errorf("invalid name %.140q: must begin with a letter or a digit, and have at most 128 printable characters", name)
 	}
 	value, err := json.Marshal(certificateDates{warn.UTC().Truncate(time.Second), expires.UTC()})
@@ -75,7 +82,7 @@ func (c *Client) parseCertificates(keys []*mvccpb.KeyValue) (all []model.ClientC
 	for _, kv := range keys {
 		var d certificateDates
 		name := strings.TrimPrefix(string(kv.Key), c.certificatePrefix())
-		if json.Unmarshal(kv.Value, &d) == nil && !d.Expires.IsZero() && applicationName.MatchString(name) {
+		if json.Unmarshal(kv.Value, &d) == nil && !d.Expires.IsZero() && isApplicationName(name) {
 			all = append(all, model.ClientCertificate{Name: name, Warn: d.Warn, Expires: d.Expires})
 		}
 	}
