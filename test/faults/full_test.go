@@ -94,6 +94,34 @@ func (w *world) awaitAlarmEnd(client *clientv3.Client) error {
 	})
 }
 
+// compactAll removes all history.
+func (w *world) compactAll(client *clientv3.Client) {
+	now := get(client.Get(w.ctx, filling, clientv3.WithCountOnly()))
+	get(client.Compact(w.ctx, now.Header.Revision, clientv3.WithCompactPhysical()))
+}
+
+// fullOnRequest compacts a full database, and runs quorumd defrag --all. etcd refuses the write of the
+// request, but the command must end the alarm.
+func fullOnRequest(w *world) error {
+	h := w.threeHosts()[0]
+	client := get(w.Client(w.Endpoints()...))
+	defer client.Close()
+	must(w.fillDatabase(client, 60))
+	w.awaitSummary(h.ID, "is full")
+	w.compactAll(client)
+	return w.endAlarmOnRequest(h, client)
+}
+
+func (w *world) endAlarmOnRequest(h *hosts.Host, client *clientv3.Client) error {
+	if alarms := get(client.AlarmList(w.ctx)); len(alarms.Alarms) == 0 {
+		return errors.New("the NOSPACE alarm ended before the operator's request")
+	}
+	if out := get(w.quorumd(h, "defrag", "--all")); strings.Count(out, ": done\n") != 3 || !strings.Contains(out, "The alarm has ended") {
+		return fmt.Errorf("quorumd defrag --all did not report three members and the end of the alarm:\n%s", out)
+	}
+	return w.putFilling(client, 0)
+}
+
 // fullDatabase terminates the leader's instance during the NOSPACE alarm. etcd refuses the writes for
 // the lock and for the join key, but the replacement must join, and the old node must leave. Then an
 // operator compacts, and runs quorumd defrag --all. More than half of the data is live.
@@ -119,13 +147,7 @@ func fullDatabase(w *world) error {
 	rest := get(w.Client(w.Endpoints()...))
 	defer rest.Close()
 	w.compactAsAdvised(rest, w.awaitSummary(h.ID, "etcdctl compaction"))
-	if alarms := get(rest.AlarmList(w.ctx)); len(alarms.Alarms) == 0 {
-		return errors.New("the NOSPACE alarm ended before the operator's request")
-	}
-	if out := get(w.quorumd(h, "defrag", "--all")); strings.Count(out, ": done\n") != 3 || !strings.Contains(out, "The alarm has ended") {
-		return fmt.Errorf("quorumd defrag --all did not report three members and the end of the alarm:\n%s", out)
-	}
-	return w.putFilling(rest, 0)
+	return w.endAlarmOnRequest(h, rest)
 }
 
 // fullCompacted compacts the history only after the agents have defragmented all members without
@@ -165,14 +187,19 @@ func fullOfLiveData(w *world) error {
 			must(errors.Join(h.Machine().StopUnit(w.ctx, unit), h.Machine().StartUnit(unit)))
 			w.awaitSummary(h.ID, "")
 		}
-		must(w.await(h.ID+" to serve", func() error {
-			one := get(w.Client(h.ClientURL()))
-			defer one.Close()
-			_, err := one.Get(w.ctx, filling, clientv3.WithCountOnly())
-			return err
-		}))
+		w.awaitReads(h)
 	}
 	return w.awaitAlarmEnd(client)
+}
+
+// awaitReads waits until the member on a host serves reads.
+func (w *world) awaitReads(h *hosts.Host) {
+	one := get(w.Client(h.ClientURL()))
+	defer one.Close()
+	must(w.await(h.ID+" to serve", func() error {
+		_, err := one.Get(w.ctx, filling, clientv3.WithCountOnly())
+		return err
+	}))
 }
 
 // quotaKey is the line of quorumd.yaml that smallQuotaDefrag adds.

@@ -78,11 +78,13 @@ func suites() []suite {
 		}},
 		{name: "full database", cfg: smallQuota, scenarios: []scenario{
 			{name: "the leader replaced, then a compaction and defrag --all", within: 2 * time.Minute, run: fullDatabase},
+			{name: "a compaction and defrag --all", run: fullOnRequest},
 		}},
 		{name: "full database, automatic defragmentation", cfg: smallQuotaDefrag, scenarios: []scenario{
 			{name: "the history compacted, then all members defragmented", within: 2 * time.Minute, run: fullCompacted},
 			{name: "live data fills the quota, then the quota raised", within: 3 * time.Minute, run: fullOfLiveData},
 		}},
+		unitQuotaSuite(),
 	})
 }
 

@@ -35,6 +35,7 @@ func tlsSuites() []suite {
 			{name: "authentication turned on, then the leader replaced", run: authOn},
 			two,
 			{name: "agents' tokens invalid after restarts of etcd", run: tokensLost},
+			{name: "two of three machines lost while no client writes, then an old token used", within: 3 * time.Minute, run: oldToken},
 		}},
 	}
 }

@@ -1,0 +1,57 @@
+//go:build faults && linux
+
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/quorumd/quorumd/test/hosts"
+)
+
+// oldToken loses the quorum after a client has logged in. New nodes must join the new cluster although
+// no client writes, and each member must refuse the old token. If the new log began below the index in
+// the token, etcd would not respond.
+func oldToken(w *world) error {
+	must(w.EnableAuth(w.ctx))
+	client := get(w.Client(w.Endpoints()...))
+	defer client.Close()
+	for range 500 { // more entries than the new cluster gets in this scenario
+		get(client.Put(w.ctx, "old", ""))
+	}
+	token := get(client.Authenticate(w.ctx, "root", "first")).Token
+	w.writer.Stop()
+	lost, _ := w.followers()
+	w.AllowNewCluster()
+	for _, id := range lost {
+		must(errors.Join(w.PowerOff(id), w.Cloud.TerminateInstance(id)))
+	}
+	get(w.Settle(w.ctx))
+	must(w.checkWrites())
+	for _, h := range w.threeHosts() {
+		if err := w.readWithToken(h, token); !errors.Is(err, rpctypes.ErrInvalidAuthToken) {
+			return fmt.Errorf("a request to %s with the old token %s returned %v, want %q", h.ID, token, err, rpctypes.ErrInvalidAuthToken)
+		}
+	}
+	w.startWriter()
+	return nil
+}
+
+// readWithToken reads a key, and waits at most 10 s. The request has no deadline, because etcd refuses
+// each token when the deadline has passed.
+func (w *world) readWithToken(h *hosts.Host, token string) error {
+	client := get(hosts.Client(h.ClientURL()))
+	defer client.Close()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(w.ctx))
+	defer cancel()
+	defer time.AfterFunc(10*time.Second, cancel).Stop()
+	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token)
+	_, err := etcdserverpb.NewKVClient(client.ActiveConnection()).Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("old")})
+	return rpctypes.Error(err)
+}
