@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -33,16 +34,32 @@ func TestDefrag(t *testing.T) {
 		})
 		f.exec(ctx, h, "systemctl", "is-active", "client")
 	})
+	f.step("the agent warns if a recovery would not fit", 2*time.Minute, func(ctx context.Context) {
+		client, err := f.Client(f.Endpoints()...)
+		f.must(err)
+		defer client.Close()
+		for n := range 20 {
+			_, err := client.Put(ctx, fmt.Sprint("large/", n), strings.Repeat("x", 500_000))
+			f.must(err)
+		}
+		f.leaveFree(ctx, h, 135_000_000) // enough for a start of etcd, but not for a copy of 10 MB
+		f.must(f.AwaitWarning(ctx, h.Spec.Hostname, "NoRecoverySpace", "/var/lib/etcd"))
+	})
 	f.step("no defragmentation begins without room", 2*time.Minute, func(ctx context.Context) {
-		f.exec(ctx, h, "sh", "-ec", "fallocate -l $(($(df -B1 --output=avail /var/lib/etcd | tail -1) - 100000000)) /var/lib/etcd/fill")
+		f.leaveFree(ctx, h, 100_000_000)
 		f.must(f.AwaitWarning(ctx, h.Spec.Hostname, "LowDiskSpace", "/var/lib/etcd"))
 		for _, command := range []string{"defrag", "defrag --all"} {
-			if out := f.exec(ctx, h, "sh", "-c", "! "+f.program()+" "+command+" 2>&1"); !strings.Contains(out, "but a defragmentation needs 128 MB") {
+			if out := f.exec(ctx, h, "sh", "-c", "! "+f.program()+" "+command+" 2>&1"); !strings.Contains(out, "MB left, but a defragmentation needs ") {
 				t.Errorf("quorumd %s printed %q, want the missing room", command, out)
 			}
 		}
 		f.exec(ctx, h, "rm", "/var/lib/etcd/fill")
 	})
+}
+
+// leaveFree fills the volume of etcd's data with one file, until this number of bytes is free.
+func (f *Fleet) leaveFree(ctx context.Context, h *lab.Host, bytes int) {
+	f.exec(ctx, h, "sh", "-ec", fmt.Sprintf("cd /var/lib/etcd; rm -f fill; fallocate -l $(($(df -B1 --output=avail . | tail -1) - %d)) fill", bytes))
 }
 
 // program returns the path of quorumd on the hosts.
