@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/quorumd/quorumd/agent/config"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
@@ -180,5 +181,17 @@ func TestDeploymentEtcdVersion(t *testing.T) {
 		if err = errors.Join(err, d.Check()); (warning != "") != c.warns || (err != nil) != c.fails {
 			t.Errorf("%+v: got the warning %q and the error %v", c, warning, err)
 		}
+	}
+}
+
+// TestDeploymentCompacts checks that a new cluster does not fill up with history.
+func TestDeploymentCompacts(t *testing.T) {
+	d, _ := deployments(cloudconfig.Terraform)
+	cfg, _, err := config.Parse("quorumd.yaml", d.Config(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cfg.Etcd.Compaction == 0 || cfg.Defrag.FreePercent == 0 {
+		t.Errorf("a new cluster has the compaction %s and defrag.free_percent %d, want both on", cfg.Etcd.Compaction, cfg.Defrag.FreePercent)
 	}
 }

@@ -19,8 +19,19 @@ func TestPage(t *testing.T) {
 	if _, err := parser.ParseFile(token.NewFileSet(), "connect.go", "package main\n"+p.Go, 0); err != nil {
 		t.Errorf("the settings for Go are invalid: %v", err)
 	}
-	if err := yaml.Unmarshal([]byte(p.Patroni), &struct{}{}); err != nil {
+	var patroni struct {
+		Etcd3     struct{ Host, Hosts string }
+		Bootstrap struct {
+			DCS struct {
+				Failsafe bool `yaml:"failsafe_mode"`
+			}
+		}
+	}
+	if err := yaml.Unmarshal([]byte(p.Patroni), &patroni); err != nil {
 		t.Errorf("the settings for Patroni are invalid: %v", err)
+	}
+	if patroni.Etcd3.Host != "" || patroni.Etcd3.Hosts == "" || !patroni.Bootstrap.DCS.Failsafe {
+		t.Errorf("the settings for Patroni are %+v, want hosts and failsafe_mode: without them, Patroni demotes the primary", patroni)
 	}
 	for _, settings := range []string{p.Kubernetes, p.Patroni, p.Go} {
 		if !strings.Contains(settings, Name+":2379") || !strings.Contains(settings, Dir+"/ca.pem") {
