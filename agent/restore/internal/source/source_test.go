@@ -158,20 +158,21 @@ func noChecksum(o *opener) { o.NoChecksum = true }
 // testFormats reads files that the real programs have written. No file has a name that shows its format.
 func (f fixture) testFormats(t *testing.T) {
 	for name, c := range map[string]struct{ script, entry string }{
-		"plain":              {"cp s.db f", ""},
-		"gzip":               {"gzip <s.db >f", ""},
-		"gzip in two parts":  {"head -c 5000 s.db | gzip >f; tail -c +5001 s.db | gzip >>f", ""},
-		"gzip twice":         {"gzip <s.db | gzip >f", ""},
-		"zstd":               {"zstd -q <s.db >f", ""},
-		"zstd, long window":  {"zstd -q --long=24 <s.db >f", ""},
-		"pzstd":              {"pzstd -q <s.db >f", ""},
-		"bzip2":              {"bzip2 <s.db >f", ""},
-		"tar":                {"echo a >._s.db; ln -s s.db latest; tar cf f ._s.db s.db latest", "s.db"},
-		"tar, gzip, padding": {"tar cf - s.db | gzip >f; head -c 700 /dev/zero >>f", "s.db"},
-		"tar, zstd":          {"tar cf - s.db | zstd -q >f", "s.db"},
-		"gzip in tar":        {"echo a >a; tar czf other.tgz a; gzip s.db; tar cf f other.tgz s.db.gz", "s.db.gz"},
-		"zip":                {"mkdir d; mv s.db d; echo a >d/state; zip -qr f.zip d; mv f.zip f", "d/s.db"},
-		"zip from a pipe":    {"zip -q - s.db | cat >f", "s.db"},
+		"plain":               {"cp s.db f", ""},
+		"gzip":                {"gzip <s.db >f", ""},
+		"gzip in two parts":   {"head -c 5000 s.db | gzip >f; tail -c +5001 s.db | gzip >>f", ""},
+		"gzip twice":          {"gzip <s.db | gzip >f", ""},
+		"zstd":                {"zstd -q <s.db >f", ""},
+		"zstd, long window":   {"zstd -q --long=24 <s.db >f", ""},
+		"pzstd":               {"pzstd -q <s.db >f", ""},
+		"bzip2":               {"bzip2 <s.db >f", ""},
+		"tar":                 {"echo a >._s.db; ln -s s.db latest; tar cf f ._s.db s.db latest", "s.db"},
+		"tar, gzip, padding":  {"tar cf - s.db | gzip >f; head -c 700 /dev/zero >>f", "s.db"},
+		"tar without padding": {"tar -b 1 -cf f s.db", "s.db"},
+		"tar, zstd":           {"tar cf - s.db | zstd -q >f", "s.db"},
+		"gzip in tar":         {"echo a >a; tar czf other.tgz a; gzip s.db; tar cf f other.tgz s.db.gz", "s.db.gz"},
+		"zip":                 {"mkdir d; mv s.db d; echo a >d/state; zip -qr f.zip d; mv f.zip f", "d/s.db"},
+		"zip from a pipe":     {"zip -q - s.db | cat >f", "s.db"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f.run(t, c.script)
@@ -206,6 +207,7 @@ func (f fixture) testBadFiles(t *testing.T) {
 		"half a zip file":     {"zip -q - s.db >g" + half, "ends too early"},
 		"half a tar file":     {"tar cf g s.db" + half, "ends too early"},
 		"tar cut after it":    {"head -c 500000 /dev/zero >z; tar cf g s.db z" + half, "ends too early"},
+		"tar without its end": {"cp s.db t.db; tar cf g s.db t.db; head -c $(($(wc -c <s.db) + 512 + 480)) g >f", "has no end mark"},
 		"wrong gzip checksum": {"tar cf - s.db | gzip | head -c -8 >f; printf 12345678 >>f", "the file is damaged"},
 		"a changed snapshot":  {"head -c -1 s.db >f; tail -c 1 s.db | tr '\\000-\\377' '\\001-\\377\\000' >>f", "checksum at its end does not match"},
 		"no checksum":         {"head -c -32 s.db | gzip >f", "the file has no checksum"},

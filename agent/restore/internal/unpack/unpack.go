@@ -202,9 +202,19 @@ func (s *search) visitZstd(r io.Reader, entry string, depth int) error {
 }
 
 func (s *search) visitTar(r io.Reader, depth int) error {
-	for archive := tar.NewReader(r); ; {
+	// Package tar also accepts an archive that is cut between two files. In a whole archive, it stops at
+	// the end mark, and does not reach the end of r.
+	var cut bool
+	archive := tar.NewReader(readerFunc(func(p []byte) (int, error) {
+		n, err := r.Read(p)
+		cut = n == 0 && errors.Is(err, io.EOF)
+		return n, err
+	}))
+	for {
 		h, err := archive.Next()
 		switch {
+		case errors.Is(err, io.EOF) && cut:
+			return s.fail(errors.New("the tar file is incomplete, because it has no end mark: copy it again, or unpack the snapshot with tar, and restore that file"))
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
