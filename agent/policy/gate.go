@@ -143,8 +143,8 @@ func protectVoter(p *know.Pass, ver model.Verdict) string {
 // stopForbidden returns why etcd must not be stopped now, or "" if it can be stopped.
 func stopForbidden(p *know.Pass, a model.StopEtcd, ver model.Verdict) string {
 	switch {
-	case a.Pause && cannotStartAgain(p) != "":
-		return cannotStartAgain(p)
+	case a.Pause && p.CannotStartAgain() != "":
+		return p.CannotStartAgain()
 	case a.Pause:
 		return needsPlan(p, election.OwnAttempt(p))
 	case join.MayStopWrongEtcd(p), p.IsFencedOff(p.ID.Cluster):
@@ -155,19 +155,6 @@ func stopForbidden(p *know.Pass, a model.StopEtcd, ver model.Verdict) string {
 	return stillVotes(p, ver)
 }
 
-// cannotStartAgain returns why etcd would not start after a stop or a restart, or "" if it would.
-func cannotStartAgain(p *know.Pass) string {
-	switch {
-	case p.Unmounted():
-		return "etcd would not start again, because " + p.View.Data.Value.Unmounted + " is not mounted"
-	case p.WrongStart() != nil:
-		return join.WrongStartText(p)
-	case p.VolumeReplaced():
-		return "etcd would not start again, because its volume was replaced"
-	}
-	return ""
-}
-
 // defragForbidden returns why this node's member must not be defragmented now, or "" if it can be
 // defragmented.
 func defragForbidden(p *know.Pass, a model.Defragment) string {
@@ -175,7 +162,7 @@ func defragForbidden(p *know.Pass, a model.Defragment) string {
 		return why
 	}
 	if a.Offline {
-		return cmp.Or(needsLock(p, model.LockForDefrag), cannotStartAgain(p), needsOtherVoters(p))
+		return cmp.Or(needsLock(p, model.LockForDefrag), p.CannotStartAgain(), needsOtherVoters(p))
 	}
 	if p.NoSpace() {
 		return defrag.TurnBlocker(p) // no node can acquire the lock now
@@ -200,7 +187,7 @@ func startForbidden(p *know.Pass) string {
 		return p.NotMounted()
 	}
 	if p.WrongStart() != nil {
-		return join.WrongStartText(p)
+		return p.WrongStartText()
 	}
 	if r.Recovery.UnderWay() && r.Cluster == r.Recovery.Lost {
 		return fmt.Sprintf("this node's data is of cluster %s, which is being replaced by a new cluster", r.Cluster)
@@ -218,7 +205,7 @@ func startForbidden(p *know.Pass) string {
 // restart only its own unresponsive member, this node needs the lock. For any other restart, a
 // majority must publish the restart plan.
 func needsAgreement(p *know.Pass, a model.RestartEtcd) string {
-	if why := cannotStartAgain(p); why != "" {
+	if why := p.CannotStartAgain(); why != "" {
 		return why
 	}
 	if a.Plan == election.SingleRestart {

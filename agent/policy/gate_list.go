@@ -35,9 +35,13 @@ func fenceForbidsStart(p *know.Pass) model.Verdict {
 	case !g.Known():
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
 	case c == 0 || g.Value.Fence().Cluster != c:
-		return model.Verdict{Reason: model.ClusterUnconfirmed, Detail: "this node's fence does not name cluster " + c.String()}
+		return notInFence(c)
 	}
 	return model.Verdict{}
+}
+
+func notInFence(c model.ClusterID) model.Verdict {
+	return model.Verdict{Reason: model.ClusterUnconfirmed, Detail: "this node's fence does not name cluster " + c.String()}
 }
 
 // listForbidsChange returns why this node must not change the member list.
@@ -47,7 +51,7 @@ func listForbidsChange(p *know.Pass, a model.Action) model.Verdict {
 	}
 	g := p.View.Group.Value
 	if g.Fence().Cluster != p.List.Cluster {
-		return model.Verdict{Reason: model.ClusterUnconfirmed, Detail: "this node's fence does not name cluster " + p.List.Cluster.String()}
+		return notInFence(p.List.Cluster)
 	}
 	switch a := a.(type) {
 	case model.AddLearner:

@@ -19,7 +19,7 @@ func whyOnline(p *know.Pass) string {
 		return "no node can acquire the lock while a database is full"
 	case !p.EtcdRuns():
 		return "systemd does not report that etcd's unit runs"
-	case p.Unmounted() || p.VolumeReplaced() || p.WrongStart() != nil || p.Record().Member != p.Own:
+	case p.CannotStartAgain() != "" || p.Record().Member != p.Own:
 		return "etcd would not start again"
 	case !hasOwnData(p):
 		return "the member's data directory is unknown, and so is its free space"

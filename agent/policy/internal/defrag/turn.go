@@ -46,7 +46,7 @@ func trackTurn(p *know.Pass) {
 
 // mayStillDefragment reports whether a request of this agent can keep its member from serving.
 func mayStillDefragment(p *know.Pass) bool {
-	if f := p.View.InFlight; f != nil && f.Action.Kind() == (model.Defragment{}).Kind() {
+	if _, runs := running(p); runs {
 		return true
 	}
 	if until := p.Next.Space.LateUntil; p.Now.Before(until) {
@@ -130,7 +130,7 @@ func TurnBlocker(p *know.Pass) string {
 
 func defragmentInTurn(p *know.Pass) model.Verdict {
 	defragments := model.Verdict{Reason: model.Defragmenting, Detail: "the database of this node's member is full"}
-	if p.View.InFlight != nil && p.View.InFlight.Action.Kind() == (model.Defragment{}).Kind() {
+	if _, runs := running(p); runs {
 		return defragments
 	}
 	why := cannotTakeTurn(p)

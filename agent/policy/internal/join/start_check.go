@@ -1,8 +1,6 @@
 package join
 
 import (
-	"fmt"
-
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -134,18 +132,13 @@ func startEnded(p *know.Pass) bool {
 	return true
 }
 
-// WrongStartText describes the wrong start for operators.
-func WrongStartText(p *know.Pass) string {
-	return fmt.Sprintf("etcd on this node has started as %s instead of %s", p.WrongStart().Identity(), p.Expected())
-}
-
 // afterWrongStart returns the next step after a wrong start. The node saves the wrong start, stops
 // etcd, removes its learner, and then waits for an operator.
 func afterWrongStart(p *know.Pass) model.Verdict {
 	if ver := StopWrongEtcd(p); ver.Action != nil {
 		return ver
 	}
-	ver, rec := model.Verdict{Reason: model.WrongEtcd, Detail: WrongStartText(p)}, p.Record()
+	ver, rec := model.Verdict{Reason: model.WrongEtcd, Detail: p.WrongStartText()}, p.Record()
 	w := *p.WrongStart()
 	w.Stopped = wrongEtcdStopped(p)
 	m, listed := p.List.Find(rec.Member)
@@ -172,7 +165,7 @@ func StopWrongEtcd(p *know.Pass) model.Verdict {
 	if !MayStopWrongEtcd(p) {
 		return model.Verdict{}
 	}
-	ver := model.Verdict{Reason: model.WrongEtcd, Detail: WrongStartText(p), Action: model.StopEtcd{}}
+	ver := model.Verdict{Reason: model.WrongEtcd, Detail: p.WrongStartText(), Action: model.StopEtcd{}}
 	if rec := p.Record(); rec.WrongStart == nil && p.View.Outcomes[model.WriteRecord{}.Key()].Failures == 0 {
 		rec.WrongStart = p.WrongStart()
 		ver.Action = model.WriteRecord{Why: "wrong etcd", Record: rec}

@@ -196,6 +196,24 @@ func (p *Pass) WrongStart() *model.WrongStart {
 	return cmp.Or(p.Record().WrongStart, p.Next.Start.Unsaved)
 }
 
+// WrongStartText describes the wrong start for operators.
+func (p *Pass) WrongStartText() string {
+	return fmt.Sprintf("etcd on this node has started as %s instead of %s", p.WrongStart().Identity(), p.Expected())
+}
+
+// CannotStartAgain returns why etcd would not start after a stop or a restart, or "" if it would.
+func (p *Pass) CannotStartAgain() string {
+	switch {
+	case p.Unmounted():
+		return "etcd would not start again, because " + p.View.Data.Value.Unmounted + " is not mounted"
+	case p.WrongStart() != nil:
+		return p.WrongStartText()
+	case p.VolumeReplaced():
+		return "etcd would not start again, because its volume was replaced"
+	}
+	return ""
+}
+
 // isWrongData reports whether the data directory has what a wrong first start has written, and the
 // node no longer needs a member. The node can then leave or abandon its launch as if it had no data.
 func (p *Pass) isWrongData(disk model.Identity) bool {

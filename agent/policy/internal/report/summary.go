@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 )
@@ -191,7 +190,7 @@ func summarizeLocalFault(p *know.Pass, s *model.Summary) {
 	certificate := certificateFault(p, *s)
 	switch start := p.View.Outcomes[model.StartEtcd{}.Key()]; {
 	case p.WrongStart() != nil:
-		s.Reason, cause = model.WrongEtcd, join.WrongStartText(p)+", so the agent keeps it stopped"
+		s.Reason, cause = model.WrongEtcd, p.WrongStartText()+", so the agent keeps it stopped"
 		s.Do = "Correct etcd's unit on this node, so that etcd gets quorumd's settings and data directory. Then allow the next start with the steps in"
 		s.Command = "quorumd explain " + string(model.WrongEtcd)
 	case p.Unmounted():
