@@ -99,12 +99,15 @@ func (u *ui) defragAll(ctx context.Context, agent *control.Client) error {
 		if err != nil {
 			continue // try again, because etcd may be unavailable only for a moment
 		}
+		status, _ := agent.Status(ctx) // after an error, the members are unknown
 		left = slices.DeleteFunc(left, func(id model.InstanceID) bool {
 			result := defragResult(locks, string(id))
-			if result == "" {
+			switch {
+			case result == "" && hasLeft(status.Members, id):
+				result = "not needed, because its member has left the cluster"
+			case result == "":
 				return false
-			}
-			if result != defragDone {
+			case result != defragDone:
 				failed++
 			}
 			fmt.Fprintf(u.out, "%s: %s\n", clean(string(id)), clean(result))
@@ -115,6 +118,14 @@ func (u *ui) defragAll(ctx context.Context, agent *control.Client) error {
 		return fmt.Errorf("%d of %d members were not defragmented", failed, all)
 	}
 	return nil
+}
+
+// hasLeft reports whether the member list proves that an instance has no member. The request of such an
+// instance stays open, because only its own agent ends it.
+func hasLeft(members *peer.Members, id model.InstanceID) bool {
+	return members.Voters() > 0 && !slices.ContainsFunc(members.List, func(m peer.Member) bool {
+		return m.Instance == string(id) || m.Instance == "" && !m.Learner
+	})
 }
 
 const defragDone = "done"

@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"bufio"
 	"cmp"
 	"fmt"
 	"os"
@@ -79,6 +80,7 @@ func defragSuite() suite {
 			return w.Terminate(h.ID)
 		})},
 		{name: "the database has a second hard link", run: defragLinkedFile},
+		{name: "a machine lost before its turn in defrag --all", within: 3 * time.Minute, run: defragAllWithLoss},
 	}}
 }
 
@@ -113,6 +115,23 @@ func defragLinkedFile(w *world) error {
 		return fmt.Errorf("etcd on %s has the process id %d, want still %d", h.ID, now, pid)
 	}
 	return os.Remove(link)
+}
+
+// defragAllWithLoss checks that quorumd defrag --all ends although one agent never sees the request.
+func defragAllWithLoss(w *world) error {
+	ids, leader := w.followers()
+	must(w.PowerOff(ids[0]))
+	var out strings.Builder
+	cmd := exec.CommandContext(w.ctx, w.Binaries().Quorumd, "defrag", "--all", "--socket", w.Host(leader).ControlSocket())
+	cmd.Stdout = &out
+	stderr := bufio.NewReader(get(cmd.StderrPipe()))
+	must(cmd.Start())
+	first, _ := stderr.ReadString('\n') // the command prints this line when etcd has the requests
+	must(w.Cloud.TerminateInstance(ids[0]))
+	if err := cmd.Wait(); err != nil || strings.Count(out.String(), ": done\n") != 2 || !strings.Contains(out.String(), ids[0]+": not needed") {
+		return fmt.Errorf("quorumd defrag --all returned %v, want two members done, and %s not needed:\n%s%s", err, ids[0], first, &out)
+	}
+	return nil
 }
 
 func (w *world) requestDefrag(h *hosts.Host) error {
