@@ -102,8 +102,7 @@ func (f *fullProgress) show(s peer.Status) (done bool, err error) {
 	if err != nil || open || !full {
 		return err != nil, err
 	}
-	f.u.say("The alarm stays: %s. %s: %s", clean(s.Cluster.Text), clean(s.Cluster.Do), clean(s.Cluster.Command))
-	return true, nil
+	return true, fmt.Errorf("the alarm stays: %s. %s: %s", clean(s.Cluster.Text), clean(s.Cluster.Do), clean(s.Cluster.Command))
 }
 
 func (f *fullProgress) print(m peer.MemberSpace) {

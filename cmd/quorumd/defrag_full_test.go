@@ -24,7 +24,7 @@ func TestFullProgress(t *testing.T) {
 	}{
 		"the alarm ends":      {[]peer.Status{alarm(pending, pending), alarm(enough, model.SpaceUnknown), restarted, ended}, "i-a: done\ni-b: done\n", false},
 		"one member has room": {[]peer.Status{alarm(enough, pending), alarm(enough, enough), ended}, "i-a: not needed, because its database is not full\ni-b: done\n", false},
-		"the data stays":      {[]peer.Status{alarm(model.SpaceStillFull, pending), alarm(model.SpaceStillFull, model.SpaceStillFull)}, "i-a: done\ni-b: done\n", false},
+		"the data stays":      {[]peer.Status{alarm(model.SpaceStillFull, pending), alarm(model.SpaceStillFull, model.SpaceStillFull)}, "i-a: done\ni-b: done\n", true},
 		"one member fails":    {[]peer.Status{alarm(pending, model.SpaceFailed)}, "i-b: no room\n", true},
 		"the request is lost": {[]peer.Status{alarm(pending, pending), alarm(model.SpaceNeedsRequest, pending)}, "", true},
 	} {
