@@ -27,6 +27,8 @@ type Page struct {
 	OnMember, Elsewhere, Forget string
 	// Kubernetes has flags of kube-apiserver, Patroni has YAML, and Go has the function connect.
 	Kubernetes, Patroni, Go string
+	// Text is the whole page.
+	Text string
 }
 
 var codeBlock = regexp.MustCompile(`(?m)(^ {4}.*\n)+`)
@@ -66,6 +68,7 @@ func ReadPage() (p Page, err error) {
 		Kubernetes: blocks("--etcd-servers"),
 		Patroni:    blocks("etcd3:"),
 		Go:         blocks("func connect()"),
+		Text:       string(data),
 	}
 	return p, err
 }

@@ -33,6 +33,9 @@ func TestPage(t *testing.T) {
 	if patroni.Etcd3.Host != "" || patroni.Etcd3.Hosts == "" || !patroni.Bootstrap.DCS.Failsafe {
 		t.Errorf("the settings for Patroni are %+v, want hosts and failsafe_mode: without them, Patroni demotes the primary", patroni)
 	}
+	if !strings.Contains(p.Text, "must retry") {
+		t.Error("the page does not say that clients must retry, although a request fails when its member leaves")
+	}
 	for _, settings := range []string{p.Kubernetes, p.Patroni, p.Go} {
 		if !strings.Contains(settings, Name+":2379") || !strings.Contains(settings, Dir+"/ca.pem") {
 			t.Errorf("these settings lack the name %s or the CA in %s:\n%s", Name, Dir, settings)
