@@ -227,8 +227,6 @@ func (s *watcher) reportedStates(ctx context.Context) map[string]peer.Cluster {
 // observe reads the member list from each member. If this linearizable read succeeds, the member
 // serves clients.
 func (s *watcher) observe(ctx context.Context) truth {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
 	type reply struct {
 		id     string
 		client *clientv3.Client
@@ -245,6 +243,9 @@ func (s *watcher) observe(ctx context.Context) truth {
 			}
 			r := reply{id: h.ID, client: client}
 			if err == nil {
+				// The timeout begins after the login, which can take a second on a busy machine.
+				ctx, cancel := context.WithTimeout(ctx, time.Second)
+				defer cancel()
 				r.list, err = client.MemberList(ctx)
 			}
 			if err != nil && client != nil { // connect again later, because the certificates or the password may have changed
@@ -333,8 +334,7 @@ func cannotLaunch(g fakeaws.Group) bool {
 
 // refusesWrites reports whether etcd refuses a write because a database is full.
 func refusesWrites(ctx context.Context, client *clientv3.Client) bool {
-	// Use a new timeout, because the earlier reads may have used all the time of ctx.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	_, err := client.Put(ctx, "state", "")
 	return errors.Is(err, rpctypes.ErrNoSpace)
