@@ -1,5 +1,10 @@
 package model
 
+import (
+	"slices"
+	"strings"
+)
+
 // StartEtcd allows systemd to start etcd from now on, and starts etcd.
 type StartEtcd struct {
 	// New reports whether this is the first start of an initial cluster
@@ -14,6 +19,16 @@ type StartEtcd struct {
 func (StartEtcd) Kind() string            { return "start-etcd" }
 func (a StartEtcd) Key() string           { return a.Kind() }
 func (StartEtcd) ChangedSources() Sources { return SetOf(SourceUnit, SourceData) }
+
+// Peers returns the peer URLs of the initial members, as a text that does not depend on their order.
+func (a StartEtcd) Peers() string {
+	var urls []string
+	for _, m := range a.Initial {
+		urls = append(urls, m.PeerURL)
+	}
+	slices.Sort(urls)
+	return strings.Join(urls, ",")
+}
 
 // InitialMember is one entry of etcd's initial-cluster.
 type InitialMember struct {

@@ -225,6 +225,8 @@ type StartCheck struct {
 	OwnPort bool
 	// PortConfirmed reports whether this node's member has ever responded on the client port.
 	PortConfirmed bool
+	// Peers is [StartEtcd.Peers] of the last start, or empty if this agent process has not started etcd.
+	Peers string
 	// Unsaved is a wrong start that is not in the record yet, or nil if there is none.
 	Unsaved *WrongStart
 }

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -385,6 +386,25 @@ func TestStartIsNotRepeatedImmediately(t *testing.T) {
 	_, d := Next(model.DefaultConfig(), model.State{}, v)
 	if d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.BackOff {
 		t.Errorf("got reason %s and action %v, want BackOff and no action", d.Verdicts[model.ConcernJoin].Reason, d.Action)
+	}
+}
+
+// TestStartAgainWithOtherMembers checks a new learner whose etcd exits, because a member has left between
+// the read of the list and the start. The agent must start etcd with the new list at once, but only once.
+func TestStartAgainWithOtherMembers(t *testing.T) {
+	v := newNode("3.6.9")
+	startLearner(&v, "auto-restart")
+	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	current, _ := d.Action.(model.StartEtcd)
+	outdated := model.StartEtcd{Initial: append(slices.Clone(current.Initial), model.InitialMember{Name: "i-0", PeerURL: "https://0:2380"})}
+	ended := t0.Add(-time.Second)
+	v.Outcomes[current.Key()] = model.Outcome{Ended: ended, Succeeded: ended}
+	for want, last := range map[model.Reason]model.StartEtcd{model.StartingEtcd: outdated, model.BackOff: current} {
+		v.Last.Action, v.Last.Ended = last, ended
+		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernJoin]; got.Reason != want || (d.Action != nil) != (want == model.StartingEtcd) {
+			t.Errorf("after a start with %s: got %+v, want the reason %s", last.Peers(), got, want)
+		}
 	}
 }
 

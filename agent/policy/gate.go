@@ -55,13 +55,13 @@ func gate(p *know.Pass, ver model.Verdict, recheck time.Time) (model.Verdict, ti
 	if at := p.RetryAt(ver.Action); p.Now.Before(at) {
 		return noAction(model.BackOff), model.FirstOf(recheck, at)
 	}
-	if _, ok := ver.Action.(model.StartEtcd); ok {
+	if start, ok := ver.Action.(model.StartEtcd); ok {
 		if p.VolumeReplaced() {
 			return noAction(model.VolumeReplaced), recheck
 		}
 		// If etcd exits after a successful start, systemd restarts it. So the agent need not start it
-		// again immediately.
-		if r, ok := p.View.Outcomes[ver.Action.Key()]; ok && p.View.Now.Before(r.Ended.Add(startAgain)) {
+		// again immediately, unless etcd needs other settings.
+		if r, ok := p.View.Outcomes[start.Key()]; ok && p.View.Now.Before(r.Ended.Add(startAgain)) && !join.MembersChanged(p, start) {
 			return noAction(model.BackOff), model.FirstOf(recheck, r.Ended.Add(startAgain))
 		}
 	}

@@ -38,7 +38,7 @@ func openStartCheck(p *know.Pass) {
 	if u, rec := p.View.Unit, p.Record(); c.At.IsZero() && u.Known() {
 		c.At, c.Open, c.OwnPort = u.At, rec.Member != 0 && !rec.EtcdStarted && !u.Value.Stopped(), true
 	}
-	_, starts := last.Action.(model.StartEtcd)
+	start, starts := last.Action.(model.StartEtcd)
 	_, restarts := last.Action.(model.RestartEtcd)
 	if _, ok := last.Action.(model.Defragment); ok {
 		restarts = p.View.Outcomes[last.Action.Key()].Detail == model.DefragOffline
@@ -46,7 +46,15 @@ func openStartCheck(p *know.Pass) {
 	if (starts || restarts) && !last.Ended.Equal(c.At) {
 		c.At, c.Open = last.Ended, true
 		c.OwnPort = p.View.Outcomes[last.Action.Key()].Detail != model.PortTaken || restarts && c.PortConfirmed
+		c.Peers = start.Peers()
 	}
+}
+
+// MembersChanged reports whether a new learner's etcd has got other members than a would give it. etcd
+// then exits at each start by systemd, because its first start needs exactly the members in the list.
+func MembersChanged(p *know.Pass, a model.StartEtcd) bool {
+	last := p.Next.Start.Peers
+	return !a.New && !p.Record().EtcdStarted && last != "" && last != a.Peers()
 }
 
 // sinceStart reports whether a fact is recent, and was observed after the last start of etcd.
