@@ -116,7 +116,7 @@ func (s killSuite) play(t *testing.T) {
 			if r.err == nil && len(missed) > 0 && round < 3 {
 				r.err = missedError(missed)
 			}
-			if len(impossible) > 0 && round < 3 && again < 3 {
+			if k.repeats = len(impossible) > 0 && round < 3 && again < 3; k.repeats {
 				t.Log("repeating the round, because earlier kills prevented these kills: ", strings.Join(impossible, ", "))
 				again++
 				next, nextName = round, name+" again"

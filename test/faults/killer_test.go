@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -86,14 +87,19 @@ type killer struct {
 	// agent then never releases this lock itself.
 	lockRemoved bool
 	impossible  []string // planned kills that earlier kills have made impossible
-	tasks       sync.WaitGroup
+	// repeats reports whether the current round only makes up for such kills. Only the goroutine of the
+	// test uses it.
+	repeats bool
+	tasks   sync.WaitGroup
 }
 
-// setPlan replaces the list of planned kills.
+// setPlan replaces the list of planned kills. A repeated round omits the kills that have happened,
+// because they could prevent the missing ones again.
 func (k *killer) setPlan(kills ...*plannedKill) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.recordImpossibleLocked()
+	kills = slices.DeleteFunc(kills, func(s *plannedKill) bool { return k.repeats && k.killedAt[s.point][s.moment] })
 	k.planned, k.lockRemoved = kills, false
 }
 
