@@ -22,8 +22,8 @@ import (
 //   - the cluster could lose this node's vote (see protectVoter),
 //   - the agent has not yet observed the effects of the last action,
 //   - the same action failed recently, or
-//   - the action starts etcd, but etcd's volume was replaced, or the last start was less than 10 s
-//     ago (startAgain).
+//   - the action starts etcd, but etcd's volume was replaced, or a start with the same members was
+//     less than 10 s ago (startAgain).
 func gate(p *know.Pass, ver model.Verdict, recheck time.Time) (model.Verdict, time.Time) {
 	noAction := func(r model.Reason) model.Verdict {
 		ver.Detail = fmt.Sprintf("%s, %s: %s", ver.Reason, ver.Action.Kind(), ver.Detail)

@@ -50,8 +50,8 @@ func openStartCheck(p *know.Pass) {
 	}
 }
 
-// MembersChanged reports whether a new learner's etcd has got other members than a would give it. etcd
-// then exits at each start by systemd, because its first start needs exactly the members in the list.
+// MembersChanged reports whether the start of a new learner has other members than its last start. With
+// the old members, etcd exits each time, because its first start needs exactly those in the list.
 func MembersChanged(p *know.Pass, a model.StartEtcd) bool {
 	last := p.Next.Start.Peers
 	return !a.New && !p.Record().EtcdStarted && last != "" && last != a.Peers()
