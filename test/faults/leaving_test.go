@@ -127,10 +127,7 @@ func terminateWhileJoining(w *world) error {
 }
 
 func replaceLeader(w *world) error {
-	leader, err := w.Leader(w.ctx)
-	if err != nil {
-		return err
-	}
+	_, leader := w.followers()
 	return w.Terminate(leader)
 }
 
