@@ -41,8 +41,10 @@ func TestFullDatabase(t *testing.T) {
 		must(t, err)
 		_, err = kv.Put(ctx, fmt.Sprint("key", min(n, 18)), value)
 	}
+	last, err := kv.Get(ctx, "key0")
+	must(t, err)
 	h := probe()
-	if !h.ReadOnly || h.Compacted != 1 || h.Revision < 30 || h.HasRoom() {
+	if !h.ReadOnly || h.Compacted != 1 || h.Revision != last.Header.Revision || h.HasRoom() {
 		t.Fatalf("the probe of a full database returned %+v, want the alarm, no compaction, the revision, and no room", h)
 	}
 
