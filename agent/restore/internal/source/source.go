@@ -124,7 +124,7 @@ func (o *opener) open(ctx context.Context, argument string) (*Snapshot, error) {
 		return r.s, nil
 	}
 	if argument == Stdin {
-		argument = "from standard input"
+		return nil, fmt.Errorf("read snapshot from standard input: %w", r.err)
 	}
 	return nil, fmt.Errorf("read snapshot %s: %w", argument, r.err)
 }
