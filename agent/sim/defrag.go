@@ -70,7 +70,9 @@ func (w *world) planDefrags() {
 // while.
 func (w *world) defragment(m *machine) {
 	for _, o := range w.machines {
-		if o != m && o.etcd.running && o.etcd.paused && w.now < o.defragUntil && o.disk.data.cluster == m.disk.data.cluster {
+		// A member can be removed while it is defragmented. The cluster then does not depend on it.
+		isMember := o.cluster() != nil && o.cluster().find(o.disk.data.member) != nil
+		if o != m && isMember && o.etcd.running && o.etcd.paused && w.now < o.defragUntil && o.disk.data.cluster == m.disk.data.cluster {
 			w.check.fail(w.now, OneDisrupted, "%s and %s defragment their members at the same time", o.id, m.id)
 		}
 	}
