@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -72,6 +73,28 @@ func TestFullDatabases(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestRemovedDuringDefrag checks that the next member need not wait for the defragmentation of a member
+// that has been removed in the meantime.
+func TestRemovedDuringDefrag(t *testing.T) {
+	overlapped := false
+	w := scene{5, withDefrag, func(w *world, all []*machine) {
+		busy := func(m *machine) bool { return m.etcd.running && m.etcd.paused && w.now < m.defragUntil }
+		slow := func(m *machine) bool { return busy(m) && m.defragUntil-w.now > 10*time.Second }
+		w.current().raiseAlarm()
+		w.when(func() bool { return slices.ContainsFunc(all, slow) }, func() {
+			first := all[slices.IndexFunc(all, slow)]
+			first.restartAgent(time.Minute) // otherwise, it would stop the removed etcd at once
+			w.current().remove(first.disk.data.member)
+			next := func(m *machine) bool { return m != first && busy(m) }
+			w.when(func() bool { return slices.ContainsFunc(all, next) }, func() { overlapped = busy(first) })
+		})
+		w.current().compact(dbSize)
+	}}.run(Options{Seed: 1})
+	if report(t, w.result()); !overlapped {
+		t.Error("no member was defragmented while the removed one was still busy")
 	}
 }
 
