@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -29,11 +30,26 @@ type store struct {
 	created  int
 	// Create calls before first, so that a test can let another agent create the parameter.
 	before func()
+	// mu protects err while the issuer runs in a goroutine.
+	mu sync.Mutex
+}
+
+// fail lets all later requests return err.
+func (s *store) fail(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.err = err
+}
+
+func (s *store) failure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.err
 }
 
 func (s *store) Read(context.Context) (string, error) {
 	s.requests++
-	return s.value, s.err
+	return s.value, s.failure()
 }
 
 func (s *store) Create(_ context.Context, ca string) error {
@@ -44,7 +60,7 @@ func (s *store) Create(_ context.Context, ca string) error {
 		s.value = ca
 		s.created++
 	}
-	return s.err
+	return s.failure()
 }
 
 // node is one machine with its own clock.
@@ -386,10 +402,10 @@ func TestProblem(t *testing.T) {
 			}
 		}
 		expect(time.Second, "")
-		s.err = errors.New("AWS does not respond")
+		s.fail(errors.New("AWS does not respond"))
 		expect(life*2/3-time.Minute, "")
 		expect(4*time.Minute, "AWS does not respond")
-		s.err = nil
+		s.fail(nil)
 		expect(time.Minute, "")
 		stop()
 		if err := <-done; err != nil {
