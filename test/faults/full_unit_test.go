@@ -19,35 +19,30 @@ func unitQuotaSuite() suite {
 		smallQuota(c)
 		c.AgentEnv = append(c.AgentEnv, "QUORUMD_DEFRAG_FREE_PERCENT=50")
 	}, scenarios: []scenario{
-		{name: "little live data, compacted after a defragmentation", within: 90 * time.Second, run: fullCompactedLate},
-		{name: "more than half of the data is live, compacted at once", within: 90 * time.Second, run: fullCompactedAtOnce},
+		{name: "little live data, compacted after a defragmentation", within: 90 * time.Second, run: fullThenCompacted(10, true)},
+		{name: "more than half of the data is live, compacted at once", within: 90 * time.Second, run: fullThenCompacted(60, false)},
 		{name: "the quota raised in a drop-in", within: 2 * time.Minute, run: fullThenLargerUnit},
 	}}
 }
 
-// fullCompactedLate compacts only after a defragmentation has freed too little. The agents must try
-// again at once.
-func fullCompactedLate(w *world) error {
-	client := get(w.Client(w.Endpoints()...))
-	defer client.Close()
-	all := w.threeHosts()
-	must(w.fillDatabase(client, 10))
-	must(w.await("a defragmentation", func() error {
-		if !slices.ContainsFunc(all, func(h *hosts.Host) bool { return len(defragsOf(h)) > 0 }) {
-			return errors.New("no agent has defragmented its member")
-		}
-		return nil
-	}))
-	w.compactAll(client)
-	return w.awaitAlarmEnd(client)
-}
-
-func fullCompactedAtOnce(w *world) error {
-	client := get(w.Client(w.Endpoints()...))
-	defer client.Close()
-	must(w.fillDatabase(client, 60))
-	w.compactAll(client)
-	return w.awaitAlarmEnd(client)
+// fullThenCompacted fills the database with this percentage of live data, and compacts its history. If late
+// is set, it compacts only after a defragmentation has freed too little. The agents must then try again
+// at once.
+func fullThenCompacted(live int, late bool) func(*world) error {
+	return func(w *world) error {
+		client := get(w.Client(w.Endpoints()...))
+		defer client.Close()
+		all := w.threeHosts()
+		must(w.fillDatabase(client, live))
+		must(w.await("a defragmentation", func() error {
+			if late && !slices.ContainsFunc(all, func(h *hosts.Host) bool { return len(defragsOf(h)) > 0 }) {
+				return errors.New("no agent has defragmented its member")
+			}
+			return nil
+		}))
+		w.compactAll(client)
+		return w.awaitAlarmEnd(client)
+	}
 }
 
 // fullThenLargerUnit fills the quota with live data, and restarts each member with a larger quota.
