@@ -48,9 +48,16 @@ func TestDefrag(t *testing.T) {
 	f.step("no defragmentation begins without room", 2*time.Minute, func(ctx context.Context) {
 		f.leaveFree(ctx, h, 100_000_000)
 		f.must(f.AwaitWarning(ctx, h.Spec.Hostname, "LowDiskSpace", "/var/lib/etcd"))
+		client, err := f.Client(f.Endpoints()...)
+		f.must(err)
+		defer client.Close()
+		inst, _ := f.Cloud.Instance(h.Spec.Hostname)
 		for _, command := range []string{"defrag", "defrag --all"} {
-			if out := f.exec(ctx, h, "sh", "-c", "! "+f.program()+" "+command+" 2>&1"); !strings.Contains(out, "MB left, but a defragmentation needs ") {
-				t.Errorf("quorumd %s printed %q, want the missing room", command, out)
+			out := f.exec(ctx, h, "sh", "-c", "! "+f.program()+" "+command+" 2>&1")
+			status, err := client.Status(ctx, f.ClientURL(inst))
+			f.must(err)
+			if want := fmt.Sprintf("but a defragmentation needs %d MB", 128+status.DbSizeInUse/1_000_000); !strings.Contains(out, want) {
+				t.Errorf("quorumd %s printed %q, want %q", command, out, want)
 			}
 		}
 		f.exec(ctx, h, "rm", "/var/lib/etcd/fill")
