@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,23 +29,23 @@ const (
 
 // The values of a deployment go into shell scripts and templates, so no pattern allows a character
 // that has a meaning within quotes.
-var (
+const (
 	// The name is a part of a DNS name, and of the bucket's name, which has at most 63 characters.
-	namePattern    = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,24}[a-z0-9])?$`)
-	vpcPattern     = regexp.MustCompile(`^vpc-[0-9a-f]{8,17}$`)
-	subnetPattern  = regexp.MustCompile(`^subnet-[0-9a-f]{8,17}$`)
-	amiPattern     = regexp.MustCompile(`^ami-[0-9a-f]{8,17}$`)
-	typePattern    = regexp.MustCompile(`^[a-z0-9-]+\.[a-z0-9-]+$`)
-	keyPairPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9 ._@+=:/-]{0,254}$`)
-	dnsNamePattern = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	zoneIDPattern  = regexp.MustCompile(`^[A-Z0-9]{1,32}$`)
-	devicePattern  = regexp.MustCompile(`^[a-z0-9/]+$`)
+	namePattern    = pattern(`^[a-z]([a-z0-9-]{0,24}[a-z0-9])?$`)
+	vpcPattern     = pattern(`^vpc-[0-9a-f]{8,17}$`)
+	subnetPattern  = pattern(`^subnet-[0-9a-f]{8,17}$`)
+	amiPattern     = pattern(`^ami-[0-9a-f]{8,17}$`)
+	typePattern    = pattern(`^[a-z0-9-]+\.[a-z0-9-]+$`)
+	keyPairPattern = pattern(`^[A-Za-z0-9][A-Za-z0-9 ._@+=:/-]{0,254}$`)
+	dnsNamePattern = pattern(`^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	zoneIDPattern  = pattern(`^[A-Z0-9]{1,32}$`)
+	devicePattern  = pattern(`^[a-z0-9/]+$`)
 )
 
 // rule is the valid form of one value of a deployment.
 type rule struct {
 	name, value string
-	pattern     *regexp.Regexp
+	pattern     pattern
 	valid       string
 }
 

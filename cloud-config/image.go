@@ -3,7 +3,6 @@ package cloudconfig
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 
 	"github.com/quorumd/quorumd/units"
 )
@@ -21,13 +20,13 @@ type image struct {
 
 func (i image) String() string { return i.repository + ":" + i.tag }
 
-var (
+const (
 	// imagePattern matches a repository, a tag and a digest. It requires the registry's host, because
 	// Docker and podman would choose different registries. No character has a special meaning in a
 	// unit file or a shell.
-	imagePattern = regexp.MustCompile(`^((?:localhost(?::[0-9]{1,5})?|` + hostLabel + `(?:(?:\.` + hostLabel + `)+(?::[0-9]{1,5})?|:[0-9]{1,5}))` +
+	imagePattern = pattern(`^((?:localhost(?::[0-9]{1,5})?|` + hostLabel + `(?:(?:\.` + hostLabel + `)+(?::[0-9]{1,5})?|:[0-9]{1,5}))` +
 		`(?:/[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*)+)(?::(\w[\w.-]{0,127}))?(@sha256:[0-9a-f]{64})?$`)
-	tagPattern = regexp.MustCompile(`^v?(3\.[0-9]{1,3}\.[0-9]{1,3})(?:-.+)?$`)
+	tagPattern = pattern(`^v?(3\.[0-9]{1,3}\.[0-9]{1,3})(?:-.+)?$`)
 )
 
 const hostLabel = `[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?`

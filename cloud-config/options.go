@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -103,21 +102,21 @@ type Options struct {
 	Group, Region, Account string
 }
 
-var (
-	sumPattern     = regexp.MustCompile(`^[0-9a-f]{64}$`)
-	versionPattern = regexp.MustCompile(`^3\.[0-9]{1,3}\.[0-9]{1,3}$`)
+const (
+	sumPattern     = pattern(`^[0-9a-f]{64}$`)
+	versionPattern = pattern(`^3\.[0-9]{1,3}\.[0-9]{1,3}$`)
 	// groupPattern excludes characters with a special meaning in a policy, although AWS allows
 	// them.
-	groupPattern  = regexp.MustCompile(`^[A-Za-z0-9._/@=+-]{1,255}$`)
-	regionPattern = regexp.MustCompile(`^[a-z]{2,4}(-[a-z]+)+-[0-9]+$`)
+	groupPattern  = pattern(`^[A-Za-z0-9._/@=+-]{1,255}$`)
+	regionPattern = pattern(`^[a-z]{2,4}(-[a-z]+)+-[0-9]+$`)
 	// dirPattern excludes characters with a special meaning in a unit file or a shell.
-	dirPattern     = regexp.MustCompile(`^[A-Za-z0-9._/-]+$`)
-	accountPattern = regexp.MustCompile(`^[0-9]{12}$`)
+	dirPattern     = pattern(`^[A-Za-z0-9._/-]+$`)
+	accountPattern = pattern(`^[0-9]{12}$`)
 	// urlPattern excludes characters with a special meaning in a shell script's single quotes.
-	urlPattern = regexp.MustCompile(`^[A-Za-z0-9._~:/?#@!$&()*+,;=%-]+$`)
+	urlPattern = pattern(`^[A-Za-z0-9._~:/?#@!$&()*+,;=%-]+$`)
 	// objectPattern matches an object in S3. It excludes characters with a special meaning in a policy
 	// or a URL.
-	objectPattern = regexp.MustCompile(`^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9._+=@-]+)+$`)
+	objectPattern = pattern(`^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9._+=@-]+)+$`)
 )
 
 // check parses the configuration, and validates all options for the format f.
@@ -281,7 +280,7 @@ func (o Options) checkIAM() error {
 	}
 	for _, p := range []struct {
 		flag, value string
-		pattern     *regexp.Regexp
+		pattern     pattern
 		allowed     string
 	}{
 		{"--group", o.Group, groupPattern, "the Auto Scaling group's name, of letters, digits and ._/@=+-"},

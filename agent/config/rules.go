@@ -107,21 +107,21 @@ func unitOfType(s string, types []string) (string, error) {
 }
 
 // userPattern matches the names of users that Linux systems commonly allow, and numeric ids.
-var userPattern = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.@-]{0,254}\$?$`)
+var userPattern = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.@-]*\$?$`)
 
 // localUser does not check that the user exists, because one file serves several systems.
 func localUser(s string) (string, error) {
-	if !userPattern.MatchString(s) {
+	if len(strings.TrimSuffix(s, "$")) > 255 || !userPattern.MatchString(s) {
 		return "", fmt.Errorf("invalid user %q: must be one name such as zincati, or one numeric id", s)
 	}
 	return s, nil
 }
 
 // groupPattern matches the names of groups that the FleetLock protocol allows.
-var groupPattern = regexp.MustCompile(`^[a-zA-Z0-9.-]{1,128}$`)
+var groupPattern = regexp.MustCompile(`^[a-zA-Z0-9.-]+$`)
 
 func groupName(s string) (string, error) {
-	if !groupPattern.MatchString(s) {
+	if len(s) > 128 || !groupPattern.MatchString(s) {
 		return "", fmt.Errorf("invalid group %q: must have 1 to 128 letters, digits, dots and dashes", s)
 	}
 	return s, nil

@@ -31,7 +31,7 @@ type wirePause struct {
 }
 
 // plainName matches the names of nodes. Texts show a name without quotes.
-var plainName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,253}$`)
+var plainName = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
 
 // decodePause never fails, because nodes must still acquire the lock to leave. An invalid value
 // becomes a pause without an end.
@@ -41,7 +41,7 @@ func decodePause(kv *mvccpb.KeyValue) model.Pause {
 		return model.Pause{Err: fmt.Sprintf("%.200s", err), Revision: kv.ModRevision}
 	}
 	p := model.Pause{Why: fmt.Sprintf("%.500s", w.Why), Since: w.Since.UTC(), Until: w.Until.UTC(), Revision: kv.ModRevision}
-	if plainName.MatchString(w.Instance) {
+	if len(w.Instance) <= 253 && plainName.MatchString(w.Instance) {
 		p.Instance = model.InstanceID(w.Instance)
 	}
 	return p
