@@ -212,12 +212,17 @@ func (a *agent) observeInstances(began time.Time, ids []model.InstanceID) func()
 
 // knows reports whether the agent has found another machine's address.
 func (a *agent) knows(o *machine) bool {
-	a.View.Now = a.m.clock()
 	host := a.hostOf(o.id)
 	return host != "" && (host == o.address() || host == o.name)
 }
 
-func (a *agent) hostOf(id model.InstanceID) string { return core.Host(&a.View, id) }
+// hostOf returns the address of an instance, as the agent knows it. The result depends on when the
+// agent last read the group, so the skipped polls must count.
+func (a *agent) hostOf(id model.InstanceID) string {
+	a.advanceOne(model.SourceGroup)
+	a.View.Now = a.m.clock()
+	return core.Host(&a.View, id)
+}
 
 // server chooses the member that answers a request of this agent to etcd. It never chooses the
 // excluded member. It chooses the agent's own member if no other member serves, and otherwise with

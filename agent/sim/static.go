@@ -220,7 +220,6 @@ func (a *agent) observeAddresses(began time.Time) func() bool {
 func (a *agent) observeNodes(began time.Time) func() bool {
 	var all []answer[model.InstanceID, model.Peer]
 	answersAs := map[model.InstanceID]model.InstanceID{}
-	a.View.Now = a.m.clock()
 	for _, named := range a.w.machines {
 		host := a.hostOf(named.id)
 		if host == "" || named.id == a.View.Self.Instance {
