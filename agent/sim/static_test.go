@@ -3,6 +3,7 @@ package sim
 import (
 	"flag"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -122,5 +123,23 @@ func TestStaticNameIsUsedAgain(t *testing.T) {
 	}).run(Options{Seed: 1, Static: true})
 	if report(t, w.result()); joined != 2 {
 		t.Errorf("the scene has changed the disk %d times, want 2", joined)
+	}
+}
+
+// TestAddressAfterSkippedPolls checks the simulator itself: an agent must still know the address of a
+// listed node without a member after a long time in which its list has not changed.
+func TestAddressAfterSkippedPolls(t *testing.T) {
+	var known, want []string
+	staticScene(false, func(w *world, all []*machine) {
+		w.addMachine(nil)
+		added := w.machines[3]
+		w.switchOff(added, 2*time.Hour)
+		w.wait(time.Hour)
+		for _, m := range all {
+			known, want = append(known, m.agent.hostOf(added.id)), append(want, added.address())
+		}
+	}).run(Options{Seed: 1, Static: true})
+	if len(known) != 3 || !slices.Equal(known, want) {
+		t.Errorf("the agents know the addresses %q, want %q", known, want)
 	}
 }
