@@ -223,7 +223,10 @@ func TestAuthWithoutQuorum(t *testing.T) {
 	ctx := testContext(t)
 	enableAuth(t, m, "secret", map[string]string{"root": "root"}, "")
 	known := defaultTimeouts(clientOf(t, m, cl.ClientURLs(), withPassword(t, "root", "secret")))
-	fresh := defaultTimeouts(clientOf(t, m, cl.ClientURLs(), withPassword(t, "root", "secret")))
+	fresh := clientOf(t, m, cl.ClientURLs(), withPassword(t, "root", "secret"))
+	// The probe must end during the login, which etcd refuses after 5 s at the earliest. Before the
+	// login, the client must connect and get a response, also on a busy machine.
+	fresh.timing.probe = 4 * time.Second
 	wantServing(t, known, m)
 	cl.Member("i-b").Kill()
 	eventually(t, "the member has no leader", func() bool {
