@@ -112,15 +112,17 @@ sim:
 	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static)$$") -count=1 -timeout 90m -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS)
 
 # Runs the tests with the race detector. The skipped tests have no concurrent code, or would take
-# ten times longer.
+# ten times longer. The simulator uses one goroutine for each run, except in TestRealAgents.
 #
 # make ci tests the packages in CONCURRENT with the race detector, and those in OTHERS without it.
 # CONCURRENT does not contain the package lifecycle, because this package needs the AWS SDK.
 # Compiling the SDK for the race detector would take longer than the tests of the package.
 CONCURRENT := $(addprefix ./,agent agent/certs agent/control agent/etcd agent/fleetlock agent/host agent/peer units)
-OTHERS = $(filter-out $(CONCURRENT),$(patsubst github.com/quorumd/quorumd/%,./%,$(shell $(GO) list ./...)))
+ALL    = $(patsubst github.com/quorumd/quorumd/%,./%,$(shell $(GO) list ./...))
+OTHERS = $(filter-out $(CONCURRENT),$(ALL))
 race: etcd
-	CGO_ENABLED=1 $(TEST) -race -short -skip '^Test(Variants|Seeds|Static|KnownSeeds|Histories)$$' $(only) $(or $(PACKAGES),./...)
+	CGO_ENABLED=1 $(TEST) -race -short -skip '^Test(Variants|Histories)$$' $(only) $(or $(PACKAGES),$(filter-out ./agent/sim,$(ALL)))
+	$(if $(PACKAGES)$(RUN),,CGO_ENABLED=1 $(TEST) -race -run TestRealAgents ./agent/sim)
 
 # -parallel can be high, because a test starts its hosts only when the processors are free
 # (test/start).
