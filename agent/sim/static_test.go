@@ -126,6 +126,41 @@ func TestStaticNameIsUsedAgain(t *testing.T) {
 	}
 }
 
+// TestStaticDiskOfAnotherNode boots a new node with the disk of a voter that is off. The agent cannot
+// know whether that is the voter's only data. So it must keep the data until the voter serves again, or
+// is removed.
+func TestStaticDiskOfAnotherNode(t *testing.T) {
+	for name, end := range map[string]func(w *world, owner *machine){
+		"the voter serves":     func(w *world, _ *machine) { w.wait(time.Hour) },
+		"the voter is removed": func(_ *world, owner *machine) { owner.removeByHand() },
+	} {
+		for _, withState := range []bool{true, false} {
+			var waits, archives bool
+			w := staticScene(false, func(w *world, all []*machine) {
+				owner, added := all[1], w.unlisted()
+				w.switchOff(owner, time.Hour)
+				added.enterRack()
+				if added.disk = w.newDisk(); withState {
+					added.disk.record, added.disk.files, added.disk.files.moved = owner.disk.record, owner.disk.files, true
+				}
+				added.disk.data = owner.disk.data
+				w.changeList(w.static.list.with(listedNode{added.id, added.address()}))
+				added.start()
+				member := owner.disk.data.member
+				w.wait(20 * time.Minute)
+				waits = added.disk.data.member == member
+				end(w, owner)
+				w.wait(5 * time.Minute)
+				archives = added.disk.data.member != member
+			}).run(Options{Seed: 1, Static: true})
+			if r := w.result(); !waits || !archives || violates(r, Safety) {
+				t.Errorf("%s, with the agent's state on the disk: %t: the agent waits: %t, and then archives the data: %t; want both, and no violation: %v",
+					name, withState, waits, archives, r.Violations)
+			}
+		}
+	}
+}
+
 // TestAddressAfterSkippedPolls checks the simulator itself: an agent must still know the address of a
 // listed node without a member after a long time in which its list has not changed.
 func TestAddressAfterSkippedPolls(t *testing.T) {

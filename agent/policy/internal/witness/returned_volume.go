@@ -60,6 +60,9 @@ func mayBeReturned(p *know.Pass) bool {
 // can. If an operator has attached that instance's volume here, no other disk has this data. While
 // no member responds, the cluster possibly needs it.
 func AttachedHere(p *know.Pass) string {
+	if why := silentVoterHere(p); why != "" {
+		return why
+	}
 	r, d := p.View.Record, p.View.Data.Value
 	moved := r.Volume.ID != "" && r.Volume.SharesDisk(d.Volume)
 	switch {
@@ -70,4 +73,18 @@ func AttachedHere(p *know.Pass) string {
 	}
 	return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds: %s",
 		r.Volume, r.Instance, r.Member, r.Cluster, p.Config.Platform.Advice.MovedVolume.With(string(r.Instance)))
+}
+
+// silentVoterHere describes the voter of another node whose data is on this disk, unless that voter
+// serves. Only a voter that serves proves that this data is a copy. Otherwise, the disk can be the
+// original, and no agent would replace that voter, because nothing proves that its machine is gone.
+func silentVoterHere(p *know.Pass) string {
+	d := p.View.Data.Value
+	m, listed := p.List.Find(d.Member)
+	if p.Config.Platform.ProvesDeath || !listed || m.Learner || d.Cluster != p.List.Cluster ||
+		!p.IsCopy() && !p.BelongsElsewhere(m) || p.IsHealthy(m, p.Config.FreshWithin) {
+		return ""
+	}
+	return fmt.Sprintf("%s has the data of the voter %s, which belongs to another node and does not serve: if this disk is a copy, start that node; "+
+		"if it is the original, put it back; to continue without that voter, run: etcdctl member remove %[2]s", d.Dir, m.ID)
 }
