@@ -43,6 +43,26 @@ func TestHiddenFacts(t *testing.T) {
 	}
 }
 
+// TestHookHiddenWithoutAWS hides the group from a terminating node, which then loses its connection to
+// AWS. The agent cannot know the hook's timeout, so it must not wait for a replacement or for the lock.
+func TestHookHiddenWithoutAWS(t *testing.T) {
+	left := false
+	w := scene{3, nil, func(w *world, all []*machine) {
+		m, member := all[1], all[1].disk.data.member
+		w.operatorAcquires(all[2])
+		w.groupTerminates(m)
+		w.wait(10 * time.Second)
+		m.noAWS = true
+		w.awsChanged()
+		m.hide(model.SourceGroup, nil, 5*time.Second)
+		w.wait(40 * time.Second)
+		left = w.current().find(member) == nil
+	}}.run(Options{Seed: 1})
+	if r := w.result(); !left || violates(r, Safety) {
+		t.Errorf("the member has left: %t, with the violations %v; want true, and none of safety", left, r.Violations)
+	}
+}
+
 // TestHidingFindsMistake checks that the random faults catch a policy that acts only because a fact
 // is missing.
 func TestHidingFindsMistake(t *testing.T) {

@@ -13,7 +13,7 @@ func (a *agent) newCall(act model.Action) *call {
 		Since:     a.m.agentStarted,
 		Lock:      v.Lock.Err == "" && a.m.clock().Sub(v.Lock.At) <= a.w.cfg.FreshWithin,
 		Group:     v.Group.Err == "" && !v.Group.At.IsZero(),
-		Heartbeat: a.m.terminatingSince != 0 && a.heartbeatAt >= a.m.terminatingSince,
+		Heartbeat: a.m.terminatingSince != 0 && a.heartbeatAt >= a.m.terminatingSince && v.Group.Ever(),
 	}
 	for id, f := range v.Peers {
 		if f.Err == "" && !f.At.IsZero() {
@@ -93,6 +93,7 @@ type Responded struct {
 	// Group reports whether AWS had answered the last request for the group.
 	Group bool
 	// Heartbeat reports whether AWS had confirmed a heartbeat since the termination began.
+	// It is false while the group is hidden from the agent, because the group has the hook's timeout.
 	Heartbeat bool
 	// Agents are the other agents that had answered the last request for their status.
 	Agents []model.InstanceID
