@@ -125,6 +125,21 @@ func TestHooksAreCached(t *testing.T) {
 	hooksRead("read with an unknown hook after 10 s", true)
 }
 
+// TestHooksOutlastTheirPermission checks that the group keeps its last known hooks if the role loses the
+// permission to read them. Without them, a terminating node would send no heartbeats.
+func TestHooksOutlastTheirPermission(t *testing.T) {
+	r := newRig(t, groupWithHooks(1))
+	before, err := r.client.Group(r.ctx)
+	r.ok(err)
+	r.fault(fakeaws.Fault{Kind: fakeaws.AccessDenied, Service: "autoscaling", Action: "DescribeLifecycleHooks"})
+	r.clock.Advance(10 * time.Minute)
+	g, err := r.client.Group(r.ctx)
+	r.ok(err)
+	if len(g.Hooks) == 0 || !slices.Equal(g.Hooks, before.Hooks) || g.HooksErr == "" {
+		t.Errorf("got the hooks %v with the error %q, want %v with an error", g.Hooks, g.HooksErr, before.Hooks)
+	}
+}
+
 func TestNoGroup(t *testing.T) {
 	r := newRig(t, groupWithoutHooks(2))
 	_, unknown := r.newClients(asUnknownInstance)

@@ -70,7 +70,7 @@ func (c *Client) Group(ctx context.Context) (model.Group, error) {
 	g.Hooks, err = c.readHooks(ctx, g)
 	var missing *MissingPermission
 	if errors.As(err, &missing) {
-		// Without this permission, Group can still return everything except the hooks.
+		// Without this permission, Group can still return everything else, and the last known hooks.
 		g.HooksErr, err = missing.Error(), nil
 	}
 	if err != nil {

@@ -15,13 +15,17 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// readHooks returns the lifecycle hooks of a group, from the cache if they are recent enough.
+// readHooks returns the lifecycle hooks of a group, from the cache if they are recent enough. If
+// AWS returns an error, readHooks returns the last known hooks with that error.
 func (c *Client) readHooks(ctx context.Context, g model.Group) ([]model.Hook, error) {
 	now := c.cfg.Now()
 	c.mu.Lock()
 	known, age := c.hooks, now.Sub(c.hooksAt)
 	have := c.group == g.Name && !c.hooksAt.IsZero()
 	c.mu.Unlock()
+	if !have {
+		known = nil // they belong to another group
+	}
 	keep := hooksMaxAge
 	if !c.knowsOpenHook(g, known) {
 		keep = unknownHookMaxAge
@@ -33,7 +37,7 @@ func (c *Client) readHooks(ctx context.Context, g model.Group) ([]model.Hook, er
 	in := &autoscaling.DescribeLifecycleHooksInput{AutoScalingGroupName: &g.Name}
 	out, err := call(ctx, c, serviceAutoScaling, "DescribeLifecycleHooks", c.asg.DescribeLifecycleHooks, in)
 	if err != nil {
-		return nil, fmt.Errorf("read lifecycle hooks of %s: %w", g.Name, err)
+		return slices.Clone(known), fmt.Errorf("read lifecycle hooks of %s: %w", g.Name, err)
 	}
 	hooks, err := convertHooks(out.LifecycleHooks)
 	if err != nil {
