@@ -67,12 +67,13 @@ var staticTexts = map[string]struct{ meaning, do string }{
 	"RemovingStaleLock": {meaning: "The agent releases the lock of another node, because that node has left the cluster."},
 	"LeaderTooOld":      {do: "Update etcd to the newest 3.5, one member after another."},
 	"ClonedDisk": {"The disk has the state that the agent of another node saved on another machine. If the disk also has that node's etcd data, " +
-		"the agent archives the data as soon as that node's member serves, or has been removed. Until then, this can be the member's only data. " +
-		"Then the agent saves a new state for this node.",
+		"the agent archives the data as soon as a member responds. Then it saves a new state for this node. " +
+		"The data of a voter stays until that voter serves or is removed, because it can be the voter's only data.",
 		"Make images only of machines that have never run the agent. If the disks of two machines were exchanged, put each disk back. " +
-			"To continue without the other node's member, run `etcdctl member remove` with its id."},
+			"If the other node is lost, check with `quorumd status` on a member that its voter is down. " +
+			"Then run `etcdctl member remove`, and take the node from the list (docs/static.md, Replace a machine)."},
 	"ForeignData": {meaning: "The data directory has the data of a member that is not in the agent's saved state. If the member belongs to this node, the agent adopts it. " +
-		"If the member belongs to another node, the agent archives the data as soon as that member serves, or has been removed. " +
+		"If the member belongs to another node, the agent archives the data. The data of a voter stays until that voter serves or is removed. " +
 		"Until another member responds, the agent cannot know whose data it is, so it waits."},
 	"WrongEtcd": {do: "Correct etcd's unit, so that etcd gets the variables of `90-quorumd.conf` and uses this node's data directory, and run `systemctl daemon-reload`. " +
 		"Move away the data that the wrong etcd has created, but keep the data of this node's member. " +

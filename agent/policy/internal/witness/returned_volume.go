@@ -85,6 +85,6 @@ func silentVoterHere(p *know.Pass) string {
 		!p.IsCopy() && !p.BelongsElsewhere(m) || p.IsHealthy(m, p.Config.FreshWithin) {
 		return ""
 	}
-	return fmt.Sprintf("%s has the data of the voter %s, which belongs to another node and does not serve: if this disk is a copy, start that node; "+
-		"if it is the original, put it back; to continue without that voter, run: etcdctl member remove %[2]s", d.Dir, m.ID)
+	return fmt.Sprintf("%s has the data of another node's voter %s, which is not known to serve: if this disk is a copy, start that node; "+
+		"if it is the original, put it back; if that node is lost, see: quorumd explain %s", d.Dir, m.ID, model.ClonedDisk)
 }
