@@ -71,8 +71,7 @@ func (w *world) planDefrags() {
 func (w *world) defragment(m *machine) {
 	for _, o := range w.machines {
 		// A member can be removed while it is defragmented. The cluster then does not depend on it.
-		isMember := o.cluster() != nil && o.cluster().find(o.disk.data.member) != nil
-		if o != m && isMember && o.etcd.running && o.etcd.paused && w.now < o.defragUntil && o.disk.data.cluster == m.disk.data.cluster {
+		if o != m && o.isListed() && o.etcd.running && o.etcd.paused && w.now < o.defragUntil && o.disk.data.cluster == m.disk.data.cluster {
 			w.check.fail(w.now, OneDisrupted, "%s and %s defragment their members at the same time", o.id, m.id)
 		}
 	}

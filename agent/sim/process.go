@@ -122,6 +122,12 @@ func (m *machine) endProcess(u model.Unit) {
 // cluster returns the cluster that the data directory belongs to.
 func (m *machine) cluster() *cluster { return m.w.cluster(m.disk.data.cluster) }
 
+// isListed reports whether the cluster of the machine's data still has the member of that data.
+func (m *machine) isListed() bool {
+	c := m.cluster()
+	return c != nil && c.find(m.disk.data.member) != nil
+}
+
 // runEtcd starts etcd with the existing data. If the data directory is empty, etcd uses the
 // parameters of the drop-in.
 func (m *machine) runEtcd() {

@@ -42,7 +42,7 @@ func (a *agent) applied(c *call) Applied {
 		ClockAdvanced: m.skew - m.lowestSkew,
 	}
 	e.PausedFor = a.pausedFor(c)
-	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.cluster() != nil && m.cluster().find(d.member) != nil
+	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
 	if i := m.group.find(m.id); i != nil {
 		e.Launching = i.state == model.StatePendingWait
 	}
