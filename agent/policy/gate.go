@@ -249,9 +249,11 @@ func dataInUse(p *know.Pass) string {
 		return p.NotMounted()
 	case recovery.ClusterReplaced(p), recovery.NewDataUnneeded(p):
 		return ""
-	case witness.AttachedHere(p) != "":
-		return witness.AttachedHere(p)
-	case !d.Value.Empty && !copied && !p.WasRemoved(id):
+	}
+	if why := witness.AttachedHere(p); why != "" {
+		return why
+	}
+	if !d.Value.Empty && !copied && !p.WasRemoved(id) {
 		return fmt.Sprintf("no other member confirms that %s was removed", id)
 	}
 	return ""

@@ -58,7 +58,8 @@ func mayBeReturned(p *know.Pass) bool {
 
 // AttachedHere returns why this node must not archive the data of another instance, or "" if it
 // can. If an operator has attached that instance's volume here, no other disk has this data. While
-// no member responds, the cluster possibly needs it.
+// no member responds, the cluster possibly needs it. On the platform static, it also needs the data
+// of a voter that does not serve.
 func AttachedHere(p *know.Pass) string {
 	if why := silentVoterHere(p); why != "" {
 		return why
@@ -81,8 +82,10 @@ func AttachedHere(p *know.Pass) string {
 func silentVoterHere(p *know.Pass) string {
 	d := p.View.Data.Value
 	m, listed := p.List.Find(d.Member)
-	if p.Config.Platform.ProvesDeath || !listed || m.Learner || d.Cluster != p.List.Cluster ||
-		!p.IsCopy() && !p.BelongsElsewhere(m) || p.IsHealthy(m, p.Config.FreshWithin) {
+	if p.Config.Platform.ProvesDeath || !listed || m.Learner || d.Cluster != p.List.Cluster {
+		return ""
+	}
+	if foreign := p.IsCopy() || p.BelongsElsewhere(m); !foreign || p.IsHealthy(m, p.Config.FreshWithin) {
 		return ""
 	}
 	return fmt.Sprintf("%s has the data of another node's voter %s, which is not known to serve: if this disk is a copy, start that node; "+
