@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -103,4 +104,15 @@ func TestPauseWithRole(t *testing.T) {
 	enableAuth(t, m, "secret", map[string]string{"root": "root", "web": "web"}, string(c.keys()))
 	must(t, c.WritePause(ctx, "incident", time.Time{}))
 	must(t, c.DeletePause(ctx, lockOf(t, c).Pause.Revision))
+}
+
+// TestPauseInstance checks that only a plain name reaches the texts, which show it without quotes.
+func TestPauseInstance(t *testing.T) {
+	longest := strings.Repeat("a", 253)
+	for name, want := range map[string]model.InstanceID{longest: model.InstanceID(longest), longest + "a": "", "i-a\ni-b": ""} {
+		got := decodePause(&mvccpb.KeyValue{Value: []byte(encode(wirePause{Version: wireVersion, Instance: name}))})
+		if got.Err != "" || got.Instance != want {
+			t.Errorf("the pause of %q has the instance %q and the error %q, want %q and no error", name, got.Instance, got.Err, want)
+		}
+	}
 }
