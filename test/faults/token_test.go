@@ -3,15 +3,13 @@
 package faults
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/metadata"
 
+	"github.com/quorumd/quorumd/test/authtoken"
 	"github.com/quorumd/quorumd/test/hosts"
 )
 
@@ -35,23 +33,12 @@ func oldToken(w *world) error {
 	get(w.Settle(w.ctx))
 	must(w.checkWrites())
 	for _, h := range w.threeHosts() {
-		if err := w.readWithToken(h, token); !errors.Is(err, rpctypes.ErrInvalidAuthToken) {
+		client := get(hosts.Client(h.ClientURL()))
+		defer client.Close()
+		if err := authtoken.Read(client, token, 10*time.Second); !errors.Is(err, rpctypes.ErrInvalidAuthToken) {
 			return fmt.Errorf("a request to %s with the old token %s returned %v, want %q", h.ID, token, err, rpctypes.ErrInvalidAuthToken)
 		}
 	}
 	w.startWriter()
 	return nil
-}
-
-// readWithToken reads a key, and waits at most 10 s. The request has no deadline, because etcd refuses
-// each token when the deadline has passed.
-func (w *world) readWithToken(h *hosts.Host, token string) error {
-	client := get(hosts.Client(h.ClientURL()))
-	defer client.Close()
-	ctx, cancel := context.WithCancel(context.WithoutCancel(w.ctx))
-	defer cancel()
-	defer time.AfterFunc(10*time.Second, cancel).Stop()
-	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token)
-	_, err := etcdserverpb.NewKVClient(client.ActiveConnection()).Range(ctx, &etcdserverpb.RangeRequest{Key: []byte("old")})
-	return rpctypes.Error(err)
 }

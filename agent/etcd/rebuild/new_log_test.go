@@ -9,10 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/metadata"
 
+	"github.com/quorumd/quorumd/test/authtoken"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
@@ -42,7 +41,7 @@ func TestOldTokens(t *testing.T) {
 		must(t, Run(ctx, job, func(string) {}))
 		m.StartExisting(m)
 		m.WaitHealthy()
-		if err := getWith(ctx, t, m, token); !errors.Is(err, rpctypes.ErrInvalidAuthToken) {
+		if err := authtoken.Read(client(t, m), token, 20*time.Second); !errors.Is(err, rpctypes.ErrInvalidAuthToken) {
 			t.Fatalf("after %s, a request with the old token %s returned %v, want %q", step.name, token, err, rpctypes.ErrInvalidAuthToken)
 		}
 	}
@@ -58,29 +57,15 @@ func saveWithAuth(ctx context.Context, t *testing.T, m *etcdproc.Member) string 
 	must(t, errors.Join(user, role, enable))
 	login, err := c.Authenticate(ctx, "root", "secret")
 	must(t, err)
-	_, err = c.Put(withToken(ctx, login.Token), "key", "value")
+	_, err = c.Put(authtoken.With(ctx, login.Token), "key", "value")
 	must(t, err)
-	r, err := c.Snapshot(withToken(ctx, login.Token))
+	r, err := c.Snapshot(authtoken.With(ctx, login.Token))
 	must(t, err)
 	data, err := io.ReadAll(r)
 	must(t, err)
 	path := filepath.Join(t.TempDir(), "snapshot")
 	must(t, os.WriteFile(path, data, 0o600))
 	return path
-}
-
-func withToken(ctx context.Context, token string) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token)
-}
-
-// getWith reads a key with a token. The request has no deadline, because etcd refuses each token
-// when the deadline has passed.
-func getWith(ctx context.Context, t *testing.T, m *etcdproc.Member, token string) error {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	defer time.AfterFunc(20*time.Second, cancel).Stop()
-	_, err := etcdserverpb.NewKVClient(client(t, m).ActiveConnection()).Range(withToken(ctx, token), &etcdserverpb.RangeRequest{Key: []byte("key")})
-	return rpctypes.Error(err)
 }
 
 // TestNewLog checks the new log with a member that is killed before and after its own snapshots, and
