@@ -34,12 +34,14 @@ func fullThenCompacted(live int, late bool) func(*world) error {
 		defer client.Close()
 		all := w.threeHosts()
 		must(w.fillDatabase(client, live))
-		must(w.await("a defragmentation", func() error {
-			if late && !slices.ContainsFunc(all, func(h *hosts.Host) bool { return len(defragsOf(h)) > 0 }) {
-				return errors.New("no agent has defragmented its member")
-			}
-			return nil
-		}))
+		if late {
+			must(w.await("a defragmentation", func() error {
+				if !slices.ContainsFunc(all, func(h *hosts.Host) bool { return len(defragsOf(h)) > 0 }) {
+					return errors.New("no agent has defragmented its member")
+				}
+				return nil
+			}))
+		}
 		w.compactAll(client)
 		return w.awaitAlarmEnd(client)
 	}
