@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -58,4 +59,33 @@ func (w *world) failsWhileAgreeing(suspended time.Duration) bool {
 	w.group.suspended = false
 	w.group.changed()
 	return len(w.clusters) == 0
+}
+
+// TestLostBeforeFirstLeader follows "If etcd does not form" in docs/production.md. Two of the three
+// first instances are terminated when the etcd of the third has started.
+func TestLostBeforeFirstLeader(t *testing.T) {
+	p := quietPlan(3)
+	p.launchHook = 5 * time.Minute // heartbeats extend this timeout to more than 8 hours
+	w := newWorld(Options{Full: true, plan: p, Audit: 97, Length: 24 * time.Hour})
+	started := func(m *machine) bool { return !m.disk.data.empty() }
+	w.when(func() bool { return slices.ContainsFunc(w.machines, started) }, func() {})
+	first := slices.IndexFunc(w.machines, started)
+	if first < 0 || w.hasLeader() {
+		t.Fatal("there was no moment at which an etcd had started and the cluster had no leader")
+	}
+	survivor := w.machines[first]
+	lose(slices.Delete(slices.Clone(w.machines), first, first+1)...)
+	w.wait(10 * time.Minute)
+	w.requestFreshStart()
+	w.wait(90 * time.Minute) // until the operator gives up
+	if len(w.clusters) != 1 || w.hasLeader() {
+		t.Fatalf("%s still has data, but the agents started another cluster, or elected a leader", survivor.id)
+	}
+	lose(survivor)
+	w.wait(5 * time.Minute)
+	w.requestFreshStart()
+	w.wait(10 * time.Minute)
+	if wrong := w.problems(); len(w.clusters) != 2 || len(wrong) > 0 || len(w.check.broken) > 0 {
+		t.Errorf("got %d clusters, the problems %q and the violations %v; want a second, healthy cluster", len(w.clusters), wrong, w.check.broken)
+	}
 }
