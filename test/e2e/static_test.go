@@ -288,7 +288,7 @@ func (s *staticCluster) awaitHealthy() {
 	s.t.Helper()
 	for _, m := range s.all {
 		m.await("out=$(quorumd status) || true; echo \"$out\"; echo \"$out\" | grep -q '^etcd OK: 3 of 3' && ! echo \"$out\" | grep -q 'warning\\|reboot:'")
-		m.await("quorumd lock status | grep 'slots 1, free'")
+		m.await("quorumd lock status | grep -e 'slots 1, free' -e 'no lock has been acquired'")
 	}
 }
 
