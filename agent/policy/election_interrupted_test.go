@@ -199,3 +199,35 @@ func TestRestartsDoNotResetWait(t *testing.T) {
 		}
 	}
 }
+
+// TestUnresponsiveAfterReboot checks a node that still holds the lock for its reboot. It must not mark
+// the slot again, because that would cause a second reboot. So it restarts its member only if no
+// release of the slot can still take effect.
+func TestUnresponsiveAfterReboot(t *testing.T) {
+	h := model.Holder{Instance: "i-1", Member: 1, Cluster: 9, Reason: model.LockForReboot, Phase: model.InProgress, Boot: "earlier", Revision: 7}
+	for name, c := range map[string]struct {
+		runs, lockAge time.Duration // how long the agent has run, and when it has read the lock
+		failures      int
+		restarts      bool
+	}{
+		"no release was sent":                  {know.LateLimit, 0, 0, true},
+		"the agent has just started":           {know.LateLimit - time.Second, 0, 0, false},
+		"the lock was read during that minute": {know.LateLimit, time.Second, 0, false},
+		"a release has timed out":              {time.Hour, 0, 1, false},
+	} {
+		v := stuckView(know.Unresponsive, know.Serving, know.Serving)
+		v.Started = t0.Add(-c.runs)
+		v.Members.Err, v.Members.At, v.Members.Value.Via = "", t0, 2
+		for id := model.MemberID(2); id <= 3; id++ {
+			v.Health[id] = model.Observed(model.Health{Cluster: 9, Member: id, Serves: true, Leader: 2}, t0)
+		}
+		v.Lock = model.Observed(model.Lock{Slots: 1, Holders: []model.Holder{h}}, t0.Add(-c.lockAge))
+		v.Record.SoloRestarts = &model.SoloRestarts{Restarts: 1, Last: t0.Add(-time.Second)}
+		v.Outcomes = map[string]model.Outcome{h.Release().Key(): {Failures: c.failures}}
+		_, d := Next(model.DefaultConfig(), model.State{Leader: model.LeaderTracking{UnresponsiveSince: t0.Add(-time.Hour)}}, v)
+		ver := d.Verdicts[model.ConcernElection]
+		if _, restarts := d.Action.(model.RestartEtcd); restarts != c.restarts || !restarts && d.Concern == model.ConcernElection && d.Action != nil {
+			t.Errorf("%s: got the action %v (%s), want a restart: %t, and no other action", name, d.Action, ver.Detail, c.restarts)
+		}
+	}
+}

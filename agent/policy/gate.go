@@ -209,6 +209,9 @@ func needsAgreement(p *know.Pass, a model.RestartEtcd) string {
 		return why
 	}
 	if a.Plan == election.SingleRestart {
+		if _, rebooted := election.SlotAfterReboot(p); rebooted {
+			return ""
+		}
 		return needsLock(p, model.LockForRestart)
 	}
 	e := election.OwnAttempt(p)

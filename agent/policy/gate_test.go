@@ -18,9 +18,10 @@ func TestProtectVoter(t *testing.T) {
 	}
 	withLock := func(r model.LockReason, p model.LockPhase) func(*model.View) {
 		return func(v *model.View) {
-			v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Member: 1, Cluster: 9, Reason: r, Phase: p}}
+			v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: v.Self.Boot, Member: 1, Cluster: 9, Reason: r, Phase: p}}
 		}
 	}
+	rebooted := func(v *model.View) { v.Lock.Value.Holders[0].Boot = "earlier" }
 	complete, restart := model.CompleteHook{Hook: "out", Result: model.Continue}, model.RestartEtcd{Plan: election.SingleRestart}
 	for _, c := range []struct {
 		name    string
@@ -37,6 +38,9 @@ func TestProtectVoter(t *testing.T) {
 		{"restart etcd for a restart plan that does not exist", model.RestartEtcd{Plan: "p"}, nil, "no majority agrees"},
 		{"restart a single member without the lock", restart, nil, "does not hold the lock"},
 		{"restart a single member with the lock for another reason", restart, []func(*model.View){withLock(model.LockForReboot, model.InProgress)}, "does not hold the lock"},
+		{"restart a single member under the lock of its last reboot", restart, []func(*model.View){withLock(model.LockForReboot, model.InProgress), rebooted}, ""},
+		{"restart a single member under a reservation of the last boot", restart, []func(*model.View){withLock(model.LockForReboot, model.Reserved), rebooted}, "does not hold the lock"},
+		{"restart a single member under an operator's lock after a reboot", restart, []func(*model.View){withLock(model.LockForOperator, model.InProgress), rebooted}, "does not hold the lock"},
 		{"restart a single member under the lock", restart, []func(*model.View){withLock(model.LockForRestart, model.InProgress)}, ""},
 		{"restart a member whose volume was replaced", restart, []func(*model.View){withLock(model.LockForRestart, model.InProgress), func(v *model.View) {
 			v.Record.Volume, v.Data.Value.Volume = model.Volume{ID: "vol-1"}, model.Volume{ID: "vol-2"}

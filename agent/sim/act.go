@@ -175,7 +175,8 @@ func (a *agent) drawDelays(act model.Action) (effect, result time.Duration, err 
 // maxDelay returns the longest time after which an action can still take effect, although the agent
 // no longer waits for it. On some seeds, this is an hour for the actions listed below, for example
 // because a suspended member processes the request late. Changes of the lock are not listed,
-// because etcd rejects them if the lock has changed since the agent's decision.
+// because etcd rejects them if the lock has changed since the agent's decision. The assumptions in
+// doc.go have the one case in which the lock has not changed.
 func (w *world) maxDelay(act model.Action) time.Duration {
 	switch act.(type) {
 	case model.RemoveMember, model.MoveLeader, model.WriteTag, model.DeleteTag, model.CompleteHook:

@@ -112,6 +112,8 @@
 //     (world.restoreLock). No agent can prevent the holder's reboot.
 //   - A volume returns in an instance whose etcd is too old for its data (group.returnedDisk). That
 //     etcd would refuse to start until an operator installs a newer one.
+//   - A release of the lock takes effect more than a minute after its agent has ended (world.maxDelay).
+//     After a reboot, the next agent could then restart a hung etcd without the lock.
 //   - A fault happens while an operator installs the agents on an existing cluster (existing.go).
 //   - On the platform static, two machines with one name run at the same time, or a virtual machine
 //     is reset to a snapshot (static_faults.go). The manual forbids both.

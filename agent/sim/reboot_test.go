@@ -55,3 +55,26 @@ func TestLinkCutBetweenFollowers(t *testing.T) {
 		t.Errorf("RebootKeepsQuorum caught the broken policy on %d of %d seeds, want all", caught, seeds)
 	}
 }
+
+// TestHangAfterReboot lets etcd hang while its node still holds the lock for its reboot. The agent
+// must restart etcd and then release the lock, without a second reboot.
+func TestHangAfterReboot(t *testing.T) {
+	for name, setUp := range map[string]func(*world){"agent": withReboots, "FleetLock": withFleetLock} {
+		t.Run(name, func(t *testing.T) {
+			var m *machine
+			var boot string
+			w := scene{3, setUp, func(w *world, all []*machine) {
+				m, boot = all[1], all[1].bootID()
+				w.installUpdate(m)
+				w.when(func() bool { return m.bootID() != boot && m.on && m.etcd.running }, func() { w.pauseEtcd(m) })
+				if boot = m.bootID(); !m.etcd.paused || len(w.current().lock.holders) != 1 {
+					t.Fatal("etcd does not hang under the lock")
+				}
+			}}.run(Options{})
+			if held := w.current().lock.holders; m.etcd.paused || len(held) > 0 || m.bootID() != boot {
+				t.Errorf("after half an hour, etcd hangs: %t; holders: %v; a second reboot: %t; want none of these", m.etcd.paused, held, m.bootID() != boot)
+			}
+			w.checkInvariants(t, 0)
+		})
+	}
+}

@@ -37,22 +37,14 @@ func restartUnresponsive(p *know.Pass, f know.Diagnosis) model.Verdict {
 	// saved reports whether the saved record already counts the next restart.
 	saved := rec.SoloRestarts != nil && rec.SoloRestarts.Last.After(last.Ended) && !rec.SoloRestarts.Last.Before(p.View.Started)
 	step := restartBlocker(p, last, saved)
-	if step.Reason == "" {
-		step = disrupt.Step(p, disrupt.Disruption{LockReason: model.LockForRestart, StartReason: model.EtcdUnresponsive, OthersBlocker: func(maxAge time.Duration) model.Verdict { return othersNeedMember(p, maxAge) },
-			Do: func(model.Holder) model.Verdict {
-				ver := othersNeedMember(p, p.Config.FreshWithin)
-				if ver.Reason == "" && saved {
-					ver.Action = model.RestartEtcd{Plan: SingleRestart, Initial: p.InitialMembers()}
-				} else if ver.Reason == "" {
-					next := model.SoloRestarts{Restarts: 1, Last: p.Now}
-					if rec.SoloRestarts != nil {
-						next.Restarts += rec.SoloRestarts.Restarts
-					}
-					rec.SoloRestarts = &next
-					ver.Action = model.WriteRecord{Why: "restart of one member", Record: rec}
-				}
-				return ver
-			}})
+	switch h, rebooted := SlotAfterReboot(p); {
+	case step.Reason != "":
+	case rebooted:
+		step = restartAfterReboot(p, h, saved)
+	default:
+		step = disrupt.Step(p, disrupt.Disruption{LockReason: model.LockForRestart, StartReason: model.EtcdUnresponsive,
+			OthersBlocker: func(maxAge time.Duration) model.Verdict { return othersNeedMember(p, maxAge) },
+			Do:            func(model.Holder) model.Verdict { return countAndRestart(p, saved) }})
 	}
 	if step.Reason == model.AttemptsExhausted {
 		ver.Reason = model.AttemptsExhausted
@@ -62,6 +54,51 @@ func restartUnresponsive(p *know.Pass, f know.Diagnosis) model.Verdict {
 	}
 	ver.Action, ver.Recheck, ver.Tasks = step.Action, step.Recheck, append(ver.Tasks, step.Tasks...)
 	return ver
+}
+
+// SlotAfterReboot returns the slot that this node has kept during a reboot, and releases only when
+// its member serves. The node can acquire no second slot, so it restarts its member under this one.
+// A slot of an operator does not count, because the operator possibly works on etcd.
+func SlotAfterReboot(p *know.Pass) (model.Holder, bool) {
+	h, held := p.OwnLock()
+	awaitsMember := h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock || h.Reason == model.LockForDefrag
+	return h, held && awaitsMember && h.Phase == model.InProgress && h.Boot != p.View.Self.Boot
+}
+
+// restartAfterReboot returns the next step of a restart under the slot h (see [SlotAfterReboot]).
+// The node cannot make a late release fail by marking the slot again, because a slot with the current
+// boot id asks for another reboot. So it does not restart etcd after a failed release. An earlier run
+// of the agent has possibly sent a release, too. For that one, the node waits for a minute
+// (know.LateLimit), and then reads the lock again.
+func restartAfterReboot(p *know.Pass, h model.Holder, counted bool) model.Verdict {
+	if p.View.Outcomes[h.Release().Key()].Failures > 0 {
+		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "a release of the lock can still take effect, so the agent does not restart etcd; run: systemctl restart " + p.Config.EtcdUnit}
+	}
+	proof := p.View.Started.Add(know.LateLimit)
+	if p.Now.Before(proof) {
+		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "after a reboot, the agent restarts etcd only when it has run for a minute", Recheck: proof}
+	}
+	if !know.ReadSince(p, model.SourceLock, p.View.Lock, proof) {
+		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}
+	}
+	return disrupt.WithFreshLock(p, countAndRestart(p, counted))
+}
+
+// countAndRestart returns the next step of a node that holds the lock. The node first counts the
+// restart in its record, and then restarts its member.
+func countAndRestart(p *know.Pass, counted bool) model.Verdict {
+	if ver := othersNeedMember(p, p.Config.FreshWithin); ver.Reason != "" {
+		return ver
+	}
+	if counted {
+		return model.Verdict{Action: model.RestartEtcd{Plan: SingleRestart, Initial: p.InitialMembers()}}
+	}
+	rec, next := p.Record(), model.SoloRestarts{Restarts: 1, Last: p.Now}
+	if rec.SoloRestarts != nil {
+		next.Restarts += rec.SoloRestarts.Restarts
+	}
+	rec.SoloRestarts = &next
+	return model.Verdict{Action: model.WriteRecord{Why: "restart of one member", Record: rec}}
 }
 
 // restartBlocker returns why this node must not restart its unresponsive member now. The Reason is
