@@ -7,6 +7,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // SingleRestart is the value of RestartEtcd.Plan if the agent restarts only its own member, because
@@ -72,7 +73,7 @@ func SlotAfterReboot(p *know.Pass) (model.Holder, bool) {
 // (know.LateLimit), and then reads the lock again.
 func restartAfterReboot(p *know.Pass, h model.Holder, counted bool) model.Verdict {
 	if p.View.Outcomes[h.Release().Key()].Failures > 0 {
-		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "a release of the lock can still take effect, so the agent does not restart etcd; run: systemctl restart " + p.Config.EtcdUnit}
+		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "a release of the lock can still take effect, so the agent does not restart etcd; run: " + shell.Command("systemctl restart", p.Config.EtcdUnit)}
 	}
 	proof := p.View.Started.Add(know.LateLimit)
 	if p.Now.Before(proof) {
