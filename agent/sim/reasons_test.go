@@ -2,31 +2,23 @@ package sim
 
 import "github.com/quorumd/quorumd/agent/model"
 
-// unreached lists the reasons that agents never report in the simulator, each with the cause.
+// unreached lists the reasons that agents never or rarely report in TestSeeds, each with the cause.
 var unreached = map[model.Reason]string{
 	model.StillVoter:               "no concern decides to stop a voter",
 	model.SecondGroup:              "no other cluster's group has this launch template",
 	model.TerminatedMemberResponds: "a machine is off before EC2 reports it as terminated",
-	model.DataDirUnavailable:       "disks are always readable",
-	model.SystemdUnavailable:       "systemd's bus never fails",
 	model.UnitNotFound:             "every machine has etcd's unit",
 	model.PeerURLInUse:             "an old member is removed before a new instance with its address joins",
 	model.LowDiskSpace:             "disks are never full",
 	model.NoRoomToDefragment:       "only TestDefragWithoutRoom has a small disk",
 	model.AwaitEtcdImage:           "no machine downloads an image",
 	model.WeightedCapacity:         "no group gives weights to its instance types",
-	model.ListUnavailable:          "only the platform static has this reason",
-	model.ListDiffers:              "only the platform static has this reason",
-	model.WritingFence:             "only the platform static has this reason",
-	model.ClusterUnconfirmed:       "only the platform static has this reason",
-	model.ClusterReplaced:          "only the platform static has this reason",
 	model.Worker:                   "every node runs a member",
 	model.WrongGroup:               "only workers report this reason, and every node runs a member",
 	model.RebootSourceUnavailable:  "reboot sources always respond",
 	model.DateExcluded:             "no world excludes dates",
 	model.ForceElectionDisabled:    "forced elections are enabled in every world",
 	model.CorruptAlarm:             "data is never corrupt",
-	model.FinalBackup:              "only TestRestore keeps a group at zero",
 	model.EndsWithoutBackup:        "only TestRestore keeps a group at zero",
 	model.AwaitNameExpiry:          "no world has a DNS name for clients",
 	model.WritingName:              "no world has a DNS name for clients",
@@ -34,8 +26,11 @@ var unreached = map[model.Reason]string{
 	model.Recovering:               "agents recover a lost quorum only in TestRecovery",
 	model.LeaderTooOld:             "no etcd in the simulator is older than 3.5.7",
 	// The following reasons are rare. Even a few thousand seeds can pass without them.
-	model.StoreConflict: "occurs only if all members are lost, and wrong clocks make a replaced cluster look newer",
-	model.MemberUnclear: "occurs only if a learner is removed before its first start, and its machine then reboots",
-	model.LeaderStalled: "occurs only if a leader commits nothing for a while, and the other members still follow it",
-	model.LockChanged:   "occurs only if a lock changes after an operator has read it and before the operator releases it",
+	model.StoreConflict:      "occurs only if all members are lost, and wrong clocks make a replaced cluster look newer",
+	model.MemberUnclear:      "occurs only if a learner is removed before its first start, and its machine then reboots",
+	model.LeaderStalled:      "occurs only if a leader commits nothing for a while, and the other members still follow it",
+	model.LockChanged:        "occurs only if a lock changes after an operator has read it and before the operator releases it",
+	model.DataDirUnavailable: "occurs only before the agent has read the data directory, because disks are always readable",
+	model.SystemdUnavailable: "occurs only before the agent has read etcd's unit, because systemd's bus never fails",
+	model.FinalBackup:        "occurs only if a group is scaled to zero, which is common only in TestRestore",
 }

@@ -202,6 +202,9 @@ func checkReasons(t *testing.T, n int, seen map[model.Reason]bool) {
 		if slices.Contains([]explain.Topic{explain.Warnings, explain.Doctor, explain.Alerts}, e.Topic) {
 			continue // the entries of these topics are not reasons
 		}
+		if e.Topic == explain.Listed {
+			continue // TestSeeds simulates only AWS
+		}
 		r := model.Reason(e.Name)
 		_, excused := unreached[r]
 		if !seen[r] && !excused && n >= 1000 && !failed {
