@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -209,15 +210,13 @@ func toZero(w *world) error {
 		}
 		return nil
 	}))
-	last := 0
-	for _, h := range all {
-		if w.reasonGiven(h.ID, "ScalingToZero") == nil {
-			last++
-		}
+	// The reason ScalingToZero does not identify the last voter. Another node reports it, too, if the
+	// last voter stops etcd before that node has read the lock again.
+	last := slices.DeleteFunc(all, func(h *hosts.Host) bool { return w.reasonGiven(h.ID, "FinalBackup") != nil })
+	if len(last) != 1 {
+		return fmt.Errorf("%d nodes made a last backup, want only the last voter", len(last))
 	}
-	if last != 1 {
-		return fmt.Errorf("%d of %d nodes reported that they left as the last voter, want 1", last, len(all))
-	}
+	must(w.reasonGiven(last[0].ID, "ScalingToZero"))
 	out, err := exec.CommandContext(w.ctx, w.Binaries().Quorumd, "backup", "verify", "--url", w.BackupURL()).CombinedOutput()
 	if err == nil && (!bytes.Contains(out, []byte("final/")) || !bytes.Contains(out, []byte("compressed to"))) {
 		err = errors.New("it is not a compressed final backup")
