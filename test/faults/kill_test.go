@@ -117,7 +117,7 @@ func (s killSuite) play(t *testing.T) {
 				r.err = missedError(missed)
 			}
 			if k.repeats = len(impossible) > 0 && round < 3 && again < 3; k.repeats {
-				t.Log("repeating the round, because earlier kills prevented these kills: ", strings.Join(impossible, ", "))
+				t.Log("repeating the round, because earlier events prevented these kills: ", strings.Join(impossible, ", "))
 				again++
 				next, nextName = round, name+" again"
 			} else if played++; r.err == nil && played == 3 {

@@ -86,7 +86,10 @@ type killer struct {
 	// lockRemoved reports whether another agent has removed the lock of a killed agent. The killed
 	// agent then never releases this lock itself.
 	lockRemoved bool
-	impossible  []string // planned kills that earlier kills have made impossible
+	// committed reports whether an agent has committed to an initial cluster. It is then too late to
+	// withdraw the proposal.
+	committed  bool
+	impossible []string // planned kills that earlier events have made impossible
 	// repeats reports whether the current round only makes up for such kills. Only the goroutine of the
 	// test uses it.
 	repeats bool
@@ -100,7 +103,7 @@ func (k *killer) setPlan(kills ...*plannedKill) {
 	defer k.mu.Unlock()
 	k.recordImpossibleLocked()
 	kills = slices.DeleteFunc(kills, func(s *plannedKill) bool { return k.repeats && k.killedAt[s.point][s.moment] })
-	k.planned, k.lockRemoved = kills, false
+	k.planned, k.lockRemoved, k.committed = kills, false, false
 }
 
 // finish waits until the fleet has settled. It returns an error if a planned kill has not happened,
@@ -133,11 +136,18 @@ func missedError(missed []string) error {
 	return result.As(result.NotJudged, fmt.Errorf("these planned kills of agents did not happen: %s", strings.Join(missed, ", ")))
 }
 
-// isImpossibleLocked reports whether an earlier kill has made a planned kill impossible. This is
-// the case if the agent has died during the action. It is also the case if the agent was to be
-// killed when it releases the lock, but another agent has removed this lock.
+// isImpossibleLocked reports whether an earlier event has made a planned kill impossible:
+//   - The agent has died during the action.
+//   - The agent was to release the lock, but another agent has removed this lock.
+//   - The agent was to withdraw its proposal, but the nodes have agreed on it.
 func (k *killer) isImpossibleLocked(s *plannedKill) bool {
-	return s.died || k.lockRemoved && s.action == "release-lock"
+	return s.died || k.lockRemoved && s.action == "release-lock" || k.committed && s.why == "withdrawal"
+}
+
+func (k *killer) hasCommitted() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.committed
 }
 
 func (k *killer) recordImpossibleLocked() {
@@ -229,9 +239,10 @@ func (k *killer) firstPlanned(match func(*plannedKill) bool) *plannedKill {
 
 // handleLine kills an agent if the agent's new log line l shows a planned action.
 func (k *killer) handleLine(l hosts.Line) {
-	if l.Msg == hosts.Acting && l.Reason == "RemovingStaleLock" {
+	if l.Msg == hosts.Acting {
 		k.mu.Lock()
-		k.lockRemoved = true
+		k.lockRemoved = k.lockRemoved || l.Reason == "RemovingStaleLock"
+		k.committed = k.committed || point{"write-record", "commitment"}.is(l)
 		k.mu.Unlock()
 	}
 	switch l.Msg {

@@ -71,7 +71,8 @@ func (k *killer) rejoin(w *world, round int) error {
 
 // withdraw launches three instances. When the first agent proposes a cluster of three, the test
 // scales the group to four. The agent must withdraw its proposal, and is killed at that moment.
-// Until then, the test keeps one machine off, so that the nodes cannot agree on the proposal.
+// Until then, the test keeps one machine off, so that the nodes cannot agree on the proposal. If
+// they agree before its power is cut, the cluster must still settle, and the round is repeated.
 func (k *killer) withdraw(w *world, round int) error {
 	k.setPlan(planKills(withdrawing, round, "", nil)...)
 	launch := func() error { return w.Launch(3) }
@@ -91,10 +92,11 @@ func (k *killer) withdraw(w *world, round int) error {
 		}); err != nil {
 			return err
 		}
+		tooLate := k.hasCommitted()
 		if err := w.PowerOn(off.ID); err != nil {
 			return err
 		}
-		if _, err := w.Settle(w.ctx); err != nil {
+		if _, err := w.Settle(w.ctx); err != nil || tooLate {
 			return err
 		}
 		for _, h := range w.Hosts() { // all four nodes must have formed the initial cluster together
