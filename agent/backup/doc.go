@@ -7,7 +7,8 @@
 //	snapshots/<cluster id>/<revision>-<random>.json   its description, written last
 //	final/<cluster id>/...                            the last snapshots of a cluster whose
 //	                                                  group was scaled to zero or deleted
-//	clusters/<cluster id>.json                        the cluster's name and group, and when it started
+//	clusters/<cluster id>.json                        the cluster's name and group, and when and at which
+//	                                                  revision it started
 //	clusters/<cluster id>.announced                   a node began to restore a backup as this cluster
 //	successors/<cluster id>                           after the loss of this cluster: the new
 //	                                                  cluster that continues with its data

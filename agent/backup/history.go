@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -36,6 +37,8 @@ type clusterRecord struct {
 	Name    string          `json:"name"`
 	Group   string          `json:"group"`
 	Started time.Time       `json:"started"`
+	// Revision is the revision at which a restored or recovered cluster began, or 0 if that is unknown.
+	Revision int64 `json:"revision,omitempty"`
 }
 
 func parseRecord(data []byte, id model.ClusterID) (r clusterRecord, err error) {
@@ -53,17 +56,23 @@ func parseRecord(data []byte, id model.ClusterID) (r clusterRecord, err error) {
 // Record stores that a cluster has started, or is about to start, with this name and in the group
 // c.Group. If the cluster has moved to another group, Record keeps the time of its start.
 func (s *Store) Record(ctx context.Context, c model.Successor, name string, now time.Time) error {
+	return s.RecordAt(ctx, c, name, now, 0)
+}
+
+// RecordAt is like [Store.Record], but also stores the revision at which the cluster begins. The next
+// cluster then begins above it, even if this one makes no backup.
+func (s *Store) RecordAt(ctx context.Context, c model.Successor, name string, now time.Time, revision int64) error {
 	file := clusterDir + c.Cluster.String() + recordSuffix
-	want := clusterRecord{recordVersion, c.Cluster, name, c.Group, now.UTC()}
+	want := clusterRecord{recordVersion, c.Cluster, name, c.Group, now.UTC(), revision}
 	data, err := s.read(ctx, file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("record cluster %s: %w", c.Cluster, err)
 	}
 	switch have, err := parseRecord(data, c.Cluster); {
-	case have.Version > recordVersion, err == nil && have.Name == name && have.Group == c.Group:
+	case have.Version > recordVersion, err == nil && have.Name == name && have.Group == c.Group && have.Revision >= revision:
 		return nil
 	case err == nil:
-		want.Started = have.Started
+		want.Started, want.Revision = have.Started, max(have.Revision, revision)
 	}
 	if data, err = json.MarshalIndent(want, "", "  "); err == nil {
 		err = s.files.write(ctx, file, bytes.NewReader(append(data, '\n')))
@@ -238,8 +247,10 @@ func (s *Store) readCluster(ctx context.Context, id model.ClusterID, files []fil
 				r, err = parseRecord(data, id)
 			}
 			c.Name, c.Group, c.Started = r.Name, r.Group, cmp.Or(r.Started, f.changed)
+			c.Revision = model.HigherRevision(c.Revision, r.Revision)
 			damaged(f.name, err)
 		}
+		c.Revision = model.HigherRevision(c.Revision, revisionInName(f.name))
 		if len(complete) > 0 && f.name == complete[0]+manifestSuffix {
 			c.LastBackup = f.changed
 		}
@@ -251,4 +262,18 @@ func (s *Store) readCluster(ctx context.Context, id model.ClusterID, files []fil
 		c.Backup, c.LastBackup = newest.Stored(), newest.Time
 	}
 	return c
+}
+
+// revisionInName returns the revision in the name of any file of a snapshot, or else 0. Clients can
+// have seen that revision even if the snapshot is incomplete or corrupt.
+func revisionInName(file string) int64 {
+	name, _, _ := strings.Cut(file, ".")
+	if !namePattern.MatchString(name) {
+		return 0
+	}
+	revision, err := strconv.ParseInt(revisionOf(name), 10, 64)
+	if err != nil {
+		return 0
+	}
+	return revision
 }

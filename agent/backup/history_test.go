@@ -48,7 +48,7 @@ func TestHistory(t *testing.T) {
 	must(t, s.Announce(t.Context(), 3))
 	must(t, os.WriteFile(filepath.Join(dir, clusterDir, "notes.txt"), nil, 0o600))
 	want := model.History{
-		1: {LastBackup: newest.Time, Backup: newest.Stored(), Successor: successor(2)},
+		1: {LastBackup: newest.Time, Backup: newest.Stored(), Revision: 9, Successor: successor(2)},
 		2: {Name: "payments", Group: "arn:g", Started: started},
 		3: {Announced: true},
 	}
@@ -62,8 +62,19 @@ func TestHistory(t *testing.T) {
 	for _, name := range append(manifests, filepath.Join(dir, successorDir, "1")) {
 		must(t, os.Remove(name))
 	}
-	if c, listed := historyOf(t, s)[1]; !listed || c != (model.StoredCluster{}) {
+	if c, listed := historyOf(t, s)[1]; !listed || c != (model.StoredCluster{Revision: 9}) {
 		t.Errorf("with only the .db files: got %+v (listed: %t), want a cluster without a backup", c, listed)
+	}
+}
+
+// TestRecordedRevision checks that the revision of a cluster without a backup stays in its record.
+func TestRecordedRevision(t *testing.T) {
+	s, _ := emptyStore(t)
+	must(t, s.Record(t.Context(), successor(1), "payments", started))
+	must(t, s.RecordAt(t.Context(), successor(1), "payments", started, 1<<55))
+	must(t, s.Record(t.Context(), model.Successor{Cluster: 1, Group: "arn:h"}, "payments", started))
+	if got := historyOf(t, s).HighestRevision(); got != 1<<55 {
+		t.Errorf("the highest revision is %d, want %d", got, 1<<55)
 	}
 }
 

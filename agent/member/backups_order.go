@@ -16,7 +16,12 @@ func (b *Backups) History(ctx context.Context) (model.History, error) {
 
 // RecordCluster records a cluster in the backup store, as the successor of the lost clusters.
 func RecordCluster(ctx context.Context, store *backup.Store, c model.Successor, name string, lost ...model.ClusterID) error {
-	if err := store.Record(ctx, c, name, time.Now()); err != nil {
+	return RecordClusterAt(ctx, store, c, name, 0, lost...)
+}
+
+// RecordClusterAt is like [RecordCluster], for a new cluster that begins at this revision.
+func RecordClusterAt(ctx context.Context, store *backup.Store, c model.Successor, name string, revision int64, lost ...model.ClusterID) error {
+	if err := store.RecordAt(ctx, c, name, time.Now(), revision); err != nil {
 		return err
 	}
 	for _, id := range lost {

@@ -52,7 +52,7 @@ func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how model.Build
 		return err
 	}
 	job := NewCluster(dirs, s.Self, how.Token, how.Why)
-	job.PeerURL, job.End = how.PeerURL, how.End
+	job.PeerURL, job.End, job.Above = how.PeerURL, how.End, how.Above
 	job.Etcd, _ = s.Etcd.Version(ctx) // an unknown version must not prevent the recovery
 	if how.Snapshot.Name != "" {
 		snapshot, err := s.download(ctx, dirs.Data, how.Snapshot)
@@ -115,7 +115,11 @@ func (s Successor) Record(ctx context.Context, c model.RecordCluster) error {
 	if s.Store == nil {
 		return errNoStore
 	}
-	return RecordCluster(ctx, s.Store, c.Successor, s.Self.ClusterName, c.Lost)
+	dirs, err := s.Dirs.Find(ctx)
+	if err != nil {
+		return err
+	}
+	return RecordClusterAt(ctx, s.Store, c.Successor, s.Self.ClusterName, rebuild.HighestRevision(ctx, dirs), c.Lost)
 }
 
 // NewCluster describes a new cluster whose only member is on this node.

@@ -26,6 +26,8 @@ type BuildSuccessor struct {
 	End LogEnd
 	// Snapshot is the backup that replaces this node's data. If it is zero, the node keeps its data.
 	Snapshot StoredSnapshot
+	// Above is the highest revision of earlier clusters that the agent knows, see [FirstRevision].
+	Above int64
 }
 
 func (BuildSuccessor) Kind() string            { return "build-successor" }

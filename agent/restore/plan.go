@@ -83,7 +83,14 @@ func (r *Restore) plan(ctx context.Context, o Options) error {
 	}
 	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
 	r.Job.Snapshot, r.Job.Source, r.Job.NoChecksum = r.snapshot.Path, r.snapshot.ID(), r.snapshot.NoChecksum
-	return r.checkJob(ctx, o)
+	if err := r.checkJob(ctx, o); err != nil {
+		return err
+	}
+	// An outage of the store must not prevent the restore of a file.
+	if r.Job.Above, err = r.storedRevision(ctx, o); err != nil {
+		o.Report("the backup store cannot be read, so check this machine's clock, from which the new revision comes: " + err.Error())
+	}
+	return nil
 }
 
 // checkJob returns an error if the job must not run now. It replaces the job with an interrupted one

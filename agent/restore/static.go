@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/static"
@@ -182,7 +181,7 @@ func (r *Restore) fenceCluster(ctx context.Context, cluster model.ClusterID, rep
 	defer cancel()
 	store, err := backup.Open(ctx, r.cfg.Backup.URL, r.backups)
 	if err == nil {
-		err = member.RecordCluster(ctx, store, model.Successor{Cluster: cluster, Instance: r.self.Instance, Group: r.group.OwnARN()}, r.cfg.Cluster, lost...)
+		err = r.record(ctx, store, cluster, r.cfg.Cluster, lost)
 	}
 	if err != nil {
 		report("the backup store does not know yet that this cluster replaces the old one: " + err.Error())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
@@ -42,5 +43,27 @@ func (r *Restore) recordSuccessor(ctx context.Context, id model.ClusterID) error
 	if old := policy.ReplacedByRestore(self, r.group, region, h); old != 0 && old != id {
 		lost = append(lost, old)
 	}
-	return member.RecordCluster(ctx, store, model.Successor{Cluster: id, Instance: self.Instance, Group: r.group.OwnARN()}, self.ClusterName, lost...)
+	return r.record(ctx, store, id, self.ClusterName, lost)
+}
+
+// record records the restored cluster with its revision, as the successor of the lost clusters.
+func (r *Restore) record(ctx context.Context, store *backup.Store, id model.ClusterID, name string, lost []model.ClusterID) error {
+	c := model.Successor{Cluster: id, Instance: r.self.Instance, Group: r.group.OwnARN()}
+	return member.RecordClusterAt(ctx, store, c, name, rebuild.HighestRevision(ctx, r.Job.Dirs), lost...)
+}
+
+// storedRevision returns the highest revision that the backup store knows. Without backup.url, it
+// reads the store of the snapshot, if there is one.
+func (r *Restore) storedRevision(ctx context.Context, o Options) (_ int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	store := r.snapshot.Store
+	if r.cfg.Backup.URL != "" {
+		store, err = o.Store(ctx, "")
+	}
+	if store == nil || err != nil {
+		return 0, err
+	}
+	h, err := store.History(ctx)
+	return h.HighestRevision(), err
 }

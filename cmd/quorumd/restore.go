@@ -37,7 +37,7 @@ tar. The command unpacks it to etcd's data directory or to /var/tmp, or to TMPDI
 
 Nothing is deleted. The old data stays next to the new data, in a directory whose name ends
 in .archive. If a command is interrupted, run it again to continue. The revisions of the new
-cluster are higher by one billion, so that clients notice the change.
+cluster are above those of all earlier clusters, so that clients notice the change.
 
 The command also works without quorumd's agent, for example outside AWS. It then reads the
 member's name, URLs and directories from etcd's unit. After the restore, add the other

@@ -51,7 +51,7 @@ func TestRestore(t *testing.T) {
 			return err
 		}
 		after, err := client.Get(ctx, "after-snapshot", clientv3.WithCountOnly())
-		// A restore increases the revision by 1e9.
+		// A restore increases the revision by more than 1e9.
 		if err == nil && (before.Count != 1 || after.Count != 0 || before.Header.Revision < 1e9) {
 			err = fmt.Errorf("found %d keys from before the snapshot (want 1) and %d from after it (want 0), revision %d (want at least 1e9)", before.Count, after.Count, before.Header.Revision)
 		}

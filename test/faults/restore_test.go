@@ -57,7 +57,7 @@ func restoreSnapshot(w *world) error {
 		}
 		defer client.Close()
 		got, err := client.Get(w.ctx, "saved")
-		// A restore increases the revision by 1e9.
+		// A restore increases the revision by more than 1e9.
 		if err == nil && (got.Count != 1 || got.Header.Revision < 1e9) {
 			err = fmt.Errorf("etcd has %d keys from the snapshot and the revision %d, want 1 key and a revision above 1e9", got.Count, got.Header.Revision)
 		}

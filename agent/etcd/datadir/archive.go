@@ -30,6 +30,19 @@ func Archive(dirs Dirs, why string, now time.Time) (to string, err error) {
 	return strings.Trim(to+", "+wal, ", "), err
 }
 
+// Archives returns the directories to which [Archive] has moved the content of a data directory. It
+// ignores a place that it cannot read.
+func Archives(dir string) (paths []string) {
+	dir = filepath.Clean(dir)
+	for _, parent := range []string{dir + ".archive", filepath.Join(dir, insideName)} {
+		entries, _ := os.ReadDir(parent)
+		for _, e := range entries {
+			paths = append(paths, filepath.Join(parent, e.Name()))
+		}
+	}
+	return paths
+}
+
 // archive moves everything in dir to <dir>.archive/<UTC time>-<why>, except the entry logEntry. It
 // returns this path, or "" if dir was empty. The caller must stop etcd first.
 //

@@ -7,8 +7,8 @@
 // it tells the other members that the entry is committed. etcd's --force-new-cluster discards these
 // entries.
 //
-// The new cluster has a new id. Its revision is one billion higher than in the old data, and all
-// older revisions are compacted. So clients that watch keys get an error, and read everything
+// The new cluster has a new id. Its revision is above that of each earlier cluster (revision.go),
+// and all older revisions are compacted. So clients that watch keys get an error, and read everything
 // again. Its log begins above the end of the old log, so etcd refuses old tokens immediately, and
 // clients log in again.
 //

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // firstIndex returns the raft index at which the new log begins. last is the highest index in the
@@ -35,7 +36,7 @@ func firstIndex(last uint64, now time.Time) uint64 {
 	if clock := uint64(max(now.UnixMicro(), 0)); clock > last {
 		return clock
 	}
-	return last + revisionBump
+	return last + model.RevisionBump
 }
 
 // expireTokens moves the new log in built above the old index, if the new or the replaced data has

@@ -3,7 +3,6 @@ package rebuild
 import (
 	"context"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/authtoken"
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
@@ -59,13 +59,7 @@ func saveWithAuth(ctx context.Context, t *testing.T, m *etcdproc.Member) string 
 	must(t, err)
 	_, err = c.Put(authtoken.With(ctx, login.Token), "key", "value")
 	must(t, err)
-	r, err := c.Snapshot(authtoken.With(ctx, login.Token))
-	must(t, err)
-	data, err := io.ReadAll(r)
-	must(t, err)
-	path := filepath.Join(t.TempDir(), "snapshot")
-	must(t, os.WriteFile(path, data, 0o600))
-	return path
+	return saveSnapshot(authtoken.With(ctx, login.Token), t, c)
 }
 
 // TestNewLog checks the new log with a member that is killed before and after its own snapshots, and
@@ -132,8 +126,8 @@ func TestFirstIndex(t *testing.T) {
 	}{
 		{"first recovery", now, 10_633, clock},
 		{"later recovery", now, clock - 1, clock},
-		{"the clock is behind", now, clock, clock + revisionBump},
-		{"the clock is before 1970", time.Time{}, 7, 7 + revisionBump},
+		{"the clock is behind", now, clock, clock + model.RevisionBump},
+		{"the clock is before 1970", time.Time{}, 7, 7 + model.RevisionBump},
 	} {
 		if got := firstIndex(c.last, c.now); got != c.want {
 			t.Errorf("%s: firstIndex(%d) returned %d, want %d", c.name, c.last, got, c.want)

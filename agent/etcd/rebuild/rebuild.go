@@ -13,7 +13,6 @@ import (
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/storage/backend"
-	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.uber.org/zap"
 
@@ -46,16 +45,20 @@ type Job struct {
 	Why string
 	// Etcd is the version of etcd that starts the new cluster, or empty if it is unknown.
 	Etcd string `json:",omitzero"`
+	// Above is the highest revision of earlier clusters that the caller knows, for example from the
+	// backup store. Run itself reads those on this node's disk.
+	Above int64 `json:",omitzero"`
 	// CopyTo is the path for a copy of the database that contains all entries of the log. If it is
 	// set, Run only writes this copy, and makes no new cluster.
 	CopyTo string
 }
 
-// revisionBump is added to the revision of the old data. Clients may have seen revisions that are
-// newer than the old data, and the new cluster must not use these revisions for other writes.
-// etcd's documentation recommends this value. It is enough even if the old data lacks all writes of
-// one week, at 1,600 writes per second.
-const revisionBump = 1_000_000_000
+// sameAs reports whether two jobs are attempts to build the same cluster. A later attempt can know
+// more revisions.
+func (j Job) sameAs(other Job) bool {
+	j.Above = other.Above
+	return j == other
+}
 
 // IDs returns the ids of the new cluster and its member.
 func (j Job) IDs() (model.ClusterID, model.MemberID, error) {
@@ -123,6 +126,11 @@ func (j Job) run(ctx context.Context, report func(string)) error {
 		if err := w.build(ctx, j, report); err != nil {
 			return errors.Join(err, w.removeDir())
 		}
+	} else if built := databaseIn(w.path(newDir)); exists(built) {
+		// The interrupted attempt can be months old, and other clusters can have served since then.
+		if err := j.raiseRevision(ctx, built); err != nil {
+			return err
+		}
 	}
 	if err := w.install(j.Why, report); err != nil {
 		return err
@@ -135,7 +143,7 @@ func (j Job) run(ctx context.Context, report func(string)) error {
 // finishOther first moves the new data to the data directory.
 func (w workDir) finishOther(j Job, report func(string)) error {
 	old, err := w.savedJob()
-	if err != nil || old == nil || *old == j {
+	if err != nil || old == nil || old.sameAs(j) {
 		return err
 	}
 	if data, err := datadir.Inspect(w.dirs); w.isComplete() && err == nil && data.Empty {
@@ -174,6 +182,9 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	if err := from.replay(ctx, databaseIn(part), report); err != nil {
 		return err
 	}
+	if err := j.raiseRevision(ctx, databaseIn(part)); err != nil {
+		return err
+	}
 	if err := j.finishDatabase(ctx, databaseIn(part)); err != nil {
 		return err
 	}
@@ -205,8 +216,8 @@ func (j Job) checkEnd() error {
 		"If that is impossible, and another instance has the data, terminate this one", end, j.End)
 }
 
-// finishDatabase checks the database of the new cluster, raises its revision, and removes the alarms
-// of the old cluster's members. With an old NOSPACE alarm, the new cluster would refuse all writes.
+// finishDatabase checks the database of the new cluster, and removes the alarms of the old cluster's
+// members. With an old NOSPACE alarm, the new cluster would refuse all writes.
 // If the new member also has too little space, it raises its own alarm.
 func (j Job) finishDatabase(ctx context.Context, path string) error {
 	c, err := Describe(ctx, path, true)
@@ -216,13 +227,8 @@ func (j Job) finishDatabase(ctx context.Context, path string) error {
 	if err := j.checkCorrupt(c); err != nil {
 		return err
 	}
-	// The data that is replaced can have a much higher revision, for example if an operator restores a
-	// second snapshot. Clients have seen that revision. Ignore errors, because missing or damaged data
-	// is a reason to restore.
-	old, _ := Describe(ctx, databaseIn(j.Dirs.Data), true)
 	be := backend.NewDefaultBackend(zap.NewNop(), path)
 	defer be.Close()
-	raiseRevision(be, max(c.Revision, old.Revision)+revisionBump)
 	store := schema.NewAlarmBackend(zap.NewNop(), be)
 	store.CreateAlarmBucket()
 	alarms, err := store.GetAllAlarms()
@@ -230,17 +236,6 @@ func (j Job) finishDatabase(ctx context.Context, path string) error {
 		store.MustDeleteAlarm(a)
 	}
 	return err
-}
-
-// raiseRevision sets the revision of a database, and marks all earlier revisions as compacted. This
-// is what etcdutl's --bump-revision and --mark-compacted do. But etcdutl does it while it copies the
-// database, and the log must be applied before. So etcdutl would need a second copy.
-func raiseRevision(be backend.Backend, revision int64) {
-	tx := be.BatchTx()
-	tx.LockOutsideApply()
-	defer tx.Unlock()
-	tx.UnsafePut(schema.Key, mvcc.RevToBytes(mvcc.Revision{Main: revision}, mvcc.NewRevBytes()), []byte{})
-	mvcc.UnsafeSetScheduledCompact(tx, revision)
 }
 
 // ErrCorrupt means that etcd has raised a CORRUPT alarm for the data of this node.

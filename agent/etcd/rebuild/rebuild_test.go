@@ -204,8 +204,8 @@ func checkKeys(ctx context.Context, t *testing.T, m *etcdproc.Member, want map[s
 	if len(got) != len(want) {
 		t.Errorf("the new cluster has %d keys, want %d", len(got), len(want))
 	}
-	if resp.Header.Revision < revisionBump {
-		t.Errorf("the new cluster has revision %d, want at least %d, because clients may have seen lower revisions in the old cluster", resp.Header.Revision, revisionBump)
+	if resp.Header.Revision < model.RevisionBump {
+		t.Errorf("the new cluster has revision %d, want at least %d, because clients may have seen lower revisions in the old cluster", resp.Header.Revision, model.RevisionBump)
 	}
 }
 
@@ -446,6 +446,7 @@ func TestSnapshot(t *testing.T) {
 	m.WaitHealthy()
 	checkKeys(ctx, t, m, map[string]string{"key": "value"})
 	checkIDs(ctx, t, m, job)
+	seen := revisionOf(ctx, t, m)
 
 	// An operator can also restore the archived data, which has no checksum.
 	m.Stop()
@@ -457,11 +458,8 @@ func TestSnapshot(t *testing.T) {
 	m.StartExisting(m)
 	m.WaitHealthy()
 	checkKeys(ctx, t, m, map[string]string{"key": "value", "later": "value"})
-	// Clients have seen the revisions of the first restored cluster.
-	resp, err := client(t, m).Get(ctx, "key")
-	must(t, err)
-	if resp.Header.Revision < 2*revisionBump {
-		t.Errorf("etcd has revision %d after the second restore, want at least %d", resp.Header.Revision, 2*revisionBump)
+	if got := revisionOf(ctx, t, m); got <= seen {
+		t.Errorf("etcd has revision %d after the second restore, want more than %d, which clients have seen", got, seen)
 	}
 }
 

@@ -268,7 +268,7 @@ func restoreData(p *know.Pass, rec model.Record, next *model.Proposal) model.Ver
 	case !know.ReadSince(p, model.SourceGroup, g, since) || !read:
 		return model.Verdict{Reason: model.Recovering, Detail: "reading the group and the backup store again: " + p.View.Store.Err}
 	}
-	build := model.BuildSuccessor{Token: next.Token(), PeerURL: next.Members[0].PeerURL, Why: "lost-" + r.Lost.String(), Snapshot: r.Snapshot}
+	build := buildAction(p, r, next, "lost-")
 	ver := p.Step(build, "restoring "+r.Snapshot.String())
 	if p.View.Outcomes[build.Key()].Failures > 0 {
 		ver.Detail += "; to choose another backup, run on this node: quorumd recover --yes --snapshot NAME"

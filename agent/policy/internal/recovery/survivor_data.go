@@ -55,7 +55,7 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 		return ver
 	}
 	r := rec.Recovery
-	build := model.BuildSuccessor{Token: next.Token(), PeerURL: next.Members[0].PeerURL, Why: "lost-quorum-" + r.Lost.String(), End: r.End, Snapshot: r.Snapshot}
+	build := buildAction(p, r, next, "lost-quorum-")
 	failures := p.View.Outcomes[build.Key()].Failures
 	if r.Snapshot.Name != "" {
 		ver := p.Step(build, "restoring "+r.Snapshot.String()+", which is newer than the data that is left")
