@@ -47,6 +47,7 @@ type cluster struct {
 	electing       bool                       // an election is in progress
 	term           uint64                     // raft's term
 	rev            int64                      // the revision of etcd's keys
+	origin         origin
 	// index is the number of committed log entries at the time indexAt. While the cluster has a
 	// leader, the log grows by writeRate entries per second.
 	index     uint64

@@ -32,6 +32,9 @@
 // With Options.Restore, EC2 terminates all instances at the end, and operators restore snapshots on
 // new instances (snapshot.go).
 //
+// Each restored or recovered cluster must begin above the revisions of all earlier ones, whatever the
+// clocks show (revision.go).
+//
 // In all modes, other tools delete the group's tag, reset it to an earlier value, or copy it from
 // another group, at any moment (tags.go). Volumes return in new instances, and groups go to zero
 // without a quorum (last_data.go).

@@ -175,6 +175,7 @@ func (m *machine) runEtcd() {
 		started.Lacks = "its volume is from a snapshot"
 	}
 	c.reportSuccessor(m)
+	c.reportOrigin()
 	if !m.writtenOff && (m.w.static == nil || c == m.w.current()) { // its old cluster is allowed to start again, because no other agent can prevent that
 		m.w.report(started)
 	}

@@ -77,18 +77,20 @@ func (m *machine) buildSuccessor(act model.BuildSuccessor) error {
 	case !m.w.etcds.secret && m.cluster().refuses(m.version) != "":
 		return errOlderEtcd
 	}
-	m.formSuccessor(m.cluster(), m.disk.data.index, act)
+	m.formSuccessor(m.cluster(), m.disk.data.index, m.diskRevision(), act)
 	return nil
 }
 
-// formSuccessor creates a new cluster with the keys of an old cluster. It replaces the data on this
-// machine with that of the new cluster.
-func (m *machine) formSuccessor(old *cluster, index uint64, act model.BuildSuccessor) *cluster {
+// formSuccessor creates a new cluster with the keys of an old cluster, up to a log index and a
+// revision. It replaces the data on this machine with that of the new cluster.
+func (m *machine) formSuccessor(old *cluster, index uint64, revision int64, act model.BuildSuccessor) *cluster {
 	next := m.w.form([]model.InitialMember{{Name: string(m.id), PeerURL: act.PeerURL}}, act.Token)
 	if old == next || m.disk.data.cluster == next.id {
 		return next
 	}
-	next.predecessor, next.index, next.minVersion, next.rev = old, index, old.minVersion, old.rev+1e9
+	next.predecessor, next.index, next.minVersion = old, index, old.minVersion
+	next.rev = m.firstRevision(revision, act)
+	next.origin = origin{revision: next.rev, index: index, unused: true}
 	next.replaced, next.electionsSince = slices.Clone(old.replaced), m.w.now
 	next.lock = lock{slots: old.lock.slots, holders: slices.Clone(old.lock.holders), lastAcquired: old.lock.lastAcquired, pause: old.lock.pause}
 	me := next.members[0]

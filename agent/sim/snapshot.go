@@ -200,7 +200,7 @@ func (m *machine) restoreSnapshot(act model.BuildSuccessor) error {
 	if d := m.disk.data; d.cluster == b.of.id && d.index > b.Index {
 		m.w.check.fail(m.w.now, WriteKept, "%s replaces its log up to index %d with a backup up to index %d", m.id, d.index, b.Index)
 	}
-	next := m.formSuccessor(b.of, b.Index, act)
+	next := m.formSuccessor(b.of, b.Index, b.revision, act)
 	if act.End != (model.LogEnd{}) {
 		return nil // this node is a survivor, so reportSuccessor reports the recovery
 	}

@@ -31,8 +31,9 @@ type backupStore struct {
 // storedBackup is a backup of a cluster. It contains the log entries up to Index.
 type storedBackup struct {
 	model.FoundBackup
-	of *cluster
-	at time.Duration // when the backup was stored
+	of       *cluster
+	at       time.Duration // when the backup was stored
+	revision int64
 }
 
 // planBackups turns on backups in some of the worlds. It also chooses which backups new nodes
@@ -117,7 +118,7 @@ func (a *agent) endLastBackup(d model.Backup, began time.Time, runs func() bool)
 
 // add stores a backup. The time taken is by the clock of the machine that made it.
 func (s *backupStore) add(c *cluster, index uint64, final bool, taken time.Time) model.StoredSnapshot {
-	b := storedBackup{of: c, at: s.w.now}
+	b := storedBackup{of: c, at: s.w.now, revision: c.revisionAt(index)}
 	b.Name, b.Etcd, b.Index, b.Final, b.Taken = fmt.Sprintf("snapshots/%s/%d", c.id, len(s.all)), c.minVersion.String(), index, final, taken
 	s.all = append(s.all, b)
 	s.w.touch(model.SourceStore)
@@ -159,11 +160,13 @@ func (a *agent) observeStore(began time.Time) func() bool {
 	s := &a.w.backups
 	h := maps.Clone(s.clusters)
 	for _, b := range s.all {
-		if c := h[b.of.id]; c.Backup.Name == "" {
+		c := h[b.of.id]
+		if c.Backup.Name == "" {
 			c.Backup = s.newest(b.of.id).StoredSnapshot
 			c.LastBackup = c.Backup.Taken
-			h[b.of.id] = c
 		}
+		c.Revision = max(c.Revision, b.revision)
+		h[b.of.id] = c
 	}
 	return func() bool { return storeAny(&a.View.Store, h, began, nil) }
 }
@@ -211,6 +214,7 @@ func (a *agent) recordCluster(act model.RecordCluster) error {
 		return errRefused
 	}
 	s.record(act.Successor, a.m.clock())
+	s.change(act.Successor.Cluster, func(c *model.StoredCluster) { c.Revision = max(c.Revision, a.m.diskRevision()) })
 	s.link(act.Lost, act.Successor)
 	return nil
 }

@@ -80,6 +80,8 @@ var caughtIn = map[string]scene{
 	"recovery trusts its own member list":                    agentMissesReplacements,
 	"refused clients keep the lock":                          clientIsRefusedLater,
 	"reported leaders ignored":                               nothingHappens,
+	"revision raised only above the restored data":           olderBackupIsRestored,
+	"revisions in the backup store ignored":                  clockIsBehindInRestore,
 	"shutting down treated as terminated":                    leaderIsLost,
 	"successors overwritten in the backup store":             allInstancesAreLost,
 	"survivors ignored":                                      threeOfFiveAreLost,
