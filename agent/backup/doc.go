@@ -5,8 +5,8 @@
 //	snapshots/<cluster id>/<revision>-<random>.db     a snapshot, or a note if it is compressed
 //	snapshots/<cluster id>/<revision>-<random>.db.zst a compressed snapshot
 //	snapshots/<cluster id>/<revision>-<random>.json   its description, written last
-//	final/<cluster id>/...                            the last snapshots of a cluster whose
-//	                                                  group was scaled to zero or deleted
+//	final/<cluster id>/...                            the last snapshots of nodes whose
+//	                                                  data ends with their instance
 //	clusters/<cluster id>.json                        the cluster's name and group, and when and at which
 //	                                                  revision it started
 //	clusters/<cluster id>.announced                   a node began to restore a backup as this cluster

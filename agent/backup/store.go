@@ -140,11 +140,20 @@ var namePattern = regexp.MustCompile(`^(snapshots|final)/[0-9a-f]{1,16}/[0-9]{20
 
 // Upload reads a snapshot from r, checks its checksum, and stores it. info describes the snapshot.
 // Upload adds the name, the sizes and the checksum, and returns the result for [Store.Publish].
-func (s *Store) Upload(ctx context.Context, r io.Reader, info Snapshot) (_ Snapshot, err error) {
-	dir := regularDir
+func (s *Store) Upload(ctx context.Context, r io.Reader, info Snapshot) (Snapshot, error) {
 	if info.Final || info.Term != 0 {
-		dir = finalDir
+		return s.UploadLast(ctx, r, info)
 	}
+	return s.upload(ctx, regularDir, r, info)
+}
+
+// UploadLast is like Upload, for a snapshot that no later one possibly replaces. It stores the
+// snapshot where neither a retention nor a rule of the bucket deletes it.
+func (s *Store) UploadLast(ctx context.Context, r io.Reader, info Snapshot) (Snapshot, error) {
+	return s.upload(ctx, finalDir, r, info)
+}
+
+func (s *Store) upload(ctx context.Context, dir string, r io.Reader, info Snapshot) (_ Snapshot, err error) {
 	info.Name = fmt.Sprintf("%s%s/%020d-%s", dir, info.Cluster, info.Revision, strings.ToLower(rand.Text()[:8]))
 	c := newChecker(r)
 	if s.compress {

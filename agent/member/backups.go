@@ -29,6 +29,7 @@ type Backups struct {
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	recorded        atomic.Uint64             // the id of the cluster that RecordOwnCluster has recorded, or 0
+	rescued         atomic.Bool               // whether a task with Rescue has begun for the running etcd
 
 	FinalFile string     // path of the file FinalName
 	finalMu   sync.Mutex // held while the final backup is published or withdrawn
@@ -42,8 +43,9 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (agent.LastBack
 	switch {
 	case task.Final || task.Stopped:
 		return lastBackup(b.uploadStopped(ctx, task.Final))
-	case task.Rescue: // the machine ends soon, and etcd has no writes that could be delayed
-		return lastBackup(b.uploadAt(ctx, 0, func(int64, int64) {}))
+	case task.Rescue:
+		b.rescued.Store(true)
+		return lastBackup(b.uploadRunning(ctx, true, func(int64, int64) {}))
 	}
 	v := b.View()
 	db, err := b.Client.Database(ctx, v.MemberURL())
@@ -137,11 +139,17 @@ func (b *Backups) endUploads(why error) {
 // Upload uploads a snapshot. It calls the function progress with the number of bytes sent so far,
 // and with the approximate size of the whole snapshot.
 func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
-	return b.uploadAt(ctx, b.Rate, progress)
+	// A backup that follows a rescue has newer data, and is the last one instead.
+	return b.uploadRunning(ctx, b.rescued.Load() && b.View().Record.Terminating != nil, progress)
 }
 
-// uploadAt is like Upload, with a maximum speed in bytes per second, or 0.
-func (b *Backups) uploadAt(ctx context.Context, rate int64, progress func(sent, total int64)) (backup.Snapshot, error) {
+// uploadRunning is like Upload. If last is true, the instance ends soon, and possibly no other node has
+// the data. The upload then runs at full speed, and the backup never expires.
+func (b *Backups) uploadRunning(ctx context.Context, last bool, progress func(sent, total int64)) (backup.Snapshot, error) {
+	rate, upload := b.Rate, b.Store.Upload
+	if last {
+		rate, upload = 0, b.Store.UploadLast
+	}
 	ctx, end := b.beginUpload(ctx)
 	defer end()
 	// An idle agent allocates little, so Go would keep the buffers of the upload for minutes.
@@ -161,7 +169,7 @@ func (b *Backups) uploadAt(ctx context.Context, rate int64, progress func(sent, 
 			progress(sent, db.Size)
 			return len(p), pace(ctx, began, sent, rate)
 		}))
-		s, err = b.Store.Upload(ctx, counted, s)
+		s, err = upload(ctx, counted, s)
 		return err
 	})
 	if err != nil {

@@ -61,7 +61,7 @@ func (b *Backups) uploadStopped(ctx context.Context, final bool) (s backup.Snaps
 		corrupt := c.IsCorrupt(data.Member)
 		s = backup.Snapshot{Cluster: data.Cluster, Revision: max(c.Revision, 1), Index: max(c.Applied, last.Index), Term: last.Term,
 			Time: began, Etcd: exactVersion(c.Version, b.View()), Voters: voters, Final: final && !corrupt, Corrupt: corrupt}
-		if s, err = b.Store.Upload(ctx, r, s); err != nil {
+		if s, err = b.Store.UploadLast(ctx, r, s); err != nil {
 			return err
 		}
 		if !final {
