@@ -30,7 +30,7 @@ type LastBackup struct {
 	Cluster model.ClusterID
 	At      time.Time
 	Bytes   int64
-	// Unchanged reports whether etcd still had the revision of an earlier backup, so none was uploaded.
+	// Unchanged reports whether etcd still had the keys and users of an earlier backup, so none was uploaded.
 	Unchanged bool
 	// Unrecorded is why the cluster could not be recorded in the store, or nil. Backups work without
 	// the record, but the agent retries and warns as after a failed backup.

@@ -18,6 +18,9 @@ type Snapshot struct {
 	// Revision is etcd's revision just before the snapshot began. The snapshot can also contain a few
 	// newer writes.
 	Revision int64
+	// Users is the state of etcd's users at that time. It is unknown in the last snapshots of a node,
+	// without a quorum, and in the snapshots of older agents.
+	Users model.Users
 	// Index is the raft index of the last entry that etcd had applied at that time. It is 0 in the
 	// snapshots of older agents.
 	Index uint64
@@ -81,6 +84,9 @@ type manifest struct {
 	Final    bool            `json:"final"`
 	Corrupt  bool            `json:"corrupt,omitempty"`
 
+	AuthRevision uint64 `json:"auth_revision,omitempty"`
+	AuthEnabled  bool   `json:"auth_enabled,omitempty"`
+
 	Compression    string `json:"compression,omitempty"`
 	CompressedSize int64  `json:"compressed_size,omitempty"`
 }
@@ -95,6 +101,7 @@ type voter struct {
 func (s Snapshot) MarshalJSON() ([]byte, error) {
 	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index, Term: s.Term,
 		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final, Corrupt: s.Corrupt}
+	m.AuthRevision, m.AuthEnabled = s.Users.Revision, s.Users.Enabled
 	if s.Compressed() {
 		m.Version, m.Compression, m.CompressedSize = compressedVersion, compression, s.CompressedSize
 	}
@@ -123,6 +130,7 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 	}
 	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Term: m.Term, Time: m.Time,
 		Size: m.Size, SHA256: m.SHA256, CompressedSize: m.CompressedSize, Etcd: m.Etcd, Final: m.Final, Corrupt: m.Corrupt}
+	s.Users = model.Users{Revision: m.AuthRevision, Enabled: m.AuthEnabled}
 	for _, v := range m.Voters {
 		s.Voters = append(s.Voters, model.Voter(v))
 	}

@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -59,6 +60,7 @@ type Store struct {
 
 	compress  bool // see Options.Compress
 	described descriptions
+	indexes   sync.Map // see indexOf
 }
 
 // storage is where a Store keeps its files. Their names are relative paths with slashes. The error
@@ -181,7 +183,7 @@ func (s *Store) Publish(ctx context.Context, snapshot Snapshot) error {
 	return nil
 }
 
-// List returns the snapshots of a cluster, the highest revision first. For cluster 0, List returns
+// List returns the snapshots of a cluster, the one with the most writes first. For cluster 0, List returns
 // the snapshots of all clusters, the newest first. If limit is positive, List returns at most limit
 // snapshots. If some descriptions cannot be read, List returns the other snapshots, and the first
 // error.
@@ -190,9 +192,15 @@ func (s *Store) List(ctx context.Context, cluster model.ClusterID, limit int) ([
 	if err != nil {
 		return nil, err
 	}
-	names := completeSnapshots(found, cluster == 0)
-	if limit > 0 && len(names) > limit {
-		names = names[:limit]
+	order := s.byWrites(ctx, found)
+	if cluster == 0 {
+		order = slices.All(completeSnapshots(found, true))
+	}
+	var names []string
+	for _, name := range order {
+		if names = append(names, name); len(names) == limit {
+			break
+		}
 	}
 	out := make([]Snapshot, len(names))
 	var g errgroup.Group
@@ -229,7 +237,7 @@ func (s *Store) newestOf(ctx context.Context, found []file) (Snapshot, error) {
 	if err != nil {
 		return Snapshot{}, err
 	}
-	for i, name := range completeSnapshots(found, false) {
+	for i, name := range s.byWrites(ctx, found) {
 		snapshot, err := s.Info(ctx, name)
 		if snapshot.Corrupt {
 			continue

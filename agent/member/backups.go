@@ -72,12 +72,26 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.Last
 			return agent.LastBackup{}, err
 		}
 	}
-	if len(newest) > 0 && !isDue(newest[0], db.Revision, time.Now(), b.Every) {
-		last, _ := lastBackup(newest[0], nil)
-		last.Unchanged = newest[0].Revision == db.Revision
-		return last, nil
+	if len(newest) > 0 {
+		unchanged := newest[0].Revision == db.Revision && newest[0].Users.Same(b.users(ctx))
+		if !isDue(newest[0].Time, unchanged, time.Now(), b.Every) {
+			last, _ := lastBackup(newest[0], nil)
+			last.Unchanged = unchanged
+			return last, nil
+		}
 	}
 	return lastBackup(b.Upload(ctx, func(int64, int64) {}))
+}
+
+// users returns the state of etcd's users. After an error, the state is unknown, and counts as changed.
+// So a backup is still possible without a quorum.
+func (b *Backups) users(ctx context.Context) model.Users {
+	v := b.View()
+	users, err := b.Client.Users(ctx, v.MemberURL())
+	if err != nil {
+		b.Log.Debug("users unknown", "error", err)
+	}
+	return users
 }
 
 // uploadDespite uploads a snapshot although the newest backup cannot be read, for example because
@@ -116,9 +130,9 @@ const refreshAfter = 24 * time.Hour
 
 // isDue reports whether to make a new backup. If the newest backup has a time in the future, a
 // clock was wrong, so isDue returns true.
-func isDue(newest backup.Snapshot, revision int64, now time.Time, every time.Duration) bool {
-	age := now.Sub(newest.Time)
-	return age < 0 || age >= refreshAfter || age >= every && newest.Revision != revision
+func isDue(newest time.Time, unchanged bool, now time.Time, every time.Duration) bool {
+	age := now.Sub(newest)
+	return age < 0 || age >= refreshAfter || age >= every && !unchanged
 }
 
 // beginUpload returns a context that [Backups.endUploads] cancels. The caller must call end
@@ -155,13 +169,17 @@ func (b *Backups) uploadRunning(ctx context.Context, last bool, progress func(se
 	// An idle agent allocates little, so Go would keep the buffers of the upload for minutes.
 	defer debug.FreeOSMemory()
 	began, v := time.Now(), b.View()
+	var users model.Users
+	if !last { // without a quorum, the request would only delay the upload
+		users = b.users(ctx)
+	}
 	member := v.MemberURL()
 	db, err := b.Client.Database(ctx, member)
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
 	_ = b.RecordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
-	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value), Corrupt: db.Corrupt}
+	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Users: users, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value), Corrupt: db.Corrupt}
 	err = b.Client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
 		sent := int64(0)
 		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {

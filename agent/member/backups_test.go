@@ -283,7 +283,7 @@ func TestDue(t *testing.T) {
 		{14 * time.Minute, 6, false}, {15 * time.Minute, 6, true}, {15 * time.Minute, 5, false}, {15 * time.Minute, 4, true},
 		{24 * time.Hour, 5, true}, {-time.Minute, 5, true},
 	} {
-		if got := isDue(backup.Snapshot{Revision: 5, Time: now.Add(-c.age)}, c.revision, now, 15*time.Minute); got != c.want {
+		if got := isDue(now.Add(-c.age), c.revision == 5, now, 15*time.Minute); got != c.want {
 			t.Errorf("isDue returned %t, want %t, if the newest backup has revision 5 and is %s old, and etcd has revision %d", got, c.want, c.age, c.revision)
 		}
 	}
