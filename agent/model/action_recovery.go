@@ -28,6 +28,8 @@ type BuildSuccessor struct {
 	Snapshot StoredSnapshot
 	// Above is the highest revision of earlier clusters that the agent knows, see [FirstRevision].
 	Above int64
+	// KeepLocks keeps the slots and the queues of all locks. Otherwise the new cluster has none.
+	KeepLocks bool
 }
 
 func (BuildSuccessor) Kind() string            { return "build-successor" }

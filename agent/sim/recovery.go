@@ -93,6 +93,9 @@ func (m *machine) formSuccessor(old *cluster, index uint64, revision int64, act 
 	next.origin = origin{revision: next.rev, index: index, unused: true}
 	next.replaced, next.electionsSince = slices.Clone(old.replaced), m.w.now
 	next.lock = lock{slots: old.lock.slots, holders: slices.Clone(old.lock.holders), lastAcquired: old.lock.lastAcquired, pause: old.lock.pause}
+	if !act.KeepLocks {
+		next.lock.holders = nil
+	}
 	me := next.members[0]
 	me.client, me.instance = m.clientURL(), m.id
 	next.changed()

@@ -12,6 +12,8 @@
 // again. Its log begins above the end of the old log, so etcd refuses old tokens immediately, and
 // clients log in again.
 //
+// The locks of the old cluster are released, unless the data has their last state (locks.go).
+//
 // The package uses etcd's Go packages and does not start etcd. So it also works if etcd runs in a
 // container.
 package rebuild

@@ -48,15 +48,18 @@ type Job struct {
 	// Above is the highest revision of earlier clusters that the caller knows, for example from the
 	// backup store. Run itself reads those on this node's disk.
 	Above int64 `json:",omitzero"`
+	// KeepLocks keeps the slots and the queues of quorumd's locks. Set it only if the data has the last
+	// state of the old cluster.
+	KeepLocks bool `json:",omitzero"`
 	// CopyTo is the path for a copy of the database that contains all entries of the log. If it is
 	// set, Run only writes this copy, and makes no new cluster.
 	CopyTo string
 }
 
 // sameAs reports whether two jobs are attempts to build the same cluster. A later attempt can know
-// more revisions.
+// more revisions, and an earlier release has saved neither of the two fields.
 func (j Job) sameAs(other Job) bool {
-	j.Above = other.Above
+	j.Above, j.KeepLocks = other.Above, other.KeepLocks
 	return j == other
 }
 
@@ -185,7 +188,7 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	if err := j.raiseRevision(ctx, databaseIn(part)); err != nil {
 		return err
 	}
-	if err := j.finishDatabase(ctx, databaseIn(part)); err != nil {
+	if err := j.finishDatabase(ctx, databaseIn(part), report); err != nil {
 		return err
 	}
 	if err := j.expireTokens(ctx, from, datadir.Dirs{Data: part, WAL: log}); err != nil {
@@ -216,10 +219,10 @@ func (j Job) checkEnd() error {
 		"If that is impossible, and another instance has the data, terminate this one", end, j.End)
 }
 
-// finishDatabase checks the database of the new cluster, and removes the alarms of the old cluster's
-// members. With an old NOSPACE alarm, the new cluster would refuse all writes.
+// finishDatabase checks the database of the new cluster, and removes the locks and the alarms of the old
+// cluster. With an old NOSPACE alarm, the new cluster would refuse all writes.
 // If the new member also has too little space, it raises its own alarm.
-func (j Job) finishDatabase(ctx context.Context, path string) error {
+func (j Job) finishDatabase(ctx context.Context, path string, report func(string)) error {
 	c, err := Describe(ctx, path, true)
 	if err != nil {
 		return err
@@ -229,6 +232,11 @@ func (j Job) finishDatabase(ctx context.Context, path string) error {
 	}
 	be := backend.NewDefaultBackend(zap.NewNop(), path)
 	defer be.Close()
+	if !j.KeepLocks {
+		if err := releaseLocks(ctx, be, report); err != nil {
+			return err
+		}
+	}
 	store := schema.NewAlarmBackend(zap.NewNop(), be)
 	store.CreateAlarmBucket()
 	alarms, err := store.GetAllAlarms()

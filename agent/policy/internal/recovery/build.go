@@ -12,6 +12,16 @@ import (
 func buildAction(p *know.Pass, r *model.Recovery, next *model.Proposal, why string) model.BuildSuccessor {
 	return model.BuildSuccessor{
 		Token: next.Token(), PeerURL: next.Members[0].PeerURL, Why: why + r.Lost.String(), End: r.End, Snapshot: r.Snapshot,
-		Above: max(p.View.Store.Value.HighestRevision(), p.View.Lock.Value.Revision),
+		Above: max(p.View.Store.Value.HighestRevision(), p.View.Lock.Value.Revision), KeepLocks: hasLastLocks(r),
 	}
+}
+
+// hasLastLocks reports whether the new cluster's data shows which nodes hold the locks now. A holder can then
+// be in the middle of a reboot, so its slot must stay. In data that lacks writes, a slot can have been
+// released long ago, and that of an operator would block all reboots.
+func hasLastLocks(r *model.Recovery) bool {
+	if r.Snapshot.Name != "" {
+		return r.Snapshot.Final
+	}
+	return r.Missing() == 0
 }

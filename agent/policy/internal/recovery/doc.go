@@ -19,7 +19,8 @@
 //
 // In both cases, the backup store records the new cluster (order.go), and the group's tag names it,
 // before its etcd starts. Each step is saved before it begins, so a crash does not end the recovery.
-// build.go gives the new cluster the revisions above which it must begin.
+// build.go gives the new cluster the revisions above which it must begin, and decides whether the
+// locks stay.
 //
 // fresh_start.go handles quorumd bootstrap --fresh, with which an operator gives up the old data.
 package recovery

@@ -1,0 +1,37 @@
+package policy
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// TestBuildOfSurvivor checks which locks and revisions a survivor passes to the new cluster.
+func TestBuildOfSurvivor(t *testing.T) {
+	end, final := model.LogEnd{Term: 5, Index: 100}, stored
+	final.Final = true
+	for _, c := range []struct {
+		name      string
+		committed uint64
+		snapshot  model.StoredSnapshot
+		keepLocks bool
+	}{
+		{"a log with all known entries", 100, model.StoredSnapshot{}, true},
+		{"a log that lacks entries", 101, model.StoredSnapshot{}, false},
+		{"a backup", 100, stored, false},
+		{"a final backup", 100, final, true},
+	} {
+		cfg, st, v := lostView()
+		v.Record.Recovery = &model.Recovery{Lost: 9, Agreed: true, End: end, Committed: c.committed, Snapshot: c.snapshot}
+		v.Unit.Value, v.LocalEtcd = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, model.Fact[model.LocalEtcd]{}
+		if c.snapshot.Name != "" {
+			cfg.BackupEvery, cfg.Restore = time.Hour, model.RestoreFinal
+		}
+		v.Store = model.Observed(model.History{8: {Revision: 4711}}, t0)
+		_, d := Next(cfg, st, v)
+		if build, ok := d.Action.(model.BuildSuccessor); !ok || build.KeepLocks != c.keepLocks || build.Above != 4711 {
+			t.Errorf("%s: got action %+v, want a build above revision 4711 with KeepLocks %t", c.name, d.Action, c.keepLocks)
+		}
+	}
+}
