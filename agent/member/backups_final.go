@@ -58,6 +58,10 @@ func (b *Backups) uploadStopped(ctx context.Context, final bool) (s backup.Snaps
 		b.RecordOwnCluster(ctx, data.Cluster)
 	}
 	err = rebuild.Export(ctx, dirs, func(r io.Reader, c rebuild.Contents) (err error) {
+		if c.WithoutLog != nil {
+			b.Log.Warn("backup lacks the last log entries", "error", c.WithoutLog)
+			last.Index, final = c.Applied, false
+		}
 		corrupt := c.IsCorrupt(data.Member)
 		s = backup.Snapshot{Cluster: data.Cluster, Revision: max(c.Revision, 1), Index: max(c.Applied, last.Index), Term: last.Term,
 			Time: began, Etcd: exactVersion(c.Version, b.View()), Voters: voters, Final: final && !corrupt, Corrupt: corrupt}

@@ -47,12 +47,22 @@ func RunChild(ctx context.Context, j Job, report func(string)) error {
 	}
 	err = cmd.Wait()
 	if first, _, _ := strings.Cut(strings.TrimSpace(failure.String()), "\n"); err != nil && first != "" && ctx.Err() == nil {
-		return errors.New(strings.TrimPrefix(first, "quorumd: "))
+		return childError(strings.TrimPrefix(first, "quorumd: "))
 	}
 	if err != nil {
 		return fmt.Errorf("build new data for etcd: %w", errors.Join(ctx.Err(), err))
 	}
 	return nil
+}
+
+// childError is the text of an error in the child process.
+type childError string
+
+func (e childError) Error() string { return string(e) }
+
+// Is lets callers recognize [ErrUncertain], although only its text has left the child.
+func (e childError) Is(target error) bool {
+	return target == ErrUncertain && strings.Contains(string(e), target.Error())
 }
 
 // Child reads a job from in, runs it and writes its steps to out.

@@ -37,6 +37,8 @@ type Contents struct {
 	Corrupt []model.MemberID
 	// HasUsers reports whether etcd has users, so that clients can have tokens.
 	HasUsers bool
+	// WithoutLog is why [Export] has left out the entries that are only in the log, or nil.
+	WithoutLog error
 }
 
 // ErrDamaged means that a file is not a complete snapshot.

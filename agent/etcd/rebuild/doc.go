@@ -5,7 +5,7 @@
 // [LastEntry]. [Run] keeps all entries of this log, even those that are not marked as committed. A
 // client may already have got a success for such an entry. The leader responds to the client before
 // it tells the other members that the entry is committed. etcd's --force-new-cluster discards these
-// entries.
+// entries. If the result of an entry depends on etcd's version, Run fails (refusal.go).
 //
 // The new cluster has a new id. Its revision is above that of each earlier cluster (revision.go),
 // and all older revisions are compacted. So clients that watch keys get an error, and read everything

@@ -19,7 +19,8 @@ import (
 //
 // Usually, the member's database contains everything. But if etcd was killed, its newest writes are
 // only in the log. Export then applies the log to a copy of the database, which needs free disk
-// space for this copy.
+// space for this copy. If the result of the log is unknown ([ErrUncertain]), Export passes only the
+// database, and sets [Contents.WithoutLog], because an error could lose the last copy of all data.
 func Export(ctx context.Context, dirs datadir.Dirs, use func(io.Reader, Contents) error) error {
 	if err := export(ctx, dirs, use); err != nil {
 		return fmt.Errorf("read the data of the stopped etcd: %w", err)
@@ -52,13 +53,20 @@ func export(ctx context.Context, dirs datadir.Dirs, use func(io.Reader, Contents
 		}
 		defer whole.Close() // also frees the disk space, because the file is already deleted
 		path = fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), whole.Fd())
-		if err := errors.Join(os.Remove(whole.Name()), RunChild(ctx, Job{Dirs: dirs, CopyTo: path}, func(string) {})); err != nil {
+		if err := os.Remove(whole.Name()); err != nil {
 			return err
 		}
-		if c, err = Describe(ctx, path, true); err != nil {
+		switch err := RunChild(ctx, Job{Dirs: dirs, CopyTo: path}, func(string) {}); {
+		case errors.Is(err, ErrUncertain):
+			c.WithoutLog = err
+		case err != nil:
 			return err
+		default:
+			if c, err = Describe(ctx, path, true); err != nil {
+				return err
+			}
+			data = whole
 		}
-		data = whole
 	}
 	sum := &checksum{Hash: sha256.New()}
 	return use(io.MultiReader(io.TeeReader(data, sum), sum), c)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // Job describes a new cluster and the data that it gets.
@@ -182,7 +183,9 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	if err != nil {
 		return err
 	}
-	if err := from.replay(ctx, databaseIn(part), report); err != nil {
+	if err := from.replay(ctx, databaseIn(part), report); errors.Is(err, ErrUncertain) {
+		return fmt.Errorf("%w. To continue without the last %d log entries, run on this node: %s", err, from.tail.missingEntries(), shell.Command("quorumd restore --no-checksum", from.path))
+	} else if err != nil {
 		return err
 	}
 	if err := j.raiseRevision(ctx, databaseIn(part)); err != nil {

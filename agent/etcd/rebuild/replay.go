@@ -76,7 +76,11 @@ func (s source) replay(ctx context.Context, copyPath string, report func(string)
 		return nil // opening the database would need memory for every key
 	}
 	report(fmt.Sprintf("applying %d log entries that the database does not contain yet", s.tail.missingEntries()))
-	db, err := openDatabase(copyPath)
+	c, err := Describe(ctx, s.path, true) // a restored copy has lost the cluster's version
+	if err != nil {
+		return err
+	}
+	db, err := openDatabase(copyPath, c.Version)
 	if err != nil {
 		return err
 	}
@@ -175,10 +179,13 @@ type database struct {
 	be      backend.Backend
 	lessor  lease.Lessor
 	kv      mvcc.WatchableKV
+	users   auth.AuthStore
+	alarms  *v3alarm.AlarmStore
 	applier apply.UberApplier
+	version string // of the cluster that has written the log, or empty if it is unknown
 }
 
-func openDatabase(path string) (*database, error) {
+func openDatabase(path, version string) (*database, error) {
 	log := zap.NewNop()
 	cfg := backend.DefaultBackendConfig(log)
 	cfg.Path = path
@@ -186,18 +193,18 @@ func openDatabase(path string) (*database, error) {
 	be := backend.New(cfg)
 	cluster := membership.NewCluster(log)
 	lessor := lease.NewLessor(log, be, cluster, lease.LessorConfig{})
-	db := &database{be: be, lessor: lessor, kv: mvcc.New(log, be, lessor, mvcc.StoreConfig{})}
+	db := &database{be: be, lessor: lessor, kv: mvcc.New(log, be, lessor, mvcc.StoreConfig{}), version: version}
 	tokens, err := auth.NewTokenProvider(log, "", nil, 0)
 	if err != nil {
 		return nil, errors.Join(err, db.close())
 	}
-	alarms, err := v3alarm.NewAlarmStore(log, schema.NewAlarmBackend(log, be))
+	db.users = auth.NewAuthStore(log, schema.NewAuthBackend(log, be), tokens, 0)
+	db.alarms, err = v3alarm.NewAlarmStore(log, schema.NewAlarmBackend(log, be))
 	if err != nil {
 		return nil, errors.Join(err, db.close())
 	}
 	db.applier = apply.NewUberApplier(apply.ApplierOptions{
-		Logger: log, KV: db.kv, AlarmStore: alarms, Lessor: lessor, Cluster: cluster, RaftStatus: noRaft{},
-		AuthStore:       auth.NewAuthStore(log, schema.NewAuthBackend(log, be), tokens, 0),
+		Logger: log, KV: db.kv, AlarmStore: db.alarms, AuthStore: db.users, Lessor: lessor, Cluster: cluster, RaftStatus: noRaft{},
 		ConsistentIndex: cindex.NewConsistentIndex(be), Backend: be, QuotaBackendBytesCfg: -1,
 	})
 	return db, nil
@@ -228,9 +235,12 @@ func (db *database) apply(e *raftpb.Entry) error {
 		}
 		return fmt.Errorf("entry %d contains a request that this quorumd does not know: install a newer quorumd", e.GetIndex())
 	}
-	// Ignore the result. If a request is invalid, for example because its lease does not exist,
-	// etcd has returned the same error to the client.
-	apply.Apply(zap.NewNop(), e, db.applier, wait.New(), membership.ApplyBoth)
+	// Most refusals are ordinary. If a lease does not exist, for example, etcd has returned the same
+	// error to the client.
+	result, _ := apply.Apply(zap.NewNop(), e, db.applier, wait.New(), membership.ApplyBoth)
+	if result != nil && result.Err != nil && db.mayHaveApplied(&r, result.Err) {
+		return fmt.Errorf("quorumd cannot apply entry %d (%v), but %w", e.GetIndex(), result.Err, ErrUncertain)
+	}
 	return nil
 }
 
