@@ -30,6 +30,9 @@ type BuildSuccessor struct {
 	Above int64
 	// KeepLocks keeps the slots and the queues of all locks. Otherwise the new cluster has none.
 	KeepLocks bool
+	// Confirmed reports whether a majority had this node's data, and another member's was wrong. The
+	// action then ignores a CORRUPT alarm in the data, because that alarm can name the wrong member.
+	Confirmed bool
 }
 
 func (BuildSuccessor) Kind() string            { return "build-successor" }

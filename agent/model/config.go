@@ -56,6 +56,7 @@ type Config struct {
 	Reboot    RebootConfig
 	Force     ForceElectionConfig
 	Defrag    DefragConfig
+	Verify    VerifyConfig
 	// NameTTL is the TTL of the DNS name that quorumd keeps for etcd's clients, or 0 if there is no
 	// such name.
 	NameTTL time.Duration
@@ -185,6 +186,7 @@ func DefaultConfig() Config {
 		Restore:            RestoreFinal,
 		Force:              ForceElectionConfig{Enabled: true, After: 30 * time.Second, Pause: 5 * time.Second, Cooldown: 10 * time.Minute, MaxAttempts: 3},
 		Defrag:             DefragConfig{MinFree: 256 << 20},
+		Verify:             VerifyConfig{Every: time.Hour},
 		Role:               RoleMember,
 		LockGroup:          MembersGroup,
 		Reboot:             RebootConfig{Strategy: StrategyLock, UserGrace: 5 * time.Minute},

@@ -14,12 +14,13 @@ const (
 	ConcernLeave    Concern = "leave"
 	ConcernCluster  Concern = "cluster"
 	ConcernJoin     Concern = "join"
+	ConcernVerify   Concern = "verify"
 	ConcernReboot   Concern = "reboot"
 )
 
 // Concerns returns every concern in order.
 func Concerns() []Concern {
-	return []Concern{ConcernRequest, ConcernElection, ConcernLeave, ConcernCluster, ConcernJoin, ConcernReboot}
+	return []Concern{ConcernRequest, ConcernElection, ConcernLeave, ConcernCluster, ConcernJoin, ConcernVerify, ConcernReboot}
 }
 
 // Verdict is what one concern returns in one call of policy.Next.
@@ -77,6 +78,10 @@ type Decision struct {
 	// each member's database, and is nil without the alarm.
 	Space  SpaceReport
 	Spaces []MemberSpace
+	// Verify is this agent's report about the voters' data, for the other agents. Compared is the newest
+	// comparison of any agent, or zero.
+	Verify   VerifyReport
+	Compared ComparisonReport
 	// Summary is the state of the cluster, also for operators only.
 	Summary Summary
 }

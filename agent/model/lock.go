@@ -77,6 +77,8 @@ const (
 	LockForRestart LockReason = "restarting"
 	// LockForDefrag is for the defragmentation of this node's member.
 	LockForDefrag LockReason = "defragmenting"
+	// LockForRejoin is for a node that removes its member, in order to join again with new data.
+	LockForRejoin LockReason = "rejoining"
 	// LockForOperator is for an operator (quorumd lock acquire).
 	LockForOperator LockReason = "operator"
 )

@@ -10,6 +10,10 @@ import (
 // LogEnd is the position of the last entry in a member's raft log.
 type LogEnd struct{ Term, Index uint64 }
 
+// WrongLog is what a survivor whose data is wrong reports as the end of its log. No real log has the
+// term 0, so every other survivor is chosen first, also by the agents of earlier releases.
+var WrongLog = LogEnd{Index: 1}
+
 // Compare returns -1 if e is the end of the older log, 1 if e is the end of the newer log, and 0 if
 // both ends are equal. As in raft, the log with the higher term is newer. If the terms are equal,
 // the longer log is newer.

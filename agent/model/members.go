@@ -112,8 +112,12 @@ type Health struct {
 	Committed, Applied uint64
 	// Serves reports whether a linearizable read through this member succeeded.
 	Serves bool
-	// Corrupt and NoSpace report whether the member has raised the alarm CORRUPT or NOSPACE.
+	// Corrupt and NoSpace report whether the alarm CORRUPT or NOSPACE names this member. The alarm
+	// CORRUPT can name a member whose data is right.
 	Corrupt, NoSpace bool
+	// CorruptAlarm reports whether etcd refuses writes because of an alarm CORRUPT. That alarm can name
+	// another member, a removed one, or none.
+	CorruptAlarm bool
 	// ReadOnly reports whether etcd refuses writes, because any member has raised the alarm NOSPACE.
 	// The alarm stays active even if that member is down.
 	ReadOnly bool
@@ -122,8 +126,8 @@ type Health struct {
 	DBSize, DBInUse int64
 	// Quota is the size at which this member raises the alarm NOSPACE, or 0 if it is unknown.
 	Quota int64
-	// Revision is the member's newest revision, and Compacted its oldest one. They are read only during
-	// the alarm, and are 0 if they are unknown.
+	// Revision is the member's newest revision, and Compacted its oldest one. Compacted is read only
+	// during the alarm NOSPACE. Both are 0 if they are unknown.
 	Revision, Compacted int64
 }
 

@@ -103,6 +103,13 @@ const (
 	WeightedCapacity   Reason = "WeightedCapacity"
 )
 
+// Reasons of the comparison of the voters' data. The agent also warns with DataDiffers.
+const (
+	ComparingData Reason = "ComparingData"
+	DataDiffers   Reason = "DataDiffers"
+	Rejoining     Reason = "Rejoining"
+)
+
 // Reasons of the platform static. The agent also warns with ListUnavailable, ListDiffers and
 // ClusterReplaced.
 const (

@@ -46,6 +46,9 @@ type Record struct {
 	// WrongStart is the etcd that the agent has started by mistake, or nil if there is none. Only an
 	// operator deletes it.
 	WrongStart *WrongStart
+	// Findings are the results of the comparisons while the data of a voter differs. Otherwise they are
+	// nil. A recovery needs them, and cannot repeat the comparison without a quorum.
+	Findings Findings
 }
 
 // Join records this node's new member. The member has the given id in the cluster c, and its data

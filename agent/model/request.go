@@ -70,6 +70,12 @@ const (
 	// RequestDefragAll defragments all full members during the NOSPACE alarm, when etcd cannot store
 	// the request (quorumd defrag --all).
 	RequestDefragAll RequestKind = "defrag-all"
+	// RequestVerify compares the data of all voters (quorumd verify). The agent accepts the request at
+	// once, and publishes the result in its status.
+	RequestVerify RequestKind = "verify"
+	// RequestRejoin replaces this node's member with a new one that gets the leader's data (quorumd
+	// rejoin).
+	RequestRejoin RequestKind = "rejoin"
 	// LockAcquire makes this node acquire the lock on behalf of an operator (quorumd lock acquire).
 	// Fields: Why, Waits.
 	LockAcquire RequestKind = "lock-acquire"

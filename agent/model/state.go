@@ -141,6 +141,8 @@ type State struct {
 	Writes [NumWrites]WriteAttempt
 	// Backups has the newest backup of the cluster, and since when this agent makes the backups.
 	Backups BackupTracking
+	// Verify has what the comparisons have shown about the voters' data.
+	Verify VerifyTracking
 }
 
 // Release is a release of the operating system. OS is its name, or empty if the voters run

@@ -73,7 +73,7 @@ type Summary struct {
 func (s Summary) Text() string {
 	healthy := fmt.Sprintf("%d of %d voters are healthy, ", s.Healthy, max(s.Voters, s.Desired))
 	switch {
-	case s.State == ClusterOK && s.Local:
+	case s.State == ClusterOK && s.Local, s.Reason == DataDiffers && s.State != ClusterDown: // such a member still votes
 		return healthy + "but " + s.Cause
 	case s.State == ClusterOK && s.MayFail == 0:
 		return healthy + "and etcd stops if one fails"

@@ -28,6 +28,8 @@ type View struct {
 	// Backup is the newest backup that this agent has made or found in the store, or zero.
 	Backup KnownBackup
 
+	// Comparison is the result of this agent's last [CompareData], or zero.
+	Comparison Comparison
 	// Unit is etcd's systemd unit on this node.
 	Unit Fact[Unit]
 	// Data is etcd's data directory on this node.
@@ -194,6 +196,8 @@ type Peer struct {
 	Capacity *Capacity
 	// Space is that agent's part in ending a NOSPACE alarm.
 	Space SpaceReport
+	// Verify is what that agent knows about the voters' data.
+	Verify VerifyReport
 	// Writes are that agent's recent attempts of each [Write].
 	Writes []WriteReport
 	// BackupRole is that agent's part in the backups, and Backup the newest one that it has found.
