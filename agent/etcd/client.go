@@ -91,6 +91,7 @@ type Client struct {
 	mu         sync.Mutex
 	closed     bool
 	endpoints  []string // the URLs from SetEndpoints, without a slash at the end
+	avoided    []string // the URLs from Avoid
 	pool       map[string]*endpoint
 	last       string // URL of the endpoint that responded last
 	leaderURL  string // URL of the endpoint that was the leader at its last probe, or empty
@@ -214,6 +215,8 @@ func (c *Client) order() []string {
 	rank := func(u string) int {
 		e := c.pool[u]
 		switch {
+		case slices.Contains(c.avoided, u):
+			return 5
 		case u == own:
 			return 4
 		case e != nil && e.failed:

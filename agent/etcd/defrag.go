@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -96,27 +95,4 @@ func (c *Client) defragment(ctx context.Context, clientURL string) error {
 		_, err := e.maint.Defragment(ctx, e.url)
 		return err
 	})
-}
-
-// EndNoSpace ends the NOSPACE alarms of all members. Other alarms stay.
-func (c *Client) EndNoSpace(ctx context.Context) error {
-	err := c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
-		all, err := e.maint.AlarmList(ctx)
-		if err != nil {
-			return err
-		}
-		for _, a := range all.Alarms {
-			if a.Alarm != etcdserverpb.AlarmType_NOSPACE {
-				continue
-			}
-			if _, err := e.maint.AlarmDisarm(ctx, (*clientv3.AlarmMember)(a)); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("end the NOSPACE alarm: %w", err)
-	}
-	return nil
 }

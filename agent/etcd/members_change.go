@@ -197,7 +197,7 @@ func (c *Client) deleteKey(ctx context.Context, key string, mod int64) error {
 		_, err := e.cl.Txn(ctx).
 			If(clientv3.Compare(clientv3.ModRevision(key), "=", mod)).
 			Then(clientv3.OpDelete(key)).Commit()
-		if errors.Is(err, rpctypes.ErrNoSpace) {
+		if errors.Is(err, rpctypes.ErrNoSpace) || errors.Is(err, rpctypes.ErrCorrupt) {
 			return nil // the member itself is already removed, and its remaining key does no harm
 		}
 		return err

@@ -80,12 +80,14 @@ func health(st *clientv3.StatusResponse) model.Health {
 		Committed: st.RaftIndex,
 		Applied:   st.RaftAppliedIndex,
 		Version:   st.Version,
+		Revision:  st.Header.Revision,
 		DBSize:    st.DbSize,
 		DBInUse:   st.DbSizeInUse,
 	}
 	for _, e := range st.Errors {
 		alarm, own := alarmOf(e, st.Header.MemberId)
 		h.Corrupt = h.Corrupt || own && alarm == "CORRUPT"
+		h.CorruptAlarm = h.CorruptAlarm || alarm == "CORRUPT"
 		h.NoSpace = h.NoSpace || own && alarm == "NOSPACE"
 		h.ReadOnly = h.ReadOnly || alarm == "NOSPACE"
 	}

@@ -52,7 +52,6 @@ func (c *Client) addSpace(ctx context.Context, e *endpoint, st *clientv3.StatusR
 		h.Quota = math.MaxInt64
 	}
 	if h.ReadOnly && h.Serves {
-		h.Revision = st.Header.Revision
 		h.Compacted = c.compacted(ctx, e, *h)
 	}
 }
