@@ -12,6 +12,7 @@ const (
 	Cluster         Topic = "cluster maintenance"
 	Joining         Topic = "joining, also the initial cluster"
 	ForcedElections Topic = "an etcd without a leader"
+	Data            Topic = "comparing the data"
 	Reboots         Topic = "rebooting"
 	Requests        Topic = "requests of operators and FleetLock clients"
 	Listed          Topic = "only on the platform static"
@@ -22,7 +23,7 @@ const (
 
 // Topics returns every topic in order.
 func Topics() []Topic {
-	return []Topic{General, Leaving, Cluster, Joining, ForcedElections, Reboots, Requests, Listed, Warnings, Doctor, Alerts}
+	return []Topic{General, Leaving, Cluster, Joining, ForcedElections, Data, Reboots, Requests, Listed, Warnings, Doctor, Alerts}
 }
 
 // Entry describes one reason or warning.

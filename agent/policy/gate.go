@@ -13,6 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
@@ -244,13 +245,13 @@ func dataInUse(p *know.Pass) string {
 	m, listed := p.List.Find(id.Member)
 	copied := p.IsCopy() || listed && p.BelongsElsewhere(m)
 	switch {
-	case !d.Known():
+	case !d.Known() && !verify.GivesUpFiles(p):
 		return "the data directory cannot be read"
 	case !p.View.Unit.Known() || !p.View.Unit.Value.Stopped():
 		return "etcd is not stopped"
 	case p.Unmounted():
 		return p.NotMounted()
-	case recovery.ClusterReplaced(p), recovery.NewDataUnneeded(p):
+	case verify.GivesUpFiles(p), recovery.ClusterReplaced(p), recovery.NewDataUnneeded(p):
 		return ""
 	}
 	if why := witness.AttachedHere(p); why != "" {

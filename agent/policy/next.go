@@ -15,6 +15,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
 	"github.com/quorumd/quorumd/agent/policy/internal/report"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
@@ -22,7 +23,7 @@ import (
 // state that the last call returned. Next changes neither st nor v.
 func Next(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {
 	p := newPass(cfg, st, &v)
-	d := model.Decision{Verdicts: make(map[model.Concern]model.Verdict, 6), Coordinator: p.Coordinator}
+	d := model.Decision{Verdicts: make(map[model.Concern]model.Verdict, 7), Coordinator: p.Coordinator}
 	var blocked []model.Concern
 	urgent := join.StopWrongEtcd(p)
 	if urgent.Action != nil {
@@ -37,6 +38,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		{model.ConcernLeave, leave.Decide},
 		{model.ConcernCluster, maintain.Decide},
 		{model.ConcernJoin, join.Decide},
+		{model.ConcernVerify, verify.Decide},
 		{model.ConcernReboot, reboot.Decide},
 	} {
 		ver := c.evaluate(p)
@@ -76,6 +78,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.Writes = report.TrackWrites(p, d.Tasks)
 	d.Warnings, d.Recovered = report.Warnings(p), recovery.Recovered(p)
 	d.Space, d.Spaces = p.Next.Space.Report, p.Spaces
+	d.Verify, d.Compared = verify.Report(p), p.Next.Verify.Newest
 	d.Summary = report.Summarize(p, d.Verdicts)
 	d.Tasks = append(d.Tasks, p.WatchTasks()...)
 	d.Expires, d.TooOld = p.Expires, p.TooOld
@@ -109,6 +112,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	p.Own = p.ID.Member
 	p.Coordinator = p.IsCoordinator()
 	recovery.UseTagsByID(p)
+	verify.Track(p)
 	p.TrackDown()
 	join.TrackStart(p)
 	reboot.TrackLock(p)

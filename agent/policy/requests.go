@@ -7,6 +7,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
 // handleRequests returns the next action for the open requests, beginning with the oldest one. A
@@ -47,6 +48,10 @@ func handleRequest(p *know.Pass, r model.Request) model.Verdict {
 		return election.Force(p, r)
 	case model.RequestReboot, model.CancelReboot:
 		return reboot.Request(p, r)
+	case model.RequestVerify:
+		return verify.Request(p, r)
+	case model.RequestRejoin:
+		return verify.RequestRejoin(p, r)
 	case model.RequestDefragAll:
 		return defrag.RequestAll(p, r)
 	case model.RequestDefrag:

@@ -167,6 +167,7 @@ func newWorld(o Options) *world {
 		decide:     policy.Next,
 		reasons:    make(map[model.Reason]bool),
 	}
+	w.cfg.Verify.Every = 0 // the simulated etcd has no hashes
 	if v := o.Variant; v != nil {
 		w.opt.Recover, w.opt.Restore = o.Recover || v.Recover, o.Restore || v.Restore
 		w.opt.Static = o.Static || v.Static

@@ -44,6 +44,10 @@ func membersUnsettled(p *know.Pass) model.Verdict {
 		return model.Verdict{Reason: model.NotVoter}
 	case p.NoSpace():
 		return model.Verdict{Reason: model.NoSpaceAlarm}
+	case p.CorruptAlarm():
+		return model.Verdict{Reason: model.CorruptAlarm}
+	case p.Difference() != "" && !p.IsWrong(me.ID): // its clients would move to a member with other data
+		return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference()}
 	case !p.View.Group.Known():
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: p.View.Group.Err}
 	case !know.IsFresh(p, model.SourceGroup, p.View.Group, know.LifecycleStale):

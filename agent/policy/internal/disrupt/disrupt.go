@@ -113,6 +113,24 @@ func ReleasePending(p *know.Pass, h model.Holder) bool {
 	return p.View.Outcomes[h.Release().Key()].Failures > 0 || !wrote
 }
 
+// RemovalPendingUntil returns until when the node must keep the slot h, under which it has possibly
+// requested the removal of its member. If that request timed out, etcd can still remove the member
+// within a minute, and no other node may go down at the same time.
+func RemovalPendingUntil(p *know.Pass, h model.Holder) time.Time {
+	if h.Phase != model.InProgress {
+		return time.Time{}
+	}
+	return model.LastOf(p.LateUntil(p.Own), p.View.Started.Add(know.LateLimit))
+}
+
+// MoveLeaderFirst returns the verdict that transfers the leadership before this node removes its
+// member. It returns false if the member does not lead, or if the transfer keeps failing.
+func MoveLeaderFirst(p *know.Pass, own model.MemberID) (model.Verdict, bool) {
+	to, ok := p.NextLeader(own)
+	move := model.MoveLeader{To: to}
+	return model.Verdict{Reason: model.MovingLeader, Detail: "to " + to.String(), Action: move}, ok && p.View.Outcomes[move.Key()].Failures < know.FailureLimit
+}
+
 // ReleaseBecause returns the verdict that releases this node's slot. The parameter cause is the
 // verdict that explains why the node must release it.
 func ReleaseBecause(h model.Holder, cause model.Verdict) model.Verdict {

@@ -8,6 +8,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
@@ -169,6 +170,9 @@ func joinAsLearner(p *know.Pass) model.Verdict {
 	}
 	if at := p.View.Data.Value.LowSpace; at != "" {
 		return waitOrAbandon(p, model.Verdict{Reason: model.LowDiskSpace, Detail: at}, model.Member{})
+	}
+	if ver := verify.BeforeJoin(p); ver.Reason != "" {
+		return ver
 	}
 	return waitOrAbandon(p, model.Verdict{Reason: model.Joining, Detail: p.View.Self.PeerURL,
 		Action: model.AddLearner{Instance: p.View.Self.Instance, PeerURL: p.View.Self.PeerURL}}, model.Member{})

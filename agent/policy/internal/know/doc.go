@@ -9,6 +9,7 @@
 //     the healthy voters that remain are a quorum of the new size.
 //   - identity.go: etcd's port and its data directory tell which member belongs to this node. Names
 //     and the saved state are only hints. If the evidence contradicts itself, the member is unclear.
+//   - data.go: Only a majority of all voters says whose data is wrong. An alarm of etcd does not.
 //   - terminated.go: Only EC2 proves that a machine is gone. Silence proves nothing.
 //   - reports.go: What the other agents report about their etcd, and whether it has a leader.
 //   - survivors.go: Which nodes can still have a vote or data of the cluster.

@@ -11,11 +11,11 @@ import (
 )
 
 // IsHealthy reports whether a member is a voter that serves this cluster, according to a probe that
-// is at most maxAge old.
+// is at most maxAge old. A member whose data is wrong still votes, so it can be healthy, see IsWrong.
 func (p *Pass) IsHealthy(m model.Member, maxAge time.Duration) bool {
 	h := p.View.Health[m.ID]
 	return !m.Learner && IsFresh(p, model.SourceHealth, h, maxAge) && h.Value.Serves && !h.Value.Learner &&
-		h.Value.Member == m.ID && h.Value.Cluster == p.List.Cluster && !h.Value.Corrupt
+		h.Value.Member == m.ID && h.Value.Cluster == p.List.Cluster
 }
 
 // IsFailing reports whether a voter is known not to serve. Either the voter has never started, or
@@ -129,6 +129,7 @@ func (p *Pass) WorkerVotes() string {
 // NextLeader returns the voter that should become the leader before this node's member stops. It
 // prefers voters that are not leaving. Among these, it chooses the one with the highest applied
 // index. It returns false if this node's member is not the leader, or if no other voter is healthy.
+// It never chooses a voter whose data is wrong.
 func (p *Pass) NextLeader(own model.MemberID) (model.MemberID, bool) {
 	if h := p.View.Health[own]; own == 0 || !h.Known() || h.Value.Leader != own {
 		return 0, false
@@ -136,7 +137,7 @@ func (p *Pass) NextLeader(own model.MemberID) (model.MemberID, bool) {
 	var to, leavingTo model.MemberID
 	var index, leavingIndex uint64
 	for _, m := range p.List.Members {
-		if m.ID == own || !p.IsHealthy(m, p.Config.FreshWithin) {
+		if m.ID == own || !p.IsHealthy(m, p.Config.FreshWithin) || p.IsWrong(m.ID) {
 			continue
 		}
 		i := p.View.Health[m.ID].Value.Applied

@@ -173,3 +173,12 @@ func TrackSince(since, now time.Time, current bool) time.Time {
 	}
 	return since
 }
+
+// Reached reports whether a time has come. If not, the agent decides again at that time.
+func (p *Pass) Reached(t time.Time) bool {
+	if p.Now.Before(t) {
+		p.Recheck = model.FirstOf(p.Recheck, t)
+		return false
+	}
+	return true
+}

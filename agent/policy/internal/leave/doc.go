@@ -6,6 +6,7 @@
 //     lifecycle.lock_timeout, or the instance ends soon. In each case, the healthy voters must be a
 //     quorum of all voters that remain. The node transfers the leadership, removes its member, stops
 //     etcd, and completes the hook. The hook stays open as long as the member is in the list.
+//     Before that, it compares the voters' data, and stays while the cluster needs its copy.
 //   - deadline.go: The earliest deadline counts. It ends the waits, but never the check of the quorum.
 //   - last_voter.go: The last voter leaves only if the group is scaled to zero or deleted. A node that
 //     can have the newest data uploads it first.

@@ -8,6 +8,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
@@ -209,7 +210,7 @@ func (l *leaver) leaveAsVoter() model.Verdict {
 	if !l.IsHealthy(l.member, l.Config.StaleAfter) {
 		return l.unhealthyVoter()
 	}
-	if h, ok := l.OwnLock(); ok && h.Reason != model.LockForLeave && !l.NoSpace() {
+	if h, ok := l.OwnLock(); ok && h.Reason != model.LockForLeave && !l.RefusesWrites() {
 		// The instance began to terminate while this node held the lock for a reboot, or for a client.
 		// Use the same slot to leave, so that the node need not wait in the queue again. If the slot is
 		// marked as in progress, it keeps this mark, because the machine can still reboot.
@@ -225,6 +226,9 @@ func (l *leaver) leaveAsVoter() model.Verdict {
 			return model.Verdict{Reason: model.ReleasingLock, Detail: ver.Detail, Action: h.Release()}
 		}
 		return ver
+	}
+	if why := verify.KeepsCopy(l.Pass, l.member); why.Reason != "" {
+		return l.stayWithoutLock(why)
 	}
 	return l.underLock()
 }

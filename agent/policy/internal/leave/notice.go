@@ -55,9 +55,7 @@ func notTerminating(p *know.Pass) model.Verdict {
 		if ver, ok := keepForReboot(p, h); ok {
 			return ver
 		}
-		// If an earlier request to remove this node's member timed out, etcd can still remove the member
-		// within a minute. Keep the slot for that time, so that no other node goes down at the same time.
-		if until := model.LastOf(p.LateUntil(p.Own), p.View.Started.Add(know.LateLimit)); h.Phase == model.InProgress && p.Now.Before(until) {
+		if until := disrupt.RemovalPendingUntil(p, h); p.Now.Before(until) {
 			return model.Verdict{Reason: model.ReleasingLock, Detail: "an earlier request to remove this member can still take effect; this node keeps the lock for up to a minute", Recheck: until}
 		}
 		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}

@@ -8,6 +8,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
 // underLock returns the next step to remove this node's healthy voter. The node acquires the lock,
@@ -22,11 +23,12 @@ func (l *leaver) underLock() model.Verdict {
 	if !l.Now.Before(until) {
 		until = time.Time{} // the time limit is over, so no recheck is needed
 	}
-	if l.NoSpace() {
+	if l.RefusesWrites() {
 		return l.withoutLock(model.MovingLeader, model.Leaving)
 	}
 	ver := disrupt.Step(l.Pass, disrupt.Disruption{LockReason: model.LockForLeave, StartReason: model.Leaving,
 		OthersBlocker: func(time.Duration) model.Verdict { return l.cannotRemove() },
+		Prepare:       func(model.Holder) model.Verdict { return l.awaitComparison() },
 		Do:            func(model.Holder) model.Verdict { return l.removeSelf() },
 	})
 	if !held {
@@ -36,6 +38,32 @@ func (l *leaver) underLock() model.Verdict {
 		l.MustQueue = false // the node is not in the queue, so the time for lifecycle.lock_timeout starts again
 	}
 	return ver
+}
+
+// awaitComparison returns a verdict until the voters' data was compared, unless the instance ends soon.
+func (l *leaver) awaitComparison() model.Verdict {
+	if l.deadlinePassed {
+		return model.Verdict{}
+	}
+	return verify.BeforeLeave(l.Pass, l.notice.Since)
+}
+
+// stayWithoutLock returns the verdict why, after the node has released its slot of the lock. The
+// member whose data differs needs the lock for its repair.
+func (l *leaver) stayWithoutLock(why model.Verdict) model.Verdict {
+	l.MustQueue = false
+	h, held := l.OwnLock()
+	if !held || l.RefusesWrites() {
+		return why
+	}
+	if _, mayReboot := keepForReboot(l.Pass, h); mayReboot {
+		return why
+	}
+	if until := disrupt.RemovalPendingUntil(l.Pass, h); l.Now.Before(until) {
+		why.Recheck = until
+		return why
+	}
+	return disrupt.WithFreshLock(l.Pass, disrupt.ReleaseBecause(h, why))
 }
 
 // queuedSince returns when this node began to wait for the lock. The agent does not save this time.
@@ -54,8 +82,11 @@ func (l *leaver) removeSelf() model.Verdict {
 	if why := l.cannotRemove(); why.Reason != "" {
 		return why
 	}
-	if to, ok := l.NextLeader(l.member.ID); ok && l.View.Outcomes[model.MoveLeader{}.Key()].Failures < 3 {
-		return model.Verdict{Reason: model.MovingLeader, Detail: "to " + to.String(), Action: model.MoveLeader{To: to}}
+	if ver := l.awaitComparison(); ver.Reason != "" {
+		return ver
+	}
+	if ver, moves := disrupt.MoveLeaderFirst(l.Pass, l.member.ID); moves {
+		return ver
 	}
 	return model.Verdict{Reason: model.Leaving, Detail: l.member.ID.String(), Action: l.remove()}
 }
@@ -64,8 +95,8 @@ func (l *leaver) remove() model.Action {
 	return l.Pass.Remove(l.member, l.View.Self.Instance, "leaving")
 }
 
-// withoutLock returns the next step of a leaving node that does not wait for the lock. Either the
-// database is full, lifecycle.lock_timeout has passed, or the instance ends soon. The node removes
+// withoutLock returns the next step of a leaving node that does not wait for the lock. Either etcd
+// refuses writes, lifecycle.lock_timeout has passed, or the instance ends soon. The node removes
 // its member only if the other voters keep their quorum. The verdict has moveReason while the
 // leadership moves, and removeReason when the member is removed.
 func (l *leaver) withoutLock(moveReason, removeReason model.Reason) model.Verdict {
@@ -75,6 +106,9 @@ func (l *leaver) withoutLock(moveReason, removeReason model.Reason) model.Verdic
 	}
 	if why.Reason == "" {
 		why = l.earlierNode()
+	}
+	if why.Reason == "" {
+		why = l.awaitComparison()
 	}
 	if why.Reason != "" && !l.deadlinePassed {
 		return why

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
 // TrackBackups records the newest backup that this agent or another one has found in the store. An
@@ -40,7 +41,7 @@ func BackupRole(p *know.Pass) model.BackupRole {
 	}
 	last, every := p.View.Outcomes[model.Backup{}.Key()], p.Config.BackupEvery
 	due := model.LastOf(t.MakingSince, last.Succeeded).Add(every)
-	if last.Failures >= 2 && last.Ended.After(t.MakingSince) || reached(p, due.Add(max(every/2, time.Minute)+uploadTime(p))) {
+	if last.Failures >= 2 && last.Ended.After(t.MakingSince) || p.Reached(due.Add(max(every/2, time.Minute)+uploadTime(p))) {
 		return model.BackupsStalled
 	}
 	return model.BackupsWorking
@@ -50,7 +51,7 @@ func BackupRole(p *know.Pass) model.BackupRole {
 // candidate does that. A node also does if no agent before it can, or if the backups are late for
 // another reason. If two nodes make backups, the second one usually finds that none is due.
 func makesBackups(p *know.Pass) bool {
-	if !p.Listed || p.Own == 0 || p.MemberUnclear != "" {
+	if !p.Listed || p.Own == 0 || p.MemberUnclear != "" || verify.InDoubt(p) {
 		return false
 	}
 	all := backupCandidates(p)
@@ -71,16 +72,16 @@ func makesBackups(p *know.Pass) bool {
 	// The agents before this one can see other members as healthy, or be of a release that reports
 	// nothing. Each node gives the one before it the time for an upload.
 	wait := 2*(p.Config.BackupEvery+uploadTime(p)) + time.Duration(before-1)*(uploadTime(p)+15*time.Second)
-	return reached(p, p.Next.Backups.Unconfirmed().Add(wait))
+	return p.Reached(p.Next.Backups.Unconfirmed().Add(wait))
 }
 
-// backupCandidates returns the healthy voters, sorted by id. The leader is last, because it already has
-// the most work.
+// backupCandidates returns the healthy voters whose data is not wrong, sorted by id. The leader is last,
+// because it already has the most work.
 func backupCandidates(p *know.Pass) []model.Member {
 	var followers, leader []model.Member
 	for _, m := range p.List.Members {
 		switch {
-		case !p.IsHealthy(m, p.Config.StaleAfter):
+		case !p.IsHealthy(m, p.Config.StaleAfter) || p.IsWrong(m.ID):
 		case m.ID == p.View.Health[p.Own].Value.Leader:
 			leader = append(leader, m)
 		default:
@@ -101,13 +102,4 @@ func uploadTime(p *know.Pass) time.Duration {
 		speed = min(speed, limit)
 	}
 	return time.Duration(p.View.Health[p.Own].Value.DBSize/speed) * time.Second
-}
-
-// reached reports whether a time has come. If not, the agent decides again at that time.
-func reached(p *know.Pass, t time.Time) bool {
-	if p.Now.Before(t) {
-		p.Recheck = model.FirstOf(p.Recheck, t)
-		return false
-	}
-	return true
 }

@@ -33,8 +33,8 @@ func TrackNotServing(p *know.Pass) {
 }
 
 // updateClientName updates the DNS record that clients use for etcd. The record has the addresses
-// of the voters that serve and whose instances are not terminating. If there is no such voter, the
-// record does not change.
+// of the voters that serve, whose data is not wrong, and whose instances are not terminating. If there
+// is no such voter, the record does not change.
 func updateClientName(p *know.Pass) (model.Verdict, bool) {
 	if p.Config.NameTTL == 0 {
 		return model.Verdict{}, false
@@ -55,7 +55,7 @@ func updateClientName(p *know.Pass) (model.Verdict, bool) {
 func clientAddresses(p *know.Pass) []string {
 	var ipv4, ipv6 []string
 	for _, m := range p.List.Members {
-		if m.Learner {
+		if m.Learner || p.IsWrong(m.ID) {
 			continue
 		}
 		since, down := p.Next.VoterDownSince[m.ID]

@@ -19,6 +19,9 @@ func withLock(p *know.Pass, h model.Holder) model.Verdict {
 	if h.Reason == model.LockForRestart {
 		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the lock is held to restart this node's member"} // ConcernElection releases the lock
 	}
+	if h.Reason == model.LockForRejoin {
+		return model.Verdict{Reason: model.Rejoining, Detail: "the lock is held to replace this node's member"} // ConcernVerify releases the lock
+	}
 	same := h.Boot == p.View.Self.Boot
 	switch {
 	case h.Phase == model.Reserved && !same:

@@ -56,6 +56,7 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	}
 	r := rec.Recovery
 	build := buildAction(p, r, next, "lost-quorum-")
+	build.Confirmed = p.Next.Verify.Findings.Confirms(p.View.Data.Value.Member)
 	failures := p.View.Outcomes[build.Key()].Failures
 	if r.Snapshot.Name != "" {
 		ver := p.Step(build, "restoring "+r.Snapshot.String()+", which is newer than the data that is left")
@@ -150,9 +151,13 @@ func saveLogEnd(p *know.Pass, rec model.Record) model.Verdict {
 	case !known:
 		return p.Step(read, "reading the end of etcd's log")
 	}
+	detail := "the log ends at " + end.String()
+	if p.IsWrong(p.View.Data.Value.Member) {
+		end, detail = model.WrongLog, "the data of this node is wrong, so the new cluster does not get it"
+	}
 	r := *rec.Recovery
 	r.End, rec.Recovery = end, &r
-	return p.Step(model.WriteRecord{Why: "log end", Record: rec}, "the log ends at "+end.String())
+	return p.Step(model.WriteRecord{Why: "log end", Record: rec}, detail)
 }
 
 // sinceStop returns the outcome of an action, or zero if the action last ran before etcd stopped.
@@ -183,6 +188,9 @@ func chooseData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	if best := newestData(p, r.End, others); best != p.View.Self.Instance {
 		r.LeftTo, rec.Recovery = best, &r
 		return p.Step(model.WriteRecord{Why: "another node continues", Record: rec}, string(best)+" has the newest data"), true
+	}
+	if r.End == model.WrongLog {
+		return model.Verdict{Reason: model.DataLost, Detail: "only data that differed from that of the majority is left; restore a backup: quorumd restore"}, true
 	}
 	if onlyLearner(p, others) && !rec.OffersData() {
 		return model.Verdict{Reason: model.DataLost, Detail: "only a learner is left, which can lack most of the data; restore a snapshot: quorumd restore"}, true

@@ -69,6 +69,8 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 		s.Local = p.Decision.Local
 	case s.Voters == 0:
 		s.SummarizeMissingCluster(verdicts[model.ConcernJoin])
+	case p.CorruptAlarm() && s.Healthy > 0:
+		summarizeCorruptAlarm(p, &s, unhealthy)
 	case full != "":
 		summarizeFull(p, &s, full, verdicts[model.ConcernReboot])
 	case s.Healthy == 0:
@@ -80,6 +82,8 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 		summarizeUnhealthy(p, &s, unhealthy)
 		s.State, s.Cause = model.ClusterUnknown, "too few voters are healthy, so etcd is probably down: "+s.Cause
 		s.Do, s.Command = "Wait some seconds, and "+p.Config.Platform.Advice.Refrain.With()+". Then run", "quorumd status"
+	case p.Difference() != "":
+		summarizeDifference(p, &s, unhealthy)
 	case len(unhealthy) > 0:
 		summarizeUnhealthy(p, &s, unhealthy)
 	case s.Voters < s.Desired:
@@ -121,7 +125,7 @@ func summaryVoters(p *know.Pass) []know.MemberReport {
 func lastServed(p *know.Pass, v know.MemberReport) (at time.Time, serves bool) {
 	h := p.View.Health[v.Member]
 	if probedNow(p, h) {
-		return h.At, h.Value.Serves && !h.Value.Corrupt && h.Value.Member == v.Member
+		return h.At, h.Value.Serves && h.Value.Member == v.Member
 	}
 	return v.At, v.State == know.Serving && v.At.After(h.At.Add(know.EvidenceAge))
 }
@@ -203,6 +207,9 @@ func summarizeLocalFault(p *know.Pass, s *model.Summary) {
 	case unitFails && s.Reason != model.QuorumLost: // the advice for a lost quorum is more important
 		s.Reason, cause = model.Reason(unit.Name), unit.Detail
 		s.Do, s.Command = unitAdvice(p, unit)
+	case filesUnreadable(p):
+		s.Reason, cause = model.DataDirUnavailable, "the agent cannot read etcd's data on this node ("+p.View.Data.Err+")"
+		s.Do, s.Command = "Correct this error. If etcd's files are damaged, archive them and join again. Run on this node", model.RejoinCommand
 	case startFails(p, start):
 		s.Reason, cause = model.StartingEtcd, "the agent cannot start etcd on this node ("+start.LastErr+")"
 		s.Do, s.Command = "Correct this error, and the agent starts etcd. To read the agent's log, run on this node", "journalctl -u quorumd"
@@ -240,6 +247,9 @@ func unitFault(p *know.Pass) (model.Warning, bool) {
 func unitAdvice(p *know.Pass, w model.Warning) (do, command string) {
 	if w.Name == model.WarnEtcdImageFailing {
 		return "Check the image's name, and that this node reaches the registry. To read the error, run on this node", "journalctl -u quorumd-etcd-image"
+	}
+	if hasSpareVoter(p) {
+		return "Correct the error, and etcd starts again. If etcd's files are damaged, run " + model.RejoinCommand + ". To read etcd's log, run on this node", p.Config.EtcdJournal()
 	}
 	return "Correct the error, and etcd starts again. To read etcd's log, run on this node", p.Config.EtcdJournal()
 }

@@ -58,6 +58,7 @@ func Warnings(p *know.Pass) []model.Warning {
 		alarmWarnings(p, warn)
 		quotaWarning(p, warn)
 	}
+	dataWarnings(p, warn)
 	reboot.PauseWarnings(p, warn)
 	reboot.RepeatedWarnings(p, warn)
 	reboot.ScheduledWarning(p, warn)
@@ -106,15 +107,12 @@ func hookWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	retainedWarnings(p, warn)
 }
 
-// alarmWarnings warns about members that have raised an alarm.
+// alarmWarnings warns about members that have raised the alarm NOSPACE.
 func alarmWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	for _, m := range p.List.Members {
 		h := p.View.Health[m.ID]
 		if h.Known() && h.Value.NoSpace {
 			warn(model.WarnNoSpaceAlarm, "the database of member %s (%s) is full, so etcd refuses writes; for the next step, run: quorumd status", m.ID, p.List.Instance(m))
-		}
-		if h.Known() && h.Value.Corrupt {
-			warn(model.WarnCorruptAlarm, "the data of member %s (%s) is corrupt: remove the member and let the node join again; never copy this data", m.ID, p.List.Instance(m))
 		}
 	}
 }

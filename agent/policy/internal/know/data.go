@@ -1,0 +1,79 @@
+package know
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// IsWrong reports whether a majority of all voters had other data than a member. Such a member must
+// not be the source of a new member, a backup or a recovery.
+func (p *Pass) IsWrong(id model.MemberID) bool {
+	return p.Next.Verify.Findings.Of(id).State == model.DataWrong
+}
+
+// WrongVoters returns the last known voters whose data is wrong, sorted by id.
+func (p *Pass) WrongVoters() []model.Voter { return p.votersWith(model.DataWrong) }
+
+// DisputedVoters returns the last known voters whose data differs without a majority, sorted by id.
+// Only an operator can choose between them. The dispute ends when one of them is left.
+func (p *Pass) DisputedVoters() []model.Voter {
+	if all := p.votersWith(model.DataDisputed); len(all) > 1 {
+		return all
+	}
+	return nil
+}
+
+func (p *Pass) votersWith(s model.DataState) []model.Voter {
+	ids := p.Next.Verify.Findings.In(s)
+	if len(ids) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(p.VotersNow()), func(v model.Voter) bool { return !slices.Contains(ids, v.Member) })
+}
+
+// VotersNow returns the voters of the cluster that responds, or the last known ones if none does.
+func (p *Pass) VotersNow() []model.Voter {
+	if p.Listed {
+		return model.VotersOf(p.List)
+	}
+	return p.LastVoters()
+}
+
+// Difference describes the voters whose data differs, or returns "" if none is known.
+func (p *Pass) Difference() string {
+	var parts []string
+	if all := p.WrongVoters(); all != nil {
+		parts = append(parts, "the data of "+VoterNames(all)+" differs from that of the majority")
+	}
+	if all := p.DisputedVoters(); all != nil {
+		parts = append(parts, "the data of "+VoterNames(all)+" differs, and no majority shows which copy is right")
+	}
+	return strings.Join(parts, "; ")
+}
+
+// VoterNames returns the nodes of some voters, joined by commas.
+func VoterNames(all []model.Voter) string {
+	var names []string
+	for _, v := range all {
+		names = append(names, cmp.Or(string(v.Instance), "member "+v.Member.String()))
+	}
+	return strings.Join(names, ", ")
+}
+
+// CorruptAlarm reports whether a member of this cluster shows a CORRUPT alarm. The alarm says only that
+// etcd has seen a difference. It compares each follower with the leader, so if the leader's data is
+// wrong, it names a follower whose data is right.
+func (p *Pass) CorruptAlarm() bool {
+	for _, h := range p.View.Health {
+		if h.Known() && h.Value.CorruptAlarm && h.Value.Cluster == p.List.Cluster {
+			return true
+		}
+	}
+	return false
+}
+
+// RefusesWrites reports whether an alarm keeps etcd from storing the lock. etcd still removes members.
+func (p *Pass) RefusesWrites() bool { return p.NoSpace() || p.CorruptAlarm() }

@@ -1,0 +1,113 @@
+package report
+
+import (
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
+)
+
+// This file has the summary and the warnings of a cluster whose voters have different data.
+
+// summarizeDifference explains whose data differs. Such a voter does not count as healthy.
+func summarizeDifference(p *know.Pass, s *model.Summary, unhealthy []know.MemberReport) {
+	for _, v := range slices.Concat(p.WrongVoters(), p.DisputedVoters()) {
+		if !slices.ContainsFunc(unhealthy, func(o know.MemberReport) bool { return o.Member == v.Member }) {
+			s.Healthy--
+		}
+	}
+	s.State, s.MayFail = model.ClusterAtRisk, max(0, s.Healthy-model.Quorum(s.Voters))
+	if s.MayFail > 0 {
+		s.State = model.ClusterDegraded
+	}
+	s.Reason, s.Cause = model.DataDiffers, p.Difference()
+	s.Do, s.Command = repairAdvice(p)
+	// Neither a repair nor a majority is possible without the other voters.
+	if others := slices.DeleteFunc(unhealthy, func(v know.MemberReport) bool { return p.IsWrong(v.Member) }); len(others) > 0 {
+		var first model.Summary
+		summarizeUnhealthy(p, &first, others)
+		s.Cause, s.Do, s.Command = s.Cause+"; "+first.Cause, first.Do, first.Command
+	}
+}
+
+// repairAdvice returns what an operator should do about a known difference, and the command for that.
+func repairAdvice(p *know.Pass) (do, command string) {
+	explain := "quorumd explain " + string(model.DataDiffers)
+	wrong := p.WrongVoters()
+	switch {
+	case p.DisputedVoters() != nil:
+		return "Remove no member. Save each copy with etcdctl snapshot save, and then choose one, with the steps in", explain
+	case len(wrong) == len(p.VotersNow()):
+		return "No voter with the right data is left. Restore a backup, with the steps in", explain
+	}
+	if i := slices.IndexFunc(wrong, func(v model.Voter) bool { return rejoins(p, v) }); i >= 0 {
+		name := know.VoterNames(wrong[i : i+1])
+		if len(p.VotersNow()) < capacity(p).Desired && !p.CorruptAlarm() {
+			return "The repair of " + name + " begins when the missing voter has joined. If none joins, see", "quorumd explain " + string(model.VotersMissing)
+		}
+		return "Wait some minutes: the agent on " + name + " archives its data, and joins again", ""
+	}
+	return "Archive the wrong data, and get that of the majority. Run on " + know.VoterNames(wrong[:1]), model.RejoinCommand
+}
+
+// rejoins reports whether a voter's agent replaces that voter without a further command.
+func rejoins(p *know.Pass, v model.Voter) bool {
+	if v.Member == p.Own {
+		return verify.Rejoins(p)
+	}
+	f := p.View.Peers[v.Instance]
+	return f.Fresh(p.Now, p.Config.StaleAfter) && f.Value.Verify.Rejoins
+}
+
+// summarizeCorruptAlarm explains what a CORRUPT alarm waits for. It never says which member the alarm names,
+// because that can be one whose data is right.
+func summarizeCorruptAlarm(p *know.Pass, s *model.Summary, unhealthy []know.MemberReport) {
+	s.Reason, s.Cause = model.CorruptAlarm, "etcd has raised a CORRUPT alarm"
+	t := p.Next.Verify
+	switch ending := p.View.Outcomes[model.EndCorruptAlarm{}.Key()]; {
+	case p.Difference() != "":
+		summarizeDifference(p, s, unhealthy)
+		s.Cause = "etcd has raised a CORRUPT alarm, and " + s.Cause
+	case ending.Failures >= know.FailureLimit:
+		s.Cause += ", and the agent cannot end it (" + ending.LastErr + ")"
+		s.Do, s.Command = "The data of all voters agrees, so end the alarm yourself", disarmCommand
+	case verify.AlarmIsOver(p):
+		s.Do = "Wait some seconds: the data of all voters agrees, so the agents end the alarm"
+	case s.Voters == 1:
+		s.Do, s.Command = "No other voter is left for a comparison. Restore a backup, or accept this data and end the alarm", disarmCommand
+	case len(unhealthy) > 0:
+		s.Cause += ", and " + unhealthy[0].Name() + " does not serve, so its data cannot be compared"
+		s.Do, s.Command = "Start etcd on "+unhealthy[0].Name()+". If it does not start, run there", model.RejoinCommand
+	case t.Newest.Began.After(t.AlarmSince) && t.Newest.Err != "":
+		s.Cause += ", and the data cannot be compared (" + t.Newest.Err + ")"
+		s.Do, s.Command = "Remove no member. Correct this error, and compare again", model.VerifyCommand
+	default:
+		s.Do = "Remove no member, and wait a minute: the agents compare the data of all voters"
+	}
+	s.State, s.MayFail = model.ClusterDown, 0
+}
+
+const disarmCommand = "etcdctl alarm disarm"
+
+// dataWarnings warns about a difference, and about etcd's alarm.
+func dataWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+	const advice = "; for the next step, run: quorumd status"
+	if why := p.Difference(); why != "" {
+		warn(string(model.DataDiffers), "%s"+advice, why)
+	}
+	if p.CorruptAlarm() {
+		warn(model.WarnCorruptAlarm, "etcd has raised a CORRUPT alarm, and refuses writes; the alarm can name a member whose data is right"+advice)
+	}
+}
+
+// hasSpareVoter reports whether this node has data of a voter that the other voters could remove.
+func hasSpareVoter(p *know.Pass) bool {
+	me, listed := p.List.Find(p.Own)
+	return p.Listed && listed && !me.Learner && !p.HasNoData() && !p.IsHealthy(me, p.Config.StaleAfter)
+}
+
+// filesUnreadable reports whether etcd on this node is down, and the agent cannot read its data directory.
+func filesUnreadable(p *know.Pass) bool {
+	return p.View.Data.Err != "" && p.View.Unit.Known() && p.View.Unit.Value.Stopped() && hasSpareVoter(p)
+}

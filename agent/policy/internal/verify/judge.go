@@ -1,0 +1,78 @@
+package verify
+
+import (
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// judge returns what one comparison shows about the voters. It leaves out each voter about which it
+// shows nothing. The parameter known has the earlier findings.
+func judge(c model.Comparison, known model.Findings) (found model.Findings) {
+	order := c.Index
+	for _, f := range known {
+		order = max(order, f.Order+1)
+	}
+	// A member whose data is wrong has no say. Otherwise it could outvote the last right copy, together
+	// with a member that has received its data.
+	trusted := slices.DeleteFunc(slices.Clone(c.Hashes), func(h model.MemberHash) bool { return known.Of(h.Member).State == model.DataWrong })
+	right, decided := majority(trusted, len(c.Hashes))
+	if !decided && len(c.Hashes) > 1 && count(c.Hashes, c.Hashes[0].Equal) == len(c.Hashes) {
+		right, decided = c.Hashes[0], true // a wrong value disappears when it is overwritten and compacted
+	}
+	for _, h := range c.Hashes {
+		f := model.Finding{Member: h.Member, Order: order}
+		switch was := known.Of(h.Member).State; {
+		case decided && h.Equal(right):
+			f.State = model.DataEqual
+		case decided && h.Differs(right):
+			f.State = model.DataWrong
+		case decided, was == model.DataWrong:
+			continue
+		case count(trusted, h.Differs) > 0:
+			f.State = model.DataDisputed
+		case was == model.DataDisputed && count(trusted, h.Equal) == len(trusted):
+			f.State = model.DataUnknown
+		default:
+			continue
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// majority returns a hash that a majority of all voters has.
+func majority(hashes []model.MemberHash, voters int) (model.MemberHash, bool) {
+	for _, h := range hashes {
+		if voters > 1 && count(hashes, h.Equal) >= model.Quorum(voters) {
+			return h, true
+		}
+	}
+	return model.MemberHash{}, false
+}
+
+func count(hashes []model.MemberHash, matches func(model.MemberHash) bool) (n int) {
+	for _, h := range hashes {
+		if matches(h) {
+			n++
+		}
+	}
+	return n
+}
+
+// describe returns the report about a comparison, with the findings that count.
+func describe(c model.Comparison, found model.Findings) model.ComparisonReport {
+	r := model.ComparisonReport{Cluster: c.Cluster, Began: c.Began, Ended: c.Ended, Revision: c.Revision, Voters: c.Voters(), Equal: found.In(model.DataEqual)}
+	for _, h := range c.Hashes {
+		compared := count(c.Hashes, func(o model.MemberHash) bool { return o.Member != h.Member && (h.Equal(o) || h.Differs(o)) }) > 0
+		switch {
+		case compared:
+			r.Compared = append(r.Compared, h.Member)
+		case h.Err != "":
+			r.Err = "member " + h.Member.String() + ": " + h.Err
+		case r.Err == "":
+			r.Err = "member " + h.Member.String() + ": no other voter has reported a hash with the same compact revision"
+		}
+	}
+	return r
+}

@@ -1,0 +1,67 @@
+package verify
+
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// BeforeJoin returns why this node must not add its learner now. The Reason is empty if it can. A learner
+// gets the leader's data. With a wrong copy, it would then take the majority from the right one.
+func BeforeJoin(p *know.Pass) model.Verdict {
+	if !peersRead(p) {
+		return model.Verdict{Reason: model.ComparingData, Detail: "reading what the other agents have found"}
+	}
+	if p.CorruptAlarm() {
+		return model.Verdict{Reason: model.CorruptAlarm, Detail: "etcd accepts no new member until the alarm has ended"}
+	}
+	if p.DisputedVoters() != nil {
+		return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference()}
+	}
+	if p.Config.Verify.Every != 0 {
+		if ver := awaitRecent(p, zeroTime); ver.Reason != "" {
+			return ver
+		}
+	}
+	if p.WrongVoters() == nil {
+		return model.Verdict{}
+	}
+	if leader := currentLeader(p); leader == 0 || p.IsWrong(leader) {
+		return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference() + "; this node joins when another voter leads"}
+	}
+	return model.Verdict{}
+}
+
+// currentLeader returns the leader of the highest term that a healthy voter has just reported, or 0.
+func currentLeader(p *know.Pass) (leader model.MemberID) {
+	var term uint64
+	for _, m := range p.List.Members {
+		if h := p.View.Health[m.ID].Value; p.IsHealthy(m, p.Config.FreshWithin) && h.Term >= term {
+			leader, term = h.Leader, h.Term
+		}
+	}
+	return leader
+}
+
+// BeforeLeave returns a verdict until the data was compared, for a node that has been terminating since
+// the given time. Without this node's voter, there is possibly no majority any more.
+func BeforeLeave(p *know.Pass, since time.Time) model.Verdict {
+	if p.Config.Verify.Every == 0 {
+		return model.Verdict{}
+	}
+	return awaitRecent(p, model.FirstOf(since, p.Now))
+}
+
+// KeepsCopy returns why the cluster still needs the data of this node's voter, whose instance is
+// terminating. The Reason is empty if the voter can leave.
+func KeepsCopy(p *know.Pass, own model.Member) model.Verdict {
+	if p.Difference() == "" || p.IsWrong(own.ID) || requested(p) {
+		return model.Verdict{}
+	}
+	rest := len(p.List.Voters()) - 1
+	if right := rest - len(p.WrongVoters()); p.DisputedVoters() == nil && right >= model.Quorum(rest) {
+		return model.Verdict{}
+	}
+	return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference() + "; this node keeps its copy until that is repaired, or until the instance ends"}
+}

@@ -1,0 +1,262 @@
+package verify
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// RequestRejoin answers an operator's request to replace this node's member (quorumd rejoin).
+func RequestRejoin(p *know.Pass, r model.Request) model.Verdict {
+	switch {
+	case p.Config.Role == model.RoleWorker:
+		return know.Refuse(r, model.RequestRefused, "this node is a worker, and has no member")
+	case p.MemberUnclear != "":
+		return know.Refuse(r, model.MemberUnclear, p.MemberUnclear)
+	case p.Own == 0:
+		return know.Refuse(r, model.NotVoter, "this node has no member, and joins on its own; to see what it waits for, run: quorumd status")
+	case !p.Listed && p.View.Members.Err != "":
+		return know.Refuse(r, model.MembersUnavailable, "the member list cannot be read, and only a quorum can remove a member; to see what to do, run: quorumd status")
+	case !p.ListIsFresh() || !healthRead(p):
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "checking the other voters", Tasks: []model.Task{model.PollFast{}}}
+	}
+	_, terminating := p.InstanceTerminating()
+	why := needsOwnCopy(p)
+	if !terminating {
+		why = cannotRejoin(p)
+	}
+	if why.Reason != "" {
+		return know.Refuse(r, why.Reason, why.Detail)
+	}
+	if _, listed := p.List.Find(p.Own); listed && !p.MayRemove(p.Own) {
+		return know.Refuse(r, model.WouldLoseQuorum, p.QuorumDetail()+"; to see what to do, run: quorumd status")
+	}
+	p.Next.Verify.Rejoin = model.RejoinRequest{Member: p.Own, At: p.Now}
+	if terminating {
+		return know.Accept(r, "this instance is terminating, so the node gives up its data, and leaves the cluster")
+	}
+	return know.Accept(r, fmt.Sprintf("the agent removes member %s as soon as it holds the lock, archives its data, and joins again", p.Own))
+}
+
+// healthRead reports whether each member has just been probed, with or without success.
+func healthRead(p *know.Pass) bool {
+	return !slices.ContainsFunc(p.List.Members, func(m model.Member) bool {
+		return !m.Learner && !p.IsFailing(m) && !p.IsHealthy(m, p.Config.FreshWithin)
+	})
+}
+
+// trackRejoin ends a request when the node no longer has that member. It also ends one that has waited as
+// long as a leaving node does (Config.LockWait), so that it cannot surprise an operator days later.
+func trackRejoin(p *know.Pass) {
+	r := &p.Next.Verify.Rejoin
+	if r.Member != 0 && (r.Member != p.Own && p.MemberUnclear == "" || p.Reached(r.At.Add(p.Config.LockWait))) {
+		*r = model.RejoinRequest{}
+	}
+}
+
+func requested(p *know.Pass) bool { return p.Own != 0 && p.Next.Verify.Rejoin.Member == p.Own }
+
+// repairsItself reports whether the configuration lets this agent replace its member without an operator.
+func repairsItself(p *know.Pass) bool {
+	return p.Config.Verify.Repair && p.IsWrong(p.Own) && p.DisputedVoters() == nil
+}
+
+// Rejoins reports whether this agent replaces its member without a further command.
+func Rejoins(p *know.Pass) bool {
+	return (requested(p) || repairsItself(p)) && cannotRejoin(p).Reason == ""
+}
+
+// spareSpace is how many bytes a new member needs for its log, next to its database.
+const spareSpace = 128_000_000
+
+// cannotRejoin returns why this node could not join again after the removal of its member. The Reason is
+// empty if nothing is known to prevent that.
+func cannotRejoin(p *know.Pass) model.Verdict {
+	me, listed := p.List.Find(p.Own)
+	rec, d, size := p.Record(), p.View.Data.Value, largestDatabase(p)
+	refuse := func(why model.Reason, format string, args ...any) model.Verdict {
+		return model.Verdict{Reason: why, Detail: fmt.Sprintf(format, args...)}
+	}
+	switch target := p.View.Lifecycle; {
+	case p.ID.Cluster != p.List.Cluster:
+		return refuse(model.ForeignData, "this node's data is of cluster %s, but the members that respond are of cluster %s; to join them, run: %s", p.ID.Cluster, p.List.Cluster, know.JoinCommand)
+	case target.Ever() && target.Value != model.TargetInService:
+		return refuse(model.NotInService, "the target state of this instance is %s, so it would not join again", target.Value)
+	case listed && !me.Learner && len(p.List.Voters()) == len(otherWrongVoters(p))+1:
+		return refuse(model.LastVoter, "no other voter has data that this node could get; to see how to restore a backup, run: quorumd explain %s", model.DataDiffers)
+	case p.Unmounted() || p.WrongStart() != nil:
+		return refuse(model.RequestRefused, "%s; to see what to do, run: quorumd status", p.CannotStartAgain())
+	case listed && rec.Adopted && !slices.Contains(me.PeerURLs, p.View.Self.PeerURL):
+		return refuse(model.RequestRefused, "the new member would get the peer URL %s, but this one has %s, so etcd's unit may refuse it; to see the steps, run: quorumd explain %s",
+			p.View.Self.PeerURL, me.PeerURLs[0], model.Rejoining)
+	case d.LowSpace != "" || d.Free != 0 && d.Free < size+spareSpace:
+		return refuse(model.LowDiskSpace, "%s has %d MB left, but the new member needs %d MB next to the archive: enlarge the volume, or move old archives away",
+			d.Dir, d.Free/1_000_000, (size+spareSpace)/1_000_000)
+	}
+	return needsOwnCopy(p)
+}
+
+func largestDatabase(p *know.Pass) (size int64) {
+	for _, h := range p.View.Health {
+		size = max(size, h.Value.DBSize)
+	}
+	return size
+}
+
+func otherWrongVoters(p *know.Pass) []model.Voter {
+	return slices.DeleteFunc(p.WrongVoters(), func(v model.Voter) bool { return v.Member == p.Own })
+}
+
+// rejoin returns the next step to remove this node's member. The node releases the lock right after the
+// removal. Until it has joined, the missing voter keeps the other nodes from going down.
+func rejoin(p *know.Pass) (model.Verdict, bool) {
+	h, held := p.OwnLock()
+	held = held && h.Reason == model.LockForRejoin
+	me, listed := p.List.Find(p.Own)
+	wanted := listed && !p.RemovedHere(p.Own) && (requested(p) || repairsItself(p))
+	if _, terminating := p.InstanceTerminating(); terminating && (listed || !held) {
+		return model.Verdict{}, false // package leave removes the member, and uses the slot for that
+	}
+	switch {
+	case held && (!wanted || h.Member != p.Own) && !p.CorruptAlarm():
+		return release(p, h, model.Verdict{Reason: model.Rejoining, Detail: "the lock is no longer needed"}), true
+	case GivesUpFiles(p):
+		return archiveUnreadable(p), true
+	case !wanted:
+		return model.Verdict{}, false
+	case p.RefusesWrites():
+		return withoutLock(p, me), true
+	}
+	return disrupt.Step(p, disrupt.Disruption{LockReason: model.LockForRejoin, Text: "new data for the member", StartReason: model.Rejoining,
+		OthersBlocker: func(time.Duration) model.Verdict { return blocker(p, me) },
+		Prepare:       func(model.Holder) model.Verdict { return lastLook(p) },
+		Do: func(h model.Holder) model.Verdict {
+			if why := blocker(p, me); why.Reason != "" && !disrupt.KeepDespite(p, why, disrupt.BlockedLimit) {
+				return release(p, h, why)
+			}
+			return removeOwn(p, me)
+		},
+	}), true
+}
+
+// release releases the slot h, unless the removal of this node's member can still take effect.
+func release(p *know.Pass, h model.Holder, why model.Verdict) model.Verdict {
+	if _, listed := p.List.Find(h.Member); listed && !p.Reached(disrupt.RemovalPendingUntil(p, h)) {
+		return why
+	}
+	return disrupt.WithFreshLock(p, disrupt.ReleaseBecause(h, why))
+}
+
+// withoutLock removes this node's member while an alarm keeps etcd from storing the lock. No other node can
+// acquire it either. The agents that rejoin take turns in the order of their member ids.
+func withoutLock(p *know.Pass, me model.Member) model.Verdict {
+	var ver model.Verdict
+	for _, m := range p.List.Members {
+		if f := p.View.Peers[p.List.Instance(m)]; ver.Reason == "" && m.ID < me.ID && f.Known() && f.Value.Verify.Rejoins {
+			ver = model.Verdict{Reason: model.AwaitLock, Detail: string(f.Value.Instance) + " joins again first"}
+		}
+	}
+	if ver.Reason == "" {
+		ver = disrupt.BlockedByHolder(p, me, "")
+	}
+	if ver.Reason == "" {
+		ver = removeOwn(p, me)
+	}
+	ver.Tasks = append(ver.Tasks, disrupt.Watch()...)
+	return ver
+}
+
+// removeOwn checks everything again, transfers the leadership, and removes this node's member.
+func removeOwn(p *know.Pass, me model.Member) model.Verdict {
+	if why := blocker(p, me); why.Reason != "" {
+		return why
+	}
+	if why := lastLook(p); why.Reason != "" {
+		return why
+	}
+	if ver, moves := disrupt.MoveLeaderFirst(p, me.ID); moves {
+		return ver
+	}
+	return model.Verdict{Reason: model.Rejoining, Detail: "removing member " + me.ID.String(), Action: p.Remove(me, p.View.Self.Instance, "rejoining")}
+}
+
+// lastLook returns a verdict until this agent has compared the data itself. A finding can be old, and an
+// operator's request can be for a copy that the majority needs.
+func lastLook(p *know.Pass) model.Verdict {
+	if !requested(p) {
+		return awaitRecent(p, zeroTime)
+	}
+	return awaitRecent(p, p.Next.Verify.Rejoin.At)
+}
+
+// blocker returns why this node's member must not be removed now. The Reason is empty if it can be.
+func blocker(p *know.Pass, me model.Member) model.Verdict {
+	if ver := cannotRejoin(p); ver.Reason != "" {
+		return ver
+	}
+	if ver := p.ListProblem(); ver.Reason != "" {
+		return ver
+	}
+	if why, conflict := p.TwoLocks(); conflict && !p.HasOwnFence() {
+		return model.Verdict{Reason: model.TagConflict, Detail: why}
+	}
+	if !p.ListIsFresh() || !healthRead(p) {
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "checking the other voters", Tasks: []model.Task{model.PollFast{}}}
+	}
+	if !p.MayRemove(me.ID) {
+		return model.Verdict{Reason: model.WouldLoseQuorum, Detail: p.QuorumDetail()}
+	}
+	if !p.IsHealthy(me, p.Config.StaleAfter) && requested(p) {
+		return model.Verdict{} // the cluster already works without this member
+	}
+	if i := slices.IndexFunc(p.List.Members, func(m model.Member) bool { return m.Learner }); i >= 0 && !p.CorruptAlarm() {
+		return model.Verdict{Reason: model.MemberJoining, Detail: p.List.Members[i].ID.String()}
+	}
+	return oneAtATime(p)
+}
+
+// needsOwnCopy returns a verdict if this node's member serves, and only the data of others differs.
+func needsOwnCopy(p *know.Pass) model.Verdict {
+	me, _ := p.List.Find(p.Own)
+	if p.Difference() == "" || p.Next.Verify.Findings.Of(p.Own).State.Differs() || !p.IsHealthy(me, p.Config.StaleAfter) {
+		return model.Verdict{}
+	}
+	return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference() + ", so the cluster needs this node's copy; to see what to do, run: quorumd status"}
+}
+
+// oneAtATime returns a verdict while another node has not joined yet, or another voter is unhealthy. It
+// does not wait for a node that cannot join before this member is removed.
+func oneAtATime(p *know.Pass) model.Verdict {
+	total, healthy := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != p.Own })
+	g := p.View.Group
+	switch {
+	case p.CorruptAlarm() || p.DisputedVoters() != nil:
+	case healthy < total-1:
+		return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%d of %d other voters are healthy", healthy, total-1)}
+	case !know.IsFresh(p, model.SourceGroup, g, know.LifecycleStale):
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err, Tasks: disrupt.Watch()}
+	case total < g.Value.Desired:
+		return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(total, g.Value.Desired), Tasks: []model.Task{model.WatchGroup{Every: know.AgentDownInterval}}}
+	}
+	return model.Verdict{}
+}
+
+// GivesUpFiles reports whether this node archives a data directory that it cannot read. An operator has
+// requested that, and the other members confirm that this node's member was removed.
+func GivesUpFiles(p *know.Pass) bool {
+	return p.View.Data.Err != "" && requested(p) && p.WasRemoved(p.ID)
+}
+
+// archiveUnreadable stops etcd, and archives files that are so damaged that they name no member. Package
+// join archives only what it can read.
+func archiveUnreadable(p *know.Pass) model.Verdict {
+	ver := model.Verdict{Reason: model.Rejoining, Detail: p.View.Data.Err, Action: model.ArchiveData{Why: "damaged-" + p.Own.String()}}
+	if !p.View.Unit.Value.Stopped() {
+		ver.Action = model.StopEtcd{}
+	}
+	return ver
+}

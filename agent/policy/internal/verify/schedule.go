@@ -1,0 +1,178 @@
+package verify
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+const (
+	// stagger is how long an agent leaves a comparison to the agent before it. That is enough to read
+	// that agent's status twice.
+	stagger = 5 * time.Second
+	// retryAfter is the pause between two comparisons while something needs a result soon.
+	retryAfter = 30 * time.Second
+	// recentFor is how long a comparison is good enough for a change of the members. It is also the pause
+	// after a comparison that has missed a healthy voter.
+	recentFor = 5 * time.Minute
+	// mismatchFor is how long the polls must show different revisions. That is more than one poll,
+	// because a member does not read its revision and its index at the same moment.
+	mismatchFor = 6 * time.Second
+)
+
+// zeroTime stands for the time of a report, see [model.VerifyReport].
+var zeroTime time.Time
+
+var comparing = model.Verdict{Reason: model.ComparingData}
+
+// start begins a comparison, unless one runs. Decide keeps its task running.
+func start(p *know.Pass) {
+	if t := &p.Next.Verify; !t.Running {
+		t.Running = true
+		t.Task = model.CompareData{Round: t.Task.Round + 1, AfterWrite: t.Unconfirmed.Findings != nil && !p.RefusesWrites()}
+	}
+}
+
+// startInTurn begins a comparison, unless another agent compares now. A member applies no writes while
+// it hashes its data, so two comparisons at once could stall a majority.
+func startInTurn(p *know.Pass) {
+	for _, f := range p.View.Peers {
+		if f.Value.Verify.Comparing && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
+			return
+		}
+	}
+	start(p)
+}
+
+// canCompare reports whether the cluster has voters to compare.
+func canCompare(p *know.Pass) bool { return p.Listed && len(p.List.Voters()) > 1 }
+
+// awaitRecent returns a verdict until this agent has compared the current voters, recently and after the
+// given time. A comparison that has failed also counts, because its cause can last.
+func awaitRecent(p *know.Pass, since time.Time) model.Verdict {
+	t := p.Next.Verify
+	recent := t.Own.Covers(p.List) && !t.Own.Began.Before(since) && p.Now.Sub(t.Own.Ended) <= recentFor
+	if !canCompare(p) || recent && t.Repeats == 0 {
+		return model.Verdict{}
+	}
+	startInTurn(p)
+	ver := comparing
+	ver.Tasks = []model.Task{model.PollFast{}}
+	return ver
+}
+
+// compareIfDue begins a comparison if one is due, and no other agent has begun it. The agents of the
+// healthy voters take turns in the order of their member ids.
+func compareIfDue(p *know.Pass) {
+	var healthy []model.MemberID
+	for _, m := range p.List.Members {
+		if p.IsHealthy(m, p.Config.StaleAfter) {
+			healthy = append(healthy, m.ID)
+		}
+	}
+	rank := slices.Index(healthy, p.Own)
+	if !canCompare(p) || rank < 0 || len(healthy) < 2 || !peersRead(p) {
+		return
+	}
+	if due, needed := nextDue(p, healthy); needed && p.Reached(due.Add(time.Duration(rank)*stagger)) {
+		startInTurn(p)
+	}
+}
+
+// nextDue returns when the next comparison is due. It returns false if none is needed.
+func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool) {
+	t, every := p.Next.Verify, p.Config.Verify.Every
+	last := t.Newest
+	after := func(pause time.Duration) time.Time { return model.LastOf(last.Ended.Add(pause), p.View.Started) }
+	missed := slices.ContainsFunc(healthy, func(id model.MemberID) bool { return !slices.Contains(last.Compared, id) })
+	differs := p.Difference() != ""
+	switch {
+	case p.CorruptAlarm() && !coversAlarm(p):
+		return model.LastOf(t.AlarmSince, last.Ended), true
+	case p.CorruptAlarm(), t.Unconfirmed.Findings != nil, differs && (missed || !last.Covers(p.List)):
+		return after(retryAfter), true
+	case !t.MismatchSince.IsZero():
+		return model.LastOf(t.MismatchSince.Add(mismatchFor), after(retryAfter)), true
+	case every == 0:
+		return after(recentFor), differs
+	case missed:
+		return after(min(every, recentFor)), true
+	}
+	return after(every), true
+}
+
+// coversAlarm reports whether the newest comparison was of the current voters, during the alarm.
+func coversAlarm(p *know.Pass) bool {
+	t := p.Next.Verify
+	// etcd can raise the alarm again before a poll has shown that it has ended.
+	since := model.LastOf(t.AlarmSince, p.View.Outcomes[model.EndCorruptAlarm{}.Key()].Succeeded)
+	return t.Newest.Covers(p.List) && !t.Newest.Began.Before(since)
+}
+
+// peersRead reports whether this agent has tried to read the agents of the other voters, which can know
+// of a comparison or a difference.
+func peersRead(p *know.Pass) bool {
+	for _, m := range p.List.Members {
+		id := p.List.Instance(m)
+		if f := p.View.Peers[id]; id != "" && id != p.View.Self.Instance && !m.Learner && !f.Ever() && f.Err == "" {
+			return p.Reached(p.View.Started.Add(p.Config.StaleAfter))
+		}
+	}
+	return true
+}
+
+// revisionsMismatch reports whether one voter has applied as much of the log as another, but has a lower
+// revision. It ignores a difference that is known already.
+func revisionsMismatch(p *know.Pass) bool {
+	reports := func(m model.Member) (model.Health, bool) {
+		h := p.View.Health[m.ID]
+		return h.Value, !m.Learner && h.Known() && h.Value.Revision != 0 && h.Value.Member == m.ID && !p.Next.Verify.Findings.Of(m.ID).State.Differs()
+	}
+	for _, m := range p.List.Members {
+		a, ok := reports(m)
+		if ok && slices.ContainsFunc(p.List.Members, func(o model.Member) bool {
+			b, ok := reports(o)
+			return ok && a.Applied >= b.Applied && a.Revision < b.Revision
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// InDoubt reports whether a comparison is about to show whose data is right. Until then, a backup could
+// come from the wrong member. The doubt ends with that comparison, even if it fails.
+func InDoubt(p *know.Pass) bool {
+	t := p.Next.Verify
+	first := p.Config.Verify.Every != 0 && t.Newest.Cluster == 0
+	mismatch := !t.MismatchSince.IsZero() && t.Newest.Began.Before(t.MismatchSince) && (t.Newest.Cluster == 0 || p.Reached(t.MismatchSince.Add(mismatchFor)))
+	_, healthy := p.CountVoters(p.Config.StaleAfter, nil)
+	return canCompare(p) && (t.Repeats > 0 || (first || mismatch) && (healthy > 1 || !p.Reached(p.View.Started.Add(p.Config.StaleAfter))))
+}
+
+// Request answers an operator's request to compare the data (quorumd verify). A comparison that runs
+// already can have missed what the operator is looking for, so the request waits for its end.
+func Request(p *know.Pass, r model.Request) model.Verdict {
+	switch {
+	case p.Config.Role == model.RoleWorker:
+		return know.Refuse(r, model.RequestRefused, "this node is a worker; run the command on a member")
+	case !p.Listed && p.View.Members.Err != "":
+		return know.Refuse(r, model.MembersUnavailable, "the member list cannot be read, and a comparison needs a quorum; to see why, run: quorumd status")
+	case !p.Listed:
+		return model.Verdict{Reason: model.MembersUnavailable, Tasks: []model.Task{model.PollFast{}}}
+	case !canCompare(p):
+		return know.Refuse(r, model.ClusterTooSmall, "the cluster has only one voter, so there is nothing to compare")
+	}
+	t := &p.Next.Verify
+	if t.RequestID != r.ID && !t.Running {
+		if startInTurn(p); t.Running {
+			t.RequestID = r.ID
+		}
+	}
+	if t.RequestID != r.ID {
+		return model.Verdict{Reason: model.ComparingData, Detail: "another comparison runs", Tasks: []model.Task{model.PollFast{}}}
+	}
+	return know.Accept(r, "the agent compares the data of the voters")
+}

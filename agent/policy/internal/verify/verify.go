@@ -1,0 +1,90 @@
+package verify
+
+import (
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// Decide returns the next step to compare the voters' data, or to deal with a difference.
+func Decide(p *know.Pass) model.Verdict {
+	if p.Config.Role == model.RoleWorker {
+		return model.Verdict{Reason: model.Idle}
+	}
+	compareIfDue(p)
+	ver := nextStep(p)
+	if t := p.Next.Verify; t.Running {
+		ver.Tasks = append(ver.Tasks, t.Task)
+	}
+	return ver
+}
+
+func nextStep(p *know.Pass) model.Verdict {
+	for _, step := range [...]func(*know.Pass) (model.Verdict, bool){saveFindings, moveWrongLeader, rejoin, endAlarm} {
+		if ver, due := step(p); due {
+			return ver
+		}
+	}
+	switch why := p.Difference(); {
+	case p.Next.Verify.Running:
+		return comparing
+	case why != "":
+		return model.Verdict{Reason: model.DataDiffers, Detail: why}
+	case p.CorruptAlarm():
+		return model.Verdict{Reason: model.CorruptAlarm, Detail: p.Next.Verify.Newest.Err}
+	}
+	return model.Verdict{Reason: model.Idle}
+}
+
+// moveWrongLeader takes the leadership from a voter whose data is wrong, because a member that lags gets
+// the leader's database. Each agent does that, because the leader's own one can be down. They all choose
+// the same voter.
+func moveWrongLeader(p *know.Pass) (model.Verdict, bool) {
+	if !p.Listed || p.WrongVoters() == nil || !slices.ContainsFunc(p.List.Members, func(m model.Member) bool {
+		return p.IsHealthy(m, p.Config.StaleAfter) && p.IsWrong(p.View.Health[m.ID].Value.Leader)
+	}) {
+		return model.Verdict{}, false
+	}
+	ver := model.Verdict{Reason: model.MovingLeader, Tasks: []model.Task{model.PollFast{}}}
+	if leader := currentLeader(p); !p.IsWrong(leader) {
+		ver.Reason, ver.Detail = model.HealthUnknown, "checking the leader again"
+		return ver, true
+	}
+	away := disrupt.HoldersInProgress(p)
+	for _, m := range p.List.Members {
+		if p.IsHealthy(m, p.Config.StaleAfter) && !p.IsWrong(m.ID) && !away.Has(p.List.Instance(m)) {
+			move := model.MoveLeader{To: m.ID}
+			ver.Detail, ver.Action = "to "+m.ID.String()+", because "+p.Difference(), move
+			return ver, p.Reached(p.RetryAt(move)) // a transfer that fails must not delay the repair
+		}
+	}
+	return model.Verdict{}, false
+}
+
+// endAlarm ends the CORRUPT alarm when all voters have the same data. etcd never does that itself, not
+// even after the member that the alarm names was removed.
+func endAlarm(p *know.Pass) (model.Verdict, bool) {
+	if !p.CorruptAlarm() || !AlarmIsOver(p) || !slices.Contains(p.List.Voters(), p.Own) {
+		return model.Verdict{}, false
+	}
+	if !p.ListIsFresh() {
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the member list again", Tasks: []model.Task{model.PollFast{}}}, true
+	}
+	return model.Verdict{Reason: model.CorruptAlarm, Detail: "the data of all voters agrees", Action: model.EndCorruptAlarm{}}, true
+}
+
+// AlarmIsOver reports whether the cause of a CORRUPT alarm no longer exists. A single voter cannot be
+// compared, so the alarm must name another member, or a majority must have confirmed its data.
+func AlarmIsOver(p *know.Pass) bool {
+	t := p.Next.Verify
+	switch voters := p.List.Voters(); {
+	case !p.Listed || p.Difference() != "":
+		return false
+	case len(voters) == 1:
+		h := p.View.Health[voters[0]]
+		return h.Known() && !h.Value.Corrupt || t.Findings.Confirms(voters[0])
+	}
+	return coversAlarm(p) && t.Newest.Agreed()
+}
