@@ -38,7 +38,7 @@ func (n *backupNode) at(d time.Duration) model.Decision {
 	if n.first.Backup = n.found.AgeAt(now); !n.down {
 		v.Peers["i-1"] = model.Observed(n.first, now)
 	}
-	cfg := model.DefaultConfig()
+	cfg := withoutComparisons()
 	cfg.BackupEvery = 10 * time.Minute
 	var decision model.Decision
 	n.state, decision = Next(cfg, n.state, *v)

@@ -37,7 +37,7 @@ func TestOneNodeMakesBackups(t *testing.T) {
 				v.Members = model.Observed(list, t0)
 				v.Self.Instance = model.InstanceID("i-" + own.String())
 				v.Record = model.Record{Instance: v.Self.Instance, Member: own, Cluster: 9, EtcdStarted: true}
-				cfg := model.DefaultConfig()
+				cfg := withoutComparisons()
 				for _, every := range []time.Duration{0, time.Minute} {
 					cfg.BackupEvery = every
 					_, d := Next(cfg, model.State{}, v)

@@ -23,7 +23,7 @@ func TestFailedHeartbeatAfterRestart(t *testing.T) {
 	v.Record.Terminating.Since = t0.Add(-2 * time.Hour)
 	v.Health[3] = model.Fact[model.Health]{Value: v.Health[3].Value, At: t0.Add(-time.Hour), Err: "connection refused"}
 	v.Outcomes[model.HeartbeatKey("out")] = model.Outcome{Started: t0.Add(-2 * time.Second), Ended: t0.Add(-time.Second), Failures: 1, LastErr: "throttled"}
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if got := d.Verdicts[model.ConcernLeave].Reason; got != model.WouldLoseQuorum || d.Action != nil {
 		t.Errorf("long before the deadline, while another voter is down: got reason %s and action %v, want WouldLoseQuorum and no action", got, d.Action)
 	}
@@ -45,7 +45,7 @@ func TestNeededVoterRunsAtDeadline(t *testing.T) {
 			v.Spot = model.Observed(model.SpotInterruption{Action: "terminate", Time: t0.Add(time.Second)}, t0)
 			v.Health[1] = model.Observed(model.Health{Cluster: 9, Member: 1, Leader: 3, Serves: true}, t0)
 			change(&v)
-			if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != nil {
+			if _, d := Next(withoutComparisons(), model.State{}, v); d.Action != nil {
 				t.Errorf("got reason %s and action %#v, want no action", d.Verdicts[model.ConcernLeave].Reason, d.Action)
 			}
 		})
@@ -60,11 +60,11 @@ func TestSavedNoticeNeedsMetadata(t *testing.T) {
 	v.Record.Terminating.Since = t0.Add(-time.Hour) // too late to wait for a replacement
 	v.Lock.Value.Holders = heldToLeave(model.Reserved)
 	v.Group, v.Lifecycle = model.Fact[model.Group]{}, model.Fact[model.Target]{}
-	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != nil {
+	if _, d := Next(withoutComparisons(), model.State{}, v); d.Action != nil {
 		t.Errorf("before the metadata was read: got verdict %+v and action %v, want no action", d.Verdicts[model.ConcernLeave], d.Action)
 	}
 	v.Lifecycle.Err = "timeout"
-	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != (model.MarkInProgress{Revision: 7}) {
+	if _, d := Next(withoutComparisons(), model.State{}, v); d.Action != (model.MarkInProgress{Revision: 7}) {
 		t.Errorf("after the metadata could not be read: got verdict %+v and action %v, want MarkInProgress", d.Verdicts[model.ConcernLeave], d.Action)
 	}
 }
@@ -75,7 +75,7 @@ func TestSavedNoticeNeedsMetadata(t *testing.T) {
 func TestJoinsAfterReboot(t *testing.T) {
 	v := newNode("3.6.4")
 	v.Login = model.Observed(model.Login{ShuttingDown: true}, t0)
-	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.Rebooting {
+	if _, d := Next(withoutComparisons(), model.State{}, v); d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.Rebooting {
 		t.Errorf("got verdict %+v and action %v, want Rebooting and no action", d.Verdicts[model.ConcernJoin], d.Action)
 	}
 }
@@ -85,12 +85,12 @@ func TestJoinsAfterReboot(t *testing.T) {
 func TestNoticeCannotBeSaved(t *testing.T) {
 	v := terminatingNode()
 	v.Record.Terminating = nil
-	st, d := Next(model.DefaultConfig(), model.State{}, v)
+	st, d := Next(withoutComparisons(), model.State{}, v)
 	if _, ok := d.Action.(model.WriteRecord); !ok || !hasTask[model.Heartbeat](d) {
 		t.Fatalf("before the agent tried to save the notice: got action %v and tasks %v, want WriteRecord and a heartbeat", d.Action, d.Tasks)
 	}
 	v.Outcomes[model.WriteRecord{}.Key()] = model.Outcome{Ended: t0.Add(-time.Minute), Failures: know.SaveAttempts, LastErr: errors.ErrUnsupported.Error()}
-	_, d = Next(model.DefaultConfig(), st, v)
+	_, d = Next(withoutComparisons(), st, v)
 	if _, ok := d.Action.(model.AcquireLock); !ok || !hasTask[model.Heartbeat](d) {
 		t.Errorf("after the notice could not be saved: got reason %s, action %v and tasks %v, want AcquireLock and a heartbeat", d.Verdicts[model.ConcernLeave].Reason, d.Action, d.Tasks)
 	}
@@ -103,7 +103,7 @@ func TestCompletedForAnEarlierNotice(t *testing.T) {
 	v := terminatingNode()
 	before := v.Record.Terminating.Since.Add(-time.Hour)
 	v.Outcomes[model.CompleteKey("out")] = model.Outcome{Ended: before, Succeeded: before}
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if !hasTask[model.Heartbeat](d) || d.Verdicts[model.ConcernLeave].Reason == model.Left {
 		t.Errorf("got reason %s and tasks %v, want a reason other than Left, and a heartbeat", d.Verdicts[model.ConcernLeave].Reason, d.Tasks)
 	}
@@ -124,7 +124,7 @@ func TestLaunchedIntoWarmPool(t *testing.T) {
 		{Name: "out", Transition: model.TransitionTerminating, Timeout: time.Minute, Global: time.Hour}}
 	step := func(want model.Action, reason model.Reason) {
 		t.Helper()
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if got := d.Verdicts[model.ConcernLeave].Reason; d.Action != want || got != reason {
 			t.Fatalf("got reason %s and action %v, want %s and %v", got, d.Action, reason, want)
 		}
@@ -150,12 +150,12 @@ func TestLaunchHookAfterWarmPool(t *testing.T) {
 	v.Group.Value.Instances[0].State = model.StatePendingWait
 	v.Group.Value.Hooks = []model.Hook{{Name: "in", Transition: model.TransitionLaunching, Timeout: time.Minute, Global: time.Hour}}
 	v.Outcomes[model.CompleteKey("in")] = model.Outcome{Ended: t0.Add(-time.Hour), Succeeded: t0.Add(-time.Hour)}
-	st, d := Next(model.DefaultConfig(), model.State{}, v)
+	st, d := Next(withoutComparisons(), model.State{}, v)
 	if got := d.Verdicts[model.ConcernLeave].Reason; got != model.TerminationCanceled {
 		t.Fatalf("got reason %s and action %v, want TerminationCanceled", got, d.Action)
 	}
 	v.Record.Terminating = nil
-	_, d = Next(model.DefaultConfig(), st, v)
+	_, d = Next(withoutComparisons(), st, v)
 	if want := (model.CompleteHook{Hook: "in", Result: model.Continue}); d.Action != want {
 		t.Errorf("got reason %s and action %v, want action %v", d.Verdicts[model.ConcernJoin].Reason, d.Action, want)
 	}
@@ -203,7 +203,7 @@ func forming() model.View {
 // TestProposeAgain checks a node that has withdrawn its proposal, because AWS once returned old
 // data about the group. If the group has not changed, the node must propose the same members again.
 func TestProposeAgain(t *testing.T) {
-	_, d := Next(model.DefaultConfig(), model.State{}, forming())
+	_, d := Next(withoutComparisons(), model.State{}, forming())
 	w, ok := d.Action.(model.WriteRecord)
 	if !ok || w.Record.Proposal.Withdrawn || w.Why != "proposal" {
 		t.Errorf("got reason %s and action %v, want the same proposal again", d.Verdicts[model.ConcernJoin].Reason, d.Action)
@@ -218,7 +218,7 @@ func TestAgreementAfterOwnRecord(t *testing.T) {
 	again.Withdrawn = false
 	v.Record.Proposal = &again
 	v.Outcomes[model.WriteRecord{}.Key()] = model.Outcome{Ended: t0, Succeeded: t0}
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if got := d.Verdicts[model.ConcernJoin].Reason; got != model.AwaitAgreement {
 		t.Errorf("with reports that are older than the record: got reason %s, want AwaitAgreement", got)
 	}
@@ -227,7 +227,7 @@ func TestAgreementAfterOwnRecord(t *testing.T) {
 		v.Peers[id] = f
 	}
 	v.Now = t0.Add(time.Second)
-	if _, d = Next(model.DefaultConfig(), model.State{}, v); d.Verdicts[model.ConcernJoin].Reason != model.Bootstrapping {
+	if _, d = Next(withoutComparisons(), model.State{}, v); d.Verdicts[model.ConcernJoin].Reason != model.Bootstrapping {
 		t.Errorf("with reports that are newer than the record: got reason %s, want Bootstrapping", d.Verdicts[model.ConcernJoin].Reason)
 	}
 }
@@ -247,7 +247,7 @@ func TestTerminatingAfterProposal(t *testing.T) {
 	v.Record.Proposal = &proposal
 	step := func(want model.Reason) model.Action {
 		t.Helper()
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if got := d.Verdicts[model.ConcernLeave].Reason; got != want {
 			t.Fatalf("got reason %s (%s) and action %v, want %s", got, d.Verdicts[model.ConcernLeave].Detail, d.Action, want)
 		}
@@ -304,7 +304,7 @@ func TestFreshWhileForming(t *testing.T) {
 	v.Requests = []model.Request{{ID: "1", Kind: model.FreshStart}}
 	request := func(want model.Reason) {
 		t.Helper()
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if got := d.Verdicts[model.ConcernRequest]; got.Reason != want {
 			t.Errorf("quorumd bootstrap --fresh: got reason %s (%s), want %s", got.Reason, got.Detail, want)
 		}
@@ -331,7 +331,7 @@ func TestNoForeignClusterWithoutTag(t *testing.T) {
 	v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
 	v.Record = model.Record{Instance: "i-1", Member: 77, Cluster: 8, EtcdStarted: true}
 	v.Group = model.Fact[model.Group]{Err: "no answer"}
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.GroupUnavailable {
 		t.Errorf("got reason %s and action %v, want GroupUnavailable and no action", d.Verdicts[model.ConcernJoin].Reason, d.Action)
 	}
@@ -346,16 +346,16 @@ func TestDataLostBeforeRecordSaved(t *testing.T) {
 	proposal.Withdrawn, proposal.Committed = false, true
 	v.Record = model.Record{Instance: "i-1", Member: 1, Cluster: 9, Proposal: &proposal}
 	v.Data, v.Unit.Value, v.Health[1] = model.Observed(model.Data{Empty: true}, t0), stopped, model.Fact[model.Health]{Err: "refused"}
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if want := (model.RemoveMember{Member: 1, Cluster: 9, Instance: "i-1", Why: "data directory lost"}); d.Action != want {
 		t.Errorf("for a member whose client URLs show that it has served before: got action %+v, want %+v", d.Action, want)
 	}
 	v.Unit.At = t0.Add(time.Millisecond)
-	if _, d = Next(model.DefaultConfig(), model.State{}, v); d.Action != nil || !d.TooOld[model.SourceData] {
+	if _, d = Next(withoutComparisons(), model.State{}, v); d.Action != nil || !d.TooOld[model.SourceData] {
 		t.Errorf("with a data directory that was read before etcd exited: got action %+v, want the agent to read the data directory again", d.Action)
 	}
 	v.Members.Value.Members[0].ClientURLs = nil
-	_, d = Next(model.DefaultConfig(), model.State{}, v)
+	_, d = Next(withoutComparisons(), model.State{}, v)
 	if _, starts := d.Action.(model.StartEtcd); !starts {
 		t.Errorf("for a member that has never started: got action %+v, want it to start", d.Action)
 	}
@@ -370,7 +370,7 @@ func TestReplacedClusterNeverStarts(t *testing.T) {
 	v.Members.Value = model.MemberList{Cluster: 8, Via: 5, Members: []model.Member{{ID: 5, Name: "i-5"}}}
 	for tag, want := range map[string]model.Reason{"8": model.StillVoter, "9": model.StartingEtcd} {
 		v.Group.Value.ClusterTag = tag
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if _, starts := d.Action.(model.StartEtcd); starts != (want == model.StartingEtcd) || d.Verdicts[model.ConcernJoin].Reason != want {
 			t.Errorf("for data of cluster 9, while the tag names cluster %s: got verdict %+v and action %+v, want reason %s", tag, d.Verdicts[model.ConcernJoin], d.Action, want)
 		}
@@ -383,7 +383,7 @@ func TestStartIsNotRepeatedImmediately(t *testing.T) {
 	v := steady()
 	v.Unit = model.Observed(model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, t0)
 	v.Outcomes[model.StartEtcd{}.Key()] = model.Outcome{Ended: t0.Add(-time.Second), Succeeded: t0.Add(-time.Second)}
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if d.Action != nil || d.Verdicts[model.ConcernJoin].Reason != model.BackOff {
 		t.Errorf("got reason %s and action %v, want BackOff and no action", d.Verdicts[model.ConcernJoin].Reason, d.Action)
 	}
@@ -394,14 +394,14 @@ func TestStartIsNotRepeatedImmediately(t *testing.T) {
 func TestStartAgainWithOtherMembers(t *testing.T) {
 	v := newNode("3.6.9")
 	startLearner(&v, "auto-restart")
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	current, _ := d.Action.(model.StartEtcd)
 	outdated := model.StartEtcd{Initial: append(slices.Clone(current.Initial), model.InitialMember{Name: "i-0", PeerURL: "https://0:2380"})}
 	ended := t0.Add(-time.Second)
 	v.Outcomes[current.Key()] = model.Outcome{Ended: ended, Succeeded: ended}
 	for want, last := range map[model.Reason]model.StartEtcd{model.StartingEtcd: outdated, model.BackOff: current} {
 		v.Last.Action, v.Last.Ended = last, ended
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if got := d.Verdicts[model.ConcernJoin]; got.Reason != want || (d.Action != nil) != (want == model.StartingEtcd) {
 			t.Errorf("after a start with %s: got %+v, want the reason %s", last.Peers(), got, want)
 		}
@@ -435,7 +435,7 @@ func TestStartedOnce(t *testing.T) {
 	} {
 		v := steady()
 		v.Unit = model.Observed(tt.unit, t0)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if start, ok := d.Action.(model.StartEtcd); ok {
 			start.Initial = nil
 			d.Action = start

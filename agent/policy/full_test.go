@@ -48,7 +48,7 @@ type fullNode struct {
 }
 
 func newFullNode(sizes ...int64) *fullNode {
-	n := &fullNode{cfg: model.DefaultConfig(), v: steady()}
+	n := &fullNode{cfg: withoutComparisons(), v: steady()}
 	n.cfg.Defrag.FreePercent = 50
 	setLeader(&n.v, 3)
 	fillDatabases(&n.v, sizes...)
@@ -160,7 +160,7 @@ func TestEndAlarm(t *testing.T) {
 		v := steady()
 		fillDatabases(&v, 100, 100, 100)
 		c.change(&v)
-		if _, d := Next(model.DefaultConfig(), model.State{}, v); (d.Action == model.EndNoSpace{}) != c.ends {
+		if _, d := Next(withoutComparisons(), model.State{}, v); (d.Action == model.EndNoSpace{}) != c.ends {
 			t.Errorf("%s: the action is %+v, want the end of the alarm: %t", name, d.Action, c.ends)
 		}
 	}
@@ -210,7 +210,7 @@ func TestSpaceWarnings(t *testing.T) {
 		changeHealth(&v, func(h *model.Health) { h.DBSize, h.Quota = 500<<20, 1<<30 })
 		changeHealth(&v, func(h *model.Health) { h.DBSize, h.DBInUse, h.Quota = c.size<<20, c.inUse<<20, c.quota<<20 }, 2)
 		v.Data.Value.NoRecoverySpace = c.disk
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		got := ""
 		for _, w := range d.Warnings {
 			got += w.Name + ": " + w.Detail

@@ -82,7 +82,7 @@ func TestIdentify(t *testing.T) {
 	} {
 		v := steady()
 		c.change(&v)
-		p := newPass(model.DefaultConfig(), model.State{}, &v)
+		p := newPass(withoutComparisons(), model.State{}, &v)
 		if p.ID != c.want || p.Own != c.want.Member || !strings.Contains(p.MemberUnclear, c.unclear) || (p.MemberUnclear == "") != (c.unclear == "") {
 			t.Errorf("case %q: got %s and the explanation %q, want %s and an explanation with %q (empty: none)", c.name, p.ID, p.MemberUnclear, c.want, c.unclear)
 		}
@@ -106,7 +106,7 @@ func TestAdoption(t *testing.T) {
 		}
 		var got []model.Action
 		for range 5 {
-			_, d := Next(model.DefaultConfig(), model.State{}, v)
+			_, d := Next(withoutComparisons(), model.State{}, v)
 			switch a := d.Action.(type) {
 			case nil:
 				continue
@@ -146,7 +146,7 @@ func TestAdoptionWithoutCertificate(t *testing.T) {
 		v.Members, v.LocalHealth, v.Health = model.Fact[model.MemberList]{Err: "bad certificate"}, model.Fact[model.Health]{Err: "bad certificate"}, nil
 		v.LocalEtcd = model.Observed(model.LocalEtcd{Client: model.Port{Answer: model.PortInconclusive}, EverAnswered: true}, t0)
 		c.change(&v)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		w, adopts := d.Action.(model.WriteRecord)
 		if got := d.Verdicts[model.ConcernJoin]; got.Reason != c.want || adopts != (c.want == model.AdoptingMember) || adopts && !(w.AllowEtcd && w.Record.Member == 1) {
 			t.Errorf("case %q: got %s (%s) and action %+v, want %s", c.name, got.Reason, got.Detail, d.Action, c.want)
@@ -160,7 +160,7 @@ func TestAdoptionWithoutCertificate(t *testing.T) {
 func TestAdoptionWithoutData(t *testing.T) {
 	v := installed("etcd0", "etcd1", "etcd2")
 	v.Data.Value = model.Data{Dir: "/var/lib/etcd", Empty: true}
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if ver := d.Verdicts[model.ConcernJoin]; d.Action != nil || ver.Reason != model.MemberUnclear {
 		t.Errorf("got %s (%s) and action %+v, want %s and no action", ver.Reason, ver.Detail, d.Action, model.MemberUnclear)
 	}
@@ -203,7 +203,7 @@ func TestOlderMemberStopped(t *testing.T) {
 		}, model.Joining, add},
 	} {
 		c.change()
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if ver := d.Verdicts[model.ConcernJoin]; ver.Reason != c.reason || d.Action != c.action {
 			t.Errorf("case %q: got %s (%s) and action %+v, want %s and action %+v", c.name, ver.Reason, ver.Detail, d.Action, c.reason, c.action)
 		}
@@ -236,7 +236,7 @@ func TestLeaveBeforeAdoption(t *testing.T) {
 		}, model.MemberUnclear, nil},
 	} {
 		v := leaving(c.change)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if ver := d.Verdicts[model.ConcernLeave]; ver.Reason != c.reason || d.Action != c.action {
 			t.Errorf("case %q: got %s (%s) and action %+v, want %s and action %+v", c.name, ver.Reason, ver.Detail, d.Action, c.reason, c.action)
 		}
@@ -269,7 +269,7 @@ func TestLeaveWithUnknownMember(t *testing.T) {
 		v.Lifecycle, v.Group, v.Record.Terminating = terminatingNode().Lifecycle, terminatingNode().Group, terminatingNode().Record.Terminating
 		v.Unit.Value, v.LocalHealth, v.Health[1] = model.Unit{Load: "loaded", Active: "failed", Sub: "failed"}, model.Fact[model.Health]{Err: "refused"}, model.Fact[model.Health]{Err: "refused"}
 		c.change(&v)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if ver := d.Verdicts[model.ConcernLeave]; ver.Reason != c.reason || (d.Action == nil) != (c.reason == model.MemberUnclear) {
 			t.Errorf("case %q: got %s (%s) and action %+v, want %s", c.name, ver.Reason, ver.Detail, d.Action, c.reason)
 		}
@@ -284,12 +284,12 @@ func TestRemovalNeedsLink(t *testing.T) {
 	v.Members.Value.Members[2].Name = "etcd2"
 	v.Health[3] = model.Fact[model.Health]{Err: "no route to host"}
 	v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-3": {State: model.InstanceTerminated}}, t0)
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if ver := d.Verdicts[model.ConcernCluster]; d.Action != nil || ver.Reason != model.MemberUnhealthy || !strings.Contains(ver.Detail, "etcdctl member remove 3") {
 		t.Errorf("without a link: got reason %s (%s) and action %+v, want MemberUnhealthy, no action, and the command for the operator", ver.Reason, ver.Detail, d.Action)
 	}
 	v.Members.Value.Instances = map[model.MemberID]model.InstanceID{3: "i-3"}
-	_, d = Next(model.DefaultConfig(), model.State{}, v)
+	_, d = Next(withoutComparisons(), model.State{}, v)
 	if want := (model.RemoveMember{Member: 3, Cluster: 9, Instance: "i-3", Why: "instance terminated"}); d.Action != want {
 		t.Errorf("with a link: got action %+v, want %+v", d.Action, want)
 	}

@@ -16,7 +16,7 @@ import (
 
 // leaveDecision returns the reason of ConcernLeave, and the action of the decision.
 func leaveDecision(st model.State, v model.View) (model.Reason, model.Action) {
-	_, d := Next(model.DefaultConfig(), st, v)
+	_, d := Next(withoutComparisons(), st, v)
 	return d.Verdicts[model.ConcernLeave].Reason, d.Action
 }
 
@@ -105,7 +105,7 @@ func TestZeroWhileAWSFails(t *testing.T) {
 	v.Members.Value.Members, v.Members.Value.Via = v.Members.Value.Members[:1:1], 1
 	v.Group.At, v.Group.Err = t0.Add(-10*time.Minute), "no answer"
 	st.ZeroSince = v.Group.At
-	st, _ = Next(model.DefaultConfig(), st, v)
+	st, _ = Next(withoutComparisons(), st, v)
 	v.Group = model.Observed(v.Group.Value, t0)
 	if r, a := leaveDecision(st, v); r != model.LastVoter || a != nil {
 		t.Errorf("got reason %s and action %#v, want %s and no action", r, a, model.LastVoter)
@@ -174,7 +174,7 @@ func TestFinalBackup(t *testing.T) {
 			if c.change != nil {
 				c.change(&st, &v)
 			}
-			cfg := model.DefaultConfig()
+			cfg := withoutComparisons()
 			cfg.BackupEvery = time.Minute
 			_, d := Next(cfg, st, v)
 			got := d.Action
@@ -318,7 +318,7 @@ func TestShortHookWarning(t *testing.T) {
 		model.Hook{Name: "ship-logs", Transition: model.TransitionTerminating, Timeout: time.Minute, DefaultResult: model.Abandon},
 		model.Hook{Name: "deregister", Transition: model.TransitionTerminating, Timeout: time.Minute, DefaultResult: model.Continue},
 		model.Hook{Name: "scan", Transition: model.TransitionTerminating, Timeout: time.Hour, DefaultResult: model.Abandon})
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if len(d.Warnings) != 1 || d.Warnings[0].Name != model.WarnShortHook || !strings.Contains(d.Warnings[0].Detail, "--lifecycle-hook-name ship-logs --default-result CONTINUE") {
 		t.Errorf("got warnings %+v, want one %s with the command for the hook ship-logs", d.Warnings, model.WarnShortHook)
 	}
@@ -677,7 +677,7 @@ func TestHookOpenedBeforeNotice(t *testing.T) {
 			v.Group.Value.Hooks[i].Timeout, v.Group.Value.Hooks[i].Global = 5*time.Minute, time.Hour
 		}
 		v.Group.Err = c.aws
-		p := &know.Pass{Config: model.DefaultConfig(), View: &v, Now: t0, List: v.Members.Value, Next: model.State{StayedAt: v.Record.Terminating.Since.Add(-c.stayed)}}
+		p := &know.Pass{Config: withoutComparisons(), View: &v, Now: t0, List: v.Members.Value, Next: model.State{StayedAt: v.Record.Terminating.Since.Add(-c.stayed)}}
 		if got := leave.DeadlinePassed(p, v.Record.Terminating); got != c.tooLate {
 			t.Errorf("if the metadata showed InService until %s before the notice, and AWS returns the error %q: got deadlinePassed %t, want %t", c.stayed, c.aws, got, c.tooLate)
 		}

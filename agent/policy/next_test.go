@@ -14,6 +14,14 @@ import (
 
 var t0 = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 
+// withoutComparisons returns the default configuration for the tests of other rules than those in
+// verify_test.go. A node then joins, leaves and makes backups without a result for CompareData.
+func withoutComparisons() model.Config {
+	cfg := model.DefaultConfig()
+	cfg.Verify.Every = 0
+	return cfg
+}
+
 // steady returns the view of instance i-1 in a healthy cluster of three. The member of this
 // instance is the leader.
 func steady() model.View {
@@ -144,7 +152,7 @@ func TestVerdicts(t *testing.T) {
 			if c.change != nil {
 				c.change(&v)
 			}
-			_, d := Next(model.DefaultConfig(), model.State{}, v)
+			_, d := Next(withoutComparisons(), model.State{}, v)
 			got := expected{d.Action, d.Verdicts[model.ConcernLeave].Reason, d.Verdicts[model.ConcernCluster].Reason, d.Verdicts[model.ConcernJoin].Reason}
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Errorf("action and reasons (-want +got):\n%s", diff)
@@ -171,7 +179,7 @@ func TestCrashLoopLeaves(t *testing.T) {
 		if !serves {
 			v.Health[1] = model.Fact[model.Health]{Err: "refused"}
 		}
-		next, d := Next(model.DefaultConfig(), st, v)
+		next, d := Next(withoutComparisons(), st, v)
 		st = next
 		return d.Verdicts[model.ConcernLeave].Reason
 	}
@@ -192,7 +200,7 @@ func TestCrashLoopLeaves(t *testing.T) {
 // TestIdleAgentPollsRarely checks that an idle agent needs a new observation of each source at most
 // once in 10 s.
 func TestIdleAgentPollsRarely(t *testing.T) {
-	_, d := Next(model.DefaultConfig(), model.State{}, steady())
+	_, d := Next(withoutComparisons(), model.State{}, steady())
 	for s := range model.NumSources {
 		if e := d.Expires[s]; !e.IsZero() && e.Before(t0.Add(10*time.Second)) {
 			t.Errorf("%s must be observed again after only %s, want at least 10 seconds", s, e.Sub(t0))
@@ -254,18 +262,18 @@ func TestGroupReadAfterTag(t *testing.T) {
 	v.Members.Value.Members = slices.Clone(v.Members.Value.Members)
 	v.Members.Value.Members[0].Name = "etcd0" // so the agent must save in etcd on which instance the member runs
 	v.Last, v.Group.At = model.LastAction{Action: model.WriteTag{Cluster: 9}, Ended: t0}, t0.Add(-time.Minute)
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if d.Verdicts[model.ConcernJoin].Reason != model.Refreshing || !slices.Contains(d.Tasks, model.Task(model.WatchGroup{Every: 2 * time.Second})) {
 		t.Errorf("before the group was read: got verdict %+v and tasks %v, want the reason Refreshing, and the task WatchGroup", d.Verdicts[model.ConcernJoin], d.Tasks)
 	}
 	v.Group.At = t0
-	if _, d = Next(model.DefaultConfig(), model.State{}, v); d.Action != (model.LinkInstance{Member: 1, Instance: "i-1"}) {
+	if _, d = Next(withoutComparisons(), model.State{}, v); d.Action != (model.LinkInstance{Member: 1, Instance: "i-1"}) {
 		t.Errorf("after the group was read: got action %+v, want LinkInstance", d.Action)
 	}
 }
 
 func BenchmarkNext(b *testing.B) {
-	v, cfg := steady(), model.DefaultConfig()
+	v, cfg := steady(), withoutComparisons()
 	b.ReportAllocs()
 	for b.Loop() {
 		Next(cfg, model.State{}, v)

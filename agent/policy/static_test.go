@@ -14,7 +14,7 @@ import (
 )
 
 func staticConfig() model.Config {
-	cfg := model.DefaultConfig()
+	cfg := withoutComparisons()
 	cfg.Platform = model.Static()
 	return cfg
 }

@@ -157,7 +157,7 @@ func TestJoinByVersion(t *testing.T) {
 		if c.change != nil {
 			c.change(&v)
 		}
-		_, d := Next(model.DefaultConfig(), c.state, v)
+		_, d := Next(withoutComparisons(), c.state, v)
 		if got := d.Verdicts[model.ConcernJoin]; got.Reason != c.reason || cmp.Diff(c.action, d.Action) != "" {
 			t.Errorf("%s: got %s (%s) and action %v, want %s and action %v", c.name, got.Reason, got.Detail, d.Action, c.reason, c.action)
 		}
@@ -170,7 +170,7 @@ func TestJoinByVersion(t *testing.T) {
 func TestUnfitVersionDoesNotAbandonLaunch(t *testing.T) {
 	v := newNode("3.8.0")
 	st := model.State{LaunchingSince: t0.Add(-time.Hour), LaunchAbandoned: true}
-	st, d := Next(model.DefaultConfig(), st, v)
+	st, d := Next(withoutComparisons(), st, v)
 	if !st.LaunchingSince.IsZero() || st.LaunchAbandoned || d.Action != nil {
 		t.Errorf("got LaunchingSince %s, LaunchAbandoned %t and action %v; want the zero time, false and no action", st.LaunchingSince, st.LaunchAbandoned, d.Action)
 	}
@@ -179,7 +179,7 @@ func TestUnfitVersionDoesNotAbandonLaunch(t *testing.T) {
 	}
 	v.ClusterVersion.Value = "3.7.0"
 	v.Outcomes["add-learner"] = model.Outcome{Ended: t0.Add(-time.Minute), Failures: 3}
-	if _, d = Next(model.DefaultConfig(), st, v); d.Verdicts[model.ConcernJoin].Reason != model.Joining {
+	if _, d = Next(withoutComparisons(), st, v); d.Verdicts[model.ConcernJoin].Reason != model.Joining {
 		t.Errorf("when the version fits: got reason %s, want Joining", d.Verdicts[model.ConcernJoin].Reason)
 	}
 }
@@ -208,7 +208,7 @@ func TestPromoteByVersion(t *testing.T) {
 		v.Members.Value.Members = append(v.Members.Value.Members, model.Member{ID: 4, Name: "i-4", PeerURLs: []string{"https://4:2380"},
 			ClientURLs: []string{"https://4:2379"}, Learner: true})
 		v.Health[4] = model.Observed(model.Health{Cluster: 9, Member: 4, Learner: true, Applied: 100, Version: c.learner}, t0)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if got := d.Verdicts[model.ConcernCluster]; got.Reason != c.want || (d.Action != nil) != (c.want == model.PromotingLearner) {
 			t.Errorf("%s: got %s (%s) and action %v, want %s", c.name, got.Reason, got.Detail, d.Action, c.want)
 		}
@@ -241,7 +241,7 @@ func TestVersionWarnings(t *testing.T) {
 			h.Value.Version = version
 			v.Health[model.MemberID(i+1)] = h
 		}
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		var got []string
 		for _, w := range d.Warnings {
 			got = append(got, fmt.Sprintf("%s %s", w.Name, w.Detail))
