@@ -52,7 +52,7 @@ func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how model.Build
 		return err
 	}
 	job := NewCluster(dirs, s.Self, how.Token, how.Why)
-	job.PeerURL, job.End, job.Above, job.KeepLocks = how.PeerURL, how.End, how.Above, how.KeepLocks
+	job.PeerURL, job.End, job.Above, job.KeepLocks, job.Confirmed = how.PeerURL, how.End, how.Above, how.KeepLocks, how.Confirmed
 	job.Etcd, _ = s.Etcd.Version(ctx) // an unknown version must not prevent the recovery
 	if how.Snapshot.Name != "" {
 		snapshot, err := s.download(ctx, dirs.Data, how.Snapshot)

@@ -52,15 +52,17 @@ type Job struct {
 	// KeepLocks keeps the slots and the queues of quorumd's locks. Set it only if the data has the last
 	// state of the old cluster.
 	KeepLocks bool `json:",omitzero"`
+	// Confirmed ignores a CORRUPT alarm, because a majority has confirmed the data in Dirs.
+	Confirmed bool `json:",omitzero"`
 	// CopyTo is the path for a copy of the database that contains all entries of the log. If it is
 	// set, Run only writes this copy, and makes no new cluster.
 	CopyTo string
 }
 
 // sameAs reports whether two jobs are attempts to build the same cluster. A later attempt can know
-// more revisions, and an earlier release has saved neither of the two fields.
+// more revisions, and an earlier release has saved none of these fields.
 func (j Job) sameAs(other Job) bool {
-	j.Above, j.KeepLocks = other.Above, other.KeepLocks
+	j.Above, j.KeepLocks, j.Confirmed = other.Above, other.KeepLocks, other.Confirmed
 	return j == other
 }
 
@@ -278,7 +280,7 @@ func (j Job) source(ctx context.Context) (s source, err error) {
 // checkCorrupt returns an error if the data of this node's member is corrupt. It allows any snapshot,
 // because the agents choose no corrupt backup on their own.
 func (j Job) checkCorrupt(c Contents) error {
-	if j.Snapshot != "" || len(c.Corrupt) == 0 {
+	if j.Snapshot != "" || j.Confirmed || len(c.Corrupt) == 0 {
 		return nil
 	}
 	data, err := datadir.Inspect(j.Dirs)
