@@ -33,6 +33,7 @@ func sample() model.Record {
 		EtcdStarted: true,
 		Adopted:     true,
 		Volume:      model.Volume{ID: "vol-0a", Shared: true, Mounts: model.MountsOf("/var/lib/etcd", "/wal")},
+		Findings:    model.Findings{{Member: 7, State: model.DataWrong, Order: 40}},
 		WrongStart:  &model.WrongStart{Member: 0xfedcba9876543211, Cluster: 0xc, Stopped: true},
 		Proposal: &model.Proposal{
 			GroupARN:  "arn:aws:autoscaling:g",
@@ -61,7 +62,9 @@ func sample() model.Record {
 // TestOldestVersion checks that a record has the lowest version that supports its content, so that
 // older agents can read it.
 func TestOldestVersion(t *testing.T) {
-	v11 := sample()
+	v12 := sample()
+	v11 := v12
+	v11.Findings = nil
 	v10 := v11
 	v10.Volume.Mounts, v10.WrongStart = "", nil
 	v9 := v10
@@ -92,7 +95,7 @@ func TestOldestVersion(t *testing.T) {
 	v2.Voters, v2.Restart = nil, nil
 	v1 := v2
 	v1.Reboot, v1.LastReboot = nil, nil
-	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11} {
+	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11, `"version": 12,`: v12} {
 		b, err := encode(r)
 		must(t, err)
 		if !strings.Contains(string(b), want) {

@@ -14,7 +14,7 @@ import (
 // version is the newest version of the file format. Increase it for every new field, so that an
 // older quorumd refuses to read the file. Otherwise the older quorumd would save the file again
 // without the new field.
-const version = 11
+const version = 12
 
 // versionOf returns the oldest version of the format that supports everything in the record. So an
 // older agent can read the file if possible. Each version has added fields:
@@ -29,6 +29,7 @@ const version = 11
 //	9  an operator's permission for a recovery
 //	10 recoveries from a final backup, or without instances that an operator has abandoned
 //	11 the mounts of etcd's directories, and an etcd that has started as the wrong member
+//	12 a difference between the data of the voters
 func versionOf(r model.Record) int {
 	needs := [version + 1]bool{
 		2:  r.Reboot != nil || r.LastReboot != nil,
@@ -41,6 +42,7 @@ func versionOf(r model.Record) int {
 		9:  r.Recovery != nil && r.Recovery.Allowed,
 		10: r.Recovery != nil && (r.Recovery.Snapshot.Final || len(r.Recovery.Abandoned) > 0),
 		11: r.Volume.Mounts != "" || r.WrongStart != nil,
+		12: len(r.Findings) > 0,
 	}
 	v := version
 	for v > 1 && !needs[v] {
@@ -89,6 +91,8 @@ type fileRecord struct {
 	Adopted bool `json:"adopted,omitempty"`
 	// Recovery was added in version 6 of the file format.
 	Recovery *fileRecovery `json:"recovery,omitempty"`
+	// Findings was added in version 12 of the file format.
+	Findings model.Findings `json:"findings,omitempty"`
 }
 
 // fileSoloRestarts, fileReboot, fileLastReboot, fileTermination and fileRecovery must have the same
@@ -167,6 +171,7 @@ func encode(r model.Record) ([]byte, error) {
 		LastReboot:   (*fileLastReboot)(r.LastReboot),
 		SoloRestarts: (*fileSoloRestarts)(r.SoloRestarts),
 		Recovery:     (*fileRecovery)(r.Recovery),
+		Findings:     r.Findings,
 	}
 	if p := r.Proposal; p != nil {
 		f.Proposal = &fileProposal{GroupARN: p.GroupARN, Hash: p.Hash(), Withdrawn: p.Withdrawn, Committed: p.Committed}
@@ -226,6 +231,7 @@ func (f fileRecord) record() (model.Record, error) {
 		LastReboot:   (*model.LastReboot)(f.LastReboot),
 		SoloRestarts: (*model.SoloRestarts)(f.SoloRestarts),
 		Recovery:     (*model.Recovery)(f.Recovery),
+		Findings:     f.Findings,
 	}
 	if p := f.Proposal; p != nil {
 		r.Proposal = &model.Proposal{GroupARN: p.GroupARN, Withdrawn: p.Withdrawn, Committed: p.Committed}
