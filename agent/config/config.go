@@ -26,6 +26,7 @@ type Config struct {
 	Reboot    Reboot
 	// Defrag configures the defragmentation of this node's member.
 	Defrag   Defrag
+	Verify   Verify
 	Endpoint Endpoint
 	Image    Image
 	// Certificates configures the certificates that the agents issue.
@@ -288,6 +289,7 @@ func Default() Config {
 			Control:    "/run/quorumd/quorumd.sock",
 		},
 		Defrag:        Defrag{MinFreeMiB: int(p.Defrag.MinFree >> 20)},
+		Verify:        Verify{Every: p.Verify.Every, Repair: RepairAsk},
 		Endpoint:      Endpoint{TTL: 10 * time.Second},
 		Certificates:  Certificates{Dir: "/etc/ssl/certs/etcd", Lifetime: 30 * 24 * time.Hour},
 		ForceElection: p.Force,
@@ -322,6 +324,7 @@ func (c Config) Policy() model.Config {
 		p.BackupEvery, p.BackupRate = c.Backup.Every, c.Backup.Rate
 	}
 	p.Defrag = c.Defrag.policy()
+	p.Verify = c.Verify.policy()
 	p.NameTTL = c.Endpoint.nameTTL()
 	if c.Image.Parameter != "" {
 		p.ImageAfter = imageAfter

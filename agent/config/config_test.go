@@ -94,6 +94,7 @@ reboot:
 endpoint: {name: etcd.example.com, zone: Z0123, ttl: 20s}
 image: {parameter: /etcd/image}
 certificates: {ca: "", kms_key: "arn:aws:kms:eu-central-1:123456789012:key/1234-ab", dir: /g, lifetime: 24h, names: [lb.example.com]}
+verify: {every: 30m, repair: automatic}
 defrag: {online: true, free_percent: 40, min_free_mib: 100, windows: [{start: 02:30, length: 90m}]}
 force_election: {enabled: false, after: 1m, pause: 7s, cooldown: 20m, max_attempts: 5}
 recover: {survivors: "off", snapshot: newest}
@@ -150,6 +151,7 @@ func fullConfig() Config {
 		Endpoint:      Endpoint{Name: "etcd.example.com", Zone: "Z0123", TTL: 20 * time.Second},
 		Image:         Image{Parameter: "/etcd/image"},
 		Certificates:  Certificates{KMSKey: "arn:aws:kms:eu-central-1:123456789012:key/1234-ab", Dir: "/g", Lifetime: 24 * time.Hour, Names: []string{"lb.example.com"}},
+		Verify:        Verify{Every: 30 * time.Minute, Repair: RepairAutomatic},
 		Defrag:        Defrag{Online: true, FreePercent: 40, MinFreeMiB: 100, Windows: []Window{{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute, TimeZone: "UTC"}}},
 		ForceElection: model.ForceElectionConfig{After: time.Minute, Pause: 7 * time.Second, Cooldown: 20 * time.Minute, MaxAttempts: 5},
 		Recover:       Recover{Survivors: "off", Snapshot: "newest"},
@@ -204,6 +206,7 @@ func TestPolicy(t *testing.T) {
 	christmas := time.Date(2026, 12, 24, 0, 0, 0, 0, time.UTC)
 	want.Reboot.Exclusions = model.Exclusions{{From: christmas, Until: christmas.Add(24 * time.Hour)}}
 	want.Force, want.Recover, want.Restore = fullConfig().ForceElection, false, model.RestoreNewest
+	want.Verify = model.VerifyConfig{Every: 30 * time.Minute, Repair: true}
 	want.Defrag = model.DefragConfig{Online: true, FreePercent: 40, MinFree: 100 << 20, Windows: model.Windows{night}}
 	want.BackupRate = 50 << 20
 	want.BackupEvery, want.NameTTL, want.ImageAfter = time.Hour, 20*time.Second, 24*time.Hour

@@ -90,6 +90,8 @@ func fields(c *Config) []field {
 		{"defrag.min_free_mib", spelled{number{&c.Defrag.MinFreeMiB, 0, 1 << 20}, mebibytes}},
 		{"defrag.windows", windows{&c.Defrag.Windows}},
 		{"defrag.online", flag{&c.Defrag.Online}},
+		{"verify.every", durationOrOff{duration{&c.Verify.Every, 5 * time.Second, 30 * 24 * time.Hour}}},
+		{"verify.repair", text{&c.Verify.Repair, oneOf(RepairAsk, RepairAutomatic)}},
 		{"endpoint.name", text{&c.Endpoint.Name, domain}},
 		{"endpoint.zone", text{&c.Endpoint.Zone, zone}},
 		{"endpoint.ttl", spelled{duration{&c.Endpoint.TTL, time.Second, 5 * time.Minute}, seconds}},
