@@ -215,6 +215,8 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return act.Err, a.deps.Members.EndDefragRequest(ctx, act.Err)
 	case model.EndNoSpace:
 		return "", a.deps.Members.EndNoSpace(ctx)
+	case model.EndCorruptAlarm:
+		return "", a.deps.Comparer.EndCorruptAlarm(ctx)
 	case model.AcquireLock:
 		return "", a.deps.Lock.AcquireLock(ctx, act.Claim)
 	case model.MarkInProgress:

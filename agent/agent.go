@@ -243,6 +243,7 @@ func (a *Agent) runPass(ctx context.Context) time.Time {
 	// Publish the decision before acting on it.
 	p := &Pass{Seq: a.seq, At: began, View: v, Decision: d}
 	a.published.Store(p)
+	a.avoidWrongMembers(p)
 	a.history.addChanges(p)
 	changed := a.logChanges(p, w.Changed)
 	took := a.now().Sub(began)

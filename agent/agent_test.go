@@ -286,7 +286,7 @@ func (w *world) Status(s string) error {
 // function is called.
 func (w *world) run(t *testing.T, log *slog.Logger) (*Agent, func()) {
 	t.Helper()
-	deps := Deps{Platform: Platform{Metadata: w, Group: w, Hooks: w, Tags: w}, MemberReader: w, Members: w, Lock: w,
+	deps := Deps{Platform: Platform{Metadata: w, Group: w, Hooks: w, Tags: w}, MemberReader: w, Members: w, Comparer: w, Lock: w,
 		States: unitStates{w}, Unit: w, Storage: w, Peers: w, Version: w, Notify: w}
 	if w.more != nil {
 		w.more(&deps)

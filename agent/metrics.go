@@ -41,6 +41,7 @@ type metrics struct {
 
 	election electionMetrics
 	state    clusterMetrics
+	verify   verifyMetrics
 	backups  *backupMetrics
 
 	shownDecision map[[3]string]bool
@@ -73,6 +74,7 @@ func newMetrics(r prometheus.Registerer, group string, self model.Self) *metrics
 	m := &metrics{
 		election:       newElectionMetrics(r),
 		state:          newClusterMetrics(r, self),
+		verify:         newVerifyMetrics(r),
 		decision:       gauges("decision_info", "1 for each concern's current action and reason.", "concern", "action", "reason"),
 		actions:        counters("actions_total", "Actions that ended, by outcome (ok, failed, unknown).", "action", "reason", "result"),
 		members:        gauges("members", "Members of the cluster, by state (voter, learner).", "state"),
@@ -118,6 +120,7 @@ func (m *metrics) update(p *Pass, took time.Duration) {
 	m.lastPass.Set(float64(p.At.UnixNano()) / 1e9)
 	m.setDecision(p.Decision)
 	m.state.update(p.Decision, p.View.Certificates.Value)
+	m.verify.update(p.Decision)
 	m.setWarnings(p.Decision.Warnings)
 	v := p.View
 	m.setCluster(v, p.Decision.Coordinator)

@@ -73,6 +73,8 @@ func (a *Agent) startTask(ctx context.Context, task model.Task) {
 			a.runScripts(ctx, t)
 		case model.Backup:
 			a.makeBackups(agentCtx, ctx, t)
+		case model.CompareData:
+			a.compareData(ctx, t)
 		}
 		// Call TaskEnded only after the loop has stopped the task. An earlier call would have no effect,
 		// and the loop could then never start the same task again.

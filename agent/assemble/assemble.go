@@ -81,7 +81,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Un
 		next.Store, b.Dirs = b.Store, unit.Dirs()
 		unit.BeforeStart = b.BeforeStart
 	}
-	all.Successor = next
+	all.Successor, all.Comparer = next, p.client
 	all.Offline = member.Defragmenter{Unit: unit, Etcd: member.Changer{Client: p.client, Backups: &n.backups}}
 	unit.Version = all.Version
 	all.Snapshot = member.SnapshotSaver{Client: p.client, View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}

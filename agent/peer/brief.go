@@ -25,7 +25,7 @@ func FetchPeer(ctx context.Context, client *http.Client, baseURL string) (model.
 // BriefFromPass is like [FromPass], but leaves out the large parts that [Status.Peer] does not use.
 func BriefFromPass(v model.View, d model.Decision, about Identity) Status {
 	v.Members.Value.Members, v.Health, v.Peers, v.Outcomes, v.Lock = nil, nil, nil, nil, model.Fact[model.Lock]{}
-	d.Warnings, d.Spaces, about.AgentURL = nil, nil, nil
+	d.Warnings, d.Spaces, d.Compared, about.AgentURL = nil, nil, model.ComparisonReport{}, nil
 	s := FromPass(v, d, about)
 	s.Agents, s.Cluster = nil, Cluster{State: s.Cluster.State}
 	s.Machine, s.Lifecycle, s.Etcd.Health, s.Etcd.DataDir = "", Lifecycle{}, nil, ""

@@ -36,6 +36,8 @@ func (s Status) lockTopic(reason model.Reason) string {
 		return "lock"
 	case purpose == model.LockForDefrag, reason == model.Defragmenting, reason == model.NoSpaceAlarm:
 		return "defrag"
+	case purpose == model.LockForRejoin:
+		return "rejoin"
 	case purpose == model.LockForRestart:
 		return "restart"
 	}

@@ -26,6 +26,7 @@ func (s Status) Peer() model.Peer {
 	p.BackupRole, p.Backup = s.backups()
 	p.ListHash, p.Fence = s.list()
 	p.Space = s.Space.report()
+	p.Verify = s.verify()
 	r := s.Record
 	if r.Instance != s.Instance {
 		return p

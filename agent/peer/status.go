@@ -54,6 +54,8 @@ type Status struct {
 	Lock    *Lock    `json:"lock"`
 	// Backups is null in the status of earlier releases.
 	Backups *Backups `json:"backups,omitempty"`
+	// Verify is missing until the agent knows of a comparison, and in the status of earlier releases.
+	Verify *Verify `json:"verify,omitempty"`
 	// Agents are the other agents, as observed by this agent.
 	Agents []Agent `json:"agents"`
 }

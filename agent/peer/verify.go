@@ -1,0 +1,82 @@
+package peer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Verify is what an agent knows about the data of the voters.
+type Verify struct {
+	// Findings has the newest result for each member about which one is known.
+	Findings []model.Finding `json:"findings,omitempty"`
+	// Newest is the last comparison of any agent, and Own that of this agent. Each is null if there is none.
+	Newest *Comparison `json:"newest,omitempty"`
+	Own    *Comparison `json:"own,omitempty"`
+	// Comparing reports whether this agent compares the data now.
+	Comparing bool `json:"comparing,omitempty"`
+	// Rejoins reports whether this agent replaces its own member without a further command.
+	Rejoins bool `json:"rejoins,omitempty"`
+}
+
+// Comparison is one comparison of the voters' data; see [model.ComparisonReport].
+type Comparison struct {
+	Cluster model.ClusterID `json:"cluster"`
+	// AgeSeconds is the time from its beginning to the decision. Seconds is how long it took.
+	AgeSeconds float64          `json:"age_seconds"`
+	Seconds    float64          `json:"seconds"`
+	Revision   int64            `json:"revision"`
+	Voters     []model.MemberID `json:"voters"`
+	Compared   []model.MemberID `json:"compared,omitempty"`
+	Equal      []model.MemberID `json:"equal,omitempty"`
+	Error      string           `json:"error,omitempty"`
+}
+
+// fromVerify returns nil if the agent knows nothing about the data.
+func fromVerify(d model.Decision, now time.Time) *Verify {
+	r := d.Verify
+	out := &Verify{Findings: r.Findings, Newest: fromComparison(d.Compared, now), Own: fromComparison(r.Own, time.Time{}), Comparing: r.Comparing, Rejoins: r.Rejoins}
+	if out.Findings == nil && out.Newest == nil && out.Own == nil && !out.Comparing && !out.Rejoins {
+		return nil
+	}
+	return out
+}
+
+func fromComparison(r model.ComparisonReport, now time.Time) *Comparison {
+	if r.Cluster == 0 {
+		return nil
+	}
+	return &Comparison{Cluster: r.Cluster, AgeSeconds: max(0, now.Sub(r.Began)).Seconds(), Seconds: max(0, r.Ended.Sub(r.Began)).Seconds(),
+		Revision: r.Revision, Voters: r.Voters, Compared: r.Compared, Equal: r.Equal, Error: limitText(r.Err)}
+}
+
+// Report returns the comparison with times relative to the zero time, which stands for the time of the
+// decision. It returns zero if there is none, or if its times are invalid.
+func (c *Comparison) Report() model.ComparisonReport {
+	if c == nil || !validSeconds(c.AgeSeconds) || !validSeconds(c.Seconds) {
+		return model.ComparisonReport{}
+	}
+	began := time.Time{}.Add(-span(c.AgeSeconds))
+	return model.ComparisonReport{Cluster: c.Cluster, Began: began, Ended: began.Add(span(min(c.Seconds, c.AgeSeconds))),
+		Revision: c.Revision, Voters: c.Voters, Compared: c.Compared, Equal: c.Equal, Err: limitText(c.Error)}
+}
+
+// maxFindings is more than the members of a cluster, and the removed ones that an agent remembers.
+const maxFindings = 64
+
+// DataOf returns what comparisons have shown about the data of a member.
+func (s Status) DataOf(id model.MemberID) model.DataState { return s.verify().Findings.Of(id).State }
+
+// verify converts what another agent knows about the data. It ignores the states of later releases.
+func (s Status) verify() model.VerifyReport {
+	v := s.Verify
+	if v == nil {
+		return model.VerifyReport{}
+	}
+	valid := model.Findings(v.Findings[:min(len(v.Findings), maxFindings)]).Only(func(f model.Finding) bool {
+		return f.Member != 0 && f.Order < 1<<63 && slices.Contains(model.DataStates(), f.State)
+	})
+	var now time.Time
+	return model.VerifyReport{Findings: model.Findings(nil).Merge(valid), Own: v.Own.Report().Rebased(now, now.Add(-span(s.AgeSeconds))), Comparing: v.Comparing, Rejoins: v.Rejoins}
+}
