@@ -109,6 +109,8 @@ etcd:
   corruption_checks: true
 defrag:
   free_percent: 50
+verify:
+  repair: automatic
 listen:
   fleetlock_users: [root, zincati]
 certificates:
