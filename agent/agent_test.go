@@ -183,6 +183,8 @@ func (w *world) MoveLeader(_ context.Context, to model.MemberID) error {
 func (w *world) SaveReport(context.Context, model.ClusterID, string) error {
 	return w.note("save-report")
 }
+func (w *world) AwaitCompaction(context.Context, string) error { return nil }
+
 func (w *world) Defragment(context.Context, string) error { return w.note("defragment") }
 
 func (w *world) EndDefragRequest(context.Context, string) error { return w.note("end-defrag-request") }

@@ -130,6 +130,8 @@ type MemberChanger interface {
 	MoveLeader(ctx context.Context, to model.MemberID) error
 	// SaveReport saves the report about the recovery of a lost cluster, unless it is already saved.
 	SaveReport(ctx context.Context, lost model.ClusterID, text string) error
+	// AwaitCompaction returns when the member has completed the compactions that it has begun.
+	AwaitCompaction(ctx context.Context, clientURL string) error
 	Defragment(ctx context.Context, clientURL string) error
 	// EndDefragRequest ends the request of quorumd defrag --all for this node's member. The parameter
 	// failure is empty after a success.

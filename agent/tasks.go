@@ -71,6 +71,8 @@ func (a *Agent) startTask(ctx context.Context, task model.Task) {
 			a.keepQueued(ctx, t)
 		case model.RunScripts:
 			a.runScripts(ctx, t)
+		case model.WatchCompaction:
+			a.awaitCompaction(ctx, t)
 		case model.Backup:
 			a.makeBackups(agentCtx, ctx, t)
 		case model.CompareData:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -44,9 +45,26 @@ func (c *Client) RequestDefrags(ctx context.Context) ([]model.InstanceID, error)
 	return all, nil
 }
 
+// longestCompaction is the timeout of AwaitCompaction. The caller usually gives up earlier.
+const longestCompaction = time.Hour
+
+// AwaitCompaction waits until the member at a client URL has deleted all compacted revisions from its
+// file. etcd refuses to compact the revision -1, but responds only after the earlier compactions have
+// ended.
+func (c *Client) AwaitCompaction(ctx context.Context, clientURL string) error {
+	err := c.callMember(ctx, clientURL, longestCompaction, func(ctx context.Context, e *endpoint) error {
+		_, err := e.cl.Compact(ctx, -1, clientv3.WithCompactPhysical())
+		return err
+	})
+	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
+		return fmt.Errorf("wait for the compaction: %w", err)
+	}
+	return nil
+}
+
 // Defragment defragments the database of this node's member, so that the file system gets free
 // space back. The member does not respond until the defragmentation is complete. If ctx ends first,
-// Defragment returns an error, but etcd continues.
+// Defragment returns an error, but etcd continues. Call [Client.AwaitCompaction] first.
 //
 // An operator can request the defragmentation with [Client.RequestDefrags]. After a success,
 // Defragment deletes the request. After a failure, Defragment adds the error to the request.
@@ -89,9 +107,6 @@ func (c *Client) defragment(ctx context.Context, clientURL string) error {
 	}
 	defer e.close()
 	return e.do(ctx, time.Until(until), func(ctx context.Context, e *endpoint) error {
-		if err := awaitCompaction(ctx, e); err != nil {
-			return err
-		}
 		_, err := e.maint.Defragment(ctx, e.url)
 		return err
 	})

@@ -161,16 +161,6 @@ func oldestRevision(low, high int64, read func(revision int64) error) (int64, er
 	return low, nil
 }
 
-// awaitCompaction waits until a member has deleted all compacted revisions from its file. A
-// defragmentation would otherwise copy them. etcd refuses to compact the revision -1, but responds
-// only after the earlier compactions have ended.
-func awaitCompaction(ctx context.Context, e *endpoint) error {
-	if _, err := e.cl.Compact(ctx, -1, clientv3.WithCompactPhysical()); !errors.Is(err, rpctypes.ErrCompacted) {
-		return err
-	}
-	return nil
-}
-
 // deleteOldJoins replaces the write of a join key during the NOSPACE alarm, when etcd only deletes
 // keys. The key of an earlier instance with the same address would assign the new learner to that
 // instance.

@@ -58,6 +58,7 @@ func TestFullDatabase(t *testing.T) {
 			t.Errorf("after a compaction up to revision %d, the probe returned %d", revision, got)
 		}
 	}
+	must(t, c.AwaitCompaction(ctx, m.ClientURL))
 	must(t, c.Defragment(ctx, m.ClientURL))
 	if after := probe(); !after.HasRoom() || after.DBSize < quota/2 || after.Compacted != h.Revision {
 		t.Errorf("the probe after the defragmentation returned %+v, want room, more than half of the quota in use, and the same compaction", after)

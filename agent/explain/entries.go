@@ -138,6 +138,7 @@ var entries = []Entry{
 	{"PauseAfterReboot", Reboots, "The node is healthy after its reboot. It keeps the lock for `reboot.pause_between`.", ""},
 	{"AwaitSteadyState", Reboots, "The node is healthy after its reboot. It keeps the lock until its FleetLock client reports steady-state, for at most 5 minutes.", ""},
 	{"RebootDone", Reboots, "The machine has rebooted. The agent updates its saved state, and releases the lock once the node is healthy.", ""},
+	{"AwaitCompaction", Reboots, "This node holds the lock for a defragmentation, but etcd still deletes the revisions of a compaction. The agent waits for at most 10 minutes, because the defragmentation would copy these revisions.", ""},
 	{"Defragmenting", Reboots, "The agent defragments etcd on this node, so that the file system gets the free space in etcd's database back. The member does not serve during that time, which grows with the size of the database. If possible, the agent stops etcd, so that its clients move to other members.", ""},
 	{"NoRoomToDefragment", Reboots, "The agent does not defragment this node's member, because a copy of the database does not fit on the disk. It needs the size of the data in use, and 128 MB more. `quorumd status --verbose` shows the figures.", "Enlarge the volume, or move old archives away. If `quorumd defrag` has failed, run it again."},
 	{"LockHeldByOperator", Reboots, "An operator has acquired the lock on this node. The agent does not release it by itself, not even after `quorumd reboot`.", "Run `quorumd lock release` when the work is done."},

@@ -155,6 +155,7 @@ const (
 	PauseAfterReboot        Reason = "PauseAfterReboot"
 	AwaitSteadyState        Reason = "AwaitSteadyState"
 	RebootDone              Reason = "RebootDone"
+	AwaitCompaction         Reason = "AwaitCompaction"
 	Defragmenting           Reason = "Defragmenting"
 	NoRoomToDefragment      Reason = "NoRoomToDefragment"
 	LockHeldByOperator      Reason = "LockHeldByOperator"

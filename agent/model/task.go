@@ -2,6 +2,7 @@ package model
 
 import (
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -104,6 +105,24 @@ func BackupKey(final bool) string {
 }
 
 func (Backup) task() {}
+
+// WatchCompaction waits until the compactions that this node's member has begun are complete. The
+// Detail of its [Outcome] is the task's ID, also after a failure.
+type WatchCompaction struct {
+	ClientURL string
+	// Since is when the defragmentation began to wait, and Compacted is the value of Health.Compacted.
+	// If one of them changes, an earlier outcome no longer counts.
+	Since     time.Time
+	Compacted int64
+}
+
+// Key returns the key of the task's result in View.Outcomes.
+func (WatchCompaction) Key() string { return "compaction" }
+
+// ID returns a text that differs for each wait.
+func (a WatchCompaction) ID() string { return fmt.Sprintf("%d/%d", a.Since.UnixNano(), a.Compacted) }
+
+func (WatchCompaction) task() {}
 
 // WatchGroup regularly reads the group into View.Group. The field Every is the time between two
 // reads.

@@ -34,7 +34,7 @@ func TestDefragStopsEtcd(t *testing.T) {
 	} {
 		cfg, v := model.DefaultConfig(), aboutToDefragment()
 		change(&cfg, &v)
-		_, d := Next(cfg, model.State{}, v)
+		_, d := nextAfterCompaction(cfg, model.State{}, v)
 		if diff := cmp.Diff(model.Action(model.Defragment{ClientURL: "https://1:2379", Offline: why == "", Why: why}), d.Action); diff != "" {
 			t.Errorf("action (-want +got):\n%s\nverdict: %+v", diff, d.Verdicts[model.ConcernReboot])
 		}

@@ -77,7 +77,7 @@ func TestDefrag(t *testing.T) {
 			if c.change != nil {
 				c.change(&v, &st)
 			}
-			_, d := Next(cfg, st, v)
+			_, d := nextAfterCompaction(cfg, st, v)
 			ver := d.Verdicts[model.ConcernReboot]
 			if ver.Reason != c.reason {
 				t.Errorf("got reason %s (%s), want %s", ver.Reason, ver.Detail, c.reason)

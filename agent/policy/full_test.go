@@ -58,7 +58,7 @@ func newFullNode(sizes ...int64) *fullNode {
 // decide returns the second of two decisions, because the first one only publishes the turn.
 func (n *fullNode) decide() (d model.Decision) {
 	n.st, _ = Next(n.cfg, n.st, n.v)
-	n.st, d = Next(n.cfg, n.st, n.v)
+	n.st, d = nextAfterCompaction(n.cfg, n.st, n.v)
 	return d
 }
 

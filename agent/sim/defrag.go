@@ -83,6 +83,21 @@ func (w *world) defragment(m *machine) {
 	}
 }
 
+// awaitCompaction ends the wait for a compaction. As a fault, a compaction runs, possibly for longer
+// than the agent waits.
+func (a *agent) awaitCompaction(d model.WatchCompaction, runs func() bool) {
+	began, took := a.m.clock(), 5*time.Millisecond
+	if a.m.delays.chance(a.w.faultRate(0.2)) {
+		took = a.m.delays.between(time.Second, 12*time.Minute)
+	}
+	a.w.after(took, func() {
+		if runs() {
+			a.RecordOutcome(d.Key(), began, a.m.clock(), d.ID(), nil)
+			a.schedulePass()
+		}
+	})
+}
+
 // defragmented checks that a node holds the lock while it defragments its member, because the
 // member does not respond during that time.
 func (c *Checker) defragmented(at time.Duration, e Applied) {

@@ -23,6 +23,8 @@ func (a *agent) apply(w core.Work) {
 			a.w.after(a.m.delays.between(5*time.Millisecond, 50*time.Millisecond), func() { a.keepQueued(d, runs) })
 		case model.RunScripts:
 			a.runScripts(d, runs)
+		case model.WatchCompaction:
+			a.awaitCompaction(d, runs)
 		case model.Backup:
 			a.w.after(a.w.backups.between(0, time.Second), func() { a.backUp(d, runs) })
 		}

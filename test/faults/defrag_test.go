@@ -151,3 +151,46 @@ func (w *world) awaitDefrag(h *hosts.Host, before int, want string) error {
 		return nil
 	})
 }
+
+// compactionSuite returns a fleet whose etcd deletes only 50 revisions in a second.
+func compactionSuite() suite {
+	slow := func(c *hosts.Config) {
+		c.EtcdEnv = append(c.EtcdEnv, "ETCD_COMPACTION_BATCH_LIMIT=10", "ETCD_COMPACTION_SLEEP_INTERVAL=200ms")
+	}
+	return suite{name: "slow compactions", cfg: slow, waits: true, scenarios: []scenario{
+		{name: "a defragmentation during a compaction", smooth: true, within: 2 * time.Minute, run: defragDuringCompaction},
+	}}
+}
+
+// defragDuringCompaction requests a defragmentation while etcd needs 20 s to delete 32 MB. The status
+// must show the wait, and the new file must lack the deleted data.
+func defragDuringCompaction(w *world) error {
+	const maxSize = 5 << 20
+	ids, _ := w.followers()
+	h := w.Host(ids[0])
+	client := get(w.Client(w.Endpoints()...))
+	defer client.Close()
+	var writes []clientv3.Op
+	for n := range 25 {
+		writes = append(writes, clientv3.OpPut(fmt.Sprint(filling, n), strings.Repeat("x", 32<<10)))
+	}
+	for range 40 {
+		get(client.Txn(w.ctx).Then(writes...).Commit())
+	}
+	resp := get(client.Delete(w.ctx, filling, clientv3.WithPrefix()))
+	get(client.Compact(w.ctx, resp.Header.Revision))
+	must(w.requestDefrag(h))
+	shown := false
+	must(w.await("the end of the defragmentation", func() error {
+		out, _ := exec.CommandContext(w.ctx, w.Binaries().Quorumd, "status", "--socket", h.ControlSocket()).Output() // the exit code is the cluster's state
+		shown = shown || strings.Contains(string(out), "defrag: AwaitCompaction")
+		if all := defragsOf(h); !slices.Equal(all, []string{model.DefragOffline}) {
+			return fmt.Errorf("the results are %q", all)
+		}
+		return nil
+	}))
+	if size := get(client.Status(w.ctx, h.ClientURL())).DbSize; size > maxSize || !shown {
+		return fmt.Errorf("the database has %d bytes, and quorumd status has named the compaction: %t; want at most %d, and true", size, shown, maxSize)
+	}
+	return nil
+}

@@ -17,7 +17,7 @@ func suites() []suite {
 	return slices.Concat(waitingSuites(), electionSuites(), tlsSuites(), issuedSuites(), versionSuites(), combinedSuites(), groupSuites(), recoverySuites(), severalGroupsSuites(), witnessSuites(), badStoreSuites(), lastDataSuites(), copySuites(), awsSuites(), rebootSuites(), []suite{
 		{name: "scenarios that also run on systemd hosts", core: true, scenarios: append(sharedScenarios(),
 			scenario{name: "all three members defragmented on request", smooth: true, within: 2 * time.Minute, run: defragmentAll})},
-		fleetLockSuite(), pausedSuite(), defragSuite(),
+		fleetLockSuite(), pausedSuite(), defragSuite(), compactionSuite(),
 		chaosSuite("random faults", nil), chaosSuite("random faults and lost responses from AWS and etcd", loseSome),
 		{name: "lost responses from AWS and etcd", cfg: loseFirst, scenarios: []scenario{
 			{name: "the leader replaced", run: replaceLeader},

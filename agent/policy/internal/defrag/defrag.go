@@ -113,10 +113,14 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 		return defragmenting(a)
 	}
 	last := p.View.Outcomes[model.Defragment{}.Key()]
-	tried := last.Ended.After(p.View.Outcomes[model.MarkInProgress{}.Key()].Succeeded)
+	marked := p.View.Outcomes[model.MarkInProgress{}.Key()].Succeeded
+	tried := last.Ended.After(marked)
 	ver := model.Verdict{Reason: model.Defragmenting, Detail: cmp.Or(last.LastErr, "the defragmentation is complete")}
 	if !tried {
 		if ver = lastCheck(p); ver.Reason == "" {
+			if wait := awaitCompaction(p, model.LastOf(marked, p.View.Started)); wait.Reason != "" {
+				return wait
+			}
 			why := whyOnline(p)
 			a := model.Defragment{ClientURL: p.View.MemberURL(), Offline: why == "", Why: why}
 			ver = defragmenting(a)

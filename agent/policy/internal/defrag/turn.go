@@ -153,6 +153,10 @@ func defragmentInTurn(p *know.Pass) model.Verdict {
 	if !know.ReadSince(p, model.SourceHealth, own, p.View.Outcomes[model.Defragment{}.Key()].Ended) {
 		return defragments
 	}
+	if wait := awaitCompaction(p, p.Next.Space.TurnPublished); wait.Reason != "" {
+		wait.Reason = model.NoSpaceAlarm // so that the summary has the detail
+		return wait
+	}
 	p.Next.Space.Attempted, p.Next.Space.Compacted = p.Now, compacted(own.Value)
 	defragments.Action = model.Defragment{ClientURL: p.View.MemberURL()}
 	return defragments
