@@ -86,6 +86,9 @@ func TestInBrowser(t *testing.T) {
 	run := func(args ...string) string {
 		profile := t.TempDir()
 		args = append([]string{"--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--user-data-dir=" + profile, "--timeout=20000", "--virtual-time-budget=3000"}, args...)
+		// Without these flags, Chromium contacts its maker's servers.
+		args = append(args, "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic",
+			"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
 		cmd := exec.CommandContext(t.Context(), browser, append(args, srv.URL+"/")...)
 		out, err := cmd.Output()
 		if err != nil {
@@ -99,11 +102,11 @@ func TestInBrowser(t *testing.T) {
 	for _, want := range []string{
 		`<section id="state" class="at-risk"`, "<h1>etcd AT RISK for ", "etcd stops if one more fails: i-0c does not respond</p>", "<code>journalctl -u etcd-member</code>",
 		`<div class="node down"><b>i-0a</b><div><span>voter</span><span>NOSPACE</span>`,
-		`<div class="node ok"><b>i-0b</b><div><span>leader</span><span>healthy</span><span>InService</span></div></div>`,
+		`<div class="node ok"><b>i-0b</b><div><span>leader</span><span>healthy</span><span>etcd 3.6.16</span><span>InService</span></div></div>`,
 		`<div class="node down"><b>i-0c</b><div><span>voter</span><span>not healthy</span></div></div>`,
 		`<div class="node unknown"><b>i-0d</b><div><span>no member</span><span>Pending</span></div></div>`,
 		`<section><h2>Backups</h2><p id="backups">The newest backup is 2h old. It still had all data 2m ago.</p>`,
-		"<b>TagConflict</b> &lt;img src=x onerror=alert(1)&gt;", "etcd AT RISK: <i>i-0123456789abcdef0</i> does not respond", "i-0b is the leader", "observed by i-0a", "etcd 3.6.16",
+		"<b>TagConflict</b> &lt;img src=x onerror=alert(1)&gt;", "etcd AT RISK: <i>i-0123456789abcdef0</i> does not respond", "i-0b is the leader", "observed by i-0a",
 	} {
 		if !strings.Contains(dom, want) {
 			t.Errorf("the page does not show %s", want)
