@@ -34,6 +34,7 @@ type endpoint struct {
 	used   time.Time  // end of the last call, or the last time when SetEndpoints listed the URL
 	failed bool       // the last call or probe failed, but not because etcd refused the request
 	quota  knownQuota // only for members whose status has no quota
+	v2     knownV2    // only for etcd 3.5
 }
 
 // pingInterval is how often gRPC pings a member during a call. By default, etcd closes connections

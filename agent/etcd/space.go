@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -77,22 +75,7 @@ func (c *Client) quotaOf(ctx context.Context, e *endpoint, alarm bool) int64 {
 
 // requestQuota uses the client port, because the metrics port is only open on the member's own node.
 func (c *Client) requestQuota(ctx context.Context, clientURL string) (int64, error) {
-	u, err := url.Parse(clientURL)
-	if err != nil {
-		return 0, err
-	}
-	transport := &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10}
-	if c.cfg.TLS != nil {
-		transport.TLSClientConfig = c.cfg.TLS.Client(u.Hostname())
-	}
-	if dial := c.cfg.DialContext; dial != nil {
-		transport.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, clientURL+"/metrics", nil)
-	if err != nil {
-		return 0, err
-	}
-	resp, err := transport.RoundTrip(req)
+	resp, err := c.httpGet(ctx, clientURL, "/metrics")
 	if err != nil {
 		return 0, err
 	}

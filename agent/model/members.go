@@ -122,6 +122,8 @@ type Health struct {
 	// The alarm stays active even if that member is down.
 	ReadOnly bool
 	Version  string
+	// V2Keys reports whether the member serves keys with the v2 API. No snapshot contains them.
+	V2Keys bool
 	// DBSize is the size of the member's database file, and DBInUse the part that has data, in bytes.
 	DBSize, DBInUse int64
 	// Quota is the size at which this member raises the alarm NOSPACE, or 0 if it is unknown.

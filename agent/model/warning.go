@@ -41,6 +41,7 @@ const (
 	WarnScheduledEvent      = "ScheduledEvent"
 	WarnBackupFailing       = "BackupFailing"
 	WarnBackupLate          = "BackupLate"
+	WarnV2Keys              = "V2Keys"
 	WarnPruneFailing        = "PruneFailing"
 	WarnRecovered           = "Recovered"
 	WarnAbandoned           = "Abandoned"

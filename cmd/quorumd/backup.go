@@ -57,9 +57,16 @@ works if the cluster has no quorum, but the snapshot can then lack the newest wr
 	output := outputFlag(cmd, "text", "json")
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		s, err := control.NewClient(a.controlPath(socket)).Backup(cmd.Context(), a.ui.transfer("uploaded"))
+		agent := control.NewClient(a.controlPath(socket))
+		s, err := agent.Backup(cmd.Context(), a.ui.transfer("uploaded"))
 		if err != nil {
 			return err
+		}
+		status, _ := agent.Status(cmd.Context()) // ignore the error, because the backup has succeeded
+		for _, w := range status.Decision.Warnings {
+			if w.Name == model.WarnV2Keys {
+				a.ui.say("warning: %s", clean(w.Detail))
+			}
 		}
 		return a.ui.snapshot(output.value, s)
 	}

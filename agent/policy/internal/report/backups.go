@@ -26,3 +26,15 @@ func backupWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 	}
 	warn(model.WarnBackupLate, "the newest backup is %d min old, and possibly lacks later writes"+advice, p.Now.Sub(t.Newest.Taken)/time.Minute)
 }
+
+// v2Warning warns if a member has keys of the v2 API. All members have the same keys, but possibly only
+// some of them serve that API.
+func v2Warning(p *know.Pass, warn func(name, format string, args ...any)) {
+	for _, m := range p.List.Members {
+		if p.View.Health[m.ID].Value.V2Keys {
+			warn(model.WarnV2Keys, "etcd has keys of the v2 API: no backup contains them, a recovery loses them, and etcd 3.6 does not start with them; "+
+				"move their clients to the v3 API, then delete the keys")
+			return
+		}
+	}
+}

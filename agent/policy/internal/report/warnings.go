@@ -69,6 +69,7 @@ func Warnings(p *know.Pass) []model.Warning {
 	clientCertificateWarnings(p, warn)
 	WriteWarnings(p, warn)
 	backupWarning(p, warn)
+	v2Warning(p, warn)
 	recovery.RecoveredWarning(p, warn)
 	return out
 }
