@@ -30,11 +30,12 @@ type endpoint struct {
 	certs   *certs.Set // nil if Config has no TLS files
 
 	// Guarded by Client.mu.
-	busy   int        // number of running calls
-	used   time.Time  // end of the last call, or the last time when SetEndpoints listed the URL
-	failed bool       // the last call or probe failed, but not because etcd refused the request
-	quota  knownQuota // only for members whose status has no quota
-	v2     knownV2    // only for etcd 3.5
+	busy   int       // number of running calls
+	used   time.Time // end of the last call, or the last time when SetEndpoints listed the URL
+	failed bool      // the last call or probe failed, but not because etcd refused the request
+
+	quota  cached[int64] // only for members whose status has no quota
+	v2Keys cached[bool]  // only for etcd 3.5
 }
 
 // pingInterval is how often gRPC pings a member during a call. By default, etcd closes connections

@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"sync"
+	"time"
 )
 
 // httpGet requests a path from a member's client port, on a connection of its own. The caller must
@@ -26,4 +28,29 @@ func (c *Client) httpGet(ctx context.Context, clientURL, path string) (*http.Res
 		return nil, err
 	}
 	return transport.RoundTrip(req)
+}
+
+// cached is the result of a request that is too expensive for each probe.
+type cached[T any] struct {
+	mu    sync.Mutex
+	value T
+	read  time.Time
+}
+
+// get returns the value, and first calls request if the last call is at least maxAge old. After an
+// error, the old value stays, which is zero at first.
+func (c *cached[T]) get(maxAge time.Duration, request func() (T, error)) T {
+	c.mu.Lock()
+	value, age := c.value, time.Since(c.read)
+	c.mu.Unlock()
+	if age < maxAge {
+		return value
+	}
+	if fresh, err := request(); err == nil {
+		value = fresh
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.value, c.read = value, time.Now()
+	return value
 }

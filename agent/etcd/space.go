@@ -25,12 +25,6 @@ const (
 	quotaEveryInAlarm = 5 * time.Second
 )
 
-// knownQuota is the quota in a member's metrics, or 0 if they could not be read.
-type knownQuota struct {
-	bytes int64
-	read  time.Time
-}
-
 // knownCompaction is the last result of oldestRevision.
 type knownCompaction struct {
 	cluster  model.ClusterID
@@ -57,20 +51,22 @@ func (c *Client) addSpace(ctx context.Context, e *endpoint, st *clientv3.StatusR
 // quotaOf returns the quota in a member's metrics, or 0 if it is unknown.
 func (c *Client) quotaOf(ctx context.Context, e *endpoint, alarm bool) int64 {
 	c.mu.Lock()
-	q, restarted := e.quota, e.failed
+	restarted := e.failed
 	c.mu.Unlock()
-	if age := time.Since(q.read); !restarted && (age < quotaEveryInAlarm || !alarm && age < quotaEvery) {
-		return q.bytes
+	maxAge := quotaEvery
+	switch {
+	case restarted:
+		maxAge = 0
+	case alarm:
+		maxAge = quotaEveryInAlarm
 	}
-	if bytes, err := c.requestQuota(ctx, e.url); err == nil {
-		q.bytes = bytes
-	} else {
-		c.cfg.Log.Debug("quota unknown", "endpoint", e.url, "error", err)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e.quota = knownQuota{q.bytes, time.Now()}
-	return q.bytes
+	return e.quota.get(maxAge, func() (int64, error) {
+		bytes, err := c.requestQuota(ctx, e.url)
+		if err != nil {
+			c.cfg.Log.Debug("quota unknown", "endpoint", e.url, "error", err)
+		}
+		return bytes, err
+	})
 }
 
 // requestQuota uses the client port, because the metrics port is only open on the member's own node.

@@ -15,33 +15,13 @@ import (
 // v2Every is how often the agent requests the v2 keys of a member with etcd 3.5.
 const v2Every = time.Minute
 
-// knownV2 is the last result of requestV2Keys.
-type knownV2 struct {
-	keys bool
-	read time.Time
-}
-
 // hasV2Keys reports whether a member serves keys with the v2 API, which only etcd 3.5 has. It is not
 // enough that the API is on, because many units turn it on for clusters that never use it.
 func (c *Client) hasV2Keys(ctx context.Context, e *endpoint, version string) bool {
 	if c.cfg.Group != model.MembersGroup || !strings.HasPrefix(version, "3.5.") {
 		return false
 	}
-	c.mu.Lock()
-	known := e.v2
-	c.mu.Unlock()
-	if time.Since(known.read) < v2Every {
-		return known.keys
-	}
-	if keys, err := c.requestV2Keys(ctx, e.url); err == nil {
-		known.keys = keys
-	} else {
-		c.cfg.Log.Debug("v2 keys unknown", "endpoint", e.url, "error", err)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e.v2 = knownV2{known.keys, time.Now()}
-	return known.keys
+	return e.v2Keys.get(v2Every, func() (bool, error) { return c.requestV2Keys(ctx, e.url) })
 }
 
 // requestV2Keys reports whether the root directory of a member's v2 API has an entry.
