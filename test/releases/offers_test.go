@@ -61,8 +61,12 @@ func TestOffers(t *testing.T) {
 	}
 
 	// Some metrics and fields appear only after some seconds.
-	c := launch(t, b, 3, hosts.Config{Backups: b.hasKey(t, "backup.url")})
+	backups := b.hasKey(t, "backup.url")
+	c := launch(t, b, 3, hosts.Config{Backups: backups})
 	holder, _ := c.holdAndQueue()
+	if backups { // as in the recording, because only a node that has made a backup has all fields
+		c.await(holder, "backup", "now")
+	}
 	ctx, cancel := context.WithTimeoutCause(c.ctx, time.Minute, result.NotWithin(time.Minute))
 	defer cancel()
 	err := fleet.Until(ctx, time.Second, "all offers", func(context.Context) error {
