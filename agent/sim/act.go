@@ -25,6 +25,8 @@ type call struct {
 	responded Responded
 	began     time.Duration
 	clock     time.Time // the machine's clock when the action began
+	// leader is the leader of the agent's cluster when the action began.
+	leader model.MemberID
 	// number is the value of agent.action when this action began. A crash changes agent.action, and
 	// the result is then ignored.
 	number int
@@ -225,7 +227,7 @@ func (a *agent) effect(c *call) error {
 		if isLocal(act) {
 			return m.effectLocal(act, applied)
 		}
-		return a.effectEtcd(act, applied)
+		return a.effectEtcd(act, c.leader, applied)
 	}
 	return nil
 }
@@ -339,7 +341,8 @@ func (a *agent) effectAWS(act model.Action) {
 	}
 }
 
-func (a *agent) effectEtcd(act model.Action, applied func()) error {
+// effectEtcd applies a request to etcd. The parameter leader is the leader when the agent sent it.
+func (a *agent) effectEtcd(act model.Action, leader model.MemberID, applied func()) error {
 	removed := model.MemberID(0) // the member to remove, which cannot process its own removal
 	if r, ok := act.(model.RemoveMember); ok {
 		removed = r.Member
@@ -349,6 +352,9 @@ func (a *agent) effectEtcd(act model.Action, applied func()) error {
 		return errNoServer
 	}
 	a.via = c.id
+	if c.corrupt.active && changesKey(act) {
+		return errCorrupt
+	}
 	switch act := act.(type) {
 	case model.AddLearner:
 		if err := c.add(act.Instance, act.PeerURL); err != nil {
@@ -381,12 +387,15 @@ func (a *agent) effectEtcd(act model.Action, applied func()) error {
 	case model.EndNoSpace:
 		applied()
 		c.endNoSpace()
+	case model.EndCorruptAlarm:
+		applied()
+		c.endCorruptAlarm()
 	case model.WritePause:
 		return c.writePause(a.m, act)
 	case model.DeletePause:
 		return c.deletePause(act.Revision)
 	case model.MoveLeader:
-		return a.moveLeader(c, act.To)
+		return a.moveLeader(c, leader, act.To)
 	case model.AcquireLock:
 		return c.acquire(a, act, applied)
 	case model.MarkInProgress:
@@ -397,10 +406,13 @@ func (a *agent) effectEtcd(act model.Action, applied func()) error {
 	return nil
 }
 
-// moveLeader transfers the leadership from this agent's own member to another member.
-func (a *agent) moveLeader(c *cluster, id model.MemberID) error {
+// moveLeader transfers the leadership to a member. Any agent can send that request to the leader from.
+func (a *agent) moveLeader(c *cluster, from, id model.MemberID) error {
 	to := c.find(id)
-	if c.leader != a.m.disk.data.member || to == nil || !c.electable(to, c.side) || !a.m.linked(c.host(id)) {
+	if c.leader == id {
+		return nil
+	}
+	if c.leader != from || !c.leaderReachable(a.m) || to == nil || !c.electable(to, c.side) || !c.host(from).linked(c.host(id)) {
 		return errLeader
 	}
 	c.saveIndex()

@@ -19,7 +19,7 @@ import (
 )
 
 // etcdFiles are the files of the simulated etcd.
-var etcdFiles = []string{"cluster.go", "leader.go", "lock.go", "membership.go", "process.go"}
+var etcdFiles = []string{"cluster.go", "copies.go", "leader.go", "lock.go", "membership.go", "process.go"}
 
 // selfDescriptions are the types and fields in which the policy says why it acts.
 var selfDescriptions = []string{"Concern", "Decision", "Detail", "LockReason", "Reason", "State", "Verdict", "View", "Why"}

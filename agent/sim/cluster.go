@@ -21,6 +21,9 @@ type cluster struct {
 	lock     lock
 	noSpace  bool
 	contents contents
+	corrupt  corruptAlarm
+	// copies has the data of each member, also after its removal.
+	copies map[model.MemberID]Copy
 	// unsaved has the peer URLs in joins whose key etcd has refused, because of the alarm.
 	unsaved map[string]bool
 	secured bool // etcd requires a password that the agents do not have
@@ -104,7 +107,7 @@ func (w *world) form(initial []model.InitialMember, token string) *cluster {
 		return c
 	}
 	c := &cluster{w: w, id: id, removed: map[model.MemberID]bool{}, joins: map[string]model.InstanceID{}, links: map[model.MemberID]model.InstanceID{}, writeRate: w.plan.writeRate}
-	c.lock.slots = 1
+	c.lock.slots, c.copies = 1, map[model.MemberID]Copy{}
 	for _, i := range initial {
 		// In an initial cluster, every member has a name from the beginning. So only the client URL shows
 		// that a member has started.
@@ -360,6 +363,7 @@ func (m *machine) join(c *cluster, me *member) {
 			c.w.after(500*time.Millisecond, step)
 			return
 		}
+		c.receiveSnapshot(m, me)
 		if name := cmp.Or(m.disk.data.name, string(m.id)); me.name != name || me.client == "" {
 			me.name, me.client = name, m.clientURL()
 			c.changed()
@@ -383,9 +387,9 @@ func (m *machine) join(c *cluster, me *member) {
 
 // report sends the cluster's state to the checker.
 func (c *cluster) report() {
-	e := ClusterIs{ID: c.id, Leader: c.leader, NoSpace: c.noSpace, AtQuota: c.noSpace && c.atQuota(), Version: c.minVersion}
+	e := ClusterIs{ID: c.id, Leader: c.leader, NoSpace: c.noSpace, AtQuota: c.noSpace && c.atQuota(), Version: c.minVersion, CorruptAlarm: c.corrupt.active}
 	for _, m := range c.members {
-		is := MemberIs{ID: m.id, Instance: c.instanceOf(m), Learner: m.learner, Version: m.version}
+		is := MemberIs{ID: m.id, Instance: c.instanceOf(m), Learner: m.learner, Version: m.version, Copy: c.copies[m.id]}
 		is.Behind = c.committed(c.w.now)
 		if h := c.host(m.id); h != nil {
 			is.Up = h.etcd.linked >= 0

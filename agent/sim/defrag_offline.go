@@ -118,7 +118,7 @@ func (a *agent) watchOffline(c *call, needed bool) {
 
 // requestDefrags requests the defragmentation of all voters, as quorumd defrag --all does.
 func (c *cluster) requestDefrags() {
-	if c.leader == 0 || c.noSpace {
+	if c.leader == 0 || c.refusesWrites() {
 		return
 	}
 	c.lock.defrags = nil

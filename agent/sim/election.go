@@ -24,6 +24,7 @@ func (a *agent) observeLocalEtcd(began time.Time) func() bool {
 		a.respondedProcess = m.etcd.gen
 		c := m.cluster()
 		p.Leader, p.Term, p.NoSpace, p.Serves = model.LeaderSeenNone, c.term, c.noSpace, c.serves(m)
+		p.Corrupt = c.corrupt.names(m.disk.data.member)
 		if m.etcd.linked >= 0 && c.leader != 0 {
 			p.Leader, p.LeaderID = model.LeaderSeenSome, c.leaderKnownTo(m)
 		}
@@ -74,6 +75,7 @@ func (a *agent) etcdReport() model.EtcdReport {
 func samePeer(a, b model.Peer) bool {
 	a.Etcd.Age, b.Etcd.Age, a.Backup = 0, 0, b.Backup
 	a.Etcd.LocalEtcd, b.Etcd.LocalEtcd = withoutIndices(a.Etcd.LocalEtcd), withoutIndices(b.Etcd.LocalEtcd)
+	a.Verify.Own = a.Verify.Own.Rebased(a.Verify.Own.Began, b.Verify.Own.Began)
 	return reflect.DeepEqual(a, b)
 }
 

@@ -79,6 +79,8 @@ type ClusterIs struct {
 	// Waiting are the instances in the queues of the lock.
 	Waiting []model.InstanceID
 	NoSpace bool
+	// CorruptAlarm reports whether etcd refuses writes because of the alarm CORRUPT.
+	CorruptAlarm bool
 	// AtQuota reports whether a voter's database has nearly no room during that alarm.
 	AtQuota bool
 	// Version is the cluster version, zero while it is not known.
@@ -97,6 +99,7 @@ type MemberIs struct {
 	Version model.Version
 	// Behind is the number of committed entries that the member lacks.
 	Behind uint64
+	Copy   Copy
 }
 
 // Cut reports that the link between two instances was cut (On is true), or works again (On is

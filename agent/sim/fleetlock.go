@@ -113,7 +113,7 @@ func (m *machine) checkRefused(since, ableSince time.Duration) {
 		case !held:
 			m.sys.refusedAt = 0
 			return
-		case m.sys.unresponsive || m.sys.shuttingDown || c.leader == 0 || c.noSpace:
+		case m.sys.unresponsive || m.sys.shuttingDown || c.leader == 0 || c.refusesWrites():
 			ableSince = m.w.now
 		}
 		if ableSince = max(ableSince, m.lastFault); m.w.now > ableSince+idleLimit {

@@ -98,7 +98,7 @@ func (c *cluster) spaceChanged() {
 func (m *machine) addSpace(h *model.Health, c *cluster) {
 	h.DBSize, h.DBInUse = m.disk.data.dbSize()
 	if h.Quota = m.quota(); c.noSpace && h.Serves {
-		h.Revision, h.Compacted = c.contents.revision, c.contents.compacted
+		h.Compacted = c.contents.compacted
 	}
 }
 

@@ -55,7 +55,7 @@ const idleLimit = time.Minute
 // and etcd accepts writes.
 func (c *cluster) watchIdle() {
 	l := &c.lock
-	switch idle := len(l.holders) < l.slots && len(l.queue) > 0 && c.leader != 0 && !c.noSpace && !c.secured; {
+	switch idle := len(l.holders) < l.slots && len(l.queue) > 0 && c.leader != 0 && !c.refusesWrites() && !c.secured; {
 	case !idle:
 		l.idleSince = 0
 	case l.idleSince == 0:
@@ -104,8 +104,8 @@ func (c *cluster) readLock() model.Lock {
 	return l
 }
 
-// enqueue creates a node's key in the queue, or renews its lease. It returns false if the database
-// is full and accepts no new key.
+// enqueue creates a node's key in the queue, or renews its lease. It returns false if etcd
+// accepts no new key.
 func (c *cluster) enqueue(id model.InstanceID, boot string, task model.KeepQueued) bool {
 	for i := range c.lock.queue {
 		if p := &c.lock.queue[i]; p.instance == id && leaves(p.task) == leaves(task) {
@@ -117,7 +117,7 @@ func (c *cluster) enqueue(id model.InstanceID, boot string, task model.KeepQueue
 	if slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool { return h.Instance == id }) {
 		return true // a holder does not wait
 	}
-	if c.noSpace {
+	if c.refusesWrites() {
 		return false
 	}
 	c.rev++
@@ -134,8 +134,8 @@ func (c *cluster) expire(p queueEntry) {
 		same := func(o queueEntry) bool { return o.revision == p.revision && o.renewed == p.renewed }
 		switch {
 		case !slices.ContainsFunc(c.lock.queue, same):
-		case c.leader == 0:
-			c.expire(p) // a new leader renews every lease
+		case c.leader == 0 || c.corrupt.active:
+			c.expire(p) // a new leader renews every lease, and the alarm keeps etcd from revoking one
 		default:
 			c.w.logf(p.instance, "its queue entry expires")
 			// The instances behind the expired entry could not acquire the slot, so the slot counts
@@ -148,7 +148,9 @@ func (c *cluster) expire(p queueEntry) {
 
 // dequeue deletes a node's key from one of the two queues.
 func (c *cluster) dequeue(id model.InstanceID, leaving bool) {
-	c.deleteKeys(func(p queueEntry) bool { return p.instance == id && leaves(p.task) == leaving })
+	if !c.corrupt.active {
+		c.deleteKeys(func(p queueEntry) bool { return p.instance == id && leaves(p.task) == leaving })
+	}
 }
 
 func (c *cluster) deleteKeys(which func(queueEntry) bool) {

@@ -54,6 +54,8 @@ type agent struct {
 	backupRole model.BackupRole
 	// space is the report that the agent publishes during a NOSPACE alarm.
 	space model.SpaceReport
+	// verify is the report about comparisons in the last decision, with times by the machine's clock.
+	verify model.VerifyReport
 	// halt stops the real agent that runs instead of this simulated one in TestRealAgents.
 	halt func()
 }
@@ -171,6 +173,7 @@ func (a *agent) pass() {
 		}
 	}
 	a.publishBackupRole(d.BackupRole)
+	a.publishVerify(d.Verify, v.Now)
 	a.apply(w)
 	if d.Interrupt != "" {
 		a.interruptOffline(d.Interrupt)
@@ -242,6 +245,7 @@ func (a *agent) refreshIndices() {
 			if f := a.View.Health[m.ID]; f.Known() && len(m.ClientURLs) > 0 {
 				if h, err := a.probeURL(m.ClientURLs[0]); err == nil {
 					f.Value.Applied, f.Value.Committed = h.Applied, h.Committed
+					f.Value.Revision = h.Revision
 					a.View.Health[m.ID] = f
 				}
 			}

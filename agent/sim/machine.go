@@ -72,6 +72,7 @@ type machine struct {
 	certRejected    bool
 	unreadablePeers map[model.InstanceID]bool
 	hidden          hiddenFact
+	hashes          hashFaults
 	node            node
 }
 

@@ -302,7 +302,8 @@ func (a *agent) probeURL(url string) (model.Health, error) {
 			h.Learner = me.learner
 			h.Applied = c.applied(o, me)
 		}
-		h.Committed = h.Applied
+		h.Committed, h.Revision = h.Applied, c.revisionOf(h.Member, h.Applied)
+		h.CorruptAlarm, h.Corrupt = c.corrupt.active, c.corrupt.names(h.Member)
 		if h.Serves {
 			h.Committed = c.committed(c.w.now)
 		}
@@ -334,8 +335,11 @@ func (a *agent) observeHealth(began time.Time) func() bool {
 }
 
 // sameHealth reports whether a probe shows nothing new. It ignores the log indices of voters,
-// because they change all the time.
+// and a revision that has followed the log, because they change all the time.
 func sameHealth(was, is model.Health) bool {
+	if is.Revision-was.Revision == int64(is.Applied-was.Applied) {
+		was.Revision = is.Revision
+	}
 	if !is.Learner {
 		was.Applied, was.Committed = is.Applied, is.Committed
 	}
@@ -378,7 +382,7 @@ func (m *machine) publish() model.Peer {
 	p := model.Peer{
 		Instance: m.id, Boot: m.agent.View.Self.Boot, PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space,
-		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()),
+		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()), Verify: m.agent.verifyReport(),
 	}
 	if r := m.disk.record; r.Instance == m.id {
 		p.Proposal, p.Member, p.Cluster, p.Terminating = r.Proposal, r.Member, r.Cluster, r.Terminating != nil

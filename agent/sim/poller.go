@@ -205,5 +205,8 @@ func (a *agent) updateTimes(s model.Source) {
 	if s == model.SourcePeers && a.w.cfg.BackupEvery != 0 {
 		a.ageBackups(a.local(a.polls[s].last))
 	}
+	if s == model.SourcePeers {
+		a.ageComparisons(a.local(a.polls[s].last))
+	}
 	a.View.Observed(s).Stamp(a.local(a.polls[s].last))
 }

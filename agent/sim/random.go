@@ -25,6 +25,7 @@ const (
 	forPauses                           // the times of pauseFaults
 	forFullDatabases                    // the times at which the databases fill up
 	forStatic                           // the settings of the platform static
+	forData                             // comparisons, and the times at which data goes wrong
 )
 
 // newStream returns a seed's stream with the number n for a purpose.

@@ -40,7 +40,7 @@ func TestRealAgents(t *testing.T) {
 				Self: a.View.Self, Policy: w.cfg, Record: a.m.disk.record, Log: slog.New(p),
 				ClientURL: func(host string) string { return "https://" + host + ":2379" },
 				Now:       func() time.Time { return epoch.Add(a.m.skew + time.Since(began)) },
-			}, real.Deps{Platform: real.Platform{Metadata: p, Group: p, Hooks: p, Tags: p, MemberTags: p}, MemberReader: p, Members: p, Lock: p, States: unit{p}, Unit: p,
+			}, real.Deps{Platform: real.Platform{Metadata: p, Group: p, Hooks: p, Tags: p, MemberTags: p}, MemberReader: p, Members: p, Comparer: p, Lock: p, States: unit{p}, Unit: p,
 				Storage: p, Peers: p, Version: p, Notify: p})
 			agents.Go(func() {
 				if err := p.loop.Run(ctx); err != nil {
@@ -217,6 +217,21 @@ func (p *parts) KeepQueued(ctx context.Context, d model.KeepQueued, _ func()) er
 	return err
 }
 
+func (p *parts) Compare(ctx context.Context, list model.MemberList, task model.CompareData) model.Comparison {
+	result := make(chan model.Comparison, 1)
+	p.do(func() {
+		p.a.compare(list, task, func() bool { return ctx.Err() == nil }, func(c *comparison) { result <- c.Comparison })
+	})
+	select {
+	case c := <-result:
+		return c
+	case <-ctx.Done():
+		return model.Comparison{}
+	}
+}
+
+func (p *parts) EndCorruptAlarm(context.Context) error { return p.act(model.EndCorruptAlarm{}) }
+
 func (p *parts) LastRead() (l model.Lock) { p.do(func() { l = p.seen }); return l }
 
 func (p *parts) Heartbeat(context.Context, string) error {
@@ -276,6 +291,7 @@ func (p *parts) Save(r model.Record) error                          { return p.a
 func (p *parts) Archive(why string) (string, error)                 { return "", p.act(model.ArchiveData{Why: why}) }
 func (p *parts) Watch(ctx context.Context, _ func()) error          { <-ctx.Done(); return ctx.Err() }
 func (p *parts) SetEndpoints([]string)                              {}
+func (p *parts) Avoid([]string)                                     {}
 func (p *parts) Allow(context.Context) error                        { return nil }
 func (p *parts) Ready() error                                       { return nil }
 func (p *parts) Watchdog() error                                    { return nil }

@@ -25,6 +25,8 @@ func (a *agent) apply(w core.Work) {
 			a.runScripts(d, runs)
 		case model.WatchCompaction:
 			a.awaitCompaction(d, runs)
+		case model.CompareData:
+			a.compareData(d, runs)
 		case model.Backup:
 			a.w.after(a.w.backups.between(0, time.Second), func() { a.backUp(d, runs) })
 		}

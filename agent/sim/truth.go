@@ -20,7 +20,11 @@ func (a *agent) newCall(act model.Action) *call {
 			r.Agents = append(r.Agents, id)
 		}
 	}
-	return &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
+	c := &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
+	if in := a.w.cluster(v.Members.Value.Cluster); in != nil {
+		c.leader = in.leader
+	}
+	return c
 }
 
 // began describes the agent's machine at the moment when the agent begins an action.

@@ -129,6 +129,7 @@ type world struct {
 	quotas  quotas
 	backups backupStore
 	tags    tagFaults
+	data    dataWorld
 	// kept are the machines whose volumes can return in new instances, see keepsVolumes.
 	kept        []*machine
 	volumesKept bool
@@ -167,13 +168,13 @@ func newWorld(o Options) *world {
 		decide:     policy.Next,
 		reasons:    make(map[model.Reason]bool),
 	}
-	w.cfg.Verify.Every = 0 // the simulated etcd has no hashes
 	if v := o.Variant; v != nil {
 		w.opt.Recover, w.opt.Restore = o.Recover || v.Recover, o.Restore || v.Restore
 		w.opt.Static = o.Static || v.Static
 	}
 	w.cfg.Recover = w.opt.Recover || w.opt.Restore
 	w.planBackups()
+	w.planData()
 	w.etcds = newVersions(o.Seed)
 	w.check = NewChecker(w.cfg)
 	w.plan = w.drawPlan()
