@@ -80,7 +80,7 @@ func TestFullDatabases(t *testing.T) {
 // that has been removed in the meantime.
 func TestRemovedDuringDefrag(t *testing.T) {
 	overlapped := false
-	w := scene{5, withDefrag, func(w *world, all []*machine) {
+	s := scene{5, withDefrag, func(w *world, all []*machine) {
 		busy := func(m *machine) bool { return m.etcd.running && m.etcd.paused && w.now < m.defragUntil }
 		slow := func(m *machine) bool { return busy(m) && m.defragUntil-w.now > 10*time.Second }
 		w.current().raiseAlarm()
@@ -92,8 +92,11 @@ func TestRemovedDuringDefrag(t *testing.T) {
 			w.when(func() bool { return slices.ContainsFunc(all, next) }, func() { overlapped = busy(first) })
 		})
 		w.current().compact(dbSize)
-	}}.run(Options{Seed: 1})
-	if report(t, w.result()); !overlapped {
+	}}
+	for seed := uint64(1); seed <= sceneSeeds && !overlapped; seed++ { // the overlap depends on the delays
+		report(t, s.run(Options{Seed: seed}).result())
+	}
+	if !overlapped {
 		t.Error("no member was defragmented while the removed one was still busy")
 	}
 }
