@@ -137,6 +137,8 @@ type VerifyTracking struct {
 	Unconfirmed Sighting
 	// Repeats counts the comparisons in a row that have followed each other to confirm a difference.
 	Repeats int
+	// DueSince is since when this agent has waited for its turn to compare, or zero.
+	DueSince time.Time
 	// MismatchSince is since when the polls have shown a voter that lacks revisions, or zero.
 	MismatchSince time.Time
 	// AlarmSince is since when this agent has seen a CORRUPT alarm, or zero.

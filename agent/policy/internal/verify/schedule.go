@@ -73,10 +73,10 @@ func compareIfDue(p *know.Pass) {
 		}
 	}
 	rank := slices.Index(healthy, p.Own)
-	if !canCompare(p) || rank < 0 || len(healthy) < 2 || !peersRead(p) {
-		return
-	}
-	if due, needed := nextDue(p, healthy); needed && p.Reached(due.Add(time.Duration(rank)*stagger)) {
+	at, needed := nextDue(p, healthy)
+	due := needed && canCompare(p) && rank >= 0 && len(healthy) > 1 && peersRead(p) && p.Reached(at)
+	t := &p.Next.Verify
+	if t.DueSince = know.TrackSince(t.DueSince, p.Now, due && !t.Running); due && !t.Running && p.Reached(t.DueSince.Add(time.Duration(rank)*stagger)) {
 		startInTurn(p)
 	}
 }
@@ -85,12 +85,12 @@ func compareIfDue(p *know.Pass) {
 func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool) {
 	t, every := p.Next.Verify, p.Config.Verify.Every
 	last := t.Newest
-	after := func(pause time.Duration) time.Time { return model.LastOf(last.Ended.Add(pause), p.View.Started) }
+	after := last.Ended.Add
 	missed := slices.ContainsFunc(healthy, func(id model.MemberID) bool { return !slices.Contains(last.Compared, id) })
 	differs := p.Difference() != ""
 	switch {
 	case p.CorruptAlarm() && !coversAlarm(p):
-		return model.LastOf(t.AlarmSince, last.Ended), true
+		return p.Now, true
 	case p.CorruptAlarm(), t.Unconfirmed.Findings != nil, differs && (missed || !last.Covers(p.List)):
 		return after(retryAfter), true
 	case !t.MismatchSince.IsZero():
