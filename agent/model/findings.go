@@ -64,6 +64,16 @@ func (all Findings) AnyDiffers() bool {
 	return slices.ContainsFunc(all, func(f Finding) bool { return f.State.Differs() })
 }
 
+// Differing returns the findings about those of the given voters whose data differs. A dispute ends when
+// only one of its members is left.
+func (all Findings) Differing(voters []MemberID) Findings {
+	all = all.Only(func(f Finding) bool { return f.State.Differs() && slices.Contains(voters, f.Member) })
+	if len(all.In(DataDisputed)) == 1 {
+		return all.Only(func(f Finding) bool { return f.State != DataDisputed })
+	}
+	return all
+}
+
 // Confirms reports whether a member belonged to a majority that found the data of another one wrong.
 // That explains a CORRUPT alarm, whichever member the alarm names.
 func (all Findings) Confirms(id MemberID) bool {

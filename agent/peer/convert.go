@@ -103,7 +103,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		s.Group = fromGroup(v.Group.Value, v.Instances.Value)
 	}
 	if v.Members.Ever() {
-		s.Members = fromMembers(v.Members.Value, v.Health)
+		s.Members = fromMembers(v.Members.Value, v.Health, d.Verify.Findings)
 	}
 	if v.Lock.Ever() {
 		s.Lock = FromLockAt(v.Lock.Value, v.Now)
@@ -275,7 +275,11 @@ func fromHealth(f model.Fact[model.Health]) *Health {
 	return out
 }
 
-func fromMembers(l model.MemberList, health map[model.MemberID]model.Fact[model.Health]) *Members {
+func fromMembers(l model.MemberList, health map[model.MemberID]model.Fact[model.Health], found model.Findings) *Members {
+	differing := map[model.MemberID]model.DataState{}
+	for _, f := range found.Differing(l.Voters()) {
+		differing[f.Member] = f.State
+	}
 	out := &Members{Cluster: l.Cluster, Replaced: l.Replaced}
 	for _, m := range l.Members {
 		out.List = append(out.List, Member{
@@ -286,6 +290,7 @@ func fromMembers(l model.MemberList, health map[model.MemberID]model.Fact[model.
 			PeerURLs:    m.PeerURLs,
 			ClientURLs:  m.ClientURLs,
 			Health:      fromHealth(health[m.ID]),
+			Data:        differing[m.ID],
 			HealthError: limitText(health[m.ID].Err),
 		})
 	}

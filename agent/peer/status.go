@@ -317,6 +317,18 @@ func (m *Members) Voters() (n int) {
 	return n
 }
 
+// Find returns the member with an id. The list can be nil.
+func (m *Members) Find(id model.MemberID) (Member, bool) {
+	if m != nil {
+		for _, one := range m.List {
+			if one.ID == id {
+				return one, true
+			}
+		}
+	}
+	return Member{}, false
+}
+
 // Member is one member, with its health as observed by this agent.
 type Member struct {
 	ID model.MemberID `json:"id"`
@@ -329,6 +341,8 @@ type Member struct {
 	// Health is null if it is unknown. HealthError is then the reason, if there is one.
 	Health      *Health `json:"health"`
 	HealthError string  `json:"health_error,omitempty"`
+	// Data is "wrong" or "disputed" if the member's data differs from that of another one. Otherwise it is empty.
+	Data model.DataState `json:"data,omitempty"`
 }
 
 // Lock is the lock of one group of nodes. A node holds it while it reboots or leaves. In the status

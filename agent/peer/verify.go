@@ -65,9 +65,6 @@ func (c *Comparison) Report() model.ComparisonReport {
 // maxFindings is more than the members of a cluster, and the removed ones that an agent remembers.
 const maxFindings = 64
 
-// DataOf returns what comparisons have shown about the data of a member.
-func (s Status) DataOf(id model.MemberID) model.DataState { return s.verify().Findings.Of(id).State }
-
 // verify converts what another agent knows about the data. It ignores the states of later releases.
 func (s Status) verify() model.VerifyReport {
 	v := s.Verify

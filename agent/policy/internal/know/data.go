@@ -2,7 +2,6 @@ package know
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -18,20 +17,24 @@ func (p *Pass) IsWrong(id model.MemberID) bool {
 func (p *Pass) WrongVoters() []model.Voter { return p.votersWith(model.DataWrong) }
 
 // DisputedVoters returns the last known voters whose data differs without a majority, sorted by id.
-// Only an operator can choose between them. The dispute ends when one of them is left.
-func (p *Pass) DisputedVoters() []model.Voter {
-	if all := p.votersWith(model.DataDisputed); len(all) > 1 {
-		return all
-	}
-	return nil
-}
+// Only an operator can choose between them.
+func (p *Pass) DisputedVoters() []model.Voter { return p.votersWith(model.DataDisputed) }
 
-func (p *Pass) votersWith(s model.DataState) []model.Voter {
-	ids := p.Next.Verify.Findings.In(s)
-	if len(ids) == 0 {
+func (p *Pass) votersWith(s model.DataState) (found []model.Voter) {
+	all := p.Next.Verify.Findings
+	if !all.AnyDiffers() {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(p.VotersNow()), func(v model.Voter) bool { return !slices.Contains(ids, v.Member) })
+	var ids []model.MemberID
+	for _, v := range p.VotersNow() {
+		ids = append(ids, v.Member)
+	}
+	for _, v := range p.VotersNow() {
+		if all.Differing(ids).Of(v.Member).State == s {
+			found = append(found, v)
+		}
+	}
+	return found
 }
 
 // VotersNow returns the voters of the cluster that responds, or the last known ones if none does.
