@@ -25,7 +25,7 @@ func (a *Agent) compareData(ctx context.Context, task model.CompareData) {
 		return
 	}
 	c.Began, c.Ended = began, a.now()
-	a.log.Debug("compared data", "revision", c.Revision, "hashes", c.Hashes, "seconds", c.Ended.Sub(began).Seconds())
+	a.log.Debug("compared data", "revision", c.Revision, "repeated", task.AfterWrite, "hashes", c.Hashes, "seconds", c.Ended.Sub(began).Seconds())
 	a.facts.change(func(v *model.View) { v.Comparison = c })
 }
 

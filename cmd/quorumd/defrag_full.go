@@ -24,7 +24,7 @@ func isNoSpace(err error) bool {
 func (u *ui) defragFull(ctx context.Context, agent *control.Client) error {
 	// An older status can lack the alarm, or a compaction that the operator has just made.
 	began := time.Now()
-	if _, err := awaitStatus(ctx, agent, began); err != nil {
+	if _, err := awaitProbe(ctx, agent, began); err != nil {
 		return err
 	}
 	if _, err := agent.Submit(ctx, control.Request{Kind: string(model.RequestDefragAll)}); err != nil {
@@ -33,7 +33,7 @@ func (u *ui) defragFull(ctx context.Context, agent *control.Client) error {
 	u.say("A database is full. The agents defragment the full members, one after the other, and end the alarm. They continue if you interrupt this command.")
 	f := fullProgress{u: u, shown: map[string]model.SpaceState{}}
 	for {
-		s, err := awaitStatus(ctx, agent, time.Now())
+		s, err := awaitProbe(ctx, agent, time.Now())
 		if err != nil {
 			return err
 		}
@@ -43,25 +43,15 @@ func (u *ui) defragFull(ctx context.Context, agent *control.Client) error {
 	}
 }
 
-// awaitStatus returns the first status with a probe of etcd that began after a given time. If no
+// awaitProbe returns the first status with a probe of etcd that began after a given time. If no
 // member responds, it returns the status after probeWithin.
-func awaitStatus(ctx context.Context, agent *control.Client, after time.Time) (peer.Status, error) {
+func awaitProbe(ctx context.Context, agent *control.Client, after time.Time) (peer.Status, error) {
 	const probeWithin = 10 * time.Second
-	tick := time.NewTicker(defragEvery / 4)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return peer.Status{}, context.Cause(ctx)
-		case <-tick.C:
-		}
-		s, err := agent.Status(ctx)
-		if err != nil || time.Since(after) > probeWithin || slices.ContainsFunc(s.Facts, func(f peer.Fact) bool {
+	return awaitStatus(ctx, agent, func(s peer.Status) (bool, error) {
+		return time.Since(after) > probeWithin || slices.ContainsFunc(s.Facts, func(f peer.Fact) bool {
 			return strings.HasPrefix(f.Name, peer.FactHealth) && f.Observed && f.AgeSeconds < s.Decision.Time.Sub(after).Seconds()
-		}) {
-			return s, err
-		}
-	}
+		}), nil
+	})
 }
 
 // fullProgress prints each member's result once.

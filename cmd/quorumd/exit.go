@@ -15,7 +15,7 @@ const (
 	exitUsage       = 2 // invalid usage or configuration; nothing was changed
 	exitUnreachable = 3 // the agent cannot be reached
 	exitRefused     = 4 // the agent refused the request
-	exitUnhealthy   = 5 // only for 'quorumd status': the cluster is not ok
+	exitUnhealthy   = 5 // for 'quorumd status': the cluster is not ok; for 'quorumd verify': the data differs
 )
 
 // usageError is an error in the command line or the configuration.

@@ -69,7 +69,7 @@ Exit codes:
   2  invalid usage or configuration; nothing was changed
   3  the agent cannot be reached
   4  the agent refused the request; the message contains the reason
-  5  quorumd status: the cluster is not ok
+  5  quorumd status: the cluster is not ok; quorumd verify: the data differs
 'quorumd health' has its own codes.`,
 		Example: `  quorumd status              # the state of the cluster, what to do, and all members
   quorumd status --watch
@@ -91,7 +91,7 @@ Exit codes:
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	root.AddCommand(a.agentCommand(), a.statusCommand(), a.healthCommand(), a.doctorCommand(), a.configCommand(), a.lockCommand(), a.rebootCommand(), a.defragCommand(), a.bootstrapCommand(), a.forceElectionCommand(), a.backupCommand(), a.certificateCommand(), a.cloudConfigCommand(), a.waitLeaveCommand(), a.guardCommand(), a.explainCommand(), a.versionCommand())
 	root.AddCommand(a.initCommand(), a.recoverCommand(), a.restoreCommand(), a.rebuildCommand(), copyDatabaseCommand())
-	root.AddCommand(a.pauseCommand(), a.resumeCommand())
+	root.AddCommand(a.pauseCommand(), a.resumeCommand(), a.verifyCommand(), a.rejoinCommand())
 	root.AddCommand(a.manualCommand())
 	root.SetFlagErrorFunc(suggestFlag)
 	a.addOldFlags(root)

@@ -19,6 +19,7 @@ func (u *ui) report(r report, verbose bool) error {
 	if err := table(u.out, []string{"NODE", "STATE", "MEMBER", "HEALTH", "LEADER", "AGE", "DOING"}, r.nodes()); err != nil {
 		return err
 	}
+	u.newestComparison(r.Self)
 	u.newestBackup(r.Self)
 	for _, o := range r.Others {
 		if o.Error != "" {
@@ -380,8 +381,10 @@ func health(m peer.Member, p *peer.LocalEtcd) string {
 		return "no response"
 	case h == nil:
 		return "unknown"
-	case len(h.Alarms) > 0:
-		return strings.Join(h.Alarms, "+")
+	case m.Data.Differs():
+		return "data differs"
+	case slices.Contains(h.Alarms, peer.AlarmNoSpace): // a CORRUPT alarm can name a member whose data is right
+		return peer.AlarmNoSpace
 	case !h.Serves && h.Learner:
 		return "learning"
 	case !h.Serves:
@@ -402,8 +405,11 @@ func (r report) activity(id string) string {
 	default:
 		words = append(words, p)
 	}
+	if s.Verify != nil && s.Verify.Rejoins {
+		words = append(words, "rejoin: "+s.Reason(string(model.ConcernVerify)))
+	}
 	switch topic, reason := s.Label(model.ConcernReboot); model.Reason(reason) {
-	case "", model.Idle:
+	case "", model.Idle, model.Rejoining:
 	default:
 		words = append(words, topic+": "+reason)
 	}

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+)
+
+func (a *app) rejoinCommand() *cobra.Command {
+	var socket string
+	cmd := &cobra.Command{
+		Use:   "rejoin",
+		Short: "Archive this node's data, and join the cluster again as a new member",
+		Long: `Replace the member of this node, because its data is wrong or its files are damaged. The
+agent acquires the lock, removes the member, and stops etcd. It archives the data directory,
+and joins as a new member that gets the leader's data. Nothing is deleted.
+
+The agent refuses if the other voters would have no quorum, or if the cluster needs this
+node's copy because the data of another voter differs.
+
+The command waits until the new member is a healthy voter. If you interrupt it, the agent
+continues. A request that has not begun ends after lifecycle.lock_timeout, or when the agent
+restarts.`,
+		Example: `  quorumd verify    # shows whose data is wrong
+  quorumd rejoin    # on that node`,
+		Args: cobra.NoArgs,
+	}
+	socketFlag(cmd, &socket)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		path := a.controlPath(socket)
+		return explainUnreachable(path, a.ui.rejoin(cmd.Context(), control.NewClient(path)))
+	}
+	return cmd
+}
+
+// rejoin requests the replacement of this node's member, and prints each step until it is complete.
+func (u *ui) rejoin(ctx context.Context, agent *control.Client) error {
+	before, err := agent.Status(ctx)
+	if err != nil {
+		return err
+	}
+	answer, err := agent.Submit(ctx, control.Request{Kind: string(model.RequestRejoin)})
+	if err != nil {
+		return err
+	}
+	u.say("Accepted: %s. The agent continues if you interrupt this command.", clean(answer))
+	var printed peer.Verdict
+	s, err := awaitStatus(ctx, agent, func(s peer.Status) (bool, error) {
+		step, done, err := rejoinStep(s, before.Record.Member)
+		if !done && err == nil && step.Reason != printed.Reason && !isMomentary(step.Reason) {
+			printed = step
+			u.say("%s", clean(strings.TrimSuffix(step.Reason+": "+step.Detail, ": ")))
+		}
+		return done, err
+	})
+	if err == nil && s.Record.Terminating == nil {
+		_, err = fmt.Fprintf(u.out, "This node is a healthy voter again, as member %s. Its old data is archived.\n", s.Record.Member)
+	}
+	return err
+}
+
+func isMomentary(reason string) bool {
+	switch model.Reason(reason) {
+	case model.Idle, model.Busy, model.Refreshing, model.HealthUnknown, model.Healthy:
+		return true
+	}
+	return false
+}
+
+// rejoinStep returns what a node does to replace the member old, and whether nothing is left to wait for.
+// It returns an error if the agent no longer replaces that member.
+func rejoinStep(s peer.Status, old model.MemberID) (step peer.Verdict, done bool, err error) {
+	join, verify := s.Verdict(string(model.ConcernJoin)), s.Verdict(string(model.ConcernVerify))
+	_, listed := s.Members.Find(old)
+	switch {
+	case s.Record.Terminating != nil:
+		return step, true, nil
+	case s.Record.Member != old || !listed:
+		return join, s.Record.Member != old && join.Reason == string(model.Healthy), nil
+	case s.Verify != nil && s.Verify.Rejoins:
+		return verify, false, nil
+	}
+	return verify, false, errors.New(strings.TrimSuffix("the agent has not removed the member: "+verify.Detail, ": ") + "\nTo see the next step, run: quorumd status")
+}

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/shell"
+)
+
+func (a *app) verifyCommand() *cobra.Command {
+	var socket string
+	cmd := &cobra.Command{
+		Use:   "verify",
+		Short: "Compare the data of all voters now",
+		Long: `Compare the data of all voters at one revision, and show the result for each. The voters
+hash their data one after the other. Each applies no writes in that time. The agents also
+do this on their own, see verify.every in the configuration.
+
+A difference counts only if a second comparison shows it, too. A majority of all voters
+then decides whose data is wrong. To check a backup, use 'quorumd backup verify'.
+
+Exit codes:
+  0  all voters have the same data
+  1  a voter could not be compared
+  5  the data differs`,
+		Example: `  quorumd verify
+  quorumd verify --output json`,
+		Args: cobra.NoArgs,
+	}
+	output := outputFlag(cmd, "table", "json")
+	socketFlag(cmd, &socket)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		path := a.controlPath(socket)
+		s, err := compareNow(cmd.Context(), control.NewClient(path))
+		if err != nil {
+			return explainUnreachable(path, err)
+		}
+		r := newVerifyResult(s)
+		if output.value == "json" {
+			err = a.ui.json(r)
+		} else {
+			err = a.ui.verifyResult(r, s.Cluster)
+		}
+		return errors.Join(err, r.exit())
+	}
+	return cmd
+}
+
+// compareNow requests a comparison, and returns the first status that has its result.
+func compareNow(ctx context.Context, agent *control.Client) (peer.Status, error) {
+	began := time.Now()
+	if _, err := agent.Submit(ctx, control.Request{Kind: string(model.RequestVerify)}); err != nil {
+		return peer.Status{}, err
+	}
+	return awaitStatus(ctx, agent, func(s peer.Status) (bool, error) {
+		switch v := s.Verify; {
+		case v != nil && v.Comparing:
+			return false, nil
+		case v == nil || v.Own == nil || v.Own.AgeSeconds+s.AgeSeconds > time.Since(began).Seconds():
+			return false, errors.New("the agent has restarted during the comparison: run the command again")
+		}
+		return true, nil
+	})
+}
+
+// verifyResult is the output of quorumd verify.
+type verifyResult struct {
+	Version  int           `json:"version"`
+	Revision int64         `json:"revision"`
+	Agreed   bool          `json:"agreed"`
+	Voters   []voterResult `json:"voters"`
+	// Error is why a voter was not compared.
+	Error string `json:"error,omitempty"`
+}
+
+type voterResult struct {
+	Instance  string          `json:"instance,omitempty"`
+	Member    model.MemberID  `json:"member"`
+	ClientURL string          `json:"client_url,omitempty"`
+	Data      model.DataState `json:"data"`
+}
+
+func newVerifyResult(s peer.Status) verifyResult {
+	c := s.Verify.Own.Report()
+	r := verifyResult{Version: 1, Revision: c.Revision, Agreed: c.Agreed(), Error: c.Err}
+	for _, id := range c.Voters {
+		v := voterResult{Member: id, Data: model.DataUnknown}
+		if slices.Contains(c.Equal, id) {
+			v.Data = model.DataEqual
+		}
+		if m, listed := s.Members.Find(id); listed {
+			if v.Instance = m.Instance; len(m.ClientURLs) > 0 {
+				v.ClientURL = m.ClientURLs[0]
+			}
+			if m.Data.Differs() {
+				v.Data = m.Data
+			}
+		}
+		r.Voters = append(r.Voters, v)
+	}
+	return r
+}
+
+func (r verifyResult) differs() bool {
+	return slices.ContainsFunc(r.Voters, func(v voterResult) bool { return v.Data.Differs() })
+}
+
+func (r verifyResult) exit() error {
+	switch {
+	case r.differs():
+		return stateError{exitUnhealthy}
+	case !r.Agreed:
+		return fmt.Errorf("not all voters could be compared: %s\nTo see the state of each member, run: quorumd status", r.Error)
+	}
+	return nil
+}
+
+var dataWords = map[model.DataState]string{
+	model.DataEqual:    "equal to that of the majority",
+	model.DataWrong:    "differs from that of the majority",
+	model.DataDisputed: "differs, and no majority decides",
+	model.DataUnknown:  "not confirmed by a majority",
+}
+
+func (u *ui) verifyResult(r verifyResult, c peer.Cluster) error {
+	if r.differs() {
+		u.headline(c)
+		fmt.Fprintln(u.out)
+	} else if r.Agreed {
+		fmt.Fprintf(u.out, "All %d voters have the same data at revision %d.\n\n", len(r.Voters), r.Revision)
+	}
+	var rows [][]string
+	var saves []string
+	for _, v := range r.Voters {
+		rows = append(rows, []string{v.Instance, v.Member.String(), dataWords[v.Data]})
+		if v.Data == model.DataDisputed {
+			saves = append(saves, shell.Command("etcdctl --endpoints", v.ClientURL, "snapshot", "save", "copy-"+v.Member.String()+".db"))
+		}
+	}
+	if err := table(u.out, []string{"NODE", "MEMBER", "DATA"}, rows); err != nil {
+		return err
+	}
+	if saves != nil {
+		fmt.Fprintln(u.out, "\nTo save each copy, run:")
+	}
+	for _, command := range saves {
+		fmt.Fprintln(u.out, "  "+clean(command))
+	}
+	return nil
+}
+
+// newestComparison prints when the voters' data was last compared. A single voter has nothing to compare.
+func (u *ui) newestComparison(s peer.Status) {
+	if s.Members.Voters() < 2 {
+		return
+	}
+	if s.Verify == nil || s.Verify.Newest == nil {
+		fmt.Fprintln(u.out, "data: this node knows of no comparison yet")
+		return
+	}
+	c := s.Verify.Newest.Report()
+	result := fmt.Sprintf("%d of %d voters had the same data", len(c.Equal), len(c.Voters))
+	if len(c.Equal) == 0 {
+		result = "no majority is known to have the same data"
+	}
+	if c.Err != "" {
+		result += " (" + c.Err + ")"
+	}
+	fmt.Fprintf(u.out, "data: compared %s ago; %s\n", seconds(s.Verify.Newest.AgeSeconds+s.AgeSeconds), clean(result))
+}
