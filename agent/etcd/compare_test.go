@@ -1,0 +1,126 @@
+package etcd
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/damage"
+	"github.com/quorumd/quorumd/test/etcdproc"
+)
+
+// comparing is a cluster of three members with the key "precious".
+type comparing struct {
+	*etcdproc.Cluster
+	t      *testing.T
+	client *Client
+	// odd is the member that the test damages.
+	odd *etcdproc.Member
+}
+
+func startComparing(t *testing.T) comparing {
+	cl := etcdproc.Start(t, []string{"i-a", "i-b", "i-c"}, etcdproc.Options{})
+	c := comparing{cl, t, clientOf(t, cl.Member("i-a"), cl.ClientURLs()), cl.Member("i-c")}
+	c.put("precious", "the right value")
+	return c
+}
+
+// put writes a key, and returns its revision when the odd member has it in its file.
+func (c comparing) put(key, value string) int64 {
+	resp, err := admin(c.t, c.Member("i-a")).Put(testContext(c.t), key, value)
+	must(c.t, err)
+	eventually(c.t, "the write is in the file", func() bool {
+		db, _ := os.ReadFile(damage.Database(c.odd.Dir))
+		return bytes.Contains(db, []byte(value))
+	})
+	return resp.Header.Revision
+}
+
+// compare returns the comparison, and whether the odd member differs from both others. These must be equal.
+func (c comparing) compare(task model.CompareData) (result model.Comparison, differs bool) {
+	c.t.Helper()
+	list, err := c.client.Members(testContext(c.t))
+	must(c.t, err)
+	result = c.client.Compare(testContext(c.t), list, task)
+	i := slices.IndexFunc(list.Members, func(m model.Member) bool { return m.Name == c.odd.Name })
+	odd, a, b := result.Hashes[i], result.Hashes[(i+1)%3], result.Hashes[(i+2)%3]
+	if !a.Equal(b) || odd.Differs(a) != odd.Differs(b) {
+		c.t.Fatalf("the members that are not damaged differ: %+v", result)
+	}
+	return result, odd.Differs(a)
+}
+
+// TestCompareAfterCompaction changes a value while the cluster is idle at the revision of a compaction. For
+// that revision, etcd has a stored hash from before the change.
+func TestCompareAfterCompaction(t *testing.T) {
+	t.Parallel()
+	c := startComparing(t)
+	revision := c.put("other", "the last write")
+	for _, m := range c.Members() { // only the first call compacts, and each waits for its member
+		_, _ = admin(t, m).Compact(testContext(t), revision, clientv3.WithCompactPhysical())
+	}
+	if result, differs := c.compare(model.CompareData{}); differs || result.Revision != revision || !result.Hashes[0].Equal(result.Hashes[2]) {
+		t.Fatalf("before the change: got %+v, want equal hashes at the revision %d", result, revision)
+	}
+	must(t, damage.ChangeValue(c.odd.PID(), c.odd.Dir, "the right value", "the wrong value"))
+	if result, differs := c.compare(model.CompareData{}); !differs {
+		t.Errorf("after the change: got %+v, want a difference", result)
+	}
+	if result, differs := c.compare(model.CompareData{AfterWrite: true}); !differs || result.Revision <= revision {
+		t.Errorf("after a write: got %+v, want a difference after the revision %d", result, revision)
+	}
+}
+
+// TestCompareLostWrites checks a member that lacks the revision at which the others hash, and one that is down.
+func TestCompareLostWrites(t *testing.T) {
+	t.Parallel()
+	c := startComparing(t)
+	lead(t, c.client, c.Member("i-a"))
+	c.odd.Stop()
+	if result, differs := c.compare(model.CompareData{}); differs || !slices.ContainsFunc(result.Hashes, func(h model.MemberHash) bool { return h.Err != "" }) {
+		t.Errorf("while a member is down: got %+v, want an error for it, and no difference", result)
+	}
+	must(t, damage.LoseWritesSince(c.odd.Dir, "precious"))
+	c.odd.StartExisting(c.Members()...)
+	eventually(t, "the member serves again", func() bool {
+		h, _ := c.client.Probe(t.Context(), c.odd.ClientURL)
+		return h.Serves
+	})
+	if result, differs := c.compare(model.CompareData{}); !differs {
+		t.Errorf("got %+v, want a difference", result)
+	}
+}
+
+// TestCorruptAlarmOfAnyMember raises the alarms that name no member of the list, and ends them.
+func TestCorruptAlarmOfAnyMember(t *testing.T) {
+	t.Parallel()
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	c, maintenance := clientOf(t, m, []string{m.ClientURL}), etcdserverpb.NewMaintenanceClient(admin(t, m).ActiveConnection())
+	for _, named := range []uint64{0, 0x1234} {
+		_, err := maintenance.Alarm(testContext(t), &etcdserverpb.AlarmRequest{Action: etcdserverpb.AlarmRequest_ACTIVATE, MemberID: named, Alarm: etcdserverpb.AlarmType_CORRUPT})
+		must(t, err)
+		if h, err := c.Probe(testContext(t), m.ClientURL); err != nil || !h.CorruptAlarm || h.Corrupt {
+			t.Errorf("the alarm names %x: got %+v and the error %v, want an alarm that does not name this member", named, h, err)
+		}
+		must(t, c.EndCorruptAlarm(testContext(t)))
+		if _, err := admin(t, m).Put(testContext(t), "key", "value"); err != nil {
+			t.Errorf("a write after the end of the alarm that names %x: %v", named, err)
+		}
+	}
+}
+
+func TestAvoid(t *testing.T) {
+	c, err := New(Config{Cluster: "test", Self: model.Self{Instance: "i-a", ClientURL: "http://a"}})
+	must(t, err)
+	c.SetEndpoints([]string{"http://a", "http://b", "http://c"})
+	c.leaderURL = "http://b"
+	c.Avoid([]string{"http://b/"})
+	if got, want := c.order(), []string{"http://c", "http://a", "http://b"}; !slices.Equal(got, want) {
+		t.Errorf("got the order %q, want %q", got, want)
+	}
+}
