@@ -231,6 +231,7 @@ func (s *watcher) observe(ctx context.Context) truth {
 		id     string
 		client *clientv3.Client
 		list   *clientv3.MemberListResponse
+		value  string // of preciousKey
 	}
 	replies := make(chan reply)
 	nodes := s.fleet.Hosts()
@@ -246,7 +247,9 @@ func (s *watcher) observe(ctx context.Context) truth {
 				// The timeout begins after the login, which can take a second on a busy machine.
 				ctx, cancel := context.WithTimeout(ctx, time.Second)
 				defer cancel()
-				r.list, err = client.MemberList(ctx)
+				if r.list, err = client.MemberList(ctx); err == nil {
+					r.value, _ = precious(ctx, client) // an error only suspends the check
+				}
 			}
 			if err != nil && client != nil { // connect again later, because the certificates or the password may have changed
 				client.Close()
@@ -255,7 +258,7 @@ func (s *watcher) observe(ctx context.Context) truth {
 			replies <- r
 		}()
 	}
-	serves := map[uint64]bool{}
+	serves, values := map[uint64]bool{}, map[string]bool{}
 	for range nodes {
 		r := <-replies
 		delete(s.clients, r.id)
@@ -264,6 +267,7 @@ func (s *watcher) observe(ctx context.Context) truth {
 		}
 		if r.list != nil {
 			serves[r.list.Header.MemberId], s.instance[r.list.Header.MemberId] = true, r.id
+			values[r.value] = true
 			s.voters = slices.DeleteFunc(r.list.Members, func(m *etcdserverpb.Member) bool { return m.IsLearner })
 		}
 	}
@@ -273,7 +277,11 @@ func (s *watcher) observe(ctx context.Context) truth {
 			delete(s.clients, id)
 		}
 	}
-	return s.state(ctx, serves)
+	t := s.state(ctx, serves)
+	if len(values) > 1 && t.state != model.ClusterDown {
+		return truth{} // the agents find a difference only when they compare, so its scenario checks the status
+	}
+	return t
 }
 
 // state computes the state of the cluster from the number of healthy voters. It does not use the
@@ -332,12 +340,12 @@ func cannotLaunch(g fakeaws.Group) bool {
 	return staying < g.Desired && slices.Contains(g.Suspended, fakeaws.ProcessLaunch)
 }
 
-// refusesWrites reports whether etcd refuses a write because a database is full.
+// refusesWrites reports whether etcd refuses a write because of an alarm.
 func refusesWrites(ctx context.Context, client *clientv3.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	_, err := client.Put(ctx, "state", "")
-	return errors.Is(err, rpctypes.ErrNoSpace)
+	return errors.Is(err, rpctypes.ErrNoSpace) || errors.Is(err, rpctypes.ErrCorrupt)
 }
 
 // TestJudge checks that a wrong status is an error only if it lasts longer than 10 s.

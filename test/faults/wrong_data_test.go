@@ -1,0 +1,340 @@
+//go:build faults && linux
+
+package faults
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/damage"
+	"github.com/quorumd/quorumd/test/fakeaws"
+	"github.com/quorumd/quorumd/test/hosts"
+)
+
+// wrongDataSuites returns the fleets in which the data of a member goes wrong.
+func wrongDataSuites() []suite {
+	const within = 2 * time.Minute
+	return []suite{
+		{name: "wrong data, automatic repair", core: true, waits: true, cfg: copiesFile("QUORUMD_VERIFY_EVERY=5s", "QUORUMD_VERIFY_REPAIR=automatic"), scenarios: []scenario{
+			{name: "a wrong value on the leader", within: within, smooth: true, run: func(w *world) error { return w.repairsAlone(get(w.Leader(w.ctx))) }},
+			{name: "a wrong value on a follower", within: within, smooth: true, run: func(w *world) error { return w.repairsAlone(w.aFollower().ID) }},
+		}},
+		{name: "wrong data, repair on request", waits: true, cfg: copiesFile(), scenarios: []scenario{
+			{name: "a wrong value on the leader, and both followers replaced", within: 2 * within, run: wrongLeaderStays},
+			{name: "three different copies", within: within, run: noMajority},
+			{name: "a wrong value, and the group scaled in", within: within, run: scaleInKeepsCopy},
+		}},
+		{name: "damaged files", waits: true, scenarios: []scenario{
+			{name: "a member has lost writes", within: within, run: lostWrites},
+			{name: "a wrong checksum in the log", within: within, run: damagedLog(rightValue)},
+			{name: "a log without its ids", within: within, run: damagedLog("")},
+		}},
+		{name: "etcd's CORRUPT alarm", core: true, waits: true, cfg: etcdChecks, scenarios: []scenario{
+			{name: "a wrong value on the leader, so the alarm names a follower", within: within, run: alarmNamesFollower},
+			{name: "the member removed by hand", within: within, run: alarmOutlivesMember},
+		}},
+		{name: "no false difference", waits: true, cfg: soakFleet, scenarios: []scenario{
+			{name: "writes, deletes, compactions, kills, and an upgrade from 3.5 to 3.7", within: *soak + 8*time.Minute, run: noFalseDifference},
+		}},
+	}
+}
+
+// copiesFile makes a new member get the leader's database instead of the log, as in any older cluster.
+func copiesFile(agentEnv ...string) func(*hosts.Config) {
+	return func(c *hosts.Config) {
+		c.Backups, c.Hook = true, 2*time.Minute
+		c.AgentEnv = append(c.AgentEnv, agentEnv...)
+		c.EtcdEnv = append(c.EtcdEnv, "ETCD_SNAPSHOT_COUNT=10", "ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES=5")
+	}
+}
+
+// etcdChecks lets etcd find a difference before the agents do.
+func etcdChecks(c *hosts.Config) {
+	copiesFile()(c)
+	c.EtcdEnv = append(c.EtcdEnv, "ETCD_EXPERIMENTAL_CORRUPT_CHECK_TIME=2s")
+}
+
+const (
+	preciousKey = "precious"
+	rightValue  = "the value that the application wrote"
+	wrongValue  = "the value that a bad disk has caused"
+	otherValue  = "the value that one more disk changed"
+)
+
+// precious returns the value of preciousKey in one member's own copy.
+func precious(ctx context.Context, member *clientv3.Client) (string, error) {
+	resp, err := member.Get(ctx, preciousKey, clientv3.WithSerializable())
+	if err != nil || len(resp.Kvs) == 0 {
+		return "", err
+	}
+	return string(resp.Kvs[0].Value), nil
+}
+
+func (w *world) aFollower() *hosts.Host {
+	ids, _ := w.followers()
+	return w.Host(ids[0])
+}
+
+// writePrecious writes the right value, and waits until each member has it in its database file. Further
+// writes make etcd drop the value from its log, and fill its page, so that etcd no longer copies that page.
+func (w *world) writePrecious() {
+	client := get(w.Client(w.Endpoints()...))
+	defer client.Close()
+	last := fmt.Sprint("written after revision ", get(client.Put(w.ctx, preciousKey, rightValue)).Header.Revision)
+	for range 15 {
+		get(client.Put(w.ctx, "other", strings.Repeat("x", 1000)))
+	}
+	get(client.Put(w.ctx, "other", last))
+	for _, h := range w.Hosts() {
+		must(w.await("the database file of "+h.ID, func() error {
+			if db, err := os.ReadFile(damage.Database(h.DataDir())); !bytes.Contains(db, []byte(last)) {
+				return errors.Join(err, errors.New("it lacks the last write"))
+			}
+			return nil
+		}))
+	}
+}
+
+// changeValue changes the value in the database of a running member.
+func (w *world) changeValue(h *hosts.Host, to string) {
+	must(damage.ChangeValue(h.Machine().UnitPID(hosts.EtcdUnit), h.DataDir(), rightValue, to))
+	must(w.await("a wrong value on "+h.ID, func() error { return w.hasValue(to, h) }))
+}
+
+// hasValue returns an error unless the members on the hosts have this value.
+func (w *world) hasValue(want string, on ...*hosts.Host) error {
+	for _, h := range on {
+		member, err := w.Client(h.ClientURL())
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(w.ctx, time.Second)
+		got, err := precious(ctx, member)
+		cancel()
+		member.Close()
+		if got != want {
+			return fmt.Errorf("%s has the value %q, want %q: %v", h.ID, got, want, err)
+		}
+	}
+	return nil
+}
+
+// awaitRepair waits until all members have the right value, and the agents confirm that. Settle fails if a
+// node has a new member that the scenario has not announced, so the right members must have stayed.
+func (w *world) awaitRepair(repaired ...*hosts.Host) error {
+	must(w.await("the right value on all members", func() error { return w.hasValue(rightValue, w.Hosts()...) }))
+	get(w.Settle(w.ctx))
+	for _, h := range repaired {
+		if archives, _ := filepath.Glob(h.DataDir() + ".archive/*/member/snap/db"); len(archives) == 0 {
+			return fmt.Errorf("%s has not archived its data", h.ID)
+		}
+	}
+	for _, h := range w.Hosts() {
+		must(w.awaitAdvice(h, `etcd OK`))
+	}
+	_, err := w.command(w.Hosts()[0], "verify")
+	return err
+}
+
+// exits runs a command, and returns its output if it has this exit code.
+func (w *world) exits(code int, h *hosts.Host, args ...string) string {
+	out, err := w.command(h, args...)
+	if exit := new(*exec.ExitError); !errors.As(err, exit) || (*exit).ExitCode() != code {
+		must(fmt.Errorf("quorumd %s on %s: got %v, want the exit code %d\n%s", args, h.ID, err, code, out))
+	}
+	return out
+}
+
+// rejoinAsAdvised waits until each node advises to run quorumd rejoin on one host, and does that.
+func (w *world) rejoinAsAdvised(h *hosts.Host) error {
+	for _, other := range w.Hosts() {
+		must(w.awaitAdvice(other, `the data of `+h.ID+` differs from that of the majority\n.*Run on `+h.ID+`: quorumd rejoin`))
+	}
+	w.ExpectNewMember(h.ID)
+	get(w.command(h, "rejoin"))
+	return w.awaitRepair(h)
+}
+
+func (w *world) repairsAlone(id string) error {
+	w.writePrecious()
+	w.ExpectNewMember(id)
+	w.changeValue(w.Host(id), wrongValue)
+	return w.awaitRepair(w.Host(id))
+}
+
+// wrongLeaderStays replaces both followers before any regular comparison. Without one before the join, both
+// new members would get the leader's value, and the right copies would end with their instances.
+func wrongLeaderStays(w *world) error {
+	w.writePrecious()
+	followers, id := w.followers()
+	leader := w.Host(id)
+	w.changeValue(leader, wrongValue)
+	for _, id := range followers {
+		must(w.Terminate(id))
+		get(w.awaitEvent(fakeaws.HookCompleted, id))
+		get(w.Settle(w.ctx))
+	}
+	others := slices.DeleteFunc(w.Hosts(), func(h *hosts.Host) bool { return h == leader })
+	must(errors.Join(w.hasValue(rightValue, others...), w.hasValue(wrongValue, leader)))
+	if out := w.exits(4, others[0], "rejoin"); !strings.Contains(out, "the cluster needs this node's copy") {
+		return fmt.Errorf("quorumd rejoin on a node with the right data does not say why it refuses:\n%s", out)
+	}
+	return w.rejoinAsAdvised(leader)
+}
+
+// whileStopped changes the files of a member while its node is off.
+func (w *world) whileStopped(h *hosts.Host, change func() error) {
+	for _, unit := range []string{hosts.AgentUnit, hosts.EtcdUnit} {
+		must(h.Machine().StopUnit(w.ctx, unit))
+	}
+	must(change())
+	must(h.Machine().StartUnit(hosts.AgentUnit))
+}
+
+// lostWrites lets the polls find the difference, long before the next regular comparison.
+func lostWrites(w *world) error {
+	w.writePrecious()
+	h := w.aFollower()
+	w.writer.Stop() // the damaged member would acknowledge further writes with its own, lower revisions
+	w.whileStopped(h, func() error { return damage.LoseWritesSince(h.DataDir(), preciousKey) })
+	must(errors.Join(w.rejoinAsAdvised(h), w.checkWrites()))
+	w.startWriter()
+	return nil
+}
+
+// noMajority follows the advice for three different copies. The one to keep is not the leader's.
+func noMajority(w *world) error {
+	w.writePrecious()
+	followers, id := w.followers()
+	keep, wrong := w.Host(followers[0]), []*hosts.Host{w.Host(followers[1]), w.Host(id)}
+	w.changeValue(wrong[0], wrongValue)
+	w.changeValue(wrong[1], otherValue)
+	saves := regexp.MustCompile(`(?m)^  (etcdctl .*)$`).FindAllStringSubmatch(w.exits(5, keep, "verify"), -1)
+	dir := filepath.Join(w.Dir(), "copies")
+	must(os.Mkdir(dir, 0o700))
+	for _, save := range saves {
+		cmd := exec.CommandContext(w.ctx, "sh", "-c", save[1])
+		cmd.Dir, cmd.Env = dir, []string{"PATH=" + filepath.Dir(w.Binaries().Etcd)}
+		get(cmd.CombinedOutput())
+	}
+	if copies := get(os.ReadDir(dir)); len(copies) != 3 {
+		return fmt.Errorf("the advised commands have saved %d copies, want 3", len(copies))
+	}
+	for _, h := range w.Hosts() {
+		must(w.awaitAdvice(h, `no majority.*\n.*Remove no member`))
+	}
+	// The first node cannot join while two copies are left, so both commands run at the same time.
+	ended := make(chan error, len(wrong))
+	for _, h := range wrong {
+		w.ExpectNewMember(h.ID)
+		go func() {
+			_, err := w.command(h, "rejoin")
+			ended <- err
+		}()
+	}
+	must(errors.Join(<-ended, <-ended))
+	return w.awaitRepair(wrong...)
+}
+
+// scaleInKeepsCopy terminates a node with the right data, without a replacement. Only the comparison before
+// it leaves can find the difference, and without its voter, no majority could decide.
+func scaleInKeepsCopy(w *world) error {
+	w.writePrecious()
+	followers, _ := w.followers()
+	leaving, wrong := w.Host(followers[0]), w.Host(followers[1])
+	w.changeValue(wrong, wrongValue)
+	must(w.Shrink(leaving.ID))
+	must(w.await(leaving.ID+" to keep its copy", func() error {
+		s, err := w.Status(w.ctx, leaving.ID)
+		if got := s.Reason(string(model.ConcernLeave)); err == nil && got != string(model.DataDiffers) {
+			err = errors.New("the reason is " + got)
+		}
+		return err
+	}))
+	must(w.awaitAdvice(wrong, `Run on `+wrong.ID+`: quorumd rejoin`))
+	w.ExpectNewMember(wrong.ID)
+	get(w.command(wrong, "rejoin"))
+	must(w.Scale(3))
+	return w.awaitRepair(wrong)
+}
+
+// damagedLog overwrites a text in the log of a stopped member. Without a text, it overwrites the first bytes.
+func damagedLog(text string) func(*world) error {
+	return func(w *world) error {
+		w.writePrecious()
+		h := w.aFollower()
+		w.whileStopped(h, func() error {
+			log := get(filepath.Glob(filepath.Join(h.DataDir(), "member", "wal", "*.wal")))[0]
+			right := text
+			if right == "" {
+				right = string(get(os.ReadFile(log))[:len(wrongValue)])
+			}
+			return damage.Replace(log, right, wrongValue)
+		})
+		must(w.awaitAdvice(h, `\n.*damaged.*quorumd rejoin`))
+		w.ExpectNewMember(h.ID)
+		get(w.command(h, "rejoin"))
+		return w.awaitRepair(h)
+	}
+}
+
+// awaitAlarm waits for etcd's own alarm, which all nodes must show as an outage. It returns the member that
+// the alarm names.
+func (w *world) awaitAlarm() (named uint64) {
+	client := get(w.Client(w.Endpoints()...))
+	defer client.Close()
+	must(w.await("a CORRUPT alarm", func() error {
+		all, err := client.AlarmList(w.ctx)
+		if err != nil || len(all.Alarms) == 0 {
+			return errors.Join(err, errors.New("there is no alarm"))
+		}
+		named = all.Alarms[0].MemberID
+		return nil
+	}))
+	for _, h := range w.Hosts() {
+		must(w.awaitAdvice(h, `etcd DOWN.*CORRUPT`))
+		w.exits(2, h, "health")
+	}
+	return named
+}
+
+func alarmNamesFollower(w *world) error {
+	w.writePrecious()
+	leader := w.Host(get(w.Leader(w.ctx)))
+	id := get(w.Members(w.ctx))[leader.ID].ID
+	w.changeValue(leader, wrongValue)
+	if w.awaitAlarm() == id {
+		return errors.New("etcd's alarm names the leader, so this scenario shows nothing")
+	}
+	return w.rejoinAsAdvised(leader)
+}
+
+// alarmOutlivesMember removes the wrong member with etcd's own request. The alarm then stays, and keeps the
+// node from joining again, unless the agents end it.
+func alarmOutlivesMember(w *world) error {
+	w.writePrecious()
+	h := w.aFollower()
+	id := get(w.Members(w.ctx))[h.ID].ID
+	w.changeValue(h, wrongValue)
+	w.awaitAlarm()
+	leader := get(w.Client(w.Host(get(w.Leader(w.ctx))).ClientURL()))
+	defer leader.Close()
+	w.ExpectNewMember(h.ID)
+	must(w.await("the removal", func() error {
+		_, err := leader.MemberRemove(w.ctx, id)
+		return err
+	}))
+	return w.awaitRepair(h)
+}
