@@ -34,9 +34,38 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 	if err := errors.Join(b.fillObjects(ctx, f, size), settle(ctx, f)); err != nil {
 		return err
 	}
-	client, err := hosts.Client(f.Endpoints()...)
+	followers, _, err := f.Followers(ctx)
 	if err != nil {
 		return err
+	}
+	var agent, etcd []float64
+	writes, err := b.writesAround(ctx, f, "backup", func(ctx context.Context) error {
+		h := f.Host(followers[0])
+		agentEnd, etcdEnd := cpuShare(h, hosts.AgentUnit), cpuShare(h, hosts.EtcdUnit)
+		_, _, err := b.backupNow(ctx, h)
+		agent, etcd = append(agent, 0), append(etcd, 0)
+		return errors.Join(err, agentEnd(&agent[len(agent)-1]), etcdEnd(&etcd[len(etcd)-1]))
+	})
+	if err != nil {
+		return err
+	}
+	b.add("backup", "median write before and after a backup of "+sizeName(size), "ms", writes.usual)
+	b.add("backup", "median write during the backup", "ms", writes.during)
+	b.add("backup", "how much longer a write takes during the backup", "%", writes.more).atMost(10)
+	b.add("backup", "CPU time of the agent during the backup, in percent of one core", "%", agent)
+	b.add("backup", "CPU time of its etcd during the backup, in percent of one core", "%", etcd)
+	return nil
+}
+
+// writeSamples has the median write around and during each run of some work in milliseconds, and the
+// difference in percent.
+type writeSamples struct{ usual, during, more []float64 }
+
+// writesAround runs the work several times, and writes to etcd before, during and after each run.
+func (b *bench) writesAround(ctx context.Context, f *hosts.Fleet, what string, work func(context.Context) error) (s writeSamples, err error) {
+	client, err := hosts.Client(f.Endpoints()...)
+	if err != nil {
+		return s, err
 	}
 	defer client.Close()
 	baseline := func() (time.Duration, error) {
@@ -46,56 +75,29 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 	}
 	before, err := baseline()
 	if err != nil {
-		return err
+		return s, err
 	}
-	var usual, during, more, agent, etcd []float64
 	for run := range backupRuns {
-		load, err := b.duringBackup(ctx, f, client)
-		if err != nil {
-			return err
+		working, stop := context.WithCancel(ctx)
+		ended := make(chan error, 1)
+		go func() {
+			defer stop()
+			ended <- work(ctx)
+		}()
+		while, err := medianWrite(working, client)
+		if err := errors.Join(err, <-ended); err != nil {
+			return s, err
 		}
 		after, err := baseline()
 		if err != nil {
-			return err
+			return s, err
 		}
-		while := load.write
-		agent, etcd = append(agent, load.agent), append(etcd, load.etcd)
-		b.say("backup: run %d of %d: median write %s before the backup, %s during it, %s after it", run+1, backupRuns, before, while, after)
+		b.say("%s: run %d of %d: median write %s before, %s during, %s after", what, run+1, backupRuns, before, while, after)
 		around := (before + after) / 2
-		usual, during = append(usual, around.Seconds()*1000), append(during, while.Seconds()*1000)
-		more, before = append(more, 100*(while.Seconds()/around.Seconds()-1)), after
+		s.usual, s.during = append(s.usual, around.Seconds()*1000), append(s.during, while.Seconds()*1000)
+		s.more, before = append(s.more, 100*(while.Seconds()/around.Seconds()-1)), after
 	}
-	b.add("backup", "median write before and after a backup of "+sizeName(size), "ms", usual)
-	b.add("backup", "median write during the backup", "ms", during)
-	b.add("backup", "how much longer a write takes during the backup", "%", more).atMost(10)
-	b.add("backup", "CPU time of the agent during the backup, in percent of one core", "%", agent)
-	b.add("backup", "CPU time of its etcd during the backup, in percent of one core", "%", etcd)
-	return nil
-}
-
-// backupLoad is the effect of one backup.
-type backupLoad struct {
-	write       time.Duration // the median duration of a write
-	agent, etcd float64       // CPU time on the node that makes the backup, in percent of one core
-}
-
-// duringBackup writes to etcd while a follower's agent makes a backup.
-func (b *bench) duringBackup(ctx context.Context, f *hosts.Fleet, client *clientv3.Client) (load backupLoad, err error) {
-	followers, _, err := f.Followers(ctx)
-	if err != nil {
-		return load, err
-	}
-	h := f.Host(followers[0])
-	agent, etcd := cpuShare(h, hosts.AgentUnit), cpuShare(h, hosts.EtcdUnit)
-	backup, stop := context.WithCancel(ctx)
-	ended := make(chan error, 1)
-	go func() {
-		defer stop()
-		_, _, err := b.backupNow(ctx, h)
-		ended <- err
-	}()
-	load.write, err = medianWrite(backup, client)
-	return load, errors.Join(err, <-ended, agent(&load.agent), etcd(&load.etcd))
+	return s, nil
 }
 
 // cpuShare begins to measure the CPU time of a unit. The result ends that, and sets percent to the

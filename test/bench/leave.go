@@ -18,6 +18,8 @@ type departure struct {
 	total   time.Duration // from the termination notice in instance metadata until the lifecycle hook is completed
 	poll    time.Duration // from the termination notice in instance metadata until the agent read it
 	actions time.Duration // time that the agent spent in calls to etcd, systemd, AWS and the disk
+	// comparing is the time that the agent waited for the comparison of the data. It is part of the overhead.
+	comparing time.Duration
 }
 
 // overhead returns the time that the agent spent between its actions. In this time, the agent
@@ -110,7 +112,7 @@ func leaveOnce(ctx context.Context, f *hosts.Fleet, id string) (departure, error
 	if err != nil {
 		return departure{}, err
 	}
-	d.actions = actionTime(lines, notice, done)
+	d.actions, d.comparing = actionTime(lines, notice, done), comparingTime(lines)
 	return d, nil
 }
 

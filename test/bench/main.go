@@ -27,6 +27,7 @@
 //	         etcdctl defrag
 //	full     how long a cluster with full databases refuses writes after a compaction
 //	backup   how much longer a write takes while an agent uploads a backup
+//	verify   how much longer a write takes while the data is compared; what that adds to a leave
 //	compress how long a compressed backup takes, compared with etcdctl, zstd and an upload
 //	upload   the memory of an agent that uploads 200 MB and 2 GB to S3; how the time of a backup and
 //	         of a restore grows
@@ -91,7 +92,7 @@ type options struct {
 	etcd    string        // minor version of etcd, such as "3.6"
 	quorumd string        // path of the agent's binary; if it is "", the benchmark builds the agent
 	mib     int           // size of the large database for the parts "defrag" and "recover", in MiB
-	scale   float64       // factor for the sizes of the databases in the parts "backup", "compress" and "upload"
+	scale   float64       // factor for the sizes of the databases in the parts "backup", "verify", "compress" and "upload"
 	logs    string        // directory for the logs of all nodes; if it is "", no logs are kept
 	json    bool          // whether to print JSON instead of a table
 }
@@ -112,6 +113,7 @@ var parts = []struct {
 	{"defrag", measureDefrag},
 	{"full", measureFull},
 	{"backup", measureBackup},
+	{"verify", measureVerify},
 	{"compress", measureCompress},
 	{"upload", measureUpload},
 	{"recover", measureRecover},
@@ -150,7 +152,7 @@ func newRoot() *cobra.Command {
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
 	f.IntVar(&o.mib, "mib", values, `size of the large database for the parts "defrag" and "recover", in MiB`)
-	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "compress" and "upload"`)
+	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "verify", "compress" and "upload"`)
 	f.StringVar(&o.etcd, "etcd", "3.6", "minor version of etcd; must be the name of a directory in test/etcd")
 	f.StringVar(&o.quorumd, "quorumd", "", "path of the agent's stripped binary (default: build the agent from this checkout)")
 	f.StringVar(&o.logs, "logs", "", "directory for the logs of all nodes (default: no logs)")
