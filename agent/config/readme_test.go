@@ -41,7 +41,7 @@ func TestLocksmithTable(t *testing.T) {
 
 // TestExamples checks the configurations in the documents.
 func TestExamples(t *testing.T) {
-	example := regexp.MustCompile(`(?m)^(?:    cluster: .*\n)?    (?:role: worker|(?:platform|etcd|reboot|force_election|recover|backup|image|certificates|endpoint|defrag|lifecycle|listen):)\n(?:    .*\n)*`)
+	example := regexp.MustCompile(`(?m)^(?:    cluster: .*\n)?    (?:role: worker|(?:platform|etcd|reboot|force_election|recover|backup|image|certificates|endpoint|defrag|verify|lifecycle|listen):)\n(?:    .*\n)*`)
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil {
 		t.Fatal(err)
