@@ -82,6 +82,8 @@ type Decision struct {
 	// comparison of any agent, or zero.
 	Verify   VerifyReport
 	Compared ComparisonReport
+	// Evidence is what these comparisons mean for the backups. It is zero without backups.
+	Evidence Evidence
 	// Summary is the state of the cluster, also for operators only.
 	Summary Summary
 }

@@ -70,6 +70,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		d.Verdicts[c.name] = ver
 	}
 	d.BackupRole, d.NewestBackup = maintain.BackupRole(p), p.Next.Backups.Newest
+	d.Evidence = maintain.Evidence(p, d.BackupRole)
 	if d.BackupRole.Makes() && !slices.Contains(d.Tasks, model.Task(model.Backup{Final: true})) {
 		d.Tasks = append(d.Tasks, model.Backup{})
 	}

@@ -47,6 +47,28 @@ func BackupRole(p *know.Pass) model.BackupRole {
 	return model.BackupsWorking
 }
 
+// Evidence returns what is known about the data in the backups. The agent that makes the backups stores
+// that. While the data of a voter differs, all agents do, because the cluster can lose its quorum before
+// another agent takes over.
+func Evidence(p *know.Pass, role model.BackupRole) model.Evidence {
+	if role == model.BackupsOff {
+		return model.Evidence{}
+	}
+	t := p.Next.Verify
+	e := model.Evidence{Cluster: p.Next.Backups.Newest.Cluster, Findings: t.Findings, Compared: t.Newest, Alarm: p.CorruptAlarm(),
+		Review: role.Makes() || p.Difference() != ""}
+	if e.Cluster == 0 {
+		e.Cluster = p.View.Record.Cluster
+	}
+	if t.Findings.AnyDiffers() && p.DisputedVoters() == nil {
+		voters := p.VotersNow()
+		e.Findings = t.Findings.Only(func(f model.Finding) bool {
+			return f.State != model.DataDisputed || !slices.ContainsFunc(voters, func(v model.Voter) bool { return v.Member == f.Member })
+		})
+	}
+	return e
+}
+
 // makesBackups reports whether this node uploads the cluster's snapshots. Usually only the first
 // candidate does that. A node also does if no agent before it can, or if the backups are late for
 // another reason. If two nodes make backups, the second one usually finds that none is due.
