@@ -5,6 +5,8 @@
 //	snapshots/<cluster id>/<revision>-<random>.db     a snapshot, or a note if it is compressed
 //	snapshots/<cluster id>/<revision>-<random>.db.zst a compressed snapshot
 //	snapshots/<cluster id>/<revision>-<random>.json   its description, written last
+//	snapshots/<cluster id>/<revision>-<random>.confirmed
+//	                                                  a later comparison has confirmed its data
 //	final/<cluster id>/...                            the last snapshots of nodes whose
 //	                                                  data ends with their instance
 //	clusters/<cluster id>.json                        the cluster's name and group, and when and at which
@@ -19,7 +21,7 @@
 //
 // A snapshot without its description is ignored, because its upload may be incomplete. The package
 // never overwrites a snapshot. It replaces a description only if etcd runs again after the final
-// snapshot. Only [Store.Prune] deletes snapshots, and only in snapshots/.
+// snapshot, or to change its [Mark]. Only [Store.Prune] deletes snapshots, and only in snapshots/.
 //
 // # S3
 //

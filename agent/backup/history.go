@@ -259,7 +259,7 @@ func (s *Store) readCluster(ctx context.Context, id model.ClusterID, files []fil
 	damaged("the newest backup of cluster "+id.String(), err)
 	if err == nil && newest.Name != "" {
 		// Prefer the time in the description, because a copy of the store changes the times of files.
-		c.Backup, c.LastBackup = newest.Stored(), newest.Time
+		c.Backup, c.LastBackup = s.preferConfirmed(ctx, files, newest).Stored(), newest.Time
 	}
 	return c
 }

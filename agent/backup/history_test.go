@@ -183,7 +183,7 @@ func TestNewestOfMany(t *testing.T) {
 	}{
 		{"a later term beats a longer log", []Snapshot{{Revision: 5, Term: 3, Index: 20}, {Revision: 9, Term: 2, Index: 24}}, 0},
 		{"the longer log of one term", []Snapshot{{Revision: 5, Term: 3, Index: 21}, {Revision: 5, Term: 3, Index: 20}}, 0},
-		{"a corrupt member has the newest log", []Snapshot{{Revision: 5, Term: 3, Index: 20}, {Revision: 9, Term: 4, Index: 24, Corrupt: true}}, 0},
+		{"a corrupt member has the newest log", []Snapshot{{Revision: 5, Term: 3, Index: 20}, {Revision: 9, Term: 4, Index: 24, Mark: MarkAlarm}}, 0},
 		{"a regular backup is newer than all stopped members", []Snapshot{{Revision: 9, Index: 30}, {Revision: 5, Term: 3, Index: 20}, {Revision: 6, Term: 3, Index: 21}}, 0},
 		{"a final backup, and another member with the same log", []Snapshot{{Revision: 5, Term: 3, Index: 20, Final: true}, {Revision: 5, Term: 3, Index: 20}}, 0},
 		{"etcd has run after the final backup", []Snapshot{{Revision: 5, Term: 3, Index: 20, Final: true}, {Revision: 6, Index: 22}}, 1},
@@ -194,7 +194,7 @@ func TestNewestOfMany(t *testing.T) {
 			var saved []Snapshot
 			for i, about := range c.snapshots {
 				e := snapshotOf(1, about.Revision, 10)
-				e.about.Term, e.about.Index, e.about.Final, e.about.Corrupt = about.Term, about.Index, about.Final, about.Corrupt
+				e.about.Term, e.about.Index, e.about.Final, e.about.Mark = about.Term, about.Index, about.Final, about.Mark
 				e.about.Time = started.Add(time.Duration(i) * time.Minute)
 				one := save(t, s, e)
 				must(t, os.Chtimes(filepath.Join(dir, one.Name+manifestSuffix), one.Time, one.Time))

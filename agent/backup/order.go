@@ -63,7 +63,7 @@ func (s *Store) indexOf(ctx context.Context, name string) uint64 {
 	if index, found := s.indexes.Load(name); found {
 		return index.(uint64)
 	}
-	info, err := s.Info(ctx, name)
+	info, err := s.description(ctx, name)
 	if err != nil {
 		return 0
 	}

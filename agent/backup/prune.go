@@ -31,7 +31,8 @@ func (p Plan) ToDelete() Plan {
 //
 // The backups of the cluster and of its predecessors count as one series, so a recovery does not
 // leave a whole set of backups behind. Of each cluster, the newest good backup stays, because a
-// recovery can lose writes that only this backup has. The plan never has a file outside snapshots/.
+// recovery can lose writes that only this backup has. The cluster's newest confirmed backup also stays,
+// because the next comparison can mark all later ones. The plan never has a file outside snapshots/.
 func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, now time.Time) (Plan, error) {
 	if !r.On() {
 		return nil, errors.New("no retention is set")
@@ -51,6 +52,7 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 	case own.Damaged != "":
 		return nil, fmt.Errorf("no backup is deleted, because %s", own.Damaged)
 	}
+	confirmed := s.newestConfirmed(ctx, files[cluster])
 	var plan Plan
 	for _, id := range lineage(h, cluster) {
 		backups, err := s.entriesOf(ctx, files[id])
@@ -67,6 +69,9 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 			}
 			if e.Name == h[id].Backup.Name {
 				e.Keep = append(e.Keep, KeepNewest)
+			}
+			if e.Name == confirmed {
+				e.Keep = append(e.Keep, KeepConfirmed)
 			}
 		}
 		plan = append(plan, backups...)
@@ -110,14 +115,11 @@ func placeOf(arn string) string {
 }
 
 // dataSuffixes are the suffixes of a backup's files, except for its description.
-var dataSuffixes = []string{compressedSuffix, dataSuffix}
+var dataSuffixes = []string{compressedSuffix, dataSuffix, confirmedSuffix}
 
 // entriesOf returns the regular backups among the files of one cluster.
 func (s *Store) entriesOf(ctx context.Context, files []file) ([]*Entry, error) {
-	stored := make(map[string]time.Time, len(files))
-	for _, f := range files {
-		stored[f.name] = f.changed
-	}
+	stored, confirmed := timesOf(files), confirmedAmong(files)
 	var all []*Entry
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
@@ -139,13 +141,16 @@ func (s *Store) entriesOf(ctx context.Context, files []file) ([]*Entry, error) {
 	if err := g.Wait(); err != nil {
 		return nil, fmt.Errorf("read %s: %w", s.url, err)
 	}
+	for _, e := range all {
+		e.marked = e.marked && !confirmed[e.Name]
+	}
 	correctTimes(slices.DeleteFunc(slices.Clone(all), func(e *Entry) bool { return e.apart }))
 	return all, nil
 }
 
 // describe reads the description of a backup into its entry.
 func (s *Store) describe(ctx context.Context, e *Entry) {
-	info, err := s.Info(ctx, e.Name)
+	info, err := s.description(ctx, e.Name)
 	if err == nil && info.Time.IsZero() {
 		err = fmt.Errorf("read snapshot %s: its time is missing", e.Name)
 	}
@@ -154,7 +159,7 @@ func (s *Store) describe(ctx context.Context, e *Entry) {
 		e.setApart(KeepUnreadable)
 		return
 	}
-	e.Time, e.corrupt = info.Time, info.Corrupt
+	e.Time, e.marked = info.Time, info.Marked()
 	if info.Final { // an operator has moved it here
 		e.setApart(KeepFinal)
 		return
@@ -239,7 +244,7 @@ type descriptions struct {
 
 type description struct {
 	stored, taken time.Time
-	corrupt       bool
+	marked        bool
 }
 
 // fill completes an entry, and reports whether its description is known and has not changed.
@@ -250,7 +255,7 @@ func (d *descriptions) fill(e *Entry) bool {
 	if !found || !have.stored.Equal(e.stored) {
 		return false
 	}
-	e.Time, e.corrupt = have.taken, have.corrupt
+	e.Time, e.marked = have.taken, have.marked
 	return true
 }
 
@@ -260,7 +265,13 @@ func (d *descriptions) add(e *Entry) {
 	if d.all == nil {
 		d.all = map[string]description{}
 	}
-	d.all[e.Name] = description{e.stored, e.Time, e.corrupt}
+	d.all[e.Name] = description{e.stored, e.Time, e.marked}
+}
+
+func (d *descriptions) forget(name string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.all, name)
 }
 
 func (d *descriptions) keepOnly(p Plan) {

@@ -182,7 +182,7 @@ func (s *shelf) deletes(id model.ClusterID, r Retention, backups ...string) {
 }
 
 func isFinal(s *Snapshot)   { s.Final = true }
-func isCorrupt(s *Snapshot) { s.Corrupt = true }
+func isCorrupt(s *Snapshot) { s.Mark = MarkAlarm }
 
 // TestYearOfBackups makes a backup every two hours in the year 2000, and prunes after each one. The
 // cluster is recovered in March, and continues from a final backup in December. A staging copy uses

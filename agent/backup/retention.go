@@ -35,6 +35,8 @@ const (
 	KeepWeekly Keep = "weekly"
 	// KeepNewest is for the good backup with the most writes of its cluster.
 	KeepNewest Keep = "newest of its cluster"
+	// KeepConfirmed is for the confirmed backup with the most writes.
+	KeepConfirmed Keep = "newest confirmed"
 	// KeepFuture is for a backup whose time has not come yet, so a clock is wrong.
 	KeepFuture Keep = "time in the future"
 	// KeepLate is for a backup that a cluster has made after another cluster replaced it. The cluster
@@ -58,9 +60,9 @@ type Entry struct {
 	// Error is why the description cannot be read.
 	Error string `json:"error,omitempty"`
 
-	files   []string  // the description is first
-	stored  time.Time // when the description was written, by the store's clock
-	corrupt bool
+	files  []string  // the description is first
+	stored time.Time // when the description was written, by the store's clock
+	marked bool
 	// apart reports whether the backup stays without taking the place of another one.
 	apart bool
 }
@@ -77,6 +79,8 @@ func correctTimes(backups []*Entry) {
 	// Only uncorrected times count here. Otherwise, one correction in a copy of the store would give all
 	// later backups the time of the copy.
 	var latest, older *Entry // older is the latest backup with fewer writes than e
+	// The revision of a marked backup can be wrong, and the store's time is that of the mark.
+	backups = slices.DeleteFunc(backups, func(e *Entry) bool { return e.marked && !e.Time.After(e.stored) })
 	for i, e := range backups {
 		if i > 0 && revisionOf(e.Name) != revisionOf(backups[i-1].Name) {
 			older = latest
@@ -91,7 +95,7 @@ func correctTimes(backups []*Entry) {
 }
 
 // choose adds the reasons of the retention to the backups that stay. The backups must be sorted, the
-// newest first. A corrupt backup never takes the place of a good one.
+// newest first. A marked backup never takes the place of a good one.
 func (r Retention) choose(backups []*Entry) {
 	periods := []struct {
 		why    Keep
@@ -111,7 +115,7 @@ func (r Retention) choose(backups []*Entry) {
 		if last > 0 {
 			e.Keep = append(e.Keep, KeepLast)
 		}
-		if e.corrupt {
+		if e.marked {
 			continue
 		}
 		last--

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ type Snapshot struct {
 	// Name identifies the snapshot in its store.
 	Name    string
 	Cluster model.ClusterID
+	// Member is the member whose data this is. It is 0 in the snapshots of older agents.
+	Member model.MemberID
 	// Revision is etcd's revision just before the snapshot began. The snapshot can also contain a few
 	// newer writes.
 	Revision int64
@@ -41,8 +44,11 @@ type Snapshot struct {
 	// Final reports whether this is the last snapshot of a cluster whose group was scaled to zero
 	// or deleted. It was made after the last voter had stopped etcd, so it contains all writes.
 	Final bool
-	// Corrupt reports whether etcd had raised a CORRUPT alarm for the member, so the data can be wrong.
-	Corrupt bool
+	// Mark is why the data can be wrong, or empty.
+	Mark Mark
+	// Confirmed reports whether a later comparison has shown that the member had the data of a majority.
+	// A confirmed snapshot has no mark.
+	Confirmed bool
 }
 
 // Compressed reports whether the store has the snapshot in the format of zstd.
@@ -82,7 +88,13 @@ type manifest struct {
 	Etcd     string          `json:"etcd"`
 	Voters   []voter         `json:"voters"`
 	Final    bool            `json:"final"`
-	Corrupt  bool            `json:"corrupt,omitempty"`
+
+	Member model.MemberID `json:"member,omitempty"`
+	// Corrupt is set with each mark, because earlier releases know only this field.
+	Corrupt bool `json:"corrupt,omitempty"`
+	Mark    Mark `json:"mark,omitempty"`
+	// Data is not in the store, which has a file of its own for a confirmation.
+	Data Standing `json:"data,omitempty"`
 
 	AuthRevision uint64 `json:"auth_revision,omitempty"`
 	AuthEnabled  bool   `json:"auth_enabled,omitempty"`
@@ -97,10 +109,17 @@ type voter struct {
 	PeerURL  string           `json:"peer_url"`
 }
 
-// MarshalJSON returns the content of the snapshot's .json file.
+// MarshalJSON returns the content of the snapshot's .json file, and its standing.
 func (s Snapshot) MarshalJSON() ([]byte, error) {
+	m := s.manifest()
+	m.Data = s.Standing()
+	return json.Marshal(m)
+}
+
+func (s Snapshot) manifest() manifest {
 	m := manifest{Version: manifestVersion, Name: s.Name, Cluster: s.Cluster, Revision: s.Revision, Index: s.Index, Term: s.Term,
-		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final, Corrupt: s.Corrupt}
+		Time: s.Time.UTC(), Size: s.Size, SHA256: s.SHA256, Etcd: s.Etcd, Voters: []voter{}, Final: s.Final}
+	m.Member, m.Corrupt, m.Mark = s.Member, s.Marked(), s.Mark
 	m.AuthRevision, m.AuthEnabled = s.Users.Revision, s.Users.Enabled
 	if s.Compressed() {
 		m.Version, m.Compression, m.CompressedSize = compressedVersion, compression, s.CompressedSize
@@ -108,7 +127,7 @@ func (s Snapshot) MarshalJSON() ([]byte, error) {
 	for _, v := range s.Voters {
 		m.Voters = append(m.Voters, voter(v))
 	}
-	return json.Marshal(m)
+	return m
 }
 
 // UnmarshalJSON reads the content of a snapshot's .json file.
@@ -129,7 +148,11 @@ func (s *Snapshot) UnmarshalJSON(data []byte) error {
 		return errors.New("the cluster id is missing")
 	}
 	*s = Snapshot{Name: m.Name, Cluster: m.Cluster, Revision: m.Revision, Index: m.Index, Term: m.Term, Time: m.Time,
-		Size: m.Size, SHA256: m.SHA256, CompressedSize: m.CompressedSize, Etcd: m.Etcd, Final: m.Final, Corrupt: m.Corrupt}
+		Size: m.Size, SHA256: m.SHA256, CompressedSize: m.CompressedSize, Etcd: m.Etcd, Final: m.Final}
+	s.Member, s.Confirmed = m.Member, m.Data == Confirmed
+	if m.Corrupt {
+		s.Mark = cmp.Or(m.Mark, MarkAlarm)
+	}
 	s.Users = model.Users{Revision: m.AuthRevision, Enabled: m.AuthEnabled}
 	for _, v := range m.Voters {
 		s.Voters = append(s.Voters, model.Voter(v))

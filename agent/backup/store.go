@@ -61,6 +61,10 @@ type Store struct {
 	compress  bool // see Options.Compress
 	described descriptions
 	indexes   sync.Map // see indexOf
+	reviews   reviews
+	// rewrite keeps Withdraw from overwriting a mark. A review holds it for reading, because it changes
+	// each description only once.
+	rewrite sync.RWMutex
 }
 
 // storage is where a Store keeps its files. Their names are relative paths with slashes. The error
@@ -173,10 +177,11 @@ func (s *Store) upload(ctx context.Context, dir string, r io.Reader, info Snapsh
 // Publish stores the description of an uploaded snapshot. [Store.List] returns only snapshots with
 // a description.
 func (s *Store) Publish(ctx context.Context, snapshot Snapshot) error {
-	data, err := json.MarshalIndent(snapshot, "", "  ")
+	data, err := json.MarshalIndent(snapshot.manifest(), "", "  ")
 	if err != nil {
 		return fmt.Errorf("publish snapshot: %w", err)
 	}
+	defer s.described.forget(snapshot.Name) // the times of files in S3 do not show two writes within a second
 	if err := s.files.write(ctx, snapshot.Name+manifestSuffix, bytes.NewReader(append(data, '\n'))); err != nil {
 		return fmt.Errorf("publish snapshot: %w", err)
 	}
@@ -202,12 +207,12 @@ func (s *Store) List(ctx context.Context, cluster model.ClusterID, limit int) ([
 			break
 		}
 	}
-	out := make([]Snapshot, len(names))
+	out, confirmed := make([]Snapshot, len(names)), confirmedAmong(found)
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
 	for i, name := range names {
 		g.Go(func() (err error) {
-			out[i], err = s.Info(ctx, name)
+			out[i], err = s.listed(ctx, name, confirmed)
 			if i > 0 && errors.Is(err, fs.ErrNotExist) {
 				return nil // an agent has just deleted this old backup
 			}
@@ -216,73 +221,6 @@ func (s *Store) List(ctx context.Context, cluster model.ClusterID, limit int) ([
 	}
 	err = g.Wait()
 	return slices.DeleteFunc(out, func(s Snapshot) bool { return s.Name == "" }), err
-}
-
-// Newest returns the snapshot of a cluster that has the most writes. It ignores corrupt snapshots.
-// If there is no snapshot, the Name of the result is empty.
-//
-// If a snapshot with a lower revision was made later, the Index of the result is 0. The cluster was
-// then possibly created again by hand with the same id, so its indexes cannot be compared.
-func (s *Store) Newest(ctx context.Context, cluster model.ClusterID) (Snapshot, error) {
-	found, err := s.filesOf(ctx, cluster)
-	if err != nil {
-		return Snapshot{}, err
-	}
-	return s.newestOf(ctx, found)
-}
-
-// newestOf is like Newest, for the files of one cluster.
-func (s *Store) newestOf(ctx context.Context, found []file) (Snapshot, error) {
-	found, err := s.withoutOlderLogs(ctx, found)
-	if err != nil {
-		return Snapshot{}, err
-	}
-	for i, name := range s.byWrites(ctx, found) {
-		snapshot, err := s.Info(ctx, name)
-		if snapshot.Corrupt {
-			continue
-		}
-		if last := completeSnapshots(found, true)[0]; last != name && s.wentBack(ctx, snapshot, last) {
-			snapshot.Index = 0
-		}
-		snapshot.Final = snapshot.Final && i == 0 // etcd has run again if there is a newer snapshot
-		return snapshot, err
-	}
-	return Snapshot{}, nil
-}
-
-// withoutOlderLogs removes the snapshots of stopped members if another stopped member had a newer
-// log. Such a snapshot can end with entries that the cluster has never committed. So the highest
-// revision does not show the newest one, but raft's rule does.
-func (s *Store) withoutOlderLogs(ctx context.Context, found []file) ([]file, error) {
-	names := slices.DeleteFunc(completeSnapshots(found, false), func(name string) bool { return !strings.HasPrefix(name, finalDir) })
-	if len(names) < 2 {
-		return found, nil
-	}
-	var best Snapshot
-	compared := map[string]bool{}
-	for _, name := range names {
-		one, err := s.Info(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		if one.Term == 0 || one.Corrupt {
-			continue
-		}
-		compared[name+manifestSuffix] = true
-		if c := one.logEnd().Compare(best.logEnd()); c > 0 || c == 0 && one.Final {
-			best = one
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(found), func(f file) bool { return compared[f.name] && f.name != best.Name+manifestSuffix }), nil
-}
-
-// wentBack reports whether the named snapshot possibly began after the first one, but has a lower
-// revision. Two uploads can overlap, so it is not enough that the snapshot was stored later. A
-// stopped member can have old data.
-func (s *Store) wentBack(ctx context.Context, first Snapshot, name string) bool {
-	second, err := s.Info(ctx, name)
-	return err != nil || second.Term == 0 && max(second.Revision, 1) < first.Revision && !second.Time.Before(first.Time)
 }
 
 // filesOf returns the files of a cluster's snapshots. For cluster 0, it returns those of all clusters.
@@ -306,26 +244,43 @@ func (s *Store) filesOf(ctx context.Context, cluster model.ClusterID) (found []f
 // highest revision comes first. If the revisions are the same, the last one is first, because it
 // can be the final one.
 func completeSnapshots(found []file, byTime bool) []string {
-	have := make(map[string]bool, len(found))
-	for _, f := range found {
-		have[f.name] = true
+	type complete struct {
+		file
+		uploaded time.Time // a mark changes the time of the description, but not that of the data
 	}
-	found = slices.DeleteFunc(slices.Clone(found), func(f file) bool {
+	var all []complete
+	times := timesOf(found)
+	for _, f := range found {
 		name, manifest := strings.CutSuffix(f.name, manifestSuffix)
-		return !manifest || !namePattern.MatchString(name) || !have[name+dataSuffix] && !have[name+compressedSuffix]
-	})
-	slices.SortStableFunc(found, func(a, b file) int {
-		later := b.changed.Compare(a.changed)
+		data, exists := times[name+dataSuffix]
+		if !exists {
+			data, exists = times[name+compressedSuffix]
+		}
+		if manifest && exists && namePattern.MatchString(name) {
+			all = append(all, complete{f, model.FirstOf(f.changed, data)})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b complete) int {
+		later := cmp.Or(b.uploaded.Compare(a.uploaded), b.changed.Compare(a.changed))
 		if byTime && later != 0 {
 			return later
 		}
 		return cmp.Or(cmp.Compare(revisionOf(b.name), revisionOf(a.name)), later)
 	})
-	names := make([]string, len(found))
-	for i, f := range found {
+	names := make([]string, len(all))
+	for i, f := range all {
 		names[i] = strings.TrimSuffix(f.name, manifestSuffix)
 	}
 	return names
+}
+
+// timesOf returns when each file was last written, by its name.
+func timesOf(found []file) map[string]time.Time {
+	times := make(map[string]time.Time, len(found))
+	for _, f := range found {
+		times[f.name] = f.changed
+	}
+	return times
 }
 
 // revisionOf returns the digits of the revision in a snapshot's name. etcd reports the revision 1 for
@@ -338,6 +293,28 @@ func revisionOf(name string) string {
 // Info returns the description of the snapshot with this name. The error wraps fs.ErrNotExist if
 // there is no such snapshot.
 func (s *Store) Info(ctx context.Context, name string) (Snapshot, error) {
+	snapshot, err := s.description(ctx, name)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	// A confirmation that cannot be read must not prevent a restore.
+	if _, err := s.read(ctx, name+confirmedSuffix); err == nil {
+		snapshot = snapshot.confirmed()
+	}
+	return snapshot, nil
+}
+
+// listed is like Info, for a caller that knows the confirmed snapshots from a list of the files.
+func (s *Store) listed(ctx context.Context, name string, confirmed map[string]bool) (Snapshot, error) {
+	snapshot, err := s.description(ctx, name)
+	if err == nil && confirmed[name] {
+		snapshot = snapshot.confirmed()
+	}
+	return snapshot, err
+}
+
+// description reads the .json file of a snapshot, which does not show a confirmation.
+func (s *Store) description(ctx context.Context, name string) (Snapshot, error) {
 	if !namePattern.MatchString(name) {
 		return Snapshot{}, fmt.Errorf("invalid snapshot name %q: take one from 'quorumd backup list'", name)
 	}
@@ -352,6 +329,7 @@ func (s *Store) Info(ctx context.Context, name string) (Snapshot, error) {
 	if snapshot.Name != name {
 		return Snapshot{}, fmt.Errorf("read snapshot %s: %s%s describes the snapshot %q instead", name, name, manifestSuffix, snapshot.Name)
 	}
+	snapshot.Confirmed = false
 	return snapshot, nil
 }
 

@@ -73,8 +73,8 @@ type Database struct {
 	Size int64
 	// Version is the version of etcd.
 	Version string
-	// Corrupt reports whether etcd has raised a CORRUPT alarm for the member, or for all members.
-	Corrupt bool
+	// CorruptAlarm reports whether etcd has a CORRUPT alarm, whichever member it names.
+	CorruptAlarm bool
 }
 
 // Database reads the state of the member at a client URL. It needs no quorum.
@@ -85,11 +85,7 @@ func (c *Client) Database(ctx context.Context, clientURL string) (db Database, e
 			return err
 		}
 		db = Database{Cluster: model.ClusterID(st.Header.ClusterId), Member: model.MemberID(st.Header.MemberId),
-			Revision: st.Header.Revision, Applied: st.RaftAppliedIndex, Size: st.DbSize, Version: st.Version}
-		for _, line := range st.Errors {
-			alarm, own := alarmOf(line, st.Header.MemberId)
-			db.Corrupt = db.Corrupt || alarm == "CORRUPT" && (own || !strings.Contains(line, "memberID")) // the text omits the id 0
-		}
+			Revision: st.Header.Revision, Applied: st.RaftAppliedIndex, Size: st.DbSize, Version: st.Version, CorruptAlarm: health(st).CorruptAlarm}
 		return nil
 	})
 }

@@ -26,6 +26,8 @@ type Backups struct {
 	Rate   int64             // maximum speed of a regular backup in bytes per second, or 0
 	Keep   backup.Retention  // for Prune
 	Log    *slog.Logger
+	// Findings returns what comparisons have shown about the members' data. It can be nil.
+	Findings func() model.Findings
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	recorded        atomic.Uint64             // the id of the cluster that RecordOwnCluster has recorded, or 0
@@ -59,28 +61,41 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (agent.LastBack
 }
 
 func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.LastBackup, error) {
-	newest, err := b.Store.List(ctx, db.Cluster, 1)
+	found := b.findings()
+	latest, err := b.Store.Latest(ctx, db.Cluster, found)
 	if err != nil {
 		return lastBackup(b.uploadDespite(ctx, err))
 	}
-	if len(newest) > 0 && newest[0].Final {
+	if latest.Good.Final {
 		// etcd runs again after the final backup, so this backup soon lacks writes. Usually, BeforeStart
 		// has removed the mark. But the store can apply a canceled request late, or an operator has
 		// started etcd.
-		newest[0].Final = false
-		if err := b.Store.Publish(ctx, newest[0]); err != nil {
+		if err := b.Store.Withdraw(ctx, latest.Good); err != nil {
 			return agent.LastBackup{}, err
 		}
 	}
-	if len(newest) > 0 {
-		unchanged := newest[0].Revision == db.Revision && newest[0].Users.Same(b.users(ctx))
-		if !isDue(newest[0].Time, unchanged, time.Now(), b.Every) {
-			last, _ := lastBackup(newest[0], nil)
+	next := backup.Snapshot{Member: db.Member}.Suspected(found, db.CorruptAlarm)
+	if previous := predecessor(latest, next); previous.Name != "" {
+		unchanged := previous.Revision == db.Revision && previous.Users.Same(b.users(ctx))
+		if !isDue(previous.Time, unchanged, time.Now(), b.Every) {
+			last, _ := lastBackup(previous, nil)
 			last.Unchanged = unchanged
 			return last, nil
 		}
 	}
 	return lastBackup(b.Upload(ctx, func(int64, int64) {}))
+}
+
+// predecessor returns the backup that decides when the next one is due, or zero if it is due at once. A
+// marked backup is replaced at once, unless the next one would also be marked.
+func predecessor(l backup.Latest, next backup.Snapshot) backup.Snapshot {
+	switch {
+	case len(l.Marked) == 0:
+		return l.Good
+	case next.Marked():
+		return l.Marked[0]
+	}
+	return backup.Snapshot{}
 }
 
 // users returns the state of etcd's users. After an error, the state is unknown, and counts as changed.
@@ -107,7 +122,7 @@ func (b *Backups) uploadDespite(ctx context.Context, listErr error) (backup.Snap
 		return s, err
 	}
 	b.uploadedDespite.Store(&s.Time)
-	_, err = b.Store.List(ctx, s.Cluster, 1)
+	_, err = b.Store.Latest(ctx, s.Cluster, b.findings())
 	return s, err
 }
 
@@ -151,7 +166,8 @@ func (b *Backups) endUploads(why error) {
 }
 
 // Upload uploads a snapshot. It calls the function progress with the number of bytes sent so far,
-// and with the approximate size of the whole snapshot.
+// and with the approximate size of the whole snapshot. It returns a [WrongDataError] if a majority has
+// other data than this node's member.
 func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
 	// A backup that follows a rescue has newer data, and is the last one instead.
 	return b.uploadRunning(ctx, b.rescued.Load() && b.View().Record.Terminating != nil, progress)
@@ -178,8 +194,13 @@ func (b *Backups) uploadRunning(ctx context.Context, last bool, progress func(se
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
+	found := b.findings()
+	if !last && found.Of(db.Member).State == model.DataWrong {
+		return backup.Snapshot{}, wrongData(v.Members.Value, found)
+	}
 	_ = b.RecordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
-	s := backup.Snapshot{Cluster: db.Cluster, Revision: db.Revision, Users: users, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value), Corrupt: db.Corrupt}
+	s := backup.Snapshot{Cluster: db.Cluster, Member: db.Member, Revision: db.Revision, Users: users, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value)}
+	s = s.Suspected(found, db.CorruptAlarm)
 	err = b.Client.ReadSnapshot(ctx, member, func(r io.Reader) (err error) {
 		sent := int64(0)
 		counted := io.TeeReader(r, writerFunc(func(p []byte) (int, error) {
@@ -193,6 +214,7 @@ func (b *Backups) uploadRunning(ctx context.Context, last bool, progress func(se
 	if err != nil {
 		return backup.Snapshot{}, err
 	}
+	s = s.Suspected(b.findings(), false) // a comparison can have ended during the upload
 	return s, b.publish(ctx, s)
 }
 
@@ -201,7 +223,7 @@ func (b *Backups) publish(ctx context.Context, s backup.Snapshot) error {
 	if err := b.Store.Publish(ctx, s); err != nil {
 		return err
 	}
-	b.Log.Info("uploaded backup", "backup", s.Name, "bytes", s.Size, "final", s.Final, "seconds", time.Since(s.Time).Seconds())
+	b.Log.Info("uploaded backup", "backup", s.Name, "bytes", s.Size, "final", s.Final, "data", s.Standing(), "seconds", time.Since(s.Time).Seconds())
 	return nil
 }
 

@@ -36,7 +36,7 @@ func exactVersion(cluster string, v model.View) string {
 }
 
 // uploadStopped uploads a snapshot with the whole log of the stopped etcd. If this is the last voter
-// (final), the snapshot contains all writes. If the data is corrupt, the snapshot does not count as
+// (final), the snapshot contains all writes. If the data can be wrong, the snapshot does not count as
 // final, because only an operator can decide whether to use it.
 func (b *Backups) uploadStopped(ctx context.Context, final bool) (s backup.Snapshot, err error) {
 	ctx, end := b.beginUpload(ctx)
@@ -62,13 +62,13 @@ func (b *Backups) uploadStopped(ctx context.Context, final bool) (s backup.Snaps
 			b.Log.Warn("backup lacks the last log entries", "error", c.WithoutLog)
 			last.Index, final = c.Applied, false
 		}
-		corrupt := c.IsCorrupt(data.Member)
-		s = backup.Snapshot{Cluster: data.Cluster, Revision: max(c.Revision, 1), Index: max(c.Applied, last.Index), Term: last.Term,
-			Time: began, Etcd: exactVersion(c.Version, b.View()), Voters: voters, Final: final && !corrupt, Corrupt: corrupt}
+		s = backup.Snapshot{Cluster: data.Cluster, Member: data.Member, Revision: max(c.Revision, 1), Index: max(c.Applied, last.Index), Term: last.Term,
+			Time: began, Etcd: exactVersion(c.Version, b.View()), Voters: voters, Final: final}
+		s = s.Suspected(b.findings(), len(c.Corrupt) > 0)
 		if s, err = b.Store.UploadLast(ctx, r, s); err != nil {
 			return err
 		}
-		if !final {
+		if !s.Final {
 			return b.publish(ctx, s)
 		}
 		return b.publishFinal(ctx, s)
@@ -112,8 +112,7 @@ func (b *Backups) BeforeStart(ctx context.Context) error {
 		err = json.Unmarshal(data, &s)
 	}
 	if err == nil && s.Cluster == b.View().Record.Cluster {
-		s.Final = false
-		err = b.Store.Publish(ctx, s)
+		err = b.Store.Withdraw(ctx, s)
 	}
 	if err != nil {
 		return fmt.Errorf("start etcd: cannot remove the mark \"final\" from the last backup: %w. "+

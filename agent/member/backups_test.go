@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/backup"
@@ -109,14 +108,14 @@ func TestCorruptBackup(t *testing.T) {
 	good, err := b.Upload(t.Context(), func(int64, int64) {})
 	must(t, err)
 	put(t, m.ClientURL, "later")
-	raiseCorrupt(t, m.ClientURL)
+	raiseCorruptFor(t, m.ClientURL, 0)
 	_, err = b.Upload(t.Context(), func(int64, int64) {})
 	must(t, err)
 	m.Stop()
 	_, err = b.Backup(t.Context(), model.Backup{Final: true})
 	must(t, err)
 	all, err := b.Store.List(t.Context(), cluster, 0)
-	if err != nil || len(all) != 3 || !all[0].Corrupt || !all[1].Corrupt || all[0].Final || all[1].Final {
+	if err != nil || len(all) != 3 || !all[0].Marked() || !all[1].Marked() || all[0].Final || all[1].Final {
 		t.Errorf("the store has the backups %+v, error %v; want two corrupt ones that are not final, and an older one", all, err)
 	}
 	if got, err := b.Store.Newest(t.Context(), cluster); err != nil || got.Name != good.Name || got.Index != good.Index {
@@ -213,20 +212,6 @@ func TestStartAfterFinalBackup(t *testing.T) {
 			t.Errorf("the newest backup is %+v, error %v; want one that is final: %t", s, err, final)
 		}
 		must(t, b.BeforeStart(t.Context()))
-	}
-}
-
-// raiseCorrupt raises the alarm CORRUPT for the whole cluster.
-func raiseCorrupt(t *testing.T, url string) {
-	t.Helper()
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{url}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	alarm := &etcdserverpb.AlarmRequest{Action: etcdserverpb.AlarmRequest_ACTIVATE, Alarm: etcdserverpb.AlarmType_CORRUPT}
-	if _, err := etcdserverpb.NewMaintenanceClient(c.ActiveConnection()).Alarm(t.Context(), alarm); err != nil {
-		t.Fatal(err)
 	}
 }
 

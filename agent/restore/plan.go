@@ -33,7 +33,7 @@ func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) 
 		snapshot.Close()
 		return nil, err
 	}
-	r.snapshot, r.Contents, r.Entry = snapshot, snapshot.Contents, snapshot.Entry
+	r.snapshot, r.Contents, r.Entry, r.Backup = snapshot, snapshot.Contents, snapshot.Entry, snapshot.Backup
 	if err := r.plan(ctx, o); err != nil {
 		r.Close()
 		return nil, err

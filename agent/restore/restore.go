@@ -69,6 +69,8 @@ type Restore struct {
 	Contents rebuild.Contents
 	// Entry is the snapshot's name in an archive, or empty.
 	Entry string
+	// Backup is the description of the snapshot if it is from a backup store, or zero.
+	Backup backup.Snapshot
 	// Managed is set if quorumd's agent runs etcd on this machine.
 	Managed bool
 	// Unchecked is why Run could not check the health of the restored etcd, for example because of a

@@ -49,7 +49,10 @@ func (a *app) backupNowCommand() *cobra.Command {
 		Use:   "now",
 		Short: "Upload a snapshot of this node's etcd now",
 		Long: `Upload a snapshot of this node's etcd now, and print the name of the snapshot. This also
-works if the cluster has no quorum, but the snapshot can then lack the newest writes.`,
+works if the cluster has no quorum, but the snapshot can then lack the newest writes.
+
+The agent refuses if the data of this node's member differs from that of the majority. If it
+differs and no majority decides, the agent uploads the snapshot, and marks it.`,
 		Example: `  quorumd backup now
   quorumd backup now --output json`,
 		Args: cobra.NoArgs,
@@ -62,6 +65,7 @@ works if the cluster has no quorum, but the snapshot can then lack the newest wr
 		if err != nil {
 			return err
 		}
+		a.ui.warnIfMarked(s)
 		status, _ := agent.Status(cmd.Context()) // ignore the error, because the backup has succeeded
 		for _, w := range status.Decision.Warnings {
 			if w.Name == model.WarnV2Keys {
@@ -80,7 +84,13 @@ func (a *app) backupListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List the snapshots in backup.url",
 		Long: `List the snapshots in backup.url, the newest first. FINAL marks the last snapshot of a
-cluster whose group was scaled to zero or deleted. This snapshot contains all writes.`,
+cluster whose group was scaled to zero or deleted. This snapshot contains all writes.
+
+DATA shows what is known about the data:
+
+  confirmed     a later comparison has shown that its member had the data of a majority
+  not-compared  no comparison has shown the data to be right or wrong
+  marked        the data can be wrong, so the snapshot is restored only if you name it`,
 		Example: `  quorumd backup list
   quorumd backup list --cluster cdf818194e3a8c32 --limit 0
   quorumd backup list --url s3://bucket/etcd --output json`,
@@ -106,10 +116,10 @@ cluster whose group was scaled to zero or deleted. This snapshot contains all wr
 		if output.value == "json" {
 			return errors.Join(a.ui.json(list), err)
 		}
-		header, rows := []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "FINAL"}, make([][]string, len(list))
+		header, rows := []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "DATA", "FINAL"}, make([][]string, len(list))
 		for i, s := range list {
-			a.ui.warnIfCorrupt(s)
-			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), yesOrNo(s.Final)}
+			a.ui.warnIfMarked(s)
+			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), string(s.Standing()), yesOrNo(s.Final)}
 		}
 		if slices.ContainsFunc(list, backup.Snapshot.Compressed) { // scripts can expect FINAL to be the last column
 			header = append(header, "COMPRESSED")
@@ -128,7 +138,8 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 		Use:   "verify [NAME]",
 		Short: "Download a snapshot and check that it is complete",
 		Long: `Download a snapshot, by default the newest one, and check its size, its SHA-256 and etcd's
-own checksum. Nothing is written to the disk.`,
+own checksum. Nothing is written to the disk. The command also fails if the snapshot is
+marked, because its data can then be wrong.`,
 		Example: `  quorumd backup verify
   quorumd backup verify snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab`,
 		Args: cobra.MaximumNArgs(1),
@@ -147,11 +158,18 @@ own checksum. Nothing is written to the disk.`,
 		if err := store.Download(cmd.Context(), s, &counter{total: s.Size, report: a.ui.transfer("read")}); err != nil {
 			return err
 		}
+		if s.Marked() {
+			a.ui.warnIfMarked(s)
+			return errors.Join(a.ui.snapshot(output.value, s), errMarked)
+		}
 		a.ui.say("The snapshot is complete.")
+		a.ui.sayStanding(s)
 		return a.ui.snapshot(output.value, s)
 	}
 	return cmd
 }
+
+var errMarked = errors.New("the snapshot has the right checksums, but it is marked; to find one that is not, run: quorumd backup list")
 
 // chosenSnapshot returns the snapshot that the arguments name, or the newest one.
 func chosenSnapshot(ctx context.Context, store *backup.Store, args []string) (backup.Snapshot, error) {
@@ -203,7 +221,6 @@ func hasIPv4() bool {
 
 // snapshot prints a snapshot's name, size and version of etcd, or all its properties as JSON.
 func (u *ui) snapshot(format string, s backup.Snapshot) error {
-	u.warnIfCorrupt(s)
 	if format == "json" {
 		return u.json(s)
 	}
@@ -213,13 +230,6 @@ func (u *ui) snapshot(format string, s backup.Snapshot) error {
 	}
 	_, err := fmt.Fprintf(u.out, "%s (%s, etcd %s)\n", clean(s.Name), size, clean(s.Etcd))
 	return err
-}
-
-// warnIfCorrupt prints a warning if a snapshot is from a member with a CORRUPT alarm.
-func (u *ui) warnIfCorrupt(s backup.Snapshot) {
-	if s.Corrupt {
-		u.say("warning: etcd had raised a CORRUPT alarm when %s was made, so its data can be wrong", clean(s.Name))
-	}
 }
 
 // transferEvery is the interval between two messages about the progress of a transfer.

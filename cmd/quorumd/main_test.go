@@ -41,6 +41,8 @@ func TestMain(m *testing.M) {
 //	                             requests, and reads all locks from the file locks.json
 //	snapshots DIR                make three snapshots of cluster abc in the new directory DIR;
 //	                             the name of the final one becomes $FINAL
+//	compared DIR STATE TIME      store in DIR what a comparison at TIME (such as 03:00:30) has shown
+//	                             about the member of these snapshots
 //	node NAME STATUS [DIR]       serve the status of another agent; its URL becomes $NAME.
 //	                             With DIR, the server uses mutual TLS, and writes ca.pem,
 //	                             cert.pem and key.pem to DIR
@@ -62,6 +64,7 @@ func TestScripts(t *testing.T) {
 			"exits":     exits,
 			"agent":     fakeAgent,
 			"snapshots": snapshots,
+			"compared":  compared,
 			"node":      fakeNode,
 			"aws":       fakeAWS,
 			"subject":   subject,
@@ -187,12 +190,26 @@ func snapshots(ts *testscript.TestScript, neg bool, args []string) {
 	for i := range 3 {
 		data := bytes.Repeat([]byte{byte(i)}, 1000)
 		sum := sha256.Sum256(data)
-		s, err := store.Upload(context.Background(), bytes.NewReader(append(data, sum[:]...)), backup.Snapshot{Cluster: 0xabc, Revision: int64(i + 5),
+		s, err := store.Upload(context.Background(), bytes.NewReader(append(data, sum[:]...)), backup.Snapshot{Cluster: 0xabc, Member: 1, Revision: int64(i + 5),
 			Time: time.Date(2026, 1, 2, 3, i, 0, 0, time.UTC), Etcd: "3.6.16", Voters: []model.Voter{{Member: 1, Instance: "i-a"}}, Final: i == 2})
 		ts.Check(err)
 		ts.Check(store.Publish(context.Background(), s))
 		ts.Setenv("FINAL", s.Name) // the last one
 	}
+}
+
+func compared(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 3 {
+		ts.Fatalf("usage: compared DIR STATE TIME")
+	}
+	store, err := backup.Open(context.Background(), "file://"+ts.MkAbs(args[0]), backup.Options{})
+	ts.Check(err)
+	began, err := time.Parse(time.DateTime, "2026-01-02 "+args[2])
+	ts.Check(err)
+	found := model.Findings{{Member: 1, State: model.DataState(args[1])}}
+	_, err = store.Review(context.Background(), model.Evidence{Cluster: 0xabc, Findings: found,
+		Compared: model.ComparisonReport{Cluster: 0xabc, Began: began, Revision: 9, Equal: found.In(model.DataEqual)}})
+	ts.Check(err)
 }
 
 func fakeNode(ts *testscript.TestScript, neg bool, args []string) {

@@ -34,6 +34,9 @@ EC2 has terminated all old members, and that no node has newer data. If a check 
 refuses the request and names the instance. A final backup contains all writes, so the nodes
 restore it on their own.
 
+The command says whether a comparison of the members has confirmed the backup. It passes over
+marked backups, whose data can be wrong. To restore one of them, name it with --snapshot.
+
 To give a group a copy of another cluster's data, add --other-cluster. The other cluster, its
 group and its backups stay as they are.
 
@@ -79,6 +82,7 @@ type recoverOutput struct {
 	// Snapshot is the backup that would be restored. It is missing if this node still has the
 	// cluster's data.
 	Snapshot backup.Snapshot `json:"snapshot,omitzero"`
+	alternatives
 	// Answer is the agent's answer. It is empty without --yes.
 	Answer string `json:"answer,omitempty"`
 }
@@ -102,6 +106,7 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 		if r.Snapshot, err = a.backupOf(ctx, cluster, s, o); err != nil {
 			return err
 		}
+		r.alternatives = a.alternativesTo(ctx, r.Snapshot, o.snapshot != "")
 		request.Kind, request.Snapshot, next = string(model.RestoreSnapshot), &r.Snapshot, "restore this backup"
 		request.Newest, request.OtherCluster = o.snapshot == "", o.otherCluster
 	}
@@ -109,6 +114,9 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 		return a.sayNoRecovery(r, s, o.json)
 	}
 	a.explainRecovery(r, s)
+	if !hasData {
+		a.explainChoice(r, o)
+	}
 	if o.abandon != "" {
 		a.ui.say("WARNING: The new cluster continues without %s. If these instances still run, they may accept writes, and these writes are lost. First make sure that no client reaches them.", clean(strings.ReplaceAll(o.abandon, ",", ", ")))
 	}
@@ -126,7 +134,6 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 		}
 		return a.ui.snapshot("text", r.Snapshot)
 	}
-	a.ui.warnIfCorrupt(r.Snapshot)
 	a.ui.say("Sending the request to the agent. This can take a minute.")
 	r.Answer, err = control.NewClient(o.socket).Submit(ctx, request)
 	if err != nil {
@@ -155,6 +162,7 @@ func (a *app) sayNoRecovery(r recoverOutput, s peer.Status, json bool) error {
 	case json:
 		return a.ui.json(r)
 	case r.Snapshot.Name != "":
+		a.ui.warnIfMarked(r.Snapshot)
 		return a.ui.snapshot("text", r.Snapshot)
 	}
 	return nil
@@ -245,7 +253,7 @@ func (a *app) backupOf(ctx context.Context, cluster model.ClusterID, s peer.Stat
 	default:
 		newest, err := store.Newest(ctx, cluster)
 		if err == nil && newest.Name == "" {
-			err = fmt.Errorf("there is no backup of cluster %s. If it has just replaced an older cluster, run 'quorumd backup list', and choose a backup of that cluster with --snapshot NAME --other-cluster", cluster)
+			err = noBackup(ctx, store, cluster)
 		}
 		return newest, err
 	}

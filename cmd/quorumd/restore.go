@@ -112,9 +112,7 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 	for _, m := range r.Contents.Members {
 		a.ui.say("  %s %s %s", m.ID, orUnknown(m.Name), clean(strings.Join(m.PeerURLs, ",")))
 	}
-	if len(r.Contents.Corrupt) > 0 {
-		a.ui.say("warning: the snapshot has a CORRUPT alarm, so its data can be wrong. The restore removes the alarm.")
-	}
+	a.ui.sayRestored(r.Backup, len(r.Contents.Corrupt) > 0)
 	a.ui.say("This node becomes the only member (%s, %s). If there is data in %s, it is archived.", r.Job.Name, r.Job.PeerURL, r.Job.Dirs.Data)
 	a.ui.say("Everything that was written after the snapshot is lost.")
 	if err := a.confirmRestore(ctx, o.Snapshot, yes); err != nil {

@@ -53,6 +53,8 @@ type Snapshot struct {
 	Cluster model.ClusterID
 	// Store has the snapshot if it is a backup. Otherwise it is nil.
 	Store *backup.Store
+	// Backup is the description in that store, or zero.
+	Backup backup.Snapshot
 
 	temporary *os.File // nil if Path is the operator's own file
 }
@@ -259,7 +261,7 @@ func (o *opener) fromBackup(ctx context.Context, storeURL, name, argument string
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{Path: pathOf(t.file), temporary: t.file, Cluster: b.Cluster, Store: store}
+	s := &Snapshot{Path: pathOf(t.file), temporary: t.file, Cluster: b.Cluster, Store: store, Backup: b}
 	s.Contents, err = rebuild.Verify(ctx, s.Path, true, nil) // Download has checked the checksum
 	return s, err
 }

@@ -1,0 +1,173 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Newest returns the snapshot of a cluster that has the most writes. It ignores marked snapshots. Of
+// two with the same data, it prefers a confirmed one. If there is no snapshot, the Name of the result
+// is empty.
+//
+// If a snapshot with a lower revision was made later, the Index of the result is 0. The cluster was
+// then possibly created again by hand with the same id, so its indexes cannot be compared.
+func (s *Store) Newest(ctx context.Context, cluster model.ClusterID) (Snapshot, error) {
+	found, err := s.filesOf(ctx, cluster)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	newest, err := s.newestOf(ctx, found)
+	return s.preferConfirmed(ctx, found, newest), err
+}
+
+// newestOf is like Newest, for the files of one cluster. It does not look for a confirmed snapshot.
+func (s *Store) newestOf(ctx context.Context, found []file) (Snapshot, error) {
+	found, err := s.withoutOlderLogs(ctx, found)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	newest, passed, err := s.firstUnmarked(ctx, found, s.byWrites(ctx, found), nil)
+	if err != nil || newest.Name == "" {
+		return Snapshot{}, err
+	}
+	if s.wentBack(ctx, found, newest) {
+		newest.Index = 0
+	}
+	// etcd has run again if there is a newer snapshot. A member with wrong data can have had too many
+	// revisions, so only its index shows that it is older.
+	ranAgain := func(m Snapshot) bool { return m.Index == 0 || m.Index >= newest.Index }
+	newest.Final = newest.Final && !slices.ContainsFunc(passed, ranAgain)
+	return newest, nil
+}
+
+// firstUnmarked returns the first snapshot in an order that has no mark, or zero, and the marked ones
+// before it. A snapshot also counts as marked if that follows from the findings.
+func (s *Store) firstUnmarked(ctx context.Context, found []file, order iter.Seq2[int, string], known model.Findings) (_ Snapshot, passed []Snapshot, _ error) {
+	confirmed := confirmedAmong(found)
+	for _, name := range order {
+		one, err := s.listed(ctx, name, confirmed)
+		switch one = one.Suspected(known, false); {
+		case len(passed) > 0 && errors.Is(err, fs.ErrNotExist): // an agent has just deleted this old backup
+		case err != nil:
+			return Snapshot{}, passed, err
+		case !one.Marked():
+			return one, passed, nil
+		default:
+			passed = append(passed, one)
+		}
+	}
+	return Snapshot{}, passed, nil
+}
+
+// preferConfirmed returns a confirmed snapshot with the data of the newest one, or else the newest one.
+func (s *Store) preferConfirmed(ctx context.Context, found []file, newest Snapshot) Snapshot {
+	if newest.Name == "" || newest.Confirmed || newest.Index == 0 || strings.HasPrefix(newest.Name, finalDir) {
+		return newest
+	}
+	name := s.newestConfirmed(ctx, found)
+	if name == "" || revisionOf(name) != revisionOf(newest.Name) {
+		return newest
+	}
+	// A recovery needs proof that the voters in the description are gone, so they must be the same, too.
+	if c, err := s.description(ctx, name); err == nil && c.Users.Same(newest.Users) && slices.Equal(c.Voters, newest.Voters) {
+		return c.confirmed()
+	}
+	return newest
+}
+
+// newestConfirmed returns the name of the confirmed snapshot with the most writes, or "".
+func (s *Store) newestConfirmed(ctx context.Context, found []file) string {
+	confirmed := confirmedAmong(found)
+	found = slices.DeleteFunc(slices.Clone(found), func(f file) bool {
+		name, _, _ := strings.Cut(f.name, ".")
+		return !confirmed[name]
+	})
+	for _, name := range s.byWrites(ctx, found) {
+		return name
+	}
+	return ""
+}
+
+// withoutOlderLogs removes the snapshots of stopped members if another stopped member had a newer
+// log. Such a snapshot can end with entries that the cluster has never committed. So the highest
+// revision does not show the newest one, but raft's rule does.
+func (s *Store) withoutOlderLogs(ctx context.Context, found []file) ([]file, error) {
+	names := slices.DeleteFunc(completeSnapshots(found, false), func(name string) bool { return !strings.HasPrefix(name, finalDir) })
+	if len(names) < 2 {
+		return found, nil
+	}
+	var best Snapshot
+	confirmed := confirmedAmong(found)
+	compared := map[string]bool{}
+	for _, name := range names {
+		one, err := s.listed(ctx, name, confirmed)
+		if err != nil {
+			return nil, err
+		}
+		if one.Term == 0 || one.Marked() {
+			continue
+		}
+		compared[name+manifestSuffix] = true
+		if c := one.logEnd().Compare(best.logEnd()); c > 0 || c == 0 && one.Final {
+			best = one
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(found), func(f file) bool { return compared[f.name] && f.name != best.Name+manifestSuffix }), nil
+}
+
+// wentBack reports whether the last snapshot without a mark possibly began after the first one, but has a
+// lower revision. Two uploads can overlap, so it is not enough that the snapshot was stored later. A
+// stopped member can have old data.
+func (s *Store) wentBack(ctx context.Context, found []file, first Snapshot) bool {
+	byTime := completeSnapshots(found, true)
+	later := byTime[:slices.Index(byTime, first.Name)]
+	second, _, err := s.firstUnmarked(ctx, found, slices.All(later), nil)
+	return err != nil || second.Name != "" && second.Term == 0 && max(second.Revision, 1) < first.Revision && !second.Time.Before(first.Time)
+}
+
+// Latest is the end of a cluster's series of snapshots. A snapshot that does not exist has no Name.
+type Latest struct {
+	// Good is the snapshot with the most writes that has no mark.
+	Good Snapshot
+	// Marked has the marked snapshots that were stored after all others, the last one first. Their
+	// revisions say nothing about that, because a member that has lost writes has lower ones.
+	Marked []Snapshot
+}
+
+// Latest returns the newest snapshots of a cluster. It also counts the marks that follow from the findings,
+// which the store possibly lacks so far.
+func (s *Store) Latest(ctx context.Context, cluster model.ClusterID, known model.Findings) (l Latest, err error) {
+	found, err := s.filesOf(ctx, cluster)
+	if err != nil {
+		return l, err
+	}
+	if l.Good, _, err = s.firstUnmarked(ctx, found, s.byWrites(ctx, found), known); err != nil {
+		return l, err
+	}
+	later := completeSnapshots(found, true)
+	if l.Good.Name != "" {
+		later = later[:slices.Index(later, l.Good.Name)]
+	}
+	// Ignore the error, because a snapshot with fewer writes must not prevent the backups.
+	_, l.Marked, _ = s.firstUnmarked(ctx, found, slices.All(later), known)
+	return l, nil
+}
+
+// NewestConfirmed returns the confirmed snapshot of a cluster that has the most writes. If there is none,
+// the Name of the result is empty.
+func (s *Store) NewestConfirmed(ctx context.Context, cluster model.ClusterID) (Snapshot, error) {
+	found, err := s.filesOf(ctx, cluster)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	if name := s.newestConfirmed(ctx, found); name != "" {
+		return s.listed(ctx, name, confirmedAmong(found))
+	}
+	return Snapshot{}, nil
+}
