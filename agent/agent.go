@@ -69,6 +69,7 @@ type Agent struct {
 
 	ended   chan endedAction // receives the outcome of the running action; capacity 1
 	tasks   tasks
+	review  review
 	ports   portHistory                           // only the observer of the local etcd uses it
 	waiting map[string]chan<- model.AnswerRequest // where to send the answer, by request id; guarded by facts.mu
 	status  *throttle                             // sends the status that systemd shows
@@ -104,6 +105,7 @@ func New(opts Options, deps Deps) *Agent {
 		ended:   make(chan endedAction, 1),
 		waiting: make(map[string]chan<- model.AnswerRequest),
 		tasks:   tasks{running: make(map[model.Task]context.CancelCauseFunc)},
+		review:  review{due: newSignal(), backupDue: newSignal()},
 		cluster: model.ClusterOK,
 	}
 	if deps.Backups != nil {
@@ -153,6 +155,9 @@ func (a *Agent) Run(until context.Context) error {
 	g.Go(func() error { a.watchCluster(ctx); return nil })
 	for s, w := range a.deps.RebootSources {
 		g.Go(func() error { a.observeRebootSource(ctx, s, w); return nil })
+	}
+	if a.deps.ReviewBackups != nil {
+		g.Go(func() error { a.reviewBackups(ctx); return nil })
 	}
 	if a.deps.Machine != nil {
 		g.Go(func() error { a.watchLogin(ctx); return nil })
@@ -244,6 +249,7 @@ func (a *Agent) runPass(ctx context.Context) time.Time {
 	p := &Pass{Seq: a.seq, At: began, View: v, Decision: d}
 	a.published.Store(p)
 	a.avoidWrongMembers(p)
+	a.review.notice(d.Evidence)
 	a.history.addChanges(p)
 	changed := a.logChanges(p, w.Changed)
 	took := a.now().Sub(began)

@@ -42,7 +42,12 @@ type LastBackup struct {
 // responsible node can change every few seconds, so no upload would finish otherwise. Only the
 // agent's shutdown (agentCtx) cancels an upload.
 func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup) {
+	var sooner signal
+	if !task.Once() {
+		sooner = a.review.backupDue
+	}
 	for taskCtx.Err() == nil {
+		sooner.clear()
 		began := a.now()
 		last, err := a.deps.Backups.Backup(agentCtx, task)
 		if agentCtx.Err() != nil {
@@ -57,6 +62,7 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 			}
 		})
 		a.metrics.backups.update(last, err)
+		a.review.due.raise() // a comparison during the upload has missed this backup
 		if r.Failures == 1 && err != nil {
 			a.log.Warn("backup failed", "error", err)
 		}
@@ -70,6 +76,7 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 		select {
 		case <-taskCtx.Done():
 		case <-next:
+		case <-sooner:
 		}
 	}
 }
@@ -110,6 +117,7 @@ func (a *Agent) BackupMade(b LastBackup) {
 		a.facts.RecordOutcome(model.BackupKey(false), b.At, end, "", nil)
 		v.Backup = b.known(b.At, end)
 	})
+	a.review.due.raise()
 }
 
 // backupMetrics exist only if backups are configured, because otherwise an alert on the age of the

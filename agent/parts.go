@@ -26,6 +26,7 @@ type Deps struct {
 	Snapshot      Snapshotter
 	Backups       Backups         // nil if no backups are configured
 	PruneBackups  BackupPruner    // nil if all backups stay
+	ReviewBackups BackupReviewer  // nil if no backups are configured
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
 	Machine       Machine
 	RebootSources map[model.RebootSource]RebootWatcher // the configured sources

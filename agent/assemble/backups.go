@@ -2,6 +2,7 @@ package assemble
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -32,7 +33,8 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 		return err
 	}
 	b := &member.Backups{Store: store, Client: p.client, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
-	all.Backups = b
+	b.Findings = n.findings
+	all.Backups, all.ReviewBackups = b, b.Review
 	if b.Keep = backup.Retention(c.Keep); b.Keep.On() {
 		all.PruneBackups = b.Prune
 	}
@@ -40,17 +42,31 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	return nil
 }
 
+// published returns the agent's newest decision, or nil before the first one.
+func (n *node) published() *agent.Pass {
+	if loop := n.loop.Load(); loop != nil {
+		return loop.Published()
+	}
+	return nil
+}
+
 // view returns a function that reads the observations on which the agent's newest decision is
 // based.
 func (n *node) view(self model.Self) func() model.View {
 	return func() model.View {
-		if loop := n.loop.Load(); loop != nil {
-			if p := loop.Published(); p != nil {
-				return p.View
-			}
+		if p := n.published(); p != nil {
+			return p.View
 		}
 		return model.View{Self: self}
 	}
+}
+
+// findings returns what the agent's newest decision knows about the data in backups.
+func (n *node) findings() model.Findings {
+	if p := n.published(); p != nil {
+		return p.Decision.Evidence.Findings
+	}
+	return nil
 }
 
 // makeBackup uploads a backup for an operator (quorumd backup now).
@@ -61,10 +77,13 @@ func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64))
 		return backup.Snapshot{}, control.Refusal{Text: "this node is a worker and runs no etcd; run the command on a member"}
 	case n.cfg.Backup.URL == "":
 		return backup.Snapshot{}, control.Refusal{Text: "no backup URL is configured: set backup.url in quorumd.yaml and run 'systemctl restart quorumd'"}
-	case b == nil:
+	case b == nil, n.published() == nil: // only a decision shows whether the data is known to be wrong
 		return backup.Snapshot{}, errTooEarly
 	}
 	s, err := b.Upload(ctx, progress)
+	if wrong := (member.WrongDataError{}); errors.As(err, &wrong) {
+		return s, control.Refusal{Text: wrong.Error()}
+	}
 	if err != nil {
 		return s, fmt.Errorf("back up this node's member: %w", err)
 	}
