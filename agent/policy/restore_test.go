@@ -42,6 +42,7 @@ func TestRestoreNewest(t *testing.T) {
 			cfg.BackupEvery, v.Store = 0, model.Fact[model.History]{}
 		}, "backup.url is not set"},
 		{"no backup", model.RestoreFinal, model.Observed(model.History{}, t0), nil, "backup.url has no backup of it"},
+		{"only marked backups", model.RestoreNewest, model.Observed(model.History{9: {LastBackup: t0}}, t0), nil, "all its backups are marked"},
 		{"the agent has not looked for a backup yet", model.RestoreFinal, model.Fact[model.History]{}, nil, "reading the backup store"},
 		{"the backup store cannot be read", model.RestoreFinal, model.Fact[model.History]{Err: "denied"}, nil, "cannot read the backup store: denied"},
 		{"the backup store cannot be read any more", model.RestoreFinal, storeWith(final), func(_ *model.Config, _ *model.State, v *model.View) { v.Store.Err = "denied" }, "cannot read the backup store: denied"},

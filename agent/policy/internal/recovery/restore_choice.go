@@ -71,6 +71,9 @@ func AskForBackup(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 	case c.Elsewhere != "":
 		return witness.AskOperator(p, model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
 			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", model.DiscardCommand)
+	case c.backup.Name == "" && !p.View.Store.Value[c.lost].LastBackup.IsZero():
+		return witness.AskOperator(p, model.ClusterMissing, cause+", and all its backups are marked, so their data can be wrong",
+			"If all members are lost, restore one with 'quorumd recover --snapshot NAME'. To see the names, run", "quorumd backup list")
 	case c.backup.Name == "":
 		lacks := ", and backup.url has no backup of it"
 		if !p.Config.Backups() {
