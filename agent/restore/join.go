@@ -53,12 +53,16 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 	return r.checkReplaced(ctx, data)
 }
 
+// whatInsteadOfJoin is the advice if there is no restored cluster to join.
+const whatInsteadOfJoin = `if the cluster works, and only this node's data is damaged, run "` + model.RejoinCommand + `"; ` +
+	`to restore the cluster, first run "quorumd restore SNAPSHOT" on one node`
+
 // checkReplaced checks that a restored cluster has replaced the cluster of this node's data. The
 // group's tag must name the restored cluster, and one of its members must serve. The tag alone is
 // not enough, because operators sometimes edit it.
 func (r *Restore) checkReplaced(ctx context.Context, data model.Data) error {
 	if !data.Empty && (r.group.ClusterTag == "" || data.Cluster.String() == r.group.ClusterTag) {
-		return fmt.Errorf("this node's data is from cluster %s, which no restored cluster has replaced: first run \"quorumd restore SNAPSHOT\" on one node", data.Cluster)
+		return fmt.Errorf("this node's data is from cluster %s, which no restored cluster has replaced: %s", data.Cluster, whatInsteadOfJoin)
 	}
 	client, err := r.client()
 	if err != nil {

@@ -210,8 +210,8 @@ func (r *Restore) chooseCluster(data model.Data, serves func(clientURL string) m
 	slices.Sort(found)
 	switch {
 	case len(found) == 0:
-		return errors.New("no other node of the list serves a cluster that this node could join instead of its own: " +
-			"first run \"quorumd restore SNAPSHOT\" on one node, and check there that etcd and the agent run")
+		return errors.New("no other node of the list serves a cluster that this node could join instead of its own: " + whatInsteadOfJoin +
+			", and check there that etcd and the agent run")
 	case len(found) > 1:
 		return fmt.Errorf("the clusters %s and %s both serve: run '%s' on the nodes of the wrong one, and repeat this command", found[0], found[1], r.stopCommand())
 	case own != 0 && !all.HasReplaced(own) && serves(r.self.ClientURL) == own:

@@ -129,7 +129,7 @@ func TestChooseCluster(t *testing.T) {
 	}{
 		"b has restored":                  {fenceOf(1), fenceOf(2, 1), fenceOf(1), serving{"a": 1, "b": 2, "c": 1}, "{2 [1]}"},
 		"a new node":                      {model.Fence{}, fenceOf(2, 1), fenceOf(1), serving{"b": 2, "c": 1}, "{2 [1]}"},
-		"no restore":                      {fenceOf(1), fenceOf(1), fenceOf(1), serving{"b": 1}, "first run"},
+		"no restore":                      {fenceOf(1), fenceOf(1), fenceOf(1), serving{"b": 1}, "quorumd rejoin"},
 		"the restored cluster is down":    {fenceOf(1), fenceOf(2, 1), fenceOf(1), nil, "first run"},
 		"the fence never moves back":      {fenceOf(2, 1), fenceOf(1), fenceOf(1), serving{"b": 1}, "first run"},
 		"two successors":                  {fenceOf(1, 1), fenceOf(2, 1), fenceOf(3, 1), serving{"b": 2, "c": 3}, "2 and 3 both serve"},
