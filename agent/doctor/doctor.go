@@ -206,7 +206,7 @@ var fatalWarnings = []string{
 	string(model.ListUnavailable), string(model.ListDiffers), string(model.ClusterReplaced), string(model.GroupUnavailable),
 	model.WarnNoTerminateHook, model.WarnShortHook, model.WarnTagConflict, model.WarnDetached,
 	model.WarnCorruptAlarm, model.WarnCertificateInvalid, model.WarnLowDiskSpace, model.WarnBackupFailing,
-	model.WarnBackupLate, model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.WarnCertificateRejected,
+	model.WarnBackupLate, model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.WarnCertificateRejected, string(model.DataDiffers),
 }
 
 // isFailure reports whether a warning counts as a failure. A certificate that expires soon is only
