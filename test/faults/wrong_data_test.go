@@ -45,6 +45,9 @@ func wrongDataSuites() []suite {
 			{name: "a wrong value on the leader, so the alarm names a follower", within: within, run: alarmNamesFollower},
 			{name: "the member removed by hand", within: within, run: alarmOutlivesMember},
 		}},
+		{name: "wrong data and a recovery", waits: true, cfg: etcdChecks, scenarios: []scenario{
+			{name: "only the follower that the alarm names survives", within: 2 * within, run: namedFollowerSurvives},
+		}},
 		{name: "no false difference", waits: true, cfg: soakFleet, scenarios: []scenario{
 			{name: "writes, deletes, compactions, kills, and an upgrade from 3.5 to 3.7", within: *soak + 8*time.Minute, run: noFalseDifference},
 		}},
@@ -337,4 +340,27 @@ func alarmOutlivesMember(w *world) error {
 		return err
 	}))
 	return w.awaitRepair(h)
+}
+
+// namedFollowerSurvives loses the wrong leader and one follower during the alarm. The survivor's data has an
+// alarm that names its own member, but the majority has confirmed that data.
+func namedFollowerSurvives(w *world) error {
+	w.writePrecious()
+	leader := w.Host(get(w.Leader(w.ctx)))
+	members := get(w.Members(w.ctx))
+	w.changeValue(leader, wrongValue)
+	named := w.awaitAlarm()
+	var lost []string
+	for _, h := range w.Hosts() {
+		must(w.awaitAdvice(h, `the data of `+leader.ID+` differs`))
+		if members[h.ID].ID != named {
+			lost = append(lost, h.ID)
+		}
+	}
+	if len(lost) != 2 || !slices.Contains(lost, leader.ID) {
+		return fmt.Errorf("the alarm names the member %x, want a follower", named)
+	}
+	must(errors.Join(w.PowerOff(lost[0]), w.PowerOff(lost[1])))
+	must(w.awaitRecovery(lost...))
+	return w.awaitRepair()
 }

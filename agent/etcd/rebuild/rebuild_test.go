@@ -319,6 +319,11 @@ func TestCorrupt(t *testing.T) {
 		if kept := data.Cluster == old.Cluster; kept != (want != nil) {
 			t.Errorf("after a CORRUPT alarm of member %s, the node has its old data: %t, want the opposite", of, kept)
 		}
+		if job.Confirmed = true; of == old.Member {
+			if err := Run(ctx, job, func(string) {}); err != nil {
+				t.Errorf("Run returned %v for data that a majority has confirmed, want no error", err)
+			}
+		}
 	}
 }
 
