@@ -48,6 +48,9 @@ func wrongDataSuites() []suite {
 		{name: "wrong data and a recovery", waits: true, cfg: etcdChecks, scenarios: []scenario{
 			{name: "only the follower that the alarm names survives", within: 2 * within, run: namedFollowerSurvives},
 		}},
+		{name: "wrong data in a backup", waits: true, cfg: copiesFile(), scenarios: []scenario{
+			{name: "a backup of a wrong member, and all nodes lost", within: within, run: wrongBackup},
+		}},
 		{name: "no false difference", waits: true, cfg: soakFleet, scenarios: []scenario{
 			{name: "writes, deletes, compactions, kills, and an upgrade from 3.5 to 3.7", within: *soak + 8*time.Minute, run: noFalseDifference},
 		}},
@@ -362,5 +365,37 @@ func namedFollowerSurvives(w *world) error {
 	}
 	must(errors.Join(w.PowerOff(lost[0]), w.PowerOff(lost[1])))
 	must(w.awaitRecovery(lost...))
+	return w.awaitRepair()
+}
+
+// wrongBackup makes a backup on a wrong member before any comparison has shown the difference. That backup
+// must get a mark, and a recovery must take another one.
+func wrongBackup(w *world) error {
+	w.writePrecious()
+	followers, _ := w.followers()
+	right, wrong := w.Host(followers[0]), w.Host(followers[1])
+	w.changeValue(wrong, wrongValue)
+	name := regexp.MustCompile(`snapshots/\S+`).FindString(get(w.quorumd(wrong, "backup", "now")))
+	w.exits(5, right, "verify")
+	marked := regexp.MustCompile(`(?m)^` + name + ` .* marked `)
+	must(w.await("a mark on "+name+", and a newer backup", func() error {
+		list, err := w.command(right, "backup", "list")
+		if rows := strings.Split(list, "\n"); err == nil && (!marked.MatchString(list) || strings.Contains(rows[1], " marked ")) {
+			err = errors.New(list)
+		}
+		return err
+	}))
+	if out := w.exits(1, right, "backup", "verify", name); !strings.Contains(out, "is marked") {
+		return fmt.Errorf("quorumd backup verify does not say why it fails:\n%s", out)
+	}
+	must(w.awaitAdvice(wrong, `the data of `+wrong.ID+` differs`))
+	w.exits(4, wrong, "backup", "now")
+	w.writer.Stop()
+	nodes := w.loseAll()
+	w.AllowNewCluster()
+	if out := get(w.runRecover(nodes[0])); !strings.Contains(out, "The backup is ") || strings.Contains(out, name+"\n") {
+		return fmt.Errorf("want another backup than %s, and what is known about it:\n%s", name, out)
+	}
+	w.startWriter()
 	return w.awaitRepair()
 }
