@@ -45,7 +45,8 @@ func (a *agent) backUpRegularly(d model.Backup, runs func() bool) {
 		case uploadsFail:
 			err = errUpload
 		default:
-			store.add(c, c.committed(a.w.now), false, now)
+			a.reportUse("a backup")
+			store.add(c, c.committed(a.w.now), m.copy(), false, now)
 			a.View.Backup, err = model.KnownBackup{Cluster: c.id, Taken: now, Current: now}, nil
 			a.w.touch(model.SourcePeers)
 		}

@@ -27,6 +27,7 @@ const (
 	// RemovalJustified requires that agents remove a voter only if its instance is terminating or
 	// terminated, or if the voter has lost its data, or if the voter does not serve and its group has
 	// discarded the instance. After a permanent loss of the quorum, the instance must be terminated.
+	// RepairJustified has the rules for a node that removes its own voter to join again.
 	RemovalJustified Invariant = "RemovalJustified"
 	// OneDisrupted requires that a healthy voter is disrupted only while its node holds the lock,
 	// marked as in progress.
@@ -119,6 +120,7 @@ type Checker struct {
 	lost        bool // the current cluster has lost its quorum permanently
 	broken      []Violation
 	election    electionSeen
+	data        dataSeen
 	static      *staticSeen  // nil on AWS
 	desired     history[int] // the desired capacity that AWS shows
 	// leaving has the instances that AWS shows as terminating.
@@ -154,6 +156,7 @@ type instanceSeen struct {
 func NewChecker(cfg model.Config) *Checker {
 	return &Checker{
 		cfg:         cfg,
+		data:        dataSeen{differed: make(map[model.MemberID]bool)},
 		clusters:    make(map[model.ClusterID]*clusterSeen),
 		instances:   make(map[model.InstanceID]*instanceSeen),
 		replaced:    make(map[model.ClusterID]bool),
@@ -258,6 +261,7 @@ func (c *Checker) instance(id model.InstanceID) *instanceSeen {
 
 func (e ClusterIs) check(c *Checker, at time.Duration) {
 	c.leaderIs(at, e)
+	c.noteCopies(e)
 	if c.succeededBy[e.ID] != 0 {
 		return
 	}

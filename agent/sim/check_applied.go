@@ -32,6 +32,7 @@ func (e Applied) check(c *Checker, at time.Duration) {
 		c.removed(at, e, a)
 	case model.AddLearner:
 		c.added(at, e)
+		c.addedNextToDifference(at, e)
 	case model.Promote:
 		c.promoted(at, e, a)
 	case model.CompleteHook:
@@ -41,6 +42,8 @@ func (e Applied) check(c *Checker, at time.Duration) {
 		c.defragmentedOffline(at, e, a)
 	case model.EndNoSpace:
 		c.alarmEnded(at, e)
+	case model.EndCorruptAlarm:
+		c.corruptAlarmEnded(at, e)
 	case model.ReleaseLock:
 		c.released(at, e, a)
 	case model.ArchiveData:

@@ -14,6 +14,7 @@ func (c *Checker) removed(at time.Duration, e Applied, a model.RemoveMember) {
 		return // the member was already removed, or is a learner
 	}
 	c.removalJustified(at, e, s, m)
+	c.removedOwnCopy(at, e, s, m)
 	c.removedWithQuorum(at, e, s, m)
 	c.removedUnderLock(at, e, s, m)
 }
@@ -34,7 +35,11 @@ func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, 
 	wiped := m.Instance == e.Instance && e.Wiped
 	probed := e.window(at, c.cfg.StaleAfter)
 	discarded := e.Discarded && (s.wasDown(probed, m.ID) || c.cuts[[2]model.InstanceID{e.Instance, m.Instance}].sometime(probed, isTrue))
-	if !terminating && !wiped && !discarded && !s.wasLearner(c.fresh(at, e), m.ID) {
+	switch {
+	case terminating, wiped, discarded, s.wasLearner(c.fresh(at, e), m.ID):
+	case m.Instance == e.Instance:
+		c.repaired(at, e, s, m)
+	default:
 		c.fail(at, RemovalJustified, "%s removed %s of %s, which is neither leaving nor terminated", e.Instance, m.ID, m.Instance)
 	}
 }

@@ -14,8 +14,8 @@ const (
 // Class returns the invariant's class. An invariant that is not listed here is a safety invariant.
 func (i Invariant) Class() Class {
 	switch i {
-	case AlarmEnded, BackupsContinue, Converges, DeadLearnerRemoved, FewActions, FreeLockAcquired, HookInTime, LossUnavoidable,
-		QuietAfterLoss, Recovers, RefusedReleasesSlot, ReplacedStopped, StartedAgain:
+	case AlarmEnded, BackupsContinue, Converges, CorruptAlarmEnded, DeadLearnerRemoved, FewActions, FreeLockAcquired, HookInTime, LossUnavoidable,
+		QuietAfterLoss, Recovers, RefusedReleasesSlot, ReplacedStopped, StartedAgain, WrongVoterRepaired:
 		return Progress
 	}
 	return Safety

@@ -26,6 +26,13 @@ type hashFaults struct {
 	hangsUntil time.Duration
 	// falseNext reports whether the next hash is false, although the data has not changed.
 	falseNext bool
+	// wasFalse reports whether the member has had that fault. Two false hashes would confirm each other.
+	wasFalse bool
+}
+
+// disturbed reports whether one of the faults has lasted beyond a given time.
+func (h hashFaults) disturbed(since time.Duration) bool {
+	return max(h.slowUntil, h.failsUntil, h.behindUntil, h.hangsUntil) > since
 }
 
 // comparison is a running [model.CompareData]. It has the same steps as package etcd.
@@ -38,7 +45,8 @@ type comparison struct {
 	attempts int
 	began    time.Duration
 	// copies has the true data of each voter that has reported its true hash.
-	copies map[model.MemberID]Copy
+	copies       map[model.MemberID]Copy
+	hasFalseHash bool
 }
 
 // compareData runs the task, and gives its result to the next decision.
@@ -144,7 +152,7 @@ func (c *comparison) hash(h *model.MemberHash) time.Duration {
 	h.Hash += uint32(h.Compacted) << 8
 	if host.hashes.falseNext {
 		host.logf("reports a false hash")
-		host.hashes.falseNext, h.Hash = false, w.data.rng.Uint32()
+		host.hashes.falseNext, c.hasFalseHash, h.Hash = false, true, w.data.rng.Uint32()
 	} else {
 		c.copies[h.Member] = host.copy()
 	}
@@ -174,6 +182,7 @@ func (c *comparison) end() {
 	}
 	c.after(max(longest, c.a.m.hashes.hangsUntil-c.a.w.now), func() {
 		c.Ended = c.a.m.clock()
+		c.a.noteResult(c)
 		c.done(c)
 	})
 }
@@ -183,6 +192,7 @@ func (a *agent) publishVerify(r model.VerifyReport, now time.Time) {
 	r.Own = r.Own.Rebased(time.Time{}, now)
 	was := a.verify
 	a.verify = r
+	a.reportFindings(was.Findings, r.Findings)
 	if was.Comparing != r.Comparing || was.Rejoins != r.Rejoins || !was.Own.Ended.Equal(r.Own.Ended) || !slices.Equal(was.Findings, r.Findings) {
 		a.w.touch(model.SourcePeers)
 	}

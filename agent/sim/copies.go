@@ -39,6 +39,13 @@ func (m *machine) copy() Copy {
 	return Copy{}
 }
 
+// underAlarm reports whether the alarm CORRUPT is for this machine's member, or for all members. Package
+// rebuild refuses such data, unless a majority has confirmed it.
+func (m *machine) underAlarm() bool {
+	alarm := m.cluster().corrupt
+	return alarm.names(0) || alarm.names(m.disk.data.member)
+}
+
 // setCopy changes the data of a member.
 func (c *cluster) setCopy(id model.MemberID, is Copy) {
 	c.copies[id] = is

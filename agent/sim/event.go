@@ -67,6 +67,13 @@ type Applied struct {
 	Via   model.ClusterID
 	// StillListed reports whether the cluster of the instance's data still has its member.
 	StillListed bool
+	// Known has the differences of the data that the agent had been shown when it decided.
+	Known evidence
+	// Uncompared reports whether the instance was terminating then, and the agent had received no comparison
+	// that began during the termination.
+	Uncompared bool
+	// RejoinRequested reports whether an operator has run quorumd rejoin for the member in Data.
+	RejoinRequested bool
 }
 
 // ClusterIs reports the true state of a cluster after a change.

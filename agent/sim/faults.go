@@ -169,6 +169,7 @@ func (w *world) scenario() {
 	w.scheduleOutages()
 	w.schedulePauses()
 	w.scheduleFullDatabases()
+	w.scheduleDataFaults()
 	w.at(w.opt.Length, w.heal)
 }
 

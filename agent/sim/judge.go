@@ -179,6 +179,9 @@ func (w *world) memberProblems(c *cluster) (out []string) {
 			bad("member %s (%s) does not serve", m.id, m.name)
 		}
 	}
+	if c.votersDiffer() || c.corrupt.active {
+		bad("the voters' data differs: %t; the alarm CORRUPT is active: %t", c.votersDiffer(), c.corrupt.active)
+	}
 	for _, h := range c.lock.holders {
 		bad("%s holds the lock (%s, %s)", h.Instance, h.Reason, h.Phase)
 	}

@@ -56,6 +56,9 @@ type agent struct {
 	space model.SpaceReport
 	// verify is the report about comparisons in the last decision, with times by the machine's clock.
 	verify model.VerifyReport
+	// summary is what quorumd status shows after the last decision.
+	summary  model.Summary
+	informed informed
 	// halt stops the real agent that runs instead of this simulated one in TestRealAgents.
 	halt func()
 }
@@ -83,6 +86,9 @@ func (m *machine) startAgent() {
 	a := &agent{Core: core.New(cfg, time.Second, self, m.disk.record, m.clock()), w: m.w, m: m, alive: true,
 		tasks: map[model.Task]int{}, queued: map[bool]*cluster{}, calmActions: map[string]int{}, answers: map[string]func(model.AnswerRequest, bool){}}
 	a.Next, a.requests = a.decide, map[string]model.RequestKind{}
+	if m.disk.record.Instance == m.id {
+		a.informed.received = m.disk.evidence
+	}
 	m.lowestSkew = min(m.lowestSkew, m.skew)
 	m.agent, m.agentStarted = a, m.w.now
 	for s := range m.rebootSignals() {
@@ -159,8 +165,10 @@ func (a *agent) pass() {
 	if a.w.opt.Variant != nil && a.w.opt.Variant.View != nil {
 		a.w.opt.Variant.View(a.w.cfg, &v)
 	}
+	a.noteDecision()
 	w := a.Pass(v)
 	d := w.Decision
+	a.summary = d.Summary
 	if a.space != d.Space {
 		a.space = d.Space
 		a.w.touch(model.SourcePeers)

@@ -87,6 +87,8 @@ type disk struct {
 	// rebootRequests counts the reboots that operators have requested from the agent with this disk.
 	rebootRequests int
 	files          nodeFiles
+	// evidence has the differences that an agent has had the time to save.
+	evidence evidence
 }
 
 // data is etcd's data directory.

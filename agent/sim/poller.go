@@ -158,7 +158,7 @@ func (a *agent) poll(s model.Source, gen int) {
 	}
 	p.scheduled, p.busy, p.dirty = false, true, false
 	p.last, p.polled = a.w.now, true
-	store := a.observe(s)
+	store, keepEvidence := a.observe(s), a.readEvidence(s)
 	done := func() {
 		if !a.alive {
 			return
@@ -166,6 +166,7 @@ func (a *agent) poll(s model.Source, gen int) {
 		p.busy = false
 		changed := store()
 		a.forgetHidden(s)
+		keepEvidence()
 		if changed || p.force {
 			p.force = p.dirty && p.force
 			a.schedulePass()

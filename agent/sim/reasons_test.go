@@ -18,7 +18,6 @@ var unreached = map[model.Reason]string{
 	model.RebootSourceUnavailable:  "reboot sources always respond",
 	model.DateExcluded:             "no world excludes dates",
 	model.ForceElectionDisabled:    "forced elections are enabled in every world",
-	model.CorruptAlarm:             "data is never corrupt",
 	model.EndsWithoutBackup:        "only TestRestore keeps a group at zero",
 	model.AwaitNameExpiry:          "no world has a DNS name for clients",
 	model.WritingName:              "no world has a DNS name for clients",

@@ -76,14 +76,17 @@ func (m *machine) buildSuccessor(act model.BuildSuccessor) error {
 		return errOlderLog
 	case !m.w.etcds.secret && m.cluster().refuses(m.version) != "":
 		return errOlderEtcd
+	case !act.Confirmed && m.underAlarm():
+		return errCorrupt
 	}
-	m.formSuccessor(m.cluster(), m.disk.data.index, m.diskRevision(), act)
+	m.agent.reportUse("a new cluster")
+	m.formSuccessor(m.cluster(), m.disk.data.index, m.diskRevision(), m.copy(), act)
 	return nil
 }
 
 // formSuccessor creates a new cluster with the keys of an old cluster, up to a log index and a
 // revision. It replaces the data on this machine with that of the new cluster.
-func (m *machine) formSuccessor(old *cluster, index uint64, revision int64, act model.BuildSuccessor) *cluster {
+func (m *machine) formSuccessor(old *cluster, index uint64, revision int64, from Copy, act model.BuildSuccessor) *cluster {
 	next := m.w.form([]model.InitialMember{{Name: string(m.id), PeerURL: act.PeerURL}}, act.Token)
 	if old == next || m.disk.data.cluster == next.id {
 		return next
@@ -98,6 +101,7 @@ func (m *machine) formSuccessor(old *cluster, index uint64, revision int64, act 
 	}
 	me := next.members[0]
 	me.client, me.instance = m.clientURL(), m.id
+	next.copies[me.id] = Copy{Flaw: from.Flaw} // the new cluster has revisions of its own
 	next.changed()
 	m.disk.data = data{member: me.id, cluster: next.id, index: next.index, started: true}
 	m.w.logf(m.id, "has the data of cluster %s, up to %d of %d", next.id, next.index, old.index)

@@ -185,7 +185,7 @@ func (w *world) snapshot() model.StoredSnapshot {
 		return all[store.rng.IntN(len(all))].StoredSnapshot
 	}
 	if c := w.cluster(id); c != nil {
-		return store.add(c, c.index, false, epoch.Add(w.now))
+		return store.add(c, c.index, Copy{}, false, epoch.Add(w.now))
 	}
 	return model.StoredSnapshot{Name: "none", Etcd: "3.5.0"}
 }
@@ -200,7 +200,7 @@ func (m *machine) restoreSnapshot(act model.BuildSuccessor) error {
 	if d := m.disk.data; d.cluster == b.of.id && d.index > b.Index {
 		m.w.check.fail(m.w.now, WriteKept, "%s replaces its log up to index %d with a backup up to index %d", m.id, d.index, b.Index)
 	}
-	next := m.formSuccessor(b.of, b.Index, b.revision, act)
+	next := m.formSuccessor(b.of, b.Index, b.revision, b.data, act)
 	if act.End != (model.LogEnd{}) {
 		return nil // this node is a survivor, so reportSuccessor reports the recovery
 	}

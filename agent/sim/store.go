@@ -34,6 +34,7 @@ type storedBackup struct {
 	of       *cluster
 	at       time.Duration // when the backup was stored
 	revision int64
+	data     Copy
 }
 
 // planBackups turns on backups in some of the worlds. It also chooses which backups new nodes
@@ -103,10 +104,11 @@ func (a *agent) endLastBackup(d model.Backup, began time.Time, runs func() bool)
 		err = errRunning
 	default:
 		if d.Final {
+			a.reportUse("the final backup")
 			a.recordOwnCluster(c)
 		}
 		index := m.snapshot().data.index
-		store.add(c, index, d.Final, began)
+		store.add(c, index, m.copy(), d.Final, began)
 		a.logf("stores a last backup of cluster %s (final: %t), up to %d of %d", c.id, d.Final, index, c.index)
 	}
 	r := a.RecordOutcome(d.Key(), began, m.clock(), "", err)
@@ -117,8 +119,8 @@ func (a *agent) endLastBackup(d model.Backup, began time.Time, runs func() bool)
 }
 
 // add stores a backup. The time taken is by the clock of the machine that made it.
-func (s *backupStore) add(c *cluster, index uint64, final bool, taken time.Time) model.StoredSnapshot {
-	b := storedBackup{of: c, at: s.w.now, revision: c.revisionAt(index)}
+func (s *backupStore) add(c *cluster, index uint64, data Copy, final bool, taken time.Time) model.StoredSnapshot {
+	b := storedBackup{of: c, at: s.w.now, revision: c.revisionAt(index), data: data}
 	b.Name, b.Etcd, b.Index, b.Final, b.Taken = fmt.Sprintf("snapshots/%s/%d", c.id, len(s.all)), c.minVersion.String(), index, final, taken
 	s.all = append(s.all, b)
 	s.w.touch(model.SourceStore)

@@ -122,7 +122,7 @@ func (w *world) addOriginal() {
 		w.backups.change(originalID, func(c *model.StoredCluster) {
 			c.Name, c.Group, c.Started = originalGroup, groupARN+originalGroup, epoch
 		})
-		w.backups.add(original, 1, true, epoch.Add(w.now))
+		w.backups.add(original, 1, Copy{}, true, epoch.Add(w.now))
 	}
 	w.tags.copied = true
 	w.touch(model.SourceRegion)

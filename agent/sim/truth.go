@@ -21,6 +21,7 @@ func (a *agent) newCall(act model.Action) *call {
 		}
 	}
 	c := &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
+	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince
 	if in := a.w.cluster(v.Members.Value.Cluster); in != nil {
 		c.leader = in.leader
 	}
@@ -45,6 +46,7 @@ func (a *agent) applied(c *call) Applied {
 		Etcd: m.version, Secret: a.w.etcds.secret, Restarts: m.etcd.restarts, WrongEtcd: m.wrong.runs,
 		ClockAdvanced: m.skew - m.lowestSkew,
 	}
+	e.Known, e.Uncompared, e.RejoinRequested = c.known, c.uncompared, a.w.data.rejoins[d.member] > 0
 	e.PausedFor = a.pausedFor(c)
 	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
 	if i := m.group.find(m.id); i != nil {

@@ -1,0 +1,179 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// The invariants of members whose data differs. An agent knows a difference if two comparisons in a row
+// have shown it to that agent, or to one whose report it has read (evidence.go).
+const (
+	// WrongCopyUnused requires that no agent adds its learner while it knows that the leader's data
+	// differs. It also forbids a backup or a recovery from data that a majority is known to have outvoted.
+	WrongCopyUnused Invariant = "WrongCopyUnused"
+	// RepairJustified requires that a node that is not terminating removes its voter only for an operator,
+	// or if the repair is automatic and a majority of all voters has had other data.
+	RepairJustified Invariant = "RepairJustified"
+	// RightCopyKept requires that a node with time left does not remove its healthy voter if a voter that
+	// it knows to be wrong would then leave the right data without a majority.
+	RightCopyKept Invariant = "RightCopyKept"
+	// AccusedDiffers requires that an agent calls a member's data wrong only if a majority of all voters has
+	// had other data, and disputed only if another voter has.
+	AccusedDiffers Invariant = "AccusedDiffers"
+	// AlarmEndsWhenEqual requires that the agents end the alarm CORRUPT only if all voters have had the same
+	// data since it was raised.
+	AlarmEndsWhenEqual Invariant = "AlarmEndsWhenEqual"
+	// ComparedBeforeLeave requires that a terminating node with time left removes its healthy voter only
+	// after a comparison that began during its termination.
+	ComparedBeforeLeave Invariant = "ComparedBeforeLeave"
+	// OneRepair requires that a node does not remove its healthy voter for a repair while the node of the
+	// last repair is missing, and could join.
+	OneRepair Invariant = "OneRepair"
+	// WrongVoterRepaired requires that an automatic repair soon replaces the only wrong voter.
+	WrongVoterRepaired Invariant = "WrongVoterRepaired"
+	// CorruptAlarmEnded requires that the agents soon end the alarm CORRUPT if all voters have the same data.
+	CorruptAlarmEnded Invariant = "CorruptAlarmEnded"
+)
+
+// dataSeen is what a Checker knows about the members' data.
+type dataSeen struct {
+	// differed has the voters whose data has ever differed from that of another voter. The value reports
+	// whether a majority of all voters has had the same other data.
+	differed map[model.MemberID]bool
+	// repaired is the last instance that has removed its voter for a repair.
+	repaired model.InstanceID
+}
+
+// Accused reports that an agent begins to publish that a member's data is wrong, or else disputed.
+type Accused struct {
+	Instance model.InstanceID
+	Member   model.MemberID
+	Wrong    bool
+}
+
+// DataUsed reports that an agent makes a backup or a new cluster from the data of its member.
+type DataUsed struct {
+	Instance model.InstanceID
+	Member   model.MemberID
+	For      string
+	Known    evidence
+}
+
+func (e Accused) check(c *Checker, at time.Duration) {
+	switch outvoted, differed := c.data.differed[e.Member]; {
+	case !differed:
+		c.fail(at, AccusedDiffers, "%s reports a difference of member %s, whose data has always been that of all voters", e.Instance, e.Member)
+	case e.Wrong && !outvoted:
+		c.fail(at, AccusedDiffers, "%s calls the data of member %s wrong, although no majority has had other data", e.Instance, e.Member)
+	}
+}
+
+func (e DataUsed) check(c *Checker, at time.Duration) {
+	if e.Known.outvoted(e.Member) {
+		c.fail(at, WrongCopyUnused, "%s uses the data of member %s for %s, although it knows that a majority had other data", e.Instance, e.Member, e.For)
+	}
+}
+
+// allEqual reports whether all voters have the same data.
+func (e ClusterIs) allEqual() bool {
+	first := slices.IndexFunc(e.Members, func(m MemberIs) bool { return !m.Learner })
+	return !slices.ContainsFunc(e.Members, func(m MemberIs) bool { return !m.Learner && m.Copy != e.Members[first].Copy })
+}
+
+// noteCopies records which voters differ.
+func (c *Checker) noteCopies(e ClusterIs) {
+	if e.allEqual() {
+		return
+	}
+	voters, count := e.voters(), map[Copy]int{}
+	for _, m := range voters {
+		count[m.Copy]++
+	}
+	for _, m := range voters {
+		outvoted := slices.ContainsFunc(voters, func(o MemberIs) bool { return o.Copy != m.Copy && count[o.Copy] >= majority(len(voters)) })
+		c.data.differed[m.ID] = c.data.differed[m.ID] || outvoted
+	}
+}
+
+// wasCorrupt reports whether the alarm CORRUPT was active at some time in a window.
+func (s *clusterSeen) wasCorrupt(w window) bool {
+	return s.was(w, func(is ClusterIs) bool { return is.CorruptAlarm })
+}
+
+// addedNextToDifference checks from which leader a new learner gets its data.
+func (c *Checker) addedNextToDifference(at time.Duration, e Applied) {
+	if s := c.clusters[e.Via]; s != nil && e.Known.has(s.Leader) && !s.hadOtherLeader(c.fresh(at, e)) {
+		c.fail(at, WrongCopyUnused, "%s adds its learner, although it knows that the data of the leader %s differs", e.Instance, s.Leader)
+	}
+}
+
+// corruptAlarmEnded checks AlarmEndsWhenEqual, for the first alarm that the agent can have seen.
+func (c *Checker) corruptAlarmEnded(at time.Duration, e Applied) {
+	s := c.clusters[e.Via]
+	if s == nil || !s.CorruptAlarm {
+		return
+	}
+	w := c.fresh(at, e)
+	for _, p := range slices.Backward(s.past) {
+		if p.from < w.from && !p.is.CorruptAlarm {
+			break
+		}
+		w.from = min(w.from, p.from)
+	}
+	if !s.was(w, func(is ClusterIs) bool { return is.CorruptAlarm && is.allEqual() }) {
+		c.fail(at, AlarmEndsWhenEqual, "%s ends the alarm CORRUPT, although the voters' data has differed since it was raised", e.Instance)
+	}
+}
+
+// repaired checks the removal of a voter by its own node, which is not terminating and has its data.
+func (c *Checker) repaired(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
+	if !e.RejoinRequested && !(c.cfg.Verify.Repair && c.data.differed[m.ID]) {
+		c.fail(at, RepairJustified, "%s removes its voter %s without an operator; automatic repair: %t, a majority has had other data: %t", e.Instance, m.ID, c.cfg.Verify.Repair, c.data.differed[m.ID])
+	}
+	w, last := c.fresh(at, e), c.data.repaired
+	c.data.repaired = e.Instance
+	if last == "" || last == e.Instance || c.instance(last).Terminating || c.instance(last).Terminated {
+		return
+	}
+	// No node can join during an alarm, or while no majority decides.
+	cannotJoin := s.wasCorrupt(w) || e.RejoinRequested && !s.was(w, ClusterIs.hasMajority)
+	complete := s.was(w, func(is ClusterIs) bool {
+		_, back := is.voterOn(last)
+		return back || c.desired.sometime(e.window(at, groupAge), func(p period[int]) bool { return len(is.voters()) >= p.is })
+	})
+	if !complete && !cannotJoin && !s.wasDown(e.window(at, c.cfg.StaleAfter), m.ID) {
+		c.fail(at, OneRepair, "%s removes its voter %s for a repair, although %s has not joined again", e.Instance, m.ID, last)
+	}
+}
+
+// hasMajority reports whether a majority of all voters has the same data.
+func (e ClusterIs) hasMajority() bool {
+	voters, count := e.voters(), map[Copy]int{}
+	return slices.ContainsFunc(voters, func(m MemberIs) bool {
+		count[m.Copy]++
+		return count[m.Copy] >= majority(len(voters))
+	})
+}
+
+// removedOwnCopy checks that a node with time left has compared the data before it removes its healthy voter,
+// and that the cluster does not need that copy.
+func (c *Checker) removedOwnCopy(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
+	w := c.fresh(at, e)
+	healthy := !s.wasDown(w, m.ID) && !s.hadNoLeader(w) && !s.wasLearner(w, m.ID) && !e.Wiped
+	if m.Instance != e.Instance || !healthy || c.nearDeadline(at, e) {
+		return
+	}
+	if e.Uncompared && c.cfg.Verify.Every != 0 && !e.RejoinRequested {
+		c.fail(at, ComparedBeforeLeave, "%s removes its healthy voter %s without a comparison since its termination began", e.Instance, m.ID)
+	}
+	keepsMajority := s.was(w, func(is ClusterIs) bool {
+		rest := slices.DeleteFunc(is.voters(), func(o MemberIs) bool { return o.ID == m.ID })
+		right := slices.DeleteFunc(slices.Clone(rest), func(o MemberIs) bool { return e.Known.outvoted(o.ID) })
+		return len(right) >= majority(len(rest))
+	})
+	if outvoted := c.data.differed[m.ID]; !keepsMajority && !outvoted && m.Copy == (Copy{}) {
+		c.fail(at, RightCopyKept, "%s removes its voter %s, although the right data then has no majority, and it knows that", e.Instance, m.ID)
+	}
+}

@@ -1,0 +1,99 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// followDataAdvice runs quorumd status on one node from time to time, and does what it says about a
+// difference of the data, or about the alarm CORRUPT.
+func (w *world) followDataAdvice() {
+	w.after(w.between(5*time.Minute, 15*time.Minute), w.followDataAdvice)
+	c, m := w.current(), w.anyMachine()
+	if c == nil || m == nil || m.agent == nil || m.cluster() != c {
+		return
+	}
+	s := m.agent.summary
+	if s.Reason != model.DataDiffers && s.Reason != model.CorruptAlarm {
+		return
+	}
+	m.logf("advises: %s: %s", s.Do, s.Command)
+	switch s.Command {
+	case model.RejoinCommand:
+		w.namedIn(s.Do).rejoinOrReplace()
+	case model.VerifyCommand:
+		m.requestVerify()
+	case "etcdctl alarm disarm":
+		if c.leader != 0 {
+			c.endCorruptAlarm()
+		}
+	case "quorumd explain " + string(model.DataDiffers):
+		w.chooseCopy(c, m.agent.verify.Findings)
+	}
+}
+
+// namedIn returns the machine that a text names, or nil.
+func (w *world) namedIn(text string) *machine {
+	for word := range strings.FieldsSeq(text) {
+		if m := w.machine(model.InstanceID(strings.Trim(word, ".,:()"))); m != nil {
+			return m
+		}
+	}
+	return nil
+}
+
+// chooseCopy does the steps for a difference that no majority decides. The operator keeps the oldest copy,
+// and replaces another one. If all copies are wrong, the operator gives up the cluster.
+func (w *world) chooseCopy(c *cluster, found model.Findings) {
+	voters := slices.DeleteFunc(c.holders(), func(m *machine) bool { _, e := m.voter(); return e == nil })
+	disputed := slices.DeleteFunc(slices.Clone(voters), func(m *machine) bool { return found.Of(m.disk.data.member).State != model.DataDisputed })
+	switch {
+	case len(disputed) > 1:
+		slices.MaxFunc(disputed, func(a, b *machine) int { return a.copy().Flaw - b.copy().Flaw }).rejoinOrReplace()
+	case len(voters) == 0 || len(voters) < c.voters():
+	case slices.ContainsFunc(voters, func(m *machine) bool { return found.Of(m.disk.data.member).State != model.DataWrong }):
+	case w.static != nil:
+		w.restoreOn(voters[0])
+	default:
+		w.logf("", "an operator terminates all instances, because no right copy is left")
+		for _, m := range w.notTerminated() {
+			m.terminate()
+		}
+	}
+}
+
+// rejoinOrReplace runs quorumd rejoin. If the node could not join again, the operator replaces its instance.
+func (m *machine) rejoinOrReplace() {
+	m.requestRejoin(func(why model.Reason) {
+		if why == model.RequestRefused && m.name != "" {
+			m.w.groupTerminates(m)
+		}
+	})
+}
+
+// requestRejoin runs quorumd rejoin on a machine. The machine and the function refused can be nil.
+func (m *machine) requestRejoin(refused func(model.Reason)) {
+	if m == nil || m.agent == nil {
+		return
+	}
+	id, open := m.disk.data.member, m.w.data.rejoins
+	open[id]++
+	m.agent.submit(model.Request{Kind: model.RequestRejoin}, requestTimeout, func(ans model.AnswerRequest, ok bool) {
+		if !ok || ans.OK {
+			return
+		}
+		if open[id]--; refused != nil {
+			refused(ans.Reason)
+		}
+	})
+}
+
+// requestVerify runs quorumd verify on a machine, which can be nil.
+func (m *machine) requestVerify() {
+	if m != nil && m.agent != nil {
+		m.agent.submit(model.Request{Kind: model.RequestVerify}, requestTimeout, nil)
+	}
+}

@@ -1,0 +1,155 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+func withRepair(w *world) {
+	w.cfg.Verify.Repair = true
+	w.check.cfg = w.cfg
+}
+
+func withBackups(w *world) { w.cfg.BackupEvery = 15 * time.Minute }
+
+// find lets a value go wrong on each of the machines, and lets an operator compare the data.
+func (w *world) find(wrong ...*machine) {
+	for _, m := range wrong {
+		m.damage(0)
+	}
+	wrong[0].requestVerify()
+	w.wait(30 * time.Second)
+}
+
+// The scenes with members whose data differs.
+var (
+	followerIsWrong = scene{3, withBackups, func(w *world, all []*machine) { w.find(all[1]) }}
+	wrongDataWaits  = scene{3, withRepair, func(w *world, all []*machine) {
+		all[1].damage(0)
+		w.wait(90 * time.Minute)
+	}}
+	twoCopiesAreWrong = scene{3, withRepair, func(w *world, all []*machine) {
+		w.find(all[0], all[1])
+		w.group.resize(4)
+	}}
+	twoOfFiveAreWrong = scene{5, withRepair, func(w *world, all []*machine) {
+		w.plan.stuckLearner = 1
+		w.find(all[1], all[2])
+	}}
+	alarmNamesIntactFollower = scene{3, withRepair, func(w *world, all []*machine) {
+		all[0].damage(0)
+		w.current().checkData(false)
+	}}
+	alarmIsFalse = scene{3, nil, func(w *world, _ []*machine) {
+		w.current().raiseCorruptAlarm(0)
+		w.watchData()
+	}}
+	hashIsFalseOnce = scene{3, withRepair, func(_ *world, all []*machine) {
+		all[1].hashes.falseNext = true
+		all[0].requestVerify()
+	}}
+	followersOfWrongLeaderAreReplaced = scene{3, withRepair, func(w *world, all []*machine) {
+		all[0].damage(0)
+		w.groupTerminates(all[1])
+		w.groupTerminates(all[2])
+	}}
+	rightVoterLeaves = scene{3, nil, func(w *world, all []*machine) {
+		all[1].damage(0)
+		w.shrink(all[2])
+	}}
+	// The wrong survivor has the newest log, because the other one is cut off first.
+	wrongSurvivorHasNewestLog = scene{5, nil, func(w *world, all []*machine) {
+		w.find(all[1])
+		all[2].side = 1
+		w.sidesChanged()
+		w.wait(time.Minute)
+		lose(all[0], all[3], all[4])
+		w.rejoin(all[2])
+	}}
+)
+
+// TestWrongData checks that the cluster has only right data at the end of each scene, without an operator.
+func TestWrongData(t *testing.T) {
+	for _, c := range []struct {
+		name string
+		scene
+		opt Options
+		// replaced is how many of the first members must be missing at the end.
+		replaced int
+	}{
+		{"the regular comparison finds a wrong value", wrongDataWaits, Options{}, 1},
+		{"the leader loses writes", scene{3, withRepair, func(_ *world, all []*machine) { all[0].damage(3) }}, Options{}, 1},
+		{"both followers of a wrong leader are replaced", followersOfWrongLeaderAreReplaced, Options{}, 3},
+		{"the alarm names the intact follower", alarmNamesIntactFollower, Options{}, 1},
+		{"the alarm is false", alarmIsFalse, Options{}, 0},
+		{"one hash is false", hashIsFalseOnce, Options{}, 0},
+		{"two of five voters are wrong", scene{5, withRepair, func(w *world, all []*machine) { w.find(all[0], all[1]) }}, Options{}, 2},
+		{"three voters become one, and a wrong one leaves", scene{3, nil, func(w *world, all []*machine) {
+			all[0].damage(0)
+			w.shrink(all[1], all[0])
+		}}, Options{}, 2},
+		{"three voters become one, and the wrong one stays", scene{3, withRepair, func(w *world, all []*machine) {
+			all[0].damage(0)
+			w.shrink(all[1], all[2])
+		}}, Options{}, 3},
+		{"the group is scaled to zero and back", scene{3, nil, func(w *world, all []*machine) {
+			all[w.opt.Seed%3].damage(0)
+			w.zeroAndBack(3, 0)
+		}}, Options{Restore: true}, 3},
+		{"a wrong survivor has the newest log", wrongSurvivorHasNewestLog, Options{Recover: true}, 5},
+		{"a comparison hangs until the deadline", scene{3, nil, func(w *world, all []*machine) {
+			w.disturb(all[1], &all[1].hashes.hangsUntil, time.Hour)
+			w.shrink(all[1])
+			w.wait(time.Minute)
+			w.spotNotice(all[1])
+			w.wait(115 * time.Second)
+			all[0].crashAgent() // no other agent can remove the voter after the deadline
+			all[2].crashAgent()
+		}}, Options{}, 1},
+		{"an operator follows the advice", scene{3, nil, func(w *world, all []*machine) {
+			w.find(all[0])
+			w.followDataAdvice()
+		}}, Options{}, 1},
+		{"an operator chooses one of three copies", scene{3, withRepair, func(w *world, all []*machine) {
+			w.find(all[0], all[1])
+			w.followDataAdvice()
+			w.wait(30 * time.Minute)
+		}}, Options{}, 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			for seed := range uint64(6) {
+				var first []model.MemberID
+				s := c.scene
+				s.play = func(w *world, all []*machine) {
+					first = w.current().list.Voters()
+					c.play(w, all)
+				}
+				c.opt.Seed = seed * 6 // with this seed, new nodes restore a final backup
+				w := s.run(c.opt)
+				w.checkLeader(t, 0)
+				w.checkRightData(t, first, c.replaced)
+			}
+		})
+	}
+}
+
+// checkRightData checks that the cluster is complete, has only right data, and has no alarm. Of the members
+// in first, the given number must be missing.
+func (w *world) checkRightData(t *testing.T, first []model.MemberID, replaced int) {
+	t.Helper()
+	c := w.current()
+	missing := slices.DeleteFunc(slices.Clone(first), func(id model.MemberID) bool { return c.find(id) != nil })
+	wrong := slices.ContainsFunc(c.members, func(e *member) bool { return c.copies[e.id] != Copy{} })
+	if wrong || c.corrupt.active || c.voters() != w.group.desired || len(missing) != replaced {
+		t.Errorf("seed %d: wrong data: %t, alarm: %t, %d voters, %d members replaced; want right data, no alarm, %d voters, %d replaced",
+			w.opt.Seed, wrong, c.corrupt.active, c.voters(), len(missing), w.group.desired, replaced)
+		for _, l := range w.lines {
+			t.Log(l)
+		}
+		t.FailNow()
+	}
+}

@@ -1,0 +1,186 @@
+package sim
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// This file records which differences each agent has been shown. It follows the results that the world has
+// delivered, and the reports that the agents have read, but not what the policy concludes from them.
+
+// Difference is what two comparisons in a row have shown about a member's data.
+type Difference struct {
+	Cluster model.ClusterID
+	Member  model.MemberID
+	Copy    Copy
+	// Other is a voter with other data, if no majority has decided. It is 0 if a majority had other data.
+	Other model.MemberID
+	// At is when the second result was delivered.
+	At time.Duration
+}
+
+// evidence has the newest difference of each member. It is shared, so nothing may change it.
+type evidence []Difference
+
+// with returns the evidence together with further differences.
+func (e evidence) with(more evidence) evidence {
+	for _, d := range more {
+		if !slices.ContainsFunc(e, func(o Difference) bool { return o.Member == d.Member && o.At >= d.At }) {
+			e = append(slices.DeleteFunc(slices.Clone(e), func(o Difference) bool { return o.Member == d.Member }), d)
+		}
+	}
+	return e
+}
+
+// outvoted reports whether a majority had other data than a member.
+func (e evidence) outvoted(id model.MemberID) bool {
+	return slices.ContainsFunc(e, func(d Difference) bool { return d.Member == id && d.Other == 0 })
+}
+
+func (e evidence) has(id model.MemberID) bool {
+	return slices.ContainsFunc(e, func(d Difference) bool { return d.Member == id })
+}
+
+// informed is what one agent's process has been shown.
+type informed struct {
+	// received has all evidence that has arrived. decided is what had arrived at the last decision.
+	received, decided evidence
+	// last is what the last comparison has shown, at the revision lastRevision.
+	last         evidence
+	lastRevision int64
+	// comparedAt is when the last comparison began whose result has arrived.
+	comparedAt time.Duration
+}
+
+// shown returns the differences in a comparison, and the members that had the data of a majority. A copy
+// that a majority has outvoted before has no say.
+func (c *comparison) shown() (found evidence, equal []model.MemberID) {
+	w := c.a.w
+	for _, h := range c.Hashes {
+		own, reported := c.copies[h.Member]
+		if !reported {
+			continue
+		}
+		d := Difference{Cluster: c.Cluster, Member: h.Member, Copy: own}
+		same, others := 0, map[Copy]int{}
+		for _, o := range c.Hashes {
+			theirs, reported := c.copies[o.Member]
+			switch comparable := h.Behind && o.Hashed || h.Hashed && o.Hashed && h.Compacted == o.Compacted; {
+			case !reported || !comparable:
+			case theirs == own:
+				same++
+			case !w.data.outvoted[theirs]:
+				others[theirs]++
+				d.Other = o.Member
+			}
+		}
+		switch need := majority(len(c.Hashes)); {
+		case same >= need:
+			equal = append(equal, h.Member)
+		case slices.ContainsFunc(slices.Collect(maps.Values(others)), func(n int) bool { return n >= need }):
+			found = append(found, Difference{Cluster: c.Cluster, Member: h.Member, Copy: own})
+		case d.Other != 0 && !w.data.outvoted[own]:
+			found = append(found, d)
+		}
+	}
+	return found, equal
+}
+
+// noteResult records the result of a comparison that an agent receives. A difference counts if the
+// comparison before it has shown the same, at a lower revision or during an alarm.
+func (a *agent) noteResult(c *comparison) {
+	w, in := a.w, &a.informed
+	in.comparedAt = c.began
+	if w.data.flaws == 0 {
+		return
+	}
+	found, equal := c.shown()
+	for _, id := range equal {
+		w.data.equalAt[id] = w.now
+	}
+	alarm := w.cluster(c.Cluster) != nil && w.cluster(c.Cluster).corrupt.active && a.m.hidden.until < w.now
+	confirmed := slices.Equal(found, in.last) && (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
+	in.last, in.lastRevision = slices.Clone(found), c.Revision
+	if !confirmed {
+		return
+	}
+	for n, d := range found {
+		found[n].At = w.now
+		if d.Other == 0 {
+			w.data.outvoted[d.Copy] = true
+		}
+	}
+	in.received = in.received.with(found)
+}
+
+// readEvidence returns a function to call when the agent has stored the result of a poll. The agent then
+// has the evidence of each agent whose report it has read.
+func (a *agent) readEvidence(s model.Source) func() {
+	if s != model.SourcePeers || a.w.data.flaws == 0 {
+		return func() {}
+	}
+	var from []model.InstanceID
+	var all []evidence
+	for _, o := range a.w.machines {
+		if o.agent != nil && o.agent.informed.decided != nil {
+			from, all = append(from, o.id), append(all, o.agent.informed.decided)
+		}
+	}
+	return func() {
+		for n, id := range from {
+			if a.View.Peers[id].Known() {
+				a.informed.received = a.informed.received.with(all[n])
+			}
+		}
+	}
+}
+
+// savesWithin is the longest time that an agent needs to save a difference to disk.
+const savesWithin = time.Minute
+
+// noteDecision records that the agent decides with all evidence that has arrived. If the agent still runs
+// after savesWithin, the next agent with that disk has the evidence, too.
+func (a *agent) noteDecision() {
+	in := &a.informed
+	if slices.Equal(in.decided, in.received) {
+		return
+	}
+	known := in.received
+	in.decided = known
+	a.w.touch(model.SourcePeers)
+	a.w.after(savesWithin, func() {
+		if a.alive && a.m.suspendedUntil < a.w.now-savesWithin {
+			a.m.disk.evidence = known
+		}
+	})
+}
+
+// known returns the evidence of the agent's last decision that is still true, and that no later
+// comparison has contradicted.
+func (a *agent) known() evidence {
+	return slices.DeleteFunc(slices.Clone(a.informed.decided), func(d Difference) bool {
+		c := a.w.cluster(d.Cluster)
+		if c == nil || c.copies[d.Member] != d.Copy || a.w.data.equalAt[d.Member] >= d.At {
+			return true
+		}
+		return d.Other != 0 && (c.find(d.Other) == nil || c.copies[d.Other] == d.Copy || a.w.data.outvoted[c.copies[d.Other]])
+	})
+}
+
+// reportFindings reports each member that an agent's report newly calls wrong or disputed.
+func (a *agent) reportFindings(was, is model.Findings) {
+	for _, f := range is {
+		if f.State.Differs() && was.Of(f.Member).State != f.State {
+			a.logf("calls the data of %s %s", f.Member, f.State)
+			a.w.report(Accused{Instance: a.m.id, Member: f.Member, Wrong: f.State == model.DataWrong})
+		}
+	}
+}
+
+// reportUse reports that the agent uses the data on its disk, for a backup or a new cluster.
+func (a *agent) reportUse(purpose string) {
+	a.w.report(DataUsed{Instance: a.m.id, Member: a.m.disk.data.member, For: purpose, Known: a.known()})
+}
