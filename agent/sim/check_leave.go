@@ -83,7 +83,7 @@ func (c *Checker) removedUnderLock(at time.Duration, e Applied, s *clusterSeen, 
 	abandoned := !own && !slices.Contains(e.Responded.Agents, m.Instance)
 	late := at-e.Began > lockOutlasts
 	switch {
-	case !healthy, s.wasFull(w), own && c.nearDeadline(at, e):
+	case !healthy, s.wasFull(w), s.wasCorrupt(w), own && c.nearDeadline(at, e):
 	case own && s.inProgress(m.Instance):
 	case own && late && s.was(w, func(is ClusterIs) bool { return is.inProgress(m.Instance) }):
 	case abandoned && c.hookHalfOver(at, e, m.Instance):
