@@ -70,7 +70,7 @@ func (c *cluster) reportSuccessor(m *machine) {
 	for _, o := range c.w.notTerminated() {
 		// A node without a member takes part only after the agreement. For its offer, see newestReturned.
 		d, r := o.disk.data, o.disk.record
-		if d.cluster == old.id && !d.restored && r.Recovery.Open() && (r.Member != 0 || r.Recovery.Agreed) {
+		if d.cluster == old.id && !d.restored && !o.knownWrong() && r.Recovery.Open() && (r.Member != 0 || r.Recovery.Agreed) {
 			is.Best = max(is.Best, d.index)
 		}
 	}
@@ -177,7 +177,8 @@ func (c *cluster) mayStillStart(e *member) bool {
 	})
 }
 
-// recoverable returns a survivor that should recover a lost cluster. It returns nil if recovery is
+// recoverable returns a survivor that should recover a lost cluster. Its data must not be known as wrong.
+// It returns nil if recovery is
 // off, or if the desired capacity is 0. It also returns nil if an operator must decide, in one of
 // these cases:
 //   - An operator has added a voter that has never started, so no agent knows the voter.
@@ -201,7 +202,7 @@ func (w *world) recoverable() *machine {
 		case e == nil && m.disk.data.empty() && m.disk.record.Member == 0:
 		case e == nil || m.mayNotTag() || m.listsUnknown():
 			return nil
-		case !e.learner:
+		case !e.learner && !m.knownWrong():
 			survivor = m
 		}
 	}

@@ -170,6 +170,10 @@ func (a *agent) known() evidence {
 	})
 }
 
+// knownWrong reports whether a majority has outvoted the data on the machine's disk, in the comparisons of
+// any agent. A recovery is allowed to leave such data behind, even if it is the newest.
+func (m *machine) knownWrong() bool { return m.w.data.outvoted[m.copy()] }
+
 // reportFindings reports each member that an agent's report newly calls wrong or disputed.
 func (a *agent) reportFindings(was, is model.Findings) {
 	for _, f := range is {

@@ -79,7 +79,7 @@ func (w *world) newestReturned(c *cluster, builder *machine) (index uint64) {
 	for _, m := range w.notTerminated() {
 		d, shown := m.disk.data, m.launchedAt+awaitedFor < builder.agreedAt
 		offered := !d.restored && m.disk.record.Recovery.Open() && (shown || slices.Contains(builder.agreedWith, m.id))
-		if d.cluster == c.id && (offered || d.returned && shown && m.terminatingSince == 0) {
+		if d.cluster == c.id && !m.knownWrong() && (offered || d.returned && shown && m.terminatingSince == 0) {
 			index = max(index, d.index)
 		}
 	}

@@ -197,7 +197,7 @@ func (m *machine) restoreSnapshot(act model.BuildSuccessor) error {
 		return errNoLog
 	}
 	b := m.w.backups.all[n]
-	if d := m.disk.data; d.cluster == b.of.id && d.index > b.Index {
+	if d := m.disk.data; d.cluster == b.of.id && d.index > b.Index && !m.knownWrong() {
 		m.w.check.fail(m.w.now, WriteKept, "%s replaces its log up to index %d with a backup up to index %d", m.id, d.index, b.Index)
 	}
 	next := m.formSuccessor(b.of, b.Index, b.revision, b.data, act)
