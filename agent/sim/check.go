@@ -261,7 +261,6 @@ func (c *Checker) instance(id model.InstanceID) *instanceSeen {
 
 func (e ClusterIs) check(c *Checker, at time.Duration) {
 	c.leaderIs(at, e)
-	c.noteCopies(e)
 	if c.succeededBy[e.ID] != 0 {
 		return
 	}

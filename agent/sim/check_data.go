@@ -14,13 +14,13 @@ const (
 	// differs. It also forbids a backup or a recovery from data that a majority is known to have outvoted.
 	WrongCopyUnused Invariant = "WrongCopyUnused"
 	// RepairJustified requires that a node that is not terminating removes its voter only for an operator,
-	// or if the repair is automatic and a majority of all voters has had other data.
+	// or if the repair is automatic and a majority of all voters had other data in a comparison.
 	RepairJustified Invariant = "RepairJustified"
 	// RightCopyKept requires that a node with time left does not remove its healthy voter if a voter that
 	// it knows to be wrong would then leave the right data without a majority.
 	RightCopyKept Invariant = "RightCopyKept"
-	// AccusedDiffers requires that an agent calls a member's data wrong only if a majority of all voters has
-	// had other data, and disputed only if another voter has.
+	// AccusedDiffers requires that an agent calls a member's data wrong only if a majority of all voters had
+	// other data in a comparison, and disputed only if another voter had.
 	AccusedDiffers Invariant = "AccusedDiffers"
 	// AlarmEndsWhenEqual requires that the agents end the alarm CORRUPT only if all voters have had the same
 	// data since it was raised.
@@ -39,11 +39,18 @@ const (
 
 // dataSeen is what a Checker knows about the members' data.
 type dataSeen struct {
-	// differed has the voters whose data has ever differed from that of another voter. The value reports
-	// whether a majority of all voters has had the same other data.
+	// differed has the voters whose data has differed from that of another voter in a comparison. The
+	// value reports whether a majority of all voters has had the same other data.
 	differed map[model.MemberID]bool
 	// repaired is the last instance that has removed its voter for a repair.
 	repaired model.InstanceID
+}
+
+// Compared reports that an agent has received the result of a comparison of this many voters. Copies has
+// the true data of those that have responded.
+type Compared struct {
+	Voters int
+	Copies map[model.MemberID]Copy
 }
 
 // Accused reports that an agent begins to publish that a member's data is wrong, or else disputed.
@@ -61,10 +68,24 @@ type DataUsed struct {
 	Known    evidence
 }
 
+func (e Compared) check(c *Checker, _ time.Duration) {
+	count := map[Copy]int{}
+	for _, is := range e.Copies {
+		count[is]++
+	}
+	for id, own := range e.Copies {
+		for other, n := range count {
+			if other != own {
+				c.data.differed[id] = c.data.differed[id] || n >= majority(e.Voters)
+			}
+		}
+	}
+}
+
 func (e Accused) check(c *Checker, at time.Duration) {
 	switch outvoted, differed := c.data.differed[e.Member]; {
 	case !differed:
-		c.fail(at, AccusedDiffers, "%s reports a difference of member %s, whose data has always been that of all voters", e.Instance, e.Member)
+		c.fail(at, AccusedDiffers, "%s reports a difference of member %s, whose data was that of the others in each comparison", e.Instance, e.Member)
 	case e.Wrong && !outvoted:
 		c.fail(at, AccusedDiffers, "%s calls the data of member %s wrong, although no majority has had other data", e.Instance, e.Member)
 	}
@@ -80,21 +101,6 @@ func (e DataUsed) check(c *Checker, at time.Duration) {
 func (e ClusterIs) allEqual() bool {
 	first := slices.IndexFunc(e.Members, func(m MemberIs) bool { return !m.Learner })
 	return !slices.ContainsFunc(e.Members, func(m MemberIs) bool { return !m.Learner && m.Copy != e.Members[first].Copy })
-}
-
-// noteCopies records which voters differ.
-func (c *Checker) noteCopies(e ClusterIs) {
-	if e.allEqual() {
-		return
-	}
-	voters, count := e.voters(), map[Copy]int{}
-	for _, m := range voters {
-		count[m.Copy]++
-	}
-	for _, m := range voters {
-		outvoted := slices.ContainsFunc(voters, func(o MemberIs) bool { return o.Copy != m.Copy && count[o.Copy] >= majority(len(voters)) })
-		c.data.differed[m.ID] = c.data.differed[m.ID] || outvoted
-	}
 }
 
 // wasCorrupt reports whether the alarm CORRUPT was active at some time in a window.

@@ -37,7 +37,7 @@ func (c *Checker) removalJustified(at time.Duration, e Applied, s *clusterSeen, 
 	discarded := e.Discarded && (s.wasDown(probed, m.ID) || c.cuts[[2]model.InstanceID{e.Instance, m.Instance}].sometime(probed, isTrue))
 	switch {
 	case terminating, wiped, discarded, s.wasLearner(c.fresh(at, e), m.ID):
-	case m.Instance == e.Instance:
+	case m.Instance == e.Instance && (e.RejoinRequested || s.wasCorrupt(probed) || len(c.data.differed) > 0):
 		c.repaired(at, e, s, m)
 	default:
 		c.fail(at, RemovalJustified, "%s removed %s of %s, which is neither leaving nor terminated", e.Instance, m.ID, m.Instance)

@@ -44,7 +44,7 @@ type comparison struct {
 	done     func(*comparison)
 	attempts int
 	began    time.Duration
-	// copies has the true data of each voter that has reported its true hash.
+	// copies has the true data of each voter that has responded, at the time of its hash.
 	copies       map[model.MemberID]Copy
 	hasFalseHash bool
 }
@@ -107,6 +107,7 @@ func (c *comparison) begin() {
 		host, revision, wait := c.read(&h)
 		if longest = max(longest, wait); host != nil {
 			h.First, h.Err, revisions = revision, "", append(revisions, revision)
+			c.copies[id] = host.copy()
 			c.Index = host.cluster().committed(c.a.w.now)
 		}
 		c.Hashes = append(c.Hashes, h)
@@ -153,9 +154,8 @@ func (c *comparison) hash(h *model.MemberHash) time.Duration {
 	if host.hashes.falseNext {
 		host.logf("reports a false hash")
 		host.hashes.falseNext, c.hasFalseHash, h.Hash = false, true, w.data.rng.Uint32()
-	} else {
-		c.copies[h.Member] = host.copy()
 	}
+	c.copies[h.Member] = host.copy()
 	if w.now >= host.hashes.slowUntil {
 		return w.data.rng.between(0, w.data.hashTime)
 	}

@@ -51,6 +51,13 @@
 // Databases fill up with history or with live data. Operators then compact, delete keys or raise the
 // quota, and leave the rest to the agents (full.go).
 //
+// On half of the seeds, the data of members goes wrong (data_faults.go). New members, backups and
+// recoveries inherit the copy of their source, and etcd raises its alarm CORRUPT (copies.go). Comparisons
+// take time, miss members, and meet compactions and false hashes (compare.go). The repair is automatic on
+// half of the seeds, and an operator follows the advice of quorumd status (data_operator.go). The checks
+// (check_data.go) use the true copies, and the results and reports that each agent has received
+// (evidence.go).
+//
 // Each machine also has an agent. Its main loop is quorumd's real code (package agent/core). The
 // simulator replaces the code that observes (observe.go), acts (act.go) and runs tasks (tasks.go).
 // The agent can crash between any two steps.
@@ -118,6 +125,9 @@
 //   - A release of the lock takes effect more than a minute after its agent has ended (world.maxDelay).
 //     After a reboot, the next agent could then restart a hung etcd without the lock.
 //   - A fault happens while an operator installs the agents on an existing cluster (existing.go).
+//   - A member with wrong data shows another state of the lock or of the member list (copies.go). The
+//     agents avoid such a member only after a comparison has found it.
+//   - A member reports a false hash twice (dataFaults). The two hashes would confirm each other.
 //   - On the platform static, two machines with one name run at the same time, or a virtual machine
 //     is reset to a snapshot (static_faults.go). The manual forbids both.
 package sim

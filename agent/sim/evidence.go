@@ -60,16 +60,13 @@ type informed struct {
 func (c *comparison) shown() (found evidence, equal []model.MemberID) {
 	w := c.a.w
 	for _, h := range c.Hashes {
-		own, reported := c.copies[h.Member]
-		if !reported {
-			continue
-		}
+		own := c.copies[h.Member]
 		d := Difference{Cluster: c.Cluster, Member: h.Member, Copy: own}
 		same, others := 0, map[Copy]int{}
 		for _, o := range c.Hashes {
-			theirs, reported := c.copies[o.Member]
+			theirs := c.copies[o.Member]
 			switch comparable := h.Behind && o.Hashed || h.Hashed && o.Hashed && h.Compacted == o.Compacted; {
-			case !reported || !comparable:
+			case !comparable:
 			case theirs == own:
 				same++
 			case !w.data.outvoted[theirs]:
@@ -97,6 +94,7 @@ func (a *agent) noteResult(c *comparison) {
 	if w.data.flaws == 0 {
 		return
 	}
+	w.report(Compared{Voters: len(c.Hashes), Copies: c.copies})
 	found, equal := c.shown()
 	for _, id := range equal {
 		w.data.equalAt[id] = w.now
@@ -104,6 +102,9 @@ func (a *agent) noteResult(c *comparison) {
 	alarm := w.cluster(c.Cluster) != nil && w.cluster(c.Cluster).corrupt.active && a.m.hidden.until < w.now
 	confirmed := slices.Equal(found, in.last) && (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
 	in.last, in.lastRevision = slices.Clone(found), c.Revision
+	if c.hasFalseHash {
+		in.last = nil
+	}
 	if !confirmed {
 		return
 	}
