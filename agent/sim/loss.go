@@ -109,10 +109,20 @@ func (m *machine) mayWait(c *cluster) bool {
 	if m.abandoned() {
 		return m.lockIsHeld(c)
 	}
+	if m.keepsCopy(c) {
+		return true
+	}
 	cfg, waited := m.w.cfg, m.w.now-m.terminatingSince
 	holderNeeded := c.voters()-2 < majority(c.voters()-1)
 	return (waited < cfg.ReplacementWait+cfg.LockWait || holderNeeded) && m.lockIsHeld(c) ||
 		waited < cfg.ReplacementWait && (m.replacementDue(waited) || m.noAWS || !m.w.awsSound(m.w.now))
+}
+
+// keepsCopy reports whether a terminating node is allowed to wait until its deadline because of the data.
+// Either the voters' data differs, and its own is not known to be wrong, or a comparison hangs.
+func (m *machine) keepsCopy(c *cluster) bool {
+	hangs := func(o *machine) bool { return o.hashes.hangsUntil > m.w.now }
+	return c.votersDiffer() && !m.knownWrong() || slices.ContainsFunc(m.w.machines, hangs)
 }
 
 // lockIsHeld reports whether another node holds the lock, marked as in progress, and will not
