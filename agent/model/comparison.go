@@ -118,6 +118,9 @@ type VerifyReport struct {
 	Comparing bool
 	// Rejoins reports whether this agent replaces its own member without a further command.
 	Rejoins bool
+	// Released is the revision of this node's slot of the lock, if only a CORRUPT alarm keeps the agent from
+	// releasing it. Otherwise it is 0.
+	Released int64
 }
 
 // VerifyTracking is what an agent remembers about the comparisons. Only a difference is also saved to

@@ -18,6 +18,8 @@ type Verify struct {
 	Comparing bool `json:"comparing,omitempty"`
 	// Rejoins reports whether this agent replaces its own member without a further command.
 	Rejoins bool `json:"rejoins,omitempty"`
+	// Released is the revision of this node's slot of the lock, if a CORRUPT alarm has prevented its release.
+	Released int64 `json:"released,omitempty"`
 }
 
 // Comparison is one comparison of the voters' data; see [model.ComparisonReport].
@@ -36,8 +38,8 @@ type Comparison struct {
 // fromVerify returns nil if the agent knows nothing about the data.
 func fromVerify(d model.Decision, now time.Time) *Verify {
 	r := d.Verify
-	out := &Verify{Findings: r.Findings, Newest: fromComparison(d.Compared, now), Own: fromComparison(r.Own, time.Time{}), Comparing: r.Comparing, Rejoins: r.Rejoins}
-	if out.Findings == nil && out.Newest == nil && out.Own == nil && !out.Comparing && !out.Rejoins {
+	out := &Verify{Findings: r.Findings, Newest: fromComparison(d.Compared, now), Own: fromComparison(r.Own, time.Time{}), Comparing: r.Comparing, Rejoins: r.Rejoins, Released: r.Released}
+	if out.Findings == nil && out.Newest == nil && out.Own == nil && !out.Comparing && !out.Rejoins && out.Released == 0 {
 		return nil
 	}
 	return out
@@ -75,5 +77,5 @@ func (s Status) verify() model.VerifyReport {
 		return f.Member != 0 && f.Order < 1<<63 && slices.Contains(model.DataStates(), f.State)
 	})
 	var now time.Time
-	return model.VerifyReport{Findings: model.Findings(nil).Merge(valid), Own: v.Own.Report().Rebased(now, now.Add(-span(s.AgeSeconds))), Comparing: v.Comparing, Rejoins: v.Rejoins}
+	return model.VerifyReport{Findings: model.Findings(nil).Merge(valid), Own: v.Own.Report().Rebased(now, now.Add(-span(s.AgeSeconds))), Comparing: v.Comparing, Rejoins: v.Rejoins, Released: v.Released}
 }

@@ -193,7 +193,8 @@ func (a *agent) publishVerify(r model.VerifyReport, now time.Time) {
 	was := a.verify
 	a.verify = r
 	a.reportFindings(was.Findings, r.Findings)
-	if was.Comparing != r.Comparing || was.Rejoins != r.Rejoins || !was.Own.Ended.Equal(r.Own.Ended) || !slices.Equal(was.Findings, r.Findings) {
+	otherState := was.Comparing != r.Comparing || was.Rejoins != r.Rejoins || was.Released != r.Released
+	if otherState || !was.Own.Ended.Equal(r.Own.Ended) || !slices.Equal(was.Findings, r.Findings) {
 		a.w.touch(model.SourcePeers)
 	}
 }

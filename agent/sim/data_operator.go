@@ -24,6 +24,10 @@ func (w *world) followDataAdvice() {
 	switch s.Command {
 	case model.RejoinCommand:
 		w.namedIn(s.Do).rejoinOrReplace()
+	case "quorumd lock release":
+		if holder := w.namedIn(s.Do); holder != nil {
+			w.releaseOperatorLock(holder)
+		}
 	case model.VerifyCommand:
 		m.requestVerify()
 	case "etcdctl alarm disarm":

@@ -84,6 +84,19 @@ func TestWrongData(t *testing.T) {
 		{"the leader loses writes", scene{3, withRepair, func(_ *world, all []*machine) { all[0].damage(3) }}, Options{}, 1},
 		{"both followers of a wrong leader are replaced", followersOfWrongLeaderAreReplaced, Options{}, 3},
 		{"the alarm names the intact follower", alarmNamesIntactFollower, Options{}, 1},
+		{"the alarm comes while an operator holds the lock", scene{3, withRepair, func(w *world, all []*machine) {
+			w.operatorAcquires(all[1])
+			all[2].damage(0)
+			w.current().checkData(false)
+			w.followDataAdvice()
+		}}, Options{}, 1},
+		{"the alarm comes while a node reboots", scene{3, func(w *world) { withReboots(w); withRepair(w) }, func(w *world, all []*machine) {
+			w.installUpdate(all[1])
+			w.when(func() bool { return !all[1].on }, func() {
+				all[2].damage(0)
+				w.current().checkData(false)
+			})
+		}}, Options{}, 1},
 		{"the alarm is false", alarmIsFalse, Options{}, 0},
 		{"one hash is false", hashIsFalseOnce, Options{}, 0},
 		{"two of five voters are wrong", scene{5, withRepair, func(w *world, all []*machine) { w.find(all[0], all[1]) }}, Options{}, 2},

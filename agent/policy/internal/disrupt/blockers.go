@@ -161,9 +161,14 @@ func BlockedByHolder(p *know.Pass, member model.Member, ignoredReason model.Lock
 type Holders []model.Holder
 
 // HoldersInProgress returns the nodes that have marked their slot of the lock as in progress.
-// During the NOSPACE alarm, a published turn to defragment replaces the lock.
+// During the NOSPACE alarm, a published turn to defragment replaces the lock. During a CORRUPT alarm,
+// a published release replaces the real one. Otherwise that slot would block the repair that ends the alarm.
 func HoldersInProgress(p *know.Pass) Holders {
-	all := slices.DeleteFunc(slices.Clone(p.View.Lock.Value.Holders), func(h model.Holder) bool { return h.Phase != model.InProgress })
+	all := slices.DeleteFunc(slices.Clone(p.View.Lock.Value.Holders), func(h model.Holder) bool {
+		f := p.View.Peers[h.Instance]
+		released := f.Known() && f.Value.Verify.Released != 0 && f.Value.Verify.Released == h.Revision
+		return h.Phase != model.InProgress || released && p.CorruptAlarm()
+	})
 	for _, m := range p.List.Members {
 		if id := p.List.Instance(m); p.View.Peers[id].Known() && p.View.Peers[id].Value.Space.Turn {
 			all = append(all, model.Holder{Instance: id, Member: m.ID, Reason: model.LockForDefrag, Phase: model.InProgress})

@@ -113,6 +113,16 @@ func ReleasePending(p *know.Pass, h model.Holder) bool {
 	return p.View.Outcomes[h.Release().Key()].Failures > 0 || !wrote
 }
 
+// RefusedRelease returns the revision of this node's slot if the node has tried to release it, and a
+// CORRUPT alarm is active. Otherwise it returns 0. The node does not go down under that revision any
+// more, see ReleasePending.
+func RefusedRelease(p *know.Pass) int64 {
+	if h, held := p.OwnLock(); held && p.CorruptAlarm() && p.View.Outcomes[h.Release().Key()].Failures > 0 {
+		return h.Revision
+	}
+	return 0
+}
+
 // RemovalPendingUntil returns until when the node must keep the slot h, under which it has possibly
 // requested the removal of its member. If that request timed out, etcd can still remove the member
 // within a minute, and no other node may go down at the same time.

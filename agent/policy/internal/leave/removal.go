@@ -53,7 +53,7 @@ func (l *leaver) awaitComparison() model.Verdict {
 func (l *leaver) stayWithoutLock(why model.Verdict) model.Verdict {
 	l.MustQueue = false
 	h, held := l.OwnLock()
-	if !held || l.RefusesWrites() {
+	if !held {
 		return why
 	}
 	if _, mayReboot := keepForReboot(l.Pass, h); mayReboot {

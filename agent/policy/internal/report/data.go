@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
@@ -41,6 +42,9 @@ func repairAdvice(p *know.Pass) (do, command string) {
 	case len(wrong) == len(p.VotersNow()):
 		return "No voter with the right data is left. Restore a backup, with the steps in", explain
 	}
+	if h, blocks := blockingOperator(p, wrong[0]); blocks {
+		return "The repair waits for the operator's lock on " + string(h.Instance) + ". When that node stays up, release the lock there, even if etcd refuses that", "quorumd lock release"
+	}
 	if i := slices.IndexFunc(wrong, func(v model.Voter) bool { return rejoins(p, v) }); i >= 0 {
 		name := know.VoterNames(wrong[i : i+1])
 		if len(p.VotersNow()) < capacity(p).Desired && !p.CorruptAlarm() {
@@ -49,6 +53,17 @@ func repairAdvice(p *know.Pass) (do, command string) {
 		return "Wait some minutes: the agent on " + name + " archives its data, and joins again", ""
 	}
 	return "Archive the wrong data, and get that of the majority. Run on " + know.VoterNames(wrong[:1]), model.RejoinCommand
+}
+
+// blockingOperator returns the slot of an operator that delays the repair of a voter during a CORRUPT alarm.
+func blockingOperator(p *know.Pass, wrong model.Voter) (model.Holder, bool) {
+	for _, h := range disrupt.HoldersInProgress(p) {
+		if h.Reason == model.LockForOperator && h.Instance != wrong.Instance && h.Revision != disrupt.RefusedRelease(p) {
+			voters := len(p.VotersNow())
+			return h, p.CorruptAlarm() && !model.RemovalKeepsQuorum(voters, voters-2)
+		}
+	}
+	return model.Holder{}, false
 }
 
 // rejoins reports whether a voter's agent replaces that voter without a further command.

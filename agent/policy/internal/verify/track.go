@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
@@ -127,5 +128,5 @@ func saveFindings(p *know.Pass) (model.Verdict, bool) {
 // Report returns what this agent publishes for the other agents.
 func Report(p *know.Pass) model.VerifyReport {
 	t := p.Next.Verify
-	return model.VerifyReport{Findings: t.Findings, Own: t.Own.Rebased(p.Now, zeroTime), Comparing: t.Running, Rejoins: Rejoins(p)}
+	return model.VerifyReport{Findings: t.Findings, Own: t.Own.Rebased(p.Now, zeroTime), Comparing: t.Running, Rejoins: Rejoins(p), Released: disrupt.RefusedRelease(p)}
 }
