@@ -97,6 +97,12 @@ func TestWrongData(t *testing.T) {
 				w.current().checkData(false)
 			})
 		}}, Options{}, 1},
+		{"the wrong voter and the last right one terminate during the alarm", scene{3, nil, func(w *world, all []*machine) {
+			w.find(w.machines[2])
+			w.current().checkData(false)
+			w.groupTerminates(w.machines[0])
+			w.groupTerminates(w.machines[2])
+		}}, Options{}, 2},
 		{"the alarm is false", alarmIsFalse, Options{}, 0},
 		{"one hash is false", hashIsFalseOnce, Options{}, 0},
 		{"two of five voters are wrong", scene{5, withRepair, func(w *world, all []*machine) { w.find(all[0], all[1]) }}, Options{}, 2},

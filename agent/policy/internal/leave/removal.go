@@ -155,6 +155,9 @@ func (l *leaver) earlierNode() model.Verdict {
 		if m.ID == l.member.ID || !l.IsHealthy(m, l.Config.FreshWithin) || !l.TerminatingInstance(id) || l.AgentUnresponsive(id) || away.Has(id) {
 			continue
 		}
+		if !l.deadlinePassed && verify.OtherKeepsCopy(l.Pass, m) {
+			continue // that node waits until this one has left
+		}
 		// This voter might leave at the same time.
 		total, rest = total-1, rest-1
 		safe = safe && model.RemovalKeepsQuorum(total, rest)

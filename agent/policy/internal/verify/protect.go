@@ -56,12 +56,23 @@ func BeforeLeave(p *know.Pass, since time.Time) model.Verdict {
 // KeepsCopy returns why the cluster still needs the data of this node's voter, whose instance is
 // terminating. The Reason is empty if the voter can leave.
 func KeepsCopy(p *know.Pass, own model.Member) model.Verdict {
-	if p.Difference() == "" || p.IsWrong(own.ID) || requested(p) {
-		return model.Verdict{}
-	}
-	rest := len(p.List.Voters()) - 1
-	if right := rest - len(p.WrongVoters()); p.DisputedVoters() == nil && right >= model.Quorum(rest) {
+	if !needsCopy(p, own.ID) || requested(p) {
 		return model.Verdict{}
 	}
 	return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference() + "; this node keeps its copy until that is repaired, or until the instance ends"}
+}
+
+// OtherKeepsCopy reports whether another terminating node stays, because the cluster needs its voter's data.
+func OtherKeepsCopy(p *know.Pass, m model.Member) bool {
+	return needsCopy(p, m.ID) && !p.View.Peers[p.List.Instance(m)].Value.Verify.Rejoins
+}
+
+// needsCopy reports whether the data differs, and no majority with the right data would be left without a
+// voter.
+func needsCopy(p *know.Pass, id model.MemberID) bool {
+	if p.Difference() == "" || p.IsWrong(id) {
+		return false
+	}
+	rest := len(p.List.Voters()) - 1
+	return p.DisputedVoters() != nil || rest-len(p.WrongVoters()) < model.Quorum(rest)
 }

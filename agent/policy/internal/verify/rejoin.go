@@ -65,8 +65,12 @@ func repairsItself(p *know.Pass) bool {
 	return p.Config.Verify.Repair && p.IsWrong(p.Own) && p.DisputedVoters() == nil
 }
 
-// Rejoins reports whether this agent replaces its member without a further command.
+// Rejoins reports whether this agent replaces its member without a further command. A terminating node does
+// that by leaving.
 func Rejoins(p *know.Pass) bool {
+	if _, terminating := p.InstanceTerminating(); terminating {
+		return requested(p)
+	}
 	return (requested(p) || repairsItself(p)) && cannotRejoin(p).Reason == ""
 }
 
