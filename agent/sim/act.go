@@ -76,11 +76,21 @@ func (a *agent) begin(d model.Decision) {
 		if a.m.suspendedUntil > w.now+actionTimeout && !isLocal(act) {
 			c.err = errTimeout
 		}
-		a.m.whenAwake(func() {
-			if a.alive && a.action == c.number {
-				a.finish(c)
-			}
-		})
+		a.respond(c)
+	})
+}
+
+// respond gives the result of a call to the agent. etcd responds to a defragmentation only when that has
+// ended.
+func (a *agent) respond(c *call) {
+	if _, defragments := c.act.(model.Defragment); defragments && c.err == nil && a.w.now < a.m.defragUntil {
+		a.w.at(a.m.defragUntil, func() { a.respond(c) })
+		return
+	}
+	a.m.whenAwake(func() {
+		if a.alive && a.action == c.number {
+			a.finish(c)
+		}
 	})
 }
 
