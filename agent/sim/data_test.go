@@ -71,7 +71,7 @@ var (
 	}}
 )
 
-// TestWrongData checks that the cluster has only right data at the end of each scene, without an operator.
+// TestWrongData checks that the cluster has only right data at the end of each scene.
 func TestWrongData(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -97,12 +97,14 @@ func TestWrongData(t *testing.T) {
 				w.current().checkData(false)
 			})
 		}}, Options{}, 1},
-		{"the wrong voter and the last right one terminate during the alarm", scene{3, nil, func(w *world, all []*machine) {
+		{"all voters terminate during the alarm, and the wrong one has the highest id", scene{3, nil, func(w *world, all []*machine) {
 			w.find(w.machines[2])
 			w.current().checkData(false)
-			w.groupTerminates(w.machines[0])
-			w.groupTerminates(w.machines[2])
-		}}, Options{}, 2},
+			for _, m := range all {
+				w.groupTerminates(m)
+			}
+			w.wait(30 * time.Minute)
+		}}, Options{}, 3},
 		{"the alarm is false", alarmIsFalse, Options{}, 0},
 		{"one hash is false", hashIsFalseOnce, Options{}, 0},
 		{"two of five voters are wrong", scene{5, withRepair, func(w *world, all []*machine) { w.find(all[0], all[1]) }}, Options{}, 2},
@@ -119,13 +121,20 @@ func TestWrongData(t *testing.T) {
 			w.zeroAndBack(3, 0)
 		}}, Options{Restore: true}, 3},
 		{"a wrong survivor has the newest log", wrongSurvivorHasNewestLog, Options{Recover: true}, 5},
+		{"the only survivor is the intact one that the alarm names", scene{3, nil, func(w *world, all []*machine) {
+			all[0].damage(0)
+			c := w.current()
+			c.checkData(false)
+			w.wait(time.Minute)
+			named := c.host(c.corrupt.member)
+			lose(slices.DeleteFunc(all, func(m *machine) bool { return m == named })...)
+		}}, Options{Recover: true}, 3},
 		{"a comparison hangs until the deadline", scene{3, nil, func(w *world, all []*machine) {
 			w.disturb(all[1], &all[1].hashes.hangsUntil, time.Hour)
 			w.shrink(all[1])
 			w.wait(time.Minute)
 			w.spotNotice(all[1])
-			w.wait(115 * time.Second)
-			all[0].crashAgent() // no other agent can remove the voter after the deadline
+			all[0].crashAgent() // so no other agent removes the voter
 			all[2].crashAgent()
 		}}, Options{}, 1},
 		{"an operator follows the advice", scene{3, nil, func(w *world, all []*machine) {
@@ -147,7 +156,7 @@ func TestWrongData(t *testing.T) {
 					first = w.current().list.Voters()
 					c.play(w, all)
 				}
-				c.opt.Seed = seed * 6 // with this seed, new nodes restore a final backup
+				c.opt.Seed = seed * 6 // with such seeds, new nodes restore a final backup
 				w := s.run(c.opt)
 				w.checkLeader(t, 0)
 				w.checkRightData(t, first, c.replaced)
