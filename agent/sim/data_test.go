@@ -165,6 +165,26 @@ func TestWrongData(t *testing.T) {
 	}
 }
 
+// TestComparisonExpires checks that a node whose learner etcd refuses decides again when its comparison is no
+// longer recent. The audit of each decision reports a missing timer.
+func TestComparisonExpires(t *testing.T) {
+	w := scene{3, nil, func(w *world, all []*machine) {
+		w.opt.Audit = 1
+		w.group.resize(4)
+		w.when(func() bool {
+			return len(w.machines) == 4 && w.machines[3].agent != nil && w.machines[3].agent.verify.Comparing
+		}, func() {
+			for range 200 { // etcd accepts no learner while a voter has just connected
+				all[1].etcd.linked = w.now
+				w.wait(2 * time.Second)
+			}
+		})
+	}}.run(Options{})
+	if report(t, w.result()); w.current().voters() != 4 {
+		t.Errorf("got %d voters, want 4", w.current().voters())
+	}
+}
+
 // checkRightData checks that the cluster is complete, has only right data, and has no alarm. Of the members
 // in first, the given number must be missing.
 func (w *world) checkRightData(t *testing.T, first []model.MemberID, replaced int) {
