@@ -19,6 +19,8 @@ type dataWorld struct {
 	flaws int
 	// outvoted has the copies that a majority has outvoted, in the comparisons of any agent.
 	outvoted map[Copy]bool
+	// outvotedAt is when an agent was last shown that a majority had other data than a member.
+	outvotedAt map[model.MemberID]time.Duration
 	// equalAt is when a comparison last showed that a member had the data of a majority.
 	equalAt map[model.MemberID]time.Duration
 	// rejoins has the members for which an agent has received quorumd rejoin, and has not refused it.
@@ -30,7 +32,8 @@ type dataWorld struct {
 // planData chooses the size of the data, and lets the agents repair a member on half of the seeds.
 func (w *world) planData() {
 	w.data = dataWorld{rng: newStream(w.opt.Seed, forData, 0), hashTime: 50 * time.Millisecond,
-		outvoted: map[Copy]bool{}, equalAt: map[model.MemberID]time.Duration{}, rejoins: map[model.MemberID]int{}}
+		outvoted: map[Copy]bool{}, rejoins: map[model.MemberID]int{},
+		outvotedAt: map[model.MemberID]time.Duration{}, equalAt: map[model.MemberID]time.Duration{}}
 	if w.opt.plan != nil {
 		return
 	}

@@ -111,7 +111,7 @@ func (a *agent) noteResult(c *comparison) {
 	for n, d := range found {
 		found[n].At = w.now
 		if d.Other == 0 {
-			w.data.outvoted[d.Copy] = true
+			w.data.outvoted[d.Copy], w.data.outvotedAt[d.Member] = true, w.now
 		}
 	}
 	in.received = in.received.with(found)
@@ -171,9 +171,13 @@ func (a *agent) known() evidence {
 	})
 }
 
-// knownWrong reports whether a majority has outvoted the data on the machine's disk, in the comparisons of
-// any agent. A recovery is allowed to leave such data behind, even if it is the newest.
-func (m *machine) knownWrong() bool { return m.w.data.outvoted[m.copy()] }
+// knownWrong reports whether a majority has outvoted the machine's member, in the comparisons of any agent,
+// and no later one has shown it to be equal. A recovery is allowed to leave such data behind, even if it is
+// the newest.
+func (m *machine) knownWrong() bool {
+	id := m.disk.data.member
+	return m.w.data.outvotedAt[id] > m.w.data.equalAt[id]
+}
 
 // reportFindings reports each member that an agent's report newly calls wrong or disputed.
 func (a *agent) reportFindings(was, is model.Findings) {
