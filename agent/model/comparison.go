@@ -158,6 +158,7 @@ type Sighting struct {
 
 // RejoinRequest is an operator's request to replace a member (quorumd rejoin).
 type RejoinRequest struct {
+	ID     string
 	Member MemberID
 	At     time.Time
 }

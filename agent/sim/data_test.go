@@ -185,6 +185,27 @@ func TestComparisonExpires(t *testing.T) {
 	}
 }
 
+// TestRefusedRejoin checks that a request that the agent has refused never takes effect, even if the cause
+// ends while the answer is on its way.
+func TestRefusedRejoin(t *testing.T) {
+	var refused model.Reason
+	var own model.MemberID
+	s := scene{3, nil, func(w *world, all []*machine) {
+		m := all[1]
+		w.hangsAlone(all[2])
+		own, m.slow = m.disk.data.member, true
+		m.requestRejoin(func(why model.Reason) { refused = why })
+		w.when(func() bool { return m.agent.View.InFlight != nil }, func() { w.resume(all[2]) })
+	}}
+	for seed := range uint64(sceneSeeds) { // the answer must be slower than the next probe
+		refused = ""
+		w := s.run(Options{Seed: seed})
+		if report(t, w.result()); refused != model.WouldLoseQuorum || w.current().find(own) == nil {
+			t.Fatalf("seed %d: the refusal is %q, and the member has stayed: %t; want WouldLoseQuorum and true", seed, refused, w.current().find(own) != nil)
+		}
+	}
+}
+
 // checkRightData checks that the cluster is complete, has only right data, and has no alarm. Of the members
 // in first, the given number must be missing.
 func (w *world) checkRightData(t *testing.T, first []model.MemberID, replaced int) {

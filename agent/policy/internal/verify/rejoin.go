@@ -35,7 +35,7 @@ func RequestRejoin(p *know.Pass, r model.Request) model.Verdict {
 	if _, listed := p.List.Find(p.Own); listed && !p.MayRemove(p.Own) {
 		return know.Refuse(r, model.WouldLoseQuorum, p.QuorumDetail()+"; to see what to do, run: quorumd status")
 	}
-	p.Next.Verify.Rejoin = model.RejoinRequest{Member: p.Own, At: p.Now}
+	p.Next.Verify.Rejoin = model.RejoinRequest{ID: r.ID, Member: p.Own, At: p.Now}
 	if terminating {
 		return know.Accept(r, "this instance is terminating, so the node gives up its data, and leaves the cluster")
 	}
@@ -53,7 +53,10 @@ func healthRead(p *know.Pass) bool {
 // long as a leaving node does (Config.LockWait), so that it cannot surprise an operator days later.
 func trackRejoin(p *know.Pass) {
 	r := &p.Next.Verify.Rejoin
-	if r.Member != 0 && (r.Member != p.Own && p.MemberUnclear == "" || p.Reached(r.At.Add(p.Config.LockWait))) {
+	// A decision can accept a request while an earlier decision's refusal is on its way to the operator.
+	last, answered := model.Answer(p.View.Last.Action)
+	refused := answered && last.ID == r.ID && !last.OK
+	if r.Member != 0 && (refused || r.Member != p.Own && p.MemberUnclear == "" || p.Reached(r.At.Add(p.Config.LockWait))) {
 		*r = model.RejoinRequest{}
 	}
 }
