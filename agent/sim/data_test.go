@@ -206,6 +206,20 @@ func TestRefusedRejoin(t *testing.T) {
 	}
 }
 
+// TestRepairWaitsQuietly checks that a repair that waits for another voter needs few decisions.
+func TestRepairWaitsQuietly(t *testing.T) {
+	var before int
+	w := scene{5, withRepair, func(w *world, all []*machine) {
+		w.switchOff(all[2], 24*time.Hour)
+		w.find(all[1])
+		w.wait(5 * time.Minute)
+		before = w.passes
+	}}.run(Options{})
+	if report(t, w.result()); w.passes-before > 300 || !w.current().votersDiffer() {
+		t.Errorf("got %d decisions in 30 minutes, and the repair waits: %t; want at most 300 and true", w.passes-before, w.current().votersDiffer())
+	}
+}
+
 // checkRightData checks that the cluster is complete, has only right data, and has no alarm. Of the members
 // in first, the given number must be missing.
 func (w *world) checkRightData(t *testing.T, first []model.MemberID, replaced int) {

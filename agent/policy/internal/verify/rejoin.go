@@ -211,19 +211,29 @@ func blocker(p *know.Pass, me model.Member) model.Verdict {
 	if why, conflict := p.TwoLocks(); conflict && !p.HasOwnFence() {
 		return model.Verdict{Reason: model.TagConflict, Detail: why}
 	}
+	// This wait can last for days, so it must not need fast polls.
+	if ver := othersFirst(p, me, p.Config.StaleAfter); ver.Reason != "" {
+		return ver
+	}
 	if !p.ListIsFresh() || !healthRead(p) {
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "checking the other voters", Tasks: []model.Task{model.PollFast{}}}
 	}
 	if !p.MayRemove(me.ID) {
 		return model.Verdict{Reason: model.WouldLoseQuorum, Detail: p.QuorumDetail()}
 	}
+	return othersFirst(p, me, p.Config.FreshWithin)
+}
+
+// othersFirst returns a verdict while another member must join or recover before this one is removed. It
+// uses probes that are at most maxAge old.
+func othersFirst(p *know.Pass, me model.Member, maxAge time.Duration) model.Verdict {
 	if !p.IsHealthy(me, p.Config.StaleAfter) && requested(p) {
 		return model.Verdict{} // the cluster already works without this member
 	}
 	if i := slices.IndexFunc(p.List.Members, func(m model.Member) bool { return m.Learner }); i >= 0 && !p.CorruptAlarm() {
 		return model.Verdict{Reason: model.MemberJoining, Detail: p.List.Members[i].ID.String()}
 	}
-	return oneAtATime(p)
+	return oneAtATime(p, maxAge)
 }
 
 // needsOwnCopy returns a verdict if this node's member serves, and only the data of others differs.
@@ -237,8 +247,8 @@ func needsOwnCopy(p *know.Pass) model.Verdict {
 
 // oneAtATime returns a verdict while another node has not joined yet, or another voter is unhealthy. It
 // does not wait for a node that cannot join before this member is removed.
-func oneAtATime(p *know.Pass) model.Verdict {
-	total, healthy := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != p.Own })
+func oneAtATime(p *know.Pass, maxAge time.Duration) model.Verdict {
+	total, healthy := p.CountVoters(maxAge, func(m model.Member) bool { return m.ID != p.Own })
 	g := p.View.Group
 	switch {
 	case p.CorruptAlarm() || p.DisputedVoters() != nil:
