@@ -220,6 +220,20 @@ func TestRepairWaitsQuietly(t *testing.T) {
 	}
 }
 
+// TestAlarmWaitsQuietly checks that the agents rarely compare while a known difference waits for an operator.
+func TestAlarmWaitsQuietly(t *testing.T) {
+	var before int
+	w := scene{3, nil, func(w *world, all []*machine) {
+		w.find(all[1])
+		w.current().checkData(false)
+		w.wait(time.Minute)
+		before = w.passes
+	}}.run(Options{})
+	if report(t, w.result()); w.passes-before > 100 || !w.current().corrupt.active {
+		t.Errorf("got %d decisions in 30 minutes, and the alarm is active: %t; want at most 100 and true", w.passes-before, w.current().corrupt.active)
+	}
+}
+
 // checkRightData checks that the cluster is complete, has only right data, and has no alarm. Of the members
 // in first, the given number must be missing.
 func (w *world) checkRightData(t *testing.T, first []model.MemberID, replaced int) {

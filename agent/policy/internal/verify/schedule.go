@@ -91,6 +91,8 @@ func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool
 	switch {
 	case p.CorruptAlarm() && !coversAlarm(p):
 		return p.Now, true
+	case p.CorruptAlarm() && differs && !missed && t.Unconfirmed.Findings == nil:
+		return after(recentFor), true // the alarm has its explanation, and can wait hours for an operator
 	case p.CorruptAlarm(), t.Unconfirmed.Findings != nil, differs && (missed || !last.Covers(p.List)):
 		return after(retryAfter), true
 	case !t.MismatchSince.IsZero():
