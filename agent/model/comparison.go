@@ -154,6 +154,8 @@ type VerifyTracking struct {
 type Sighting struct {
 	Findings            Findings
 	Revision, Compacted int64
+	// Lasting reports whether several comparisons in a row have shown a difference that none could confirm.
+	Lasting bool
 }
 
 // RejoinRequest is an operator's request to replace a member (quorumd rejoin).

@@ -260,3 +260,55 @@ func TestRejoinRefused(t *testing.T) {
 		}
 	}
 }
+
+// seemsToDiffer delivers comparisons at one revision until the agent gives up, as during the NOSPACE alarm.
+func (a *verifying) seemsToDiffer(hashes string) (d model.Decision) {
+	for a.decide(); d.Verify.Own.Err == ""; {
+		d = a.compare(hashes)
+	}
+	return d
+}
+
+// TestUnconfirmedDifference checks that a difference that no write can confirm protects the copies, and
+// repairs nothing.
+func TestUnconfirmedDifference(t *testing.T) {
+	for hashes, want := range map[string]model.Action{
+		"BAA": model.MoveLeader{To: 2},
+		"AB-": nil,
+		"AAB": model.AddLearner{Instance: "i-4", PeerURL: "https://4:2380"},
+	} {
+		a := newVerifying(newNode("3.6.0"))
+		a.view.Started = t0.Add(-time.Hour)
+		if d := a.seemsToDiffer(hashes); d.Action != want {
+			t.Errorf("a new node sees %s: got the action %v and %+v, want %v", hashes, d.Action, d.Verdicts[model.ConcernJoin], want)
+		}
+	}
+	a := newVerifying(terminatingNode())
+	if got := a.seemsToDiffer("AAB").Verdicts[model.ConcernLeave]; got.Reason != model.DataDiffers {
+		t.Errorf("a terminating node with the data of the majority: got %+v, want it to keep its copy", got)
+	}
+	a = newVerifying(steady())
+	a.seemsToDiffer("AAB")
+	a.view.Requests = []model.Request{{ID: "1", Kind: model.RequestRejoin}}
+	if got := a.decide().Verdicts[model.ConcernRequest]; got.Reason != model.DataDiffers {
+		t.Errorf("quorumd rejoin on a node with the data of the majority: got %+v, want a refusal", got)
+	}
+	a = newVerifying(steady())
+	a.cfg.Verify.Repair = true
+	a.changeHealth(func(h *model.Health) { h.Leader = 2 })
+	if d := a.seemsToDiffer("BAA"); d.Action != nil || a.states() != "uuu" {
+		t.Errorf("this member seems to differ: got the action %v and the states %s, want neither", d.Action, a.states())
+	}
+}
+
+func TestRepairWaitsForOperator(t *testing.T) {
+	for _, holder := range []model.InstanceID{"i-1", "i-2"} {
+		a := newVerifying(steady())
+		a.cfg.Verify.Repair = true
+		a.changeHealth(func(h *model.Health) { h.Leader = 2 })
+		a.view.Lock.Value.Holders = []model.Holder{{Instance: holder, Boot: "b", Reason: model.LockForOperator, Phase: model.InProgress, Since: t0, Revision: 7}}
+		if s := a.confirm("BAA").Summary; s.Command != "quorumd lock release" || !strings.Contains(s.Do, string(holder)) {
+			t.Errorf("an operator holds the lock on %s: got the summary %+v, want the advice to release it there", holder, s)
+		}
+	}
+}

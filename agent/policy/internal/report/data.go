@@ -43,7 +43,11 @@ func repairAdvice(p *know.Pass) (do, command string) {
 		return "No voter with the right data is left. Restore a backup, with the steps in", explain
 	}
 	if h, blocks := blockingOperator(p, wrong[0]); blocks {
-		return "The repair waits for the operator's lock on " + string(h.Instance) + ". When that node stays up, release the lock there, even if etcd refuses that", "quorumd lock release"
+		do = "The repair waits for the operator's lock on " + string(h.Instance) + ". When that node stays up, release the lock there"
+		if p.CorruptAlarm() {
+			do += ", even if etcd refuses that"
+		}
+		return do, "quorumd lock release"
 	}
 	if i := slices.IndexFunc(wrong, func(v model.Voter) bool { return rejoins(p, v) }); i >= 0 {
 		name := know.VoterNames(wrong[i : i+1])
@@ -55,12 +59,16 @@ func repairAdvice(p *know.Pass) (do, command string) {
 	return "Archive the wrong data, and get that of the majority. Run on " + know.VoterNames(wrong[:1]), model.RejoinCommand
 }
 
-// blockingOperator returns the slot of an operator that delays the repair of a voter during a CORRUPT alarm.
+// blockingOperator returns the slot of an operator that delays the repair of a voter. While etcd refuses writes,
+// the repair needs no lock, but still counts the holder's node as down.
 func blockingOperator(p *know.Pass, wrong model.Voter) (model.Holder, bool) {
 	for _, h := range disrupt.HoldersInProgress(p) {
-		if h.Reason == model.LockForOperator && h.Instance != wrong.Instance && h.Revision != disrupt.RefusedRelease(p) {
-			voters := len(p.VotersNow())
-			return h, p.CorruptAlarm() && !model.RemovalKeepsQuorum(voters, voters-2)
+		switch voters := len(p.VotersNow()); {
+		case h.Reason != model.LockForOperator:
+		case !p.RefusesWrites():
+			return h, true
+		case h.Instance != wrong.Instance && h.Revision != disrupt.RefusedRelease(p):
+			return h, !model.RemovalKeepsQuorum(voters, voters-2)
 		}
 	}
 	return model.Holder{}, false

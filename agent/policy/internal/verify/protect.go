@@ -1,11 +1,30 @@
 package verify
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
+
+// suspects returns the findings about the voters whose data differs or seems to differ, and a description.
+// A difference that no write can confirm, as during the NOSPACE alarm, repairs nothing. It still keeps a
+// copy from spreading, and keeps the other copies in the cluster.
+func suspects(p *know.Pass) (differing model.Findings, why string) {
+	t := p.Next.Verify
+	all := t.Findings
+	if t.Unconfirmed.Lasting {
+		all = all.Merge(t.Unconfirmed.Findings.Only(func(f model.Finding) bool { return f.State.Differs() }))
+	}
+	if !all.AnyDiffers() {
+		return nil, ""
+	}
+	if differing = all.Differing(p.List.Voters()); differing == nil {
+		return nil, ""
+	}
+	return differing, cmp.Or(p.Difference(), seemsToDiffer)
+}
 
 // BeforeJoin returns why this node must not add its learner now. The Reason is empty if it can. A learner
 // gets the leader's data. With a wrong copy, it would then take the majority from the right one.
@@ -24,11 +43,13 @@ func BeforeJoin(p *know.Pass) model.Verdict {
 			return ver
 		}
 	}
-	if p.WrongVoters() == nil {
-		return model.Verdict{}
-	}
-	if leader := currentLeader(p); leader == 0 || p.IsWrong(leader) {
-		return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference() + "; this node joins when another voter leads"}
+	differing, why := suspects(p)
+	switch leader := currentLeader(p); {
+	case differing == nil:
+	case differing.In(model.DataDisputed) != nil:
+		return model.Verdict{Reason: model.DataDiffers, Detail: why}
+	case leader == 0 || differing.Of(leader).State.Differs():
+		return model.Verdict{Reason: model.DataDiffers, Detail: why + "; this node joins when another voter leads"}
 	}
 	return model.Verdict{}
 }
@@ -59,7 +80,8 @@ func KeepsCopy(p *know.Pass, own model.Member) model.Verdict {
 	if !needsCopy(p, own.ID) || requested(p) {
 		return model.Verdict{}
 	}
-	return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference() + "; this node keeps its copy until that is repaired, or until the instance ends"}
+	_, why := suspects(p)
+	return model.Verdict{Reason: model.DataDiffers, Detail: why + "; this node keeps its copy until that is repaired, or until the instance ends"}
 }
 
 // OtherKeepsCopy reports whether another terminating node stays, because the cluster needs its voter's data.
@@ -70,9 +92,10 @@ func OtherKeepsCopy(p *know.Pass, m model.Member) bool {
 // needsCopy reports whether the data differs, and no majority with the right data would be left without a
 // voter.
 func needsCopy(p *know.Pass, id model.MemberID) bool {
-	if p.Difference() == "" || p.IsWrong(id) {
+	differing, _ := suspects(p)
+	if differing == nil || differing.Of(id).State == model.DataWrong {
 		return false
 	}
 	rest := len(p.List.Voters()) - 1
-	return p.DisputedVoters() != nil || rest-len(p.WrongVoters()) < model.Quorum(rest)
+	return differing.In(model.DataDisputed) != nil || rest-len(differing) < model.Quorum(rest)
 }

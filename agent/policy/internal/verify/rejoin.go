@@ -239,10 +239,11 @@ func othersFirst(p *know.Pass, me model.Member, maxAge time.Duration) model.Verd
 // needsOwnCopy returns a verdict if this node's member serves, and only the data of others differs.
 func needsOwnCopy(p *know.Pass) model.Verdict {
 	me, _ := p.List.Find(p.Own)
-	if p.Difference() == "" || p.Next.Verify.Findings.Of(p.Own).State.Differs() || !p.IsHealthy(me, p.Config.StaleAfter) {
+	differing, why := suspects(p)
+	if differing == nil || differing.Of(p.Own).State.Differs() || !p.IsHealthy(me, p.Config.StaleAfter) {
 		return model.Verdict{}
 	}
-	return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference() + ", so the cluster needs this node's copy; to see what to do, run: quorumd status"}
+	return model.Verdict{Reason: model.DataDiffers, Detail: why + "; the cluster needs this node's copy; to see what to do, run: quorumd status"}
 }
 
 // oneAtATime returns a verdict while another node has not joined yet, or another voter is unhealthy. It

@@ -53,7 +53,11 @@ func canCompare(p *know.Pass) bool { return p.Listed && len(p.List.Voters()) > 1
 // given time. A comparison that has failed also counts, because its cause can last.
 func awaitRecent(p *know.Pass, since time.Time) model.Verdict {
 	t := p.Next.Verify
-	recent := t.Own.Covers(p.List) && !t.Own.Began.Before(since) && !p.Reached(t.Own.Ended.Add(recentFor))
+	goodFor := recentFor
+	if t.Unconfirmed.Lasting {
+		goodFor = retryAfter
+	}
+	recent := t.Own.Covers(p.List) && !t.Own.Began.Before(since) && !p.Reached(t.Own.Ended.Add(goodFor))
 	if !canCompare(p) || recent && t.Repeats == 0 {
 		return model.Verdict{}
 	}

@@ -50,7 +50,7 @@ const maxRepeats = 3
 func addComparison(p *know.Pass, c model.Comparison) {
 	t := &p.Next.Verify
 	found := judge(c, t.Findings)
-	seen := model.Sighting{Findings: found, Revision: c.Revision}
+	seen := model.Sighting{Findings: found, Revision: c.Revision, Lasting: t.Unconfirmed.Lasting}
 	for _, h := range c.Hashes {
 		seen.Compacted = max(seen.Compacted, h.Compacted)
 	}
@@ -69,9 +69,11 @@ func addComparison(p *know.Pass, c model.Comparison) {
 		start(p)
 		return
 	}
-	t.Own, t.Repeats = describe(c, nil), 0
-	t.Own.Compared, t.Own.Err = nil, "the data seems to differ, but no write or compaction has followed to confirm that"
+	t.Own, t.Repeats, t.Unconfirmed.Lasting = describe(c, nil), 0, true
+	t.Own.Compared, t.Own.Err = nil, seemsToDiffer
 }
+
+const seemsToDiffer = "the data seems to differ, but etcd accepts no write that could confirm that; delete a key or compact, and the agents compare again"
 
 // confirms reports whether an earlier comparison has shown the same difference, before a write or a
 // compaction. etcd's hash of one revision can be wrong while a compaction runs, or after it was

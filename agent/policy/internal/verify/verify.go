@@ -42,21 +42,23 @@ func nextStep(p *know.Pass) model.Verdict {
 // the leader's database. Each agent does that, because the leader's own one can be down. They all choose
 // the same voter.
 func moveWrongLeader(p *know.Pass) (model.Verdict, bool) {
-	if !p.Listed || p.WrongVoters() == nil || !slices.ContainsFunc(p.List.Members, func(m model.Member) bool {
-		return p.IsHealthy(m, p.Config.StaleAfter) && p.IsWrong(p.View.Health[m.ID].Value.Leader)
+	differing, why := suspects(p)
+	isWrong := func(id model.MemberID) bool { return differing.Of(id).State == model.DataWrong }
+	if !p.Listed || differing == nil || !slices.ContainsFunc(p.List.Members, func(m model.Member) bool {
+		return p.IsHealthy(m, p.Config.StaleAfter) && isWrong(p.View.Health[m.ID].Value.Leader)
 	}) {
 		return model.Verdict{}, false
 	}
 	ver := model.Verdict{Reason: model.MovingLeader, Tasks: []model.Task{model.PollFast{}}}
-	if leader := currentLeader(p); !p.IsWrong(leader) {
+	if leader := currentLeader(p); !isWrong(leader) {
 		ver.Reason, ver.Detail = model.HealthUnknown, "checking the leader again"
 		return ver, true
 	}
 	away := disrupt.HoldersInProgress(p)
 	for _, m := range p.List.Members {
-		if p.IsHealthy(m, p.Config.StaleAfter) && !p.IsWrong(m.ID) && !away.Has(p.List.Instance(m)) {
+		if p.IsHealthy(m, p.Config.StaleAfter) && !isWrong(m.ID) && !away.Has(p.List.Instance(m)) {
 			move := model.MoveLeader{To: m.ID}
-			ver.Detail, ver.Action = "to "+m.ID.String()+", because "+p.Difference(), move
+			ver.Detail, ver.Action = "to "+m.ID.String()+", because "+why, move
 			return ver, p.Reached(p.RetryAt(move)) // a transfer that fails must not delay the repair
 		}
 	}
