@@ -25,7 +25,7 @@ func (c *Client) RequestDefrags(ctx context.Context) ([]model.InstanceID, error)
 	var ops []clientv3.Op
 	for _, v := range model.VotersOf(members) {
 		if v.Instance == "" {
-			return nil, fmt.Errorf("the instance of member %s is unknown, so no agent would defragment it", v.Member)
+			return nil, fmt.Errorf("the instance of member %s is unknown, so no agent would defragment it; instead, run on one node after the other: quorumd defrag", v.Member)
 		}
 		all = append(all, v.Instance)
 		ops = append(ops, clientv3.OpPut(c.keys().defragRequest(v.Instance), ""))

@@ -70,3 +70,14 @@ func TestDefragmentUnresponsive(t *testing.T) {
 	})
 	must(t, c.Defragment(testContext(t), m.ClientURL))
 }
+
+// TestRequestDefragsOfUnknownMember checks the advice for a member that has joined a fixed list during the
+// NOSPACE alarm. It cannot write its node's name to etcd until the alarm has ended.
+func TestRequestDefragsOfUnknownMember(t *testing.T) {
+	t.Parallel()
+	cl := etcdproc.Start(t, []string{"one"}, etcdproc.Options{})
+	_, err := clientsOf(t, cl)["one"].RequestDefrags(testContext(t))
+	if err == nil || !strings.HasSuffix(err.Error(), ": quorumd defrag") {
+		t.Errorf("got %v, want the advice to defragment each member on its own", err)
+	}
+}
