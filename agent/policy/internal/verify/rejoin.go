@@ -56,7 +56,8 @@ func trackRejoin(p *know.Pass) {
 	// A decision can accept a request while an earlier decision's refusal is on its way to the operator.
 	last, answered := model.Answer(p.View.Last.Action)
 	refused := answered && last.ID == r.ID && !last.OK
-	if r.Member != 0 && (refused || r.Member != p.Own && p.MemberUnclear == "" || p.Reached(r.At.Add(p.Config.LockWait))) {
+	replaced := r.Member != p.Own && p.MemberUnclear == ""
+	if r.Member != 0 && (refused || replaced || p.Reached(r.At.Add(p.Config.LockWait))) {
 		*r = model.RejoinRequest{}
 	}
 }

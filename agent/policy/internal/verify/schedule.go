@@ -78,7 +78,8 @@ func compareIfDue(p *know.Pass) {
 	}
 	rank := slices.Index(healthy, p.Own)
 	at, needed := nextDue(p, healthy)
-	due := needed && canCompare(p) && rank >= 0 && len(healthy) > 1 && peersRead(p) && p.Reached(at)
+	takesPart := canCompare(p) && rank >= 0 && len(healthy) > 1
+	due := needed && takesPart && peersRead(p) && p.Reached(at)
 	t := &p.Next.Verify
 	if t.DueSince = know.TrackSince(t.DueSince, p.Now, due && !t.Running); due && !t.Running && p.Reached(t.DueSince.Add(time.Duration(rank)*stagger)) {
 		startInTurn(p)
@@ -122,7 +123,8 @@ func coversAlarm(p *know.Pass) bool {
 func peersRead(p *know.Pass) bool {
 	for _, m := range p.List.Members {
 		id := p.List.Instance(m)
-		if f := p.View.Peers[id]; id != "" && id != p.View.Self.Instance && !m.Learner && !f.Ever() && f.Err == "" {
+		otherVoter := id != "" && id != p.View.Self.Instance && !m.Learner
+		if f := p.View.Peers[id]; otherVoter && !f.Ever() && f.Err == "" {
 			return p.Reached(p.View.Started.Add(p.Config.StaleAfter))
 		}
 	}
@@ -134,7 +136,8 @@ func peersRead(p *know.Pass) bool {
 func revisionsMismatch(p *know.Pass) bool {
 	reports := func(m model.Member) (model.Health, bool) {
 		h := p.View.Health[m.ID]
-		return h.Value, !m.Learner && h.Known() && h.Value.Revision != 0 && h.Value.Member == m.ID && !p.Next.Verify.Findings.Of(m.ID).State.Differs()
+		hasRevision := h.Known() && h.Value.Revision != 0 && h.Value.Member == m.ID
+		return h.Value, !m.Learner && hasRevision && !p.Next.Verify.Findings.Of(m.ID).State.Differs()
 	}
 	for _, m := range p.List.Members {
 		a, ok := reports(m)
@@ -155,7 +158,8 @@ func InDoubt(p *know.Pass) bool {
 	first := p.Config.Verify.Every != 0 && t.Newest.Cluster == 0
 	mismatch := !t.MismatchSince.IsZero() && t.Newest.Began.Before(t.MismatchSince) && (t.Newest.Cluster == 0 || p.Reached(t.MismatchSince.Add(mismatchFor)))
 	_, healthy := p.CountVoters(p.Config.StaleAfter, nil)
-	return canCompare(p) && (t.Repeats > 0 || (first || mismatch) && (healthy > 1 || !p.Reached(p.View.Started.Add(p.Config.StaleAfter))))
+	beginsSoon := func() bool { return healthy > 1 || !p.Reached(p.View.Started.Add(p.Config.StaleAfter)) }
+	return canCompare(p) && (t.Repeats > 0 || (first || mismatch) && beginsSoon())
 }
 
 // Request answers an operator's request to compare the data (quorumd verify). A comparison that runs
