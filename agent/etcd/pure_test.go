@@ -108,13 +108,13 @@ func TestAlarmOf(t *testing.T) {
 
 // TestHealthAlarms checks that health distinguishes the member's own alarms from those of others,
 // because etcd reports all of them. But ReadOnly must be true for any NOSPACE alarm, because the
-// whole cluster then refuses writes.
+// whole cluster then refuses writes. The same holds for CorruptAlarm.
 func TestHealthAlarms(t *testing.T) {
 	for line, want := range map[string]model.Health{
 		"memberID:42 alarm:NOSPACE ": {Member: 42, NoSpace: true, ReadOnly: true},
 		"memberID:43 alarm:NOSPACE ": {Member: 42, ReadOnly: true},
-		"memberID:42 alarm:CORRUPT ": {Member: 42, Corrupt: true},
-		"memberID:43 alarm:CORRUPT ": {Member: 42},
+		"memberID:42 alarm:CORRUPT ": {Member: 42, Corrupt: true, CorruptAlarm: true},
+		"memberID:43 alarm:CORRUPT ": {Member: 42, CorruptAlarm: true},
 	} {
 		st := &clientv3.StatusResponse{Header: &pb.ResponseHeader{MemberId: 42}, Errors: []string{line}}
 		if got := health(st); got != want {
