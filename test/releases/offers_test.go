@@ -63,9 +63,10 @@ func TestOffers(t *testing.T) {
 	// Some metrics and fields appear only after some seconds.
 	backups := b.hasKey(t, "backup.url")
 	c := launch(t, b, 3, hosts.Config{Backups: backups})
-	holder, _ := c.holdAndQueue()
-	if backups { // as in the recording, because only a node that has made a backup has all fields
+	holder, waiter := c.holdAndQueue()
+	if backups { // only a node that has made a backup has all fields, and status shows this node and others
 		c.await(holder, "backup", "now")
+		c.await(waiter, "backup", "now")
 	}
 	ctx, cancel := context.WithTimeoutCause(c.ctx, time.Minute, result.NotWithin(time.Minute))
 	defer cancel()
