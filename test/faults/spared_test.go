@@ -62,8 +62,13 @@ var spared = map[point]string{
 	{"remove-member", "learner of a terminating instance"}: "the agent of the leaving instance usually removes this member first",
 	{"remove-member", "leaving without its agent"}:         "the agent of the leaving instance usually removes this member first",
 	{"remove-member", "replaced by its group"}:             "an agent does this only after a machine has hung for half a minute",
+	{"remove-member", "rejoining"}:                         needsWrongData,
+	{"write-record", "data compared"}:                      needsWrongData,
+	{"end-corrupt-alarm", ""}:                              needsWrongData,
 	{"remove-member", "(r)"}:                               "this removal needs a learner with an incompatible version of etcd",
 }
+
+const needsWrongData = "this needs a member with wrong data, which no fleet with kills has; only the simulator crashes agents during a repair"
 
 // TestKillsAtEachAction checks that the tests kill an agent at each action in agent/policy, except
 // at the actions in spared.
