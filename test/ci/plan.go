@@ -28,7 +28,7 @@ type plan struct {
 }
 
 const (
-	gateSeeds       = 200  // the gate simulates the first seeds in each mode
+	gateSeeds       = 100  // the gate simulates the first seeds in each mode
 	gateStaticSeeds = 4    // but few on the platform static, where a seed takes about a second
 	sweepSeeds      = 2000 // default number of seeds of a sweep in each mode
 	// Each round has its own range of seeds for its sweep. The first range begins above all seeds

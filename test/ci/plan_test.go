@@ -34,7 +34,7 @@ func TestPlans(t *testing.T) {
 		plan      plan
 		want, not []string
 	}{
-		{gatePlan(3), []string{sim + "-seeds 200 -from 0 -static-seeds 4", " ./agent/sim ./", " vet ./...", "staticcheck -tags e2e,faults,power,packages,systems,terraform ./..."}, []string{"test/fuzz"}},
+		{gatePlan(3), []string{sim + "-seeds 100 -from 0 -static-seeds 4", " ./agent/sim ./", " vet ./...", "staticcheck -tags e2e,faults,power,packages,systems,terraform ./..."}, []string{"test/fuzz"}},
 		{sweepPlan(4, -1, sweepSeeds), []string{sim + "-seeds 2000 -from 10400000 -static-seeds 2000", "test/fuzz", "./test/faults", "./test/e2e"}, nil},
 		{sweepPlan(4, 0, 5), []string{sim + "-seeds 5 -from 0"}, nil},
 	} {
