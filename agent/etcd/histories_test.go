@@ -25,7 +25,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/rotation"
+	"github.com/quorumd/quorumd/test/seeds"
 )
 
 var histories = flag.Int("histories", 20, "number of lock histories to record and check")
@@ -46,7 +46,7 @@ const (
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	n := *histories
-	seed := rotation.Seed(t.Name())
+	seed := seeds.Of(t.Name())
 	t.Logf("seed %d", seed)
 	r := newRig(t)
 	var undecided, operations, unknown atomic.Int64
@@ -90,7 +90,7 @@ func TestHistoriesOfBrokenLock(t *testing.T) {
 			return keyKind(c.Key) == "turn" || keyKind(c.Key) == "holders" && c.GetModRevision() == 0
 		},
 	} {
-		seed := rotation.Seed(name)
+		seed := seeds.Of(name)
 		var caught, tried atomic.Int64
 		r.runAll(60, func(i int) {
 			if caught.Load() > 0 {
@@ -137,7 +137,7 @@ func newRig(t *testing.T) *rig {
 	c, err := clientv3.New(clientv3.Config{Endpoints: cl.ClientURLs(), Logger: zap.NewNop()})
 	must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
-	return &rig{cl: cl, admin: c, random: rotation.Rand(t.Name() + " faults")}
+	return &rig{cl: cl, admin: c, random: seeds.Rand(t.Name() + " faults")}
 }
 
 // runAll calls f with each number from 0 to n-1, with several calls at the same time. Until all

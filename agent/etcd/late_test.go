@@ -14,7 +14,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/rotation"
+	"github.com/quorumd/quorumd/test/seeds"
 )
 
 // txnRecorder records every transaction of a client.
@@ -80,7 +80,7 @@ func TestLateWrites(t *testing.T) {
 			w.mu.Lock()
 			all := w.all
 			w.mu.Unlock()
-			seed := rotation.Seed(t.Name())
+			seed := seeds.Of(t.Name())
 			r := rand.New(rand.NewPCG(seed, 1))
 			kv := pb.NewKVClient(lt.admin.ActiveConnection())
 			for range 3 {

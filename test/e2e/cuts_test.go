@@ -15,7 +15,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // noElectionWait is how long a test waits to be sure that the agents do not force an election. It
@@ -30,12 +29,11 @@ const noElectionWait = 15 * time.Second
 // requests in each version.
 func TestCuts(t *testing.T) {
 	t.Parallel()
-	for k, c := range []struct {
+	for _, c := range []struct {
 		name, etcd string
 		secure     bool
 	}{{"mutual TLS", "3.6", true}, {"3.5", "3.5", false}, {"3.7", "3.7", false}} {
 		t.Run(c.name, func(t *testing.T) {
-			rotation.Skip(t, k, 3)
 			t.Parallel()
 			cfg := Config{Etcd: c.etcd, Agent: "force_election: {after: 10s}\n", Provision: func(h *lab.Host) error {
 				return h.AddDisk("/var/lib/etcd", 512<<20)

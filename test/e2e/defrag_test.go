@@ -11,12 +11,10 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // TestDefrag checks the parts of a defragmentation that need systemd, users, or a small disk.
 func TestDefrag(t *testing.T) {
-	rotation.Skip(t, 7, 10)
 	t.Parallel()
 	f := New(t, Config{Booted: func(ctx context.Context, h *lab.Host) error {
 		_, err := h.Exec(ctx, "sh", "-ec", "mkdir -p /var/lib/etcd; mount -t tmpfs -o size=400m,mode=0700 tmpfs /var/lib/etcd")

@@ -12,14 +12,12 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // TestDisks checks that an agent reports disk errors, leaves no partial files, and continues after
 // the fault. While the initial cluster forms, two nodes have a full disk, and one node has a
 // read-only /etc/systemd/system. Later, the disk of a running member becomes full.
 func TestDisks(t *testing.T) {
-	rotation.Skip(t, 1, 3)
 	t.Parallel()
 	bad := &badDisks{}
 	f := New(t, Config{Hook: 3 * time.Minute, Booted: bad.breakDisk})

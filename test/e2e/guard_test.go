@@ -9,13 +9,11 @@ import (
 
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // TestGuard checks that etcd can start at boot without the agent, but only if the disk has the data
 // of this node. etcd must not start on a wiped volume, or on a copy of another node's disk.
 func TestGuard(t *testing.T) {
-	rotation.Skip(t, 0, 3)
 	t.Parallel()
 	var original atomic.Pointer[lab.Host] // if set, each new host gets a copy of this host's disk
 	f := New(t, Config{Provision: func(h *lab.Host) error {

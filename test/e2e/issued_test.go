@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/rotation"
 	"github.com/quorumd/quorumd/test/testca"
 )
 
@@ -19,7 +18,6 @@ import (
 //
 // The hosts have only IPv6 addresses, so the test also checks that all connections work with IPv6.
 func TestIssued(t *testing.T) {
-	rotation.Skip(t, 1, 3)
 	t.Parallel()
 	const parameter = "/quorumd/etcd/ca"
 	var fleet atomic.Pointer[Fleet]

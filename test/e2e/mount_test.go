@@ -9,7 +9,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 const bindData = "mount --bind /data/etcd /var/lib/etcd"
@@ -18,7 +17,6 @@ const bindData = "mount --bind /data/etcd /var/lib/etcd"
 // mount unit. While the mount is missing, the member must stay in the cluster, and etcd must not
 // start. Settle fails if the node gets a new member.
 func TestLateBindMount(t *testing.T) {
-	rotation.Skip(t, 2, 3)
 	t.Parallel()
 	f := New(t, Config{Booted: func(ctx context.Context, h *lab.Host) error {
 		_, err := h.Exec(ctx, "sh", "-ec", "mkdir -p /data/etcd /var/lib/etcd; "+bindData)

@@ -14,7 +14,6 @@ import (
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/rotation"
 	"github.com/quorumd/quorumd/test/start"
 )
 
@@ -35,7 +34,6 @@ WantedBy=multi-user.target
 // TestRestoreWithoutAgent restores snapshots on three machines that have neither AWS nor the
 // agent. It follows the steps of docs/backups.md.
 func TestRestoreWithoutAgent(t *testing.T) {
-	rotation.Skip(t, 0, 3)
 	t.Parallel()
 	all := startPlainCluster(t)
 	one := all[0]

@@ -8,14 +8,11 @@ import (
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // TestRestore deletes the data of two of three nodes, and follows the steps of docs/backups.md to
 // restore a snapshot.
 func TestRestore(t *testing.T) {
-	rotation.Skip(t, 2, 3)
 	t.Parallel()
 	f := New(t, Config{})
 	f.Settle(f.Within(forBootstrap))

@@ -11,13 +11,11 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // TestEtcdSettings checks what an operator sees when a setting of etcd changes, and when etcd cannot
 // start.
 func TestEtcdSettings(t *testing.T) {
-	rotation.Skip(t, 1, 3)
 	t.Parallel()
 	f := New(t, Config{Agent: "etcd: {compaction: 1h, corruption_checks: true, quota: 1GiB}\n",
 		Provision: func(h *lab.Host) error { return h.WriteFile(operatorDropIn, []byte("[Service]\nUser=absent\n"), 0o644) }})

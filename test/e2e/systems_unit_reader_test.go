@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/rotation"
+	"github.com/quorumd/quorumd/test/seeds"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -17,7 +17,7 @@ import (
 func TestSystemsUnitReader(t *testing.T) {
 	t.Parallel()
 	h := startReaderHost(t, lab.Options{Full: true})
-	g := unitGenerator{rotation.Rand(t.Name())}
+	g := unitGenerator{seeds.Rand(t.Name())}
 	h.compare("systemd", 200, g.systemd)
 	h.run(`mkdir -p /srv/image/bin /srv/one/etcd /srv/two/etcd; cp /srv/etcd /srv/image/bin
 		for d in /srv/one /srv/one/etcd /srv/two /srv/two/etcd; do printf %s $d >$d/where; done

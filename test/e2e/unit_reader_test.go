@@ -19,17 +19,16 @@ import (
 	"github.com/quorumd/quorumd/test/checkout"
 	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/rotation"
+	"github.com/quorumd/quorumd/test/seeds"
 	"github.com/quorumd/quorumd/test/start"
 )
 
 // TestUnitReader compares package launch with the real systemd and the real shells. systemd runs
 // generated units, in which a program in place of etcd prints its arguments and variables.
 func TestUnitReader(t *testing.T) {
-	rotation.Skip(t, 4, 10)
 	t.Parallel()
 	h := startReaderHost(t, lab.Options{})
-	g := unitGenerator{rotation.Rand(t.Name())}
+	g := unitGenerator{seeds.Rand(t.Name())}
 	h.compare("systemd", 300, g.systemd)
 	h.compare("shell", 100, g.shell)
 }

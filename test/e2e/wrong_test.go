@@ -12,7 +12,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 const operatorDropIn = unitDir + "/" + etcdUnit + ".d/99-operator.conf"
@@ -20,7 +19,6 @@ const operatorDropIn = unitDir + "/" + etcdUnit + ".d/99-operator.conf"
 // TestWrongEtcd checks a node that joins again with a unit that keeps quorumd's settings from etcd.
 // With the unit's own settings, etcd starts an empty cluster on the node's client address.
 func TestWrongEtcd(t *testing.T) {
-	rotation.Skip(t, 2, 3)
 	t.Parallel()
 	f := New(t, Config{Agent: "etcd: {version_command: [/opt/bin/etcd, --version]}\n"})
 	f.Settle(f.Within(forBootstrap))

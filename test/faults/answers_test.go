@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/rotation"
+	"github.com/quorumd/quorumd/test/seeds"
 )
 
 // isChange reports whether an agent's call changes something in AWS or etcd. The names of etcd's
@@ -48,6 +48,6 @@ func loseFirst(c *hosts.Config) {
 
 // loseSome drops a random quarter of the responses to calls that change something.
 func loseSome(c *hosts.Config) {
-	random := rotation.Rand("lost responses")
+	random := seeds.Rand("lost responses")
 	c.Answered = func(a hosts.Answer) (forward bool) { return !isChange(a.Call) || random.IntN(4) != 0 }
 }

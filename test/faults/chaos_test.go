@@ -10,15 +10,15 @@ import (
 
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/rotation"
+	"github.com/quorumd/quorumd/test/seeds"
 )
 
-// chaosSuite returns a fleet with random faults. The flag -more sets the number of rounds, and each
-// round causes 15 faults.
+// chaosSuite returns a fleet with random faults. Each round causes 15 faults. The flag -more adds
+// rounds.
 func chaosSuite(name string, cfg func(*hosts.Config)) suite {
 	s := suite{name: name, cfg: cfg}
-	for round := range *more {
-		seed := rotation.Seed(fmt.Sprint(name, round))
+	for round := range 1 + *more {
+		seed := seeds.Of(fmt.Sprint(name, round))
 		s.scenarios = append(s.scenarios, scenario{
 			name: fmt.Sprintf("round %d seed %d", round+1, seed), within: 4 * time.Minute,
 			run: func(w *world) error { return (&chaos{world: w, random: rand.New(rand.NewPCG(seed, 0))}).play(15) },

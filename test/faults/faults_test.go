@@ -12,16 +12,16 @@ import (
 
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/rotation"
 	"github.com/quorumd/quorumd/test/start"
 )
 
 var (
-	quorumd = flag.String("quorumd", "", "path of the agent's binary (default: build the agent from this checkout)")
-	etcd    = flag.String("etcd", "3.6", "minor version of etcd")
-	more    = flag.Int("more", 0, "number of rounds with random faults; also the number of additional rounds in which agents are killed")
-	report  = flag.String("report", "", "write the results as a Markdown table to this file")
-	logs    = flag.String("logs", "", "keep the logs of all hosts below this directory")
+	quorumd  = flag.String("quorumd", "", "path of the agent's binary (default: build the agent from this checkout)")
+	etcd     = flag.String("etcd", "3.6", "minor version of etcd")
+	more     = flag.Int("more", 0, "number of additional rounds with random faults, and with killed agents")
+	onlyCore = flag.Bool("core", false, "run only the core fleets, as the gate does")
+	report   = flag.String("report", "", "write the results as a Markdown table to this file")
+	logs     = flag.String("logs", "", "keep the logs of all hosts below this directory")
 )
 
 // scenario causes faults in a fleet. It has one row in the table of results.
@@ -50,8 +50,7 @@ type suite struct {
 	// waits reports whether the scenarios spend most of their time waiting. The application then
 	// writes less often, so that many such fleets can run at the same time.
 	waits bool
-	// core reports whether every round of CI includes this fleet. If core is false, every tenth round
-	// includes the fleet.
+	// core reports whether the gate includes this fleet.
 	core      bool
 	scenarios []scenario
 }
@@ -70,7 +69,7 @@ func TestMain(m *testing.M) {
 // job is a fleet that has not started yet.
 type job struct {
 	name  string
-	core  bool             // every round of CI includes this fleet
+	core  bool             // the gate includes this fleet
 	lasts time.Duration    // estimated duration; the longest job starts first
 	play  func(*testing.T) // runs the scenarios of the fleet
 }
@@ -80,31 +79,33 @@ func play(t *testing.T, jobs []job) {
 	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(b.lasts, a.lasts) })
 	before := make(chan struct{})
 	close(before)
-	others := 0
 	for _, j := range jobs {
-		if !j.core {
-			others++ // also counts fleets that -run omits, so that a repeated fleet stays in its round
+		if *onlyCore && !j.core {
+			continue
 		}
 		t.Run(j.name, func(t *testing.T) {
-			if !j.core {
-				rotation.Skip(t, others, 10)
-			}
 			turn, next := before, make(chan struct{})
 			before = next
 			t.Parallel()
 			<-turn // the jobs start one after the other, the longest first
-			done, err := start.Await(t.Context())
-			close(next)
-			if err != nil {
-				t.Fatal(err)
-			}
+			done := func() func() { defer close(next); return awaitStart(t) }()
 			defer done()
 			j.play(t)
 		})
 	}
 }
 
+// awaitStart waits until the processors are free for one more fleet. Call done after the fleet has ended.
+func awaitStart(t *testing.T) (done func()) {
+	done, err := start.Await(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return done
+}
+
 func TestFaults(t *testing.T) {
+	t.Parallel()
 	bin, err := hosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
 	if err != nil {
 		result.Fatal(t, err)

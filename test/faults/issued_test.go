@@ -18,18 +18,9 @@ import (
 	"github.com/quorumd/quorumd/test/result"
 )
 
-var issued = flag.Duration("issued", 0, "how long TestIssued runs (default: skip this test)")
+var issued = flag.Duration("issued", 0, "how long TestIssued repeats its scenarios (default: each scenario once)")
 
 var minuteCerts = hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Minute}
-
-// issuedSuites returns a fleet whose agents issue certificates. Each certificate is valid for a
-// minute. While the initial cluster forms, several agents try to create the CA at the same time.
-func issuedSuites() []suite {
-	return []suite{{name: "agents issue certificates that are valid for a minute", cfg: secured(minuteCerts), waits: true, scenarios: []scenario{
-		{name: "a machine off until its certificates have expired, then the leader replaced", within: 4 * time.Minute, run: offUntilExpired},
-		{name: "the CA unavailable when a renewal is due", within: 3 * time.Minute, run: withoutCA},
-	}}}
-}
 
 // expiryOf returns when a certificate on a host's disk expires.
 func expiryOf(h *hosts.Host, pair string) (time.Time, error) {
@@ -94,15 +85,13 @@ func withoutCA(w *world) error {
 	return sameProcesses(before, w.processes(hosts.AgentUnit, hosts.EtcdUnit))
 }
 
-// TestIssued runs scenarios on a fleet whose certificates are valid for a minute. The scenarios
-// replace nodes, reboot machines, and change the clock of etcd. The flag -issued sets the duration
-// of the test.
+// TestIssued runs scenarios on a fleet whose certificates are valid for a minute. While the
+// initial cluster forms, several agents try to create the CA at the same time. The scenarios replace
+// nodes, reboot machines, and change the clock of etcd. To repeat them for an hour:
 //
 //	go test -tags faults ./test/faults -run TestIssued -issued 1h -timeout 2h -v
 func TestIssued(t *testing.T) {
-	if *issued == 0 {
-		t.Skip("set -issued to run this test")
-	}
+	t.Parallel()
 	bin, err := hosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
 	if err == nil {
 		bin, err = bin.WithClock(t.Context(), *etcd, t.TempDir())
@@ -110,6 +99,7 @@ func TestIssued(t *testing.T) {
 	if err != nil {
 		result.Fatal(t, err)
 	}
+	defer awaitStart(t)()
 	w := newWorld(t, bin, secured(minuteCerts), pause(true))
 	w.form(t, 3)
 	scenarios := append(sharedScenarios(),
@@ -119,16 +109,20 @@ func TestIssued(t *testing.T) {
 		scenario{name: "the CA unavailable when a renewal is due", within: 3 * time.Minute, run: withoutCA})
 	const name = "certificates that are valid for a minute"
 	results := &table{began: time.Now(), fleets: []string{name}}
-	for n := 0; time.Since(results.began) < *issued; n++ {
+	var errs []error
+	for n := 0; n < len(scenarios) || time.Since(results.began) < *issued; n++ {
 		s := scenarios[n%len(scenarios)]
 		r := w.play(t, s)
 		results.add(name, s.name, r)
 		if r.err != nil { // continue, because the next scenario shows whether the fleet recovers
-			t.Errorf("%s, after %s: %v", s.name, time.Since(results.began).Round(time.Second), r.err)
+			errs = append(errs, fmt.Errorf("%s, after %s: %w", s.name, time.Since(results.began).Round(time.Second), r.err))
 		}
 	}
 	results.addWrites(w.close(t))
 	results.print(os.Stdout)
+	if err := errors.Join(errs...); err != nil {
+		result.Error(t, err)
+	}
 }
 
 // wrongClock sets the clock of one follower's etcd ahead, for example by an hour. It corrects the

@@ -13,7 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/rotation"
+	"github.com/quorumd/quorumd/test/seeds"
 )
 
 // Each list contains the actions at which a scenario kills agents, in the order of the actions.
@@ -69,7 +69,7 @@ type killSuite struct {
 	results *table
 	forms   bool                             // every round forms the initial cluster of a new fleet
 	waits   bool                             // the rounds spend most of their time waiting
-	core    bool                             // every round of CI includes this fleet
+	core    bool                             // the gate includes this fleet
 	points  []point                          // actions at which agents are killed
 	round   func(*killer, *world, int) error // runs one round
 	cfg     func(*hosts.Config)              // changes the configuration of the fleet; nil for no changes
@@ -171,7 +171,7 @@ func (s killSuite) checkComplete(k *killer) error {
 // If host is not "", only the agent of this instance is killed. Otherwise, the test kills the first
 // agent that takes the action, but no agent of an instance in excluded.
 func planKills(points []point, round int, host string, excluded map[string]bool) (kills []*plannedKill) {
-	random := rotation.Rand(fmt.Sprint("kills", points, round))
+	random := seeds.Rand(fmt.Sprint("kills", points, round))
 	for i, p := range points {
 		m := moment((i + round) % 3)
 		if round >= 3 {

@@ -18,7 +18,6 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/hosts"
 	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/rotation"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -28,14 +27,13 @@ const ownHostsFile = "TEST_OWN_HOSTS_FILE"
 // TestHostNames takes over a cluster whose members advertise host names, and whose certificates have
 // no IP addresses. The test runs itself again in a mount namespace, in which it replaces /etc/hosts.
 func TestHostNames(t *testing.T) {
-	if os.Getenv(rotation.Variable) != "" {
-		t.Skip("the rounds of CI have no time for this fleet")
-	}
+	t.Parallel()
 	bin, err := hosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
 	if err != nil {
 		result.Fatal(t, err)
 	}
 	if os.Getenv(ownHostsFile) == "" {
+		defer awaitStart(t)()
 		runInMountNamespace(t, "-etcd", *etcd, "-quorumd", bin.Quorumd, "-logs", *logs)
 		return
 	}

@@ -19,15 +19,15 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/rotation"
 )
 
 // recoverySuites returns fleets that lose a majority of their machines at the same time. The
 // remaining agents must continue with the remaining data, without an operator. If all machines are
 // lost, an operator must request the restore of a backup.
 func recoverySuites() []suite {
+	withAuth := secured(hosts.Security{Clients: true, ClientCerts: true, Peers: true, User: "quorumd", Password: "first"})
 	all := []suite{
-		{name: "a majority of the machines terminated at the same time", core: true, scenarios: []scenario{
+		{name: "a majority of the machines terminated at the same time", core: true, cfg: delayedLinks, scenarios: []scenario{
 			{name: "two of three machines, the leader remains", within: 3 * time.Minute, run: func(w *world) error {
 				ids, _ := w.followers()
 				return w.loseQuorum(ids...)
@@ -35,22 +35,21 @@ func recoverySuites() []suite {
 			{name: "two of three machines, a follower remains", within: 3 * time.Minute, run: followerSurvives},
 			{name: "two of three machines powered off and abandoned, then powered on", within: 3 * time.Minute, run: abandonTwo},
 		}},
-		{name: "all machines terminated at the same time", core: true, cfg: withBackups, scenarios: []scenario{
+		{name: "all machines terminated at the same time", core: true, cfg: both(withAuth, backupsInS3), scenarios: []scenario{
 			{name: "all three machines, then the newest backup restored", within: 3 * time.Minute, run: allFromBackup},
 		}},
-		{name: "a majority of five machines terminated at the same time", scenarios: []scenario{
+		{name: "a majority of five machines terminated at the same time", cfg: ofEtcd("3.5"), scenarios: []scenario{
 			{name: "three of five machines", within: 4 * time.Minute, run: threeOfFive},
 			{name: "three of five machines, then the machine that builds the new cluster", within: 4 * time.Minute, run: successorLost},
 		}},
-		{name: "a majority of the machines terminated, and their disks return in new machines", scenarios: []scenario{
+		{name: "a majority of the machines terminated, and their disks return in new machines", cfg: withAuth, scenarios: []scenario{
 			{name: "two of three machines", within: 4 * time.Minute, run: oldDisksReturn},
 		}},
-		{name: "a majority of the machines terminated, and the remaining data is older than the backup", cfg: withBackups, scenarios: []scenario{
+		{name: "a majority of the machines terminated, and the remaining data is older than the backup", cfg: both(delayedLinks, withBackups), scenarios: []scenario{
 			{name: "two of three machines", within: 3 * time.Minute, run: staleSurvivor},
 		}},
 	}
 	for i := range all {
-		all[i].cfg = rotateSettings(i, all[i].cfg)
 		for k, sc := range all[i].scenarios {
 			all[i].scenarios[k].run = func(w *world) error {
 				must(w.EnableAuth(w.ctx))
@@ -63,21 +62,14 @@ func recoverySuites() []suite {
 	}})
 }
 
-// rotateSettings adds one of four settings to cfg: slow links between the members, TLS with
-// authentication, etcd 3.5, or the default. Each round of CI uses the next setting, because one run has
-// no time for all of them. In the same run, fleets with successive values of turn get different
-// settings. The function cfg can be nil.
-func rotateSettings(turn int, cfg func(*hosts.Config)) func(*hosts.Config) {
-	kind := rotation.Choose(turn,
-		func(c *hosts.Config) { c.Links = hosts.Links{Delay: time.Millisecond} },
-		secured(hosts.Security{Clients: true, ClientCerts: true, Peers: true, User: "quorumd", Password: "first"}),
-		ofEtcd("3.5"),
-		func(*hosts.Config) {},
-	)
+// delayedLinks makes the followers lag a little behind the leader.
+func delayedLinks(c *hosts.Config) { c.Links = hosts.Links{Delay: time.Millisecond} }
+
+// both returns a function that makes two changes of a fleet's configuration.
+func both(first, second func(*hosts.Config)) func(*hosts.Config) {
 	return func(c *hosts.Config) {
-		if kind(c); cfg != nil {
-			cfg(c)
-		}
+		first(c)
+		second(c)
 	}
 }
 

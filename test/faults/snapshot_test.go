@@ -16,16 +16,11 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/rotation"
 	"github.com/quorumd/quorumd/test/s3proc"
 )
 
-// withBackups turns on backups. The agents write them to an S3 server in one round of CI, and to a
-// directory in the next one.
-func withBackups(c *hosts.Config) {
-	c.Backups = true
-	rotation.Choose(0, backupsInS3, func(*hosts.Config) {})(c)
-}
+// withBackups makes the agents write backups to a directory.
+func withBackups(c *hosts.Config) { c.Backups = true }
 
 // s3Server starts the S3 server that all fleets share, and returns its URL.
 var s3Server = sync.OnceValues(func() (string, error) { return s3proc.Run(context.Background(), os.Stderr) })
@@ -35,6 +30,7 @@ func backupsInS3(c *hosts.Config) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err) // the scenario fails later, because the agents cannot write backups
 	}
+	c.Backups = true
 	c.BackupURL = "s3://" + s3proc.Bucket + "/" + rand.Text() // each fleet needs its own prefix
 	c.AgentEnv = append(c.AgentEnv, "AWS_ENDPOINT_URL_S3="+url)
 }

@@ -14,7 +14,7 @@ import (
 
 // suites returns all fleets of the test, except those that killSuites returns.
 func suites() []suite {
-	return slices.Concat(waitingSuites(), electionSuites(), tlsSuites(), issuedSuites(), versionSuites(), combinedSuites(), groupSuites(), recoverySuites(), severalGroupsSuites(), witnessSuites(), badStoreSuites(), lastDataSuites(), copySuites(), exactSuites(), awsSuites(), rebootSuites(), wrongDataSuites(), []suite{
+	return slices.Concat(waitingSuites(), electionSuites(), tlsSuites(), versionSuites(), combinedSuites(), groupSuites(), recoverySuites(), severalGroupsSuites(), witnessSuites(), badStoreSuites(), lastDataSuites(), copySuites(), exactSuites(), awsSuites(), rebootSuites(), wrongDataSuites(), []suite{
 		{name: "scenarios that also run on systemd hosts", core: true, scenarios: append(sharedScenarios(),
 			scenario{name: "all three members defragmented on request", smooth: true, within: 2 * time.Minute, run: defragmentAll})},
 		fleetLockSuite(), pausedSuite(), defragSuite(), compactionSuite(),

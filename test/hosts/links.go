@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/test/ports"
-	"github.com/quorumd/quorumd/test/rotation"
+	"github.com/quorumd/quorumd/test/seeds"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -63,7 +63,7 @@ func (f *Fleet) newLink(h *Host) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{Links: f.cfg.Links, ln: ln, cut: &f.cut, random: rotation.Rand("link " + h.ID), conns: map[net.Conn]bool{},
+	l := &link{Links: f.cfg.Links, ln: ln, cut: &f.cut, random: seeds.Rand("link " + h.ID), conns: map[net.Conn]bool{},
 		to: netip.AddrPortFrom(h.Addr, uint16(f.ports.etcdPeer)).String()}
 	l.tasks.Go(func() {
 		for {
