@@ -1,6 +1,10 @@
 package model
 
-import "time"
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/waits"
+)
 
 // Config is the part of the agent's configuration that decisions depend on. Create it with
 // [DefaultConfig], because the zero value has no useful limits.
@@ -175,13 +179,13 @@ func DefaultConfig() Config {
 		ZeroWait:           5 * time.Minute,
 		Margin:             30 * time.Second,
 		LaunchTimeout:      20 * time.Minute,
-		NoReplacementAfter: time.Minute,
+		NoReplacementAfter: waits.NoReplacementAfter,
 		StaleAfter:         12 * time.Second,
 		FreshWithin:        3 * time.Second,
 		PromoteGap:         500,
-		LearnerTimeout:     10 * time.Minute,
-		CoordinatorTimeout: time.Minute,
-		NotFoundAfter:      time.Hour,
+		LearnerTimeout:     waits.Learner,
+		CoordinatorTimeout: waits.Coordinator,
+		NotFoundAfter:      waits.NotFoundAfter,
 		Recover:            true,
 		Restore:            RestoreFinal,
 		Force:              ForceElectionConfig{Enabled: true, After: 30 * time.Second, Pause: 5 * time.Second, Cooldown: 10 * time.Minute, MaxAttempts: 3},

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -210,9 +211,9 @@ func TestUnresponsiveAfterReboot(t *testing.T) {
 		failures      int
 		restarts      bool
 	}{
-		"no release was sent":                  {know.LateLimit, 0, 0, true},
-		"the agent has just started":           {know.LateLimit - time.Second, 0, 0, false},
-		"the lock was read during that minute": {know.LateLimit, time.Second, 0, false},
+		"no release was sent":                  {waits.LateLimit, 0, 0, true},
+		"the agent has just started":           {waits.LateLimit - time.Second, 0, 0, false},
+		"the lock was read during that minute": {waits.LateLimit, time.Second, 0, false},
 		"a release has timed out":              {time.Hour, 0, 1, false},
 	} {
 		v := stuckView(know.Unresponsive, know.Serving, know.Serving)

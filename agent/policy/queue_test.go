@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
@@ -105,18 +105,18 @@ func TestPositionKeptUntilLockAcquired(t *testing.T) {
 
 // TestLeaverKeepsLockDespiteOldProbe checks a leaving node that has reserved the lock while its
 // last probe of another voter is too old to act on. The node must keep the lock for 3 minutes
-// (disrupt.BlockedLimit), and then release it for other nodes.
+// (waits.BlockedLimit), and then release it for other nodes.
 func TestLeaverKeepsLockDespiteOldProbe(t *testing.T) {
 	v := terminatingNode()
 	v.Lock.Value.Holders = heldToLeave(model.Reserved)
 	v.Outcomes[model.HeartbeatKey("out")] = model.Outcome{Ended: t0, Succeeded: t0}
 	s := model.State{}
-	for held := time.Duration(0); held <= disrupt.BlockedLimit; held += time.Second {
+	for held := time.Duration(0); held <= waits.BlockedLimit; held += time.Second {
 		v.Health[2] = model.Observed(v.Health[2].Value, v.Now.Add(-3500*time.Millisecond))
 		var d model.Decision
 		s, d = Next(model.DefaultConfig(), s, v)
-		if _, released := d.Action.(model.ReleaseLock); released != (held == disrupt.BlockedLimit) {
-			t.Fatalf("after %s: got released %t (action %v), want %t; verdict %+v", held, released, d.Action, held == disrupt.BlockedLimit, d.Verdicts[model.ConcernLeave])
+		if _, released := d.Action.(model.ReleaseLock); released != (held == waits.BlockedLimit) {
+			t.Fatalf("after %s: got released %t (action %v), want %t; verdict %+v", held, released, d.Action, held == waits.BlockedLimit, d.Verdicts[model.ConcernLeave])
 		}
 		advance(&v, time.Second)
 	}

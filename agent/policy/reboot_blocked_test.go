@@ -5,9 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
-	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 )
 
 // advance moves a view to a later time. Most observations get the new time, too, as if the agent
@@ -33,7 +32,7 @@ func runsScripts(d model.Decision, when model.ScriptsWhen) bool {
 
 // TestSourceFailsDuringScripts checks a node that runs its pre-reboot scripts while a source of
 // observations fails, for example the metadata. If the failure is short, the scripts must continue.
-// If the failure lasts for 3 minutes (disrupt.BlockedLimit), the node must release the lock.
+// If the failure lasts for 3 minutes (waits.BlockedLimit), the node must release the lock.
 func TestSourceFailsDuringScripts(t *testing.T) {
 	sources := map[string]func(*model.View, string){
 		"the metadata":    func(v *model.View, err string) { v.Lifecycle.Err = err },
@@ -59,7 +58,7 @@ func TestSourceFailsDuringScripts(t *testing.T) {
 			if s, d = Next(model.DefaultConfig(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
 				t.Errorf("after %s has failed for a moment: got %+v and action %v, want the scripts to continue", name, d.Verdicts[model.ConcernReboot], d.Action)
 			}
-			advance(&v, disrupt.BlockedLimit)
+			advance(&v, waits.BlockedLimit)
 			fails(&v, "timeout")
 			if _, d = Next(model.DefaultConfig(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
 				t.Errorf("after %s has failed for 3 minutes: got %+v and action %v, want the lock to be released", name, d.Verdicts[model.ConcernReboot], d.Action)
@@ -132,7 +131,7 @@ func TestRequestsKeepSlot(t *testing.T) {
 			t.Fatalf("after %s: got %+v and action %v, want the slot to stay reserved", v.Now.Sub(t0), d.Verdicts[model.ConcernReboot], d.Action)
 		}
 	}
-	advance(&v, reboot.ReservedKept)
+	advance(&v, waits.ReservedKept)
 	if _, d := Next(model.DefaultConfig(), s, v); d.Verdicts[model.ConcernReboot].Reason != model.ReleasingLock {
 		t.Errorf("without further requests: got %+v, want the slot to be released", d.Verdicts[model.ConcernReboot])
 	}
@@ -163,8 +162,8 @@ func TestSlotNotKeptWhileSourceFails(t *testing.T) {
 			}
 			held += time.Minute
 		}
-		if held > 2*disrupt.BlockedLimit {
-			t.Errorf("got a slot held for %[2]s while %[1]s could not be read, want at most %[3]s", name, held, 2*disrupt.BlockedLimit)
+		if held > 2*waits.BlockedLimit {
+			t.Errorf("got a slot held for %[2]s while %[1]s could not be read, want at most %[3]s", name, held, 2*waits.BlockedLimit)
 		}
 	}
 }

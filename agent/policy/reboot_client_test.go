@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 )
 
 // clientRepeatsRequest returns the view of a node whose FleetLock client holds the lock, has not
@@ -43,7 +43,7 @@ func TestLockReleasedAfterRefusal(t *testing.T) {
 				t.Errorf("the client is refused with reason %s, want %s", got, c.refused)
 			}
 			v.Requests = nil
-			advance(&v, reboot.RefusedWait-time.Second)
+			advance(&v, waits.RefusedWait-time.Second)
 			if s, d = Next(cfg, s, v); d.Action != nil {
 				t.Errorf("while a reboot could still be in progress: got action %+v, want none", d.Action)
 			}
@@ -98,7 +98,7 @@ func TestRefusedAfterUnknownWrite(t *testing.T) {
 				t.Fatalf("after a voter has failed: got refused %t (%+v, action %+v), want %t", refused, d.Verdicts[model.ConcernRequest], d.Action, c.err != nil)
 			}
 			v.Requests, v.Lock.Value.Holders = nil, []model.Holder{inProgress}
-			advance(&v, reboot.RefusedWait)
+			advance(&v, waits.RefusedWait)
 			if _, d = Next(model.DefaultConfig(), s, v); d.Action != c.want {
 				t.Errorf("30 seconds later: got %+v and action %+v, want action %+v", d.Verdicts[model.ConcernReboot], d.Action, c.want)
 			}
@@ -119,7 +119,7 @@ func TestHealthyDuringRefusal(t *testing.T) {
 	v.InFlight, v.Health[3] = &model.InFlight{Action: d.Action, Started: v.Now}, healthy
 	s, _ = Next(model.DefaultConfig(), s, v)
 	v.InFlight, v.Requests = nil, nil
-	advance(&v, reboot.RefusedWait)
+	advance(&v, waits.RefusedWait)
 	if _, d = Next(model.DefaultConfig(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
 		t.Errorf("30 seconds later: got %+v and action %+v, want the slot to be released", d.Verdicts[model.ConcernReboot], d.Action)
 	}

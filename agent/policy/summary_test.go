@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/report"
@@ -231,7 +232,7 @@ func TestSummaryUsesNewest(t *testing.T) {
 
 // TestSummarySince checks that the summary has the time at which the cluster entered its state. The
 // summary must contain a command for the operator only if a voter has been missing for longer than
-// 5 minutes (report.JoinsWithin).
+// 5 minutes (waits.JoinsWithin).
 func TestSummarySince(t *testing.T) {
 	v := steady()
 	st, _ := Next(model.DefaultConfig(), model.State{}, v)
@@ -247,9 +248,9 @@ func TestSummarySince(t *testing.T) {
 	if want := (model.WatchGroup{Every: 5 * time.Second}); !slices.Contains(d.Tasks, model.Task(want)) {
 		t.Errorf("while a voter is missing: got tasks %+v, want %+v among them, because the summary shows whether the group launches an instance", d.Tasks, want)
 	}
-	advance(&v, report.JoinsWithin+time.Second)
+	advance(&v, waits.JoinsWithin+time.Second)
 	if _, d = Next(model.DefaultConfig(), st, v); d.Summary.Command == "" {
-		t.Errorf("after a voter was missing for more than %s: got %+v, want a command", report.JoinsWithin, d.Summary)
+		t.Errorf("after a voter was missing for more than %s: got %+v, want a command", waits.JoinsWithin, d.Summary)
 	}
 }
 

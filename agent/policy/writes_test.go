@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/report"
@@ -156,7 +157,7 @@ func TestFailingMemberTag(t *testing.T) {
 	c.wait(model.WriteKeptFor)
 	c.want("after the instance has ended")
 	c.all["i-a"].untagged, c.all["i-a"].view.Tagged.Err = true, errDenied.Error()
-	c.wait(report.WriteWarnAfter + 2*time.Second)
+	c.wait(waits.WriteWarnAfter + 2*time.Second)
 	c.want("while an agent cannot read whether it must write the tag", model.WarnNoMemberTag)
 }
 

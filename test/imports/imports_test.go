@@ -88,7 +88,7 @@ var impureCalls = map[string][]string{
 // (agent/core) use no I/O, clock or randomness.
 func TestPure(t *testing.T) {
 	all := list(t)
-	pure := []string{module + "/agent/policy", module + "/agent/model", module + "/agent/core", module + "/agent/shell"}
+	pure := []string{module + "/agent/policy", module + "/agent/model", module + "/agent/core", module + "/agent/shell", module + "/agent/internal/waits"}
 	for path := range all {
 		if below(path, rulesDir) {
 			pure = append(pure, path)

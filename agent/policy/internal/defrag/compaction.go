@@ -3,13 +3,10 @@ package defrag
 import (
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
-
-// compactionLimit is how long a defragmentation waits for a compaction. Other nodes wait for the lock
-// during that time, and an early defragmentation only frees less space.
-const compactionLimit = 10 * time.Minute
 
 // awaitCompaction returns the verdict that waits until this node's member has deleted the compacted
 // revisions from its file, because a defragmentation would copy them. The Reason is empty if the wait
@@ -19,7 +16,7 @@ const compactionLimit = 10 * time.Minute
 // other voters are recent when the member stops serving.
 func awaitCompaction(p *know.Pass, since time.Time) model.Verdict {
 	task := model.WatchCompaction{ClientURL: p.View.MemberURL(), Since: since, Compacted: p.View.Health[p.Own].Value.Compacted}
-	until := since.Add(compactionLimit)
+	until := since.Add(waits.CompactionLimit)
 	if p.View.Outcomes[task.Key()].Detail == task.ID() || !p.Now.Before(until) {
 		return model.Verdict{}
 	}

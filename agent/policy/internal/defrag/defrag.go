@@ -6,14 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
-
-// defragAgain is the pause between two defragmentations of a member. If a defragmentation did not
-// free enough space, a second one soon after it would not help.
-const defragAgain = 24 * time.Hour
 
 // Disruption returns the disruption that defragments this node's member. During the
 // defragmentation, the member does not serve.
@@ -75,7 +72,7 @@ func defragNotNeeded(p *know.Pass) model.Verdict {
 	own, last := p.View.Health[p.Own], p.View.Outcomes[model.Defragment{}.Key()]
 	size, free := own.Value.DBSize, own.Value.DBSize-own.Value.DBInUse
 	requested := p.Next.DefragRequestedAt.After(last.Ended) || requestIsOpen(p)
-	again := last.Ended.Add(defragAgain)
+	again := last.Ended.Add(waits.DefragAgain)
 	switch limit := int64(p.Config.Defrag.FreePercent); {
 	case p.Config.Role == model.RoleWorker || !own.Known() || !requested && (limit == 0 || free < p.Config.Defrag.MinFree || free*100 < size*limit):
 		return model.Verdict{Reason: model.Idle}
@@ -126,14 +123,14 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 			ver = defragmenting(a)
 			ver.Action = a
 		}
-		if ver.Action != nil || disrupt.KeepDespite(p, ver, disrupt.BlockedLimit) {
+		if ver.Action != nil || disrupt.KeepDespite(p, ver, waits.BlockedLimit) {
 			return ver
 		}
 	}
 	// If the last request timed out, or if the agent sent a request and then restarted, etcd is
-	// possibly still defragmenting. So keep the lock for a minute (know.LateLimit).
+	// possibly still defragmenting. So keep the lock for a minute (waits.LateLimit).
 	ended := last.Done() || last.Detail == model.DefragOffline
-	if until := model.LastOf(last.Ended, p.View.Started).Add(know.LateLimit); !ended && p.Now.Before(until) {
+	if until := model.LastOf(last.Ended, p.View.Started).Add(waits.LateLimit); !ended && p.Now.Before(until) {
 		return model.Verdict{Reason: model.Defragmenting, Detail: ver.Detail, Recheck: until}
 	}
 	if wait := unhealthy(p, p.Config.FreshWithin); wait.Reason != "" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -75,7 +76,7 @@ func trackResult(p *know.Pass) {
 	switch {
 	case s.Attempted.IsZero() || last.Started.Before(s.Attempted):
 	case last.Failures > 0:
-		s.LateUntil = last.Ended.Add(know.LateLimit)
+		s.LateUntil = last.Ended.Add(waits.LateLimit)
 	case own.Known() && know.ReadSince(p, model.SourceHealth, own, last.Ended):
 		s.Report.Defragmented = s.Compacted
 	}

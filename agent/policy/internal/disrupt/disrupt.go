@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -81,7 +82,7 @@ func continueDisruption(p *know.Pass, d Disruption, h model.Holder, notReady mod
 		notReady = d.OthersBlocker(p.Config.FreshWithin)
 	}
 	if notReady.Reason != "" {
-		if !KeepDespite(p, notReady, BlockedLimit) {
+		if !KeepDespite(p, notReady, waits.BlockedLimit) {
 			return ReleaseBecause(h, notReady)
 		}
 		notReady.Tasks = append(notReady.Tasks, ScriptsBegun(p, h)...)
@@ -130,7 +131,7 @@ func RemovalPendingUntil(p *know.Pass, h model.Holder) time.Time {
 	if h.Phase != model.InProgress {
 		return time.Time{}
 	}
-	return model.LastOf(p.LateUntil(p.Own), p.View.Started.Add(know.LateLimit))
+	return model.LastOf(p.LateUntil(p.Own), p.View.Started.Add(waits.LateLimit))
 }
 
 // MoveLeaderFirst returns the verdict that transfers the leadership before this node removes its
@@ -175,9 +176,6 @@ func KeepDespite(p *know.Pass, ver model.Verdict, limit time.Duration) bool {
 }
 
 const (
-	// BlockedLimit is how long a node keeps the lock while it cannot continue, for example because AWS
-	// does not respond.
-	BlockedLimit = 3 * time.Minute
 	// rebootWatch is the interval at which the agent reads the group while this node needs the lock.
 	rebootWatch = 5 * time.Second
 )

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -149,7 +150,7 @@ func canJoin(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) bool 
 func waitedEnough(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) bool {
 	after, gap := p.Config.Force.After, p.Config.Force.Cooldown
 	if pl.Forced {
-		after, gap = forcedAfter, forcedGap
+		after, gap = forcedAfter, waits.ForcedGap
 	}
 	if e != nil && (p.Now.Before(e.Ended.Add(gap)) || pl.ID() == e.Plan.ID()) {
 		return false

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
@@ -143,16 +144,13 @@ func awayForReboot(p *know.Pass) (name string, until time.Time) {
 func forcedDue(p *know.Pass, e *model.RestartAttempt) time.Time {
 	at := p.Next.Leader.NoLeaderSince.Add(forcedAfter)
 	if e != nil {
-		at = model.LastOf(at, e.Ended.Add(forcedGap))
+		at = model.LastOf(at, e.Ended.Add(waits.ForcedGap))
 	}
 	if p.Now.Before(at) {
 		return at
 	}
 	return time.Time{}
 }
-
-// forcedGap is the shortest time between two plans that operators request.
-const forcedGap = time.Minute
 
 // Force starts a restart plan for an operator (quorumd force-election). It first waits
 // until there has been no leader for some seconds (forcedAfter). Without a request, the agents wait
@@ -172,7 +170,7 @@ func Force(p *know.Pass, r model.Request) model.Verdict {
 	}
 	spent, due := e.AttemptCount(), p.Next.Leader.NoLeaderSince.Add(forcedAfter)
 	if e != nil {
-		due = model.LastOf(due, e.Ended.Add(forcedGap))
+		due = model.LastOf(due, e.Ended.Add(waits.ForcedGap))
 	}
 	switch {
 	case spent >= maxAttempts(p, true):

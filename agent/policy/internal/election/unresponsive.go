@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -70,12 +71,12 @@ func SlotAfterReboot(p *know.Pass) (model.Holder, bool) {
 // The node cannot make a late release fail by marking the slot again, because a slot with the current
 // boot id asks for another reboot. So it does not restart etcd after a failed release. An earlier run
 // of the agent has possibly sent a release, too. For that one, the node waits for a minute
-// (know.LateLimit), and then reads the lock again.
+// (waits.LateLimit), and then reads the lock again.
 func restartAfterReboot(p *know.Pass, h model.Holder, counted bool) model.Verdict {
 	if p.View.Outcomes[h.Release().Key()].Failures > 0 {
 		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "a release of the lock can still take effect, so the agent does not restart etcd; run: " + shell.Command("systemctl restart", p.Config.EtcdUnit)}
 	}
-	proof := p.View.Started.Add(know.LateLimit)
+	proof := p.View.Started.Add(waits.LateLimit)
 	if p.Now.Before(proof) {
 		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "after a reboot, the agent restarts etcd only when it has run for a minute", Recheck: proof}
 	}

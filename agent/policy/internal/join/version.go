@@ -4,19 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
-)
-
-const (
-	// failsFor is how long etcd must fail as a learner before the node assumes that etcd's version is
-	// the cause, and removes the learner. With quorumd's units, systemd starts etcd six times in this
-	// time.
-	failsFor = time.Minute
-	// failedVersionAgain is the pause before the node tries the same version again. The node cannot
-	// see whether the cause still exists. For example, old log entries of 3.5 disappear after some
-	// hundred writes. Each attempt adds a learner and archives its data, so attempts are rare.
-	failedVersionAgain = time.Hour
 )
 
 // awaitVersion returns a verdict that waits if this node's etcd version does not fit the cluster.
@@ -38,7 +28,7 @@ func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 			if r, detail := p.CheckOwnVersion(seen); r != "" {
 				return wait(r, detail, time.Time{})
 			}
-		} else if again := failed.Since.Add(failedVersionAgain); failed.Cluster == p.View.ClusterVersion.Value && p.Now.Before(again) {
+		} else if again := failed.Since.Add(waits.FailedVersionAgain); failed.Cluster == p.View.ClusterVersion.Value && p.Now.Before(again) {
 			r, detail := failedVersionReason(p)
 			return wait(r, detail, again)
 		}
@@ -85,7 +75,7 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 	if p.Next.FailingSince.IsZero() || !versionMayFail(p, cluster) {
 		return model.Verdict{}, false
 	}
-	if at := p.Next.FailingSince.Add(failsFor); p.Now.Before(at) {
+	if at := p.Next.FailingSince.Add(waits.FailsFor); p.Now.Before(at) {
 		p.Recheck = model.FirstOf(p.Recheck, at)
 		return model.Verdict{}, false
 	}

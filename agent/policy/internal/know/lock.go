@@ -3,6 +3,7 @@ package know
 import (
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -20,14 +21,11 @@ func (p *Pass) OwnLock() (model.Holder, bool) {
 // systemd gives every unit 90 s to stop.
 const RebootWithin = 5 * time.Minute
 
-// LateLimit is how long an action that timed out can still take effect.
-const LateLimit = time.Minute
-
 // LateUntil returns the time until which a failed removal of a member can still take effect. If a
 // learner were promoted before that time, the late removal would remove a voter.
 func (p *Pass) LateUntil(id model.MemberID) time.Time {
 	if r := p.View.Outcomes[model.RemoveMember{Member: id}.Key()]; r.Failures > 0 {
-		return r.Ended.Add(LateLimit)
+		return r.Ended.Add(waits.LateLimit)
 	}
 	return time.Time{}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -285,15 +286,6 @@ func (l *leaver) cannotRemove() model.Verdict {
 	return model.Verdict{Reason: model.WouldLoseQuorum, Detail: l.QuorumDetail()}
 }
 
-const (
-	// dnsSpread is how long Route 53 takes to copy a changed record to all its servers.
-	dnsSpread = 60 * time.Second
-	// maxDNSWait limits how long a terminating instance keeps running after its node has left etcd.
-	// The instance waits because clients can still have its address from an old DNS record. Only new
-	// connections use the record, so a longer delay is not worth it.
-	maxDNSWait = 90 * time.Second
-)
-
 // nameExpires returns the time until which clients can still get this node's address from DNS after
 // etcd has stopped. Until then, the instance should keep running. A running instance refuses
 // connections immediately, so clients try the next address. After the instance has terminated,
@@ -303,5 +295,5 @@ func nameExpires(p *know.Pass) time.Time {
 	if p.Config.NameTTL == 0 || !stopped.Done() {
 		return time.Time{}
 	}
-	return stopped.Succeeded.Add(min(dnsSpread+p.Config.NameTTL, maxDNSWait))
+	return stopped.Succeeded.Add(min(waits.DNSSpread+p.Config.NameTTL, waits.MaxDNSWait))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -171,10 +172,6 @@ func agentDown(p *know.Pass, m model.Member) bool {
 	return !m.Learner && m.ID != p.Own && id != "" && p.UnresponsiveFor(id, p.Config.StaleAfter)
 }
 
-// replacedAfter is how long the voter of an instance that its group replaces must have failed before
-// the coordinator removes it. A restart of etcd takes less time.
-const replacedAfter = 30 * time.Second
-
 // whyReplaced returns why the group no longer counts on an instance, or "" if it does. In each of
 // these cases, EC2 possibly never reports the instance as terminated while the replacement waits.
 func whyReplaced(p *know.Pass, id model.InstanceID) string {
@@ -216,7 +213,7 @@ func removeReplaced(p *know.Pass) (model.Verdict, bool) {
 		if !failing || !p.ReplacementWaits() || !know.IsFresh(p, model.SourceGroup, p.View.Group, know.GroupFresh) {
 			continue
 		}
-		if due := since.Add(replacedAfter); p.Now.Before(due) {
+		if due := since.Add(waits.ReplacedAfter); p.Now.Before(due) {
 			p.Recheck = model.FirstOf(p.Recheck, due)
 			continue
 		}

@@ -8,14 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
-
-// dropVoterAfter is how long a voter's address stays in the clients' DNS name after the voter has
-// stopped serving. Most voters serve again sooner.
-const dropVoterAfter = 30 * time.Second
 
 func TrackNotServing(p *know.Pass) {
 	if p.Config.NameTTL == 0 || !p.Listed {
@@ -59,7 +56,7 @@ func clientAddresses(p *know.Pass) []string {
 			continue
 		}
 		since, down := p.Next.VoterDownSince[m.ID]
-		until := since.Add(dropVoterAfter)
+		until := since.Add(waits.DropVoterAfter)
 		switch address := clientAddress(m); {
 		case !address.IsValid() || p.TerminatingInstance(p.List.Instance(m)) || down && !p.Now.Before(until):
 		case address.Is4():

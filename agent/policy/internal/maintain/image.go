@@ -1,16 +1,11 @@
 package maintain
 
 import (
-	"time"
-
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
-
-// imageAgain is the pause between two WriteImage actions for the same release. The action must be
-// repeated, because the image of a release is sometimes published later than the release.
-const imageAgain = 24 * time.Hour
 
 // TrackRelease records since when all voters have run the same release of the operating system. If
 // an agent does not respond, TrackRelease uses that agent's last report.
@@ -39,7 +34,7 @@ func updateImage(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	write := model.WriteImage{OS: r.OS}
-	due := model.LastOf(r.Since.Add(p.Config.ImageAfter), p.View.Outcomes[write.Key()].Succeeded.Add(imageAgain))
+	due := model.LastOf(r.Since.Add(p.Config.ImageAfter), p.View.Outcomes[write.Key()].Succeeded.Add(waits.ImageAgain))
 	if p.Now.Before(due) {
 		p.Recheck = model.FirstOf(p.Recheck, due)
 		return model.Verdict{}, false

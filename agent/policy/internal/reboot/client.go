@@ -3,14 +3,10 @@ package reboot
 import (
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
-
-// RefusedWait is the shortest time for which the agent keeps a FleetLock client's slot after it has
-// refused the client. If the client has already begun a reboot, logind reports the reboot within
-// this time.
-const RefusedWait = 30 * time.Second
 
 // clientBlocked returns why a FleetLock client must not reboot this machine now. It does not check
 // the other nodes. It does not check for logged-in users either, because the client does that
@@ -51,7 +47,7 @@ func clientLock(p *know.Pass, h model.Holder) model.Verdict {
 	if p.Next.RequestedAt.IsZero() {
 		return held
 	}
-	l, proof := p.View.Login, p.Next.RequestedAt.Add(RefusedWait)
+	l, proof := p.View.Login, p.Next.RequestedAt.Add(waits.RefusedWait)
 	switch {
 	case p.Now.Before(proof):
 		held.Recheck = proof

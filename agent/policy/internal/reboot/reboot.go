@@ -5,24 +5,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
-)
-
-const (
-	// ReservedKept is how long a slot stays reserved for a client that does not repeat its request.
-	ReservedKept = 10 * time.Minute
-	// scriptsAgain is how long the agent waits before it repeats a reboot script that failed.
-	scriptsAgain = 10 * time.Minute
-	// steadyWithin is how long the agent waits for a FleetLock client to release the lock
-	// (steady-state) after the machine has rebooted and is healthy. After that time, the agent
-	// releases the lock itself.
-	steadyWithin = 5 * time.Minute
-	// relapseAfter applies to the pause after a reboot (RebootConfig.PauseBetween). The pause starts
-	// again only if the node has been unhealthy for this long.
-	relapseAfter = 30 * time.Second
 )
 
 // TrackLock records since when no other node has held the lock. If another node has acquired and
@@ -102,7 +89,7 @@ func trackHealthAfterReboot(p *know.Pass, h model.Holder) {
 	healthy, _ := p.NodeHealthy(p.Config.StaleAfter)
 	n.UnhealthySince = know.TrackSince(n.UnhealthySince, p.Now, !healthy)
 	// Do not restart the pause after each short failure, because the pause can last for hours.
-	lapsed := !healthy && !p.Now.Before(n.UnhealthySince.Add(relapseAfter))
+	lapsed := !healthy && !p.Now.Before(n.UnhealthySince.Add(waits.RelapseAfter))
 	done := p.View.Outcomes[model.ScriptsKey(model.ScriptsAfter)]
 	n.HealthySince = know.TrackSince(n.HealthySince, p.Now, !lapsed && (!n.HealthySince.IsZero() || healthy && done.Done() && done.Detail == disrupt.RevisionText(h)))
 }
@@ -146,10 +133,10 @@ func localBlocker(p *know.Pass, w rebootCause) model.Verdict {
 }
 
 // scriptFailed returns a verdict if a pre-reboot script has failed within the last 10 minutes
-// (scriptsAgain). Otherwise the Reason is empty.
+// (waits.ScriptsAgain). Otherwise the Reason is empty.
 func scriptFailed(p *know.Pass) model.Verdict {
 	if r := p.View.Outcomes[model.ScriptsKey(model.ScriptsBefore)]; r.Failures > 0 {
-		if again := r.Ended.Add(scriptsAgain); p.Now.Before(again) {
+		if again := r.Ended.Add(waits.ScriptsAgain); p.Now.Before(again) {
 			return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: again}
 		}
 	}

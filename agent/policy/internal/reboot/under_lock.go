@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
@@ -43,14 +44,14 @@ func withLock(p *know.Pass, h model.Holder) model.Verdict {
 // keepReserved keeps a slot reserved for a FleetLock client or an operator that repeats its
 // request. If no request follows in time, keepReserved releases the slot.
 func keepReserved(p *know.Pass, h model.Holder) model.Verdict {
-	until := p.Next.ReservedSince.Add(ReservedKept)
+	until := p.Next.ReservedSince.Add(waits.ReservedKept)
 	if a := p.Next.Pending; h.Reason == model.LockForOperator && a != nil {
 		until = a.Expiry()
 	} else if h.Reason == model.LockForOperator && !requestWaits(p, &model.PendingClaim{Reason: model.LockForOperator}) {
 		return model.Verdict{Reason: model.ReleasingLock, Detail: "the command that requested the lock has ended", Action: h.Release()}
 	}
 	if a := p.Next.Pending; a != nil && a.Reason == h.Reason && a.Client == h.Client && p.Next.ScriptsFor == h.Revision {
-		until = model.LastOf(until, a.RequestedAt.Add(ReservedKept))
+		until = model.LastOf(until, a.RequestedAt.Add(waits.ReservedKept))
 	}
 	if !p.Now.Before(until) {
 		p.Next.Pending = nil
@@ -148,7 +149,7 @@ func rebootNow(p *know.Pass, h model.Holder) model.Verdict {
 	}
 	// ver has an action only if this node's member has become the leader again. The action transfers
 	// the leadership.
-	if ver.Action != nil || h.Reason == model.LockForOperator || disrupt.KeepDespite(p, ver, disrupt.BlockedLimit) {
+	if ver.Action != nil || h.Reason == model.LockForOperator || disrupt.KeepDespite(p, ver, waits.BlockedLimit) {
 		return ver
 	}
 	return releaseWithoutReboot(p, h, ver)
@@ -169,11 +170,11 @@ func rebootUnderWay(p *know.Pass) (model.Verdict, bool) {
 
 // releaseWithoutReboot releases the lock because this node must not reboot now, for example because
 // the reboot window has closed. A reboot that the agent requested earlier can still begin. So the
-// node first waits for a minute (know.LateLimit), and then until logind reports that no reboot is in
+// node first waits for a minute (waits.LateLimit), and then until logind reports that no reboot is in
 // progress.
 func releaseWithoutReboot(p *know.Pass, h model.Holder, blocker model.Verdict) model.Verdict {
 	l, tried := p.View.Login, p.View.Outcomes[model.Reboot{}.Key()]
-	proof := model.LastOf(tried.Ended, p.View.Started).Add(know.LateLimit)
+	proof := model.LastOf(tried.Ended, p.View.Started).Add(waits.LateLimit)
 	if p.Now.Before(proof) {
 		blocker.Recheck = model.FirstOf(blocker.Recheck, proof)
 		return blocker
@@ -206,7 +207,7 @@ func finishReboot(p *know.Pass, h model.Holder) model.Verdict {
 	if ver := whyNotRecovered(p, h); ver.Reason != "" {
 		return ver
 	}
-	if until := p.Next.HealthySince.Add(steadyWithin); h.Reason == model.LockForFleetLock && p.Now.Before(until) {
+	if until := p.Next.HealthySince.Add(waits.SteadyWithin); h.Reason == model.LockForFleetLock && p.Now.Before(until) {
 		return model.Verdict{Reason: model.AwaitSteadyState, Detail: "client " + h.Client, Recheck: until}
 	}
 	return settledRelease(p, h, "")
@@ -231,7 +232,7 @@ func whyNotRecovered(p *know.Pass, h model.Holder) model.Verdict {
 	ran := r.Detail == disrupt.RevisionText(h)
 	again := time.Time{}
 	if ran && !r.Done() {
-		again = r.Ended.Add(scriptsAgain)
+		again = r.Ended.Add(waits.ScriptsAgain)
 	}
 	due := (!ran || !r.Done()) && !p.Now.Before(again)
 	if ok, what := p.NodeHealthy(p.Config.StaleAfter); !ok {
@@ -239,7 +240,7 @@ func whyNotRecovered(p *know.Pass, h model.Holder) model.Verdict {
 		if due && p.Next.ScriptsFor == h.Revision {
 			ver.Tasks = append(ver.Tasks, run) // continue scripts that have started
 		}
-		if until := p.Next.UnhealthySince.Add(relapseAfter); p.Now.Before(until) {
+		if until := p.Next.UnhealthySince.Add(waits.RelapseAfter); p.Now.Before(until) {
 			ver.Recheck = until
 		}
 		return ver

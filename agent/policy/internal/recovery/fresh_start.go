@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -62,7 +63,7 @@ func dataLeft(p *know.Pass, discard bool) model.Verdict {
 	// data matters.
 	deleted := p.View.Outcomes[model.DeleteTag{}.Key()].Ended
 	permitted, _ := witness.FreshStartAllowed(p)
-	knows := len(found) > 0 && found[0].Kind == witness.ByTag || permitted || p.Now.Before(deleted.Add(know.LateLimit))
+	knows := len(found) > 0 && found[0].Kind == witness.ByTag || permitted || p.Now.Before(deleted.Add(waits.LateLimit))
 	h := p.View.Store.Value
 	for _, id := range h.IDs() {
 		if s := h[id].Backup; s.Name != "" {

@@ -5,22 +5,19 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
-// storeWait is how long a survivor waits for the backup store. After that, it continues without the
-// store, so that an outage of S3 does not prolong the outage of etcd.
-const storeWait = 30 * time.Second
-
 // superseded returns a verdict if a later cluster has replaced the lost one, and newer data of that
 // cluster may exist. The group's tag cannot prove the opposite, because other tools reset it. The
 // agent uses only what it has read at the time since or later.
 func superseded(p *know.Pass, lost model.ClusterID, since time.Time) (model.Verdict, bool) {
 	h, read := p.History(since)
-	if until := since.Add(storeWait); !read && p.View.Store.Err == "" && p.Now.Before(until) {
+	if until := since.Add(waits.StoreWait); !read && p.View.Store.Err == "" && p.Now.Before(until) {
 		return model.Verdict{Reason: model.QuorumLost, Detail: "too few voters are left for a quorum; reading the backup store", Recheck: until}, true
 	}
 	last := h.Newest(lost)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
@@ -158,10 +159,6 @@ func fullMember(p *know.Pass) string {
 	return name
 }
 
-// JoinsWithin is how long operators are told to wait for a missing voter. A new instance usually
-// needs less time to boot and to join.
-const JoinsWithin = 5 * time.Minute
-
 // summarizeMissing explains why the cluster has fewer voters than desired.
 func summarizeMissing(p *know.Pass, s *model.Summary, c model.Capacity) {
 	s.Reason, s.Cause = model.VotersMissing, "a voter is missing"
@@ -181,7 +178,7 @@ func summarizeMissing(p *know.Pass, s *model.Summary, c model.Capacity) {
 		}
 	}
 	s.Do = p.Config.Platform.Advice.AwaitVoter.With()
-	if p.Now.Sub(stateSince(p, s.State)) > JoinsWithin {
+	if p.Now.Sub(stateSince(p, s.State)) > waits.JoinsWithin {
 		s.Do, s.Command = p.Config.Platform.Advice.FindVoter.With(), "quorumd explain "+string(model.VotersMissing)
 	}
 }

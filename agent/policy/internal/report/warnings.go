@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -17,9 +18,7 @@ import (
 )
 
 const (
-	noLeaderAfter     = 20 * time.Second // an election takes a second or two
-	lockHeldLongAfter = 30 * time.Minute
-	capacityAfter     = 15 * time.Minute
+	noLeaderAfter = 20 * time.Second // an election takes a second or two
 )
 
 // imageOldAfter is the age at which the agent begins to warn about an image. Flatcar and Fedora
@@ -48,7 +47,7 @@ func Warnings(p *know.Pass) []model.Warning {
 	}
 	for _, h := range p.View.Lock.Value.Holders {
 		// The age can be wrong, because Since is from the holder's clock. So only this warning uses it.
-		if age := p.Now.Sub(h.Since); !h.Since.IsZero() && age > lockHeldLongAfter {
+		if age := p.Now.Sub(h.Since); !h.Since.IsZero() && age > waits.LockHeldLongAfter {
 			warn(model.WarnLockHeldLong, "%s has held the lock for %s (%s, %s)", h.Instance, age.Round(time.Minute), h.Reason, h.Phase)
 		}
 	}
@@ -224,7 +223,7 @@ func detachedWarnings(p *know.Pass, warn func(name, format string, args ...any))
 }
 
 // capacityWarning warns if the number of voters has differed from the desired capacity for 15
-// minutes (capacityAfter). If voters are missing and the group cannot launch instances, it warns
+// minutes (waits.CapacityAfter). If voters are missing and the group cannot launch instances, it warns
 // immediately.
 func capacityWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 	since, voters, g := p.Next.CapacitySince, len(p.List.Voters()), p.View.Group.Value
@@ -233,7 +232,7 @@ func capacityWarning(p *know.Pass, warn func(name, format string, args ...any)) 
 	case since.IsZero():
 	case voters < g.Desired && suspended != "":
 		warn(model.WarnVoterCountMismatch, "%d voters, desired capacity %d, because the process Launch of group %s is suspended: %s", voters, g.Desired, suspended, model.ResumeLaunch(suspended))
-	case p.Now.Sub(since) > capacityAfter:
+	case p.Now.Sub(since) > waits.CapacityAfter:
 		warn(model.WarnVoterCountMismatch, "%s", p.Config.Platform.Advice.Voters(voters, g.Desired))
 	}
 }

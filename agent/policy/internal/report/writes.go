@@ -3,15 +3,11 @@ package report
 import (
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
-
-// WriteWarnAfter is how far apart two failed attempts must be, without a success between them,
-// before the agents warn. Shorter failures are usual in AWS.
-const WriteWarnAfter = time.Minute
 
 // TrackWrites records the newest attempt of each write on any node, and returns those of this node
 // for the other agents. Call it after all concerns, with the tasks of the decision.
@@ -89,7 +85,7 @@ func otherAttempts(p *know.Pass) (all []otherAttempt) {
 // WriteWarnings warns about the writes that keep failing, on this node or on another one.
 func WriteWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	check := func(w model.Write, a model.WriteAttempt) {
-		if a.Err != "" && a.CountsAt(p.Now) && a.Ended.Sub(a.Since) >= WriteWarnAfter {
+		if a.Err != "" && a.CountsAt(p.Now) && a.Ended.Sub(a.Since) >= waits.WriteWarnAfter {
 			warn(model.WriteDescriptions[w].Warning, "the agent of %s cannot %s; the attempts have failed for %d min; last error: %s",
 				a.By, model.WriteDescriptions[w].Text, int(p.Now.Sub(a.Since).Minutes()), a.Err)
 		}

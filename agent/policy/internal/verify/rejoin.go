@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -143,7 +144,7 @@ func rejoin(p *know.Pass) (model.Verdict, bool) {
 		OthersBlocker: func(time.Duration) model.Verdict { return blocker(p, me) },
 		Prepare:       func(model.Holder) model.Verdict { return lastLook(p) },
 		Do: func(h model.Holder) model.Verdict {
-			if why := blocker(p, me); why.Reason != "" && !disrupt.KeepDespite(p, why, disrupt.BlockedLimit) {
+			if why := blocker(p, me); why.Reason != "" && !disrupt.KeepDespite(p, why, waits.BlockedLimit) {
 				return release(p, h, why)
 			}
 			return removeOwn(p, me)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -12,8 +13,6 @@ const (
 	// stagger is how long an agent leaves a comparison to the agent before it. That is enough to read
 	// that agent's status twice.
 	stagger = 5 * time.Second
-	// retryAfter is the pause between two comparisons while something needs a result soon.
-	retryAfter = 30 * time.Second
 	// recentFor is how long a comparison is good enough for a change of the members. It is also the pause
 	// after a comparison that has missed a healthy voter.
 	recentFor = 5 * time.Minute
@@ -55,7 +54,7 @@ func awaitRecent(p *know.Pass, since time.Time) model.Verdict {
 	t := p.Next.Verify
 	goodFor := recentFor
 	if t.Unconfirmed.Lasting {
-		goodFor = retryAfter
+		goodFor = waits.CompareAgain
 	}
 	recent := t.Own.Covers(p.List) && !t.Own.Began.Before(since) && !p.Reached(t.Own.Ended.Add(goodFor))
 	if !canCompare(p) || recent && t.Repeats == 0 {
@@ -99,9 +98,9 @@ func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool
 	case p.CorruptAlarm() && differs && !missed && t.Unconfirmed.Findings == nil:
 		return after(recentFor), true // the alarm has its explanation, and can wait hours for an operator
 	case p.CorruptAlarm(), t.Unconfirmed.Findings != nil, differs && (missed || !last.Covers(p.List)):
-		return after(retryAfter), true
+		return after(waits.CompareAgain), true
 	case !t.MismatchSince.IsZero():
-		return model.LastOf(t.MismatchSince.Add(mismatchFor), after(retryAfter)), true
+		return model.LastOf(t.MismatchSince.Add(mismatchFor), after(waits.CompareAgain)), true
 	case every == 0:
 		return after(recentFor), differs
 	case missed:
