@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -46,15 +47,26 @@ func parseLine(h *Host, raw string) Line {
 // Journal returns all log lines of a host's agent, including the lines from before a restart of the
 // agent.
 func (h *Host) Journal() ([]Line, error) {
+	p := &h.parsed
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	data, err := os.ReadFile(h.Logs.Agent)
 	if err != nil {
 		return nil, err
 	}
-	var lines []Line
-	for raw := range strings.Lines(string(data)) {
-		lines = append(lines, parseLine(h, strings.TrimSuffix(raw, "\n")))
+	complete := bytes.LastIndexByte(data, '\n') + 1
+	for raw := range strings.Lines(string(data[p.size:complete])) {
+		p.lines = append(p.lines, parseLine(h, strings.TrimSuffix(raw, "\n")))
 	}
-	return lines, nil
+	p.size = complete
+	return slices.Clone(p.lines), nil
+}
+
+// parsedLines has the lines that Journal has read so far. Tests call it many times each second.
+type parsedLines struct {
+	mu    sync.Mutex
+	size  int // of the lines in the file
+	lines []Line
 }
 
 // Follow calls handle for every line that an agent of the fleet logs. The call comes within a
