@@ -2,29 +2,28 @@
 #
 #   make demo            run a three-node cluster in an emulated Auto Scaling group, without root
 #   make test            run the unit tests, the tests against a real etcd, and the simulator
-#   make e2e             test on booted systemd hosts in network namespaces, as root
-#   make systems-check   boot the user data with Ignition, Docker, podman and cloud-init, as root
-#   make clients         run Kubernetes, Patroni and a Go program while the cluster changes, as root
-#   make faults          kill real agents after each action, and inject many other faults
-#   make power           cut the power of nodes in QEMU while they archive, rebuild and save their state
-#   make fuzz            run the fuzz tests of the parsers of data from the network or from disk
+#   make ci              run the gate: the tests that every change must pass, within 25 minutes, as root
+#   make check           run all tests that need no large system, within 75 minutes, as root
+#   make check-systems   run Terraform, QEMU, containers, real clients and etcd's robustness suite, as root
+#   make sweep           search for new problems with new seeds and fuzzing
 #   make bench           measure speed and cost
 #   make docs            update the tables of keys, metrics and reasons in docs/ from the code
 #   make release         build binaries, packages, checksums and SBOM of the current tag in dist/
-#   make upgrade         upgrade a fleet from each earlier release
 #   make record-release  record what RELEASE offers and stores, so that later changes must keep it
-#   make etcd-versions   run the tests of agent/etcd with the etcd versions that make test omits
-#   make emulator-check  test the emulated AWS and quorumd's requests against other emulators of AWS
-#   make terraform-check deploy the generated templates to an emulator of AWS
-#   make package-check   install, upgrade and remove the packages on booted hosts, as root
-#   make ci              run the tests that every change must pass, within 25 minutes
-#   make sweep           search for new problems: new seeds, fuzzing, and the next round of long tests
-#   make check           run everything except bench
+#
+# The other targets are the parts of the four runs. docs/testing.md describes them.
 
 # All builds use the same flags, so that Go compiles no package twice. Compiling the AWS SDK alone
 # takes minutes. cgo is off, because only the race detector needs it.
 export GOFLAGS += -trimpath
 export CGO_ENABLED = 0
+# The tag grpcnotrace removes gRPC's tracing pages, which quorumd does not need. Because of their
+# templates, the linker would keep unused methods, and these would be a fifth of the binary. A flag
+# -tags replaces the one in GOFLAGS, so write $(TAGS),NAME to add a tag.
+TAGS    := -tags=grpcnotrace
+export GOFLAGS += $(TAGS)
+# The tags of all long tests.
+ALL_TAGS := $(TAGS),e2e,faults,power,packages,robustness,systems,terraform
 
 GO      ?= go
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
@@ -36,7 +35,7 @@ SIZE    := 40000000
 # The number of histories that make lock-histories checks.
 HISTORIES ?= 1000
 # The number of seeds that make sim and make sweep simulate in each mode, and the first seed. Without
-# FROM, make sweep derives the first seed from the round.
+# FROM, make sweep derives the first seed from the time.
 SEEDS   ?= 2000
 FROM    ?= 0
 # The number of seeds on the platform static. Each of them simulates three days.
@@ -45,7 +44,7 @@ STATIC_SEEDS ?= $(SEEDS)
 FUZZTIME ?= 40s
 # RUN and PACKAGES select some of the tests. For example: make faults RUN=TestFaults/matrix/leaving,
 # make test PACKAGES=./units
-TEST    ?= $(GO) test
+export TEST ?= $(GO) test
 RUN     ?=
 PACKAGES ?=
 only    := $(if $(RUN),-run "$$RUN")
@@ -54,21 +53,27 @@ only    := $(if $(RUN),-run "$$RUN")
 ETCDS   := 3.5 3.6 3.7
 # An older version, which Flatcar starts by default. Only etcd-versions tests it.
 FLATCAR := 3.5.16
-# The targets that make check runs, in this order. Quick targets come first, so that they report
-# errors early.
-CHECKS  := fmt vet size staticcheck test cloud-config-check race etcd-versions emulator-check terraform-check sim demo fuzz power faults upgrade e2e systems-check package-check clients
+# Flags for the tests of make faults. For example: make faults FLAGS=-core
+FLAGS   ?=
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
 
-.PHONY: all build ci sweep demo docs test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check terraform-check bench check checks fmt vet staticcheck size race clean release record-release upgrade etcd etcds etcd-versions
+.PHONY: all build compile fleet-programs ci sweep demo docs test lock-histories sim e2e e2e-repeat faults fuzz cloud-config-check emulator-check terraform-check bench check check-systems fmt vet staticcheck size race clean release record-release upgrade etcd etcds etcd-versions
 
 all: build
 
-# Builds one static binary. The tag grpcnotrace removes gRPC's tracing pages, which quorumd does not
-# need. Because of their templates, the linker would keep unused methods, and these would be a fifth
-# of the binary.
+# Builds one static binary.
 build:
-	$(GO) build -tags grpcnotrace -ldflags '$(LDFLAGS)' -o bin/quorumd ./cmd/quorumd
+	$(GO) build -ldflags '$(LDFLAGS)' -o bin/quorumd ./cmd/quorumd
+
+# Compiles all packages and their tests, and builds etcd.
+compile: etcds
+	@$(GO) list $(ALL_TAGS) -export -test -deps ./... >/dev/null
+
+# Builds the other programs that fleets run: the earlier releases, an agent with short waits, an etcd with
+# a changeable clock, and an S3 server.
+fleet-programs: etcds
+	$(TEST) $(TAGS),faults -count=1 -timeout 30m -run '^TestPrograms$$' ./test/faults ./test/releases
 
 # Builds the version of etcd that most tests use. The target etcds builds all supported versions.
 # Each version takes a minute, but only the first time.
@@ -76,7 +81,7 @@ etcd:
 	@test/etcd/build.sh 3.6
 
 etcds:
-	@for v in $(ETCDS); do test/etcd/build.sh $$v || exit 1; done
+	@for v in $(ETCDS); do test/etcd/build.sh $$v >/dev/null || exit 1; done
 
 demo: build etcd
 	$(GO) build -o bin/quorumd-demo ./cmd/quorumd-demo
@@ -128,7 +133,7 @@ race: etcd
 # (test/start).
 e2e: build etcd
 	@test "$$(id -u)" = 0 || { echo 'make e2e needs root: it boots real systemd hosts in network namespaces (try: sudo make e2e)'; exit 1; }
-	$(TEST) -tags e2e -count=1 -p 3 -parallel 64 -timeout 40m -v $(only) $(or $(PACKAGES),./test/lab ./test/e2e ./cloud-config)
+	$(TEST) $(TAGS),e2e -count=1 -p 3 -parallel 64 -timeout 90m -v $(only) $(or $(PACKAGES),./test/lab ./test/e2e ./cloud-config)
 
 # Runs the manual's commands for the .deb, the system extension, an installation by hand and the
 # platform static. It builds the packages only for this machine's architecture.
@@ -136,19 +141,19 @@ e2e: build etcd
 package-check: etcd
 	@test "$$(id -u)" = 0 || { echo 'make package-check needs root: it boots real systemd hosts (try: sudo make package-check)'; exit 1; }
 	@command -v mksquashfs >/dev/null || { apt-get update -q && apt-get install -y -q --no-install-recommends squashfs-tools; }
-	$(TEST) -tags e2e,packages -count=1 -timeout 40m -v $(or $(only),-run '^Test(Package|Extension|ByHand|Static)') ./test/e2e
+	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 40m -v $(or $(only),-run '^Test(Package|Extension|ByHand|Static)') ./test/e2e
 
 # Runs TestFleet N times, to find out whether it fails sometimes.
 N ?= 10
 e2e-repeat: build etcd
-	$(GO) test -tags e2e -count=$(N) -run TestFleet -timeout 60m -v ./test/e2e
+	$(GO) test $(TAGS),e2e -count=$(N) -run TestFleet -timeout 60m -v ./test/e2e
 
 # Boots the user data with the real Ignition and cloud-init, and runs etcd with Docker and podman. The
 # first run builds a second file system for the hosts, with 750 MB of Debian's packages.
 .PHONY: systems-check
 systems-check: etcd
 	test/lab/prepare.sh --full
-	$(TEST) -tags e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e
+	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e
 
 # Runs real clients with the settings of docs/clients.md. STAGES selects some of the changes of the
 # cluster. For example: make clients STAGES=recovery,reboots
@@ -156,21 +161,21 @@ systems-check: etcd
 .PHONY: clients
 clients: etcd
 	@test/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
-	$(TEST) -tags e2e,systems -count=1 -timeout 40m -v -run '^TestClients$$' ./test/e2e -stages '$(STAGES)'
+	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 40m -v -run '^TestClients$$' ./test/e2e -stages '$(STAGES)'
 
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
 # action, and inject many other faults.
 faults: build etcds
-	$(TEST) -tags faults -count=1 -timeout 40m -v $(only) $(or $(PACKAGES),./test/faults) -report $(abspath $(REPORT))
+	$(TEST) $(TAGS),faults -count=1 -timeout 90m -v $(only) $(or $(PACKAGES),./test/faults) -report $(abspath $(REPORT)) $(FLAGS)
 
 # Cuts the power of nodes in QEMU. The first run installs QEMU from Debian, which needs root.
 .PHONY: power
 power: etcd
-	$(TEST) -tags power -count=1 -timeout 60m -v $(only) ./test/power
+	$(TEST) $(TAGS),power -count=1 -timeout 60m -v $(only) ./test/power
 
 # Builds each release in test/releases/testdata, and upgrades a fleet from it, one node at a time.
 upgrade: etcd
-	$(TEST) -tags faults -count=1 -timeout 30m -v $(or $(only),-run TestUpgrade) ./test/releases
+	$(TEST) $(TAGS),faults -count=1 -timeout 90m -v $(or $(only),-run TestUpgrade) ./test/releases
 
 # Adds a tag or a commit to test/releases/testdata. For example: make record-release RELEASE=v1.2.3
 record-release: etcd
@@ -193,13 +198,13 @@ cloud-config-check:
 # Installs moto with micromamba. If one of these programs is not installed, the tests skip it.
 emulator-check:
 	@test/moto/prepare.sh >/dev/null || test $$? = 3
-	$(TEST) -count=1 -run 'TestSuite|TestMoto' -v ./test/fakeaws ./test/moto
+	$(TEST) -count=1 $(or $(only),-run 'TestSuite|TestMoto') -v ./test/fakeaws ./test/moto
 	test/imdsmock/check.sh
 
 # Deploys what init and cloud-config write. Installs Terraform, its AWS provider, the AWS CLI and
 # moto with micromamba. If micromamba is not installed, the check is skipped.
 terraform-check: build
-	test/terraform/check.sh -v
+	test/terraform/check.sh -v $(only)
 
 # Writes the generated parts of the pages in docs. make test fails if one of them is out of date.
 docs:
@@ -217,32 +222,34 @@ fmt:
 
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
 # modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.
-TAGS    := e2e,faults,power,packages,systems,terraform
 MODULES = test/imdsmock test/s3 $$(test/download.sh test/ignition; test $$? = 3 || echo test/ignition)
 vet:
 	$(GO) vet ./...
-	$(GO) vet -tags $(TAGS) ./...
+	$(GO) vet $(ALL_TAGS) ./...
 	for m in $(MODULES); do $(GO) -C $$m vet ./... || exit 1; done
 
 staticcheck:
 	$(GO) tool staticcheck ./...
-	$(GO) tool staticcheck -tags $(TAGS) ./...
+	$(GO) tool staticcheck $(ALL_TAGS) ./...
 	tool=$$($(GO) tool -n staticcheck) && for m in $(MODULES); do (cd $$m && "$$tool" ./...) || exit 1; done
 
 size: build
 	$(GO) run ./test/size bin/quorumd $(SIZE)
 
-ci: etcds
-	$(GO) run ./test/ci
+# The four runs (test/ci). ONLY selects some parts. For example: make check ONLY=faults,e2e
+runner = $(GO) run ./test/ci -run $@ -only '$(ONLY)'
+ci:
+	@programs=$$(test/programs.sh gate) && PATH=$$programs:$$PATH $(runner)
 
-# ONLY selects some parts. For example: make sweep ONLY=sim,fuzz
-sweep: etcds
-	$(GO) run ./test/ci -sweep -seeds $(SEEDS) $(if $(filter file,$(origin FROM)),,-from $(FROM)) -only '$(ONLY)'
+check:
+	@programs=$$(test/programs.sh) && PATH=$$programs:$$PATH $(runner)
 
-check: $(CHECKS)
+# Each of these parts installs its own programs.
+check-systems:
+	@$(runner)
 
-checks:
-	@echo $(CHECKS)
+sweep:
+	@$(runner) -seeds $(SEEDS) $(if $(filter file,$(origin FROM)),,-from $(FROM))
 
 clean:
 	rm -rf bin dist

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 )
 
 // Root returns the top directory of the checkout that contains the working directory.
@@ -50,13 +51,13 @@ func Etcd(ctx context.Context, version string, progress io.Writer) (dir string, 
 
 // Build builds a program of the checkout, for example "./cmd/quorumd", and returns the path of the
 // binary. The binary is static and stripped, like a release. The program can also be in another
-// module of the checkout, such as "./test/s3".
-func Build(ctx context.Context, pkg string, progress io.Writer) (path string, err error) {
+// module of the checkout, such as "./test/s3". Each set of build tags has its own binary.
+func Build(ctx context.Context, pkg string, progress io.Writer, tags ...string) (path string, err error) {
 	root, err := Root()
 	if err != nil {
 		return "", err
 	}
-	path = filepath.Join(root, ".cache/bin", filepath.Base(pkg))
+	path = filepath.Join(root, ".cache/bin", strings.Join(tags, "-"), filepath.Base(pkg))
 	if _, err := os.Stat(path); err != nil {
 		fmt.Fprintf(progress, "%s: building, which takes minutes the first time\n", filepath.Base(pkg))
 	}
@@ -70,7 +71,8 @@ func Build(ctx context.Context, pkg string, progress io.Writer) (path string, er
 	}
 	defer os.RemoveAll(dir)
 	built := filepath.Join(dir, "program")
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", built, ".")
+	tags = append([]string{"grpcnotrace"}, tags...)
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags="+strings.Join(tags, ","), "-ldflags=-s -w", "-o", built, ".")
 	cmd.Dir = filepath.Join(root, pkg)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if text, err := cmd.CombinedOutput(); err != nil {

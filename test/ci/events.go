@@ -32,10 +32,17 @@ type event struct {
 	FailedBuild string
 }
 
+// testID names a test.
+type testID struct{ pkg, test string }
+
+func (id testID) String() string {
+	return strings.TrimSpace(strings.TrimPrefix(id.pkg, "github.com/quorumd/quorumd/") + " " + id.test)
+}
+
 // failure is a test that failed, or a part that failed outside of a test.
 type failure struct {
+	testID       // test is "" if the package failed outside of a test
 	part         part
-	pkg, test    string // test is "" if the package failed outside of a test
 	kind         result.Kind
 	output       string
 	began, ended time.Time
@@ -46,7 +53,7 @@ type failure struct {
 }
 
 func (f *failure) String() string {
-	return strings.TrimSuffix(cmp.Or(f.pkg, f.part.name)+" "+f.test, " ")
+	return cmp.Or(f.testID.String(), f.part.name)
 }
 
 // pattern returns a pattern for `go test -run` that matches only this test.
@@ -60,20 +67,19 @@ func (f *failure) pattern() string {
 
 // output contains the test results of one part, which is one target of the Makefile.
 type output struct {
-	tests           map[string]bool // contains the name of each test that passed
-	passed, skipped int
-	failures        []*failure
-	omitted         []string // the lines in which scripts report that they have skipped a check
+	passed   map[testID]bool
+	failures []*failure
+	skips    []skip
 }
 
 // run calls make for the part, and saves the output in logFile. It returns the test
-// results, and the CPU time of make and its child processes. A part with low priority gets the
-// normal priority when the channel raise is closed, because the other parts have ended then.
+// results, and the CPU time of make and its child processes. If the channel raise is not nil, the
+// part has the lowest priority until that channel is closed.
 func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, logFile string) (out output, used time.Duration) {
 	// -count=1 turns off Go's cache of test results. The cache does not notice a change in a program
 	// that a test builds or starts, so an earlier run on this machine could hide a failure.
-	argv := append([]string{"make", "-s", p.name, "TEST=go test -json -count=1"}, p.vars...)
-	if p.lowPriority {
+	argv := append([]string{"make", "-s", p.goal(), "TEST=go test -json -count=1"}, p.vars...)
+	if raise != nil {
 		// With autogroups, Linux applies nice values only within a session. So also lower the
 		// priority of the session.
 		argv = append([]string{"sh", "-c", `echo 19 >/proc/self/autogroup; exec nice -n 19 "$@"`, "sh"}, argv...)
@@ -103,7 +109,7 @@ func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, logF
 		out, plain = parse(p, io.TeeReader(read, log))
 	}()
 	if err = cmd.Start(); err == nil {
-		if p.lowPriority {
+		if raise != nil {
 			go func() {
 				select {
 				case <-raise:
@@ -117,12 +123,12 @@ func (p part) run(ctx context.Context, raise <-chan struct{}, env []string, logF
 	write.Close()
 	<-done
 	for line := range strings.Lines(plain) {
-		if strings.HasPrefix(line, "SKIPPED: ") {
-			out.omitted = append(out.omitted, strings.TrimSpace(line))
+		if text, found := strings.CutPrefix(line, omittedMark); found {
+			out.skips = append(out.skips, skip{output: strings.TrimSpace(text)})
 		}
 	}
 	if err != nil && len(out.failures) == 0 {
-		fail(fmt.Errorf("make %s: %w\n%s", p.name, err, plain))
+		fail(fmt.Errorf("make %s: %w\n%s", p.goal(), err, plain))
 	}
 	if cmd.ProcessState != nil {
 		used = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
@@ -150,8 +156,8 @@ var logged = regexp.MustCompile(`^\s+\w+\.go:\d+: `)
 // parse reads the test results of a part from the output of make. The result plain contains the
 // lines outside of tests, such as errors of the compiler.
 func parse(p part, from io.Reader) (out output, plain string) {
-	out.tests = map[string]bool{}
-	tests := map[[2]string]*runningTest{}
+	out.passed = map[testID]bool{}
+	tests := map[testID]*runningTest{}
 	var rest strings.Builder
 	lines := bufio.NewReader(from)
 	for {
@@ -175,8 +181,8 @@ func parse(p part, from io.Reader) (out output, plain string) {
 
 // handleEvent adds one event to the results. The map tests contains the running and the failed
 // tests. The text plain contains the lines outside of tests so far, such as errors of the compiler.
-func (o *output) handleEvent(p part, tests map[[2]string]*runningTest, e event, plain string) {
-	key := [2]string{e.Package, e.Test}
+func (o *output) handleEvent(p part, tests map[testID]*runningTest, e event, plain string) {
+	key := testID{e.Package, e.Test}
 	t := tests[key]
 	if t == nil {
 		t = &runningTest{began: e.Time}
@@ -188,25 +194,26 @@ func (o *output) handleEvent(p part, tests map[[2]string]*runningTest, e event, 
 		t.kind = max(t.kind, result.Read(e.Output))
 		t.ownOutput = t.ownOutput || logged.MatchString(e.Output)
 	case "pass":
-		o.tests[e.Test] = true
 		if e.Test != "" {
-			o.passed++
+			o.passed[key] = true
 		}
 		delete(tests, key) // free the memory of the test's output
 	case "skip":
-		o.skipped++
+		if e.Test != "" { // otherwise the package has no tests
+			o.skips = append(o.skips, skip{key, t.output.String()})
+		}
 		delete(tests, key)
 	case "fail":
 		for name := e.Test; name != ""; { // mark the parent tests
 			name = name[:max(strings.LastIndexByte(name, '/'), 0)]
-			if above := tests[[2]string{e.Package, name}]; above != nil {
+			if above := tests[testID{e.Package, name}]; above != nil {
 				above.failed = true
 			}
 		}
 		if t.failed && (e.Test == "" || !t.ownOutput) {
 			return // this test failed only because of a subtest, which is already in failures
 		}
-		f := &failure{part: p, pkg: e.Package, test: e.Test, kind: t.kind, output: t.output.String(), began: t.began, ended: e.Time}
+		f := &failure{part: p, testID: key, kind: t.kind, output: t.output.String(), began: t.began, ended: e.Time}
 		if f.kind == 0 {
 			f.kind = result.Wrong
 		}

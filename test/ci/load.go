@@ -26,12 +26,8 @@ type sample struct {
 	waited time.Duration // total time that processes have waited for a processor since the boot (/proc/pressure/cpu)
 }
 
-const (
-	interval = 100 * time.Millisecond // time between two samples
-	// If a timer is more than a second late, the hypervisor has paused this virtual machine.
-	// Concurrent tests delay timers by at most 0.2 s.
-	maxDelay = time.Second
-)
+// interval is the time between two samples.
+const interval = 100 * time.Millisecond
 
 // watch takes samples until ctx ends.
 func (l *load) watch(ctx context.Context) {
@@ -52,12 +48,6 @@ func (l *load) samplesIn(from, to time.Time) []sample {
 	first, _ := slices.BinarySearchFunc(l.samples, from, func(s sample, t time.Time) int { return s.at.Compare(t) })
 	last, _ := slices.BinarySearchFunc(l.samples, to, func(s sample, t time.Time) int { return s.at.Compare(t) })
 	return slices.Clone(l.samples[first:max(first, last)])
-}
-
-// wasPaused reports whether the hypervisor paused this machine in a span of time. It also reads the
-// samples just after that time, because the sample that shows a pause is itself late.
-func (l *load) wasPaused(from, to time.Time) bool {
-	return slices.ContainsFunc(l.samplesIn(from, to.Add(2*interval)), func(s sample) bool { return s.late > maxDelay })
 }
 
 // describe returns a text about the load in a span of time, for the report of a failed test.

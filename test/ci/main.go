@@ -1,32 +1,25 @@
 //go:build linux
 
-// Command ci runs the gate that each change must pass, and the sweep that searches for new problems.
+// Command ci runs the gate, the two checks and the sweep. The Makefile calls it:
 //
-//	.ci/run                             # installs what is missing, then runs the gate
-//	ROTATION=12 .ci/run                 # the gate with the long tests and the seeds of round 12
-//	make sweep                          # the sweep
-//	go run ./test/ci -only faults,e2e   # some parts of the gate; add -sweep for parts of the sweep
+//	make ci                     # the gate, which each change must pass; .ci/run calls it
+//	make check                  # all tests that need no large system
+//	make check-systems          # Terraform, QEMU, containers, real clients and etcd's robustness suite
+//	make sweep                  # new seeds and fuzzing
+//	make check ONLY=faults,e2e  # some parts of a run
 //
-// Each part is a target of the Makefile; plan.go lists the parts.
-//
-// The gate takes at most 25 minutes on two cores. The checkout alone selects its tests and its
-// seeds: the simulator's seeds are fixed, and all other choices follow from the round in the file
-// .ci/round (package rotation). Earlier runs do not change its result.
-//
-// The sweep simulates new seeds, runs the fuzz tests, and runs the long tests of the next round.
+// Each part is a target of the Makefile; plan.go lists the parts. Except in the sweep, the checkout alone
+// selects the tests and their seeds. A run continues after a failure, and ends with one table.
 //
 // If a test fails, the next step depends on the kind of its failure (package result):
 //
-//   - Wrong, for example a lost write: the run fails.
+//   - Wrong, for example a lost write: the run fails, and the test is not repeated.
 //   - Late, which means a timeout: ci repeats the test once, after all other tests have ended. If
 //     it fails again, the run fails.
 //   - Not judged, for example because a checker ran out of time: ci repeats the test at most three
 //     times.
 //
-// A slow machine can cause a few late tests, so a run can pass although it repeated tests. A sweep
-// still fails if it repeated tests on more than three fleets (test clusters), or if a test that it
-// repeated was repeated in three of the last ten runs on this machine, gates included. These limits
-// ignore a test if the machine was paused for more than a second while the test ran.
+// A skipped test fails the run, unless it has passed in another part, or skips.go gives the reason.
 package main
 
 import (
@@ -34,6 +27,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"strings"
@@ -43,26 +37,25 @@ import (
 
 // options are the flags of the command.
 type options struct {
-	sweep bool
+	run   string
+	only  string
 	seeds int
 	from  int64
-	only  string
 }
 
 func main() {
 	var o options
-	flag.BoolVar(&o.sweep, "sweep", false, "run the sweep instead of the gate")
-	flag.IntVar(&o.seeds, "seeds", sweepSeeds, "with -sweep: the number of the simulator's seeds in each mode")
-	flag.Int64Var(&o.from, "from", -1, "with -sweep: the first seed, or -1 for the first seed of the round")
+	flag.StringVar(&o.run, "run", gate, "the run, by its target in the Makefile: ci, check, check-systems or sweep")
 	flag.StringVar(&o.only, "only", "", "names of the parts to run, separated by commas (default: all parts)")
-	history := flag.String("history", defaultHistory(), "the file with the results of earlier runs")
+	flag.IntVar(&o.seeds, "seeds", sweepSeeds, "for the sweep: the number of the simulator's seeds in each mode")
+	flag.Int64Var(&o.from, "from", -1, "for the sweep: the first seed, or -1 to derive it from the time")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	ok := false
-	p, err := o.plan()
+	p, err := o.plan(time.Now())
 	if err == nil {
-		ok, err = check(ctx, *history, p)
+		ok, err = execute(ctx, p, os.Stdout)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "ci:", err)
@@ -73,22 +66,29 @@ func main() {
 }
 
 // plan returns the run that the options select.
-func (o options) plan() (plan, error) {
+func (o options) plan(now time.Time) (p plan, err error) {
 	switch {
-	case !o.sweep && (o.seeds != sweepSeeds || o.from != -1):
-		return plan{}, errors.New("-seeds and -from need -sweep, because the seeds of the gate are fixed")
+	case o.run != sweep && (o.seeds != sweepSeeds || o.from != -1):
+		return plan{}, errors.New("-seeds and -from need -run sweep, because the seeds of the other runs are fixed")
 	case o.seeds < 1:
 		return plan{}, fmt.Errorf("invalid number of seeds %d: must be at least 1", o.seeds)
 	case o.from < -1:
 		return plan{}, fmt.Errorf("invalid first seed %d: must be at least 0", o.from)
 	}
-	n, err := round(o.sweep)
-	if err != nil {
-		return plan{}, err
-	}
-	p := gatePlan(n)
-	if o.sweep {
-		p = sweepPlan(n, o.from, o.seeds)
+	switch o.run {
+	case gate:
+		p = gatePlan()
+	case check:
+		p = checkPlan()
+	case systems:
+		p = systemsPlan()
+	case sweep:
+		if o.from == -1 {
+			o.from = now.Unix() * 10 // a sweep takes far more than a tenth of a second for each seed
+		}
+		p = sweepPlan(o.from, o.seeds)
+	default:
+		return plan{}, fmt.Errorf("unknown run %q: must be %s, %s, %s or %s", o.run, gate, check, systems, sweep)
 	}
 	if o.only == "" {
 		return p, nil
@@ -96,38 +96,26 @@ func (o options) plan() (plan, error) {
 	return p.only(strings.Split(o.only, ","))
 }
 
-// check runs the parts and prints the result. ok reports whether the run passed.
-func check(ctx context.Context, historyFile string, p plan) (ok bool, err error) {
-	var past history
-	if p.sweep {
-		if past, err = readHistory(historyFile); err != nil {
-			return false, err
-		}
-	}
+// execute runs the parts and prints the result. ok reports whether the run passed.
+func execute(ctx context.Context, p plan, out io.Writer) (ok bool, err error) {
 	if err := os.MkdirAll(p.logs(), 0o755); err != nil {
 		return false, err
 	}
-	temp, err := memoryDir()
-	if err != nil {
-		return false, err
+	temp := ""
+	if !p.onDisk {
+		if temp, err = memoryDir(); err != nil {
+			return false, err
+		}
 	}
 	defer func() {
 		if temp != "" {
 			err = errors.Join(err, os.RemoveAll(temp))
 		}
 	}()
-	r := &runner{plan: p, temp: temp, began: time.Now()}
+	r := &runner{plan: p, temp: temp, out: out, began: time.Now()}
 	r.runAll(ctx)
 	if ctx.Err() != nil {
 		return false, errors.New("interrupted")
 	}
-	now := run{Number: p.round, Commit: commit(), Began: r.began, Seconds: int(time.Since(r.began).Seconds()), Repeated: r.repeatedTests()}
-	if err := record(historyFile, now); err != nil {
-		r.say("this run is missing in the history: %v", err) // the change has not caused this
-	}
-	var why []string
-	if p.sweep {
-		why = past.reasonsToFail(now)
-	}
-	return r.report(why), nil
+	return r.report(), nil
 }

@@ -3,146 +3,152 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 )
 
-// part is a target of the Makefile.
+// The runs. Each has the name of its target in the Makefile.
+const (
+	gate    = "ci"
+	check   = "check"
+	systems = "check-systems"
+	sweep   = "sweep"
+)
+
+// part is a call of make.
 type part struct {
-	name string
-	vars []string // variables for make
-	// lowPriority is true for a part that does not fail if it is slow, such as vet. It runs at the
-	// lowest priority, so that it does not slow down other parts.
-	lowPriority bool
+	name   string
+	target string   // default: name
+	vars   []string // variables for make
 }
+
+func (p part) goal() string { return cmp.Or(p.target, p.name) }
 
 // plan describes one run.
 type plan struct {
-	round int
-	sweep bool // false for the gate
+	name string
+	// args are the variables with which make repeats this run.
+	args []string
+	// builds run first, one after the other, so that no compiler slows down a fleet.
+	builds []part
 	// phases run in their order. All parts of a phase run at the same time. The next phase begins
 	// when the last part has ended.
-	phases  [][]part
-	partial bool // -only has left out some parts
+	phases [][]part
+	// background has the parts that do not fail if they are slow, such as vet. They run beside the
+	// phases at the lowest priority, one after the other.
+	background []part
+	// onDisk keeps the temporary files out of memory, because they are too large.
+	onDisk bool
 }
 
-const (
-	gateSeeds       = 100  // the gate simulates the first seeds in each mode
-	gateStaticSeeds = 4    // but few on the platform static, where a seed takes about a second
-	sweepSeeds      = 2000 // default number of seeds of a sweep in each mode
-	// Each round has its own range of seeds for its sweep. The first range begins above all seeds
-	// that the tests name.
-	firstSweepSeed = 10_000_000
-	seedsOfRound   = 100_000
-)
+// sweepSeeds is the default number of seeds of a sweep in each mode.
+const sweepSeeds = 2000
 
-// The parts that the gate and the sweep share. Their tests or their seeds depend on the round.
-var (
-	race      = part{name: "race", vars: []string{"PACKAGES=$(CONCURRENT)"}}
-	faults    = part{name: "faults"}
-	e2e       = part{name: "e2e"}
-	histories = part{name: "lock-histories", vars: []string{"HISTORIES=60"}}
-)
+// histories is the part that checks the lock.
+var histories = part{name: "lock-histories", vars: []string{"HISTORIES=60"}}
 
 // gatePlan returns the run that each change must pass. The part test includes the simulator's named
 // scenarios and broken policies. The parts test and race include the saved inputs of the fuzz tests.
-func gatePlan(round int) plan {
-	return plan{round: round, phases: [][]part{
-		{{name: "fmt"}},
-		{{name: "size"}},
-		{race},
-		{{name: "test", vars: []string{"PACKAGES=$(OTHERS)"}}},
-		{
-			// The part faults needs these two versions, too, so the gate builds no additional etcd.
-			{name: "etcd-versions", vars: []string{"VERSIONS=" + []string{"3.5", "3.7"}[round%2]}},
-			{name: "demo"},
-			histories, // the next phase begins with builds, and these would delay the start of etcd
-			{name: "vet", lowPriority: true},
-			{name: "staticcheck", lowPriority: true},
+func gatePlan() plan {
+	return plan{
+		name:   gate,
+		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}},
+		phases: [][]part{
+			{{name: "race", vars: []string{"PACKAGES=$(CONCURRENT)"}}},
+			{{name: "test", vars: []string{"PACKAGES=$(OTHERS)"}}},
+			{{name: "etcd-versions", vars: []string{"VERSIONS=3.5"}}, {name: "demo"}, histories},
+			{
+				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|KillsAtEachAction)$$", "FLAGS=-core"}},
+				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", "RUN=^Test(Fleet|Reboots|Guard|RestoreWithoutAgent)$$"}},
+				{name: "lab", target: "e2e", vars: []string{"PACKAGES=./test/lab ./cloud-config"}},
+				{name: "emulator-check"},
+			},
 		},
-		{
-			faults,
-			e2e,
-			{name: "cloud-config-check", lowPriority: true},
-			simulate(0, gateSeeds, gateStaticSeeds),
-			{name: "emulator-check"},
+		background: []part{{name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, simulate(0, 100, 4)},
+	}
+}
+
+// checkPlan returns the run that proves a commit. It contains each test of the gate.
+func checkPlan() plan {
+	return plan{
+		name:   check,
+		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "fleet-programs"}},
+		phases: [][]part{
+			{{name: "faults"}, {name: "e2e"}, {name: "upgrade"}},
+			{{name: "test"}},
+			{{name: "race"}},
+			{{name: "etcd-versions"}, {name: "demo"}, histories, {name: "emulator-check"}},
 		},
-	}}
+		background: []part{{name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, simulate(0, 200, 40)},
+	}
+}
+
+// systemsPlan returns the run with the large programs of other projects. Each part needs both processors.
+func systemsPlan() plan {
+	p := plan{name: systems, builds: []part{{name: "build"}, {name: "etcds"}}, onDisk: true}
+	for _, name := range []string{"robustness", "package-check", "systems-check", "clients", "terraform-check", "power"} {
+		p.phases = append(p.phases, []part{{name: name}})
+	}
+	return p
 }
 
 // sweepPlan returns the run that searches for new problems. It simulates n seeds in each mode,
-// beginning with the seed from. If from is negative, it begins with the round's own range.
-func sweepPlan(round int, from int64, n int) plan {
-	if from < 0 {
-		from = firstSweepSeed + int64(round)*seedsOfRound
+// beginning with the seed from. That number also selects the random faults of real fleets.
+func sweepPlan(from int64, n int) plan {
+	seed := fmt.Sprintf("SEED=%d", from)
+	return plan{
+		name:   sweep,
+		args:   []string{fmt.Sprintf("FROM=%d", from), fmt.Sprintf("SEEDS=%d", n)},
+		builds: []part{{name: "compile"}},
+		phases: [][]part{
+			{{name: "fuzz"}},
+			{{name: "lock-histories", vars: []string{seed}}},
+			{{name: "faults", vars: []string{seed, "RUN=TestFaults/matrix/^(random_faults|agents_killed)", "FLAGS=-more 3"}}},
+			{simulate(from, n, n)},
+		},
 	}
-	return plan{round: round, sweep: true, phases: [][]part{
-		{simulate(from, n, n)},
-		{{name: "fuzz", vars: []string{"ROTATION="}}}, // all targets
-		{race},
-		{{name: "etcd-versions"}},
-		{faults, e2e, histories},
-	}}
 }
 
 // simulate returns the part that simulates n seeds in each of the three modes of AWS, and static seeds
 // on the platform static.
 func simulate(from int64, n, static int) part {
-	vars := []string{fmt.Sprintf("FROM=%d", from), fmt.Sprintf("SEEDS=%d", n), fmt.Sprintf("STATIC_SEEDS=%d", static)}
-	return part{name: "sim", vars: vars, lowPriority: true}
+	return part{name: "sim", vars: []string{fmt.Sprintf("FROM=%d", from), fmt.Sprintf("SEEDS=%d", n), fmt.Sprintf("STATIC_SEEDS=%d", static)}}
+}
+
+// parts returns all parts of the plan.
+func (p plan) parts() []part {
+	return slices.Concat(p.builds, slices.Concat(p.phases...), p.background)
 }
 
 // only returns the plan with only the named parts.
 func (p plan) only(names []string) (plan, error) {
 	var valid []string
-	var phases [][]part
-	for _, phase := range p.phases {
-		var kept []part
-		for _, part := range phase {
-			valid = append(valid, part.name)
-			if slices.Contains(names, part.name) {
-				kept = append(kept, part)
-			} else {
-				p.partial = true
-			}
-		}
-		phases = append(phases, kept)
+	for _, part := range p.parts() {
+		valid = append(valid, part.name)
 	}
 	for _, name := range names {
 		if !slices.Contains(valid, name) {
-			return plan{}, fmt.Errorf("unknown part %q: must be one of %s", name, strings.Join(valid, ", "))
+			return plan{}, fmt.Errorf("make %s has no part %q: must be one of %s", p.name, name, strings.Join(valid, ", "))
 		}
 	}
-	p.phases = phases
+	keep := func(parts []part) []part {
+		return slices.DeleteFunc(slices.Clone(parts), func(p part) bool { return !slices.Contains(names, p.name) })
+	}
+	phases := make([][]part, len(p.phases))
+	for i, phase := range p.phases {
+		phases[i] = keep(phase)
+	}
+	p.builds, p.phases, p.background = keep(p.builds), phases, keep(p.background)
 	return p, nil
 }
 
 // logs returns the directory with the complete output of each part.
-func (p plan) logs() string {
-	if p.sweep {
-		return ".cache/sweep"
-	}
-	return ".cache/ci"
-}
+func (p plan) logs() string { return filepath.Join(".cache", p.name) }
 
-// String returns the name of the run.
+// String returns the command that begins the run.
 func (p plan) String() string {
-	if p.sweep {
-		return fmt.Sprintf("sweep of round %d", p.round)
-	}
-	return fmt.Sprintf("gate of round %d", p.round)
-}
-
-// nextStep returns what to do after the run, or "" if nothing follows.
-func (p plan) nextStep(passed bool) string {
-	switch {
-	case !p.sweep:
-		return ""
-	case !passed:
-		return "Turn each safety violation into a named scenario, and fix it. The same command then repeats this sweep."
-	case p.partial:
-		return ""
-	}
-	return fmt.Sprintf("Raise the round, in a commit of its own: echo %d >%s", p.round, roundFile)
+	return strings.Join(append([]string{"make", p.name}, p.args...), " ")
 }

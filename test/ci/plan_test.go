@@ -6,17 +6,19 @@ import (
 	"os"
 	"os/exec"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // commands returns the commands that make would run for a plan, without running them.
 func commands(t *testing.T, p plan) string {
 	t.Helper()
 	var all strings.Builder
-	for _, part := range slices.Concat(p.phases...) {
-		cmd := exec.CommandContext(t.Context(), "make", append([]string{"-n", "-C", "../..", part.name}, part.vars...)...)
+	for _, part := range p.parts() {
+		cmd := exec.CommandContext(t.Context(), "make", append([]string{"-n", "-C", "../..", part.goal()}, part.vars...)...)
 		cmd.Env = (&runner{plan: p}).env()
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -34,14 +36,15 @@ func TestPlans(t *testing.T) {
 		plan      plan
 		want, not []string
 	}{
-		{gatePlan(3), []string{sim + "-seeds 100 -from 0 -static-seeds 4", " ./agent/sim ./", " vet ./...", "staticcheck -tags e2e,faults,power,packages,systems,terraform ./..."}, []string{"test/fuzz"}},
-		{sweepPlan(4, -1, sweepSeeds), []string{sim + "-seeds 2000 -from 10400000 -static-seeds 2000", "test/fuzz", "./test/faults", "./test/e2e"}, nil},
-		{sweepPlan(4, 0, 5), []string{sim + "-seeds 5 -from 0"}, nil},
+		{gatePlan(), []string{sim + "-seeds 100 -from 0 -static-seeds 4", " ./agent/sim ./", " vet ./...", "staticcheck -tags=grpcnotrace,e2e,faults,", " -core"}, []string{"test/fuzz"}},
+		{checkPlan(), []string{sim + "-seeds 200 -from 0 -static-seeds 40", "./test/faults", "./test/e2e", "-run TestUpgrade", " -race "}, []string{"test/fuzz", " -core", "test/power"}},
+		{systemsPlan(), []string{"test/terraform", "test/power", "TestSystems", "TestClients", "Package|", ",robustness"}, nil},
+		{sweepPlan(7, 5), []string{sim + "-seeds 5 -from 7 -static-seeds 5", "test/fuzz", " -more 3"}, nil},
 	} {
 		got := commands(t, c.plan)
 		for _, text := range slices.Concat(c.want, c.not) {
 			if want := slices.Contains(c.want, text); strings.Contains(got, text) != want {
-				t.Errorf("the commands of the %s contain %q: %t, want %t\n%s", c.plan, text, !want, want, got)
+				t.Errorf("the commands of %s contain %q: %t, want %t\n%s", c.plan, text, !want, want, got)
 			}
 		}
 	}
@@ -66,42 +69,64 @@ func TestAllModulesAreChecked(t *testing.T) {
 	}
 }
 
-func TestOptions(t *testing.T) {
-	t.Chdir(t.TempDir())
-	if err := os.Mkdir(".ci", 0o755); err != nil {
+// TestEachTargetRuns checks that one of the runs calls each target of the Makefile that runs tests.
+func TestEachTargetRuns(t *testing.T) {
+	makefile, err := os.ReadFile("../../Makefile")
+	if err != nil {
 		t.Fatal(err)
 	}
-	gate := options{seeds: sweepSeeds, from: -1}
-	sweep := options{sweep: true, seeds: sweepSeeds, from: -1}
-	for _, c := range []struct {
-		file, rotation string
-		options        options
-		want           string // the beginning of the run's name with the next step, or of the error
-	}{
-		{"4\n", "", gate, "gate of round 4: ."},
-		{"4\n", "", sweep, "sweep of round 5: Raise the round, in a commit of its own: echo 5 >.ci/round."},
-		{"4\n", "412", gate, "gate of round 412"},
-		{"4\n", "412", sweep, "sweep of round 412"},
-		{"4\n", "", options{sweep: true, seeds: 1, only: "sim,fuzz"}, "sweep of round 5: ."},
-		{"", "", gate, `.ci/round: invalid round ""`},
-		{"-1\n", "", sweep, `.ci/round: invalid round "-1"`},
-		{"4\n", "x", gate, `ROTATION: invalid round "x"`},
-		{"4\n", "", options{seeds: 5, from: -1}, "-seeds and -from need -sweep"},
-		{"4\n", "", options{sweep: true}, "invalid number of seeds 0"},
-		{"4\n", "", options{sweep: true, seeds: 1, from: -2}, "invalid first seed -2"},
-		{"4\n", "", options{seeds: sweepSeeds, from: -1, only: "fuzz"}, `unknown part "fuzz"`},
-	} {
-		t.Setenv("ROTATION", c.rotation)
-		if err := os.WriteFile(roundFile, []byte(c.file), 0o644); err != nil {
-			t.Fatal(err)
+	all := slices.Concat(checkPlan().parts(), systemsPlan().parts(), sweepPlan(0, 1).parts())
+	targets := regexp.MustCompile(`(?m)^([a-z0-9-]+):.*\n(?:\t.*\n)*?\t.*(?:\$\(TEST\)|check\.sh|run\.sh)`).FindAllSubmatch(makefile, -1)
+	for _, m := range targets {
+		if !slices.ContainsFunc(all, func(p part) bool { return p.goal() == string(m[1]) }) {
+			t.Errorf("no run calls make %s: add it to plan.go", m[1])
 		}
-		p, err := c.options.plan()
-		got := p.String() + ": " + p.nextStep(true) + "."
-		if err != nil {
+	}
+	if len(targets) < 10 {
+		t.Errorf("found only %d targets with tests in the Makefile", len(targets))
+	}
+}
+
+// TestGateNamesExist checks that each test in the gate's fixed lists exists. go test ignores other names.
+func TestGateNamesExist(t *testing.T) {
+	list := regexp.MustCompile(`^RUN=\^Test\((.*)\)`)
+	for _, p := range gatePlan().parts() {
+		for _, variable := range p.vars {
+			if m := list.FindStringSubmatch(variable); m != nil {
+				for name := range strings.SplitSeq(m[1], "|") {
+					if err := exec.CommandContext(t.Context(), "grep", "-rq", "^func Test"+name+"(", "../"+p.goal()).Run(); err != nil {
+						t.Errorf("test/%s has no Test%s: %v", p.goal(), name, err)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestOptions(t *testing.T) {
+	for _, c := range []struct {
+		options options
+		want    string // the beginning of the run's command with its first part, or of the error
+	}{
+		{options{gate, "", sweepSeeds, -1}, "make ci: fmt"},
+		{options{check, "vet,race", sweepSeeds, -1}, "make check: race"},
+		{options{systems, "power", sweepSeeds, -1}, "make check-systems: power"},
+		{options{sweep, "sim", 5, -1}, "make sweep FROM=1230 SEEDS=5: sim"},
+		{options{sweep, "sim", 5, 0}, "make sweep FROM=0 SEEDS=5: sim"},
+		{options{gate, "", 5, -1}, "-seeds and -from need -run sweep"},
+		{options{sweep, "", 0, -1}, "invalid number of seeds 0"},
+		{options{sweep, "", 1, -2}, "invalid first seed -2"},
+		{options{gate, "fuzz", sweepSeeds, -1}, `make ci has no part "fuzz"`},
+		{options{"all", "", sweepSeeds, -1}, `unknown run "all"`},
+	} {
+		var got string
+		if p, err := c.options.plan(time.Unix(123, 0)); err != nil {
 			got = err.Error()
+		} else {
+			got = p.String() + ": " + p.parts()[0].name
 		}
 		if !strings.HasPrefix(got, c.want) {
-			t.Errorf("%+v: got %q", c, got)
+			t.Errorf("%+v: got %q, want %q", c.options, got, c.want)
 		}
 	}
 }

@@ -12,8 +12,7 @@
 // every acknowledged write still exists.
 //
 // Several tests run at the same time if enough processors are free (package start). Each fleet has
-// a separate network. Every round of CI includes TestFleet, TestReboots and a third of the other
-// tests (package rotation).
+// a separate network. make check runs all tests, and test/ci/plan.go lists those of the gate.
 //
 // # Tests
 //

@@ -16,11 +16,12 @@
 //
 // The table shows how long each scenario took, and how long the application waited for a write.
 //
-// Every round of CI includes the fleets with core set to true, and a fifth of the other fleets
-// (package rotation). The setting of the fleets in recoverySuites changes with each round: no TLS,
-// TLS with authentication, or etcd 3.5. To run the fleets and settings of one round, set the
-// environment variable ROTATION to its number. The random faults are the same in each run of a
-// round. For other random faults, set the environment variable SEED to any text.
+// A fleet belongs here only if it tests an adapter, a process or a disk. Test a rule with a named
+// scenario of the simulator (package agent/sim).
+//
+// The gate includes the fleets with core set to true (flag -core). They run the agent as it is released.
+// The others run an agent whose rules wait a third as long. The random faults are the same in each run.
+// For other random faults, set the environment variable SEED to any text.
 //
 // # Where the newest data is at stake
 //

@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	quorumd  = flag.String("quorumd", "", "path of the agent's binary (default: build the agent from this checkout)")
+	quorumd  = flag.String("quorumd", "", "path of the agent's binary for all fleets (default: build the agent from this checkout)")
 	etcd     = flag.String("etcd", "3.6", "minor version of etcd")
 	more     = flag.Int("more", 0, "number of additional rounds with random faults, and with killed agents")
 	onlyCore = flag.Bool("core", false, "run only the core fleets, as the gate does")
@@ -50,9 +50,10 @@ type suite struct {
 	// waits reports whether the scenarios spend most of their time waiting. The application then
 	// writes less often, so that many such fleets can run at the same time.
 	waits bool
-	// core reports whether the gate includes this fleet.
-	core      bool
-	scenarios []scenario
+	// core reports whether the gate includes this fleet. A core fleet runs the agent as it is released.
+	// The others run an agent whose rules wait a third as long, unless realWaits is true.
+	core, realWaits bool
+	scenarios       []scenario
 }
 
 // TestMain allows all fleets to run in parallel, because start.Await already limits the number of
@@ -110,12 +111,23 @@ func TestFaults(t *testing.T) {
 	if err != nil {
 		result.Fatal(t, err)
 	}
+	quick := bin
+	if !*onlyCore {
+		quick = withShortWaits(t, bin)
+	}
 	results := &table{began: time.Now()}
 	var jobs []job
 	for _, s := range suites() {
-		jobs = append(jobs, job{s.name, s.core, estimate(s.totalTimeout(), s.waits), func(t *testing.T) { s.play(t, bin, results) }})
+		programs := quick
+		if s.core || s.realWaits {
+			programs = bin
+		}
+		jobs = append(jobs, job{s.name, s.core, estimate(s.totalTimeout(), s.waits), func(t *testing.T) { s.play(t, programs, results) }})
 	}
 	for _, s := range killSuites(bin, results) {
+		if !s.core {
+			s.bin = quick
+		}
 		jobs = append(jobs, job{s.name, s.core, estimate(time.Duration(3+*more)*cmp.Or(s.within, killsWithin), s.waits), s.play})
 	}
 	for _, j := range jobs {
@@ -124,7 +136,7 @@ func TestFaults(t *testing.T) {
 	// The fleet of workers (nodes without etcd) has no row in the table, because nothing writes to
 	// etcd there.
 	jobs = append(jobs, job{"workers", false, time.Minute, func(t *testing.T) { workers(t, bin) }})
-	// This fleet has no row either, because it runs only where moto is installed.
+	// This fleet has no row either, because it needs moto.
 	jobs = append(jobs, job{"a name in moto", true, nameInMotoWithin, func(t *testing.T) { nameInMoto(t, bin) }})
 	t.Run("matrix", func(t *testing.T) { play(t, jobs) }) // Run returns only when all parallel subtests have ended
 	results.print(os.Stdout)

@@ -100,7 +100,7 @@ func TestIssued(t *testing.T) {
 		result.Fatal(t, err)
 	}
 	defer awaitStart(t)()
-	w := newWorld(t, bin, secured(minuteCerts), pause(true))
+	w := newWorld(t, withShortWaits(t, bin), secured(minuteCerts), pause(true))
 	w.form(t, 3)
 	scenarios := append(sharedScenarios(),
 		scenario{name: "etcd's clock an hour ahead, then corrected", within: 3 * time.Minute, smooth: true, run: wrongClock(time.Hour)},

@@ -6,7 +6,6 @@
 #   FUZZTIME=60s test/fuzz/run.sh            # all targets
 #   FUZZTIME=600s test/fuzz/run.sh agent/peer # targets below a directory
 #
-# With ROTATION=N, the script runs only two targets. The next number selects the next two targets.
 # The targets of test/fakesystemd only get a tenth of the time.
 #
 # When Go finds an interesting input, it first tries to make this input shorter, for up to a minute.
@@ -37,11 +36,9 @@ export -f run_target
 
 mapfile -t packages < <(git ls-files -co --exclude-standard "$under" | grep '_test\.go$' | xargs grep -lE '^func Fuzz' | xargs -n1 dirname | sort -u | sed 's|^|./|')
 [ ${#packages[@]} -gt 0 ] || { echo "no fuzz target in $under" >&2; exit 2; }
-# go test -list prints the targets of a package first, and then "ok PACKAGE SECONDS". The first awk
+# go test -list prints the targets of a package first, and then "ok PACKAGE SECONDS". awk
 # turns this into lines with PACKAGE TARGET.
 "$GO" test -list '^Fuzz' "${packages[@]}" |
 	awk '/^Fuzz/ { names[++n] = $1; next } $1 == "ok" { for (i = 1; i <= n; i++) print $2, names[i]; n = 0 }' |
-	awk -v run="${ROTATION:-}" '{ all[NR - 1] = $0 }
-		END { if (run == "") for (i = 0; i < NR; i++) print all[i]; else for (i = 0; i < 2; i++) print all[(2 * run + i) % NR] }' |
 	xargs -P 2 -L 1 bash -c 'run_target "$@"' run_target || { echo 'fuzz: FAILED' >&2; exit 1; }
 echo "fuzz: ok, ${FUZZTIME} each"

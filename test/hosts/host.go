@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -44,6 +45,7 @@ type Host struct {
 	group    string // the group that has launched the instance
 	ports    portSet
 	volume   string // where the inherited data directory was before the launch, or ""
+	parsed   parsedLines
 
 	// power is locked while the machine boots or is switched off. A power-off waits for the
 	// functions that Fleet.Follow has registered, and these functions can call Machine. So Machine
@@ -314,13 +316,13 @@ func (h *Host) unitsLocked() ([]fakesystemd.Unit, error) {
 			NotifyReady: true, Restart: true, RestartDelay: cfg.EtcdRestart,
 			Env: append([]string{ // for quorumd guard, which runs in this unit
 				"QUORUMD_SYSTEMD_BOOT_ID_FILE=" + filepath.Join(h.Dir, "boot_id"), "QUORUMD_SYSTEMD_MACHINE_ID_FILE=" + filepath.Join(h.Dir, "machine-id"),
-			}, clock...),
+			}, slices.Concat(clock, cfg.Binaries.Runtime)...),
 		},
 		{
 			Name: AgentUnit, ExecStart: []string{h.Quorumd, "agent", "--config", h.ConfigFile()}, Stdout: &journal{host: h, file: out[h.Logs.Agent]},
 			// GOMEMLIMIT has the same value as in the shipped unit. The tests that call
 			// Fleet.Follow need the debug lines of the log.
-			Env:         append([]string{"GOMEMLIMIT=192MiB", "QUORUMD_LOG_LEVEL=debug"}, h.AgentEnv()...),
+			Env:         slices.Concat([]string{"GOMEMLIMIT=192MiB", "QUORUMD_LOG_LEVEL=debug"}, cfg.Binaries.Runtime, h.AgentEnv()),
 			NotifyReady: true, Restart: true, RestartDelay: cfg.AgentRestart, StopTimeout: 30 * time.Second,
 		},
 	}, nil

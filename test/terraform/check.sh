@@ -8,4 +8,4 @@ cd "$(dirname "$0")"
 tools=$(../moto/prepare.sh terraform terraform=1.15.5 terraform-provider-aws=6.46.0 awscli=2.36.47) || exit $(($? == 3 ? 0 : 1))
 isolate="unshare --net"
 [ "$(id -u)" = 0 ] || isolate+=" --map-root-user"
-go test -tags terraform -count=1 -timeout 30m -exec "$isolate sh -c 'ip link set lo up && exec \"\$0\" \"\$@\"'" "$@" . -tools "$tools" -quorumd "$PWD/../../bin/quorumd"
+${TEST:-go test} -tags grpcnotrace,terraform -count=1 -timeout 60m -exec "$isolate sh -c 'ip link set lo up && exec \"\$0\" \"\$@\"'" "$@" . -tools "$tools" -quorumd "$PWD/../../bin/quorumd"

@@ -1,0 +1,51 @@
+//go:build faults && linux
+
+package faults
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/quorumd/quorumd/test/checkout"
+	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/result"
+)
+
+// withShortWaits replaces the agent by one whose rules wait a third as long (agent/internal/waits). It
+// keeps an agent that the flag -quorumd names.
+//
+// It also gives each process one thread and more memory. That saves a quarter of the processor time.
+func withShortWaits(t *testing.T, bin hosts.Binaries) hosts.Binaries {
+	bin.Runtime = []string{"GOMAXPROCS=1", "GOGC=400"}
+	if *quorumd != "" {
+		return bin
+	}
+	var err error
+	if bin.Quorumd, err = checkout.Build(t.Context(), "./cmd/quorumd", os.Stderr, "shortwaits"); err != nil {
+		result.Fatal(t, err)
+	}
+	return bin
+}
+
+// TestPrograms builds the programs of all fleets, so that no compiler slows down a fleet later. It checks
+// that only the agent for tests has the short waits.
+func TestPrograms(t *testing.T) {
+	bin, err := hosts.Build(t.Context(), *etcd, "", os.Stderr)
+	if err == nil {
+		_, err = bin.WithClock(t.Context(), *etcd, t.TempDir())
+	}
+	if err == nil {
+		_, err = checkout.Build(t.Context(), "./test/s3", os.Stderr)
+	}
+	if err != nil {
+		result.Fatal(t, err)
+	}
+	for agent, want := range map[string]bool{bin.Quorumd: false, withShortWaits(t, bin).Quorumd: *quorumd == ""} {
+		out, err := exec.CommandContext(t.Context(), "go", "version", "-m", agent).Output()
+		if got := strings.Contains(string(out), "shortwaits"); err != nil || got != want {
+			t.Errorf("%s has the tag shortwaits: %t, want %t (error: %v)", agent, got, want, err)
+		}
+	}
+}
