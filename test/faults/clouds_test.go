@@ -96,14 +96,18 @@ func metadataAway(d time.Duration, hookTimesOut bool) func(*world) error {
 	}
 }
 
-// awsFails makes the APIs of Auto Scaling and EC2 fail for the duration d, and terminates the
-// leader's instance during this time.
-func awsFails(kind fakeaws.FaultKind, d time.Duration) func(*world) error {
+// awsOutage is longer than the SDK repeats a request, and longer than the agents trust the group's
+// last state.
+const awsOutage = 20 * time.Second
+
+// awsFails makes the APIs of Auto Scaling and EC2 fail for awsOutage, and terminates the leader's
+// instance during this time.
+func awsFails(kind fakeaws.FaultKind) func(*world) error {
 	return func(w *world) error {
 		leader := get(w.Leader(w.ctx))
 		id := get(w.Cloud.AddFault(fakeaws.Fault{Kind: kind, Service: "ec2"}))
 		defer w.Cloud.RemoveFault(id)
-		return w.withFault(fakeaws.Fault{Kind: kind, Service: "autoscaling"}, d, func() error { return w.Terminate(leader) })
+		return w.withFault(fakeaws.Fault{Kind: kind, Service: "autoscaling"}, awsOutage, func() error { return w.Terminate(leader) })
 	}
 }
 
@@ -129,7 +133,7 @@ func longWait(d time.Duration) func(*world) error {
 		ids, _ := w.followers()
 		leaver, holder := ids[0], ids[1]
 		unlock := get(w.LockFor(w.ctx, holder))
-		if err := errors.Join(w.Terminate(leaver), w.wait(d)); err != nil {
+		if err := errors.Join(w.Terminate(leaver), w.awaitReason(leaver, "AwaitLock"), w.wait(d)); err != nil {
 			return errors.Join(err, unlock())
 		}
 		now, err := w.Members(w.ctx)
@@ -139,7 +143,7 @@ func longWait(d time.Duration) func(*world) error {
 		if inst, _ := w.Cloud.Instance(leaver); err == nil && inst.Lifecycle != fakeaws.LifecycleTerminatingWait {
 			err = fmt.Errorf("the terminate hook is no longer open: the instance is in the lifecycle state %s", inst.Lifecycle)
 		}
-		return errors.Join(err, unlock(), w.reasonGiven(leaver, "AwaitLock"))
+		return errors.Join(err, unlock())
 	}
 }
 

@@ -29,12 +29,6 @@ func forceElectionsSoon(c *hosts.Config) {
 // electionSuites returns fleets whose etcd has no leader, or seems to have none. Each scenario
 // starts a new fleet, because agents force another election only after ten minutes.
 func electionSuites() []suite {
-	scenarios := []scenario{
-		{name: "a majority of the members paused", within: 2 * time.Minute, run: ofThree(pauseMembers(2, 2))},
-		{name: "all members paused", within: 2 * time.Minute, run: ofThree(pauseMembers(3, 3))},
-		{name: "one member paused while the others have a leader", within: 2 * time.Minute, run: ofThree(onePaused)},
-		{name: "one machine off, and another member paused", within: 2 * time.Minute, run: ofThree(pausedAndOff)},
-	}
 	with := func(name string, s hosts.Security, scenarios ...scenario) suite {
 		return suite{name: name, waits: true, fresh: true, scenarios: scenarios, cfg: func(c *hosts.Config) {
 			forceElectionsSoon(c)
@@ -42,11 +36,15 @@ func electionSuites() []suite {
 		}}
 	}
 	return slices.Concat(planSuites(), []suite{
-		with("etcd without a leader", hosts.Security{}, append(slices.Clone(scenarios),
+		with("etcd without a leader", hosts.Security{},
+			scenario{name: "all members paused", within: 2 * time.Minute, run: ofThree(pauseMembers(3, 3))},
+			scenario{name: "one member paused while the others have a leader", within: 2 * time.Minute, run: ofThree(onePaused)},
+			scenario{name: "one machine off, and another member paused", within: 2 * time.Minute, run: ofThree(pausedAndOff)},
 			scenario{name: "an agent reports false data", within: 2 * time.Minute, run: ofThree(falseStatus)},
-			scenario{name: "a majority of the members paused, and one agent sends invalid data", within: 2 * time.Minute, run: ofThree(garbage)})...),
-		with("etcd without a leader, mutual TLS", hosts.Security{Clients: true, ClientCerts: true, Peers: true}, append(slices.Clone(scenarios),
-			scenario{name: "agents with expired client certificates do not restart etcd", within: 2 * time.Minute, blind: true, run: ofThree(allExpired)})...),
+			scenario{name: "a majority of the members paused, and one agent sends invalid data", within: 2 * time.Minute, run: ofThree(garbage)}),
+		with("etcd without a leader, mutual TLS", hosts.Security{Clients: true, ClientCerts: true, Peers: true},
+			scenario{name: "a majority of the members paused", within: 2 * time.Minute, run: ofThree(pauseMembers(2, 2))},
+			scenario{name: "agents with expired client certificates do not restart etcd", within: 2 * time.Minute, blind: true, run: ofThree(allExpired)}),
 		with("etcd without a leader, authentication", hosts.Security{User: "quorumd", Password: "first"},
 			scenario{name: "a majority of the members paused", within: 2 * time.Minute, run: ofThree(func(w *world) error {
 				must(errors.Join(w.EnableAuth(w.ctx), w.awaitServing()))

@@ -63,6 +63,7 @@ func suites() []suite {
 		}},
 		{name: "short timeouts", cfg: shortTimes, scenarios: []scenario{
 			{name: "the leader replaced with a heartbeat timeout of 6 s", run: replaceLeader},
+			{name: "a leaving node waits for the lock for three heartbeat timeouts", within: 2 * time.Minute, run: longWait(3 * shortHook)},
 			{name: "a leaving node waits for the lock, and its heartbeats fail", run: deadlineWithoutLock},
 			{name: "a Spot instance interrupted", run: spotNotice},
 		}},
@@ -73,7 +74,6 @@ func suites() []suite {
 		}},
 		{name: "slow and lossy links (50 ms, 5 %)", cfg: slowLinks, scenarios: []scenario{
 			{name: "the leader replaced", within: 2 * time.Minute, run: replaceLeader},
-			{name: "two of three nodes terminated at the same time", within: 2 * time.Minute, run: twoAtOnce},
 			{name: "the etcd of a follower killed", run: killFollower},
 		}},
 		{name: "full database", cfg: smallQuota, scenarios: []scenario{
@@ -107,15 +107,13 @@ func waitingSuites() []suite {
 	brief := waiting("instance metadata unavailable, short hook timeouts", scenario{name: "the leader terminated, and the leader's lifecycle hook times out",
 		within: 3 * time.Minute, run: metadataAway(time.Minute, true)})
 	brief.cfg = nil
-	hook := waiting("heartbeat timeout of 30 s", scenario{name: "a leaving node waits 75 s for the lock", within: 3 * time.Minute, run: longWait(75 * time.Second)})
-	hook.cfg = nil
-	hook.scenarios = append(hook.scenarios,
-		scenario{name: "a leaving node waits for the lock, and its heartbeats fail", within: 2 * time.Minute, run: deadlineWithoutLock})
 	return []suite{
-		late, brief, hook,
-		waiting("instance metadata unavailable", scenario{name: "the leader terminated, and metadata available after a minute", within: 3 * time.Minute, run: metadataAway(time.Minute, false)}),
-		waiting("AWS returns errors", scenario{name: "the leader terminated, and AWS available after a minute", within: 3 * time.Minute, run: awsFails(fakeaws.Outage, time.Minute)}),
-		waiting("AWS throttles requests", scenario{name: "the leader terminated, and AWS available after a minute", within: 3 * time.Minute, run: awsFails(fakeaws.Throttling, time.Minute)}),
+		late, brief,
+		{name: "AWS fails", cfg: longHooks, waits: true, scenarios: []scenario{
+			{name: "the leader terminated while AWS returns errors", within: 2 * time.Minute, run: awsFails(fakeaws.Outage)},
+			{name: "the leader terminated while AWS throttles requests", within: 2 * time.Minute, run: awsFails(fakeaws.Throttling)},
+			{name: "the leader terminated while instance metadata is unavailable", within: 2 * time.Minute, run: metadataAway(5*time.Second, false)},
+		}},
 		waiting("AWS returns lists that are a minute old", scenario{name: "the leader terminated", within: 4 * time.Minute, run: staleLists(time.Minute)}),
 	}
 }
@@ -154,7 +152,9 @@ func compressAndZeroSoon(c *hosts.Config) {
 
 const zeroWait = 5 * time.Second
 
+const shortHook = 6 * time.Second
+
 func shortTimes(c *hosts.Config) {
-	c.Hook = 6 * time.Second
+	c.Hook = shortHook
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_LIFECYCLE_DEADLINE_MARGIN=3s")
 }

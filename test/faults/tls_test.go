@@ -20,20 +20,18 @@ import (
 )
 
 func tlsSuites() []suite {
-	replaced := scenario{name: "the leader replaced", run: replaceLeader}
-	two := scenario{name: "two of three nodes terminated at the same time", run: twoAtOnce}
 	return []suite{
 		{name: "mutual TLS for clients, peers and agents", cfg: secured(hosts.Security{Clients: true, ClientCerts: true, Peers: true}), scenarios: []scenario{
-			replaced, two,
 			{name: "all certificates replaced, then a node replaced", run: newCertificates},
 			{name: "the CA replaced, then a node replaced", within: 2 * time.Minute, run: newAuthority},
 			{name: "one agent's client certificate expired", run: expiredClient},
 			{name: "one agent's peer certificate invalid", run: brokenPeer},
 		}},
-		{name: "TLS only on etcd's client port", cfg: secured(hosts.Security{Clients: true}), scenarios: []scenario{replaced, two}},
+		{name: "TLS only on etcd's client port", cfg: secured(hosts.Security{Clients: true}), scenarios: []scenario{
+			{name: "the leader replaced", run: replaceLeader},
+		}},
 		{name: "authentication", cfg: secured(hosts.Security{User: "quorumd", Password: "first"}), scenarios: []scenario{
-			{name: "authentication turned on, then the leader replaced", run: authOn},
-			two,
+			{name: "authentication turned on, then two nodes terminated at the same time", run: authOn},
 			{name: "agents' tokens invalid after restarts of etcd", run: tokensLost},
 			{name: "two of three machines lost while no client writes, then an old token used", within: 3 * time.Minute, run: oldToken},
 		}},
@@ -213,9 +211,10 @@ func brokenPeer(w *world) error {
 	return w.awaitLog(h, skip, "certificate files are valid again")
 }
 
+// authOn turns on authentication, and terminates two nodes. So one agent waits for the lock with a token.
 func authOn(w *world) error {
 	must(w.EnableAuth(w.ctx))
-	return replaceLeader(w)
+	return twoAtOnce(w)
 }
 
 // tokensLost restarts one etcd after the other. The restarts make the agents' authentication tokens

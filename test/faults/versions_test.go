@@ -23,25 +23,21 @@ import (
 // versionSuites returns fleets with every supported version of etcd, with upgrades, and with new
 // nodes whose version of etcd is incompatible.
 func versionSuites() []suite {
-	core := append(sharedScenarios(), scenario{name: "two of three nodes terminated at the same time", run: twoAtOnce})
+	// The warm pool only removes and adds members, as the replacement of the leader does.
+	common := slices.DeleteFunc(sharedScenarios(), func(s scenario) bool { return strings.HasPrefix(s.name, "warm pool") })
+	two := scenario{name: "two of three nodes terminated at the same time", run: twoAtOnce}
 	return []suite{
-		{name: "etcd 3.5", cfg: ofEtcd("3.5"), scenarios: core},
-		{name: "etcd 3.7", cfg: ofEtcd("3.7"), scenarios: core},
+		{name: "etcd 3.5", cfg: ofEtcd("3.5"), scenarios: append(slices.Clone(common), two)},
+		{name: "etcd 3.7", cfg: ofEtcd("3.7"), scenarios: common},
 		{name: "upgrade by replacing instances", cfg: ofEtcd("3.5"), scenarios: []scenario{
 			{name: "3.5 to 3.6", within: 3 * time.Minute, run: upgrade("3.6")},
 			{name: "3.6 to 3.7", within: 3 * time.Minute, run: upgrade("3.7")},
 		}},
 		{name: "new node whose etcd is too new", cfg: ofEtcd("3.5"), waits: true, scenarios: []scenario{
-			{name: "the new node does not join, and is replaced", within: 3 * time.Minute, run: incompatibleEtcd("3.7", "EtcdTooNew", "3.6")},
+			{name: "the node does not join, or leaves again if its version is hidden", within: 4 * time.Minute, run: incompatibleEtcd("3.7", "EtcdTooNew", "3.6")},
 		}},
 		{name: "new node whose etcd is too old", cfg: ofEtcd("3.6"), waits: true, scenarios: []scenario{
-			{name: "the new node does not join, and is replaced", within: 3 * time.Minute, run: incompatibleEtcd("3.5", "EtcdTooOld", "3.6")},
-		}},
-		{name: "new node whose etcd is too new, agent cannot read the version", cfg: ofEtcd("3.5"), waits: true, scenarios: []scenario{
-			{name: "the new node joins, is removed again, and is replaced", within: 4 * time.Minute, run: hiddenIncompatibleEtcd("3.7", "3.6")},
-		}},
-		{name: "new node whose etcd is too old, agent cannot read the version", cfg: ofEtcd("3.6"), waits: true, scenarios: []scenario{
-			{name: "the new node joins, is removed again, and is replaced", within: 4 * time.Minute, run: hiddenIncompatibleEtcd("3.5", "3.6")},
+			{name: "the node does not join, or leaves again if its version is hidden", within: 4 * time.Minute, run: incompatibleEtcd("3.5", "EtcdTooOld", "3.6")},
 		}},
 	}
 }
@@ -125,13 +121,13 @@ func (w *world) versionsOf(inst fakeaws.Instance) (server, cluster string, err e
 	return is.EtcdServer, is.EtcdCluster, err
 }
 
-// addInstance increases the desired capacity by one, and returns the host of the new instance.
-func (w *world) addInstance() (*hosts.Host, error) {
+// newHost calls launch, and returns the host of the instance that the group then launches.
+func (w *world) newHost(launch func() error) (*hosts.Host, error) {
 	known := map[string]bool{}
 	for _, inst := range w.Instances() {
 		known[inst.ID] = true
 	}
-	if err := w.Scale(len(known) + 1); err != nil {
+	if err := launch(); err != nil {
 		return nil, err
 	}
 	var h *hosts.Host
@@ -146,26 +142,33 @@ func (w *world) addInstance() (*hosts.Host, error) {
 	return h, err
 }
 
-// incompatibleEtcd launches a node whose version of etcd is incompatible with the cluster. The
-// agent must report the reason, keep the launch hook open, and take no action. Then the launch
-// template gets a compatible version, and the group replaces the node.
+// incompatibleEtcd launches two nodes whose version of etcd is incompatible with the cluster. The agent
+// of the first node must report the reason, and take no action. The second node hides its version (see
+// leavesAgain). Both agents must keep their launch hooks open. Then the launch template gets a
+// compatible version, and the group replaces both nodes.
 func incompatibleEtcd(version, reason, compatible string) func(*world) error {
 	return func(w *world) error {
 		before := get(w.Members(w.ctx))
 		must(w.setEtcdVersion(version))
-		h := get(w.addInstance())
-		must(w.awaitReason(h.ID, reason))
-		must(w.waitsOutside(h, before))
-		if did := get(actions(h, hosts.Acting)); len(did) > 0 {
-			return fmt.Errorf("the agent took the actions %q, want none", did)
+		known := get(w.newHost(func() error { return w.Scale(4) }))
+		must(w.awaitReason(known.ID, reason))
+		must(w.hideEtcdVersion(version))
+		hidden := get(w.newHost(func() error { return w.Scale(5) }))
+		must(w.leavesAgain(hidden, before))
+		must(w.waitOutside(before, known, hidden))
+		if did := get(actions(known, hosts.Acting)); len(did) > 0 {
+			return fmt.Errorf("the agent that knows the version took the actions %q, want none", did)
 		}
-		return w.replaceBy(h, compatible)
+		must(joinedOnce(hidden))
+		w.hookMayTimeOut[hidden.ID] = true // the launch hook of a terminating instance is allowed to time out
+		must(w.Shrink(hidden.ID))
+		return w.replaceBy(known, compatible)
 	}
 }
 
-// waitsOutside checks that a node does not join the cluster, and that its agent keeps the launch
-// hook open for longer than the timeout of the hook.
-func (w *world) waitsOutside(h *hosts.Host, members fleet.Members) error {
+// waitOutside checks that nodes do not join the cluster, and that their agents keep the launch hooks
+// open for longer than the timeout of the hook.
+func (w *world) waitOutside(members fleet.Members, nodes ...*hosts.Host) error {
 	return fleet.StaysTrue(w.ctx, 40*time.Second, func() error {
 		now, err := w.Members(w.ctx)
 		if err != nil {
@@ -174,8 +177,10 @@ func (w *world) waitsOutside(h *hosts.Host, members fleet.Members) error {
 		if len(now) != len(members) || members.Kept(now) != len(members) {
 			return fmt.Errorf("the members have changed: they were %s, and are now %s", members, now)
 		}
-		if inst, ok := w.Cloud.Instance(h.ID); !ok || inst.Lifecycle != fakeaws.LifecyclePendingWait {
-			return fmt.Errorf("%s is in the lifecycle state %s", h.ID, inst.Lifecycle)
+		for _, h := range nodes {
+			if inst, ok := w.Cloud.Instance(h.ID); !ok || inst.Lifecycle != fakeaws.LifecyclePendingWait {
+				return fmt.Errorf("%s is in the lifecycle state %s", h.ID, inst.Lifecycle)
+			}
 		}
 		return nil
 	})
@@ -218,41 +223,47 @@ func (w *world) replaceBy(h *hosts.Host, compatible string) error {
 	return err
 }
 
-// hiddenIncompatibleEtcd launches a node whose version of etcd is incompatible with the cluster. A
-// wrapper script hides the version, so the agent adds a member before etcd fails. The agent must
-// remove this member, and must not add it again.
-func hiddenIncompatibleEtcd(version, compatible string) func(*world) error {
-	return func(w *world) error {
-		before := get(w.Members(w.ctx))
-		program := get(etcdProgram(w.ctx, version))
-		wrapper := filepath.Join(w.Dir(), "start-etcd")
-		must(os.WriteFile(wrapper, []byte("#!/bin/sh\nexec "+program+` "$@"`+"\n"), 0o755))
-		w.UseEtcd(wrapper)
-		h := get(w.addInstance())
-		must(w.await(h.ID+" to remove its learner", func() error {
-			did, err := actions(h, hosts.Acted)
-			if err == nil && !slices.ContainsFunc(did, func(s string) bool { return strings.HasPrefix(s, "remove-member Etcd") }) {
-				err = fmt.Errorf("the agent has completed only %q", did)
-			}
-			return err
-		}))
-		must(w.await("the member of "+h.ID+" to be removed", func() error {
-			now, err := w.Members(w.ctx)
-			if err == nil && len(now) != len(before) {
-				err = fmt.Errorf("the members are %s", now)
-			}
-			return err
-		}))
-		must(w.waitsOutside(h, before))
-		did := get(actions(h, hosts.Acted))
-		n := map[string]int{}
-		for _, s := range did {
-			kind, _, _ := strings.Cut(s, " ")
-			n[kind]++
-		}
-		if n["add-learner"] != 1 || n["remove-member"] != 1 || n["archive-data"] > 1 {
-			return fmt.Errorf("the agent took the actions %q, want add-learner and remove-member once, and archive-data at most once", did)
-		}
-		return w.replaceBy(h, compatible)
+// hideEtcdVersion puts a wrapper script into the launch template, so that agents cannot read the version
+// of etcd.
+func (w *world) hideEtcdVersion(version string) error {
+	program := get(etcdProgram(w.ctx, version))
+	wrapper := filepath.Join(w.Dir(), "start-etcd")
+	if err := os.WriteFile(wrapper, []byte("#!/bin/sh\nexec "+program+` "$@"`+"\n"), 0o755); err != nil {
+		return err
 	}
+	w.UseEtcd(wrapper)
+	return nil
+}
+
+// leavesAgain waits until a node whose incompatible version is hidden has removed its learner. Its agent
+// adds this learner before etcd fails.
+func (w *world) leavesAgain(h *hosts.Host, before fleet.Members) error {
+	must(w.await(h.ID+" to remove its learner", func() error {
+		did, err := actions(h, hosts.Acted)
+		if err == nil && !slices.ContainsFunc(did, func(s string) bool { return strings.HasPrefix(s, "remove-member Etcd") }) {
+			err = fmt.Errorf("the agent has completed only %q", did)
+		}
+		return err
+	}))
+	return w.await("the member of "+h.ID+" to be removed", func() error {
+		now, err := w.Members(w.ctx)
+		if err == nil && len(now) != len(before) {
+			err = fmt.Errorf("the members are %s", now)
+		}
+		return err
+	})
+}
+
+// joinedOnce checks that a host's agent has not added its member again after the removal.
+func joinedOnce(h *hosts.Host) error {
+	did := get(actions(h, hosts.Acted))
+	n := map[string]int{}
+	for _, s := range did {
+		kind, _, _ := strings.Cut(s, " ")
+		n[kind]++
+	}
+	if n["add-learner"] != 1 || n["remove-member"] != 1 || n["archive-data"] > 1 {
+		return fmt.Errorf("the agent took the actions %q, want add-learner and remove-member once, and archive-data at most once", did)
+	}
+	return nil
 }
