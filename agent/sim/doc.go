@@ -99,6 +99,8 @@
 //     requires a broken policy that violates it.
 //   - A fault: add it to a list such as faults, and draw its random numbers with world.between,
 //     world.chance and pick. End it in world.heal at the latest.
+//   - A scenario for one rule: write a story (story_test.go). It names a policy without the rule, and
+//     fails unless that policy fails it.
 //   - A broken policy: add it to [Variants], and name its scene (scenes_test.go) in caughtIn
 //     (variant_test.go). Without a scene, TestVariants searches 300 seeds.
 //

@@ -79,7 +79,7 @@ func (g *group) changed() {
 	if g.delays.chance(g.w.faultRate(g.w.plan.staleAWS)) {
 		lag = g.delays.between(0, 40*time.Second)
 	}
-	g.w.after(lag, func() {
+	g.w.after(lag+g.w.plan.groupLag, func() {
 		if v <= g.shownVersion {
 			return
 		}

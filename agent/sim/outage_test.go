@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -36,12 +37,24 @@ func (w *world) abandonOn(m *machine, lost ...*machine) {
 	m.agent.submit(model.Request{Kind: model.AllowRecovery, Abandon: ids}, requestTimeout, nil)
 }
 
+// ignoreAbandon hides the instances that an operator has abandoned.
+func ignoreAbandon(_ model.Config, v *model.View) {
+	v.Requests = slices.Clone(v.Requests)
+	for i := range v.Requests {
+		v.Requests[i].Abandon = ""
+	}
+}
+
 // TestOutages checks that the cluster serves again in time, although EC2 never reports the failed
 // instances as terminated.
 func TestOutages(t *testing.T) {
 	const day = 20 * time.Hour
 	hangs := func(n int) func(*world, []*machine) {
 		return func(_ *world, all []*machine) { all[n].powerOff(); all[n].failHealthCheck() }
+	}
+	withoutRule := map[string]Variant{
+		"follower hangs":               neverRemoves("replaced by its group"),
+		"two zones down and abandoned": {Name: "--abandon ignored", View: ignoreAbandon},
 	}
 	for name, c := range map[string]struct {
 		cause  func(w *world, all []*machine) // all begins with the leader's machine
@@ -80,12 +93,20 @@ func TestOutages(t *testing.T) {
 		}, 3, 70 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(3) {
-				served := false
-				w := scene{3, restoresFinal, func(w *world, all []*machine) {
+			run := func(o Options) (w *world, served bool) {
+				w = scene{3, restoresFinal, func(w *world, all []*machine) {
 					c.cause(w, all)
 					_, served = w.until(c.within, func() bool { return w.servesWith(c.voters) })
-				}}.run(Options{Seed: seed})
+				}}.run(o)
+				return w, served
+			}
+			if broken, ok := withoutRule[name]; ok {
+				if _, served := run(Options{Variant: &broken}); served {
+					t.Errorf("the cluster also serves with the broken policy %q", broken.Name)
+				}
+			}
+			for seed := range uint64(3) {
+				w, served := run(Options{Seed: seed})
 				if !served {
 					t.Errorf("seed %d: the cluster has no %d serving voters after %s", seed, c.voters, c.within)
 				}

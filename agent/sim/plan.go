@@ -27,6 +27,7 @@ type plan struct {
 	gap          time.Duration // the mean time between faults
 	lateNodes    float64       // the probability that an instance takes minutes to boot
 	staleAWS     float64       // the probability that AWS shows a change late
+	groupLag     time.Duration // how much later AWS shows every change of a group
 	cloned       float64       // the probability that an instance gets a copy of another disk
 	stuckLearner float64       // the probability that a learner never catches up
 	ends         bool          // the group is scaled to zero at the end
