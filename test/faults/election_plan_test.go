@@ -21,7 +21,6 @@ import (
 // members can elect a leader.
 func planSuites() []suite {
 	s := suite{name: "members cannot reach each other", waits: true, fresh: true, cfg: withLinks, scenarios: []scenario{
-		{name: "both rounds of a restart plan", within: 3 * time.Minute, run: ofThree(bothRounds)},
 		{name: "all agents killed in each round of a restart plan", within: 3 * time.Minute, run: ofThree(allKilledInPlan)},
 	}}
 	killed := s
@@ -35,8 +34,10 @@ func planSuites() []suite {
 		smallQuota(c)
 	}, scenarios: []scenario{{name: "agents do not restart etcd", within: 2 * time.Minute, run: ofThree(fullAndStuck)}}}
 	all := []suite{s, killed, full}
+	// The fleets above run both rounds with the default version of etcd.
+	rounds := []scenario{{name: "both rounds of a restart plan", within: 3 * time.Minute, run: ofThree(bothRounds)}}
 	for _, version := range []string{"3.5", "3.7"} {
-		older := suite{name: s.name + ", etcd " + version, waits: true, fresh: true, scenarios: s.scenarios[:1], cfg: func(c *hosts.Config) {
+		older := suite{name: s.name + ", etcd " + version, waits: true, fresh: true, scenarios: rounds, cfg: func(c *hosts.Config) {
 			s.cfg(c)
 			ofEtcd(version)(c)
 		}}
