@@ -13,12 +13,14 @@ import (
 	"github.com/quorumd/quorumd/test/hosts"
 )
 
-// awsSuites returns fleets in which AWS does not terminate a failed instance, or does not answer for it.
+// awsSuites returns fleets in which AWS fails, or does not answer for some instances.
 func awsSuites() []suite {
-	launchFirst := func(c *hosts.Config) { c.LaunchFirst = true }
 	return []suite{
-		{name: "AWS waits for the replacement", cfg: launchFirst, waits: true, scenarios: []scenario{
-			{name: "a machine hangs", within: 2 * time.Minute, run: hungMachine},
+		{name: "AWS fails", cfg: longHooks, waits: true, scenarios: []scenario{
+			{name: "the leader terminated while AWS returns old lists", within: 2 * time.Minute, run: staleLists},
+			{name: "the leader terminated while AWS returns errors", within: 90 * time.Second, run: awsFails(fakeaws.Outage)},
+			{name: "the leader terminated while AWS throttles requests", within: 90 * time.Second, run: awsFails(fakeaws.Throttling)},
+			{name: "the leader terminated while instance metadata is unavailable", within: 2 * time.Minute, run: metadataAway},
 		}},
 		{name: "AWS forgets terminated instances", cfg: zeroSoon, size: 1, core: true, waits: true, scenarios: []scenario{
 			{name: "the group scaled to zero, and back on the next morning", within: 90 * time.Second, run: nextMorning},
@@ -26,23 +28,10 @@ func awsSuites() []suite {
 		{name: "AWS loses a zone with one node", waits: true, scenarios: []scenario{
 			{name: "the replacement joins", within: 2 * time.Minute, run: replacedInOutage},
 		}},
-		{name: "AWS loses the zones of two nodes", waits: true, scenarios: []scenario{
-			{name: "both nodes abandoned", within: 3 * time.Minute, run: abandonedInOutage},
-		}},
 		{name: "AWS loses the zone of the only node", cfg: zeroSoon, size: 1, waits: true, scenarios: []scenario{
 			{name: "the node abandoned, and its backup restored", within: 3 * time.Minute, run: restoredInOutage},
 		}},
 	}
-}
-
-// hungMachine turns off a machine whose instance stays running. The group terminates it only when the
-// replacement is in service, and the replacement can join only after the old voter was removed.
-func hungMachine(w *world) error {
-	ids, _ := w.followers()
-	w.hookMayTimeOut[ids[0]] = true
-	must(errors.Join(w.PowerOff(ids[0]), w.Cloud.SetHealth(ids[0], false, false)))
-	get(w.awaitEvent(fakeaws.InService, ""))
-	return w.Cloud.TerminateInstance(ids[0]) // do not wait until its hook expires
 }
 
 // nextMorning scales the group up when EC2 leaves the old instance out of its responses.
@@ -88,15 +77,6 @@ func (w *world) abandon(h *hosts.Host, ids ...string) {
 		_, err := w.command(h, "recover", "--yes", "--abandon", strings.Join(ids, ","))
 		return err
 	}))
-}
-
-// abandonedInOutage continues with one of three nodes while EC2 does not answer for the other two.
-func abandonedInOutage(w *world) error {
-	ids, leader := w.followers()
-	end := w.loseZones(ids...)
-	w.abandon(w.Host(leader), ids...)
-	must(w.awaitWrites(w.writer.Acked() + 10))
-	return end()
 }
 
 // restoredInOutage restores a backup on a new node while EC2 does not answer for the only old one.

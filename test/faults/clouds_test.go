@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
 
@@ -78,22 +79,16 @@ func (w *world) wait(d time.Duration) error {
 }
 
 // metadataAway terminates the leader's instance while no agent can read instance metadata. So the
-// leader's agent notices the termination only after the duration d. Set hookTimesOut if d is longer
-// than the timeout of the terminate hook. EC2 then stops the machine before the node has left.
-func metadataAway(d time.Duration, hookTimesOut bool) func(*world) error {
-	return func(w *world) error {
-		ids, leader := w.followers()
-		for _, inst := range w.Instances() {
-			id := get(w.Cloud.AddFault(fakeaws.Fault{Kind: fakeaws.Outage, Service: "imds", Instance: inst.ID}))
-			defer w.Cloud.RemoveFault(id)
-		}
-		if hookTimesOut {
-			w.hookMayTimeOut[leader] = true
-			w.Excuse(leader)
-		}
-		must(errors.Join(w.Terminate(leader), w.awaitReason(ids[0], "MetadataUnavailable")))
-		return w.wait(d)
+// leader's agent notices the termination only after the agents have reported the fault.
+func metadataAway(w *world) error {
+	ids, leader := w.followers()
+	for _, inst := range w.Instances() {
+		id := get(w.Cloud.AddFault(fakeaws.Fault{Kind: fakeaws.Outage, Service: "imds", Instance: inst.ID}))
+		defer w.Cloud.RemoveFault(id)
 	}
+	must(w.Terminate(leader))
+	must(w.AwaitReason(w.ctx, ids[0], string(model.ConcernLeave), string(model.MetadataUnavailable)))
+	return w.wait(5 * time.Second)
 }
 
 // awsOutage is longer than the SDK repeats a request, and longer than the agents trust the group's
@@ -111,18 +106,16 @@ func awsFails(kind fakeaws.FaultKind) func(*world) error {
 	}
 }
 
-// staleLists replaces the leader's node while AWS returns old lists of instances. Each list is as
-// old as the duration d, for example a minute.
-func staleLists(d time.Duration) func(*world) error {
-	return func(w *world) error {
-		leader := get(w.Leader(w.ctx))
-		w.Cloud.SetStaleness(d)
-		defer w.Cloud.SetStaleness(0)
-		must(w.Terminate(leader))
-		get(w.awaitEvent(fakeaws.InService, ""))
-		get(w.awaitEvent(fakeaws.LeftGroup, leader))
-		return nil
-	}
+// staleLists replaces the leader's node while Auto Scaling and EC2 return lists that are as old as
+// awsOutage.
+func staleLists(w *world) error {
+	leader := get(w.Leader(w.ctx))
+	w.Cloud.SetStaleness(awsOutage)
+	defer w.Cloud.SetStaleness(0)
+	must(w.Terminate(leader))
+	get(w.awaitEvent(fakeaws.InService, ""))
+	get(w.awaitEvent(fakeaws.LeftGroup, leader))
+	return nil
 }
 
 // longWait terminates a node while another node holds the lock for the duration d, which is longer

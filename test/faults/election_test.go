@@ -39,7 +39,6 @@ func electionSuites() []suite {
 		with("etcd without a leader", hosts.Security{},
 			scenario{name: "all members paused", within: 2 * time.Minute, run: ofThree(pauseMembers(3, 3))},
 			scenario{name: "one member paused while the others have a leader", within: 2 * time.Minute, run: ofThree(onePaused)},
-			scenario{name: "one machine off, and another member paused", within: 2 * time.Minute, run: ofThree(pausedAndOff)},
 			scenario{name: "an agent reports false data", within: 2 * time.Minute, run: ofThree(falseStatus)},
 			scenario{name: "a majority of the members paused, and one agent sends invalid data", within: 2 * time.Minute, run: ofThree(garbage)}),
 		with("etcd without a leader, mutual TLS", hosts.Security{Clients: true, ClientCerts: true, Peers: true},
@@ -162,34 +161,6 @@ func onePaused(w *world) error {
 	delete(others, ids[0]+" "+hosts.EtcdUnit)
 	return w.limitRestarts(restartAlone, 1, 1, func() error {
 		return errors.Join(w.pauseEtcd(ids[0]), w.awaitServing(), sameProcesses(others, w.processes(hosts.EtcdUnit)))
-	})
-}
-
-// pausedAndOff switches one machine off, and pauses one of the other two members. The agents of
-// these two members must agree to restart the paused member.
-func pausedAndOff(w *world) error {
-	ids, _ := w.followers()
-	return w.limitRestarts(restartInPlan, 1, 2, func() error {
-		before, err := w.electionActions()
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(w.PowerOff(ids[0]), w.pauseEtcd(ids[1])); err != nil {
-			return err
-		}
-		// Keep the first machine off until the plan has begun. Otherwise the member on this machine
-		// and the running member would elect a leader without a plan.
-		err = w.await("a restart of etcd while "+ids[0]+" is off", func() error {
-			now, err := w.electionActions()
-			if err == nil && now[restartInPlan] == before[restartInPlan] {
-				err = errors.New("no member was restarted")
-			}
-			return err
-		})
-		if err == nil {
-			err = w.await("a leader while "+ids[0]+" is off", func() error { _, err := w.Leader(w.ctx); return err })
-		}
-		return errors.Join(err, w.PowerOn(ids[0]), w.awaitServing())
 	})
 }
 

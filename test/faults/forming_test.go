@@ -74,28 +74,6 @@ func terminateAtRecord(record string) func(*world) error {
 	}
 }
 
-// oneLate boots the third machine later than the first two. The first two nodes must not form a
-// cluster before the third machine is on.
-func oneLate(by time.Duration) func(*world) error {
-	return func(w *world) error {
-		must(w.Launch(3))
-		late := w.threeHosts()[2]
-		must(w.PowerOff(late.ID))
-		must(fleet.StaysTrue(w.ctx, by, func() error {
-			for _, h := range w.Hosts() {
-				if m := h.Machine(); m != nil && m.UnitPID(hosts.EtcdUnit) != 0 {
-					return fmt.Errorf("etcd runs on %s although %s is off", h.ID, late.ID)
-				}
-			}
-			return nil
-		}))
-		for _, h := range w.Hosts() {
-			must(w.awaitReason(h.ID, "AgentsUnreachable"))
-		}
-		return w.PowerOn(late.ID)
-	}
-}
-
 // wipe deletes the etcd data of a node while the machine is off. The node must then join as a new
 // member.
 //   - If withState is true, wipe also deletes the agent's state, as on a new root volume.

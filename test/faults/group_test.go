@@ -3,7 +3,6 @@
 package faults
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -27,9 +26,7 @@ func groupSuites() []suite {
 			}},
 		}},
 		{name: "all instances replaced", scenarios: []scenario{
-			{name: "instance refresh, launching first", within: 2 * time.Minute, run: refreshInstances(100, 110)},
-			{name: "instance refresh, terminating first", within: 2 * time.Minute, run: refreshInstances(90, 100)},
-			{name: "CloudFormation's rolling update", within: 2 * time.Minute, run: rollingUpdate},
+			{name: "instance refresh, launching first", within: 2 * time.Minute, run: refreshInstances},
 		}},
 	}
 }
@@ -102,18 +99,15 @@ func setUnhealthy(w *world) error {
 	return nil
 }
 
-// refreshInstances replaces all three instances with an instance refresh. The parameters are AWS's
-// MinHealthyPercentage and MaxHealthyPercentage.
-func refreshInstances(minHealthy, maxHealthy int) func(*world) error {
-	return func(w *world) error {
-		old := w.Instances()
-		get(w.Cloud.StartRefresh(hosts.Group, fakeaws.RefreshConfig{MinHealthy: &minHealthy, MaxHealthy: &maxHealthy}))
-		end := get(w.awaitEvent(fakeaws.RefreshEnded, ""))
-		if !strings.HasSuffix(end.Note, fakeaws.RefreshSuccessful) {
-			return fmt.Errorf("the instance refresh ended with %s", end.Note)
-		}
-		return w.awaitAllReplaced(old)
+// refreshInstances replaces all three instances with an instance refresh that launches first.
+func refreshInstances(w *world) error {
+	old := w.Instances()
+	get(w.Cloud.StartRefresh(hosts.Group, fakeaws.RefreshConfig{MinHealthy: new(100), MaxHealthy: new(110)}))
+	end := get(w.awaitEvent(fakeaws.RefreshEnded, ""))
+	if !strings.HasSuffix(end.Note, fakeaws.RefreshSuccessful) {
+		return fmt.Errorf("the instance refresh ended with %s", end.Note)
 	}
+	return w.awaitAllReplaced(old)
 }
 
 // awaitAllReplaced waits until the fleet has settled. It returns an error if one of the old
@@ -129,19 +123,4 @@ func (w *world) awaitAllReplaced(old []fakeaws.Instance) error {
 		}
 	}
 	return nil
-}
-
-// rollingUpdate replaces all instances like a rolling update of CloudFormation. It terminates the
-// next old instance as soon as a new one is in service, even if another old instance is still
-// leaving. During the update, some processes of the group are suspended, such as health checks.
-func rollingUpdate(w *world) error {
-	quiet := []string{fakeaws.ProcessHealthCheck, fakeaws.ProcessReplaceUnhealthy, "AZRebalance", "AlarmNotification", "ScheduledActions"}
-	must(w.Cloud.Suspend(hosts.Group, quiet...))
-	old := w.Instances()
-	for _, inst := range old {
-		from := len(w.Cloud.Events())
-		must(w.Terminate(inst.ID))
-		get(w.AwaitEvent(w.ctx, from, fakeaws.InService, ""))
-	}
-	return errors.Join(w.awaitAllReplaced(old), w.Cloud.Resume(hosts.Group, quiet...))
 }

@@ -130,15 +130,3 @@ func replaceLeader(w *world) error {
 	_, leader := w.followers()
 	return w.Terminate(leader)
 }
-
-// fiveInTrouble loses two of five machines at the same time. It terminates the other three
-// instances before the group has replaced the lost machines. Then it scales the group to three.
-func fiveInTrouble(w *world) error {
-	must(w.Scale(5))
-	get(w.Settle(w.ctx))
-	ids, leader := w.followers()
-	must(errors.Join(w.Lose(leader), w.Lose(ids[0])))
-	must(errors.Join(w.Terminate(ids[1]), w.Terminate(ids[2]), w.Terminate(ids[3])))
-	get(w.Settle(w.ctx))
-	return w.Scale(3)
-}

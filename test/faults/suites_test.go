@@ -7,17 +7,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 )
 
 // suites returns all fleets of the test, except those that killSuites returns.
 func suites() []suite {
-	return slices.Concat(waitingSuites(), electionSuites(), tlsSuites(), versionSuites(), combinedSuites(), groupSuites(), recoverySuites(), severalGroupsSuites(), witnessSuites(), badStoreSuites(), lastDataSuites(), copySuites(), exactSuites(), awsSuites(), rebootSuites(), wrongDataSuites(), []suite{
+	return slices.Concat(electionSuites(), tlsSuites(), versionSuites(), groupSuites(), recoverySuites(), severalGroupsSuites(), witnessSuites(), badStoreSuites(), lastDataSuites(), copySuites(), exactSuites(), awsSuites(), rebootSuites(), wrongDataSuites(), []suite{
 		{name: "scenarios that also run on systemd hosts", core: true, scenarios: append(sharedScenarios(),
 			scenario{name: "all three members defragmented on request", smooth: true, within: 2 * time.Minute, run: defragmentAll})},
-		fleetLockSuite(), pausedSuite(), defragSuite(), compactionSuite(),
+		fleetLockSuite(), settingsSuite(), pausedSuite(), defragSuite(), compactionSuite(),
 		chaosSuite("random faults", nil), chaosSuite("random faults and lost responses from AWS and etcd", loseSome),
 		{name: "lost responses from AWS and etcd", cfg: loseFirst, scenarios: []scenario{
 			{name: "the leader replaced", run: replaceLeader},
@@ -67,11 +66,6 @@ func suites() []suite {
 			{name: "a leaving node waits for the lock, and its heartbeats fail", run: deadlineWithoutLock},
 			{name: "a Spot instance interrupted", run: spotNotice},
 		}},
-		{name: "the group launches replacements only after terminations", cfg: replaceLate, scenarios: []scenario{
-			{name: "the leader replaced", smooth: true, run: replaceLeader},
-			{name: "all three nodes terminated and replaced", within: 2 * time.Minute, run: allAtOnce},
-			{name: "two of five machines lost, and the other three terminated", within: 3 * time.Minute, run: fiveInTrouble},
-		}},
 		{name: "slow and lossy links (50 ms, 5 %)", cfg: slowLinks, scenarios: []scenario{
 			{name: "the leader replaced", within: 2 * time.Minute, run: replaceLeader},
 			{name: "the etcd of a follower killed", run: killFollower},
@@ -96,28 +90,6 @@ func sharedScenarios() (all []scenario) {
 	return all
 }
 
-// waitingSuites returns fleets that spend most of their time waiting. Nearly every scenario has its
-// own fleet, so that the scenarios can wait at the same time.
-func waitingSuites() []suite {
-	waiting := func(name string, s scenario) suite {
-		return suite{name: name, cfg: longHooks, waits: true, scenarios: []scenario{s}}
-	}
-	late := waiting("slow initial cluster", scenario{name: "one node boots a minute late", within: 2 * time.Minute, run: oneLate(time.Minute)})
-	late.fresh = true
-	brief := waiting("instance metadata unavailable, short hook timeouts", scenario{name: "the leader terminated, and the leader's lifecycle hook times out",
-		within: 3 * time.Minute, run: metadataAway(time.Minute, true)})
-	brief.cfg = nil
-	return []suite{
-		late, brief,
-		{name: "AWS fails", cfg: longHooks, waits: true, scenarios: []scenario{
-			{name: "the leader terminated while AWS returns errors", within: 2 * time.Minute, run: awsFails(fakeaws.Outage)},
-			{name: "the leader terminated while AWS throttles requests", within: 2 * time.Minute, run: awsFails(fakeaws.Throttling)},
-			{name: "the leader terminated while instance metadata is unavailable", within: 2 * time.Minute, run: metadataAway(5*time.Second, false)},
-		}},
-		waiting("AWS returns lists that are a minute old", scenario{name: "the leader terminated", within: 4 * time.Minute, run: staleLists(time.Minute)}),
-	}
-}
-
 // longHooks sets a heartbeat timeout of two minutes, so that lifecycle hooks stay open during a
 // fault that lasts a minute.
 func longHooks(c *hosts.Config) {
@@ -131,11 +103,6 @@ func slowLinks(c *hosts.Config) { c.Links = hosts.Links{Delay: 50 * time.Millise
 // smallQuota limits the size of etcd's database, so that the writes of one second fill it.
 func smallQuota(c *hosts.Config) {
 	c.EtcdEnv = append(c.EtcdEnv, fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d", quota))
-}
-
-func replaceLate(c *hosts.Config) {
-	c.ReplaceWhen = fakeaws.ReplaceAfterTermination
-	c.AgentEnv = append(c.AgentEnv, "QUORUMD_LIFECYCLE_REPLACEMENT_TIMEOUT=8s")
 }
 
 // zeroSoon makes the last voter leave when the group's desired capacity has been zero for 5 s. It

@@ -1,0 +1,90 @@
+//go:build faults && linux
+
+package faults
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/quorumd/quorumd/test/fleet"
+	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/units"
+)
+
+// settingsSuite returns a fleet whose members have unusual or dangerous settings.
+func settingsSuite() suite {
+	return suite{name: "settings of operators", cfg: longHooks, waits: true, scenarios: []scenario{
+		{name: "spaces in names and paths, a separate log directory, a stopped member", within: 4 * time.Minute, run: unusualMembers},
+		{name: "force-new-cluster left in the unit of a member", run: forgottenForce},
+	}}
+}
+
+// unusualMembers installs agents next to three members whose names and directories contain spaces.
+// One member is stopped. The agents must adopt all three members, and start the stopped one.
+//
+// Then one of the running members loses its data. Its etcd unit still contains
+// initial-cluster-state=new, but the node must join the existing cluster as a new member. At the
+// end, the instances of the other two members are terminated at the same time.
+func unusualMembers(w *world) error {
+	older := w.Hosts()
+	for _, h := range older {
+		must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
+	}
+	for i, h := range older {
+		must(w.installByHand(h, fmt.Sprintf("my etcd %d", i), unusualDataDir(h), unusualWALDir(h)))
+	}
+	must(older[2].Machine().StopUnit(w.ctx, hosts.EtcdUnit))
+	for _, h := range older {
+		must(h.Machine().StartUnit(hosts.AgentUnit))
+	}
+	for _, h := range older {
+		must(w.await("the member of "+h.ID+" to be adopted", func() error {
+			s, err := w.Status(w.ctx, h.ID)
+			if err == nil && !s.Record.Adopted {
+				err = fmt.Errorf("the agent reports %s for the concern join", s.Reason("join"))
+			}
+			return err
+		}))
+	}
+	must(w.await("the stopped member to run", func() error {
+		inst, _ := w.Cloud.Instance(older[2].ID)
+		return w.CheckMachine(w.ctx, inst)
+	}))
+	wiped := older[1]
+	w.ExpectNewMember(wiped.ID)
+	must(errors.Join(w.PowerOff(wiped.ID), os.RemoveAll(unusualDataDir(wiped)), os.RemoveAll(unusualWALDir(wiped)), w.PowerOn(wiped.ID)))
+	must(w.await("the node without data to join as a new member", func() error {
+		members, err := w.Members(w.ctx)
+		if err == nil && !members.Votes(wiped.ID) {
+			err = errors.New(members.String())
+		}
+		return err
+	}))
+	return errors.Join(w.Terminate(older[0].ID), w.Terminate(older[2].ID))
+}
+
+func unusualDataDir(h *hosts.Host) string { return filepath.Join(h.Dir, "etcd data") }
+func unusualWALDir(h *hosts.Host) string  { return filepath.Join(h.Dir, "log of etcd") }
+
+// forgottenForce sets force-new-cluster in the etcd unit of one member, and kills this etcd. With
+// this setting, a new etcd process would form a separate cluster of one member. So quorumd must
+// prevent the restart until an operator has deleted the setting.
+func forgottenForce(w *world) error {
+	ids, _ := w.followers()
+	m := w.Host(ids[0]).Machine()
+	forced := units.DropIn{Unit: hosts.EtcdUnit, Name: "99-force.conf", Content: []byte("[Service]\nEnvironment=ETCD_FORCE_NEW_CLUSTER=true\n")}
+	_, err := m.Dirs().WriteDropIn(forced)
+	must(errors.Join(err, m.Reload(), w.KillEtcd(ids[0])))
+	stopped := func() error {
+		if s := m.UnitState(hosts.EtcdUnit); s.Running() {
+			return fmt.Errorf("etcd is %s", s.ActiveState)
+		}
+		return nil
+	}
+	must(errors.Join(w.await("etcd to stop", stopped), fleet.StaysTrue(w.ctx, 15*time.Second, stopped)))
+	_, err = m.Dirs().RemoveDropIn(forced)
+	return errors.Join(err, m.Reload())
+}
