@@ -25,7 +25,6 @@ type Config struct {
 
 	Max         int                     // maximum size of the group; default 9
 	ReplaceWhen fakeaws.ReplacementTime // when the group replaces a terminating instance
-	LaunchFirst bool                    // whether the group keeps an unhealthy instance until its replacement is in service
 	Overrides   []fakeaws.Override      // instance types with weights
 	Hook        time.Duration           // heartbeat timeout of the launch hook and the terminate hook; default 30 s
 	Timing      fakeaws.Timing          // how long steps of the emulated cloud take

@@ -160,7 +160,7 @@ func (f *Fleet) AddGroup(name string, desired int, tags ...fakeaws.Tag) error {
 func (f *Fleet) groupConfig(name string, desired int, tags []fakeaws.Tag) fakeaws.GroupConfig {
 	return fakeaws.GroupConfig{
 		Name: name, Max: f.cfg.Max, Desired: desired, ReplaceWhen: f.cfg.ReplaceWhen, Overrides: f.cfg.Overrides,
-		LaunchTemplate: Group, Tags: tags, LaunchFirst: f.cfg.LaunchFirst,
+		LaunchTemplate: Group, Tags: tags,
 		Hooks: []fakeaws.Hook{
 			{Name: LaunchHook, Transition: fakeaws.Launching, HeartbeatTimeout: f.cfg.Hook},
 			{Name: TerminateHook, Transition: fakeaws.Terminating, HeartbeatTimeout: f.cfg.Hook},
