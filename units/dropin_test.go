@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/test/fakesystemd"
+	"github.com/quorumd/quorumd/test/readonly"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -127,13 +128,7 @@ func TestWriteDropInDiskErrors(t *testing.T) {
 		})
 	}
 	t.Run("no permission", func(t *testing.T) {
-		if os.Geteuid() == 0 {
-			t.Skip("root can write everywhere")
-		}
-		root := t.TempDir()
-		if err := os.Chmod(root, 0o500); err != nil {
-			t.Fatal(err)
-		}
+		root := readonly.Dir(t)
 		_, err := units.Dirs{System: root}.WriteDropIn(units.DropIn{Unit: etcd, Name: "a.conf"})
 		if !errors.Is(err, fs.ErrPermission) {
 			t.Errorf("WriteDropIn without permission: got error %v, want %v", err, fs.ErrPermission)

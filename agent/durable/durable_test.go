@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/quorumd/quorumd/test/readonly"
 )
 
 func TestWriteFileReplacesContentAndMode(t *testing.T) {
@@ -56,13 +58,7 @@ func TestWriteFileErrorsLeaveNothingBehind(t *testing.T) {
 		wantOnly(t, dir, "record")
 	})
 	t.Run("read-only directory", func(t *testing.T) {
-		if os.Geteuid() == 0 {
-			t.Skip("root can write everywhere")
-		}
-		dir := t.TempDir()
-		if err := os.Chmod(dir, 0o500); err != nil {
-			t.Fatal(err)
-		}
+		dir := readonly.Dir(t)
 		if err := WriteFile(filepath.Join(dir, "record"), nil, 0o600); !errors.Is(err, fs.ErrPermission) {
 			t.Errorf("WriteFile returned %v for a read-only directory, want fs.ErrPermission", err)
 		}
