@@ -201,12 +201,8 @@ func TestLoadInvalid(t *testing.T) {
 	}
 }
 
-// TestLockOther runs in the process that TestLock starts. Without TestLock, it does nothing.
-func TestLockOther(t *testing.T) {
-	dir := os.Getenv("RECORD_TEST_LOCK_DIR")
-	if dir == "" {
-		t.Skip("run by TestLock")
-	}
+// holdLock runs in the process that TestLock starts.
+func holdLock(t *testing.T, dir string) {
 	l, err := Store{Dir: dir}.Lock()
 	must(t, err)
 	defer l.Close()
@@ -215,8 +211,12 @@ func TestLockOther(t *testing.T) {
 }
 
 func TestLock(t *testing.T) {
+	if dir := os.Getenv("RECORD_TEST_LOCK_DIR"); dir != "" {
+		holdLock(t, dir)
+		return
+	}
 	s := Store{Dir: filepath.Join(t.TempDir(), "new", "dir")}
-	other := exec.Command(os.Args[0], "-test.run=^TestLockOther$")
+	other := exec.Command(os.Args[0], "-test.run=^TestLock$")
 	other.Env = append(os.Environ(), "RECORD_TEST_LOCK_DIR="+s.Dir)
 	in, err := other.StdinPipe()
 	must(t, err)

@@ -103,15 +103,11 @@ func TestReplaceBare(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds")
 	}
-	repo, err := checkout.Root()
+	dir, err := checkout.Etcd(t.Context(), "3.6", t.Output())
 	if err != nil {
 		t.Fatal(err)
 	}
-	etcd := filepath.Join(repo, ".cache/etcd/3.6/etcd")
-	if _, err := os.Stat(etcd); err != nil {
-		t.Skip("etcd is not built: test/etcd/build.sh 3.6")
-	}
-	b := &bench{bin: hosts.Binaries{Etcd: etcd}, progress: t.Output()}
+	b := &bench{bin: hosts.Binaries{Etcd: filepath.Join(dir, "etcd")}, progress: t.Output()}
 	seconds, serves, err := b.replaceBare(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)

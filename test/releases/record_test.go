@@ -29,11 +29,22 @@ var toRecord = flag.String("record", "", "record this commit or tag as a release
 // recording contains the files of a release's directory, by name.
 type recording map[string][]byte
 
-// TestRecord records a release, if the flag -record names one.
+// TestRecord checks that each recorded release has the files that the other tests read. If the flag
+// -record names a release, the test first records it: make record-release RELEASE=TAG
 func TestRecord(t *testing.T) {
-	if *toRecord == "" {
-		t.Skip("to record a release, run: make record-release RELEASE=TAG")
+	if *toRecord != "" {
+		recordRelease(t)
 	}
+	for _, release := range released(t) {
+		for _, name := range []string{"offers.txt", "quorumd.yaml", "stored/etcd.json", "stored/full", "stored/status.json", "stored/tag"} {
+			if _, err := os.Stat(filepath.Join("testdata", release, name)); err != nil {
+				t.Errorf("the recording of %s is incomplete: %v", release, err)
+			}
+		}
+	}
+}
+
+func recordRelease(t *testing.T) {
 	dir := filepath.Join("testdata", *toRecord)
 	if _, err := os.Stat(dir); err == nil {
 		t.Fatalf("%s is already recorded in %s", *toRecord, dir)

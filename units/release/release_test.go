@@ -74,19 +74,21 @@ func staged(t *testing.T) []string {
 	return files
 }
 
-// TestDocuments checks that docs/install.md lists the files that build.sh packs.
-func TestDocuments(t *testing.T) {
+// TestRelease checks that docs/install.md lists the files that build.sh packs. With the flag -dist,
+// which make release sets, it also checks the files of that release.
+func TestRelease(t *testing.T) {
 	if d := cmp.Diff(documented(t), staged(t)); d != "" {
 		t.Errorf("files in docs/install.md (-) and in build.sh (+) differ:\n%s", d)
 	}
+	if *dist != "" {
+		t.Run("packages", checkPackages)
+		t.Run("user data", checkUserData)
+	}
 }
 
-// TestRelease checks that the real packages contain the documented files, and that all checksums
+// checkPackages checks that the real packages contain the documented files, and that all checksums
 // match.
-func TestRelease(t *testing.T) {
-	if *dist == "" {
-		t.Skip("-dist is not set; make release sets it")
-	}
+func checkPackages(t *testing.T) {
 	debs, err := filepath.Glob(filepath.Join(*dist, "*.deb"))
 	if err != nil || len(debs) != 2 {
 		t.Fatalf("%s has %d .deb files, want 2, one for each architecture; error: %v", *dist, len(debs), err)
@@ -122,12 +124,9 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// TestUserDataURL runs "quorumd cloud-config" with a released binary. The user data must contain
+// checkUserData runs "quorumd cloud-config" with a released binary. The user data must contain
 // the URL and the checksum of this binary.
-func TestUserDataURL(t *testing.T) {
-	if *dist == "" {
-		t.Skip("-dist is not set; make release sets it")
-	}
+func checkUserData(t *testing.T) {
 	found, err := filepath.Glob(filepath.Join(*dist, "quorumd-*-linux-"+runtime.GOARCH))
 	if err != nil || len(found) != 1 {
 		t.Fatalf("%s has %d binaries for this machine, want 1; error: %v", *dist, len(found), err)
