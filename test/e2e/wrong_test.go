@@ -26,6 +26,10 @@ func TestWrongEtcd(t *testing.T) {
 	id := f.followers(ctx)[0]
 	h := f.Host(id)
 	inst, _ := f.Cloud.Instance(id)
+	step := func(name string) { // each step has its own deadline
+		t.Log(name)
+		ctx = f.Within(forOneChange)
+	}
 	setUnit := func(commands string) {
 		f.exec(ctx, h, "sh", "-ec", `printf '[Service]\nExecStart=\n%s\n' "$0" >`+operatorDropIn+"; systemctl daemon-reload", commands)
 	}
@@ -37,7 +41,7 @@ func TestWrongEtcd(t *testing.T) {
 	}
 	f.Writer.Stop() // the wrong etcd could acknowledge a write in the moment before the agent stops it
 
-	t.Log("a script that drops the variables: the agent stops etcd")
+	step("a script that drops the variables: the agent stops etcd")
 	f.exec(ctx, h, "sh", "-ec", `echo "$0" >/opt/bin/start-etcd`,
 		fmt.Sprintf("exec env -i NOTIFY_SOCKET=$NOTIFY_SOCKET /opt/bin/etcd --data-dir /var/lib/etcd --listen-client-urls %s --advertise-client-urls %[1]s", f.ClientURL(inst)))
 	setUnit("ExecStart=/bin/sh /opt/bin/start-etcd")
@@ -46,22 +50,22 @@ func TestWrongEtcd(t *testing.T) {
 	f.until(ctx, "the wrong etcd to stop", func(context.Context) error { return stopped() })
 	f.awaitHeadline(ctx, h, "quorumd explain WrongEtcd")
 
-	t.Log("etcd stays stopped after a reboot")
+	step("etcd stays stopped after a reboot")
 	f.reboot(ctx, h)
 	f.awaitReason(ctx, id, model.ConcernJoin, model.WrongEtcd)
 	f.staysTrue(ctx, 3*time.Second, stopped)
 
-	t.Log("the steps of the manual, and a container that does not get the variables: the agent refuses the start")
+	step("the steps of the manual, and a container that does not get the variables: the agent refuses the start")
 	f.exec(ctx, h, "sh", "-ec", "echo ETCD_NAME=n1 >/etc/etcd.env; ln -s /bin/false /opt/bin/docker")
 	setUnit("ExecStartPre=/opt/bin/docker run -d --name etcd --env-file /etc/etcd.env etcd:v3.6.16\nExecStart=/opt/bin/docker logs -f etcd")
 	f.exec(ctx, h, "sh", "-ec", `mv /var/lib/etcd/member /var/lib/wrong-etcd
 		systemctl stop quorumd; sed -i '/"wrong_etcd/d' /var/lib/quorumd/record.json; systemctl start quorumd`)
 	f.awaitHeadline(ctx, h, "does not pass ETCD_NAME to its container")
 
-	t.Log("a correct unit")
+	step("a correct unit")
 	f.exec(ctx, h, "sh", "-ec", "rm "+operatorDropIn+"; systemctl daemon-reload; systemctl restart quorumd") // the restart skips the back-off
 	f.startWriter()
-	f.Settle(f.Within(time.Minute))
+	f.Settle(ctx)
 }
 
 // awaitHeadline waits until the first two lines of `quorumd status` on a host contain a text.
