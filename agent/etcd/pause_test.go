@@ -98,7 +98,7 @@ func testPauseWatch(t *testing.T, lt *lockTest) {
 // TestPauseWithRole checks that a worker needs no permission outside its group's lock.
 func TestPauseWithRole(t *testing.T) {
 	t.Parallel()
-	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--bcrypt-cost", "4"}})
+	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	m, ctx := cl.Member("i-a"), testContext(t)
 	c := clientOf(t, m, cl.ClientURLs(), withPassword(t, "web", "secret"), func(c *Config) { c.Group = "web" })
 	enableAuth(t, m, "secret", map[string]string{"root": "root", "web": "web"}, string(c.keys()))

@@ -185,6 +185,7 @@ func (m *Member) start(state string, initial []*Member) {
 		"--advertise-client-urls", m.ClientURL, "--listen-client-urls", m.ClientURL,
 		"--listen-metrics-urls", m.MetricsURL,
 		"--unsafe-no-fsync", "--log-level", "warn",
+		"--bcrypt-cost", "4", // with the default, a login takes seconds on a busy machine
 	}
 	if t := m.cluster.opts.ClientTLS; t != nil {
 		args = append(args, "--cert-file", t.CertFile, "--key-file", t.KeyFile)
@@ -240,8 +241,10 @@ func (m *Member) WaitClusterVersion() {
 func (m *Member) waitFor(what, url, text string) {
 	tb := m.cluster.tb
 	tb.Helper()
-	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	end := time.Now().Add(20 * time.Second)
+	// A request may take all the time, because a busy machine delays each new request, too.
+	const within = 20 * time.Second
+	client := http.Client{Timeout: within, Transport: &http.Transport{DisableKeepAlives: true}}
+	end := time.Now().Add(within)
 	for time.Now().Before(end) {
 		if !m.Running() {
 			_ = m.proc.wait() // sets ProcessState
@@ -257,7 +260,7 @@ func (m *Member) waitFor(what, url, text string) {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	late(tb, "%s is not %s after 20 s", m.Name, what)
+	late(tb, "%s is not %s after %s", m.Name, what, within)
 }
 
 // Running reports whether the process exists, paused or not.

@@ -314,7 +314,9 @@ func (h *Host) unitsLocked() ([]fakesystemd.Unit, error) {
 		{
 			Name: EtcdUnit, ExecStart: []string{h.etcd}, Stdout: out[h.Logs.Etcd],
 			NotifyReady: true, Restart: true, RestartDelay: cfg.EtcdRestart,
-			Env: append([]string{ // for quorumd guard, which runs in this unit
+			Env: append([]string{
+				"ETCD_BCRYPT_COST=4", // with the default, a login takes seconds on a busy machine
+				// quorumd guard, which runs in this unit, needs these files.
 				"QUORUMD_SYSTEMD_BOOT_ID_FILE=" + filepath.Join(h.Dir, "boot_id"), "QUORUMD_SYSTEMD_MACHINE_ID_FILE=" + filepath.Join(h.Dir, "machine-id"),
 			}, slices.Concat(clock, cfg.Binaries.Runtime)...),
 		},

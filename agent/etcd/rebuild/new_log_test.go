@@ -19,7 +19,7 @@ import (
 // a lower raft index, etcd would not respond.
 func TestOldTokens(t *testing.T) {
 	ctx := withTimeout(t)
-	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--bcrypt-cost", "4"}}).Member("i-a")
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
 	backup := saveWithAuth(ctx, t, m)
 	for _, step := range []struct{ name, snapshot string }{
 		{"a recovery", ""},
@@ -66,7 +66,7 @@ func saveWithAuth(ctx context.Context, t *testing.T, m *etcdproc.Member) string 
 // as the source of a further cluster.
 func TestNewLog(t *testing.T) {
 	ctx := withTimeout(t)
-	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--snapshot-count", "10", "--bcrypt-cost", "4"}}).Member("i-a")
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--snapshot-count", "10"}}).Member("i-a")
 	_, err := client(t, m).Put(ctx, "key", "value")
 	must(t, err)
 	_, err = client(t, m).UserAdd(ctx, "root", "secret")

@@ -78,7 +78,7 @@ func refusedRequests() []refusedRequest {
 // stoppedWithUsers returns a stopped member, and the header of a request of the user app. This user
 // can read and write the key own, can only write the key blind, and cannot use the key foreign.
 func stoppedWithUsers(ctx context.Context, t *testing.T, etcd string) (*etcdproc.Member, *pb.RequestHeader) {
-	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Version: etcd, Args: []string{"--bcrypt-cost", "4"}}).Member("i-a")
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Version: etcd}).Member("i-a")
 	m.WaitClusterVersion()
 	c := client(t, m)
 	ok := func(_ any, err error) { t.Helper(); must(t, err) }
