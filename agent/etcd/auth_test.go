@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/etcdproc"
@@ -26,7 +27,7 @@ func TestAuth(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, []string{"i-a", "i-b"}, etcdproc.Options{Args: []string{"--auth-token-ttl", "2"}})
 	m := cl.Member("i-a")
-	ctx := testContext(t)
+	ctx := t.Context()
 	good := clientOf(t, m, cl.ClientURLs(), withPassword(t, "root", "secret"))
 	// etcd ignores the password until authentication is enabled.
 	cluster := clusterID(t, good)
@@ -64,7 +65,7 @@ func TestAuth(t *testing.T) {
 // taken from such a file byte by byte, which has worked with earlier releases.
 func TestPasswordFiles(t *testing.T) {
 	t.Parallel()
-	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{Args: []string{"--bcrypt-cost", "4"}})
+	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	m, ctx := cl.Member("i-a"), testContext(t)
 	root := enableAuth(t, m, "secret", map[string]string{"root": "root", "bom": "root"}, "")
 	must(t, errOf(root.UserChangePassword(ctx, "bom", "\ufeffsecret")))
@@ -105,7 +106,7 @@ func enableAuth(t *testing.T, m *etcdproc.Member, pw string, roleOf map[string]s
 	}
 	_, err := cl.AuthEnable(ctx)
 	must(t, err)
-	as, err := clientv3.New(clientv3.Config{Endpoints: []string{m.ClientURL}, Username: "root", Password: pw, DialTimeout: 5 * time.Second, Logger: zap.NewNop()})
+	as, err := clientv3.New(clientv3.Config{Endpoints: []string{m.ClientURL}, Username: "root", Password: pw, DialTimeout: testTimeout, Logger: zap.NewNop()})
 	must(t, err)
 	t.Cleanup(func() { _ = as.Close() })
 	return as
@@ -117,7 +118,7 @@ func TestAuthLearner(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	a := cl.Member("i-a")
-	ctx := testContext(t)
+	ctx := t.Context()
 	enableAuth(t, a, "secret", map[string]string{"root": "root", "quorumd": "root"}, "")
 	c := clientOf(t, a, cl.ClientURLs(), withPassword(t, "quorumd", "secret"))
 	b := cl.Add("i-b")
@@ -146,7 +147,7 @@ func TestAuthRenewal(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	m := cl.Member("i-a")
-	ctx := testContext(t)
+	ctx := t.Context()
 	root := enableAuth(t, m, "first", map[string]string{"root": "root", "quorumd": "root"}, "")
 	var file string
 	c := clientOf(t, m, cl.ClientURLs(), withPassword(t, "quorumd", "first"), func(cfg *Config) { file = cfg.PasswordFile })
@@ -161,7 +162,7 @@ func TestAuthRenewal(t *testing.T) {
 	}
 	awaitServing("at first")
 
-	_, err := root.UserChangePassword(ctx, "quorumd", "second")
+	_, err := root.UserChangePassword(testContext(t), "quorumd", "second")
 	must(t, err)
 	eventually(t, "the old password is rejected", func() bool {
 		_, err := c.Lock(ctx)
@@ -220,18 +221,28 @@ func TestAuthWithoutQuorum(t *testing.T) {
 	// By default, etcd's tokens are valid for 5 minutes, so the first client stays logged in.
 	cl := etcdproc.Start(t, []string{"i-a", "i-b"}, etcdproc.Options{})
 	m := cl.Member("i-a")
-	ctx := testContext(t)
 	enableAuth(t, m, "secret", map[string]string{"root": "root"}, "")
-	known := defaultTimeouts(clientOf(t, m, cl.ClientURLs(), withPassword(t, "root", "secret")))
-	fresh := clientOf(t, m, cl.ClientURLs(), withPassword(t, "root", "secret"))
-	// The probe must end during the login, which etcd refuses after 5 s at the earliest. Before the
-	// login, the client must connect and get a response, also on a busy machine.
-	fresh.timing.probe = 4 * time.Second
+	known := clientOf(t, m, cl.ClientURLs(), withPassword(t, "root", "secret"))
 	wantServing(t, known, m)
+	defaultTimeouts(known) // only after the login, because each probe without quorum waits for its timeout
 	cl.Member("i-b").Kill()
 	eventually(t, "the member has no leader", func() bool {
-		h, err := known.Probe(ctx, m.ClientURL)
+		h, err := known.Probe(t.Context(), m.ClientURL)
 		return err == nil && h.Leader == 0 && !h.Serves
+	})
+
+	// The probe must time out during the login. A fixed timeout can end earlier on a busy machine, so
+	// the start of the login ends the probe's context.
+	ctx, end := context.WithCancelCause(t.Context())
+	defer end(nil)
+	endAtLogin := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		if strings.HasSuffix(method, "/Authenticate") {
+			end(context.DeadlineExceeded)
+		}
+		return invoke(ctx, method, req, reply, cc, opts...)
+	}
+	fresh := clientOf(t, m, cl.ClientURLs(), withPassword(t, "root", "secret"), func(c *Config) {
+		c.DialOptions = append(c.DialOptions, grpc.WithChainUnaryInterceptor(endAtLogin))
 	})
 	if h, err := fresh.Probe(ctx, m.ClientURL); err != nil {
 		wantClass(t, "probe without a token and without quorum", err, Inconclusive)

@@ -75,7 +75,9 @@ func admin(t *testing.T, m *etcdproc.Member) *clientv3.Client {
 	return c
 }
 
-// testContext returns a context for calls that must succeed.
+// testContext returns a context for a few calls that must succeed. A test that also waits for
+// conditions uses t.Context, because the waits would use up the time of later calls. Each call of a
+// Client has its own timeout.
 func testContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
@@ -111,7 +113,7 @@ func must(t *testing.T, err error) {
 func wantError(t *testing.T, call string, err, want error) {
 	t.Helper()
 	if !errors.Is(err, want) {
-		t.Errorf("%s: got %s, want the error %q", call, describe(err), want)
+		unexpected(t, err, fmt.Errorf("%s: got %s, want the error %q", call, describe(err), want))
 	}
 }
 
@@ -120,7 +122,7 @@ func wantError(t *testing.T, call string, err, want error) {
 func wantClass(t *testing.T, call string, err error, want ErrClass, texts ...string) {
 	t.Helper()
 	if Classify(err) != want {
-		t.Errorf("%s: got %s, want an error of class %s", call, describe(err), want)
+		unexpected(t, err, fmt.Errorf("%s: got %s, want an error of class %s", call, describe(err), want))
 		return
 	}
 	for _, text := range texts {
@@ -128,6 +130,16 @@ func wantClass(t *testing.T, call string, err error, want ErrClass, texts ...str
 			t.Errorf("%s: got %s, want %q in it", call, describe(err), text)
 		}
 	}
+}
+
+// unexpected reports that a call has returned the wrong error got. If the call has timed out, the test
+// is only late.
+func unexpected(t *testing.T, got, report error) {
+	t.Helper()
+	if Classify(got) == NoResponse && errors.Is(got, context.DeadlineExceeded) {
+		report = result.As(result.Late, report)
+	}
+	result.Error(t, report)
 }
 
 func describe(err error) string {

@@ -12,7 +12,7 @@ import (
 func TestLearnerExtendsLog(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
-	m, next, ctx := cl.Member("i-a"), cl.Add("i-b"), testContext(t)
+	m, next, ctx := cl.Member("i-a"), cl.Add("i-b"), t.Context()
 	voter, learner := clientOf(t, m, []string{m.ClientURL}), clientOf(t, next, []string{m.ClientURL})
 	_, err := learner.AddLearner(ctx, model.InstanceID(next.Name), next.PeerURL)
 	must(t, err)

@@ -30,7 +30,7 @@ func TestLocalEtcd(t *testing.T) {
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
 	m := cl.Member("i-a")
 	c := clientOf(t, m, cl.ClientURLs())
-	ctx := testContext(t)
+	ctx := t.Context()
 	waitFor := func(want string) model.LocalEtcd {
 		t.Helper()
 		var p model.LocalEtcd

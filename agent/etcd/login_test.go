@@ -17,8 +17,8 @@ import (
 // quorum, and the client must keep its valid token.
 func TestLoginAfterTimeout(t *testing.T) {
 	t.Parallel()
-	cl := etcdproc.Start(t, []string{"i-a", "i-b"}, etcdproc.Options{Args: []string{"--bcrypt-cost", "4"}})
-	m, ctx := cl.Member("i-a"), testContext(t)
+	cl := etcdproc.Start(t, []string{"i-a", "i-b"}, etcdproc.Options{})
+	m, ctx := cl.Member("i-a"), t.Context()
 	enableAuth(t, m, "secret", map[string]string{"root": "root"}, "")
 	var logins atomic.Int32
 	// etcd refuses each token when the call's deadline has passed, and this response sometimes arrives

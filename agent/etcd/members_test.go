@@ -50,9 +50,9 @@ func TestUnresponsiveMembers(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
 	c := clientsOf(t, cl)["i-a"]
-	c.timing.probe = time.Second // some probes will time out
-	ctx := testContext(t)
+	ctx := t.Context()
 	lead(t, c, cl.Member("i-c"))
+	c.timing.probe = time.Second // some of the following probes will time out
 	checkCalls := func(when string) {
 		t.Helper()
 		promptly(t, "reading the members and using the lock, "+when+",", func() {
@@ -299,7 +299,7 @@ func TestInvalidInstances(t *testing.T) {
 func TestLinkInstance(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, []string{"etcd0", "etcd1", "etcd2"}, etcdproc.Options{})
-	c, ctx := clientsOf(t, cl)["etcd0"], testContext(t)
+	c, ctx := clientsOf(t, cl)["etcd0"], t.Context()
 	c.SetEndpoints(cl.ClientURLs())
 	id, cluster := idOf(t, c, cl.Member("etcd2")), clusterID(t, c)
 	for _, instance := range []model.InstanceID{"i-a", "i-b", "i-b"} {
@@ -354,7 +354,7 @@ func TestMoveLeader(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
 	clients := clientsOf(t, cl)
-	ctx := testContext(t)
+	ctx := t.Context()
 	for _, n := range []string{"i-b", "i-c", "i-a", "i-a"} {
 		to := idOf(t, clients[n], cl.Member(n))
 		must(t, clients["i-a"].MoveLeader(ctx, to))

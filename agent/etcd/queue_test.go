@@ -276,7 +276,7 @@ func TestQueueSurvivesItsMember(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
 	waiter, holder := clientOf(t, cl.Member("i-c"), cl.ClientURLs()), clientOf(t, cl.Member("i-b"), cl.ClientURLs())
-	ctx, cluster := testContext(t), clusterID(t, holder)
+	ctx, cluster := t.Context(), clusterID(t, holder)
 	lead(t, holder, cl.Member("i-c"))
 	holder.setLast(cl.Member("i-c").ClientURL)
 	must(t, holder.AcquireLock(ctx, claim(model.LockForLeave, 1, cluster)))
@@ -289,9 +289,11 @@ func TestQueueSurvivesItsMember(t *testing.T) {
 	must(t, stop())
 
 	// If no member responds, KeepQueued must return an error after its timeout.
-	waiter.timing.leave, waiter.timing.call = time.Second, 500*time.Millisecond
 	must(t, waiter.ReleaseLock(ctx, 0, lockOf(t, waiter).Holders[0].Revision))
-	_, stop = queued(t, waiter, model.LockForLeave)
+	waiter.timing.leave, waiter.timing.call = time.Second, 500*time.Millisecond
+	_, stop = keep(t, waiter, model.LockForLeave)
+	// Read with the holder, because the waiter's timeouts are too short for a busy machine.
+	eventually(t, "the waiter is queued", func() bool { return len(lockOf(t, holder).LeaveQueue) == 1 })
 	cl.Member("i-b").Pause()
 	cl.Member("i-c").Pause()
 	promptly(t, "leaving the queue without etcd", func() {

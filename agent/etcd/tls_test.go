@@ -29,7 +29,7 @@ func TestServerTLS(t *testing.T) {
 	cert, key := ca.Issue("server")
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{ClientTLS: &etcdproc.ServerTLS{CertFile: cert, KeyFile: key}})
 	m := cl.Member("i-a")
-	ctx := testContext(t)
+	ctx := t.Context()
 
 	good := clientOf(t, m, cl.ClientURLs(), withTLS(t, certs.Files{CA: ca.File}))
 	wantServing(t, good, m)
@@ -96,7 +96,7 @@ func TestMutualTLS(t *testing.T) {
 		ClientTLS: &etcdproc.ServerTLS{CertFile: cert, KeyFile: key, ClientCAFile: ca.File},
 	})
 	m := cl.Member("i-a")
-	ctx := testContext(t)
+	ctx := t.Context()
 	ccert, ckey := ca.Issue("client")
 	c := clientOf(t, m, cl.ClientURLs(), withTLS(t, certs.Files{CA: ca.File, Cert: ccert, Key: ckey}))
 	wantServing(t, c, m)
@@ -143,7 +143,7 @@ func TestExpiredTLS(t *testing.T) {
 		ClientTLS: &etcdproc.ServerTLS{CertFile: cert, KeyFile: key, ClientCAFile: ca.File},
 	})
 	m := cl.Member("i-a")
-	ctx := testContext(t)
+	ctx := t.Context()
 	c := clientOf(t, m, cl.ClientURLs(), withTLS(t, certs.Files{CA: ca.File, Cert: ccert, Key: ckey}))
 	expect := func(owner, text string) {
 		t.Helper()
@@ -172,7 +172,7 @@ func TestCAReplaced(t *testing.T) {
 	cert, key := old.Issue("server")
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{ClientTLS: &etcdproc.ServerTLS{CertFile: cert, KeyFile: key}})
 	m := cl.Member("i-a")
-	ctx := testContext(t)
+	ctx := t.Context()
 	bundle := filepath.Join(t.TempDir(), "ca.pem")
 	must(t, testca.Replace(bundle, old.PEM))
 	c := clientOf(t, m, cl.ClientURLs(), withTLS(t, certs.Files{CA: bundle}))

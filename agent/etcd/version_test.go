@@ -15,7 +15,7 @@ func TestClusterVersion(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, abc, etcdproc.Options{})
 	c := clientOf(t, cl.Member("i-a"), cl.ClientURLs())
-	ctx := testContext(t)
+	ctx := t.Context()
 	var urls []string
 	for _, m := range cl.Members() {
 		urls = append(urls, m.PeerURL)

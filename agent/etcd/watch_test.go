@@ -30,18 +30,10 @@ func TestWatch(t *testing.T) {
 		})
 	}()
 	// The watch can begin after the first change, so repeat the change until onChange is called.
-	deadline := time.After(20 * time.Second)
+	deadline := time.After(testTimeout)
 	for seen := false; !seen; {
-		if err := other.AcquireLock(ctx, model.LockClaim{Reason: model.LockForLeave, Phase: model.Reserved, Member: list.Via, Cluster: list.Cluster}); err != nil {
-			t.Fatal(err)
-		}
-		l, err := other.Lock(ctx)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := other.ReleaseLock(ctx, 0, l.Holders[0].Revision); err != nil {
-			t.Fatal(err)
-		}
+		must(t, other.AcquireLock(ctx, model.LockClaim{Reason: model.LockForLeave, Phase: model.Reserved, Member: list.Via, Cluster: list.Cluster}))
+		must(t, other.ReleaseLock(ctx, 0, lockOf(t, other).Holders[0].Revision))
 		select {
 		case <-changes:
 			seen = true
