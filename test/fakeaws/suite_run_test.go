@@ -18,6 +18,8 @@ import (
 
 	"github.com/aws/smithy-go"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/quorumd/quorumd/test/moto"
 )
 
 // client sends one call and returns the response as JSON, or the error's code and message.
@@ -322,14 +324,7 @@ func awsEnv(url string) []string {
 // startBoto starts boto3, which runs until the test ends.
 func startBoto(t *testing.T, url string) client {
 	t.Helper()
-	python, err := exec.LookPath("python3")
-	if err == nil {
-		err = exec.CommandContext(t.Context(), python, "-c", "import boto3").Run()
-	}
-	if err != nil {
-		t.Skipf("python3 with boto3 is not installed: %v", err)
-	}
-	cmd := exec.CommandContext(t.Context(), python, "testdata/boto.py")
+	cmd := exec.CommandContext(t.Context(), moto.Python(t), "testdata/boto.py")
 	cmd.Env, cmd.Stderr = awsEnv(url), t.Output()
 	in, err := cmd.StdinPipe()
 	ok(t, err)
@@ -363,7 +358,8 @@ func startBoto(t *testing.T, url string) client {
 }
 
 var (
-	cliError = regexp.MustCompile(`An error occurred \((\S+)\) when calling the \S+ operation: (.*)`)
+	// Some versions of the command add the number of retries.
+	cliError = regexp.MustCompile(`An error occurred \((\S+)\) when calling the \S+ operation(?: \(reached max retries: \d+\))?: (.*)`)
 	capital  = regexp.MustCompile(`[A-Z]+[a-z0-9]+`)
 )
 

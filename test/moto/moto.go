@@ -42,19 +42,41 @@ type Server struct {
 	results *json.Decoder
 }
 
-// Start runs moto until the test ends. It skips the test if prepare.sh has not installed moto.
-func Start(tb testing.TB) *Server {
+// programs returns the directory with moto's programs, and reports whether prepare.sh has installed
+// them.
+func programs(tb testing.TB) (bin string, installed bool) {
 	tb.Helper()
 	root, err := checkout.Root()
 	if err != nil {
 		tb.Fatal(err)
 	}
 	dir := filepath.Join(root, ".cache", "moto")
-	if _, err := os.Stat(filepath.Join(dir, "key")); err != nil {
+	_, err = os.Stat(filepath.Join(dir, "key"))
+	return filepath.Join(dir, "env", "bin"), err == nil
+}
+
+// Python returns a Python that has boto3: the one of moto, or else the machine's. It skips the test
+// if neither exists.
+func Python(tb testing.TB) string {
+	tb.Helper()
+	if bin, installed := programs(tb); installed {
+		return filepath.Join(bin, "python")
+	}
+	if err := exec.CommandContext(tb.Context(), "python3", "-c", "import boto3").Run(); err != nil {
+		tb.Skipf("python3 with boto3 is missing; test/moto/prepare.sh installs it: %v", err)
+	}
+	return "python3"
+}
+
+// Start runs moto until the test ends. It skips the test if prepare.sh has not installed moto.
+func Start(tb testing.TB) *Server {
+	tb.Helper()
+	bin, installed := programs(tb)
+	if !installed {
 		tb.Skip("moto is missing; test/moto/prepare.sh installs it")
 	}
-	bin := filepath.Join(dir, "env", "bin")
 	s := &Server{}
+	var err error
 	if s.URL, err = startServer(tb, command(tb, "http://127.0.0.1:9", filepath.Join(bin, "moto_server"), "-H", "127.0.0.1", "-p", "0")); err != nil {
 		result.Fatal(tb, fmt.Errorf("start moto: %w", err))
 	}
