@@ -389,8 +389,15 @@ func TestCloudInitSchema(t *testing.T) {
 	if _, missing := os.Stat(cloudInit); err != nil || missing != nil {
 		t.Skip("cloud-init is not installed: make cloud-config-check unpacks it")
 	}
+	// Without this setting, cloud-init can search for a data source, such as instance metadata.
+	settings := filepath.Join(t.TempDir(), "cloud.cfg")
+	if err := os.WriteFile(settings, []byte("datasource_list: [None]\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	check := func(file string) (string, error) {
-		out, err := exec.CommandContext(t.Context(), cloudInit, "schema", "--config-file", file).CombinedOutput()
+		cmd := exec.CommandContext(t.Context(), cloudInit, "schema", "--config-file", file)
+		cmd.Env = append(os.Environ(), "CLOUD_CFG="+settings)
+		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
 	for _, name := range []string{"cloud-init.yaml", "cloud-init-present.yaml", "cloud-init-worker.yaml"} {

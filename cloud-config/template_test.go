@@ -280,6 +280,7 @@ func TestTemplateByLint(t *testing.T) {
 	if err != nil {
 		t.Skip("cfn-lint is not installed")
 	}
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true") // cfn-lint uses boto3, which searches there for credentials
 	version, err := exec.CommandContext(t.Context(), lint, "--version").Output()
 	if err != nil {
 		t.Fatal(err)
