@@ -1,6 +1,8 @@
 package page
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quorumd/quorumd/test/result"
 )
 
 type event struct {
@@ -85,14 +89,25 @@ func TestInBrowser(t *testing.T) {
 	srv := serve(t, 10)
 	run := func(args ...string) string {
 		profile := t.TempDir()
-		args = append([]string{"--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--user-data-dir=" + profile, "--timeout=20000", "--virtual-time-budget=3000"}, args...)
+		args = append([]string{"--headless", "--disable-gpu", "--disable-dev-shm-usage", "--user-data-dir=" + profile, "--timeout=20000", "--virtual-time-budget=3000"}, args...)
 		// Without these flags, Chromium contacts its maker's servers.
 		args = append(args, "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic",
 			"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
-		cmd := exec.CommandContext(t.Context(), browser, append(args, srv.URL+"/")...)
+		if os.Geteuid() == 0 {
+			args = append(args, "--no-sandbox") // Chromium refuses to start its sandbox as root
+		}
+		ctx, cancel := context.WithTimeoutCause(t.Context(), 2*time.Minute, result.NotWithin(2*time.Minute))
+		defer cancel()
+		cmd := exec.CommandContext(ctx, browser, append(args, srv.URL+"/")...)
+		var log strings.Builder
+		// Chromium also writes into the home directory, which some users do not have.
+		cmd.Env, cmd.Stderr, cmd.WaitDelay = append(os.Environ(), "HOME="+profile), &log, 10*time.Second
 		out, err := cmd.Output()
+		if err != nil && strings.Contains(log.String(), "No usable sandbox") {
+			t.Skip("chromium has no sandbox, because this user cannot create a user namespace")
+		}
 		if err != nil {
-			t.Fatalf("cannot run %v: %v", cmd.Args, err)
+			result.Fatal(t, fmt.Errorf("run %v: %w\n%s", cmd.Args, cmp.Or(context.Cause(ctx), err), &log))
 		}
 		return string(out)
 	}
