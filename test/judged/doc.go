@@ -1,0 +1,11 @@
+// Package judged lets etcd's own robustness suite judge fleets of real agents and real etcd. The
+// program in test/robustness sends the suite's Kubernetes traffic, and checks the responses. The
+// tests of this package start the fleets and change them during the traffic.
+//
+// The tests need the build tag robustness, and do not need root:
+//
+//	go test -tags robustness -parallel 2 -timeout 30m -v ./test/judged
+//
+// A failed test keeps its directory, and prints the path. The directory contains the logs of all
+// hosts and of the suite. Unless the history is valid, it also contains the records of all clients.
+package judged
