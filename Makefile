@@ -173,6 +173,11 @@ faults: build etcds
 power: etcd
 	$(TEST) $(TAGS),power -count=1 -timeout 60m -v $(only) ./test/power
 
+# Lets etcd's own robustness suite judge fleets while they change, with each supported etcd.
+.PHONY: robustness
+robustness: etcds
+	$(TEST) $(TAGS),robustness -count=1 -parallel 2 -timeout 30m -v $(only) ./test/judged
+
 # Builds each release in test/releases/testdata, and upgrades a fleet from it, one node at a time.
 upgrade: etcd
 	$(TEST) $(TAGS),faults -count=1 -timeout 90m -v $(or $(only),-run TestUpgrade) ./test/releases
@@ -222,7 +227,7 @@ fmt:
 
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
 # modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.
-MODULES = test/imdsmock test/s3 $$(test/download.sh test/ignition; test $$? = 3 || echo test/ignition)
+MODULES = test/imdsmock test/robustness test/s3 $$(test/download.sh test/ignition; test $$? = 3 || echo test/ignition)
 vet:
 	$(GO) vet ./...
 	$(GO) vet $(ALL_TAGS) ./...

@@ -4,7 +4,6 @@
 set -euo pipefail
 cd "$(dirname "$0")"
 # First check that the golden files are current, then parse them.
-(cd ../.. && go test -count=1 -run 'Golden$|Schema$|ByLint$' ./cloud-config)
+(cd ../.. && ${TEST:-go test} -count=1 -run 'Golden$|Schema$|ByLint$' ./cloud-config)
 ../download.sh test/ignition || exit $(($? == 3 ? 0 : 1))
-go vet ./...
-go test -count=1 "$@" ./...
+${TEST:-go test} -count=1 "$@" ./...
