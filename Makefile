@@ -126,7 +126,7 @@ CONCURRENT := $(addprefix ./,agent agent/certs agent/control agent/etcd agent/fl
 ALL    = $(patsubst github.com/quorumd/quorumd/%,./%,$(shell $(GO) list ./...))
 OTHERS = $(filter-out $(CONCURRENT),$(ALL))
 race: etcd
-	CGO_ENABLED=1 $(TEST) -race -short -skip '^Test(Variants|Histories)$$' $(only) $(or $(PACKAGES),$(filter-out ./agent/sim,$(ALL)))
+	CGO_ENABLED=1 $(TEST) -race -short -skip '^Test(Variants|Histories|CloudInitSchema|TemplateByLint|InBrowser)$$' $(only) $(or $(PACKAGES),$(filter-out ./agent/sim,$(ALL)))
 	$(if $(PACKAGES)$(RUN),,CGO_ENABLED=1 $(TEST) -race -run TestRealAgents ./agent/sim)
 
 # -parallel can be high, because a test starts its hosts only when the processors are free

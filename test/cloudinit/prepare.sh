@@ -37,7 +37,7 @@ unpack() {
 
 if [ ! -x "$out/root/run" ]; then
 	command -v apt-get >/dev/null && [ -x /usr/bin/python3 ] ||
-		{ echo "the cloud-init schema is not checked, because apt-get or /usr/bin/python3 is missing" >&2; exit 3; }
+		{ echo "SKIPPED: the schema of cloud-init, because apt-get or /usr/bin/python3 is missing" >&2; exit 3; }
 	mkdir -p "$out"
 	exec 9>"$out/.lock"
 	flock 9

@@ -17,7 +17,7 @@ func FuzzRead(f *testing.F) {
 	dir := f.TempDir()
 	f.Fuzz(func(t *testing.T, file, unit string) {
 		if strings.Contains(unit, "\x00") || strings.Contains(unit, "*/") {
-			t.Skip("systemd reports no zero bytes, and wildcards for directories could search the whole machine")
+			return // systemd reports no zero bytes, and wildcards for directories could search the whole machine
 		}
 		etcd := launch.Read(load(t, dir, file, unit))
 		path := etcd.Path("data-dir")

@@ -237,7 +237,11 @@ func TestArchive(t *testing.T) {
 // <directory>.archive, is on another file system.
 func TestArchiveInside(t *testing.T) {
 	t.Parallel()
-	other, err := os.MkdirTemp("/dev/shm", "datadir-test-")
+	second := "/dev/shm"
+	if strings.HasPrefix(os.TempDir(), second) {
+		second = "/var/tmp"
+	}
+	other, err := os.MkdirTemp(second, "datadir-test-")
 	if err != nil {
 		t.Skip("no second filesystem: ", err)
 	}
@@ -246,7 +250,7 @@ func TestArchiveInside(t *testing.T) {
 	fill(t, dir, "one")
 	must(t, os.Symlink(other, dir+".archive"))
 	if os.Rename(filepath.Join(dir, "note"), filepath.Join(other, "note")) == nil {
-		t.Skip("/dev/shm is the same filesystem")
+		t.Skip(second, "is the same filesystem")
 	}
 	checkInside(t, dir)
 	if got := tree(t, other); len(got) != 0 {
