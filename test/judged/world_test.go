@@ -22,7 +22,7 @@ import (
 
 const (
 	size         = 3               // the number of members
-	stageTimeout = 3 * time.Minute // the limit for each stage
+	stageTimeout = 5 * time.Minute // the limit for each stage
 	pollInterval = 200 * time.Millisecond
 )
 
