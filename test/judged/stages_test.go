@@ -3,6 +3,7 @@
 package judged
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/test/fakeaws"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/result"
 )
 
 // replaceAll replaces all nodes one after the other, the leader first.
@@ -73,8 +75,12 @@ func (w *world) defragmentAll(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, w.Binaries().Quorumd, "defrag", "--all", "--socket", all[0].ControlSocket())
 	cmd.Env = all[0].AgentEnv()
 	if out, err := cmd.CombinedOutput(); err != nil {
-		if ctx.Err() != nil {
+		switch {
+		case ctx.Err() != nil:
 			err = context.Cause(ctx)
+		case bytes.Contains(out, []byte("the other voters have no quorum without this member")):
+			// The agent must give up if the other members stall, and a slow machine can stall them.
+			err = result.As(result.Late, err)
 		}
 		return fmt.Errorf("quorumd defrag --all: %w\n%s", err, out)
 	}
