@@ -4,7 +4,6 @@ package faults
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os/exec"
@@ -28,7 +27,7 @@ const webGroup = "web"
 // of this lock limit how many machines reboot at the same time. After its reboot, a machine keeps
 // its slot until the required units are active and the configured pause is over.
 func workers(t *testing.T, bin hosts.Binaries) {
-	ctx, cancel := context.WithTimeoutCause(t.Context(), 3*time.Minute, errors.New("timed out after three minutes"))
+	ctx, cancel := context.WithTimeoutCause(t.Context(), 3*time.Minute, result.NotWithin(3*time.Minute))
 	defer cancel()
 	cfg := hosts.Config{Binaries: bin, AgentRestart: 200 * time.Millisecond, AgentEnv: []string{
 		"QUORUMD_ROLE=worker", "QUORUMD_CLUSTER=etcd-elsewhere", "QUORUMD_ETCD_ENDPOINTS=" + startEtcd(t, bin.Etcd),
@@ -55,7 +54,7 @@ func workers(t *testing.T, bin hosts.Binaries) {
 	must := func(what string, err error) {
 		t.Helper()
 		if err != nil {
-			t.Fatalf("%s: %v", what, err)
+			result.Fatal(t, fmt.Errorf("%s: %w", what, err))
 		}
 	}
 	must("launch", f.Launch(3))
