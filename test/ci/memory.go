@@ -12,7 +12,7 @@ import (
 
 const (
 	shared = "/dev/shm" // a file system in memory
-	// minMemory is enough for the files of 10 concurrent fleets. Each etcd allocates 128 MB for its
+	// minMemory is enough for the files of 14 concurrent fleets. Each etcd allocates 128 MB for its
 	// log.
 	minMemory = 12 << 30
 )

@@ -34,7 +34,7 @@ const (
 // minFleets is the number of fleets that can run under any load, so that another program cannot
 // block all tests. maxFleets is the limit if the processors are free, because many idle fleets
 // could become busy at the same time.
-var minFleets, maxFleets = 2 * runtime.NumCPU(), 5 * runtime.NumCPU()
+var minFleets, maxFleets = 2 * runtime.NumCPU(), 7 * runtime.NumCPU()
 
 // locks is the directory of the lock files. It is a fixed path, because TMPDIR can differ between
 // test binaries.
