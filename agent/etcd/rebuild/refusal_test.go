@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/test/etcdproc"
@@ -120,18 +121,19 @@ func withRequest(t *testing.T, m *etcdproc.Member, user *pb.RequestHeader, c ref
 
 // etcdApplies reports whether the real etcd changes a key when it starts with the log of a member.
 func etcdApplies(t *testing.T, m *etcdproc.Member) bool {
-	dirs := datadir.Dirs{Data: m.Dir}
-	before := HighestRevision(t.Context(), dirs)
-	end, err := LastEntry(dirs)
-	must(t, err)
+	before := HighestRevision(t.Context(), datadir.Dirs{Data: m.Dir})
 	m.StartExisting(m)
-	m.WaitClusterVersion() // the client port responds only after etcd has applied its log
-	m.Stop()
-	after, err := Describe(t.Context(), databaseIn(m.Dir), true)
-	if err != nil || after.Applied < end.Index {
-		t.Fatalf("etcd has applied %d of %d entries, error %v", after.Applied, end.Index, err)
-	}
-	return after.Revision != before
+	defer m.Stop()
+	m.WaitClusterVersion()
+	// A linearizable read waits for each committed entry. The database file could lack the last ones,
+	// because etcd saves nothing if SIGTERM comes before it has installed its handler.
+	ctx := withTimeout(t)
+	root, err := clientv3.New(clientv3.Config{Context: ctx, Endpoints: []string{m.ClientURL}, Username: "root", Password: "secret", Logger: zap.NewNop()})
+	must(t, err)
+	defer root.Close()
+	after, err := root.Get(ctx, "own")
+	must(t, err)
+	return after.Header.Revision != before
 }
 
 // TestRefusedRequests gives each log to Run, and to the real etcd. Run must fail if that etcd applies
