@@ -77,13 +77,13 @@ func checkPlan() plan {
 		name:   check,
 		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "fleet-programs"}},
 		phases: [][]part{
+			{{name: "etcd-versions"}, histories},
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
 			{{name: "faults"}, {name: "upgrade"}},
 			{{name: "e2e"}, {name: "demo"}, {name: "emulator-check"}},
 			{{name: "test"}},
 			{{name: "race"}},
-			{{name: "etcd-versions"}, histories},
 		},
 		background: []part{{name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, simulate(0, 200, 40)},
 	}
