@@ -51,7 +51,8 @@ type Identity struct {
 
 // These limits keep a status far below [MaxSize].
 const (
-	maxText     = 400 // bytes of an error or a detail
+	maxText     = 400  // bytes of an error or a detail
+	maxSummary  = 4000 // bytes of a text of the summary; it often ends with a command, which must stay whole
 	maxOutcomes = 40
 	keepOutcome = time.Hour // how long a success is listed
 )
@@ -136,7 +137,7 @@ func fromRecord(r model.Record) Record {
 
 func fromSummary(s model.Summary) Cluster {
 	return Cluster{State: string(s.State), Since: s.Since, Voters: s.Voters, Healthy: s.Healthy, Desired: s.Desired, MayFail: s.MayFail,
-		Text: limitText(s.Text()), Reason: string(s.Reason), Do: limitText(s.Do), Command: limitText(s.Command), Local: s.Local,
+		Text: limitTo(s.Text(), maxSummary), Reason: string(s.Reason), Do: limitTo(s.Do, maxSummary), Command: limitTo(s.Command, maxSummary), Local: s.Local,
 		Backup: s.Backup.Name, BackupComplete: s.Backup.Final}
 }
 

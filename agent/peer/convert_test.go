@@ -204,6 +204,7 @@ func TestSizeIsBounded(t *testing.T) {
 	}
 	d := decision()
 	d.Verdicts[model.ConcernJoin] = model.Verdict{Detail: long}
+	d.Summary.Cause, d.Summary.Do, d.Summary.Command = long, long, long
 	s := FromPass(v, d, Identity{})
 	data, err := json.Marshal(s)
 	must(t, err)
@@ -214,6 +215,17 @@ func TestSizeIsBounded(t *testing.T) {
 	}
 	if newest := s.Decision.Outcomes[len(s.Decision.Outcomes)-1].Key; newest != "promote/4999" {
 		t.Errorf("the newest outcome in the status is %s, want promote/4999", newest)
+	}
+}
+
+// TestSummaryKeepsCommand checks that long paths do not cut off the command at the end of a cause.
+func TestSummaryKeepsCommand(t *testing.T) {
+	dir := strings.Repeat("/directory", 25)
+	command := "quorumd restore --no-checksum " + dir + "/member/snap/db"
+	d := decision()
+	d.Summary = model.Summary{State: model.ClusterDown, Cause: dir + "/member/wal: cannot apply an entry. To continue, run on this node: " + command}
+	if got := FromPass(view(), d, Identity{}).Cluster.Text; !strings.HasSuffix(got, command) {
+		t.Errorf("the summary is %q, want it to end with %q", got, command)
 	}
 }
 
