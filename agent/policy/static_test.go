@@ -55,6 +55,20 @@ func publishFence(v *model.View, id model.InstanceID, f model.Fence) {
 	changePeer(v, id, func(o *model.Peer) { o.Fence = f })
 }
 
+// TestRepairWaitsForList checks that no node advises to wait for a repair that different lists prevent.
+func TestRepairWaitsForList(t *testing.T) {
+	a := newVerifying(onList())
+	a.cfg.Platform, a.cfg.Verify.Repair = model.Static(), true
+	changePeer(&a.view, "c", func(o *model.Peer) { o.ListHash = "other" })
+	if s := a.confirm("xaa").Summary; s.Reason != model.DataDiffers || s.Command != "quorumd explain ListDiffers" {
+		t.Errorf("with different lists, the summary is %+v, want DataDiffers and the steps for ListDiffers", s)
+	}
+	changePeer(&a.view, "c", func(o *model.Peer) { o.ListHash = "abc" })
+	if s := a.decide().Summary; !strings.HasPrefix(s.Do, "Wait some minutes") {
+		t.Errorf("with equal lists, the advice is %q, want to wait for the repair", s.Do)
+	}
+}
+
 // leadHere makes this node the coordinator.
 func leadHere(v *model.View) {
 	for id, h := range v.Health {

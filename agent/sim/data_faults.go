@@ -212,5 +212,7 @@ func (c *cluster) canRepair() bool {
 	}
 	m := c.host(wrong[0].id)
 	locked := slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool { return h.Instance != m.id || h.Reason != model.LockForRejoin })
-	return !locked && m.name == "" && m.target == model.TargetInService && !m.noAWS && m.node.wrong == nil
+	// No node may change the members while another agent has another list.
+	listsDiffer := slices.ContainsFunc(w.notTerminated(), func(o *machine) bool { return o.agent != nil && !slices.Equal(o.node.list, m.node.list) })
+	return !locked && !listsDiffer && m.name == "" && m.target == model.TargetInService && !m.noAWS && m.node.wrong == nil
 }
