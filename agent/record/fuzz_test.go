@@ -11,7 +11,7 @@ import (
 // FuzzDecode checks that decode returns either a record or an error for any file, and that an
 // accepted record does not change when it is saved again.
 func FuzzDecode(f *testing.F) {
-	good, err := encode(sample())
+	good, err := Encode(sample())
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func FuzzDecode(f *testing.F) {
 			}
 			return
 		}
-		out, err := encode(r)
+		out, err := Encode(r)
 		if err != nil {
 			t.Fatalf("cannot encode a decoded record: %v", err)
 		}

@@ -96,7 +96,7 @@ func TestOldestVersion(t *testing.T) {
 	v1 := v2
 	v1.Reboot, v1.LastReboot = nil, nil
 	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11, `"version": 12,`: v12} {
-		b, err := encode(r)
+		b, err := Encode(r)
 		must(t, err)
 		if !strings.Contains(string(b), want) {
 			t.Errorf("encode returned %s, want %s in it", b, want)
@@ -129,7 +129,7 @@ func TestSaveLoad(t *testing.T) {
 // TestVolumeDeleted checks that the file is still valid after an operator has deleted the lines
 // with the volume and the wrong etcd, as docs/operate.md describes.
 func TestVolumeDeleted(t *testing.T) {
-	b, err := encode(sample())
+	b, err := Encode(sample())
 	must(t, err)
 	var rest strings.Builder
 	for line := range strings.Lines(string(b)) {
@@ -169,7 +169,7 @@ func TestLoadMissing(t *testing.T) {
 }
 
 func TestLoadInvalid(t *testing.T) {
-	good, err := encode(sample())
+	good, err := Encode(sample())
 	must(t, err)
 	text := string(good)
 	tests := map[string]struct{ content, want string }{

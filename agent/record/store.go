@@ -51,7 +51,7 @@ func (s Store) Load() (model.Record, error) {
 
 // Save replaces the record. When it returns nil, the record survives a power failure.
 func (s Store) Save(r model.Record) error {
-	data, err := encode(r)
+	data, err := Encode(r)
 	if len(data) > smallfile.MaxState { // Load would refuse the file, so keep the old one
 		err = smallfile.TooLargeError{Path: s.path(recordFile), Limit: smallfile.MaxState}
 	}

@@ -155,7 +155,8 @@ type fileTermination struct {
 	Voters int       `json:"voters"`
 }
 
-func encode(r model.Record) ([]byte, error) {
+// Encode returns the content of record.json for a record.
+func Encode(r model.Record) ([]byte, error) {
 	f := fileRecord{
 		Version: versionOf(r),
 		Volume:  r.Volume.ID, VolumeShared: r.Volume.Shared, VolumeMounts: r.Volume.Mounts,

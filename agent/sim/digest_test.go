@@ -12,53 +12,121 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/core"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/policy"
+	"github.com/quorumd/quorumd/agent/record"
 )
 
-var digests = flag.Bool("digests", false, "print a digest of all decisions for each seed of each mode")
+var digests = flag.Bool("digests", false, "print a digest of all that the agents do and publish, for each seed of each mode")
 
-// TestDigests checks that a digest depends only on the seed and on the decisions. With -digests, it
-// prints one line for each seed. If two commits print the same lines, they decide in the same way.
+// TestDigests checks that a digest shows each change that the world can see, and no other. With
+// -digests, it prints one line for each seed. If two commits print the same lines, their agents behave
+// in the same way.
 func TestDigests(t *testing.T) {
 	if *digests {
-		for seed := *from; seed < *from+uint64(*seeds); seed++ {
-			for _, o := range []Options{{Seed: seed}, {Seed: seed, Recover: true}, {Seed: seed, Restore: true}, {Seed: seed, Static: true}} {
-				fmt.Println(mode(o), seed, digest(o, policy.Next))
-			}
-		}
+		printDigests(t)
 		return
 	}
 	o := Options{Seed: 1, Restore: true}
-	first := digest(o, policy.Next)
-	if again := digest(o, policy.Next); again != first {
-		t.Errorf("two runs of one seed have the digests %s and %s", first, again)
-	}
-	otherText := func(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {
-		st, d := policy.Next(cfg, st, v)
-		d.Summary.Cause += "."
-		return st, d
-	}
-	if digest(o, otherText) == first {
-		t.Error("the digest is the same although the decisions have another text")
+	first := digest(t, o, policy.Next)
+	for _, c := range []struct {
+		name   string
+		seen   bool
+		change func(*model.Decision)
+	}{
+		{"a value that only the rules read", false, func(d *model.Decision) {
+			for concern, ver := range d.Verdicts {
+				ver.Blocks = append(ver.Blocks, ver.Blocks...)
+				d.Verdicts[concern] = ver
+			}
+		}},
+		{"a text of the status", true, func(d *model.Decision) { d.Summary.Do += "." }},
+		{"an argument of an action", true, func(d *model.Decision) {
+			if a, ok := d.Action.(model.RemoveMember); ok {
+				a.Why += "."
+				d.Action = a
+			}
+		}},
+		{"a saved value", true, func(d *model.Decision) {
+			if a, ok := d.Action.(model.WriteRecord); ok {
+				a.Record.Endpoints = slices.Concat(a.Record.Endpoints, a.Record.Endpoints[:min(1, len(a.Record.Endpoints))])
+				d.Action = a
+			}
+		}},
+	} {
+		changed := digest(t, o, func(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {
+			st, d := policy.Next(cfg, st, v)
+			c.change(&d)
+			return st, d
+		})
+		if seen := changed != first; seen != c.seen {
+			t.Errorf("%s: the digest changes: %t, want %t", c.name, seen, c.seen)
+		}
 	}
 }
 
-// digest simulates one seed, and returns the number and a checksum of all states and decisions.
-func digest(o Options, next func(model.Config, model.State, model.View) (model.State, model.Decision)) string {
+// printDigests prints the digests of the seeds that the flags select.
+func printDigests(t *testing.T) {
+	for _, o := range []Options{{}, {Recover: true}, {Restore: true}, {Static: true}} {
+		n := *seeds
+		if o.Static {
+			n = *staticSeeds
+		}
+		for o.Seed = *from; o.Seed < *from+uint64(n); o.Seed++ {
+			fmt.Println(mode(o), o.Seed, digest(t, o, policy.Next))
+		}
+	}
+}
+
+// visible is all that can be seen of one decision from outside the agent. It has no state of the rules.
+type visible struct {
+	// action has its arguments, apart from a record. saved is the content of record.json.
+	action    model.Action
+	saved     []byte
+	interrupt string
+	// These are the tasks, and the requests to AWS, etcd and systemd.
+	start []model.Task
+	stop  []model.Task
+	every [model.NumSources]time.Duration
+	now   model.Sources
+	// evidence decides how a backup is marked.
+	evidence model.Evidence
+	// status has the time of the decision, the node, and each reason with its detail.
+	status peer.Status
+}
+
+func visibleOf(t *testing.T, v model.View, w core.Work) visible {
+	d := w.Decision
+	seen := visible{action: d.Action, interrupt: d.Interrupt, start: w.Start, every: w.Every, now: w.Now, evidence: d.Evidence,
+		status: peer.FromPass(v, d, peer.Identity{})}
+	for _, s := range w.Stop {
+		seen.stop = append(seen.stop, s.Task)
+	}
+	saves := w.Save
+	if write, ok := d.Action.(model.WriteRecord); ok {
+		saves, seen.action = &write.Record, model.WriteRecord{Why: write.Why, AllowEtcd: write.AllowEtcd}
+	}
+	if saves != nil {
+		var err error
+		if seen.saved, err = record.Encode(*saves); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return seen
+}
+
+// digest simulates one seed, and returns the number of decisions and a checksum of what is visible.
+func digest(t *testing.T, o Options, next func(model.Config, model.State, model.View) (model.State, model.Decision)) string {
 	o.Audit = 1 << 30 // an audit only repeats decisions
 	w, sum, n := newWorld(o.withDefaults()), crc32.NewIEEE(), 0
 	var b []byte
-	var result struct {
-		state    model.State
-		decision model.Decision
-	}
-	w.decide = func(cfg model.Config, st model.State, v model.View) (model.State, model.Decision) {
-		result.state, result.decision = next(cfg, st, v)
-		b = appendValue(b[:0], reflect.ValueOf(&result))
+	w.decide = next
+	w.decided = func(v model.View, work core.Work) {
+		b = appendValue(b[:0], reflect.ValueOf(visibleOf(t, v, work)))
 		sum.Write(b)
 		n++
-		return result.state, result.decision
 	}
 	w.simulate()
 	return fmt.Sprintf("%d %08x", n, sum.Sum32())

@@ -167,6 +167,9 @@ func (a *agent) pass() {
 	}
 	a.noteDecision()
 	w := a.Pass(v)
+	if a.w.decided != nil {
+		a.w.decided(v, w)
+	}
 	d := w.Decision
 	a.summary = d.Summary
 	if a.space != d.Space {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/core"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
@@ -119,6 +120,8 @@ type world struct {
 
 	// decide is [policy.Next], unless a test replaces it.
 	decide func(model.Config, model.State, model.View) (model.State, model.Decision)
+	// decided receives each decision and its view. It can be nil.
+	decided func(model.View, core.Work)
 	// drive is nil, except in TestRealAgents. There, it starts a real agent instead of the
 	// simulated one, and returns a function that stops the real agent.
 	drive func(*agent) (halt func())
