@@ -16,7 +16,22 @@ type Action interface {
 	// ChangedSources returns the sources whose facts this action can change. The agent observes these
 	// sources again before the next action.
 	ChangedSources() Sources
+	// VoteCost tells the gate whether it must prove that the cluster can spare a vote.
+	VoteCost() VoteCost
 }
+
+// VoteCost tells whether the cluster can lose a vote through an action. The gate refuses an action
+// with the zero value.
+type VoteCost int
+
+const (
+	// LeavesVotes is for an action that leaves each voter as it is. That includes the steps of the lock,
+	// although a client can reboot its machine under it. The lock's own rules protect the quorum then.
+	LeavesVotes VoteCost = iota + 1
+	// CanCostVote is for an action that can stop, restart or remove a voter, take its data, end its
+	// machine, or replace its cluster.
+	CanCostVote
+)
 
 // Sources is a set of values of the type [Source].
 type Sources uint32
@@ -65,6 +80,7 @@ func (WriteRecord) Kind() string { return "write-record" }
 func (a WriteRecord) Key() string { return a.Kind() }
 
 func (WriteRecord) ChangedSources() Sources { return 0 }
+func (WriteRecord) VoteCost() VoteCost      { return LeavesVotes }
 
 // AnswerRequest sends the answer to a request of an operator or a FleetLock client.
 type AnswerRequest struct {
@@ -80,6 +96,7 @@ type AnswerRequest struct {
 func (AnswerRequest) Kind() string            { return "answer-request" }
 func (a AnswerRequest) Key() string           { return a.Kind() + "/" + a.ID }
 func (AnswerRequest) ChangedSources() Sources { return 0 }
+func (AnswerRequest) VoteCost() VoteCost      { return LeavesVotes }
 
 // Answer returns the answer that the agent sends to a client or operator when an action succeeds.
 // It returns false if no request waits for the action.

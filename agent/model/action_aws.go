@@ -34,6 +34,7 @@ func (a WriteTag) Value() string {
 
 func (WriteTag) Kind() string            { return "write-tag" }
 func (WriteTag) ChangedSources() Sources { return SetOf(SourceGroup) }
+func (WriteTag) VoteCost() VoteCost      { return LeavesVotes }
 
 // NewClusterTag is a special value of the tag quorumd:cluster-id. With a [Permit] after it, it allows
 // a group to form a new, empty cluster. Later, the id of the new cluster replaces it. Without a
@@ -50,6 +51,7 @@ type WriteName struct{ Addresses string }
 func (WriteName) Kind() string            { return "write-name" }
 func (a WriteName) Key() string           { return a.Kind() }
 func (WriteName) ChangedSources() Sources { return 0 }
+func (WriteName) VoteCost() VoteCost      { return LeavesVotes }
 
 // WriteImage makes new instances start with the operating system release in the field OS. It writes
 // the id of the image (AMI) that has this release to the SSM parameter that the launch template
@@ -59,6 +61,7 @@ type WriteImage struct{ OS string }
 func (WriteImage) Kind() string            { return "write-image" }
 func (a WriteImage) Key() string           { return a.Kind() }
 func (WriteImage) ChangedSources() Sources { return 0 }
+func (WriteImage) VoteCost() VoteCost      { return LeavesVotes }
 
 // DeleteTag deletes the group's tag quorumd:cluster-id. It fails if the tag no longer has the value
 // in the field Value.
@@ -67,6 +70,7 @@ type DeleteTag struct{ Value string }
 func (DeleteTag) Kind() string            { return "delete-tag" }
 func (a DeleteTag) Key() string           { return a.Kind() }
 func (DeleteTag) ChangedSources() Sources { return SetOf(SourceGroup) }
+func (DeleteTag) VoteCost() VoteCost      { return LeavesVotes }
 
 // TagInstance writes the cluster's id to the tag quorumd:member of this EC2 instance. The tag shows
 // that the instance can have a voter of that cluster.
@@ -75,6 +79,7 @@ type TagInstance struct{ Cluster ClusterID }
 func (TagInstance) Kind() string            { return "tag-instance" }
 func (a TagInstance) Key() string           { return a.Kind() + "/" + a.Cluster.String() }
 func (TagInstance) ChangedSources() Sources { return SetOf(SourceTagged) }
+func (TagInstance) VoteCost() VoteCost      { return LeavesVotes }
 
 // ReplaceTag replaces the cluster's id in the tag quorumd:cluster-id of every group of the cluster.
 // The action makes a single call to AWS, so no group is ever without the tag. In a group without
@@ -84,6 +89,7 @@ type ReplaceTag struct{ Old, New ClusterID }
 func (ReplaceTag) Kind() string            { return "replace-tag" }
 func (a ReplaceTag) Key() string           { return a.Kind() + "/" + a.New.String() }
 func (ReplaceTag) ChangedSources() Sources { return SetOf(SourceGroup) }
+func (ReplaceTag) VoteCost() VoteCost      { return CanCostVote }
 
 // CompleteHook completes a lifecycle hook of this instance.
 type CompleteHook struct {
@@ -94,6 +100,7 @@ type CompleteHook struct {
 func (CompleteHook) Kind() string            { return "complete-hook" }
 func (a CompleteHook) Key() string           { return CompleteKey(a.Hook) }
 func (CompleteHook) ChangedSources() Sources { return 0 }
+func (CompleteHook) VoteCost() VoteCost      { return CanCostVote }
 
 // HookResult is the result of a completed hook.
 type HookResult string

@@ -109,6 +109,17 @@ func (ReleaseLock) ChangedSources() Sources    { return SetOf(SourceLock) }
 func (SetSlots) ChangedSources() Sources       { return SetOf(SourceLock) }
 func (EndNoSpace) ChangedSources() Sources     { return SetOf(SourceHealth) }
 
+func (AddLearner) VoteCost() VoteCost     { return LeavesVotes }
+func (LinkInstance) VoteCost() VoteCost   { return LeavesVotes }
+func (Promote) VoteCost() VoteCost        { return LeavesVotes }
+func (RemoveMember) VoteCost() VoteCost   { return CanCostVote }
+func (MoveLeader) VoteCost() VoteCost     { return LeavesVotes }
+func (AcquireLock) VoteCost() VoteCost    { return LeavesVotes }
+func (MarkInProgress) VoteCost() VoteCost { return LeavesVotes }
+func (ReleaseLock) VoteCost() VoteCost    { return LeavesVotes }
+func (SetSlots) VoteCost() VoteCost       { return LeavesVotes }
+func (EndNoSpace) VoteCost() VoteCost     { return LeavesVotes }
+
 // ChangedSources returns SourceLock. If the node reserves the lock, the result also has the sources
 // of the members and their health. AcquireLock does not change these, but the agent must read them
 // again before it marks the lock as in progress.

@@ -19,6 +19,7 @@ type StartEtcd struct {
 func (StartEtcd) Kind() string            { return "start-etcd" }
 func (a StartEtcd) Key() string           { return a.Kind() }
 func (StartEtcd) ChangedSources() Sources { return SetOf(SourceUnit, SourceData) }
+func (StartEtcd) VoteCost() VoteCost      { return CanCostVote }
 
 // Peers returns the peer URLs of the initial members, as a text that does not depend on their order.
 func (a StartEtcd) Peers() string {
@@ -44,6 +45,7 @@ type StopEtcd struct{ Pause bool }
 func (StopEtcd) Kind() string            { return "stop-etcd" }
 func (a StopEtcd) Key() string           { return a.Kind() }
 func (StopEtcd) ChangedSources() Sources { return SetOf(SourceUnit, SourceData) }
+func (StopEtcd) VoteCost() VoteCost      { return CanCostVote }
 
 // SaveSnapshot saves a snapshot of this node's etcd before etcd restarts for a [RestartPlan]. Plan
 // is the plan's id.
@@ -52,6 +54,7 @@ type SaveSnapshot struct{ Plan string }
 func (SaveSnapshot) Kind() string            { return "save-snapshot" }
 func (a SaveSnapshot) Key() string           { return a.Kind() + "/" + a.Plan }
 func (SaveSnapshot) ChangedSources() Sources { return 0 }
+func (SaveSnapshot) VoteCost() VoteCost      { return LeavesVotes }
 
 // RestartEtcd restarts etcd. systemd runs the stop and the start as one job, so etcd starts again
 // even if the agent fails in between.
@@ -65,6 +68,7 @@ type RestartEtcd struct {
 func (RestartEtcd) Kind() string            { return "restart-etcd" }
 func (a RestartEtcd) Key() string           { return a.Kind() + "/" + a.Plan }
 func (RestartEtcd) ChangedSources() Sources { return SetOf(SourceUnit, SourceData, SourceLocalEtcd) }
+func (RestartEtcd) VoteCost() VoteCost      { return CanCostVote }
 
 // ArchiveData moves the content of the data directory to the archive. etcd must be stopped. The
 // field Why becomes part of the archive's name.
@@ -73,6 +77,7 @@ type ArchiveData struct{ Why string }
 func (ArchiveData) Kind() string            { return "archive-data" }
 func (a ArchiveData) Key() string           { return a.Kind() }
 func (ArchiveData) ChangedSources() Sources { return SetOf(SourceData) }
+func (ArchiveData) VoteCost() VoteCost      { return CanCostVote }
 
 // Defragment removes the free space from the database file of this node's member. The Detail of the
 // action's [Outcome] is [DefragOffline] if the agent has stopped etcd.
@@ -104,9 +109,11 @@ type EndDefragRequest struct{ Err string }
 func (EndDefragRequest) Kind() string            { return "end-defrag-request" }
 func (a EndDefragRequest) Key() string           { return a.Kind() }
 func (EndDefragRequest) ChangedSources() Sources { return SetOf(SourceLock) }
+func (EndDefragRequest) VoteCost() VoteCost      { return LeavesVotes }
 
-func (Defragment) Kind() string  { return "defragment" }
-func (a Defragment) Key() string { return a.Kind() }
+func (Defragment) Kind() string       { return "defragment" }
+func (Defragment) VoteCost() VoteCost { return CanCostVote }
+func (a Defragment) Key() string      { return a.Kind() }
 func (a Defragment) ChangedSources() Sources {
 	if a.Offline {
 		return SetOf(SourceHealth, SourceLocalEtcd, SourceUnit, SourceData)
@@ -120,3 +127,4 @@ type Reboot struct{ Why string }
 func (Reboot) Kind() string            { return "reboot" }
 func (a Reboot) Key() string           { return a.Kind() }
 func (Reboot) ChangedSources() Sources { return SetOf(SourceLogin) }
+func (Reboot) VoteCost() VoteCost      { return CanCostVote }

@@ -11,6 +11,7 @@ type ReadLogEnd struct {
 func (ReadLogEnd) Kind() string            { return "read-log-end" }
 func (a ReadLogEnd) Key() string           { return a.Kind() + "/" + a.Cluster.String() }
 func (ReadLogEnd) ChangedSources() Sources { return 0 }
+func (ReadLogEnd) VoteCost() VoteCost      { return LeavesVotes }
 
 // BuildSuccessor builds the data of a new cluster, which replaces a lost cluster. It uses this
 // node's data, and this node's member is the only member of the new cluster. The action archives
@@ -38,6 +39,7 @@ type BuildSuccessor struct {
 func (BuildSuccessor) Kind() string            { return "build-successor" }
 func (a BuildSuccessor) Key() string           { return a.Kind() + "/" + a.Token }
 func (BuildSuccessor) ChangedSources() Sources { return SetOf(SourceData) }
+func (BuildSuccessor) VoteCost() VoteCost      { return CanCostVote }
 
 // ClaimData reserves the data of a lost cluster in the backup store, so that two nodes never
 // restore the same data. If the data is already reserved, ClaimData changes nothing. In both cases,
@@ -50,6 +52,7 @@ type ClaimData struct {
 func (ClaimData) Kind() string            { return "claim-data" }
 func (a ClaimData) Key() string           { return a.Kind() + "/" + a.Lost.String() }
 func (ClaimData) ChangedSources() Sources { return 0 }
+func (ClaimData) VoteCost() VoteCost      { return CanCostVote }
 
 // RecordCluster records in the backup store that a new cluster is about to start, and that it is the
 // successor of the lost one.
@@ -61,6 +64,7 @@ type RecordCluster struct {
 func (RecordCluster) Kind() string            { return "record-cluster" }
 func (a RecordCluster) Key() string           { return a.Kind() + "/" + a.Successor.Cluster.String() }
 func (RecordCluster) ChangedSources() Sources { return 0 }
+func (RecordCluster) VoteCost() VoteCost      { return CanCostVote }
 
 // SaveReport writes the report about a recovery to etcd, unless it is already there. Every agent of
 // the new cluster then knows that this cluster has replaced the lost one.
@@ -72,6 +76,7 @@ type SaveReport struct {
 func (SaveReport) Kind() string            { return "save-report" }
 func (a SaveReport) Key() string           { return a.Kind() + "/" + a.Lost.String() }
 func (SaveReport) ChangedSources() Sources { return SetOf(SourceMembers) }
+func (SaveReport) VoteCost() VoteCost      { return LeavesVotes }
 
 // FindBackup finds the newest backup of a lost cluster. The action's [Result] is a [FoundBackup],
 // which is zero if there is none.
@@ -80,3 +85,4 @@ type FindBackup struct{ Cluster ClusterID }
 func (FindBackup) Kind() string            { return "find-backup" }
 func (a FindBackup) Key() string           { return a.Kind() + "/" + a.Cluster.String() }
 func (FindBackup) ChangedSources() Sources { return 0 }
+func (FindBackup) VoteCost() VoteCost      { return LeavesVotes }

@@ -180,6 +180,7 @@ type EndCorruptAlarm struct{}
 func (EndCorruptAlarm) Kind() string            { return "end-corrupt-alarm" }
 func (a EndCorruptAlarm) Key() string           { return a.Kind() }
 func (EndCorruptAlarm) ChangedSources() Sources { return SetOf(SourceHealth) }
+func (EndCorruptAlarm) VoteCost() VoteCost      { return LeavesVotes }
 
 // The commands that compare the data, and that replace the member of one node.
 const (

@@ -72,6 +72,7 @@ type WritePause struct {
 func (WritePause) Kind() string            { return "write-pause" }
 func (a WritePause) Key() string           { return a.Kind() + "/" + a.Request }
 func (WritePause) ChangedSources() Sources { return SetOf(SourceLock) }
+func (WritePause) VoteCost() VoteCost      { return LeavesVotes }
 
 // DeletePause ends the pause of this node's group, if the pause still has this revision.
 type DeletePause struct {
@@ -83,6 +84,7 @@ type DeletePause struct {
 func (DeletePause) Kind() string            { return "delete-pause" }
 func (a DeletePause) Key() string           { return a.Kind() + "/" + a.Answers }
 func (DeletePause) ChangedSources() Sources { return SetOf(SourceLock) }
+func (DeletePause) VoteCost() VoteCost      { return LeavesVotes }
 
 // Exclusion is a time in which no reboot begins, even while a window is open.
 type Exclusion struct{ From, Until time.Time }

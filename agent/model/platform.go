@@ -94,3 +94,4 @@ type WriteFence struct{ Fence Fence }
 func (WriteFence) Kind() string            { return "write-fence" }
 func (a WriteFence) Key() string           { return a.Kind() }
 func (WriteFence) ChangedSources() Sources { return SetOf(SourceGroup) }
+func (WriteFence) VoteCost() VoteCost      { return LeavesVotes }

@@ -9,10 +9,10 @@
 // picture of them. This package has only what applies to all of them:
 //
 //   - next.go asks the concerns in a fixed order, and takes the first action.
-//   - gate.go checks this action, whichever concern has asked for it. It allows no action by which
+//   - gate.go checks this action by the facts alone. gate_votes.go allows no action by which
 //     the cluster could lose this node's vote without the lock or the agreement of a majority. The
 //     exceptions are a recovery, an etcd that has started as the wrong member, the last voter of a
-//     group that ends, and the defragmentation of a full database. It allows only one action at a
+//     group that ends, and the defragmentation of a full database. The gate allows one action at a
 //     time, and the next one only after the agent has observed again what the previous action may
 //     have changed.
 //   - requests.go gives each request of an operator or a FleetLock client to its package.

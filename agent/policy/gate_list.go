@@ -8,11 +8,11 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// listForbids returns why a node with its own list and its own fence must not run an action now. The
-// Reason is empty if it can run the action.
-func listForbids(p *know.Pass, a model.Action) model.Verdict {
+// listForbids returns why a node with its own list and its own fence must not run an action now.
+// It returns false if the node can run the action.
+func listForbids(p *know.Pass, a model.Action) (model.Verdict, bool) {
 	if !p.HasOwnFence() {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	switch a := a.(type) {
 	case model.StartEtcd, model.RestartEtcd:
@@ -24,20 +24,20 @@ func listForbids(p *know.Pass, a model.Action) model.Verdict {
 	case model.AddLearner, model.Promote, model.RemoveMember:
 		return listForbidsChange(p, a)
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // fenceForbidsStart returns a verdict unless the fence names the cluster of this node's member.
-func fenceForbidsStart(p *know.Pass) model.Verdict {
+func fenceForbidsStart(p *know.Pass) (model.Verdict, bool) {
 	switch g, c := p.View.Group, p.Record().Cluster; {
 	case p.IsFencedOff(c):
-		return model.Verdict{Reason: model.ClusterReplaced, Detail: "a restore has replaced cluster " + c.String()}
+		return model.Verdict{Reason: model.ClusterReplaced, Detail: "a restore has replaced cluster " + c.String()}, true
 	case !g.Known():
-		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
 	case c == 0 || g.Value.Fence().Cluster != c:
-		return notInFence(c)
+		return notInFence(c), true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 func notInFence(c model.ClusterID) model.Verdict {
@@ -45,26 +45,26 @@ func notInFence(c model.ClusterID) model.Verdict {
 }
 
 // listForbidsChange returns why this node must not change the member list.
-func listForbidsChange(p *know.Pass, a model.Action) model.Verdict {
+func listForbidsChange(p *know.Pass, a model.Action) (model.Verdict, bool) {
 	if ver := p.ListProblem(); ver.Reason != "" {
-		return ver
+		return ver, true
 	}
 	g := p.View.Group.Value
 	if g.Fence().Cluster != p.List.Cluster {
-		return notInFence(p.List.Cluster)
+		return notInFence(p.List.Cluster), true
 	}
 	switch a := a.(type) {
 	case model.AddLearner:
 		// If an operator has taken this node from the other lists, only the other agents know that.
 		confirms := func(o model.Peer) bool { return o.ListHash == g.ListHash && o.Fence.Cluster == p.List.Cluster }
 		if !slices.ContainsFunc(p.RecentPeers(), confirms) {
-			return model.Verdict{Reason: model.AgentsUnreachable, Detail: "no agent of the cluster confirms that this node is on its list"}
+			return model.Verdict{Reason: model.AgentsUnreachable, Detail: "no agent of the cluster confirms that this node is on its list"}, true
 		}
 	case model.Promote:
 		m, _ := p.List.Find(a.Member)
 		if _, listed := g.Find(p.List.Instance(m)); !listed {
-			return model.Verdict{Reason: model.ListDiffers, Detail: fmt.Sprintf("the learner %s belongs to no node on the list", m.ID)}
+			return model.Verdict{Reason: model.ListDiffers, Detail: fmt.Sprintf("the learner %s belongs to no node on the list", m.ID)}, true
 		}
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }

@@ -3,6 +3,7 @@ package policy
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/election"
@@ -29,6 +30,11 @@ func TestProtectVoter(t *testing.T) {
 		changes []func(*model.View)
 		why     string // text that the reason for blocking the action must contain; empty: the action is allowed
 	}{
+		{"an action that declares nothing", newAction{}, nil, "does not declare"},
+		{"an action without a rule that can cost a vote", newAction{cost: model.CanCostVote}, nil, "no rule says"},
+		{"an action without a rule that costs no vote", newAction{cost: model.LeavesVotes}, nil, ""},
+		{"remove one of three healthy voters", model.RemoveMember{Member: 2}, nil, ""},
+		{"remove a voter that the quorum needs", model.RemoveMember{Member: 2}, []func(*model.View){func(v *model.View) { delete(v.Health, 3) }}, "no healthy majority"},
 		{"stop a voter", model.StopEtcd{}, nil, "no other member confirms that member 1 of cluster 9 was removed"},
 		{"stop a removed member", model.StopEtcd{}, []func(*model.View){removed}, ""},
 		{"stop a member that is missing only in its own list", model.StopEtcd{}, []func(*model.View){removed, func(v *model.View) { v.Members.Value.Via = 1 }}, "no other member confirms"},
@@ -68,12 +74,72 @@ func TestProtectVoter(t *testing.T) {
 			change(&v)
 		}
 		p := newPass(model.DefaultConfig(), model.State{}, &v)
-		if why := protectVoter(p, model.Verdict{Action: c.action}); !strings.Contains(why, c.why) || (why == "") != (c.why == "") {
+		if why := protectVoter(p, c.action); !strings.Contains(why, c.why) || (why == "") != (c.why == "") {
 			t.Errorf("case %q: protectVoter returned %q, want a text with %q (empty: the action is allowed)", c.name, why, c.why)
 		}
-		ver, _ := gate(p, model.Verdict{Action: c.action}, p.Recheck)
-		if blocked := ver.Reason == model.StillVoter && ver.Action == nil; blocked != (c.why != "") {
-			t.Errorf("case %q: gate blocks the action: %t (reason %s, action %+v), want %t", c.name, blocked, ver.Reason, ver.Action, c.why != "")
+		why, refused := gate(p, c.action)
+		if blocked := refused && why.reason == model.StillVoter; blocked != (c.why != "") {
+			t.Errorf("case %q: gate blocks the action: %t (reason %s), want %t", c.name, blocked, why.reason, c.why != "")
+		}
+	}
+}
+
+// newAction is an action that the gate does not know.
+type newAction struct {
+	model.EndNoSpace
+	cost model.VoteCost
+}
+
+func (a newAction) VoteCost() model.VoteCost { return a.cost }
+
+// TestEndsWithGroup checks the only case in which a voter stops for good although it is still in the
+// member list. A rule that claims the end of the group gets nothing for that.
+func TestEndsWithGroup(t *testing.T) {
+	cfg := model.DefaultConfig()
+	type facts struct {
+		*model.View
+		*model.State
+	}
+	terminates := func(f facts) { f.Lifecycle.Value = model.TargetTerminated }
+	atZero := func(f facts) { f.Group.Value.Desired = 0 }
+	waited := func(f facts) { f.ZeroSince = f.Now.Add(-cfg.ZeroWait) }
+	alone := func(f facts) { f.Members.Value.Members = f.Members.Value.Members[:1] }
+	noQuorum := func(f facts) {
+		f.Started = f.Now.Add(-time.Hour)
+		f.Members.At, f.Members.Err = f.Now.Add(-cfg.ZeroWait), "no leader"
+	}
+	othersEnd := func(f facts) {
+		for i := range f.Group.Value.Instances {
+			f.Group.Value.Instances[i].State = model.StateTerminatingWait
+		}
+	}
+	oneStays := func(f facts) { f.Group.Value.Instances[2].State = model.StateStandby }
+	oldGroup := func(f facts) { f.Group.At = f.Now.Add(-time.Minute) }
+	for _, c := range []struct {
+		name    string
+		changes []func(facts)
+		mayStop bool
+	}{
+		{"the last voter of a group at zero", []func(facts){terminates, atZero, waited, alone}, true},
+		{"its instance does not terminate", []func(facts){atZero, waited, alone}, false},
+		{"the group needs instances", []func(facts){terminates, waited, alone}, false},
+		{"the group has only just reached zero", []func(facts){terminates, atZero, alone}, false},
+		{"the group was read long ago", []func(facts){terminates, atZero, waited, alone, oldGroup}, false},
+		{"a quorum can still remove it", []func(facts){terminates, atZero, waited, othersEnd}, false},
+		{"the quorum is gone, and all voters end", []func(facts){terminates, atZero, waited, othersEnd, noQuorum}, true},
+		{"the quorum is gone, but a voter stays", []func(facts){terminates, atZero, waited, othersEnd, noQuorum, oneStays}, false},
+	} {
+		v, st := steady(), model.State{}
+		for _, change := range c.changes {
+			change(facts{&v, &st})
+		}
+		for _, a := range []model.Action{model.StopEtcd{}, model.CompleteHook{Hook: "out", Result: model.Continue}} {
+			for _, lie := range []model.Reason{model.ScalingToZero, model.FinalBackup, model.EndsWithoutBackup} {
+				ver, _ := passGate(newPass(cfg, st, &v), model.Verdict{Reason: lie, Action: a})
+				if runs := ver.Action != nil; runs != c.mayStop {
+					t.Errorf("%s: %s with the reason %s runs: %t (%s), want %t", c.name, a.Kind(), lie, runs, ver.Detail, c.mayStop)
+				}
+			}
 		}
 	}
 }

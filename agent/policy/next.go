@@ -3,7 +3,6 @@ package policy
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
@@ -25,10 +24,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	p := newPass(cfg, st, &v)
 	d := model.Decision{Verdicts: make(map[model.Concern]model.Verdict, 7), Coordinator: p.Coordinator}
 	var blocked []model.Concern
-	urgent := join.StopWrongEtcd(p)
-	if urgent.Action != nil {
-		urgent, _ = gate(p, urgent, time.Time{})
-	}
+	urgent, _ := passGate(p, join.StopWrongEtcd(p))
 	for _, c := range [...]struct {
 		name     model.Concern
 		evaluate func(*know.Pass) model.Verdict
@@ -51,9 +47,8 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 			ver.Action, ver.Reason = nil, model.Blocked
 		}
 		blocked = append(blocked, ver.Blocks...)
-		if ver.Action != nil {
-			ver, d.Recheck = gate(p, ver, d.Recheck)
-		}
+		ver, retry := passGate(p, ver)
+		d.Recheck = model.FirstOf(d.Recheck, retry)
 		for _, task := range ver.Tasks {
 			if !slices.Contains(d.Tasks, task) {
 				d.Tasks = append(d.Tasks, task)

@@ -307,6 +307,7 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 	case model.Reboot:
 		applied()
 		return m.requestReboot()
+	case model.AnswerRequest: // finish gives the answer to the client
 	}
 	return nil
 }
@@ -415,6 +416,7 @@ func (a *agent) effectEtcd(act model.Action, leader model.MemberID, applied func
 		return c.markInProgress(a.m, a.View.Self.Boot, act.Revision, applied)
 	case model.ReleaseLock:
 		return c.release(act.Revision, applied)
+	case model.WriteName, model.WriteImage, model.SetSlots: // no simulated rule depends on their effects
 	}
 	return nil
 }

@@ -141,8 +141,7 @@ func completeLaunch(p *know.Pass, m model.Member) model.Verdict {
 // instance that leaves a warm pool waits for the hook a second time, so the agent must complete the
 // hook again.
 func launchHookCompleted(p *know.Pass, h model.Hook) bool {
-	r := p.View.Outcomes[model.CompleteKey(h.Name)]
-	return r.Done() && r.Succeeded.After(p.Next.ReturnedSince)
+	return p.HookCompleted(h, p.Next.ReturnedSince)
 }
 
 // waitOrAbandon abandons the launch if this node has failed to join for Config.LaunchTimeout, so

@@ -24,6 +24,13 @@ func (p *Pass) Hook(t model.Transition) (model.Hook, bool) {
 	return h, err == nil
 }
 
+// HookCompleted reports whether this agent has completed a hook after the given time. An instance in
+// a warm pool waits for the same hook several times.
+func (p *Pass) HookCompleted(h model.Hook, after time.Time) bool {
+	r := p.View.Outcomes[model.CompleteKey(h.Name)]
+	return r.Done() && r.Succeeded.After(after)
+}
+
 // LifecycleStale is the maximum age of the target lifecycle state, which the agent reads every
 // second. For many decisions, it is also the maximum age of the group's data.
 const LifecycleStale = 30 * time.Second

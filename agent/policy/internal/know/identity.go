@@ -105,6 +105,9 @@ func (p *Pass) OnPort() (model.Identity, bool) {
 // EtcdRuns reports whether a process of etcd's unit runs.
 func (p *Pass) EtcdRuns() bool { return p.View.Unit.Known() && !p.View.Unit.Value.Down() }
 
+// EtcdStopped reports whether etcd's unit is known to be stopped, so that systemd does not start it.
+func (p *Pass) EtcdStopped() bool { return p.View.Unit.Known() && p.View.Unit.Value.Stopped() }
+
 // BelongsElsewhere reports whether a member is known to belong to another instance.
 func (p *Pass) BelongsElsewhere(m model.Member) bool {
 	id := p.List.Instance(m)

@@ -2,8 +2,6 @@ package leave
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -60,15 +58,13 @@ func (l *leaver) isStoppedAlone() bool {
 // etcd is stopped. Usually, the node has stopped etcd for the final backup. But if the group needs
 // instances again, or if this node has only just restarted, etcd must start again. New nodes can
 // then join. After the terminate hook is complete, etcd must stay stopped, because EC2 ends the
-// instance soon, and the final backup would lack new writes. If the agent has restarted since then,
-// only the instance's state shows that.
+// instance soon, and the final backup would lack new writes.
 func (l *leaver) stoppedAlone() model.Verdict {
-	state, _ := l.LifecycleState()
 	switch g := l.View.Group; {
-	case l.hookCompleted() || state == model.StateTerminatingProceed:
+	case l.hookIsOver():
 	case !know.IsFresh(l.Pass, model.SourceGroup, g, know.GroupFresh):
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
-	case !g.Value.Ends() || l.Now.Before(l.Next.ZeroSince.Add(l.Config.ZeroWait)):
+	case !l.GroupHasEnded():
 		return model.Verdict{Reason: model.StartingEtcd, Detail: l.Own.String() + " starts again, because it is the last voter", Action: model.StartEtcd{Initial: l.InitialMembers()}}
 	}
 	return l.endCluster()
@@ -87,12 +83,11 @@ func (l *leaver) withoutList() model.Verdict {
 	if end.IsZero() {
 		return ver
 	}
-	wait := max(l.Config.ZeroWait, time.Minute) // a single read can fail by chance
-	if end = model.LastOf(end, model.LastOf(l.View.Members.At, l.View.Started).Add(wait)); l.Now.Before(end) {
+	if end = model.LastOf(end, l.QuorumGoneAt()); l.Now.Before(end) {
 		ver.Recheck = end
 		return ver
 	}
-	stays, observe := l.stayingVoter()
+	stays, observe := l.StayingVoter()
 	if stays != "" {
 		ver.Detail = stays + " stays and possibly needs this member"
 		if observe != "" {
@@ -112,10 +107,17 @@ func (l *leaver) withoutList() model.Verdict {
 // neededAgain reports whether this node has stopped etcd to save its data, but the group needs
 // instances again. The member must then take part in the recovery of the quorum.
 func (l *leaver) neededAgain() bool {
+	if !l.Next.StoppedForBackup || l.hookIsOver() {
+		return false
+	}
+	return know.IsFresh(l.Pass, model.SourceGroup, l.View.Group, know.GroupFresh) && !l.GroupHasEnded()
+}
+
+// hookIsOver reports whether EC2 can end this instance now. If the agent has restarted since it
+// completed the hook, only the instance's state shows that.
+func (l *leaver) hookIsOver() bool {
 	state, _ := l.LifecycleState()
-	g := l.View.Group
-	return l.Next.StoppedForBackup && !l.hookCompleted() && state != model.StateTerminatingProceed && know.IsFresh(l.Pass, model.SourceGroup, g, know.GroupFresh) &&
-		(!g.Value.Ends() || l.Now.Before(l.Next.ZeroSince.Add(l.Config.ZeroWait)))
+	return l.hookCompleted() || state == model.StateTerminatingProceed
 }
 
 // SummarizeZero explains that etcd is down, and that this node's data ends with its instance.
@@ -126,60 +128,6 @@ func SummarizeZero(p *know.Pass, s *model.Summary) {
 		s.Cause = "the group was scaled to zero while etcd has no quorum, so this node uploads its data as a backup that may lack writes, and then ends"
 	}
 	s.Do = "To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster"
-}
-
-// stayingVoter returns the instance of a voter that possibly remains after the group was scaled to
-// zero or deleted, or "" if there is none. toObserve lists the instances that the agent must
-// observe in EC2, because the group does not show whether they are terminated.
-func (l *leaver) stayingVoter() (stays, toObserve string) {
-	var unlisted []string
-	for _, id := range l.voterInstances() {
-		g, listed := l.View.Group.Value.Find(id)
-		switch {
-		case id == l.View.Self.Instance, listed && g.State.Terminates(), l.IsTerminated(id):
-			continue
-		case !listed && id != "":
-			unlisted = append(unlisted, string(id))
-		}
-		if stays = string(id); stays == "" {
-			stays = "a member on an unknown instance"
-		}
-	}
-	if len(unlisted) > 0 {
-		// Include this node's own instance. If EC2 does not find it either, the request went to the wrong
-		// account or region.
-		unlisted = append(unlisted, string(l.View.Self.Instance))
-		slices.Sort(unlisted)
-	}
-	return stays, strings.Join(unlisted, ",")
-}
-
-// voterInstances returns the instances of the last known voters. If none are known, it returns the
-// instances of the proposed initial cluster. If there is no proposal either, it returns a single
-// empty id, which stands for an unknown instance. A node with a returned volume knows no member list,
-// so it uses the tags.
-func (l *leaver) voterInstances() []model.InstanceID {
-	r := l.Record()
-	if r.OffersData() && know.IsFresh(l.Pass, model.SourceTagged, l.View.Tagged, know.GroupFresh) {
-		return l.MayHaveData(nil)
-	}
-	voters := l.View.Record.Voters // also if the volume is another instance's
-	if l.View.Members.Ever() {
-		voters = model.VotersOf(l.List)
-	}
-	var ids []model.InstanceID
-	for _, v := range voters {
-		ids = append(ids, v.Instance)
-	}
-	if len(ids) == 0 && r.Proposal != nil {
-		for _, m := range r.Proposal.Members {
-			ids = append(ids, m.Instance)
-		}
-	}
-	if len(ids) == 0 {
-		return []model.InstanceID{""}
-	}
-	return ids
 }
 
 // rescueTasks returns the task that uploads this node's data before its instance ends, for a node

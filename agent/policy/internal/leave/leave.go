@@ -107,8 +107,7 @@ func (l *leaver) needsHeartbeat() bool { return l.open && !l.hookCompleted() }
 // termination. If the agent completed the hook earlier, when the instance returned to a warm pool,
 // that does not count.
 func (l *leaver) hookCompleted() bool {
-	r := l.View.Outcomes[model.CompleteKey(l.hook.Name)]
-	return r.Done() && r.Succeeded.After(l.notice.Since)
+	return l.HookCompleted(l.hook, l.notice.Since)
 }
 
 // findMembership finds out whether this node still has a member in the cluster. The member is gone

@@ -267,8 +267,7 @@ func (l *leaver) poolHook() (model.Hook, bool) {
 	if l.hooked && !(l.hookCompleted() && l.View.Group.At.After(l.View.Outcomes[model.CompleteKey(l.hook.Name)].Succeeded)) {
 		return model.Hook{}, false
 	}
-	r := l.View.Outcomes[model.CompleteKey(h.Name)]
-	return h, !(r.Done() && r.Succeeded.After(l.notice.Since))
+	return h, !l.HookCompleted(h, l.notice.Since)
 }
 
 // cannotRemove returns why this node's member must not be removed now. Either the other voters

@@ -1,0 +1,288 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
+	"github.com/quorumd/quorumd/agent/policy/internal/election"
+	"github.com/quorumd/quorumd/agent/policy/internal/fence"
+	"github.com/quorumd/quorumd/agent/policy/internal/join"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
+)
+
+// This file decides when a voter may stop. Each function returns why it may not, or "" if it may.
+// A voter may stop only if the facts show one of these:
+//
+//   - It no longer votes: another member confirms its removal, or its cluster never began or has
+//     ended (stillVotes).
+//   - It is the last one that a group needs, and this group was scaled to zero or deleted
+//     (endsWithGroup).
+//   - This node holds the lock for this disruption, and has marked it as in progress (needsLock).
+//     During a NOSPACE alarm, a published turn replaces the lock of a defragmentation.
+//   - A majority of the agents publishes the plan to restart etcd (needsPlan).
+//   - The quorum is permanently lost, and all survivors have agreed to the recovery (needsRecovery).
+//   - A restore has replaced its cluster, or the agent has just started it by mistake (stopForbidden).
+//
+// A voter may be removed only if a healthy majority remains (removalForbidden).
+
+// protectVoter returns why the cluster cannot spare the vote that an action can cost.
+func protectVoter(p *know.Pass, a model.Action) string {
+	switch cost := a.VoteCost(); {
+	case cost == model.LeavesVotes:
+		return ""
+	case cost != model.CanCostVote:
+		return "the action does not declare whether it can cost a vote, which is a fault of quorumd"
+	case p.Config.Role == model.RoleWorker:
+		return p.WorkerVotes()
+	}
+	switch a := a.(type) {
+	case model.StopEtcd:
+		return stopForbidden(p, a)
+	case model.CompleteHook:
+		return completionForbidden(p, a)
+	case model.RemoveMember:
+		return removalForbidden(p, a)
+	case model.RestartEtcd:
+		return needsAgreement(p, a)
+	case model.StartEtcd:
+		return startForbidden(p)
+	case model.Reboot:
+		return needsLock(p, anyLock)
+	case model.Defragment:
+		return defragForbidden(p, a)
+	case model.ArchiveData:
+		return dataInUse(p)
+	case model.BuildSuccessor, model.ClaimData, model.RecordCluster:
+		return needsRecovery(p)
+	case model.ReplaceTag:
+		return replacementForbidden(p, a)
+	}
+	return "no rule says when this action may cost a vote, which is a fault of quorumd"
+}
+
+// stopForbidden returns why etcd must not be stopped now.
+func stopForbidden(p *know.Pass, a model.StopEtcd) string {
+	switch {
+	case a.Pause && p.CannotStartAgain() != "":
+		return p.CannotStartAgain()
+	case a.Pause:
+		return needsPlan(p, election.OwnAttempt(p))
+	case join.MayStopWrongEtcd(p), p.IsFencedOff(p.ID.Cluster):
+		return ""
+	case p.Record().Recovery.UnderWay():
+		return "" // the agent starts a recovery only after a proof that the quorum is permanently lost
+	}
+	return stillVotes(p)
+}
+
+// completionForbidden returns why a hook must stay open. After each hook, AWS can stop the machine,
+// unless the hook lets a launch continue.
+func completionForbidden(p *know.Pass, a model.CompleteHook) string {
+	state, _ := p.LifecycleState()
+	if a.Result != model.Abandon && model.OpenTransition(state) == model.TransitionLaunching {
+		return ""
+	}
+	return stillVotes(p)
+}
+
+// removalForbidden returns why a member must not be removed. The removal of a learner fails if that
+// member has become a voter.
+func removalForbidden(p *know.Pass, a model.RemoveMember) string {
+	if a.Learner || p.MayRemove(a.Member) {
+		return ""
+	}
+	return fmt.Sprintf("no healthy majority is known to remain without member %s", a.Member)
+}
+
+// replacementForbidden returns why the group's tag must not name another cluster. After that change,
+// no member of the old cluster starts again.
+func replacementForbidden(p *know.Pass, a model.ReplaceTag) string {
+	switch {
+	case !p.Record().Recovery.UnderWay() && recovery.ClusterMayExist(p).Reason == "":
+		return "" // no node of the group has a member, so a node without data follows the chain of clusters
+	case recovery.HasReturnedData(p) && a.New == p.View.Data.Value.Cluster:
+		return "" // the backup store shows that this cluster is the newest one
+	case fence.IsWrongTag(p, a.Old), recovery.SuccessorOn(p) != "":
+		return "" // the old cluster was already replaced, or is another group's
+	}
+	return needsRecovery(p)
+}
+
+// defragForbidden returns why this node's member must not be defragmented now, or "" if it can be
+// defragmented.
+func defragForbidden(p *know.Pass, a model.Defragment) string {
+	if why := defrag.NoRoom(p); why != "" {
+		return why
+	}
+	if a.Offline {
+		return cmp.Or(needsLock(p, model.LockForDefrag), p.CannotStartAgain(), needsOtherVoters(p))
+	}
+	if p.NoSpace() {
+		return defrag.TurnBlocker(p) // no node can acquire the lock now
+	}
+	return needsLock(p, model.LockForDefrag)
+}
+
+// needsOtherVoters returns why the cluster cannot spare this node's voter for a while. It returns ""
+// if all other voters are healthy, and are a quorum.
+func needsOtherVoters(p *know.Pass) string {
+	total, others := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != p.Own })
+	if !p.ListIsFresh() || others < total-1 || others < model.Quorum(total) {
+		return fmt.Sprintf("%d other voters are known to be healthy, in a cluster of %d", others, total)
+	}
+	return ""
+}
+
+// startForbidden returns why etcd must not be started now, or "" if it can be started.
+func startForbidden(p *know.Pass) string {
+	r := p.Record()
+	if p.Unmounted() {
+		return p.NotMounted()
+	}
+	if p.WrongStart() != nil {
+		return p.WrongStartText()
+	}
+	if r.Recovery.UnderWay() && r.Cluster == r.Recovery.Lost {
+		return fmt.Sprintf("this node's data is of cluster %s, which is being replaced by a new cluster", r.Cluster)
+	}
+	if p.GroupHasNewCluster() {
+		return fmt.Sprintf("this node's data is of cluster %s, and the group now has cluster %s: to join cluster %[2]s, run: quorumd restore --join", r.Cluster, p.List.Cluster)
+	}
+	u := p.View.Unit
+	if isDownOrStopping := u.Value.Down() || u.Value.Active == "deactivating"; !u.Known() || !isDownOrStopping {
+		return "etcd runs already, and this action would restart it"
+	}
+	return ""
+}
+
+// needsAgreement returns why etcd must not be restarted now, or "" if it can be restarted. To
+// restart only its own unresponsive member, this node needs the lock. For any other restart, a
+// majority must publish the restart plan.
+func needsAgreement(p *know.Pass, a model.RestartEtcd) string {
+	if why := p.CannotStartAgain(); why != "" {
+		return why
+	}
+	if a.Plan == election.SingleRestart {
+		if _, rebooted := election.SlotAfterReboot(p); rebooted {
+			return ""
+		}
+		return needsLock(p, model.LockForRestart)
+	}
+	e := election.OwnAttempt(p)
+	if e != nil && e.Plan.ID() != a.Plan {
+		e = nil
+	}
+	return needsPlan(p, e)
+}
+
+// stillVotes returns why this node's member is possibly a voter that a cluster still needs.
+func stillVotes(p *know.Pass) string {
+	if p.MemberUnclear != "" {
+		return p.MemberUnclear
+	}
+	if hasNoVote(p) || endsWithGroup(p) {
+		return ""
+	}
+	return fmt.Sprintf("no other member confirms that %s was removed", p.ID)
+}
+
+// hasNoVote reports whether this node certainly has no vote in a cluster that can serve.
+func hasNoVote(p *know.Pass) bool {
+	return p.Own == 0 || p.WasRemoved(p.ID) || p.NeverFounded() || p.ClusterEnded()
+}
+
+// endsWithGroup reports whether this node's voter ends with a group that was scaled to zero or
+// deleted. Such a voter cannot be removed: it is the only one, or the quorum is gone.
+func endsWithGroup(p *know.Pass) bool {
+	if _, terminating := p.InstanceTerminating(); !terminating || !noOtherVoterNeedsIt(p) {
+		return false
+	}
+	if hasLeftStopped(p) {
+		return true
+	}
+	return p.GroupHasEnded() && know.IsFresh(p, model.SourceGroup, p.View.Group, know.GroupFresh)
+}
+
+// noOtherVoterNeedsIt reports whether this node's member is the only voter, or the quorum is gone and
+// all other voters end, too. While there is a quorum, each voter but the last must be removed.
+func noOtherVoterNeedsIt(p *know.Pass) bool {
+	if voters := p.LastVoters(); len(voters) == 1 && voters[0].Member == p.Own {
+		return true
+	}
+	if p.Now.Before(p.QuorumGoneAt()) {
+		return false
+	}
+	stays, _ := p.StayingVoter()
+	return stays == ""
+}
+
+// hasLeftStopped reports whether this node has stopped etcd and completed its terminate hook. An
+// instance that returns to a warm pool then waits for another hook, even if the group has grown again.
+func hasLeftStopped(p *know.Pass) bool {
+	hook, _ := p.Hook(model.TransitionTerminating)
+	notice := cmp.Or(p.Record().Terminating, p.Next.UnsavedNotice)
+	return notice != nil && p.HookCompleted(hook, notice.Since) && p.EtcdStopped()
+}
+
+// dataInUse returns why the data directory must not be archived, for example because it possibly
+// belongs to a voter. It returns "" if the directory can be archived.
+func dataInUse(p *know.Pass) string {
+	d := p.View.Data
+	id := model.Identity{Member: d.Value.Member, Cluster: d.Value.Cluster}
+	m, listed := p.List.Find(id.Member)
+	copied := p.IsCopy() || listed && p.BelongsElsewhere(m)
+	switch {
+	case !d.Known() && !verify.GivesUpFiles(p):
+		return "the data directory cannot be read"
+	case !p.EtcdStopped():
+		return "etcd is not stopped"
+	case p.Unmounted():
+		return p.NotMounted()
+	case verify.GivesUpFiles(p), recovery.ClusterReplaced(p), recovery.NewDataUnneeded(p):
+		return ""
+	}
+	if why := witness.AttachedHere(p); why != "" {
+		return why
+	}
+	if !d.Value.Empty && !copied && !p.WasRemoved(id) {
+		return fmt.Sprintf("no other member confirms that %s was removed", id)
+	}
+	return ""
+}
+
+// needsRecovery returns why this node must not replace its cluster with a new cluster now. It
+// returns "" if the node can replace the cluster.
+func needsRecovery(p *know.Pass) string {
+	if !p.Record().Recovery.UnderWay() || !p.EtcdStopped() {
+		return "etcd still runs, or there is no proof that the quorum is permanently lost"
+	}
+	return ""
+}
+
+// needsPlan returns why etcd must not be restarted for the plan e now, or "" if it can be
+// restarted. This node must have begun its part in the plan, and a majority must publish the plan.
+func needsPlan(p *know.Pass, e *model.RestartAttempt) string {
+	if !e.Open() || e.Step != model.StepInProgress || !election.MajorityPublishes(p, &e.Plan) {
+		return "no majority agrees to restart etcd"
+	}
+	return ""
+}
+
+// anyLock stands for a slot of the lock with any reason.
+const anyLock model.LockReason = ""
+
+// needsLock returns why this node must not begin a disruption now. The node must hold the lock for
+// the reason r, and must have marked it as in progress.
+func needsLock(p *know.Pass, r model.LockReason) string {
+	h, held := p.OwnLock()
+	isForThis := r == anyLock || h.Reason == r
+	if !held || !isForThis || h.Phase != model.InProgress {
+		return "this node does not hold the lock for this action, or has not marked the lock as in progress"
+	}
+	return ""
+}
