@@ -27,7 +27,7 @@ var jsonPackages = []string{"agent/backup", "agent/control", "agent/doctor", "ag
 func (b build) eachSource(t *testing.T, f func(pkg, text string)) {
 	t.Helper()
 	tree := os.DirFS(b.source)
-	for _, pattern := range []string{"agent/*.go", "agent/*/*.go", "cmd/quorumd/*.go", "internal/*/*.go"} {
+	for _, pattern := range []string{"agent/*.go", "agent/*/*.go", "cmd/quorumd/*.go", "cmd/quorumd/internal/*/*.go", "internal/*/*.go"} {
 		for _, file := range must(fs.Glob(tree, pattern))(t) {
 			if !strings.HasSuffix(file, "_test.go") {
 				f(path.Dir(file), string(must(fs.ReadFile(tree, file))(t)))
@@ -50,7 +50,7 @@ func (b build) addSource(t *testing.T, o offers) {
 				o.add("declared route", pkg, m[1]+m[2])
 			}
 		}
-		if pkg == "agent/assemble" { // commands print the types of this package
+		if pkg == "agent/assemble" || strings.HasPrefix(pkg, "cmd/quorumd/") { // commands write the types of these packages
 			pkg = "cmd/quorumd"
 		}
 		if slices.Contains(jsonPackages, pkg) {

@@ -1,4 +1,4 @@
-package main
+package deployment
 
 import (
 	"cmp"
@@ -38,7 +38,7 @@ func openAccount(ctx context.Context, region string) (account, error) {
 	sdk, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithRegion(region), awsconfig.WithAppID("quorumd"),
 		awsconfig.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(time.Minute)))
 	if err != nil {
-		return account{}, usageError{fmt.Errorf("load the AWS configuration: %w", err)}
+		return account{}, UsageError{fmt.Errorf("load the AWS configuration: %w", err)}
 	}
 	if sdk.Region == "" {
 		return account{}, mistake("no region is set: add --region, or set AWS_REGION")
@@ -49,8 +49,6 @@ func openAccount(ctx context.Context, region string) (account, error) {
 	}
 	return account{aws.ToString(caller.Account), sdk.Region, ec2.NewFromConfig(sdk), autoscaling.NewFromConfig(sdk), route53.NewFromConfig(sdk)}, nil
 }
-
-func mistake(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 // readError explains a failed request for the value of a flag. If AWS does not know the value, the
 // error is a mistake of the operator.

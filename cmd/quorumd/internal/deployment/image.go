@@ -1,4 +1,4 @@
-package main
+package deployment
 
 import (
 	"cmp"
@@ -38,7 +38,7 @@ func (a account) chooseImage(ctx context.Context, d *cloudconfig.Deployment, b a
 	}
 	d.Image, d.Architecture, d.DiskDevice = aws.ToString(image.ImageId), string(image.Architecture), aws.ToString(image.RootDeviceName)
 	if err := checkImage(*d, image, b); err != nil {
-		return usageError{err}
+		return UsageError{err}
 	}
 	return nil
 }
@@ -60,7 +60,7 @@ func (a account) findImage(ctx context.Context, d cloudconfig.Deployment, b agen
 			return none, err
 		}
 		if err := b.checkRunsOn(architecture, "the instance type "+d.InstanceType); err != nil {
-			return none, usageError{err}
+			return none, UsageError{err}
 		}
 	}
 	p := publishers[d.System]

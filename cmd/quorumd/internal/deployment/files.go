@@ -1,4 +1,4 @@
-package main
+package deployment
 
 import (
 	"crypto/sha256"
@@ -83,7 +83,7 @@ func (b agentBinary) checkRunsOn(architecture, what string) error {
 func deploymentFiles(d cloudconfig.Deployment, configuration []byte, source string, b agentBinary) ([]cloudconfig.File, error) {
 	templates, err := d.Files(configuration, source)
 	if errors.As(err, new(cloudconfig.Error)) {
-		return nil, usageError{err}
+		return nil, UsageError{err}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("write the templates: %w", err)

@@ -1,0 +1,146 @@
+// Package deployment does the work of quorumd init. It checks a deployment against the operator's
+// AWS account, and writes or updates its directory. Package cloudconfig renders the templates.
+package deployment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"github.com/quorumd/quorumd/agent/shell"
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
+)
+
+// Command has what init shares with the other commands. All fields must be set.
+type Command struct {
+	// Out gets the commands that deploy the directory.
+	Out io.Writer
+	// Say prints one line for the operator.
+	Say func(format string, args ...any)
+	// SayWarningsOf prints the warnings about a configuration.
+	SayWarningsOf func(file string, data []byte)
+	// OwnSum returns the SHA-256 of this binary.
+	OwnSum func() (string, error)
+}
+
+// UsageError is a mistake of the operator, which the same command would repeat.
+type UsageError struct{ err error }
+
+func (e UsageError) Error() string { return e.err.Error() }
+func (e UsageError) Unwrap() error { return e.err }
+
+func mistake(format string, args ...any) error { return UsageError{fmt.Errorf(format, args...)} }
+
+// Run writes a new directory, or updates one.
+func (c Command) Run(ctx context.Context, o Options) error {
+	if err := o.checkFlags(); err != nil {
+		return UsageError{err}
+	}
+	if o.Update {
+		return c.update(ctx, o)
+	}
+	return c.create(ctx, o)
+}
+
+// create writes a new directory. It reports each mistake that it can find without AWS before
+// it sends a request.
+func (c Command) create(ctx context.Context, o Options) error {
+	d := o.Given
+	if !o.has("session-manager") {
+		d.SessionManager = d.System == cloudconfig.SystemFlatcar
+	}
+	var b agentBinary
+	if d.BinaryURL == "" {
+		var err error
+		if b, err = readAgentBinary(o.Binary); err != nil {
+			return UsageError{err}
+		}
+		d.BinarySHA256 = b.sum
+	}
+	if err := errors.Join(d.Check(), checkNewDirectory(o.Dir)); err != nil {
+		return UsageError{err}
+	}
+	acc, err := openAccount(ctx, d.Region)
+	if err != nil {
+		return err
+	}
+	if err := acc.complete(ctx, &d, b); err != nil {
+		return err
+	}
+	d.PinEtcd()
+	configuration := d.Config()
+	files, err := deploymentFiles(d, configuration, cloudconfig.ConfigFile, b)
+	if err != nil {
+		return err
+	}
+	if err := createDirectory(o.Dir, append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: configuration})); err != nil {
+		return err
+	}
+	return c.sayNextSteps(d, o.Dir)
+}
+
+// update writes the templates of an existing directory again. It keeps quorumd.yaml.
+func (c Command) update(ctx context.Context, o Options) error {
+	saved, configuration, err := readDirectory(o.Dir)
+	if err != nil {
+		return UsageError{err}
+	}
+	d, err := o.applyTo(saved)
+	if err != nil {
+		return UsageError{err}
+	}
+	b, err := o.updatedBinary(&d)
+	if err == nil {
+		err = d.Check()
+	}
+	if err != nil {
+		return UsageError{err}
+	}
+	warning, err := d.CheckEtcdAfter(saved)
+	if err != nil {
+		return UsageError{err}
+	}
+	source := filepath.Join(o.Dir, cloudconfig.ConfigFile)
+	c.SayWarningsOf(source, configuration)
+	files, err := deploymentFiles(d, configuration, source, b)
+	if err != nil {
+		return err
+	}
+	if d.InstanceType != saved.InstanceType || d.KeyPair != saved.KeyPair {
+		acc, err := openAccount(ctx, d.Region)
+		if err != nil {
+			return err
+		}
+		if err := acc.checkInstances(ctx, d); err != nil {
+			return err
+		}
+	}
+	if err := replaceFiles(o.Dir, files); err != nil {
+		return err
+	}
+	if warning != "" {
+		c.Say("%s", warning)
+	}
+	if own, err := c.OwnSum(); err == nil && own != d.BinarySHA256 && d.BinarySHA256 == saved.BinarySHA256 {
+		c.Say("The instances keep their binary, which differs from this one. To upgrade them, add --binary FILE.")
+	}
+	return c.sayNextSteps(d, o.Dir)
+}
+
+// sayNextSteps describes the deployment, and prints the commands that deploy it.
+func (c Command) sayNextSteps(d cloudconfig.Deployment, dir string) error {
+	c.Say("Wrote %s: %d members on %s with %s, in account %s and region %s.", dir, d.Size, d.InstanceType, d.System, d.Account, d.Region)
+	c.Say("Clients connect to %s with TLS. The backups go to the bucket %s.", d.DNSName, d.Bucket())
+	c.Say("To deploy it, you need the AWS CLI. Run:")
+	if !filepath.IsAbs(dir) {
+		dir = "./" + dir // otherwise a name that begins with a hyphen would be a flag
+	}
+	steps := shell.Quote(dir + "/" + cloudconfig.DeployScript)
+	if d.Format == cloudconfig.Terraform {
+		steps = fmt.Sprintf("terraform -chdir=%[1]s init\nterraform -chdir=%[1]s apply", shell.Quote(dir))
+	}
+	_, err := fmt.Fprintln(c.Out, steps)
+	return err
+}
