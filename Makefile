@@ -211,7 +211,8 @@ emulator-check:
 terraform-check: build
 	test/terraform/check.sh -v $(only)
 
-# Writes the generated parts of the pages in docs. make test fails if one of them is out of date.
+# Writes the generated parts of the pages in docs, and the constants of the reasons. make test fails
+# if one of them is out of date.
 docs:
 	$(GO) test -count=1 -vet=off ./agent/config ./agent/assemble ./agent/explain ./test/reference -run '^TestReference' -update-docs
 

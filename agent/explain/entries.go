@@ -2,6 +2,9 @@ package explain
 
 // entries has all descriptions, sorted by topic. The values are the name, the topic, the meaning,
 // and what an operator should do.
+//
+// This table also declares the reasons. After you add one, run make docs, which writes its constant to
+// package model.
 var entries = []Entry{
 	{"Refreshing", General, "The agent has just finished an action. Before its next action, it reads everything again that the finished action has possibly changed.", ""},
 	{"BackOff", General, "An action failed. The agent repeats it after a pause.", "Read the error. `quorumd status` shows the error after the word `failing`, and the agent's journal shows it after `action failed`."},

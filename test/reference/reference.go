@@ -30,6 +30,25 @@ func Check(t *testing.T, path, want string) {
 	}
 }
 
+// CheckFile is like [Check], for a file that is generated as a whole.
+func CheckFile(t *testing.T, path, want string) {
+	t.Helper()
+	if err := compareFile(path, want, *update); err != nil {
+		t.Error(err)
+	}
+}
+
+func compareFile(path, want string, write bool) error {
+	if write {
+		return os.WriteFile(path, []byte(want), 0o644)
+	}
+	have, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return differs(path, string(have), want)
+}
+
 func compare(path, want string, write bool) error {
 	page, err := os.ReadFile(path)
 	if err != nil {
@@ -44,6 +63,10 @@ func compare(path, want string, write bool) error {
 	if write {
 		return os.WriteFile(path, []byte(head+begin+want+end+tail), 0o644)
 	}
+	return differs(path, have, want)
+}
+
+func differs(path, have, want string) error {
 	if diff := cmp.Diff(have, want); diff != "" {
 		return fmt.Errorf("%s (-) differs from the code (+): run make docs\n%s", path, diff)
 	}

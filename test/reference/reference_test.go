@@ -27,3 +27,16 @@ func TestOutdatedPage(t *testing.T) {
 		t.Errorf("the updated page gives the error %v, want none", err)
 	}
 }
+
+func TestOutdatedFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "generated.go")
+	if err := compareFile(path, "old\n", true); err != nil {
+		t.Fatal(err)
+	}
+	if err := compareFile(path, "old\n", false); err != nil {
+		t.Errorf("a current file gives the error %v, want none", err)
+	}
+	if err := compareFile(path, "new\n", false); err == nil || !strings.Contains(err.Error(), "run make docs") {
+		t.Errorf("an outdated file gives the error %v, want the advice to run make docs", err)
+	}
+}
