@@ -35,7 +35,7 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	b := &member.Backups{Store: store, Client: p.client, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
 	b.Findings = n.findings
 	all.Backups, all.ReviewBackups = b, b.Review
-	if b.Keep = backup.Retention(c.Keep); b.Keep.On() {
+	if b.Keep = c.Keep; b.Keep.On() {
 		all.PruneBackups = b.Prune
 	}
 	n.backups.Store(b)

@@ -78,7 +78,7 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 		plan = append(plan, remains(files[id], lastStored(files[cluster], now).Add(-leftoverAge))...)
 	}
 	slices.SortStableFunc(plan, func(a, b *Entry) int { return cmp.Or(b.Time.Compare(a.Time), strings.Compare(b.Name, a.Name)) })
-	r.choose(plan)
+	retain(r, plan)
 	s.described.keepOnly(plan)
 	return plan, nil
 }

@@ -4,21 +4,12 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Retention tells which regular backups stay in a store. A backup stays if any field keeps it. The
-// zero value keeps all backups.
-type Retention struct {
-	// Last is how many of the newest backups stay.
-	Last int
-	// Hourly, Daily and Weekly are the numbers of hours, days and weeks whose last backup stays. Only
-	// periods with a backup count, so neither a long outage nor a jump of a clock empties the store.
-	// Days and weeks begin at midnight UTC, and weeks on Monday.
-	Hourly, Daily, Weekly int
-}
-
-// On reports whether old backups are deleted.
-func (r Retention) On() bool { return r != Retention{} }
+// Retention tells which regular backups stay in a store.
+type Retention = model.Retention
 
 // minLast is the lowest value of Retention.Last that takes effect. A restore that has just chosen
 // the newest backup then has at least one interval to download it.
@@ -94,9 +85,9 @@ func correctTimes(backups []*Entry) {
 	}
 }
 
-// choose adds the reasons of the retention to the backups that stay. The backups must be sorted, the
+// retain adds the reasons of the retention to the backups that stay. The backups must be sorted, the
 // newest first. A marked backup never takes the place of a good one.
-func (r Retention) choose(backups []*Entry) {
+func retain(r Retention, backups []*Entry) {
 	periods := []struct {
 		why    Keep
 		length time.Duration

@@ -210,10 +210,7 @@ type Backup struct {
 
 // Retention is how many of the newest snapshots stay, and for how many hours, days and weeks the last
 // one stays.
-type Retention struct{ Last, Hourly, Daily, Weekly int }
-
-// On reports whether the agents delete old snapshots.
-func (r Retention) On() bool { return r != Retention{} }
+type Retention = model.Retention
 
 // Listen contains the agent's addresses.
 type Listen struct {

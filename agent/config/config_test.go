@@ -155,7 +155,7 @@ func fullConfig() Config {
 		Defrag:        Defrag{Online: true, FreePercent: 40, MinFreeMiB: 100, Windows: []Window{{Days: week, Start: 150 * time.Minute, Length: 90 * time.Minute, TimeZone: "UTC"}}},
 		ForceElection: model.ForceElectionConfig{After: time.Minute, Pause: 7 * time.Second, Cooldown: 20 * time.Minute, MaxAttempts: 5},
 		Recover:       Recover{Survivors: "off", Snapshot: "newest"},
-		Backup:        Backup{URL: "s3://my.bucket/etcd/prod", Every: time.Hour, Compress: true, Rate: 50 << 20, Keep: Retention{8, 24, 14, 52}, KMSKey: "alias/etcd", VirtualHosts: true},
+		Backup:        Backup{URL: "s3://my.bucket/etcd/prod", Every: time.Hour, Compress: true, Rate: 50 << 20, Keep: Retention{Last: 8, Hourly: 24, Daily: 14, Weekly: 52}, KMSKey: "alias/etcd", VirtualHosts: true},
 		Listen:        Listen{Agents: "10.0.0.1:12382", Metrics: "127.0.0.1:19382", FleetLock: "127.0.0.2:12383", FleetLockUsers: []string{"root", "zincati", "981"}, Control: "/tmp/q.sock"},
 		StateDir:      "/data/quorumd",
 		Systemd:       Systemd{SystemDir: "/a", RuntimeDir: "/b", BootIDFile: "/c", MachineIDFile: "/d", DMIDir: "/e"},

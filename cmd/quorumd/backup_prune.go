@@ -56,7 +56,7 @@ snapshot, or a snapshot whose description it cannot read.`,
 func (a *app) prune(ctx context.Context, f pruneFlags) error {
 	keep := f.keep
 	if !keep.On() {
-		keep = backup.Retention(a.runningConfig().Backup.Keep)
+		keep = a.runningConfig().Backup.Keep
 	}
 	switch {
 	case min(keep.Last, keep.Hourly, keep.Daily, keep.Weekly) < 0:
