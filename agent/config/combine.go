@@ -65,8 +65,8 @@ func (l *loader) checkPorts(c Config) {
 		{"etcd.peer_port", c.Etcd.PeerPort},
 		{"etcd.metrics_port", c.Etcd.MetricsPort},
 		{"listen.agents", c.Listen.AgentPort()},
-		{"listen.metrics", Listen{Agents: c.Listen.Metrics}.AgentPort()},
-		{"listen.fleetlock", Listen{Agents: c.Listen.FleetLock}.AgentPort()},
+		{"listen.metrics", portOf(c.Listen.Metrics)},
+		{"listen.fleetlock", portOf(c.Listen.FleetLock)},
 	}
 	for i, a := range uses {
 		for _, b := range uses[:i] {

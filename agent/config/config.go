@@ -231,8 +231,11 @@ type Listen struct {
 
 // AgentPort returns the port of Listen.Agents, or 0 if the configuration is invalid. Agents use
 // this port to connect to each other, so it must be the same on all nodes.
-func (l Listen) AgentPort() int {
-	_, port, err := net.SplitHostPort(l.Agents)
+func (l Listen) AgentPort() int { return portOf(l.Agents) }
+
+// portOf returns the port of a host:port, or 0 if the address is empty or invalid.
+func portOf(address string) int {
+	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return 0
 	}
