@@ -49,7 +49,7 @@ type Reboot struct {
 }
 
 // defaultReboot returns the defaults of the section reboot. The parameter p has the defaults that
-// package policy defines.
+// package model defines.
 func defaultReboot(p model.RebootConfig) Reboot {
 	return Reboot{
 		Strategy:           string(p.Strategy),

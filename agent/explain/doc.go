@@ -1,4 +1,4 @@
-// Package explain describes each reason and each warning of package policy to operators, and what
+// Package explain describes each reason and each warning of package model to operators, and what
 // to do about it. `quorumd explain` and the tables of docs/reasons.md use the same text.
 package explain
 

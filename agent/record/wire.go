@@ -96,7 +96,7 @@ type fileRecord struct {
 }
 
 // fileSoloRestarts, fileReboot, fileLastReboot, fileTermination and fileRecovery must have the same
-// fields as the corresponding types in package policy. encode and decode convert between these
+// fields as the corresponding types in package model. encode and decode convert between these
 // types, so the package does not compile if a field is missing here.
 
 type fileSoloRestarts struct {
