@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"strings"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/quorumd/quorumd/agent/etcd/internal/child"
 )
 
 // ChildCommand is the subcommand of quorumd that calls [Child].
@@ -27,17 +27,14 @@ const batchSize = 16 << 20
 // runChild fills the copy in a child process. bbolt maps the whole database into memory, cannot be
 // canceled, and ends the process if a page is damaged.
 func runChild(ctx context.Context, db, to *os.File) error {
-	// Do not use os.Executable, because an upgrade may have replaced that file.
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", ChildCommand)
+	cmd := child.Command(ctx, ChildCommand)
 	cmd.ExtraFiles = []*os.File{db, to}
-	var failure bytes.Buffer
-	cmd.Stderr = &failure
 	err := cmd.Run()
 	if err == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if first, _, _ := strings.Cut(strings.TrimSpace(failure.String()), "\n"); first != "" {
-		err = errors.New(strings.TrimPrefix(first, "quorumd: "))
+	if failure := cmd.Failure(); failure != "" {
+		err = errors.New(failure)
 	}
 	return fmt.Errorf("copy %s: %w", db.Name(), err)
 }

@@ -9,9 +9,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
+
+	"github.com/quorumd/quorumd/agent/etcd/internal/child"
 )
 
 // ChildCommand is the subcommand of quorumd that calls [Child].
@@ -25,16 +26,13 @@ func RunChild(ctx context.Context, j Job, report func(string)) error {
 	if err != nil {
 		return err
 	}
-	// Do not use os.Executable, because an upgrade may have replaced that file.
-	cmd := exec.CommandContext(ctx, "/proc/self/exe", ChildCommand)
+	cmd := child.Command(ctx, ChildCommand)
 	// Ctrl-C must reach only the caller, which then ends the child.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	// With the agent's low limit, the child's garbage collector would run all the time. GOGC keeps its
 	// memory near what it really needs.
 	cmd.Env = append(os.Environ(), "GOMEMLIMIT=off", "GOGC=25")
 	cmd.Stdin = bytes.NewReader(job)
-	var failure bytes.Buffer
-	cmd.Stderr = &failure
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -46,8 +44,8 @@ func RunChild(ctx context.Context, j Job, report func(string)) error {
 		report(lines.Text())
 	}
 	err = cmd.Wait()
-	if first, _, _ := strings.Cut(strings.TrimSpace(failure.String()), "\n"); err != nil && first != "" && ctx.Err() == nil {
-		return childError(strings.TrimPrefix(first, "quorumd: "))
+	if failure := cmd.Failure(); err != nil && failure != "" && ctx.Err() == nil {
+		return childError(failure)
 	}
 	if err != nil {
 		return fmt.Errorf("build new data for etcd: %w", errors.Join(ctx.Err(), err))
