@@ -53,9 +53,8 @@ func (j Job) expireTokens(ctx context.Context, from source, built datadir.Dirs) 
 	if !now.HasUsers && !old.HasUsers {
 		return nil
 	}
-	c, _ := Describe(ctx, from.path, true)
 	end, _ := LastEntry(j.Dirs)
-	return beginLogAt(built, firstIndex(max(c.Applied, old.Applied, end.Index), time.Now()))
+	return beginLogAt(built, firstIndex(max(from.applied, old.Applied, end.Index), time.Now()))
 }
 
 // beginLogAt moves the log that etcdutl has written to the given index, because etcdutl always begins

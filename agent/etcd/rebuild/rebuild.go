@@ -267,6 +267,7 @@ func (j Job) source(ctx context.Context) (s source, err error) {
 		}
 	}
 	c, err := Describe(ctx, s.path, true)
+	s.applied = c.Applied
 	switch {
 	case err != nil:
 	case Newer(c.Version, j.Etcd):

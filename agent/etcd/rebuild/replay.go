@@ -34,6 +34,8 @@ import (
 type source struct {
 	path string // of the database or the snapshot
 	tail *tail  // the log entries that the database lacks, or nil if there are none
+	// applied is the index of the last log entry that the file contains. Job.source sets it.
+	applied uint64
 }
 
 // readSource finds the database of a stopped member, and the log entries that it does not contain
