@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // compactionAttempts is how often awaitCompaction sends its request. A new leader can drop one, and the
@@ -17,12 +18,10 @@ func (a *Agent) awaitCompaction(ctx context.Context, task model.WatchCompaction)
 	began := a.now()
 	err := a.deps.Members.AwaitCompaction(ctx, task.ClientURL)
 	for n := 1; err != nil && n < compactionAttempts; n++ {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Second) {
 			return
-		case <-time.After(time.Second):
-			err = a.deps.Members.AwaitCompaction(ctx, task.ClientURL)
 		}
+		err = a.deps.Members.AwaitCompaction(ctx, task.ClientURL)
 	}
 	if ctx.Err() != nil {
 		return

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // observer polls one source at an interval. With the interval 0, it never polls, not even after a
@@ -113,10 +115,7 @@ func (o *observer) inRounds(every time.Duration) bool { return o.rounds != nil &
 func repeat(ctx context.Context, pause time.Duration, run func()) {
 	for ctx.Err() == nil {
 		run()
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		sleep.For(ctx, pause)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/core"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // tasks has the running tasks, each with a function that stops it. After a task is stopped, its
@@ -103,10 +104,8 @@ func (a *Agent) sendHeartbeats(ctx context.Context, task model.Heartbeat) {
 		if r.Failures == 1 {
 			a.log.Warn("heartbeat not acknowledged", "hook", task.Hook, "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, core.HeartbeatPause(task, r)) {
 			return
-		case <-time.After(core.HeartbeatPause(task, r)):
 		}
 	}
 }
@@ -130,9 +129,6 @@ func (a *Agent) keepQueued(ctx context.Context, task model.KeepQueued) {
 		if failures == 1 && err != nil {
 			a.log.Warn("cannot keep the position in the lock's queue", "error", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(min(5*time.Second, time.Duration(failures)*500*time.Millisecond)):
-		}
+		sleep.For(ctx, min(5*time.Second, time.Duration(failures)*500*time.Millisecond))
 	}
 }

@@ -7,13 +7,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/ssm"
 	ssmtypes "github.com/aws/aws-sdk-go-v2/service/ssm/types"
+
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // releasePattern matches a release number in the name of an operating system or image, for example
@@ -83,10 +84,8 @@ func (p *Parameter) writeImage(ctx context.Context, id string) error {
 		if n == imageReads {
 			return fmt.Errorf("SSM has accepted image %s, but parameter %s still contains %s: if this error repeats, check that this account may use the image", id, p.name, stored)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, p.client.cfg.Backoff) {
 			return fmt.Errorf("read SSM parameter %s: %w", p.name, ctx.Err())
-		case <-time.After(p.client.cfg.Backoff):
 		}
 	}
 }

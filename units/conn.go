@@ -12,6 +12,8 @@ import (
 
 	sddbus "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
+
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // ErrClosed is returned by the methods of a closed Conn.
@@ -143,12 +145,8 @@ func (c *Conn) reconnect(connCtx context.Context) *session {
 			c.opts.Log.Info("reconnected to systemd", "attempts", attempt)
 			return s
 		}
-		timer := time.NewTimer(pause)
-		select {
-		case <-connCtx.Done():
-			timer.Stop()
+		if !sleep.For(connCtx, pause) {
 			return nil
-		case <-timer.C:
 		}
 		pause = min(2*pause, c.opts.RetryMax)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/sleep"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
 )
@@ -287,10 +288,8 @@ func await[T any](ctx context.Context, n *node, what string, read func(context.C
 				n.log.Warn("cannot notify the service manager", "error", err)
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 2*time.Second) {
 			return v, ctx.Err()
-		case <-time.After(2 * time.Second):
 		}
 	}
 }

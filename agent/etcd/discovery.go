@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 const (
@@ -81,10 +82,8 @@ func (d *Discovery) Run(ctx context.Context) error {
 		case <-d.need:
 		}
 		d.search(ctx)
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, findPause) {
 			return nil
-		case <-time.After(findPause):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // KeepQueued keeps an entry for this instance in the lock's queue until ctx ends. It calls onChange
@@ -45,10 +46,7 @@ func (c *Client) KeepQueued(ctx context.Context, task model.KeepQueued, onChange
 			c.cfg.Log.Warn("cannot keep this node's entry in the lock's queue", "reason", string(task.Reason), "error", rerr.Error())
 		}
 		err = rerr
-		select {
-		case <-ctx.Done():
-		case <-time.After(c.timing.retry):
-		}
+		sleep.For(ctx, c.timing.retry)
 	}
 	if cause := context.Cause(ctx); errors.Is(cause, model.ErrStillQueued) || l == mainQueue && errors.Is(cause, model.ErrAgentStopping) {
 		c.lease.keepEntry(l)

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // Backups uploads snapshots of this node's etcd.
@@ -237,12 +238,10 @@ func pace(ctx context.Context, began time.Time, sent, rate int64) error {
 	if early < 10*time.Millisecond {
 		return nil // do not wait after each small part
 	}
-	select {
-	case <-time.After(early):
-		return nil
-	case <-ctx.Done():
+	if !sleep.For(ctx, early) {
 		return context.Cause(ctx)
 	}
+	return nil
 }
 
 var (

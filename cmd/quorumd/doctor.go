@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // doctorTimeout limits one examination. Requests to AWS, and ports that do not respond, take the
@@ -84,10 +85,8 @@ func examineFor(ctx context.Context, wait time.Duration, examine func(context.Co
 		if err == nil && !waits || time.Until(end) < doctorPause {
 			return found, err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, doctorPause) {
 			return found, ctx.Err()
-		case <-time.After(doctorPause):
 		}
 	}
 }

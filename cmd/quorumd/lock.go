@@ -12,6 +12,7 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // pollAgainEvery is how often 'lock acquire --wait' repeats its request. The agent deletes this
@@ -92,10 +93,8 @@ func (a *app) acquire(ctx context.Context, c *control.Client, why string, wait t
 			printed = problem
 			a.ui.say("waiting: %s", clean(problem))
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, pollAgainEvery) {
 			return "", ctx.Err()
-		case <-time.After(pollAgainEvery):
 		}
 	}
 }

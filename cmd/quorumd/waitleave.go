@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 const (
@@ -82,10 +83,8 @@ func (a *app) waitLeave(ctx context.Context, read statusFunc) error {
 		case time.Since(responded) >= leaveNoResponse:
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, leavePoll) {
 			return leaveTimeout(ctx, printed)
-		case <-time.After(leavePoll):
 		}
 	}
 }

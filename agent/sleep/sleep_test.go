@@ -1,0 +1,24 @@
+package sleep
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
+		defer cancel()
+		for _, want := range []struct {
+			passed bool
+			took   time.Duration
+		}{{true, time.Minute}, {false, 30 * time.Second}, {false, 0}} {
+			began := time.Now()
+			if passed, took := For(ctx, time.Minute), time.Since(began); passed != want.passed || took != want.took {
+				t.Errorf("For returned %t after %s, want %t after %s", passed, took, want.passed, want.took)
+			}
+		}
+	})
+}
