@@ -61,7 +61,7 @@ func (r *Restore) identifyInstance(ctx context.Context, rec model.Record) error 
 	r.self.PeerURL, r.backups = rec.PeerURL(r.self), p.ForStore(backup.Options{KMSKey: r.cfg.Backup.KMSKey, AES256: r.cfg.Backup.AES256,
 		VirtualHosts: r.cfg.Backup.VirtualHosts})
 	if p.Static != nil {
-		return r.identifyListed(ctx, p.Static, rec)
+		return r.identifyStatic(ctx, p.Static, rec)
 	}
 	if r.group, err = r.aws.Group(ctx); err != nil {
 		return err

@@ -47,8 +47,8 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 		}
 		data.Cluster = rec.Cluster
 	}
-	if r.listed != nil {
-		return r.checkListedRejoin(ctx, data)
+	if r.onStatic() {
+		return r.checkStaticRejoin(ctx, data)
 	}
 	return r.checkReplaced(ctx, data)
 }
@@ -84,8 +84,8 @@ func (r *Restore) Rejoin(ctx context.Context, report func(string)) error {
 		return err
 	}
 	defer unlock()
-	if r.listed != nil {
-		if err := r.store.SaveFence(r.self.Instance, r.listed.fence); err != nil {
+	if r.onStatic() {
+		if err := r.store.SaveFence(r.self.Instance, r.nodeList.fence); err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,7 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.listed != nil {
+	if r.onStatic() {
 		return r.checkListedOthers(rec)
 	}
 	ids, unknown := r.group.Fleet(), 0

@@ -77,15 +77,15 @@ type Restore struct {
 	// missing certificate. It is nil if etcd is healthy.
 	Unchecked error
 
-	cfg    config.Config
-	open   OpenPlatform
-	conn   *units.Conn
-	unit   *member.Unit
-	store  record.Store
-	aws    *lifecycle.Client // nil if Managed is false, and on the platform static
-	listed *listedNodes      // nil unless Managed is true, and the platform is static
-	group  model.Group
-	self   model.Self
+	cfg      config.Config
+	open     OpenPlatform
+	conn     *units.Conn
+	unit     *member.Unit
+	store    record.Store
+	aws      *lifecycle.Client // nil if Managed is false, and on the platform static
+	nodeList *nodeList         // nil unless Managed is true, and the platform is static
+	group    model.Group
+	self     model.Self
 	// snapshot is nil for a node that joins.
 	snapshot *source.Snapshot
 	// backups are the options with which the agent opens the backup store.
@@ -105,6 +105,9 @@ func (r *Restore) Close() {
 	}
 	r.conn.Close()
 }
+
+// onStatic reports whether the agent manages this machine on the platform static.
+func (r *Restore) onStatic() bool { return r.nodeList != nil }
 
 func (r *Restore) client() (*etcd.Client, error) {
 	certs, err := r.certificates()

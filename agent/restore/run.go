@@ -80,7 +80,7 @@ func (r *Restore) prepareAgent(ctx context.Context, report func(string)) error {
 		return err
 	}
 	announce := r.tagCluster
-	if r.listed != nil {
+	if r.onStatic() {
 		announce = r.fenceCluster
 	}
 	if err := announce(ctx, cluster, report); err != nil {

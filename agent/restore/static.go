@@ -20,8 +20,8 @@ import (
 // This file has the steps that differ on the platform static. Nothing there proves that a machine is
 // gone, and each node has its own fence in place of the group's tag.
 
-// listedNodes is what a restore knows about the other nodes of the list.
-type listedNodes struct {
+// nodeList is what a restore knows about the other nodes of the list.
+type nodeList struct {
 	// nodes has the addresses of all nodes of the list.
 	nodes map[model.InstanceID]model.Instance
 	// reports has the reports of the agents that have responded.
@@ -30,8 +30,8 @@ type listedNodes struct {
 	fence model.Fence
 }
 
-// identifyListed reads the list, this node's fence, and the reports of the other agents.
-func (r *Restore) identifyListed(ctx context.Context, p *static.Platform, rec model.Record) (err error) {
+// identifyStatic reads the list, this node's fence, and the reports of the other agents.
+func (r *Restore) identifyStatic(ctx context.Context, p *static.Platform, rec model.Record) (err error) {
 	if r.group, err = p.Group(ctx); err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (r *Restore) identifyListed(ctx context.Context, p *static.Platform, rec mo
 		return err
 	}
 	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
-	r.listed = &listedNodes{nodes: nodes, reports: map[model.InstanceID]model.Peer{}}
+	r.nodeList = &nodeList{nodes: nodes, reports: map[model.InstanceID]model.Peer{}}
 	for id, n := range nodes {
 		r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(n.Address))
 		if id == r.self.Instance {
@@ -52,7 +52,7 @@ func (r *Restore) identifyListed(ctx context.Context, p *static.Platform, rec mo
 		}
 		once, cancel := context.WithTimeout(ctx, 3*time.Second)
 		if report, err := agents.Peer(once, n.Address); err == nil {
-			r.listed.reports[id] = report
+			r.nodeList.reports[id] = report
 		}
 		cancel()
 	}
@@ -63,8 +63,8 @@ func (r *Restore) identifyListed(ctx context.Context, p *static.Platform, rec mo
 // checkSameList returns an error if an agent has another list. This node could then overlook a node
 // with data, or take the cluster of other machines for its own.
 func (r *Restore) checkSameList() error {
-	for _, id := range slices.Sorted(maps.Keys(r.listed.reports)) {
-		if o := r.listed.reports[id]; o.Instance != id || o.ClusterName != r.cfg.Cluster || o.ListHash != "" && o.ListHash != r.group.ListHash {
+	for _, id := range slices.Sorted(maps.Keys(r.nodeList.reports)) {
+		if o := r.nodeList.reports[id]; o.Instance != id || o.ClusterName != r.cfg.Cluster || o.ListHash != "" && o.ListHash != r.group.ListHash {
 			return fmt.Errorf("the agent at the address of %s has another list of nodes or another cluster name than this node: "+
 				"make quorumd.yaml the same on all nodes, restart the agents that you change, and repeat this command", id)
 		}
@@ -76,16 +76,16 @@ func (r *Restore) checkSameList() error {
 // have known. None of them serves, see checkLost. The result is the newest one, or 0.
 func (r *Restore) planFence(rec model.Record) (newest model.ClusterID) {
 	fences := []model.Fence{r.group.Fence(), {Cluster: rec.Cluster}}
-	for _, id := range slices.Sorted(maps.Keys(r.listed.reports)) {
-		fences = append(fences, r.listed.reports[id].Fence)
+	for _, id := range slices.Sorted(maps.Keys(r.nodeList.reports)) {
+		fences = append(fences, r.nodeList.reports[id].Fence)
 	}
 	var older model.Fence
 	for _, f := range fences {
 		older = older.Replacing(f.Replaced...)
 	}
-	r.listed.fence = older
+	r.nodeList.fence = older
 	for _, f := range fences {
-		r.listed.fence = r.listed.fence.Replacing(f.Cluster)
+		r.nodeList.fence = r.nodeList.fence.Replacing(f.Cluster)
 		if newest == 0 && !older.HasReplaced(f.Cluster) {
 			newest = f.Cluster
 		}
@@ -101,7 +101,7 @@ func (r *Restore) planFence(rec model.Record) (newest model.ClusterID) {
 func (r *Restore) ownSource(ctx context.Context) model.ClusterID {
 	s, listed := r.snapshot, 0
 	for _, m := range s.Contents.Members {
-		if slices.ContainsFunc(m.PeerURLs, r.listed.hasHost) {
+		if slices.ContainsFunc(m.PeerURLs, r.nodeList.hasHost) {
 			listed++
 		}
 	}
@@ -120,7 +120,7 @@ func (r *Restore) ownSource(ctx context.Context) model.ClusterID {
 }
 
 // hasHost reports whether a URL has the address or the name of a node of the list.
-func (l *listedNodes) hasHost(rawURL string) bool {
+func (l *nodeList) hasHost(rawURL string) bool {
 	u, err := url.Parse(rawURL)
 	if err != nil {
 		return false
@@ -150,7 +150,7 @@ func (r *Restore) checkListedOthers(rec model.Record) error {
 	slices.Sort(ids)
 	var left []string
 	for _, id := range slices.Compact(ids) {
-		if o, responds := r.listed.reports[id]; id != "" && id != r.self.Instance && (!responds || o.HasData) {
+		if o, responds := r.nodeList.reports[id]; id != "" && id != r.self.Instance && (!responds || o.HasData) {
 			left = append(left, string(id))
 		}
 	}
@@ -169,7 +169,7 @@ func (r *Restore) fenceCluster(ctx context.Context, cluster model.ClusterID, rep
 		return err
 	}
 	lost := slices.DeleteFunc([]model.ClusterID{r.planFence(rec)}, func(c model.ClusterID) bool { return c == 0 || c == cluster })
-	f := &r.listed.fence
+	f := &r.nodeList.fence
 	*f = f.Replacing(r.ownSource(ctx))
 	f.Cluster, f.Replaced = cluster, slices.DeleteFunc(f.Replaced, func(c model.ClusterID) bool { return c == cluster }) // the command can be repeated
 	report("saving that this node belongs to cluster " + cluster.String())
@@ -194,7 +194,7 @@ func (r *Restore) fenceCluster(ctx context.Context, cluster model.ClusterID, rep
 // no restore has replaced, apart from the cluster of this node's data.
 func (r *Restore) chooseCluster(data model.Data, serves func(clientURL string) model.ClusterID) error {
 	all := model.Fence{Replaced: r.group.Replaced}
-	for _, o := range r.listed.reports {
+	for _, o := range r.nodeList.reports {
 		all = all.Replacing(o.Fence.Replaced...)
 	}
 	own := data.Cluster
@@ -202,7 +202,7 @@ func (r *Restore) chooseCluster(data model.Data, serves func(clientURL string) m
 		own = 0
 	}
 	var found []model.ClusterID
-	for _, o := range r.listed.reports {
+	for _, o := range r.nodeList.reports {
 		if c := o.Fence.Cluster; c != 0 && c != own && !all.HasReplaced(c) && !slices.Contains(found, c) && serves(o.ClientURL) == c {
 			found = append(found, c)
 		}
@@ -218,12 +218,12 @@ func (r *Restore) chooseCluster(data model.Data, serves func(clientURL string) m
 		return fmt.Errorf("cluster %s serves on this node, and no restore has replaced it: if cluster %s is the right one, run '%s' here, and repeat this command", own, found[0], r.stopCommand())
 	}
 	all.Cluster = found[0]
-	r.listed.fence = all
+	r.nodeList.fence = all
 	return nil
 }
 
-// checkListedRejoin calls chooseCluster with real requests to etcd.
-func (r *Restore) checkListedRejoin(ctx context.Context, data model.Data) error {
+// checkStaticRejoin calls chooseCluster with real requests to etcd.
+func (r *Restore) checkStaticRejoin(ctx context.Context, data model.Data) error {
 	client, err := r.client()
 	if err != nil {
 		return err

@@ -23,13 +23,13 @@ func fenceOf(c model.ClusterID, replaced ...model.ClusterID) model.Fence {
 // onListA returns a restore on the node a of the list a, b, c. Only the agents with a report respond.
 func onListA(t *testing.T, own model.Fence, reports ...model.Peer) *Restore {
 	r := &Restore{cfg: config.Default(), Managed: true, self: model.Self{Instance: "a", ClientURL: "a"}, store: record.Store{Dir: t.TempDir()},
-		group:  model.Group{ListHash: "abc", Instances: []model.GroupInstance{{ID: "a"}, {ID: "b"}, {ID: "c"}}},
-		listed: &listedNodes{reports: map[model.InstanceID]model.Peer{}}, snapshot: &source.Snapshot{}}
-	r.listed.nodes = map[model.InstanceID]model.Instance{"a": {Address: "10.0.0.1"}, "b": {Address: "10.0.0.2"}, "c": {Address: "fd00::3"}}
+		group:    model.Group{ListHash: "abc", Instances: []model.GroupInstance{{ID: "a"}, {ID: "b"}, {ID: "c"}}},
+		nodeList: &nodeList{reports: map[model.InstanceID]model.Peer{}}, snapshot: &source.Snapshot{}}
+	r.nodeList.nodes = map[model.InstanceID]model.Instance{"a": {Address: "10.0.0.1"}, "b": {Address: "10.0.0.2"}, "c": {Address: "fd00::3"}}
 	r.group.SetFence(own)
 	for _, o := range reports {
 		o.ClientURL = string(o.Instance)
-		r.listed.reports[o.Instance] = o
+		r.nodeList.reports[o.Instance] = o
 	}
 	return r
 }
@@ -140,7 +140,7 @@ func TestChooseCluster(t *testing.T) {
 		err := r.chooseCluster(model.Data{Cluster: c.own.Cluster, Empty: c.own.Cluster == 0}, func(url string) model.ClusterID { return c.serves[url] })
 		if err != nil {
 			wantError(t, name, err, c.want)
-		} else if got := fmt.Sprint(r.listed.fence); got != c.want {
+		} else if got := fmt.Sprint(r.nodeList.fence); got != c.want {
 			t.Errorf("%s: got the fence %s, want %s", name, got, c.want)
 		}
 	}
