@@ -9,28 +9,56 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/oldcluster"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
-// checkOthers returns an error if other instances can start the old cluster again. This is possible
-// if a majority of the old cluster's voters still have their data. The old cluster and the restored
-// cluster would then both accept writes. Only EC2's state "terminated" proves that an instance
-// never returns.
+// checkOthers returns an error if other machines can start the old cluster again. The package oldcluster
+// has the rule.
 func (r *Restore) checkOthers(ctx context.Context) error {
-	rec, err := r.store.Load()
+	e, err := r.evidence(ctx)
 	if err != nil {
 		return err
 	}
-	if r.onStatic() {
-		return r.checkListedOthers(rec)
+	if answer := oldcluster.Decide(e); !answer.MayBegin {
+		return r.refusal(answer.Left)
 	}
-	ids, unknown := r.group.Fleet(), 0
+	return nil
+}
+
+// evidence returns what this node knows about the other machines of the old cluster.
+func (r *Restore) evidence(ctx context.Context) (oldcluster.Evidence, error) {
+	if !r.Managed {
+		return oldcluster.WithoutAgent(r.otherMembers()), nil
+	}
+	rec, err := r.store.Load()
+	if err != nil {
+		return oldcluster.Evidence{}, err
+	}
+	node := oldcluster.Node{Name: r.self.Instance, Record: rec, Group: r.group}
+	if r.onStatic() {
+		return node.OnStatic(r.nodeList.reports), nil
+	}
+	instances, err := r.oldInstances(ctx, rec)
+	if err != nil {
+		return oldcluster.Evidence{}, err
+	}
+	certs, err := r.certificates()
+	if err != nil {
+		return oldcluster.Evidence{}, err
+	}
+	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
+	return node.OnAWS(instances, func(id model.InstanceID) bool { return !mayHaveData(ctx, agents, id, instances[id].Address) }), nil
+}
+
+// oldInstances reads the instances that have possibly had a member of the old cluster. The result lacks
+// the names that are no ids of instances.
+func (r *Restore) oldInstances(ctx context.Context, rec model.Record) (map[model.InstanceID]model.Instance, error) {
+	ids := r.group.Fleet()
 	for _, v := range rec.Voters {
-		if ids = append(ids, v.Instance); v.Instance == "" && v.Member != rec.Member {
-			unknown++ // no agent has found out on which instance this voter runs
-		}
+		ids = append(ids, v.Instance)
 	}
 	for _, m := range r.Contents.Members { // a new node has no saved voters
 		ids = append(ids, model.InstanceID(m.Name))
@@ -38,42 +66,42 @@ func (r *Restore) checkOthers(ctx context.Context) error {
 	if old, err := model.ParseID[model.ClusterID](r.group.ClusterTag); err == nil {
 		tagged, err := r.aws.Tagged(ctx, old)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		ids = slices.AppendSeq(ids, maps.Keys(tagged))
 	}
-	slices.Sort(ids)
-	instances, err := r.aws.Instances(ctx, ids)
-	if err != nil {
-		return err
-	}
-	certs, err := r.certificates()
-	if err != nil {
-		return err
-	}
-	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
-	var left []string
-	for _, id := range slices.Compact(ids) {
-		i, known := instances[id]
-		if _, listed := r.group.Find(id); !listed && r.group.IsOther(i.Group) {
-			continue // the snapshot or the group's tag is a copy, and that group keeps its own cluster
-		}
-		// The group's tag lists the voters in other regions and accounts, which EC2 does not know here.
-		gone := i.State == model.InstanceTerminated || i.State == model.InstanceNotFound && !slices.Contains(r.group.Fleet(), id)
-		if known && id != r.self.Instance && !gone && mayHaveData(ctx, agents, id, i.Address) {
-			left = append(left, string(id))
-		}
-	}
-	if len(left)+unknown < max(1, model.Quorum(len(rec.Voters))) {
-		return nil
-	}
-	if unknown > 0 {
-		left = append(left, fmt.Sprintf("%d members on unknown instances", unknown))
+	return r.aws.Instances(ctx, ids)
+}
+
+// refusal names the machines that can still have the old data, and says how to continue.
+func (r *Restore) refusal(left []oldcluster.Machine) error {
+	switch {
+	case !r.Managed:
+		return fmt.Errorf("the members %s may have the old data. If etcd starts there again, the old cluster continues next to the restored one, and both accept writes. "+
+			"Run this on each of their machines that still exists: %s. Then repeat this command with --others-stopped", names(left), r.disableCommands())
+	case r.onStatic():
+		return fmt.Errorf("%s may have the old data. If etcd starts there again, the old cluster can continue next to the restored one, and both accept writes. "+
+			"Run this on each of these machines that runs: %s. Do the same on a machine that is off, before it reaches clients again. Then repeat this command with --others-stopped",
+			names(left), r.disableCommands())
 	}
 	return fmt.Errorf("%s may have the old data. If etcd starts there again, the old cluster continues next to the restored one, and both accept writes. "+
 		"If these instances cannot return, terminate them: aws ec2 terminate-instances --instance-ids ID. "+
 		"If you want to keep them, run this on each of them: %s. Then repeat this command with --others-stopped",
-		strings.Join(left, ", "), r.disableCommands())
+		names(left), r.disableCommands())
+}
+
+// names lists machines for a message.
+func names(machines []oldcluster.Machine) string {
+	var all []string
+	for _, m := range machines {
+		if m.Name != "" {
+			all = append(all, string(m.Name))
+		}
+	}
+	if unknown := len(machines) - len(all); unknown > 0 {
+		all = append(all, fmt.Sprintf("%d members on unknown instances", unknown))
+	}
+	return strings.Join(all, ", ")
 }
 
 // stopCommand returns the command that stops etcd, and also the agent if there is one.

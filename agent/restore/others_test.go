@@ -42,7 +42,7 @@ func TestRestoreNextToUnknownInstance(t *testing.T) {
 		"the group's tag lists it": {model.Group{Detached: []model.InstanceID{other}}, true},
 		"the group lists it":       {model.Group{Instances: []model.GroupInstance{{ID: other}}}, true},
 	} {
-		r := &Restore{cfg: config.Default(), self: model.Self{Instance: self}, aws: client, group: c.group,
+		r := &Restore{cfg: config.Default(), Managed: true, self: model.Self{Instance: self}, aws: client, group: c.group,
 			store: record.Store{Dir: t.TempDir()}, Contents: rebuild.Contents{Members: []model.Member{{Name: other}}}}
 		if err := r.checkOthers(t.Context()); (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), other+" may have the old data") {
 			t.Errorf("%s: checkOthers returned %v, want refused %t", name, err, c.refused)

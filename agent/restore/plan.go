@@ -108,11 +108,7 @@ func (r *Restore) checkJob(ctx context.Context, o Options) error {
 		return err
 	}
 	o.Report("checking that the old cluster is lost")
-	check := r.checkWithoutAgent
-	if r.Managed {
-		check = r.checkWithAgent
-	}
-	if err := check(ctx, o); err != nil || resumed { // an interrupted job can already use its disk space
+	if err := r.checkOldCluster(ctx, o); err != nil || resumed { // an interrupted job can already use its disk space
 		return err
 	}
 	return r.Job.CheckSpace()
@@ -132,8 +128,13 @@ func (r *Restore) checkMounted() error {
 	return fmt.Errorf("etcd's data is behind %s, which is not mounted: mount it, and repeat this command; if the mount no longer exists, run: quorumd explain %s", path, model.AwaitMount)
 }
 
-// checkWithAgent returns an error if the old cluster still serves, or could start again.
-func (r *Restore) checkWithAgent(ctx context.Context, o Options) error {
+// checkOldCluster returns an error if the old cluster still serves, or could start again.
+func (r *Restore) checkOldCluster(ctx context.Context, o Options) error {
+	if !r.Managed {
+		if err := r.findOldMembers(ctx); err != nil {
+			return err
+		}
+	}
 	if err := r.checkLost(ctx); err != nil || o.OthersStopped {
 		return err
 	}

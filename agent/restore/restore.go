@@ -2,8 +2,9 @@
 // also on a machine without the agent.
 //
 // [Plan] finds this node's member, and checks that the old cluster is lost and cannot start again.
-// [Restore.Run] then builds a new cluster from the snapshot. On the other nodes, [PlanRejoin] and
-// [Restore.Rejoin] archive the old data, so that the agent joins the new cluster.
+// The package oldcluster has that rule. [Restore.Run] then builds a new cluster from the snapshot. On
+// the other nodes, [PlanRejoin] and [Restore.Rejoin] archive the old data, so that the agent joins the
+// new cluster.
 package restore
 
 import (

@@ -137,31 +137,6 @@ func (l *nodeList) hasHost(rawURL string) bool {
 	return false
 }
 
-// checkListedOthers returns an error if other nodes can start the old cluster again. Only the report
-// of a node's own agent shows that it has no data.
-func (r *Restore) checkListedOthers(rec model.Record) error {
-	ids := r.group.Fleet()
-	for _, v := range rec.Voters {
-		if v.Instance == "" && v.Member != rec.Member {
-			v.Instance = model.InstanceID("member " + v.Member.String())
-		}
-		ids = append(ids, v.Instance)
-	}
-	slices.Sort(ids)
-	var left []string
-	for _, id := range slices.Compact(ids) {
-		if o, responds := r.nodeList.reports[id]; id != "" && id != r.self.Instance && (!responds || o.HasData) {
-			left = append(left, string(id))
-		}
-	}
-	if len(left) < max(1, model.Quorum(len(rec.Voters))) {
-		return nil
-	}
-	return fmt.Errorf("%s may have the old data. If etcd starts there again, the old cluster can continue next to the restored one, and both accept writes. "+
-		"Run this on each of these machines that runs: %s. Do the same on a machine that is off, before it reaches clients again. Then repeat this command with --others-stopped",
-		strings.Join(left, ", "), r.disableCommands())
-}
-
 // fenceCluster writes the restored cluster to this node's fence, and to the backup store.
 func (r *Restore) fenceCluster(ctx context.Context, cluster model.ClusterID, report func(string)) error {
 	rec, err := r.store.Load()

@@ -41,9 +41,9 @@ func wantError(t *testing.T, name string, err error, want string) {
 	}
 }
 
-func TestListedOthers(t *testing.T) {
-	three := model.Record{Member: 1, Voters: []model.Voter{{Member: 1, Instance: "a"}, {Member: 2, Instance: "b"}, {Member: 3, Instance: "c"}}}
-	unlisted := model.Record{Member: 1, Voters: []model.Voter{{Member: 1}, {Member: 2, Instance: "x"}, {Member: 3}}}
+func TestOthersOnStatic(t *testing.T) {
+	three := model.Record{Member: 1, Cluster: 9, Voters: []model.Voter{{Member: 1, Instance: "a"}, {Member: 2, Instance: "b"}, {Member: 3, Instance: "c"}}}
+	unlisted := model.Record{Member: 1, Cluster: 9, Voters: []model.Voter{{Member: 1}, {Member: 2, Instance: "x"}, {Member: 3}}}
 	b, c := model.Peer{Instance: "b"}, model.Peer{Instance: "c"}
 	for name, test := range map[string]struct {
 		rec     model.Record
@@ -56,7 +56,12 @@ func TestListedOthers(t *testing.T) {
 		"a new node knows no voters":   {model.Record{}, []model.Peer{b}, "c may have"},
 		"voters outside the list":      {unlisted, []model.Peer{b, c}, "member 3, x may have"},
 	} {
-		wantError(t, name, onListA(t, model.Fence{}, test.reports...).checkListedOthers(test.rec), test.want)
+		r := onListA(t, model.Fence{}, test.reports...)
+		test.rec.Instance = "a"
+		if err := r.store.Save(test.rec); err != nil {
+			t.Fatal(err)
+		}
+		wantError(t, name, r.checkOthers(t.Context()), test.want)
 	}
 	wantError(t, "another list", onListA(t, model.Fence{}, model.Peer{Instance: "b", ListHash: "abd"}).checkSameList(), "another list")
 }

@@ -120,9 +120,9 @@ func (r *Restore) findUnit(ctx context.Context, option string) (found units.Serv
 	return found, nil
 }
 
-// checkWithoutAgent returns an error if the old cluster still serves, or could start again. Without
-// AWS, nothing proves that a machine never returns. So the operator must confirm that.
-func (r *Restore) checkWithoutAgent(ctx context.Context, o Options) error {
+// findOldMembers finds the client URLs of the old cluster on a machine without the agent. It returns an
+// error if etcd runs here, and no request can reach it.
+func (r *Restore) findOldMembers(ctx context.Context) error {
 	if r.self.ClientURL == "" {
 		if s, err := r.unit.State(ctx); err != nil {
 			return err
@@ -130,19 +130,10 @@ func (r *Restore) checkWithoutAgent(ctx context.Context, o Options) error {
 			return fmt.Errorf("etcd runs and may be healthy, but %s sets no client URL to check that. If the cluster is lost, run '%s', and repeat this command", r.cfg.Etcd.Unit, r.stopCommand())
 		}
 	}
-	var names []string
 	for _, m := range r.otherMembers() {
-		names = append(names, cmp.Or(m.Name, m.ID.String()))
 		r.memberURLs = append(r.memberURLs, m.ClientURLs...)
 	}
-	if err := r.checkLost(ctx); err != nil {
-		return err
-	}
-	if o.OthersStopped || len(names) < model.Quorum(len(names)+1) {
-		return nil
-	}
-	return fmt.Errorf("the members %s may have the old data. If etcd starts there again, the old cluster continues next to the restored one, and both accept writes. "+
-		"Run this on each of their machines that still exists: %s. Then repeat this command with --others-stopped", strings.Join(names, ", "), r.disableCommands())
+	return nil
 }
 
 // otherMembers returns the members in the snapshot without this node's member. The result is empty

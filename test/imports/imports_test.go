@@ -88,7 +88,8 @@ var impureCalls = map[string][]string{
 // (agent/core) use no I/O, clock or randomness.
 func TestPure(t *testing.T) {
 	all := list(t)
-	pure := []string{module + "/agent/policy", module + "/agent/model", module + "/agent/core", module + "/agent/shell", module + "/agent/internal/waits"}
+	pure := []string{module + "/agent/policy", module + "/agent/model", module + "/agent/core", module + "/agent/shell", module + "/agent/internal/waits",
+		module + "/agent/internal/oldcluster"}
 	for path := range all {
 		if below(path, rulesDir) {
 			pure = append(pure, path)

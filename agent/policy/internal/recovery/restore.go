@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/oldcluster"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -30,7 +31,20 @@ func possibleVoter(p *know.Pass) model.InstanceID {
 // mayRunOutside reports whether an instance is not in the group, and possibly still runs. The
 // result is false if an operator has abandoned the instance.
 func mayRunOutside(p *know.Pass, id model.InstanceID) bool {
-	return id != p.View.Self.Instance && !slices.Contains(p.View.Group.Value.Fleet(), id) && !p.IsTerminated(id) && !p.IsAbandonedByOperator(id)
+	return isOutside(p, id) && oldMachine(p, id).Fate() != oldcluster.Gone
+}
+
+// isOutside reports whether an instance is another one, which neither the group nor its tag lists.
+func isOutside(p *know.Pass, id model.InstanceID) bool {
+	return id != p.View.Self.Instance && !slices.Contains(p.View.Group.Value.Fleet(), id)
+}
+
+// oldMachine returns what the agent knows about an instance outside the group, without its current state.
+func oldMachine(p *know.Pass, id model.InstanceID) oldcluster.Machine {
+	if p.IsTerminated(id) {
+		return oldcluster.Machine{Name: id, Terminated: true}
+	}
+	return oldcluster.Machine{Name: id, Abandoned: p.IsAbandonedByOperator(id)}
 }
 
 // outsideText describes an instance outside the group, with the text what after its id and state. If
@@ -210,41 +224,53 @@ func confirmNoVoters(p *know.Pass) model.Verdict {
 	return ver
 }
 
-// oldVoters checks the instances that had voters when the snapshot was taken, and are not in the
-// group now. If such an instance is not terminated, the snapshot must not be restored.
-// possibleVoter finds such instances only by their tag quorumd:member. The tag is missing if an
-// instance's role had no permission to write it. The voters of another cluster do not matter.
-//
-// An instance that EC2 does not know can still serve, so it counts as terminated only after an hour,
-// see IsTerminated. A final snapshot needs no such proof, because its voters have stopped etcd.
+// oldVoters refuses a restore while an instance outside the group can still have a voter that the
+// snapshot names. The package oldcluster has the rule. possibleVoter finds such instances only by their
+// tag quorumd:member. The tag is missing if an instance's role had no permission to write it. The voters
+// of another cluster do not matter.
 func oldVoters(p *know.Pass, s model.StoredSnapshot, lost model.ClusterID) model.Verdict {
 	if !ofThisChain(p, s, lost) {
 		return model.Verdict{}
 	}
-	var unproven []model.InstanceID
-	for id := range strings.SplitSeq(s.Voters, ",") {
-		id := model.InstanceID(id)
-		if id == "" || !mayRunOutside(p, id) {
-			continue
-		}
-		if !stateKnown(p, id) {
-			return awaitState(id)
-		}
-		switch p.View.Instances.Value[id].State {
-		case model.InstanceTerminated:
-		case model.InstanceNotFound:
-			unproven = append(unproven, id)
-		default:
-			return refuseFor(p, id, "was a voter when the backup was made")
-		}
-	}
-	// Ask the store, because s.Final is also false if only a later cluster may have more writes.
-	if newest := p.View.Store.Value[s.Cluster()].Backup; len(unproven) == 0 || newest.Name == s.Name && newest.Final {
+	answer := oldcluster.Decide(oldcluster.Evidence{Others: votersOutside(p, s)})
+	if answer.MayBegin {
 		return model.Verdict{}
 	}
-	abandon := model.AbandonFlag(slices.Concat(unproven, lostByOperator(p))...)
+	var notInEC2 []model.InstanceID
+	for _, m := range answer.Left {
+		switch {
+		case m.Fate() == oldcluster.NotInEC2:
+			notInEC2 = append(notInEC2, m.Name)
+		case !stateKnown(p, m.Name):
+			return awaitState(m.Name)
+		default:
+			return refuseFor(p, m.Name, "was a voter when the backup was made")
+		}
+	}
+	abandon := model.AbandonFlag(slices.Concat(notInEC2, lostByOperator(p))...)
 	return refused("EC2 does not know %s, which had voters when the backup was made, and may still run, for example in another region; "+
-		"if these instances no longer exist, run 'quorumd recover --yes' with %s", model.JoinIDs(unproven), abandon)
+		"if these instances no longer exist, run 'quorumd recover --yes' with %s", model.JoinIDs(notInEC2), abandon)
+}
+
+// votersOutside returns what the agent knows about the snapshot's voters outside the group. The list ends
+// with the first one that may return, because that one already prevents the restore, and each further
+// fact would wake the agent when it expires.
+func votersOutside(p *know.Pass, s model.StoredSnapshot) (voters []oldcluster.Machine) {
+	for name := range strings.SplitSeq(s.Voters, ",") {
+		id := model.InstanceID(name)
+		if id == "" || !isOutside(p, id) {
+			continue
+		}
+		m := oldMachine(p, id)
+		m.InFinalBackup = oldcluster.IsFinal(p.View.Store.Value, s)
+		if m.Fate() != oldcluster.Gone && stateKnown(p, id) {
+			m.State = p.View.Instances.Value[id].State
+		}
+		if voters = append(voters, m); m.Fate() == oldcluster.MayReturn {
+			break
+		}
+	}
+	return voters
 }
 
 // restoreData builds the data of the new cluster from the snapshot. Before that, it reserves the

@@ -1,0 +1,82 @@
+package oldcluster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// This file turns what quorumd restore has read into [Evidence], with one function for each mode.
+
+// Node is the node on which quorumd restore runs, if the agent manages it.
+type Node struct {
+	Name   model.InstanceID
+	Record model.Record
+	// Group is the Auto Scaling group, or the list of nodes on the platform static.
+	Group model.Group
+}
+
+// OnAWS returns the evidence of a node in an Auto Scaling group. The parameter instances has EC2's response
+// for each instance that has possibly had a member. The function reportsNoData makes a request to an
+// agent, so OnAWS calls it only if the result matters.
+func (n Node) OnAWS(instances map[model.InstanceID]model.Instance, reportsNoData func(model.InstanceID) bool) Evidence {
+	e := Evidence{Voters: len(n.Record.Voters), GivesUpNewerData: true}
+	for _, id := range slices.Sorted(maps.Keys(instances)) {
+		if id == n.Name {
+			continue
+		}
+		i := instances[id]
+		_, attached := n.Group.Find(id)
+		m := Machine{Name: id, State: i.State, InGroup: slices.Contains(n.Group.Fleet(), id), InOtherCluster: !attached && n.Group.IsOther(i.Group)}
+		m.Terminated = m.State == model.InstanceNotFound && !m.InGroup
+		m.ReportsNoData = m.Fate() != Gone && reportsNoData(id)
+		e.Others = append(e.Others, m)
+	}
+	for range n.votersWithoutInstance() {
+		e.Others = append(e.Others, Machine{})
+	}
+	return e
+}
+
+// OnStatic returns the evidence of a node on the platform static, where nothing proves that a machine is
+// dead. The parameter reports has the reports of the agents that have responded.
+func (n Node) OnStatic(reports map[model.InstanceID]model.Peer) Evidence {
+	names := n.Group.Fleet()
+	for _, v := range n.Record.Voters {
+		names = append(names, v.Instance)
+	}
+	for _, id := range n.votersWithoutInstance() {
+		names = append(names, model.InstanceID("member "+id.String()))
+	}
+	slices.Sort(names)
+	e := Evidence{Voters: len(n.Record.Voters), GivesUpNewerData: true}
+	for _, name := range slices.Compact(names) {
+		if name != "" && name != n.Name {
+			report, responds := reports[name]
+			e.Others = append(e.Others, Machine{Name: name, ReportsNoData: responds && !report.HasData})
+		}
+	}
+	return e
+}
+
+// votersWithoutInstance returns the other voters for which no agent has found the machine.
+func (n Node) votersWithoutInstance() (ids []model.MemberID) {
+	for _, v := range n.Record.Voters {
+		if v.Instance == "" && v.Member != n.Record.Member {
+			ids = append(ids, v.Member)
+		}
+	}
+	return ids
+}
+
+// WithoutAgent returns the evidence of a machine without the agent. It knows only the other members in
+// the snapshot.
+func WithoutAgent(others []model.Member) Evidence {
+	e := Evidence{Voters: len(others) + 1, GivesUpNewerData: true}
+	for _, m := range others {
+		e.Others = append(e.Others, Machine{Name: model.InstanceID(cmp.Or(m.Name, m.ID.String()))})
+	}
+	return e
+}
