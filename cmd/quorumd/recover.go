@@ -96,7 +96,8 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 		return fmt.Errorf("the agent has not read the Auto Scaling group: %s", orUnknown(s.Fact(peer.FactGroup).Error))
 	}
 	cluster, err := model.ParseID[model.ClusterID](s.Group.ClusterTag)
-	if err != nil || cluster == 0 && s.Cluster.Backup == "" && o.snapshot == "" {
+	nothingToRestore := cluster == 0 && s.Cluster.Backup == "" && o.snapshot == ""
+	if err != nil || nothingToRestore {
 		return errors.Join(fmt.Errorf("group %s has no cluster: its tag quorumd:cluster-id is %q", clean(s.Group.Name), s.Group.ClusterTag), advice(s))
 	}
 	r := recoverOutput{Cluster: cluster, State: s.Cluster.State, Waits: waitsFor(s)}
@@ -150,7 +151,7 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 func needsNoRecovery(s peer.Status) bool {
 	switch model.ClusterState(s.Cluster.State) {
 	case model.ClusterOK, model.ClusterDegraded, model.ClusterAtRisk:
-		return s.Record.Recovery == nil || !s.Record.Recovery.Done.IsZero()
+		return !recovers(s)
 	}
 	return false
 }
@@ -179,7 +180,8 @@ func statusAfterSearch(ctx context.Context, socket string) (peer.Status, error) 
 	for until := time.Now().Add(findTimeout); ; {
 		s, err := localStatus(ctx, socket)
 		failed := s.Fact(peer.FactStore).Error != "" || s.Fact(peer.FactRegion).Error != ""
-		if err != nil || failed || s.Reason(string(model.ConcernJoin)) != string(model.WitnessUnavailable) || time.Now().After(until) {
+		stillSearches := err == nil && !failed && awaitsWitness(s)
+		if !stillSearches || time.Now().After(until) {
 			return s, err
 		}
 		select {
@@ -188,6 +190,11 @@ func statusAfterSearch(ctx context.Context, socket string) (peer.Status, error) 
 		case <-time.After(500 * time.Millisecond):
 		}
 	}
+}
+
+// awaitsWitness reports whether the agent has not read all sources that can know a cluster.
+func awaitsWitness(s peer.Status) bool {
+	return model.Reason(s.Reason(string(model.ConcernJoin))) == model.WitnessUnavailable
 }
 
 // advice returns why the agent cannot choose a backup, and what to do. It returns nil if the agent
@@ -203,67 +210,32 @@ func advice(s peer.Status) error {
 // isSurvivor reports whether a node has data of the group's cluster. During a recovery, the group's
 // tag can already name the new cluster, while this node still has the data of the lost one.
 func isSurvivor(s peer.Status, cluster model.ClusterID) bool {
-	r := s.Record.Recovery
-	return cluster != 0 && s.HasData != nil && *s.HasData && (s.Record.Cluster == cluster || r != nil && r.Done.IsZero() && r.LostCluster == s.Record.Cluster)
+	hasData := s.HasData != nil && *s.HasData
+	recoversOwnData := recovers(s) && s.Record.Recovery.LostCluster == s.Record.Cluster
+	ofThisCluster := s.Record.Cluster == cluster || recoversOwnData
+	return cluster != 0 && hasData && ofThisCluster
+}
+
+// recovers reports whether a node takes part in a recovery that is not complete.
+func recovers(s peer.Status) bool {
+	return s.Record.Recovery != nil && s.Record.Recovery.Done.IsZero()
 }
 
 // waitsFor returns why a node without a cluster waits. While the agents recover a lost quorum, the
 // agent reports this reason for ConcernElection, else for ConcernJoin.
 func waitsFor(s peer.Status) peer.Verdict {
 	var join peer.Verdict
-	recovers := s.Record.Recovery != nil && s.Record.Recovery.Done.IsZero() // the reason can then be any, such as BackOff
 	for _, v := range s.Decision.Concerns {
+		// During a recovery, the reason can be any, such as BackOff.
+		aboutLoss := recovers(s) || v.Reason == string(model.QuorumLost) || v.Reason == string(model.Recovering)
 		switch {
-		case v.Concern == string(model.ConcernElection) && (recovers || v.Reason == string(model.QuorumLost) || v.Reason == string(model.Recovering)):
+		case v.Concern == string(model.ConcernElection) && aboutLoss:
 			return v
 		case v.Concern == string(model.ConcernJoin):
 			join = v
 		}
 	}
 	return join
-}
-
-// findTimeout limits the search for a backup. A store that works responds within a second.
-const findTimeout = 30 * time.Second
-
-// backupOf returns the backup that --snapshot names. Without --snapshot, it returns the backup that
-// the agent has found at the end of the chain of clusters, or else the newest backup of the cluster.
-func (a *app) backupOf(ctx context.Context, cluster model.ClusterID, s peer.Status, o recoverOptions) (backup.Snapshot, error) {
-	url := a.runningConfig().Backup.URL
-	if url == "" { // the agent also needs backup.url, because it downloads the backup itself
-		return backup.Snapshot{}, usageError{errors.New("no backup URL is configured; to restore a file, run: quorumd restore FILE")}
-	}
-	a.ui.say("Looking for backups in %s.", url)
-	ctx, cancel := context.WithTimeout(ctx, findTimeout)
-	defer cancel()
-	store, err := a.backupStore(ctx, url)
-	if err != nil {
-		return backup.Snapshot{}, err
-	}
-	switch {
-	case o.snapshot != "":
-	case s.Cluster.Backup != "":
-		newest, err := store.Info(ctx, s.Cluster.Backup)
-		newest.Final = newest.Final && s.Cluster.BackupComplete
-		return newest, err
-	// During the outage of a zone, the agent can choose a backup only after it has received --abandon. It
-	// then refuses the request if another backup is newer, or if a witness is still unavailable.
-	case advice(s) != nil && (o.abandon == "" || s.Reason(string(model.ConcernJoin)) != string(model.WitnessUnavailable)):
-		return backup.Snapshot{}, advice(s)
-	default:
-		newest, err := store.Newest(ctx, cluster)
-		if err == nil && newest.Name == "" {
-			err = noBackup(ctx, store, cluster)
-		}
-		return newest, err
-	}
-	chosen, err := store.Info(ctx, o.snapshot)
-	if err == nil && cluster != 0 && chosen.Cluster != cluster && chosen.Name != s.Cluster.Backup && !o.otherCluster {
-		err = usageError{fmt.Errorf("the backup is of cluster %s, and the group's cluster is %s; to restore it anyway, use --other-cluster", chosen.Cluster, cluster)}
-	}
-	// The final backup of an older cluster lacks all writes of the group's cluster.
-	chosen.Final = chosen.Final && chosen.Name == s.Cluster.Backup && s.Cluster.BackupComplete
-	return chosen, err
 }
 
 // explainRecovery shows what an operator must know before the recovery. If this node still has the

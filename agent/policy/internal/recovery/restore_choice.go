@@ -12,77 +12,72 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
-// BackupChoice is the backup with which a group continues after all its members are lost.
+// BackupChoice is the choice of [model.History.ChooseBackup], with what only the agent knows about it.
 type BackupChoice struct {
-	// lost is the newest cluster of the chain. The group's tag must name it before a restore begins.
-	lost model.ClusterID
-	// backup has the newest data of that chain, or is zero if there is none.
-	backup model.StoredSnapshot
+	model.BackupChoice
 	witness.Ownership
-	// broken says why the end of the chain is unknown. It is empty if the end is known.
-	broken string
 	// rival is a cluster outside the chain that ran later, or 0.
 	rival model.ClusterID
-	// several reports whether the group has no tag, and the store has more than one chain.
-	several bool
 }
 
-// ChooseBackup follows the chain of clusters from the cluster in the group's tag to its end, and
-// returns the newest backup there. If the tag is missing, tagged is 0, and ChooseBackup uses the
-// chain that ran last. The caller must have read the region and the backup store.
+// ChooseBackup returns the backup with which a group continues after all its members are lost. If the
+// group's tag is missing, tagged is 0. The caller must have read the region and the backup store.
 func ChooseBackup(p *know.Pass, tagged model.ClusterID) BackupChoice {
-	h := p.View.Store.Value
-	var c BackupChoice
-	if ends := h.Ends(); tagged == 0 && len(ends) > 0 {
-		tagged, c.several = ends[0], len(ends) > 1
-	}
-	_, c.broken = h.Chain(tagged)
-	c.lost = h.Newest(tagged)
-	c.backup, c.Ownership, c.rival = h.BackupFor(c.lost), witness.OwnerOf(p, tagged), witness.Rival(p, c.lost)
-	return c
+	c := p.View.Store.Value.ChooseBackup(tagged)
+	return BackupChoice{BackupChoice: c, Ownership: witness.OwnerOf(p, c.First), rival: witness.Rival(p, c.Last)}
 }
 
-// disagreement says why only an operator can choose the backup, or returns "".
-func (c BackupChoice) disagreement() string {
+// ofOtherGroup reports whether the chain belongs to another group, which possibly no longer exists.
+func (c BackupChoice) ofOtherGroup() bool { return c.Ownership != witness.Ownership{} }
+
+// mayRunElsewhere reports whether another group possibly still needs the chain.
+func (c BackupChoice) mayRunElsewhere() bool { return c.InUse || c.Hidden }
+
+// hasRival reports whether this group has possibly run a later cluster outside its chain.
+func (c BackupChoice) hasRival() bool { return c.rival != 0 && !c.ofOtherGroup() }
+
+// inDoubt reports whether only an operator can choose the backup.
+func (c BackupChoice) inDoubt() bool { return !c.EndKnown() || c.Several || c.hasRival() }
+
+// doubt says why a choice is in doubt.
+func (c BackupChoice) doubt() string {
 	switch {
-	case c.broken != "":
-		return "the order of clusters in the backup store is unknown: " + c.broken
-	case c.several:
+	case !c.EndKnown():
+		return "the order of clusters in the backup store is unknown: " + c.Broken
+	case c.Several:
 		return "the store also has other clusters, and nothing shows which one belongs to this group"
-	case c.rival != 0 && c.Elsewhere == "":
-		return fmt.Sprintf("the backup store shows that cluster %s ran after cluster %s, but not that it replaced it", c.rival, c.lost)
 	}
-	return ""
+	return fmt.Sprintf("the backup store shows that cluster %s ran after cluster %s, but not that it replaced it", c.rival, c.Last)
 }
 
 // AskForBackup returns the verdict of a node that waits until an operator chooses how to continue.
 // The parameter cause says why there is no cluster.
 func AskForBackup(p *know.Pass, c BackupChoice, cause string) model.Verdict {
-	if why := c.disagreement(); why != "" {
-		return witness.AskOperator(p, model.StoreConflict, cause+"; "+why,
+	if c.inDoubt() {
+		return witness.AskOperator(p, model.StoreConflict, cause+"; "+c.doubt(),
 			"Take the name of the right backup from 'quorumd backup list', or start an empty cluster with '"+model.DiscardCommand+"'. To restore the backup, run",
 			"quorumd recover --other-cluster --snapshot NAME")
 	}
-	p.NextBackup = c.backup
+	p.NextBackup = c.Backup
 	switch {
-	case c.Elsewhere != "" && c.backup.Name != "":
+	case c.ofOtherGroup() && c.Found():
 		return witness.AskOperator(p, model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
 			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. Otherwise start an empty cluster with '"+model.DiscardCommand+"', or copy that cluster's newest backup", model.CopyCommand)
-	case c.Elsewhere != "":
+	case c.ofOtherGroup():
 		return witness.AskOperator(p, model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
 			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", model.DiscardCommand)
-	case c.backup.Name == "" && !p.View.Store.Value[c.lost].LastBackup.IsZero():
+	case !c.Found() && !p.View.Store.Value[c.Last].LastBackup.IsZero():
 		return witness.AskOperator(p, model.ClusterMissing, cause+", and all its backups are marked, so their data can be wrong",
 			"If all members are lost, restore one with 'quorumd recover --snapshot NAME'. To see the names, run", "quorumd backup list")
-	case c.backup.Name == "":
+	case !c.Found():
 		lacks := ", and backup.url has no backup of it"
 		if !p.Config.Backups() {
 			lacks = ", and backup.url is not set"
 		}
 		return witness.AskOperator(p, model.ClusterMissing, cause+lacks,
 			"If all members are lost and you have a snapshot file, run 'quorumd restore FILE'. If you do not need the data, run", model.DiscardCommand)
-	case !c.backup.Final:
-		cause += "; the newest backup lacks all writes after " + c.backup.Taken.UTC().Format(time.DateTime) + " UTC"
+	case !c.Backup.Final:
+		cause += "; the newest backup lacks all writes after " + c.Backup.Taken.UTC().Format(time.DateTime) + " UTC"
 	}
 	return witness.AskOperator(p, model.ClusterMissing, cause, "If all members are lost, continue with a backup", model.RecoverCommand)
 }
@@ -138,24 +133,24 @@ func restoreNewest(p *know.Pass) model.Verdict {
 	switch {
 	case beginsChain(p, tagged):
 		return askToRepeatCopy(p)
-	case c.Elsewhere != "" && prefersOwnChain(p, c):
+	case c.ofOtherGroup() && prefersOwnChain(p, c):
 		// Another tool has set the tag to that of another group. The store still knows this group's own
 		// cluster, so the node writes the right tag after this step.
 		return fence.ChangeTag(p, model.ClusterMissing, model.DeleteTag{Value: g.ClusterTag}, c.Elsewhere+", so this node corrects the group's tag")
-	case c.Elsewhere == "" && c.rival != 0 && builderOf(p, tagged) != "":
+	case c.hasRival() && builderOf(p, tagged) != "":
 		// A recovery changes the tag before it records the new cluster in the store.
 		return model.Verdict{Reason: model.ClusterMissing, Detail: missing + " yet, but " + string(builderOf(p, tagged)) + " is starting it"}
-	case c.Elsewhere != "" || c.disagreement() != "":
+	case c.ofOtherGroup() || c.inDoubt():
 		return AskForBackup(p, c, missing)
-	case c.lost != tagged:
-		p.NextBackup = c.backup
-		ver := followChain(p, tagged, c.lost)
+	case c.Last != tagged:
+		p.NextBackup = c.Backup
+		ver := followChain(p, tagged, c.Last)
 		ver.Reason = model.ClusterMissing
 		return ver
-	case c.backup.Name == "" || !restoresAlone(p, c):
+	case !c.Found() || !restoresAlone(p, c):
 		return AskForBackup(p, c, missing)
 	}
-	p.NextBackup = c.backup
+	p.NextBackup = c.Backup
 	return restoreAlone(p, c)
 }
 
@@ -165,7 +160,11 @@ func builderOf(p *know.Pass, id model.ClusterID) model.InstanceID {
 	if p.View.Store.Value[id].Served() {
 		return ""
 	}
-	for builder := range witness.Nodes(p, func(o model.Peer) bool { return o.Recovery.UnderWay() || o.HasData && o.Cluster == id }) {
+	builds := func(o model.Peer) bool {
+		hasBuilt := o.HasData && o.Cluster == id
+		return o.Recovery.UnderWay() || hasBuilt
+	}
+	for builder := range witness.Nodes(p, builds) {
 		return builder
 	}
 	return ""
@@ -176,19 +175,25 @@ func builderOf(p *know.Pass, id model.ClusterID) model.InstanceID {
 // another name, so only an operator can decide about it.
 func prefersOwnChain(p *know.Pass, c BackupChoice) bool {
 	h, own := p.View.Store.Value, witness.OwnChainEnd(p)
-	return own != 0 && (c.InUse || c.Hidden || h[own].LastSeen().After(h[c.lost].LastSeen()))
+	ownRanLater := h[own].LastSeen().After(h[c.Last].LastSeen())
+	return own != 0 && (c.mayRunElsewhere() || ownRanLater)
 }
 
 // restoresAlone reports whether the configuration allows the restore of a backup without an
 // operator. A backup of an earlier cluster needs an operator, unless it contains all writes.
 func restoresAlone(p *know.Pass, c BackupChoice) bool {
-	newest := p.Config.Restore == model.RestoreNewest
-	return c.backup.Final && (newest || p.Config.Restore == model.RestoreFinal) || newest && c.backup.Cluster() == c.lost
+	switch p.Config.Restore {
+	case model.RestoreFinal:
+		return c.Backup.Final
+	case model.RestoreNewest:
+		return c.Backup.Final || c.Backup.Cluster() == c.Last
+	}
+	return false
 }
 
 // restoreAlone returns the next step to restore a backup without an operator.
 func restoreAlone(p *know.Pass, c BackupChoice) (ver model.Verdict) {
-	have, _, claim := dataOwner(p, &model.Recovery{Lost: c.lost, Snapshot: c.backup})
+	have, _, claim := dataOwner(p, &model.Recovery{Lost: c.Last, Snapshot: c.Backup})
 	if claim == nil && have.Instance != p.View.Self.Instance {
 		ver = awaitState(have.Instance) // if EC2 has terminated it, another node must continue
 		ver.Reason, ver.Detail = model.ClusterMissing, string(have.Instance)+" continues with a backup, and this node then joins; to see its progress, run quorumd status there"
@@ -197,7 +202,7 @@ func restoreAlone(p *know.Pass, c BackupChoice) (ver model.Verdict) {
 		}
 		return ver
 	}
-	if ver = beginRestore(p, c.backup); ver.Action == nil {
+	if ver = beginRestore(p, c.Backup); ver.Action == nil {
 		ver.Reason, ver.Detail = model.ClusterMissing, "this node cannot restore the newest backup yet: "+ver.Detail
 	}
 	return ver
@@ -237,24 +242,25 @@ func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver 
 		return s, refused("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", p.View.Group.Value.ClusterTag)
 	}
 	c := ChooseBackup(p, cmp.Or(tagged, s.Cluster()))
-	s.Final = s.Final && c.backup.Final && s.Name == c.backup.Name && c.rival == 0
+	s.Final = c.HasAllWrites(s) && c.rival == 0
+	copiesNewest := r.OtherCluster && r.Newest && c.Found()
+	ownerUnknown := p.View.Store.Value[c.Last].Group == ""
 	switch ver := refuseChoice(p, r, c, tagged); {
 	case ver.Reason != "":
 		return s, ver
 	case tagged == 0:
 		return s, tagForRestore(p, r, c)
-	case r.OtherCluster && c.Elsewhere != "":
+	case r.OtherCluster && c.ofOtherGroup():
 		if ver := ClusterMayExist(p); ver.Reason != "" {
 			return s, ver
 		}
 		return s, fence.ChangeTag(p, model.Recovering, model.DeleteTag{Value: tagged.String()}, "this group gets a cluster of its own")
-	case c.broken != "":
+	case !c.EndKnown():
 		return s, followChain(p, tagged, NewChain(p))
-	case r.OtherCluster && r.Newest && c.backup.Name != "" && p.View.Store.Value[c.lost].Group == "":
-		// The operator asks for a copy, and the store does not show that the cluster is this group's.
+	case copiesNewest && ownerUnknown:
 		return s, followChain(p, tagged, NewChain(p))
-	case c.lost != tagged:
-		return s, followChain(p, tagged, c.lost)
+	case c.Last != tagged:
+		return s, followChain(p, tagged, c.Last)
 	}
 	return s, model.Verdict{}
 }
@@ -262,18 +268,22 @@ func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver 
 // refuseChoice refuses a request that would continue another group's cluster, or that would restore
 // an older backup which the operator has not named.
 func refuseChoice(p *know.Pass, r model.Request, c BackupChoice, tagged model.ClusterID) model.Verdict {
+	namesCopy := r.OtherCluster && !r.Newest
+	repeatsCopy := r.OtherCluster && beginsChain(p, tagged)
+	reliesOnStore := r.Newest || !c.EndKnown()
+	takesOverWithoutTag := c.ofOtherGroup() && tagged == 0
 	switch {
-	case r.OtherCluster && (!r.Newest || beginsChain(p, tagged)):
-	case c.disagreement() != "" && (r.Newest || c.broken != ""):
-		return refused("%s; take the name of the right backup from 'quorumd backup list', and add --other-cluster --snapshot NAME", c.disagreement())
+	case namesCopy, repeatsCopy:
+	case c.inDoubt() && reliesOnStore:
+		return refused("%s; take the name of the right backup from 'quorumd backup list', and add --other-cluster --snapshot NAME", c.doubt())
 	case r.OtherCluster:
-	case c.InUse || c.Hidden || c.Elsewhere != "" && tagged == 0:
+	case c.mayRunElsewhere(), takesOverWithoutTag:
 		return refused("%s, so this group must not replace that cluster; to continue with a copy of its data, add --other-cluster", c.Elsewhere)
-	case r.Snapshot.Name == c.backup.Name:
+	case c.Is(r.Snapshot):
 	case r.Newest:
-		return refused("the backup store now has the newer backup %s; repeat the command", c.backup)
-	case r.Snapshot.Cluster() != c.lost || c.lost == 0:
-		return refused("the backup is of cluster %s, but the newest cluster is %s; to restore it anyway, add --other-cluster", r.Snapshot.Cluster(), c.lost)
+		return refused("the backup store now has the newer backup %s; repeat the command", c.Backup)
+	case c.NeedsOtherCluster(r.Snapshot):
+		return refused("the backup is of cluster %s, but the newest cluster is %s; to restore it anyway, add --other-cluster", r.Snapshot.Cluster(), c.Last)
 	}
 	return model.Verdict{}
 }
@@ -294,7 +304,7 @@ func tagForRestore(p *know.Pass, r model.Request, c BackupChoice) model.Verdict 
 	case r.OtherCluster:
 		id = NewChain(p)
 	default:
-		id = c.lost
+		id = c.Last
 	}
 	return fence.ChangeTag(p, model.Recovering, model.WriteTag{Cluster: id}, "writing the tag quorumd:cluster-id="+id.String())
 }
@@ -323,10 +333,10 @@ func beginsChain(p *know.Pass, tagged model.ClusterID) bool {
 func askToRepeatCopy(p *know.Pass) model.Verdict {
 	const cause = "an operator has begun to restore a backup with --other-cluster, but no node restores it yet"
 	c := ChooseBackup(p, 0)
-	if c.disagreement() != "" || c.backup.Name == "" {
+	if c.inDoubt() || !c.Found() {
 		return AskForBackup(p, c, cause)
 	}
-	p.NextBackup = c.backup
+	p.NextBackup = c.Backup
 	return witness.AskOperator(p, model.ClusterMissing, cause, "If that command has ended, repeat it", model.CopyCommand)
 }
 

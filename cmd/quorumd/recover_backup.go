@@ -1,0 +1,55 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+)
+
+// findTimeout limits the search for a backup. A store that works responds within a second.
+const findTimeout = 30 * time.Second
+
+// backupOf returns the backup that --snapshot names, or else the one of [model.History.ChooseBackup].
+func (a *app) backupOf(ctx context.Context, cluster model.ClusterID, s peer.Status, o recoverOptions) (backup.Snapshot, error) {
+	url := a.runningConfig().Backup.URL
+	if url == "" { // the agent also needs backup.url, because it downloads the backup itself
+		return backup.Snapshot{}, usageError{errors.New("no backup URL is configured; to restore a file, run: quorumd restore FILE")}
+	}
+	a.ui.say("Looking for backups in %s.", url)
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	store, err := a.backupStore(ctx, url)
+	if err != nil {
+		return backup.Snapshot{}, err
+	}
+	choice := model.BackupChoice{Last: cluster, Backup: model.StoredSnapshot{Name: s.Cluster.Backup, Final: s.Cluster.BackupComplete}}
+	if o.snapshot == "" && !choice.Found() {
+		// During the outage of a zone, the agent can choose a backup only after it has received --abandon. It
+		// then refuses the request if another backup is newer, or if a witness is still unavailable.
+		choosesLater := o.abandon != "" && awaitsWitness(s)
+		if err := advice(s); err != nil && !choosesLater {
+			return backup.Snapshot{}, err
+		}
+		newest, err := store.Newest(ctx, cluster)
+		if err == nil && newest.Name == "" {
+			err = noBackup(ctx, store, cluster)
+		}
+		return newest, err
+	}
+	chosen, err := store.Info(ctx, cmp.Or(o.snapshot, choice.Backup.Name))
+	if err != nil {
+		return chosen, err
+	}
+	chosen.Final = choice.HasAllWrites(chosen.Stored())
+	// Without a tag, only the agent knows the group's cluster, and checks the request.
+	if cluster != 0 && choice.NeedsOtherCluster(chosen.Stored()) && !o.otherCluster {
+		return chosen, usageError{fmt.Errorf("the backup is of cluster %s, and the group's cluster is %s; to restore it anyway, use --other-cluster", chosen.Cluster, cluster)}
+	}
+	return chosen, nil
+}
