@@ -39,7 +39,8 @@ func (r *Restore) identify(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	r.Managed = agent.LoadState == units.LoadStateLoaded && (rec.Instance != "" || !agent.Stopped())
+	agentHasRun := rec.Instance != "" || !agent.Stopped()
+	r.Managed = agent.LoadState == units.LoadStateLoaded && agentHasRun
 	if !r.Managed {
 		return r.identifyByUnit(ctx, o)
 	}

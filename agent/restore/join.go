@@ -61,7 +61,8 @@ const whatInsteadOfJoin = `if the cluster works, and only this node's data is da
 // group's tag must name the restored cluster, and one of its members must serve. The tag alone is
 // not enough, because operators sometimes edit it.
 func (r *Restore) checkReplaced(ctx context.Context, data model.Data) error {
-	if !data.Empty && (r.group.ClusterTag == "" || data.Cluster.String() == r.group.ClusterTag) {
+	tagNamesOther := r.group.ClusterTag != "" && r.group.ClusterTag != data.Cluster.String()
+	if !data.Empty && !tagNamesOther {
 		return fmt.Errorf("this node's data is from cluster %s, which no restored cluster has replaced: %s", data.Cluster, whatInsteadOfJoin)
 	}
 	client, err := r.client()

@@ -165,7 +165,8 @@ func (r *Restore) checkStarted(ctx context.Context, client *etcd.Client) (final 
 	if err != nil {
 		return true, err
 	}
-	if s, err := r.conn.State(ctx, unit); err == nil && !r.Managed && s.Stopped() && s.JobID == 0 {
+	s, err := r.conn.State(ctx, unit)
+	if staysStopped := err == nil && s.Stopped() && s.JobID == 0; staysStopped && !r.Managed {
 		return true, fmt.Errorf("the data is restored in %s, but etcd has exited: to see why, run: %s", dir, shell.Command("journalctl -u", unit))
 	}
 	h, err := model.Health{}, errors.New(unit+" sets no client URL")

@@ -64,7 +64,10 @@ func (r *Restore) identifyStatic(ctx context.Context, p *static.Platform, rec mo
 // with data, or take the cluster of other machines for its own.
 func (r *Restore) checkSameList() error {
 	for _, id := range slices.Sorted(maps.Keys(r.nodeList.reports)) {
-		if o := r.nodeList.reports[id]; o.Instance != id || o.ClusterName != r.cfg.Cluster || o.ListHash != "" && o.ListHash != r.group.ListHash {
+		o := r.nodeList.reports[id]
+		isOtherNode := o.Instance != id || o.ClusterName != r.cfg.Cluster
+		hasOtherList := o.ListHash != "" && o.ListHash != r.group.ListHash
+		if isOtherNode || hasOtherList {
 			return fmt.Errorf("the agent at the address of %s has another list of nodes or another cluster name than this node: "+
 				"make quorumd.yaml the same on all nodes, restart the agents that you change, and repeat this command", id)
 		}
@@ -99,20 +102,22 @@ func (r *Restore) planFence(rec model.Record) (newest model.ClusterID) {
 // The result is 0 for a copy of a cluster that has other machines or another name. That cluster
 // continues, and its agents would stop etcd if a node of the copy ever came onto their list.
 func (r *Restore) ownSource(ctx context.Context) model.ClusterID {
-	s, listed := r.snapshot, 0
+	s, onList := r.snapshot, 0
 	for _, m := range s.Contents.Members {
 		if slices.ContainsFunc(m.PeerURLs, r.nodeList.hasHost) {
-			listed++
+			onList++
 		}
 	}
-	if s.Cluster == 0 || listed == 0 || listed < model.Quorum(len(s.Contents.Members)) {
+	ranHere := onList > 0 && onList >= model.Quorum(len(s.Contents.Members))
+	if s.Cluster == 0 || !ranHere {
 		return 0
 	}
 	if s.Store != nil {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
 		h, err := s.Store.History(ctx)
-		if name := h[s.Cluster].Name; err != nil || name != "" && name != r.cfg.Cluster {
+		name := h[s.Cluster].Name
+		if hasOtherName := name != "" && name != r.cfg.Cluster; err != nil || hasOtherName {
 			return 0
 		}
 	}
@@ -176,9 +181,12 @@ func (r *Restore) chooseCluster(data model.Data, serves func(clientURL string) m
 	if data.Empty {
 		own = 0
 	}
+	isCurrent := func(c model.ClusterID) bool { return c != 0 && !all.HasReplaced(c) }
 	var found []model.ClusterID
 	for _, o := range r.nodeList.reports {
-		if c := o.Fence.Cluster; c != 0 && c != own && !all.HasReplaced(c) && !slices.Contains(found, c) && serves(o.ClientURL) == c {
+		c := o.Fence.Cluster
+		isOtherCandidate := isCurrent(c) && c != own && !slices.Contains(found, c)
+		if isOtherCandidate && serves(o.ClientURL) == c {
 			found = append(found, c)
 		}
 	}
@@ -189,7 +197,7 @@ func (r *Restore) chooseCluster(data model.Data, serves func(clientURL string) m
 			", and check there that etcd and the agent run")
 	case len(found) > 1:
 		return fmt.Errorf("the clusters %s and %s both serve: run '%s' on the nodes of the wrong one, and repeat this command", found[0], found[1], r.stopCommand())
-	case own != 0 && !all.HasReplaced(own) && serves(r.self.ClientURL) == own:
+	case isCurrent(own) && serves(r.self.ClientURL) == own:
 		return fmt.Errorf("cluster %s serves on this node, and no restore has replaced it: if cluster %s is the right one, run '%s' here, and repeat this command", own, found[0], r.stopCommand())
 	}
 	all.Cluster = found[0]

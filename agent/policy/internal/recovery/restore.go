@@ -87,7 +87,8 @@ func refuseFor(p *know.Pass, id model.InstanceID, what string) model.Verdict {
 // cluster, as far as EC2 shows.
 func TrackNoVoters(p *know.Pass) {
 	tag := p.View.Group.Value.ClusterTag
-	noVoters := tag != "" && !p.Listed && p.View.Tagged.Known() && model.TaggedCluster(p.View).String() == tag && possibleVoter(p) == ""
+	tagsAreRead := tag != "" && p.View.Tagged.Known() && model.TaggedCluster(p.View).String() == tag
+	noVoters := tagsAreRead && !p.Listed && possibleVoter(p) == ""
 	p.Next.NoVotersSince = know.TrackSince(p.Next.NoVotersSince, p.Now, noVoters)
 }
 
@@ -95,7 +96,7 @@ func TrackNoVoters(p *know.Pass) {
 // snapshot. The node accepts the request only if no other data of the cluster is left. After that,
 // the node restores the snapshot, and the other nodes join the new cluster.
 func RestoreSnapshot(p *know.Pass, r model.Request) model.Verdict {
-	if old := p.Record().Recovery; old.UnderWay() && old.WithoutSurvivor() && old.Snapshot.Name == r.Snapshot.Name && old.Snapshot.SHA256 == r.Snapshot.SHA256 {
+	if old := p.Record().Recovery; restoresAlready(old, r.Snapshot) {
 		return answerRestore(p, r, old)
 	}
 	if p.Config.Restore == model.RestoreOff {
@@ -115,6 +116,14 @@ func RestoreSnapshot(p *know.Pass, r model.Request) model.Verdict {
 	}
 	ver.Blocks = []model.Concern{model.ConcernJoin}
 	return ver
+}
+
+// restoresAlready reports whether this node has begun to restore the snapshot s.
+func restoresAlready(r *model.Recovery, s model.StoredSnapshot) bool {
+	if !r.UnderWay() || !r.WithoutSurvivor() {
+		return false
+	}
+	return r.Snapshot.Name == s.Name && r.Snapshot.SHA256 == s.SHA256
 }
 
 // beginRestore returns the next step to restore a snapshot: the checks that no other data of the
@@ -214,7 +223,7 @@ func isTooNew(p *know.Pass, s model.StoredSnapshot) bool {
 // have a voter. The tag of a new voter can appear some seconds late.
 func confirmNoVoters(p *know.Pass) model.Verdict {
 	proven := p.Next.NoVotersSince.Add(know.GroupFresh)
-	if !p.Next.NoVotersSince.IsZero() && know.ReadSince(p, model.SourceTagged, p.View.Tagged, proven) && know.ReadSince(p, model.SourceGroup, p.View.Group, proven) {
+	if noVoters := !p.Next.NoVotersSince.IsZero(); noVoters && membersReadSince(p, proven) {
 		return model.Verdict{}
 	}
 	ver := model.Verdict{Reason: model.Recovering, Detail: "checking for 15 seconds that EC2 has terminated all members of cluster " + p.View.Group.Value.ClusterTag}
@@ -222,6 +231,11 @@ func confirmNoVoters(p *know.Pass) model.Verdict {
 		ver.Recheck = proven
 	}
 	return ver
+}
+
+// membersReadSince reports whether the agent has read the tags quorumd:member and the group since a time.
+func membersReadSince(p *know.Pass, t time.Time) bool {
+	return know.ReadSince(p, model.SourceTagged, p.View.Tagged, t) && know.ReadSince(p, model.SourceGroup, p.View.Group, t)
 }
 
 // oldVoters refuses a restore while an instance outside the group can still have a voter that the
@@ -283,13 +297,17 @@ func restoreData(p *know.Pass, rec model.Record, next *model.Proposal) model.Ver
 	}
 	have, since, claim := dataOwner(p, r)
 	h, read := p.History(since)
+	reserved := claim == nil
+	reservedByOtherNode := reserved && have.Instance != p.View.Self.Instance
+	reservedForOtherCluster := reserved && have.Cluster != next.ClusterID()
+	alreadyReplaced := g.Value.ClusterTag != r.Lost.String() || h.Newest(r.Lost) != r.Lost
 	switch {
-	case claim == nil && have.Instance != p.View.Self.Instance && !stateKnown(p, have.Instance):
+	case reservedByOtherNode && !stateKnown(p, have.Instance):
 		return awaitState(have.Instance)
-	case p.Listed || g.Value.ClusterTag != r.Lost.String() || h.Newest(r.Lost) != r.Lost || claim == nil && have.Cluster != next.ClusterID():
+	case p.Listed, alreadyReplaced, reservedForOtherCluster:
 		rec.Recovery = nil
 		return model.Verdict{Reason: model.Recovering, Detail: "another node continues with the data of cluster " + r.Lost.String(), Action: model.WriteRecord{Why: "another node continues", Record: rec}}
-	case claim != nil:
+	case !reserved:
 		return p.Step(*claim, "reserving the data of cluster "+claim.Lost.String()+" in the backup store")
 	case !know.ReadSince(p, model.SourceGroup, g, since) || !read:
 		return model.Verdict{Reason: model.Recovering, Detail: "reading the group and the backup store again: " + p.View.Store.Err}
@@ -341,11 +359,21 @@ func dataOwner(p *know.Pass, r *model.Recovery) (have model.Successor, since tim
 		case have.Instance == mine.Instance:
 			// This instance has reserved the data for an earlier request, but has never started the
 			// cluster of that request. So the search continues with that cluster.
-		case !p.IsAbandonedByOperator(have.Instance) && (witness.AccountOf(have.Group) != witness.AccountOf(mine.Group) || !p.IsTerminated(have.Instance)):
+		case !successorIsLost(p, have):
 			return have, since, nil
 		default:
 			served = true // this successor has possibly served clients before its instance was terminated
 		}
 	}
 	return have, since, nil
+}
+
+// successorIsLost reports whether the instance that has reserved the data cannot continue with it. EC2
+// proves a termination only in this node's own account and region.
+func successorIsLost(p *know.Pass, s model.Successor) bool {
+	if p.IsAbandonedByOperator(s.Instance) {
+		return true
+	}
+	inOwnAccount := witness.AccountOf(s.Group) == witness.AccountOf(p.View.Group.Value.OwnARN())
+	return inOwnAccount && p.IsTerminated(s.Instance)
 }
