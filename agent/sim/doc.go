@@ -43,7 +43,8 @@
 // off for days, or are replaced under their names. DNS fails or is wrong, and the lists differ
 // (static_faults.go). An operator restores snapshots, also while a majority of the old cluster is off
 // (static_operator.go). check_static.go has the additional invariants. The simulator imitates the
-// adapter of this platform and the command quorumd restore, which have their own tests.
+// adapter of this platform and the command quorumd restore, which have their own tests. It calls the
+// command's real rule for whether the old cluster can return (static_restore.go).
 //
 // A group can keep an unhealthy instance until its replacement is in service. During the outage of a
 // zone, EC2 answers only for the ids of instances in other zones (outage.go).

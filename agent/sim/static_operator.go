@@ -100,6 +100,7 @@ func (w *world) restoreOn(m *machine) {
 	if !m.on || m.unmounted || m.sys.shuttingDown || m.disk.files.moved || m.node.renamed != "" || !w.static.list.has(m) {
 		return
 	}
+	w.tryRestore(m)
 	old := w.current()
 	for _, o := range w.notTerminated() {
 		if o.on {
