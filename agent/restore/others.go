@@ -17,7 +17,10 @@ import (
 
 // checkOthers returns an error if other machines can start the old cluster again. The package oldcluster
 // has the rule.
-func (r *Restore) checkOthers(ctx context.Context) error {
+func (r *Restore) checkOthers(ctx context.Context, o Options) error {
+	if o.OthersStopped {
+		return nil // make no request, because the flag must also work during an outage of EC2
+	}
 	e, err := r.evidence(ctx)
 	if err != nil {
 		return err
@@ -50,18 +53,42 @@ func (r *Restore) evidence(ctx context.Context) (oldcluster.Evidence, error) {
 		return oldcluster.Evidence{}, err
 	}
 	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
-	return node.OnAWS(instances, func(id model.InstanceID) bool { return !mayHaveData(ctx, agents, id, instances[id].Address) }), nil
+	reportsNoData := func(id model.InstanceID) bool { return !mayHaveData(ctx, agents, id, instances[id].Address) }
+	return node.OnAWS(instances, r.inFinalBackup(ctx), reportsNoData), nil
+}
+
+// inSnapshot returns the possible instances of the snapshot's members. An adopted member has another name
+// than its instance, which then only the description of a backup shows.
+func (r *Restore) inSnapshot() (ids []model.InstanceID) {
+	for _, m := range r.Contents.Members {
+		ids = append(ids, model.InstanceID(m.Name))
+	}
+	for _, v := range r.Backup.Voters {
+		ids = append(ids, v.Instance)
+	}
+	return ids
+}
+
+// inFinalBackup returns the instances of the snapshot's members if the backup store shows that the
+// snapshot is final. A store that cannot be read proves nothing.
+func (r *Restore) inFinalBackup(ctx context.Context) []model.InstanceID {
+	if !r.Backup.Final {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	if h, err := r.snapshot.Store.History(ctx); err != nil || !oldcluster.IsFinal(h, r.Backup.Stored()) {
+		return nil
+	}
+	return r.inSnapshot()
 }
 
 // oldInstances reads the instances that have possibly had a member of the old cluster. The result lacks
 // the names that are no ids of instances.
 func (r *Restore) oldInstances(ctx context.Context, rec model.Record) (map[model.InstanceID]model.Instance, error) {
-	ids := r.group.Fleet()
+	ids := slices.Concat(r.group.Fleet(), r.inSnapshot()) // a new node has no saved voters
 	for _, v := range rec.Voters {
 		ids = append(ids, v.Instance)
-	}
-	for _, m := range r.Contents.Members { // a new node has no saved voters
-		ids = append(ids, model.InstanceID(m.Name))
 	}
 	if old, err := model.ParseID[model.ClusterID](r.group.ClusterTag); err == nil {
 		tagged, err := r.aws.Tagged(ctx, old)
@@ -75,6 +102,7 @@ func (r *Restore) oldInstances(ctx context.Context, rec model.Record) (map[model
 
 // refusal names the machines that can still have the old data, and says how to continue.
 func (r *Restore) refusal(left []oldcluster.Machine) error {
+	notInEC2 := slices.DeleteFunc(slices.Clone(left), func(m oldcluster.Machine) bool { return m.Fate() != oldcluster.NotInEC2 })
 	switch {
 	case !r.Managed:
 		return fmt.Errorf("the members %s may have the old data. If etcd starts there again, the old cluster continues next to the restored one, and both accept writes. "+
@@ -83,6 +111,11 @@ func (r *Restore) refusal(left []oldcluster.Machine) error {
 		return fmt.Errorf("%s may have the old data. If etcd starts there again, the old cluster can continue next to the restored one, and both accept writes. "+
 			"Run this on each of these machines that runs: %s. Do the same on a machine that is off, before it reaches clients again. Then repeat this command with --others-stopped",
 			names(left), r.disableCommands())
+	case len(notInEC2) > 0: // EC2 refuses to terminate such an instance, so the advice must end with the flag
+		return fmt.Errorf("%s may have the old data. If etcd runs there, the old cluster continues next to the restored one, and both accept writes. "+
+			"EC2 does not know %s. Such an instance was terminated a while ago, or it is in another region or account. "+
+			"If you only make a copy of another cluster, leave that cluster's instances as they are. On each other one that still exists, run: %s. "+
+			"Then repeat this command with --others-stopped", names(left), names(notInEC2), r.disableCommands())
 	}
 	return fmt.Errorf("%s may have the old data. If etcd starts there again, the old cluster continues next to the restored one, and both accept writes. "+
 		"If these instances cannot return, terminate them: aws ec2 terminate-instances --instance-ids ID. "+

@@ -1,6 +1,9 @@
 package restore
 
 import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -8,16 +11,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/restore/internal/source"
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
 // TestRestoreNextToUnknownInstance restores a snapshot whose member ran on an instance that EC2
-// leaves out of its response. If the group or its tag still lists the instance, it can run.
+// leaves out of its response. The instance can run in another region, so the restore needs a proof, or
+// --others-stopped.
 func TestRestoreNextToUnknownInstance(t *testing.T) {
 	const self, other = "i-00000000000000001", "i-00000000000000002"
 	ec2 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -34,20 +40,72 @@ func TestRestoreNextToUnknownInstance(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
+	lists := model.Group{Instances: []model.GroupInstance{{ID: other}}}
 	for name, c := range map[string]struct {
-		group   model.Group
-		refused bool
+		group    model.Group
+		member   string          // the name in the snapshot, if it is not the instance's id
+		backups  []bool          // whether each backup in the store is final; the first one is restored
+		recovery *model.Recovery // in the saved state
+		refused  bool
 	}{
-		"nothing lists it":         {model.Group{}, false},
-		"the group's tag lists it": {model.Group{Detached: []model.InstanceID{other}}, true},
-		"the group lists it":       {model.Group{Instances: []model.GroupInstance{{ID: other}}}, true},
+		"nothing lists it":                     {refused: true},
+		"the group's tag lists it":             {group: model.Group{Detached: []model.InstanceID{other}}, refused: true},
+		"the group lists it":                   {group: lists, refused: true},
+		"a regular backup":                     {backups: []bool{false}, refused: true},
+		"only the backup names the instance":   {member: "etcd-2", backups: []bool{false}, refused: true},
+		"a final backup":                       {backups: []bool{true}},
+		"a final backup, but the group has it": {group: lists, backups: []bool{true}, refused: true},
+		"etcd ran after the final backup":      {backups: []bool{true, false}, refused: true},
+		"the agent has saved the termination":  {recovery: &model.Recovery{Lost: 9, Terminated: []model.InstanceID{other}}},
 	} {
-		r := &Restore{cfg: config.Default(), Managed: true, self: model.Self{Instance: self}, aws: client, group: c.group,
-			store: record.Store{Dir: t.TempDir()}, Contents: rebuild.Contents{Members: []model.Member{{Name: other}}}}
-		if err := r.checkOthers(t.Context()); (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), other+" may have the old data") {
-			t.Errorf("%s: checkOthers returned %v, want refused %t", name, err, c.refused)
+		t.Run(name, func(t *testing.T) {
+			r := &Restore{cfg: config.Default(), Managed: true, self: model.Self{Instance: self}, aws: client, group: c.group,
+				store: record.Store{Dir: t.TempDir()}, Contents: rebuild.Contents{Members: []model.Member{{Name: cmp.Or(c.member, other)}}}}
+			if err := r.store.Save(model.Record{Instance: self, Member: 1, Cluster: 9, Recovery: c.recovery}); err != nil {
+				t.Fatal(err)
+			}
+			r.snapshot = storeBackups(t, other, c.backups)
+			r.Backup = r.snapshot.Backup
+			err := r.checkOthers(t.Context(), Options{})
+			if (err != nil) != c.refused {
+				t.Fatalf("checkOthers returned %v, want refused %t", err, c.refused)
+			}
+			for _, want := range []string{other + " may have the old data", "EC2 does not know " + other, "repeat this command with --others-stopped"} {
+				if c.refused && !strings.Contains(err.Error(), want) {
+					t.Errorf("got %q, want %q in it", err, want)
+				}
+			}
+			if err := r.checkOthers(t.Context(), Options{OthersStopped: true}); err != nil {
+				t.Errorf("with --others-stopped: got %v, want no error", err)
+			}
+		})
+	}
+}
+
+// storeBackups writes backups of a cluster with one voter to a new store, and returns the first one.
+func storeBackups(t *testing.T, voter model.InstanceID, final []bool) *source.Snapshot {
+	t.Helper()
+	store, err := backup.Open(t.Context(), "file://"+t.TempDir(), backup.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := &source.Snapshot{Store: store}
+	for i, final := range final {
+		data := bytes.Repeat([]byte{byte(i)}, 1000)
+		sum := sha256.Sum256(data)
+		s, err := store.Upload(t.Context(), bytes.NewReader(append(data, sum[:]...)), backup.Snapshot{Cluster: 9, Member: 2, Revision: int64(i + 5),
+			Time: time.Date(2026, 1, 2, 3, i, 0, 0, time.UTC), Etcd: "3.6.16", Voters: []model.Voter{{Member: 2, Instance: voter}}, Final: final})
+		if err == nil {
+			err = store.Publish(t.Context(), s)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if i == 0 {
+			first.Backup = s
 		}
 	}
+	return first
 }
 
 // handlerTransport passes each request to a handler instead of the network.

@@ -135,10 +135,10 @@ func (r *Restore) checkOldCluster(ctx context.Context, o Options) error {
 			return err
 		}
 	}
-	if err := r.checkLost(ctx); err != nil || o.OthersStopped {
+	if err := r.checkLost(ctx); err != nil {
 		return err
 	}
-	return r.checkOthers(ctx)
+	return r.checkOthers(ctx, o)
 }
 
 // checkCluster returns an error if the snapshot contains none of the members that this node knows.

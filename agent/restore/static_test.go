@@ -61,7 +61,7 @@ func TestOthersOnStatic(t *testing.T) {
 		if err := r.store.Save(test.rec); err != nil {
 			t.Fatal(err)
 		}
-		wantError(t, name, r.checkOthers(t.Context()), test.want)
+		wantError(t, name, r.checkOthers(t.Context(), Options{}), test.want)
 	}
 	wantError(t, "another list", onListA(t, model.Fence{}, model.Peer{Instance: "b", ListHash: "abd"}).checkSameList(), "another list")
 }

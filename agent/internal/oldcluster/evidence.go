@@ -19,9 +19,9 @@ type Node struct {
 }
 
 // OnAWS returns the evidence of a node in an Auto Scaling group. The parameter instances has EC2's response
-// for each instance that has possibly had a member. The function reportsNoData makes a request to an
-// agent, so OnAWS calls it only if the result matters.
-func (n Node) OnAWS(instances map[model.InstanceID]model.Instance, reportsNoData func(model.InstanceID) bool) Evidence {
+// for each instance that has possibly had a member. inFinalBackup is empty unless the snapshot is final, see
+// [IsFinal]. reportsNoData makes a request to an agent, so OnAWS calls it only if the result matters.
+func (n Node) OnAWS(instances map[model.InstanceID]model.Instance, inFinalBackup []model.InstanceID, reportsNoData func(model.InstanceID) bool) Evidence {
 	e := Evidence{Voters: len(n.Record.Voters), GivesUpNewerData: true}
 	for _, id := range slices.Sorted(maps.Keys(instances)) {
 		if id == n.Name {
@@ -30,7 +30,8 @@ func (n Node) OnAWS(instances map[model.InstanceID]model.Instance, reportsNoData
 		i := instances[id]
 		_, attached := n.Group.Find(id)
 		m := Machine{Name: id, State: i.State, InGroup: slices.Contains(n.Group.Fleet(), id), InOtherCluster: !attached && n.Group.IsOther(i.Group)}
-		m.Terminated = m.State == model.InstanceNotFound && !m.InGroup
+		m.Terminated = !m.InGroup && n.hasSavedTermination(id)
+		m.InFinalBackup = slices.Contains(inFinalBackup, id)
 		m.ReportsNoData = m.Fate() != Gone && reportsNoData(id)
 		e.Others = append(e.Others, m)
 	}
@@ -38,6 +39,12 @@ func (n Node) OnAWS(instances map[model.InstanceID]model.Instance, reportsNoData
 		e.Others = append(e.Others, Machine{})
 	}
 	return e
+}
+
+// hasSavedTermination reports whether this node's agent has saved for a recovery that an instance is
+// terminated. EC2 forgets such an instance after about an hour.
+func (n Node) hasSavedTermination(id model.InstanceID) bool {
+	return n.Record.Recovery != nil && slices.Contains(n.Record.Recovery.Terminated, id)
 }
 
 // OnStatic returns the evidence of a node on the platform static, where nothing proves that a machine is
