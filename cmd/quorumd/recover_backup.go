@@ -30,17 +30,9 @@ func (a *app) backupOf(ctx context.Context, cluster model.ClusterID, s peer.Stat
 	}
 	choice := model.BackupChoice{Last: cluster, Backup: model.StoredSnapshot{Name: s.Cluster.Backup, Final: s.Cluster.BackupComplete}}
 	if o.snapshot == "" && !choice.Found() {
-		// During the outage of a zone, the agent can choose a backup only after it has received --abandon. It
-		// then refuses the request if another backup is newer, or if a witness is still unavailable.
-		choosesLater := o.abandon != "" && awaitsWitness(s)
-		if err := advice(s); err != nil && !choosesLater {
+		if choice, err = chooseForAgent(ctx, store, cluster, s, o); err != nil {
 			return backup.Snapshot{}, err
 		}
-		newest, err := store.Newest(ctx, cluster)
-		if err == nil && newest.Name == "" {
-			err = noBackup(ctx, store, cluster)
-		}
-		return newest, err
 	}
 	chosen, err := store.Info(ctx, cmp.Or(o.snapshot, choice.Backup.Name))
 	if err != nil {
@@ -52,4 +44,26 @@ func (a *app) backupOf(ctx context.Context, cluster model.ClusterID, s peer.Stat
 		return chosen, usageError{fmt.Errorf("the backup is of cluster %s, and the group's cluster is %s; to restore it anyway, use --other-cluster", chosen.Cluster, cluster)}
 	}
 	return chosen, nil
+}
+
+// chooseForAgent chooses a backup with the agent's own function, if the agent's status names none.
+func chooseForAgent(ctx context.Context, store *backup.Store, cluster model.ClusterID, s peer.Status, o recoverOptions) (model.BackupChoice, error) {
+	// During the outage of a zone, the agent can choose a backup only after it has received --abandon. It
+	// then refuses the request if another backup is newer, or if a witness is still unavailable.
+	choosesLater := o.abandon != "" && awaitsWitness(s)
+	if err := advice(s); err != nil && !choosesLater {
+		return model.BackupChoice{}, err
+	}
+	h, err := store.History(ctx)
+	if err != nil {
+		return model.BackupChoice{}, err
+	}
+	switch c := h.ChooseBackup(cluster); {
+	case c.Found():
+		return c, nil
+	case !c.EndKnown():
+		return c, fmt.Errorf("%s; take the name of the right backup from 'quorumd backup list', and add --other-cluster --snapshot NAME", clean(c.Broken))
+	default:
+		return c, noBackup(ctx, store, c.Last)
+	}
 }
