@@ -145,6 +145,17 @@ func (a *Agent) failureLevel(key string, r model.Outcome) slog.Level {
 // resultOf runs an action, and returns its result for later decisions.
 func (a *Agent) resultOf(ctx context.Context, act model.Action) (result model.Result, err error) {
 	switch act := act.(type) {
+	case model.StartEtcd:
+		return a.startEtcd(ctx, act)
+	case model.RestartEtcd:
+		return a.startEtcd(ctx, model.StartEtcd{Initial: act.Initial})
+	case model.WriteName:
+		return model.NameWritten(act), a.deps.Name.WriteName(ctx, strings.Split(act.Addresses, ","))
+	case model.Defragment:
+		if act.Offline {
+			return a.deps.Offline.Defragment(ctx, act.ClientURL)
+		}
+		return model.Defragmentation{Why: act.Why}, a.deps.Members.Defragment(ctx, act.ClientURL)
 	case model.ReadLogEnd:
 		result, err = a.deps.Successor.LogEnd(ctx)
 	case model.ClaimData:
@@ -170,8 +181,6 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return "", a.deps.Tags.WriteTag(ctx, act.Value())
 	case model.WriteFence:
 		return "", a.deps.Fence.WriteFence(ctx, act.Fence)
-	case model.WriteName:
-		return act.Addresses, a.deps.Name.WriteName(ctx, strings.Split(act.Addresses, ","))
 	case model.WriteImage:
 		return a.deps.Image.WriteImage(ctx, act.OS)
 	case model.DeleteTag:
@@ -184,12 +193,8 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return "", a.deps.Successor.Build(ctx, act)
 	case model.RecordCluster:
 		return "", a.deps.Successor.Record(ctx, act)
-	case model.StartEtcd:
-		return a.startEtcd(ctx, act)
 	case model.StopEtcd:
 		return "", a.deps.Unit.Stop(ctx, act)
-	case model.RestartEtcd:
-		return a.startEtcd(ctx, model.StartEtcd{Initial: act.Initial})
 	case model.SaveSnapshot:
 		return a.deps.Snapshot.Snapshot(ctx)
 	case model.ArchiveData:
@@ -206,11 +211,6 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return "", a.deps.Members.SaveReport(ctx, act.Lost, act.Text)
 	case model.MoveLeader:
 		return "", a.deps.Members.MoveLeader(ctx, act.To)
-	case model.Defragment:
-		if act.Offline {
-			return a.deps.Offline.Defragment(ctx, act.ClientURL)
-		}
-		return model.DefragOnline(act.Why), a.deps.Members.Defragment(ctx, act.ClientURL)
 	case model.EndDefragRequest:
 		return act.Err, a.deps.Members.EndDefragRequest(ctx, act.Err)
 	case model.EndNoSpace:
@@ -239,13 +239,10 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 	return "", fmt.Errorf("unknown action %T", act)
 }
 
-// startEtcd starts or restarts etcd. It returns [model.PortTaken] if a process already listens on
-// the client port, because a later response on this port then proves nothing about the started etcd.
-func (a *Agent) startEtcd(ctx context.Context, how model.StartEtcd) (detail string, err error) {
-	if a.deps.PortTaken != nil && a.deps.PortTaken(ctx) {
-		detail = model.PortTaken
-	}
-	return detail, a.deps.Unit.Start(ctx, how)
+// startEtcd starts or restarts etcd.
+func (a *Agent) startEtcd(ctx context.Context, how model.StartEtcd) (model.EtcdStart, error) {
+	taken := a.deps.PortTaken != nil && a.deps.PortTaken(ctx)
+	return model.EtcdStart{PortWasTaken: taken}, a.deps.Unit.Start(ctx, how)
 }
 
 func resultText(v fmt.Stringer, err error) (string, error) {

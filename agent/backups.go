@@ -56,7 +56,7 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 		end, failure := a.now(), cmp.Or(err, last.Unrecorded)
 		var r model.Outcome
 		a.facts.change(func(v *model.View) {
-			r = a.facts.RecordOutcome(task.Key(), began, end, "", failure)
+			r = a.facts.RecordOutcome(task.Key(), began, end, nil, failure)
 			if err == nil {
 				v.Backup = last.known(began, end)
 			}
@@ -103,7 +103,7 @@ func (a *Agent) pruneBackups(ctx context.Context, cluster model.ClusterID) {
 		return
 	}
 	var r model.Outcome
-	a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(model.PruneKey, began, a.now(), "", err) })
+	a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(model.PruneKey, began, a.now(), nil, err) })
 	if r.Failures == 1 {
 		a.log.Warn("cannot delete old backups", "error", err)
 	}
@@ -114,7 +114,7 @@ func (a *Agent) pruneBackups(ctx context.Context, cluster model.ClusterID) {
 func (a *Agent) BackupMade(b LastBackup) {
 	a.facts.change(func(v *model.View) {
 		end := a.now()
-		a.facts.RecordOutcome(model.BackupKey(false), b.At, end, "", nil)
+		a.facts.RecordOutcome(model.BackupKey(false), b.At, end, nil, nil)
 		v.Backup = b.known(b.At, end)
 	})
 	a.review.due.raise()

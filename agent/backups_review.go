@@ -71,7 +71,7 @@ func (a *Agent) reviewOnce(ctx context.Context) (complete bool, err error) {
 	}
 	began := a.now()
 	if complete, err = a.deps.ReviewBackups(ctx, p.Decision.Evidence); err != nil && ctx.Err() == nil {
-		a.facts.change(func(*model.View) { a.facts.RecordOutcome(model.ReviewKey, began, a.now(), "", err) })
+		a.facts.change(func(*model.View) { a.facts.RecordOutcome(model.ReviewKey, began, a.now(), nil, err) })
 	}
 	return complete, err
 }

@@ -29,5 +29,5 @@ func (a *Agent) awaitCompaction(ctx context.Context, task model.WatchCompaction)
 	if err != nil {
 		a.log.Warn("cannot wait for etcd's compaction", "error", err)
 	}
-	a.facts.change(func(*model.View) { a.facts.RecordOutcome(task.Key(), began, a.now(), task.ID(), err) })
+	a.facts.change(func(*model.View) { a.facts.RecordOutcome(task.Key(), began, a.now(), task.Result(), err) })
 }

@@ -224,8 +224,8 @@ type Unit interface {
 type OfflineDefragmenter interface {
 	// Defragment stops etcd, replaces its database with a copy, and starts etcd again, also after an
 	// error or if ctx ends. If the file cannot be replaced, the running etcd defragments it instead.
-	// The result is [model.DefragOffline], or the text of [model.DefragOnline].
-	Defragment(ctx context.Context, clientURL string) (how string, err error)
+	// The result is a [model.Defragmentation], or nil if none has begun.
+	Defragment(ctx context.Context, clientURL string) (model.Result, error)
 }
 
 // VersionReader reads which version of etcd this node's unit starts.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strconv"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -61,7 +60,7 @@ func (a *Agent) runScripts(ctx context.Context, task model.RunScripts) {
 	}
 	end := a.now()
 	a.facts.change(func(*model.View) {
-		a.facts.RecordOutcome(model.ScriptsKey(task.When), began, end, strconv.FormatInt(task.Revision, 10), err)
+		a.facts.RecordOutcome(model.ScriptsKey(task.When), began, end, model.ScriptsRan{Revision: task.Revision}, err)
 	})
 	if err != nil {
 		a.log.Error("scripts failed", "when", string(task.When), "error", err)

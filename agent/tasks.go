@@ -99,7 +99,7 @@ func (a *Agent) sendHeartbeats(ctx context.Context, task model.Heartbeat) {
 		}
 		end := a.now()
 		var r model.Outcome
-		a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(key, began, end, "", err) })
+		a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(key, began, end, nil, err) })
 		a.metrics.heartbeat(err)
 		if r.Failures == 1 {
 			a.log.Warn("heartbeat not acknowledged", "hook", task.Hook, "error", err)

@@ -124,10 +124,7 @@ func (c *Core) EndAction(end time.Time, result model.Result, err error, lock mod
 	v, act, began := &c.View, c.View.InFlight.Action, c.View.InFlight.Started
 	v.InFlight = nil
 	v.Last = model.LastAction{Action: act, Ended: end}
-	r := v.Outcomes[act.Key()].After(began, end, err)
-	if r.Result, r.Detail = result, ""; result != nil {
-		r.Detail = result.Text()
-	}
+	r := v.Outcomes[act.Key()].After(began, end, err).WithResult(result)
 	v.Outcomes[act.Key()] = r
 	for key, old := range v.Outcomes {
 		if end.Sub(old.Ended) > keepOutcomes {
@@ -168,10 +165,9 @@ func (c *Core) Outdated(l model.Lock, began time.Time) bool {
 	return l.Revision < c.lockRevision && began.Before(c.lockWritten)
 }
 
-// RecordOutcome records the outcome of one attempt of a task.
-func (c *Core) RecordOutcome(key string, began, end time.Time, detail string, err error) model.Outcome {
-	r := c.View.Outcomes[key].After(began, end, err)
-	r.Detail = detail
+// RecordOutcome records the outcome of one attempt of a task. result can be nil.
+func (c *Core) RecordOutcome(key string, began, end time.Time, result model.Result, err error) model.Outcome {
+	r := c.View.Outcomes[key].After(began, end, err).WithResult(result)
 	c.View.Outcomes[key] = r
 	return r
 }

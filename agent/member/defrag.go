@@ -22,21 +22,20 @@ type Defragmenter struct {
 }
 
 // Defragment implements [agent.OfflineDefragmenter].
-func (d Defragmenter) Defragment(ctx context.Context, clientURL string) (how string, err error) {
+func (d Defragmenter) Defragment(ctx context.Context, clientURL string) (model.Result, error) {
 	file, err := d.prepare(ctx, clientURL)
 	if ctx.Err() != nil && err != nil {
-		return "", context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 	if err != nil {
-		how = model.DefragOnline(err.Error())
 		d.Unit.Log.Warn("cannot stop etcd for the defragmentation", "error", err)
-		return how, d.online(ctx, clientURL)
+		return model.Defragmentation{Why: err.Error()}, d.online(ctx, clientURL)
 	}
 	d.Etcd.endUploads()
 	if err := d.Unit.whileStopped(ctx, file); err != nil {
-		return model.DefragOffline, fmt.Errorf("defragment: %w", err)
+		return model.Defragmentation{Offline: true}, fmt.Errorf("defragment: %w", err)
 	}
-	return model.DefragOffline, nil
+	return model.Defragmentation{Offline: true}, nil
 }
 
 // online keeps the deadline of ctx, but ignores a cancellation, because etcd would continue anyway.

@@ -45,7 +45,7 @@ const NewClusterTag = "new"
 const maxTag = 256
 
 // WriteName writes the IP addresses of voters to the DNS name that clients use for etcd. Addresses
-// is a list such as "10.0.0.1,10.0.0.2". The Detail of the action's [Outcome] is the same list.
+// is a list such as "10.0.0.1,10.0.0.2". The action's [Result] is a [NameWritten].
 type WriteName struct{ Addresses string }
 
 func (WriteName) Kind() string            { return "write-name" }

@@ -79,8 +79,8 @@ func (a ArchiveData) Key() string           { return a.Kind() }
 func (ArchiveData) ChangedSources() Sources { return SetOf(SourceData) }
 func (ArchiveData) VoteCost() VoteCost      { return CanCostVote }
 
-// Defragment removes the free space from the database file of this node's member. The Detail of the
-// action's [Outcome] is [DefragOffline] if the agent has stopped etcd.
+// Defragment removes the free space from the database file of this node's member. Its [Result] is a
+// [Defragmentation].
 type Defragment struct {
 	ClientURL string
 	// If Offline is set, the agent stops etcd, replaces the file with a copy, and starts etcd again.
@@ -91,7 +91,7 @@ type Defragment struct {
 	Why string
 }
 
-// DefragOffline is the Detail of a [Defragment] that has stopped etcd, even if it failed later.
+// DefragOffline is the text of a [Defragmentation] that has stopped etcd.
 const DefragOffline = "offline"
 
 // DefragOnline describes a defragmentation that leaves etcd running, and why it does.

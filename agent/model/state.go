@@ -212,8 +212,7 @@ func (st *RestartProgress) TurnEnds(e *RestartAttempt) time.Time {
 	return st.TurnSince.Add(TurnTime)
 }
 
-// PortTaken is the Detail of the [Outcome] of [StartEtcd] and [RestartEtcd] if a process listened on
-// this node's client port before the action.
+// PortTaken is the text of an [EtcdStart] whose client port was taken.
 const PortTaken = "the client port was in use"
 
 // StartCheck is the state of the check that follows each start of etcd by the agent. A unit can keep

@@ -2,7 +2,6 @@ package model
 
 import (
 	"errors"
-	"fmt"
 	"time"
 )
 
@@ -49,8 +48,7 @@ var (
 )
 
 // RunScripts runs the operator's scripts before or after a reboot. It is a task, because an action
-// would delay all other actions until the scripts end. The Detail of its [Outcome] is the value of
-// Revision.
+// would delay all other actions until the scripts end. Its [Result] is a [ScriptsRan].
 type RunScripts struct {
 	When ScriptsWhen
 	// Revision is the revision of the lock's slot that this node holds while the scripts run.
@@ -106,8 +104,7 @@ func BackupKey(final bool) string {
 
 func (Backup) task() {}
 
-// WatchCompaction waits until the compactions that this node's member has begun are complete. The
-// Detail of its [Outcome] is the task's ID, also after a failure.
+// WatchCompaction waits until the compactions that this node's member has begun are complete.
 type WatchCompaction struct {
 	ClientURL string
 	// Since is when the defragmentation began to wait, and Compacted is the value of Health.Compacted.
@@ -119,8 +116,13 @@ type WatchCompaction struct {
 // Key returns the key of the task's result in View.Outcomes.
 func (WatchCompaction) Key() string { return "compaction" }
 
+// Result returns what the task leaves in its [Outcome].
+func (a WatchCompaction) Result() CompactionAwaited {
+	return CompactionAwaited{a.Since.UnixNano(), a.Compacted}
+}
+
 // ID returns a text that differs for each wait.
-func (a WatchCompaction) ID() string { return fmt.Sprintf("%d/%d", a.Since.UnixNano(), a.Compacted) }
+func (a WatchCompaction) ID() string { return a.Result().Text() }
 
 func (WatchCompaction) task() {}
 

@@ -225,7 +225,7 @@ type Outcome struct {
 	// Failures counts the failures since the last success.
 	Failures int
 	LastErr  string
-	// Result is what the last attempt of an action has returned, or nil. Detail is its text, for example
+	// Result is what the last attempt has returned, or nil. Detail is its text for operators, for example
 	// the id of the member that the action added.
 	Result Result
 	Detail string
@@ -239,6 +239,14 @@ func (r Outcome) After(began, ended time.Time, err error) Outcome {
 		r.LastErr = err.Error()
 	} else {
 		r.Failures, r.LastErr, r.Succeeded = 0, "", ended
+	}
+	return r
+}
+
+// WithResult returns the outcome with the result of its last attempt, which can be nil.
+func (r Outcome) WithResult(result Result) Outcome {
+	if r.Result, r.Detail = result, ""; result != nil {
+		r.Detail = result.Text()
 	}
 	return r
 }

@@ -13,7 +13,7 @@ import (
 func endCompaction(v model.View, d model.Decision) bool {
 	for _, task := range d.Tasks {
 		if wait, ok := task.(model.WatchCompaction); ok {
-			v.Outcomes[wait.Key()] = model.Outcome{Detail: wait.ID()}
+			v.Outcomes[wait.Key()] = model.Outcome{Result: wait.Result()}
 			return true
 		}
 	}

@@ -114,9 +114,9 @@ func TestDefragInterrupted(t *testing.T) {
 func TestAfterOfflineDefrag(t *testing.T) {
 	at := t0.Add(-time.Second)
 	ended := func(v *model.View, err string) {
-		last := model.Outcome{Ended: at, Succeeded: at, Detail: model.DefragOffline}
+		last := model.Outcome{Ended: at, Succeeded: at, Result: model.Defragmentation{Offline: true}}
 		if err != "" {
-			last = model.Outcome{Ended: at, Failures: 1, LastErr: err, Detail: model.DefragOffline}
+			last = model.Outcome{Ended: at, Failures: 1, LastErr: err, Result: model.Defragmentation{Offline: true}}
 		}
 		v.Outcomes[model.Defragment{}.Key()], v.Last = last, model.LastAction{Action: model.Defragment{Offline: true}, Ended: at}
 	}

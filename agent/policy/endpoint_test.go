@@ -28,10 +28,10 @@ func TestEndpointName(t *testing.T) {
 	}{
 		"the name was never written": {nil, "10.0.0.1,10.0.0.2,10.0.0.3"},
 		"the name is already correct": {func(v *model.View, _ *model.State) {
-			v.Outcomes["write-name"] = model.Outcome{Ended: t0, Succeeded: t0, Detail: "10.0.0.1,10.0.0.2,10.0.0.3"}
+			v.Outcomes["write-name"] = model.Outcome{Ended: t0, Succeeded: t0, Result: model.NameWritten{Addresses: "10.0.0.1,10.0.0.2,10.0.0.3"}}
 		}, ""},
 		"this agent wrote the name an hour ago, so another coordinator could have changed it": {func(v *model.View, st *model.State) {
-			v.Outcomes["write-name"] = model.Outcome{Ended: t0.Add(-time.Hour), Succeeded: t0.Add(-time.Hour), Detail: "10.0.0.1,10.0.0.2,10.0.0.3"}
+			v.Outcomes["write-name"] = model.Outcome{Ended: t0.Add(-time.Hour), Succeeded: t0.Add(-time.Hour), Result: model.NameWritten{Addresses: "10.0.0.1,10.0.0.2,10.0.0.3"}}
 		}, "10.0.0.1,10.0.0.2,10.0.0.3"},
 		"one member is a learner":                 {func(v *model.View, _ *model.State) { v.Members.Value.Members[2].Learner = true }, "10.0.0.1,10.0.0.2"},
 		"one instance is terminating":             {func(v *model.View, _ *model.State) { v.Group.Value.Instances[2].State = model.StateTerminatingWait }, "10.0.0.1,10.0.0.2"},

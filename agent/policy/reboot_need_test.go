@@ -65,7 +65,7 @@ func TestUpdateRolledBack(t *testing.T) {
 		t.Errorf("for the next release: got %+v, want AcquiringLock", d.Verdicts[model.ConcernReboot])
 	}
 	v.Lock.Value.Holders = rebooting(model.Reserved, "b")
-	v.Outcomes[model.ScriptsKey(model.ScriptsBefore)] = model.Outcome{Ended: v.Now, Succeeded: v.Now, Detail: "7"}
+	v.Outcomes[model.ScriptsKey(model.ScriptsBefore)] = model.Outcome{Ended: v.Now, Succeeded: v.Now, Result: model.ScriptsRan{Revision: 7}}
 	run(s, &v)
 	want := &model.LastReboot{Boot: "b", For: []string{"update-engine/4488.0.0", "reboot-required"}, Earlier: []string{"update-engine/4487.0.0"}}
 	if diff := cmp.Diff(want, v.Record.LastReboot); diff != "" {

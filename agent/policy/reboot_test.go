@@ -31,7 +31,7 @@ func rebooting(phase model.LockPhase, boot string) []model.Holder {
 // scripts. Next, the node marks the lock as in progress and reboots.
 func readyToReboot(v *model.View) {
 	v.Lock.Value.Holders = rebooting(model.Reserved, "b")
-	v.Outcomes[model.ScriptsKey(model.ScriptsBefore)] = model.Outcome{Ended: t0, Succeeded: t0, Detail: "7"}
+	v.Outcomes[model.ScriptsKey(model.ScriptsBefore)] = model.Outcome{Ended: t0, Succeeded: t0, Result: model.ScriptsRan{Revision: 7}}
 	v.Record.LastReboot = &model.LastReboot{Boot: "b", For: []string{"update-engine"}}
 }
 
@@ -194,7 +194,7 @@ func TestRebootVerdicts(t *testing.T) {
 		"rebooted: runs the post-reboot scripts":      {nil, func(v *model.View) { v.Lock.Value.Holders = rebooting(model.InProgress, "a") }, model.PostRebootScripts, nil},
 		"rebooted: a post-reboot script failed": {nil, func(v *model.View) {
 			v.Lock.Value.Holders = rebooting(model.InProgress, "a")
-			v.Outcomes[model.ScriptsKey(model.ScriptsAfter)] = model.Outcome{Ended: t0, Failures: 1, Detail: "7"}
+			v.Outcomes[model.ScriptsKey(model.ScriptsAfter)] = model.Outcome{Ended: t0, Failures: 1, Result: model.ScriptsRan{Revision: 7}}
 		}, model.ScriptFailed, nil},
 		"rebooted: keeps the lock for a pause":          {func(c *model.Config) { c.Reboot.PauseBetween = time.Minute }, afterReboot, model.PauseAfterReboot, nil},
 		"rebooted: no pause if another node must leave": {func(c *model.Config) { c.Reboot.PauseBetween = time.Minute }, func(v *model.View) { afterReboot(v); v.Lock.Value.LeaveQueue = []model.Waiter{{Instance: "i-2"}} }, model.RebootDone, release},
@@ -245,7 +245,7 @@ func setLeader(v *model.View, id model.MemberID) {
 // The node still holds the lock.
 func afterReboot(v *model.View) {
 	v.Lock.Value.Holders = rebooting(model.InProgress, "a")
-	v.Outcomes[model.ScriptsKey(model.ScriptsAfter)] = model.Outcome{Ended: t0, Succeeded: t0, Detail: "7"}
+	v.Outcomes[model.ScriptsKey(model.ScriptsAfter)] = model.Outcome{Ended: t0, Succeeded: t0, Result: model.ScriptsRan{Revision: 7}}
 }
 
 // TestLockMovesLeader checks a FleetLock client's request for the lock, depending on which member
@@ -335,7 +335,7 @@ func TestScriptsBeforeClientReboots(t *testing.T) {
 	v.Requests = nil
 	step("between two requests of the client", model.ConcernReboot, model.PreRebootScripts, nil, run(7))
 	key := model.ScriptsKey(model.ScriptsBefore)
-	v.Outcomes[key] = model.Outcome{Ended: t0, Succeeded: t0, Detail: "7"}
+	v.Outcomes[key] = model.Outcome{Ended: t0, Succeeded: t0, Result: model.ScriptsRan{Revision: 7}}
 	step("the scripts have run", model.ConcernReboot, model.LockReserved, nil, nil)
 	v.Requests = request
 	step("the client repeats its request after the scripts", model.ConcernRequest, model.AcquiringLock, model.MarkInProgress{Revision: 7, Answers: "1"}, nil)

@@ -40,7 +40,7 @@ func diskShows(m model.MemberID, c model.ClusterID) func(*model.View) {
 
 func TestStartCheck(t *testing.T) {
 	portTaken := func(v *model.View) {
-		v.Outcomes[v.Last.Action.Key()] = model.Outcome{Ended: v.Last.Ended, Detail: model.PortTaken}
+		v.Outcomes[v.Last.Action.Key()] = model.Outcome{Ended: v.Last.Ended, Result: model.EtcdStart{PortWasTaken: true}}
 	}
 	notStarted := func(v *model.View) { v.Last = model.LastAction{}; delete(v.Outcomes, model.StartEtcd{}.Key()) }
 	noList := func(v *model.View) { v.Members = model.Fact[model.MemberList]{Err: "refused"} }

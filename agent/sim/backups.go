@@ -51,7 +51,7 @@ func (a *agent) backUpRegularly(d model.Backup, runs func() bool) {
 			a.w.touch(model.SourcePeers)
 		}
 	}
-	r := a.RecordOutcome(d.Key(), now, now, "", err)
+	r := a.RecordOutcome(d.Key(), now, now, nil, err)
 	a.schedulePass()
 	a.w.after(core.BackupPause(d, r, now, a.w.cfg.BackupEvery), func() { a.backUp(d, runs) })
 }

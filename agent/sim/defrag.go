@@ -92,7 +92,7 @@ func (a *agent) awaitCompaction(d model.WatchCompaction, runs func() bool) {
 	}
 	a.w.after(took, func() {
 		if runs() {
-			a.RecordOutcome(d.Key(), began, a.m.clock(), d.ID(), nil)
+			a.RecordOutcome(d.Key(), began, a.m.clock(), d.Result(), nil)
 			a.schedulePass()
 		}
 	})

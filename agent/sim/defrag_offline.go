@@ -55,14 +55,14 @@ func (a *agent) beginOffline(c *call) {
 		}
 		a.w.report(a.applied(c))
 		if m.delays.chance(a.w.faultRate(0.15)) {
-			c.result = model.Note(model.DefragOnline("the file cannot be replaced"))
+			c.result = model.Defragmentation{Why: "the file cannot be replaced"}
 			a.w.defragment(m)
 			a.finish(c)
 			return
 		}
 		m.stopUnit()
 		m.offline.stops++
-		c.result, m.offline.call = model.Note(model.DefragOffline), c
+		c.result, m.offline.call = model.Defragmentation{Offline: true}, c
 		took := m.offline.copyTime
 		if took == 0 { // short copies are more common
 			took = m.delays.between(100*time.Millisecond, m.delays.between(time.Second, 4*time.Minute))

@@ -111,7 +111,7 @@ func (a *agent) endLastBackup(d model.Backup, began time.Time, runs func() bool)
 		store.add(c, index, m.copy(), d.Final, began)
 		a.logf("stores a last backup of cluster %s (final: %t), up to %d of %d", c.id, d.Final, index, c.index)
 	}
-	r := a.RecordOutcome(d.Key(), began, m.clock(), "", err)
+	r := a.RecordOutcome(d.Key(), began, m.clock(), nil, err)
 	a.schedulePass()
 	if err != nil {
 		a.w.after(core.BackupPause(d, r, time.Time{}, a.w.cfg.BackupEvery), func() { a.backUp(d, runs) })

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"strconv"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
@@ -68,7 +67,7 @@ func (a *agent) heartbeat(d model.Heartbeat, runs func() bool) {
 			if err == nil {
 				a.heartbeatAt = a.w.now
 			}
-			r := a.RecordOutcome(model.HeartbeatKey(d.Hook), began, a.m.clock(), "", err)
+			r := a.RecordOutcome(model.HeartbeatKey(d.Hook), began, a.m.clock(), nil, err)
 			a.schedulePass()
 			a.w.after(core.HeartbeatPause(d, r), func() { a.heartbeat(d, runs) })
 		}
@@ -109,7 +108,7 @@ func (a *agent) runScripts(d model.RunScripts, runs func() bool) {
 		if a.m.sys.scriptsFail {
 			err = errScript
 		}
-		a.RecordOutcome(model.ScriptsKey(d.When), began, a.m.clock(), strconv.FormatInt(d.Revision, 10), err)
+		a.RecordOutcome(model.ScriptsKey(d.When), began, a.m.clock(), model.ScriptsRan{Revision: d.Revision}, err)
 		a.schedulePass()
 	})
 }

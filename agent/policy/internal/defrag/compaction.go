@@ -17,7 +17,7 @@ import (
 func awaitCompaction(p *know.Pass, since time.Time) model.Verdict {
 	task := model.WatchCompaction{ClientURL: p.View.MemberURL(), Since: since, Compacted: p.View.Health[p.Own].Value.Compacted}
 	until := since.Add(waits.CompactionLimit)
-	if p.View.Outcomes[task.Key()].Detail == task.ID() || !p.Now.Before(until) {
+	if p.View.Outcomes[task.Key()].Result == task.Result() || !p.Now.Before(until) {
 		return model.Verdict{}
 	}
 	return model.Verdict{Reason: model.AwaitCompaction, Tasks: []model.Task{task}, Recheck: until,

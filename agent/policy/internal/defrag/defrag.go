@@ -129,7 +129,8 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 	}
 	// If the last request timed out, or if the agent sent a request and then restarted, etcd is
 	// possibly still defragmenting. So keep the lock for a minute (waits.LateLimit).
-	ended := last.Done() || last.Detail == model.DefragOffline
+	result, _ := last.Result.(model.Defragmentation)
+	ended := last.Done() || result.Offline
 	if until := model.LastOf(last.Ended, p.View.Started).Add(waits.LateLimit); !ended && p.Now.Before(until) {
 		return model.Verdict{Reason: model.Defragmenting, Detail: ver.Detail, Recheck: until}
 	}

@@ -2,7 +2,6 @@ package disrupt
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -183,8 +182,7 @@ const (
 // PreRebootScriptsRan reports whether the pre-reboot scripts have succeeded since this node
 // acquired the slot h.
 func PreRebootScriptsRan(p *know.Pass, h model.Holder) bool {
-	r := p.View.Outcomes[model.ScriptsKey(model.ScriptsBefore)]
-	return r.Done() && r.Detail == RevisionText(h)
+	return ScriptsSucceeded(p, model.ScriptsBefore, h)
 }
 
 // ScriptsBegun returns the task that continues the pre-reboot scripts. It returns nil if they have
@@ -196,6 +194,8 @@ func ScriptsBegun(p *know.Pass, h model.Holder) []model.Task {
 	return []model.Task{model.RunScripts{When: model.ScriptsBefore, Revision: h.Revision}}
 }
 
-// RevisionText returns the revision of a slot as text. The outcome of reboot scripts has this text
-// as its Detail, which shows for which slot the scripts ran.
-func RevisionText(h model.Holder) string { return strconv.FormatInt(h.Revision, 10) }
+// ScriptsSucceeded reports whether the scripts have succeeded for the slot h.
+func ScriptsSucceeded(p *know.Pass, when model.ScriptsWhen, h model.Holder) bool {
+	r := p.View.Outcomes[model.ScriptsKey(when)]
+	return r.Done() && r.Result == model.ScriptsRan{Revision: h.Revision}
+}

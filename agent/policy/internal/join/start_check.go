@@ -39,15 +39,25 @@ func openStartCheck(p *know.Pass) {
 		c.At, c.Open, c.OwnPort = u.At, rec.Member != 0 && !rec.EtcdStarted && !u.Value.Stopped(), true
 	}
 	start, starts := last.Action.(model.StartEtcd)
-	_, restarts := last.Action.(model.RestartEtcd)
-	if _, ok := last.Action.(model.Defragment); ok {
-		restarts = p.View.Outcomes[last.Action.Key()].Detail == model.DefragOffline
-	}
+	restarts := restartedEtcd(p, last.Action)
 	if (starts || restarts) && !last.Ended.Equal(c.At) {
-		c.At, c.Open = last.Ended, true
-		c.OwnPort = p.View.Outcomes[last.Action.Key()].Detail != model.PortTaken || restarts && c.PortConfirmed
-		c.Peers = start.Peers()
+		result, _ := p.View.Outcomes[last.Action.Key()].Result.(model.EtcdStart)
+		ownMemberHadPort := restarts && c.PortConfirmed
+		c.At, c.Open, c.Peers = last.Ended, true, start.Peers()
+		c.OwnPort = !result.PortWasTaken || ownMemberHadPort
 	}
+}
+
+// restartedEtcd reports whether an action that has ended has stopped etcd, and started it again.
+func restartedEtcd(p *know.Pass, a model.Action) bool {
+	switch a.(type) {
+	case model.RestartEtcd:
+		return true
+	case model.Defragment:
+		result, _ := p.View.Outcomes[a.Key()].Result.(model.Defragmentation)
+		return result.Offline
+	}
+	return false
 }
 
 // MembersChanged reports whether the start of a new learner has other members than its last start. With

@@ -40,7 +40,8 @@ func updateClientName(p *know.Pass) (model.Verdict, bool) {
 	last := p.View.Outcomes[write.Key()]
 	// Write the record again after this agent has become the coordinator, because another coordinator
 	// has possibly changed the record since this agent's last write.
-	if write.Addresses == "" || last.Done() && last.Detail == write.Addresses && !last.Ended.Before(p.Next.CoordinatorSince) {
+	isCurrent := last.Done() && last.Result == model.NameWritten(write) && !last.Ended.Before(p.Next.CoordinatorSince)
+	if write.Addresses == "" || isCurrent {
 		return model.Verdict{}, false
 	}
 	return fence.WithBackOff(p, model.WritingName, write.Addresses, write), true

@@ -24,8 +24,7 @@ func requestedUnderLock(p *know.Pass) bool {
 // post-reboot scripts have not succeeded yet. Only the saved request shows that they must run.
 func awaitsScripts(p *know.Pass) bool {
 	h, _ := operatorSlot(p)
-	done := p.View.Outcomes[model.ScriptsKey(model.ScriptsAfter)]
-	return !p.View.Lock.Ever() || requestedUnderLock(p) && !(done.Done() && done.Detail == disrupt.RevisionText(h))
+	return !p.View.Lock.Ever() || requestedUnderLock(p) && !disrupt.ScriptsSucceeded(p, model.ScriptsAfter, h)
 }
 
 // withOperatorLock returns the next step while an operator holds the slot h. The agent never releases

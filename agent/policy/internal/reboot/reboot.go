@@ -90,8 +90,8 @@ func trackHealthAfterReboot(p *know.Pass, h model.Holder) {
 	n.UnhealthySince = know.TrackSince(n.UnhealthySince, p.Now, !healthy)
 	// Do not restart the pause after each short failure, because the pause can last for hours.
 	lapsed := !healthy && !p.Now.Before(n.UnhealthySince.Add(waits.RelapseAfter))
-	done := p.View.Outcomes[model.ScriptsKey(model.ScriptsAfter)]
-	n.HealthySince = know.TrackSince(n.HealthySince, p.Now, !lapsed && (!n.HealthySince.IsZero() || healthy && done.Done() && done.Detail == disrupt.RevisionText(h)))
+	begins := healthy && disrupt.ScriptsSucceeded(p, model.ScriptsAfter, h)
+	n.HealthySince = know.TrackSince(n.HealthySince, p.Now, !lapsed && (!n.HealthySince.IsZero() || begins))
 }
 
 // RestoreQueue finds the FleetLock client that was waiting for the lock when this agent restarted.

@@ -229,7 +229,7 @@ func settledRelease(p *know.Pass, h model.Holder, requestID string) model.Verdic
 // empty if the node can release the slot.
 func whyNotRecovered(p *know.Pass, h model.Holder) model.Verdict {
 	r, run := p.View.Outcomes[model.ScriptsKey(model.ScriptsAfter)], model.RunScripts{When: model.ScriptsAfter, Revision: h.Revision}
-	ran := r.Detail == disrupt.RevisionText(h)
+	ran := r.Result == model.ScriptsRan{Revision: h.Revision}
 	again := time.Time{}
 	if ran && !r.Done() {
 		again = r.Ended.Add(waits.ScriptsAgain)
