@@ -185,10 +185,9 @@ func Force(p *know.Pass, r model.Request) model.Verdict {
 }
 
 // needsOperator reports whether a step of a recovery probably does not succeed without an operator.
-// A single failure is often temporary.
 func needsOperator(p *know.Pass, step model.Verdict) bool {
 	if _, optional := step.Action.(model.FindBackup); step.Action != nil && !optional {
-		return p.View.Outcomes[step.Action.Key()].Failures > 1
+		return p.View.Outcomes[step.Action.Key()].Failures >= know.LastingFailures
 	}
 	return step.Reason == model.DataLost || step.Reason == model.TagConflict
 }

@@ -147,7 +147,13 @@ func (p *Pass) backoff(a model.Action, n int) time.Duration {
 	return min(d, longest)
 }
 
-const FailureLimit = 3 // failures of an action in a row; three attempts take about 2 s
+// These limits count the failures of an action in a row.
+const (
+	// FailureLimit is when a rule continues without an action. Three attempts take about 2 s.
+	FailureLimit = 3
+	// LastingFailures is when operators hear of a fault. A single failure is often temporary.
+	LastingFailures = 2
+)
 
 // Refuse returns the verdict that refuses a request. The client gets the text, which explains the
 // reason.

@@ -114,14 +114,7 @@ func (l *leaver) withoutLock(moveReason, removeReason model.Reason) model.Verdic
 	if why.Reason != "" && !l.deadlinePassed {
 		return why
 	}
-	tries := 2
-	if l.deadlinePassed { // a transfer that times out costs 10 s
-		tries = 1
-		if why.Reason == "" && l.endTime.Sub(l.Now) <= lastTransfer {
-			tries = 0
-		}
-	}
-	if to, ok := l.NextLeader(l.member.ID); ok && l.View.Outcomes[model.MoveLeader{}.Key()].Failures < tries {
+	if to, ok := l.NextLeader(l.member.ID); ok && l.hasTimeForTransfer(why.Reason == "") {
 		// If this member cannot be removed, the transfer only avoids an election when the instance ends.
 		// So do not transfer it to another terminating node, because the leadership would soon have to
 		// move again.
@@ -133,6 +126,20 @@ func (l *leaver) withoutLock(moveReason, removeReason model.Reason) model.Verdic
 		return why
 	}
 	return model.Verdict{Reason: removeReason, Detail: l.member.ID.String(), Action: l.remove()}
+}
+
+// transferAttempts is how often a node that leaves without the lock tries to transfer the leadership.
+const transferAttempts = 2
+
+// hasTimeForTransfer reports whether a node that leaves without the lock tries to transfer the leadership
+// now. A transfer that times out costs 10 s, and the removal of the member matters more.
+func (l *leaver) hasTimeForTransfer(canRemove bool) bool {
+	failures := l.View.Outcomes[model.MoveLeader{}.Key()].Failures
+	if !l.deadlinePassed {
+		return failures < transferAttempts
+	}
+	onlyTimeToRemove := canRemove && l.endTime.Sub(l.Now) <= lastTransfer
+	return failures == 0 && !onlyTimeToRemove
 }
 
 // WaitPerNode is how long a node waits for each node that leaves before it, if its own instance ends
@@ -223,7 +230,7 @@ func (l *leaver) releaseThenComplete(reason model.Reason) model.Verdict {
 	if h, ok := l.OwnLock(); ok {
 		// If the instance ends soon, do not retry for long, because the hook could expire. The
 		// coordinator removes the stale lock later.
-		if l.deadlinePassed && l.View.Outcomes[h.Release().Key()].Failures >= 3 {
+		if l.deadlinePassed && l.View.Outcomes[h.Release().Key()].Failures >= know.FailureLimit {
 			return l.completeHook(model.DeadlineExceeded)
 		}
 		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}

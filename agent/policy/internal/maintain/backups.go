@@ -41,7 +41,7 @@ func BackupRole(p *know.Pass) model.BackupRole {
 	}
 	last, every := p.View.Outcomes[model.Backup{}.Key()], p.Config.BackupEvery
 	due := model.LastOf(t.MakingSince, last.Succeeded).Add(every)
-	if last.Failures >= 2 && last.Ended.After(t.MakingSince) || p.Reached(due.Add(max(every/2, time.Minute)+uploadTime(p))) {
+	if last.Failures >= know.LastingFailures && last.Ended.After(t.MakingSince) || p.Reached(due.Add(max(every/2, time.Minute)+uploadTime(p))) {
 		return model.BackupsStalled
 	}
 	return model.BackupsWorking

@@ -220,10 +220,9 @@ func summarizeLocalFault(p *know.Pass, s *model.Summary) {
 }
 
 // startFails reports whether the agent keeps failing to start etcd, for example because etcd's unit
-// would ignore quorumd's settings. A single failure is often temporary.
+// would ignore quorumd's settings.
 func startFails(p *know.Pass, start model.Outcome) bool {
-	u := p.View.Unit
-	return start.Failures > 1 && u.Known() && u.Value.Stopped() && p.Now.Sub(start.Ended) < time.Minute
+	return start.Failures >= know.LastingFailures && p.EtcdStopped() && p.Now.Sub(start.Ended) < time.Minute
 }
 
 // unitFault returns the warning about a unit that keeps this node's etcd down. It returns false if
