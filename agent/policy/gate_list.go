@@ -46,7 +46,7 @@ func notInFence(c model.ClusterID) model.Verdict {
 
 // listForbidsChange returns why this node must not change the member list.
 func listForbidsChange(p *know.Pass, a model.Action) (model.Verdict, bool) {
-	if ver := p.ListProblem(); ver.Reason != "" {
+	if ver, blocked := p.ListProblem(); blocked {
 		return ver, true
 	}
 	g := p.View.Group.Value

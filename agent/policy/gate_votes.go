@@ -103,7 +103,7 @@ func removalForbidden(p *know.Pass, a model.RemoveMember) string {
 // no member of the old cluster starts again.
 func replacementForbidden(p *know.Pass, a model.ReplaceTag) string {
 	switch {
-	case !p.Record().Recovery.UnderWay() && recovery.ClusterMayExist(p).Reason == "":
+	case !p.Record().Recovery.UnderWay() && recovery.GroupHasNoMember(p):
 		return "" // no node of the group has a member, so a node without data follows the chain of clusters
 	case recovery.HasReturnedData(p) && a.New == p.View.Data.Value.Cluster:
 		return "" // the backup store shows that this cluster is the newest one

@@ -17,9 +17,9 @@ import (
 func Disruption(p *know.Pass) disrupt.Disruption {
 	return disrupt.Disruption{
 		LockReason: model.LockForDefrag, Text: "defragmentation", StartReason: model.Defragmenting,
-		OwnBlocker:    func() model.Verdict { return defragNotNeeded(p) },
-		OthersBlocker: func(maxAge time.Duration) model.Verdict { return disrupt.Blocker(p, maxAge) },
-		Prepare:       func(model.Holder) model.Verdict { return disrupt.NoOtherLeader(p) },
+		OwnBlocker:    func() (model.Verdict, bool) { return defragNotNeeded(p) },
+		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return disrupt.Blocker(p, maxAge) },
+		Prepare:       func(model.Holder) (model.Verdict, bool) { return disrupt.NoOtherLeader(p) },
 		Do:            func(h model.Holder) model.Verdict { return defragNow(p, h) },
 	}
 }
@@ -67,40 +67,40 @@ func hasOwnData(p *know.Pass) bool {
 }
 
 // defragNotNeeded returns why this node should not defragment its member now. It does not check the
-// other nodes. The Reason is empty if the node should defragment its member.
-func defragNotNeeded(p *know.Pass) model.Verdict {
+// other nodes. It returns false if the node should defragment its member.
+func defragNotNeeded(p *know.Pass) (model.Verdict, bool) {
 	own, last := p.View.Health[p.Own], p.View.Outcomes[model.Defragment{}.Key()]
 	size, free := own.Value.DBSize, own.Value.DBSize-own.Value.DBInUse
 	requested := p.Next.DefragRequestedAt.After(last.Ended) || requestIsOpen(p)
 	again := last.Ended.Add(waits.DefragAgain)
 	switch limit := int64(p.Config.Defrag.FreePercent); {
 	case p.Config.Role == model.RoleWorker || !own.Known() || !requested && (limit == 0 || free < p.Config.Defrag.MinFree || free*100 < size*limit):
-		return model.Verdict{Reason: model.Idle}
+		return model.Verdict{Reason: model.Idle}, true
 	case !requested && p.Now.Before(again):
-		return model.Verdict{Reason: model.Idle, Recheck: again}
+		return model.Verdict{Reason: model.Idle, Recheck: again}, true
 	}
 	if why := NoRoom(p); why != "" {
 		ver := model.Verdict{Reason: model.NoRoomToDefragment, Detail: why}
 		if requestIsOpen(p) {
 			ver.Action = model.EndDefragRequest{Err: why}
 		}
-		return ver
+		return ver, true
 	}
 	if ver, unknown := p.TargetUnavailable(); unknown {
-		return ver
+		return ver, true
 	}
 	if open, next := p.Config.Defrag.Windows.At(p.Now); !open && !requested {
-		return model.Verdict{Reason: model.AwaitWindow, Detail: "the defragmentation waits until " + next.UTC().Format(time.DateTime), Recheck: next}
+		return model.Verdict{Reason: model.AwaitWindow, Detail: "the defragmentation waits until " + next.UTC().Format(time.DateTime), Recheck: next}, true
 	}
 	return unhealthy(p, p.Config.StaleAfter)
 }
 
-// unhealthy returns why this node is not healthy. The Reason is empty if it is healthy.
-func unhealthy(p *know.Pass, maxAge time.Duration) model.Verdict {
+// unhealthy returns why this node is not healthy. It returns false if it is healthy.
+func unhealthy(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if ok, what := p.NodeHealthy(maxAge); !ok {
-		return model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}
+		return model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // defragNow defragments the member once while this node holds the lock, and releases the lock when
@@ -114,8 +114,9 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 	tried := last.Ended.After(marked)
 	ver := model.Verdict{Reason: model.Defragmenting, Detail: cmp.Or(last.LastErr, "the defragmentation is complete")}
 	if !tried {
-		if ver = lastCheck(p); ver.Reason == "" {
-			if wait := awaitCompaction(p, model.LastOf(marked, p.View.Started)); wait.Reason != "" {
+		var blocked bool
+		if ver, blocked = lastCheck(p); !blocked {
+			if wait, blocked := awaitCompaction(p, model.LastOf(marked, p.View.Started)); blocked {
 				return wait
 			}
 			why := whyOnline(p)
@@ -134,7 +135,7 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 	if until := model.LastOf(last.Ended, p.View.Started).Add(waits.LateLimit); !ended && p.Now.Before(until) {
 		return model.Verdict{Reason: model.Defragmenting, Detail: ver.Detail, Recheck: until}
 	}
-	if wait := unhealthy(p, p.Config.FreshWithin); wait.Reason != "" {
+	if wait, blocked := unhealthy(p, p.Config.FreshWithin); blocked {
 		return wait
 	}
 	// Without this step, the open request would cause the next defragmentation. While the database is
@@ -147,20 +148,20 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 }
 
 // lastCheck returns why the defragmentation must not begin, according to the newest observations.
-// The Reason is empty if it can begin.
-func lastCheck(p *know.Pass) model.Verdict {
-	if ver := disrupt.Blocker(p, p.Config.FreshWithin); ver.Reason != "" {
-		return ver
+// It returns false if it can begin.
+func lastCheck(p *know.Pass) (model.Verdict, bool) {
+	if ver, blocked := disrupt.Blocker(p, p.Config.FreshWithin); blocked {
+		return ver, true
 	}
 	if why := NoRoom(p); why != "" {
-		return model.Verdict{Reason: model.NoRoomToDefragment, Detail: why}
+		return model.Verdict{Reason: model.NoRoomToDefragment, Detail: why}, true
 	}
 	// If an earlier agent process has ended during its defragmentation, etcd must first run again.
-	if ver := unhealthy(p, p.Config.FreshWithin); ver.Reason != "" {
-		return ver
+	if ver, blocked := unhealthy(p, p.Config.FreshWithin); blocked {
+		return ver, true
 	}
 	if u := p.View.Unit.Value; u.Active == "deactivating" || u.Queued() {
-		return model.Verdict{Reason: model.HealthUnknown, Detail: "systemd stops or restarts etcd"}
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "systemd stops or restarts etcd"}, true
 	}
 	return disrupt.NoOtherLeader(p)
 }

@@ -145,7 +145,7 @@ func defragmentInTurn(p *know.Pass) model.Verdict {
 	case !p.LockIsFresh():
 		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}
 	}
-	if ver := disrupt.NoOtherLeader(p); ver.Reason != "" {
+	if ver, blocked := disrupt.NoOtherLeader(p); blocked {
 		return ver
 	}
 	// Until the next probe, the size is that from before the last defragmentation.
@@ -153,7 +153,7 @@ func defragmentInTurn(p *know.Pass) model.Verdict {
 	if !know.ReadSince(p, model.SourceHealth, own, p.View.Outcomes[model.Defragment{}.Key()].Ended) {
 		return defragments
 	}
-	if wait := awaitCompaction(p, p.Next.Space.TurnPublished); wait.Reason != "" {
+	if wait, blocked := awaitCompaction(p, p.Next.Space.TurnPublished); blocked {
 		wait.Reason = model.NoSpaceAlarm // so that the summary has the detail
 		return wait
 	}

@@ -11,117 +11,117 @@ import (
 )
 
 // Blocker returns why this node's member must not go down now, for example because
-// another voter is unhealthy. The Reason is empty if the member can go down, according to
+// another voter is unhealthy. It returns false if the member can go down, according to
 // observations that are at most maxAge old.
-func Blocker(p *know.Pass, maxAge time.Duration) model.Verdict {
+func Blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if p.Config.Role == model.RoleWorker { // no quorum depends on a worker
 		if why := p.WorkerVotes(); why != "" {
-			return model.Verdict{Reason: model.MemberUnclear, Detail: why}
+			return model.Verdict{Reason: model.MemberUnclear, Detail: why}, true
 		}
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
-	ver := membersUnsettled(p)
-	if ver.Reason == "" {
-		if ver = unhealthyVoters(p, maxAge); ver.Reason == model.HealthUnknown {
+	ver, blocked := membersUnsettled(p)
+	if !blocked {
+		if ver, blocked = unhealthyVoters(p, maxAge); ver.Reason == model.HealthUnknown {
 			ver.Tasks = []model.Task{model.PollFast{}}
 		}
 	}
-	if ver.Reason != "" {
+	if blocked {
 		ver.Tasks = append(ver.Tasks, model.WatchGroup{Every: rebootWatch})
 	}
-	return ver
+	return ver, blocked
 }
 
 // membersUnsettled returns why this node's member must not go down now, for example because another
-// member is joining. It does not check the health of the voters. The Reason is empty if nothing
+// member is joining. It does not check the health of the voters. It returns false if nothing
 // except the health of a voter can still prevent the disruption.
-func membersUnsettled(p *know.Pass) model.Verdict {
+func membersUnsettled(p *know.Pass) (model.Verdict, bool) {
 	me, ok := p.List.Find(p.Own)
 	switch {
 	case !p.Listed:
-		return model.Verdict{Reason: model.HealthUnknown, Detail: "the member list cannot be read: " + p.View.Members.Err}
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "the member list cannot be read: " + p.View.Members.Err}, true
 	case !ok || me.Learner:
-		return model.Verdict{Reason: model.NotVoter}
+		return model.Verdict{Reason: model.NotVoter}, true
 	case p.NoSpace():
-		return model.Verdict{Reason: model.NoSpaceAlarm}
+		return model.Verdict{Reason: model.NoSpaceAlarm}, true
 	case p.CorruptAlarm():
-		return model.Verdict{Reason: model.CorruptAlarm}
+		return model.Verdict{Reason: model.CorruptAlarm}, true
 	case p.Difference() != "" && !p.IsWrong(me.ID): // its clients would move to a member with other data
-		return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference()}
+		return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference()}, true
 	case !p.View.Group.Known():
-		return model.Verdict{Reason: model.GroupUnavailable, Detail: p.View.Group.Err}
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: p.View.Group.Err}, true
 	case !know.IsFresh(p, model.SourceGroup, p.View.Group, know.LifecycleStale):
-		return model.Verdict{Reason: model.HealthUnknown, Detail: p.Config.Platform.Advice.ReadingGroup.With()}
+		return model.Verdict{Reason: model.HealthUnknown, Detail: p.Config.Platform.Advice.ReadingGroup.With()}, true
 	}
-	if ver := p.ListProblem(); ver.Reason != "" {
-		return ver
+	if ver, blocked := p.ListProblem(); blocked {
+		return ver, true
 	}
 	if why, conflict := p.TwoLocks(); conflict && !p.HasOwnFence() { // ListProblem compares only recent names
-		return model.Verdict{Reason: model.TagConflict, Detail: why}
+		return model.Verdict{Reason: model.TagConflict, Detail: why}, true
 	}
 	if h, held := p.OwnLock(); held && h.Phase == model.Reserved && len(p.View.Lock.Value.LeaveQueue) > 0 {
-		return model.Verdict{Reason: model.MemberTerminating, Detail: string(p.View.Lock.Value.LeaveQueue[0].Instance) + " is leaving the cluster, and waits for the lock"}
+		return model.Verdict{Reason: model.MemberTerminating, Detail: string(p.View.Lock.Value.LeaveQueue[0].Instance) + " is leaving the cluster, and waits for the lock"}, true
 	}
 	return membersChange(p)
 }
 
-// membersChange returns which other member joins or leaves. The Reason is empty if none does.
-func membersChange(p *know.Pass) model.Verdict {
+// membersChange returns which other member joins or leaves. It returns false if none does.
+func membersChange(p *know.Pass) (model.Verdict, bool) {
 	for _, m := range p.List.Members {
 		id := p.List.Instance(m)
 		if m.Learner {
-			return model.Verdict{Reason: model.MemberJoining, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}
+			return model.Verdict{Reason: model.MemberJoining, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}, true
 		}
 		if m.ID != p.Own && p.TerminatingInstance(id) {
-			return model.Verdict{Reason: model.MemberTerminating, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}
+			return model.Verdict{Reason: model.MemberTerminating, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}, true
 		}
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // unhealthyVoters returns which voters are missing or do not serve, according to facts that are at
-// most maxAge old. The Reason is empty if all other voters are healthy.
-func unhealthyVoters(p *know.Pass, maxAge time.Duration) model.Verdict {
+// most maxAge old. It returns false if all other voters are healthy.
+func unhealthyVoters(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	n := len(p.List.Voters())
 	switch {
 	case n < p.View.Group.Value.Desired:
-		return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(n, p.View.Group.Value.Desired)}
+		return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(n, p.View.Group.Value.Desired)}, true
 	case n <= 2 && !p.Config.Reboot.SmallClusters:
-		return model.Verdict{Reason: model.ClusterTooSmall, Detail: fmt.Sprintf("%d voters", n)}
+		return model.Verdict{Reason: model.ClusterTooSmall, Detail: fmt.Sprintf("%d voters", n)}, true
 	case !know.IsFresh(p, model.SourceMembers, p.View.Members, maxAge):
-		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the member list again"}
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the member list again"}, true
 	}
 	for _, m := range p.List.Members {
 		switch down := p.IsFailing(m); {
 		case p.IsHealthy(m, maxAge), down && m.ID == p.Own && n > 2: // a reboot can repair this node's own member
 		case down:
-			return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%s (%s)", m.ID, p.List.Instance(m))}
+			return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%s (%s)", m.ID, p.List.Instance(m))}, true
 		default:
-			return model.Verdict{Reason: model.HealthUnknown, Detail: fmt.Sprintf("the last probe of %s is too old to act on", m.ID)}
+			return model.Verdict{Reason: model.HealthUnknown, Detail: fmt.Sprintf("the last probe of %s is too old to act on", m.ID)}, true
 		}
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // NoOtherLeader returns why the cluster could be without a leader while this node's member is down.
-// If this member is the leader, the verdict first transfers the leadership. The Reason is empty
+// If this member is the leader, the verdict first transfers the leadership. It returns false
 // when a quorum of voters follows another leader. In a cluster of two voters, the other voter is
 // enough.
 //
 // A check of the other voters' health is not enough. For example, two of three voters cannot reach
 // each other, but both are healthy while this node's member leads. When this member goes down,
 // neither of them has a leader.
-func NoOtherLeader(p *know.Pass) model.Verdict {
+func NoOtherLeader(p *know.Pass) (model.Verdict, bool) {
 	if p.Config.Role == model.RoleWorker {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	if to, ok := p.NextLeader(p.Own); ok {
-		return model.Verdict{Reason: model.MovingLeader, Detail: "to " + to.String(), Action: model.MoveLeader{To: to}}
+		return model.Verdict{Reason: model.MovingLeader, Detail: "to " + to.String(), Action: model.MoveLeader{To: to}}, true
 	}
 	n := len(p.List.Voters())
 	need := min(model.Quorum(n), n-1)
 	if need <= 0 {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	followers := map[model.MemberID]int{}
 	var rest []string // voters that are unhealthy, or do not follow another leader
@@ -131,30 +131,30 @@ func NoOtherLeader(p *know.Pass) model.Verdict {
 		case m.Learner || m.ID == p.Own:
 		case p.IsHealthy(m, p.Config.FreshWithin) && h.Leader != 0 && h.Leader != p.Own:
 			if followers[h.Leader]++; followers[h.Leader] >= need {
-				return model.Verdict{}
+				return model.Verdict{}, false
 			}
 		default:
 			rest = append(rest, fmt.Sprintf("%s (%s)", m.ID, p.List.Instance(m)))
 		}
 	}
-	return model.Verdict{Reason: model.AwaitLeader, Detail: strings.Join(rest, ", "), Tasks: []model.Task{model.PollFast{}}}
+	return model.Verdict{Reason: model.AwaitLeader, Detail: strings.Join(rest, ", "), Tasks: []model.Task{model.PollFast{}}}, true
 }
 
 // BlockedByHolder returns why a member must not be removed while another node holds the lock. That
-// node can go down at any moment, so the remaining voters must have a quorum without it. The Reason
-// is empty if they have this quorum. Nodes that hold the lock for ignoredReason do not count.
-func BlockedByHolder(p *know.Pass, member model.Member, ignoredReason model.LockReason) model.Verdict {
+// node can go down at any moment, so the remaining voters must have a quorum without it. It returns
+// false if they have this quorum. Nodes that hold the lock for ignoredReason do not count.
+func BlockedByHolder(p *know.Pass, member model.Member, ignoredReason model.LockReason) (model.Verdict, bool) {
 	if !p.LockIsFresh() {
-		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}
+		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}, true
 	}
 	holders := slices.DeleteFunc(HoldersInProgress(p), func(h model.Holder) bool {
 		return h.Instance == p.List.Instance(member) || h.Reason == ignoredReason
 	})
 	if model.RemovalKeepsQuorum(holders.VotersWithout(p, member)) || len(holders) == 0 {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	h := holders[len(holders)-1]
-	return model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("%s holds the lock (%s, %s) and can go down at any moment", h.Instance, h.Reason, h.Phase)}
+	return model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("%s holds the lock (%s, %s) and can go down at any moment", h.Instance, h.Reason, h.Phase)}, true
 }
 
 // Holders are nodes that hold the lock, and can go down at any moment.

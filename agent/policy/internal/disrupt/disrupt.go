@@ -21,15 +21,15 @@ type Disruption struct {
 	// of the request that the agent accepts at the same time, or empty if there is none.
 	StartReason model.Reason
 	RequestID   string
-	// OwnBlocker returns why this node itself is not ready. The Reason is empty if it is ready. The
+	// OwnBlocker returns why this node itself is not ready. It returns false if it is ready. The
 	// function can be nil.
-	OwnBlocker func() model.Verdict
+	OwnBlocker func() (model.Verdict, bool)
 	// OthersBlocker returns why the other nodes need this node now, according to observations that are
-	// at most maxAge old. The Reason is empty if this node can go down.
-	OthersBlocker func(maxAge time.Duration) model.Verdict
-	// Prepare returns what to do before the lock is marked as in progress. The Reason is empty if
+	// at most maxAge old. It returns false if this node can go down.
+	OthersBlocker func(maxAge time.Duration) (model.Verdict, bool)
+	// Prepare returns what to do before the lock is marked as in progress. It returns false if
 	// there is nothing to do. The function can be nil.
-	Prepare func(model.Holder) model.Verdict
+	Prepare func(model.Holder) (model.Verdict, bool)
 	// Do returns the verdict with the disruption itself. It must check again whether the
 	// disruption is still allowed.
 	Do func(model.Holder) model.Verdict
@@ -39,19 +39,19 @@ type Disruption struct {
 // a slot, check everything again, mark the lock as in progress, and begin the disruption. The
 // function d.Do also decides when the node releases the lock.
 func Step(p *know.Pass, d Disruption) model.Verdict {
-	var why model.Verdict
+	why, notReady := model.Verdict{}, false
 	if d.OwnBlocker != nil {
-		why = d.OwnBlocker()
+		why, notReady = d.OwnBlocker()
 	}
 	h, held := p.OwnLock()
 	switch {
 	case held && h.Reason != d.LockReason:
 		return model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("this node holds the lock for another reason (%s)", h.Reason)}
 	case held:
-		ver := continueDisruption(p, d, h, why)
+		ver := continueDisruption(p, d, h, why, notReady)
 		ver.Tasks = append(ver.Tasks, Watch()...)
 		return WithFreshLock(p, ver)
-	case why.Reason != "": // do not queue, because that could block the nodes behind this one for hours
+	case notReady: // do not queue, because that could block the nodes behind this one for hours
 		return why
 	}
 	return acquireLock(p, d)
@@ -63,8 +63,8 @@ func Watch() []model.Task {
 }
 
 // continueDisruption returns the next step of a disruption when this node holds the slot h. The
-// parameter notReady is the result of d.OwnBlocker.
-func continueDisruption(p *know.Pass, d Disruption, h model.Holder, notReady model.Verdict) model.Verdict {
+// parameters why and blocked are the results of d.OwnBlocker.
+func continueDisruption(p *know.Pass, d Disruption, h model.Holder, why model.Verdict, blocked bool) model.Verdict {
 	begin := model.Verdict{Reason: d.StartReason, Detail: d.Text, Action: model.MarkInProgress{Revision: h.Revision, Answers: d.RequestID}}
 	if h.Phase == model.InProgress {
 		ver := d.Do(h)
@@ -77,18 +77,18 @@ func continueDisruption(p *know.Pass, d Disruption, h model.Holder, notReady mod
 		}
 		return ver
 	}
-	if notReady.Reason == "" {
-		notReady = d.OthersBlocker(p.Config.FreshWithin)
+	if !blocked {
+		why, blocked = d.OthersBlocker(p.Config.FreshWithin)
 	}
-	if notReady.Reason != "" {
-		if !KeepDespite(p, notReady, waits.BlockedLimit) {
-			return ReleaseBecause(h, notReady)
+	if blocked {
+		if !KeepDespite(p, why, waits.BlockedLimit) {
+			return ReleaseBecause(h, why)
 		}
-		notReady.Tasks = append(notReady.Tasks, ScriptsBegun(p, h)...)
-		return notReady
+		why.Tasks = append(why.Tasks, ScriptsBegun(p, h)...)
+		return why
 	}
 	if d.Prepare != nil {
-		if ver := d.Prepare(h); ver.Reason != "" {
+		if ver, due := d.Prepare(h); due {
 			return ver
 		}
 	}
@@ -162,9 +162,6 @@ func IsTransient(v model.Verdict) bool {
 // newer observation, for example because AWS did not respond once. If the node cannot continue for
 // longer than the time limit, it must let another node acquire the lock.
 func KeepDespite(p *know.Pass, ver model.Verdict, limit time.Duration) bool {
-	if ver.Reason == "" {
-		return false
-	}
 	p.IsBlocked = true
 	until := know.TrackSince(p.Next.BlockedSince, p.Now, true).Add(limit)
 	if !IsTransient(ver) || !p.Now.Before(until) {

@@ -51,12 +51,12 @@ func acquireLock(p *know.Pass, d Disruption) model.Verdict {
 	keep := keepQueued(p, d.LockReason)
 	p.IsWaiting = true
 	first, ahead := SlotAvailable(p, keep.Leaves())
-	why := d.OthersBlocker(p.Config.StaleAfter)
-	if first && why.Reason == "" {
-		why = d.OthersBlocker(p.Config.FreshWithin)
+	why, blocked := d.OthersBlocker(p.Config.StaleAfter)
+	if first && !blocked {
+		why, blocked = d.OthersBlocker(p.Config.FreshWithin)
 	}
-	if why = keepWaiting(p, why, keep); why.Reason != "" {
-		return why
+	if blocked {
+		return keepWaiting(p, why, keep)
 	}
 	if !p.View.Lock.Known() || first && !p.LockIsFresh() {
 		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err, Tasks: []model.Task{keep, model.PollFast{}}}
@@ -81,7 +81,7 @@ func acquireLock(p *know.Pass, d Disruption) model.Verdict {
 }
 
 // keepWaiting decides whether this node stays in the lock's queue. The verdict ver explains why the
-// node cannot acquire the lock now, or has an empty Reason. If the node can probably continue soon,
+// node cannot acquire the lock now. If the node can probably continue soon,
 // or if another node holds the lock, keepWaiting adds the task that keeps the position. Otherwise
 // the node leaves the queue. The nodes behind it can then acquire the lock, for example to restart
 // an unhealthy member.

@@ -38,14 +38,14 @@ func restartUnresponsive(p *know.Pass, f know.Diagnosis) model.Verdict {
 	rec, last := p.Record(), p.View.Outcomes[model.RestartEtcd{Plan: SingleRestart}.Key()]
 	// saved reports whether the saved record already counts the next restart.
 	saved := rec.SoloRestarts != nil && rec.SoloRestarts.Last.After(last.Ended) && !rec.SoloRestarts.Last.Before(p.View.Started)
-	step := restartBlocker(p, last, saved)
+	step, blocked := restartBlocker(p, last, saved)
 	switch h, rebooted := SlotAfterReboot(p); {
-	case step.Reason != "":
+	case blocked:
 	case rebooted:
 		step = restartAfterReboot(p, h, saved)
 	default:
 		step = disrupt.Step(p, disrupt.Disruption{LockReason: model.LockForRestart, StartReason: model.EtcdUnresponsive,
-			OthersBlocker: func(maxAge time.Duration) model.Verdict { return othersNeedMember(p, maxAge) },
+			OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return othersNeedMember(p, maxAge) },
 			Do:            func(model.Holder) model.Verdict { return countAndRestart(p, saved) }})
 	}
 	if step.Reason == model.AttemptsExhausted {
@@ -89,7 +89,7 @@ func restartAfterReboot(p *know.Pass, h model.Holder, counted bool) model.Verdic
 // countAndRestart returns the next step of a node that holds the lock. The node first counts the
 // restart in its record, and then restarts its member.
 func countAndRestart(p *know.Pass, counted bool) model.Verdict {
-	if ver := othersNeedMember(p, p.Config.FreshWithin); ver.Reason != "" {
+	if ver, blocked := othersNeedMember(p, p.Config.FreshWithin); blocked {
 		return ver
 	}
 	if counted {
@@ -103,10 +103,10 @@ func countAndRestart(p *know.Pass, counted bool) model.Verdict {
 	return model.Verdict{Action: model.WriteRecord{Why: "restart of one member", Record: rec}}
 }
 
-// restartBlocker returns why this node must not restart its unresponsive member now. The Reason is
-// empty if nothing on this node prevents the restart. The parameter lastRestart is the outcome of
+// restartBlocker returns why this node must not restart its unresponsive member now. It returns
+// false if nothing on this node prevents the restart. The parameter lastRestart is the outcome of
 // the last restart, and counted reports whether the saved record already counts the next one.
-func restartBlocker(p *know.Pass, lastRestart model.Outcome, counted bool) model.Verdict {
+func restartBlocker(p *know.Pass, lastRestart model.Outcome, counted bool) (model.Verdict, bool) {
 	due, alone := p.Next.Leader.UnresponsiveSince.Add(p.Config.Force.After), p.Record().SoloRestarts
 	if alone != nil && !counted {
 		due = model.LastOf(due, model.LastOf(lastRestart.Ended, alone.Last).Add(p.Config.Force.Cooldown))
@@ -118,36 +118,36 @@ func restartBlocker(p *know.Pass, lastRestart model.Outcome, counted bool) model
 	case !counted && alone != nil && alone.Restarts >= p.Config.Force.MaxAttempts:
 		ver = model.Verdict{Reason: model.AttemptsExhausted, Detail: fmt.Sprintf("the agent has already restarted etcd %d times", alone.Restarts)}
 	case p.NoSpace():
-		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the agent does not restart etcd, because the lock cannot be written while a database is full (NOSPACE)"}
+		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the agent does not restart etcd, because the lock cannot be written while a database is full (NOSPACE)"}, true
 	// The agent counts its restarts in the saved record. If it cannot save the record, it does not
 	// restart etcd.
 	case !counted && write.Failures >= know.SaveAttempts && p.Now.Before(retry):
 		ver = model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the restart cannot be saved to disk: " + write.LastErr, Recheck: retry}
 	case p.Now.Before(due):
-		return model.Verdict{Reason: model.EtcdUnresponsive, Recheck: due}
+		return model.Verdict{Reason: model.EtcdUnresponsive, Recheck: due}, true
 	default:
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	if h, held := p.OwnLock(); held && h.Reason == model.LockForRestart {
 		ver.Action = h.Release()
 	}
-	return disrupt.WithFreshLock(p, ver)
+	return disrupt.WithFreshLock(p, ver), true
 }
 
 // othersNeedMember returns why the other voters could lose their leader while this node's member
-// restarts. It uses observations that are at most maxAge old. The Reason is empty if the others are
+// restarts. It uses observations that are at most maxAge old. It returns false if the others are
 // a healthy quorum without this member.
-func othersNeedMember(p *know.Pass, maxAge time.Duration) model.Verdict {
+func othersNeedMember(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	others := func(m model.Member) bool { return m.ID != p.Own }
 	total, healthy := p.CountVoters(maxAge, others)
 	_, lately := p.CountVoters(p.Config.StaleAfter, others)
 	switch {
 	case !p.Listed || p.List.Via == p.Own || lately < model.Quorum(total):
-		return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%d of the other %d voters are healthy", lately, total-1)}
+		return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%d of the other %d voters are healthy", lately, total-1)}, true
 	case !know.IsFresh(p, model.SourceMembers, p.View.Members, maxAge) || healthy < model.Quorum(total):
-		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the members again"}
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the members again"}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // releaseAfterRestart releases the lock that this node holds to restart its member, when the member

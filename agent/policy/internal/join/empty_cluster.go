@@ -15,7 +15,7 @@ import (
 // other tools delete tags. The result is true if the cluster must not start. The verdict then has
 // the next step.
 func forbidsEmptyCluster(p *know.Pass) (model.Verdict, bool) {
-	found, unread := witness.All(p)
+	found, unread, complete := witness.All(p)
 	if len(found) > 0 && found[0].Kind == witness.ByTag {
 		return recovery.ContinueCluster(p), true
 	}
@@ -23,15 +23,15 @@ func forbidsEmptyCluster(p *know.Pass) (model.Verdict, bool) {
 		return unread, true
 	} else if allowed {
 		// The operator has overridden all witnesses, except the nodes of the group.
-		p.Decision, unread = model.Summary{}, model.Verdict{}
+		p.Decision, complete = model.Summary{}, true
 		found = slices.DeleteFunc(found, func(w witness.Witness) bool { return w.Kind != witness.ByNode })
 	}
 	switch rec := p.Record(); {
 	case len(found) == 0:
-		return unread, unread.Reason != ""
+		return unread, !complete
 	case rec.Proposal.Active() && !rec.Proposal.Committed:
 		return p.Withdraw(rec), true
-	case unread.Reason != "":
+	case !complete:
 		return unread, true
 	}
 	if id := witness.KnownCluster(p, found); id != 0 {

@@ -69,7 +69,7 @@ func agree(p *know.Pass, rec model.Record) model.Verdict {
 // the verdict explains why.
 func candidate(p *know.Pass) (*model.Proposal, model.Verdict, bool) {
 	g := p.View.Group.Value
-	if ver := groupIncomplete(p); ver.Reason != "" {
+	if ver, blocked := groupIncomplete(p); blocked {
 		return nil, ver, false
 	}
 	want := &model.Proposal{GroupARN: g.ARN}
@@ -108,22 +108,22 @@ func candidate(p *know.Pass) (*model.Proposal, model.Verdict, bool) {
 	return want, model.Verdict{}, true
 }
 
-// groupIncomplete returns why the group's instances cannot form a cluster yet. The Reason is empty
+// groupIncomplete returns why the group's instances cannot form a cluster yet. It returns false
 // if they can form one.
-func groupIncomplete(p *know.Pass) model.Verdict {
+func groupIncomplete(p *know.Pass) (model.Verdict, bool) {
 	g := p.View.Group.Value
 	for _, o := range g.AllGroups() {
 		if o.Weighted != "" { // with weights, the desired capacity is not a number of members
-			return refuseWeights(o)
+			return refuseWeights(o), true
 		}
 	}
 	if n := len(p.Founders()); n != g.Desired || g.Desired == 0 {
-		return model.Verdict{Reason: model.AwaitCapacity, Detail: fmt.Sprintf("%d instances, %d desired", n, g.Desired)}
+		return model.Verdict{Reason: model.AwaitCapacity, Detail: fmt.Sprintf("%d instances, %d desired", n, g.Desired)}, true
 	}
 	if _, ok := g.Find(p.View.Self.Instance); !ok {
-		return model.Verdict{Reason: model.NotInGroup, Detail: g.Name}
+		return model.Verdict{Reason: model.NotInGroup, Detail: g.Name}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // listChanged reports whether the group's instances differ from the proposed list.

@@ -18,7 +18,7 @@ func Decide(p *know.Pass) model.Verdict {
 	var ver model.Verdict
 	if p.WrongStart() != nil {
 		ver = afterWrongStart(p)
-	} else if p.View.Group.Known() && p.View.Group.Value.Weighted != "" {
+	} else if groupHasWeights(p) {
 		// quorumd refuses groups with weighted capacity. Do not abandon the launch, because a new
 		// instance could not join either.
 		ver = refuseWeights(p.View.Group.Value)
@@ -113,7 +113,7 @@ func joinStep(p *know.Pass) model.Verdict {
 	if ver, due := fence.KeepOwn(p); due {
 		return ver
 	}
-	if why := whyUnclear(p); why.Reason != "" {
+	if why, blocked := whyUnclear(p); blocked {
 		return why
 	}
 	if p.Unmounted() {
@@ -126,19 +126,19 @@ func joinStep(p *know.Pass) model.Verdict {
 }
 
 // whyUnclear returns why the agent cannot find out whether this node has a member. For example, the
-// data directory cannot be read. The Reason is empty if the agent can find this out.
-func whyUnclear(p *know.Pass) model.Verdict {
+// data directory cannot be read. It returns false if the agent can find this out.
+func whyUnclear(p *know.Pass) (model.Verdict, bool) {
 	switch data, unit := p.View.Data, p.View.Unit; {
 	case !data.Known():
-		return model.Verdict{Reason: model.DataDirUnavailable, Detail: data.Err}
+		return model.Verdict{Reason: model.DataDirUnavailable, Detail: data.Err}, true
 	case !unit.Known():
-		return model.Verdict{Reason: model.SystemdUnavailable, Detail: unit.Err}
+		return model.Verdict{Reason: model.SystemdUnavailable, Detail: unit.Err}, true
 	case unit.Value.Load == "not-found":
-		return model.Verdict{Reason: model.UnitNotFound}
+		return model.Verdict{Reason: model.UnitNotFound}, true
 	case p.MemberUnclear != "":
-		return model.Verdict{Reason: model.MemberUnclear, Detail: p.MemberUnclear}
+		return model.Verdict{Reason: model.MemberUnclear, Detail: p.MemberUnclear}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // replaceRecord saves the first record of this instance, if the disk has no record, or that of

@@ -110,8 +110,9 @@ func trackFailing(p *know.Pass, me model.Member) {
 //   - the disk has no record of this instance yet, or
 //   - it is unknown whether the node already has a member.
 func cannotJoin(p *know.Pass) bool {
-	return p.Config.Role == model.RoleWorker || p.View.Group.Known() && p.View.Group.Value.Weighted != "" ||
-		p.View.Record.Instance != p.View.Self.Instance || whyUnclear(p).Reason != ""
+	_, unclear := whyUnclear(p)
+	hasOwnRecord := p.View.Record.Instance == p.View.Self.Instance
+	return p.Config.Role == model.RoleWorker || groupHasWeights(p) || !hasOwnRecord || unclear
 }
 
 // completeLaunch returns the next step of a node whose member is a healthy voter. The node first

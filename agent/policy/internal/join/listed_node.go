@@ -30,20 +30,20 @@ func awaitCluster(p *know.Pass) model.Verdict {
 		"Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in", "quorumd explain "+string(model.ClusterMissing))
 }
 
-// unconfirmedCluster returns why a node without data must not join the cluster that responds. The
-// Reason is empty if the node's fence names this cluster, and the agents agree.
-func unconfirmedCluster(p *know.Pass) model.Verdict {
-	if ver := p.ListProblem(); ver.Reason != "" {
-		return ver
+// unconfirmedCluster returns why a node without data must not join the cluster that responds. It
+// returns false if the node's fence names this cluster, and the agents agree.
+func unconfirmedCluster(p *know.Pass) (model.Verdict, bool) {
+	if ver, blocked := p.ListProblem(); blocked {
+		return ver, true
 	}
 	if p.View.Group.Value.Fence().Cluster == 0 {
 		return witness.AskOperator(p, model.ClusterUnconfirmed, fmt.Sprintf("members of cluster %s respond, but the agents of too few listed nodes belong to it", p.List.Cluster),
-			"Start the other agents. Or, if this is the right cluster, run on this node", know.JoinCommand)
+			"Start the other agents. Or, if this is the right cluster, run on this node", know.JoinCommand), true
 	}
 	if m, ok := p.OwnMember(); ok && p.IsHealthy(m, p.Config.StaleAfter) {
 		// A new machine has the name of the machine that it replaces, which can still run.
 		return model.Verdict{Reason: model.MemberUnclear, Detail: fmt.Sprintf("member %s belongs to this node's name, but serves although no etcd runs here: "+
-			"if this machine replaces another one, stop etcd and the agent there", m.ID)}
+			"if this machine replaces another one, stop etcd and the agent there", m.ID)}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }

@@ -9,6 +9,10 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
+func groupHasWeights(p *know.Pass) bool {
+	return p.View.Group.Known() && p.View.Group.Value.Weighted != ""
+}
+
 // refuseWeights returns the verdict for a group that gives instance types different weights. The
 // desired capacity of such a group is not a number of instances, so quorumd refuses the group.
 func refuseWeights(g model.Group) model.Verdict {

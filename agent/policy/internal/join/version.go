@@ -25,8 +25,8 @@ func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 	}
 	if !failed.Since.IsZero() && failed.Declared == here.Value {
 		if seen, ok := model.ParseVersion(failed.Seen); ok {
-			if r, detail := p.CheckOwnVersion(seen); r != "" {
-				return wait(r, detail, time.Time{})
+			if why, refused := p.CheckOwnVersion(seen); refused {
+				return why, true
 			}
 		} else if again := failed.Since.Add(waits.FailedVersionAgain); failed.Cluster == p.View.ClusterVersion.Value && p.Now.Before(again) {
 			r, detail := failedVersionReason(p)
@@ -34,8 +34,8 @@ func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 		}
 	}
 	if v, ok := model.ParseVersion(here.Value); ok {
-		if r, detail := p.CheckOwnVersion(v); r != "" {
-			return wait(r, detail, time.Time{})
+		if why, refused := p.CheckOwnVersion(v); refused {
+			return why, true
 		}
 	}
 	return model.Verdict{}, false
@@ -69,8 +69,8 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 	}
 	reported := p.View.Health[m.ID].Value.Version
 	if v, ok := model.ParseVersion(reported); ok && model.CheckVersion(v, cluster) != "" && noVoterRuns(p, v) {
-		r, detail := p.CheckOwnVersion(v)
-		return out(r, detail, reported)
+		why, _ := p.CheckOwnVersion(v)
+		return out(why.Reason, why.Detail, reported)
 	}
 	if p.Next.FailingSince.IsZero() || !versionMayFail(p, cluster) {
 		return model.Verdict{}, false

@@ -39,7 +39,7 @@ func withoutData(p *know.Pass) model.Verdict {
 	if !p.Listed {
 		return firstCluster(p)
 	}
-	if ver := OtherCluster(p); ver.Reason != "" {
+	if ver, blocked := OtherCluster(p); blocked {
 		return ver
 	}
 	if m, ok := p.OwnMember(); ok {
@@ -49,32 +49,32 @@ func withoutData(p *know.Pass) model.Verdict {
 }
 
 // OtherCluster returns why the cluster that responds might not be the one that this node should
-// join. The Reason is empty if it is the right cluster.
-func OtherCluster(p *know.Pass) model.Verdict {
+// join. It returns false if it is the right cluster.
+func OtherCluster(p *know.Pass) (model.Verdict, bool) {
 	if p.HasOwnFence() {
 		return unconfirmedCluster(p)
 	}
 	g := p.View.Group
 	if why := Conflict(p); why != "" && g.Known() {
-		return model.Verdict{Reason: model.TagConflict, Detail: why}
+		return model.Verdict{Reason: model.TagConflict, Detail: why}, true
 	}
 	if p.View.Record.Cluster == p.List.Cluster {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	if !know.IsFresh(p, model.SourceGroup, g, 2*time.Minute) {
 		// Wait until the group's tag can be read, because only the tag shows which cluster this node
 		// belongs to. The members that respond might be of another cluster, because EC2 reuses IP
 		// addresses.
-		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
 	}
 	switch why, wait := joinsOtherCluster(p); {
 	case why != "":
 		return witness.AskOperator(p, model.OtherCluster, why+", so this node does not join",
-			"Leave that cluster as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. If this group is a copy, see", "quorumd explain "+string(model.OtherCluster))
+			"Leave that cluster as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. If this group is a copy, see", "quorumd explain "+string(model.OtherCluster)), true
 	case wait:
-		return witness.Await(p, "the groups and the agents of the members", p.View.Region.Err)
+		return witness.Await(p, "the groups and the agents of the members", p.View.Region.Err), true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // listedWithoutData returns the next step of a node that is in the member list, but has no data on
@@ -171,7 +171,7 @@ func joinAsLearner(p *know.Pass) model.Verdict {
 	if at := p.View.Data.Value.LowSpace; at != "" {
 		return waitOrAbandon(p, model.Verdict{Reason: model.LowDiskSpace, Detail: at}, model.Member{})
 	}
-	if ver := verify.BeforeJoin(p); ver.Reason != "" {
+	if ver, blocked := verify.BeforeJoin(p); blocked {
 		return ver
 	}
 	return waitOrAbandon(p, model.Verdict{Reason: model.Joining, Detail: p.View.Self.PeerURL,

@@ -37,37 +37,37 @@ func (p *Pass) IsFencedOff(c model.ClusterID) bool {
 const JoinCommand = "quorumd restore --join"
 
 // ListProblem returns why this node must neither disrupt its member nor change the member list: the
-// agents possibly disagree about their nodes, or about their cluster. The Reason is empty if they
+// agents possibly disagree about their nodes, or about their cluster. It returns false if they
 // agree. An agent that does not respond is no such problem, because its node must remain replaceable.
-func (p *Pass) ListProblem() model.Verdict {
+func (p *Pass) ListProblem() (model.Verdict, bool) {
 	g := p.View.Group
 	_, listed := g.Value.Find(p.View.Self.Instance)
 	switch {
 	case !p.HasOwnFence():
-		return model.Verdict{}
+		return model.Verdict{}, false
 	case !g.Known():
-		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
 	case g.Value.ListErr != "":
-		return model.Verdict{Reason: model.ListUnavailable, Detail: g.Value.ListErr}
+		return model.Verdict{Reason: model.ListUnavailable, Detail: g.Value.ListErr}, true
 	case !listed:
-		return model.Verdict{Reason: model.ListDiffers, Detail: "the list lacks this node"}
+		return model.Verdict{Reason: model.ListDiffers, Detail: "the list lacks this node"}, true
 	}
 	if why := p.listDiffers(); why != "" {
-		return model.Verdict{Reason: model.ListDiffers, Detail: why + ": make the key cluster and the list the same on all nodes, and restart the agents that you change"}
+		return model.Verdict{Reason: model.ListDiffers, Detail: why + ": make the key cluster and the list the same on all nodes, and restart the agents that you change"}, true
 	}
 	if why := p.sharedNode(); why != "" {
-		return model.Verdict{Reason: model.ListDiffers, Detail: why}
+		return model.Verdict{Reason: model.ListDiffers, Detail: why}, true
 	}
-	if ver := p.fenceProblem(); ver.Reason != "" {
-		return ver
+	if ver, blocked := p.fenceProblem(); blocked {
+		return ver, true
 	}
 	for _, i := range g.Value.Instances {
 		f := p.View.Peers[i.ID]
 		if i.ID != p.View.Self.Instance && f.Err == "" && (!IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) || f.Value.ListHash == "") {
-			return model.Verdict{Reason: model.HealthUnknown, Detail: "the agent of " + string(i.ID) + " has not reported its list yet"}
+			return model.Verdict{Reason: model.HealthUnknown, Detail: "the agent of " + string(i.ID) + " has not reported its list yet"}, true
 		}
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // listDiffers describes an agent that has another list or another name for the cluster, or returns "".
@@ -102,28 +102,28 @@ func (p *Pass) sharedNode() string {
 
 // fenceProblem returns a verdict if this node's cluster was replaced, or if other nodes have a
 // cluster that neither replaces it nor was replaced.
-func (p *Pass) fenceProblem() model.Verdict {
+func (p *Pass) fenceProblem() (model.Verdict, bool) {
 	own := p.View.Group.Value.Fence()
 	for _, c := range []model.ClusterID{own.Cluster, p.DataCluster()} {
 		if p.IsFencedOff(c) {
-			return model.Verdict{Reason: model.ClusterReplaced, Detail: fmt.Sprintf("a restore has replaced cluster %s; to join the new cluster, run: %s", c, JoinCommand)}
+			return model.Verdict{Reason: model.ClusterReplaced, Detail: fmt.Sprintf("a restore has replaced cluster %s; to join the new cluster, run: %s", c, JoinCommand)}, true
 		}
 	}
 	conflict := func(other string) model.Verdict {
 		return model.Verdict{Reason: model.TagConflict, Detail: fmt.Sprintf("this node belongs to cluster %s, but %s; choose one cluster, and run on each node of the other one: %s", own.Cluster, other, JoinCommand)}
 	}
 	if own.Cluster == 0 {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	for _, o := range p.RecentPeers() {
 		if c := o.Fence.Cluster; c != 0 && c != own.Cluster && !p.IsFencedOff(c) {
-			return conflict(fmt.Sprintf("%s belongs to cluster %s", o.Instance, c))
+			return conflict(fmt.Sprintf("%s belongs to cluster %s", o.Instance, c)), true
 		}
 	}
 	if p.Listed && p.List.Cluster != own.Cluster {
-		return conflict("the members that respond are of cluster " + p.List.Cluster.String())
+		return conflict("the members that respond are of cluster " + p.List.Cluster.String()), true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // DataCluster returns the cluster of the data on this node, or 0 if there is none or it is unknown.

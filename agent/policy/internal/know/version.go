@@ -41,24 +41,23 @@ func (p *Pass) healthyVoterRuns(v model.Version) bool {
 	return runs
 }
 
-// CheckOwnVersion returns why an etcd of version v must not join now, and the details. The Reason
-// is empty if it can join.
-func (p *Pass) CheckOwnVersion(v model.Version) (model.Reason, string) {
+// CheckOwnVersion returns why an etcd of version v must not join now. It returns false if it can
+// join.
+func (p *Pass) CheckOwnVersion(v model.Version) (model.Verdict, bool) {
 	if p.healthyVoterRuns(v) {
-		return "", ""
+		return model.Verdict{}, false
 	}
 	cluster, ok := p.ClusterVersion()
 	if !ok {
-		return model.EtcdVersionUnknown, strings.TrimSuffix("no member has reported the cluster's version yet: "+p.View.ClusterVersion.Err, ": ")
+		return model.Verdict{Reason: model.EtcdVersionUnknown, Detail: strings.TrimSuffix("no member has reported the cluster's version yet: "+p.View.ClusterVersion.Err, ": ")}, true
 	}
 	switch r := model.CheckVersion(v, cluster); r {
 	case model.EtcdTooOld:
-		return r, fmt.Sprintf("this node has etcd %s, but the cluster needs %s or the next minor version", v, cluster.Line())
+		return model.Verdict{Reason: r, Detail: fmt.Sprintf("this node has etcd %s, but the cluster needs %s or the next minor version", v, cluster.Line())}, true
 	case model.EtcdTooNew:
-		return r, fmt.Sprintf("this node has etcd %s, but the cluster runs %s; upgrade all members by one minor version at a time", v, cluster.Line())
-	default:
-		return r, ""
+		return model.Verdict{Reason: r, Detail: fmt.Sprintf("this node has etcd %s, but the cluster runs %s; upgrade all members by one minor version at a time", v, cluster.Line())}, true
 	}
+	return model.Verdict{}, false
 }
 
 // Before 3.5.7, a leader can promote a learner that has never started (etcd#15096).

@@ -150,7 +150,11 @@ func (l *leaver) findInList(neverMember bool) {
 // case if this node has lost its data, the group's tag names a new cluster, and a member of the new
 // cluster responds.
 func (l *leaver) clusterGone() bool {
-	return l.ListIsFresh() && l.GroupHasNewCluster() && join.OtherCluster(l.Pass).Reason == "" && l.HasNoData()
+	if !l.ListIsFresh() || !l.GroupHasNewCluster() {
+		return false
+	}
+	_, inDoubt := join.OtherCluster(l.Pass)
+	return !inDoubt && l.HasNoData()
 }
 
 // neverMember reports whether this node has no member, and has not committed to an initial cluster.
@@ -226,7 +230,7 @@ func (l *leaver) leaveAsVoter() model.Verdict {
 		}
 		return ver
 	}
-	if why := verify.KeepsCopy(l.Pass, l.member); why.Reason != "" {
+	if why, blocked := verify.KeepsCopy(l.Pass, l.member); blocked {
 		return l.stayWithoutLock(why)
 	}
 	return l.underLock()
@@ -243,17 +247,17 @@ func (l *leaver) unhealthyVoter() model.Verdict {
 	if at := l.Next.NotServingSince.Add(l.Config.StaleAfter); l.Now.Before(at) {
 		return model.Verdict{Reason: model.MemberUnhealthy, Detail: l.member.ID.String(), Recheck: at}
 	}
-	why := l.cannotRemove()
+	why, blocked := l.cannotRemove()
 	switch l.CountReports().Own.State {
 	case know.NoReport, know.Serving, know.KnowsLeader, know.Inconclusive:
 		// A member that serves no clients can still vote, for example if only its certificate for clients
 		// has expired. So do not remove the member while another node might be down. A node that holds
 		// the lock to leave does not count, because it might wait for this removal.
-		if why.Reason == "" {
-			why = disrupt.BlockedByHolder(l.Pass, l.member, model.LockForLeave)
+		if !blocked {
+			why, blocked = disrupt.BlockedByHolder(l.Pass, l.member, model.LockForLeave)
 		}
 	}
-	if why.Reason != "" {
+	if blocked {
 		return why
 	}
 	return model.Verdict{Reason: model.Leaving, Detail: l.member.ID.String(), Action: l.remove()}

@@ -28,8 +28,8 @@ func (l *leaver) underLock() model.Verdict {
 		return l.withoutLock(model.MovingLeader, model.Leaving)
 	}
 	ver := disrupt.Step(l.Pass, disrupt.Disruption{LockReason: model.LockForLeave, StartReason: model.Leaving,
-		OthersBlocker: func(time.Duration) model.Verdict { return l.cannotRemove() },
-		Prepare:       func(model.Holder) model.Verdict { return l.awaitComparison() },
+		OthersBlocker: func(time.Duration) (model.Verdict, bool) { return l.cannotRemove() },
+		Prepare:       func(model.Holder) (model.Verdict, bool) { return l.awaitComparison() },
 		Do:            func(model.Holder) model.Verdict { return l.removeSelf() },
 	})
 	if !held {
@@ -42,9 +42,9 @@ func (l *leaver) underLock() model.Verdict {
 }
 
 // awaitComparison returns a verdict until the voters' data was compared, unless the instance ends soon.
-func (l *leaver) awaitComparison() model.Verdict {
+func (l *leaver) awaitComparison() (model.Verdict, bool) {
 	if l.deadlinePassed {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	return verify.BeforeLeave(l.Pass, l.notice.Since)
 }
@@ -80,10 +80,10 @@ func (l *leaver) queuedSince() time.Time {
 
 // removeSelf transfers the leadership, and then removes this node's member.
 func (l *leaver) removeSelf() model.Verdict {
-	if why := l.cannotRemove(); why.Reason != "" {
+	if why, blocked := l.cannotRemove(); blocked {
 		return why
 	}
-	if ver := l.awaitComparison(); ver.Reason != "" {
+	if ver, blocked := l.awaitComparison(); blocked {
 		return ver
 	}
 	if ver, moves := disrupt.MoveLeaderFirst(l.Pass, l.member.ID); moves {
@@ -101,28 +101,28 @@ func (l *leaver) remove() model.Action {
 // its member only if the other voters keep their quorum. The verdict has moveReason while the
 // leadership moves, and removeReason when the member is removed.
 func (l *leaver) withoutLock(moveReason, removeReason model.Reason) model.Verdict {
-	why := l.cannotRemove()
-	if why.Reason == "" && !l.deadlinePassed {
-		why = disrupt.BlockedByHolder(l.Pass, l.member, "")
+	why, blocked := l.cannotRemove()
+	if !blocked && !l.deadlinePassed {
+		why, blocked = disrupt.BlockedByHolder(l.Pass, l.member, "")
 	}
-	if why.Reason == "" {
-		why = l.earlierNode()
+	if !blocked {
+		why, blocked = l.earlierNode()
 	}
-	if why.Reason == "" {
-		why = l.awaitComparison()
+	if !blocked {
+		why, blocked = l.awaitComparison()
 	}
-	if why.Reason != "" && !l.deadlinePassed {
+	if blocked && !l.deadlinePassed {
 		return why
 	}
-	if to, ok := l.NextLeader(l.member.ID); ok && l.hasTimeForTransfer(why.Reason == "") {
+	if to, ok := l.NextLeader(l.member.ID); ok && l.hasTimeForTransfer(!blocked) {
 		// If this member cannot be removed, the transfer only avoids an election when the instance ends.
 		// So do not transfer it to another terminating node, because the leadership would soon have to
 		// move again.
-		if m, _ := l.List.Find(to); why.Reason == "" || !l.TerminatingInstance(l.List.Instance(m)) {
+		if m, _ := l.List.Find(to); !blocked || !l.TerminatingInstance(l.List.Instance(m)) {
 			return model.Verdict{Reason: moveReason, Detail: "to " + to.String(), Action: model.MoveLeader{To: to}}
 		}
 	}
-	if why.Reason != "" {
+	if blocked {
 		return why
 	}
 	return model.Verdict{Reason: removeReason, Detail: l.member.ID.String(), Action: l.remove()}
@@ -150,7 +150,7 @@ const WaitPerNode = 10 * time.Second
 // several nodes could leave at the same time and break the quorum, so they leave in the order of
 // their instance ids. If this instance ends soon, the node waits at most 10 seconds (WaitPerNode) for
 // each earlier node. Until then, a node that holds the lock counts as down.
-func (l *leaver) earlierNode() model.Verdict {
+func (l *leaver) earlierNode() (model.Verdict, bool) {
 	var away disrupt.Holders
 	if !l.deadlinePassed {
 		away = disrupt.HoldersInProgress(l.Pass)
@@ -175,16 +175,16 @@ func (l *leaver) earlierNode() model.Verdict {
 		}
 	}
 	if safe || ahead == 0 {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	ver := model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("%s leaves first", first)}
 	if l.deadlinePassed {
 		ver.Recheck = model.LastOf(l.deadlineAt, l.View.Started).Add(time.Duration(ahead) * WaitPerNode)
 		if !l.Now.Before(ver.Recheck) {
-			return model.Verdict{}
+			return model.Verdict{}, false
 		}
 	}
-	return ver
+	return ver, true
 }
 
 // afterRemoval returns the next step of a leaving node without a member. The node stops etcd,
@@ -278,18 +278,18 @@ func (l *leaver) poolHook() (model.Hook, bool) {
 }
 
 // cannotRemove returns why this node's member must not be removed now. Either the other voters
-// would not be a healthy majority, or the last probes are too old to decide that. The Reason is
-// empty if the member can be removed.
-func (l *leaver) cannotRemove() model.Verdict {
+// would not be a healthy majority, or the last probes are too old to decide that. It returns
+// false if the member can be removed.
+func (l *leaver) cannotRemove() (model.Verdict, bool) {
 	if l.MayRemove(l.member.ID) {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	for _, m := range l.List.Members {
 		if m.ID != l.Own && l.IsHealthy(m, l.Config.StaleAfter) && !l.IsHealthy(m, l.Config.FreshWithin) {
-			return model.Verdict{Reason: model.HealthUnknown, Detail: "the last probe of " + m.ID.String() + " is too old to act on"}
+			return model.Verdict{Reason: model.HealthUnknown, Detail: "the last probe of " + m.ID.String() + " is too old to act on"}, true
 		}
 	}
-	return model.Verdict{Reason: model.WouldLoseQuorum, Detail: l.QuorumDetail()}
+	return model.Verdict{Reason: model.WouldLoseQuorum, Detail: l.QuorumDetail()}, true
 }
 
 // nameExpires returns the time until which clients can still get this node's address from DNS after

@@ -46,12 +46,12 @@ func isSuspect(p *know.Pass, m model.Member, id model.InstanceID) bool {
 // removeDeadMembers removes a member whose instance is terminated. If no member can be removed now,
 // the verdict names an unhealthy voter, or explains why a removal must wait.
 func removeDeadMembers(p *know.Pass) (model.Verdict, bool) {
-	var waiting model.Verdict
+	waiting, found := model.Verdict{}, false
 	for _, m := range p.List.Members {
 		id := p.List.Instance(m)
 		if !p.IsTerminated(id) {
 			if !m.Learner && m.ID != p.Own && !p.IsHealthy(m, p.Config.StaleAfter) {
-				waiting = model.Verdict{Reason: model.MemberUnhealthy, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}
+				waiting, found = model.Verdict{Reason: model.MemberUnhealthy, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}, true
 				if id == "" { // no agent has linked the member to an instance
 					waiting.Detail = fmt.Sprintf("%s (%s): the instance of this member is unknown; if its machine no longer exists, run %s", m.ID, m.Name, model.RemoveMemberCommand(m.ID))
 				}
@@ -61,14 +61,14 @@ func removeDeadMembers(p *know.Pass) (model.Verdict, bool) {
 		remove := p.Remove(m, id, "instance terminated")
 		switch {
 		case p.IsHealthy(m, p.Config.StaleAfter):
-			waiting = model.Verdict{Reason: model.TerminatedMemberResponds, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}
+			waiting, found = model.Verdict{Reason: model.TerminatedMemberResponds, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}, true
 		case !p.MayRemove(m.ID):
-			waiting = model.Verdict{Reason: model.WouldLoseQuorum, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}
+			waiting, found = model.Verdict{Reason: model.WouldLoseQuorum, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}, true
 		default:
 			return model.Verdict{Reason: model.RemovingDeadMember, Detail: fmt.Sprintf("%s (%s)", m.ID, id), Action: remove}, true
 		}
 	}
-	return waiting, waiting.Reason != ""
+	return waiting, found
 }
 
 // removeStaleLocks releases a slot of the lock if its holder is terminated or has left the cluster.
@@ -119,16 +119,16 @@ func removeAbandoned(p *know.Pass) (model.Verdict, bool) {
 			continue
 		}
 		ver := model.Verdict{Reason: model.MemberTerminating, Detail: fmt.Sprintf("%s (%s): its agent does not respond", m.ID, id)}
-		var why model.Verdict
+		why, blocked := model.Verdict{}, false
 		if hookExpiresSoon(p, id) {
 			ver.Reason = model.DeadlineExceeded // the terminate hook expires soon, so there is no time to wait for the lock
 		} else {
-			why = disrupt.BlockedByHolder(p, m, "")
+			why, blocked = disrupt.BlockedByHolder(p, m, "")
 		}
 		switch {
 		case !p.MayRemove(m.ID):
 			ver.Reason = model.WouldLoseQuorum
-		case why.Reason != "":
+		case blocked:
 			ver = why
 		default:
 			ver.Action = p.Remove(m, id, "leaving without its agent")
@@ -217,8 +217,12 @@ func removeReplaced(p *know.Pass) (model.Verdict, bool) {
 			p.Recheck = model.FirstOf(p.Recheck, due)
 			continue
 		}
+		if !p.MayRemove(m.ID) {
+			continue
+		}
 		// The voter possibly fails only for this node, so the holders of the lock count as away.
-		if id := p.List.Instance(m); p.MayRemove(m.ID) && disrupt.BlockedByHolder(p, m, "").Reason == "" {
+		if _, blocked := disrupt.BlockedByHolder(p, m, ""); !blocked {
+			id := p.List.Instance(m)
 			return model.Verdict{Reason: model.RemovingDeadMember, Detail: fmt.Sprintf("%s (%s) does not serve, and %s", m.ID, id, whyReplaced(p, id)),
 				Action: p.Remove(m, id, "replaced by its group")}, true
 		}

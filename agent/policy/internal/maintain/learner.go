@@ -76,8 +76,8 @@ func promote(p *know.Pass, m model.Member, name string) model.Verdict {
 	if !model.AdditionKeepsQuorum(total, healthy) {
 		return model.Verdict{Reason: model.VotersUnhealthy, Detail: name}
 	}
-	if r, detail := versionForbids(p, p.View.Health[m.ID].Value.Version); r != "" {
-		return model.Verdict{Reason: r, Detail: name + ": " + detail}
+	if why, forbids := versionForbids(p, p.View.Health[m.ID].Value.Version); forbids {
+		return model.Verdict{Reason: why.Reason, Detail: name + ": " + why.Detail}
 	}
 	if fence.TagUnread(p, m) {
 		return fence.ReadTagsAgain()
@@ -93,30 +93,30 @@ func promotedLately(p *know.Pass) bool {
 	})
 }
 
-// unsafeLeader returns why a learner must not be promoted while this leader leads. The Reason is
-// empty if the learner can be promoted. The leader checks whether the learner is ready, and old
+// unsafeLeader returns why a learner must not be promoted while this leader leads. It returns
+// false if the learner can be promoted. The leader checks whether the learner is ready, and old
 // versions of etcd do not do that correctly.
-func unsafeLeader(leader model.Fact[model.Health]) (model.Reason, string) {
+func unsafeLeader(leader model.Fact[model.Health]) (model.Verdict, bool) {
 	v, ok := model.ParseVersion(leader.Value.Version)
 	switch {
 	case !leader.Ever() || !ok:
-		return model.VotersUnhealthy, "the leader's version is not known"
+		return model.Verdict{Reason: model.VotersUnhealthy, Detail: "the leader's version is not known"}, true
 	case v.Before(know.PromotesSafely):
-		return model.LeaderTooOld, fmt.Sprintf("the leader runs etcd %s; before %s a promotion is not safe", v, know.PromotesSafely)
+		return model.Verdict{Reason: model.LeaderTooOld, Detail: fmt.Sprintf("the leader runs etcd %s; before %s a promotion is not safe", v, know.PromotesSafely)}, true
 	}
-	return "", ""
+	return model.Verdict{}, false
 }
 
-// versionForbids returns why the version of the leader or of the learner forbids a promotion. The
-// Reason is empty if the learner can be promoted. The parameter learner is the version that the
+// versionForbids returns why the version of the leader or of the learner forbids a promotion. It
+// returns false if the learner can be promoted. The parameter learner is the version that the
 // learner reports.
-func versionForbids(p *know.Pass, learner string) (model.Reason, string) {
-	if r, detail := unsafeLeader(p.View.Health[p.View.Health[p.Own].Value.Leader]); r != "" {
-		return r, detail
+func versionForbids(p *know.Pass, learner string) (model.Verdict, bool) {
+	if why, unsafe := unsafeLeader(p.View.Health[p.View.Health[p.Own].Value.Leader]); unsafe {
+		return why, true
 	}
 	v, ok := model.ParseVersion(learner)
 	if !ok {
-		return model.EtcdVersionUnknown, "the learner does not report its version"
+		return model.Verdict{Reason: model.EtcdVersionUnknown, Detail: "the learner does not report its version"}, true
 	}
 	return p.CheckOwnVersion(v)
 }

@@ -10,10 +10,10 @@ import (
 
 // clientBlocked returns why a FleetLock client must not reboot this machine now. It does not check
 // the other nodes. It does not check for logged-in users either, because the client does that
-// itself. The Reason is empty if the client can reboot the machine.
-func clientBlocked(p *know.Pass) model.Verdict {
-	if ver := scheduleBlocker(p, rebootCause{}); ver.Reason != "" {
-		return ver
+// itself. It returns false if the client can reboot the machine.
+func clientBlocked(p *know.Pass) (model.Verdict, bool) {
+	if ver, blocked := scheduleBlocker(p, rebootCause{}); blocked {
+		return ver, true
 	}
 	return loginBlocker(p)
 }

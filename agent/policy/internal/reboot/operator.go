@@ -39,7 +39,7 @@ func withOperatorLock(p *know.Pass, h model.Holder) model.Verdict {
 	case r.Boot == p.View.Self.Boot:
 		return rebootForOperator(p, h)
 	default:
-		if ver := whyNotRecovered(p, h); ver.Reason != "" {
+		if ver, blocked := whyNotRecovered(p, h); blocked {
 			return ver
 		}
 	}
@@ -52,14 +52,14 @@ func rebootForOperator(p *know.Pass, h model.Holder) model.Verdict {
 	if ver, ok := rebootUnderWay(p); ok {
 		return ver
 	}
-	ver := notReady(p)
-	if ver.Reason == "" {
-		ver = disrupt.Blocker(p, p.Config.StaleAfter)
+	ver, blocked := notReady(p)
+	if !blocked {
+		ver, blocked = disrupt.Blocker(p, p.Config.StaleAfter)
 	}
 	switch {
-	case ver.Reason != "" && !disrupt.IsTransient(ver):
+	case blocked && !disrupt.IsTransient(ver):
 		return ver
-	case ver.Reason != "":
+	case blocked:
 		ver.Tasks = append(ver.Tasks, disrupt.ScriptsBegun(p, h)...)
 	case h.Boot != p.View.Self.Boot || disrupt.ReleasePending(p, h):
 		ver = model.Verdict{Reason: model.Rebooting, Detail: h.Why, Action: model.MarkInProgress{Revision: h.Revision}}

@@ -23,18 +23,18 @@ func activePause(p *know.Pass) (model.Pause, bool) {
 }
 
 // scheduleBlocker returns why no reboot can begin at this time: a pause, an excluded date, or the
-// windows. The Reason is empty if a reboot can begin.
-func scheduleBlocker(p *know.Pass, w rebootCause) model.Verdict {
+// windows. It returns false if a reboot can begin.
+func scheduleBlocker(p *know.Pass, w rebootCause) (model.Verdict, bool) {
 	if pause, ok := activePause(p); ok && !w.underOperatorLock {
-		return model.Verdict{Reason: model.RebootsPaused, Detail: "reboots are paused " + pause.String(), Recheck: pause.Until}
+		return model.Verdict{Reason: model.RebootsPaused, Detail: "reboots are paused " + pause.String(), Recheck: pause.Until}, true
 	}
 	if w.requested {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	excluded, next := p.Config.Reboot.Exclusions.At(p.Now)
 	p.Recheck = model.FirstOf(p.Recheck, next)
 	if excluded {
-		return model.Verdict{Reason: model.DateExcluded, Detail: "until " + next.UTC().Format(time.DateTime) + " UTC", Recheck: next}
+		return model.Verdict{Reason: model.DateExcluded, Detail: "until " + next.UTC().Format(time.DateTime) + " UTC", Recheck: next}, true
 	}
 	return windowBlocker(p)
 }

@@ -46,10 +46,11 @@ func Decide(p *know.Pass) model.Verdict {
 	if ver := defrag.MakeRoom(p); ver.Reason != model.Idle {
 		return ver
 	}
-	notReady, waiting := notReady(p), p.Next.Pending
-	if notReady.Reason == "" {
+	notReady, blocked := notReady(p)
+	if !blocked {
 		return disrupt.Step(p, rebootSelf(p))
 	}
+	waiting := p.Next.Pending
 	if waiting == nil {
 		if ver := disrupt.Step(p, defrag.Disruption(p)); ver.Reason != model.Idle {
 			return ver
@@ -73,13 +74,23 @@ func Track(p *know.Pass) {
 	if n.ReservedRevision != h.Revision {
 		n.ReservedRevision, n.ReservedSince = h.Revision, p.Now
 	}
-	w, _ := rebootCauses(p)
-	n.UsersSince = know.TrackSince(n.UsersSince, p.Now, w.exists() && !w.requested && len(p.View.Login.Value.Users) > 0 && scheduleBlocker(p, w).Reason == "")
+	n.UsersSince = know.TrackSince(n.UsersSince, p.Now, waitsForUsers(p))
 	if held && h.Boot != p.View.Self.Boot && isReboot(h) {
 		trackHealthAfterReboot(p, h)
 	} else {
 		n.HealthySince, n.UnhealthySince = time.Time{}, time.Time{}
 	}
+}
+
+// waitsForUsers reports whether a reboot is due by the schedule, and users are logged in. An operator's
+// request does not wait for them.
+func waitsForUsers(p *know.Pass) bool {
+	w, _ := rebootCauses(p)
+	if !w.exists() || w.requested || len(p.View.Login.Value.Users) == 0 {
+		return false
+	}
+	_, blocked := scheduleBlocker(p, w)
+	return !blocked
 }
 
 // trackHealthAfterReboot records since when this node has been healthy or unhealthy after its
@@ -118,55 +129,55 @@ func requestWaits(p *know.Pass, a *model.PendingClaim) bool {
 }
 
 // localBlocker returns why this node must not reboot now, for example because users are logged in.
-// It does not check the other nodes. The Reason is empty if this node can reboot.
-func localBlocker(p *know.Pass, w rebootCause) model.Verdict {
-	if ver := scheduleBlocker(p, w); ver.Reason != "" {
-		return ver
+// It does not check the other nodes. It returns false if this node can reboot.
+func localBlocker(p *know.Pass, w rebootCause) (model.Verdict, bool) {
+	if ver, blocked := scheduleBlocker(p, w); blocked {
+		return ver, true
 	}
-	if ver := loginBlocker(p); ver.Reason != "" {
-		return ver
+	if ver, blocked := loginBlocker(p); blocked {
+		return ver, true
 	}
 	if until := p.Next.UsersSince.Add(p.Config.Reboot.UserGrace); !w.requested && p.Now.Before(until) {
-		return model.Verdict{Reason: model.UsersLoggedIn, Detail: strings.Join(p.View.Login.Value.Users, "; "), Recheck: until}
+		return model.Verdict{Reason: model.UsersLoggedIn, Detail: strings.Join(p.View.Login.Value.Users, "; "), Recheck: until}, true
 	}
 	return scriptFailed(p)
 }
 
 // scriptFailed returns a verdict if a pre-reboot script has failed within the last 10 minutes
-// (waits.ScriptsAgain). Otherwise the Reason is empty.
-func scriptFailed(p *know.Pass) model.Verdict {
+// (waits.ScriptsAgain). Otherwise it returns false.
+func scriptFailed(p *know.Pass) (model.Verdict, bool) {
 	if r := p.View.Outcomes[model.ScriptsKey(model.ScriptsBefore)]; r.Failures > 0 {
 		if again := r.Ended.Add(waits.ScriptsAgain); p.Now.Before(again) {
-			return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: again}
+			return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: again}, true
 		}
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // loginBlocker returns why logind might refuse to reboot the machine now, for example because a
-// backup job inhibits reboots. The Reason is empty if logind would accept the reboot.
-func loginBlocker(p *know.Pass) model.Verdict {
+// backup job inhibits reboots. It returns false if logind would accept the reboot.
+func loginBlocker(p *know.Pass) (model.Verdict, bool) {
 	l := p.View.Login
 	if !know.IsFresh(p, model.SourceLogin, l, loginStale) {
-		return model.Verdict{Reason: model.LogindUnavailable, Detail: l.Err}
+		return model.Verdict{Reason: model.LogindUnavailable, Detail: l.Err}, true
 	}
 	if len(l.Value.Blocks) > 0 {
-		return model.Verdict{Reason: model.Inhibited, Detail: strings.Join(l.Value.Blocks, "; ")}
+		return model.Verdict{Reason: model.Inhibited, Detail: strings.Join(l.Value.Blocks, "; ")}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // loginStale is the maximum age of logind's state. The agent reads it every few seconds, and after
 // each D-Bus signal of logind.
 const loginStale = 30 * time.Second
 
-// windowBlocker returns a verdict if a reboot must wait for a reboot window. The Reason is empty if
+// windowBlocker returns a verdict if a reboot must wait for a reboot window. It returns false if
 // it need not wait.
-func windowBlocker(p *know.Pass) model.Verdict {
+func windowBlocker(p *know.Pass) (model.Verdict, bool) {
 	open, next := p.Config.Reboot.Windows.At(p.Now)
 	p.Recheck = model.FirstOf(p.Recheck, next)
 	if open {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
-	return model.Verdict{Reason: model.AwaitWindow, Detail: "until " + next.UTC().Format(time.DateTime), Recheck: next}
+	return model.Verdict{Reason: model.AwaitWindow, Detail: "until " + next.UTC().Format(time.DateTime), Recheck: next}, true
 }

@@ -68,8 +68,8 @@ func RequestLock(p *know.Pass, r model.Request, a *model.PendingClaim) model.Ver
 	if ver, terminating := p.InstanceTerminating(); terminating {
 		return know.Refuse(r, ver.Reason, "the instance is terminating: "+ver.Detail)
 	}
-	if why, detail := otherUser(p, *a); why != "" {
-		return know.Refuse(r, why, detail)
+	if why, inUse := otherUser(p, *a); inUse {
+		return know.Refuse(r, why.Reason, why.Detail)
 	}
 	if a.Reason != model.LockForOperator || r.Waits {
 		p.Next.Pending = a
@@ -81,11 +81,12 @@ func RequestLock(p *know.Pass, r model.Request, a *model.PendingClaim) model.Ver
 		trackClientRequest(p, h.Revision)
 	}
 	d := disruptForClient(p, *a, r)
-	ver := d.OwnBlocker()
-	if ver.Reason == "" && !(held && h.Phase == model.InProgress && a.Reason == model.LockForOperator) { // an operator that already has the lock keeps it, even if another voter fails
-		ver = disrupt.Blocker(p, p.Config.FreshWithin)
+	ver, blocked := d.OwnBlocker()
+	operatorHasLock := held && h.Phase == model.InProgress && a.Reason == model.LockForOperator
+	if !blocked && !operatorHasLock { // an operator keeps the lock, even if another voter fails
+		ver, blocked = disrupt.Blocker(p, p.Config.FreshWithin)
 	}
-	if ver.Reason == "" {
+	if !blocked {
 		ver = disrupt.Step(p, d)
 	}
 	return AnswerClaim(p, r, ver)
@@ -124,20 +125,21 @@ func positionText(r model.Request) string {
 }
 
 // otherUser returns why this node cannot acquire the lock for the claim a. For example, the node
-// already holds the lock for a reboot, or another client of this node waits for the lock. The
-// Reason is empty if nothing of this kind prevents the claim. An operator need not wait for a
+// already holds the lock for a reboot, or another client of this node waits for the lock. It
+// returns false if nothing of this kind prevents the claim. An operator need not wait for a
 // client that is still in the queue.
-func otherUser(p *know.Pass, a model.PendingClaim) (model.Reason, string) {
+func otherUser(p *know.Pass, a model.PendingClaim) (model.Verdict, bool) {
 	h, held := p.OwnLock()
 	old := p.Next.Pending
 	switch {
 	case held && h.Reason == a.Reason && h.Client == a.Client:
 	case held:
-		return heldFor(h)
+		why, detail := heldFor(h)
+		return model.Verdict{Reason: why, Detail: detail}, true
 	case old != nil && (old.Reason != a.Reason || old.Client != a.Client) && a.Reason != model.LockForOperator:
-		return model.LockHeldByClient, clientName(old.Reason, old.Client) + " waits for the lock at this node"
+		return model.Verdict{Reason: model.LockHeldByClient, Detail: clientName(old.Reason, old.Client) + " waits for the lock at this node"}, true
 	}
-	return "", ""
+	return model.Verdict{}, false
 }
 
 // heldFor returns the reason and the text of a refusal, if this node already holds the lock for
@@ -162,28 +164,28 @@ func heldFor(h model.Holder) (model.Reason, string) {
 // parameter r is the open request of that client or operator, or the zero Request if there is none
 // now.
 func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disrupt.Disruption {
-	d := disrupt.Disruption{LockReason: a.Reason, Client: a.Client, Text: a.Why, StartReason: model.AcquiringLock, RequestID: r.ID, OthersBlocker: func(maxAge time.Duration) model.Verdict { return rebootBlocker(p, maxAge) }}
-	d.OwnBlocker = func() model.Verdict {
-		ver, _ := p.TargetUnavailable()
-		if ver.Reason == "" && a.Reason == model.LockForFleetLock {
-			ver = clientBlocked(p)
+	d := disrupt.Disruption{LockReason: a.Reason, Client: a.Client, Text: a.Why, StartReason: model.AcquiringLock, RequestID: r.ID, OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, maxAge) }}
+	d.OwnBlocker = func() (model.Verdict, bool) {
+		ver, blocked := p.TargetUnavailable()
+		if !blocked && a.Reason == model.LockForFleetLock {
+			ver, blocked = clientBlocked(p)
 		}
-		if ver.Reason == "" && a.Scripts {
-			ver = scriptFailed(p)
+		if !blocked && a.Scripts {
+			ver, blocked = scriptFailed(p)
 		}
-		return ver
+		return ver, blocked
 	}
-	d.Prepare = func(h model.Holder) model.Verdict {
+	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
 		if a.Scripts && !disrupt.PreRebootScriptsRan(p, h) {
 			p.Next.ScriptsFor = h.Revision
-			return model.Verdict{Reason: model.PreRebootScripts, Detail: "for " + clientName(a.Reason, a.Client), Tasks: disrupt.ScriptsBegun(p, h)}
+			return model.Verdict{Reason: model.PreRebootScripts, Detail: "for " + clientName(a.Reason, a.Client), Tasks: disrupt.ScriptsBegun(p, h)}, true
 		}
 		return disrupt.NoOtherLeader(p)
 	}
 	d.Do = func(h model.Holder) model.Verdict {
 		a.Scripts = a.Scripts && h.Boot != p.View.Self.Boot // in the same boot, the scripts have already run
 		if a.Reason == model.LockForFleetLock || h.Boot != p.View.Self.Boot {
-			if ver := d.Prepare(h); ver.Reason != "" {
+			if ver, due := d.Prepare(h); due {
 				return ver // this node's member has possibly become the leader again
 			}
 		}
@@ -227,11 +229,11 @@ func clientReleases(p *know.Pass, r model.Request, h model.Holder) model.Verdict
 		rel.Answers = r.ID
 		return model.Verdict{Reason: model.ReleasingLock, Detail: clientName(h.Reason, h.Client), Action: rel}
 	}
-	ver := model.Verdict{}
+	ver, waits := model.Verdict{}, false
 	if h.Boot != p.View.Self.Boot {
-		ver = whyNotRecovered(p, h)
+		ver, waits = whyNotRecovered(p, h)
 	}
-	if ver.Reason == "" {
+	if !waits {
 		ver = settledRelease(p, h, r.ID)
 	}
 	// Keep the request open if the next step takes only moments. If it takes longer, refuse the

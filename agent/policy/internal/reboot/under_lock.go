@@ -60,12 +60,12 @@ func keepReserved(p *know.Pass, h model.Holder) model.Verdict {
 	// Scripts that have started must continue between two requests of the client.
 	run := disrupt.ScriptsBegun(p, h)
 	d := disruptForClient(p, model.PendingClaim{Reason: h.Reason, Client: h.Client, Scripts: p.Next.ScriptsFor == h.Revision}, model.Request{})
-	d.Prepare = func(h model.Holder) model.Verdict {
+	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
 		ver := model.Verdict{Reason: model.LockReserved, Detail: "for " + clientName(h.Reason, h.Client), Recheck: until, Tasks: run}
 		if len(run) > 0 {
 			ver.Reason = model.PreRebootScripts
 		}
-		return ver
+		return ver, true
 	}
 	return disrupt.Step(p, d)
 }
@@ -81,14 +81,16 @@ func clientName(r model.LockReason, client string) string {
 // rebootSelf returns the disruption in which this agent reboots the machine.
 func rebootSelf(p *know.Pass) disrupt.Disruption {
 	w, _ := rebootCauses(p)
-	return disrupt.Disruption{LockReason: model.LockForReboot, Text: w.why, StartReason: model.Rebooting, OwnBlocker: func() model.Verdict { return notReady(p) }, OthersBlocker: func(maxAge time.Duration) model.Verdict { return rebootBlocker(p, maxAge) },
-		Prepare: func(h model.Holder) model.Verdict {
+	return disrupt.Disruption{LockReason: model.LockForReboot, Text: w.why, StartReason: model.Rebooting,
+		OwnBlocker:    func() (model.Verdict, bool) { return notReady(p) },
+		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, maxAge) },
+		Prepare: func(h model.Holder) (model.Verdict, bool) {
 			if !disrupt.PreRebootScriptsRan(p, h) {
 				p.Next.ScriptsFor = h.Revision
-				return model.Verdict{Reason: model.PreRebootScripts, Tasks: disrupt.ScriptsBegun(p, h)}
+				return model.Verdict{Reason: model.PreRebootScripts, Tasks: disrupt.ScriptsBegun(p, h)}, true
 			}
 			if note, ok := saveCauses(p, w); ok {
-				return model.Verdict{Reason: model.Rebooting, Detail: w.why, Action: note}
+				return model.Verdict{Reason: model.Rebooting, Detail: w.why, Action: note}, true
 			}
 			return disrupt.NoOtherLeader(p)
 		},
@@ -97,30 +99,34 @@ func rebootSelf(p *know.Pass) disrupt.Disruption {
 }
 
 // rebootBlocker returns why this node must not go down now, for example because another voter is
-// unhealthy. It uses observations that are at most maxAge old. The Reason is empty if the node can
+// unhealthy. It uses observations that are at most maxAge old. It returns false if the node can
 // go down, even if it must first transfer the leadership.
-func rebootBlocker(p *know.Pass, maxAge time.Duration) model.Verdict {
-	why := disrupt.Blocker(p, maxAge)
+func rebootBlocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
+	if why, blocked := disrupt.Blocker(p, maxAge); blocked {
+		return why, true
+	}
 	// Do not check the leader while the pre-reboot scripts run. Otherwise a short election would
 	// cancel them.
-	if h, held := p.OwnLock(); why.Reason == "" && maxAge == p.Config.FreshWithin && (!held || disrupt.PreRebootScriptsRan(p, h)) {
-		if lead := disrupt.NoOtherLeader(p); lead.Action == nil {
-			return lead
+	h, held := p.OwnLock()
+	scriptsMayRun := held && !disrupt.PreRebootScriptsRan(p, h)
+	if maxAge == p.Config.FreshWithin && !scriptsMayRun {
+		if lead, blocked := disrupt.NoOtherLeader(p); lead.Action == nil {
+			return lead, blocked
 		}
 	}
-	return why
+	return model.Verdict{}, false
 }
 
 // notReady returns why the agent does not reboot this node now, for example because no reboot is
-// required. It does not check the other nodes. The Reason is empty if this node is ready for a
+// required. It does not check the other nodes. It returns false if this node is ready for a
 // reboot.
-func notReady(p *know.Pass) model.Verdict {
+func notReady(p *know.Pass) (model.Verdict, bool) {
 	if ver, unknown := p.TargetUnavailable(); unknown {
-		return ver
+		return ver, true
 	}
 	w, none := rebootCauses(p)
 	if !w.exists() {
-		return none
+		return none, true
 	}
 	return localBlocker(p, w)
 }
@@ -137,13 +143,14 @@ func rebootNow(p *know.Pass, h model.Holder) model.Verdict {
 	}
 	w, ver := rebootCauses(p)
 	if w.exists() {
-		ver = lastCheck(p, w)
+		var blocked bool
+		ver, blocked = lastCheck(p, w)
 		// Save the causes again, because new ones have possibly appeared since this node acquired the
 		// lock. If they cannot be saved, reboot anyway, because the other nodes wait for the lock.
-		if note, ok := saveCauses(p, w); ok && ver.Reason == "" && p.View.Outcomes[note.Key()].Failures < know.SaveAttempts {
+		if note, ok := saveCauses(p, w); ok && !blocked && p.View.Outcomes[note.Key()].Failures < know.SaveAttempts {
 			return model.Verdict{Reason: model.Rebooting, Detail: w.why, Action: note}
 		}
-		if ver.Reason == "" {
+		if !blocked {
 			return model.Verdict{Reason: reason, Detail: w.why, Action: model.Reboot{Why: w.why}}
 		}
 	}
@@ -186,17 +193,17 @@ func releaseWithoutReboot(p *know.Pass, h model.Holder, blocker model.Verdict) m
 	return disrupt.ReleaseBecause(h, blocker)
 }
 
-// lastCheck returns why this node must not reboot, according to the newest observations. The Reason
-// is empty if the node can reboot.
-func lastCheck(p *know.Pass, w rebootCause) model.Verdict {
-	if ver := scheduleBlocker(p, w); ver.Reason != "" {
-		return ver
+// lastCheck returns why this node must not reboot, according to the newest observations. It returns
+// false if the node can reboot.
+func lastCheck(p *know.Pass, w rebootCause) (model.Verdict, bool) {
+	if ver, blocked := scheduleBlocker(p, w); blocked {
+		return ver, true
 	}
-	if ver := loginBlocker(p); ver.Reason != "" {
-		return ver
+	if ver, blocked := loginBlocker(p); blocked {
+		return ver, true
 	}
-	if ver := disrupt.Blocker(p, p.Config.FreshWithin); ver.Reason != "" {
-		return ver
+	if ver, blocked := disrupt.Blocker(p, p.Config.FreshWithin); blocked {
+		return ver, true
 	}
 	return disrupt.NoOtherLeader(p)
 }
@@ -204,7 +211,7 @@ func lastCheck(p *know.Pass, w rebootCause) model.Verdict {
 // finishReboot releases the lock after a reboot, when this node has a new boot id and is healthy
 // again.
 func finishReboot(p *know.Pass, h model.Holder) model.Verdict {
-	if ver := whyNotRecovered(p, h); ver.Reason != "" {
+	if ver, blocked := whyNotRecovered(p, h); blocked {
 		return ver
 	}
 	if until := p.Next.HealthySince.Add(waits.SteadyWithin); h.Reason == model.LockForFleetLock && p.Now.Before(until) {
@@ -225,9 +232,9 @@ func settledRelease(p *know.Pass, h model.Holder, requestID string) model.Verdic
 }
 
 // whyNotRecovered returns why a rebooted node does not release its slot yet. The node waits until
-// it is healthy, until its scripts have run, and until the configured pause is over. The Reason is
-// empty if the node can release the slot.
-func whyNotRecovered(p *know.Pass, h model.Holder) model.Verdict {
+// it is healthy, until its scripts have run, and until the configured pause is over. It returns
+// false if the node can release the slot.
+func whyNotRecovered(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 	r, run := p.View.Outcomes[model.ScriptsKey(model.ScriptsAfter)], model.RunScripts{When: model.ScriptsAfter, Revision: h.Revision}
 	ran := r.Result == model.ScriptsRan{Revision: h.Revision}
 	again := time.Time{}
@@ -243,19 +250,19 @@ func whyNotRecovered(p *know.Pass, h model.Holder) model.Verdict {
 		if until := p.Next.UnhealthySince.Add(waits.RelapseAfter); p.Now.Before(until) {
 			ver.Recheck = until
 		}
-		return ver
+		return ver, true
 	}
 	switch {
 	case due:
 		p.Next.ScriptsFor = h.Revision
-		return model.Verdict{Reason: model.PostRebootScripts, Detail: r.LastErr, Tasks: []model.Task{run}}
+		return model.Verdict{Reason: model.PostRebootScripts, Detail: r.LastErr, Tasks: []model.Task{run}}, true
 	case !r.Done():
-		return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: again}
+		return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: again}, true
 	}
 	// The pause delays only other reboots. If a leaving node waits for the lock, release the lock
 	// immediately.
 	if until := p.Next.HealthySince.Add(p.Config.Reboot.PauseBetween); len(p.View.Lock.Value.LeaveQueue) == 0 && p.Now.Before(until) {
-		return model.Verdict{Reason: model.PauseAfterReboot, Detail: fmt.Sprintf("%s after each reboot", p.Config.Reboot.PauseBetween), Recheck: until}
+		return model.Verdict{Reason: model.PauseAfterReboot, Detail: fmt.Sprintf("%s after each reboot", p.Config.Reboot.PauseBetween), Recheck: until}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }

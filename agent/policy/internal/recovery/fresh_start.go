@@ -16,18 +16,18 @@ import (
 // longer exists in the group's tag by a permit. After that, the group's agents form a new, empty
 // cluster.
 func FreshStart(p *know.Pass, r model.Request) model.Verdict {
-	ver := ClusterMayExist(p)
-	if ver.Reason == "" {
-		ver = dataLeft(p, r.Discard)
+	ver, open := ClusterMayExist(p)
+	if !open {
+		ver, open = dataLeft(p, r.Discard)
 	}
-	if ver.Reason == "" {
-		ver = permitNewCluster(p)
+	if !open {
+		ver, open = permitNewCluster(p)
 	}
-	switch ver.Reason {
-	case "":
+	switch {
+	case !open:
 		return model.Verdict{Reason: model.RequestAccepted, Action: model.AnswerRequest{ID: r.ID, OK: true,
 			Answer: "the agents of the group now agree on a new, empty cluster"}}
-	case model.RequestRefused:
+	case ver.Reason == model.RequestRefused:
 		ver.Action = model.AnswerRequest{ID: r.ID, Answer: ver.Detail}
 		return ver
 	}
@@ -38,26 +38,26 @@ func FreshStart(p *know.Pass, r model.Request) model.Verdict {
 }
 
 // dataLeft refuses a new, empty cluster if a witness shows that data of an old cluster may exist, or
-// if a witness cannot be read. The Reason is empty if the new cluster can start. If discard is true,
+// if a witness cannot be read. It returns false if the new cluster can start. If discard is true,
 // no witness prevents it.
-func dataLeft(p *know.Pass, discard bool) model.Verdict {
+func dataLeft(p *know.Pass, discard bool) (model.Verdict, bool) {
 	const remedy = "; if you do not need its data, run: " + model.DiscardCommand
-	found, unread := witness.All(p)
+	found, unread, complete := witness.All(p)
 	if _, read := p.Region(p.Next.NoTagSince); !read && p.View.Region.Err == "" {
-		return model.Verdict{Reason: model.RequestAccepted, Detail: "reading the tags of other groups and instances"}
+		return model.Verdict{Reason: model.RequestAccepted, Detail: "reading the tags of other groups and instances"}, true
 	}
 	for _, w := range found {
 		if w.Kind == witness.ByInstance && w.Cluster != 0 && !discard {
-			return refused("%s, and may have data; attach it to the group again%s", w.Text, remedy)
+			return refused("%s, and may have data; attach it to the group again%s", w.Text, remedy), true
 		}
 	}
 	switch {
 	case discard:
-		return model.Verdict{}
-	case unread.Reason != "" && p.View.Region.Err+p.View.Store.Err != "":
-		return refused("an old cluster may exist, because this node cannot read a witness: %s%s", p.View.Region.Err+p.View.Store.Err, remedy)
-	case unread.Reason != "":
-		return model.Verdict{Reason: model.RequestAccepted, Detail: unread.Detail}
+		return model.Verdict{}, false
+	case !complete && p.View.Region.Err+p.View.Store.Err != "":
+		return refused("an old cluster may exist, because this node cannot read a witness: %s%s", p.View.Region.Err+p.View.Store.Err, remedy), true
+	case !complete:
+		return model.Verdict{Reason: model.RequestAccepted, Detail: unread.Detail}, true
 	}
 	// If the tag names the old cluster, or has a permit, the operator knows of that cluster. Then only
 	// data matters.
@@ -67,7 +67,7 @@ func dataLeft(p *know.Pass, discard bool) model.Verdict {
 	h := p.View.Store.Value
 	for _, id := range h.IDs() {
 		if s := h[id].Backup; s.Name != "" {
-			return refused("cluster %s has the backup %s; to continue with a backup, run: %s%s", id, s, model.RecoverCommand, remedy)
+			return refused("cluster %s has the backup %s; to continue with a backup, run: %s%s", id, s, model.RecoverCommand, remedy), true
 		}
 	}
 	for _, w := range found {
@@ -78,51 +78,51 @@ func dataLeft(p *know.Pass, discard bool) model.Verdict {
 		}
 		withoutData := w.Kind == witness.ByTerminated || w.Kind == witness.ByCA || w.Kind == witness.ByStore && !h.MayHaveBackups()
 		if !withoutData || !knows {
-			return refused("an old cluster may exist: %s%s", w.Text, remedy)
+			return refused("an old cluster may exist: %s%s", w.Text, remedy), true
 		}
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // detachedData refuses a new, empty cluster if an instance outside the group possibly has data of
-// the cluster in the group's tag. The Reason is empty if there is no such instance.
-func detachedData(p *know.Pass) model.Verdict {
+// the cluster in the group's tag. It returns false if there is no such instance.
+func detachedData(p *know.Pass) (model.Verdict, bool) {
 	t := p.View.Tagged
 	switch id := possibleVoter(p); {
 	case tagIsCopy(p):
 	case !know.IsFresh(p, model.SourceTagged, t, know.GroupFresh) || !p.AfterOwnRecord(model.SourceTagged, t.At):
-		return model.Verdict{Reason: model.RequestAccepted, Detail: "reading the tags quorumd:member: " + t.Err}
+		return model.Verdict{Reason: model.RequestAccepted, Detail: "reading the tags quorumd:member: " + t.Err}, true
 	case id != "":
 		return refused("%s%s", outsideText(p, id, "is not in the group, but may have data of cluster "+p.View.Group.Value.ClusterTag),
-			ifOwn(p, id, "; attach it to the group again, or if you do not need its data, terminate it: "+model.TerminateCommand(id)))
+			ifOwn(p, id, "; attach it to the group again, or if you do not need its data, terminate it: "+model.TerminateCommand(id))), true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // permitNewCluster returns the next step before the group can form a new cluster. The steps delete
 // this node's saved member id and the old cluster's id in the group's tag. The last step writes the
-// permit. The Reason is empty when nothing is left to do.
-func permitNewCluster(p *know.Pass) model.Verdict {
+// permit. It returns false when nothing is left to do.
+func permitNewCluster(p *know.Pass) (model.Verdict, bool) {
 	if rec := p.Record(); rec.Member != 0 || rec.Proposal != nil {
 		rec.Join(0, 0, model.Volume{})
 		rec.Proposal, rec.Recovery = nil, nil
-		return model.Verdict{Reason: model.RequestAccepted, Detail: "deleting the old member id", Action: model.WriteRecord{Why: "old member deleted", Record: rec}}
+		return model.Verdict{Reason: model.RequestAccepted, Detail: "deleting the old member id", Action: model.WriteRecord{Why: "old member deleted", Record: rec}}, true
 	}
 	if tag := p.View.Group.Value.ClusterTag; tag != "" {
-		if ver := detachedData(p); ver.Reason != "" {
-			return ver
+		if ver, blocked := detachedData(p); blocked {
+			return ver, true
 		}
-		return fence.ChangeTag(p, model.RequestAccepted, model.DeleteTag{Value: tag}, "deleting the tag quorumd:cluster-id="+tag)
+		return fence.ChangeTag(p, model.RequestAccepted, model.DeleteTag{Value: tag}, "deleting the tag quorumd:cluster-id="+tag), true
 	}
 	if allowed, _ := witness.FreshStartAllowed(p); allowed {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	// The time must be later than all clusters in the store, even if their nodes had wrong clocks.
 	permit := model.Permit{Instance: p.View.Self.Instance, Unix: p.Now.Unix()}
 	for _, c := range p.View.Store.Value {
 		permit.Unix = max(permit.Unix, c.LastSeen().Unix())
 	}
-	return fence.ChangeTag(p, model.RequestAccepted, model.WriteTag{Detached: permit.String()}, "allowing a new, empty cluster")
+	return fence.ChangeTag(p, model.RequestAccepted, model.WriteTag{Detached: permit.String()}, "allowing a new, empty cluster"), true
 }
 
 // otherProposer returns another node that proposes the same initial cluster as this node. That node
@@ -143,65 +143,71 @@ func otherProposer(p *know.Pass, rec model.Record) (model.InstanceID, bool) {
 	return "", false
 }
 
-// ClusterMayExist returns why the group's cluster possibly still has a member. The Reason is empty
+// ClusterMayExist returns why the group's cluster possibly still has a member. It returns false
 // if the cluster has no member.
-func ClusterMayExist(p *know.Pass) model.Verdict {
+func ClusterMayExist(p *know.Pass) (model.Verdict, bool) {
 	g := p.View.Group
 	if !know.IsFresh(p, model.SourceGroup, g, know.GroupFresh) {
-		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
 	}
 	if p.Listed {
-		return refused("a member of cluster %s responds: no new cluster is needed", p.List.Cluster)
+		return refused("a member of cluster %s responds: no new cluster is needed", p.List.Cluster), true
 	}
 	for _, id := range g.Value.Fleet() {
 		if i, inGroup := g.Value.Find(id); id == p.View.Self.Instance || p.IsLost(id) || !inGroup && tagIsCopy(p) || p.IsSpare(i) && !slices.Contains(g.Value.Detached, id) {
 			continue
 		}
-		if ver := mayHaveMember(p, id); ver.Reason != "" {
-			return ver
+		if ver, blocked := mayHaveMember(p, id); blocked {
+			return ver, true
 		}
 	}
 	if why := p.NotMounted(); why != "" {
-		return refused("this node may have etcd data: %s", why)
+		return refused("this node may have etcd data: %s", why), true
 	}
 	if p.MemberUnclear != "" {
-		return refused("this node may have etcd data: %s", p.MemberUnclear)
+		return refused("this node may have etcd data: %s", p.MemberUnclear), true
 	}
 	if !p.View.Data.Known() || !p.View.Data.Value.Empty {
-		return refused("this node has etcd data: first start its member, or archive its data directory")
+		return refused("this node has etcd data: first start its member, or archive its data directory"), true
 	}
 	if name, forming := otherProposer(p, p.Record()); forming {
-		return refused("this node and %s are already forming cluster %s: no new cluster is needed", name, p.Record().Proposal.ClusterID())
+		return refused("this node and %s are already forming cluster %s: no new cluster is needed", name, p.Record().Proposal.ClusterID()), true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
-// mayHaveMember returns why another instance of the group possibly has a member of the cluster. The
-// Reason is empty if the instance has no member.
-func mayHaveMember(p *know.Pass, id model.InstanceID) model.Verdict {
+// GroupHasNoMember reports whether no instance of the group can have a member of the group's cluster.
+func GroupHasNoMember(p *know.Pass) bool {
+	_, mayExist := ClusterMayExist(p)
+	return !mayExist
+}
+
+// mayHaveMember returns why another instance of the group possibly has a member of the cluster. It
+// returns false if the instance has no member.
+func mayHaveMember(p *know.Pass, id model.InstanceID) (model.Verdict, bool) {
 	f, name := p.View.Peers[id], string(id)
 	if p.View.Instances.Value[id].State == model.InstanceNotFound {
 		name += know.NotInEC2 // possibly the instance runs in another region
 	}
 	switch {
 	case witness.OtherGroupOf(p, id) != "":
-		return refused("%s", outsideText(p, id, "may have a member of the cluster"))
+		return refused("%s", outsideText(p, id, "may have a member of the cluster")), true
 	case !know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter):
-		return refused("the agent of %s does not respond, so that instance may have a member of the cluster", name)
+		return refused("the agent of %s does not respond, so that instance may have a member of the cluster", name), true
 	case f.Value.Recovery.UnderWay():
-		return refused("%s is recovering cluster %s, which has lost its quorum", id, f.Value.Recovery.Lost)
+		return refused("%s is recovering cluster %s, which has lost its quorum", id, f.Value.Recovery.Lost), true
 	case f.Value.OffersData():
-		return refused("%s has a volume with data of cluster %s, which may be newer than a backup; to continue with it, run there: %s", id, f.Value.Cluster, model.AllowCommand)
+		return refused("%s has a volume with data of cluster %s, which may be newer than a backup; to continue with it, run there: %s", id, f.Value.Cluster, model.AllowCommand), true
 	case f.Value.HasData && f.Value.Etcd.Learner:
-		return refused("%s has a learner of cluster %s, which can lack most of the data; if no voter can return, look for newer data in the archive of that instance, then terminate it: %s", id, f.Value.Cluster, model.TerminateCommand(id))
+		return refused("%s has a learner of cluster %s, which can lack most of the data; if no voter can return, look for newer data in the archive of that instance, then terminate it: %s", id, f.Value.Cluster, model.TerminateCommand(id)), true
 	case f.Value.HasData && p.TerminatingInstance(id):
-		return refused("%s has etcd data of cluster %s, and is terminating; wait until it is terminated, or run quorumd status there", id, f.Value.Cluster)
+		return refused("%s has etcd data of cluster %s, and is terminating; wait until it is terminated, or run quorumd status there", id, f.Value.Cluster), true
 	case f.Value.HasData:
-		return refused("%s has etcd data of cluster %s: first start that member, or archive its data directory", id, f.Value.Cluster)
+		return refused("%s has etcd data of cluster %s: first start that member, or archive its data directory", id, f.Value.Cluster), true
 	case !know.IsFresh(p, model.SourcePeers, f, p.Config.FreshWithin):
-		return model.Verdict{Reason: model.AgentsUnreachable, Detail: "reading the state of " + string(id) + " again"}
+		return model.Verdict{Reason: model.AgentsUnreachable, Detail: "reading the state of " + string(id) + " again"}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // refused returns the verdict that refuses a request for the given reason.

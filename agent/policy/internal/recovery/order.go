@@ -55,8 +55,8 @@ func tagOwnCluster(p *know.Pass, own model.ClusterID) model.Verdict {
 // isOnlyCluster reports whether all witnesses were read, and no node or instance has a cluster that
 // is possibly newer than this node's.
 func isOnlyCluster(p *know.Pass, own model.ClusterID) bool {
-	found, unread := witness.All(p)
-	return !p.Listed && unread.Reason == "" && !slices.ContainsFunc(found, func(w witness.Witness) bool {
+	found, _, complete := witness.All(p)
+	return !p.Listed && complete && !slices.ContainsFunc(found, func(w witness.Witness) bool {
 		return w.Kind <= witness.ByInstance && w.Cluster != 0 && w.Cluster != own && !fence.DescendsFrom(p, w.Cluster)
 	})
 }

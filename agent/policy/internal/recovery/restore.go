@@ -66,16 +66,16 @@ func ifOwn(p *know.Pass, id model.InstanceID, advice string) string {
 }
 
 // voterOutside refuses to give up the cluster in the group's tag while an instance outside the group
-// possibly has a voter of it. The Reason is empty if there is no such instance.
-func voterOutside(p *know.Pass) model.Verdict {
+// possibly has a voter of it. It returns false if there is no such instance.
+func voterOutside(p *know.Pass) (model.Verdict, bool) {
 	t, tag := p.View.Tagged, p.View.Group.Value.ClusterTag
 	switch id := possibleVoter(p); {
 	case !know.IsFresh(p, model.SourceTagged, t, know.GroupFresh):
-		return model.Verdict{Reason: model.Recovering, Detail: "reading the tags quorumd:member: " + t.Err}
+		return model.Verdict{Reason: model.Recovering, Detail: "reading the tags quorumd:member: " + t.Err}, true
 	case id != "":
-		return refuseFor(p, id, "is not terminated, and may have newer data of cluster "+tag)
+		return refuseFor(p, id, "is not terminated, and may have newer data of cluster "+tag), true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // refuseFor refuses a restore because of an instance outside the group.
@@ -105,8 +105,8 @@ func RestoreSnapshot(p *know.Pass, r model.Request) model.Verdict {
 	if why := cannotAbandon(p, r); why != "" {
 		return know.Refuse(r, model.RequestRefused, why)
 	}
-	s, ver := prepareRestore(p, r)
-	if ver.Reason == "" {
+	s, ver, ready := prepareRestore(p, r)
+	if ready {
 		ver = beginRestore(p, s)
 	} else {
 		ver.Tasks = append(watchSurvivors(p, 2*time.Second), model.PollFast{})
@@ -130,13 +130,13 @@ func restoresAlready(r *model.Recovery, s model.StoredSnapshot) bool {
 // cluster is left, and then the record of this node's part in the recovery. The Reason is
 // RequestRefused if the snapshot must not be restored.
 func beginRestore(p *know.Pass, s model.StoredSnapshot) model.Verdict {
-	ver := onlySnapshotLeft(p, s)
-	if ver.Reason == "" || p.Listed {
+	ver, blocked := onlySnapshotLeft(p, s)
+	if !blocked || p.Listed {
 		// Check the agents only after onlySnapshotLeft has waited, so that the agents of new instances
 		// have had time to respond.
-		ver = ClusterMayExist(p)
+		ver, blocked = ClusterMayExist(p)
 	}
-	if ver.Reason == "" {
+	if !blocked {
 		rec := p.Record()
 		lost := p.View.Group.Value.TagID() // onlySnapshotLeft has checked the id
 		rec.Join(0, 0, model.Volume{})
@@ -179,34 +179,34 @@ func answerRestore(p *know.Pass, r model.Request, old *model.Recovery) model.Ver
 }
 
 // onlySnapshotLeft returns why the snapshot must not be restored, for example because a voter
-// outside the group possibly has newer data. The Reason is empty if nothing prevents the restore.
+// outside the group possibly has newer data. It returns false if nothing prevents the restore.
 // onlySnapshotLeft does not check the instances in the group. ClusterMayExist does that.
-func onlySnapshotLeft(p *know.Pass, s model.StoredSnapshot) model.Verdict {
+func onlySnapshotLeft(p *know.Pass, s model.StoredSnapshot) (model.Verdict, bool) {
 	g, etcd := p.View.Group, p.View.EtcdVersion
 	lost := g.Value.TagID()
 	switch {
 	case lost == 0:
-		return refused("the group's tag quorumd:cluster-id is %q, so the group has no lost cluster", g.Value.ClusterTag)
+		return refused("the group's tag quorumd:cluster-id is %q, so the group has no lost cluster", g.Value.ClusterTag), true
 	case model.TaggedCluster(p.View).String() != g.Value.ClusterTag:
-		return refused("this node was a member of cluster %s, and the group's tag names cluster %s: run the command on another node", model.TaggedCluster(p.View), g.Value.ClusterTag)
+		return refused("this node was a member of cluster %s, and the group's tag names cluster %s: run the command on another node", model.TaggedCluster(p.View), g.Value.ClusterTag), true
 	case p.View.Data.Value.LowSpace != "":
-		return refused("%s", p.View.Data.Value.LowSpace)
+		return refused("%s", p.View.Data.Value.LowSpace), true
 	case !know.IsFresh(p, model.SourceVersions, etcd, know.VersionFresh) && etcd.Err == "":
 		// Wait only for the first result. If the version cannot be read, continue without it, because a
 		// wrapper script can hide it.
-		return model.Verdict{Reason: model.Recovering, Detail: "reading the version of etcd"}
+		return model.Verdict{Reason: model.Recovering, Detail: "reading the version of etcd"}, true
 	}
-	if ver := voterOutside(p); ver.Reason != "" {
-		return ver
+	if ver, blocked := voterOutside(p); blocked {
+		return ver, true
 	}
 	if id := laterMember(p, lost); id != "" {
-		return refuseFor(p, id, "may have data of the later cluster "+p.View.Region.Value.Members[id].Cluster.String())
+		return refuseFor(p, id, "may have data of the later cluster "+p.View.Region.Value.Members[id].Cluster.String()), true
 	}
-	if ver := oldVoters(p, s, lost); ver.Reason != "" {
-		return ver
+	if ver, blocked := oldVoters(p, s, lost); blocked {
+		return ver, true
 	}
 	if isTooNew(p, s) {
-		return refused("the snapshot is of etcd %s, and etcd %s is installed: install the newer etcd first", s.Etcd, etcd.Value)
+		return refused("the snapshot is of etcd %s, and etcd %s is installed: install the newer etcd first", s.Etcd, etcd.Value), true
 	}
 	return confirmNoVoters(p)
 }
@@ -221,16 +221,16 @@ func isTooNew(p *know.Pass, s model.StoredSnapshot) bool {
 
 // confirmNoVoters waits until EC2 has shown for 15 seconds that no instance outside the group can
 // have a voter. The tag of a new voter can appear some seconds late.
-func confirmNoVoters(p *know.Pass) model.Verdict {
+func confirmNoVoters(p *know.Pass) (model.Verdict, bool) {
 	proven := p.Next.NoVotersSince.Add(know.GroupFresh)
 	if noVoters := !p.Next.NoVotersSince.IsZero(); noVoters && membersReadSince(p, proven) {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	ver := model.Verdict{Reason: model.Recovering, Detail: "checking for 15 seconds that EC2 has terminated all members of cluster " + p.View.Group.Value.ClusterTag}
 	if p.Now.Before(proven) {
 		ver.Recheck = proven
 	}
-	return ver
+	return ver, true
 }
 
 // membersReadSince reports whether the agent has read the tags quorumd:member and the group since a time.
@@ -242,13 +242,13 @@ func membersReadSince(p *know.Pass, t time.Time) bool {
 // snapshot names. The package oldcluster has the rule. possibleVoter finds such instances only by their
 // tag quorumd:member. The tag is missing if an instance's role had no permission to write it. The voters
 // of another cluster do not matter.
-func oldVoters(p *know.Pass, s model.StoredSnapshot, lost model.ClusterID) model.Verdict {
+func oldVoters(p *know.Pass, s model.StoredSnapshot, lost model.ClusterID) (model.Verdict, bool) {
 	if !ofThisChain(p, s, lost) {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	answer := oldcluster.Decide(oldcluster.Evidence{Others: votersOutside(p, s)})
 	if answer.MayBegin {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	var notInEC2 []model.InstanceID
 	for _, m := range answer.Left {
@@ -256,14 +256,14 @@ func oldVoters(p *know.Pass, s model.StoredSnapshot, lost model.ClusterID) model
 		case m.Fate() == oldcluster.NotInEC2:
 			notInEC2 = append(notInEC2, m.Name)
 		case !stateKnown(p, m.Name):
-			return awaitState(m.Name)
+			return awaitState(m.Name), true
 		default:
-			return refuseFor(p, m.Name, "was a voter when the backup was made")
+			return refuseFor(p, m.Name, "was a voter when the backup was made"), true
 		}
 	}
 	abandon := model.AbandonFlag(slices.Concat(notInEC2, lostByOperator(p))...)
 	return refused("EC2 does not know %s, which had voters when the backup was made, and may still run, for example in another region; "+
-		"if these instances no longer exist, run 'quorumd recover --yes' with %s", model.JoinIDs(notInEC2), abandon)
+		"if these instances no longer exist, run 'quorumd recover --yes' with %s", model.JoinIDs(notInEC2), abandon), true
 }
 
 // votersOutside returns what the agent knows about the snapshot's voters outside the group. The list ends

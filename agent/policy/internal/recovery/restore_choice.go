@@ -83,19 +83,20 @@ func AskForBackup(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 }
 
 // readForRestore returns the verdict of a node that must still read the region or the backup store.
-// The Reason is empty when it has read both. While an instance may have a member, it possibly still
+// It returns false when it has read both. While an instance may have a member, it possibly still
 // makes a backup. So the node reads the store again after that.
-func readForRestore(p *know.Pass) model.Verdict {
-	p.Next.NoMembersSince = know.TrackSince(p.Next.NoMembersSince, p.Now, ClusterMayExist(p).Reason != model.RequestRefused)
+func readForRestore(p *know.Pass) (model.Verdict, bool) {
+	members, _ := ClusterMayExist(p)
+	p.Next.NoMembersSince = know.TrackSince(p.Next.NoMembersSince, p.Now, members.Reason != model.RequestRefused)
 	_, regionRead := p.Region(time.Time{})
 	_, storeRead := p.History(model.LastOf(p.Next.NoVotersSince, p.Next.NoMembersSince))
 	switch {
 	case !regionRead:
-		return witness.Await(p, "the tags of other groups and instances", p.View.Region.Err)
+		return witness.Await(p, "the tags of other groups and instances", p.View.Region.Err), true
 	case !storeRead:
-		return witness.Await(p, "the backup store", p.View.Store.Err)
+		return witness.Await(p, "the backup store", p.View.Store.Err), true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // ContinueCluster returns the next step of a node without data whose group's tag names a cluster of
@@ -126,7 +127,7 @@ func restoreNewest(p *know.Pass) model.Verdict {
 		return witness.AskOperator(p, model.ClusterMissing, fmt.Sprintf("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", g.ClusterTag),
 			"Set the tag to the cluster's id. To see the ids of clusters with backups, run", "quorumd backup list")
 	}
-	if ver := readForRestore(p); ver.Reason != "" {
+	if ver, blocked := readForRestore(p); blocked {
 		return ver
 	}
 	c := ChooseBackup(p, tagged)
@@ -211,11 +212,11 @@ func restoreAlone(p *know.Pass, c BackupChoice) (ver model.Verdict) {
 // followChain returns the next step to change the group's tag from an older cluster to a later one.
 // The Reason is RequestRefused if the older cluster possibly still has a member.
 func followChain(p *know.Pass, old, later model.ClusterID) model.Verdict {
-	ver := ClusterMayExist(p)
-	if ver.Reason == "" {
-		ver = voterOutside(p)
+	ver, blocked := ClusterMayExist(p)
+	if !blocked {
+		ver, blocked = voterOutside(p)
 	}
-	if ver.Reason == "" {
+	if !blocked {
 		ver = fence.ChangeTag(p, model.Recovering, model.ReplaceTag{Old: old, New: later}, "this node corrects the tag")
 	}
 	ver.Detail = fmt.Sprintf("the group's tag names cluster %s, but cluster %s is newer: %s", old, later, ver.Detail)
@@ -224,50 +225,51 @@ func followChain(p *know.Pass, old, later model.ClusterID) model.Verdict {
 }
 
 // prepareRestore returns the next step before an operator's request can restore its snapshot: the
-// group's tag must name the end of this group's chain. The Reason is empty when the restore can
-// begin. The result s is the snapshot, which counts as final only if it contains all writes.
-func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver model.Verdict) {
+// group's tag must name the end of this group's chain. The result ready is true when the restore
+// can begin. The result s is the snapshot, which counts as final only if it contains all writes.
+func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver model.Verdict, ready bool) {
 	s = r.Snapshot
 	if p.Listed {
-		return s, ClusterMayExist(p)
+		ver, blocked := ClusterMayExist(p)
+		return s, ver, !blocked
 	}
-	if ver := readForRestore(p); ver.Reason != "" {
+	if ver, blocked := readForRestore(p); blocked {
 		if err := cmp.Or(p.View.Region.Err, p.View.Store.Err); err != "" {
-			return s, refused("%s", p.Decision.Cause)
+			return s, refused("%s", p.Decision.Cause), false
 		}
-		return s, ver
+		return s, ver, false
 	}
 	tagged, err := model.ParseID[model.ClusterID](p.View.Group.Value.ClusterTag)
 	if err != nil {
-		return s, refused("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", p.View.Group.Value.ClusterTag)
+		return s, refused("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", p.View.Group.Value.ClusterTag), false
 	}
 	c := ChooseBackup(p, cmp.Or(tagged, s.Cluster()))
 	s.Final = c.HasAllWrites(s) && c.rival == 0
 	copiesNewest := r.OtherCluster && r.Newest && c.Found()
 	ownerUnknown := p.View.Store.Value[c.Last].Group == ""
-	switch ver := refuseChoice(p, r, c, tagged); {
-	case ver.Reason != "":
-		return s, ver
+	switch ver, blocked := refuseChoice(p, r, c, tagged); {
+	case blocked:
+		return s, ver, false
 	case tagged == 0:
-		return s, tagForRestore(p, r, c)
+		return s, tagForRestore(p, r, c), false
 	case r.OtherCluster && c.ofOtherGroup():
-		if ver := ClusterMayExist(p); ver.Reason != "" {
-			return s, ver
+		if ver, blocked := ClusterMayExist(p); blocked {
+			return s, ver, false
 		}
-		return s, fence.ChangeTag(p, model.Recovering, model.DeleteTag{Value: tagged.String()}, "this group gets a cluster of its own")
+		return s, fence.ChangeTag(p, model.Recovering, model.DeleteTag{Value: tagged.String()}, "this group gets a cluster of its own"), false
 	case !c.EndKnown():
-		return s, followChain(p, tagged, NewChain(p))
+		return s, followChain(p, tagged, NewChain(p)), false
 	case copiesNewest && ownerUnknown:
-		return s, followChain(p, tagged, NewChain(p))
+		return s, followChain(p, tagged, NewChain(p)), false
 	case c.Last != tagged:
-		return s, followChain(p, tagged, c.Last)
+		return s, followChain(p, tagged, c.Last), false
 	}
-	return s, model.Verdict{}
+	return s, model.Verdict{}, true
 }
 
 // refuseChoice refuses a request that would continue another group's cluster, or that would restore
 // an older backup which the operator has not named.
-func refuseChoice(p *know.Pass, r model.Request, c BackupChoice, tagged model.ClusterID) model.Verdict {
+func refuseChoice(p *know.Pass, r model.Request, c BackupChoice, tagged model.ClusterID) (model.Verdict, bool) {
 	namesCopy := r.OtherCluster && !r.Newest
 	repeatsCopy := r.OtherCluster && beginsChain(p, tagged)
 	reliesOnStore := r.Newest || !c.EndKnown()
@@ -275,27 +277,27 @@ func refuseChoice(p *know.Pass, r model.Request, c BackupChoice, tagged model.Cl
 	switch {
 	case namesCopy, repeatsCopy:
 	case c.inDoubt() && reliesOnStore:
-		return refused("%s; take the name of the right backup from 'quorumd backup list', and add --other-cluster --snapshot NAME", c.doubt())
+		return refused("%s; take the name of the right backup from 'quorumd backup list', and add --other-cluster --snapshot NAME", c.doubt()), true
 	case r.OtherCluster:
 	case c.mayRunElsewhere(), takesOverWithoutTag:
-		return refused("%s, so this group must not replace that cluster; to continue with a copy of its data, add --other-cluster", c.Elsewhere)
+		return refused("%s, so this group must not replace that cluster; to continue with a copy of its data, add --other-cluster", c.Elsewhere), true
 	case c.Is(r.Snapshot):
 	case r.Newest:
-		return refused("the backup store now has the newer backup %s; repeat the command", c.Backup)
+		return refused("the backup store now has the newer backup %s; repeat the command", c.Backup), true
 	case c.NeedsOtherCluster(r.Snapshot):
-		return refused("the backup is of cluster %s, but the newest cluster is %s; to restore it anyway, add --other-cluster", r.Snapshot.Cluster(), c.Last)
+		return refused("the backup is of cluster %s, but the newest cluster is %s; to restore it anyway, add --other-cluster", r.Snapshot.Cluster(), c.Last), true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // tagForRestore returns the next step to write the missing tag before a restore. If the group has no
 // cluster of its own, a copy begins a new chain, so that the chain of the original stays as it is.
 func tagForRestore(p *know.Pass, r model.Request, c BackupChoice) model.Verdict {
-	found, unread := witness.All(p)
-	if unread.Reason != "" {
+	found, unread, complete := witness.All(p)
+	if !complete {
 		return unread
 	}
-	if ver := ClusterMayExist(p); ver.Reason != "" {
+	if ver, blocked := ClusterMayExist(p); blocked {
 		return ver
 	}
 	id := witness.KnownCluster(p, found)

@@ -31,7 +31,7 @@ func tagReturnedCluster(p *know.Pass, id model.ClusterID) model.Verdict {
 	case !know.IsFresh(p, model.SourceGroup, g, know.GroupFresh):
 		ver = model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
 	case g.Value.ClusterTag == "":
-		found, _ := witness.All(p)
+		found, _, _ := witness.All(p)
 		ver = fence.WriteTagAgain(p, id, found)
 	default:
 		ver = fence.ChangeTag(p, model.QuorumLost, model.ReplaceTag{Old: old, New: id}, "the group's tag names the older cluster "+old.String()+", so this node corrects it")
@@ -104,7 +104,7 @@ func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
 		ver.Detail = p.Undecided + "; to continue, run on this node: " + model.AllowCommand
 		return ver
 	}
-	if wait := confirmNoVoters(p); wait.Reason != "" {
+	if wait, blocked := confirmNoVoters(p); blocked {
 		return wait
 	}
 	if wait, superseded := superseded(p, r.Lost, p.Next.NoVotersSince); superseded {

@@ -42,8 +42,8 @@ func repairAdvice(p *know.Pass) (do, command string) {
 	case len(wrong) == len(p.VotersNow()):
 		return "No voter with the right data is left. Restore a backup, with the steps in", explain
 	}
-	if why := p.ListProblem().Reason; why != "" && why != model.HealthUnknown {
-		return "No repair begins until the agents agree about their nodes and their cluster. Correct that first, with the steps in", "quorumd explain " + string(why)
+	if why, disagree := listsDisagree(p); disagree {
+		return "No repair begins until the agents agree about their nodes and their cluster. Correct that first, with the steps in", "quorumd explain " + string(why.Reason)
 	}
 	if h, blocks := blockingOperator(p, wrong[0]); blocks {
 		do = "The repair waits for the operator's lock on " + string(h.Instance) + ". When that node stays up, release the lock there"

@@ -13,7 +13,7 @@ func listWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	if !p.HasOwnFence() {
 		return
 	}
-	if ver := p.ListProblem(); ver.Reason != model.HealthUnknown && ver.Detail != "" {
+	if ver, disagree := listsDisagree(p); disagree && ver.Detail != "" {
 		warn(string(ver.Reason), "%s", ver.Detail)
 	}
 	if !p.Listed || !p.View.Group.Ever() {
@@ -33,4 +33,10 @@ func listWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 func isOnList(p *know.Pass, id model.InstanceID) bool {
 	_, listed := p.View.Group.Value.Find(id)
 	return listed
+}
+
+// listsDisagree returns a problem with the lists or the fences that more time does not solve.
+func listsDisagree(p *know.Pass) (model.Verdict, bool) {
+	why, found := p.ListProblem()
+	return why, found && why.Reason != model.HealthUnknown
 }

@@ -26,32 +26,32 @@ func suspects(p *know.Pass) (differing model.Findings, why string) {
 	return differing, cmp.Or(p.Difference(), seemsToDiffer)
 }
 
-// BeforeJoin returns why this node must not add its learner now. The Reason is empty if it can. A learner
+// BeforeJoin returns why this node must not add its learner now. It returns false if it can. A learner
 // gets the leader's data. With a wrong copy, it would then take the majority from the right one.
-func BeforeJoin(p *know.Pass) model.Verdict {
+func BeforeJoin(p *know.Pass) (model.Verdict, bool) {
 	if !peersRead(p) {
-		return model.Verdict{Reason: model.ComparingData, Detail: "reading what the other agents have found"}
+		return model.Verdict{Reason: model.ComparingData, Detail: "reading what the other agents have found"}, true
 	}
 	if p.CorruptAlarm() {
-		return model.Verdict{Reason: model.CorruptAlarm, Detail: "etcd accepts no new member until the alarm has ended"}
+		return model.Verdict{Reason: model.CorruptAlarm, Detail: "etcd accepts no new member until the alarm has ended"}, true
 	}
 	if p.DisputedVoters() != nil {
-		return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference()}
+		return model.Verdict{Reason: model.DataDiffers, Detail: p.Difference()}, true
 	}
 	if p.Config.Verify.Every != 0 {
-		if ver := awaitRecent(p, zeroTime); ver.Reason != "" {
-			return ver
+		if ver, blocked := awaitRecent(p, zeroTime); blocked {
+			return ver, true
 		}
 	}
 	differing, why := suspects(p)
 	switch leader := currentLeader(p); {
 	case differing == nil:
 	case differing.In(model.DataDisputed) != nil:
-		return model.Verdict{Reason: model.DataDiffers, Detail: why}
+		return model.Verdict{Reason: model.DataDiffers, Detail: why}, true
 	case leader == 0 || differing.Of(leader).State.Differs():
-		return model.Verdict{Reason: model.DataDiffers, Detail: why + "; this node joins when another voter leads"}
+		return model.Verdict{Reason: model.DataDiffers, Detail: why + "; this node joins when another voter leads"}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // currentLeader returns the leader of the highest term that a healthy voter has just reported, or 0.
@@ -67,21 +67,21 @@ func currentLeader(p *know.Pass) (leader model.MemberID) {
 
 // BeforeLeave returns a verdict until the data was compared, for a node that has been terminating since
 // the given time. Without this node's voter, there is possibly no majority any more.
-func BeforeLeave(p *know.Pass, since time.Time) model.Verdict {
+func BeforeLeave(p *know.Pass, since time.Time) (model.Verdict, bool) {
 	if p.Config.Verify.Every == 0 {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	return awaitRecent(p, model.FirstOf(since, p.Now))
 }
 
 // KeepsCopy returns why the cluster still needs the data of this node's voter, whose instance is
-// terminating. The Reason is empty if the voter can leave.
-func KeepsCopy(p *know.Pass, own model.Member) model.Verdict {
+// terminating. It returns false if the voter can leave.
+func KeepsCopy(p *know.Pass, own model.Member) (model.Verdict, bool) {
 	if !needsCopy(p, own.ID) || requested(p) {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	_, why := suspects(p)
-	return model.Verdict{Reason: model.DataDiffers, Detail: why + "; this node keeps its copy until that is repaired, or until the instance ends"}
+	return model.Verdict{Reason: model.DataDiffers, Detail: why + "; this node keeps its copy until that is repaired, or until the instance ends"}, true
 }
 
 // OtherKeepsCopy reports whether another terminating node stays, because the cluster needs its voter's data.

@@ -26,11 +26,11 @@ func RequestRejoin(p *know.Pass, r model.Request) model.Verdict {
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "checking the other voters", Tasks: []model.Task{model.PollFast{}}}
 	}
 	_, terminating := p.InstanceTerminating()
-	why := needsOwnCopy(p)
+	why, refused := needsOwnCopy(p)
 	if !terminating {
-		why = cannotRejoin(p)
+		why, refused = cannotRejoin(p)
 	}
-	if why.Reason != "" {
+	if refused {
 		return know.Refuse(r, why.Reason, why.Detail)
 	}
 	if _, listed := p.List.Find(p.Own); listed && !p.MayRemove(p.Own) {
@@ -76,15 +76,19 @@ func Rejoins(p *know.Pass) bool {
 	if _, terminating := p.InstanceTerminating(); terminating {
 		return requested(p)
 	}
-	return (requested(p) || repairsItself(p)) && cannotRejoin(p).Reason == ""
+	if !requested(p) && !repairsItself(p) {
+		return false
+	}
+	_, cannot := cannotRejoin(p)
+	return !cannot
 }
 
 // spareSpace is how many bytes a new member needs for its log, next to its database.
 const spareSpace = 128_000_000
 
-// cannotRejoin returns why this node could not join again after the removal of its member. The Reason is
-// empty if nothing is known to prevent that.
-func cannotRejoin(p *know.Pass) model.Verdict {
+// cannotRejoin returns why this node could not join again after the removal of its member. It returns
+// false if nothing is known to prevent that.
+func cannotRejoin(p *know.Pass) (model.Verdict, bool) {
 	me, listed := p.List.Find(p.Own)
 	rec, d, size := p.Record(), p.View.Data.Value, largestDatabase(p)
 	refuse := func(why model.Reason, format string, args ...any) model.Verdict {
@@ -92,19 +96,19 @@ func cannotRejoin(p *know.Pass) model.Verdict {
 	}
 	switch target := p.View.Lifecycle; {
 	case p.ID.Cluster != p.List.Cluster:
-		return refuse(model.ForeignData, "this node's data is of cluster %s, but the members that respond are of cluster %s; to join them, run: %s", p.ID.Cluster, p.List.Cluster, know.JoinCommand)
+		return refuse(model.ForeignData, "this node's data is of cluster %s, but the members that respond are of cluster %s; to join them, run: %s", p.ID.Cluster, p.List.Cluster, know.JoinCommand), true
 	case target.Ever() && target.Value != model.TargetInService:
-		return refuse(model.NotInService, "the target state of this instance is %s, so it would not join again", target.Value)
+		return refuse(model.NotInService, "the target state of this instance is %s, so it would not join again", target.Value), true
 	case listed && !me.Learner && len(p.List.Voters()) == len(otherWrongVoters(p))+1:
-		return refuse(model.LastVoter, "no other voter has data that this node could get; to see how to restore a backup, run: quorumd explain %s", model.DataDiffers)
+		return refuse(model.LastVoter, "no other voter has data that this node could get; to see how to restore a backup, run: quorumd explain %s", model.DataDiffers), true
 	case p.Unmounted() || p.WrongStart() != nil:
-		return refuse(model.RequestRefused, "%s; to see what to do, run: quorumd status", p.CannotStartAgain())
+		return refuse(model.RequestRefused, "%s; to see what to do, run: quorumd status", p.CannotStartAgain()), true
 	case listed && rec.Adopted && !slices.Contains(me.PeerURLs, p.View.Self.PeerURL):
 		return refuse(model.RequestRefused, "the new member would get the peer URL %s, but this one has %s, so etcd's unit may refuse it; to see the steps, run: quorumd explain %s",
-			p.View.Self.PeerURL, me.PeerURLs[0], model.Rejoining)
+			p.View.Self.PeerURL, me.PeerURLs[0], model.Rejoining), true
 	case d.LowSpace != "" || d.Free != 0 && d.Free < size+spareSpace:
 		return refuse(model.LowDiskSpace, "%s has %d MB left, but the new member needs %d MB next to the archive: enlarge the volume, or move old archives away",
-			d.Dir, d.Free/1_000_000, (size+spareSpace)/1_000_000)
+			d.Dir, d.Free/1_000_000, (size+spareSpace)/1_000_000), true
 	}
 	return needsOwnCopy(p)
 }
@@ -141,10 +145,10 @@ func rejoin(p *know.Pass) (model.Verdict, bool) {
 		return withoutLock(p, me), true
 	}
 	return disrupt.Step(p, disrupt.Disruption{LockReason: model.LockForRejoin, Text: "new data for the member", StartReason: model.Rejoining,
-		OthersBlocker: func(time.Duration) model.Verdict { return blocker(p, me) },
-		Prepare:       func(model.Holder) model.Verdict { return lastLook(p) },
+		OthersBlocker: func(time.Duration) (model.Verdict, bool) { return blocker(p, me) },
+		Prepare:       func(model.Holder) (model.Verdict, bool) { return lastLook(p) },
 		Do: func(h model.Holder) model.Verdict {
-			if why := blocker(p, me); why.Reason != "" && !disrupt.KeepDespite(p, why, waits.BlockedLimit) {
+			if why, blocked := blocker(p, me); blocked && !disrupt.KeepDespite(p, why, waits.BlockedLimit) {
 				return release(p, h, why)
 			}
 			return removeOwn(p, me)
@@ -163,28 +167,33 @@ func release(p *know.Pass, h model.Holder, why model.Verdict) model.Verdict {
 // withoutLock removes this node's member while an alarm keeps etcd from storing the lock. No other node can
 // acquire it either. The agents that rejoin take turns in the order of their member ids.
 func withoutLock(p *know.Pass, me model.Member) model.Verdict {
-	var ver model.Verdict
-	for _, m := range p.List.Members {
-		if f := p.View.Peers[p.List.Instance(m)]; ver.Reason == "" && m.ID < me.ID && f.Known() && f.Value.Verify.Rejoins {
-			ver = model.Verdict{Reason: model.AwaitLock, Detail: string(f.Value.Instance) + " joins again first"}
-		}
+	ver, blocked := earlierRejoin(p, me)
+	if !blocked {
+		ver, blocked = disrupt.BlockedByHolder(p, me, "")
 	}
-	if ver.Reason == "" {
-		ver = disrupt.BlockedByHolder(p, me, "")
-	}
-	if ver.Reason == "" {
+	if !blocked {
 		ver = removeOwn(p, me)
 	}
 	ver.Tasks = append(ver.Tasks, disrupt.Watch()...)
 	return ver
 }
 
+// earlierRejoin returns a verdict while the agent of a member with a lower id replaces that member.
+func earlierRejoin(p *know.Pass, me model.Member) (model.Verdict, bool) {
+	for _, m := range p.List.Members {
+		if f := p.View.Peers[p.List.Instance(m)]; m.ID < me.ID && f.Known() && f.Value.Verify.Rejoins {
+			return model.Verdict{Reason: model.AwaitLock, Detail: string(f.Value.Instance) + " joins again first"}, true
+		}
+	}
+	return model.Verdict{}, false
+}
+
 // removeOwn checks everything again, transfers the leadership, and removes this node's member.
 func removeOwn(p *know.Pass, me model.Member) model.Verdict {
-	if why := blocker(p, me); why.Reason != "" {
+	if why, blocked := blocker(p, me); blocked {
 		return why
 	}
-	if why := lastLook(p); why.Reason != "" {
+	if why, blocked := lastLook(p); blocked {
 		return why
 	}
 	if ver, moves := disrupt.MoveLeaderFirst(p, me.ID); moves {
@@ -195,74 +204,74 @@ func removeOwn(p *know.Pass, me model.Member) model.Verdict {
 
 // lastLook returns a verdict until this agent has compared the data itself. A finding can be old, and an
 // operator's request can be for a copy that the majority needs.
-func lastLook(p *know.Pass) model.Verdict {
+func lastLook(p *know.Pass) (model.Verdict, bool) {
 	if !requested(p) {
 		return awaitRecent(p, zeroTime)
 	}
 	return awaitRecent(p, p.Next.Verify.Rejoin.At)
 }
 
-// blocker returns why this node's member must not be removed now. The Reason is empty if it can be.
-func blocker(p *know.Pass, me model.Member) model.Verdict {
-	if ver := cannotRejoin(p); ver.Reason != "" {
-		return ver
+// blocker returns why this node's member must not be removed now. It returns false if it can be.
+func blocker(p *know.Pass, me model.Member) (model.Verdict, bool) {
+	if ver, blocked := cannotRejoin(p); blocked {
+		return ver, true
 	}
-	if ver := p.ListProblem(); ver.Reason != "" {
-		return ver
+	if ver, blocked := p.ListProblem(); blocked {
+		return ver, true
 	}
 	if why, conflict := p.TwoLocks(); conflict && !p.HasOwnFence() {
-		return model.Verdict{Reason: model.TagConflict, Detail: why}
+		return model.Verdict{Reason: model.TagConflict, Detail: why}, true
 	}
 	// This wait can last for days, so it must not need fast polls.
-	if ver := othersFirst(p, me, p.Config.StaleAfter); ver.Reason != "" {
-		return ver
+	if ver, blocked := othersFirst(p, me, p.Config.StaleAfter); blocked {
+		return ver, true
 	}
 	if !p.ListIsFresh() || !healthRead(p) {
-		return model.Verdict{Reason: model.HealthUnknown, Detail: "checking the other voters", Tasks: []model.Task{model.PollFast{}}}
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "checking the other voters", Tasks: []model.Task{model.PollFast{}}}, true
 	}
 	if !p.MayRemove(me.ID) {
-		return model.Verdict{Reason: model.WouldLoseQuorum, Detail: p.QuorumDetail()}
+		return model.Verdict{Reason: model.WouldLoseQuorum, Detail: p.QuorumDetail()}, true
 	}
 	return othersFirst(p, me, p.Config.FreshWithin)
 }
 
 // othersFirst returns a verdict while another member must join or recover before this one is removed. It
 // uses probes that are at most maxAge old.
-func othersFirst(p *know.Pass, me model.Member, maxAge time.Duration) model.Verdict {
+func othersFirst(p *know.Pass, me model.Member, maxAge time.Duration) (model.Verdict, bool) {
 	if !p.IsHealthy(me, p.Config.StaleAfter) && requested(p) {
-		return model.Verdict{} // the cluster already works without this member
+		return model.Verdict{}, false // the cluster already works without this member
 	}
 	if i := slices.IndexFunc(p.List.Members, func(m model.Member) bool { return m.Learner }); i >= 0 && !p.CorruptAlarm() {
-		return model.Verdict{Reason: model.MemberJoining, Detail: p.List.Members[i].ID.String()}
+		return model.Verdict{Reason: model.MemberJoining, Detail: p.List.Members[i].ID.String()}, true
 	}
 	return oneAtATime(p, maxAge)
 }
 
 // needsOwnCopy returns a verdict if this node's member serves, and only the data of others differs.
-func needsOwnCopy(p *know.Pass) model.Verdict {
+func needsOwnCopy(p *know.Pass) (model.Verdict, bool) {
 	me, _ := p.List.Find(p.Own)
 	differing, why := suspects(p)
 	if differing == nil || differing.Of(p.Own).State.Differs() || !p.IsHealthy(me, p.Config.StaleAfter) {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
-	return model.Verdict{Reason: model.DataDiffers, Detail: why + "; the cluster needs this node's copy; to see what to do, run: quorumd status"}
+	return model.Verdict{Reason: model.DataDiffers, Detail: why + "; the cluster needs this node's copy; to see what to do, run: quorumd status"}, true
 }
 
 // oneAtATime returns a verdict while another node has not joined yet, or another voter is unhealthy. It
 // does not wait for a node that cannot join before this member is removed.
-func oneAtATime(p *know.Pass, maxAge time.Duration) model.Verdict {
+func oneAtATime(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	total, healthy := p.CountVoters(maxAge, func(m model.Member) bool { return m.ID != p.Own })
 	g := p.View.Group
 	switch {
 	case p.CorruptAlarm() || p.DisputedVoters() != nil:
 	case healthy < total-1:
-		return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%d of %d other voters are healthy", healthy, total-1)}
+		return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%d of %d other voters are healthy", healthy, total-1)}, true
 	case !know.IsFresh(p, model.SourceGroup, g, know.LifecycleStale):
-		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err, Tasks: disrupt.Watch()}
+		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err, Tasks: disrupt.Watch()}, true
 	case total < g.Value.Desired:
-		return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(total, g.Value.Desired), Tasks: []model.Task{model.WatchGroup{Every: know.AgentDownInterval}}}
+		return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(total, g.Value.Desired), Tasks: []model.Task{model.WatchGroup{Every: know.AgentDownInterval}}}, true
 	}
-	return model.Verdict{}
+	return model.Verdict{}, false
 }
 
 // GivesUpFiles reports whether this node archives a data directory that it cannot read. An operator has

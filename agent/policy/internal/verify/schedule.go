@@ -50,7 +50,7 @@ func canCompare(p *know.Pass) bool { return p.Listed && len(p.List.Voters()) > 1
 
 // awaitRecent returns a verdict until this agent has compared the current voters, recently and after the
 // given time. A comparison that has failed also counts, because its cause can last.
-func awaitRecent(p *know.Pass, since time.Time) model.Verdict {
+func awaitRecent(p *know.Pass, since time.Time) (model.Verdict, bool) {
 	t := p.Next.Verify
 	goodFor := recentFor
 	if t.Unconfirmed.Lasting {
@@ -58,12 +58,12 @@ func awaitRecent(p *know.Pass, since time.Time) model.Verdict {
 	}
 	recent := t.Own.Covers(p.List) && !t.Own.Began.Before(since) && !p.Reached(t.Own.Ended.Add(goodFor))
 	if !canCompare(p) || recent && t.Repeats == 0 {
-		return model.Verdict{}
+		return model.Verdict{}, false
 	}
 	startInTurn(p)
 	ver := comparing
 	ver.Tasks = []model.Task{model.PollFast{}}
-	return ver
+	return ver, true
 }
 
 // compareIfDue begins a comparison if one is due, and no other agent has begun it. The agents of the

@@ -19,9 +19,9 @@ func IsGroupCluster(p *know.Pass, id model.ClusterID) (is, known bool) {
 		if allowed, known := FreshStartAllowed(p); allowed || !known {
 			return false, known
 		}
-		found, unread := All(p)
+		found, _, complete := All(p)
 		p.Decision = model.Summary{} // this node waits for a witness only to keep its data
-		return id != 0 && unread.Reason == "" && KnownCluster(p, found) == id, unread.Reason == ""
+		return id != 0 && complete && KnownCluster(p, found) == id, complete
 	}
 	tagged := g.Value.TagID()
 	h, storeRead := p.History(time.Time{})

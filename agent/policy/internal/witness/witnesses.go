@@ -34,9 +34,9 @@ const (
 	ByCA                            // the SSM parameter with the CA
 )
 
-// All returns all evidence of an existing cluster, sorted by kind. If a witness cannot be
-// read, unread has the verdict of a node that waits for it.
-func All(p *know.Pass) (found []Witness, unread model.Verdict) {
+// All returns all evidence of an existing cluster, sorted by kind. If a witness is not read yet,
+// complete is false, and wait is the verdict of a node that waits for it.
+func All(p *know.Pass) (found []Witness, wait model.Verdict, complete bool) {
 	if tag := p.View.Group.Value.ClusterTag; tag != "" {
 		found = append(found, Witness{Kind: ByTag, Text: "the group's tag names cluster " + tag})
 	}
@@ -45,16 +45,17 @@ func All(p *know.Pass) (found []Witness, unread model.Verdict) {
 	h, storeRead := p.History(p.Next.NoTagSince)
 	switch {
 	case !regionRead:
-		return found, Await(p, "the tags of other groups and instances", p.View.Region.Err)
+		return found, Await(p, "the tags of other groups and instances", p.View.Region.Err), false
 	case !storeRead:
-		return found, Await(p, "the backup store", p.View.Store.Err)
+		return found, Await(p, "the backup store", p.View.Store.Err), false
 	}
 	found = slices.Concat(found, instanceWitnesses(p, r), storeWitnesses(p, h), groupWitnesses(p, r))
+	complete = true
 	if created := p.View.Self.CACreated; !created.IsZero() {
 		launched, known := firstLaunch(p)
 		switch {
 		case !known:
-			unread = Await(p, "the instances of the group", p.View.Instances.Err)
+			wait, complete = Await(p, "the instances of the group", p.View.Instances.Err), false
 		case created.Before(launched.Truncate(time.Second)): // a certificate has only whole seconds
 			found = append(found, Witness{Kind: ByCA, Text: "an earlier node created the CA in certificates.ca on " + created.UTC().Format(time.DateTime) + " UTC"})
 		}
@@ -64,7 +65,7 @@ func All(p *know.Pass) (found []Witness, unread model.Verdict) {
 		found = slices.DeleteFunc(found, func(w Witness) bool { return w.Cluster == own.ClusterID() })
 	}
 	slices.SortStableFunc(found, func(a, b Witness) int { return cmp.Compare(a.Kind, b.Kind) })
-	return found, unread
+	return found, wait, complete
 }
 
 // Await returns the verdict of a node that has not read a witness yet. The parameter err is
