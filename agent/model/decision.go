@@ -36,6 +36,24 @@ type Verdict struct {
 	// because a time limit is over. It is zero if that is not necessary.
 	Recheck time.Time
 	Tasks   []Task
+
+	// The other fields are for the summary. No rule reads them.
+
+	// Question is what an operator must decide before this node can get a member, or nil.
+	Question *Summary
+	// Backup is the backup that quorumd recover would restore, or nil.
+	Backup *StoredSnapshot
+	// Recovery is the step of a recovery of a lost quorum, or zero.
+	Recovery RecoveryStep
+}
+
+// RecoveryStep describes the current step of a recovery of a lost quorum, or why the recovery waits.
+type RecoveryStep struct {
+	Text string
+	// Fails reports whether the step probably does not succeed without an operator.
+	Fails bool
+	// Undecided reports whether only an operator can decide how to continue.
+	Undecided bool
 }
 
 // Decision is what the agent must do now, and why. policy.Next returns it.

@@ -70,9 +70,8 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		d.Tasks = append(d.Tasks, model.Backup{})
 	}
 	d.Interrupt = defrag.Interrupt(p)
-	trackWaiting(p)
 	d.Writes = report.TrackWrites(p, d.Tasks)
-	d.Warnings, d.Recovered = report.Warnings(p), recovery.Recovered(p)
+	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)
 	d.Space, d.Spaces = p.Next.Space.Report, p.Spaces
 	d.Verify, d.Compared = verify.Report(p), p.Next.Verify.Newest
 	d.Summary = report.Summarize(p, d.Verdicts)
@@ -85,21 +84,15 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	return p.Next, d
 }
 
-// trackWaiting records since when IsBlocked, IsWaiting, MustQueue and IsUntagged have been true.
-// Call it after all concerns, because they set these fields.
-func trackWaiting(p *know.Pass) {
-	n := &p.Next
-	n.BlockedSince = know.TrackSince(n.BlockedSince, p.Now, p.IsBlocked)
-	n.WaitingSince = know.TrackSince(n.WaitingSince, p.Now, p.IsWaiting)
-	n.QueuedSince = know.TrackSince(n.QueuedSince, p.Now, p.MustQueue)
-	n.UntaggedSince = know.TrackSince(n.UntaggedSince, p.Now, p.IsUntagged)
-}
-
+// newPass finds out what follows from the facts, before any concern decides. Each step can use the
+// results of the steps before it: first the member list and this node's member, then the data, the
+// instances and the leader, and last the loss of the quorum, which depends on all of these.
 func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	if !cfg.Platform.SharedFence { // nothing could choose between two new clusters
 		cfg.Recover, cfg.Restore = false, model.RestoreOff
 	}
 	p := &know.Pass{Config: cfg, View: v, Next: st, Now: v.Now}
+	p.EndWaits()
 	p.List = v.Members.Value
 	join.ClaimLearner(p)
 	join.ClaimNamedMembers(p)
@@ -125,7 +118,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	leave.TrackTarget(p)
 	p.TrackLearners()
 	maintain.TrackNotServing(p)
-	defrag.TrackFull(p)
+	p.Spaces = defrag.TrackFull(p)
 	maintain.TrackRelease(p)
 	p.Next.CoordinatorSince = know.TrackSince(p.Next.CoordinatorSince, p.Now, p.Coordinator)
 	election.TrackLeader(p)

@@ -9,11 +9,11 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// TrackFull updates this agent's report about the NOSPACE alarm, and finds out what the database of
-// each member needs.
-func TrackFull(p *know.Pass) {
+// TrackFull updates this agent's report about the NOSPACE alarm, and returns what the database of
+// each member needs. The result is nil without the alarm.
+func TrackFull(p *know.Pass) []model.MemberSpace {
 	if p.Config.Role == model.RoleWorker {
-		return
+		return nil
 	}
 	if !p.NoSpace() {
 		// While no member responds, for example because the only one is being defragmented, the alarm
@@ -23,7 +23,7 @@ func TrackFull(p *know.Pass) {
 				p.Next.FullSize, p.Next.Space = 0, model.SpaceTracking{}
 			}
 		}
-		return
+		return nil
 	}
 	var revision int64
 	for _, h := range p.View.Health {
@@ -35,9 +35,10 @@ func TrackFull(p *know.Pass) {
 	trackRequest(p)
 	trackResult(p)
 	trackTurn(p)
-	if p.Listed {
-		p.Spaces = memberSpaces(p)
+	if !p.Listed {
+		return nil
 	}
+	return memberSpaces(p)
 }
 
 // RequestAll answers an operator who has run quorumd defrag --all during the alarm. The other agents

@@ -162,8 +162,8 @@ func IsTransient(v model.Verdict) bool {
 // newer observation, for example because AWS did not respond once. If the node cannot continue for
 // longer than the time limit, it must let another node acquire the lock.
 func KeepDespite(p *know.Pass, ver model.Verdict, limit time.Duration) bool {
-	p.IsBlocked = true
-	until := know.TrackSince(p.Next.BlockedSince, p.Now, true).Add(limit)
+	p.Next.BlockedSince = know.TrackSince(p.Waited.BlockedSince, p.Now, true)
+	until := p.Next.BlockedSince.Add(limit)
 	if !IsTransient(ver) || !p.Now.Before(until) {
 		return false
 	}

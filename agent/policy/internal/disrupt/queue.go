@@ -49,7 +49,7 @@ func lockHeldByOthers(p *know.Pass) bool {
 // for a slot, and then reserves it.
 func acquireLock(p *know.Pass, d Disruption) model.Verdict {
 	keep := keepQueued(p, d.LockReason)
-	p.IsWaiting = true
+	p.Next.WaitingSince = know.TrackSince(p.Waited.WaitingSince, p.Now, true)
 	first, ahead := SlotAvailable(p, keep.Leaves())
 	why, blocked := d.OthersBlocker(p.Config.StaleAfter)
 	if first && !blocked {

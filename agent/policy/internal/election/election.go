@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -14,11 +15,12 @@ import (
 // the node recovers the cluster. Otherwise the agents restart etcd, if a majority of them agrees.
 func Decide(p *know.Pass) model.Verdict {
 	if ver, ok := recovery.Decide(p); ok {
-		p.Recovering, p.RecoveryFails = ver.Detail, needsOperator(p, ver)
+		ver.Recovery.Text, ver.Recovery.Fails = cmp.Or(ver.Recovery.Text, ver.Detail), needsOperator(p, ver)
 		return ver
 	}
 	f, e := p.Diagnosis, OwnAttempt(p)
 	ver := followDiagnosis(p, f, e)
+	ver.Recovery.Text = recovery.AwaitedText(p)
 	if ver.Reason == model.QuorumLost {
 		ver.Detail += recovery.UnterminatedText(p)
 	}

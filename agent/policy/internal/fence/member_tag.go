@@ -34,7 +34,7 @@ func RequireMemberTag(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 	if !p.Config.Platform.SharedFence || hasTag(p, c) {
 		return model.Verdict{}, false
 	}
-	p.IsUntagged = true
+	p.Next.UntaggedSince = know.TrackSince(p.Waited.UntaggedSince, p.Now, true)
 	ver := model.Verdict{Reason: model.TaggingInstance, Detail: p.View.Tagged.Err, Tasks: []model.Task{model.WatchTagged{Every: 2 * time.Second}}}
 	if !p.View.Tagged.Known() {
 		return ver, true
@@ -60,7 +60,7 @@ func RequireMemberTag(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 // continues without the tag.
 func AwaitMemberTag(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 	ver, missing := RequireMemberTag(p, c)
-	since := p.Next.UntaggedSince
+	since := p.Waited.UntaggedSince
 	if !missing || !since.IsZero() && !p.Now.Before(since.Add(TagTimeout)) {
 		return model.Verdict{}, false
 	}
@@ -74,7 +74,7 @@ func AwaitMemberTag(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 // missing, the agent checks more often for a minute. After that, the instance probably lacks the
 // permission to write the tag.
 func WatchOwnTag(p *know.Pass) model.Task {
-	since := p.Next.UntaggedSince
+	since := p.Waited.UntaggedSince
 	if hasTag(p, p.ID.Cluster) || !since.IsZero() && p.Now.Sub(since) > time.Minute {
 		return model.WatchTagged{Every: MemberTagInterval}
 	}
@@ -107,7 +107,7 @@ func lacksTag(p *know.Pass, id model.InstanceID) bool {
 		return true
 	case id == p.View.Self.Instance:
 		// Usually, this node is about to write its tag.
-		since := p.Next.UntaggedSince
+		since := p.Waited.UntaggedSince
 		if since.IsZero() {
 			return false
 		}

@@ -23,7 +23,7 @@ func forbidsEmptyCluster(p *know.Pass) (model.Verdict, bool) {
 		return unread, true
 	} else if allowed {
 		// The operator has overridden all witnesses, except the nodes of the group.
-		p.Decision, complete = model.Summary{}, true
+		complete = true
 		found = slices.DeleteFunc(found, func(w witness.Witness) bool { return w.Kind != witness.ByNode })
 	}
 	switch rec := p.Record(); {
@@ -51,8 +51,8 @@ func explainWitnesses(p *know.Pass, found []witness.Witness) model.Verdict {
 		if slices.ContainsFunc(found, func(w witness.Witness) bool { return w.Kind != witness.ByGroup }) {
 			command = model.DiscardCommand
 		}
-		return witness.AskOperator(p, model.SecondGroup, found[i].Text, "Set that tag. Or, to start a new, empty cluster, run", command)
+		return witness.AskOperator(model.SecondGroup, found[i].Text, "Set that tag. Or, to start a new, empty cluster, run", command)
 	}
-	return witness.AskOperator(p, model.ClusterMissing, "the group has no tag quorumd:cluster-id, but "+found[0].Text,
+	return witness.AskOperator(model.ClusterMissing, "the group has no tag quorumd:cluster-id, but "+found[0].Text,
 		"If the group had a cluster, set the tag to its id, or run quorumd restore FILE. To start a new, empty cluster instead, run", model.DiscardCommand)
 }

@@ -25,8 +25,8 @@ func watchList(p *know.Pass) []model.Task {
 
 // awaitCluster returns the verdict of a node without data while no member responds. The node never
 // starts a cluster, because the other machines can have one, however long they have not responded.
-func awaitCluster(p *know.Pass) model.Verdict {
-	return witness.AskOperator(p, model.ClusterMissing, "this node has no data, and no member responds",
+func awaitCluster() model.Verdict {
+	return witness.AskOperator(model.ClusterMissing, "this node has no data, and no member responds",
 		"Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in", "quorumd explain "+string(model.ClusterMissing))
 }
 
@@ -37,7 +37,7 @@ func unconfirmedCluster(p *know.Pass) (model.Verdict, bool) {
 		return ver, true
 	}
 	if p.View.Group.Value.Fence().Cluster == 0 {
-		return witness.AskOperator(p, model.ClusterUnconfirmed, fmt.Sprintf("members of cluster %s respond, but the agents of too few listed nodes belong to it", p.List.Cluster),
+		return witness.AskOperator(model.ClusterUnconfirmed, fmt.Sprintf("members of cluster %s respond, but the agents of too few listed nodes belong to it", p.List.Cluster),
 			"Start the other agents. Or, if this is the right cluster, run on this node", know.JoinCommand), true
 	}
 	if m, ok := p.OwnMember(); ok && p.IsHealthy(m, p.Config.StaleAfter) {

@@ -34,7 +34,7 @@ func withoutData(p *know.Pass) model.Verdict {
 		return resetReplaced(p)
 	}
 	if !p.Listed && p.HasOwnFence() {
-		return awaitCluster(p)
+		return awaitCluster()
 	}
 	if !p.Listed {
 		return firstCluster(p)
@@ -69,10 +69,10 @@ func OtherCluster(p *know.Pass) (model.Verdict, bool) {
 	}
 	switch why, wait := joinsOtherCluster(p); {
 	case why != "":
-		return witness.AskOperator(p, model.OtherCluster, why+", so this node does not join",
+		return witness.AskOperator(model.OtherCluster, why+", so this node does not join",
 			"Leave that cluster as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. If this group is a copy, see", "quorumd explain "+string(model.OtherCluster)), true
 	case wait:
-		return witness.Await(p, "the groups and the agents of the members", p.View.Region.Err), true
+		return witness.Await("the groups and the agents of the members", p.View.Region.Err), true
 	}
 	return model.Verdict{}, false
 }

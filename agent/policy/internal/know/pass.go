@@ -6,7 +6,9 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Pass has the data of one call of policy.Next, and intermediate results that several concerns use.
+// Pass has the data of one call of policy.Next, and what follows from it for several concerns. The
+// concerns change only Next, and the times at which the agent must decide or observe again. They
+// return all other results in their verdicts.
 type Pass struct {
 	Config model.Config
 	View   *model.View
@@ -29,35 +31,24 @@ type Pass struct {
 	// Spaces has the state of each member's database during the NOSPACE alarm. Otherwise it is nil.
 	Spaces []model.MemberSpace
 
-	// IsBlocked reports whether something prevents this node from using or acquiring the lock.
-	IsBlocked bool
-	// IsWaiting reports whether this node waits for the lock.
-	IsWaiting bool
-	// MustQueue reports whether this node could leave the cluster now, and only waits for other nodes
-	// to release the lock. This wait ends after lifecycle.lock_timeout.
-	MustQueue bool
-	// IsUntagged reports whether this instance lacks the tag quorumd:member, although its member votes
-	// or will vote soon.
-	IsUntagged bool
+	// Waited has the waits of the previous decision.
+	Waited Waits
 
-	// Recovering describes the current step of a recovery of a lost quorum, or why the recovery waits.
-	// It is empty if there is no recovery.
-	Recovering string
-	// RecoveryFails reports whether this step probably does not succeed without an operator.
-	RecoveryFails bool
-	// Allowed reports whether an operator requests the recovery now, see recovery.Allow.
-	Allowed bool
-	// Undecided describes the loss of the quorum if only an operator can decide how to continue.
-	Undecided string
-	// Decision is what an operator must decide before this node can get a member, or zero. NextBackup
-	// is the backup that quorumd recover would restore, or zero.
-	Decision   model.Summary
-	NextBackup model.StoredSnapshot
 	// watch is how often the agent must read the sources that it reads only on demand, see watched.
 	watch [model.NumSources]time.Duration
 
 	collected []MemberReport // the result of AllReports, or nil before its first call
 	Diagnosis Diagnosis      // whether etcd has a leader, set by election.TrackLeader
+}
+
+// Waits are the fields of [model.State] that stay set only while each decision sets them again.
+type Waits struct{ BlockedSince, WaitingSince, UntaggedSince time.Time }
+
+// EndWaits moves the waits from Next to Waited. A rule that still waits continues its wait in Next.
+func (p *Pass) EndWaits() {
+	n := &p.Next
+	p.Waited = Waits{n.BlockedSince, n.WaitingSince, n.UntaggedSince}
+	n.BlockedSince, n.WaitingSince, n.UntaggedSince = time.Time{}, time.Time{}, time.Time{}
 }
 
 // Record returns a copy of this node's saved record. It is empty if the disk has the record of

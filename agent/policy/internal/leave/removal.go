@@ -15,7 +15,7 @@ import (
 // underLock returns the next step to remove this node's healthy voter. The node acquires the lock,
 // checks the quorum, transfers the leadership, and then removes its member.
 func (l *leaver) underLock() model.Verdict {
-	l.MustQueue = true
+	l.Next.QueuedSince = know.TrackSince(l.Next.QueuedSince, l.Now, true)
 	until := l.queuedSince().Add(l.Config.LockWait)
 	_, held := l.OwnLock()
 	if free, _ := disrupt.SlotAvailable(l.Pass, true); !held && !l.Now.Before(until) && !(free && l.LockIsFresh()) {
@@ -36,7 +36,7 @@ func (l *leaver) underLock() model.Verdict {
 		ver.Recheck = model.FirstOf(ver.Recheck, until)
 	}
 	if !held && ver.Action == nil && !slices.Contains(ver.Tasks, model.Task(model.KeepQueued{Reason: model.LockForLeave})) {
-		l.MustQueue = false // the node is not in the queue, so the time for lifecycle.lock_timeout starts again
+		l.Next.QueuedSince = time.Time{} // the node is not in the queue, so the time for lifecycle.lock_timeout starts again
 	}
 	return ver
 }
@@ -52,7 +52,7 @@ func (l *leaver) awaitComparison() (model.Verdict, bool) {
 // stayWithoutLock returns the verdict why, after the node has released its slot of the lock. The
 // member whose data differs needs the lock for its repair.
 func (l *leaver) stayWithoutLock(why model.Verdict) model.Verdict {
-	l.MustQueue = false
+	l.Next.QueuedSince = time.Time{}
 	h, held := l.OwnLock()
 	if !held {
 		return why
@@ -71,7 +71,7 @@ func (l *leaver) stayWithoutLock(why model.Verdict) model.Verdict {
 // After a restart, it assumes that this wait began no later than the end of the wait for a
 // replacement. Otherwise each restart would delay the removal by lifecycle.lock_timeout.
 func (l *leaver) queuedSince() time.Time {
-	since := know.TrackSince(l.Next.QueuedSince, l.Now, true)
+	since := l.Next.QueuedSince
 	if l.notice.Since.Before(l.View.Started) {
 		return model.FirstOf(since, l.notice.Since.Add(l.Config.ReplacementWait))
 	}

@@ -27,7 +27,7 @@ func TrackServing(p *know.Pass) {
 		n.QueuedSince, n.NotServingSince, n.ServingSince = time.Time{}, time.Time{}, time.Time{}
 		return
 	}
-	p.MustQueue = !n.QueuedSince.IsZero()
+	n.QueuedSince = know.TrackSince(n.QueuedSince, p.Now, !n.QueuedSince.IsZero())
 	me, ok := p.OwnMember()
 	if ok && p.IsHealthy(me, p.Config.StaleAfter) {
 		n.ServingSince = know.TrackSince(n.ServingSince, p.Now, true)

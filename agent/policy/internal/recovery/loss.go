@@ -111,7 +111,6 @@ func Decide(p *know.Pass) (model.Verdict, bool) {
 	case from != "" && !r.UnderWay():
 		return followRecovery(p, rec, from), true
 	case !p.CanRecover():
-		p.Recovering = awaitedText(p)
 		return model.Verdict{}, false
 	case r.Open() && p.Listed && p.List.Cluster == r.Lost && mayReturn(p, r):
 		rec.Recovery = nil
@@ -170,9 +169,7 @@ func proveLoss(p *know.Pass, rec model.Record) model.Verdict {
 		return ver
 	}
 	if awaitsOperator(p) {
-		p.Undecided = decisionText(p)
-		ver.Detail = p.Undecided + "; to continue, run on this node: " + model.AllowCommand
-		return ver
+		return askToAllow(decisionText(p))
 	}
 	return agreeToRecover(p, rec)
 }

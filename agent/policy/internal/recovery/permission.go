@@ -10,7 +10,20 @@ import (
 // recoveryAllowed reports whether an operator has allowed the recovery on this node just now, or
 // earlier on another survivor.
 func recoveryAllowed(p *know.Pass) bool {
-	return p.Allowed || slices.ContainsFunc(p.Survivors(), func(s know.Survivor) bool { return s.Recovery != nil && s.Recovery.Allowed })
+	return requestAllows(p) || slices.ContainsFunc(p.Survivors(), func(s know.Survivor) bool { return s.Recovery != nil && s.Recovery.Allowed })
+}
+
+// requestAllows reports whether an operator's request allows this node to begin a recovery. If the node
+// already takes part in one, [Allow] saves the permission instead.
+func requestAllows(p *know.Pass) bool {
+	isValid := func(r model.Request) bool { return r.Kind == model.AllowRecovery && cannotAbandon(p, r) == "" }
+	return !p.Record().Recovery.Open() && slices.ContainsFunc(p.View.Requests, isValid)
+}
+
+// askToAllow returns the verdict that waits until an operator allows the recovery.
+func askToAllow(cause string) model.Verdict {
+	return model.Verdict{Reason: model.QuorumLost, Detail: cause + "; to continue, run on this node: " + model.AllowCommand,
+		Recovery: model.RecoveryStep{Text: cause, Undecided: true}}
 }
 
 // decisionText describes what an operator must know before the decision to allow the recovery.
@@ -49,7 +62,6 @@ func Allow(p *know.Pass, r model.Request) model.Verdict {
 	case p.View.Group.Value.Ends():
 		return know.Refuse(r, model.RequestRefused, "the group is being scaled to zero or deleted")
 	case !old.Open():
-		p.Allowed = true
 		return proveLoss(p, rec)
 	}
 	if (old.Agreed || old.Allowed) && len(abandoned) == len(old.Abandoned) {

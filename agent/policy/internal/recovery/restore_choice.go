@@ -54,32 +54,42 @@ func (c BackupChoice) doubt() string {
 // The parameter cause says why there is no cluster.
 func AskForBackup(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 	if c.inDoubt() {
-		return witness.AskOperator(p, model.StoreConflict, cause+"; "+c.doubt(),
+		return witness.AskOperator(model.StoreConflict, cause+"; "+c.doubt(),
 			"Take the name of the right backup from 'quorumd backup list', or start an empty cluster with '"+model.DiscardCommand+"'. To restore the backup, run",
 			"quorumd recover --other-cluster --snapshot NAME")
 	}
-	p.NextBackup = c.Backup
+	return c.named(askAbout(p, c, cause))
+}
+
+// named returns the verdict with this choice's backup, so that quorumd recover restores the same one.
+func (c BackupChoice) named(ver model.Verdict) model.Verdict {
+	ver.Backup = &c.Backup
+	return ver
+}
+
+// askAbout returns the question for an operator if the choice is not in doubt.
+func askAbout(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 	switch {
 	case c.ofOtherGroup() && c.Found():
-		return witness.AskOperator(p, model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
+		return witness.AskOperator(model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
 			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. Otherwise start an empty cluster with '"+model.DiscardCommand+"', or copy that cluster's newest backup", model.CopyCommand)
 	case c.ofOtherGroup():
-		return witness.AskOperator(p, model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
+		return witness.AskOperator(model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
 			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", model.DiscardCommand)
 	case !c.Found() && !p.View.Store.Value[c.Last].LastBackup.IsZero():
-		return witness.AskOperator(p, model.ClusterMissing, cause+", and all its backups are marked, so their data can be wrong",
+		return witness.AskOperator(model.ClusterMissing, cause+", and all its backups are marked, so their data can be wrong",
 			"If all members are lost, restore one with 'quorumd recover --snapshot NAME'. To see the names, run", "quorumd backup list")
 	case !c.Found():
 		lacks := ", and backup.url has no backup of it"
 		if !p.Config.Backups() {
 			lacks = ", and backup.url is not set"
 		}
-		return witness.AskOperator(p, model.ClusterMissing, cause+lacks,
+		return witness.AskOperator(model.ClusterMissing, cause+lacks,
 			"If all members are lost and you have a snapshot file, run 'quorumd restore FILE'. If you do not need the data, run", model.DiscardCommand)
 	case !c.Backup.Final:
 		cause += "; the newest backup lacks all writes after " + c.Backup.Taken.UTC().Format(time.DateTime) + " UTC"
 	}
-	return witness.AskOperator(p, model.ClusterMissing, cause, "If all members are lost, continue with a backup", model.RecoverCommand)
+	return witness.AskOperator(model.ClusterMissing, cause, "If all members are lost, continue with a backup", model.RecoverCommand)
 }
 
 // readForRestore returns the verdict of a node that must still read the region or the backup store.
@@ -92,9 +102,9 @@ func readForRestore(p *know.Pass) (model.Verdict, bool) {
 	_, storeRead := p.History(model.LastOf(p.Next.NoVotersSince, p.Next.NoMembersSince))
 	switch {
 	case !regionRead:
-		return witness.Await(p, "the tags of other groups and instances", p.View.Region.Err), true
+		return witness.Await("the tags of other groups and instances", p.View.Region.Err), true
 	case !storeRead:
-		return witness.Await(p, "the backup store", p.View.Store.Err), true
+		return witness.Await("the backup store", p.View.Store.Err), true
 	}
 	return model.Verdict{}, false
 }
@@ -124,7 +134,7 @@ func restoreNewest(p *know.Pass) model.Verdict {
 	}
 	tagged, err := model.ParseID[model.ClusterID](g.ClusterTag)
 	if err != nil {
-		return witness.AskOperator(p, model.ClusterMissing, fmt.Sprintf("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", g.ClusterTag),
+		return witness.AskOperator(model.ClusterMissing, fmt.Sprintf("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", g.ClusterTag),
 			"Set the tag to the cluster's id. To see the ids of clusters with backups, run", "quorumd backup list")
 	}
 	if ver, blocked := readForRestore(p); blocked {
@@ -144,15 +154,13 @@ func restoreNewest(p *know.Pass) model.Verdict {
 	case c.ofOtherGroup() || c.inDoubt():
 		return AskForBackup(p, c, missing)
 	case c.Last != tagged:
-		p.NextBackup = c.Backup
 		ver := followChain(p, tagged, c.Last)
 		ver.Reason = model.ClusterMissing
-		return ver
+		return c.named(ver)
 	case !c.Found() || !restoresAlone(p, c):
 		return AskForBackup(p, c, missing)
 	}
-	p.NextBackup = c.Backup
-	return restoreAlone(p, c)
+	return c.named(restoreAlone(p, c))
 }
 
 // builderOf returns the other node of the group that is about to start the cluster id after a
@@ -234,8 +242,8 @@ func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver 
 		return s, ver, !blocked
 	}
 	if ver, blocked := readForRestore(p); blocked {
-		if err := cmp.Or(p.View.Region.Err, p.View.Store.Err); err != "" {
-			return s, refused("%s", p.Decision.Cause), false
+		if ver.Question != nil { // the read has failed
+			return s, refused("%s", ver.Question.Cause), false
 		}
 		return s, ver, false
 	}
@@ -338,8 +346,7 @@ func askToRepeatCopy(p *know.Pass) model.Verdict {
 	if c.inDoubt() || !c.Found() {
 		return AskForBackup(p, c, cause)
 	}
-	p.NextBackup = c.Backup
-	return witness.AskOperator(p, model.ClusterMissing, cause, "If that command has ended, repeat it", model.CopyCommand)
+	return c.named(witness.AskOperator(model.ClusterMissing, cause, "If that command has ended, repeat it", model.CopyCommand))
 }
 
 // tagIsCopy reports whether the cluster in the group's tag belongs to another group that still

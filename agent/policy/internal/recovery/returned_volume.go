@@ -100,9 +100,7 @@ func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
 		return ver
 	}
 	if !r.Allowed && !recoveryAllowed(p) {
-		p.Undecided = ver.Detail + "; other volumes may have newer data"
-		ver.Detail = p.Undecided + "; to continue, run on this node: " + model.AllowCommand
-		return ver
+		return askToAllow(ver.Detail + "; other volumes may have newer data")
 	}
 	if wait, blocked := confirmNoVoters(p); blocked {
 		return wait

@@ -98,10 +98,10 @@ func UnterminatedText(p *know.Pass) string {
 	return "; not terminated: " + names
 }
 
-// awaitedText returns text that names the survivors that wait for this node, although its
+// AwaitedText returns text that names the survivors that wait for this node, although its
 // configuration forbids recoveries. It returns "" if there are none.
-func awaitedText(p *know.Pass) string {
-	if !p.KnowsNoLeader() {
+func AwaitedText(p *know.Pass) string {
+	if !p.Config.Platform.SharedFence || p.CanRecover() || !p.KnowsNoLeader() {
 		return ""
 	}
 	names := know.SurvivorNames(p.Survivors(), func(s know.Survivor) bool { return s.Recovery != nil })

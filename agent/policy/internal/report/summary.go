@@ -49,10 +49,11 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 	s.Desired = c.Desired
 	s.State, s.MayFail = model.StateOf(s.Voters, s.Healthy, s.Desired)
 	full, leaving := fullMember(p), verdicts[model.ConcernLeave]
-	switch {
-	case s.Healthy == 0 && p.Recovering != "" && leaving.Reason != model.FinalBackup:
-		s.Reason, s.Cause = model.QuorumLost, cmp.Or(p.Undecided, p.Recovering)
-		s.Do, s.Command = recoveryAdvice(p)
+	recovery, joining := verdicts[model.ConcernElection].Recovery, verdicts[model.ConcernJoin]
+	switch q := joining.Question; {
+	case s.Healthy == 0 && recovery != (model.RecoveryStep{}) && leaving.Reason != model.FinalBackup:
+		s.Reason, s.Cause = model.QuorumLost, recovery.Text
+		s.Do, s.Command = recoveryAdvice(p, recovery)
 	case s.Healthy == 0 && (leaving.Reason == model.FinalBackup || leaving.Reason == model.EndsWithoutBackup):
 		s.Reason = leaving.Reason
 		s.Cause = strings.TrimSuffix("the group was scaled to zero, and this node makes its last backup: "+leaving.Detail, ": ")
@@ -62,14 +63,13 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 		s.Do = "Wait until the instance is terminated. When the group needs instances again, they continue with this backup"
 	case s.Healthy == 0 && p.Own != 0 && p.Next.ZeroSince != (time.Time{}) && p.Record().Terminating != nil:
 		leave.SummarizeZero(p, &s)
-	case p.Decision.Reason != "" && (s.Voters == 0 || p.Decision.Reason != model.ClusterMissing):
+	case q != nil && s.Voters == 0, isSpecific(q):
 		if s.Healthy > 0 { // these members are of another cluster
 			s = model.Summary{State: model.ClusterUnknown, Desired: s.Desired}
 		}
-		s.Reason, s.Cause, s.Do, s.Command = p.Decision.Reason, p.Decision.Cause, p.Decision.Do, p.Decision.Command
-		s.Local = p.Decision.Local
+		s.Reason, s.Cause, s.Do, s.Command, s.Local = q.Reason, q.Cause, q.Do, q.Command, q.Local
 	case s.Voters == 0:
-		s.SummarizeMissingCluster(verdicts[model.ConcernJoin])
+		s.SummarizeMissingCluster(joining)
 	case p.CorruptAlarm() && s.Healthy > 0:
 		summarizeCorruptAlarm(p, &s, unhealthy)
 	case full != "":
@@ -90,10 +90,18 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 	case s.Voters < s.Desired:
 		summarizeMissing(p, &s, c)
 	}
-	summarizeLocalFault(p, &s)
-	s.Since, s.Backup = stateSince(p, s.State), p.NextBackup
+	summarizeLocalFault(p, &s, joining.Question)
+	if s.Since = stateSince(p, s.State); joining.Backup != nil {
+		s.Backup = *joining.Backup
+	}
 	p.Next.Cluster.State, p.Next.Cluster.Since = s.State, s.Since
 	return s
+}
+
+// isSpecific reports whether there is a question for an operator, and it says more than that no member
+// responds.
+func isSpecific(question *model.Summary) bool {
+	return question != nil && question.Reason != model.ClusterMissing
 }
 
 // stateSince returns when the cluster entered a state. If the cluster had another state until now,
@@ -185,10 +193,10 @@ func summarizeMissing(p *know.Pass, s *model.Summary, c model.Capacity) {
 
 // summarizeLocalFault puts a fault first that keeps this node out until an operator acts.
 // The other agents only see that a voter is missing, so their advice is to wait.
-func summarizeLocalFault(p *know.Pass, s *model.Summary) {
+func summarizeLocalFault(p *know.Pass, s *model.Summary, question *model.Summary) {
 	var cause string
 	unit, unitFails := unitFault(p)
-	certificate := certificateFault(p, *s)
+	certificate := certificateFault(p, *s, question)
 	switch start := p.View.Outcomes[model.StartEtcd{}.Key()]; {
 	case p.WrongStart() != nil:
 		s.Reason, cause = model.WrongEtcd, p.WrongStartText()+", so the agent keeps it stopped"

@@ -28,7 +28,7 @@ func rejectedCertificate(p *know.Pass) (why string, own bool) {
 
 // certificateFault returns the cause and the advice if certificates keep this node out of the cluster,
 // or hide the cluster's state from it. Otherwise, the summary that it returns is zero.
-func certificateFault(p *know.Pass, s model.Summary) model.Summary {
+func certificateFault(p *know.Pass, s model.Summary, question *model.Summary) model.Summary {
 	why, own := rejectedCertificate(p)
 	blind := s.State == model.ClusterUnknown || s.Healthy == 0 && s.Reason == model.VotersUnhealthy
 	fault := model.Summary{Reason: model.WarnCertificateRejected, Cause: why, Command: "quorumd explain " + model.WarnCertificateRejected}
@@ -36,7 +36,7 @@ func certificateFault(p *know.Pass, s model.Summary) model.Summary {
 	case own && s.Reason != model.QuorumLost:
 		fault.Do = "Give this node a certificate that also has its address. For details, run"
 		return fault
-	case !blind || p.Decision.Reason != "" && p.Decision.Reason != model.ClusterMissing:
+	case !blind || isSpecific(question):
 		return model.Summary{}
 	case why != "":
 		fault.Do = "Replace that certificate. If it has the name that its member advertises, add this name to etcd.member_names. For details, run"

@@ -13,16 +13,16 @@ import (
 
 // recoveryAdvice returns what an operator must do while the agents recover a lost quorum, and the
 // command for that.
-func recoveryAdvice(p *know.Pass) (do, command string) {
+func recoveryAdvice(p *know.Pass, step model.RecoveryStep) (do, command string) {
 	command = "quorumd explain " + string(model.QuorumLost)
 	switch r := p.Record().Recovery; {
 	case !p.CanRecover():
 		return "To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on this node", "systemctl restart quorumd"
-	case p.RecoveryFails:
+	case step.Fails:
 		return "The recovery does not advance, so correct the error shown above. To read the agent's log, run on this node", "journalctl -u quorumd"
 	case r.Open() && r.Snapshot.Name != "":
 		return "Wait until this node has restored the backup", ""
-	case p.Undecided != "":
+	case step.Undecided:
 		return "Decide whether to continue with the data that is left. To continue, run on this node", model.AllowCommand
 	case mayNeedTermination(p):
 		return "Terminate instances that cannot return. The agents then continue with the data that is left", command
@@ -69,7 +69,7 @@ func summarizeDown(p *know.Pass, s *model.Summary, ver model.Verdict) {
 			if ver.Reason == model.QuorumLost { // this detail also names the instances that are not terminated
 				s.Cause = ver.Detail
 			}
-			s.Do, s.Command = recoveryAdvice(p)
+			s.Do, s.Command = recoveryAdvice(p, ver.Recovery)
 			return
 		}
 		s.Do = p.Config.Platform.Advice.QuorumLost.With()

@@ -34,13 +34,14 @@ const templateOldAfter = 7 * 24 * time.Hour
 // Automatic renewal happens earlier, so a warning means that the renewal has failed.
 const expiresSoon = 7 * 24 * time.Hour
 
-// Warnings returns the problems that only an operator can solve.
-func Warnings(p *know.Pass) []model.Warning {
+// Warnings returns the problems that only an operator can solve. The parameter question is that of the
+// concern join, or nil.
+func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	var out []model.Warning
 	warn := func(name, format string, args ...any) {
 		out = append(out, model.Warning{Name: name, Detail: fmt.Sprintf(format, args...)})
 	}
-	groupWarnings(p, warn)
+	groupWarnings(p, warn, question)
 	listWarnings(p, warn)
 	if since := p.Next.Leader.LeaderlessSince; !since.IsZero() && p.Now.Sub(since) > noLeaderAfter {
 		warn(model.WarnNoLeader, "this node has known no leader since %s: %s: %s", since.UTC().Format(time.DateTime), p.Diagnosis.Reason, p.Diagnosis.Detail)
@@ -74,7 +75,7 @@ func Warnings(p *know.Pass) []model.Warning {
 }
 
 // groupWarnings warns about faults in the configuration of the group.
-func groupWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+func groupWarnings(p *know.Pass, warn func(name, format string, args ...any), question *model.Summary) {
 	g := p.View.Group
 	if !g.Ever() || g.Value.Name == "" {
 		return
@@ -83,7 +84,9 @@ func groupWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 		hookWarnings(p, warn)
 	}
 	if p.Config.Platform.SharedFence {
-		detachedWarnings(p, warn)
+		if seesOtherCluster := question != nil && question.Reason == model.OtherCluster; p.Own != 0 || !seesOtherCluster {
+			detachedWarnings(p, warn)
+		}
 		templateWarnings(p, warn)
 		if why := join.Conflict(p); why != "" {
 			warn(model.WarnTagConflict, "%s", why)
@@ -212,7 +215,7 @@ func detachedWarnings(p *know.Pass, warn func(name, format string, args ...any))
 		}
 		detached = append(detached, string(v.Instance))
 	}
-	if !p.Listed || len(detached) == 0 || p.Own == 0 && p.Decision.Reason == model.OtherCluster {
+	if !p.Listed || len(detached) == 0 {
 		return
 	}
 	if _, read := p.Region(time.Time{}); !read || slices.ContainsFunc(detached, func(id string) bool { return witness.OtherGroupOf(p, model.InstanceID(id)) != "" }) {

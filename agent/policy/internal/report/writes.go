@@ -38,7 +38,7 @@ func ownAttempts(p *know.Pass, tasks []model.Task) (all [model.NumWrites]model.W
 			}
 		}
 	}
-	if err := p.View.Tagged.Err; p.IsUntagged && err != "" { // the agent writes the tag only after it has read the tags
+	if err := p.View.Tagged.Err; !p.Next.UntaggedSince.IsZero() && err != "" { // the agent writes the tag only after it has read the tags
 		all[model.MemberTagWrite] = model.WriteAttempt{By: p.View.Self.Instance, Ended: p.Now, Err: err, Since: p.Now, Needed: p.Now}
 	}
 	for w, a := range all {
@@ -56,7 +56,7 @@ func waitsToRetry(p *know.Pass, w model.Write, a model.WriteAttempt, tasks []mod
 	case model.BackupWrite, model.PruneWrite:
 		return slices.ContainsFunc(tasks, func(t model.Task) bool { _, ok := t.(model.Backup); return ok })
 	case model.MemberTagWrite:
-		return p.IsUntagged
+		return !p.Next.UntaggedSince.IsZero()
 	}
 	// Only one action runs at a time, and a defragmentation can take minutes.
 	return p.View.InFlight != nil && p.View.InFlight.Started.Before(a.Ended.Add(model.WriteKeptFor))

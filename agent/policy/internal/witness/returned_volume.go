@@ -20,7 +20,6 @@ func IsGroupCluster(p *know.Pass, id model.ClusterID) (is, known bool) {
 			return false, known
 		}
 		found, _, complete := All(p)
-		p.Decision = model.Summary{} // this node waits for a witness only to keep its data
 		return id != 0 && complete && KnownCluster(p, found) == id, complete
 	}
 	tagged := g.Value.TagID()

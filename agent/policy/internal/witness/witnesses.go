@@ -45,9 +45,9 @@ func All(p *know.Pass) (found []Witness, wait model.Verdict, complete bool) {
 	h, storeRead := p.History(p.Next.NoTagSince)
 	switch {
 	case !regionRead:
-		return found, Await(p, "the tags of other groups and instances", p.View.Region.Err), false
+		return found, Await("the tags of other groups and instances", p.View.Region.Err), false
 	case !storeRead:
-		return found, Await(p, "the backup store", p.View.Store.Err), false
+		return found, Await("the backup store", p.View.Store.Err), false
 	}
 	found = slices.Concat(found, instanceWitnesses(p, r), storeWitnesses(p, h), groupWitnesses(p, r))
 	complete = true
@@ -55,7 +55,7 @@ func All(p *know.Pass) (found []Witness, wait model.Verdict, complete bool) {
 		launched, known := firstLaunch(p)
 		switch {
 		case !known:
-			wait, complete = Await(p, "the instances of the group", p.View.Instances.Err), false
+			wait, complete = Await("the instances of the group", p.View.Instances.Err), false
 		case created.Before(launched.Truncate(time.Second)): // a certificate has only whole seconds
 			found = append(found, Witness{Kind: ByCA, Text: "an earlier node created the CA in certificates.ca on " + created.UTC().Format(time.DateTime) + " UTC"})
 		}
@@ -70,19 +70,19 @@ func All(p *know.Pass) (found []Witness, wait model.Verdict, complete bool) {
 
 // Await returns the verdict of a node that has not read a witness yet. The parameter err is
 // the error of the last attempt, or empty.
-func Await(p *know.Pass, what, err string) model.Verdict {
+func Await(what, err string) model.Verdict {
 	if err == "" {
 		return model.Verdict{Reason: model.WitnessUnavailable, Detail: "reading " + what}
 	}
-	return AskOperator(p, model.WitnessUnavailable, fmt.Sprintf("no cluster starts, because this node cannot read %s: %s", what, err),
+	return AskOperator(model.WitnessUnavailable, fmt.Sprintf("no cluster starts, because this node cannot read %s: %s", what, err),
 		"Correct this error, and the nodes continue on their own. To check the permissions, run", "quorumd doctor")
 }
 
 // AskOperator returns the verdict of a node without a member that waits for an operator. The first
 // two lines of quorumd status then show the cause, and what to do.
-func AskOperator(p *know.Pass, why model.Reason, cause, do, command string) model.Verdict {
-	p.Decision = model.Summary{Reason: why, Cause: cause, Do: do, Command: command}
-	return model.Verdict{Reason: why, Detail: fmt.Sprintf("%s. %s: %s", cause, do, command)}
+func AskOperator(why model.Reason, cause, do, command string) model.Verdict {
+	return model.Verdict{Reason: why, Detail: fmt.Sprintf("%s. %s: %s", cause, do, command),
+		Question: &model.Summary{Reason: why, Cause: cause, Do: do, Command: command}}
 }
 
 // nodeWitnesses returns the nodes of the group that have had a member. Data without a saved member
