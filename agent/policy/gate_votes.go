@@ -205,13 +205,13 @@ func endsWithGroup(p *know.Pass) bool {
 	if hasLeftStopped(p) {
 		return true
 	}
-	return p.GroupHasEnded() && know.IsFresh(p, model.SourceGroup, p.View.Group, know.GroupFresh)
+	return p.GroupHasEnded() && p.GroupIsFresh()
 }
 
 // noOtherVoterNeedsIt reports whether this node's member is the only voter, or the quorum is gone and
 // all other voters end, too. While there is a quorum, each voter but the last must be removed.
 func noOtherVoterNeedsIt(p *know.Pass) bool {
-	if voters := p.LastVoters(); len(voters) == 1 && voters[0].Member == p.Own {
+	if p.IsOnlyVoter() {
 		return true
 	}
 	if p.Now.Before(p.QuorumGoneAt()) {

@@ -141,9 +141,12 @@ func ReplaceTag(p *know.Pass, old, id model.ClusterID) (model.Verdict, bool) {
 // know which cluster to join.
 func correctTag(p *know.Pass) (model.Verdict, bool) {
 	g := p.View.Group
+	if p.List.Cluster != p.Record().Cluster {
+		return model.Verdict{}, false
+	}
 	for _, o := range g.Value.AllGroups() {
 		lost, err := model.ParseID[model.ClusterID](o.ClusterTag)
-		if err != nil || p.List.Cluster != p.Record().Cluster || !IsWrongTag(p, lost) || !know.IsFresh(p, model.SourceGroup, g, know.GroupFresh) {
+		if err != nil || !IsWrongTag(p, lost) || !p.GroupIsFresh() {
 			continue
 		}
 		write := model.ReplaceTag{Old: lost, New: p.List.Cluster}
@@ -169,7 +172,10 @@ func IsWrongTag(p *know.Pass, tagged model.ClusterID) bool {
 	}
 	h, storeRead := p.History(time.Time{})
 	_, regionRead := p.Region(time.Time{})
-	return storeRead && regionRead && witness.OwnerOf(p, tagged).InUse && !h.Follows(tagged, own)
+	if !storeRead || !regionRead {
+		return false
+	}
+	return witness.OwnerOf(p, tagged).InUse && !h.Follows(tagged, own)
 }
 
 // DescendsFrom reports whether this node's cluster has replaced the cluster lost, directly or
@@ -178,12 +184,13 @@ func IsWrongTag(p *know.Pass, tagged model.ClusterID) bool {
 func DescendsFrom(p *know.Pass, lost model.ClusterID) bool {
 	rec := p.Record()
 	r := rec.Recovery
+	hasRecoveredIt := r != nil && !r.Open() && r.Lost == lost
 	switch {
 	case lost == rec.Cluster || rec.Cluster == 0:
 		return false
 	case p.List.Cluster == rec.Cluster && slices.Contains(p.List.Replaced, lost):
 		return true
-	case r != nil && !r.Open() && r.Lost == lost && Successor(p, r).ClusterID() == rec.Cluster:
+	case hasRecoveredIt && Successor(p, r).ClusterID() == rec.Cluster:
 		return true
 	}
 	h, read := p.History(time.Time{})

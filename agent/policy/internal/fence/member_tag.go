@@ -88,7 +88,8 @@ func WatchOwnTag(p *know.Pass) model.Task {
 func instancesForTag(p *know.Pass) []model.InstanceID {
 	ids := detachedVoters(p)
 	for _, m := range p.List.Members {
-		if id := p.List.Instance(m); id != "" && !slices.Contains(ids, id) && lacksTag(p, id) && !leftOutOfTag(p, m) {
+		id := p.List.Instance(m)
+		if isNew := id != "" && !slices.Contains(ids, id); isNew && lacksTag(p, id) && !leftOutOfTag(p, m) {
 			ids = append(ids, id)
 		}
 	}
@@ -138,7 +139,12 @@ func ListedWithoutTag(p *know.Pass, m model.Member) bool {
 // could miss a voter, and start a second cluster.
 func TagUnread(p *know.Pass, m model.Member) bool {
 	id, t := p.List.Instance(m), p.View.Tagged
-	return p.Config.Platform.SharedFence && id != "" && t.Value[id].Cluster != p.List.Cluster && !isListed(p, id) && !p.IsTerminated(id) && t.Err == "" && !know.IsFresh(p, model.SourceTagged, t, know.GroupFresh)
+	needsTag := p.Config.Platform.SharedFence && id != ""
+	isNamed := t.Value[id].Cluster == p.List.Cluster || isListed(p, id)
+	if !needsTag || isNamed || p.IsTerminated(id) {
+		return false
+	}
+	return t.Err == "" && !know.IsFresh(p, model.SourceTagged, t, know.GroupFresh)
 }
 
 // ReadTagsAgain returns the verdict of a coordinator that first reads the tags of the instances again.
@@ -156,7 +162,8 @@ func ReadTagsAgain() model.Verdict {
 // the tag lists such an instance only after its member has become a voter.
 func leftOutOfTag(p *know.Pass, m model.Member) bool {
 	i, listed := p.View.Group.Value.Find(p.List.Instance(m))
-	if !m.Learner && (!listed || !i.State.Pending() && i.State != model.StateInService && !i.State.Terminates()) {
+	isActive := i.State.Pending() || i.State == model.StateInService || i.State.Terminates()
+	if recoveryFindsIt := listed && isActive; !m.Learner && !recoveryFindsIt {
 		return false
 	}
 	for other, f := range p.View.Peers {

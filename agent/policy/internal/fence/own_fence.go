@@ -20,10 +20,11 @@ func KeepOwn(p *know.Pass) (model.Verdict, bool) {
 	g, data := p.View.Group, p.DataCluster()
 	own, write := g.Value.Fence(), model.WriteFence{Fence: nextFence(p)}
 	mustStop := p.IsFencedOff(p.ID.Cluster) && p.View.Unit.Known() && !p.View.Unit.Value.Stopped()
+	stopComesFirst := mustStop && p.View.Outcomes[write.Key()].Failures > 0
 	switch {
 	// Save the fence first, so that a restarted agent does not start etcd again. But clients must not
 	// keep using a replaced cluster because the disk is full.
-	case g.Known() && !write.Fence.Equal(own) && !(mustStop && p.View.Outcomes[write.Key()].Failures > 0):
+	case g.Known() && !write.Fence.Equal(own) && !stopComesFirst:
 		return model.Verdict{Reason: model.WritingFence, Detail: "cluster " + write.Fence.Cluster.String(), Action: write}, true
 	case mustStop:
 		return model.Verdict{Reason: model.ClusterReplaced, Detail: "stopping " + p.ID.String(), Action: model.StopEtcd{}}, true

@@ -18,7 +18,7 @@ func firstCluster(p *know.Pass) model.Verdict {
 	if !know.IsFresh(p, model.SourceGroup, g, know.GroupFresh) {
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
 	}
-	if own, tag := rec.Proposal, g.Value.ClusterTag; own != nil && !rec.EtcdStarted && (tag == own.ClusterID().String() || tag == "" && own.Committed) {
+	if proposalIsAgreed(rec, g.Value.ClusterTag) {
 		return finishBootstrap(p, rec)
 	}
 	if ver, forbidden := forbidsEmptyCluster(p); forbidden {
@@ -28,6 +28,16 @@ func firstCluster(p *know.Pass) model.Verdict {
 		return model.Verdict{Reason: model.TagConflict, Detail: why}
 	}
 	return agree(p, rec)
+}
+
+// proposalIsAgreed reports whether the nodes have agreed on this node's proposal, and this node has yet
+// to start its member. Either the group's tag names that cluster, or this node is about to write the tag.
+func proposalIsAgreed(rec model.Record, tag string) bool {
+	own := rec.Proposal
+	if own == nil || rec.EtcdStarted {
+		return false
+	}
+	return tag == own.ClusterID().String() || tag == "" && own.Committed
 }
 
 // agree proposes a cluster of all instances in the group. When all of them have proposed the same
@@ -185,7 +195,8 @@ func notAgreed(p *know.Pass, own *model.Proposal) []string {
 		}
 		f := p.View.Peers[i.ID]
 		theirs := f.Value.Proposal
-		if !know.IsFresh(p, model.SourcePeers, f, p.Config.FreshWithin) || !p.AfterOwnRecord(model.SourcePeers, f.At) || !theirs.Active() || theirs.Hash() != hash {
+		reportIsNew := know.IsFresh(p, model.SourcePeers, f, p.Config.FreshWithin) && p.AfterOwnRecord(model.SourcePeers, f.At)
+		if !reportIsNew || !theirs.Active() || theirs.Hash() != hash {
 			missing = append(missing, string(i.ID))
 		}
 	}

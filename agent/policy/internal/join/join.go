@@ -184,9 +184,9 @@ func shouldBeInService(p *know.Pass) bool {
 // if the group's tag names another cluster.
 func membersUnreadable(p *know.Pass) bool {
 	list, g, l := p.View.Members, p.View.Group, p.View.LocalEtcd
-	if list.Ever() || list.Err == "" || !g.Ever() && g.Err == "" {
-		return false
-	}
-	tag := g.Value.ClusterTag
-	return p.EtcdRuns() && l.Known() && l.Value.EverAnswered && (tag == "" || tag == p.ID.Cluster.String())
+	listAlwaysFails := !list.Ever() && list.Err != ""
+	etcdResponds := p.EtcdRuns() && l.Known() && l.Value.EverAnswered
+	groupWasAsked, tag := g.Ever() || g.Err != "", g.Value.ClusterTag
+	noTagContradicts := groupWasAsked && (tag == "" || tag == p.ID.Cluster.String())
+	return listAlwaysFails && etcdResponds && noTagContradicts
 }

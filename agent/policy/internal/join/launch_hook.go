@@ -15,10 +15,13 @@ import (
 func launchHeartbeat(p *know.Pass, why model.Reason) []model.Task {
 	s, ok := p.LifecycleState()
 	hook, hooked := p.Hook(model.TransitionLaunching)
-	if !ok || !hooked || (why == model.AwaitCapacity || why == model.ClusterMissing) && isSurplus(p) {
+	if !ok || !hooked {
 		return nil
 	}
-	if s != model.StatePendingWait && s != model.StatePending || launchHookCompleted(p, hook) {
+	if awaitsCluster := why == model.AwaitCapacity || why == model.ClusterMissing; awaitsCluster && isSurplus(p) {
+		return nil
+	}
+	if launches := s == model.StatePendingWait || s == model.StatePending; !launches || launchHookCompleted(p, hook) {
 		return nil
 	}
 	// Without a quorum, this node can never complete its launch. If the group was scaled to zero, the
@@ -119,9 +122,8 @@ func cannotJoin(p *know.Pass) bool {
 // completes its launch hook. After that, it checks that the other agents can see on which instance
 // the member runs.
 func completeLaunch(p *know.Pass, m model.Member) model.Verdict {
-	hook, hooked := p.Hook(model.TransitionLaunching)
-	if s, ok := p.LifecycleState(); ok && hooked && s == model.StatePendingWait && p.View.Group.Known() &&
-		!launchHookCompleted(p, hook) && p.IsHealthy(m, p.Config.FreshWithin) {
+	hook, waits := awaitedLaunchHook(p)
+	if isOpen := waits && p.View.Group.Known() && !launchHookCompleted(p, hook); isOpen && p.IsHealthy(m, p.Config.FreshWithin) {
 		return model.Verdict{Reason: model.Joining, Detail: hook.Name, Action: model.CompleteHook{Hook: hook.Name, Result: model.Continue}}
 	}
 	ver := model.Verdict{Reason: model.Healthy, Detail: m.ID.String()}
@@ -138,6 +140,14 @@ func completeLaunch(p *know.Pass, m model.Member) model.Verdict {
 	return ver
 }
 
+// awaitedLaunchHook returns this agent's launch hook, and whether the group last showed the instance
+// waiting for it.
+func awaitedLaunchHook(p *know.Pass) (model.Hook, bool) {
+	hook, hooked := p.Hook(model.TransitionLaunching)
+	s, listed := p.LifecycleState()
+	return hook, hooked && listed && s == model.StatePendingWait
+}
+
 // launchHookCompleted reports whether this agent has completed the launch hook that is open now. An
 // instance that leaves a warm pool waits for the hook a second time, so the agent must complete the
 // hook again.
@@ -151,9 +161,9 @@ func launchHookCompleted(p *know.Pass, h model.Hook) bool {
 // parameter learner is this node's learner, or zero if there is none. The node removes this learner
 // before it abandons the launch.
 func waitOrAbandon(p *know.Pass, ver model.Verdict, learner model.Member) model.Verdict {
-	hook, hooked := p.Hook(model.TransitionLaunching)
-	s, _ := p.LifecycleState()
-	if !hooked || s != model.StatePendingWait || p.Next.LaunchingSince.IsZero() || !(p.Next.LaunchAbandoned || atFault(p, learner)) {
+	hook, waits := awaitedLaunchHook(p)
+	blamesItself := p.Next.LaunchAbandoned || atFault(p, learner)
+	if !waits || p.Next.LaunchingSince.IsZero() || !blamesItself {
 		return ver
 	}
 	if at := p.Next.LaunchingSince.Add(p.Config.LaunchTimeout); p.Now.Before(at) {
@@ -179,7 +189,9 @@ func waitOrAbandon(p *know.Pass, ver model.Verdict, learner model.Member) model.
 // image cannot be downloaded, the disk is full or not mounted, or the node could not add its learner.
 func atFault(p *know.Pass, learner model.Member) bool {
 	u := p.View.Unit
-	failing := u.Known() && (u.Value.Failing() || u.Value.Download.Failing && learner.ID == 0)
-	return failing || p.WrongStart() != nil || p.View.Data.Value.LowSpace != "" || p.NotMounted() != "" || p.View.Outcomes[model.StartEtcd{}.Key()].Failures > 0 ||
-		(learner.ID == 0 && p.View.Outcomes[model.AddLearner{}.Key()].Failures > 0)
+	unitFails, imageFails := u.Known() && u.Value.Failing(), u.Known() && u.Value.Download.Failing
+	etcdFails := unitFails || p.WrongStart() != nil || p.View.Outcomes[model.StartEtcd{}.Key()].Failures > 0
+	diskFails := p.View.Data.Value.LowSpace != "" || p.NotMounted() != ""
+	getsNoLearner := learner.ID == 0 && (imageFails || p.View.Outcomes[model.AddLearner{}.Key()].Failures > 0)
+	return etcdFails || diskFails || getsNoLearner
 }

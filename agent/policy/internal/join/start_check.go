@@ -64,7 +64,8 @@ func restartedEtcd(p *know.Pass, a model.Action) bool {
 // the old members, etcd exits each time, because its first start needs exactly those in the list.
 func MembersChanged(p *know.Pass, a model.StartEtcd) bool {
 	last := p.Next.Start.Peers
-	return !a.New && !p.Record().EtcdStarted && last != "" && last != a.Peers()
+	startsNewLearner := !a.New && !p.Record().EtcdStarted
+	return startsNewLearner && last != "" && last != a.Peers()
 }
 
 // sinceStart reports whether a fact is recent, and was observed after the last start of etcd.
@@ -106,8 +107,10 @@ func startedAs(p *know.Pass) (got model.Identity, wrong bool) {
 	want := p.Expected()
 	port, responds := portSinceStart(p)
 	disk, hasData := diskSinceStart(p)
+	diskDiffers := hasData && disk != want
+	wasEmpty, portAgrees := !p.Record().EtcdStarted, responds && port == disk
 	switch {
-	case hasData && disk != want && (!p.Record().EtcdStarted || responds && port == disk):
+	case diskDiffers && (wasEmpty || portAgrees):
 		return disk, !mayBeVoter(p, disk, true)
 	case responds && port != want && p.Next.Start.OwnPort:
 		return port, !mayBeVoter(p, port, false)
@@ -160,6 +163,7 @@ func afterWrongStart(p *know.Pass) model.Verdict {
 	w := *p.WrongStart()
 	w.Stopped = wrongEtcdStopped(p)
 	m, listed := p.List.Find(rec.Member)
+	hasLearner := listed && m.Learner && p.List.Cluster == rec.Cluster
 	switch {
 	case rec.WrongStart == nil || *rec.WrongStart != w:
 		rec.WrongStart = &w
@@ -167,7 +171,7 @@ func afterWrongStart(p *know.Pass) model.Verdict {
 	case runsAsExpected(p): // an operator has corrected the unit, and has started etcd
 		rec.WrongStart = nil
 		ver.Action = model.WriteRecord{Why: "etcd corrected", Record: rec, AllowEtcd: true}
-	case listed && m.Learner && p.List.Cluster == rec.Cluster && p.MayRemove(m.ID):
+	case hasLearner && p.MayRemove(m.ID):
 		// No other node can join while the cluster has a learner.
 		ver.Action = p.Remove(m, p.View.Self.Instance, "wrong etcd")
 	case !listed:
@@ -203,7 +207,8 @@ func MayStopWrongEtcd(p *know.Pass) bool {
 	}
 	port, responds := portSinceStart(p)
 	disk, hasData := diskSinceStart(p)
-	return !expectedResponds(p) && (responds && port == w.Identity() || hasData && disk == w.Identity())
+	wrongOnPort, wrongOnDisk := responds && port == w.Identity(), hasData && disk == w.Identity()
+	return !expectedResponds(p) && (wrongOnPort || wrongOnDisk)
 }
 
 // wrongEtcdStopped reports whether the agent has stopped the wrong etcd.
@@ -215,5 +220,6 @@ func wrongEtcdStopped(p *know.Pass) bool {
 // member responds.
 func runsAsExpected(p *know.Pass) bool {
 	disk, hasData := diskSinceStart(p)
-	return p.EtcdRuns() && hasData && disk == p.Expected() && expectedResponds(p)
+	hasExpectedData := hasData && disk == p.Expected()
+	return p.EtcdRuns() && hasExpectedData && expectedResponds(p)
 }

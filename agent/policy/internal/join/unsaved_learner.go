@@ -15,7 +15,8 @@ func ClaimLearner(p *know.Pass) {
 	self := p.View.Self
 	add := model.AddLearner{Instance: self.Instance, PeerURL: self.PeerURL}
 	for _, m := range p.List.Members {
-		if !m.Learner || m.Name != "" || p.List.Instance(m) != "" || !slices.Contains(m.PeerURLs, self.PeerURL) {
+		isNewLearner := m.Learner && m.Name == ""
+		if !isNewLearner || p.List.Instance(m) != "" || !slices.Contains(m.PeerURLs, self.PeerURL) {
 			continue
 		}
 		if p.NoSpace() || !p.View.Outcomes[add.Key()].Ended.IsZero() {
@@ -35,7 +36,9 @@ func ClaimNamedMembers(p *know.Pass) {
 		return
 	}
 	for _, m := range p.List.Members {
-		if m.Name == "" || p.List.Instance(m) != "" || !m.Learner && !p.NoSpace() {
+		hasOnlyName := m.Name != "" && p.List.Instance(m) == ""
+		canSaveLink := !m.Learner && !p.NoSpace()
+		if !hasOnlyName || canSaveLink {
 			continue
 		}
 		node := model.InstanceID(m.Name)

@@ -39,7 +39,8 @@ func withData(p *know.Pass) model.Verdict {
 // list of another member proves that.
 func missingFromList(p *know.Pass, rec model.Record) bool {
 	_, listed := p.List.Find(rec.Member)
-	return p.Listed && !listed && p.List.Cluster == rec.Cluster && p.List.Via != rec.Member && p.ListIsFresh()
+	listIsOfOtherMember := p.Serves(rec.Cluster) && p.List.Via != rec.Member
+	return listIsOfOtherMember && !listed && p.ListIsFresh()
 }
 
 // recordData saves that etcd has written data, on which volume, and behind which mounts. If the

@@ -113,7 +113,8 @@ func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
 // proposed. The result is false if the node has already had a member.
 func isProposed(p *know.Pass, rec model.Record, m model.Member) bool {
 	pr := rec.Proposal
-	return pr != nil && pr.ClusterID() == p.List.Cluster && pr.MemberID(p.View.Self.Instance) == m.ID && !rec.EtcdStarted && rec.Member == 0
+	proposesIt := pr != nil && pr.ClusterID() == p.List.Cluster && pr.MemberID(p.View.Self.Instance) == m.ID
+	return proposesIt && !rec.EtcdStarted && rec.Member == 0
 }
 
 // startListed starts etcd for the first time as a member that is already in the member list. A

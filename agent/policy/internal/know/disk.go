@@ -15,9 +15,15 @@ func (p *Pass) VolumeReplaced() bool { return p.Record().Replaced(p.View.Data.Va
 // NotMounted returns [model.Record.NotMounted] for the current facts.
 func (p *Pass) NotMounted() string { return p.Record().NotMounted(p.View.Data.Value) }
 
+// DirIsEmpty reports whether the data directory is known to have no member. See also HasNoData.
+func (p *Pass) DirIsEmpty() bool { return p.View.Data.Known() && p.View.Data.Value.Empty }
+
+// DirHasData reports whether the data directory is known to have a member.
+func (p *Pass) DirHasData() bool { return p.View.Data.Known() && !p.View.Data.Value.Empty }
+
 // HasNoData reports whether the data directory is empty, and no volume is still to be mounted there.
 func (p *Pass) HasNoData() bool {
-	return p.View.Data.Known() && p.View.Data.Value.Empty && p.NotMounted() == ""
+	return p.DirIsEmpty() && p.NotMounted() == ""
 }
 
 // ForeignUnmounted returns why the data of another instance's member is probably not mounted yet, or

@@ -33,6 +33,14 @@ func (p *Pass) LockIsFresh() bool {
 	return IsFresh(p, model.SourceLock, p.View.Lock, p.Config.FreshWithin)
 }
 
+// GroupIsFresh reports whether the group was read recently enough to decide about a new cluster.
+func (p *Pass) GroupIsFresh() bool { return IsFresh(p, model.SourceGroup, p.View.Group, GroupFresh) }
+
+// AgentResponds reports whether the agent of another instance has responded recently.
+func (p *Pass) AgentResponds(id model.InstanceID) bool {
+	return IsFresh(p, model.SourcePeers, p.View.Peers[id], p.Config.StaleAfter)
+}
+
 // ReadRecently reports whether this agent itself has recently read from etcd through a quorum. If
 // so, there is a leader, even if the reports show none.
 func (p *Pass) ReadRecently() bool {

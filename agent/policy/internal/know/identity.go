@@ -105,6 +105,9 @@ func (p *Pass) OnPort() (model.Identity, bool) {
 // EtcdRuns reports whether a process of etcd's unit runs.
 func (p *Pass) EtcdRuns() bool { return p.View.Unit.Known() && !p.View.Unit.Value.Down() }
 
+// EtcdDown reports whether etcd's unit is known to have no process. systemd can still start it.
+func (p *Pass) EtcdDown() bool { return p.View.Unit.Known() && p.View.Unit.Value.Down() }
+
 // EtcdStopped reports whether etcd's unit is known to be stopped, so that systemd does not start it.
 func (p *Pass) EtcdStopped() bool { return p.View.Unit.Known() && p.View.Unit.Value.Stopped() }
 
@@ -156,9 +159,11 @@ func (p *Pass) InOldCluster() string {
 // NeverFounded reports whether this node should form a new cluster alone, but has never started
 // etcd. In this case, there is no cluster to leave, and no other member could confirm a removal.
 func (p *Pass) NeverFounded() bool {
-	r, u, d := p.View.Record, p.View.Unit, p.View.Data
-	return r.Proposal != nil && r.Proposal.Committed && len(r.Proposal.Members) == 1 && !r.EtcdStarted && !p.Listed &&
-		p.View.Outcomes[model.StartEtcd{}.Key()] == (model.Outcome{}) && u.Known() && u.Value.Down() && d.Known() && d.Value.Empty
+	r := p.View.Record
+	foundsAlone := r.Proposal != nil && r.Proposal.Committed && len(r.Proposal.Members) == 1
+	neverStarted := !r.EtcdStarted && p.View.Outcomes[model.StartEtcd{}.Key()] == model.Outcome{}
+	nothingShowsEtcd := !p.Listed && p.EtcdDown() && p.DirIsEmpty()
+	return foundsAlone && neverStarted && nothingShowsEtcd
 }
 
 // UnclaimedVoter describes a voter that might run on this node, but whose data the agent cannot

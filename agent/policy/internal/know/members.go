@@ -100,6 +100,15 @@ func (p *Pass) OwnMember() (model.Member, bool) {
 	return model.Member{}, false
 }
 
+// Serves reports whether a cluster has recently returned its member list, for which it needs a quorum.
+func (p *Pass) Serves(c model.ClusterID) bool { return p.Listed && p.List.Cluster == c }
+
+// IsOnlyVoter reports whether this node's member is the only one of the last known voters.
+func (p *Pass) IsOnlyVoter() bool {
+	voters := p.LastVoters()
+	return len(voters) == 1 && voters[0].Member == p.Own
+}
+
 // HasVoter reports whether an instance has a voter in the member list.
 func (p *Pass) HasVoter(id model.InstanceID) bool {
 	for _, m := range p.List.Members {

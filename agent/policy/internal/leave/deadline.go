@@ -27,7 +27,7 @@ func (l *leaver) findDeadline() {
 	switch g := l.View.Group; {
 	case l.hooked:
 		l.addDeadline(l.hookExpires(), l.hook.Timeout/4)
-	case len(g.Value.Hooks) == 0 && g.Err+g.Value.HooksErr != "":
+	case len(g.Value.Hooks) == 0 && (g.Err != "" || g.Value.HooksErr != ""):
 		// AWS has not responded since the agent started, so the hooks are unknown. Assume a hook
 		// with a short timeout.
 		l.addDeadline(l.notice.Since.Add(shortHook), shortHook/2)
@@ -71,13 +71,20 @@ func TrackSpot(p *know.Pass) {
 		// An earlier process of the agent saw the notice and saved it. The saved time is wrong if the
 		// machine's clock was changed since then, so assume that the interruption is due now.
 		p.Next.SpotSince = p.Now.Add(-spotNotice)
-	case p.Now.Before(p.View.Started.Add(know.LifecycleStale)) && (saved != nil && saved.Since.Before(p.View.Started) || s.Value.Time.After(p.Now.Add(spotNotice))):
-		// The notice is possibly older than this process. Either the node was already leaving, so that it
-		// has not saved the notice, or this machine's clock is certainly slow.
+	case spotMayPredateAgent(p, saved):
 		p.Next.SpotSince = p.Now.Add(-spotNotice)
 	default:
 		p.Next.SpotSince = p.Now
 	}
+}
+
+// spotMayPredateAgent reports whether the Spot notice is possibly older than this process. A node that
+// was already leaving has not saved that notice.
+func spotMayPredateAgent(p *know.Pass, saved *model.TerminationNotice) bool {
+	justStarted := p.Now.Before(p.View.Started.Add(know.LifecycleStale))
+	wasLeaving := saved != nil && saved.Since.Before(p.View.Started)
+	clockIsSlow := p.View.Spot.Value.Time.After(p.Now.Add(spotNotice))
+	return justStarted && (wasLeaving || clockIsSlow)
 }
 
 // TrackTarget records when the metadata last showed that this instance is not terminating.

@@ -43,15 +43,14 @@ func (l *leaver) endCluster() model.Verdict {
 // the last list that etcd returned, because the saved record possibly still has voters that left
 // just before etcd stopped.
 func (l *leaver) isAlone() bool {
-	voters := l.LastVoters()
-	return len(voters) == 1 && voters[0].Member == l.Own && !l.View.Data.Value.Empty && !l.VolumeReplaced()
+	return l.IsOnlyVoter() && !l.View.Data.Value.Empty && !l.VolumeReplaced()
 }
 
 // isStoppedAlone reports whether this node's member is the only voter of its cluster, and its etcd
 // is stopped.
 func (l *leaver) isStoppedAlone() bool {
-	u := l.View.Unit
-	return !l.ListIsFresh() && u.Known() && u.Value.Stopped() && l.View.Data.Known() && l.isAlone()
+	hasOnlyCopy := l.View.Data.Known() && l.isAlone()
+	return !l.ListIsFresh() && l.EtcdStopped() && hasOnlyCopy
 }
 
 // stoppedAlone returns the next step of a leaving node whose member is the only voter, and whose
@@ -167,9 +166,10 @@ func (l *leaver) saveData() (ver model.Verdict, wait bool) {
 // hook, because the upload can still succeed until the instance ends.
 func (l *leaver) lastBackup(task model.Backup) (ver model.Verdict, wait bool) {
 	last, u := l.View.Outcomes[task.Key()], l.View.Unit
-	stopped := u.Known() && u.Value.Stopped()
+	stopped := l.EtcdStopped()
+	uploadedSinceStop := stopped && last.Done() && !last.Started.Before(l.Next.DownSince)
 	switch {
-	case !l.Config.Backups() || l.hookCompleted() || stopped && last.Done() && !last.Started.Before(l.Next.DownSince):
+	case !l.Config.Backups() || l.hookCompleted() || uploadedSinceStop:
 		return model.Verdict{}, false
 	case !u.Known():
 		return model.Verdict{Reason: model.SystemdUnavailable, Detail: u.Err}, true

@@ -9,7 +9,6 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
-	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
 // Decide returns the next step to remove this node's member from the cluster before its instance
@@ -20,12 +19,9 @@ func Decide(p *know.Pass) model.Verdict {
 	switch {
 	case notice == nil && !terminating:
 		return notTerminating(p)
-	case notice == nil && p.View.Outcomes[model.WriteRecord{}.Key()].Failures < know.SaveAttempts && witness.AttachedHere(p)+p.ForeignUnmounted() == "":
+	case notice == nil && maySaveNotice(p):
 		return saveNotice(p, target)
 	case notice == nil:
-		// Keep the notice only in memory, because it cannot or must not be saved. Either the disk is not
-		// writable, or an operator has attached the volume of another instance. That instance might need
-		// the record on its volume again.
 		notice = unsavedNotice(p, target)
 	case !terminating && isCanceled(p, notice):
 		r := p.Record()
@@ -133,7 +129,7 @@ func (l *leaver) findMembership() {
 	// The member list cannot be read. If there is neither a saved member nor data, etcd has never run
 	// on this node, so the node can leave. If the cluster already has a learner for this node, the
 	// coordinator removes it.
-	l.notMember = neverMember && l.View.Data.Known() && l.View.Data.Value.Empty && l.ForeignUnmounted() == ""
+	l.notMember = neverMember && l.DirIsEmpty() && l.ForeignUnmounted() == ""
 }
 
 // findInList looks for this node's member in the current member list. If the node has had a member
@@ -143,7 +139,8 @@ func (l *leaver) findInList(neverMember bool) {
 	if !l.isMember && l.Own == 0 {
 		l.MemberUnclear = l.UnclaimedVoter()
 	}
-	l.notMember = !l.isMember && l.MemberUnclear == "" && l.List.Via != 0 && (neverMember || l.List.Via != l.Own)
+	listProvesAbsence := l.List.Via != 0 && (neverMember || l.List.Via != l.Own)
+	l.notMember = !l.isMember && l.MemberUnclear == "" && listProvesAbsence
 }
 
 // clusterGone reports whether the cluster of this node's saved member no longer exists. That is the
@@ -168,9 +165,13 @@ func neverMember(p *know.Pass) bool {
 // quorum. The result is false if the agent itself has stopped etcd, or if the data might be a copy
 // from another instance.
 func (l *leaver) mustStartAgain() bool {
-	u, d := l.View.Unit, l.View.Data
-	return !l.Listed && l.Own != 0 && l.Own == l.Record().Member && u.Known() && u.Value.Stopped() &&
-		(!l.View.Outcomes[model.StopEtcd{}.Key()].Done() || l.neededAgain()) && d.Known() && !d.Value.Empty && !l.VolumeReplaced()
+	hasSavedMember := l.Own != 0 && l.Own == l.Record().Member
+	if l.Listed || !hasSavedMember || !l.EtcdStopped() {
+		return false
+	}
+	staysStopped := l.View.Outcomes[model.StopEtcd{}.Key()].Done() && !l.neededAgain()
+	hasOwnData := l.DirHasData() && !l.VolumeReplaced()
+	return !staysStopped && hasOwnData
 }
 
 // decide returns the next step of a leaving node.
@@ -269,8 +270,9 @@ func (l *leaver) unhealthyVoter() model.Verdict {
 func (l *leaver) withdrawProposal() (model.Verdict, bool) {
 	r, g := l.Record(), l.View.Group
 	proposal := r.Proposal
+	onlyProposes := proposal != nil && r.Member == 0
 	switch {
-	case proposal == nil || r.Member != 0 || l.deadlinePassed || l.ListIsFresh():
+	case !onlyProposes || l.deadlinePassed || l.ListIsFresh():
 		return model.Verdict{}, false
 	case !proposal.Withdrawn:
 		return l.Withdraw(r), true

@@ -6,6 +6,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
 // savedNotice returns the saved termination notice, or nil if a new one is needed. It ignores a
@@ -18,6 +19,17 @@ func savedNotice(p *know.Pass, terminating bool) *model.TerminationNotice {
 		return nil
 	}
 	return notice
+}
+
+// maySaveNotice reports whether the node can save its termination notice. If not, it keeps the notice in
+// memory. Either the disk is not writable, or an operator has attached the volume of another instance.
+// That instance might need the record on its volume again.
+func maySaveNotice(p *know.Pass) bool {
+	if p.View.Outcomes[model.WriteRecord{}.Key()].Failures >= know.SaveAttempts {
+		return false
+	}
+	hasOthersData, awaitsOthersData := witness.AttachedHere(p) != "", p.ForeignUnmounted() != ""
+	return !hasOthersData && !awaitsOthersData
 }
 
 // unsavedNotice returns the termination notice that the agent keeps in memory until it is saved to
@@ -50,8 +62,8 @@ func saveNotice(p *know.Pass, target string) model.Verdict {
 // holds the lock that it acquired for leaving, it releases the lock.
 func notTerminating(p *know.Pass) model.Verdict {
 	p.Next.UnsavedNotice = nil
-	if h, ok := p.OwnLock(); ok && h.Reason == model.LockForLeave && p.LockIsFresh() &&
-		know.IsFresh(p, model.SourceTarget, p.View.Lifecycle, know.LifecycleStale) {
+	h, held := p.OwnLock()
+	if holdsLockToLeave := held && h.Reason == model.LockForLeave && p.LockIsFresh(); holdsLockToLeave && targetIsFresh(p) {
 		if ver, ok := keepForReboot(p, h); ok {
 			return ver
 		}
@@ -60,7 +72,7 @@ func notTerminating(p *know.Pass) model.Verdict {
 		}
 		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}
 	}
-	if !know.IsFresh(p, model.SourceTarget, p.View.Lifecycle, know.LifecycleStale) {
+	if !targetIsFresh(p) {
 		return model.Verdict{Reason: model.MetadataUnavailable, Detail: p.View.Lifecycle.Err}
 	}
 	return model.Verdict{Reason: model.Idle}
@@ -87,7 +99,8 @@ func keepForReboot(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 // show that, and there must be no Spot interruption. An operator can have put the instance in
 // standby or detached it since then.
 func isCanceled(p *know.Pass, notice *model.TerminationNotice) bool {
-	if !know.IsFresh(p, model.SourceTarget, p.View.Lifecycle, know.LifecycleStale) || !p.View.Spot.Known() || !p.View.Group.Known() || !p.View.Group.At.After(notice.Since) {
+	groupReadSinceNotice := p.View.Group.Known() && p.View.Group.At.After(notice.Since)
+	if !targetIsFresh(p) || !p.View.Spot.Known() || !groupReadSinceNotice {
 		return false
 	}
 	switch s, listed := p.LifecycleState(); p.View.Lifecycle.Value {
@@ -108,9 +121,13 @@ func mayBeCanceled(p *know.Pass) bool {
 	if l := p.View.Lifecycle; !l.Ever() && l.Err == "" {
 		return true
 	}
-	if know.IsFresh(p, model.SourceTarget, p.View.Lifecycle, know.LifecycleStale) {
+	if targetIsFresh(p) {
 		return true // the caller has checked that the metadata does not show a termination
 	}
 	s, ok := p.LifecycleState()
 	return ok && !s.Terminating() && know.IsFresh(p, model.SourceGroup, p.View.Group, know.LifecycleStale)
+}
+
+func targetIsFresh(p *know.Pass) bool {
+	return know.IsFresh(p, model.SourceTarget, p.View.Lifecycle, know.LifecycleStale)
 }

@@ -18,7 +18,7 @@ func (l *leaver) underLock() model.Verdict {
 	l.Next.QueuedSince = know.TrackSince(l.Next.QueuedSince, l.Now, true)
 	until := l.queuedSince().Add(l.Config.LockWait)
 	_, held := l.OwnLock()
-	if free, _ := disrupt.SlotAvailable(l.Pass, true); !held && !l.Now.Before(until) && !(free && l.LockIsFresh()) {
+	if waitedTooLong := !held && !l.Now.Before(until); waitedTooLong && !l.canAcquireNow() {
 		return l.withoutLock(model.DeadlineExceeded, model.DeadlineExceeded)
 	}
 	if !l.Now.Before(until) {
@@ -39,6 +39,12 @@ func (l *leaver) underLock() model.Verdict {
 		l.Next.QueuedSince = time.Time{} // the node is not in the queue, so the time for lifecycle.lock_timeout starts again
 	}
 	return ver
+}
+
+// canAcquireNow reports whether a recent read shows a free slot, for which no other node is first.
+func (l *leaver) canAcquireNow() bool {
+	free, _ := disrupt.SlotAvailable(l.Pass, true)
+	return free && l.LockIsFresh()
 }
 
 // awaitComparison returns a verdict until the voters' data was compared, unless the instance ends soon.
@@ -160,7 +166,7 @@ func (l *leaver) earlierNode() (model.Verdict, bool) {
 	ahead, safe := 0, true
 	for _, m := range l.List.Members {
 		id := l.List.Instance(m)
-		if m.ID == l.member.ID || !l.IsHealthy(m, l.Config.FreshWithin) || !l.TerminatingInstance(id) || l.AgentUnresponsive(id) || away.Has(id) {
+		if m.ID == l.member.ID || !l.mayRemoveItself(m) || away.Has(id) {
 			continue
 		}
 		if !l.deadlinePassed && verify.OtherKeepsCopy(l.Pass, m) {
@@ -187,6 +193,12 @@ func (l *leaver) earlierNode() (model.Verdict, bool) {
 	return ver, true
 }
 
+// mayRemoveItself reports whether another healthy voter terminates, and its agent can remove it.
+func (l *leaver) mayRemoveItself(m model.Member) bool {
+	id := l.List.Instance(m)
+	return l.IsHealthy(m, l.Config.FreshWithin) && l.TerminatingInstance(id) && !l.AgentUnresponsive(id)
+}
+
 // afterRemoval returns the next step of a leaving node without a member. The node stops etcd,
 // releases the lock, and completes the hook. After the removal, etcd exits by itself, and systemd
 // would restart it repeatedly. So the node must stop etcd.
@@ -209,7 +221,8 @@ func (l *leaver) afterRemoval() model.Verdict {
 
 // releaseThenComplete releases the lock, and then completes the terminate hook.
 func (l *leaver) releaseThenComplete(reason model.Reason) model.Verdict {
-	if _, held := l.OwnLock(); (l.Own == 0 || l.NeverFounded()) && !held {
+	neverVoted := l.Own == 0 || l.NeverFounded()
+	if _, held := l.OwnLock(); neverVoted && !held {
 		return l.completeHook(model.Left)
 	}
 	if !l.LockIsFresh() {
@@ -268,10 +281,13 @@ func (l *leaver) completeHook(reason model.Reason) model.Verdict {
 // waits after that, the agent completes the launch hook.
 func (l *leaver) poolHook() (model.Hook, bool) {
 	h, hooked := l.Pass.Hook(model.TransitionLaunching)
-	if s, ok := l.LifecycleState(); !ok || s != model.StateWarmedPendingWait || !hooked || !l.View.Group.Known() {
+	s, listed := l.LifecycleState()
+	waitsInPool := l.View.Group.Known() && listed && s == model.StateWarmedPendingWait
+	if !waitsInPool || !hooked {
 		return model.Hook{}, false
 	}
-	if l.hooked && !(l.hookCompleted() && l.View.Group.At.After(l.View.Outcomes[model.CompleteKey(l.hook.Name)].Succeeded)) {
+	readSinceTerminateHook := l.hookCompleted() && l.View.Group.At.After(l.View.Outcomes[model.CompleteKey(l.hook.Name)].Succeeded)
+	if l.hooked && !readSinceTerminateHook {
 		return model.Hook{}, false
 	}
 	return h, !l.HookCompleted(h, l.notice.Since)

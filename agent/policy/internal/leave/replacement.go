@@ -12,9 +12,13 @@ import (
 // etcd. The other members might need this node's vote for a quorum, so the node starts etcd first,
 // and leaves after that.
 func (l *leaver) voteExpected() bool {
-	r, u, d, g := l.Record(), l.View.Unit, l.View.Data, l.View.Group
-	return r.Proposal != nil && r.Proposal.Committed && !r.EtcdStarted && d.Known() && d.Value.Empty && u.Known() && u.Value.Down() &&
-		know.IsFresh(l.Pass, model.SourceGroup, g, know.GroupFresh) && g.Value.ClusterTag == r.Proposal.ClusterID().String()
+	r := l.Record()
+	committed := r.Proposal != nil && r.Proposal.Committed
+	neverStarted := !r.EtcdStarted && l.DirIsEmpty() && l.EtcdDown()
+	if !committed || !neverStarted {
+		return false
+	}
+	return l.GroupIsFresh() && l.View.Group.Value.ClusterTag == r.Proposal.ClusterID().String()
 }
 
 // TrackServing records since when the member of a terminating node has not served. A member that
@@ -51,7 +55,9 @@ func (l *leaver) awaitReplacement() (model.Verdict, bool) {
 	until := l.notice.Since.Add(l.Config.ReplacementWait)
 	// Do not wait if this node has already marked the lock as in progress, because other nodes
 	// possibly need the lock.
-	if h, ok := l.OwnLock(); !l.Now.Before(until) || (ok && h.Phase == model.InProgress) || l.spotTakesQuorum() {
+	h, held := l.OwnLock()
+	hasBegun := held && h.Phase == model.InProgress
+	if !l.Now.Before(until) || hasBegun || l.spotTakesQuorum() {
 		return model.Verdict{}, false
 	}
 	g := l.View.Group

@@ -21,8 +21,7 @@ func lostByOperator(p *know.Pass) []model.InstanceID {
 // it can abandon them all.
 func cannotAbandon(p *know.Pass, r model.Request) string {
 	for _, id := range r.Abandoned() {
-		_, tagged := p.View.Tagged.Value[id]
-		known := tagged || slices.Contains(p.MayHaveData(nil), id) || slices.Contains(p.View.Group.Value.Fleet(), id) || slices.Contains(strings.Split(r.Snapshot.Voters, ","), string(id)) || hasReserved(p, id)
+		known := knowsInstance(p, id, r.Snapshot)
 		switch {
 		case id == p.View.Self.Instance:
 			return "the command runs on " + string(id) + ", so this instance is not lost"
@@ -35,6 +34,16 @@ func cannotAbandon(p *know.Pass, r model.Request) string {
 		}
 	}
 	return ""
+}
+
+// knowsInstance reports whether an instance has to do with this cluster, or with the snapshot s.
+func knowsInstance(p *know.Pass, id model.InstanceID, s model.StoredSnapshot) bool {
+	if _, tagged := p.View.Tagged.Value[id]; tagged || slices.Contains(p.MayHaveData(nil), id) {
+		return true
+	}
+	inGroup := slices.Contains(p.View.Group.Value.Fleet(), id)
+	votedInSnapshot := slices.Contains(strings.Split(s.Voters, ","), string(id))
+	return inGroup || votedInSnapshot || hasReserved(p, id)
 }
 
 // hasReserved reports whether an instance has reserved the data of a lost cluster in the backup
@@ -58,7 +67,9 @@ func StillAbandoned(p *know.Pass) []model.InstanceID {
 	}
 	var ids []model.InstanceID
 	for _, id := range r.Abandoned {
-		if f := p.View.Peers[id]; !p.IsTerminated(id) && witness.OtherGroupOf(p, id) == "" && (!f.Ever() || f.Value.Cluster != 0 && f.Value.Cluster != p.Record().Cluster) {
+		f := p.View.Peers[id]
+		hasReturned := f.Ever() && (f.Value.Cluster == 0 || f.Value.Cluster == p.Record().Cluster)
+		if !p.IsTerminated(id) && witness.OtherGroupOf(p, id) == "" && !hasReturned {
 			ids = append(ids, id)
 		}
 	}
@@ -74,11 +85,14 @@ func SuccessorOn(p *know.Pass) (from model.InstanceID) {
 		o := f.Value
 		theirs := replacedBy(o.Cluster, o.Replaced, o.Recovery)
 		replaced := slices.Contains(theirs, lost) || losesTo(p, o.Cluster, theirs)
-		if lost == 0 || !replaced || o.Cluster == lost || o.Etcd.Leader != model.LeaderSeenSome || !know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
+		isSuccessor := lost != 0 && replaced && o.Cluster != lost
+		if !isSuccessor || o.Etcd.Leader != model.LeaderSeenSome || !p.AgentResponds(id) {
 			continue
 		}
 		// If the new cluster was also replaced, the newest one has replaced the most clusters.
-		if n := len(o.Replaced) - len(p.View.Peers[from].Value.Replaced); from == "" || n > 0 || n == 0 && id < from { // the range over a map has a random order
+		more := len(o.Replaced) - len(p.View.Peers[from].Value.Replaced)
+		winsTie := more == 0 && id < from // the range over a map has a random order
+		if from == "" || more > 0 || winsTie {
 			from = id
 		}
 	}

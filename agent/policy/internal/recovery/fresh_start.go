@@ -54,16 +54,12 @@ func dataLeft(p *know.Pass, discard bool) (model.Verdict, bool) {
 	switch {
 	case discard:
 		return model.Verdict{}, false
-	case !complete && p.View.Region.Err+p.View.Store.Err != "":
+	case !complete && (p.View.Region.Err != "" || p.View.Store.Err != ""):
 		return refused("an old cluster may exist, because this node cannot read a witness: %s%s", p.View.Region.Err+p.View.Store.Err, remedy), true
 	case !complete:
 		return model.Verdict{Reason: model.RequestAccepted, Detail: unread.Detail}, true
 	}
-	// If the tag names the old cluster, or has a permit, the operator knows of that cluster. Then only
-	// data matters.
-	deleted := p.View.Outcomes[model.DeleteTag{}.Key()].Ended
-	permitted, _ := witness.FreshStartAllowed(p)
-	knows := len(found) > 0 && found[0].Kind == witness.ByTag || permitted || p.Now.Before(deleted.Add(waits.LateLimit))
+	knows := operatorKnowsCluster(p, found) // then only data matters
 	h := p.View.Store.Value
 	for _, id := range h.IDs() {
 		if s := h[id].Backup; s.Name != "" {
@@ -76,12 +72,22 @@ func dataLeft(p *know.Pass, discard bool) (model.Verdict, bool) {
 		if w.Kind <= witness.ByNode || w.Kind == witness.ByJoining || w.Kind == witness.ByGroup {
 			continue
 		}
-		withoutData := w.Kind == witness.ByTerminated || w.Kind == witness.ByCA || w.Kind == witness.ByStore && !h.MayHaveBackups()
+		storeWithoutBackups := w.Kind == witness.ByStore && !h.MayHaveBackups()
+		withoutData := w.Kind == witness.ByTerminated || w.Kind == witness.ByCA || storeWithoutBackups
 		if !withoutData || !knows {
 			return refused("an old cluster may exist: %s%s", w.Text, remedy), true
 		}
 	}
 	return model.Verdict{}, false
+}
+
+// operatorKnowsCluster reports whether an operator who asks for an empty cluster knows that there was
+// one before. The group's tag names it, has a permit, or has just been deleted for this request.
+func operatorKnowsCluster(p *know.Pass, found []witness.Witness) bool {
+	tagNamesIt := len(found) > 0 && found[0].Kind == witness.ByTag
+	permitted, _ := witness.FreshStartAllowed(p)
+	justDeleted := p.Now.Before(p.View.Outcomes[model.DeleteTag{}.Key()].Ended.Add(waits.LateLimit))
+	return tagNamesIt || permitted || justDeleted
 }
 
 // detachedData refuses a new, empty cluster if an instance outside the group possibly has data of
@@ -154,7 +160,7 @@ func ClusterMayExist(p *know.Pass) (model.Verdict, bool) {
 		return refused("a member of cluster %s responds: no new cluster is needed", p.List.Cluster), true
 	}
 	for _, id := range g.Value.Fleet() {
-		if i, inGroup := g.Value.Find(id); id == p.View.Self.Instance || p.IsLost(id) || !inGroup && tagIsCopy(p) || p.IsSpare(i) && !slices.Contains(g.Value.Detached, id) {
+		if id == p.View.Self.Instance || p.IsLost(id) || neverHadMember(p, id) {
 			continue
 		}
 		if ver, blocked := mayHaveMember(p, id); blocked {
@@ -174,6 +180,17 @@ func ClusterMayExist(p *know.Pass) (model.Verdict, bool) {
 		return refused("this node and %s are already forming cluster %s: no new cluster is needed", name, p.Record().Proposal.ClusterID()), true
 	}
 	return model.Verdict{}, false
+}
+
+// neverHadMember reports whether an instance that the group or its tag lists has had no member of this
+// group's cluster. Either a copied tag lists it, or the group only retains it.
+func neverHadMember(p *know.Pass, id model.InstanceID) bool {
+	g := p.View.Group.Value
+	i, inGroup := g.Find(id)
+	if !inGroup {
+		return tagIsCopy(p)
+	}
+	return p.IsSpare(i) && !slices.Contains(g.Detached, id)
 }
 
 // GroupHasNoMember reports whether no instance of the group can have a member of the group's cluster.

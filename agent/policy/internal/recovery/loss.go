@@ -12,7 +12,8 @@ import (
 // TrackLoss records since when too few voters have been left for a quorum, and since when all
 // survivors have taken part in the recovery.
 func TrackLoss(p *know.Pass) {
-	lost := p.CanRecover() && p.KnowsNoLeader() && (QuorumLost(p) || newerRecovery(p))
+	mayNeedRecovery := p.CanRecover() && p.KnowsNoLeader()
+	lost := mayNeedRecovery && (QuorumLost(p) || newerRecovery(p))
 	p.Next.LostSince = know.TrackSince(p.Next.LostSince, p.Now, lost)
 	var others []know.Survivor
 	if lost && p.Record().Recovery.Open() {
@@ -76,8 +77,12 @@ func newerRecovery(p *know.Pass) bool {
 		if s.Recovery.UnderWay() {
 			return p.Record().Recovery.Open()
 		}
+		if s.Recovery == nil {
+			return false
+		}
 		applied, own := p.View.Peers[s.ID].Value.Etcd.Applied, p.View.LocalEtcd.Value.Applied
-		return s.Recovery != nil && (applied > own || applied+p.Config.PromoteGap >= own && tooFewOf(p, possible))
+		isNewer, isAlmostAsNew := applied > own, applied+p.Config.PromoteGap >= own
+		return isNewer || isAlmostAsNew && tooFewOf(p, possible)
 	})
 }
 
@@ -112,7 +117,7 @@ func Decide(p *know.Pass) (model.Verdict, bool) {
 		return followRecovery(p, rec, from), true
 	case !p.CanRecover():
 		return model.Verdict{}, false
-	case r.Open() && p.Listed && p.List.Cluster == r.Lost && mayReturn(p, r):
+	case r.Open() && p.Serves(r.Lost) && mayReturn(p, r):
 		rec.Recovery = nil
 		return model.Verdict{Reason: model.HasLeader, Detail: "the quorum has returned", Action: model.WriteRecord{Why: "quorum returned", Record: rec}}, true
 	case r.UnderWay():

@@ -57,7 +57,8 @@ func tagOwnCluster(p *know.Pass, own model.ClusterID) model.Verdict {
 func isOnlyCluster(p *know.Pass, own model.ClusterID) bool {
 	found, _, complete := witness.All(p)
 	return !p.Listed && complete && !slices.ContainsFunc(found, func(w witness.Witness) bool {
-		return w.Kind <= witness.ByInstance && w.Cluster != 0 && w.Cluster != own && !fence.DescendsFrom(p, w.Cluster)
+		mayStillExist, isOther := w.Kind <= witness.ByInstance, w.Cluster != 0 && w.Cluster != own
+		return mayStillExist && isOther && !fence.DescendsFrom(p, w.Cluster)
 	})
 }
 
@@ -69,7 +70,8 @@ func recordSuccessor(p *know.Pass, r *model.Recovery, id model.ClusterID) (model
 	write := model.RecordCluster{Lost: r.Lost, Successor: model.Successor{Cluster: id, Instance: p.View.Self.Instance, Group: p.View.Group.Value.OwnARN()}}
 	last := p.View.Outcomes[write.Key()]
 	failures := last.Failures + p.View.Outcomes[model.FindBackup{Cluster: r.Lost}.Key()].Failures
-	if !p.Config.Backups() || last.Done() || !r.WithoutSurvivor() && last.Failures > 0 && failures >= know.FailureLimit {
+	survivorGivesUp := !r.WithoutSurvivor() && last.Failures > 0 && failures >= know.FailureLimit
+	if !p.Config.Backups() || last.Done() || survivorGivesUp {
 		return model.Verdict{}, false
 	}
 	return p.Step(write, "recording cluster "+id.String()+" in the backup store"), true

@@ -15,11 +15,14 @@ import (
 // the report in etcd stays.
 func saveReport(p *know.Pass) (model.Verdict, bool) {
 	r := p.Record().Recovery
-	if r == nil || r.Open() || slices.Contains(p.List.Replaced, r.Lost) || !fence.HasReplaced(p, r.Lost) || p.NoSpace() {
+	lacksReport := isComplete(r) && !slices.Contains(p.List.Replaced, r.Lost)
+	if !lacksReport || !fence.HasReplaced(p, r.Lost) || p.NoSpace() {
 		return model.Verdict{}, false
 	}
 	return p.Step(model.SaveReport{Lost: r.Lost, Text: report(p, r)}, "writing the report about the recovery to etcd"), true
 }
+
+func isComplete(r *model.Recovery) bool { return r != nil && !r.Open() }
 
 // recoveredFor is how long a node warns after it has recovered the cluster. Some writes are
 // possibly missing, and operators then have to repeat them.
@@ -29,7 +32,7 @@ const recoveredFor = 7 * 24 * time.Hour
 // about it any more. A final backup contains all writes, so after its restore, nothing is missing.
 func Recovered(p *know.Pass) *model.Recovery {
 	r := p.Record().Recovery
-	if r == nil || r.Open() || r.Snapshot.Final || p.Now.Sub(r.Done) > recoveredFor {
+	if !isComplete(r) || r.Snapshot.Final || p.Now.Sub(r.Done) > recoveredFor {
 		return nil
 	}
 	return r

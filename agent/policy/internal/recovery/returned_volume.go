@@ -13,11 +13,10 @@ import (
 
 // HasReturnedData reports whether this node has data of the group's cluster, but no member.
 func HasReturnedData(p *know.Pass) bool {
-	d, u := p.View.Data, p.View.Unit
-	if p.Record().Member != 0 || !d.Known() || d.Value.Empty || !u.Known() || !u.Value.Stopped() {
+	if p.Record().Member != 0 || !p.DirHasData() || !p.EtcdStopped() {
 		return false
 	}
-	is, _ := witness.IsGroupCluster(p, d.Value.Cluster)
+	is, _ := witness.IsGroupCluster(p, p.View.Data.Value.Cluster)
 	return is
 }
 
@@ -46,15 +45,14 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	switch offers := rec.OffersData(); {
 	case rec.Recovery.UnderWay():
 		return model.Verdict{}, false
-	case offers && (!rec.Recovery.Open() || p.Listed || p.EtcdRuns() || p.View.Data.Known() && p.View.Data.Value.Cluster != rec.Cluster):
+	case offers && offerIsVoid(p, rec):
 		rec.Join(0, 0, model.Volume{})
 		rec.Recovery = nil
 		return p.Step(model.WriteRecord{Why: "offer withdrawn", Record: rec}, "no recovery needs the data on this node"), true
 	case offers:
 		ver := joinRecovery(p, rec)
 		ver.Tasks = append(watchSurvivors(p, 5*time.Second), model.PollFast{})
-		// In a group at zero, the launch hook expires, and no terminate hook gives time for an upload.
-		if _, read := p.Region(time.Time{}); read && p.View.Group.Value.Ends() && p.HasDataToSave() && !isCopiedCluster(p) {
+		if mustRescueOffer(p) {
 			ver.Tasks = append(ver.Tasks, model.Backup{Rescue: true, Stopped: true})
 		}
 		return ver, true
@@ -74,6 +72,22 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	rec.Cluster, rec.Proposal = p.View.Data.Value.Cluster, nil
 	rec.Recovery = &model.Recovery{Lost: rec.Cluster}
 	return p.Step(model.WriteRecord{Why: "data offered", Record: rec}, "this node has data of cluster "+rec.Cluster.String()), true
+}
+
+// offerIsVoid reports whether no recovery can use the offered data, because a cluster serves, or
+// because this node no longer has that data at rest.
+func offerIsVoid(p *know.Pass, rec model.Record) bool {
+	hasOtherData := p.View.Data.Known() && p.View.Data.Value.Cluster != rec.Cluster
+	dataMayChange := p.EtcdRuns() || hasOtherData
+	return !rec.Recovery.Open() || p.Listed || dataMayChange
+}
+
+// mustRescueOffer reports whether this node must upload the offered data now. In a group at zero, the
+// launch hook expires, and no terminate hook gives time for an upload.
+func mustRescueOffer(p *know.Pass) bool {
+	_, read := p.Region(time.Time{})
+	isOwnCluster := read && !isCopiedCluster(p)
+	return isOwnCluster && p.View.Group.Value.Ends() && p.HasDataToSave()
 }
 
 // joinRecovery returns the next step of a node that offers its data. If a member is left, the agent

@@ -233,7 +233,10 @@ func otherSuccessor(p *know.Pass, lost model.ClusterID) (ver model.Verdict, wait
 // tag by mistake. So the result is true only during a recovery, or after the volume was replaced.
 // In both cases, etcd must not start with this node's data.
 func ClusterReplaced(p *know.Pass) bool {
-	return (p.Record().Recovery.UnderWay() || p.VolumeReplaced()) && p.ListIsFresh() && p.GroupHasNewCluster() && know.IsFresh(p, model.SourceGroup, p.View.Group, know.GroupFresh)
+	if dataMustNotStart := p.Record().Recovery.UnderWay() || p.VolumeReplaced(); !dataMustNotStart {
+		return false
+	}
+	return p.ListIsFresh() && p.GroupHasNewCluster() && p.GroupIsFresh()
 }
 
 // dropOldData returns the next step to archive the data of the lost cluster. After that, this node
@@ -253,12 +256,16 @@ func dropOldData(p *know.Pass, rec model.Record) model.Verdict {
 func NewDataUnneeded(p *know.Pass) bool {
 	rec, d, g := p.Record(), p.View.Data.Value, p.View.Group
 	r := rec.Recovery
-	if !r.UnderWay() || rec.Cluster != r.Lost || r.WithoutSurvivor() || !p.Listed || p.List.Cluster != r.Lost {
+	isSurvivorOfOld := r.UnderWay() && rec.Cluster == r.Lost && !r.WithoutSurvivor()
+	if !isSurvivorOfOld || !p.Serves(r.Lost) {
 		return false
 	}
 	id := fence.Successor(p, r).ClusterID()
 	tried := p.View.Outcomes[model.ReplaceTag{Old: r.Lost, New: id}.Key()] != model.Outcome{}
-	return (d.Empty || d.Cluster == id) && !tried && know.IsFresh(p, model.SourceGroup, g, know.GroupFresh) && g.Value.ClusterTag == r.Lost.String()
+	if oldDataIsGone := d.Empty || d.Cluster == id; !oldDataIsGone || tried {
+		return false
+	}
+	return p.GroupIsFresh() && g.Value.ClusterTag == r.Lost.String()
 }
 
 // dropNewData returns the next step to archive the unused data of the new cluster. After that, this

@@ -59,8 +59,8 @@ func mayReturn(p *know.Pass, r *model.Recovery) bool {
 			chosen = ""
 		}
 	}
-	if f := p.View.Peers[chosen]; chosen != "" && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) && !f.Value.HasData && f.Value.Recovery == nil {
-		return true // the chosen node has archived its new data, see NewDataUnneeded
+	if chosen != "" && hasDroppedNewData(p, chosen) {
+		return true
 	}
 	if chosen != "" && p.IsLost(chosen) {
 		_, replaced := otherSuccessor(p, r.Lost)
@@ -69,10 +69,17 @@ func mayReturn(p *know.Pass, r *model.Recovery) bool {
 	return chosen == ""
 }
 
+// hasDroppedNewData reports whether another node has archived its new data, see NewDataUnneeded.
+func hasDroppedNewData(p *know.Pass, id model.InstanceID) bool {
+	o := p.View.Peers[id].Value
+	return p.AgentResponds(id) && !o.HasData && o.Recovery == nil
+}
+
 // awaitsOperator reports whether an operator must allow the recovery, and has not done so yet. An
 // operator allows it on one node. The other survivors follow that node.
 func awaitsOperator(p *know.Pass) bool {
-	return (p.Config.RecoverAsk || p.VolumesRemain() || len(emptyVoters(p)) > 0) && !p.Record().Recovery.Open() && !recoveryAllowed(p)
+	needsPermission := p.Config.RecoverAsk || p.VolumesRemain() || len(emptyVoters(p)) > 0
+	return needsPermission && !p.Record().Recovery.Open() && !recoveryAllowed(p)
 }
 
 // onlyLearner reports whether this node is the only survivor, and its member is a learner. A
@@ -126,7 +133,8 @@ func UseTagsByID(p *know.Pass) {
 	if t.Err == "" && !partial {
 		return
 	}
-	if p.Listed || !ec2.Known() || !p.View.Group.Known() || len(lostByOperator(p)) == 0 {
+	canReadByID := ec2.Known() && p.View.Group.Known()
+	if p.Listed || !canReadByID || len(lostByOperator(p)) == 0 {
 		if partial {
 			r.Err = r.Value.MembersErr
 		}

@@ -32,7 +32,8 @@ func IsOwn(p *know.Pass, c model.StoredCluster) bool {
 	if c.Group == "" || AccountOf(c.Group) != AccountOf(g.OwnARN()) {
 		return false
 	}
-	return !g.IsOther(GroupNameOf(c.Group)) || g.ClusterName != "" && c.Name == g.KeyName() && c.Name == p.View.Self.ClusterName
+	tagHasItsName := g.ClusterName != "" && c.Name == g.KeyName() && c.Name == p.View.Self.ClusterName
+	return !g.IsOther(GroupNameOf(c.Group)) || tagHasItsName
 }
 
 // OtherGroupOf returns the group of another cluster that an instance is in, or "" if there is none.
@@ -97,7 +98,8 @@ func Rival(p *know.Pass, last model.ClusterID) (found model.ClusterID) {
 	for _, id := range h.IDs() {
 		c := h[id]
 		mayBeOwn := IsOwn(p, c) || c.Group == ""
-		if id != last && c.LastSeen().After(seen) && mayBeOwn && !h.Follows(id, last) && OwnerOf(p, id).Elsewhere == "" {
+		ranLaterOutsideChain := id != last && c.LastSeen().After(seen) && !h.Follows(id, last)
+		if ranLaterOutsideChain && mayBeOwn && OwnerOf(p, id).Elsewhere == "" {
 			found, seen = id, c.LastSeen()
 		}
 	}

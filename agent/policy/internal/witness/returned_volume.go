@@ -48,7 +48,8 @@ func mayBeReturned(p *know.Pass) bool {
 	if !p.Config.Platform.ProvesDeath {
 		return true // nothing shows whether that machine still exists
 	}
-	if ended, known := OwnerEnded(p); !p.Config.Recover || p.View.Group.Ever() && known && !ended {
+	ended, known := OwnerEnded(p)
+	if ownerExists := p.View.Group.Ever() && known && !ended; ownerExists || !p.Config.Recover {
 		return false
 	}
 	is, known := IsGroupCluster(p, p.View.Data.Value.Cluster)
@@ -65,8 +66,10 @@ func AttachedHere(p *know.Pass) string {
 	}
 	r, d := p.View.Record, p.View.Data.Value
 	moved := r.Volume.ID != "" && r.Volume.SharesDisk(d.Volume)
+	hasOthersData := p.IsCopy() && !d.Empty
+	mayBeNewest := hasOthersData && (moved || mayBeReturned(p))
 	switch {
-	case !p.IsCopy() || d.Empty || !moved && !mayBeReturned(p) || p.ListIsFresh():
+	case !mayBeNewest || p.ListIsFresh():
 		return ""
 	case !moved:
 		return fmt.Sprintf("%s has the data of %s, which was member %s of cluster %s, and no member responds, so the cluster may need this data", d.Dir, r.Instance, r.Member, r.Cluster)
@@ -81,7 +84,7 @@ func AttachedHere(p *know.Pass) string {
 func silentVoterHere(p *know.Pass) string {
 	d := p.View.Data.Value
 	m, listed := p.List.Find(d.Member)
-	if p.Config.Platform.ProvesDeath || !listed || m.Learner || d.Cluster != p.List.Cluster {
+	if isVotersData := listed && !m.Learner && d.Cluster == p.List.Cluster; !isVotersData || p.Config.Platform.ProvesDeath {
 		return ""
 	}
 	if foreign := p.IsCopy() || p.BelongsElsewhere(m); !foreign || p.IsHealthy(m, p.Config.FreshWithin) {

@@ -175,8 +175,10 @@ func groupWitnesses(p *know.Pass, r model.Region) (found []Witness) {
 		}
 	}
 	for _, o := range groups {
-		same := o.LaunchTemplate != "" && o.LaunchTemplate == g.LaunchTemplate || o.KeyName() == name || sameName[o.Name]
-		if !same || !g.IsOther(o.Name) || o.ClusterName != "" && g.ClusterName != "" {
+		sameTemplate := o.LaunchTemplate != "" && o.LaunchTemplate == g.LaunchTemplate
+		looksAlike := sameTemplate || o.KeyName() == name || sameName[o.Name]
+		keptApart := o.ClusterName != "" && g.ClusterName != ""
+		if !looksAlike || !g.IsOther(o.Name) || keptApart {
 			continue
 		}
 		common := cmp.Or(o.ClusterName, o.Name)
