@@ -26,9 +26,9 @@ func ResumePaused(v model.View) (model.StartEtcd, bool) {
 // ReplacedByRestore returns the cluster that the command quorumd restore replaces on a node of the
 // group g. This is the end of the group's own chain, or 0 if the group has none.
 func ReplacedByRestore(self model.Self, g model.Group, r model.Region, h model.History) model.ClusterID {
-	p := &know.Pass{Config: model.Config{Platform: model.AWS()}, View: &model.View{Self: self, Group: model.Fact[model.Group]{Value: g}, Region: model.Fact[model.Region]{Value: r}, Store: model.Fact[model.History]{Value: h}}}
-	if tagged := g.TagID(); tagged != 0 && witness.OwnerOf(p, tagged).Elsewhere == "" {
+	v := &model.View{Self: self, Group: model.Fact[model.Group]{Value: g}, Region: model.Fact[model.Region]{Value: r}, Store: model.Fact[model.History]{Value: h}}
+	if tagged := g.TagID(); tagged != 0 && witness.OwnerOf(v, tagged).Elsewhere == "" {
 		return h.Newest(tagged)
 	}
-	return witness.OwnChainEnd(p)
+	return witness.OwnChainEnd(v)
 }

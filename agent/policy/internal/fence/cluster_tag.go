@@ -175,7 +175,7 @@ func IsWrongTag(p *know.Pass, tagged model.ClusterID) bool {
 	if !storeRead || !regionRead {
 		return false
 	}
-	return witness.OwnerOf(p, tagged).InUse && !h.Follows(tagged, own)
+	return witness.OwnerOf(p.View, tagged).InUse && !h.Follows(tagged, own)
 }
 
 // DescendsFrom reports whether this node's cluster has replaced the cluster lost, directly or

@@ -34,7 +34,7 @@ func forbidsEmptyCluster(p *know.Pass) (model.Verdict, bool) {
 	case !complete:
 		return unread, true
 	}
-	if id := witness.KnownCluster(p, found); id != 0 {
+	if id := witness.KnownCluster(p.View, found); id != 0 {
 		return fence.WriteTagAgain(p, id, found), true
 	}
 	return explainWitnesses(p, found), true

@@ -76,7 +76,7 @@ func joinsOtherCluster(p *know.Pass) (why string, wait bool) {
 	}
 	for _, id := range ids {
 		f := p.View.Peers[id]
-		switch group := witness.OtherGroupOf(p, id); {
+		switch group := witness.OtherGroupOf(p.View, id); {
 		case group != "":
 			return fmt.Sprintf("the members that respond are of cluster %s, which runs in group %s", p.List.Cluster, group), false
 		case p.UsesOtherName(id):

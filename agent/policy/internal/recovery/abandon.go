@@ -25,8 +25,8 @@ func cannotAbandon(p *know.Pass, r model.Request) string {
 		switch {
 		case id == p.View.Self.Instance:
 			return "the command runs on " + string(id) + ", so this instance is not lost"
-		case witness.OtherGroupOf(p, id) != "":
-			return fmt.Sprintf("%s is in group %s of another cluster, so leave it as it is; to continue with a copy of that cluster, run without --abandon: %s", id, witness.OtherGroupOf(p, id), model.CopyCommand)
+		case witness.OtherGroupOf(p.View, id) != "":
+			return fmt.Sprintf("%s is in group %s of another cluster, so leave it as it is; to continue with a copy of that cluster, run without --abandon: %s", id, witness.OtherGroupOf(p.View, id), model.CopyCommand)
 		case p.Responds(id) != "":
 			return fmt.Sprintf("%s, so the instance is not lost; to continue without it, terminate it: %s", p.Responds(id), model.TerminateCommand(id))
 		case !known:
@@ -69,7 +69,7 @@ func StillAbandoned(p *know.Pass) []model.InstanceID {
 	for _, id := range r.Abandoned {
 		f := p.View.Peers[id]
 		hasReturned := f.Ever() && (f.Value.Cluster == 0 || f.Value.Cluster == p.Record().Cluster)
-		if !p.IsTerminated(id) && witness.OtherGroupOf(p, id) == "" && !hasReturned {
+		if !p.IsTerminated(id) && witness.OtherGroupOf(p.View, id) == "" && !hasReturned {
 			ids = append(ids, id)
 		}
 	}

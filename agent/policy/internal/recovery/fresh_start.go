@@ -207,7 +207,7 @@ func mayHaveMember(p *know.Pass, id model.InstanceID) (model.Verdict, bool) {
 		name += know.NotInEC2 // possibly the instance runs in another region
 	}
 	switch {
-	case witness.OtherGroupOf(p, id) != "":
+	case witness.OtherGroupOf(p.View, id) != "":
 		return refused("%s", outsideText(p, id, "may have a member of the cluster")), true
 	case !know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter):
 		return refused("the agent of %s does not respond, so that instance may have a member of the cluster", name), true

@@ -82,7 +82,7 @@ func recordSuccessor(p *know.Pass, r *model.Recovery, id model.ClusterID) (model
 // region and the backup store.
 func laterMember(p *know.Pass, lost model.ClusterID) model.InstanceID {
 	r, h := p.View.Region.Value, p.View.Store.Value
-	rival := witness.Rival(p, lost)
+	rival := witness.Rival(p.View, lost)
 	for _, id := range r.IDs() {
 		m := r.Members[id]
 		later := h.Follows(m.Cluster, lost) || rival != 0 && m.Cluster == rival

@@ -51,7 +51,7 @@ func oldMachine(p *know.Pass, id model.InstanceID) oldcluster.Machine {
 // the instance is in another group, the result says so.
 func outsideText(p *know.Pass, id model.InstanceID, what string) string {
 	text := fmt.Sprintf("%s (%s) %s", id, cmp.Or(p.View.Tagged.Value[id].State, p.View.Instances.Value[id].State, p.View.Region.Value.Members[id].State), what)
-	if group := witness.OtherGroupOf(p, id); group != "" {
+	if group := witness.OtherGroupOf(p.View, id); group != "" {
 		text += "; it is in group " + group + ", so leave it as it is; if this group is a copy, run: " + model.CopyCommand
 	}
 	return text
@@ -59,7 +59,7 @@ func outsideText(p *know.Pass, id model.InstanceID, what string) string {
 
 // ifOwn returns advice about an instance, or "" if the instance is in the group of another cluster.
 func ifOwn(p *know.Pass, id model.InstanceID, advice string) string {
-	if witness.OtherGroupOf(p, id) != "" {
+	if witness.OtherGroupOf(p.View, id) != "" {
 		return ""
 	}
 	return advice
@@ -172,7 +172,7 @@ func answerRestore(p *know.Pass, r model.Request, old *model.Recovery) model.Ver
 		return know.Accept(r, "this node restores "+r.Snapshot.String()+"; to watch the progress, run: quorumd status --watch")
 	case !stateKnown(p, have.Instance):
 		return awaitState(have.Instance)
-	case !witness.IsOwn(p, model.StoredCluster{Name: p.View.Self.ClusterName, Group: have.Group}):
+	case !witness.IsOwn(p.View, model.StoredCluster{Name: p.View.Self.ClusterName, Group: have.Group}):
 		return know.Refuse(r, model.RequestRefused, fmt.Sprintf("%s of another group (%s) has reserved the data of cluster %s; to continue with a copy, add --other-cluster", have.Instance, have.Group, old.Lost))
 	}
 	return know.Refuse(r, model.RequestRefused, fmt.Sprintf("%s (%s) has reserved the data of cluster %s: continue there, or if that instance cannot return, terminate it; if EC2 does not know it, add %s", have.Instance, have.Group, old.Lost, model.AbandonFlag(have.Instance)))

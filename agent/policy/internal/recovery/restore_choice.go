@@ -24,7 +24,7 @@ type BackupChoice struct {
 // group's tag is missing, tagged is 0. The caller must have read the region and the backup store.
 func ChooseBackup(p *know.Pass, tagged model.ClusterID) BackupChoice {
 	c := p.View.Store.Value.ChooseBackup(tagged)
-	return BackupChoice{BackupChoice: c, Ownership: witness.OwnerOf(p, c.First), rival: witness.Rival(p, c.Last)}
+	return BackupChoice{BackupChoice: c, Ownership: witness.OwnerOf(p.View, c.First), rival: witness.Rival(p.View, c.Last)}
 }
 
 // ofOtherGroup reports whether the chain belongs to another group, which possibly no longer exists.
@@ -183,7 +183,7 @@ func builderOf(p *know.Pass, id model.ClusterID) model.InstanceID {
 // group's cluster in its tag. A later cluster of a deleted group is possibly this stack's under
 // another name, so only an operator can decide about it.
 func prefersOwnChain(p *know.Pass, c BackupChoice) bool {
-	h, own := p.View.Store.Value, witness.OwnChainEnd(p)
+	h, own := p.View.Store.Value, witness.OwnChainEnd(p.View)
 	ownRanLater := h[own].LastSeen().After(h[c.Last].LastSeen())
 	return own != 0 && (c.mayRunElsewhere() || ownRanLater)
 }
@@ -206,7 +206,7 @@ func restoreAlone(p *know.Pass, c BackupChoice) (ver model.Verdict) {
 	if claim == nil && have.Instance != p.View.Self.Instance {
 		ver = awaitState(have.Instance) // if EC2 has terminated it, another node must continue
 		ver.Reason, ver.Detail = model.ClusterMissing, string(have.Instance)+" continues with a backup, and this node then joins; to see its progress, run quorumd status there"
-		if p.View.Instances.Value[have.Instance].State == model.InstanceNotFound && witness.IsOwn(p, model.StoredCluster{Name: p.View.Self.ClusterName, Group: have.Group}) {
+		if p.View.Instances.Value[have.Instance].State == model.InstanceNotFound && witness.IsOwn(p.View, model.StoredCluster{Name: p.View.Self.ClusterName, Group: have.Group}) {
 			ver.Detail = string(have.Instance) + " has begun to restore a backup, but EC2 does not know this instance; if it no longer exists, run: quorumd recover --yes " + model.AbandonFlag(have.Instance)
 		}
 		return ver
@@ -308,7 +308,7 @@ func tagForRestore(p *know.Pass, r model.Request, c BackupChoice) model.Verdict 
 	if ver, blocked := ClusterMayExist(p); blocked {
 		return ver
 	}
-	id := witness.KnownCluster(p, found)
+	id := witness.KnownCluster(p.View, found)
 	switch {
 	case id != 0:
 	case r.OtherCluster:
@@ -353,7 +353,7 @@ func askToRepeatCopy(p *know.Pass) model.Verdict {
 // needs it.
 func tagIsCopy(p *know.Pass) bool {
 	tagged := p.View.Group.Value.TagID()
-	return tagged != 0 && witness.OwnerOf(p, tagged).InUse
+	return tagged != 0 && witness.OwnerOf(p.View, tagged).InUse
 }
 
 // ofThisChain reports whether a snapshot is from the cluster lost, or from a cluster that it has

@@ -140,7 +140,7 @@ func awaitsMembers(p *know.Pass, others []know.Survivor) string {
 	case !read:
 		return "reading the tags of other groups and instances: " + p.View.Region.Err
 	case isCopiedCluster(p):
-		return witness.OwnerOf(p, p.View.Record.Cluster).Elsewhere + ", so this data is probably a copy: move " + p.View.Data.Value.Dir + " away"
+		return witness.OwnerOf(p.View, p.View.Record.Cluster).Elsewhere + ", so this data is probably a copy: move " + p.View.Data.Value.Dir + " away"
 	case g.ClusterTag != p.View.Record.Cluster.String():
 		return fence.OtherTagText(p, p.View.Record.Cluster)
 	case g.Ends():
@@ -155,5 +155,5 @@ func awaitsMembers(p *know.Pass, others []know.Survivor) string {
 
 // isCopiedCluster reports whether the cluster of the offered data probably belongs to another group.
 func isCopiedCluster(p *know.Pass) bool {
-	return tagIsCopy(p) || witness.OwnerOf(p, p.View.Record.Cluster).Hidden
+	return tagIsCopy(p) || witness.OwnerOf(p.View, p.View.Record.Cluster).Hidden
 }

@@ -218,7 +218,7 @@ func detachedWarnings(p *know.Pass, warn func(name, format string, args ...any))
 	if !p.Listed || len(detached) == 0 {
 		return
 	}
-	if _, read := p.Region(time.Time{}); !read || slices.ContainsFunc(detached, func(id string) bool { return witness.OtherGroupOf(p, model.InstanceID(id)) != "" }) {
+	if _, read := p.Region(time.Time{}); !read || slices.ContainsFunc(detached, func(id string) bool { return witness.OtherGroupOf(p.View, model.InstanceID(id)) != "" }) {
 		return
 	}
 	warn(model.WarnDetached, "group %s does not list the instances with voters (%s), so new nodes cannot find the cluster; attach one of them: %s",

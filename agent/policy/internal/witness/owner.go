@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // AccountOf returns the region and the account in the ARN of a group.
@@ -27,23 +26,23 @@ func GroupNameOf(arn string) string {
 // IsOwn reports whether the backup store records a cluster as the cluster of this node's group. A
 // group that was deleted and created again has a new ARN, so only its name counts. The cluster's
 // name counts only if the tag quorumd:cluster has it, because a copy of quorumd.yaml has it, too.
-func IsOwn(p *know.Pass, c model.StoredCluster) bool {
-	g := p.View.Group.Value
+func IsOwn(v *model.View, c model.StoredCluster) bool {
+	g := v.Group.Value
 	if c.Group == "" || AccountOf(c.Group) != AccountOf(g.OwnARN()) {
 		return false
 	}
-	tagHasItsName := g.ClusterName != "" && c.Name == g.KeyName() && c.Name == p.View.Self.ClusterName
+	tagHasItsName := g.ClusterName != "" && c.Name == g.KeyName() && c.Name == v.Self.ClusterName
 	return !g.IsOther(GroupNameOf(c.Group)) || tagHasItsName
 }
 
 // OtherGroupOf returns the group of another cluster that an instance is in, or "" if there is none.
 // No message must suggest that an operator terminates, abandons or attaches such an instance.
-func OtherGroupOf(p *know.Pass, id model.InstanceID) string {
-	g := p.View.Group.Value
+func OtherGroupOf(v *model.View, id model.InstanceID) string {
+	g := v.Group.Value
 	if _, listed := g.Find(id); listed {
 		return ""
 	}
-	for _, name := range [...]string{p.View.Instances.Value[id].Group, p.View.Tagged.Value[id].Group, p.View.Region.Value.Members[id].Group} {
+	for _, name := range [...]string{v.Instances.Value[id].Group, v.Tagged.Value[id].Group, v.Region.Value.Members[id].Group} {
 		if g.IsOther(name) {
 			return name
 		}
@@ -65,16 +64,16 @@ type Ownership struct {
 // OwnerOf finds out whether a cluster and its successors belong to another group. That happens if a
 // group was copied with its tags, or with its configuration. The caller must have read the region
 // and the backup store.
-func OwnerOf(p *know.Pass, id model.ClusterID) Ownership {
-	r, h, g := p.View.Region.Value, p.View.Store.Value, p.View.Group.Value
+func OwnerOf(v *model.View, id model.ClusterID) Ownership {
+	r, h, g := v.Region.Value, v.Store.Value, v.Group.Value
 	last := h.Newest(id)
 	same := func(c model.ClusterID) bool { return c != 0 && h.Newest(c) == last }
 	for _, i := range r.IDs() {
-		if m := r.Members[i]; m.State != model.InstanceTerminated && same(m.Cluster) && OtherGroupOf(p, i) != "" {
-			return Ownership{Elsewhere: fmt.Sprintf("cluster %s runs in group %s", m.Cluster, OtherGroupOf(p, i)), InUse: true}
+		if m := r.Members[i]; m.State != model.InstanceTerminated && same(m.Cluster) && OtherGroupOf(v, i) != "" {
+			return Ownership{Elsewhere: fmt.Sprintf("cluster %s runs in group %s", m.Cluster, OtherGroupOf(v, i)), InUse: true}
 		}
 	}
-	if IsOwn(p, h[last]) {
+	if IsOwn(v, h[last]) {
 		return Ownership{}
 	}
 	for _, o := range r.Groups {
@@ -92,14 +91,14 @@ func OwnerOf(p *know.Pass, id model.ClusterID) Ownership {
 // Rival returns a cluster that ran after the cluster last, and is possibly of this group, although
 // the backup store does not record it as a successor. It returns 0 if there is none. Earlier
 // releases recorded no successor after a recovery, and a new, empty cluster is no successor either.
-func Rival(p *know.Pass, last model.ClusterID) (found model.ClusterID) {
-	h := p.View.Store.Value
+func Rival(v *model.View, last model.ClusterID) (found model.ClusterID) {
+	h := v.Store.Value
 	seen := model.LastOf(h[last].LastSeen(), h[h.BackupFor(last).Cluster()].LastSeen())
 	for _, id := range h.IDs() {
 		c := h[id]
-		mayBeOwn := IsOwn(p, c) || c.Group == ""
+		mayBeOwn := IsOwn(v, c) || c.Group == ""
 		ranLaterOutsideChain := id != last && c.LastSeen().After(seen) && !h.Follows(id, last)
-		if ranLaterOutsideChain && mayBeOwn && OwnerOf(p, id).Elsewhere == "" {
+		if ranLaterOutsideChain && mayBeOwn && OwnerOf(v, id).Elsewhere == "" {
 			found, seen = id, c.LastSeen()
 		}
 	}

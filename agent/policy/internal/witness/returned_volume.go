@@ -20,7 +20,7 @@ func IsGroupCluster(p *know.Pass, id model.ClusterID) (is, known bool) {
 			return false, known
 		}
 		found, _, complete := All(p)
-		return id != 0 && complete && KnownCluster(p, found) == id, complete
+		return id != 0 && complete && KnownCluster(p.View, found) == id, complete
 	}
 	tagged := g.Value.TagID()
 	h, storeRead := p.History(time.Time{})
@@ -28,7 +28,7 @@ func IsGroupCluster(p *know.Pass, id model.ClusterID) (is, known bool) {
 		return false, storeRead
 	}
 	_, regionRead := p.Region(time.Time{})
-	return regionRead && OwnerOf(p, id).Elsewhere == "", regionRead
+	return regionRead && OwnerOf(p.View, id).Elsewhere == "", regionRead
 }
 
 // OwnerEnded reports whether the instance that saved the record on this disk probably no longer

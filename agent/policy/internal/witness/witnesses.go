@@ -49,7 +49,7 @@ func All(p *know.Pass) (found []Witness, wait model.Verdict, complete bool) {
 	case !storeRead:
 		return found, Await("the backup store", p.View.Store.Err), false
 	}
-	found = slices.Concat(found, instanceWitnesses(p, r), storeWitnesses(p, h), groupWitnesses(p, r))
+	found = slices.Concat(found, instanceWitnesses(p, r), storeWitnesses(p.View, h), groupWitnesses(p, r))
 	complete = true
 	if created := p.View.Self.CACreated; !created.IsZero() {
 		launched, known := firstLaunch(p)
@@ -127,7 +127,7 @@ func instanceWitnesses(p *know.Pass, r model.Region) (found []Witness) {
 			if wasHere {
 				found = append(found, Witness{ByTerminated, text, m.Cluster})
 			}
-		case g.IsOther(m.Group) || OwnerOf(p, m.Cluster).Elsewhere != "":
+		case g.IsOther(m.Group) || OwnerOf(p.View, m.Cluster).Elsewhere != "":
 		case wasHere || m.ClusterName == p.View.Self.ClusterName && m.ClusterName != "":
 			found = append(found, Witness{ByInstance, text, m.Cluster})
 		case m.ClusterName == "":
@@ -139,11 +139,11 @@ func instanceWitnesses(p *know.Pass, r model.Region) (found []Witness) {
 
 // storeWitnesses returns the clusters in the backup store, the newest first. All of them count,
 // because a stack that is created again can have another name.
-func storeWitnesses(p *know.Pass, h model.History) (found []Witness) {
+func storeWitnesses(v *model.View, h model.History) (found []Witness) {
 	named := false
 	for _, id := range h.Ends() {
 		w := Witness{Kind: ByStore, Text: "the backup store knows cluster " + id.String()}
-		if IsOwn(p, h[id]) && !named {
+		if IsOwn(v, h[id]) && !named {
 			w.Cluster, named = id, true
 		}
 		found = append(found, w)
@@ -209,12 +209,12 @@ func firstLaunch(p *know.Pass) (first time.Time, known bool) {
 
 // KnownCluster returns the cluster that the group's tag named before it was deleted. It returns
 // 0 if no witness knows that for certain, or if the witnesses of the same kind disagree.
-func KnownCluster(p *know.Pass, found []Witness) model.ClusterID {
+func KnownCluster(v *model.View, found []Witness) model.ClusterID {
 	var first Witness
-	h := p.View.Store.Value
+	h := v.Store.Value
 	for _, w := range found {
 		switch {
-		case w.Cluster == 0 || OwnerOf(p, w.Cluster).Elsewhere != "":
+		case w.Cluster == 0 || OwnerOf(v, w.Cluster).Elsewhere != "":
 		case first.Cluster == 0:
 			first = w
 		case w.Kind != first.Kind || w.Cluster == first.Cluster || h.Follows(first.Cluster, w.Cluster):
@@ -244,7 +244,7 @@ func FreshStartAllowed(p *know.Pass) (allowed, known bool) {
 	}
 	h, read := p.History(p.Next.NoTagSince)
 	for _, c := range h {
-		if IsOwn(p, c) && c.LastSeen().Unix() > permit.Unix {
+		if IsOwn(p.View, c) && c.LastSeen().Unix() > permit.Unix {
 			return false, true
 		}
 	}
@@ -252,6 +252,6 @@ func FreshStartAllowed(p *know.Pass) (allowed, known bool) {
 }
 
 // OwnChainEnd returns the cluster of this group that ran last, according to the backup store, or 0.
-func OwnChainEnd(p *know.Pass) model.ClusterID {
-	return KnownCluster(p, storeWitnesses(p, p.View.Store.Value))
+func OwnChainEnd(v *model.View) model.ClusterID {
+	return KnownCluster(v, storeWitnesses(v, v.Store.Value))
 }
