@@ -225,7 +225,7 @@ func noOtherVoterNeedsIt(p *know.Pass) bool {
 // instance that returns to a warm pool then waits for another hook, even if the group has grown again.
 func hasLeftStopped(p *know.Pass) bool {
 	hook, _ := p.Hook(model.TransitionTerminating)
-	notice := cmp.Or(p.Record().Terminating, p.Next.UnsavedNotice)
+	notice := cmp.Or(p.Record().Terminating, p.State.UnsavedNotice)
 	return notice != nil && p.HookCompleted(hook, notice.Since) && p.EtcdStopped()
 }
 

@@ -677,7 +677,7 @@ func TestHookOpenedBeforeNotice(t *testing.T) {
 			v.Group.Value.Hooks[i].Timeout, v.Group.Value.Hooks[i].Global = 5*time.Minute, time.Hour
 		}
 		v.Group.Err = c.aws
-		p := &know.Pass{Config: withoutComparisons(), View: &v, Now: t0, List: v.Members.Value, Next: model.State{StayedAt: v.Record.Terminating.Since.Add(-c.stayed)}}
+		p := &know.Pass{Config: withoutComparisons(), View: &v, Now: t0, List: v.Members.Value, State: model.State{StayedAt: v.Record.Terminating.Since.Add(-c.stayed)}}
 		if got := leave.DeadlinePassed(p, v.Record.Terminating); got != c.tooLate {
 			t.Errorf("if the metadata showed InService until %s before the notice, and AWS returns the error %q: got deadlinePassed %t, want %t", c.stayed, c.aws, got, c.tooLate)
 		}

@@ -64,7 +64,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		ver.Detail = strings.TrimSuffix(ver.Detail, ": ") // some details end with an error, which can be empty
 		d.Verdicts[c.name] = ver
 	}
-	d.BackupRole, d.NewestBackup = maintain.BackupRole(p), p.Next.Backups.Newest
+	d.BackupRole, d.NewestBackup = maintain.BackupRole(p), p.State.Backups.Newest
 	d.Evidence = maintain.Evidence(p, d.BackupRole)
 	if d.BackupRole.Makes() && !slices.Contains(d.Tasks, model.Task(model.Backup{Final: true})) {
 		d.Tasks = append(d.Tasks, model.Backup{})
@@ -72,8 +72,8 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.Interrupt = defrag.Interrupt(p)
 	d.Writes = report.TrackWrites(p, d.Tasks)
 	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)
-	d.Space, d.Spaces = p.Next.Space.Report, p.Spaces
-	d.Verify, d.Compared = verify.Report(p), p.Next.Verify.Newest
+	d.Space, d.Spaces = p.State.Space.Report, p.Spaces
+	d.Verify, d.Compared = verify.Report(p), p.State.Verify.Newest
 	d.Summary = report.Summarize(p, d.Verdicts)
 	d.Tasks = append(d.Tasks, p.WatchTasks()...)
 	d.Expires, d.TooOld = p.Expires, p.TooOld
@@ -81,7 +81,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		d.Stale = model.FirstOf(d.Stale, t)
 	}
 	d.Recheck = model.FirstOf(d.Recheck, p.Recheck)
-	return p.Next, d
+	return p.State, d
 }
 
 // newPass finds out what follows from the facts, before any concern decides. Each step can use the
@@ -91,12 +91,12 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	if !cfg.Platform.SharedFence { // nothing could choose between two new clusters
 		cfg.Recover, cfg.Restore = false, model.RestoreOff
 	}
-	p := &know.Pass{Config: cfg, View: v, Next: st, Now: v.Now}
+	p := &know.Pass{Config: cfg, View: v, State: st, Now: v.Now}
 	p.EndWaits()
 	p.List = v.Members.Value
 	join.ClaimLearner(p)
 	join.ClaimNamedMembers(p)
-	p.Listed = know.IsFresh(p, model.SourceMembers, v.Members, cfg.StaleAfter)
+	p.HasList = know.IsFresh(p, model.SourceMembers, v.Members, cfg.StaleAfter)
 	p.ID, p.MemberUnclear = p.Identify()
 	p.Own = p.ID.Member
 	p.Coordinator = p.IsCoordinator()
@@ -120,7 +120,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	maintain.TrackNotServing(p)
 	p.Spaces = defrag.TrackFull(p)
 	maintain.TrackRelease(p)
-	p.Next.CoordinatorSince = know.TrackSince(p.Next.CoordinatorSince, p.Now, p.Coordinator)
+	p.State.CoordinatorSince = know.TrackSince(p.State.CoordinatorSince, p.Now, p.Coordinator)
 	election.TrackLeader(p)
 	recovery.TrackLoss(p)
 	recovery.TrackNoVoters(p)

@@ -51,10 +51,10 @@ func (c *writers) wait(d time.Duration) {
 		c.now = c.now.Add(time.Second)
 		for _, id := range slices.Sorted(maps.Keys(c.all)) {
 			w := c.all[id]
-			p := &know.Pass{View: &w.view, Next: w.state, Now: c.now.Add(w.clock)}
-			p.Next.UntaggedSince = know.TrackSince(time.Time{}, p.Now, w.untagged)
+			p := &know.Pass{View: &w.view, State: w.state, Now: c.now.Add(w.clock)}
+			p.State.UntaggedSince = know.TrackSince(time.Time{}, p.Now, w.untagged)
 			published := model.Peer{Instance: id, ClusterName: w.view.Self.ClusterName, Writes: report.TrackWrites(p, w.tasks)}
-			w.state, w.warnings = p.Next, nil
+			w.state, w.warnings = p.State, nil
 			report.WriteWarnings(p, func(name, _ string, _ ...any) { w.warnings = append(w.warnings, model.Warning{Name: name}) })
 			for _, other := range c.all {
 				if other != w {

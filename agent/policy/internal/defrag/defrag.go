@@ -32,7 +32,7 @@ func Request(p *know.Pass, r model.Request) model.Verdict {
 	if why := NoRoom(p); why != "" {
 		return know.Refuse(r, model.NoRoomToDefragment, why)
 	}
-	p.Next.DefragRequestedAt = p.Now
+	p.State.DefragRequestedAt = p.Now
 	how := ""
 	if why := whyOnline(p); why != "" {
 		how = "; the defragmentation is " + model.DefragOnline(why)
@@ -71,7 +71,7 @@ func hasOwnData(p *know.Pass) bool {
 func defragNotNeeded(p *know.Pass) (model.Verdict, bool) {
 	own, last := p.View.Health[p.Own], p.View.Outcomes[model.Defragment{}.Key()]
 	size, free := own.Value.DBSize, own.Value.DBSize-own.Value.DBInUse
-	requested := p.Next.DefragRequestedAt.After(last.Ended) || requestIsOpen(p)
+	requested := p.State.DefragRequestedAt.After(last.Ended) || requestIsOpen(p)
 	again := last.Ended.Add(waits.DefragAgain)
 	switch limit := int64(p.Config.Defrag.FreePercent); {
 	case p.Config.Role == model.RoleWorker || !own.Known() || !requested && (limit == 0 || free < p.Config.Defrag.MinFree || free*100 < size*limit):

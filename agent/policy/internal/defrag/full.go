@@ -20,7 +20,7 @@ func TrackFull(p *know.Pass) []model.MemberSpace {
 		// can still be active.
 		for _, h := range p.View.Health {
 			if h.Known() {
-				p.Next.FullSize, p.Next.Space = 0, model.SpaceTracking{}
+				p.State.FullSize, p.State.Space = 0, model.SpaceTracking{}
 			}
 		}
 		return nil
@@ -28,14 +28,14 @@ func TrackFull(p *know.Pass) []model.MemberSpace {
 	var revision int64
 	for _, h := range p.View.Health {
 		if h.Known() {
-			p.Next.FullSize, revision = max(p.Next.FullSize, h.Value.DBSize), max(revision, h.Value.Revision)
+			p.State.FullSize, revision = max(p.State.FullSize, h.Value.DBSize), max(revision, h.Value.Revision)
 		}
 	}
-	p.Next.Space.Revision = cmp.Or(p.Next.Space.Revision, revision)
+	p.State.Space.Revision = cmp.Or(p.State.Space.Revision, revision)
 	trackRequest(p)
 	trackResult(p)
 	trackTurn(p)
-	if !p.Listed {
+	if !p.HasList {
 		return nil
 	}
 	return memberSpaces(p)
@@ -47,14 +47,14 @@ func RequestAll(p *know.Pass, r model.Request) model.Verdict {
 	if p.Spaces == nil {
 		return know.Refuse(r, model.HealthUnknown, "this node sees no NOSPACE alarm; run the command again, on a node with a member")
 	}
-	p.Next.Space.Report.Requested, p.Next.Space.Report.NeedsRequest = true, false
+	p.State.Space.Report.Requested, p.State.Space.Report.NeedsRequest = true, false
 	return know.Accept(r, "the agents defragment the full members, one after the other")
 }
 
 // trackRequest copies an operator's request from the other agents, so that it survives the restart
 // of an agent. A request in etcd, from before the alarm, also counts.
 func trackRequest(p *know.Pass) {
-	r := &p.Next.Space.Report
+	r := &p.State.Space.Report
 	for _, m := range p.List.Members {
 		if f := p.View.Peers[p.List.Instance(m)]; f.Known() && f.Value.Space.Requested {
 			r.Requested = true
@@ -66,13 +66,13 @@ func trackRequest(p *know.Pass) {
 
 // requestedHere reports whether an operator has run quorumd defrag on this node, and still waits.
 func requestedHere(p *know.Pass) bool {
-	return p.Next.DefragRequestedAt.After(p.View.Outcomes[model.Defragment{}.Key()].Ended)
+	return p.State.DefragRequestedAt.After(p.View.Outcomes[model.Defragment{}.Key()].Ended)
 }
 
 // trackResult records the result of this agent's last attempt to defragment its member. A success
 // counts only after the next probe, which shows the new size.
 func trackResult(p *know.Pass) {
-	s, own, last := &p.Next.Space, p.View.Health[p.Own], p.View.Outcomes[model.Defragment{}.Key()]
+	s, own, last := &p.State.Space, p.View.Health[p.Own], p.View.Outcomes[model.Defragment{}.Key()]
 	s.Report.Err = ""
 	switch {
 	case s.Attempted.IsZero() || last.Started.Before(s.Attempted):
@@ -95,7 +95,7 @@ func trackResult(p *know.Pass) {
 // hasRoom reports whether a member's database is safely below its quota. If the quota cannot be read,
 // the largest size during the alarm is the best estimate.
 func hasRoom(p *know.Pass, h model.Health) bool {
-	h.Quota = cmp.Or(h.Quota, p.Next.FullSize)
+	h.Quota = cmp.Or(h.Quota, p.State.FullSize)
 	return h.HasRoom()
 }
 
@@ -106,7 +106,7 @@ func compacted(h model.Health) int64 { return max(h.Compacted, 1) }
 // Only a compaction frees space, so one defragmentation after each compaction is enough.
 func needsDefrag(p *know.Pass) bool {
 	me, ok := p.List.Find(p.Own)
-	own, r := p.View.Health[p.Own].Value, p.Next.Space.Report
+	own, r := p.View.Health[p.Own].Value, p.State.Space.Report
 	return ok && !me.Learner && own.ReadOnly && !hasRoom(p, own) && !r.NeedsRequest && (r.Defragmented < compacted(own) || requestedHere(p))
 }
 
@@ -139,7 +139,7 @@ func memberSpace(p *know.Pass, m model.Member) model.MemberSpace {
 		s.State, s.Detail = model.SpaceUnknown, "the agent does not respond"
 	case p.IgnoresTurns(p.List.Instance(m)):
 		s.State, s.Detail = model.SpaceUnknown, "the agent is of an older release, and may never defragment its member"
-	case r.NeedsRequest && !p.Next.Space.Report.Requested:
+	case r.NeedsRequest && !p.State.Space.Report.Requested:
 		s.State = model.SpaceNeedsRequest
 	case r.StillFull && r.Defragmented >= compacted(h.Value):
 		s.State = model.SpaceStillFull
@@ -150,7 +150,7 @@ func memberSpace(p *know.Pass, m model.Member) model.MemberSpace {
 // reportOf returns the report of a member's agent, and whether there is a recent one.
 func reportOf(p *know.Pass, m model.Member) (model.SpaceReport, bool) {
 	if m.ID == p.Own {
-		return p.Next.Space.Report, true
+		return p.State.Space.Report, true
 	}
 	if f := p.View.Peers[p.List.Instance(m)]; know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
 		return f.Value.Space, true

@@ -53,7 +53,7 @@ func Interrupt(p *know.Pass) string {
 	}
 	// A single probe can fail by chance, so a read through any member must also have failed.
 	total, others := p.CountVoters(p.Config.StaleAfter, func(m model.Member) bool { return m.ID != p.Own })
-	if !p.Listed && others < model.Quorum(total) {
+	if !p.HasList && others < model.Quorum(total) {
 		return "the other voters have no quorum without this member"
 	}
 	return ""

@@ -33,7 +33,7 @@ func MakeRoom(p *know.Pass) model.Verdict {
 // trackTurn decides whether this agent publishes that it is its turn. Two agents can do that at the
 // same time. The one with the higher member id then withdraws, and both wait in TurnBlocker.
 func trackTurn(p *know.Pass) {
-	s := &p.Next.Space
+	s := &p.State.Space
 	was := s.Report.Turn
 	s.Report.Turn = was && mayStillDefragment(p) || needsDefrag(p) && cannotTakeTurn(p) == ""
 	switch {
@@ -49,7 +49,7 @@ func mayStillDefragment(p *know.Pass) bool {
 	if _, runs := running(p); runs {
 		return true
 	}
-	if until := p.Next.Space.LateUntil; p.Now.Before(until) {
+	if until := p.State.Space.LateUntil; p.Now.Before(until) {
 		p.Recheck = model.FirstOf(p.Recheck, until)
 		return true
 	}
@@ -91,7 +91,7 @@ func cannotTakeTurn(p *know.Pass) string {
 // with at least half of the largest size during the alarm, even if that member has room.
 func olderAgentsTurn(p *know.Pass) string {
 	for _, m := range p.List.Members {
-		if p.View.Health[m.ID].Value.DBSize*2 < p.Next.FullSize {
+		if p.View.Health[m.ID].Value.DBSize*2 < p.State.FullSize {
 			continue
 		}
 		if id := p.List.Instance(m); p.IgnoresTurns(id) {
@@ -106,7 +106,7 @@ func olderAgentsTurn(p *know.Pass) string {
 // can. It needs reports that it has requested after it published its own turn. So of two agents
 // that take the turn, at least one sees the other. The agent of a member with room never takes it.
 func TurnBlocker(p *know.Pass) string {
-	published := p.Next.Space.TurnPublished
+	published := p.State.Space.TurnPublished
 	if published.IsZero() {
 		p.TooOld[model.SourcePeers] = true
 		return "this node has not published its turn yet"
@@ -153,11 +153,11 @@ func defragmentInTurn(p *know.Pass) model.Verdict {
 	if !know.ReadSince(p, model.SourceHealth, own, p.View.Outcomes[model.Defragment{}.Key()].Ended) {
 		return defragments
 	}
-	if wait, blocked := awaitCompaction(p, p.Next.Space.TurnPublished); blocked {
+	if wait, blocked := awaitCompaction(p, p.State.Space.TurnPublished); blocked {
 		wait.Reason = model.NoSpaceAlarm // so that the summary has the detail
 		return wait
 	}
-	p.Next.Space.Attempted, p.Next.Space.Compacted = p.Now, compacted(own.Value)
+	p.State.Space.Attempted, p.State.Space.Compacted = p.Now, compacted(own.Value)
 	defragments.Action = model.Defragment{ClientURL: p.View.MemberURL()}
 	return defragments
 }

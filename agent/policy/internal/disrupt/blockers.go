@@ -38,7 +38,7 @@ func Blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 func membersUnsettled(p *know.Pass) (model.Verdict, bool) {
 	me, ok := p.List.Find(p.Own)
 	switch {
-	case !p.Listed:
+	case !p.HasList:
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "the member list cannot be read: " + p.View.Members.Err}, true
 	case !ok || me.Learner:
 		return model.Verdict{Reason: model.NotVoter}, true

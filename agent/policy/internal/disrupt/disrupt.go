@@ -162,8 +162,8 @@ func IsTransient(v model.Verdict) bool {
 // newer observation, for example because AWS did not respond once. If the node cannot continue for
 // longer than the time limit, it must let another node acquire the lock.
 func KeepDespite(p *know.Pass, ver model.Verdict, limit time.Duration) bool {
-	p.Next.BlockedSince = know.TrackSince(p.Waited.BlockedSince, p.Now, true)
-	until := p.Next.BlockedSince.Add(limit)
+	p.State.BlockedSince = know.TrackSince(p.Waited.BlockedSince, p.Now, true)
+	until := p.State.BlockedSince.Add(limit)
 	if !IsTransient(ver) || !p.Now.Before(until) {
 		return false
 	}
@@ -185,7 +185,7 @@ func PreRebootScriptsRan(p *know.Pass, h model.Holder) bool {
 // ScriptsBegun returns the task that continues the pre-reboot scripts. It returns nil if they have
 // not started for the slot h, or have succeeded.
 func ScriptsBegun(p *know.Pass, h model.Holder) []model.Task {
-	if p.Next.ScriptsFor != h.Revision || PreRebootScriptsRan(p, h) {
+	if p.State.ScriptsFor != h.Revision || PreRebootScriptsRan(p, h) {
 		return nil
 	}
 	return []model.Task{model.RunScripts{When: model.ScriptsBefore, Revision: h.Revision}}

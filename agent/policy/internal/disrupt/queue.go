@@ -34,7 +34,7 @@ func SlotAvailable(p *know.Pass, forLeave bool) (bool, string) {
 // keepQueued returns the task that keeps this node in the queue for the lock, for the given reason.
 func keepQueued(p *know.Pass, reason model.LockReason) model.KeepQueued {
 	k := model.KeepQueued{Reason: reason}
-	if a := p.Next.Pending; a != nil && a.Reason == model.LockForFleetLock && !k.Leaves() {
+	if a := p.State.Pending; a != nil && a.Reason == model.LockForFleetLock && !k.Leaves() {
 		k.Client = a.Client
 	}
 	return k
@@ -49,7 +49,7 @@ func lockHeldByOthers(p *know.Pass) bool {
 // for a slot, and then reserves it.
 func acquireLock(p *know.Pass, d Disruption) model.Verdict {
 	keep := keepQueued(p, d.LockReason)
-	p.Next.WaitingSince = know.TrackSince(p.Waited.WaitingSince, p.Now, true)
+	p.State.WaitingSince = know.TrackSince(p.Waited.WaitingSince, p.Now, true)
 	first, ahead := SlotAvailable(p, keep.Leaves())
 	why, blocked := d.OthersBlocker(p.Config.StaleAfter)
 	if first && !blocked {
@@ -89,7 +89,7 @@ func keepWaiting(p *know.Pass, ver model.Verdict, task model.KeepQueued) model.V
 	soon := KeepDespite(p, ver, p.Config.StaleAfter)
 	// If another node has just released the lock, its member possibly becomes healthy only after a
 	// moment. So stay in the queue.
-	if settled := p.Next.ClearSince.Add(p.Config.StaleAfter); p.Now.Before(settled) {
+	if settled := p.State.ClearSince.Add(p.Config.StaleAfter); p.Now.Before(settled) {
 		soon, ver.Recheck = true, model.FirstOf(ver.Recheck, settled)
 	}
 	switch {

@@ -156,7 +156,7 @@ func waitedEnough(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) 
 		return false
 	}
 	return (p.Config.Force.Enabled || pl.Forced) && e.AttemptCount() < maxAttempts(p, pl.Forced) &&
-		!p.Now.Before(p.Next.Leader.NoLeaderSince.Add(after))
+		!p.Now.Before(p.State.Leader.NoLeaderSince.Add(after))
 }
 
 // canReplace reports whether this node can leave its current plan e for the better plan pl. The
@@ -172,7 +172,7 @@ func canReplace(p *know.Pass, pl *model.RestartPlan, e *model.RestartAttempt) bo
 // first round, or if a majority publishes the plan for the second round. Otherwise one faulty agent
 // could stop all members.
 func canFollow(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) bool {
-	first := e.Open() && pl.Attempt == e.Plan.Attempt && (e.Step == model.StepDone || p.Next.Leader.Turn > e.Plan.Index(p.Own))
+	first := e.Open() && pl.Attempt == e.Plan.Attempt && (e.Step == model.StepDone || p.State.Leader.Turn > e.Plan.Index(p.Own))
 	return pl.Round == model.OneByOne || first || MajorityPublishes(p, pl)
 }
 

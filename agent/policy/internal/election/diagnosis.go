@@ -140,7 +140,7 @@ func membersIn(p *know.Pass, e know.MemberState) string {
 // TrackLeader diagnoses etcd, and records when it gained or lost its leader.
 func TrackLeader(p *know.Pass) {
 	p.Diagnosis = diagnose(p)
-	f, st := p.Diagnosis, &p.Next.Leader
+	f, st := p.Diagnosis, &p.State.Leader
 	st.NoLeaderSince = know.TrackSince(st.NoLeaderSince, p.Now, f.RestartHelps || !st.NoLeaderSince.IsZero() && restartUnderWay(p))
 	st.LedSince = know.TrackSince(st.LedSince, p.Now, f.HasLeader)
 	st.LeaderlessSince = know.TrackSince(st.LeaderlessSince, p.Now, !f.HasLeader && f.Reason != model.NotVoter)

@@ -85,7 +85,7 @@ func withLeader(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.V
 	if e == nil || ver.Action != nil {
 		return ver
 	}
-	again := model.LastOf(p.Next.Leader.LedSince, e.Ended).Add(p.Config.Force.Cooldown)
+	again := model.LastOf(p.State.Leader.LedSince, e.Ended).Add(p.Config.Force.Cooldown)
 	if p.Now.Before(again) {
 		ver.Recheck = model.FirstOf(ver.Recheck, again)
 		return ver
@@ -99,7 +99,7 @@ func withLeader(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.V
 // considerRestart returns the verdict while etcd has no leader and this node takes part in no open
 // plan. The node joins a plan, proposes one, or waits.
 func considerRestart(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.Verdict {
-	since, spent := p.Next.Leader.NoLeaderSince, e.AttemptCount()
+	since, spent := p.State.Leader.NoLeaderSince, e.AttemptCount()
 	if best := planToJoin(p, e); best != nil {
 		return joinPlan(p, *best)
 	}
@@ -144,7 +144,7 @@ func awayForReboot(p *know.Pass) (name string, until time.Time) {
 // forcedDue returns the time from which this node can join a plan that an operator requests on
 // another node. It returns the zero time if this node can join such a plan now.
 func forcedDue(p *know.Pass, e *model.RestartAttempt) time.Time {
-	at := p.Next.Leader.NoLeaderSince.Add(forcedAfter)
+	at := p.State.Leader.NoLeaderSince.Add(forcedAfter)
 	if e != nil {
 		at = model.LastOf(at, e.Ended.Add(waits.ForcedGap))
 	}
@@ -170,7 +170,7 @@ func Force(p *know.Pass, r model.Request) model.Verdict {
 	case !f.RestartHelps:
 		return refuse(f.Reason, f.Detail)
 	}
-	spent, due := e.AttemptCount(), p.Next.Leader.NoLeaderSince.Add(forcedAfter)
+	spent, due := e.AttemptCount(), p.State.Leader.NoLeaderSince.Add(forcedAfter)
 	if e != nil {
 		due = model.LastOf(due, e.Ended.Add(waits.ForcedGap))
 	}

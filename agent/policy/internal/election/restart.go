@@ -52,7 +52,7 @@ func saveStep(p *know.Pass, e *model.RestartAttempt, s model.Step, why model.Rea
 // followPlan returns the next step of this node in the open plan e. It closes the plan if the plan
 // has taken too long.
 func followPlan(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.Verdict {
-	st := &p.Next.Leader
+	st := &p.State.Leader
 	if best := planToJoin(p, e); best != nil {
 		return joinPlan(p, *best)
 	}
@@ -81,7 +81,7 @@ func followPlan(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.V
 // oneByOne returns this node's next step in the first round, in which the members restart one after
 // another.
 func oneByOne(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt, agreed, restartHelps bool) model.Verdict {
-	st, me := &p.Next.Leader, e.Plan.Index(p.Own)
+	st, me := &p.State.Leader, e.Plan.Index(p.Own)
 	wait := func(r model.Reason, detail string) model.Verdict {
 		return model.Verdict{Reason: r, Detail: detail, Recheck: st.TurnEnds(e)}
 	}
@@ -112,7 +112,7 @@ func restartInTurn(p *know.Pass, e *model.RestartAttempt, supported bool, wait f
 	switch {
 	case r.Done():
 		return saveStep(p, e, model.StepDone, model.RestartingEtcd, id)
-	case p.Next.Leader.Turn > e.Plan.Index(p.Own):
+	case p.State.Leader.Turn > e.Plan.Index(p.Own):
 		return saveStep(p, e, model.StepDone, model.RestartingEtcd, "this member's turn in the plan has timed out")
 	case !tried && !supported:
 		return wait(model.Electing, "a majority of the agents no longer supports the restart plan")
@@ -134,7 +134,7 @@ func snapshotTried(p *know.Pass, id string) bool {
 // trackPlan records the progress of the restart plan that this node takes part in. It records
 // nothing if the node is about to leave the plan, for example because there is a leader again.
 func trackPlan(p *know.Pass) {
-	e, st := OwnAttempt(p), &p.Next.Leader
+	e, st := OwnAttempt(p), &p.State.Leader
 	interrupted := e.Open() && !e.By.Equal(p.View.Started) && e.Step != model.StepDone
 	if !e.Open() || interrupted || p.Diagnosis.HasLeader || StoppedForPlan(p, e) && p.View.Record.Terminating != nil {
 		return
@@ -153,7 +153,7 @@ func trackPlan(p *know.Pass) {
 // trackTurn records which member's turn it is to restart. The first turn begins when a majority
 // publishes the plan.
 func trackTurn(p *know.Pass, e *model.RestartAttempt) {
-	st := &p.Next.Leader
+	st := &p.State.Leader
 	if st.TurnSince.IsZero() {
 		if !MajorityPublishes(p, &e.Plan) {
 			return
@@ -174,7 +174,7 @@ func trackTurn(p *know.Pass, e *model.RestartAttempt) {
 // the plan were stopped. After a minute (model.TurnTime), this node no longer waits for the other
 // members.
 func trackStopped(p *know.Pass, e *model.RestartAttempt) {
-	st, id := &p.Next.Leader, e.Plan.ID()
+	st, id := &p.State.Leader, e.Plan.ID()
 	st.StoppedSince = know.TrackSince(st.StoppedSince, p.Now, true)
 	all := true
 	for _, v := range p.AllReports() {
@@ -262,7 +262,7 @@ func skipStop(p *know.Pass, e *model.RestartAttempt) model.Verdict {
 // pauseThenStart starts etcd again. First it waits until all members have stopped, and then for the
 // configured pause.
 func pauseThenStart(p *know.Pass, e *model.RestartAttempt) model.Verdict {
-	st := &p.Next.Leader
+	st := &p.State.Leader
 	if st.AllStoppedSince.IsZero() {
 		return model.Verdict{Reason: model.RestartingEtcd, Detail: "etcd is stopped until the other members have stopped, too",
 			Recheck: st.StoppedSince.Add(model.TurnTime)}

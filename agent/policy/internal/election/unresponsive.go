@@ -22,7 +22,7 @@ func trackUnresponsive(p *know.Pass) {
 	for _, v := range p.AllReports() {
 		unresponsiveNow = unresponsiveNow || v.Member == p.Own && v.State == know.Unresponsive
 	}
-	p.Next.Leader.UnresponsiveSince = know.TrackSince(p.Next.Leader.UnresponsiveSince, p.Now, unresponsiveNow)
+	p.State.Leader.UnresponsiveSince = know.TrackSince(p.State.Leader.UnresponsiveSince, p.Now, unresponsiveNow)
 }
 
 // restartUnresponsive restarts this node's member, which does not respond while there is a leader.
@@ -107,7 +107,7 @@ func countAndRestart(p *know.Pass, counted bool) model.Verdict {
 // false if nothing on this node prevents the restart. The parameter lastRestart is the outcome of
 // the last restart, and counted reports whether the saved record already counts the next one.
 func restartBlocker(p *know.Pass, lastRestart model.Outcome, counted bool) (model.Verdict, bool) {
-	due, alone := p.Next.Leader.UnresponsiveSince.Add(p.Config.Force.After), p.Record().SoloRestarts
+	due, alone := p.State.Leader.UnresponsiveSince.Add(p.Config.Force.After), p.Record().SoloRestarts
 	if alone != nil && !counted {
 		due = model.LastOf(due, model.LastOf(lastRestart.Ended, alone.Last).Add(p.Config.Force.Cooldown))
 	}
@@ -142,7 +142,7 @@ func othersNeedMember(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) 
 	total, healthy := p.CountVoters(maxAge, others)
 	_, lately := p.CountVoters(p.Config.StaleAfter, others)
 	switch {
-	case !p.Listed || p.List.Via == p.Own || lately < model.Quorum(total):
+	case !p.HasList || p.List.Via == p.Own || lately < model.Quorum(total):
 		return model.Verdict{Reason: model.VotersUnhealthy, Detail: fmt.Sprintf("%d of the other %d voters are healthy", lately, total-1)}, true
 	case !know.IsFresh(p, model.SourceMembers, p.View.Members, maxAge) || healthy < model.Quorum(total):
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the members again"}, true
@@ -158,7 +158,7 @@ func releaseAfterRestart(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	me, ok := p.List.Find(p.Own)
-	if h.Phase == model.Reserved && p.Next.Leader.UnresponsiveSince.IsZero() || ok && p.IsHealthy(me, p.Config.FreshWithin) {
+	if h.Phase == model.Reserved && p.State.Leader.UnresponsiveSince.IsZero() || ok && p.IsHealthy(me, p.Config.FreshWithin) {
 		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}, true
 	}
 	ver := model.Verdict{Reason: model.EtcdUnresponsive, Detail: "this node releases the lock when its member serves", Tasks: []model.Task{model.PollFast{}}}

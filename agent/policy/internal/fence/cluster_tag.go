@@ -109,7 +109,7 @@ func notShownYet(p *know.Pass, why model.Reason, change model.Action) (model.Ver
 func WriteTagAgain(p *know.Pass, id model.ClusterID, found []witness.Witness) model.Verdict {
 	w := found[slices.IndexFunc(found, func(w witness.Witness) bool { return w.Cluster == id })]
 	ver := model.Verdict{Reason: model.ClusterMissing, Detail: "the group has no tag quorumd:cluster-id, but " + w.Text + ", so this node writes the tag again"}
-	if due := p.Next.NoTagSince.Add(know.GroupFresh); !know.ReadSince(p, model.SourceGroup, p.View.Group, due) {
+	if due := p.State.NoTagSince.Add(know.GroupFresh); !know.ReadSince(p, model.SourceGroup, p.View.Group, due) {
 		if p.Now.Before(due) {
 			ver.Recheck = due
 		}
@@ -157,7 +157,7 @@ func correctTag(p *know.Pass) (model.Verdict, bool) {
 
 // HasReplaced reports whether this node's cluster serves, and has replaced the lost one.
 func HasReplaced(p *know.Pass, lost model.ClusterID) bool {
-	return p.Listed && p.List.Cluster == p.Record().Cluster && DescendsFrom(p, lost)
+	return p.HasList && p.List.Cluster == p.Record().Cluster && DescendsFrom(p, lost)
 }
 
 // IsWrongTag reports whether a tag with this cluster's id is certainly wrong on this node's group.
@@ -216,7 +216,7 @@ func OtherTagText(p *know.Pass, c model.ClusterID) string {
 	switch {
 	case tag == "":
 		return fmt.Sprintf("the group has no tag quorumd:cluster-id; if no later cluster has replaced the cluster of this node, set the tag to %s", c)
-	case p.Listed && p.List.Cluster.String() == tag:
+	case p.HasList && p.List.Cluster.String() == tag:
 		return fmt.Sprintf("the group's tag names cluster %s, which has replaced the cluster of this node; to join it, run on this node: quorumd restore --join", tag)
 	}
 	return fmt.Sprintf("the group's tag names cluster %s, of which no member responds; if that cluster is lost, too, set quorumd:cluster-id to %s to continue with the data of this node", tag, c)

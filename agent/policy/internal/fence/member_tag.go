@@ -34,7 +34,7 @@ func RequireMemberTag(p *know.Pass, c model.ClusterID) (model.Verdict, bool) {
 	if !p.Config.Platform.SharedFence || hasTag(p, c) {
 		return model.Verdict{}, false
 	}
-	p.Next.UntaggedSince = know.TrackSince(p.Waited.UntaggedSince, p.Now, true)
+	p.State.UntaggedSince = know.TrackSince(p.Waited.UntaggedSince, p.Now, true)
 	ver := model.Verdict{Reason: model.TaggingInstance, Detail: p.View.Tagged.Err, Tasks: []model.Task{model.WatchTagged{Every: 2 * time.Second}}}
 	if !p.View.Tagged.Known() {
 		return ver, true

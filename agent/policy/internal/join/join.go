@@ -69,7 +69,7 @@ func joinTasks(p *know.Pass, ver model.Verdict) []model.Task {
 	if why == model.NotInService {
 		return tasks
 	}
-	if !p.Listed {
+	if !p.HasList {
 		// No known member responds. The group might have new nodes, so read their addresses from EC2.
 		every := 5 * time.Second
 		if settled {
@@ -92,7 +92,7 @@ func joinTasks(p *know.Pass, ver model.Verdict) []model.Task {
 func groupInterval(p *know.Pass, why model.Reason, launched bool) time.Duration {
 	_, listed := p.LifecycleState()
 	switch {
-	case launched && why == model.StartingEtcd && !p.Listed:
+	case launched && why == model.StartingEtcd && !p.HasList:
 		return 30 * time.Second
 	case launched:
 		return 0

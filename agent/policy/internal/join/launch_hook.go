@@ -26,7 +26,7 @@ func launchHeartbeat(p *know.Pass, why model.Reason) []model.Task {
 	}
 	// Without a quorum, this node can never complete its launch. If the group was scaled to zero, the
 	// heartbeats would only keep the instance for days.
-	if since := p.Next.ZeroSince; !since.IsZero() && !p.Listed {
+	if since := p.State.ZeroSince; !since.IsZero() && !p.HasList {
 		end := since.Add(p.Config.ZeroWait)
 		if !p.Now.Before(end) {
 			return nil
@@ -73,12 +73,12 @@ func isSurplus(p *know.Pass) bool {
 // etcd version fits the cluster. TrackJoining also records since when etcd has failed to run as a
 // learner.
 func TrackJoining(p *know.Pass) {
-	n := &p.Next
+	n := &p.State
 	if cannotJoin(p) {
 		return
 	}
 	me, listed := p.OwnMember()
-	listed = listed && p.Listed
+	listed = listed && p.HasList
 	if listed && me.Learner {
 		trackFailing(p, me)
 	}
@@ -90,7 +90,7 @@ func TrackJoining(p *know.Pass) {
 		}
 	case shouldBeInService(p):
 		waits := false
-		if p.Listed && !listed {
+		if p.HasList && !listed {
 			_, waits = awaitVersion(p)
 		}
 		n.LaunchingSince, n.LaunchAbandoned = know.TrackSince(n.LaunchingSince, p.Now, !waits), n.LaunchAbandoned && !waits
@@ -100,7 +100,7 @@ func TrackJoining(p *know.Pass) {
 // trackFailing records since when etcd has failed to run as this node's learner. If the learner
 // makes progress, the time starts again.
 func trackFailing(p *know.Pass, me model.Member) {
-	n := &p.Next
+	n := &p.State
 	if n.Learners[me.ID].Since.After(n.FailingSince) {
 		n.FailingSince = time.Time{}
 	}
@@ -152,7 +152,7 @@ func awaitedLaunchHook(p *know.Pass) (model.Hook, bool) {
 // instance that leaves a warm pool waits for the hook a second time, so the agent must complete the
 // hook again.
 func launchHookCompleted(p *know.Pass, h model.Hook) bool {
-	return p.HookCompleted(h, p.Next.ReturnedSince)
+	return p.HookCompleted(h, p.State.ReturnedSince)
 }
 
 // waitOrAbandon abandons the launch if this node has failed to join for Config.LaunchTimeout, so
@@ -162,11 +162,11 @@ func launchHookCompleted(p *know.Pass, h model.Hook) bool {
 // before it abandons the launch.
 func waitOrAbandon(p *know.Pass, ver model.Verdict, learner model.Member) model.Verdict {
 	hook, waits := awaitedLaunchHook(p)
-	blamesItself := p.Next.LaunchAbandoned || atFault(p, learner)
-	if !waits || p.Next.LaunchingSince.IsZero() || !blamesItself {
+	blamesItself := p.State.LaunchAbandoned || atFault(p, learner)
+	if !waits || p.State.LaunchingSince.IsZero() || !blamesItself {
 		return ver
 	}
-	if at := p.Next.LaunchingSince.Add(p.Config.LaunchTimeout); p.Now.Before(at) {
+	if at := p.State.LaunchingSince.Add(p.Config.LaunchTimeout); p.Now.Before(at) {
 		ver.Recheck = model.FirstOf(ver.Recheck, at)
 		return ver
 	}
@@ -174,7 +174,7 @@ func waitOrAbandon(p *know.Pass, ver model.Verdict, learner model.Member) model.
 	if !p.ListIsFresh() || healthy < total {
 		return ver
 	}
-	p.Next.LaunchAbandoned = true
+	p.State.LaunchAbandoned = true
 	if learner.ID != 0 {
 		return model.Verdict{Reason: model.AbandoningLaunch, Detail: learner.ID.String(),
 			Action: p.Remove(learner, p.View.Self.Instance, "launch abandoned")}

@@ -51,7 +51,7 @@ func Conflict(p *know.Pass) string {
 	if why, conflict := nameConflict(p); conflict {
 		return why
 	}
-	if g.ClusterTag != "" && p.Listed && g.ClusterTag != p.List.Cluster.String() {
+	if g.ClusterTag != "" && p.HasList && g.ClusterTag != p.List.Cluster.String() {
 		return fmt.Sprintf("the tag quorumd:cluster-id names cluster %s, but the members that respond are of cluster %s", g.ClusterTag, p.List.Cluster)
 	}
 	return ""

@@ -7,7 +7,7 @@ import (
 
 // TrackStart checks the etcd that the agent has started last, until that etcd shows its ids.
 func TrackStart(p *know.Pass) {
-	c, rec := &p.Next.Start, p.Record()
+	c, rec := &p.State.Start, p.Record()
 	if p.Config.Role == model.RoleWorker {
 		return
 	}
@@ -34,7 +34,7 @@ func TrackStart(p *know.Pass) {
 // etcd that runs when the agent itself starts, but only if the saved member has never written data.
 // Then an earlier agent process has ended between the first start and the check.
 func openStartCheck(p *know.Pass) {
-	c, last := &p.Next.Start, p.View.Last
+	c, last := &p.State.Start, p.View.Last
 	if u, rec := p.View.Unit, p.Record(); c.At.IsZero() && u.Known() {
 		c.At, c.Open, c.OwnPort = u.At, rec.Member != 0 && !rec.EtcdStarted && !u.Value.Stopped(), true
 	}
@@ -63,14 +63,14 @@ func restartedEtcd(p *know.Pass, a model.Action) bool {
 // MembersChanged reports whether the start of a new learner has other members than its last start. With
 // the old members, etcd exits each time, because its first start needs exactly those in the list.
 func MembersChanged(p *know.Pass, a model.StartEtcd) bool {
-	last := p.Next.Start.Peers
+	last := p.State.Start.Peers
 	startsNewLearner := !a.New && !p.Record().EtcdStarted
 	return startsNewLearner && last != "" && last != a.Peers()
 }
 
 // sinceStart reports whether a fact is recent, and was observed after the last start of etcd.
 func sinceStart[T any](p *know.Pass, s model.Source, f model.Fact[T]) bool {
-	if f.Known() && f.At.Before(p.Next.Start.At) {
+	if f.Known() && f.At.Before(p.State.Start.At) {
 		p.TooOld[s] = true
 		return false
 	}
@@ -112,7 +112,7 @@ func startedAs(p *know.Pass) (got model.Identity, wrong bool) {
 	switch {
 	case diskDiffers && (wasEmpty || portAgrees):
 		return disk, !mayBeVoter(p, disk, true)
-	case responds && port != want && p.Next.Start.OwnPort:
+	case responds && port != want && p.State.Start.OwnPort:
 		return port, !mayBeVoter(p, port, false)
 	}
 	return model.Identity{}, false
@@ -143,10 +143,10 @@ func mayBeVoter(p *know.Pass, id model.Identity, onDisk bool) bool {
 // after that. An etcd that runs later is not from this start.
 func startEnded(p *know.Pass) bool {
 	u, d := p.View.Unit, p.View.Data
-	if !u.Known() || u.At.Before(p.Next.Start.At) || !u.Value.Stopped() {
+	if !u.Known() || u.At.Before(p.State.Start.At) || !u.Value.Stopped() {
 		return false
 	}
-	if d.Known() && d.At.Before(model.LastOf(p.Next.Start.At, p.Next.DownSince)) {
+	if d.Known() && d.At.Before(model.LastOf(p.State.Start.At, p.State.DownSince)) {
 		p.TooOld[model.SourceData] = true
 		return false
 	}
@@ -213,7 +213,7 @@ func MayStopWrongEtcd(p *know.Pass) bool {
 
 // wrongEtcdStopped reports whether the agent has stopped the wrong etcd.
 func wrongEtcdStopped(p *know.Pass) bool {
-	return p.WrongStart().Stopped || p.View.Outcomes[model.StopEtcd{}.Key()].Succeeded.After(p.Next.Start.At)
+	return p.WrongStart().Stopped || p.View.Outcomes[model.StopEtcd{}.Key()].Succeeded.After(p.State.Start.At)
 }
 
 // runsAsExpected reports whether etcd's unit runs with the data of the expected member, and this

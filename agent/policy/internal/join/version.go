@@ -16,7 +16,7 @@ import (
 // If the version of this node's etcd cannot be read, the node joins. An older etcd then refuses to
 // start, and a newer one reports its version once it runs. removeFailedLearner handles both cases.
 func awaitVersion(p *know.Pass) (model.Verdict, bool) {
-	here, failed := p.View.EtcdVersion, p.Next.FailedVersion
+	here, failed := p.View.EtcdVersion, p.State.FailedVersion
 	wait := func(r model.Reason, detail string, again time.Time) (model.Verdict, bool) {
 		return model.Verdict{Reason: r, Detail: detail, Recheck: again}, true
 	}
@@ -59,7 +59,7 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	out := func(r model.Reason, detail, seen string) (model.Verdict, bool) {
-		p.Next.FailedVersion = model.FailedVersion{Declared: p.View.EtcdVersion.Value, Cluster: p.View.ClusterVersion.Value, Seen: seen, Since: p.Now}
+		p.State.FailedVersion = model.FailedVersion{Declared: p.View.EtcdVersion.Value, Cluster: p.View.ClusterVersion.Value, Seen: seen, Since: p.Now}
 		return model.Verdict{Reason: r, Detail: detail,
 			Action: p.Remove(m, p.View.Self.Instance, string(r))}, true
 	}
@@ -72,10 +72,10 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 		why, _ := p.CheckOwnVersion(v)
 		return out(why.Reason, why.Detail, reported)
 	}
-	if p.Next.FailingSince.IsZero() || !versionMayFail(p, cluster) {
+	if p.State.FailingSince.IsZero() || !versionMayFail(p, cluster) {
 		return model.Verdict{}, false
 	}
-	if at := p.Next.FailingSince.Add(waits.FailsFor); p.Now.Before(at) {
+	if at := p.State.FailingSince.Add(waits.FailsFor); p.Now.Before(at) {
 		p.Recheck = model.FirstOf(p.Recheck, at)
 		return model.Verdict{}, false
 	}

@@ -64,7 +64,7 @@ func recordData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 func memberRuns(p *know.Pass, id model.MemberID) model.Verdict {
 	m, listed := p.List.Find(id)
 	switch {
-	case !p.Listed || !listed:
+	case !p.HasList || !listed:
 		return model.Verdict{Reason: model.StartingEtcd, Detail: p.View.Members.Err}
 	case m.Learner:
 		if ver, ok := removeFailedLearner(p, m); ok {
@@ -159,7 +159,7 @@ func removeReplaced(p *know.Pass) model.Verdict {
 // resetReplaced deletes the member from this node's saved record, because its volume was replaced.
 // resetReplaced waits until the member list can be read.
 func resetReplaced(p *know.Pass) model.Verdict {
-	if !p.Listed {
+	if !p.HasList {
 		return replacedVolume(p, p.Config.Platform.Advice.NewVolume.With())
 	}
 	rec := p.Record()

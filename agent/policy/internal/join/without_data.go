@@ -33,10 +33,10 @@ func withoutData(p *know.Pass) model.Verdict {
 	if p.VolumeReplaced() {
 		return resetReplaced(p)
 	}
-	if !p.Listed && p.HasOwnFence() {
+	if !p.HasList && p.HasOwnFence() {
 		return awaitCluster()
 	}
-	if !p.Listed {
+	if !p.HasList {
 		return firstCluster(p)
 	}
 	if ver, blocked := OtherCluster(p); blocked {
@@ -98,7 +98,7 @@ func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
 	}
 	// etcd might have written its first data after the agent last read the directory. So read the
 	// directory again before the data is considered lost.
-	if ended := model.LastOf(p.Next.DownSince, p.View.Outcomes[model.StartEtcd{}.Key()].Ended); known && !p.View.Record.EtcdStarted && p.View.Data.At.Before(ended) {
+	if ended := model.LastOf(p.State.DownSince, p.View.Outcomes[model.StartEtcd{}.Key()].Ended); known && !p.View.Record.EtcdStarted && p.View.Data.At.Before(ended) {
 		p.TooOld[model.SourceData] = true
 		return model.Verdict{Reason: model.Refreshing, Detail: "reading the data directory again after etcd has exited"}
 	}

@@ -10,7 +10,7 @@ import (
 // IsWrong reports whether a majority of all voters had other data than a member. Such a member must
 // not be the source of a new member, a backup or a recovery.
 func (p *Pass) IsWrong(id model.MemberID) bool {
-	return p.Next.Verify.Findings.Of(id).State == model.DataWrong
+	return p.State.Verify.Findings.Of(id).State == model.DataWrong
 }
 
 // WrongVoters returns the last known voters whose data is wrong, sorted by id.
@@ -21,7 +21,7 @@ func (p *Pass) WrongVoters() []model.Voter { return p.votersWith(model.DataWrong
 func (p *Pass) DisputedVoters() []model.Voter { return p.votersWith(model.DataDisputed) }
 
 func (p *Pass) votersWith(s model.DataState) (found []model.Voter) {
-	all := p.Next.Verify.Findings
+	all := p.State.Verify.Findings
 	if !all.AnyDiffers() {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (p *Pass) votersWith(s model.DataState) (found []model.Voter) {
 
 // VotersNow returns the voters of the cluster that responds, or the last known ones if none does.
 func (p *Pass) VotersNow() []model.Voter {
-	if p.Listed {
+	if p.HasList {
 		return model.VotersOf(p.List)
 	}
 	return p.LastVoters()

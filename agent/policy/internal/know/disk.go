@@ -52,5 +52,5 @@ func (p *Pass) VolumesRemain() bool {
 	if p.Config.RecoverAlways {
 		return false
 	}
-	return slices.ContainsFunc(append(p.TerminatedVoters(), p.View.Self.Instance), func(id model.InstanceID) bool { return p.Next.KeepsVolume[id] })
+	return slices.ContainsFunc(append(p.TerminatedVoters(), p.View.Self.Instance), func(id model.InstanceID) bool { return p.State.KeepsVolume[id] })
 }

@@ -54,7 +54,7 @@ func (p *Pass) IsTerminating() (string, bool) {
 // notice.
 func (p *Pass) InstanceTerminating() (model.Verdict, bool) {
 	target, terminating := p.IsTerminating()
-	if terminating || p.Record().Terminating != nil || p.Next.UnsavedNotice != nil {
+	if terminating || p.Record().Terminating != nil || p.State.UnsavedNotice != nil {
 		return model.Verdict{Reason: model.InstanceTerminating, Detail: target}, true
 	}
 	return model.Verdict{}, false
@@ -111,12 +111,12 @@ func (p *Pass) TerminateTimeout() time.Duration {
 func (p *Pass) TrackZero() {
 	switch g := p.View.Group; {
 	case !g.Known() && p.Now.Sub(g.At) > LifecycleStale:
-		p.Next.ZeroSince = time.Time{}
+		p.State.ZeroSince = time.Time{}
 	case !g.Known():
 	case !g.Value.Ends():
-		p.Next.ZeroSince = time.Time{}
-	case p.Next.ZeroSince.IsZero():
-		p.Next.ZeroSince = g.At
+		p.State.ZeroSince = time.Time{}
+	case p.State.ZeroSince.IsZero():
+		p.State.ZeroSince = g.At
 	}
 }
 
@@ -127,14 +127,14 @@ func (p *Pass) ZeroUntil() time.Time {
 	if !IsFresh(p, model.SourceGroup, p.View.Group, 5*time.Second) || !p.View.Group.Value.Ends() {
 		return time.Time{}
 	}
-	return p.Next.ZeroSince.Add(p.Config.ZeroWait)
+	return p.State.ZeroSince.Add(p.Config.ZeroWait)
 }
 
 // GroupHasNewCluster reports whether the group's tag names another cluster than the one of this
 // node's saved member, and a member of that other cluster responds.
 func (p *Pass) GroupHasNewCluster() bool {
 	saved := p.Record().Cluster
-	return saved != 0 && p.Listed && saved != p.List.Cluster && p.View.Group.Value.ClusterTag == p.List.Cluster.String()
+	return saved != 0 && p.HasList && saved != p.List.Cluster && p.View.Group.Value.ClusterTag == p.List.Cluster.String()
 }
 
 // TwoLocks describes a member whose agent uses another cluster name than this agent. It returns
@@ -177,7 +177,7 @@ func (p *Pass) IsSpare(i model.GroupInstance) bool {
 	if !i.State.Retained() || i.ID == p.View.Self.Instance {
 		return false
 	}
-	r, read := p.Region(p.Next.NoTagSince)
+	r, read := p.Region(p.State.NoTagSince)
 	_, tagged := r.Members[i.ID]
 	report := p.View.Peers[i.ID].Value
 	return read && !tagged && !report.HasData && report.Member == 0

@@ -13,7 +13,7 @@ import (
 // GroupHasEnded reports whether the group has needed no instance for Config.ZeroWait, according to the
 // last observation. The caller must check that this observation is recent.
 func (p *Pass) GroupHasEnded() bool {
-	return p.View.Group.Value.Ends() && !p.Now.Before(p.Next.ZeroSince.Add(p.Config.ZeroWait))
+	return p.View.Group.Value.Ends() && !p.Now.Before(p.State.ZeroSince.Add(p.Config.ZeroWait))
 }
 
 // QuorumGoneAt returns the time from which a node of such a group no longer expects a quorum, unless it

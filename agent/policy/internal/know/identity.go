@@ -162,7 +162,7 @@ func (p *Pass) NeverFounded() bool {
 	r := p.View.Record
 	foundsAlone := r.Proposal != nil && r.Proposal.Committed && len(r.Proposal.Members) == 1
 	neverStarted := !r.EtcdStarted && p.View.Outcomes[model.StartEtcd{}.Key()] == model.Outcome{}
-	nothingShowsEtcd := !p.Listed && p.EtcdDown() && p.DirIsEmpty()
+	nothingShowsEtcd := !p.HasList && p.EtcdDown() && p.DirIsEmpty()
 	return foundsAlone && neverStarted && nothingShowsEtcd
 }
 
@@ -176,7 +176,7 @@ func (p *Pass) UnclaimedVoter() string {
 			continue
 		}
 		if p.IsHealthy(m, p.Config.StaleAfter) {
-			if !p.View.Health[m.ID].At.Before(p.Next.DownSince) {
+			if !p.View.Health[m.ID].At.Before(p.State.DownSince) {
 				continue
 			}
 			p.TooOld[model.SourceHealth] = true
@@ -190,7 +190,7 @@ func (p *Pass) UnclaimedVoter() string {
 // TrackDown records when the last process of etcd's unit ended.
 func (p *Pass) TrackDown() {
 	if u := p.View.Unit; u.Known() {
-		p.Next.DownSince = TrackSince(p.Next.DownSince, u.At, u.Value.Down())
+		p.State.DownSince = TrackSince(p.State.DownSince, u.At, u.Value.Down())
 	}
 }
 
@@ -201,7 +201,7 @@ func (p *Pass) Expected() model.Identity {
 
 // WrongStart returns the wrong start of this node's etcd, saved or not, or nil if there is none.
 func (p *Pass) WrongStart() *model.WrongStart {
-	return cmp.Or(p.Record().WrongStart, p.Next.Start.Unsaved)
+	return cmp.Or(p.Record().WrongStart, p.State.Start.Unsaved)
 }
 
 // WrongStartText describes the wrong start for operators.

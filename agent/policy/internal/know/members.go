@@ -101,7 +101,7 @@ func (p *Pass) OwnMember() (model.Member, bool) {
 }
 
 // Serves reports whether a cluster has recently returned its member list, for which it needs a quorum.
-func (p *Pass) Serves(c model.ClusterID) bool { return p.Listed && p.List.Cluster == c }
+func (p *Pass) Serves(c model.ClusterID) bool { return p.HasList && p.List.Cluster == c }
 
 // IsOnlyVoter reports whether this node's member is the only one of the last known voters.
 func (p *Pass) IsOnlyVoter() bool {
@@ -207,7 +207,7 @@ func (p *Pass) InitialMembers() []model.InitialMember {
 
 // TrackLearners records when each learner last made progress.
 func (p *Pass) TrackLearners() {
-	if !p.Listed {
+	if !p.HasList {
 		return
 	}
 	var next map[model.MemberID]model.Progress
@@ -219,7 +219,7 @@ func (p *Pass) TrackLearners() {
 		if h := p.View.Health[m.ID]; h.Ever() {
 			at.Index = h.Value.Applied
 		}
-		if was, ok := p.Next.Learners[m.ID]; ok && was.Index == at.Index {
+		if was, ok := p.State.Learners[m.ID]; ok && was.Index == at.Index {
 			at = was
 		}
 		if next == nil {
@@ -227,8 +227,8 @@ func (p *Pass) TrackLearners() {
 		}
 		next[m.ID] = at
 	}
-	if !maps.Equal(next, p.Next.Learners) {
-		p.Next.Learners = next
+	if !maps.Equal(next, p.State.Learners) {
+		p.State.Learners = next
 	}
 }
 
@@ -238,7 +238,7 @@ func (p *Pass) TrackLearners() {
 // (Config.CoordinatorTimeout), the agent of the healthy voter with the lowest id takes over.
 func (p *Pass) IsCoordinator() bool {
 	me, ok := p.List.Find(p.Own)
-	if !p.Listed || !ok || me.Learner || !p.IsHealthy(me, p.Config.StaleAfter) {
+	if !p.HasList || !ok || me.Learner || !p.IsHealthy(me, p.Config.StaleAfter) {
 		return false
 	}
 	leader := p.View.Health[me.ID].Value.Leader

@@ -120,7 +120,7 @@ func (p *Pass) fenceProblem() (model.Verdict, bool) {
 			return conflict(fmt.Sprintf("%s belongs to cluster %s", o.Instance, c)), true
 		}
 	}
-	if p.Listed && p.List.Cluster != own.Cluster {
+	if p.HasList && p.List.Cluster != own.Cluster {
 		return conflict("the members that respond are of cluster " + p.List.Cluster.String()), true
 	}
 	return model.Verdict{}, false

@@ -7,16 +7,16 @@ import (
 )
 
 // Pass has the data of one call of policy.Next, and what follows from it for several concerns. The
-// concerns change only Next, and the times at which the agent must decide or observe again. They
+// concerns change only State, and the times at which the agent must decide or observe again. They
 // return all other results in their verdicts.
 type Pass struct {
 	Config model.Config
 	View   *model.View
-	Next   model.State
+	State  model.State // becomes the state for the next decision
 	Now    time.Time
 
-	List   model.MemberList
-	Listed bool // the member list is known and at most StaleAfter old
+	List    model.MemberList
+	HasList bool // the member list is known and at most StaleAfter old
 	// ID has the ids of this node's member and its cluster, and Own is only the member's id. If the
 	// agent cannot find out which member belongs to this node, MemberUnclear has the reason.
 	ID            model.Identity
@@ -44,9 +44,9 @@ type Pass struct {
 // Waits are the fields of [model.State] that stay set only while each decision sets them again.
 type Waits struct{ BlockedSince, WaitingSince, UntaggedSince time.Time }
 
-// EndWaits moves the waits from Next to Waited. A rule that still waits continues its wait in Next.
+// EndWaits moves the waits from State to Waited. A rule that still waits continues its wait in State.
 func (p *Pass) EndWaits() {
-	n := &p.Next
+	n := &p.State
 	p.Waited = Waits{n.BlockedSince, n.WaitingSince, n.UntaggedSince}
 	n.BlockedSince, n.WaitingSince, n.UntaggedSince = time.Time{}, time.Time{}, time.Time{}
 }

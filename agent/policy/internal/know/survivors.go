@@ -75,7 +75,7 @@ func (p *Pass) IsLost(id model.InstanceID) bool {
 // runs in another region or account. The agents list it in the group's tag, because they cannot
 // read its own tag quorumd:member there.
 func (p *Pass) IsCertainlyTerminated(id model.InstanceID) bool {
-	return p.IsTerminated(id) && (p.Next.Terminated[id] || !slices.Contains(p.View.Group.Value.Detached, id))
+	return p.IsTerminated(id) && (p.State.Terminated[id] || !slices.Contains(p.View.Group.Value.Detached, id))
 }
 
 // mayVote reports whether the member of another survivor possibly votes. If the member is missing

@@ -15,7 +15,7 @@ func (p *Pass) IsTerminated(id model.InstanceID) bool {
 	if !p.Config.Platform.ProvesDeath || id == "" || id == p.View.Self.Instance {
 		return false
 	}
-	if p.Next.Terminated[id] {
+	if p.State.Terminated[id] {
 		return true
 	}
 	f := p.View.Instances
@@ -25,7 +25,7 @@ func (p *Pass) IsTerminated(id model.InstanceID) bool {
 	if _, listed := p.View.Group.Value.Find(id); listed || !p.otherFound(id) {
 		return false
 	}
-	since := p.Next.NotFoundSince[id]
+	since := p.State.NotFoundSince[id]
 	if since.IsZero() {
 		return false
 	}
@@ -45,15 +45,15 @@ func (p *Pass) TrackTerminated() {
 	}
 	for id, i := range p.View.Instances.Value {
 		if i.State == model.InstanceTerminated {
-			addInstance(&p.Next.Terminated, id)
+			addInstance(&p.State.Terminated, id)
 		}
 	}
 	for id, i := range p.View.Tagged.Value {
 		if i.State == model.InstanceTerminated {
-			addInstance(&p.Next.Terminated, id)
+			addInstance(&p.State.Terminated, id)
 		}
 		if i.KeepsVolume {
-			addInstance(&p.Next.KeepsVolume, id)
+			addInstance(&p.State.KeepsVolume, id)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func addInstance(set *map[model.InstanceID]bool, id model.InstanceID) {
 // for an instance that the group has listed, only responses after the first report count.
 func (p *Pass) TrackNotFound() {
 	for _, i := range p.View.Group.Value.Instances {
-		addInstance(&p.Next.InRegion, i.ID)
+		addInstance(&p.State.InRegion, i.ID)
 	}
 	f := p.View.Instances
 	if !f.Known() {
@@ -95,11 +95,11 @@ func (p *Pass) TrackNotFound() {
 			continue
 		}
 		next[id] = f.At
-		if since, ok := p.Next.NotFoundSince[id]; ok {
+		if since, ok := p.State.NotFoundSince[id]; ok {
 			next[id] = since
 		}
 		margin := p.Config.NotFoundAfter / 2
-		if p.Next.InRegion[id] {
+		if p.State.InRegion[id] {
 			margin = 0
 		}
 		if p.lastResponse(id).After(next[id].Add(-margin)) {
@@ -109,8 +109,8 @@ func (p *Pass) TrackNotFound() {
 	if len(next) == 0 {
 		next = nil
 	}
-	if !maps.Equal(next, p.Next.NotFoundSince) {
-		p.Next.NotFoundSince = next
+	if !maps.Equal(next, p.State.NotFoundSince) {
+		p.State.NotFoundSince = next
 	}
 }
 

@@ -65,16 +65,16 @@ func TrackSpot(p *know.Pass) {
 	s, saved := p.View.Spot, p.Record().Terminating
 	switch {
 	case !s.Ever() || s.Value.Time.IsZero():
-		p.Next.SpotSince = time.Time{}
-	case !p.Next.SpotSince.IsZero():
+		p.State.SpotSince = time.Time{}
+	case !p.State.SpotSince.IsZero():
 	case saved != nil && strings.HasPrefix(saved.Target, know.SpotTarget):
 		// An earlier process of the agent saw the notice and saved it. The saved time is wrong if the
 		// machine's clock was changed since then, so assume that the interruption is due now.
-		p.Next.SpotSince = p.Now.Add(-spotNotice)
+		p.State.SpotSince = p.Now.Add(-spotNotice)
 	case spotMayPredateAgent(p, saved):
-		p.Next.SpotSince = p.Now.Add(-spotNotice)
+		p.State.SpotSince = p.Now.Add(-spotNotice)
 	default:
-		p.Next.SpotSince = p.Now
+		p.State.SpotSince = p.Now
 	}
 }
 
@@ -90,7 +90,7 @@ func spotMayPredateAgent(p *know.Pass, saved *model.TerminationNotice) bool {
 // TrackTarget records when the metadata last showed that this instance is not terminating.
 func TrackTarget(p *know.Pass) {
 	if l := p.View.Lifecycle; l.Known() && !l.Value.Terminates() {
-		p.Next.StayedAt = l.At
+		p.State.StayedAt = l.At
 	}
 }
 
@@ -98,7 +98,7 @@ func TrackTarget(p *know.Pass) {
 // in EC2's notice, by EC2's clock. If this machine's clock is slow, the node would wait too long.
 // So the result is at most two minutes after the node first saw the notice.
 func (l *leaver) spotEnds(announced time.Time) time.Time {
-	return model.FirstOf(announced, l.Next.SpotSince.Add(spotNotice))
+	return model.FirstOf(announced, l.State.SpotSince.Add(spotNotice))
 }
 
 // spotTakesQuorum reports whether the cluster is about to lose its quorum, because EC2 interrupts
@@ -170,10 +170,10 @@ func (l *leaver) hookExpires() time.Time {
 	switch r := l.View.Outcomes[model.HeartbeatKey(l.hook.Name)]; {
 	case r.Succeeded.After(base):
 		base = r.Succeeded
-	case l.View.Group.Err != "" && !l.Next.StayedAt.IsZero():
+	case l.View.Group.Err != "" && !l.State.StayedAt.IsZero():
 		// AWS does not respond, so the heartbeats fail. The hook has possibly been open since the
 		// metadata last showed that this instance is not terminating.
-		base = model.FirstOf(base, l.Next.StayedAt)
+		base = model.FirstOf(base, l.State.StayedAt)
 	}
 	// Heartbeats cannot extend the hook beyond its global limit, which begins when the hook opens. The
 	// hook possibly opened one timeout before the agent saw the notice.

@@ -106,7 +106,7 @@ func (l *leaver) withoutList() model.Verdict {
 // neededAgain reports whether this node has stopped etcd to save its data, but the group needs
 // instances again. The member must then take part in the recovery of the quorum.
 func (l *leaver) neededAgain() bool {
-	if !l.Next.StoppedForBackup || l.hookIsOver() {
+	if !l.State.StoppedForBackup || l.hookIsOver() {
 		return false
 	}
 	return know.IsFresh(l.Pass, model.SourceGroup, l.View.Group, know.GroupFresh) && !l.GroupHasEnded()
@@ -156,7 +156,7 @@ func (l *leaver) saveData() (ver model.Verdict, wait bool) {
 		return model.Verdict{}, false
 	}
 	ver, wait = l.lastBackup(task)
-	l.Next.StoppedForBackup = l.Next.StoppedForBackup || wait
+	l.State.StoppedForBackup = l.State.StoppedForBackup || wait
 	return ver, wait
 }
 
@@ -167,7 +167,7 @@ func (l *leaver) saveData() (ver model.Verdict, wait bool) {
 func (l *leaver) lastBackup(task model.Backup) (ver model.Verdict, wait bool) {
 	last, u := l.View.Outcomes[task.Key()], l.View.Unit
 	stopped := l.EtcdStopped()
-	uploadedSinceStop := stopped && last.Done() && !last.Started.Before(l.Next.DownSince)
+	uploadedSinceStop := stopped && last.Done() && !last.Started.Before(l.State.DownSince)
 	switch {
 	case !l.Config.Backups() || l.hookCompleted() || uploadedSinceStop:
 		return model.Verdict{}, false

@@ -26,7 +26,7 @@ func Decide(p *know.Pass) model.Verdict {
 	case !terminating && isCanceled(p, notice):
 		r := p.Record()
 		r.Terminating = nil
-		p.Next.ReturnedSince = p.Now
+		p.State.ReturnedSince = p.Now
 		return model.Verdict{Reason: model.TerminationCanceled, Blocks: []model.Concern{model.ConcernJoin},
 			Action: model.WriteRecord{Why: "termination canceled", Record: r}}
 	}
@@ -53,7 +53,7 @@ func (l *leaver) tasks(hasLeft bool) []model.Task {
 		every = time.Minute // the instance can stay in the warm pool for weeks, and the metadata shows when the instance is needed
 	}
 	tasks := []model.Task{model.WatchGroup{Every: every}, model.PollFast{}}
-	if !l.Listed {
+	if !l.HasList {
 		// The group has possibly replaced every member that this node knows. So read the addresses of the
 		// new instances from EC2.
 		tasks = append(tasks, l.WatchOthers(5*time.Second)...)
@@ -166,7 +166,7 @@ func neverMember(p *know.Pass) bool {
 // from another instance.
 func (l *leaver) mustStartAgain() bool {
 	hasSavedMember := l.Own != 0 && l.Own == l.Record().Member
-	if l.Listed || !hasSavedMember || !l.EtcdStopped() {
+	if l.HasList || !hasSavedMember || !l.EtcdStopped() {
 		return false
 	}
 	staysStopped := l.View.Outcomes[model.StopEtcd{}.Key()].Done() && !l.neededAgain()
@@ -190,7 +190,7 @@ func (l *leaver) decide() model.Verdict {
 		return l.afterRemoval()
 	case l.isStoppedAlone():
 		return l.stoppedAlone()
-	case !l.isMember && !l.Listed && l.voteExpected():
+	case !l.isMember && !l.HasList && l.voteExpected():
 		return join.StartInitialMember(l.Pass, l.Record())
 	case !l.isMember:
 		ver := l.withoutList()
@@ -245,7 +245,7 @@ func (l *leaver) unhealthyVoter() model.Verdict {
 	if !l.IsFailing(l.member) {
 		return model.Verdict{Reason: model.HealthUnknown, Detail: l.member.ID.String()}
 	}
-	if at := l.Next.NotServingSince.Add(l.Config.StaleAfter); l.Now.Before(at) {
+	if at := l.State.NotServingSince.Add(l.Config.StaleAfter); l.Now.Before(at) {
 		return model.Verdict{Reason: model.MemberUnhealthy, Detail: l.member.ID.String(), Recheck: at}
 	}
 	why, blocked := l.cannotRemove()

@@ -35,13 +35,13 @@ func maySaveNotice(p *know.Pass) bool {
 // unsavedNotice returns the termination notice that the agent keeps in memory until it is saved to
 // disk.
 func unsavedNotice(p *know.Pass, target string) *model.TerminationNotice {
-	if p.Next.UnsavedNotice == nil {
-		p.Next.UnsavedNotice = &model.TerminationNotice{Since: p.Now, Target: target}
-		if p.Listed {
-			p.Next.UnsavedNotice.Voters = len(p.List.Voters())
+	if p.State.UnsavedNotice == nil {
+		p.State.UnsavedNotice = &model.TerminationNotice{Since: p.Now, Target: target}
+		if p.HasList {
+			p.State.UnsavedNotice.Voters = len(p.List.Voters())
 		}
 	}
-	return p.Next.UnsavedNotice
+	return p.State.UnsavedNotice
 }
 
 // saveNotice returns the verdict that saves the termination notice. This is the first step of a
@@ -61,7 +61,7 @@ func saveNotice(p *know.Pass, target string) model.Verdict {
 // notTerminating returns the verdict of a node whose instance is not terminating. If the node still
 // holds the lock that it acquired for leaving, it releases the lock.
 func notTerminating(p *know.Pass) model.Verdict {
-	p.Next.UnsavedNotice = nil
+	p.State.UnsavedNotice = nil
 	h, held := p.OwnLock()
 	if holdsLockToLeave := held && h.Reason == model.LockForLeave && p.LockIsFresh(); holdsLockToLeave && targetIsFresh(p) {
 		if ver, ok := keepForReboot(p, h); ok {

@@ -15,7 +15,7 @@ import (
 // underLock returns the next step to remove this node's healthy voter. The node acquires the lock,
 // checks the quorum, transfers the leadership, and then removes its member.
 func (l *leaver) underLock() model.Verdict {
-	l.Next.QueuedSince = know.TrackSince(l.Next.QueuedSince, l.Now, true)
+	l.State.QueuedSince = know.TrackSince(l.State.QueuedSince, l.Now, true)
 	until := l.queuedSince().Add(l.Config.LockWait)
 	_, held := l.OwnLock()
 	if waitedTooLong := !held && !l.Now.Before(until); waitedTooLong && !l.canAcquireNow() {
@@ -36,7 +36,7 @@ func (l *leaver) underLock() model.Verdict {
 		ver.Recheck = model.FirstOf(ver.Recheck, until)
 	}
 	if !held && ver.Action == nil && !slices.Contains(ver.Tasks, model.Task(model.KeepQueued{Reason: model.LockForLeave})) {
-		l.Next.QueuedSince = time.Time{} // the node is not in the queue, so the time for lifecycle.lock_timeout starts again
+		l.State.QueuedSince = time.Time{} // the node is not in the queue, so the time for lifecycle.lock_timeout starts again
 	}
 	return ver
 }
@@ -58,7 +58,7 @@ func (l *leaver) awaitComparison() (model.Verdict, bool) {
 // stayWithoutLock returns the verdict why, after the node has released its slot of the lock. The
 // member whose data differs needs the lock for its repair.
 func (l *leaver) stayWithoutLock(why model.Verdict) model.Verdict {
-	l.Next.QueuedSince = time.Time{}
+	l.State.QueuedSince = time.Time{}
 	h, held := l.OwnLock()
 	if !held {
 		return why
@@ -77,7 +77,7 @@ func (l *leaver) stayWithoutLock(why model.Verdict) model.Verdict {
 // After a restart, it assumes that this wait began no later than the end of the wait for a
 // replacement. Otherwise each restart would delay the removal by lifecycle.lock_timeout.
 func (l *leaver) queuedSince() time.Time {
-	since := l.Next.QueuedSince
+	since := l.State.QueuedSince
 	if l.notice.Since.Before(l.View.Started) {
 		return model.FirstOf(since, l.notice.Since.Add(l.Config.ReplacementWait))
 	}

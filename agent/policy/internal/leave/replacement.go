@@ -26,7 +26,7 @@ func (l *leaver) voteExpected() bool {
 // Otherwise two leaving nodes could block each other. This node would wait for the lock, and the
 // node that holds the lock would wait until this member is healthy.
 func TrackServing(p *know.Pass) {
-	n := &p.Next
+	n := &p.State
 	if _, terminating := p.InstanceTerminating(); !terminating {
 		n.QueuedSince, n.NotServingSince, n.ServingSince = time.Time{}, time.Time{}, time.Time{}
 		return

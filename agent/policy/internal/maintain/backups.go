@@ -12,8 +12,8 @@ import (
 // TrackBackups records the newest backup that this agent or another one has found in the store. An
 // agent reports only what it has read itself, so an error in an age cannot grow from node to node.
 func TrackBackups(p *know.Pass) {
-	t := &p.Next.Backups
-	if p.Listed && t.Newest.Cluster != p.List.Cluster {
+	t := &p.State.Backups
+	if p.HasList && t.Newest.Cluster != p.List.Cluster {
 		*t = model.BackupTracking{Newest: model.KnownBackup{Cluster: p.List.Cluster}, SeenSince: p.Now}
 	}
 	if t.Newest.Cluster == 0 {
@@ -35,7 +35,7 @@ func BackupRole(p *know.Pass) model.BackupRole {
 	if !p.Config.Backups() || p.Config.Role == model.RoleWorker {
 		return model.BackupsOff
 	}
-	t := &p.Next.Backups
+	t := &p.State.Backups
 	if t.MakingSince = know.TrackSince(t.MakingSince, p.Now, makesBackups(p)); t.MakingSince.IsZero() {
 		return model.BackupsStandby
 	}
@@ -54,8 +54,8 @@ func Evidence(p *know.Pass, role model.BackupRole) model.Evidence {
 	if role == model.BackupsOff {
 		return model.Evidence{}
 	}
-	t := p.Next.Verify
-	e := model.Evidence{Cluster: p.Next.Backups.Newest.Cluster, Findings: t.Findings, Compared: t.Newest, Alarm: p.CorruptAlarm(),
+	t := p.State.Verify
+	e := model.Evidence{Cluster: p.State.Backups.Newest.Cluster, Findings: t.Findings, Compared: t.Newest, Alarm: p.CorruptAlarm(),
 		Review: role.Makes() || p.Difference() != ""}
 	if e.Cluster == 0 {
 		e.Cluster = p.View.Record.Cluster
@@ -73,7 +73,7 @@ func Evidence(p *know.Pass, role model.BackupRole) model.Evidence {
 // candidate does that. A node also does if no agent before it can, or if the backups are late for
 // another reason. If two nodes make backups, the second one usually finds that none is due.
 func makesBackups(p *know.Pass) bool {
-	if !p.Listed || p.Own == 0 || p.MemberUnclear != "" || verify.InDoubt(p) {
+	if !p.HasList || p.Own == 0 || p.MemberUnclear != "" || verify.InDoubt(p) {
 		return false
 	}
 	all := backupCandidates(p)
@@ -94,7 +94,7 @@ func makesBackups(p *know.Pass) bool {
 	// The agents before this one can see other members as healthy, or be of a release that reports
 	// nothing. Each node gives the one before it the time for an upload.
 	wait := 2*(p.Config.BackupEvery+uploadTime(p)) + time.Duration(before-1)*(uploadTime(p)+15*time.Second)
-	return p.Reached(p.Next.Backups.Unconfirmed().Add(wait))
+	return p.Reached(p.State.Backups.Unconfirmed().Add(wait))
 }
 
 // backupCandidates returns the healthy voters whose data is not wrong, sorted by id. The leader is last,

@@ -148,9 +148,9 @@ func TrackTerminating(p *know.Pass) {
 		if next == nil {
 			next = make(map[model.InstanceID]time.Time)
 		}
-		next[i.ID] = know.TrackSince(p.Next.TerminatingSince[i.ID], p.Now, true)
+		next[i.ID] = know.TrackSince(p.State.TerminatingSince[i.ID], p.Now, true)
 	}
-	p.Next.TerminatingSince = next
+	p.State.TerminatingSince = next
 }
 
 // hookExpiresSoon reports whether the terminate hook of another instance has possibly had no
@@ -158,7 +158,7 @@ func TrackTerminating(p *know.Pass) {
 // hook was not open then.
 func hookExpiresSoon(p *know.Pass, id model.InstanceID) bool {
 	half := p.TerminateTimeout() / 2
-	if at := p.Next.TerminatingSince[id].Add(half); p.Now.Before(at) {
+	if at := p.State.TerminatingSince[id].Add(half); p.Now.Before(at) {
 		p.Recheck = model.FirstOf(p.Recheck, at)
 		return false
 	}
@@ -193,15 +193,15 @@ func whyReplaced(p *know.Pass, id model.InstanceID) string {
 func TrackReplaced(p *know.Pass) {
 	var next map[model.MemberID]time.Time
 	for _, m := range p.List.Members {
-		if !p.Listed || m.Learner || m.ID == p.Own || whyReplaced(p, p.List.Instance(m)) == "" || !p.IsFailing(m) {
+		if !p.HasList || m.Learner || m.ID == p.Own || whyReplaced(p, p.List.Instance(m)) == "" || !p.IsFailing(m) {
 			continue
 		}
 		if next == nil {
 			next = make(map[model.MemberID]time.Time)
 		}
-		next[m.ID] = know.TrackSince(p.Next.ReplacedSince[m.ID], p.Now, true)
+		next[m.ID] = know.TrackSince(p.State.ReplacedSince[m.ID], p.Now, true)
 	}
-	p.Next.ReplacedSince = next
+	p.State.ReplacedSince = next
 }
 
 // removeReplaced removes a voter that does not serve, if a replacement for its instance waits. The
@@ -209,7 +209,7 @@ func TrackReplaced(p *know.Pass) {
 // removal needs no proof that the machine is gone, because etcd rejects a removed member.
 func removeReplaced(p *know.Pass) (model.Verdict, bool) {
 	for _, m := range p.List.Members {
-		since, failing := p.Next.ReplacedSince[m.ID]
+		since, failing := p.State.ReplacedSince[m.ID]
 		if !failing || !p.ReplacementWaits() || !know.IsFresh(p, model.SourceGroup, p.View.Group, know.GroupFresh) {
 			continue
 		}

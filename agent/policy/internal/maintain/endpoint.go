@@ -15,17 +15,17 @@ import (
 )
 
 func TrackNotServing(p *know.Pass) {
-	if p.Config.NameTTL == 0 || !p.Listed {
+	if p.Config.NameTTL == 0 || !p.HasList {
 		return
 	}
 	next := make(map[model.MemberID]time.Time)
 	for _, m := range p.List.Members {
 		if !m.Learner && !p.IsHealthy(m, p.Config.StaleAfter) {
-			next[m.ID] = know.TrackSince(p.Next.VoterDownSince[m.ID], p.Now, true)
+			next[m.ID] = know.TrackSince(p.State.VoterDownSince[m.ID], p.Now, true)
 		}
 	}
-	if !maps.Equal(next, p.Next.VoterDownSince) {
-		p.Next.VoterDownSince = next
+	if !maps.Equal(next, p.State.VoterDownSince) {
+		p.State.VoterDownSince = next
 	}
 }
 
@@ -40,7 +40,7 @@ func updateClientName(p *know.Pass) (model.Verdict, bool) {
 	last := p.View.Outcomes[write.Key()]
 	// Write the record again after this agent has become the coordinator, because another coordinator
 	// has possibly changed the record since this agent's last write.
-	isCurrent := last.Done() && last.Result == model.NameWritten(write) && !last.Ended.Before(p.Next.CoordinatorSince)
+	isCurrent := last.Done() && last.Result == model.NameWritten(write) && !last.Ended.Before(p.State.CoordinatorSince)
 	if write.Addresses == "" || isCurrent {
 		return model.Verdict{}, false
 	}
@@ -56,7 +56,7 @@ func clientAddresses(p *know.Pass) []string {
 		if m.Learner || p.IsWrong(m.ID) {
 			continue
 		}
-		since, down := p.Next.VoterDownSince[m.ID]
+		since, down := p.State.VoterDownSince[m.ID]
 		until := since.Add(waits.DropVoterAfter)
 		switch address := clientAddress(m); {
 		case !address.IsValid() || p.TerminatingInstance(p.List.Instance(m)) || down && !p.Now.Before(until):

@@ -10,7 +10,7 @@ import (
 // TrackRelease records since when all voters have run the same release of the operating system. If
 // an agent does not respond, TrackRelease uses that agent's last report.
 func TrackRelease(p *know.Pass) {
-	if p.Config.ImageAfter == 0 || !p.Listed {
+	if p.Config.ImageAfter == 0 || !p.HasList {
 		return
 	}
 	os := p.View.Self.OS
@@ -19,8 +19,8 @@ func TrackRelease(p *know.Pass) {
 			os = ""
 		}
 	}
-	if os != p.Next.Release.OS {
-		p.Next.Release = model.Release{OS: os, Since: p.Now}
+	if os != p.State.Release.OS {
+		p.State.Release = model.Release{OS: os, Since: p.Now}
 	}
 }
 
@@ -29,7 +29,7 @@ func TrackRelease(p *know.Pass) {
 // SSM parameter, which the launch template reads. Without this, new instances would always start
 // with the same old image, which the distribution deletes after about a year.
 func updateImage(p *know.Pass) (model.Verdict, bool) {
-	r := p.Next.Release
+	r := p.State.Release
 	if p.Config.ImageAfter == 0 || r.OS == "" {
 		return model.Verdict{}, false
 	}

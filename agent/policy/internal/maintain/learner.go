@@ -26,7 +26,7 @@ func promoteOrRemove(p *know.Pass, m model.Member) model.Verdict {
 	id := p.List.Instance(m)
 	name := fmt.Sprintf("%s (%s)", m.ID, id)
 	ver := model.Verdict{Reason: model.CatchingUp, Detail: name}
-	stuck := p.Next.Learners[m.ID].Since.Add(p.Config.LearnerTimeout)
+	stuck := p.State.Learners[m.ID].Since.Add(p.Config.LearnerTimeout)
 	lead := leaderHealth(p)
 	switch {
 	case p.TerminatingInstance(id):

@@ -16,7 +16,7 @@ import (
 // this group must write it.
 func coordinatorElsewhere(p *know.Pass) bool {
 	me, ok := p.List.Find(p.Own)
-	if !p.Config.Platform.SharedFence || !p.Listed || !ok || !p.IsHealthy(me, p.Config.StaleAfter) {
+	if !p.Config.Platform.SharedFence || !p.HasList || !ok || !p.IsHealthy(me, p.Config.StaleAfter) {
 		return false
 	}
 	leader, ok := p.List.Find(p.View.Health[me.ID].Value.Leader)
@@ -35,7 +35,7 @@ func Decide(p *know.Pass) model.Verdict {
 	case p.Coordinator:
 	case coordinatorElsewhere(p):
 		steps = []clusterStep{fence.UpdateTag}
-	case p.Own != 0 && !p.Listed:
+	case p.Own != 0 && !p.HasList:
 		return model.Verdict{Reason: model.HealthUnknown, Detail: p.View.Members.Err}
 	default:
 		ver := model.Verdict{Reason: model.NotCoordinator}

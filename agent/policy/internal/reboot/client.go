@@ -23,8 +23,8 @@ func clientBlocked(p *know.Pass) (model.Verdict, bool) {
 // the revision of this node's slot, or 0 if it has none. While an action runs, nothing is recorded,
 // because that action might acquire the lock for the same request.
 func trackClientRequest(p *know.Pass, revision int64) {
-	if p.View.InFlight == nil && (p.Next.RequestedAt.IsZero() || p.Next.RequestedRevision != revision) {
-		p.Next.RequestedAt, p.Next.RequestedRevision = p.Now, revision
+	if p.View.InFlight == nil && (p.State.RequestedAt.IsZero() || p.State.RequestedRevision != revision) {
+		p.State.RequestedAt, p.State.RequestedRevision = p.Now, revision
 	}
 }
 
@@ -33,8 +33,8 @@ func trackClientRequest(p *know.Pass, revision int64) {
 // been refused.
 func TrackClientLock(p *know.Pass) {
 	for _, a := range [...]model.Action{model.AcquireLock{}, model.MarkInProgress{}} {
-		if !p.View.Outcomes[a.Key()].Succeeded.Before(p.Next.RequestedAt) {
-			p.Next.RequestedAt = time.Time{}
+		if !p.View.Outcomes[a.Key()].Succeeded.Before(p.State.RequestedAt) {
+			p.State.RequestedAt = time.Time{}
 		}
 	}
 }
@@ -44,10 +44,10 @@ func TrackClientLock(p *know.Pass) {
 // releases the slot as soon as logind reports that no reboot is in progress.
 func clientLock(p *know.Pass, h model.Holder) model.Verdict {
 	held := model.Verdict{Reason: model.LockHeldByClient, Detail: "client " + h.Client + " can reboot this machine at any moment"}
-	if p.Next.RequestedAt.IsZero() {
+	if p.State.RequestedAt.IsZero() {
 		return held
 	}
-	l, proof := p.View.Login, p.Next.RequestedAt.Add(waits.RefusedWait)
+	l, proof := p.View.Login, p.State.RequestedAt.Add(waits.RefusedWait)
 	switch {
 	case p.Now.Before(proof):
 		held.Recheck = proof

@@ -153,12 +153,12 @@ func TrackSources(p *know.Pass) {
 			continue
 		}
 		next[s] = p.Now
-		if since, ok := p.Next.NotRequiredSince[s]; ok {
+		if since, ok := p.State.NotRequiredSince[s]; ok {
 			next[s] = since
 		}
 	}
-	if !maps.Equal(next, p.Next.NotRequiredSince) {
-		p.Next.NotRequiredSince = next
+	if !maps.Equal(next, p.State.NotRequiredSince) {
+		p.State.NotRequiredSince = next
 	}
 }
 
@@ -197,7 +197,7 @@ func stillKnown(p *know.Pass, causes []string) []string {
 	for _, key := range causes {
 		source, id, _ := strings.Cut(key, "/")
 		if s := model.RebootSource(source); id == "" || s == model.RebootSourceRequiredFile {
-			since, quiet := p.Next.NotRequiredSince[s]
+			since, quiet := p.State.NotRequiredSince[s]
 			until := since.Add(sameCause)
 			if _, observed := p.View.RebootSignals[s]; !observed || quiet && !p.Now.Before(until) {
 				continue

@@ -64,7 +64,7 @@ func rebootForOperator(p *know.Pass, h model.Holder) model.Verdict {
 	case h.Boot != p.View.Self.Boot || disrupt.ReleasePending(p, h):
 		ver = model.Verdict{Reason: model.Rebooting, Detail: h.Why, Action: model.MarkInProgress{Revision: h.Revision}}
 	case !disrupt.PreRebootScriptsRan(p, h):
-		p.Next.ScriptsFor = h.Revision
+		p.State.ScriptsFor = h.Revision
 		ver = model.Verdict{Reason: model.PreRebootScripts, Tasks: disrupt.ScriptsBegun(p, h)}
 	default:
 		ver = rebootNow(p, h)

@@ -21,14 +21,14 @@ func TrackLock(p *know.Pass) {
 	}
 	l := f.Value
 	if slices.ContainsFunc(l.Holders, func(h model.Holder) bool { return h.Instance != p.View.Self.Instance }) {
-		p.Next.ClearSince = time.Time{}
+		p.State.ClearSince = time.Time{}
 		return
 	}
 	_, held := p.OwnLock()
-	if p.Next.ClearSince.IsZero() || l.LastAcquired != p.Next.LockAcquired && !held {
-		p.Next.ClearSince = p.Now
+	if p.State.ClearSince.IsZero() || l.LastAcquired != p.State.LockAcquired && !held {
+		p.State.ClearSince = p.Now
 	}
-	p.Next.LockAcquired = l.LastAcquired
+	p.State.LockAcquired = l.LastAcquired
 }
 
 // Decide returns the next step of a reboot, a defragmentation, or an operator's work on the
@@ -50,7 +50,7 @@ func Decide(p *know.Pass) model.Verdict {
 	if !blocked {
 		return disrupt.Step(p, rebootSelf(p))
 	}
-	waiting := p.Next.Pending
+	waiting := p.State.Pending
 	if waiting == nil {
 		if ver := disrupt.Step(p, defrag.Disruption(p)); ver.Reason != model.Idle {
 			return ver
@@ -66,7 +66,7 @@ func Decide(p *know.Pass) model.Verdict {
 // It also records since when a reboot has waited for logged-in users, and since when this node has
 // been healthy after a reboot.
 func Track(p *know.Pass) {
-	n := &p.Next
+	n := &p.State
 	h, held := p.OwnLock()
 	if a := n.Pending; a != nil && a.IsResolved(p.Now, h) {
 		n.Pending = nil
@@ -96,7 +96,7 @@ func waitsForUsers(p *know.Pass) bool {
 // trackHealthAfterReboot records since when this node has been healthy or unhealthy after its
 // reboot. The healthy time starts only after the post-reboot scripts have run.
 func trackHealthAfterReboot(p *know.Pass, h model.Holder) {
-	n := &p.Next
+	n := &p.State
 	healthy, _ := p.NodeHealthy(p.Config.StaleAfter)
 	n.UnhealthySince = know.TrackSince(n.UnhealthySince, p.Now, !healthy)
 	// Do not restart the pause after each short failure, because the pause can last for hours.
@@ -108,13 +108,13 @@ func trackHealthAfterReboot(p *know.Pass, h model.Holder) {
 // RestoreQueue finds the FleetLock client that was waiting for the lock when this agent restarted.
 // The client keeps its position in the queue, and has the usual time to repeat its request.
 func RestoreQueue(p *know.Pass) {
-	if p.Next.QueueRestored || !p.View.Lock.Known() {
+	if p.State.QueueRestored || !p.View.Lock.Known() {
 		return
 	}
-	p.Next.QueueRestored = true
+	p.State.QueueRestored = true
 	for _, w := range p.View.Lock.Value.Queue {
-		if p.Next.Pending == nil && w.Instance == p.View.Self.Instance && w.Boot == p.View.Self.Boot && w.Client != "" {
-			p.Next.Pending = &model.PendingClaim{Reason: model.LockForFleetLock, Client: w.Client, RequestedAt: p.View.Started}
+		if p.State.Pending == nil && w.Instance == p.View.Self.Instance && w.Boot == p.View.Self.Boot && w.Client != "" {
+			p.State.Pending = &model.PendingClaim{Reason: model.LockForFleetLock, Client: w.Client, RequestedAt: p.View.Started}
 		}
 	}
 }
@@ -137,7 +137,7 @@ func localBlocker(p *know.Pass, w rebootCause) (model.Verdict, bool) {
 	if ver, blocked := loginBlocker(p); blocked {
 		return ver, true
 	}
-	if until := p.Next.UsersSince.Add(p.Config.Reboot.UserGrace); !w.requested && p.Now.Before(until) {
+	if until := p.State.UsersSince.Add(p.Config.Reboot.UserGrace); !w.requested && p.Now.Before(until) {
 		return model.Verdict{Reason: model.UsersLoggedIn, Detail: strings.Join(p.View.Login.Value.Users, "; "), Recheck: until}, true
 	}
 	return scriptFailed(p)

@@ -72,9 +72,9 @@ func RequestLock(p *know.Pass, r model.Request, a *model.PendingClaim) model.Ver
 		return know.Refuse(r, why.Reason, why.Detail)
 	}
 	if a.Reason != model.LockForOperator || r.Waits {
-		p.Next.Pending = a
-	} else if old := p.Next.Pending; old != nil && old.Reason == model.LockForOperator {
-		p.Next.Pending = nil // the operator's command no longer waits for the lock
+		p.State.Pending = a
+	} else if old := p.State.Pending; old != nil && old.Reason == model.LockForOperator {
+		p.State.Pending = nil // the operator's command no longer waits for the lock
 	}
 	h, held := p.OwnLock()
 	if a.Reason == model.LockForFleetLock {
@@ -99,7 +99,7 @@ func AnswerClaim(p *know.Pass, r model.Request, ver model.Verdict) model.Verdict
 	switch ans, answer := ver.Action.(model.AnswerRequest); {
 	case answer && ans.OK:
 		if p.View.InFlight == nil { // otherwise the action in progress possibly refuses this request
-			p.Next.Pending, p.Next.RequestedAt = nil, time.Time{}
+			p.State.Pending, p.State.RequestedAt = nil, time.Time{}
 		}
 		return ver
 	case ver.Action != nil || ver.Reason == model.LockUnavailable || ver.Reason == model.PreRebootScripts:
@@ -130,7 +130,7 @@ func positionText(r model.Request) string {
 // client that is still in the queue.
 func otherUser(p *know.Pass, a model.PendingClaim) (model.Verdict, bool) {
 	h, held := p.OwnLock()
-	old := p.Next.Pending
+	old := p.State.Pending
 	switch {
 	case held && h.Reason == a.Reason && h.Client == a.Client:
 	case held:
@@ -177,7 +177,7 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disru
 	}
 	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
 		if a.Scripts && !disrupt.PreRebootScriptsRan(p, h) {
-			p.Next.ScriptsFor = h.Revision
+			p.State.ScriptsFor = h.Revision
 			return model.Verdict{Reason: model.PreRebootScripts, Detail: "for " + clientName(a.Reason, a.Client), Tasks: disrupt.ScriptsBegun(p, h)}, true
 		}
 		return disrupt.NoOtherLeader(p)
@@ -203,8 +203,8 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disru
 // releases the lock. It accepts the request even if the client does not hold the lock.
 func SteadyState(p *know.Pass, r model.Request) model.Verdict {
 	h, held := p.OwnLock()
-	if a := p.Next.Pending; a != nil && a.Reason == model.LockForFleetLock && a.Client == r.Client {
-		p.Next.Pending = nil // the client no longer needs the lock
+	if a := p.State.Pending; a != nil && a.Reason == model.LockForFleetLock && a.Client == r.Client {
+		p.State.Pending = nil // the client no longer needs the lock
 	}
 	switch {
 	case held && h.Reason == model.LockForLeave && h.Client != "" && h.Client == r.Client:
@@ -261,8 +261,8 @@ func LockRelease(p *know.Pass, r model.Request) model.Verdict {
 	if id == "" {
 		id = p.View.Self.Instance
 	}
-	if a := p.Next.Pending; a != nil && a.Reason == model.LockForOperator && id == p.View.Self.Instance {
-		p.Next.Pending = nil
+	if a := p.State.Pending; a != nil && a.Reason == model.LockForOperator && id == p.View.Self.Instance {
+		p.State.Pending = nil
 	}
 	for _, h := range p.View.Lock.Value.Holders {
 		if h.Instance != id {

@@ -44,22 +44,22 @@ func withLock(p *know.Pass, h model.Holder) model.Verdict {
 // keepReserved keeps a slot reserved for a FleetLock client or an operator that repeats its
 // request. If no request follows in time, keepReserved releases the slot.
 func keepReserved(p *know.Pass, h model.Holder) model.Verdict {
-	until := p.Next.ReservedSince.Add(waits.ReservedKept)
-	if a := p.Next.Pending; h.Reason == model.LockForOperator && a != nil {
+	until := p.State.ReservedSince.Add(waits.ReservedKept)
+	if a := p.State.Pending; h.Reason == model.LockForOperator && a != nil {
 		until = a.Expiry()
 	} else if h.Reason == model.LockForOperator && !requestWaits(p, &model.PendingClaim{Reason: model.LockForOperator}) {
 		return model.Verdict{Reason: model.ReleasingLock, Detail: "the command that requested the lock has ended", Action: h.Release()}
 	}
-	if a := p.Next.Pending; a != nil && a.Reason == h.Reason && a.Client == h.Client && p.Next.ScriptsFor == h.Revision {
+	if a := p.State.Pending; a != nil && a.Reason == h.Reason && a.Client == h.Client && p.State.ScriptsFor == h.Revision {
 		until = model.LastOf(until, a.RequestedAt.Add(waits.ReservedKept))
 	}
 	if !p.Now.Before(until) {
-		p.Next.Pending = nil
+		p.State.Pending = nil
 		return model.Verdict{Reason: model.ReleasingLock, Detail: "the request for the lock was not repeated in time", Action: h.Release()}
 	}
 	// Scripts that have started must continue between two requests of the client.
 	run := disrupt.ScriptsBegun(p, h)
-	d := disruptForClient(p, model.PendingClaim{Reason: h.Reason, Client: h.Client, Scripts: p.Next.ScriptsFor == h.Revision}, model.Request{})
+	d := disruptForClient(p, model.PendingClaim{Reason: h.Reason, Client: h.Client, Scripts: p.State.ScriptsFor == h.Revision}, model.Request{})
 	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
 		ver := model.Verdict{Reason: model.LockReserved, Detail: "for " + clientName(h.Reason, h.Client), Recheck: until, Tasks: run}
 		if len(run) > 0 {
@@ -86,7 +86,7 @@ func rebootSelf(p *know.Pass) disrupt.Disruption {
 		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, maxAge) },
 		Prepare: func(h model.Holder) (model.Verdict, bool) {
 			if !disrupt.PreRebootScriptsRan(p, h) {
-				p.Next.ScriptsFor = h.Revision
+				p.State.ScriptsFor = h.Revision
 				return model.Verdict{Reason: model.PreRebootScripts, Tasks: disrupt.ScriptsBegun(p, h)}, true
 			}
 			if note, ok := saveCauses(p, w); ok {
@@ -214,7 +214,7 @@ func finishReboot(p *know.Pass, h model.Holder) model.Verdict {
 	if ver, blocked := whyNotRecovered(p, h); blocked {
 		return ver
 	}
-	if until := p.Next.HealthySince.Add(waits.SteadyWithin); h.Reason == model.LockForFleetLock && p.Now.Before(until) {
+	if until := p.State.HealthySince.Add(waits.SteadyWithin); h.Reason == model.LockForFleetLock && p.Now.Before(until) {
 		return model.Verdict{Reason: model.AwaitSteadyState, Detail: "client " + h.Client, Recheck: until}
 	}
 	return settledRelease(p, h, "")
@@ -244,24 +244,24 @@ func whyNotRecovered(p *know.Pass, h model.Holder) (model.Verdict, bool) {
 	due := (!ran || !r.Done()) && !p.Now.Before(again)
 	if ok, what := p.NodeHealthy(p.Config.StaleAfter); !ok {
 		ver := model.Verdict{Reason: model.AwaitHealthy, Detail: what, Tasks: []model.Task{model.PollFast{}}}
-		if due && p.Next.ScriptsFor == h.Revision {
+		if due && p.State.ScriptsFor == h.Revision {
 			ver.Tasks = append(ver.Tasks, run) // continue scripts that have started
 		}
-		if until := p.Next.UnhealthySince.Add(waits.RelapseAfter); p.Now.Before(until) {
+		if until := p.State.UnhealthySince.Add(waits.RelapseAfter); p.Now.Before(until) {
 			ver.Recheck = until
 		}
 		return ver, true
 	}
 	switch {
 	case due:
-		p.Next.ScriptsFor = h.Revision
+		p.State.ScriptsFor = h.Revision
 		return model.Verdict{Reason: model.PostRebootScripts, Detail: r.LastErr, Tasks: []model.Task{run}}, true
 	case !r.Done():
 		return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: again}, true
 	}
 	// The pause delays only other reboots. If a leaving node waits for the lock, release the lock
 	// immediately.
-	if until := p.Next.HealthySince.Add(p.Config.Reboot.PauseBetween); len(p.View.Lock.Value.LeaveQueue) == 0 && p.Now.Before(until) {
+	if until := p.State.HealthySince.Add(p.Config.Reboot.PauseBetween); len(p.View.Lock.Value.LeaveQueue) == 0 && p.Now.Before(until) {
 		return model.Verdict{Reason: model.PauseAfterReboot, Detail: fmt.Sprintf("%s after each reboot", p.Config.Reboot.PauseBetween), Recheck: until}, true
 	}
 	return model.Verdict{}, false

@@ -43,7 +43,7 @@ func FreshStart(p *know.Pass, r model.Request) model.Verdict {
 func dataLeft(p *know.Pass, discard bool) (model.Verdict, bool) {
 	const remedy = "; if you do not need its data, run: " + model.DiscardCommand
 	found, unread, complete := witness.All(p)
-	if _, read := p.Region(p.Next.NoTagSince); !read && p.View.Region.Err == "" {
+	if _, read := p.Region(p.State.NoTagSince); !read && p.View.Region.Err == "" {
 		return model.Verdict{Reason: model.RequestAccepted, Detail: "reading the tags of other groups and instances"}, true
 	}
 	for _, w := range found {
@@ -156,7 +156,7 @@ func ClusterMayExist(p *know.Pass) (model.Verdict, bool) {
 	if !know.IsFresh(p, model.SourceGroup, g, know.GroupFresh) {
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
 	}
-	if p.Listed {
+	if p.HasList {
 		return refused("a member of cluster %s responds: no new cluster is needed", p.List.Cluster), true
 	}
 	for _, id := range g.Value.Fleet() {

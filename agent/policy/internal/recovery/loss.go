@@ -14,12 +14,12 @@ import (
 func TrackLoss(p *know.Pass) {
 	mayNeedRecovery := p.CanRecover() && p.KnowsNoLeader()
 	lost := mayNeedRecovery && (QuorumLost(p) || newerRecovery(p))
-	p.Next.LostSince = know.TrackSince(p.Next.LostSince, p.Now, lost)
+	p.State.LostSince = know.TrackSince(p.State.LostSince, p.Now, lost)
 	var others []know.Survivor
 	if lost && p.Record().Recovery.Open() {
 		others = p.Survivors()
 	}
-	p.Next.SurvivorsSince = know.TrackSince(p.Next.SurvivorsSince, p.Now, len(others) > 0 && missingSurvivors(others) == "")
+	p.State.SurvivorsSince = know.TrackSince(p.State.SurvivorsSince, p.Now, len(others) > 0 && missingSurvivors(others) == "")
 }
 
 // QuorumLost reports whether too few of the last known voters are left for a quorum. This node's
@@ -92,7 +92,7 @@ func WatchLoss(p *know.Pass) []model.Task {
 	if !p.CanRecover() || !p.KnowsNoLeader() && !p.HidesLeader() {
 		return nil
 	}
-	if p.Next.LostSince.IsZero() {
+	if p.State.LostSince.IsZero() {
 		return watchSurvivors(p, 5*time.Second)
 	}
 	return watchSurvivors(p, 2*time.Second)
@@ -122,7 +122,7 @@ func Decide(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.HasLeader, Detail: "the quorum has returned", Action: model.WriteRecord{Why: "quorum returned", Record: rec}}, true
 	case r.UnderWay():
 		return continueRecovery(p, rec), true
-	case p.Next.LostSince.IsZero() || p.View.Group.Value.Ends():
+	case p.State.LostSince.IsZero() || p.View.Group.Value.Ends():
 		return model.Verdict{}, false
 	}
 	ver := proveLoss(p, rec)
@@ -151,8 +151,8 @@ func continueRecovery(p *know.Pass, rec model.Record) model.Verdict {
 // joined. If the quorum is still lost, the node agrees to the recovery.
 func proveLoss(p *know.Pass, rec model.Record) model.Verdict {
 	ver := model.Verdict{Reason: model.QuorumLost, Detail: "too few voters are left for a quorum; this node recovers the cluster when AWS confirms the loss"}
-	t, g, since := p.View.Tagged, p.View.Group, p.Next.LostSince.Add(know.GroupFresh)
-	p.History(p.Next.LostSince) // read the backup store during the wait
+	t, g, since := p.View.Tagged, p.View.Group, p.State.LostSince.Add(know.GroupFresh)
+	p.History(p.State.LostSince) // read the backup store during the wait
 	switch {
 	case p.Now.Before(since):
 		ver.Recheck = since
@@ -164,7 +164,7 @@ func proveLoss(p *know.Pass, rec model.Record) model.Verdict {
 		ver.Detail += ": reading the group: " + g.Err
 		return ver
 	}
-	if ver, wait := superseded(p, rec.Cluster, p.Next.LostSince); wait {
+	if ver, wait := superseded(p, rec.Cluster, p.State.LostSince); wait {
 		return ver
 	}
 	if g.Value.ClusterTag != rec.Cluster.String() {
@@ -207,8 +207,8 @@ const ElectionWait = 15 * time.Second
 // survivor possibly has newer data, or knows a leader.
 func agreeToRecover(p *know.Pass, rec model.Record) model.Verdict {
 	others := p.Survivors()
-	missing, until := missingSurvivors(others), p.Next.SurvivorsSince.Add(ElectionWait)
-	agreed := len(others) == 0 || !p.Next.SurvivorsSince.IsZero() && !p.Now.Before(until)
+	missing, until := missingSurvivors(others), p.State.SurvivorsSince.Add(ElectionWait)
+	agreed := len(others) == 0 || !p.State.SurvivorsSince.IsZero() && !p.Now.Before(until)
 	switch {
 	case rec.Recovery.Open() && missing != "":
 		return model.Verdict{Reason: model.QuorumLost, Detail: "to recover the data, all instances that may have it must take part; waiting for " + missing + "; run quorumd status there, or terminate an instance that cannot return"}

@@ -56,7 +56,7 @@ func tagOwnCluster(p *know.Pass, own model.ClusterID) model.Verdict {
 // is possibly newer than this node's.
 func isOnlyCluster(p *know.Pass, own model.ClusterID) bool {
 	found, _, complete := witness.All(p)
-	return !p.Listed && complete && !slices.ContainsFunc(found, func(w witness.Witness) bool {
+	return !p.HasList && complete && !slices.ContainsFunc(found, func(w witness.Witness) bool {
 		mayStillExist, isOther := w.Kind <= witness.ByInstance, w.Cluster != 0 && w.Cluster != own
 		return mayStillExist && isOther && !fence.DescendsFrom(p, w.Cluster)
 	})

@@ -57,7 +57,7 @@ func Allow(p *know.Pass, r model.Request) model.Verdict {
 	case old.UnderWay():
 		abandoned = lostByOperator(p)
 	case rec.OffersData() && old.Open():
-	case p.Next.LostSince.IsZero():
+	case p.State.LostSince.IsZero():
 		return know.Refuse(r, model.RequestRefused, notLostText(p))
 	case p.View.Group.Value.Ends():
 		return know.Refuse(r, model.RequestRefused, "the group is being scaled to zero or deleted")
@@ -80,7 +80,7 @@ const allowedText = "the agents continue with the data that is left, as soon as 
 func notLostText(p *know.Pass) string {
 	names := UnterminatedText(p)
 	switch {
-	case p.Listed || p.Diagnosis.HasLeader:
+	case p.HasList || p.Diagnosis.HasLeader:
 		return "etcd has a leader: no new cluster is needed"
 	case !p.CanRecover():
 		return "recover.survivors is off on this node; to allow recoveries, set it to ask in quorumd.yaml on all nodes, and run there: systemctl restart quorumd"

@@ -88,8 +88,8 @@ func refuseFor(p *know.Pass, id model.InstanceID, what string) model.Verdict {
 func TrackNoVoters(p *know.Pass) {
 	tag := p.View.Group.Value.ClusterTag
 	tagsAreRead := tag != "" && p.View.Tagged.Known() && model.TaggedCluster(p.View).String() == tag
-	noVoters := tagsAreRead && !p.Listed && possibleVoter(p) == ""
-	p.Next.NoVotersSince = know.TrackSince(p.Next.NoVotersSince, p.Now, noVoters)
+	noVoters := tagsAreRead && !p.HasList && possibleVoter(p) == ""
+	p.State.NoVotersSince = know.TrackSince(p.State.NoVotersSince, p.Now, noVoters)
 }
 
 // RestoreSnapshot returns the next step for an operator's request to continue the cluster with a
@@ -131,7 +131,7 @@ func restoresAlready(r *model.Recovery, s model.StoredSnapshot) bool {
 // RequestRefused if the snapshot must not be restored.
 func beginRestore(p *know.Pass, s model.StoredSnapshot) model.Verdict {
 	ver, blocked := onlySnapshotLeft(p, s)
-	if !blocked || p.Listed {
+	if !blocked || p.HasList {
 		// Check the agents only after onlySnapshotLeft has waited, so that the agents of new instances
 		// have had time to respond.
 		ver, blocked = ClusterMayExist(p)
@@ -222,8 +222,8 @@ func isTooNew(p *know.Pass, s model.StoredSnapshot) bool {
 // confirmNoVoters waits until EC2 has shown for 15 seconds that no instance outside the group can
 // have a voter. The tag of a new voter can appear some seconds late.
 func confirmNoVoters(p *know.Pass) (model.Verdict, bool) {
-	proven := p.Next.NoVotersSince.Add(know.GroupFresh)
-	if noVoters := !p.Next.NoVotersSince.IsZero(); noVoters && membersReadSince(p, proven) {
+	proven := p.State.NoVotersSince.Add(know.GroupFresh)
+	if noVoters := !p.State.NoVotersSince.IsZero(); noVoters && membersReadSince(p, proven) {
 		return model.Verdict{}, false
 	}
 	ver := model.Verdict{Reason: model.Recovering, Detail: "checking for 15 seconds that EC2 has terminated all members of cluster " + p.View.Group.Value.ClusterTag}
@@ -304,7 +304,7 @@ func restoreData(p *know.Pass, rec model.Record, next *model.Proposal) model.Ver
 	switch {
 	case reservedByOtherNode && !stateKnown(p, have.Instance):
 		return awaitState(have.Instance)
-	case p.Listed, alreadyReplaced, reservedForOtherCluster:
+	case p.HasList, alreadyReplaced, reservedForOtherCluster:
 		rec.Recovery = nil
 		return model.Verdict{Reason: model.Recovering, Detail: "another node continues with the data of cluster " + r.Lost.String(), Action: model.WriteRecord{Why: "another node continues", Record: rec}}
 	case !reserved:

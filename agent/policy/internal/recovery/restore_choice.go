@@ -97,9 +97,9 @@ func askAbout(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 // makes a backup. So the node reads the store again after that.
 func readForRestore(p *know.Pass) (model.Verdict, bool) {
 	members, _ := ClusterMayExist(p)
-	p.Next.NoMembersSince = know.TrackSince(p.Next.NoMembersSince, p.Now, members.Reason != model.RequestRefused)
+	p.State.NoMembersSince = know.TrackSince(p.State.NoMembersSince, p.Now, members.Reason != model.RequestRefused)
 	_, regionRead := p.Region(time.Time{})
-	_, storeRead := p.History(model.LastOf(p.Next.NoVotersSince, p.Next.NoMembersSince))
+	_, storeRead := p.History(model.LastOf(p.State.NoVotersSince, p.State.NoMembersSince))
 	switch {
 	case !regionRead:
 		return witness.Await("the tags of other groups and instances", p.View.Region.Err), true
@@ -237,7 +237,7 @@ func followChain(p *know.Pass, old, later model.ClusterID) model.Verdict {
 // can begin. The result s is the snapshot, which counts as final only if it contains all writes.
 func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver model.Verdict, ready bool) {
 	s = r.Snapshot
-	if p.Listed {
+	if p.HasList {
 		ver, blocked := ClusterMayExist(p)
 		return s, ver, !blocked
 	}

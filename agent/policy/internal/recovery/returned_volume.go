@@ -56,7 +56,7 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 			ver.Tasks = append(ver.Tasks, model.Backup{Rescue: true, Stopped: true})
 		}
 		return ver, true
-	case !p.Config.Recover || p.Listed || !HasReturnedData(p):
+	case !p.Config.Recover || p.HasList || !HasReturnedData(p):
 		return model.Verdict{}, false
 	}
 	if ended, _ := witness.OwnerEnded(p); p.IsCopy() && !ended {
@@ -79,7 +79,7 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 func offerIsVoid(p *know.Pass, rec model.Record) bool {
 	hasOtherData := p.View.Data.Known() && p.View.Data.Value.Cluster != rec.Cluster
 	dataMayChange := p.EtcdRuns() || hasOtherData
-	return !rec.Recovery.Open() || p.Listed || dataMayChange
+	return !rec.Recovery.Open() || p.HasList || dataMayChange
 }
 
 // mustRescueOffer reports whether this node must upload the offered data now. In a group at zero, the
@@ -119,7 +119,7 @@ func joinRecovery(p *know.Pass, rec model.Record) model.Verdict {
 	if wait, blocked := confirmNoVoters(p); blocked {
 		return wait
 	}
-	if wait, superseded := superseded(p, r.Lost, p.Next.NoVotersSince); superseded {
+	if wait, superseded := superseded(p, r.Lost, p.State.NoVotersSince); superseded {
 		return wait
 	}
 	r.Abandoned = lostByOperator(p)

@@ -56,7 +56,7 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	}
 	r := rec.Recovery
 	build := buildAction(p, r, next, "lost-quorum-")
-	build.Confirmed = p.Next.Verify.Findings.Confirms(p.View.Data.Value.Member)
+	build.Confirmed = p.State.Verify.Findings.Confirms(p.View.Data.Value.Member)
 	failures := p.View.Outcomes[build.Key()].Failures
 	if r.Snapshot.Name != "" {
 		ver := p.Step(build, "restoring "+r.Snapshot.String()+", which is newer than the data that is left")
@@ -163,7 +163,7 @@ func saveLogEnd(p *know.Pass, rec model.Record) model.Verdict {
 // sinceStop returns the outcome of an action, or zero if the action last ran before etcd stopped.
 // Such an outcome is from an earlier recovery, which ended because the quorum returned.
 func sinceStop(p *know.Pass, a model.Action) model.Outcome {
-	if last := p.View.Outcomes[a.Key()]; !last.Started.Before(p.Next.DownSince) {
+	if last := p.View.Outcomes[a.Key()]; !last.Started.Before(p.State.DownSince) {
 		return last
 	}
 	return model.Outcome{}

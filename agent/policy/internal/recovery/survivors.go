@@ -134,7 +134,7 @@ func UseTagsByID(p *know.Pass) {
 		return
 	}
 	canReadByID := ec2.Known() && p.View.Group.Known()
-	if p.Listed || !canReadByID || len(lostByOperator(p)) == 0 {
+	if p.HasList || !canReadByID || len(lostByOperator(p)) == 0 {
 		if partial {
 			r.Err = r.Value.MembersErr
 		}

@@ -15,8 +15,8 @@ const backupLateAfter = 3
 // a failure, so it also works if the agent that makes the backups is down. Without a quorum, no backup
 // is expected.
 func backupWarning(p *know.Pass, warn func(name, format string, args ...any)) {
-	t, every := p.Next.Backups, p.Config.BackupEvery
-	if every == 0 || !p.Listed || p.Own == 0 || p.Now.Sub(t.Unconfirmed()) <= backupLateAfter*every {
+	t, every := p.State.Backups, p.Config.BackupEvery
+	if every == 0 || !p.HasList || p.Own == 0 || p.Now.Sub(t.Unconfirmed()) <= backupLateAfter*every {
 		return
 	}
 	const advice = "; to see why, run: quorumd backup now"

@@ -90,7 +90,7 @@ func rejoins(p *know.Pass, v model.Voter) bool {
 // because that can be one whose data is right.
 func summarizeCorruptAlarm(p *know.Pass, s *model.Summary, unhealthy []know.MemberReport) {
 	s.Reason, s.Cause = model.CorruptAlarm, "etcd has raised a CORRUPT alarm"
-	t := p.Next.Verify
+	t := p.State.Verify
 	switch ending := p.View.Outcomes[model.EndCorruptAlarm{}.Key()]; {
 	case p.Difference() != "":
 		summarizeDifference(p, s, unhealthy)
@@ -130,7 +130,7 @@ func dataWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 // hasSpareVoter reports whether this node has data of a voter that the other voters could remove.
 func hasSpareVoter(p *know.Pass) bool {
 	me, listed := p.List.Find(p.Own)
-	return p.Listed && listed && !me.Learner && !p.HasNoData() && !p.IsHealthy(me, p.Config.StaleAfter)
+	return p.HasList && listed && !me.Learner && !p.HasNoData() && !p.IsHealthy(me, p.Config.StaleAfter)
 }
 
 // filesUnreadable reports whether etcd on this node is down, and the agent cannot read its data directory.

@@ -66,7 +66,7 @@ func firstToSolve(all []model.MemberSpace) model.MemberSpace {
 
 // hasHistory reports whether a member still has revisions from before the alarm. It ignores later
 // ones, because leases that expire create revisions all the time.
-func hasHistory(p *know.Pass, h model.Health) bool { return h.Compacted < p.Next.Space.Revision }
+func hasHistory(p *know.Pass, h model.Health) bool { return h.Compacted < p.State.Space.Revision }
 
 // summarizeStillFull explains why a member has no room after its defragmentation.
 func summarizeStillFull(p *know.Pass, s *model.Summary, m model.MemberSpace) {

@@ -61,7 +61,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 	case s.Healthy == 0 && (leaving.Reason == model.ScalingToZero || leaving.Reason == model.Left) && p.View.Outcomes[model.BackupKey(true)].Done():
 		s.Reason, s.Cause = leaving.Reason, "the group was scaled to zero, and the final backup is complete"
 		s.Do = "Wait until the instance is terminated. When the group needs instances again, they continue with this backup"
-	case s.Healthy == 0 && p.Own != 0 && p.Next.ZeroSince != (time.Time{}) && p.Record().Terminating != nil:
+	case s.Healthy == 0 && p.Own != 0 && p.State.ZeroSince != (time.Time{}) && p.Record().Terminating != nil:
 		leave.SummarizeZero(p, &s)
 	case q != nil && s.Voters == 0, isSpecific(q):
 		if s.Healthy > 0 { // these members are of another cluster
@@ -94,7 +94,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 	if s.Since = stateSince(p, s.State); joining.Backup != nil {
 		s.Backup = *joining.Backup
 	}
-	p.Next.Cluster.State, p.Next.Cluster.Since = s.State, s.Since
+	p.State.Cluster.State, p.State.Cluster.Since = s.State, s.Since
 	return s
 }
 
@@ -107,7 +107,7 @@ func isSpecific(question *model.Summary) bool {
 // stateSince returns when the cluster entered a state. If the cluster had another state until now,
 // the result is the current time.
 func stateSince(p *know.Pass, state model.ClusterState) time.Time {
-	if was := p.Next.Cluster; was.State == state {
+	if was := p.State.Cluster; was.State == state {
 		return was.Since
 	}
 	return p.Now

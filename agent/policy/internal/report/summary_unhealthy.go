@@ -15,7 +15,7 @@ import (
 // trackUnhealthy records since when each voter has been unhealthy, and since when the healthy voters
 // have been fewer than a quorum. The time in which a voter's node holds the lock does not count.
 func trackUnhealthy(p *know.Pass, s model.Summary, unhealthy []know.MemberReport) {
-	t := &p.Next.Cluster
+	t := &p.State.Cluster
 	t.MinoritySince = know.TrackSince(t.MinoritySince, p.Now, s.Voters > 0 && s.Healthy < model.Quorum(s.Voters))
 	was := t.UnhealthySince
 	t.UnhealthySince = nil
@@ -31,7 +31,7 @@ func trackUnhealthy(p *know.Pass, s model.Summary, unhealthy []know.MemberReport
 // quorumUnproven reports whether the healthy voters are fewer than a quorum, and all their successful
 // reads are older than that. Such a read does not prove that the quorum still exists.
 func quorumUnproven(p *know.Pass) bool {
-	since := p.Next.Cluster.MinoritySince
+	since := p.State.Cluster.MinoritySince
 	return !since.IsZero() && !slices.ContainsFunc(summaryVoters(p), func(v know.MemberReport) bool {
 		at, serves := lastServed(p, v)
 		return serves && !at.Before(since)
@@ -53,7 +53,7 @@ func disruptionOf(p *know.Pass, v know.MemberReport) (model.Holder, bool) {
 func cannotCheck(p *know.Pass, unhealthy []know.MemberReport) bool {
 	reached := func(v know.MemberReport) bool { return probedNow(p, p.View.Health[v.Member]) }
 	return !slices.ContainsFunc(summaryVoters(p), reached) && !slices.ContainsFunc(unhealthy, func(v know.MemberReport) bool {
-		return !v.VetoesRestart() && v.State != know.Inconclusive && !p.Next.Terminated[v.Instance]
+		return !v.VetoesRestart() && v.State != know.Inconclusive && !p.State.Terminated[v.Instance]
 	})
 }
 
@@ -75,7 +75,7 @@ func summarizeUnhealthy(p *know.Pass, s *model.Summary, unhealthy []know.MemberR
 // explainUnhealthy returns why a voter is unhealthy, what an operator should do, and the command
 // for that.
 func explainUnhealthy(p *know.Pass, v know.MemberReport) (cause, do, command string) {
-	if p.Next.Terminated[v.Instance] {
+	if p.State.Terminated[v.Instance] {
 		return "is terminated", "Wait. The agents remove the dead member, and the group replaces the instance", ""
 	}
 	if h, ok := disruptionOf(p, v); ok {
@@ -100,7 +100,7 @@ func explainUnhealthy(p *know.Pass, v know.MemberReport) (cause, do, command str
 // shorter failure can also be an old observation of a node that is back already.
 func explainNoReport(p *know.Pass, v know.MemberReport) (cause, do, command string) {
 	advice := p.Config.Platform.Advice
-	switch since := p.Next.Cluster.UnhealthySince[v.Member]; {
+	switch since := p.State.Cluster.UnhealthySince[v.Member]; {
 	case v.AuthFailed:
 		return "has an agent with which no TLS connection is possible", "Check the certificates of this node and of " + v.Name() + ". Run on both", "quorumd doctor"
 	case v.Member == p.Own || p.View.Peers[v.Instance].Fresh(p.Now, p.Config.StaleAfter):

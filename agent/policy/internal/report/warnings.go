@@ -43,7 +43,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	}
 	groupWarnings(p, warn, question)
 	listWarnings(p, warn)
-	if since := p.Next.Leader.LeaderlessSince; !since.IsZero() && p.Now.Sub(since) > noLeaderAfter {
+	if since := p.State.Leader.LeaderlessSince; !since.IsZero() && p.Now.Sub(since) > noLeaderAfter {
 		warn(model.WarnNoLeader, "this node has known no leader since %s: %s: %s", since.UTC().Format(time.DateTime), p.Diagnosis.Reason, p.Diagnosis.Detail)
 	}
 	for _, h := range p.View.Lock.Value.Holders {
@@ -52,7 +52,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 			warn(model.WarnLockHeldLong, "%s has held the lock for %s (%s, %s)", h.Instance, age.Round(time.Minute), h.Reason, h.Phase)
 		}
 	}
-	if p.Listed {
+	if p.HasList {
 		capacityWarning(p, warn)
 		join.VersionWarnings(p, warn)
 		alarmWarnings(p, warn)
@@ -197,7 +197,7 @@ func templateWarnings(p *know.Pass, warn func(name, format string, args ...any))
 func retainedWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	hook, _ := p.Hook(model.TransitionTerminating)
 	for _, i := range p.View.Group.Value.Instances {
-		if i.State.Retained() && (p.Listed && !p.List.HasInstance(i.ID) || !p.Listed && p.IsSpare(i)) {
+		if i.State.Retained() && (p.HasList && !p.List.HasInstance(i.ID) || !p.HasList && p.IsSpare(i)) {
 			warn(model.WarnRetained, "instance %s has no member, but its terminate hook has expired, so AWS keeps the instance and charges for it; terminate the instance: "+
 				"%s; if its agent does not run, then complete its hook: %s",
 				i.ID, model.ReplaceCommand(i.ID), model.CompleteHookCommand(i.ID, p.View.Group.Value.GroupOf(i.ID), cmp.Or(hook.Name, "HOOK")))
@@ -215,7 +215,7 @@ func detachedWarnings(p *know.Pass, warn func(name, format string, args ...any))
 		}
 		detached = append(detached, string(v.Instance))
 	}
-	if !p.Listed || len(detached) == 0 {
+	if !p.HasList || len(detached) == 0 {
 		return
 	}
 	if _, read := p.Region(time.Time{}); !read || slices.ContainsFunc(detached, func(id string) bool { return witness.OtherGroupOf(p.View, model.InstanceID(id)) != "" }) {
@@ -229,7 +229,7 @@ func detachedWarnings(p *know.Pass, warn func(name, format string, args ...any))
 // minutes (waits.CapacityAfter). If voters are missing and the group cannot launch instances, it warns
 // immediately.
 func capacityWarning(p *know.Pass, warn func(name, format string, args ...any)) {
-	since, voters, g := p.Next.CapacitySince, len(p.List.Voters()), p.View.Group.Value
+	since, voters, g := p.State.CapacitySince, len(p.List.Voters()), p.View.Group.Value
 	suspended := g.SuspendedGroup()
 	switch {
 	case since.IsZero():
@@ -244,5 +244,5 @@ func capacityWarning(p *know.Pass, warn func(name, format string, args ...any)) 
 // Only the coordinator does this, because no other agent reads the group regularly.
 func TrackCapacity(p *know.Pass) {
 	g := p.View.Group
-	p.Next.CapacitySince = know.TrackSince(p.Next.CapacitySince, p.Now, p.Coordinator && g.Known() && len(p.List.Voters()) != g.Value.Desired)
+	p.State.CapacitySince = know.TrackSince(p.State.CapacitySince, p.Now, p.Coordinator && g.Known() && len(p.List.Voters()) != g.Value.Desired)
 }

@@ -16,7 +16,7 @@ func listWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	if ver, disagree := listsDisagree(p); disagree && ver.Detail != "" {
 		warn(string(ver.Reason), "%s", ver.Detail)
 	}
-	if !p.Listed || !p.View.Group.Ever() {
+	if !p.HasList || !p.View.Group.Ever() {
 		return
 	}
 	for _, m := range p.List.Members {

@@ -12,7 +12,7 @@ import (
 // TrackWrites records the newest attempt of each write on any node, and returns those of this node
 // for the other agents. Call it after all concerns, with the tasks of the decision.
 func TrackWrites(p *know.Pass, tasks []model.Task) (own []model.WriteReport) {
-	last := &p.Next.Writes
+	last := &p.State.Writes
 	for _, other := range otherAttempts(p) {
 		if other.write != model.MemberTagWrite {
 			last[other.write] = last[other.write].Newer(other.WriteAttempt)
@@ -38,7 +38,7 @@ func ownAttempts(p *know.Pass, tasks []model.Task) (all [model.NumWrites]model.W
 			}
 		}
 	}
-	if err := p.View.Tagged.Err; !p.Next.UntaggedSince.IsZero() && err != "" { // the agent writes the tag only after it has read the tags
+	if err := p.View.Tagged.Err; !p.State.UntaggedSince.IsZero() && err != "" { // the agent writes the tag only after it has read the tags
 		all[model.MemberTagWrite] = model.WriteAttempt{By: p.View.Self.Instance, Ended: p.Now, Err: err, Since: p.Now, Needed: p.Now}
 	}
 	for w, a := range all {
@@ -56,7 +56,7 @@ func waitsToRetry(p *know.Pass, w model.Write, a model.WriteAttempt, tasks []mod
 	case model.BackupWrite, model.PruneWrite:
 		return slices.ContainsFunc(tasks, func(t model.Task) bool { _, ok := t.(model.Backup); return ok })
 	case model.MemberTagWrite:
-		return !p.Next.UntaggedSince.IsZero()
+		return !p.State.UntaggedSince.IsZero()
 	}
 	// Only one action runs at a time, and a defragmentation can take minutes.
 	return p.View.InFlight != nil && p.View.InFlight.Started.Before(a.Ended.Add(model.WriteKeptFor))
@@ -90,7 +90,7 @@ func WriteWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 				a.By, model.WriteDescriptions[w].Text, int(p.Now.Sub(a.Since).Minutes()), a.Err)
 		}
 	}
-	for w, a := range p.Next.Writes {
+	for w, a := range p.State.Writes {
 		check(model.Write(w), a)
 	}
 	for _, other := range otherAttempts(p) {

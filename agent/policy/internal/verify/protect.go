@@ -12,7 +12,7 @@ import (
 // A difference that no write can confirm, as during the NOSPACE alarm, repairs nothing. It still keeps a
 // copy from spreading, and keeps the other copies in the cluster.
 func suspects(p *know.Pass) (differing model.Findings, why string) {
-	t := p.Next.Verify
+	t := p.State.Verify
 	all := t.Findings
 	if t.Unconfirmed.Lasting {
 		all = all.Merge(t.Unconfirmed.Findings.Only(func(f model.Finding) bool { return f.State.Differs() }))

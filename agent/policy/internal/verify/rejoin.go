@@ -20,7 +20,7 @@ func RequestRejoin(p *know.Pass, r model.Request) model.Verdict {
 		return know.Refuse(r, model.MemberUnclear, p.MemberUnclear)
 	case p.Own == 0:
 		return know.Refuse(r, model.NotVoter, "this node has no member, and joins on its own; to see what it waits for, run: quorumd status")
-	case !p.Listed && p.View.Members.Err != "":
+	case !p.HasList && p.View.Members.Err != "":
 		return know.Refuse(r, model.MembersUnavailable, "the member list cannot be read, and only a quorum can remove a member; to see what to do, run: quorumd status")
 	case !p.ListIsFresh() || !healthRead(p):
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "checking the other voters", Tasks: []model.Task{model.PollFast{}}}
@@ -36,7 +36,7 @@ func RequestRejoin(p *know.Pass, r model.Request) model.Verdict {
 	if _, listed := p.List.Find(p.Own); listed && !p.MayRemove(p.Own) {
 		return know.Refuse(r, model.WouldLoseQuorum, p.QuorumDetail()+"; to see what to do, run: quorumd status")
 	}
-	p.Next.Verify.Rejoin = model.RejoinRequest{ID: r.ID, Member: p.Own, At: p.Now}
+	p.State.Verify.Rejoin = model.RejoinRequest{ID: r.ID, Member: p.Own, At: p.Now}
 	if terminating {
 		return know.Accept(r, "this instance is terminating, so the node gives up its data, and leaves the cluster")
 	}
@@ -53,7 +53,7 @@ func healthRead(p *know.Pass) bool {
 // trackRejoin ends a request when the node no longer has that member. It also ends one that has waited as
 // long as a leaving node does (Config.LockWait), so that it cannot surprise an operator days later.
 func trackRejoin(p *know.Pass) {
-	r := &p.Next.Verify.Rejoin
+	r := &p.State.Verify.Rejoin
 	// A decision can accept a request while an earlier decision's refusal is on its way to the operator.
 	last, answered := model.Answer(p.View.Last.Action)
 	refused := answered && last.ID == r.ID && !last.OK
@@ -63,7 +63,7 @@ func trackRejoin(p *know.Pass) {
 	}
 }
 
-func requested(p *know.Pass) bool { return p.Own != 0 && p.Next.Verify.Rejoin.Member == p.Own }
+func requested(p *know.Pass) bool { return p.Own != 0 && p.State.Verify.Rejoin.Member == p.Own }
 
 // repairsItself reports whether the configuration lets this agent replace its member without an operator.
 func repairsItself(p *know.Pass) bool {
@@ -208,7 +208,7 @@ func lastLook(p *know.Pass) (model.Verdict, bool) {
 	if !requested(p) {
 		return awaitRecent(p, zeroTime)
 	}
-	return awaitRecent(p, p.Next.Verify.Rejoin.At)
+	return awaitRecent(p, p.State.Verify.Rejoin.At)
 }
 
 // blocker returns why this node's member must not be removed now. It returns false if it can be.

@@ -28,7 +28,7 @@ var comparing = model.Verdict{Reason: model.ComparingData}
 
 // start begins a comparison, unless one runs. Decide keeps its task running.
 func start(p *know.Pass) {
-	if t := &p.Next.Verify; !t.Running {
+	if t := &p.State.Verify; !t.Running {
 		t.Running = true
 		t.Task = model.CompareData{Round: t.Task.Round + 1, AfterWrite: t.Unconfirmed.Findings != nil && !p.RefusesWrites()}
 	}
@@ -46,12 +46,12 @@ func startInTurn(p *know.Pass) {
 }
 
 // canCompare reports whether the cluster has voters to compare.
-func canCompare(p *know.Pass) bool { return p.Listed && len(p.List.Voters()) > 1 }
+func canCompare(p *know.Pass) bool { return p.HasList && len(p.List.Voters()) > 1 }
 
 // awaitRecent returns a verdict until this agent has compared the current voters, recently and after the
 // given time. A comparison that has failed also counts, because its cause can last.
 func awaitRecent(p *know.Pass, since time.Time) (model.Verdict, bool) {
-	t := p.Next.Verify
+	t := p.State.Verify
 	goodFor := recentFor
 	if t.Unconfirmed.Lasting {
 		goodFor = waits.CompareAgain
@@ -79,7 +79,7 @@ func compareIfDue(p *know.Pass) {
 	at, needed := nextDue(p, healthy)
 	takesPart := canCompare(p) && rank >= 0 && len(healthy) > 1
 	due := needed && takesPart && peersRead(p) && p.Reached(at)
-	t := &p.Next.Verify
+	t := &p.State.Verify
 	if t.DueSince = know.TrackSince(t.DueSince, p.Now, due && !t.Running); due && !t.Running && p.Reached(t.DueSince.Add(time.Duration(rank)*stagger)) {
 		startInTurn(p)
 	}
@@ -87,7 +87,7 @@ func compareIfDue(p *know.Pass) {
 
 // nextDue returns when the next comparison is due. It returns false if none is needed.
 func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool) {
-	t, every := p.Next.Verify, p.Config.Verify.Every
+	t, every := p.State.Verify, p.Config.Verify.Every
 	last := t.Newest
 	after := last.Ended.Add
 	missed := slices.ContainsFunc(healthy, func(id model.MemberID) bool { return !slices.Contains(last.Compared, id) })
@@ -111,7 +111,7 @@ func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool
 
 // coversAlarm reports whether the newest comparison was of the current voters, during the alarm.
 func coversAlarm(p *know.Pass) bool {
-	t := p.Next.Verify
+	t := p.State.Verify
 	// etcd can raise the alarm again before a poll has shown that it has ended.
 	since := model.LastOf(t.AlarmSince, p.View.Outcomes[model.EndCorruptAlarm{}.Key()].Succeeded)
 	return t.Newest.Covers(p.List) && !t.Newest.Began.Before(since)
@@ -136,7 +136,7 @@ func revisionsMismatch(p *know.Pass) bool {
 	reports := func(m model.Member) (model.Health, bool) {
 		h := p.View.Health[m.ID]
 		hasRevision := h.Known() && h.Value.Revision != 0 && h.Value.Member == m.ID
-		return h.Value, !m.Learner && hasRevision && !p.Next.Verify.Findings.Of(m.ID).State.Differs()
+		return h.Value, !m.Learner && hasRevision && !p.State.Verify.Findings.Of(m.ID).State.Differs()
 	}
 	for _, m := range p.List.Members {
 		a, ok := reports(m)
@@ -153,7 +153,7 @@ func revisionsMismatch(p *know.Pass) bool {
 // InDoubt reports whether a comparison is about to show whose data is right. Until then, a backup could
 // come from the wrong member. The doubt ends with that comparison, even if it fails.
 func InDoubt(p *know.Pass) bool {
-	t := p.Next.Verify
+	t := p.State.Verify
 	first := p.Config.Verify.Every != 0 && t.Newest.Cluster == 0
 	mismatch := !t.MismatchSince.IsZero() && t.Newest.Began.Before(t.MismatchSince) && (t.Newest.Cluster == 0 || p.Reached(t.MismatchSince.Add(mismatchFor)))
 	_, healthy := p.CountVoters(p.Config.StaleAfter, nil)
@@ -167,14 +167,14 @@ func Request(p *know.Pass, r model.Request) model.Verdict {
 	switch {
 	case p.Config.Role == model.RoleWorker:
 		return know.Refuse(r, model.RequestRefused, "this node is a worker; run the command on a member")
-	case !p.Listed && p.View.Members.Err != "":
+	case !p.HasList && p.View.Members.Err != "":
 		return know.Refuse(r, model.MembersUnavailable, "the member list cannot be read, and a comparison needs a quorum; to see why, run: quorumd status")
-	case !p.Listed:
+	case !p.HasList:
 		return model.Verdict{Reason: model.MembersUnavailable, Tasks: []model.Task{model.PollFast{}}}
 	case !canCompare(p):
 		return know.Refuse(r, model.ClusterTooSmall, "the cluster has only one voter, so there is nothing to compare")
 	}
-	t := &p.Next.Verify
+	t := &p.State.Verify
 	if t.RequestID != r.ID && !t.Running {
 		if startInTurn(p); t.Running {
 			t.RequestID = r.ID

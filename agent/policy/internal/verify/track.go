@@ -15,8 +15,8 @@ func Track(p *know.Pass) {
 	if p.Config.Role == model.RoleWorker {
 		return
 	}
-	t := &p.Next.Verify
-	if p.Listed && t.Newest.Cluster != p.List.Cluster {
+	t := &p.State.Verify
+	if p.HasList && t.Newest.Cluster != p.List.Cluster {
 		t.Newest = model.ComparisonReport{}
 	}
 	t.Findings = t.Findings.Merge(relevant(p, p.View.Record.Findings))
@@ -36,7 +36,7 @@ func Track(p *know.Pass) {
 }
 
 func addReport(p *know.Pass, r model.ComparisonReport) {
-	if t := &p.Next.Verify; r.Cluster != 0 && r.Cluster == p.List.Cluster && !r.Began.Before(t.Newest.Began) {
+	if t := &p.State.Verify; r.Cluster != 0 && r.Cluster == p.List.Cluster && !r.Began.Before(t.Newest.Began) {
 		t.Newest = r
 	}
 }
@@ -48,7 +48,7 @@ const maxRepeats = 3
 // addComparison adds the result of this agent's own comparison. If it shows a difference for the first
 // time, addComparison starts the next one instead.
 func addComparison(p *know.Pass, c model.Comparison) {
-	t := &p.Next.Verify
+	t := &p.State.Verify
 	found := judge(c, t.Findings)
 	seen := model.Sighting{Findings: found, Revision: c.Revision, Lasting: t.Unconfirmed.Lasting}
 	for _, h := range c.Hashes {
@@ -79,7 +79,7 @@ const seemsToDiffer = "the data seems to differ, but etcd accepts no write that 
 // compaction. etcd's hash of one revision can be wrong while a compaction runs, or after it was
 // interrupted. During a CORRUPT alarm, etcd neither writes nor compacts, but has seen a difference itself.
 func confirms(p *know.Pass, now model.Sighting, f model.Finding) bool {
-	before := p.Next.Verify.Unconfirmed
+	before := p.State.Verify.Unconfirmed
 	changed := now.Revision > before.Revision || now.Compacted > before.Compacted
 	return before.Findings.Of(f.Member).State == f.State && (changed || p.CorruptAlarm())
 }
@@ -95,12 +95,12 @@ func relevant(p *know.Pass, all model.Findings) model.Findings {
 
 func isRemoved(p *know.Pass, id model.MemberID) bool {
 	_, listed := p.List.Find(id)
-	return p.Listed && !listed && id != p.View.Data.Value.Member
+	return p.HasList && !listed && id != p.View.Data.Value.Member
 }
 
 // forgetRemoved limits the findings about members that are no longer in the list.
 func forgetRemoved(p *know.Pass) {
-	t := &p.Next.Verify
+	t := &p.State.Verify
 	removed := t.Findings.Only(func(f model.Finding) bool { return isRemoved(p, f.Member) })
 	kept := relevant(p, removed)
 	slices.SortStableFunc(kept, func(a, b model.Finding) int { return cmp.Compare(b.Order, a.Order) })
@@ -113,12 +113,12 @@ func forgetRemoved(p *know.Pass) {
 // earlier release can then read the record again.
 func saveFindings(p *know.Pass) (model.Verdict, bool) {
 	rec := p.Record()
-	want := p.Next.Verify.Findings.Only(func(f model.Finding) bool { return !isRemoved(p, f.Member) })
+	want := p.State.Verify.Findings.Only(func(f model.Finding) bool { return !isRemoved(p, f.Member) })
 	if p.Difference() == "" && !p.IsWrong(p.View.Data.Value.Member) {
 		want = nil
 	}
 	sameState := func(a, b model.Finding) bool { return a.Member == b.Member && a.State == b.State }
-	if p.View.Record.Instance != p.View.Self.Instance || want == nil && !p.Listed || slices.EqualFunc(want, rec.Findings, sameState) {
+	if p.View.Record.Instance != p.View.Self.Instance || want == nil && !p.HasList || slices.EqualFunc(want, rec.Findings, sameState) {
 		return model.Verdict{}, false
 	}
 	rec.Findings = want
@@ -129,6 +129,6 @@ func saveFindings(p *know.Pass) (model.Verdict, bool) {
 
 // Report returns what this agent publishes for the other agents.
 func Report(p *know.Pass) model.VerifyReport {
-	t := p.Next.Verify
+	t := p.State.Verify
 	return model.VerifyReport{Findings: t.Findings, Own: t.Own.Rebased(p.Now, zeroTime), Comparing: t.Running, Rejoins: Rejoins(p), Released: disrupt.RefusedRelease(p)}
 }

@@ -15,7 +15,7 @@ func Decide(p *know.Pass) model.Verdict {
 	}
 	compareIfDue(p)
 	ver := nextStep(p)
-	if t := p.Next.Verify; t.Running {
+	if t := p.State.Verify; t.Running {
 		ver.Tasks = append(ver.Tasks, t.Task)
 	}
 	return ver
@@ -28,12 +28,12 @@ func nextStep(p *know.Pass) model.Verdict {
 		}
 	}
 	switch why := p.Difference(); {
-	case p.Next.Verify.Running:
+	case p.State.Verify.Running:
 		return comparing
 	case why != "":
 		return model.Verdict{Reason: model.DataDiffers, Detail: why}
 	case p.CorruptAlarm():
-		return model.Verdict{Reason: model.CorruptAlarm, Detail: p.Next.Verify.Newest.Err}
+		return model.Verdict{Reason: model.CorruptAlarm, Detail: p.State.Verify.Newest.Err}
 	}
 	return model.Verdict{Reason: model.Idle}
 }
@@ -44,7 +44,7 @@ func nextStep(p *know.Pass) model.Verdict {
 func moveWrongLeader(p *know.Pass) (model.Verdict, bool) {
 	differing, why := suspects(p)
 	isWrong := func(id model.MemberID) bool { return differing.Of(id).State == model.DataWrong }
-	if !p.Listed || differing == nil || !slices.ContainsFunc(p.List.Members, func(m model.Member) bool {
+	if !p.HasList || differing == nil || !slices.ContainsFunc(p.List.Members, func(m model.Member) bool {
 		return p.IsHealthy(m, p.Config.StaleAfter) && isWrong(p.View.Health[m.ID].Value.Leader)
 	}) {
 		return model.Verdict{}, false
@@ -80,9 +80,9 @@ func endAlarm(p *know.Pass) (model.Verdict, bool) {
 // AlarmIsOver reports whether the cause of a CORRUPT alarm no longer exists. A single voter cannot be
 // compared, so the alarm must name another member, or a majority must have confirmed its data.
 func AlarmIsOver(p *know.Pass) bool {
-	t := p.Next.Verify
+	t := p.State.Verify
 	switch voters := p.List.Voters(); {
-	case !p.Listed || p.Difference() != "":
+	case !p.HasList || p.Difference() != "":
 		return false
 	case len(voters) == 1:
 		h := p.View.Health[voters[0]]

@@ -41,8 +41,8 @@ func All(p *know.Pass) (found []Witness, wait model.Verdict, complete bool) {
 		found = append(found, Witness{Kind: ByTag, Text: "the group's tag names cluster " + tag})
 	}
 	found = append(found, nodeWitnesses(p)...)
-	r, regionRead := p.Region(p.Next.NoTagSince)
-	h, storeRead := p.History(p.Next.NoTagSince)
+	r, regionRead := p.Region(p.State.NoTagSince)
+	h, storeRead := p.History(p.State.NoTagSince)
 	switch {
 	case !regionRead:
 		return found, Await("the tags of other groups and instances", p.View.Region.Err), false
@@ -230,7 +230,7 @@ func KnownCluster(v *model.View, found []Witness) model.ClusterID {
 // TrackTag records since when the group has had no tag quorumd:cluster-id.
 func TrackTag(p *know.Pass) {
 	if g := p.View.Group; g.Known() {
-		p.Next.NoTagSince = know.TrackSince(p.Next.NoTagSince, g.At, g.Value.ClusterTag == "")
+		p.State.NoTagSince = know.TrackSince(p.State.NoTagSince, g.At, g.Value.ClusterTag == "")
 	}
 }
 
@@ -242,7 +242,7 @@ func FreshStartAllowed(p *know.Pass) (allowed, known bool) {
 	if i, listed := p.View.Group.Value.Find(permit.Instance); !listed || i.State.Terminating() {
 		return false, true
 	}
-	h, read := p.History(p.Next.NoTagSince)
+	h, read := p.History(p.State.NoTagSince)
 	for _, c := range h {
 		if IsOwn(p.View, c) && c.LastSeen().Unix() > permit.Unix {
 			return false, true
