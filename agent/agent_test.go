@@ -188,6 +188,7 @@ func (w *world) AwaitCompaction(context.Context, string) error { return nil }
 func (w *world) Defragment(context.Context, string) error { return w.note("defragment") }
 
 func (w *world) EndDefragRequest(context.Context, string) error { return w.note("end-defrag-request") }
+func (w *world) ExtendLog(context.Context) error                { return nil }
 func (w *world) EndNoSpace(context.Context) error               { return w.note("end-no-space") }
 func (w *world) Version(context.Context) (string, error)        { return "3.6.16", nil }
 func (w *world) ClusterVersion(context.Context, []string) (string, error) {

@@ -138,6 +138,8 @@ type MemberChanger interface {
 	// failure is empty after a success.
 	EndDefragRequest(ctx context.Context, failure string) error
 	EndNoSpace(ctx context.Context) error
+	// ExtendLog adds an entry to the raft log, see [model.ExtendLog].
+	ExtendLog(ctx context.Context) error
 }
 
 // Lock is the disruption lock in etcd. A node holds it while it leaves the cluster or reboots, so

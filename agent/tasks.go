@@ -78,6 +78,8 @@ func (a *Agent) startTask(ctx context.Context, task model.Task) {
 			a.makeBackups(agentCtx, ctx, t)
 		case model.CompareData:
 			a.compareData(ctx, t)
+		case model.ExtendLog:
+			a.extendLog(ctx, t)
 		}
 		// Call TaskEnded only after the loop has stopped the task. An earlier call would have no effect,
 		// and the loop could then never start the same task again.
@@ -114,6 +116,15 @@ func (a *Agent) callHeartbeat(ctx context.Context, hook string) error {
 	ctx, cancel := context.WithTimeout(ctx, awsTimeout)
 	defer cancel()
 	return a.deps.Hooks.Heartbeat(ctx, hook)
+}
+
+// extendLog adds an entry to the raft log after each interval. After a failure, the next one tries again.
+func (a *Agent) extendLog(ctx context.Context, task model.ExtendLog) {
+	for sleep.For(ctx, task.Every) {
+		if err := a.deps.Members.ExtendLog(ctx); err != nil && ctx.Err() == nil {
+			a.log.Debug("cannot extend the log for this node's learner", "error", err)
+		}
+	}
 }
 
 // keepQueued keeps this node's position in the lock's queue until ctx ends. It retries after the

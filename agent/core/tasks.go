@@ -28,7 +28,7 @@ const (
 func (c *Core) updateTasks(listed []model.Task, w *Work) {
 	for _, d := range listed {
 		switch d.(type) {
-		case model.Heartbeat, model.KeepQueued, model.RunScripts, model.WatchCompaction, model.Backup, model.CompareData:
+		case model.Heartbeat, model.KeepQueued, model.RunScripts, model.WatchCompaction, model.Backup, model.CompareData, model.ExtendLog:
 			if !slices.Contains(c.running, d) && !slices.Contains(c.ending, d) {
 				c.running = append(c.running, d)
 				w.Start = append(w.Start, d)

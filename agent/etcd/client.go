@@ -96,7 +96,6 @@ type Client struct {
 	last       string // URL of the endpoint that responded last
 	leaderURL  string // URL of the endpoint that was the leader at its last probe, or empty
 	compaction knownCompaction
-	extended   time.Time // when the current interval of extendLog began, or zero
 }
 
 // New creates a client. It does not connect yet.

@@ -7,9 +7,8 @@ import (
 	"github.com/quorumd/quorumd/test/etcdproc"
 )
 
-// TestLearnerExtendsLog checks that the log of a cluster without writes grows while a learner's agent
-// reads the members, and that no other agent adds to it.
-func TestLearnerExtendsLog(t *testing.T) {
+// TestExtendLog checks that a learner's agent can add an entry to the log, and that its reads add none.
+func TestExtendLog(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	m, next, ctx := cl.Member("i-a"), cl.Add("i-b"), t.Context()
@@ -28,8 +27,11 @@ func TestLearnerExtendsLog(t *testing.T) {
 		return err == nil
 	})
 	before := index(voter)
-	eventually(t, "the learner's agent has added two entries", func() bool { return index(learner) >= before+2 })
-	if !voter.extended.IsZero() {
-		t.Error("the voter's agent waits to add an entry, too")
+	if got := index(learner); got != before {
+		t.Errorf("reading the members has moved the log from %d to %d", before, got)
+	}
+	must(t, learner.ExtendLog(ctx))
+	if got := index(learner); got <= before {
+		t.Errorf("the log ends at %d, want an entry after %d", got, before)
 	}
 }

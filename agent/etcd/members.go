@@ -47,10 +47,9 @@ type join struct {
 	mod int64  // revision of the key's last change
 }
 
-// Members returns the member list, with the instance of each member. While this node's member is a
-// learner, Members also helps it to start: see extendLog.
+// Members returns the member list, with the instance of each member.
 func (c *Client) Members(ctx context.Context) (model.MemberList, error) {
-	r, via, err := read(ctx, c, c.readRoster)
+	r, _, err := read(ctx, c, c.readRoster)
 	if err != nil {
 		return model.MemberList{}, fmt.Errorf("list members: %w", err)
 	}
@@ -58,7 +57,6 @@ func (c *Client) Members(ctx context.Context) (model.MemberList, error) {
 		c.cfg.TLS.AddMemberURLs(m.ClientURLs...)
 		c.cfg.PeerTLS.AddMemberURLs(m.PeerURLs...)
 	}
-	c.extendLog(ctx, r.Members, via)
 	return r.MemberList, nil
 }
 

@@ -104,6 +104,17 @@ func BackupKey(final bool) string {
 
 func (Backup) task() {}
 
+// ExtendLog adds an entry to the raft log at each interval, and changes no data.
+//
+// A learner that has received a snapshot raises its applied index only with the next entry. Until
+// then, it refuses its own request to publish its URLs with "too many requests", and never serves.
+// A cluster without writes has no next entry, and that is usual after a restore or a recovery.
+//
+// It is a task, so that a request that fails or hangs delays no other step of the join.
+type ExtendLog struct{ Every time.Duration }
+
+func (ExtendLog) task() {}
+
 // WatchCompaction waits until the compactions that this node's member has begun are complete.
 type WatchCompaction struct {
 	ClientURL string

@@ -232,6 +232,9 @@ func (p *parts) Compare(ctx context.Context, list model.MemberList, task model.C
 
 func (p *parts) EndCorruptAlarm(context.Context) error { return p.act(model.EndCorruptAlarm{}) }
 
+// ExtendLog does nothing, because a simulated learner needs no further entry.
+func (p *parts) ExtendLog(context.Context) error { return nil }
+
 func (p *parts) LastRead() (l model.Lock) { p.do(func() { l = p.seen }); return l }
 
 func (p *parts) Heartbeat(context.Context, string) error {

@@ -1,6 +1,7 @@
 package join
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -25,8 +26,21 @@ func Decide(p *know.Pass) model.Verdict {
 	} else {
 		ver = joinStep(p)
 	}
-	ver.Tasks = append(append(ver.Tasks, joinTasks(p, ver)...), watchList(p)...)
+	ver.Tasks = slices.Concat(ver.Tasks, joinTasks(p, ver), watchList(p), helpLearner(p))
 	return ver
+}
+
+// extendEvery is how often a learner's node extends the log. Most learners are promoted before the
+// first entry.
+const extendEvery = 2 * time.Second
+
+// helpLearner returns the task without which this node's learner would never serve in an idle cluster.
+func helpLearner(p *know.Pass) []model.Task {
+	isOwnLearner := func(m model.Member) bool { return m.Learner && slices.Contains(m.PeerURLs, p.View.Self.PeerURL) }
+	if !p.HasList || !slices.ContainsFunc(p.List.Members, isOwnLearner) {
+		return nil
+	}
+	return []model.Task{model.ExtendLog{Every: extendEvery}}
 }
 
 // joinWorker completes the launch hook of a worker when its configured systemd units are active. A
