@@ -10,10 +10,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
@@ -213,7 +215,11 @@ func (n *node) requestDefrags(ctx context.Context) ([]model.InstanceID, error) {
 	if client == nil {
 		return nil, errTooEarly
 	}
-	return client.RequestDefrags(ctx)
+	ids, err := client.RequestDefrags(ctx)
+	if errors.Is(err, rpctypes.ErrNoSpace) {
+		return nil, fmt.Errorf("%w: %w", control.ErrNoSpace, err)
+	}
+	return ids, err
 }
 
 var errTooEarly = errors.New("the agent is still starting; to see what it waits for, run: quorumd status")

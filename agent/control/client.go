@@ -17,6 +17,9 @@ import (
 // ErrRefused means that the agent refused a request, see [Refusal].
 var ErrRefused = errors.New("refused")
 
+// ErrNoSpace means that etcd cannot store a request, because a database is full.
+var ErrNoSpace = errors.New("etcd accepts no writes")
+
 // Refusal is the reason why the agent refused a request. It matches [ErrRefused].
 type Refusal struct {
 	Reason model.Reason // can be empty
@@ -102,10 +105,13 @@ func (c *Client) Locks(ctx context.Context) ([]peer.Lock, error) {
 func (c *Client) RequestDefrags(ctx context.Context) ([]model.InstanceID, error) {
 	var a defrags
 	code, err := c.do(ctx, http.MethodPost, "/v1/defrags", nil, &a)
-	if err == nil && code != http.StatusOK {
-		err = fmt.Errorf("request to the agent failed: %s", a.Answer)
+	switch {
+	case err != nil || code == http.StatusOK:
+		return a.Instances, err
+	case a.NoSpace:
+		return nil, ErrNoSpace
 	}
-	return a.Instances, err
+	return nil, fmt.Errorf("request to the agent failed: %s", a.Answer)
 }
 
 func (c *Client) do(ctx context.Context, method, path string, body io.Reader, into any) (code int, err error) {

@@ -149,6 +149,8 @@ func serveLocks(w http.ResponseWriter, r *http.Request, read ReadLocks) {
 type defrags struct {
 	Instances []model.InstanceID `json:"instances"`
 	Answer    string             `json:"answer,omitempty"`
+	// NoSpace reports whether the request has failed because of etcd's alarm NOSPACE.
+	NoSpace bool `json:"no_space,omitempty"`
 }
 
 func serveDefrags(w http.ResponseWriter, r *http.Request, request RequestDefrags) {
@@ -156,7 +158,7 @@ func serveDefrags(w http.ResponseWriter, r *http.Request, request RequestDefrags
 	defer cancel()
 	ids, err := request(ctx)
 	if err != nil {
-		reply(w, http.StatusServiceUnavailable, defrags{Answer: err.Error()})
+		reply(w, http.StatusServiceUnavailable, defrags{Answer: err.Error(), NoSpace: errors.Is(err, ErrNoSpace)})
 		return
 	}
 	reply(w, http.StatusOK, defrags{Instances: ids})

@@ -76,7 +76,7 @@ const defragEvery = time.Second
 // defragAll requests the defragmentation of all members, and reports the result of each one.
 func (u *ui) defragAll(ctx context.Context, agent *control.Client) error {
 	left, err := agent.RequestDefrags(ctx)
-	if isNoSpace(err) {
+	if errors.Is(err, control.ErrNoSpace) {
 		return u.defragFull(ctx, agent)
 	}
 	if err != nil {

@@ -7,17 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 )
-
-// isNoSpace reports whether the agent has passed on etcd's error for a write during the NOSPACE alarm.
-func isNoSpace(err error) bool {
-	return err != nil && strings.Contains(err.Error(), rpctypes.ErrNoSpace.Error())
-}
 
 // defragFull does the work of defragAll during the NOSPACE alarm. etcd cannot store the request, so
 // the agent on this node publishes it, and its status shows the progress.
