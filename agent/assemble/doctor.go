@@ -139,7 +139,7 @@ func (n *node) agentWarnings(ctx context.Context) (out []model.Warning) {
 		return nil // the examination must also work without the agent
 	}
 	for _, w := range s.Decision.Warnings {
-		out = append(out, model.Warning(w))
+		out = append(out, model.Warning{Name: w.Name, Detail: w.Detail})
 	}
 	return out
 }

@@ -214,7 +214,7 @@ var fatalWarnings = []string{
 func (f Facts) isFailure(w model.Warning) bool {
 	if w.Name == model.WarnCertificateExpiring {
 		return slices.ContainsFunc(f.Certificates, func(c model.Certificate) bool {
-			return c.NotAfter.Before(f.Now) && strings.HasPrefix(w.Detail, c.File+" ")
+			return c.NotAfter.Before(f.Now) && c.File == w.File
 		})
 	}
 	return slices.Contains(fatalWarnings, w.Name)

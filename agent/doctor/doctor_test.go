@@ -21,6 +21,7 @@ func TestExamine(t *testing.T) {
 	}
 	expires := func(at time.Time) Facts {
 		f := warning(model.WarnCertificateExpiring, "/c.pem expires")
+		f.Decision.Warnings[0].File = "/c.pem"
 		f.Certificates = []model.Certificate{{File: "/c.pem", NotAfter: at}, {File: "/c", NotAfter: now.Add(-time.Hour)}}
 		return f
 	}

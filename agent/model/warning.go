@@ -5,6 +5,8 @@ type Warning struct {
 	// Name identifies the warning in logs and metrics.
 	Name   string
 	Detail string
+	// File is the certificate file that the warning is about, or empty.
+	File string
 }
 
 // The warnings. Package explain describes each one.

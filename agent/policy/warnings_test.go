@@ -54,11 +54,11 @@ func TestCertificateWarnings(t *testing.T) {
 		}
 	}
 	want := []model.Warning{
-		{Name: model.WarnCertificateExpiring, Detail: "/soon expires on 2026-11-30 12:00:00; replace it, and the agent reads it again"},
-		{Name: model.WarnCertificateExpiring, Detail: "/over expired on 2026-11-24 11:00:00; replace it, and the agent reads it again"},
-		{Name: model.WarnCertificateRenewal, Detail: "/stuck, valid until 2026-12-03 12:00:00, cannot be renewed: AccessDenied"},
-		{Name: model.WarnCertificateInvalid, Detail: "/never cannot be used: not there"},
-		{Name: model.WarnCertificateInvalid, Detail: "/half has changed and cannot be used (no end); the agent keeps using the old content"},
+		{Name: model.WarnCertificateExpiring, File: "/soon", Detail: "/soon expires on 2026-11-30 12:00:00; replace it, and the agent reads it again"},
+		{Name: model.WarnCertificateExpiring, File: "/over", Detail: "/over expired on 2026-11-24 11:00:00; replace it, and the agent reads it again"},
+		{Name: model.WarnCertificateRenewal, File: "/stuck", Detail: "/stuck, valid until 2026-12-03 12:00:00, cannot be renewed: AccessDenied"},
+		{Name: model.WarnCertificateInvalid, File: "/never", Detail: "/never cannot be used: not there"},
+		{Name: model.WarnCertificateInvalid, File: "/half", Detail: "/half has changed and cannot be used (no end); the agent keeps using the old content"},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("warnings (-want +got):\n%s", diff)

@@ -65,7 +65,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	reboot.RebooterWarnings(p, warn)
 	machineWarnings(p, warn)
 	recoverySpaceWarning(p, warn)
-	certificateWarnings(p, warn)
+	out = append(out, certificateWarnings(p)...)
 	clientCertificateWarnings(p, warn)
 	WriteWarnings(p, warn)
 	backupWarning(p, warn)
@@ -143,11 +143,14 @@ func machineWarnings(p *know.Pass, warn func(name, format string, args ...any)) 
 }
 
 // certificateWarnings warns about certificates that cannot be used or renewed, or that expire soon.
-func certificateWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+func certificateWarnings(p *know.Pass) (out []model.Warning) {
 	if why, _ := rejectedCertificate(p); why != "" {
-		warn(model.WarnCertificateRejected, "%s", why)
+		out = append(out, model.Warning{Name: model.WarnCertificateRejected, Detail: why})
 	}
 	for _, c := range p.View.Certificates.Value {
+		warn := func(name, format string, args ...any) {
+			out = append(out, model.Warning{Name: name, File: c.File, Detail: fmt.Sprintf(format, args...)})
+		}
 		switch left := c.NotAfter.Sub(p.Now); {
 		case c.Rejected != "":
 		case c.Problem != "" && c.NotAfter.IsZero():
@@ -162,6 +165,7 @@ func certificateWarnings(p *know.Pass, warn func(name, format string, args ...an
 			warn(model.WarnCertificateExpiring, "%s expires on %s; replace it, and the agent reads it again", c.File, c.NotAfter.UTC().Format(time.DateTime))
 		}
 	}
+	return out
 }
 
 // templateWarnings warns if the image of the group's launch template is missing or old, or if
