@@ -86,10 +86,16 @@ func (s *factStore) copyView() model.View {
 // keeps its old value and time, and gets the error.
 func renew[T any](old model.Fact[T], value T, began time.Time, err error) model.Fact[T] {
 	if err != nil {
-		old.Err = err.Error()
+		old.Err, old.TimedOut = err.Error(), isTimeout(err)
 		return old
 	}
 	return model.Observed(value, began)
+}
+
+// isTimeout reports whether a deadline has caused an error.
+func isTimeout(err error) bool {
+	var late interface{ Timeout() bool }
+	return errors.As(err, &late) && late.Timeout()
 }
 
 // put stores one observation, and reports whether the value has changed.

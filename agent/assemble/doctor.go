@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -181,8 +180,7 @@ func (n *node) checkInbound(ctx context.Context, address, self string, hosts []d
 	client := peer.NewClient(n.certs.Peer)
 	fails := func(h doctor.Host) bool {
 		s, err := peer.Fetch(ctx, client, n.cfg.AgentURL(h.Address))
-		f := s.Fact(peer.FactAgent + self)
-		return err == nil && (strings.Contains(f.Error, "deadline exceeded") || strings.Contains(f.Error, "timeout"))
+		return err == nil && s.Fact(peer.FactAgent+self).TimedOut
 	}
 	// If this node's agent does not run, no other agent can poll it, and the failed polls show nothing
 	// about the network.

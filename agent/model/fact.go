@@ -64,6 +64,8 @@ type Fact[T any] struct {
 	At time.Time
 	// Err is why the newest observation failed, or empty if it succeeded.
 	Err string
+	// TimedOut reports whether that observation has failed because no response came in time.
+	TimedOut bool
 }
 
 // Known reports whether the newest observation succeeded.

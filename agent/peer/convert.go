@@ -254,7 +254,7 @@ func fromFacts(v model.View) []Fact {
 }
 
 func fromFact[T any](name string, f model.Fact[T], now time.Time) Fact {
-	out := Fact{Name: name, Observed: f.Ever(), Error: limitText(f.Err)}
+	out := Fact{Name: name, Observed: f.Ever(), Error: limitText(f.Err), TimedOut: f.TimedOut}
 	if f.Ever() {
 		out.AgeSeconds = now.Sub(f.At).Seconds()
 	}

@@ -291,6 +291,8 @@ type Fact struct {
 	AgeSeconds float64 `json:"age_seconds,omitempty"`
 	// Error is the error of the newest attempt.
 	Error string `json:"error,omitempty"`
+	// TimedOut reports whether that attempt has got no response in time.
+	TimedOut bool `json:"timed_out,omitempty"`
 }
 
 // Known reports whether the newest attempt succeeded.
