@@ -28,7 +28,9 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 		}
 		return err
 	}
-	store, err := backup.Open(ctx, c.URL, p.forStore(backup.Options{Compress: c.Compress, Mounted: mounted, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts}))
+	options := p.forStore(StoreOptions(c))
+	options.Mounted = mounted
+	store, err := backup.Open(ctx, c.URL, options)
 	if err != nil {
 		return err
 	}

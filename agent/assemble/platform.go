@@ -85,6 +85,11 @@ func (p platform) close() {
 	}
 }
 
+// StoreOptions returns the options of a backup store that the configuration sets.
+func StoreOptions(c config.Backup) backup.Options {
+	return backup.Options{Compress: c.Compress, KMSKey: c.KMSKey, AES256: c.AES256, VirtualHosts: c.VirtualHosts}
+}
+
 // forStore adds to the options of a backup store how this node reaches S3.
 func (p platform) forStore(o backup.Options) backup.Options {
 	o.IPv6Only, o.NoMetadata = p.id.PrivateIP.Is6(), p.aws == nil
@@ -140,6 +145,7 @@ func openForRestore(cfg config.Config) restore.OpenPlatform {
 		if p.metadata != nil {
 			p.metadata.Close()
 		}
-		return restore.Platform{Name: p.id.InstanceID, Address: p.id.PrivateIP.String(), AWS: p.aws, Static: p.static, ForStore: p.forStore}, nil
+		return restore.Platform{Name: p.id.InstanceID, Address: p.id.PrivateIP.String(), AWS: p.aws, Static: p.static,
+			Store: StoreOptions(cfg.Backup), ForStore: p.forStore}, nil
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -59,8 +58,7 @@ func (r *Restore) identifyInstance(ctx context.Context, rec model.Record) error 
 	r.aws = p.AWS
 	host := p.Address
 	r.self = model.Self{Instance: p.Name, Address: host, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
-	r.self.PeerURL, r.backups = rec.PeerURL(r.self), p.ForStore(backup.Options{KMSKey: r.cfg.Backup.KMSKey, AES256: r.cfg.Backup.AES256,
-		VirtualHosts: r.cfg.Backup.VirtualHosts})
+	r.self.PeerURL, r.backups = rec.PeerURL(r.self), p.ForStore(p.Store)
 	if p.Static != nil {
 		return r.identifyStatic(ctx, p.Static, rec)
 	}

@@ -54,6 +54,8 @@ type Platform struct {
 	Address string
 	AWS     *lifecycle.Client
 	Static  *static.Platform
+	// Store has the options of the backup store that the configuration sets.
+	Store backup.Options
 	// ForStore adds to the options of a backup store how this node reaches S3.
 	ForStore func(backup.Options) backup.Options
 }

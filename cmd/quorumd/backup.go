@@ -203,7 +203,9 @@ func (a *app) backupStore(ctx context.Context, url string) (*backup.Store, error
 	if strings.HasPrefix(url, "s3:") {
 		_ = assemble.UseAgentSettings(ctx) // ignore the error, because the commands also work without the agent
 	}
-	return backup.Open(ctx, url, backup.Options{VirtualHosts: configured.VirtualHosts, IPv6Only: !hasIPv4(), NoMetadata: a.platform().Static()})
+	options := assemble.StoreOptions(configured)
+	options.IPv6Only, options.NoMetadata = !hasIPv4(), a.platform().Static()
+	return backup.Open(ctx, url, options)
 }
 
 // hasIPv4 reports whether this machine can reach other networks over IPv4. A link-local address is
