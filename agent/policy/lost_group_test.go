@@ -137,6 +137,8 @@ func TestWitnessesOfLostGroup(t *testing.T) {
 		lostGroup{"a member in no group", "", nil, member(model.InstanceStopped, ""), "ClusterMissing: " + model.DiscardCommand},
 		lostGroup{"the store cannot be read", "", nil, func(_ *model.Config, v *model.View) { v.Store.Err = "denied" }, "WitnessUnavailable: quorumd doctor"},
 		lostGroup{"the region cannot be read", "", nil, func(_ *model.Config, v *model.View) { v.Region.Err = "denied" }, "WitnessUnavailable: quorumd doctor"},
+		lostGroup{"the region cannot be read, and the group was scaled to zero", "a", nil,
+			func(_ *model.Config, v *model.View) { v.Region.Err, v.Group.Value.Desired = "denied", 0 }, "ClusterMissing: quorumd explain ClusterMissing"},
 		lostGroup{"the tag is missing", "", chain, nil, "restores b after b"},
 		lostGroup{"the tag is old", "a", chain, nil, "restores b after b"},
 		lostGroup{"a backup of an earlier release", "", old, nil, "ClusterMissing: quorumd recover"},
