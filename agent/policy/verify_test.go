@@ -312,3 +312,18 @@ func TestRepairWaitsForOperator(t *testing.T) {
 		}
 	}
 }
+
+// TestComparisonsOfOneMoment checks that the order of a map does not decide which comparison is the newest.
+func TestComparisonsOfOneMoment(t *testing.T) {
+	v := steady()
+	v.Peers = map[model.InstanceID]model.Fact[model.Peer]{}
+	for revision, id := range []model.InstanceID{"i-2", "i-3", "i-4", "i-5"} {
+		own := model.ComparisonReport{Cluster: 9, Revision: int64(revision)}
+		v.Peers[id] = model.Observed(model.Peer{Instance: id, Verify: model.VerifyReport{Own: own}}, t0)
+	}
+	for range 100 {
+		if got := newVerifying(v).decide().Compared.Revision; got != 3 {
+			t.Fatalf("the newest comparison has the revision %d, want that of i-5", got)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -20,7 +21,8 @@ func Track(p *know.Pass) {
 		t.Newest = model.ComparisonReport{}
 	}
 	t.Findings = t.Findings.Merge(relevant(p, p.View.Record.Findings))
-	for _, f := range p.View.Peers {
+	for _, id := range slices.Sorted(maps.Keys(p.View.Peers)) { // two comparisons can begin at the same time
+		f := p.View.Peers[id]
 		t.Findings = t.Findings.Merge(relevant(p, f.Value.Verify.Findings))
 		addReport(p, f.Value.Verify.Own.Rebased(zeroTime, f.At))
 	}
