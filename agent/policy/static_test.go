@@ -156,6 +156,7 @@ func TestDisagreementStopsChanges(t *testing.T) {
 		}, model.ListDiffers},
 		"two members on one node":   {func(v *model.View) { v.Members.Value.Instances[2] = "c" }, model.ListDiffers},
 		"two clusters":              {func(v *model.View) { publishFence(v, "b", fenceOf(7)) }, model.TagConflict},
+		"the list was not read yet": {func(v *model.View) { v.Group.At = time.Time{} }, ""},
 		"an agent was not read yet": {func(v *model.View) { delete(v.Peers, "b") }, ""},
 	} {
 		for kind, prepare := range changes {
@@ -166,6 +167,11 @@ func TestDisagreementStopsChanges(t *testing.T) {
 			_, d := decideStatic(t, model.State{}, v)
 			if acts := d.Action != nil; acts != (c.mistake == nil) || acts && d.Action.Kind() != kind {
 				t.Errorf("mistake: %s; before %s: got the action %#v and the verdicts %+v", name, kind, d.Action, d.Verdicts)
+			}
+			for concern, ver := range d.Verdicts {
+				if strings.HasSuffix(ver.Detail, "; ") {
+					t.Errorf("mistake: %s; before %s: the detail of %s ends with a separator: %q", name, kind, concern, ver.Detail)
+				}
 			}
 			if c.warning != "" && !warnsOf(d, c.warning) || c.mistake == nil && len(d.Warnings) > 0 {
 				t.Errorf("mistake: %s; before %s: got the warnings %+v, want %q", name, kind, d.Warnings, c.warning)
