@@ -15,20 +15,24 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
-// This file decides when a voter may stop. Each function returns why it may not, or "" if it may.
-// A voter may stop only if the facts show one of these:
+// This file decides when a voter may stop. A function that returns a text returns why it may not, or "" if
+// it may. A voter may stop only if the facts show one of these:
 //
 //   - It no longer votes: another member confirms its removal, or its cluster never began or has
 //     ended (stillVotes).
-//   - It is the last one that a group needs, and this group was scaled to zero or deleted
-//     (endsWithGroup).
-//   - This node holds the lock for this disruption, and has marked it as in progress (needsLock).
-//     During a NOSPACE alarm, a published turn replaces the lock of a defragmentation.
+//   - Its instance terminates with a group that was scaled to zero or deleted, and no voter that stays
+//     needs it (endsWithGroup).
+//   - This node holds a slot of the lock, and has marked it as in progress (needsLock). A node marks its
+//     slot only while the other voters are healthy, see package disrupt. A reboot can use any slot. A
+//     defragmentation and a restart need a slot of their own kind, but a hung etcd can also be restarted
+//     under the slot that its node has kept during a reboot.
 //   - A majority of the agents publishes the plan to restart etcd (needsPlan).
-//   - The quorum is permanently lost, and all survivors have agreed to the recovery (needsRecovery).
+//   - This node has saved a recovery. It does that only after a proof that the quorum is permanently lost,
+//     see package recovery (stopForbidden).
 //   - A restore has replaced its cluster, or the agent has just started it by mistake (stopForbidden).
 //
-// A voter may be removed only if a healthy majority remains (removalForbidden).
+// A voter may be removed only if a healthy majority remains (removalForbidden). The other rules protect
+// a voter's data: from a start, from the archive, and from being replaced by a new cluster.
 
 // protectVoter returns why the cluster cannot spare the vote that an action can cost.
 func protectVoter(p *know.Pass, a model.Action) string {
@@ -123,7 +127,7 @@ func defragForbidden(p *know.Pass, a model.Defragment) string {
 		return cmp.Or(needsLock(p, model.LockForDefrag), p.CannotStartAgain(), needsOtherVoters(p))
 	}
 	if p.NoSpace() {
-		return defrag.TurnBlocker(p) // no node can acquire the lock now
+		return defrag.TurnBlocker(p) // etcd keeps running, and refuses the write of a lock, so the agents take turns
 	}
 	return needsLock(p, model.LockForDefrag)
 }
@@ -193,7 +197,8 @@ func stillVotes(p *know.Pass) string {
 
 // hasNoVote reports whether this node certainly has no vote in a cluster that can serve.
 func hasNoVote(p *know.Pass) bool {
-	return p.Own == 0 || p.WasRemoved(p.ID) || p.NeverFounded() || p.ClusterEnded()
+	hasNoMember := p.Own == 0 // an unknown member is in p.MemberUnclear
+	return hasNoMember || p.WasRemoved(p.ID) || p.NeverFounded() || p.ClusterEnded()
 }
 
 // endsWithGroup reports whether this node's voter ends with a group that was scaled to zero or

@@ -1,6 +1,6 @@
 // Package oldcluster decides whether a restore may begin. If the old cluster returns after a restore,
-// two clusters accept writes. The agent, quorumd recover, all modes of quorumd restore and the simulator
-// use [Decide] to prevent that.
+// two clusters accept writes. The agent, quorumd recover, quorumd restore and the simulator use
+// [Decide] to prevent that.
 //
 // A restore may begin if both of these are true:
 //
@@ -19,10 +19,11 @@ import "github.com/quorumd/quorumd/agent/model"
 type Evidence struct {
 	// Others are the machines that have possibly had a member, without the node that restores.
 	Others []Machine
-	// Voters is how many voters the old cluster had, or 0 if that is unknown.
+	// Voters is how many voters the old cluster had, or 0 if that is unknown. It includes a voter on the node
+	// that restores. That voter cannot return, because the restore archives its data.
 	Voters int
 	// GivesUpNewerData is set for quorumd restore, where the operator confirms that all writes after the
-	// snapshot are lost.
+	// snapshot are lost. The agent does not set it, also not for quorumd recover.
 	GivesUpNewerData bool
 }
 
@@ -82,9 +83,11 @@ const (
 	// can start again.
 	MayReturn Fate = iota
 	// NotInEC2 means that EC2 does not know the instance. That is no proof either: EC2 forgets a terminated
-	// instance, but it gives the same response for one that runs in another region or account.
+	// instance, but it gives the same response for one that runs in another region or account. It
+	// counts like MayReturn, but gets other advice.
 	NotInEC2
-	// Gone means that the machine cannot take part in the old cluster again.
+	// Gone means that the machine cannot serve the old data to this cluster's clients, by proof or by an
+	// operator's word.
 	Gone
 )
 
@@ -102,8 +105,8 @@ func (m Machine) Fate() Fate {
 }
 
 // IsFinal reports whether the store shows that a backup was made after its cluster had stopped, and that
-// this cluster has not run since then. It does not read s.Final, which is also false if only a later
-// cluster may have more writes.
+// this cluster has not run since then. The field s.Final claims more: that no later cluster has other
+// writes. That does not matter for whether the voters of this backup have stopped.
 func IsFinal(h model.History, s model.StoredSnapshot) bool {
 	newest := h[s.Cluster()].Backup
 	return newest.Name == s.Name && newest.Final
