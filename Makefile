@@ -245,9 +245,11 @@ size: build
 # The four runs (test/ci). ONLY selects some parts. For example: make check ONLY=faults,e2e
 runner = $(GO) run ./test/ci -run $@ -only '$(ONLY)'
 ci:
+	@$(runner) -n
 	@programs=$$(test/programs.sh gate) && PATH=$$programs:$$PATH $(runner)
 
 check:
+	@$(runner) -n
 	@programs=$$(test/programs.sh) && PATH=$$programs:$$PATH $(runner)
 
 # Each of these parts installs its own programs.

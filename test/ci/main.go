@@ -41,6 +41,8 @@ type options struct {
 	only  string
 	seeds int
 	from  int64
+	// tests is the value of the variable RUN, which only the target of a single part accepts.
+	tests string
 }
 
 func main() {
@@ -49,12 +51,14 @@ func main() {
 	flag.StringVar(&o.only, "only", "", "names of the parts to run, separated by commas (default: all parts)")
 	flag.IntVar(&o.seeds, "seeds", sweepSeeds, "for the sweep: the number of the simulator's seeds in each mode")
 	flag.Int64Var(&o.from, "from", -1, "for the sweep: the first seed, or -1 to derive it from the time")
+	onlyCheck := flag.Bool("n", false, "check the other flags, and run nothing")
 	flag.Parse()
+	o.tests = os.Getenv("RUN")
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ok := false
+	ok := true
 	p, err := o.plan(time.Now())
-	if err == nil {
+	if err == nil && !*onlyCheck {
 		ok, err = execute(ctx, p, os.Stdout)
 	}
 	if err != nil {
@@ -70,6 +74,8 @@ func (o options) plan(now time.Time) (p plan, err error) {
 	switch {
 	case o.run != sweep && (o.seeds != sweepSeeds || o.from != -1):
 		return plan{}, errors.New("-seeds and -from need -run sweep, because the seeds of the other runs are fixed")
+	case o.tests != "":
+		return plan{}, fmt.Errorf("RUN selects tests only for the target of one part, for example: make faults RUN=%s", o.tests)
 	case o.seeds < 1:
 		return plan{}, fmt.Errorf("invalid number of seeds %d: must be at least 1", o.seeds)
 	case o.from < -1:

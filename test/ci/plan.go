@@ -145,6 +145,7 @@ func (p plan) only(names []string) (plan, error) {
 		phases[i] = keep(phase)
 	}
 	p.builds, p.phases, p.background = keep(p.builds), phases, keep(p.background)
+	p.args = append(p.args, "ONLY="+strings.Join(names, ","))
 	return p, nil
 }
 

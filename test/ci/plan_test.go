@@ -108,16 +108,17 @@ func TestOptions(t *testing.T) {
 		options options
 		want    string // the beginning of the run's command with its first part, or of the error
 	}{
-		{options{gate, "", sweepSeeds, -1}, "make ci: fmt"},
-		{options{check, "vet,race", sweepSeeds, -1}, "make check: race"},
-		{options{systems, "power", sweepSeeds, -1}, "make check-systems: power"},
-		{options{sweep, "sim", 5, -1}, "make sweep FROM=1230 SEEDS=5: sim"},
-		{options{sweep, "sim", 5, 0}, "make sweep FROM=0 SEEDS=5: sim"},
-		{options{gate, "", 5, -1}, "-seeds and -from need -run sweep"},
-		{options{sweep, "", 0, -1}, "invalid number of seeds 0"},
-		{options{sweep, "", 1, -2}, "invalid first seed -2"},
-		{options{gate, "fuzz", sweepSeeds, -1}, `make ci has no part "fuzz"`},
-		{options{"all", "", sweepSeeds, -1}, `unknown run "all"`},
+		{options{gate, "", sweepSeeds, -1, ""}, "make ci: fmt"},
+		{options{check, "vet,race", sweepSeeds, -1, ""}, "make check ONLY=vet,race: race"},
+		{options{systems, "power", sweepSeeds, -1, ""}, "make check-systems ONLY=power: power"},
+		{options{sweep, "sim", 5, -1, ""}, "make sweep FROM=1230 SEEDS=5 ONLY=sim: sim"},
+		{options{sweep, "sim", 5, 0, ""}, "make sweep FROM=0 SEEDS=5 ONLY=sim: sim"},
+		{options{gate, "", 5, -1, ""}, "-seeds and -from need -run sweep"},
+		{options{sweep, "", 0, -1, ""}, "invalid number of seeds 0"},
+		{options{sweep, "", 1, -2, ""}, "invalid first seed -2"},
+		{options{gate, "fuzz", sweepSeeds, -1, ""}, `make ci has no part "fuzz"`},
+		{options{check, "faults", sweepSeeds, -1, "TestIssued"}, "RUN selects tests only"},
+		{options{"all", "", sweepSeeds, -1, ""}, `unknown run "all"`},
 	} {
 		var got string
 		if p, err := c.options.plan(time.Unix(123, 0)); err != nil {
@@ -127,6 +128,16 @@ func TestOptions(t *testing.T) {
 		}
 		if !strings.HasPrefix(got, c.want) {
 			t.Errorf("%+v: got %q, want %q", c.options, got, c.want)
+		}
+	}
+}
+
+// TestWrongPartInstallsNothing checks that a run rejects an unknown part before it installs programs.
+func TestWrongPartInstallsNothing(t *testing.T) {
+	for _, run := range []string{gate, check} {
+		out, err := exec.CommandContext(t.Context(), "make", "-n", "-C", "../..", run).Output()
+		if checks, installs := strings.Index(string(out), "' -n\n"), strings.Index(string(out), "programs.sh"); err != nil || checks < 0 || checks > installs {
+			t.Errorf("make %s does not check its flags first (%v):\n%s", run, err, out)
 		}
 	}
 }
