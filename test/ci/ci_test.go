@@ -134,7 +134,11 @@ func TestRepetitions(t *testing.T) {
 // and that the table says how to run the failed parts again.
 func TestRunContinues(t *testing.T) {
 	project(t)
-	ok, out := passes(t, plan{name: check, builds: []part{{name: "broken"}}, phases: tests.phases, background: []part{{name: "log"}}})
+	selected, err := plan{name: check, builds: []part{{name: "broken"}}, phases: tests.phases, background: []part{{name: "log"}}}.only([]string{"broken", "tests", "log"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ok, out := passes(t, selected)
 	for _, want := range []string{`(?m)^broken +FAILED `, `(?m)^tests +ok .* 6 +0 +0 +0$`, `(?m)^log +ok `, `(?m)make check ONLY=broken$`, "no such thing"} {
 		if ok || !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("the run passed: %t, want a failure and the output %s\n%s", ok, want, out)

@@ -32,6 +32,8 @@ type plan struct {
 	name string
 	// args are the variables with which make repeats this run.
 	args []string
+	// selected are the names in ONLY, or nil for all parts.
+	selected []string
 	// builds run first, one after the other, so that no compiler slows down a fleet.
 	builds []part
 	// phases run in their order. All parts of a phase run at the same time. The next phase begins
@@ -145,7 +147,7 @@ func (p plan) only(names []string) (plan, error) {
 		phases[i] = keep(phase)
 	}
 	p.builds, p.phases, p.background = keep(p.builds), phases, keep(p.background)
-	p.args = append(p.args, "ONLY="+strings.Join(names, ","))
+	p.selected = names
 	return p, nil
 }
 
@@ -154,5 +156,9 @@ func (p plan) logs() string { return filepath.Join(".cache", p.name) }
 
 // String returns the command that begins the run.
 func (p plan) String() string {
-	return strings.Join(append([]string{"make", p.name}, p.args...), " ")
+	words := append([]string{"make", p.name}, p.args...)
+	if p.selected != nil {
+		words = append(words, "ONLY="+strings.Join(p.selected, ","))
+	}
+	return strings.Join(words, " ")
 }

@@ -68,7 +68,9 @@ func (r *runner) report() (ok bool) {
 		fmt.Fprintln(r.out, line)
 	}
 	if len(failedParts) > 0 {
-		fmt.Fprintf(r.out, "To run only the failed parts: %s ONLY=%s\n", r.plan, strings.Join(failedParts, ","))
+		again := r.plan
+		again.selected = failedParts
+		fmt.Fprintf(r.out, "To run only the failed parts: %s\n", again)
 	}
 	fmt.Fprintf(r.out, "%s took %.1f min\n", r.plan, time.Since(r.began).Minutes())
 	fmt.Fprintf(r.out, "total: %d passed, %d failed, %d skipped\n", total.passed, total.failed, total.skipped)
