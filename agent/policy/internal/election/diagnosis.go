@@ -60,11 +60,26 @@ func diagnoseWithoutLeader(p *know.Pass, t know.ReportCounts) know.Diagnosis {
 	case t.Voters-t.In[know.NoReport] < t.Need:
 		return know.Diagnosis{Reason: model.AgentsUnreachable, Detail: "no report from " + membersIn(p, know.NoReport)}
 	case t.Vetoes > 0 || !t.Own.IsStuck() || t.Stuck < p.NeededReports():
-		return know.Diagnosis{Reason: model.Electing, Detail: t.OutOf(t.Stuck) + " know no leader"}
+		return know.Diagnosis{Reason: model.Electing, Detail: stuckVoters(p, t)}
 	case t.Disks < t.Need:
 		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: "the data of only " + t.OutOf(t.Disks) + " can be read"}
 	}
-	return know.Diagnosis{Reason: model.NoLeader, Detail: t.OutOf(t.Stuck) + " know no leader", RestartHelps: true}
+	return know.Diagnosis{Reason: model.NoLeader, Detail: stuckVoters(p, t), RestartHelps: true}
+}
+
+// stuckVoters describes the voters that know no leader, and names those that cannot say.
+func stuckVoters(p *know.Pass, t know.ReportCounts) string {
+	var parts []string
+	if t.In[know.Unresponsive] > 0 {
+		parts = append(parts, "etcd does not respond on "+membersIn(p, know.Unresponsive))
+	}
+	if t.In[know.Starting] > 0 {
+		parts = append(parts, "etcd is starting or stopped on "+membersIn(p, know.Starting))
+	}
+	if n := t.In[know.Leaderless]; n > 0 || len(parts) == 0 {
+		parts = append(parts, t.OutOf(n)+" know no leader")
+	}
+	return strings.Join(parts, "; ")
 }
 
 // diagnoseWithLeader returns the diagnosis while there is a leader. Its Reason also shows whether a
