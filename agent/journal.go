@@ -91,7 +91,7 @@ func (a *Agent) logCluster(p *Pass) {
 	}
 	a.cluster = s.State
 	level := slog.LevelInfo
-	if s.State == model.ClusterDown || s.Command != "" {
+	if s.State == model.ClusterDown || s.Kind == model.StepRun || s.Kind == model.StepDecide {
 		level = slog.LevelWarn
 	}
 	a.log.Log(context.Background(), level, "cluster "+string(s.State), "reason", s.Reason, "detail", s.Text(), "do", s.Do, "command", s.Command)

@@ -3,8 +3,6 @@ package model
 import (
 	"strconv"
 	"strings"
-
-	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // Advice has the texts of rules that apply to all platforms, but need other words on each. A rule
@@ -19,8 +17,8 @@ type Advice struct {
 	// Refrain is what an operator must not do while the state of the cluster is unclear.
 	Refrain Phrase
 	// MayReboot is what to do while the node {1} has not responded for a short time. After a longer
-	// time, it is Unresponsive, with UnresponsiveCommand.
-	MayReboot, Unresponsive, UnresponsiveCommand Phrase
+	// time, it is Unresponsive.
+	MayReboot, Unresponsive Phrase
 	// AwaitVoter is what to do while a voter has been missing for a short time. After a longer time,
 	// it is FindVoter.
 	AwaitVoter, FindVoter Phrase
@@ -47,44 +45,39 @@ func (p Phrase) With(values ...string) string {
 	return strings.NewReplacer(pairs...).Replace(string(p))
 }
 
-// Command returns a command whose value {1} is quoted for a shell.
-func (p Phrase) Command(value string) string { return p.With(shell.Quote(value)) }
-
 // Voters returns VoterCount with its values.
 func (a *Advice) Voters(have, want int) string {
 	return a.VoterCount.With(strconv.Itoa(have), strconv.Itoa(want))
 }
 
 var awsAdvice = Advice{
-	VoterCount:          "{1} voters, desired capacity {2}",
-	ReadingGroup:        "reading the group again",
-	VotersLost:          "{1} are terminated or have no data",
-	Refrain:             "terminate no instance",
-	MayReboot:           "Wait some minutes, because {1} may be rebooting. The group replaces an instance that fails its health checks",
-	Unresponsive:        "Check that {1} runs. If it is lost, replace it",
-	UnresponsiveCommand: replaceInstance + " {1}",
-	AwaitVoter:          "Wait some minutes, because the group launches an instance",
-	FindVoter:           "Find out why no new instance joins",
-	QuorumLost:          "Bring a lost machine back, or let the agents continue with the data that is left",
-	WithoutUnit:         "if no unit runs etcd, and this instance is terminating, run: {1}",
-	NewVolume:           "the node joins when a member of the cluster responds; if there is no cluster yet, terminate this instance",
-	MovedVolume:         "attach the volume to {1} again; if that instance is terminated, the data takes part in the recovery",
+	VoterCount:   "{1} voters, desired capacity {2}",
+	ReadingGroup: "reading the group again",
+	VotersLost:   "{1} are terminated or have no data",
+	Refrain:      "terminate no instance",
+	MayReboot:    "Wait, because {1} may be rebooting. The group replaces an instance that fails its health checks",
+	Unresponsive: "Check that {1} runs. If it is lost, replace it",
+	AwaitVoter:   "Wait, because the group launches an instance",
+	FindVoter:    "Find out why no new instance joins",
+	QuorumLost:   "Bring a lost machine back, or let the agents continue with the data that is left",
+	WithoutUnit:  "if no unit runs etcd, and this instance is terminating, run: {1}",
+	NewVolume:    "the node joins when a member of the cluster responds; if there is no cluster yet, terminate this instance",
+	MovedVolume:  "attach the volume to {1} again; if that instance is terminated, the data takes part in the recovery",
 }
 
 var staticAdvice = Advice{
-	VoterCount:          "{1} voters, but the list has {2} nodes",
-	ReadingGroup:        "reading the list of nodes again",
-	VotersLost:          "{1} have no data",
-	Refrain:             "reboot no node",
-	MayReboot:           "Wait some minutes, because {1} may be rebooting",
-	Unresponsive:        "Check that {1} runs. If it is lost, replace its machine or remove its member, with the steps in",
-	UnresponsiveCommand: Phrase("quorumd explain " + MemberUnhealthy),
-	AwaitVoter:          "Wait some minutes, because a listed node without a member joins on its own",
-	FindVoter:           "Find out why a listed node does not join",
-	QuorumLost:          "Bring back the data of a lost node, or restore a snapshot, with the steps in",
-	WithoutUnit:         "the agent can only work with an etcd that systemd runs",
-	NewVolume:           "the node joins when a member of the cluster responds",
-	MovedVolume:         "put the disk back into {1}, or give this machine the name and the address of {1}",
+	VoterCount:   "{1} voters, but the list has {2} nodes",
+	ReadingGroup: "reading the list of nodes again",
+	VotersLost:   "{1} have no data",
+	Refrain:      "reboot no node",
+	MayReboot:    "Wait, because {1} may be rebooting",
+	Unresponsive: "Check that {1} runs. If it is lost, replace its machine or remove its member, with the steps in",
+	AwaitVoter:   "Wait, because a listed node without a member joins on its own",
+	FindVoter:    "Find out why a listed node does not join",
+	QuorumLost:   "Bring back the data of a lost node, or restore a snapshot, with the steps in",
+	WithoutUnit:  "the agent can only work with an etcd that systemd runs",
+	NewVolume:    "the node joins when a member of the cluster responds",
+	MovedVolume:  "put the disk back into {1}, or give this machine the name and the address of {1}",
 }
 
 // RestoreInstead is the answer to a request for a new cluster or a recovery, on a platform without a

@@ -22,11 +22,9 @@ func TerminateCommand(ids ...InstanceID) string {
 	return shell.Command("aws ec2 terminate-instances --instance-ids", ids...)
 }
 
-const replaceInstance = "aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id"
-
 // ReplaceCommand lets the group replace an instance.
 func ReplaceCommand(id InstanceID) string {
-	return shell.Command(replaceInstance, id)
+	return CmdReplaceInstance.With(string(id)).String()
 }
 
 func AttachCommand(group, instance string) string {
@@ -50,7 +48,7 @@ func ContinueHookCommand(group, hook string) string {
 
 // ResumeLaunch returns the command that lets a group launch instances again.
 func ResumeLaunch(group string) string {
-	return shell.Command("aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name", group)
+	return CmdResumeLaunch.With(group).String()
 }
 
 func RemoveMemberCommand(id MemberID) string {
@@ -58,9 +56,10 @@ func RemoveMemberCommand(id MemberID) string {
 }
 
 // EtcdJournal returns the command that shows etcd's log.
-func (c Config) EtcdJournal() string {
-	return shell.Command("journalctl -u", strings.TrimSuffix(c.EtcdUnit, ".service"))
-}
+func (c Config) EtcdJournal() string { return CmdJournal.With(c.EtcdUnitName()).String() }
+
+// EtcdUnitName returns the name of etcd's unit as an operator types it.
+func (c Config) EtcdUnitName() string { return strings.TrimSuffix(c.EtcdUnit, ".service") }
 
 func unitStatusCommand(unit string) string { return shell.Command("systemctl status", unit) }
 

@@ -3,8 +3,6 @@ package model
 import (
 	"strconv"
 	"time"
-
-	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // HasRoom reports whether the member's database is safely below its quota. That is 90 % of the quota.
@@ -75,5 +73,5 @@ const DefragAllCommand = "quorumd defrag --all"
 
 // CompactCommand deletes etcd's history before a revision.
 func CompactCommand(revision int64) string {
-	return shell.Command("etcdctl compaction", strconv.FormatInt(revision, 10))
+	return CmdCompact.With(strconv.FormatInt(revision, 10)).String()
 }

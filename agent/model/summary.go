@@ -55,25 +55,28 @@ type Summary struct {
 	// MayFail is how many more voters can fail before etcd stops.
 	MayFail int
 	// Reason is the name of the cause, as package explain lists it. Cause describes the cause with
-	// the names of the members. Both are empty in the state ok.
+	// the names of the members. Both are empty if there is nothing to do.
 	Reason Reason
 	Cause  string
-	// The field Do says what the operator should do now, and Command is a shell command for that. Both
-	// can be empty.
-	Do, Command string
+	// NextStep is what the operator should do now.
+	NextStep
 	// Backup is the backup that quorumd recover would restore, or zero if there is none.
 	Backup StoredSnapshot
-	// Local reports whether the cause is a fault of this node that needs an operator. Reason and Cause
-	// are then also set in the state ok.
+	// Local reports whether the cause is a fault of this node that needs an operator.
 	Local bool
+	// Fault is this node's own fault, even if other advice comes first.
+	Fault Fault
 }
 
 // Text describes the state in one sentence. The sentence does not repeat the value of State, such
 // as at-risk.
 func (s Summary) Text() string {
-	healthy := fmt.Sprintf("%d of %d voters are healthy, ", s.Healthy, max(s.Voters, s.Desired))
+	healthy := fmt.Sprintf("%d of %d voters are healthy, ", s.Healthy, s.Voters)
+	if s.Healthy == s.Voters && s.Voters < s.Desired {
+		healthy = fmt.Sprintf("the cluster has %d of %d voters, ", s.Voters, s.Desired)
+	}
 	switch {
-	case s.State == ClusterOK && s.Local, s.Reason == DataDiffers && s.State != ClusterDown: // such a member still votes
+	case s.State == ClusterOK && s.Cause != "", s.Reason == DataDiffers && s.State != ClusterDown: // such a member still votes
 		return healthy + "but " + s.Cause
 	case s.State == ClusterOK && s.MayFail == 0:
 		return healthy + "and etcd stops if one fails"
@@ -114,9 +117,8 @@ type ClusterTracking struct {
 	Since time.Time
 	// MinoritySince is since when the healthy voters have been fewer than a quorum, or zero.
 	MinoritySince time.Time
-	// UnhealthySince is since when each unhealthy voter has failed. It is zero while the voter's node
-	// holds the lock.
-	UnhealthySince map[MemberID]time.Time
+	// Spans has the conditions whose duration changes the advice.
+	Spans map[string]Span
 }
 
 // SummarizeMissingCluster explains why this node knows no voters. The parameter joinVerdict is the
@@ -134,5 +136,5 @@ func (s *Summary) SummarizeMissingCluster(joinVerdict Verdict) {
 		s.Reason = joinVerdict.Reason
 		s.Cause += fmt.Sprintf(" (%s)", strings.TrimSuffix(string(joinVerdict.Reason)+": "+joinVerdict.Detail, ": "))
 	}
-	s.Do, s.Command = "See what this node waits for", "quorumd explain "+string(s.Reason)
+	s.NextStep = Decide("See what this node waits for", Explain(s.Reason))
 }

@@ -203,6 +203,9 @@ type Peer struct {
 	// BackupRole is that agent's part in the backups, and Backup the newest one that it has found.
 	BackupRole BackupRole
 	Backup     BackupAge
+	// Opinion is that agent's summary, and Fault is the problem of that node that needs an operator.
+	Opinion Opinion
+	Fault   Fault
 }
 
 // InFlight is the action that runs now.

@@ -8,7 +8,7 @@ import (
 )
 
 // briefQuery requests only the part of a status that decisions use. An agent that does not know the
-// query ignores it, and sends the whole status. If [Status.Peer] begins to use a field that
+// query ignores it, and sends the whole status. If a rule begins to need a field that
 // [BriefFromPass] leaves out, the query needs a new value, because older agents still leave it out.
 const briefQuery = "brief=1"
 
@@ -27,7 +27,9 @@ func BriefFromPass(v model.View, d model.Decision, about Identity) Status {
 	v.Members.Value.Members, v.Health, v.Peers, v.Outcomes, v.Lock = nil, nil, nil, nil, model.Fact[model.Lock]{}
 	d.Warnings, d.Spaces, d.Compared, about.AgentURL = nil, nil, model.ComparisonReport{}, nil
 	s := FromPass(v, d, about)
-	s.Agents, s.Cluster = nil, Cluster{State: s.Cluster.State}
+	if s.Agents = nil; s.Cluster.Do == "" {
+		s.Cluster = Cluster{State: s.Cluster.State}
+	}
 	s.Machine, s.Lifecycle, s.Etcd.Health, s.Etcd.DataDir = "", Lifecycle{}, nil, ""
 	s.Decision.Concerns = []Verdict{s.Verdict(string(model.ConcernJoin))}
 	s.Facts = []Fact{s.Fact(FactGroup)}

@@ -73,6 +73,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		ClientURL:   v.Self.ClientURL,
 		Record:      fromRecord(v.Record),
 		Cluster:     fromSummary(d.Summary),
+		Fault:       fromFault(d.Summary.Fault),
 		Space:       fromSpace(d),
 		Lifecycle:   fromLifecycle(v),
 		Decision:    fromDecision(v, d, about.Sequence),
@@ -136,9 +137,11 @@ func fromRecord(r model.Record) Record {
 }
 
 func fromSummary(s model.Summary) Cluster {
-	return Cluster{State: string(s.State), Since: s.Since, Voters: s.Voters, Healthy: s.Healthy, Desired: s.Desired, MayFail: s.MayFail,
-		Text: limitTo(s.Text(), maxSummary), Reason: string(s.Reason), Do: limitTo(s.Do, maxSummary), Command: limitTo(s.Command, maxSummary), Local: s.Local,
+	c := Cluster{State: string(s.State), Since: s.Since, Voters: s.Voters, Healthy: s.Healthy, Desired: s.Desired, MayFail: s.MayFail,
+		Text: limitTo(s.Text(), maxSummary), Reason: string(s.Reason), Local: s.Local,
 		Backup: s.Backup.Name, BackupComplete: s.Backup.Final}
+	c.SetStep(s.NextStep)
+	return c
 }
 
 func fromLifecycle(v model.View) Lifecycle {

@@ -84,7 +84,7 @@ func decision() model.Decision {
 		},
 		Coordinator: true,
 		Summary: model.Summary{State: model.ClusterAtRisk, Since: now, Voters: 1, Healthy: 1, Desired: 2, Reason: model.VotersMissing,
-			Cause: "missing voters: 1", Do: "Wait", Command: "quorumd status"},
+			Cause: "missing voters: 1", NextStep: model.Decide("Wait", model.CmdStatus.With())},
 	}
 }
 
@@ -103,7 +103,7 @@ func TestFromPass(t *testing.T) {
 		HasData: &yes,
 		Etcd:    Etcd{Version: "3.6.5", Unit: &Unit{"loaded", "active", "running"}, Health: &Health{Member: 0xa1, Version: "3.6.5"}, DataMember: 0xa1, DataCluster: 0xc1},
 		Cluster: Cluster{State: "at-risk", Since: now, Voters: 1, Healthy: 1, Desired: 2, Reason: "VotersMissing",
-			Text: "1 of 2 voters are healthy, and etcd stops if one more fails: missing voters: 1", Do: "Wait", Command: "quorumd status"},
+			Text: "the cluster has 1 of 2 voters, and etcd stops if one more fails: missing voters: 1", Do: "Wait", Command: "quorumd status", Advice: Advice{Kind: "decide"}},
 		Lifecycle: Lifecycle{Target: "Terminated", State: "Terminating:Wait"},
 		Group: &Group{Name: "g", Desired: 2, ClusterTag: "c1",
 			Instances: []Instance{{ID: "i-a", State: "Terminating:Wait"}, {ID: "i-b", State: "InService", EC2: "running"}}},

@@ -27,6 +27,7 @@ func (s Status) Peer() model.Peer {
 	p.ListHash, p.Fence = s.list()
 	p.Space = s.Space.report()
 	p.Verify = s.verify()
+	p.Opinion, p.Fault = s.opinion(), s.fault()
 	r := s.Record
 	if r.Instance != s.Instance {
 		return p

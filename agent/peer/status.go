@@ -42,6 +42,8 @@ type Status struct {
 
 	// Cluster is the state of the cluster as this agent observes it.
 	Cluster Cluster `json:"cluster"`
+	// Fault is missing if this node needs no operator.
+	Fault *Fault `json:"fault,omitempty"`
 
 	Lifecycle Lifecycle `json:"lifecycle"`
 	// Group is null if the agent has not read the group yet.
@@ -181,6 +183,7 @@ type Cluster struct {
 	// Do is what an operator should do, and Command is the command for that. Both can be empty.
 	Do      string `json:"do,omitempty"`
 	Command string `json:"command,omitempty"`
+	Advice  Advice `json:"advice,omitzero"`
 	// Backup is the name of the backup that `quorumd recover` would restore, if all members are lost.
 	// BackupComplete reports whether it contains all writes.
 	Backup         string `json:"backup,omitempty"`

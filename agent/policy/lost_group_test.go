@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -90,7 +91,7 @@ func (c lostGroup) run() string {
 		}
 		v.Outcomes[d.Action.Key()] = model.Outcome{Started: v.Now, Ended: v.Now, Succeeded: v.Now}
 	}
-	return fmt.Sprintf("%s: %s", d.Summary.Reason, d.Summary.Command)
+	return fmt.Sprintf("%s: %s", d.Summary.Reason, cmp.Or(d.Summary.Command, d.Summary.Kind.String()))
 }
 
 // startedBy describes the cluster that a node is about to start with this record.
@@ -138,7 +139,7 @@ func TestWitnessesOfLostGroup(t *testing.T) {
 		lostGroup{"the store cannot be read", "", nil, func(_ *model.Config, v *model.View) { v.Store.Err = "denied" }, "WitnessUnavailable: quorumd doctor"},
 		lostGroup{"the region cannot be read", "", nil, func(_ *model.Config, v *model.View) { v.Region.Err = "denied" }, "WitnessUnavailable: quorumd doctor"},
 		lostGroup{"the region cannot be read, and the group was scaled to zero", "a", nil,
-			func(_ *model.Config, v *model.View) { v.Region.Err, v.Group.Value.Desired = "denied", 0 }, "ClusterMissing: quorumd explain ClusterMissing"},
+			func(_ *model.Config, v *model.View) { v.Region.Err, v.Group.Value.Desired = "denied", 0 }, "ClusterMissing: wait"},
 		lostGroup{"the tag is missing", "", chain, nil, "restores b after b"},
 		lostGroup{"the tag is old", "a", chain, nil, "restores b after b"},
 		lostGroup{"a backup of an earlier release", "", old, nil, "ClusterMissing: quorumd recover"},
@@ -150,7 +151,7 @@ func TestWitnessesOfLostGroup(t *testing.T) {
 			f := v.Peers["i-2"]
 			f.Value.HasData, f.Value.Cluster, f.Value.Member = true, 0xb, 2
 			v.Peers["i-2"] = f
-		}, "ClusterMissing: quorumd explain ClusterMissing"},
+		}, "ClusterMissing: wait"},
 		lostGroup{"a circle", "a", circle, nil, conflict},
 		lostGroup{"an operator settles the circle", "a", circle, runs(model.Request{Kind: model.RestoreSnapshot, Snapshot: chain[0xb].Backup, OtherCluster: true}), "restores b in a new chain"},
 	)

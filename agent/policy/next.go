@@ -74,8 +74,13 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)
 	d.Space, d.Spaces = p.State.Space.Report, p.Spaces
 	d.Verify, d.Compared = verify.Report(p), p.State.Verify.Newest
-	d.Summary = report.Summarize(p, d.Verdicts)
-	d.Tasks = append(d.Tasks, p.WatchTasks()...)
+	summary, lookups := report.Summarize(p, d.Verdicts)
+	d.Summary = summary
+	for _, task := range append(lookups, p.WatchTasks()...) {
+		if !slices.Contains(d.Tasks, task) {
+			d.Tasks = append(d.Tasks, task)
+		}
+	}
 	d.Expires, d.TooOld = p.Expires, p.TooOld
 	for _, t := range p.Expires {
 		d.Stale = model.FirstOf(d.Stale, t)

@@ -64,7 +64,7 @@ func TestRepairWaitsForList(t *testing.T) {
 		t.Errorf("with different lists, the summary is %+v, want DataDiffers and the steps for ListDiffers", s)
 	}
 	changePeer(&a.view, "c", func(o *model.Peer) { o.ListHash = "abc" })
-	if s := a.decide().Summary; !strings.HasPrefix(s.Do, "Wait some minutes") {
+	if s := a.decide().Summary; s.Kind != model.StepWait {
 		t.Errorf("with equal lists, the advice is %q, want to wait for the repair", s.Do)
 	}
 }

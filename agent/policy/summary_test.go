@@ -39,11 +39,11 @@ func TestStateOf(t *testing.T) {
 	}
 }
 
-const waitForRecovery = "Wait a minute: the agents continue with the data that is left. If they do not, run on each remaining node"
+const waitForRecovery = "Wait, because the agents continue with the data that is left"
 
 // TestSummary checks the summary that operators read about a cluster of three voters.
 func TestSummary(t *testing.T) {
-	explain := func(r model.Reason) string { return "quorumd explain " + string(r) }
+	explain := model.Explain[model.Reason]
 	changed := func(change func(*model.View)) model.View {
 		v := steady()
 		change(&v)
@@ -63,10 +63,7 @@ func TestSummary(t *testing.T) {
 		{"healthy", steady(), model.State{}, model.Summary{State: model.ClusterOK, Voters: 3, Healthy: 3, MayFail: 1}},
 		{"a machine does not respond", changed(unresponsiveVoter), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2,
 			Reason: model.VotersUnhealthy, Cause: "i-3 does not respond",
-			Do: "Wait some minutes, because i-3 may be rebooting. The group replaces an instance that fails its health checks"}},
-		{"a machine has not responded for longer than a reboot takes", changed(unresponsiveVoter), model.State{Cluster: model.ClusterTracking{UnhealthySince: map[model.MemberID]time.Time{3: t0.Add(-know.RebootWithin)}}},
-			model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2, Reason: model.VotersUnhealthy, Cause: "i-3 does not respond", Do: "Check that i-3 runs. If it is lost, replace it",
-				Command: "aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id i-3"}},
+			NextStep: model.Wait("Wait, because i-3 may be rebooting. The group replaces an instance that fails its health checks", t0.Add(5*time.Minute))}},
 		{"the certificate of this node has expired", changed(func(v *model.View) {
 			for id, h := range v.Health {
 				v.Health[id] = model.Fact[model.Health]{Value: h.Value, At: t0.Add(-time.Minute), Err: "expired"}
@@ -76,21 +73,21 @@ func TestSummary(t *testing.T) {
 			}
 			v.LocalEtcd = model.Observed(reportFor[know.Inconclusive].LocalEtcd, t0)
 		}), model.State{}, model.Summary{State: model.ClusterUnknown, Voters: 3, Healthy: 2, Reason: model.VotersUnhealthy, Cause: "this node cannot check the members of etcd",
-			Do: "Check the certificates and the network of this node", Command: "quorumd doctor"}},
+			NextStep: model.Decide("Check the certificates and the network of this node", model.CmdDoctor.With()).On("i-1")}},
 		{"a machine is terminated", changed(unresponsiveVoter), model.State{Terminated: map[model.InstanceID]bool{"i-3": true}}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2,
-			Reason: model.VotersUnhealthy, Cause: "i-3 is terminated", Do: "Wait. The agents remove the dead member, and the group replaces the instance"}},
+			Reason: model.VotersUnhealthy, Cause: "i-3 is terminated", NextStep: model.Wait("Wait. The agents remove the dead member, and the group replaces the instance", t0.Add(waits.JoinsWithin))}},
 		{"a machine reboots", changed(func(v *model.View) {
 			unresponsiveVoter(v)
 			v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Reason: model.LockForReboot, Phase: model.InProgress}}
 		}), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2,
-			Reason: model.VotersUnhealthy, Cause: "i-3 holds the lock (rebooting)", Do: "Wait until i-3 has released the lock"}},
+			Reason: model.VotersUnhealthy, Cause: "i-3 holds the lock (rebooting)", NextStep: model.Wait("Wait until i-3 has released the lock", t0.Add(10*time.Minute))}},
 		{"launching is suspended", changed(func(v *model.View) {
 			missingVoter(v)
 			v.Group.Value.Instances = v.Group.Value.Instances[:2]
 			v.Group.Value.LaunchSuspended = true
 		}), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 2, Healthy: 2, Reason: model.VotersMissing,
-			Cause: "a voter is missing, because the process Launch of group g is suspended",
-			Do:    "Let the group launch instances", Command: model.ResumeLaunch("g")}},
+			Cause:    "a voter is missing, because the process Launch of group g is suspended",
+			NextStep: model.Run("Let the group launch instances", model.CmdResumeLaunch.With("g"))}},
 		{"launching is suspended in two groups, and only the second one lacks an instance", changed(func(v *model.View) {
 			missingVoter(v)
 			g := v.Group.Value
@@ -100,8 +97,8 @@ func TestSummary(t *testing.T) {
 			lacks.Name, lacks.Desired, lacks.Instances = "h", 1, nil
 			v.Group.Value = model.Together(full, lacks)
 		}), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 2, Healthy: 2, Reason: model.VotersMissing,
-			Cause: "a voter is missing, because the process Launch of group h is suspended",
-			Do:    "Let the group launch instances", Command: model.ResumeLaunch("h")}},
+			Cause:    "a voter is missing, because the process Launch of group h is suspended",
+			NextStep: model.Run("Let the group launch instances", model.CmdResumeLaunch.With("h"))}},
 		{"another agent has read a newer desired capacity", changed(func(v *model.View) {
 			v.Group.At = t0.Add(-time.Minute)
 			v.Peers = map[model.InstanceID]model.Fact[model.Peer]{
@@ -109,46 +106,46 @@ func TestSummary(t *testing.T) {
 				"i-3": model.Observed(model.Peer{Instance: "i-3", Capacity: &model.Capacity{Desired: 4, Age: time.Hour}}, t0),
 			}
 		}), model.State{}, model.Summary{State: model.ClusterDegraded, Voters: 3, Healthy: 3, Desired: 5, MayFail: 1, Reason: model.VotersMissing, Cause: "2 voters are missing",
-			Do: "Wait some minutes, because the group launches an instance"}},
+			NextStep: model.Wait("Wait, because the group launches an instance", t0.Add(waits.JoinsWithin))}},
 		{"the database is full", changed(func(v *model.View) {
 			fillDatabases(v, 100, 100, 100)
 		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Healthy: 3, Reason: model.Reason(model.WarnNoSpaceAlarm),
-			Cause: "the database of i-2 is full", Do: "Compact etcd's history (etcdctl compaction 50), unless that has just happened. Then defragment the members", Command: model.DefragAllCommand}},
+			Cause: "the database of i-2 is full", NextStep: model.Decide("Compact etcd's history (etcdctl compaction 50), unless that has just happened. Then defragment the members", model.CmdDefragAll.With())}},
 		{"two machines are terminated", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}},
 			model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.QuorumLost, Cause: "2 of 3 voters are terminated or have no data; not terminated: i-4",
-				Do: waitForRecovery, Command: "quorumd status"}},
+				NextStep: model.Wait(waitForRecovery, t0.Add(20*time.Minute))}},
 		{"all voters are terminated, and this node has a learner", changed(func(v *model.View) {
 			*v = stuckView(know.Leaderless, know.NoReport)
 			v.Members.Value.Members[0].Learner, v.LocalEtcd.Value.Learner = true, true
 		}), model.State{Terminated: map[model.InstanceID]bool{"i-2": true}}, model.Summary{State: model.ClusterDown, Voters: 1, Reason: model.QuorumLost,
-			Cause: "all voters are terminated, and the learner on this node can lack most of the data",
-			Do:    "If /var/lib/etcd.archive or /var/lib/etcd/.archive on any node has newer data than your backup, restore it on that node. If not, terminate this instance, then restore the backup on another node", Command: "quorumd recover"}},
+			Cause:    "all voters are terminated, and the learner on this node can lack most of the data",
+			NextStep: model.Decide("If /var/lib/etcd.archive or /var/lib/etcd/.archive on any node has newer data than your backup, restore it on that node. If not, terminate this instance, then restore the backup on another node", model.CmdRecover.With()).On("i-1")}},
 		{"two machines do not respond", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.AgentsUnreachable,
-			Cause: "no report from i-2, i-3", Do: "Check the other machines and the network", Command: explain(model.AgentsUnreachable)}},
+			Cause: "no report from i-2, i-3", NextStep: model.Decide("Check the other machines and the network", explain(model.AgentsUnreachable))}},
 		{"no member has a leader", stuckView(know.Leaderless, know.Leaderless, know.Leaderless), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.NoLeader,
-			Cause: "3 of 3 voters know no leader", Do: "Wait a minute: the agents restart etcd", Command: explain(model.NoLeader)}},
+			Cause: "3 of 3 voters know no leader", NextStep: model.Wait("Wait, because the agents restart etcd", t0.Add(395*time.Second))}},
 		{"the agents restart etcd", changed(func(v *model.View) {
 			*v = stuckView(know.Leaderless, know.NoReport, know.NoReport)
 			v.Record.Restart = &model.RestartAttempt{Plan: model.RestartPlan{Attempt: 1, Round: 1, Order: []model.MemberID{2, 1, 3}}, Since: t0, Attempts: 1}
 		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.RestartingEtcd,
-			Cause: "no report from i-2, i-3", Do: "Wait a minute: the agents restart etcd", Command: explain(model.RestartingEtcd)}},
+			Cause: "no report from i-2, i-3", NextStep: model.Wait("Wait, because the agents restart etcd", t0.Add(395*time.Second))}},
 		{"the leader does not commit", changed(func(v *model.View) {
 			*v = stuckView(know.KnowsLeader, know.KnowsLeader, know.KnowsLeader)
 			for id := model.MemberID(1); id <= 3; id++ {
 				v.Health[id] = model.Fact[model.Health]{Err: "timed out"}
 			}
 		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.VotersUnhealthy, Cause: "no voter responds to this node",
-			Do: "Wait a minute, and terminate no instance. If that does not help, run on each member", Command: "journalctl -u etcd-member"}},
+			NextStep: model.Wait("Wait, and terminate no instance: the agents check the members again", t0.Add(3*time.Minute))}},
 		{"certificates prevent the check", stuckView(know.Inconclusive, know.NoReport, know.NoReport), model.State{}, model.Summary{State: model.ClusterUnknown, Voters: 3, Reason: model.LeaderUnknown,
-			Cause: "i-1: certificates, passwords or an unknown response prevent the check for a leader", Do: "Find the cause", Command: explain(model.LeaderUnknown)}},
+			Cause: "i-1: certificates, passwords or an unknown response prevent the check for a leader", NextStep: model.Decide("Find the cause", explain(model.LeaderUnknown))}},
 		{"only the agents reach etcd", stuckView(know.Serving, know.Serving, know.Unresponsive), model.State{}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2, Reason: model.VotersUnhealthy,
-			Cause: "i-3 has an etcd that does not respond", Do: "Wait a minute: its agent restarts etcd. If that does not help, run on i-3", Command: "journalctl -u etcd-member"}},
+			Cause: "i-3 has an etcd that does not respond", NextStep: model.Wait("Wait, because the agent on i-3 restarts etcd", t0.Add(3*time.Minute))}},
 		{"this node lost its member, and the other nodes have a new voter since then", changed(func(v *model.View) {
 			v.Self.Instance, v.Data.Value = "i-4", model.Data{Empty: true}
 			v.Record = model.Record{Instance: "i-4", Voters: []model.Voter{{Member: 1, Instance: "i-1"}, {Member: 2, Instance: "i-2"}}}
 		}), model.State{}, model.Summary{State: model.ClusterOK, Voters: 3, Healthy: 3, MayFail: 1}},
 		{"a new node", model.View{Now: t0, Self: model.Self{Instance: "i-9"}}, model.State{}, model.Summary{State: model.ClusterUnknown, Reason: model.NewNode,
-			Cause: "this node has not found a cluster yet (NewNode)", Do: "See what this node waits for", Command: explain(model.NewNode)}},
+			Cause: "this node has not found a cluster yet (NewNode)", NextStep: model.Wait("Wait, because the agents look for the cluster, or start it", t0.Add(waits.JoinsWithin))}},
 	} {
 		_, d := Next(model.DefaultConfig(), c.st, c.view)
 		c.want.Since = t0
@@ -193,7 +190,8 @@ func TestSummaryWhileRecovering(t *testing.T) {
 	v := stuckView(know.Leaderless, know.NoReport, know.NoReport)
 	p := newPass(model.DefaultConfig(), model.State{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}}, &v)
 	busy := model.Verdict{Reason: model.Busy, Detail: "Recovering, stop-etcd: stopping etcd"}
-	if s, want := report.Summarize(p, map[model.Concern]model.Verdict{model.ConcernElection: busy}), "2 of 3 voters are terminated or have no data"; s.Reason != model.QuorumLost || s.Cause != want {
+	s, _ := report.Summarize(p, map[model.Concern]model.Verdict{model.ConcernElection: busy})
+	if want := "2 of 3 voters are terminated or have no data"; s.Reason != model.QuorumLost || s.Cause != want {
 		t.Errorf("got reason %s and cause %q, want %s and %q", s.Reason, s.Cause, model.QuorumLost, want)
 	}
 }
@@ -261,7 +259,7 @@ func TestSummaryText(t *testing.T) {
 	}{
 		{model.Summary{State: model.ClusterOK, Voters: 3, Healthy: 3, Desired: 3, MayFail: 1}, "3 of 3 voters are healthy, 1 can fail without an outage"},
 		{model.Summary{State: model.ClusterOK, Voters: 1, Healthy: 1, Desired: 1}, "1 of 1 voters are healthy, and etcd stops if one fails"},
-		{model.Summary{State: model.ClusterDegraded, Voters: 3, Healthy: 3, Desired: 5, MayFail: 1, Cause: "2 voters are missing"}, "3 of 5 voters are healthy, 1 more can fail without an outage: 2 voters are missing"},
+		{model.Summary{State: model.ClusterDegraded, Voters: 3, Healthy: 3, Desired: 5, MayFail: 1, Cause: "2 voters are missing"}, "the cluster has 3 of 5 voters, 1 more can fail without an outage: 2 voters are missing"},
 		{model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2, Desired: 3, Cause: "i-3 is terminated"}, "2 of 3 voters are healthy, and etcd stops if one more fails: i-3 is terminated"},
 		{model.Summary{State: model.ClusterDown, Voters: 3, Cause: "no report from i-2"}, "etcd accepts no writes: no report from i-2"},
 		{model.Summary{State: model.ClusterDown}, "etcd accepts no writes"},

@@ -33,7 +33,8 @@ func TestSummaryAfterReboot(t *testing.T) {
 	step(0, "before the agent has read the lock", false)
 	v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Reason: model.LockForReboot, Phase: model.InProgress}}
 	step(time.Second, "during the reboot", false)
-	step(2*know.RebootWithin, "at the end of the reboot", false)
+	step(2*know.RebootWithin-time.Second, "at the end of a slow reboot", false)
+	step(time.Second, "when no reboot takes so long", true)
 	v.Lock.Value.Holders = nil
 	step(time.Second, "right after the release of the lock", false)
 	step(know.RebootWithin, "long after the release of the lock", true)

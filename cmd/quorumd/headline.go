@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -36,16 +37,16 @@ func (r report) cluster() peer.Cluster {
 	for _, o := range r.Others {
 		if o.Status != nil && o.Error == "" && known(*o.Status) {
 			c := o.Status.Cluster
-			c.Text += " (reported by " + o.Instance + ")"
-			if c.Local { // its advice is for the other node
-				c.Do, c.Command = "Run on "+o.Instance, "quorumd status"
-			}
+			node := model.InstanceID(o.Instance)
+			c.Text, c.Local = model.Naming(node, c.Text)+" (reported by "+o.Instance+")", false
+			c.SetStep(o.Status.Step().From(node))
 			return c
 		}
 	}
 	c := r.Self.Cluster
 	if r.Warning != "" {
-		c = peer.Cluster{Text: r.Warning, Do: "Find out why the agent hangs", Command: "journalctl -u quorumd"}
+		c = peer.Cluster{Text: r.Warning}
+		c.SetStep(model.Decide("Find out why the agent hangs", model.CmdJournal.With("quorumd")).On(model.InstanceID(r.Self.Instance)))
 	}
 	c.State = string(model.ClusterUnknown)
 	return c
@@ -56,11 +57,14 @@ func (r report) cluster() peer.Cluster {
 func (r report) withoutTermination(c peer.Cluster) peer.Cluster {
 	for _, o := range r.Others {
 		if o.Status != nil && c.Reason == string(model.VotersUnhealthy) && slices.Contains(strings.Fields(c.Command), o.Instance) {
-			c.Do, c.Command = "Wait some seconds, because "+o.Instance+" responds again", ""
+			c.SetStep(model.Wait("Wait, because "+o.Instance+" responds again", time.Now().Add(seenWithin)))
 		}
 	}
 	return c
 }
+
+// seenWithin is how long an agent needs to notice that another one responds.
+const seenWithin = 15 * time.Second
 
 // stateWords has the word for each state in the first line of `quorumd status`.
 var stateWords = map[string]string{
@@ -87,6 +91,9 @@ func (u *ui) headline(c peer.Cluster) {
 	}
 	if c.Command != "" {
 		do += ": " + c.Command
+	}
+	if until := c.Advice.Until; !until.IsZero() {
+		do += " (at most until " + until.UTC().Format(time.TimeOnly) + " UTC, in " + seconds(max(0, time.Until(until)).Seconds()) + ")"
 	}
 	fmt.Fprintf(u.out, "do: %s\n", clean(do))
 }

@@ -15,7 +15,7 @@ func TestWithoutTermination(t *testing.T) {
 		t.Errorf("while i-c does not respond: got %+v, want %+v", got, c)
 	}
 	r.Others[1].Status = &peer.Status{}
-	if got := r.withoutTermination(c); got.Command != "" || got.Do != "Wait some seconds, because i-c responds again" {
+	if got := r.withoutTermination(c); got.Command != "" || got.Do != "Wait, because i-c responds again" {
 		t.Errorf("after i-c has responded: got %+v, want the advice to wait", got)
 	}
 }

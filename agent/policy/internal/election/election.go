@@ -191,5 +191,8 @@ func needsOperator(p *know.Pass, step model.Verdict) bool {
 	if _, optional := step.Action.(model.FindBackup); step.Action != nil && !optional {
 		return p.View.Outcomes[step.Action.Key()].Failures >= know.LastingFailures
 	}
+	if since := p.State.UntaggedSince; !since.IsZero() && p.Now.Sub(since) > waits.WriteWarnAfter {
+		return true // the instance's role probably lacks a permission
+	}
 	return step.Reason == model.DataLost || step.Reason == model.TagConflict
 }

@@ -31,16 +31,16 @@ func KeepOwn(p *know.Pass) (model.Verdict, bool) {
 	case !g.Known():
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
 	case p.IsFencedOff(data):
-		return askToJoin(model.ClusterReplaced, fmt.Sprintf("this node's data is of cluster %s, which a restore has replaced", data)), true
+		return askToJoin(model.StepRun, model.ClusterReplaced, fmt.Sprintf("this node's data is of cluster %s, which a restore has replaced", data)), true
 	case data != 0 && own.Cluster != 0 && data != own.Cluster:
-		return askToJoin(model.TagConflict, fmt.Sprintf("this node belongs to cluster %s, but its data is of cluster %s", own.Cluster, data)), true
+		return askToJoin(model.StepDecide, model.TagConflict, fmt.Sprintf("this node belongs to cluster %s, but its data is of cluster %s", own.Cluster, data)), true
 	}
 	return model.Verdict{}, false
 }
 
-func askToJoin(why model.Reason, cause string) model.Verdict {
-	ver := witness.AskOperator(why, cause, "To archive this data and join the cluster that serves, run on this node", know.JoinCommand)
-	ver.Question.Local = true
+func askToJoin(kind model.StepKind, why model.Reason, cause string) model.Verdict {
+	ver := witness.AskOperator(why, cause, "To archive this data and join the cluster that serves, run on this node", model.CmdJoinRestored.With())
+	ver.Question.Kind, ver.Question.Local = kind, true
 	return ver
 }
 

@@ -47,12 +47,12 @@ func explainWitnesses(p *know.Pass, found []witness.Witness) model.Verdict {
 		return recovery.AskForBackup(p, recovery.ChooseBackup(p, 0), "the group has no tag quorumd:cluster-id, but "+found[i].Text)
 	}
 	if i := slices.IndexFunc(found, func(w witness.Witness) bool { return w.Kind == witness.ByGroup }); i >= 0 {
-		command := "quorumd bootstrap --fresh"
+		command := model.CmdBootstrap.With()
 		if slices.ContainsFunc(found, func(w witness.Witness) bool { return w.Kind != witness.ByGroup }) {
-			command = model.DiscardCommand
+			command = model.CmdBootstrap.With("--discard")
 		}
 		return witness.AskOperator(model.SecondGroup, found[i].Text, "Set that tag. Or, to start a new, empty cluster, run", command)
 	}
 	return witness.AskOperator(model.ClusterMissing, "the group has no tag quorumd:cluster-id, but "+found[0].Text,
-		"If the group had a cluster, set the tag to its id, or run quorumd restore FILE. To start a new, empty cluster instead, run", model.DiscardCommand)
+		"If the group had a cluster, set the tag to its id, or run quorumd restore FILE. To start a new, empty cluster instead, run", model.CmdBootstrap.With("--discard"))
 }

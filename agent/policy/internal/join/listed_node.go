@@ -27,7 +27,7 @@ func watchList(p *know.Pass) []model.Task {
 // starts a cluster, because the other machines can have one, however long they have not responded.
 func awaitCluster() model.Verdict {
 	return witness.AskOperator(model.ClusterMissing, "this node has no data, and no member responds",
-		"Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in", "quorumd explain "+string(model.ClusterMissing))
+		"Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in", model.Explain(model.ClusterMissing))
 }
 
 // unconfirmedCluster returns why a node without data must not join the cluster that responds. It
@@ -37,8 +37,10 @@ func unconfirmedCluster(p *know.Pass) (model.Verdict, bool) {
 		return ver, true
 	}
 	if p.View.Group.Value.Fence().Cluster == 0 {
-		return witness.AskOperator(model.ClusterUnconfirmed, fmt.Sprintf("members of cluster %s respond, but the agents of too few listed nodes belong to it", p.List.Cluster),
-			"Start the other agents. Or, if this is the right cluster, run on this node", know.JoinCommand), true
+		ver := witness.AskOperator(model.ClusterUnconfirmed, fmt.Sprintf("members of cluster %s respond, but the agents of too few listed nodes belong to it", p.List.Cluster),
+			"Start the other agents. Or, if this is the right cluster, run on this node", model.CmdJoinRestored.With())
+		ver.Question.Local = true
+		return ver, true
 	}
 	if m, ok := p.OwnMember(); ok && p.IsHealthy(m, p.Config.StaleAfter) {
 		// A new machine has the name of the machine that it replaces, which can still run.

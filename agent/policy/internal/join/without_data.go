@@ -70,7 +70,7 @@ func OtherCluster(p *know.Pass) (model.Verdict, bool) {
 	switch why, wait := joinsOtherCluster(p); {
 	case why != "":
 		return witness.AskOperator(model.OtherCluster, why+", so this node does not join",
-			"Leave that cluster as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. If this group is a copy, see", "quorumd explain "+string(model.OtherCluster)), true
+			"Leave that cluster as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. If this group is a copy, see", model.Explain(model.OtherCluster)), true
 	case wait:
 		return witness.Await("the groups and the agents of the members", p.View.Region.Err), true
 	}

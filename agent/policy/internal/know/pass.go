@@ -118,7 +118,8 @@ func (p *Pass) RetryAt(a model.Action) time.Time {
 //   - 1 s for changes of the member list, because etcd usually refuses a second change for only
 //     some seconds. If a voter is unhealthy, etcd refuses a new learner for longer, so AddLearner
 //     then has the usual maximum.
-//   - 10 minutes for the tag of this instance, because a missing permission usually stays missing.
+//   - 10 minutes for the tag of this instance, because a missing permission usually stays missing. But
+//     without a quorum, a recovery waits for the tag.
 func (p *Pass) backoff(a model.Action, n int) time.Duration {
 	longest := 30 * time.Second
 	switch a.(type) {
@@ -129,7 +130,9 @@ func (p *Pass) backoff(a model.Action, n int) time.Duration {
 	case model.RemoveMember:
 		longest = time.Second
 	case model.TagInstance:
-		longest = 10 * time.Minute
+		if p.State.LostSince.IsZero() {
+			longest = 10 * time.Minute
+		}
 	}
 	d := 500 * time.Millisecond
 	for i := 1; i < n && d < longest; i++ {

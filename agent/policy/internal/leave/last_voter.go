@@ -126,7 +126,7 @@ func SummarizeZero(p *know.Pass, s *model.Summary) {
 	if p.Config.Backups() {
 		s.Cause = "the group was scaled to zero while etcd has no quorum, so this node uploads its data as a backup that may lack writes, and then ends"
 	}
-	s.Do = "To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster"
+	s.NextStep = model.Decide("To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster", model.Command{})
 }
 
 // rescueTasks returns the task that uploads this node's data before its instance ends, for a node

@@ -56,7 +56,7 @@ func AskForBackup(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 	if c.inDoubt() {
 		return witness.AskOperator(model.StoreConflict, cause+"; "+c.doubt(),
 			"Take the name of the right backup from 'quorumd backup list', or start an empty cluster with '"+model.DiscardCommand+"'. To restore the backup, run",
-			"quorumd recover --other-cluster --snapshot NAME")
+			model.CmdRecover.With("--other-cluster", "--snapshot", "NAME"))
 	}
 	return c.named(askAbout(p, c, cause))
 }
@@ -72,24 +72,24 @@ func askAbout(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 	switch {
 	case c.ofOtherGroup() && c.Found():
 		return witness.AskOperator(model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
-			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. Otherwise start an empty cluster with '"+model.DiscardCommand+"', or copy that cluster's newest backup", model.CopyCommand)
+			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. Otherwise start an empty cluster with '"+model.DiscardCommand+"', or copy that cluster's newest backup", model.CmdRecover.With("--other-cluster"))
 	case c.ofOtherGroup():
 		return witness.AskOperator(model.OtherCluster, cause+"; "+c.Elsewhere+", so this group is probably a copy",
-			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", model.DiscardCommand)
+			"Leave the other group as it is. If both groups hold one cluster, give them the same tag quorumd:cluster. To start an empty cluster, run", model.CmdBootstrap.With("--discard"))
 	case !c.Found() && !p.View.Store.Value[c.Last].LastBackup.IsZero():
 		return witness.AskOperator(model.ClusterMissing, cause+", and all its backups are marked, so their data can be wrong",
-			"If all members are lost, restore one with 'quorumd recover --snapshot NAME'. To see the names, run", "quorumd backup list")
+			"If all members are lost, restore one with 'quorumd recover --snapshot NAME'. To see the names, run", model.CmdListBackups.With())
 	case !c.Found():
 		lacks := ", and backup.url has no backup of it"
 		if !p.Config.Backups() {
 			lacks = ", and backup.url is not set"
 		}
 		return witness.AskOperator(model.ClusterMissing, cause+lacks,
-			"If all members are lost and you have a snapshot file, run 'quorumd restore FILE'. If you do not need the data, run", model.DiscardCommand)
+			"If all members are lost and you have a snapshot file, run 'quorumd restore FILE'. If you do not need the data, run", model.CmdBootstrap.With("--discard"))
 	case !c.Backup.Final:
 		cause += "; the newest backup lacks all writes after " + c.Backup.Taken.UTC().Format(time.DateTime) + " UTC"
 	}
-	return witness.AskOperator(model.ClusterMissing, cause, "If all members are lost, continue with a backup", model.RecoverCommand)
+	return witness.AskOperator(model.ClusterMissing, cause, "If all members are lost, continue with a backup", model.CmdRecover.With())
 }
 
 // readForRestore returns the verdict of a node that must still read the region or the backup store.
@@ -135,7 +135,7 @@ func restoreNewest(p *know.Pass) model.Verdict {
 	tagged, err := model.ParseID[model.ClusterID](g.ClusterTag)
 	if err != nil {
 		return witness.AskOperator(model.ClusterMissing, fmt.Sprintf("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", g.ClusterTag),
-			"Set the tag to the cluster's id. To see the ids of clusters with backups, run", "quorumd backup list")
+			"Set the tag to the cluster's id. To see the ids of clusters with backups, run", model.CmdListBackups.With())
 	}
 	if ver, blocked := readForRestore(p); blocked {
 		return ver
@@ -346,7 +346,7 @@ func askToRepeatCopy(p *know.Pass) model.Verdict {
 	if c.inDoubt() || !c.Found() {
 		return AskForBackup(p, c, cause)
 	}
-	return c.named(witness.AskOperator(model.ClusterMissing, cause, "If that command has ended, repeat it", model.CopyCommand))
+	return c.named(witness.AskOperator(model.ClusterMissing, cause, "If that command has ended, repeat it", model.CmdRecover.With("--other-cluster")))
 }
 
 // tagIsCopy reports whether the cluster in the group's tag belongs to another group that still

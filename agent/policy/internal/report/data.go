@@ -3,6 +3,7 @@ package report
 import (
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -12,7 +13,8 @@ import (
 // This file has the summary and the warnings of a cluster whose voters have different data.
 
 // summarizeDifference explains whose data differs. Such a voter does not count as healthy.
-func summarizeDifference(p *know.Pass, s *model.Summary, unhealthy []know.MemberReport) {
+func (a *adviser) summarizeDifference(s *model.Summary, unhealthy []know.MemberReport) {
+	p := a.Pass
 	for _, v := range slices.Concat(p.WrongVoters(), p.DisputedVoters()) {
 		if !slices.ContainsFunc(unhealthy, func(o know.MemberReport) bool { return o.Member == v.Member }) {
 			s.Healthy--
@@ -23,43 +25,46 @@ func summarizeDifference(p *know.Pass, s *model.Summary, unhealthy []know.Member
 		s.State = model.ClusterDegraded
 	}
 	s.Reason, s.Cause = model.DataDiffers, p.Difference()
-	s.Do, s.Command = repairAdvice(p)
+	s.NextStep = a.repairStep()
 	// Neither a repair nor a majority is possible without the other voters.
 	if others := slices.DeleteFunc(unhealthy, func(v know.MemberReport) bool { return p.IsWrong(v.Member) }); len(others) > 0 {
 		var first model.Summary
-		summarizeUnhealthy(p, &first, others)
-		s.Cause, s.Do, s.Command = s.Cause+"; "+first.Cause, first.Do, first.Command
+		a.summarizeUnhealthy(&first, others)
+		s.Cause, s.NextStep = s.Cause+"; "+first.Cause, first.NextStep
 	}
 }
 
-// repairAdvice returns what an operator should do about a known difference, and the command for that.
-func repairAdvice(p *know.Pass) (do, command string) {
-	explain := "quorumd explain " + string(model.DataDiffers)
+// repairStep returns what an operator should do about a known difference.
+func (a *adviser) repairStep() model.NextStep {
+	p, explain := a.Pass, model.Explain(model.DataDiffers)
 	wrong := p.WrongVoters()
 	switch {
 	case p.DisputedVoters() != nil:
-		return "Remove no member. Save each copy with etcdctl snapshot save, and then choose one, with the steps in", explain
+		return model.Decide("Remove no member. Save each copy with etcdctl snapshot save, and then choose one, with the steps in", explain)
 	case len(wrong) == len(p.VotersNow()):
-		return "No voter with the right data is left. Restore a backup, with the steps in", explain
+		return model.Decide("No voter with the right data is left. Restore a backup, with the steps in", explain)
 	}
 	if why, disagree := listsDisagree(p); disagree {
-		return "No repair begins until the agents agree about their nodes and their cluster. Correct that first, with the steps in", "quorumd explain " + string(why.Reason)
+		return model.Decide("No repair begins until the agents agree about their nodes and their cluster. Correct that first, with the steps in", model.Explain(why.Reason))
 	}
 	if h, blocks := blockingOperator(p, wrong[0]); blocks {
-		do = "The repair waits for the operator's lock on " + string(h.Instance) + ". When that node stays up, release the lock there"
+		do := "The repair waits for the operator's lock on " + string(h.Instance) + ". When that node stays up, release the lock there"
 		if p.CorruptAlarm() {
 			do += ", even if etcd refuses that"
 		}
-		return do, "quorumd lock release"
+		return model.Decide(do, model.CmdReleaseLock.With()).On(h.Instance)
 	}
 	if i := slices.IndexFunc(wrong, func(v model.Voter) bool { return rejoins(p, v) }); i >= 0 {
 		name := know.VoterNames(wrong[i : i+1])
-		if len(p.VotersNow()) < capacity(p).Desired && !p.CorruptAlarm() {
-			return "The repair of " + name + " begins when the missing voter has joined. If none joins, see", "quorumd explain " + string(model.VotersMissing)
+		if c := capacity(p); len(p.VotersNow()) < c.Desired && !p.CorruptAlarm() {
+			missing := model.Summary{Voters: len(p.VotersNow()), Desired: c.Desired}
+			a.summarizeMissing(&missing, c)
+			missing.Do = "The repair of " + name + " begins when the missing voter has joined. " + missing.Do
+			return missing.NextStep
 		}
-		return "Wait some minutes: the agent on " + name + " archives its data, and joins again", ""
+		return a.wait("Wait, because the agent on "+name+" archives its data, and joins again", waits.JoinsWithin+aRestart, stalled(name+" does not join again", wrong[i].Instance))
 	}
-	return "Archive the wrong data, and get that of the majority. Run on " + know.VoterNames(wrong[:1]), model.RejoinCommand
+	return model.Run("Archive the wrong data, and get that of the majority. Run on "+know.VoterNames(wrong[:1]), model.CmdRejoin.With()).On(wrong[0].Instance)
 }
 
 // blockingOperator returns the slot of an operator that delays the repair of a voter. While etcd refuses writes,
@@ -88,33 +93,33 @@ func rejoins(p *know.Pass, v model.Voter) bool {
 
 // summarizeCorruptAlarm explains what a CORRUPT alarm waits for. It never says which member the alarm names,
 // because that can be one whose data is right.
-func summarizeCorruptAlarm(p *know.Pass, s *model.Summary, unhealthy []know.MemberReport) {
+func (a *adviser) summarizeCorruptAlarm(s *model.Summary, unhealthy []know.MemberReport) {
 	s.Reason, s.Cause = model.CorruptAlarm, "etcd has raised a CORRUPT alarm"
-	t := p.State.Verify
-	switch ending := p.View.Outcomes[model.EndCorruptAlarm{}.Key()]; {
-	case p.Difference() != "":
-		summarizeDifference(p, s, unhealthy)
+	t, disarm := a.State.Verify, model.CmdDisarm.With()
+	endYourself := model.Run("The data of all voters agrees, so end the alarm yourself", disarm)
+	switch ending := a.View.Outcomes[model.EndCorruptAlarm{}.Key()]; {
+	case a.Difference() != "":
+		a.summarizeDifference(s, unhealthy)
 		s.Cause = "etcd has raised a CORRUPT alarm, and " + s.Cause
 	case ending.Failures >= know.FailureLimit:
 		s.Cause += ", and the agent cannot end it (" + ending.LastErr + ")"
-		s.Do, s.Command = "The data of all voters agrees, so end the alarm yourself", disarmCommand
-	case verify.AlarmIsOver(p):
-		s.Do = "Wait some seconds: the data of all voters agrees, so the agents end the alarm"
+		s.NextStep = endYourself
+	case verify.AlarmIsOver(a.Pass):
+		s.NextStep = a.wait("Wait: the data of all voters agrees, so the agents end the alarm", aRestart, endYourself)
 	case s.Voters == 1:
-		s.Do, s.Command = "No other voter is left for a comparison. Restore a backup, or accept this data and end the alarm", disarmCommand
+		s.NextStep = model.Decide("No other voter is left for a comparison. Restore a backup, or accept this data and end the alarm", disarm)
 	case len(unhealthy) > 0:
-		s.Cause += ", and " + unhealthy[0].Name() + " does not serve, so its data cannot be compared"
-		s.Do, s.Command = "Start etcd on "+unhealthy[0].Name()+". If it does not start, run there", model.RejoinCommand
+		v := unhealthy[0]
+		s.Cause += ", and " + v.Name() + " does not serve, so its data cannot be compared"
+		s.NextStep = model.Decide("Start etcd on "+v.Name()+". If it does not start, run there", model.CmdRejoin.With()).On(v.Instance)
 	case t.Newest.Began.After(t.AlarmSince) && t.Newest.Err != "":
 		s.Cause += ", and the data cannot be compared (" + t.Newest.Err + ")"
-		s.Do, s.Command = "Remove no member. Correct this error, and compare again", model.VerifyCommand
+		s.NextStep = model.Decide("Remove no member. Correct this error, and compare again", model.CmdVerify.With())
 	default:
-		s.Do = "Remove no member, and wait a minute: the agents compare the data of all voters"
+		s.NextStep = a.wait("Wait, and remove no member: the agents compare the data of all voters", aCopy, model.Run("Remove no member, and compare the data", model.CmdVerify.With()))
 	}
 	s.State, s.MayFail = model.ClusterDown, 0
 }
-
-const disarmCommand = "etcdctl alarm disarm"
 
 // dataWarnings warns about a difference, and about etcd's alarm.
 func dataWarnings(p *know.Pass, warn func(name, format string, args ...any)) {

@@ -3,44 +3,49 @@ package report
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // summarizeFull explains what the NOSPACE alarm waits for. The parameter raisedBy names the member
-// that has raised it, and step is the verdict of this node's own defragmentation.
-func summarizeFull(p *know.Pass, s *model.Summary, raisedBy string, step model.Verdict) {
+// that has raised it.
+func (a *adviser) summarizeFull(s *model.Summary, raisedBy string) {
+	p := a.Pass
 	s.State, s.MayFail, s.Reason = model.ClusterDown, 0, model.Reason(model.WarnNoSpaceAlarm)
 	s.Cause = "the database of " + raisedBy + " is full"
 	if p.Spaces == nil {
-		s.Do, s.Command = "To see what the alarm waits for, run on a node with a member", "quorumd status"
+		s.NextStep = model.Decide("To see what the alarm waits for, run on a node with a member", model.CmdStatus.With())
 		return
 	}
-	switch m := firstToSolve(p.Spaces); m.State {
+	m := firstToSolve(p.Spaces)
+	switch node := model.InstanceID(m.Name); m.State {
 	case model.SpaceFailed:
 		s.Cause += fmt.Sprintf(", and %s cannot be defragmented: %s", m.Name, m.Detail)
-		s.Do = "Correct this error on " + m.Name + ", and the agents continue"
+		s.NextStep = model.Decide("Correct this error on "+m.Name+", and the agents continue", model.Command{}).On(node)
 	case model.SpaceUnknown:
 		s.Cause += fmt.Sprintf(", and on %s, %s", m.Name, m.Detail)
-		s.Do, s.Command = "If this stays, run on "+m.Name, "quorumd doctor"
-		if p.IgnoresTurns(model.InstanceID(m.Name)) && p.View.Health[m.Member].Known() {
-			s.Do, s.Command = compactFirst(p, m, "Upgrade quorumd on "+m.Name, "upgrade quorumd on "+m.Name), ""
+		s.NextStep = a.wait("Wait, because the agents check the database of "+m.Name, aRestart, model.Decide("Find the cause. Run on "+m.Name, model.CmdDoctor.With()).On(node))
+		if p.IgnoresTurns(node) && p.View.Health[m.Member].Known() {
+			s.NextStep = model.Decide(compactFirst(p, m, "Upgrade quorumd on "+m.Name, "upgrade quorumd on "+m.Name), model.Command{}).On(node)
 		}
 	case model.SpaceNeedsRequest:
-		s.Do, s.Command = compactFirst(p, m, "Defragment the members, and the agents end the alarm", "defragment the members"), model.DefragAllCommand
+		s.NextStep = model.Decide(compactFirst(p, m, "Defragment the members, and the agents end the alarm", "defragment the members"), model.CmdDefragAll.With())
 	case model.SpacePending:
-		if step.Reason == model.NoSpaceAlarm && step.Detail != "" {
+		if step := a.verdicts[model.ConcernReboot]; step.Reason == model.NoSpaceAlarm && step.Detail != "" {
 			s.Cause += "; " + step.Detail
 		}
-		s.Do = "Wait until the agents have defragmented the members, one after the other"
+		s.NextStep = a.waitFor(m.Name+" is not defragmented", "Wait until the agents have defragmented the members, one after the other",
+			time.Duration(s.Voters)*aCopy, stalled(m.Name+" is not defragmented", node))
 	case model.SpaceStillFull:
 		summarizeStillFull(p, s, m)
 	default:
 		s.Cause = "the NOSPACE alarm is still active, although no database is full any more"
-		s.Do = "Wait some seconds, because the agents end the alarm"
+		s.NextStep = a.wait("Wait, because the agents end the alarm", someSeconds, model.Run("End the alarm yourself", model.CmdDisarm.With()))
 		if slices.ContainsFunc(p.List.Members, func(m model.Member) bool { return p.IgnoresTurns(p.List.Instance(m)) }) {
-			s.Do, s.Command = "An agent of an older release may never end the alarm. If it stays, end it yourself", "etcdctl alarm disarm"
+			s.NextStep = model.Run("An agent of an older release may never end the alarm, so end it yourself", model.CmdDisarm.With())
 		}
 	}
 }
@@ -71,18 +76,19 @@ func hasHistory(p *know.Pass, h model.Health) bool { return h.Compacted < p.Stat
 // summarizeStillFull explains why a member has no room after its defragmentation.
 func summarizeStillFull(p *know.Pass, s *model.Summary, m model.MemberSpace) {
 	h := p.View.Health[m.Member].Value
-	s.Command = "quorumd explain " + model.WarnNoSpaceAlarm
+	explain := model.Explain(model.WarnNoSpaceAlarm)
 	switch {
 	case hasHistory(p, h):
 		s.Cause = "the database of " + m.Name + " is full"
-		s.Do, s.Command = "Compact etcd's history, and the agents do the rest. Clients can then no longer read older revisions", model.CompactCommand(h.Revision)
+		s.NextStep = model.Decide("Compact etcd's history, and the agents do the rest. Clients can then no longer read older revisions",
+			model.CmdCompact.With(strconv.FormatInt(h.Revision, 10)))
 	case h.Quota == 0:
 		s.Cause = fmt.Sprintf("the database of %s has %s after a compaction and a defragmentation, and its quota cannot be read", m.Name, mebibytes(h.DBSize))
-		s.Do = "If the quota is higher, end the alarm yourself. Otherwise delete keys, or raise the quota. The steps are in"
+		s.NextStep = model.Decide("If the quota is higher, end the alarm yourself. Otherwise delete keys, or raise the quota. The steps are in", explain)
 	default:
 		s.Cause = fmt.Sprintf("live data fills the quota: after a compaction and a defragmentation, the database of %s has %s of %s",
 			m.Name, mebibytes(h.DBSize), mebibytes(h.Quota))
-		s.Do = "Delete keys and compact again, or raise the quota. The steps are in"
+		s.NextStep = model.Decide("Delete keys and compact again, or raise the quota. The steps are in", explain)
 	}
 }
 

@@ -1,8 +1,8 @@
 package report
 
 import (
-	"cmp"
-	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,10 +32,30 @@ func capacity(p *know.Pass) model.Capacity {
 	return newest
 }
 
-// Summarize returns the state of the cluster, its cause, and what an operator should do.
-func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Summary {
+// Summarize returns the state of the cluster, its cause, and what an operator should do. The tasks
+// observe what the advice needs.
+func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Summary, []model.Task) {
+	a := &adviser{Pass: p, verdicts: verdicts}
+	s := a.summarizeCluster()
+	s.Fault = a.ownFault(s)
+	a.blameSilentAgent(&s)
+	if !a.putFaultFirst(&s) {
+		a.adoptOpinion(&s)
+	}
+	if s.Since = stateSince(p, s.State); verdicts[model.ConcernJoin].Backup != nil {
+		s.Backup = *verdicts[model.ConcernJoin].Backup
+	}
+	tasks := a.findNewNodes(s)
+	p.State.Cluster.State, p.State.Cluster.Since = s.State, s.Since
+	a.saveSpans()
+	return s, tasks
+}
+
+// summarizeCluster returns the summary without the faults of single nodes.
+func (a *adviser) summarizeCluster() model.Summary {
 	var s model.Summary
 	var unhealthy []know.MemberReport
+	p := a.Pass
 	for _, v := range summaryVoters(p) {
 		s.Voters++
 		if _, serves := lastServed(p, v); serves {
@@ -44,58 +64,94 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) model.Sum
 			unhealthy = append(unhealthy, v)
 		}
 	}
-	trackUnhealthy(p, s, unhealthy)
+	trackMinority(p, s)
 	c := capacity(p)
 	s.Desired = c.Desired
 	s.State, s.MayFail = model.StateOf(s.Voters, s.Healthy, s.Desired)
-	full, leaving := fullMember(p), verdicts[model.ConcernLeave]
-	recovery, joining := verdicts[model.ConcernElection].Recovery, verdicts[model.ConcernJoin]
+	full, leaving := fullMember(p), a.verdicts[model.ConcernLeave]
+	recovery, joining := a.verdicts[model.ConcernElection].Recovery, a.verdicts[model.ConcernJoin]
 	switch q := joining.Question; {
 	case s.Healthy == 0 && recovery != (model.RecoveryStep{}) && leaving.Reason != model.FinalBackup:
-		s.Reason, s.Cause = model.QuorumLost, recovery.Text
-		s.Do, s.Command = recoveryAdvice(p, recovery)
+		s.Reason, s.Cause, s.NextStep = model.QuorumLost, recovery.Text, a.recoveryStep(recovery)
 	case s.Healthy == 0 && (leaving.Reason == model.FinalBackup || leaving.Reason == model.EndsWithoutBackup):
 		s.Reason = leaving.Reason
 		s.Cause = strings.TrimSuffix("the group was scaled to zero, and this node makes its last backup: "+leaving.Detail, ": ")
-		s.Do = "Wait until the instance is terminated. To keep the cluster, set the desired capacity above 0"
+		s.NextStep = a.awaitEnd("To keep the cluster, set the desired capacity above 0", leaving)
 	case s.Healthy == 0 && (leaving.Reason == model.ScalingToZero || leaving.Reason == model.Left) && p.View.Outcomes[model.BackupKey(true)].Done():
 		s.Reason, s.Cause = leaving.Reason, "the group was scaled to zero, and the final backup is complete"
-		s.Do = "Wait until the instance is terminated. When the group needs instances again, they continue with this backup"
+		s.NextStep = a.awaitEnd("When the group needs instances again, they continue with this backup", leaving)
 	case s.Healthy == 0 && p.Own != 0 && p.State.ZeroSince != (time.Time{}) && p.Record().Terminating != nil:
 		leave.SummarizeZero(p, &s)
 	case q != nil && s.Voters == 0, isSpecific(q):
 		if s.Healthy > 0 { // these members are of another cluster
 			s = model.Summary{State: model.ClusterUnknown, Desired: s.Desired}
 		}
-		s.Reason, s.Cause, s.Do, s.Command, s.Local = q.Reason, q.Cause, q.Do, q.Command, q.Local
+		s.Reason, s.Cause, s.NextStep = q.Reason, q.Cause, q.NextStep
 	case s.Voters == 0:
 		s.SummarizeMissingCluster(joining)
+		s.NextStep = a.wait("Wait, because the agents look for the cluster, or start it", waits.JoinsWithin, s.NextStep)
 	case p.CorruptAlarm() && s.Healthy > 0:
-		summarizeCorruptAlarm(p, &s, unhealthy)
+		a.summarizeCorruptAlarm(&s, unhealthy)
 	case full != "":
-		summarizeFull(p, &s, full, verdicts[model.ConcernReboot])
+		a.summarizeFull(&s, full)
 	case s.Healthy == 0:
-		summarizeDown(p, &s, verdicts[model.ConcernElection])
+		a.summarizeDown(&s)
 	case len(unhealthy) > 0 && cannotCheck(p, unhealthy):
 		s.State, s.MayFail, s.Reason, s.Cause = model.ClusterUnknown, 0, model.VotersUnhealthy, "this node cannot check the members of etcd"
-		s.Do, s.Command = "Check the certificates and the network of this node", "quorumd doctor"
+		s.NextStep = model.Decide("Check the certificates and the network of this node", model.CmdDoctor.With()).On(p.View.Self.Instance)
 	case quorumUnproven(p):
-		summarizeUnhealthy(p, &s, unhealthy)
+		a.summarizeUnhealthy(&s, unhealthy)
 		s.State, s.Cause = model.ClusterUnknown, "too few voters are healthy, so etcd is probably down: "+s.Cause
-		s.Do, s.Command = "Wait some seconds, and "+p.Config.Platform.Advice.Refrain.With()+". Then run", "quorumd status"
+		s.NextStep = a.wait("Wait, and "+p.Config.Platform.Advice.Refrain.With()+": the agent checks the voters again", someSeconds, s.NextStep)
 	case p.Difference() != "":
-		summarizeDifference(p, &s, unhealthy)
+		a.summarizeDifference(&s, unhealthy)
 	case len(unhealthy) > 0:
-		summarizeUnhealthy(p, &s, unhealthy)
+		a.summarizeUnhealthy(&s, unhealthy)
 	case s.Voters < s.Desired:
-		summarizeMissing(p, &s, c)
+		a.summarizeMissing(&s, c)
+	default:
+		a.summarizeComplete(&s)
 	}
-	summarizeLocalFault(p, &s, joining.Question)
-	if s.Since = stateSince(p, s.State); joining.Backup != nil {
-		s.Backup = *joining.Backup
-	}
-	p.State.Cluster.State, p.State.Cluster.Since = s.State, s.Since
 	return s
+}
+
+// awaitEnd returns the advice on the last node of a group at zero.
+func (a *adviser) awaitEnd(hint string, leaving model.Verdict) model.NextStep {
+	late := model.Decide("Find out why this instance does not end, with the steps in", model.Explain(leaving.Reason)).On(a.View.Self.Instance)
+	return a.wait("Wait until the instance is terminated. "+hint, aCopy, late)
+}
+
+// adoptOpinion takes the advice of a node with data if this node knows no cluster, and has no advice of its
+// own. Above all, this node must not advise a new cluster while another node has data of the old one. Only a
+// node that knows more counts, so that no advice goes round in a circle.
+func (a *adviser) adoptOpinion(s *model.Summary) {
+	if s.State != model.ClusterUnknown || s.Voters > 0 || isSpecific(a.verdicts[model.ConcernJoin].Question) {
+		return
+	}
+	var from model.InstanceID
+	var best model.Opinion
+	for _, id := range slices.Sorted(maps.Keys(a.View.Peers)) {
+		f := a.View.Peers[id]
+		o := f.Value.Opinion
+		knowsState := o.State != model.ClusterUnknown
+		knowsMore := f.Value.HasData && (knowsState || a.HasNoData())
+		if knowsMore && a.isColleague(f) && o.Step.Kind != model.StepNothing && (from == "" || knowsState && best.State == model.ClusterUnknown) {
+			from, best = id, o
+		}
+	}
+	if from != "" {
+		s.Cause += "; " + string(from) + " reports: " + model.Naming(from, best.Text)
+		s.NextStep = best.Step.From(from)
+	}
+}
+
+// findNewNodes returns the tasks that look up the nodes without a member, so that this agent reads their faults.
+// A healthy replacement joins sooner, and then costs no request.
+func (a *adviser) findNewNodes(s model.Summary) []model.Task {
+	if s.Voters >= s.Desired || s.Healthy == 0 || a.Config.Role == model.RoleWorker || !a.lasts("voters are missing", someSeconds) {
+		return nil
+	}
+	return append(a.WatchOthers(time.Minute), model.WatchGroup{Every: time.Minute})
 }
 
 // isSpecific reports whether there is a question for an operator, and it says more than that no member
@@ -165,95 +221,4 @@ func fullMember(p *know.Pass) string {
 		}
 	}
 	return name
-}
-
-// summarizeMissing explains why the cluster has fewer voters than desired.
-func summarizeMissing(p *know.Pass, s *model.Summary, c model.Capacity) {
-	s.Reason, s.Cause = model.VotersMissing, "a voter is missing"
-	if n := s.Desired - s.Voters; n > 1 {
-		s.Cause = fmt.Sprintf("%d voters are missing", n)
-	}
-	if c.Suspended != "" {
-		s.Cause += fmt.Sprintf(", because the process Launch of group %s is suspended", c.Suspended)
-		s.Do, s.Command = "Let the group launch instances", model.ResumeLaunch(c.Suspended)
-		return
-	}
-	for _, m := range p.List.Members {
-		if m.Learner {
-			s.Cause += fmt.Sprintf(", %s is joining", cmp.Or(string(p.List.Instance(m)), "a learner"))
-			s.Do = "Wait until it has joined"
-			return
-		}
-	}
-	s.Do = p.Config.Platform.Advice.AwaitVoter.With()
-	if p.Now.Sub(stateSince(p, s.State)) > waits.JoinsWithin {
-		s.Do, s.Command = p.Config.Platform.Advice.FindVoter.With(), "quorumd explain "+string(model.VotersMissing)
-	}
-}
-
-// summarizeLocalFault puts a fault first that keeps this node out until an operator acts.
-// The other agents only see that a voter is missing, so their advice is to wait.
-func summarizeLocalFault(p *know.Pass, s *model.Summary, question *model.Summary) {
-	var cause string
-	unit, unitFails := unitFault(p)
-	certificate := certificateFault(p, *s, question)
-	switch start := p.View.Outcomes[model.StartEtcd{}.Key()]; {
-	case p.WrongStart() != nil:
-		s.Reason, cause = model.WrongEtcd, p.WrongStartText()+", so the agent keeps it stopped"
-		s.Do = "Correct etcd's unit on this node, so that etcd gets quorumd's settings and data directory. Then allow the next start with the steps in"
-		s.Command = "quorumd explain " + string(model.WrongEtcd)
-	case p.Unmounted():
-		path := p.View.Data.Value.Unmounted
-		s.Reason, cause = model.AwaitMount, "etcd's data on this node is behind "+path+", which is not mounted"
-		s.Do = "Mount " + path + " on this node. If you have moved etcd's data on purpose, follow the steps in"
-		s.Command = "quorumd explain " + string(model.AwaitMount)
-	case certificate.Cause != "" && !unitFails:
-		s.Reason, cause, s.Do, s.Command = certificate.Reason, certificate.Cause, certificate.Do, certificate.Command
-	case unitFails && s.Reason != model.QuorumLost: // the advice for a lost quorum is more important
-		s.Reason, cause = model.Reason(unit.Name), unit.Detail
-		s.Do, s.Command = unitAdvice(p, unit)
-	case filesUnreadable(p):
-		s.Reason, cause = model.DataDirUnavailable, "the agent cannot read etcd's data on this node ("+p.View.Data.Err+")"
-		s.Do, s.Command = "Correct this error. If etcd's files are damaged, archive them and join again. Run on this node", model.RejoinCommand
-	case startFails(p, start):
-		s.Reason, cause = model.StartingEtcd, "the agent cannot start etcd on this node ("+start.LastErr+")"
-		s.Do, s.Command = "Correct this error, and the agent starts etcd. To read the agent's log, run on this node", "journalctl -u quorumd"
-	default:
-		return
-	}
-	if s.Cause != "" {
-		cause += "; " + s.Cause
-	}
-	s.Cause, s.Local = cause, true
-}
-
-// startFails reports whether the agent keeps failing to start etcd, for example because etcd's unit
-// would ignore quorumd's settings.
-func startFails(p *know.Pass, start model.Outcome) bool {
-	return start.Failures >= know.LastingFailures && p.EtcdStopped() && p.Now.Sub(start.Ended) < time.Minute
-}
-
-// unitFault returns the warning about a unit that keeps this node's etcd down. It returns false if
-// there is none. A failing download comes first, because etcd's unit then fails, too.
-func unitFault(p *know.Pass) (model.Warning, bool) {
-	switch u := p.View.Unit; {
-	case !u.Known():
-	case u.Value.Download.Failing && p.View.Data.Value.Empty:
-		return model.Warning{Name: model.WarnEtcdImageFailing, Detail: "this node cannot download etcd's image"}, true
-	case u.Value.Failure != "":
-		return model.Warning{Name: model.WarnEtcdFailing, Detail: "etcd's unit keeps failing on this node (" + u.Value.Failure + ")"}, true
-	}
-	return model.Warning{}, false
-}
-
-// unitAdvice returns what an operator should do about a warning of unitFault, and the command for
-// that.
-func unitAdvice(p *know.Pass, w model.Warning) (do, command string) {
-	if w.Name == model.WarnEtcdImageFailing {
-		return "Check the image's name, and that this node reaches the registry. To read the error, run on this node", "journalctl -u quorumd-etcd-image"
-	}
-	if hasSpareVoter(p) {
-		return "Correct the error, and etcd starts again. If etcd's files are damaged, run " + model.RejoinCommand + ". To read etcd's log, run on this node", p.Config.EtcdJournal()
-	}
-	return "Correct the error, and etcd starts again. To read etcd's log, run on this node", p.Config.EtcdJournal()
 }

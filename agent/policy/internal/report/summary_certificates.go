@@ -26,30 +26,31 @@ func rejectedCertificate(p *know.Pass) (why string, own bool) {
 	return why, false
 }
 
-// certificateFault returns the cause and the advice if certificates keep this node out of the cluster,
-// or hide the cluster's state from it. Otherwise, the summary that it returns is zero.
-func certificateFault(p *know.Pass, s model.Summary, question *model.Summary) model.Summary {
+// certificateFault returns the fault of certificates that keep this node out of the cluster, or hide the
+// cluster's state from it. Otherwise it returns zero.
+func certificateFault(p *know.Pass, s model.Summary, question *model.Summary) model.Fault {
 	why, own := rejectedCertificate(p)
 	blind := s.State == model.ClusterUnknown || s.Healthy == 0 && s.Reason == model.VotersUnhealthy
-	fault := model.Summary{Reason: model.WarnCertificateRejected, Cause: why, Command: "quorumd explain " + model.WarnCertificateRejected}
 	switch {
-	case own && s.Reason != model.QuorumLost:
-		fault.Do = "Give this node a certificate that also has its address. For details, run"
-		return fault
+	case own:
+		return certificateStep(model.WarnCertificateRejected, why, "Give this node a certificate that also has its address")
 	case !blind || isSpecific(question):
-		return model.Summary{}
+		return model.Fault{}
 	case why != "":
-		fault.Do = "Replace that certificate. If it has the name that its member advertises, add this name to etcd.member_names. For details, run"
-		return fault
+		return certificateStep(model.WarnCertificateRejected, why, "Replace that certificate. If it has the name that its member advertises, add this name to etcd.member_names")
 	}
 	if i := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return isUnusable(p, c) }); i >= 0 {
 		return unusableFile(p.View.Certificates.Value[i])
 	}
 	if l := p.View.LocalEtcd; s.Voters == 0 && l.Fresh(p.Now, p.Config.StaleAfter) && l.Value.Client.Answer == model.PortInconclusive {
-		return model.Summary{Reason: s.Reason, Cause: "certificates or a password prevent requests to etcd on this node",
-			Do: "Check etcd.ca_file, etcd.cert_file and etcd.username in quorumd.yaml. To see the error, run", Command: "quorumd doctor"}
+		return model.Fault{Urgency: model.BlocksMember, Reason: s.Reason, Cause: "certificates or a password prevent requests to etcd on this node",
+			Step: model.Decide("Check etcd.ca_file, etcd.cert_file and etcd.username in quorumd.yaml. To see the error, run on this node", model.CmdDoctor.With())}
 	}
-	return model.Summary{}
+	return model.Fault{}
+}
+
+func certificateStep(why model.Reason, cause, do string) model.Fault {
+	return model.Fault{Urgency: model.BlocksMember, Reason: why, Cause: cause, Step: model.Decide(do+". For details, run", model.Explain(why))}
 }
 
 // isUnusable reports whether a file has expired, or has never had valid content.
@@ -57,11 +58,10 @@ func isUnusable(p *know.Pass, c model.Certificate) bool {
 	return c.Rejected == "" && c.NotAfter.Before(p.Now)
 }
 
-func unusableFile(c model.Certificate) model.Summary {
+func unusableFile(c model.Certificate) model.Fault {
 	reason, cause := model.Reason(model.WarnCertificateInvalid), "cannot be used: "+c.Problem
 	if !c.NotAfter.IsZero() {
 		reason, cause = model.WarnCertificateExpiring, "expired on "+c.NotAfter.UTC().Format(time.DateTime)
 	}
-	return model.Summary{Reason: reason, Cause: "the certificate " + c.File + " " + cause,
-		Do: "Replace this file, and the agent reads it again. For details, run", Command: "quorumd explain " + string(reason)}
+	return certificateStep(reason, "the certificate "+c.File+" "+cause, "Replace this file on this node, and the agent reads it again")
 }

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
@@ -11,30 +12,45 @@ import (
 
 // This file has the summary of a cluster in which no voter is healthy.
 
-// recoveryAdvice returns what an operator must do while the agents recover a lost quorum, and the
-// command for that.
-func recoveryAdvice(p *know.Pass, step model.RecoveryStep) (do, command string) {
-	command = "quorumd explain " + string(model.QuorumLost)
-	switch r := p.Record().Recovery; {
-	case !p.CanRecover():
-		return "To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on this node", "systemctl restart quorumd"
+// recoveryStep returns what an operator must do while the agents recover a lost quorum.
+func (a *adviser) recoveryStep(step model.RecoveryStep) model.NextStep {
+	self := a.View.Self.Instance
+	switch r := a.Record().Recovery; {
+	case !a.CanRecover():
+		return model.Decide("To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on this node", model.CmdRestartUnit.With("quorumd")).On(self)
 	case step.Fails:
-		return "The recovery does not advance, so correct the error shown above. To read the agent's log, run on this node", "journalctl -u quorumd"
+		return model.Decide("The recovery does not advance, so correct the error shown above. To read the agent's log, run on this node", agentJournal).On(self)
 	case r.Open() && r.Snapshot.Name != "":
-		return "Wait until this node has restored the backup", ""
+		return a.wait("Wait until this node has restored the backup", aCopy, stalled("the restore does not end", self))
 	case step.Undecided:
-		return "Decide whether to continue with the data that is left. To continue, run on this node", model.AllowCommand
-	case mayNeedTermination(p):
-		return "Terminate instances that cannot return. The agents then continue with the data that is left", command
+		return model.Decide("Decide whether to continue with the data that is left. To continue, run on this node", allowRecovery).On(self)
+	case mayNeedTermination(a.Pass):
+		return model.Decide("Terminate instances that cannot return. The agents then continue with the data that is left", model.Explain(model.QuorumLost))
 	}
-	return "Wait a minute: the agents continue with the data that is left. If they do not, run on each remaining node", "quorumd status"
+	if node, needed := decidingSurvivor(a.Pass); needed && a.lasts("a voter has lost its data", someSeconds) {
+		return model.Decide("Decide whether to continue with the data that is left. To continue, run on "+string(node), allowRecovery).On(node)
+	}
+	return a.wait("Wait, because the agents continue with the data that is left", aCopy, stalled("the recovery does not end", ""))
 }
 
-// summarizeDown explains why no voter is healthy. The parameter ver is the verdict of the concern
-// election.
-func summarizeDown(p *know.Pass, s *model.Summary, ver model.Verdict) {
+// decidingSurvivor returns a node with data if the recovery does not begin because another voter has lost its
+// data, but not its instance. That data can return, so only an operator can give it up.
+func decidingSurvivor(p *know.Pass) (model.InstanceID, bool) {
+	all := p.AllReports()
+	lostData := func(v know.MemberReport) bool { return v.State != know.NoReport && !v.Report.Disk && !v.Report.Running }
+	i := slices.IndexFunc(all, func(v know.MemberReport) bool { return v.State != know.NoReport && v.Report.Disk })
+	if i < 0 || !p.State.LostSince.IsZero() || p.Record().Recovery.Open() || !slices.ContainsFunc(all, lostData) {
+		return "", false
+	}
+	return all[i].Instance, true
+}
+
+var allowRecovery = model.CmdRecover.With("--yes")
+
+// summarizeDown explains why no voter is healthy.
+func (a *adviser) summarizeDown(s *model.Summary) {
+	p, ver := a.Pass, a.verdicts[model.ConcernElection]
 	s.Reason, s.Cause = p.Diagnosis.Reason, p.Diagnosis.Detail
-	s.Do = "Find the cause"
 	switch ver.Reason {
 	case model.ForceElectionDisabled, model.ForceElectionCooldown, model.AttemptsExhausted:
 		s.Reason = ver.Reason
@@ -47,42 +63,68 @@ func summarizeDown(p *know.Pass, s *model.Summary, ver model.Verdict) {
 			s.State = model.ClusterUnknown
 		}
 		s.Reason, s.Cause = model.QuorumLost, "too few voters are left for a quorum, and this node's etcd does not show whether it has a leader"
-		s.Do, s.Command = "If etcd is down, continue with the data that is left. Run on this node", model.AllowCommand
+		s.NextStep = model.Decide("If etcd is down, continue with the data that is left. Run on this node", allowRecovery).On(p.View.Self.Instance)
 		return
 	}
+	s.NextStep = model.Decide("Find the cause", model.Explain(s.Reason))
+	// All waits share one condition, because the diagnosis changes while the members restart.
+	const noLeader = "no leader"
+	readLogs := model.Decide("Find out why etcd has no leader. Run on each member", etcdJournal(a.Pass))
 	switch s.Reason {
 	case model.NotVoter, model.HasLeader, model.EtcdUnresponsive, model.LeaderStalled:
 		s.Reason, s.Cause = model.VotersUnhealthy, "no voter responds to this node"
 		if !allProbed(p) {
 			s.State = model.ClusterUnknown
 		}
-		s.Do, s.Command = "Wait a minute, and "+p.Config.Platform.Advice.Refrain.With()+". If that does not help, run on each member", p.Config.EtcdJournal()
-		return
+		s.NextStep = a.waitFor(noLeader, "Wait, and "+p.Config.Platform.Advice.Refrain.With()+": the agents check the members again", aRestart, readLogs)
 	case model.LeaderUnknown:
 		s.State = model.ClusterUnknown
 	case model.Electing:
-		s.Cause, s.Do = "no leader is known", "Wait some seconds, because etcd elects a leader"
+		s.NextStep = a.waitFor(noLeader, "Wait, because etcd elects a leader", aRestart, readLogs)
 	case model.NoLeader:
-		s.Do = "Wait a minute: the agents restart etcd"
+		s.NextStep = a.waitFor(noLeader, "Wait, because the agents restart etcd", a.restartsWithin(), readLogs)
 	case model.QuorumLost:
+		s.Do = p.Config.Platform.Advice.QuorumLost.With()
 		if p.Config.Recover {
 			if ver.Reason == model.QuorumLost { // this detail also names the instances that are not terminated
 				s.Cause = ver.Detail
 			}
-			s.Do, s.Command = recoveryAdvice(p, ver.Recovery)
-			return
+			s.NextStep = a.recoveryStep(ver.Recovery)
 		}
-		s.Do = p.Config.Platform.Advice.QuorumLost.With()
 	case model.AgentsUnreachable:
 		s.Do = "Check the other machines and the network"
 		if p.View.Record.Restart.Open() { // a member that restarts cannot report its state
-			s.Reason, s.Do = model.RestartingEtcd, "Wait a minute: the agents restart etcd"
+			s.Reason, s.NextStep = model.RestartingEtcd, a.waitFor(noLeader, "Wait, because the agents restart etcd", a.restartsWithin(), s.NextStep)
 		}
+		a.summarizeEmptyVoters(s)
 	case model.ForceElectionDisabled, model.ForceElectionCooldown:
-		s.Do, s.Command = "Let the agents restart etcd", "quorumd force-election"
+		s.NextStep = model.Run("Let the agents restart etcd", model.CmdForceElection.With())
+	}
+}
+
+// restartsWithin returns how long the agents need to notice that etcd has no leader, and for both rounds of restarts.
+func (a *adviser) restartsWithin() time.Duration {
+	c := a.Config.Force
+	return c.After + c.Pause + 2*aRestart
+}
+
+// summarizeEmptyVoters explains that the quorum is lost if too many voters' machines have returned without
+// data. Their agents respond, but know nothing of these voters.
+func (a *adviser) summarizeEmptyVoters(s *model.Summary) {
+	var empty []model.Voter
+	left := 0
+	for _, v := range a.AllReports() {
+		if f := a.View.Peers[v.Instance]; a.isColleague(f) && !f.Value.HasData {
+			empty = append(empty, v.Voter)
+		} else if !a.IsTerminated(v.Instance) {
+			left++
+		}
+	}
+	if len(empty) == 0 || left >= model.Quorum(s.Voters) {
 		return
 	}
-	s.Command = "quorumd explain " + string(s.Reason)
+	s.Reason, s.Cause = model.QuorumLost, "the data of "+know.VoterNames(empty)+" is lost, so too few voters are left for a quorum"
+	s.NextStep = model.Decide(a.Config.Platform.Advice.QuorumLost.With(), model.Explain(model.QuorumLost))
 }
 
 // summarizeNoVoterLeft explains that no voter with data is left, and reports whether that is so.
@@ -96,8 +138,9 @@ func summarizeNoVoterLeft(p *know.Pass, s *model.Summary) bool {
 	if len(voters) == 0 || slices.ContainsFunc(voters, mayHaveData) {
 		return false
 	}
-	s.Reason, s.Cause, s.Command = model.QuorumLost, "all voters are terminated", "quorumd recover"
-	s.Do = fmt.Sprintf("If %s.archive or %[1]s/.archive on any node has newer data than your backup, restore it on that node. If not, ", p.View.Data.Value.Dir)
+	s.Reason, s.Cause = model.QuorumLost, "all voters are terminated"
+	s.NextStep = model.Decide(fmt.Sprintf("If %s.archive or %[1]s/.archive on any node has newer data than your backup, restore it on that node. If not, ",
+		p.View.Data.Value.Dir), model.CmdRecover.With())
 	switch {
 	case p.Own == 0:
 		s.Do += "restore the backup"
@@ -107,6 +150,7 @@ func summarizeNoVoterLeft(p *know.Pass, s *model.Summary) bool {
 	default:
 		s.Cause += ", and the learner on this node can lack most of the data"
 		s.Do += "terminate this instance, then restore the backup on another node"
+		s.Node = p.View.Self.Instance
 	}
 	return true
 }

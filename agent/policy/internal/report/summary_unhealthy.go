@@ -6,26 +6,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // This file has the summary of a cluster in which some voters are healthy, and others are not.
 
-// trackUnhealthy records since when each voter has been unhealthy, and since when the healthy voters
-// have been fewer than a quorum. The time in which a voter's node holds the lock does not count.
-func trackUnhealthy(p *know.Pass, s model.Summary, unhealthy []know.MemberReport) {
+// trackMinority records since when the healthy voters have been fewer than a quorum.
+func trackMinority(p *know.Pass, s model.Summary) {
 	t := &p.State.Cluster
 	t.MinoritySince = know.TrackSince(t.MinoritySince, p.Now, s.Voters > 0 && s.Healthy < model.Quorum(s.Voters))
-	was := t.UnhealthySince
-	t.UnhealthySince = nil
-	for _, v := range unhealthy {
-		if t.UnhealthySince == nil {
-			t.UnhealthySince = map[model.MemberID]time.Time{}
-		}
-		_, holds := disruptionOf(p, v)
-		t.UnhealthySince[v.Member] = know.TrackSince(was[v.Member], p.Now, !holds)
-	}
 }
 
 // quorumUnproven reports whether the healthy voters are fewer than a quorum, and all their successful
@@ -57,58 +48,109 @@ func cannotCheck(p *know.Pass, unhealthy []know.MemberReport) bool {
 	})
 }
 
-// summarizeUnhealthy names the unhealthy voters. It describes what an operator should do about the
-// first voter that needs a command.
-func summarizeUnhealthy(p *know.Pass, s *model.Summary, unhealthy []know.MemberReport) {
-	s.Reason = model.VotersUnhealthy
+// summarizeUnhealthy names the unhealthy voters. Its advice is about the first voter that needs an operator.
+func (a *adviser) summarizeUnhealthy(s *model.Summary, unhealthy []know.MemberReport) {
+	s.Reason, s.NextStep = model.VotersUnhealthy, model.NextStep{}
 	var causes []string
 	for _, v := range unhealthy {
-		cause, do, command := explainUnhealthy(p, v)
+		cause, step := a.explainUnhealthy(v)
 		causes = append(causes, v.Name()+" "+cause)
-		if s.Do == "" || s.Command == "" && command != "" {
-			s.Do, s.Command = do, command
+		if s.Kind == model.StepNothing || s.Kind == model.StepWait && step.Kind != model.StepWait {
+			s.NextStep = step
 		}
 	}
 	s.Cause = strings.Join(causes, ", ")
 }
 
-// explainUnhealthy returns why a voter is unhealthy, what an operator should do, and the command
-// for that.
-func explainUnhealthy(p *know.Pass, v know.MemberReport) (cause, do, command string) {
-	if p.State.Terminated[v.Instance] {
-		return "is terminated", "Wait. The agents remove the dead member, and the group replaces the instance", ""
+// explainUnhealthy returns why a voter is unhealthy, and what an operator should do.
+func (a *adviser) explainUnhealthy(v know.MemberReport) (string, model.NextStep) {
+	if a.State.Terminated[v.Instance] {
+		return "is terminated", a.waitFor(v.Name()+" is terminated", "Wait. The agents remove the dead member, and the group replaces the instance",
+			waits.JoinsWithin, stalled("the agents do not remove the member of "+v.Name(), ""))
 	}
-	if h, ok := disruptionOf(p, v); ok {
-		return fmt.Sprintf("holds the lock (%s)", h.Reason), "Wait until " + v.Name() + " has released the lock", ""
+	cause, step := a.explainEtcd(v)
+	h, holds := disruptionOf(a.Pass, v)
+	switch {
+	case !holds:
+		return cause, step
+	case h.Reason == model.LockForOperator:
+		return cause + " while an operator holds its lock", a.operatorStep(v, step)
+	case a.lasts(v.Name()+" holds the lock", downWithin(h)):
+		return fmt.Sprintf("holds the lock (%s), and %s", h.Reason, cause), step
 	}
-	journal := p.Config.EtcdJournal()
+	return fmt.Sprintf("holds the lock (%s)", h.Reason), a.waitFor(v.Name()+" holds the lock", "Wait until "+v.Name()+" has released the lock", downWithin(h), step)
+}
+
+// downWithin returns how long the member of a holder of the lock is usually down.
+func downWithin(h model.Holder) time.Duration {
+	if h.Reason == model.LockForDefrag {
+		return aCopy
+	}
+	return 2 * know.RebootWithin // a machine with much memory boots slowly
+}
+
+// operatorStep returns the advice for a voter whose node has an operator's lock. The agents do not restart
+// its etcd, and do not release the lock.
+func (a *adviser) operatorStep(v know.MemberReport, usual model.NextStep) model.NextStep {
+	name, unit := v.Name(), a.Config.EtcdUnitName()
+	switch {
+	case v.State == know.Unresponsive:
+		return model.Run("The agent does not restart etcd under an operator's lock. Run on "+name, model.CmdRestartUnit.With(unit)).On(v.Instance)
+	case v.State == know.Starting && !v.Report.Running:
+		return model.Decide("When the work on "+name+" is done, start etcd. Run on "+name, model.CmdStartUnit.With(unit)).On(v.Instance)
+	}
+	return usual
+}
+
+// explainEtcd is like explainUnhealthy, but ignores the lock.
+func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
+	name := v.Name()
+	look := func(do string) model.NextStep {
+		return model.Decide(do+". To read etcd's log, run on "+name, etcdJournal(a.Pass)).On(v.Instance)
+	}
+	// All waits for a voter share one condition, because an etcd that keeps failing changes its state.
+	wait := func(do string, next model.NextStep) model.NextStep {
+		return a.waitFor(name+" is unhealthy", do, aRestart, next)
+	}
 	switch v.State {
 	case know.NoReport:
-		return explainNoReport(p, v)
+		return a.explainNoReport(v)
 	case know.Unresponsive:
-		return "has an etcd that does not respond", "Wait a minute: its agent restarts etcd. If that does not help, run on " + v.Name(), journal
+		return "has an etcd that does not respond", wait("Wait, because the agent on "+name+" restarts etcd", look("Find out why etcd hangs, and check the disk"))
 	case know.Starting:
-		return "has an etcd that is starting or stopped", "Wait a minute. If etcd does not start, run on " + v.Name(), journal
+		return "has an etcd that is starting or stopped", wait("Wait until etcd on "+name+" has started", look("Find out why etcd does not start"))
 	case know.Leaderless:
-		return "has an etcd without a leader", "Check its network to port 2380 of the other members. Run on " + v.Name(), journal
+		return "has an etcd without a leader", look("Check its network to port 2380 of the other members")
 	}
-	return "has an etcd that does not respond to this node", "Wait some seconds. If that does not help, run on " + v.Name(), journal
+	return "has an etcd that does not respond to this node", a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", someSeconds,
+		look("Check the network to the client port of "+name))
 }
 
 // explainNoReport is like explainUnhealthy, for a voter whose agent reports nothing about its etcd.
 // It suggests a termination only if the machine has been away for longer than a reboot takes. A
 // shorter failure can also be an old observation of a node that is back already.
-func explainNoReport(p *know.Pass, v know.MemberReport) (cause, do, command string) {
-	advice := p.Config.Platform.Advice
-	switch since := p.State.Cluster.UnhealthySince[v.Member]; {
+func (a *adviser) explainNoReport(v know.MemberReport) (string, model.NextStep) {
+	name := v.Name()
+	switch {
 	case v.AuthFailed:
-		return "has an agent with which no TLS connection is possible", "Check the certificates of this node and of " + v.Name() + ". Run on both", "quorumd doctor"
-	case v.Member == p.Own || p.View.Peers[v.Instance].Fresh(p.Now, p.Config.StaleAfter):
-		return "runs, but its etcd does not respond", "Wait a minute. If that does not help, run on " + v.Name(), "quorumd doctor"
-	case p.Now.Sub(since) < know.RebootWithin:
-		return "does not respond", advice.MayReboot.With(v.Name()), ""
-	case v.Instance == "":
-		return "does not respond", "Check that the machine of " + v.Name() + " runs. To see its address, run", "etcdctl member list"
+		return "has an agent with which no TLS connection is possible",
+			model.Decide("Check the certificates of this node and of "+name+". Run on both", model.CmdDoctor.With()).On(v.Instance)
+	case v.Member == a.Own || a.View.Peers[v.Instance].Fresh(a.Now, a.Config.StaleAfter):
+		return "runs, but its etcd does not respond", a.waitFor(name+" is unhealthy", "Wait, because the agent on "+name+" starts etcd, or joins again", aRestart,
+			model.Decide("Find out why. Run on "+name, model.CmdDoctor.With()).On(v.Instance))
 	}
-	return "does not respond", advice.Unresponsive.With(v.Name()), advice.UnresponsiveCommand.Command(string(v.Instance))
+	_, holds := disruptionOf(a.Pass, v) // the release of the lock shows that the machine has just run
+	return "does not respond", a.waitFor(fmt.Sprint(name, " does not respond, holds the lock: ", holds), a.Config.Platform.Advice.MayReboot.With(name), know.RebootWithin, a.machineStep(v))
+}
+
+// machineStep returns the advice for a voter whose machine does not respond.
+func (a *adviser) machineStep(v know.MemberReport) model.NextStep {
+	do, command := a.Config.Platform.Advice.Unresponsive.With(v.Name()), model.Explain(model.MemberUnhealthy)
+	switch {
+	case v.Instance == "":
+		do = "Check that the machine of " + v.Name() + " runs. If it has none, remove the member, with the steps in"
+	case a.Config.Platform.Hooks:
+		command = model.CmdReplaceInstance.With(string(v.Instance))
+	}
+	return model.Decide(do, command).On(v.Instance)
 }

@@ -47,8 +47,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 		warn(model.WarnNoLeader, "this node has known no leader since %s: %s: %s", since.UTC().Format(time.DateTime), p.Diagnosis.Reason, p.Diagnosis.Detail)
 	}
 	for _, h := range p.View.Lock.Value.Holders {
-		// The age can be wrong, because Since is from the holder's clock. So only this warning uses it.
-		if age := p.Now.Sub(h.Since); !h.Since.IsZero() && age > waits.LockHeldLongAfter {
+		if age, long := heldLong(p, h); long {
 			warn(model.WarnLockHeldLong, "%s has held the lock for %s (%s, %s)", h.Instance, age.Round(time.Minute), h.Reason, h.Phase)
 		}
 	}
@@ -132,8 +131,8 @@ func machineWarnings(p *know.Pass, warn func(name, format string, args ...any)) 
 	if at := p.View.Data.Value.LowSpace; at != "" {
 		warn(model.WarnLowDiskSpace, "%s: etcd stops when its disk is full, and cannot start until there is free space; free some space or enlarge the disk, and etcd starts again", at)
 	}
-	if w, ok := unitFault(p); ok {
-		warn(w.Name, "%s", w.Detail)
+	if f := unitFault(p); f.Urgency != model.NoFault {
+		warn(string(f.Reason), "%s", f.Cause)
 	}
 	for _, act := range []model.Action{model.WriteRecord{}, model.StartEtcd{}, model.StopEtcd{}, model.ArchiveData{}} {
 		if r := p.View.Outcomes[act.Key()]; r.Failures >= know.FailureLimit {

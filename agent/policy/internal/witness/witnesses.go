@@ -75,14 +75,14 @@ func Await(what, err string) model.Verdict {
 		return model.Verdict{Reason: model.WitnessUnavailable, Detail: "reading " + what}
 	}
 	return AskOperator(model.WitnessUnavailable, fmt.Sprintf("no cluster starts, because this node cannot read %s: %s", what, err),
-		"Correct this error, and the nodes continue on their own. To check the permissions, run", "quorumd doctor")
+		"Correct this error, and the nodes continue on their own. To check the permissions, run", model.CmdDoctor.With())
 }
 
 // AskOperator returns the verdict of a node without a member that waits for an operator. The first
 // two lines of quorumd status then show the cause, and what to do.
-func AskOperator(why model.Reason, cause, do, command string) model.Verdict {
+func AskOperator(why model.Reason, cause, do string, command model.Command) model.Verdict {
 	return model.Verdict{Reason: why, Detail: fmt.Sprintf("%s. %s: %s", cause, do, command),
-		Question: &model.Summary{Reason: why, Cause: cause, Do: do, Command: command}}
+		Question: &model.Summary{Reason: why, Cause: cause, NextStep: model.Decide(do, command)}}
 }
 
 // nodeWitnesses returns the nodes of the group that have had a member. Data without a saved member

@@ -1,0 +1,112 @@
+package model
+
+import (
+	"strings"
+	"time"
+)
+
+// StepKind says who must act next.
+type StepKind int
+
+const (
+	// StepNothing means that there is no problem.
+	StepNothing StepKind = iota
+	// StepWait means that the agents or the platform end the problem alone.
+	StepWait
+	// StepRun means that a command is the next step, and that it needs no judgement.
+	StepRun
+	// StepDecide means that a person must find a cause, repair something, or choose. The command shows
+	// more, or carries out one of the choices.
+	StepDecide
+)
+
+var stepWords = [...]string{"nothing", "wait", "run", "decide"}
+
+func (k StepKind) String() string { return stepWords[k] }
+
+// ParseStepKind returns the kind with this name. It returns StepDecide for an unknown name.
+func ParseStepKind(word string) StepKind {
+	for k, w := range stepWords {
+		if w == word {
+			return StepKind(k)
+		}
+	}
+	return StepDecide
+}
+
+// NextStep is the advice for an operator. The zero value advises nothing. Make other values with [Wait],
+// [Run] and [Decide].
+type NextStep struct {
+	Kind StepKind
+	// Do says in words what to do, or what the agents do. Command is a line for a shell, or empty.
+	Do, Command string
+	// Node is the node that the step is about, and on which the command must run. It is empty if any
+	// node can run the command. A command of the AWS CLI needs the operator's credentials instead.
+	Node InstanceID
+	// Until is when a wait ends. After that time, the advice is another one.
+	Until time.Time
+}
+
+// Wait returns the advice to wait for something that ends by a given time.
+func Wait(do string, until time.Time) NextStep { return NextStep{Kind: StepWait, Do: do, Until: until} }
+
+// Run returns the advice to run a command.
+func Run(do string, c Command) NextStep { return NextStep{Kind: StepRun, Do: do, Command: c.line} }
+
+// Decide returns the advice that needs a person's judgement.
+func Decide(do string, c Command) NextStep {
+	return NextStep{Kind: StepDecide, Do: do, Command: c.line}
+}
+
+// On returns the step for one node.
+func (s NextStep) On(node InstanceID) NextStep {
+	s.Node = node
+	return s
+}
+
+// From returns a step that the agent of another node has advised, as this node must show it.
+func (s NextStep) From(node InstanceID) NextStep {
+	if s.Do = Naming(node, s.Do); s.Node == "" && s.Command != "" {
+		s.Node = node
+	}
+	return s
+}
+
+// Naming returns a text that another node has written about itself, with that node's name.
+func Naming(node InstanceID, text string) string {
+	return strings.NewReplacer("this node", string(node), "This node", string(node), "this instance", string(node)).Replace(text)
+}
+
+// Urgency says which other advice a [Fault] replaces.
+type Urgency int
+
+const (
+	// NoFault is the urgency of the zero Fault.
+	NoFault Urgency = iota
+	// BlocksUpdates is a fault that does not harm etcd. Any other advice comes first.
+	BlocksUpdates
+	// BlocksMember is a fault that keeps a node out of the cluster. A lost quorum and an alarm come first.
+	BlocksMember
+	// BlocksData is a fault that keeps a node's data from the cluster. It comes before any other advice,
+	// because that data can restore the quorum.
+	BlocksData
+)
+
+// Fault is a problem of one node that only an operator can end. That node's agent finds and publishes it,
+// so that all nodes give the same advice.
+type Fault struct {
+	Urgency Urgency
+	Reason  Reason
+	Cause   string
+	Step    NextStep
+}
+
+// Opinion is the summary that another agent publishes.
+type Opinion struct {
+	State ClusterState
+	Text  string
+	Step  NextStep
+}
+
+// Span is how long a condition has lasted. Ended is zero while it lasts.
+type Span struct{ Since, Ended time.Time }

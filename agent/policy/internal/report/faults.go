@@ -1,0 +1,212 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// This file finds the fault of this node that only an operator can end, and chooses among the faults of all
+// nodes. Without these reports, the other agents would see only that a voter is missing, and advise to wait.
+
+// putFaultFirst replaces the advice of a summary if a node has a fault that is more urgent. All nodes
+// choose the same fault: the most urgent one, and then that of the first node by name. It reports whether there was one.
+func (a *adviser) putFaultFirst(s *model.Summary) bool {
+	self := a.View.Self.Instance
+	faults := map[model.InstanceID]model.Fault{}
+	if s.Fault.Urgency != model.NoFault {
+		faults[self] = s.Fault
+	}
+	for id, f := range a.View.Peers {
+		if f.Value.Fault.Urgency != model.NoFault && a.isColleague(f) {
+			faults[id] = f.Value.Fault
+		}
+	}
+	if len(faults) == 0 {
+		return false
+	}
+	nodes := slices.SortedFunc(maps.Keys(faults), func(x, y model.InstanceID) int {
+		return cmp.Or(cmp.Compare(faults[y].Urgency, faults[x].Urgency), cmp.Compare(x, y))
+	})
+	node := nodes[0]
+	f := faults[node]
+	if f.Urgency < urgencyToReplace(*s) {
+		return false
+	}
+	if node != self {
+		f.Cause, f.Step = string(node)+" reports: "+model.Naming(node, f.Cause), f.Step.From(node)
+	}
+	if len(nodes) > 1 {
+		f.Cause += fmt.Sprintf(" (an operator is also needed on %s)", strings.ReplaceAll(model.JoinIDs(nodes[1:]), " ", ", "))
+	}
+	if s.Cause != "" && s.Cause != faults[self].Cause {
+		f.Cause += "; " + s.Cause
+	}
+	s.Reason, s.Cause, s.NextStep, s.Local = f.Reason, f.Cause, f.Step, node == self
+	return true
+}
+
+// blameSilentAgent names an agent that has not responded for longer than a reboot takes, although its member
+// serves. The work of the other agents often waits for it. Only advice that names no remedy is replaced.
+func (a *adviser) blameSilentAgent(s *model.Summary) {
+	hasRemedy := s.Kind == model.StepWait || s.Kind != model.StepNothing && s.Command != showWaits.String() && s.Reason != model.VotersMissing
+	for _, m := range a.List.Members {
+		node := a.List.Instance(m)
+		silent := a.View.Peers[node].Err != "" && probedNow(a.Pass, a.View.Health[m.ID]) && a.View.Health[m.ID].Value.Serves
+		if silent && a.lasts("no agent on "+string(node), know.RebootWithin) && !hasRemedy {
+			s.Reason, s.Cause = model.AgentsUnreachable, strings.TrimSuffix("the agent of "+string(node)+" does not respond; "+s.Cause, "; ")
+			s.NextStep = model.Decide("Check that its port is open. If the agent is stopped, run on "+string(node), model.CmdStartUnit.With("quorumd")).On(node)
+			hasRemedy = true
+		}
+	}
+}
+
+// isColleague reports whether a report is recent, and not from an agent with another cluster's name.
+func (a *adviser) isColleague(f model.Fact[model.Peer]) bool {
+	return f.Fresh(a.Now, a.Config.StaleAfter) && (f.Value.ClusterName == "" || f.Value.ClusterName == a.View.Self.ClusterName)
+}
+
+// urgencyToReplace returns how urgent a fault must be to replace the advice of a summary.
+func urgencyToReplace(s model.Summary) model.Urgency {
+	switch s.Reason {
+	case "", model.WarnLockHeldLong: // the holder's fault is the cause of the long wait
+		return model.BlocksUpdates
+	case model.QuorumLost, model.CorruptAlarm, model.WarnNoSpaceAlarm:
+		return model.BlocksData
+	}
+	return model.BlocksMember
+}
+
+// ownFault returns the most urgent fault of this node, or zero. The parameter s describes the cluster.
+func (a *adviser) ownFault(s model.Summary) model.Fault {
+	f := cmp.Or(a.dataFault(), a.memberFault(s), a.updateFault())
+	if f.Urgency != model.NoFault {
+		f.Step = f.Step.On(a.View.Self.Instance)
+	}
+	return f
+}
+
+// dataFault returns what keeps this node's etcd from its data.
+func (a *adviser) dataFault() model.Fault {
+	f, recovery := model.Fault{Urgency: model.BlocksData}, a.verdicts[model.ConcernElection].Recovery
+	switch start := a.View.Outcomes[model.StartEtcd{}.Key()]; {
+	case a.WrongStart() != nil:
+		f.Reason, f.Cause = model.WrongEtcd, a.WrongStartText()+", so the agent keeps it stopped"
+		f.Step = model.Decide("Correct etcd's unit on this node, so that etcd gets quorumd's settings and data directory. Then allow the next start with the steps in", model.Explain(f.Reason))
+	case a.Unmounted():
+		path := a.View.Data.Value.Unmounted
+		f.Reason, f.Cause = model.AwaitMount, "etcd's data on this node is behind "+path+", which is not mounted"
+		f.Step = model.Decide("Mount "+path+" on this node. If you have moved etcd's data on purpose, follow the steps in", model.Explain(f.Reason))
+	case recovery.Fails && a.CanRecover():
+		f.Reason, f.Cause, f.Step = model.QuorumLost, recovery.Text, a.recoveryStep(recovery)
+	case unitFault(a.Pass).Urgency != model.NoFault: // its log says more than the next two cases
+		return model.Fault{}
+	case filesUnreadable(a.Pass):
+		f.Reason, f.Cause = model.DataDirUnavailable, "the agent cannot read etcd's data on this node ("+a.View.Data.Err+")"
+		f.Step = model.Decide("Correct this error. If etcd's files are damaged, archive them and join again. Run on this node", model.CmdRejoin.With())
+	case startFails(a.Pass, start):
+		f.Reason, f.Cause = model.StartingEtcd, "the agent cannot start etcd on this node ("+start.LastErr+")"
+		f.Step = model.Decide("Correct this error, and the agent starts etcd. To read the agent's log, run on this node", agentJournal)
+	default:
+		return model.Fault{}
+	}
+	return f
+}
+
+// startFails reports whether the agent keeps failing to start etcd, for example because etcd's unit
+// would ignore quorumd's settings.
+func startFails(p *know.Pass, start model.Outcome) bool {
+	return start.Failures >= know.LastingFailures && p.EtcdStopped() && p.Now.Sub(start.Ended) < time.Minute
+}
+
+// memberFault returns what keeps this node from being a healthy voter.
+func (a *adviser) memberFault(s model.Summary) model.Fault {
+	question := a.verdicts[model.ConcernJoin].Question
+	if f := cmp.Or(unitFault(a.Pass), certificateFault(a.Pass, s, question)); f.Urgency != model.NoFault {
+		return f
+	}
+	if question != nil && question.Local {
+		return model.Fault{Urgency: model.BlocksMember, Reason: question.Reason, Cause: question.Cause, Step: question.NextStep}
+	}
+	if why, disagree := listsDisagree(a.Pass); disagree && a.lasts(string(why.Reason), someSeconds) {
+		return explained(model.BlocksMember, "this node changes no member", why)
+	}
+	switch ver := a.verdicts[model.ConcernCluster]; ver.Reason {
+	case model.TagConflict, model.LeaderTooOld, model.TerminatedMemberResponds:
+		if a.lasts("cluster: "+string(ver.Reason), waits.JoinsWithin) {
+			return explained(model.BlocksMember, "members cannot be replaced", ver)
+		}
+	}
+	return a.joinFault(s)
+}
+
+// unitFault returns the fault of a unit that keeps this node's etcd down. A failing download comes
+// first, because etcd's unit then fails, too.
+func unitFault(p *know.Pass) model.Fault {
+	switch u := p.View.Unit; {
+	case !u.Known():
+	case u.Value.Download.Failing && p.View.Data.Value.Empty:
+		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdImageFailing, Cause: "this node cannot download etcd's image",
+			Step: model.Decide("Check the image's name, and that this node reaches the registry. To read the error, run on this node", model.CmdJournal.With("quorumd-etcd-image"))}
+	case u.Value.Failure != "":
+		do := "Correct the error, and etcd starts again. "
+		if hasSpareVoter(p) {
+			do += "If etcd's files are damaged, run " + model.RejoinCommand + ". "
+		}
+		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdFailing, Cause: "etcd's unit keeps failing on this node (" + u.Value.Failure + ")",
+			Step: model.Decide(do+"To read etcd's log, run on this node", etcdJournal(p))}
+	}
+	return model.Fault{}
+}
+
+// joinFault returns why this node does not join a cluster whose voters are all healthy. Some reasons never
+// end without an operator. Any other reason is a fault if it lasts, unless the node waits for another one.
+func (a *adviser) joinFault(s model.Summary) model.Fault {
+	ver := a.verdicts[model.ConcernJoin]
+	switch ver.Reason {
+	case model.EtcdTooOld, model.EtcdTooNew, model.UnitNotFound, model.LowDiskSpace:
+	case model.Healthy, model.Worker, model.Blocked, model.NotInService, model.MemberJoining, model.MemberTerminating, model.CatchingUp:
+		return model.Fault{}
+	default:
+		_, terminating := a.IsTerminating()
+		if terminating || s.Voters == 0 || s.Healthy < s.Voters || a.HasVoter(a.View.Self.Instance) || !a.lasts("join: "+string(ver.Reason), waits.JoinsWithin) {
+			return model.Fault{}
+		}
+	}
+	return explained(model.BlocksMember, "this node does not join", ver)
+}
+
+// updateFault returns what keeps this node from rebooting, or from releasing the lock after its reboot.
+func (a *adviser) updateFault() model.Fault {
+	ver := a.verdicts[model.ConcernReboot]
+	switch ver.Reason {
+	case model.ScriptFailed, model.RebootDidNotHelp, model.RebootStalled, model.ClusterTooSmall:
+	case model.RebootsPaused:
+		if !a.View.Lock.Value.Pause.Until.IsZero() {
+			return model.Fault{}
+		}
+		return model.Fault{Urgency: model.BlocksUpdates, Reason: ver.Reason, Cause: "this node must reboot, and " + ver.Detail,
+			Step: model.Decide("When the cause of the pause is over, run", model.CmdResumeReboots.With())}
+	case model.Idle, model.Blocked, model.InstanceTerminating, model.AwaitLock, // there is nothing to do, or another node comes first
+		model.RebootsDisabled, model.DateExcluded, model.AwaitWindow, model.UsersLoggedIn, model.PauseAfterReboot, model.LockHeldByOperator: // an operator wants this
+		return model.Fault{}
+	default:
+		if !a.lasts("reboot: "+string(ver.Reason), waits.LockHeldLongAfter) {
+			return model.Fault{}
+		}
+	}
+	return explained(model.BlocksUpdates, "the maintenance of this node is blocked", ver)
+}
+
+// explained returns a fault whose steps are those that quorumd explain has for the verdict's reason.
+func explained(u model.Urgency, effect string, why model.Verdict) model.Fault {
+	return model.Fault{Urgency: u, Reason: why.Reason, Cause: fmt.Sprintf("%s (%s)", effect, strings.TrimSuffix(string(why.Reason)+": "+why.Detail, ": ")),
+		Step: model.Decide("Correct this, with the steps in", model.Explain(why.Reason))}
+}

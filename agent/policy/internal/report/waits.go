@@ -1,0 +1,104 @@
+package report
+
+import (
+	"maps"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// This file gives each advice to wait an end.
+
+// How long things usually take. Longer waits are in package waits.
+const (
+	someSeconds = 30 * time.Second // an election, a probe, or one request of an agent
+	aRestart    = 3 * time.Minute  // the agents notice that etcd hangs, and restart it
+	aCopy       = 20 * time.Minute // a large database is defragmented, compared, restored or sent to a learner
+)
+
+// sameSpan is how long a condition can be absent and still count as the same one. So a problem that
+// comes and goes does not renew its wait.
+const sameSpan = 30 * time.Second
+
+// adviser makes the summary of one decision.
+type adviser struct {
+	*know.Pass
+	verdicts map[model.Concern]model.Verdict
+	spans    map[string]model.Span // the conditions that are true in this decision
+}
+
+// overdue reports whether a condition has lasted for a limit, and returns when that is. Call it in each
+// decision in which the condition is true.
+func (a *adviser) overdue(condition string, limit time.Duration) (time.Time, bool) {
+	s, known := a.State.Cluster.Spans[condition]
+	if !known || isOver(s, a.Now) || s.Since.After(a.Now) {
+		s.Since = a.Now
+	}
+	if a.spans == nil {
+		a.spans = map[string]model.Span{}
+	}
+	a.spans[condition] = model.Span{Since: s.Since}
+	until := s.Since.Add(limit)
+	if a.Now.Before(until) {
+		a.Recheck = model.FirstOf(a.Recheck, until)
+		return until, false
+	}
+	return until, true
+}
+
+func isOver(s model.Span, now time.Time) bool {
+	return !s.Ended.IsZero() && now.Sub(s.Ended) > sameSpan
+}
+
+// lasts is like overdue, without the time.
+func (a *adviser) lasts(condition string, limit time.Duration) bool {
+	_, is := a.overdue(condition, limit)
+	return is
+}
+
+// wait returns the advice to wait while that has lasted for less than a limit, and the next step after it.
+func (a *adviser) wait(do string, limit time.Duration, next model.NextStep) model.NextStep {
+	return a.waitFor(do, do, limit, next)
+}
+
+// waitFor is like wait, for a condition that has several texts, or a text that does not show its progress.
+func (a *adviser) waitFor(condition, do string, limit time.Duration, next model.NextStep) model.NextStep {
+	if until, late := a.overdue(condition, limit); !late {
+		return model.Wait(do, until)
+	}
+	return next
+}
+
+// saveSpans keeps the conditions for the next decision.
+func (a *adviser) saveSpans() {
+	all := maps.Clone(a.spans)
+	for condition, s := range a.State.Cluster.Spans {
+		if _, lasts := all[condition]; lasts || isOver(s, a.Now) {
+			continue
+		}
+		if all == nil {
+			all = map[string]model.Span{}
+		}
+		all[condition] = model.Span{Since: s.Since, Ended: model.FirstOf(s.Ended, a.Now)}
+	}
+	a.State.Cluster.Spans = all
+}
+
+// stalled returns the advice for work of the agents that has not ended in time. The parameter node names
+// the node that does this work, or is empty.
+func stalled(what string, node model.InstanceID) model.NextStep {
+	where := "each node"
+	if node != "" {
+		where = string(node)
+	}
+	return model.Decide("Find out why "+what+". To see what the agent waits for, run on "+where, showWaits).On(node)
+}
+
+// etcdJournal returns the command that shows etcd's log.
+func etcdJournal(p *know.Pass) model.Command { return model.CmdJournal.With(p.Config.EtcdUnitName()) }
+
+var (
+	agentJournal = model.CmdJournal.With("quorumd")
+	showWaits    = model.CmdStatus.With("--verbose")
+)
