@@ -11,6 +11,9 @@ import (
 // followDataAdvice runs quorumd status on one node from time to time, and does what it says about a
 // difference of the data, or about the alarm CORRUPT.
 func (w *world) followDataAdvice() {
+	if w.adviceOnly() {
+		return
+	}
 	w.after(w.between(5*time.Minute, 15*time.Minute), w.followDataAdvice)
 	c, m := w.current(), w.anyMachine()
 	if c == nil || m == nil || m.agent == nil || m.cluster() != c {

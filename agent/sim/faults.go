@@ -262,6 +262,7 @@ func (w *world) heal() {
 		}
 	}
 	w.after(10*time.Minute, w.fitTemplate)
+	w.beginToFollow()
 	if w.plan.ends {
 		w.group.resize(0)
 	}
@@ -277,7 +278,7 @@ func (w *world) heal() {
 	if lost {
 		w.report(Lost{})
 	}
-	if lost && w.chance(0.5) || w.chance(0.1) {
+	if (lost && w.chance(0.5) || w.chance(0.1)) && !w.adviceOnly() {
 		w.after(w.between(time.Minute, time.Hour), w.requestFreshStart)
 	}
 }

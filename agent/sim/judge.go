@@ -13,6 +13,10 @@ func (w *world) judge() {
 	if !w.calm {
 		return
 	}
+	if w.opt.Follow {
+		w.judgeAdvice()
+		return
+	}
 	limit := 120 + 60*len(w.machines)
 	if w.calmAct > limit {
 		w.check.fail(w.now, FewActions, "the agents needed %d actions after the faults had stopped, want at most %d", w.calmAct, limit)

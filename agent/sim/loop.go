@@ -57,7 +57,9 @@ type agent struct {
 	// verify is the report about comparisons in the last decision, with times by the machine's clock.
 	verify model.VerifyReport
 	// summary is what quorumd status shows after the last decision.
-	summary  model.Summary
+	summary model.Summary
+	// opinion is what other agents read of the summary.
+	opinion  model.Opinion
 	informed informed
 	// halt stops the real agent that runs instead of this simulated one in TestRealAgents.
 	halt func()
@@ -171,7 +173,7 @@ func (a *agent) pass() {
 		a.w.decided(v, w)
 	}
 	d := w.Decision
-	a.summary = d.Summary
+	a.publishSummary(d.Summary)
 	if a.space != d.Space {
 		a.space = d.Space
 		a.w.touch(model.SourcePeers)

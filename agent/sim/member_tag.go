@@ -17,7 +17,7 @@ type instanceTag struct {
 // seeds, every second instance lacks this permission, for example because a newer launch template
 // names another role.
 func (m *machine) mayNotTag() bool {
-	return m.w.opt.Seed%8 == 5 && slices.Index(m.w.machines, m)%2 == 1
+	return m.w.opt.Seed%8 == 5 && slices.Index(m.w.machines, m)%2 == 1 && !m.w.follower.rolesCorrected
 }
 
 func (m *machine) setTag(id model.ClusterID) {

@@ -187,9 +187,9 @@ func (a *agent) observeInstances(began time.Time, ids []model.InstanceID) func()
 		i := model.Instance{State: model.InstanceNotFound}
 		if m := a.w.machine(id); m != nil && m.state != model.InstanceNotFound && a.w.zoneDown(m.zone) {
 			i.State = model.InstanceUnknown
-		} else if m != nil {
+		} else if m != nil && m.state != model.InstanceNotFound {
 			i.State, i.Group, i.Cluster, i.KeepsVolume = m.state, m.groupName(), m.tag.shown, a.w.keepsVolumes()
-			if m.state != model.InstanceTerminated && m.state != model.InstanceNotFound {
+			if m.state != model.InstanceTerminated {
 				i.Address = m.address()
 			}
 		}
@@ -383,6 +383,7 @@ func (m *machine) publish() model.Peer {
 		Instance: m.id, Boot: m.agent.View.Self.Boot, PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space,
 		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()), Verify: m.agent.verifyReport(),
+		Opinion: m.agent.opinion, Fault: m.agent.summary.Fault,
 	}
 	if r := m.disk.record; r.Instance == m.id {
 		p.Proposal, p.Member, p.Cluster, p.Terminating = r.Proposal, r.Member, r.Cluster, r.Terminating != nil

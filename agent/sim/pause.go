@@ -129,6 +129,9 @@ func (w *world) operatorPauses(m *machine) {
 }
 
 func (w *world) operatorResumes() {
+	if w.adviceOnly() {
+		return
+	}
 	if c, m := w.current(), w.anyMachine(); c != nil && c.lock.pause.Revision != 0 && m != nil && m.agent != nil {
 		m.agent.submit(model.Request{Kind: model.ResumeReboots}, requestTimeout, nil)
 	}

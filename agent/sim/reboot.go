@@ -328,6 +328,9 @@ func (w *world) operatorLocks(m *machine) {
 // releaseOperatorLock releases the lock that an operator has acquired on a node, and retries until
 // the lock is released.
 func (w *world) releaseOperatorLock(m *machine) {
+	if w.adviceOnly() {
+		return
+	}
 	held := slices.ContainsFunc(w.holders(), func(h model.Holder) bool { return h.Instance == m.id && h.Reason == model.LockForOperator })
 	if held && m.agent != nil {
 		m.agent.submit(model.Request{Kind: model.LockRelease}, time.Minute, nil)

@@ -137,6 +137,9 @@ func (w *world) scheduleLosses() {
 // that the quorum is lost. The agents need this permission if a voter has lost its data, but its
 // instance still exists.
 func (w *world) allowRecoveries() {
+	if w.adviceOnly() {
+		return
+	}
 	for _, m := range w.notTerminated() {
 		if m.agent != nil && m.agent.Reason(model.ConcernElection) == model.QuorumLost {
 			m.agent.submit(model.Request{Kind: model.AllowRecovery}, requestTimeout, nil)

@@ -42,14 +42,14 @@ func report(t *testing.T, r Result) {
 		for _, l := range r.Transcript {
 			t.Log(l)
 		}
-		t.Logf("replay: go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -v", r.Options.Seed, r.Options.Recover, r.Options.Restore, r.Options.Static)
+		t.Logf("replay: go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -follow=%t -v", r.Options.Seed, r.Options.Recover, r.Options.Restore, r.Options.Static, r.Options.Follow)
 	}
 }
 
 // TestSeeds runs the real policy on many seeds, for one virtual day on each seed.
 func TestSeeds(t *testing.T) {
 	if *oneSeed >= 0 {
-		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static})
+		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Follow: *follow})
 		if len(r.Violations) == 0 {
 			for _, l := range r.Transcript {
 				t.Log(l)
@@ -80,6 +80,9 @@ type totals struct {
 // mode returns the name of the test that runs seeds with these options.
 func mode(o Options) string {
 	switch {
+	case o.Follow:
+		o.Follow = false
+		return "TestAdvice/" + mode(o)
 	case o.Static:
 		return "TestStatic"
 	case o.Restore:
@@ -130,7 +133,7 @@ func runSeeds(t *testing.T, o Options) totals {
 	t.Logf("%d decisions, %d actions; %d seeds formed a cluster, %d of them a second one; %d lost the quorum permanently",
 		sum.passes, sum.actions, sum.formed, sum.renewed, sum.lost)
 	if err := sum.verdict(); err != nil {
-		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -static=%t -v -seed N", err, o.Recover, o.Restore, o.Static)
+		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -static=%t -follow=%t -v -seed N", err, o.Recover, o.Restore, o.Static, o.Follow)
 	}
 	return sum
 }

@@ -68,6 +68,9 @@ func (w *world) loseAll() {
 // do that without an operator. The parameter losses is how many instances EC2 terminates while they
 // restore the data.
 func (w *world) requestRestore(losses int) {
+	if w.adviceOnly() {
+		return
+	}
 	store := &w.backups
 	var request func()
 	request = func() {

@@ -106,6 +106,7 @@ func (w *world) healStatic() {
 	for s := range model.NumSources {
 		w.touch(s)
 	}
+	w.beginToFollow()
 }
 
 func (w *world) longAbsence() time.Duration {

@@ -11,6 +11,9 @@ import (
 // operate does, from time to time, what the manual leaves to an operator on the platform static. It
 // does nothing that the agents promise to do themselves.
 func (w *world) operate() {
+	if w.adviceOnly() {
+		return
+	}
 	w.after(w.between(10*time.Minute, 40*time.Minute), w.operate)
 	c := w.current()
 	if w.dataLost(c) {

@@ -143,6 +143,9 @@ func (w *world) changeTag(wrong tagValue) {
 		g.setTag(wrong)
 	}
 	w.after(w.between(time.Minute, time.Hour), func() {
+		if w.adviceOnly() {
+			return
+		}
 		if w.tags.last != wrong {
 			right = w.tags.last
 		}

@@ -10,6 +10,9 @@ import (
 // first comma.
 var caughtIn = map[string]scene{
 	"Spot interruptions ignored":                             twoSpotInterruptions,
+	"advice is always to wait":                               launchStaysSuspended,
+	"advice is always to do nothing":                         launchStaysSuspended,
+	"advice is always to compare the data":                   launchStaysSuspended,
 	"all other voters treated as healthy":                    nodeLeavesNextToHungVoter,
 	"attempts not counted":                                   electionsFailForHours,
 	"backups left to an agent that hangs":                    backupScene(1, uploadHangs),

@@ -79,12 +79,16 @@ func (w *world) changeTemplate() {
 // fitTemplate simulates an operator who corrects the template after the faults have stopped, and
 // replaces the machines whose version can never join.
 func (w *world) fitTemplate() {
-	c := w.current()
-	if !w.etcds.change || c == nil {
-		return
-	}
-	if c.minVersion == (model.Version{}) {
+	if w.etcds.change && w.current() != nil && !w.adviceOnly() {
+		w.correctTemplate()
 		w.after(40*time.Minute, w.fitTemplate)
+	}
+}
+
+// correctTemplate names the cluster's version in the template, and replaces the machines that wait with another one.
+func (w *world) correctTemplate() {
+	c := w.current()
+	if c.minVersion == (model.Version{}) {
 		return
 	}
 	for _, m := range c.members {
@@ -99,7 +103,6 @@ func (w *world) fitTemplate() {
 			w.groupTerminates(m)
 		}
 	}
-	w.after(40*time.Minute, w.fitTemplate)
 }
 
 // raiseVersion raises the cluster version to the lowest version of its members, once the versions

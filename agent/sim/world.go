@@ -23,6 +23,8 @@ type Options struct {
 	Restore bool
 	// Static runs the agents on the platform static, without AWS (static.go).
 	Static bool
+	// Follow leaves the cluster to an operator who only follows the advice, once the faults have stopped.
+	Follow bool
 	// Variant is a broken policy, or nil for the real policy.
 	Variant *Variant
 	// Full keeps the whole transcript, not only its last lines.
@@ -62,6 +64,9 @@ func (o Options) withDefaults() Options {
 		}
 		if o.Static || o.Variant != nil && o.Variant.Static { // machines return after days
 			o.Length = 66 * time.Hour
+		}
+		if o.Follow { // such a run tests the time after the faults
+			o.Length, o.Quiet = max(2*time.Hour, o.Length/6), 10*time.Hour
 		}
 	}
 	if o.Audit == 0 {
@@ -117,6 +122,7 @@ type world struct {
 	actions     int
 	calmAct     int  // actions since the faults stopped
 	calm        bool // the faults have stopped
+	finished    bool // the run has passed before its time is over
 
 	// decide is [policy.Next], unless a test replaces it.
 	decide func(model.Config, model.State, model.View) (model.State, model.Decision)
@@ -129,10 +135,11 @@ type world struct {
 	zoneBack    [zones]time.Duration // when the last outage of each zone ends, see loseZone
 	zoneOutages [zones][]window      // all outages of each zone
 
-	quotas  quotas
-	backups backupStore
-	tags    tagFaults
-	data    dataWorld
+	quotas   quotas
+	backups  backupStore
+	tags     tagFaults
+	data     dataWorld
+	follower follower
 	// kept are the machines whose volumes can return in new instances, see keepsVolumes.
 	kept        []*machine
 	volumesKept bool
@@ -173,7 +180,7 @@ func newWorld(o Options) *world {
 	}
 	if v := o.Variant; v != nil {
 		w.opt.Recover, w.opt.Restore = o.Recover || v.Recover, o.Restore || v.Restore
-		w.opt.Static = o.Static || v.Static
+		w.opt.Static, w.opt.Follow = o.Static || v.Static, o.Follow || v.Follow
 	}
 	w.cfg.Recover = w.opt.Recover || w.opt.Restore
 	w.planBackups()
@@ -229,7 +236,7 @@ func (w *world) advance(until time.Duration) bool {
 		e := w.queue.pop()
 		w.now, w.rng = e.at, e.rng
 		e.run()
-		if slices.ContainsFunc(w.check.broken, w.endsRun) {
+		if w.finished || slices.ContainsFunc(w.check.broken, w.endsRun) {
 			return false
 		}
 		if n > 500_000 || n > 60_000 && w.opt.Variant != nil {

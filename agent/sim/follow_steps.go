@@ -1,0 +1,261 @@
+package sim
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// This file has what the operator of follow.go does for each command and each decision.
+
+// runCommand runs an advised command on this machine. The parameter s is the summary that has advised it.
+func (m *machine) runCommand(kind model.CommandKind, args []string, s model.Summary) {
+	w, c := m.w, m.w.current()
+	request := func(r model.Request) { m.request(r, s) }
+	switch kind {
+	case model.CmdStartUnit, model.CmdRestartUnit:
+		m.startByHand(args[0], kind == model.CmdRestartUnit)
+	case model.CmdReleaseLock:
+		for _, h := range w.holders() {
+			if slices.Contains(args, string(h.Instance)) || len(args) == 0 && h.Instance == m.id {
+				request(model.Request{Kind: model.LockRelease, Instance: h.Instance, Revision: h.Revision})
+			}
+		}
+	case model.CmdResumeReboots:
+		request(model.Request{Kind: model.ResumeReboots})
+	case model.CmdForceElection:
+		request(model.Request{Kind: model.ForceElection})
+	case model.CmdVerify:
+		m.requestVerify()
+	case model.CmdRejoin:
+		m.rejoinOrReplace()
+	case model.CmdDefragAll:
+		c.compact(dbSize) // the advice names the compaction, too
+		c.requestInAlarm()
+	case model.CmdCompact:
+		c.compact(dbSize)
+	case model.CmdDisarm:
+		if c.leader != 0 {
+			c.endCorruptAlarm()
+			c.endNoSpace()
+		}
+	case model.CmdRecover:
+		request(w.recoverRequest(m, args, s))
+	case model.CmdBootstrap:
+		request(model.Request{Kind: model.FreshStart, Discard: slices.Contains(args, "--discard")})
+	case model.CmdJoinRestored:
+		w.joinRestored(m)
+	case model.CmdReplaceInstance:
+		w.groupTerminates(m)
+	case model.CmdResumeLaunch:
+		w.resumeLaunch()
+	default:
+		w.check.fail(w.now, CommandHelps, "the simulator's operator cannot run %q", s.Command)
+	}
+}
+
+// startByHand starts or restarts a unit with systemctl.
+func (m *machine) startByHand(unit string, restart bool) {
+	switch {
+	case !m.on:
+	case unit == "quorumd" && restart:
+		m.restartAgent(time.Second)
+	case unit == "quorumd":
+		m.startAgent()
+	case restart && m.etcd.running:
+		m.lastFault = m.w.now
+		m.exit("restarted by an operator")
+	}
+}
+
+// recoverRequest returns what quorumd recover sends to the agent.
+func (w *world) recoverRequest(m *machine, args []string, s model.Summary) model.Request {
+	if !m.disk.data.empty() {
+		return model.Request{Kind: model.AllowRecovery}
+	}
+	r := model.Request{Kind: model.RestoreSnapshot, Snapshot: s.Backup, Newest: true, OtherCluster: slices.Contains(args, "--other-cluster")}
+	if slices.Contains(args, "--snapshot") || s.Backup.Name == "" {
+		r.Snapshot, r.Newest = w.snapshot(), false
+		w.backups.chosen[r.Snapshot.Name] = true
+	}
+	return r
+}
+
+// request sends a request for the advice in s to the machine's agent. If the agent refuses, the operator does what
+// the error says.
+func (m *machine) request(r model.Request, s model.Summary) {
+	if m.agent == nil {
+		return
+	}
+	m.agent.submit(r, requestTimeout, func(ans model.AnswerRequest, ok bool) {
+		switch {
+		case !ok || m.agent == nil:
+		case !ans.OK && r.Abandon == "":
+			m.w.followWords(m, s, ans.Answer)
+		case ans.OK && r.Kind == model.FreshStart:
+			m.agent.reportFreshStart()
+		}
+	})
+}
+
+func (w *world) resumeLaunch() {
+	if w.group.suspended {
+		w.group.suspended = false
+		w.group.changed()
+	}
+}
+
+// The steps that a cause or an error can name in words.
+var (
+	saysAbandon = regexp.MustCompile(`--abandon ([a-z0-9,-]+)`)
+	saysUnlist  = regexp.MustCompile(`(i-[a-z0-9]+) \(EC2 does not know it; if it no longer exists, remove its id`)
+)
+
+// followWords does a step that a text of the machine's agent names, and reports whether there was one.
+func (w *world) followWords(m *machine, s model.Summary, text string) bool {
+	gone := func(id model.InstanceID) bool { return w.machine(id).state == model.InstanceNotFound }
+	if strings.Contains(text, "needs ec2:CreateTags") && !w.follower.rolesCorrected {
+		w.logf("", "an operator corrects the roles of the instances")
+		w.follower.rolesCorrected, w.awsFaultAt = true, w.now
+		return true
+	}
+	if strings.Contains(text, errCorrupt.Error()) && m.state == model.InstanceRunning && !m.disk.data.empty() {
+		m.logf("an operator terminates it, as the error says")
+		m.terminate()
+		return true
+	}
+	if named := saysUnlist.FindStringSubmatch(text); named != nil && gone(model.InstanceID(named[1])) {
+		w.logf("", "an operator removes %s from the group's tag", named[1])
+		for _, g := range w.groups {
+			g.detached = slices.DeleteFunc(slices.Clone(g.detached), func(id model.InstanceID) bool { return string(id) == named[1] })
+			g.changed()
+		}
+		return true
+	}
+	if named := saysAbandon.FindStringSubmatch(text); named != nil {
+		r := w.recoverRequest(m, nil, s)
+		if r.Abandon = named[1]; !slices.ContainsFunc(r.Abandoned(), func(id model.InstanceID) bool { return !gone(id) }) {
+			for _, id := range r.Abandoned() {
+				w.machine(id).writtenOff = true
+			}
+			m.request(r, s)
+			return true
+		}
+	}
+	return false
+}
+
+// decideAbout does what a person does with the words of the advice, and with the steps of quorumd explain. The
+// person sees the world only where the advice points. It returns false if only the advised command is left.
+func (w *world) decideAbout(m *machine, s model.Summary) bool {
+	if s.Node != "" && m != nil && w.attend(m) {
+		return true
+	}
+	if kind, _ := model.ParseCommand(s.Command); s.Node == "" && (kind == model.CmdJournal || kind == model.CmdStatus) { // "run on each node"
+		found := false
+		for _, o := range w.notTerminated() {
+			found = w.attend(o) || found
+		}
+		if found {
+			return true
+		}
+	}
+	c := w.current()
+	switch s.Reason {
+	case model.EtcdTooOld, model.EtcdTooNew:
+		w.correctTemplate()
+	case model.TagConflict:
+		if w.static != nil || c.leader == 0 {
+			return false
+		}
+		w.logf("", "an operator corrects the groups' tag")
+		for _, g := range w.groups {
+			g.setTag(tagValue{id: c.id.String()})
+		}
+	case model.ForeignData: // "stop etcd and move the data away"
+		if m.cluster() == c {
+			return false
+		}
+		m.stopUnit()
+		m.disk.data, m.lastFault = data{}, w.now
+		m.touchLocal()
+	case model.WrongEtcd:
+		w.repairUnits()
+	case model.ClusterTooSmall:
+		w.reconfigure(func(cfg *model.Config) { cfg.Reboot.SmallClusters = true })
+	case model.RebootDidNotHelp:
+		if m.sys.bad = ""; m.agent != nil {
+			m.agent.submit(model.Request{Kind: model.RequestReboot, Why: "the update is repaired"}, requestTimeout, nil)
+		}
+	case model.AgentsUnreachable, model.ClusterMissing: // "check the other machines"
+		return w.attendAll() || s.Reason == model.ClusterMissing && w.restoreIfLost(m)
+	case model.QuorumLost:
+		return w.attendAll() || w.restoreIfLost(m) || w.enableRecovery() || w.terminateUseless(s)
+	case model.DataDiffers, model.CorruptAlarm:
+		if kind, _ := model.ParseCommand(s.Command); kind != model.CmdExplain || m.agent == nil || s.Node != "" {
+			return false
+		}
+		w.chooseCopy(c, m.agent.verify.Findings)
+	case model.WarnNoSpaceAlarm:
+		if kind, _ := model.ParseCommand(s.Command); kind != model.CmdExplain {
+			return false
+		}
+		c.compact(dbSize) // "delete keys and compact again"
+	case model.AttemptsExhausted:
+		m.runCommand(model.CmdForceElection, nil, s)
+	case model.VotersUnhealthy, model.WarnLockHeldLong:
+		if w.static == nil || m == nil || m.state != model.InstanceNotFound {
+			return false
+		}
+		w.removeUnlisted(c)
+	default:
+		return false
+	}
+	return true
+}
+
+// restoreIfLost restores a snapshot on the platform static if too little data is left.
+func (w *world) restoreIfLost(m *machine) bool {
+	if w.static == nil || !w.dataLost(w.current()) {
+		return false
+	}
+	w.restoreOn(m)
+	return true
+}
+
+// enableRecovery sets recover.survivors to ask on all nodes, if it is off.
+func (w *world) enableRecovery() bool {
+	if w.cfg.Recover {
+		return false
+	}
+	w.reconfigure(func(cfg *model.Config) { cfg.Recover, cfg.RecoverAsk = true, true })
+	return true
+}
+
+// terminateUseless terminates the instance of a learner whose voters are all lost.
+func (w *world) terminateUseless(s model.Summary) bool {
+	m := w.machine(s.Node)
+	if m == nil || w.static != nil || w.lossReason() == "" {
+		return false
+	}
+	if c := m.cluster(); c == nil || c.find(m.disk.data.member) == nil || !c.find(m.disk.data.member).learner {
+		return false
+	}
+	m.terminate()
+	return true
+}
+
+// reconfigure changes quorumd.yaml on all nodes, and restarts their agents.
+func (w *world) reconfigure(change func(*model.Config)) {
+	w.logf("", "an operator changes the configuration")
+	change(&w.cfg)
+	w.check.cfg = w.cfg
+	for _, m := range w.notTerminated() {
+		if m.agent != nil {
+			m.restartAgent(time.Second)
+		}
+	}
+}
