@@ -103,6 +103,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	f := doctor.Facts{Platform: n.cfg.Platform, Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
 	f.AgentWarnings = n.agentWarnings(ctx)
 	f.FleetLock = n.fleetLockFacts()
+	f.Scripts = scriptRunner{cfg: n.cfg.Reboot}.check()
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
 	if !n.cfg.Worker() {
 		f.Unhealthy = !isHealthyVoter(ctx, p.client, view)

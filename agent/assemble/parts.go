@@ -84,6 +84,11 @@ func (s scriptRunner) Run(ctx context.Context, when model.ScriptsWhen) error {
 // Any reports whether Run has something to do.
 func (s scriptRunner) Any(when model.ScriptsWhen) bool { return s.in(when).Any() }
 
+// check returns why Run would refuse scripts.
+func (s scriptRunner) check() []error {
+	return append(s.in(model.ScriptsBefore).Check(), s.in(model.ScriptsAfter).Check()...)
+}
+
 func (s scriptRunner) in(when model.ScriptsWhen) host.Scripts {
 	return host.Scripts{Dir: filepath.Join(s.cfg.ScriptsDir, string(when)+".d"), Each: s.cfg.ScriptTimeout, Whole: 3 * s.cfg.ScriptTimeout,
 		Env: append([]string{"QUORUMD_WHEN=" + string(when)}, s.env...), Log: s.log}

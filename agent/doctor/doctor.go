@@ -59,6 +59,8 @@ type Facts struct {
 	ClockOffset time.Duration
 	// FleetLock describes the users of the FleetLock server.
 	FleetLock FleetLock
+	// Scripts has an error for each reboot script that the agent would refuse to start.
+	Scripts []error
 	// Address and Zone are this machine's address and availability zone. Hosts are the other instances
 	// of the group, with the ports that do not respond.
 	Address, Zone string
@@ -103,6 +105,9 @@ func Examine(f Facts) []Finding {
 	}
 	addClosedPorts(adviceFor(f.Platform), f.Address, f.Hosts, add)
 	out = append(out, f.FleetLock.findings()...)
+	for _, err := range f.Scripts {
+		add(string(model.ScriptFailed), false, "the next reboot would stop at %v", err)
+	}
 	if zone, in, all := f.crowdedZone(); zone != "" {
 		add(WarnQuorumInOneZone, false, "%d of %d members are in %s, so etcd stops if that zone fails; give the group subnets in three zones", in, all, zone)
 	}

@@ -46,6 +46,10 @@ var errTimeLimit = errors.New("killed after the time limit")
 // the end, it also kills the remaining processes of the program's process group. It calls onLine
 // with each line of output.
 func run(ctx context.Context, limit time.Duration, argv, env []string, onLine func(string)) (exit, error) {
+	argv, err := startable(argv)
+	if err != nil {
+		return exit{}, err
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errTimeLimit)
 	defer cancel()
 	out := &lines{emit: onLine}
@@ -60,7 +64,7 @@ func run(ctx context.Context, limit time.Duration, argv, env []string, onLine fu
 	if err := cmd.Start(); err != nil {
 		return exit{}, err
 	}
-	err := cmd.Wait()
+	err = cmd.Wait()
 	_ = killGroup() // ignore the error, because usually no process remains
 	out.flush()
 	if cause := context.Cause(ctx); cause != nil {

@@ -8,5 +8,6 @@
 //     the remaining files do not run.
 //
 // Each program has a clean environment, its own process group and a time limit, after which the
-// whole group is killed. The output of a program goes to the log, up to a limit.
+// whole group is killed. The output of a program goes to the log, up to a limit. A script also runs
+// if its file system is mounted with noexec.
 package host

@@ -67,6 +67,20 @@ func (s Scripts) Any() bool {
 	return err != nil || len(paths) > 0
 }
 
+// Check returns why Run would refuse scripts, without running one.
+func (s Scripts) Check() (problems []error) {
+	paths, err := s.list()
+	if err != nil {
+		return []error{err}
+	}
+	for _, path := range paths {
+		if _, err := startable([]string{path}); err != nil {
+			problems = append(problems, &ScriptError{path, err})
+		}
+	}
+	return problems
+}
+
 func (s Scripts) runOne(ctx context.Context, path string) error {
 	began := time.Now()
 	s.Log.Info("script started", "script", path)
@@ -103,7 +117,7 @@ func (s Scripts) list() ([]string, error) {
 			continue // hidden file, or backup file of an editor
 		case err != nil:
 			return nil, &ScriptError{path, err}
-		case !info.Mode().IsRegular() || info.Mode().Perm()&0o111 == 0:
+		case !isExecutable(info):
 			continue
 		}
 		if err := checkOwner(info); err != nil {
