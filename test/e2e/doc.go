@@ -22,8 +22,8 @@
 //
 //	TestFleet      the initial cluster; the scenarios that package faults also runs; a reboot by
 //	               hand; a machine that stops while its node leaves the cluster
-//	TestReboots    a machine that a FleetLock client reboots; links that are cut before and after
-//	               the reboot of the node that holds the lock
+//	TestReboots    scripts in an /etc with noexec; a machine that a FleetLock client reboots; links
+//	               that are cut before and after the reboot of the node that holds the lock
 //	TestCuts       a leader without links; a leader that receives nothing from one member; a
 //	               leader whose disk stalls; a minority without links; a paused majority
 //	TestDisks      full disks and a read-only /etc/systemd/system while the initial cluster forms;

@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/test/checkout"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/systems"
 )
 
 // TestReboots reboots machines for a FleetLock client and for updates. On each machine, the program
@@ -26,6 +27,7 @@ func TestReboots(t *testing.T) {
 	f := New(t, Config{Provision: addUpdateService})
 	f.Settle(f.Within(forBootstrap))
 
+	f.step("quorumd doctor finds a binary among the scripts", time.Minute, f.binaryAmongScripts)
 	f.step("a FleetLock client reboots the leader's machine", forOneChange, f.clientReboots)
 	f.step("the link between the leader and the lock's holder is cut, before and after the holder's reboot", forOneChange, f.cutHolderFromLeader)
 	f.step("the link between the two other nodes is cut while the leader holds the lock", forOneChange, f.cutBetweenFollowers)
@@ -43,8 +45,8 @@ var buildUpdateEngine = sync.OnceValues(func() (string, error) {
 	return checkout.Build(context.Background(), "./test/e2e/updateengine", os.Stderr)
 })
 
-// addUpdateService installs an update service on a host. It also installs reboot scripts that log
-// when they run.
+// addUpdateService makes a host resemble Flatcar, with an update service and noexec on /etc. It also
+// installs reboot scripts that log when they run.
 func addUpdateService(h *lab.Host) error {
 	engine, err := buildUpdateEngine()
 	if err != nil {
@@ -67,10 +69,10 @@ func addUpdateService(h *lab.Host) error {
 `), 0o644),
 		h.WriteFile(unitDir+"/"+unit, []byte("[Service]\nType=dbus\nBusName=com.coreos.update1\nExecStart=/srv/updateengine\n"), 0o644),
 		h.WriteFile("/etc/lab/drain", []byte(script("before", waitBefore)), 0o755),
-		h.WriteFile(unitDir+"/drain.service", []byte("[Service]\nType=oneshot\nExecStart=/etc/lab/drain\n"), 0o644),
+		h.WriteFile(unitDir+"/drain.service", []byte("[Service]\nType=oneshot\nExecStart=/bin/sh /etc/lab/drain\n"), 0o644),
 		h.WriteFile("/etc/quorumd/pre-reboot.d/10-lab", []byte(drain), 0o755),
 		h.WriteFile("/etc/quorumd/post-reboot.d/10-lab", []byte(script("after", waitAfter)), 0o755))
-	return errors.Join(err, h.Enable(unit))
+	return errors.Join(err, h.Enable(unit), systems.MountEtcNoexec(h))
 }
 
 // Update installs an update on an instance's machine, which then requires a reboot.
@@ -99,6 +101,25 @@ func notRebooted(h *lab.Host, boot string) error {
 		return fmt.Errorf("%s rebooted: boot id %q, then %q", h.Spec.Hostname, boot, now)
 	}
 	return nil
+}
+
+// binaryAmongScripts checks that quorumd doctor names a binary that cannot start because of noexec, but
+// none of the scripts. It then follows the advice on each host, so that the later reboots run the binary.
+func (f *Fleet) binaryAmongScripts(ctx context.Context) {
+	const path = "/etc/quorumd/pre-reboot.d/20-binary"
+	for _, inst := range f.Instances() {
+		h := f.Host(inst.ID)
+		doctor := func() string { return f.exec(ctx, h, "/opt/bin/quorumd", "doctor") }
+		f.exec(ctx, h, "cp", "/bin/true", path)
+		if out := doctor(); strings.Count(out, "reboot.d/") != 1 || !strings.Contains(out, path) || !strings.Contains(out, "noexec") {
+			f.t.Errorf("quorumd doctor must name noexec and only %s, but prints:\n%s", path, out)
+		}
+		f.exec(ctx, h, "mv", path, "/opt/bin/binary")
+		f.exec(ctx, h, "ln", "-s", "/opt/bin/binary", path)
+		if out := doctor(); strings.Contains(out, string(model.ScriptFailed)) {
+			f.t.Errorf("quorumd doctor still warns after the binary was moved:\n%s", out)
+		}
+	}
 }
 
 // clientReboots reboots the leader's machine like a FleetLock client. The agent must refuse the

@@ -10,7 +10,8 @@
 //	CloudInit      cloud-init
 //
 // The scripts in testdata add what the system's own image has: users, presets, and for Flatcar a
-// unit for etcd. That unit and its wrapper are this project's own, and behave like Flatcar's.
+// unit for etcd. That unit and its wrapper are this project's own, and behave like Flatcar's. As
+// on Flatcar, /etc has noexec.
 //
 // The user data is not changed for the tests. It names quay.io and S3, and the agent calls the usual
 // endpoints of AWS. The hosts have no route out of the lab. Their file /etc/hosts leads all these

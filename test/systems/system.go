@@ -56,6 +56,9 @@ func (s *System) Boot(ctx context.Context, h *lab.Host, in *Internet) error {
 		}
 		h.Bind(wrapper, "/usr/lib/flatcar/etcd-wrapper")
 		h.Bind(in.etcdctl, "/usr/bin/etcdctl")
+		if err := MountEtcNoexec(h); err != nil {
+			return err
+		}
 	}
 	var script []byte
 	for _, name := range s.scripts {
