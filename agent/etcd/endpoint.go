@@ -34,8 +34,9 @@ type endpoint struct {
 	used   time.Time // end of the last call, or the last time when SetEndpoints listed the URL
 	failed bool      // the last call or probe failed, but not because etcd refused the request
 
-	quota  cached[int64] // only for members whose status has no quota
-	v2Keys cached[bool]  // only for etcd 3.5
+	quota     cached[int64] // only for members whose status has no quota
+	v2Keys    cached[bool]  // only for etcd 3.5
+	downgrade cached[bool]  // only for etcd 3.5
 }
 
 // pingInterval is how often gRPC pings a member during a call. By default, etcd closes connections

@@ -47,6 +47,7 @@ func (c *Client) Probe(ctx context.Context, clientURL string) (model.Health, err
 	if err == nil {
 		c.addSpace(ctx, e, st, &h)
 		h.V2Keys = c.hasV2Keys(ctx, e, h.Version)
+		h.Downgrading = c.downgradeEnabled(ctx, e, st, h.Serves)
 	}
 	if ctx.Err() != context.Canceled { // a canceled probe does not show whether the endpoint responds
 		c.recordProbe(e, err, h.Serves && h.Leader == h.Member)

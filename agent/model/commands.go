@@ -55,6 +55,9 @@ func RemoveMemberCommand(id MemberID) string {
 	return shell.Command("etcdctl member remove", id.String())
 }
 
+// CancelDowngradeCommand ends an enabled downgrade of etcd.
+const CancelDowngradeCommand = "etcdctl downgrade cancel"
+
 // EtcdJournal returns the command that shows etcd's log.
 func (c Config) EtcdJournal() string { return CmdJournal.With(c.EtcdUnitName()).String() }
 

@@ -124,6 +124,8 @@ type Health struct {
 	Version  string
 	// V2Keys reports whether the member serves keys with the v2 API. No snapshot contains them.
 	V2Keys bool
+	// Downgrading reports whether a downgrade of etcd is enabled. etcd then refuses each new member.
+	Downgrading bool
 	// DBSize is the size of the member's database file, and DBInUse the part that has data, in bytes.
 	DBSize, DBInUse int64
 	// Quota is the size at which this member raises the alarm NOSPACE, or 0 if it is unknown.

@@ -90,6 +90,7 @@ const (
 	LowDiskSpace       Reason = "LowDiskSpace"
 	EtcdTooOld         Reason = "EtcdTooOld"
 	EtcdTooNew         Reason = "EtcdTooNew"
+	DowngradeEnabled   Reason = "DowngradeEnabled"
 	EtcdVersionUnknown Reason = "EtcdVersionUnknown"
 	TaggingInstance    Reason = "TaggingInstance"
 	Joining            Reason = "Joining"

@@ -31,6 +31,7 @@ const (
 	WarnCertificateInvalid  = "CertificateInvalid"
 	WarnCertificateRejected = "CertificateRejected"
 	WarnEtcdOutdated        = "EtcdOutdated"
+	WarnDowngradeEnabled    = "DowngradeEnabled"
 	WarnUpgradeUnsafe       = "UpgradeUnsafe"
 	WarnDataDir             = "DataDir"
 	WarnPeerURL             = "PeerURL"

@@ -10,8 +10,9 @@ import (
 )
 
 // awaitVersion returns a verdict that waits if this node's etcd version does not fit the cluster.
-// The node then neither joins nor abandons its launch, because the group would only launch another
-// instance with the same version. awaitVersion returns false if the node can join.
+// During a downgrade, no version fits. The node then neither joins nor abandons its launch, because
+// the group would only launch another instance with the same version. awaitVersion returns false if
+// the node can join.
 //
 // If the version of this node's etcd cannot be read, the node joins. An older etcd then refuses to
 // start, and a newer one reports its version once it runs. removeFailedLearner handles both cases.
@@ -19,6 +20,9 @@ func awaitVersion(p *know.Pass) (model.Verdict, bool) {
 	here, failed := p.View.EtcdVersion, p.State.FailedVersion
 	wait := func(r model.Reason, detail string, again time.Time) (model.Verdict, bool) {
 		return model.Verdict{Reason: r, Detail: detail, Recheck: again}, true
+	}
+	if d, enabled := p.Downgrade(); enabled {
+		return wait(model.DowngradeEnabled, d.String(), time.Time{})
 	}
 	if !here.Ever() && here.Err == "" {
 		return wait(model.EtcdVersionUnknown, "reading the version of etcd on this node", time.Time{})
@@ -54,9 +58,13 @@ func failedVersionReason(p *know.Pass) (model.Reason, string) {
 
 // removeFailedLearner removes this node's learner m if its etcd version cannot run in the cluster.
 // Either etcd reports such a version, or it keeps failing and no voter runs the same minor version.
+// It also removes a learner that has never started if a downgrade is enabled.
 func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 	if !m.Learner || !p.ListIsFresh() {
 		return model.Verdict{}, false
+	}
+	if d, enabled := p.Downgrade(); enabled && m.Name == "" {
+		return model.Verdict{Reason: model.DowngradeEnabled, Detail: d.String(), Action: p.Remove(m, p.View.Self.Instance, string(model.DowngradeEnabled))}, true
 	}
 	out := func(r model.Reason, detail, seen string) (model.Verdict, bool) {
 		p.State.FailedVersion = model.FailedVersion{Declared: p.View.EtcdVersion.Value, Cluster: p.View.ClusterVersion.Value, Seen: seen, Since: p.Now}
@@ -108,8 +116,11 @@ func noVoterRuns(p *know.Pass, v model.Version) bool {
 var fixedIn36 = model.Version{Major: 3, Minor: 6, Patch: 4}
 
 // VersionWarnings warns about members that run an etcd version with known faults, or a version that
-// is too old for a safe upgrade to the next minor version.
+// is too old for a safe upgrade to the next minor version. It also warns about a downgrade.
 func VersionWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+	if d, enabled := p.Downgrade(); enabled {
+		warn(model.WarnDowngradeEnabled, "%s", d)
+	}
 	// Include this node, even if it is not a member yet.
 	newest, _ := model.ParseVersion(p.View.EtcdVersion.Value)
 	versions := map[model.MemberID]model.Version{}
