@@ -95,7 +95,7 @@ type LastReboot struct {
 	// Boot is the boot id before the last reboot.
 	Boot string
 	// The field For lists the causes of the last reboot. Earlier lists the causes of the reboots
-	// before it.
+	// before it, and the reboots of FleetLock clients that have not helped, as fleetlock/RELEASE/CLIENT.
 	For, Earlier []string
 }
 

@@ -105,6 +105,9 @@ type State struct {
 	// of the lock had at the time RequestedAt, or 0 if the node had no slot.
 	RequestedAt       time.Time
 	RequestedRevision int64
+	// Repeated is the last request of a FleetLock client that was refused because its previous reboot
+	// has not helped, or nil.
+	Repeated *PendingClaim
 	// WaitingSince is when this node began to wait for the lock.
 	WaitingSince time.Time
 	// UsersSince is when logged-in users became the only reason to delay a reboot.

@@ -22,6 +22,8 @@
 //     a pause.
 //   - If an operator holds the lock and then requests a reboot, the reboot uses that slot
 //     (operator.go), also during a pause. The slot stays the operator's.
+//   - On Fedora CoreOS, a FleetLock client gets no second reboot if its first one has left the
+//     release unchanged (client_loop.go).
 //   - If EC2 has scheduled a reboot, the node only warns, because an earlier reboot does not cancel
 //     that event.
 package reboot

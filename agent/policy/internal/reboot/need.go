@@ -37,6 +37,9 @@ var sourceOrder = [...]model.RebootSource{model.RebootSourceUpdateEngine, model.
 func rebootCauses(p *know.Pass) (rebootCause, model.Verdict) {
 	var w rebootCause
 	none := model.Verdict{Reason: model.Idle}
+	if refusesRepeat(p) {
+		none = model.Verdict{Reason: model.RebootDidNotHelp, Detail: repeatText(p)}
+	}
 	rec := p.Record()
 	repeated := repeatedSources(p)
 	for _, s := range sourceOrder {
@@ -125,9 +128,12 @@ func noNewPackage(known []string, now model.RebootSignal) bool {
 	return !slices.ContainsFunc(strings.Split(now.ID, model.PackageSeparator), func(name string) bool { return !slices.Contains(old, name) })
 }
 
-// RepeatedWarnings warns about the sources that still require a reboot after the machine has
-// rebooted for them.
+// RepeatedWarnings warns about the sources and clients that still require a reboot after the machine
+// has rebooted for them.
 func RepeatedWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+	if refusesRepeat(p) {
+		warn(model.WarnRebootDidNotHelp, "%s", repeatText(p))
+	}
 	if p.Config.Reboot.Strategy == model.StrategyOff {
 		return
 	}
@@ -169,12 +175,16 @@ func updateReboots(p *know.Pass) (model.Verdict, bool) {
 	if p.View.Record.Instance != p.View.Self.Instance {
 		return model.Verdict{}, false
 	}
-	change := false
-	if r.Reboot != nil && r.Reboot.Boot != p.View.Self.Boot && !awaitsScripts(p) {
-		r.Reboot, change = nil, true
+	requestDone := r.Reboot != nil && r.Reboot.Boot != p.View.Self.Boot && !awaitsScripts(p)
+	change := requestDone
+	if requestDone {
+		r.Reboot = nil
 	}
 	if done := r.LastReboot; done != nil && done.Boot != p.View.Self.Boot {
 		next := &model.LastReboot{Boot: done.Boot, For: stillKnown(p, done.For), Earlier: stillKnown(p, done.Earlier)}
+		if requestDone { // an operator's reboot allows each client one more attempt
+			next.Earlier = slices.DeleteFunc(next.Earlier, isClientCause)
+		}
 		if !sameReboot(done, next) {
 			r.LastReboot, change = next, true
 		}
@@ -191,10 +201,13 @@ func updateReboots(p *know.Pass) (model.Verdict, bool) {
 // stillKnown returns the causes that must stay in the record, so that the agent does not reboot for
 // them again. A cause that identifies an update always stays. Any other cause, such as "sentinel",
 // is dropped in two cases: the source has required no reboot for 12 hours (sameCause), or the agent
-// no longer observes the source.
+// no longer observes the source. A client's cause stays until the system has another release.
 func stillKnown(p *know.Pass, causes []string) []string {
 	var out []string
 	for _, key := range causes {
+		if isOfOtherRelease(p, key) {
+			continue
+		}
 		source, id, _ := strings.Cut(key, "/")
 		if s := model.RebootSource(source); id == "" || s == model.RebootSourceRequiredFile {
 			since, quiet := p.State.NotRequiredSince[s]

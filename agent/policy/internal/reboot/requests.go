@@ -58,6 +58,9 @@ func PreReboot(p *know.Pass, r model.Request) model.Verdict {
 	if p.Config.Role == model.RoleWorker && r.Group != p.Config.LockGroup {
 		return know.Refuse(r, model.WrongGroup, fmt.Sprintf("this node is in reboot group %q, not in %q", p.Config.LockGroup, r.Group))
 	}
+	if clientRepeats(p, r.Client) {
+		return refuseRepeat(p, r)
+	}
 	return RequestLock(p, r, &model.PendingClaim{Reason: model.LockForFleetLock, Client: r.Client, Scripts: r.Scripts, RequestedAt: p.Now})
 }
 
@@ -164,6 +167,9 @@ func heldFor(h model.Holder) (model.Reason, string) {
 // parameter r is the open request of that client or operator, or the zero Request if there is none
 // now.
 func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disrupt.Disruption {
+	if a.Reason == model.LockForFleetLock {
+		a.Why = clientText(p)
+	}
 	d := disrupt.Disruption{LockReason: a.Reason, Client: a.Client, Text: a.Why, StartReason: model.AcquiringLock, RequestID: r.ID, OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, maxAge) }}
 	d.OwnBlocker = func() (model.Verdict, bool) {
 		ver, blocked := p.TargetUnavailable()

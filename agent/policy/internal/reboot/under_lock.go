@@ -235,6 +235,9 @@ func settledRelease(p *know.Pass, h model.Holder, requestID string) model.Verdic
 // it is healthy, until its scripts have run, and until the configured pause is over. It returns
 // false if the node can release the slot.
 func whyNotRecovered(p *know.Pass, h model.Holder) (model.Verdict, bool) {
+	if ver, due := saveClientCause(p, h); due {
+		return ver, true
+	}
 	r, run := p.View.Outcomes[model.ScriptsKey(model.ScriptsAfter)], model.RunScripts{When: model.ScriptsAfter, Revision: h.Revision}
 	ran := r.Result == model.ScriptsRan{Revision: h.Revision}
 	again := time.Time{}
