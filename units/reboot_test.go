@@ -3,6 +3,7 @@ package units_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -110,6 +111,30 @@ func TestUpdates(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.until(t, "update requires a reboot, after the bus has restarted", units.UpdateStatus.NeedsReboot)
+}
+
+// TestRestartedUpdateEngine checks that the version 0.0.0, which update_engine reports after a restart,
+// never names an update. If the agent has seen the real version, the update keeps it.
+func TestRestartedUpdateEngine(t *testing.T) {
+	m := boot(t, "ready", func(u *fakesystemd.Unit) { u.Name = "update-engine.service" })
+	m.SetUpdate(units.UpdateStatus{Operation: "UPDATE_STATUS_IDLE"})
+	reboots := watched(t, m.conn.WatchUpdateReboot)
+	want := func(operation, version string, want model.RebootSignal) {
+		t.Helper()
+		m.SetUpdate(units.UpdateStatus{Operation: operation, NewVersion: version})
+		reboots.until(t, fmt.Sprintf("%+v for the version %s", want, version), func(got model.RebootSignal) bool { return got == want })
+	}
+	named := model.RebootSignal{Required: true, ID: "4459.2.0", Why: "update 4459.2.0"}
+	want(units.UpdateNeedReboot, "0.0.0", model.RebootSignal{Required: true, Why: "update"})
+	want(units.UpdateNeedReboot, "4459.2.0", named)
+	m.StopUpdates()
+	reboots.untilErr(t, units.ErrNoService)
+	for len(reboots.values) > 0 { // the reports from before the restart
+		<-reboots.values
+	}
+	want(units.UpdateNeedReboot, "0.0.0", named)
+	want("UPDATE_STATUS_IDLE", "0.0.0", model.RebootSignal{})
+	want(units.UpdateNeedReboot, "0.0.0", model.RebootSignal{Required: true, Why: "update"})
 }
 
 func TestLogin(t *testing.T) {

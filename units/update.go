@@ -70,9 +70,25 @@ func (c *Conn) WatchUpdates(ctx context.Context, report func(UpdateStatus, error
 // WatchUpdateReboot is like [Conn.WatchUpdates], but reports whether an installed update requires a
 // reboot. If update_engine is not installed, no reboot is required. If it is installed but does not
 // run, report gets an error, because an earlier update possibly still requires a reboot.
+//
+// After a restart, update_engine still requires the reboot, but has lost the update's version. The
+// update then keeps the id that was reported before, or has none.
 func (c *Conn) WatchUpdateReboot(ctx context.Context, report func(model.RebootSignal, error)) error {
-	return c.WatchUpdates(ctx, func(s UpdateStatus, err error) { report(c.updateReboot(ctx, s, err)) })
+	var last model.RebootSignal
+	return c.WatchUpdates(ctx, func(s UpdateStatus, err error) {
+		if isZeroVersion(s.NewVersion) {
+			s.NewVersion = last.ID
+		}
+		signal, err := c.updateReboot(ctx, s, err)
+		if err == nil {
+			last = signal
+		}
+		report(signal, err)
+	})
 }
+
+// isZeroVersion reports whether a version has only zeros, such as 0.0.0, and so names no update.
+func isZeroVersion(version string) bool { return strings.Trim(version, "0.") == "" }
 
 func (c *Conn) updateReboot(ctx context.Context, s UpdateStatus, err error) (model.RebootSignal, error) {
 	if errors.Is(err, ErrNoService) {
