@@ -180,3 +180,16 @@ func TestScheduledEvent(t *testing.T) {
 		t.Errorf("got %+v, action %+v, warnings %v; want no reboot, and the warning ScheduledEvent", d.Verdicts[model.ConcernReboot], d.Action, d.Warnings)
 	}
 }
+
+// TestFileWhileUpdateEngineIsIdle checks that /run/reboot-required counts without update_engine's consent,
+// because updates of system extensions create it. So the manual tells an operator to delete the file.
+func TestFileWhileUpdateEngineIsIdle(t *testing.T) {
+	for exists, want := range map[bool]model.Reason{true: model.AcquiringLock, false: model.Idle} {
+		v := updated()
+		setSignal(&v, model.RebootSourceUpdateEngine, model.RebootSignal{})
+		setSignal(&v, model.RebootSourceRequiredFile, model.RebootSignal{Required: exists})
+		if _, d := run(model.State{}, &v); d.Verdicts[model.ConcernReboot].Reason != want {
+			t.Errorf("the file exists: %t; got %+v, want %s", exists, d.Verdicts[model.ConcernReboot], want)
+		}
+	}
+}
