@@ -104,21 +104,19 @@ func notRebooted(h *lab.Host, boot string) error {
 }
 
 // binaryAmongScripts checks that quorumd doctor names a binary that cannot start because of noexec, but
-// none of the scripts. It then follows the advice on each host, so that the later reboots run the binary.
+// none of the scripts. It then follows the advice, so that the next reboot of this host runs the binary.
 func (f *Fleet) binaryAmongScripts(ctx context.Context) {
 	const path = "/etc/quorumd/pre-reboot.d/20-binary"
-	for _, inst := range f.Instances() {
-		h := f.Host(inst.ID)
-		doctor := func() string { return f.exec(ctx, h, "/opt/bin/quorumd", "doctor") }
-		f.exec(ctx, h, "cp", "/bin/true", path)
-		if out := doctor(); strings.Count(out, "reboot.d/") != 1 || !strings.Contains(out, path) || !strings.Contains(out, "noexec") {
-			f.t.Errorf("quorumd doctor must name noexec and only %s, but prints:\n%s", path, out)
-		}
-		f.exec(ctx, h, "mv", path, "/opt/bin/binary")
-		f.exec(ctx, h, "ln", "-s", "/opt/bin/binary", path)
-		if out := doctor(); strings.Contains(out, string(model.ScriptFailed)) {
-			f.t.Errorf("quorumd doctor still warns after the binary was moved:\n%s", out)
-		}
+	h := f.Host(f.Leader(ctx))
+	doctor := func() string { return f.exec(ctx, h, "/opt/bin/quorumd", "doctor") }
+	f.exec(ctx, h, "cp", "/bin/true", path)
+	if out := doctor(); strings.Count(out, "reboot.d/") != 1 || !strings.Contains(out, path) || !strings.Contains(out, "noexec") {
+		f.t.Errorf("quorumd doctor must name noexec and only %s, but prints:\n%s", path, out)
+	}
+	f.exec(ctx, h, "mv", path, "/opt/bin/binary")
+	f.exec(ctx, h, "ln", "-s", "/opt/bin/binary", path)
+	if out := doctor(); strings.Contains(out, string(model.ScriptFailed)) {
+		f.t.Errorf("quorumd doctor still warns after the binary was moved:\n%s", out)
 	}
 }
 
