@@ -101,7 +101,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		ClientURL: n.cfg.Etcd.ClientURL, Record: rec, Log: n.log}, all)
 	view, decision := once.Examine(ctx)
 	f := doctor.Facts{Platform: n.cfg.Platform, Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
-	f.AgentWarnings = n.agentWarnings(ctx)
+	f.AgentWarnings, f.Accepted = n.agentWarnings(ctx), n.cfg.AcceptedWarnings
 	f.FleetLock = n.fleetLockFacts()
 	f.Scripts = scriptRunner{cfg: n.cfg.Reboot}.check()
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
@@ -134,14 +134,24 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 func (n *node) agentWarnings(ctx context.Context) (out []model.Warning) {
 	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
 	defer cancel()
-	s, err := control.NewClient(n.cfg.Listen.Control).Status(ctx)
+	client := control.NewClient(n.cfg.Listen.Control)
+	s, err := client.Status(ctx)
 	if err != nil {
 		return nil // the examination must also work without the agent
 	}
-	for _, w := range s.Decision.Warnings {
+	quiet, _ := client.QuietWarnings(ctx) // ignore the error, because an agent of an earlier release has none
+	for _, w := range slices.Concat(s.Decision.Warnings, quiet) {
 		out = append(out, model.Warning{Name: w.Name, Detail: w.Detail})
 	}
 	return out
+}
+
+// quietWarnings returns the warnings of the agent's newest decision that only quorumd doctor shows.
+func (n *node) quietWarnings() []model.Warning {
+	if p := n.published(); p != nil {
+		return p.Decision.QuietWarnings
+	}
+	return nil
 }
 
 // checkPorts checks the ports between this node and the other nodes, in both directions.

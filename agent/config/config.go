@@ -36,6 +36,8 @@ type Config struct {
 	Recover       Recover
 	Backup        Backup
 	Listen        Listen
+	// AcceptedWarnings are the present names of the warnings that only quorumd doctor shows.
+	AcceptedWarnings []string
 	// StateDir contains the state that must survive a crash.
 	StateDir string
 	Systemd  Systemd
@@ -306,6 +308,7 @@ func Default() Config {
 func (c Config) Policy() model.Config {
 	p := model.DefaultConfig()
 	p.Platform, p.EtcdUnit = c.Platform.Model(), c.Etcd.Unit
+	p.AcceptedWarnings = c.AcceptedWarnings
 	p.ReplacementWait = c.Lifecycle.ReplacementTimeout
 	p.LockWait = c.Lifecycle.LockTimeout
 	p.ZeroWait = c.Lifecycle.ZeroWait

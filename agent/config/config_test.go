@@ -101,6 +101,7 @@ recover: {survivors: "off", snapshot: newest}
 backup: {url: "s3://my.bucket/etcd/prod", every: 1h, compress: true, rate: 50MiB, keep: 8, keep_hourly: 24, keep_daily: 14, keep_weekly: 52,
   kms_key: alias/etcd, aes256: false, virtual_hosts: true}
 listen: {agents: "10.0.0.1:12382", metrics: "127.0.0.1:19382", status_page: false, fleetlock: "127.0.0.2:12383", fleetlock_users: [root, zincati, "981"], control: /tmp/q.sock}
+accepted_warnings: [V2Keys]
 state_dir: /data/quorumd
 platform: {kind: aws, nodes: [], srv: "", size: 0, self: ""}
 systemd:
@@ -158,8 +159,11 @@ func fullConfig() Config {
 		Backup:        Backup{URL: "s3://my.bucket/etcd/prod", Every: time.Hour, Compress: true, Rate: 50 << 20, Keep: Retention{Last: 8, Hourly: 24, Daily: 14, Weekly: 52}, KMSKey: "alias/etcd", VirtualHosts: true},
 		Listen:        Listen{Agents: "10.0.0.1:12382", Metrics: "127.0.0.1:19382", FleetLock: "127.0.0.2:12383", FleetLockUsers: []string{"root", "zincati", "981"}, Control: "/tmp/q.sock"},
 		StateDir:      "/data/quorumd",
-		Systemd:       Systemd{SystemDir: "/a", RuntimeDir: "/b", BootIDFile: "/c", MachineIDFile: "/d", DMIDir: "/e"},
-		Log:           Log{Level: "debug", Format: "json"},
+
+		AcceptedWarnings: []string{"V2Keys"},
+
+		Systemd: Systemd{SystemDir: "/a", RuntimeDir: "/b", BootIDFile: "/c", MachineIDFile: "/d", DMIDir: "/e"},
+		Log:     Log{Level: "debug", Format: "json"},
 	}
 }
 
@@ -209,6 +213,7 @@ func TestPolicy(t *testing.T) {
 	want.Verify = model.VerifyConfig{Every: 30 * time.Minute, Repair: true}
 	want.Defrag = model.DefragConfig{Online: true, FreePercent: 40, MinFree: 100 << 20, Windows: model.Windows{night}}
 	want.BackupRate = 50 << 20
+	want.AcceptedWarnings = []string{"V2Keys"}
 	want.BackupEvery, want.NameTTL, want.ImageAfter = time.Hour, 20*time.Second, 24*time.Hour
 	sameName := cmp.Comparer(func(a, b *time.Location) bool { return a.String() == b.String() })
 	if d := cmp.Diff(want, fullConfig().Policy(), sameName); d != "" {

@@ -129,6 +129,7 @@ func fields(c *Config) []field {
 		{"listen.fleetlock", text{&c.Listen.FleetLock, loopbackAddress}},
 		{"listen.fleetlock_users", list{&c.Listen.FleetLockUsers, localUser}},
 		{"listen.control", text{&c.Listen.Control, socketPath}},
+		{"accepted_warnings", list{&c.AcceptedWarnings, warningName}},
 		{"state_dir", text{&c.StateDir, directory}},
 		{"systemd.system_dir", text{&c.Systemd.SystemDir, directory}},
 		{"systemd.runtime_dir", text{&c.Systemd.RuntimeDir, directory}},

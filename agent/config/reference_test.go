@@ -94,6 +94,8 @@ var meanings = map[string]string{
 	"role":      "A `member` runs etcd. A [`worker`](reboots.md#workers) only uses the lock and the lifecycle hooks.",
 	"state_dir": "The directory of the agent's saved state. [The guard](design.md#the-guard) must have the same path.",
 
+	"accepted_warnings": "The names of the [warnings that you accept](operate.md#accept-a-warning). Only `quorumd doctor` shows them.",
+
 	"platform.kind":  "With `aws`, the nodes are the instances of an Auto Scaling group. With [`static`](static.md), they are in a list, and the agent never contacts instance metadata. The other keys of this section are only for `static`.",
 	"platform.nodes": "The nodes that run etcd, each as `NAME=ADDRESS` with an IP address. The list must be the same on all of them.",
 	"platform.srv":   "Instead of `platform.nodes`: the domain whose [SRV records](static.md#a-list-in-dns) list the nodes.",

@@ -3,6 +3,8 @@
 //
 //	GET  /v1/status     the agent's observations and decisions (see agent/peer)
 //	GET  /v1/locks      the current locks of all groups in etcd
+//	GET  /v1/quiet-warnings
+//	                    the warnings that only quorumd doctor shows
 //	POST /v1/requests   a request to the agent, for example {"kind": "bootstrap-fresh"}
 //	POST /v1/backups    uploads a backup, and reports the progress
 //	POST /v1/defrags    requests the defragmentation of all members

@@ -46,6 +46,8 @@ type Agent struct {
 	Defrags RequestDefrags
 
 	Certificate NoteCertificate
+	// QuietWarnings returns the warnings that only quorumd doctor shows.
+	QuietWarnings func() []model.Warning
 }
 
 // Request is the body of POST /v1/requests. [model.RequestKind] describes the fields of each kind.
@@ -101,6 +103,7 @@ func NewServer(a Agent) *http.Server {
 	mux.HandleFunc("POST /v1/defrags", func(w http.ResponseWriter, r *http.Request) { serveDefrags(w, r, a.Defrags) })
 	mux.HandleFunc("POST /v1/certificates", func(w http.ResponseWriter, r *http.Request) { serveCertificate(w, r, a.Certificate) })
 	mux.HandleFunc("GET /v1/locks", func(w http.ResponseWriter, r *http.Request) { serveLocks(w, r, a.Locks) })
+	mux.HandleFunc("GET /v1/quiet-warnings", func(w http.ResponseWriter, _ *http.Request) { serveQuietWarnings(w, a.QuietWarnings) })
 	return &http.Server{
 		Handler:           mux,
 		ReadHeaderTimeout: 2 * time.Second,

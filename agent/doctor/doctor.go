@@ -39,6 +39,8 @@ type Finding struct {
 	Word   string `json:"word"`
 	Failed bool   `json:"failed"`
 	Detail string `json:"detail"`
+	// Accepted is set for a warning that the configuration accepts. It can still be a failure.
+	Accepted bool `json:"accepted,omitempty"`
 	// Journal has the last lines of the journal, if the finding is about a unit that fails.
 	Journal []string `json:"journal,omitempty"`
 }
@@ -53,6 +55,8 @@ type Facts struct {
 	// AgentWarnings are the warnings of the agent that runs on this node. The examination writes
 	// nothing, so only that agent knows which of its writes fail.
 	AgentWarnings []model.Warning
+	// Accepted are the names of the warnings that the configuration accepts.
+	Accepted []string
 	// Denied are the IAM permissions that are missing.
 	Denied []string
 	// ClockOffset is how far this machine's clock is ahead of AWS.
@@ -101,7 +105,7 @@ func Examine(f Facts) []Finding {
 		}
 	}
 	for _, w := range f.warnings() {
-		add(w.Name, f.isFailure(w), "%s", w.Detail)
+		out = append(out, Finding{Word: w.Name, Failed: f.isFailure(w), Detail: w.Detail, Accepted: slices.Contains(f.Accepted, w.Name)})
 	}
 	addClosedPorts(adviceFor(f.Platform), f.Address, f.Hosts, add)
 	out = append(out, f.FleetLock.findings()...)
@@ -152,7 +156,7 @@ func (f Facts) warnings() []model.Warning {
 	writes := slices.DeleteFunc(slices.Clone(f.AgentWarnings), func(w model.Warning) bool {
 		return !w.AboutWrite() && w.Name != model.WarnEtcdFailing
 	})
-	own := slices.DeleteFunc(slices.Clone(f.Decision.Warnings), func(w model.Warning) bool {
+	own := slices.DeleteFunc(slices.Concat(f.Decision.Warnings, f.Decision.QuietWarnings), func(w model.Warning) bool {
 		return slices.ContainsFunc(writes, func(other model.Warning) bool { return other.Name == w.Name })
 	})
 	return append(own, writes...)

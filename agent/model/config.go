@@ -13,6 +13,8 @@ type Config struct {
 	Platform Platform
 	// EtcdUnit is the name of etcd's unit, for advice.
 	EtcdUnit string
+	// AcceptedWarnings are the names of the warnings that only quorumd doctor shows.
+	AcceptedWarnings []string
 	// ReplacementWait is how long a leaving node waits for its replacement.
 	ReplacementWait time.Duration
 	// LockWait is how long a leaving node waits for the lock.

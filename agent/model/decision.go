@@ -84,6 +84,8 @@ type Decision struct {
 	Coordinator bool
 	// Warnings are for operators. No decision depends on them.
 	Warnings []Warning
+	// QuietWarnings are the warnings that only quorumd doctor shows, because they are dormant or accepted.
+	QuietWarnings []Warning
 	// Writes are this agent's recent attempts of each [Write], for the warnings of the other agents.
 	Writes []WriteReport
 	// BackupRole is this agent's part in the backups. NewestBackup is for operators only.

@@ -7,6 +7,9 @@ type Warning struct {
 	Detail string
 	// File is the certificate file that the warning is about, or empty.
 	File string
+	// Dormant is set if the problem matters only before a step that an operator plans, such as an
+	// upgrade. Only quorumd doctor shows such a warning.
+	Dormant bool
 }
 
 // The warnings. Package explain describes each one.

@@ -72,6 +72,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.Interrupt = defrag.Interrupt(p)
 	d.Writes = report.TrackWrites(p, d.Tasks)
 	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)
+	d.Warnings, d.QuietWarnings = report.SplitQuiet(p.Config, d.Warnings)
 	d.Space, d.Spaces = p.State.Space.Report, p.Spaces
 	d.Verify, d.Compared = verify.Report(p), p.State.Verify.Newest
 	summary, lookups := report.Summarize(p, d.Verdicts)

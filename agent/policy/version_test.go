@@ -227,6 +227,7 @@ func TestVersionWarnings(t *testing.T) {
 		{[3]string{"3.5.26", "3.6.16", "3.6.16"}, nil},
 		{[3]string{"3.6.11", "3.7.0", "3.7.0"}, nil},
 		{[3]string{"3.5.35", "3.5.35", ""}, nil},
+		{[3]string{"3.5.16", "3.5.16", "3.5.16"}, nil}, // Debian 13 has no later version
 		{[3]string{"3.5.6", "3.5.35", "3.5.35"}, []string{"EtcdOutdated member 1 (i-1) runs etcd 3.5.6: versions before 3.5.7 can promote a learner too early, so no learner is promoted while this member is the leader; update the member in place"}},
 		{[3]string{"3.5.16", "3.5.35", "3.6.16"}, []string{
 			"EtcdOutdated member 1 (i-1) runs etcd 3.5.16: versions before 3.5.26 can forget that a learner was promoted; update to the newest 3.5 before an upgrade to 3.6",

@@ -109,7 +109,11 @@ func (u *ui) printFindings(found []doctor.Finding, checks string) {
 			failed++
 			level = u.paint(red, "FAIL")
 		}
-		fmt.Fprintf(u.out, "%s  %-18s %s\n", level, f.Word, clean(f.Detail))
+		detail := clean(f.Detail)
+		if f.Accepted {
+			detail = "(accepted) " + detail
+		}
+		fmt.Fprintf(u.out, "%s  %-18s %s\n", level, f.Word, detail)
 		u.printJournal(f.Journal)
 	}
 	if !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Word != doctor.WarnProductionChecklist }) {

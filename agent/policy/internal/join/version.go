@@ -116,8 +116,13 @@ func noVoterRuns(p *know.Pass, v model.Version) bool {
 var fixedIn36 = model.Version{Major: 3, Minor: 6, Patch: 4}
 
 // VersionWarnings warns about members that run an etcd version with known faults, or a version that
-// is too old for a safe upgrade to the next minor version. It also warns about a downgrade.
-func VersionWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+// is too old for a safe upgrade to the next minor version. A fault that matters only in an upgrade is
+// dormant until a node has the next minor version, because some distributions never fix it. It also warns
+// about a downgrade.
+func VersionWarnings(p *know.Pass) (out []model.Warning) {
+	warn := func(name, format string, args ...any) {
+		out = append(out, model.Warning{Name: name, Detail: fmt.Sprintf(format, args...)})
+	}
 	if d, enabled := p.Downgrade(); enabled {
 		warn(model.WarnDowngradeEnabled, "%s", d)
 	}
@@ -138,16 +143,19 @@ func VersionWarnings(p *know.Pass, warn func(name, format string, args ...any)) 
 			continue
 		}
 		name := fmt.Sprintf("member %s (%s) runs etcd %s", m.ID, p.List.Instance(m), v)
+		next, first := v.UpgradeStart(newest)
 		switch {
 		case v.Before(know.PromotesSafely):
 			warn(model.WarnEtcdOutdated, "%s: versions before %s can promote a learner too early, so no learner is promoted while this member is the leader; update the member in place", name, know.PromotesSafely)
 		case v.Before(model.KeepsVotes):
-			warn(model.WarnEtcdOutdated, "%s: versions before %s can forget that a learner was promoted; update to the newest 3.5 before an upgrade to 3.6", name, model.KeepsVotes)
+			out = append(out, model.Warning{Name: model.WarnEtcdOutdated, Dormant: next == "",
+				Detail: fmt.Sprintf("%s: versions before %s can forget that a learner was promoted; update to the newest 3.5 before an upgrade to 3.6", name, model.KeepsVotes)})
 		case v.SameLine(fixedIn36) && v.Before(fixedIn36):
 			warn(model.WarnEtcdOutdated, "%s: versions of 3.6 before %[2]s have a known fault (etcd issue 20387); update to %[2]s or later", name, fixedIn36)
 		}
-		if next, first := v.UpgradeStart(newest); next != "" {
+		if next != "" {
 			warn(model.WarnUpgradeUnsafe, "%s, and a node has etcd %s: an upgrade to %s is safe only from %s or later", name, newest.Line(), next, first)
 		}
 	}
+	return out
 }

@@ -53,7 +53,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	}
 	if p.HasList {
 		capacityWarning(p, warn)
-		join.VersionWarnings(p, warn)
+		out = append(out, join.VersionWarnings(p)...)
 		alarmWarnings(p, warn)
 		quotaWarning(p, warn)
 	}

@@ -1,0 +1,20 @@
+package report
+
+import (
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// SplitQuiet separates the warnings that only quorumd doctor shows from all others. The status, the
+// page, the journal and the metrics get only the first result, so none of them needs a filter.
+func SplitQuiet(cfg model.Config, all []model.Warning) (shown, quiet []model.Warning) {
+	for _, w := range all {
+		if w.Dormant || slices.Contains(cfg.AcceptedWarnings, w.Name) {
+			quiet = append(quiet, w)
+		} else {
+			shown = append(shown, w)
+		}
+	}
+	return shown, quiet
+}
