@@ -110,7 +110,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		if view.LocalEtcd.Value.Client.Answer == model.PortInconclusive {
 			f.Refused = view.LocalHealth.Err
 		}
-		unit.ExamineSettings(ctx, n.cfg, &f)
+		unit.ExamineSettings(ctx, n.cfg, view, &f)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, all.Group, p.address, view)
 		// Ignore an error, because SyncTime does not work on some file systems.

@@ -12,7 +12,7 @@ import (
 func TestStaticHasNoWordAboutAWS(t *testing.T) {
 	c := config.Default()
 	c.Platform.Kind = config.PlatformStatic
-	found := Examine(Facts{Platform: c.Platform, Address: "10.0.0.1", Disk: time.Second, Lacks: Checklist(c, func(string) bool { return false }),
+	found := Examine(Facts{Platform: c.Platform, Address: "10.0.0.1", Disk: time.Second, Lacks: Checklist(c, EtcdUnit{Sets: func(string) bool { return false }}),
 		Hosts: []Host{{Instance: "b", Address: "fd00::2"}, {Instance: "c", Address: "10.0.0.3", InService: true, Unresponsive: []int{2382}, Tried: 3}}})
 	if len(found) < 8 {
 		t.Errorf("got the findings %+v, want two about ports, one about the disk, and five of the checklist", found)

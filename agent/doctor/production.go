@@ -1,18 +1,30 @@
 package doctor
 
-import "github.com/quorumd/quorumd/agent/config"
+import (
+	"cmp"
+
+	"github.com/quorumd/quorumd/agent/config"
+)
+
+// EtcdUnit is what the checklist knows about etcd's unit.
+type EtcdUnit struct {
+	// Sets reports whether etcd runs with one of its options, because etcd's unit can set them, too.
+	Sets func(option string) bool
+	// Compaction and CorruptionChecks are the remedies for an adopted member, on which the keys of
+	// quorumd.yaml have no effect. They are empty for any other member.
+	Compaction, CorruptionChecks string
+}
 
 // Checklist returns the parts of docs/production.md that a member lacks, each with the consequence
-// and the remedy. The function sets reports whether etcd runs with one of its options, because
-// etcd's unit can set them, too. No part is a failure, because a cluster also works without it.
+// and the remedy. No part is a failure, because a cluster also works without it.
 //
 // The list has nothing that a node cannot see, such as a way to log in, and nothing that is only a
 // choice, such as reboot windows.
-func Checklist(c config.Config, sets func(option string) bool) (lacks []string) {
+func Checklist(c config.Config, unit EtcdUnit) (lacks []string) {
 	if c.Worker() {
 		return nil
 	}
-	e, a := c.Etcd, adviceFor(c.Platform)
+	e, a, sets := c.Etcd, adviceFor(c.Platform), unit.Sets
 	for _, part := range []struct {
 		has  bool
 		text string
@@ -20,9 +32,9 @@ func Checklist(c config.Config, sets func(option string) bool) (lacks []string) 
 		{e.CAFile != "" && e.PeerCAFile != "", a.noTLS},
 		{c.Backup.URL != "", a.noBackups},
 		{e.Compaction != 0 || sets("auto-compaction-retention"),
-			"no compaction, so the database grows until etcd refuses writes; set etcd.compaction, unless your application compacts"},
+			"no compaction, so the database grows until etcd refuses writes; unless your application compacts, " + cmp.Or(unit.Compaction, "set etcd.compaction")},
 		{e.CorruptionChecks || sets("corrupt-check-time") || sets("compact-hash-check-enabled"),
-			"no corruption checks, so a member with wrong data can become the source of a backup; set etcd.corruption_checks"},
+			"no corruption checks, so a member with wrong data can become the source of a backup; " + cmp.Or(unit.CorruptionChecks, "set etcd.corruption_checks")},
 		{c.Defrag.FreePercent != 0, "no automatic defragmentation, so a full database needs an operator; set defrag.free_percent"},
 		{c.Endpoint.Name != "", a.noName},
 		{c.Image.Parameter != "", a.noImage},

@@ -28,7 +28,7 @@ func TestChecklist(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got []string
-		for _, f := range Examine(Facts{Lacks: Checklist(c, func(option string) bool { return slices.Contains(tt.unit, option) })}) {
+		for _, f := range Examine(Facts{Lacks: Checklist(c, EtcdUnit{Sets: func(option string) bool { return slices.Contains(tt.unit, option) }})}) {
 			if f.Failed {
 				t.Errorf("%s: %q is a failure, but the checklist must not change the exit code", tt.name, f.Detail)
 			}

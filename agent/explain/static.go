@@ -121,7 +121,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 	"PortClosed": {"Another node does not respond on a port that the members need. A refused connection counts as a response, so a stopped etcd does not cause this finding.",
 		"In each firewall, allow etcd's client and peer port and the agents' port between the members (by default 2379, 2380 and 2382). Check that the other machine runs."},
 	"DiskSlow":            {do: "Use an SSD. If other programs write to the same disk, move them."},
-	"ProductionChecklist": {"This cluster lacks something that a cluster in production should have. The finding never changes the exit code.", "Set the key that `quorumd doctor` names, on all nodes."},
+	"ProductionChecklist": {"This cluster lacks something that a cluster in production should have. The finding never changes the exit code.", "Make the change that `quorumd doctor` names, on all nodes."},
 	"EtcdAtRisk":          {do: "Run `quorumd status`. It names the voter that is missing or not healthy. Do not reboot another node."},
 	"QuorumdDown": {"An agent has not responded for five minutes. etcd keeps running, but that node does not reboot for updates, and takes no part in a forced election.",
 		"On that node, run `systemctl status quorumd` and `journalctl -u quorumd`. " + replaceMachine},

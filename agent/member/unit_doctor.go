@@ -10,22 +10,32 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
 // ExamineSettings adds what quorumd doctor reports about etcd's settings. If systemd does not
 // respond, it adds nothing, because the agent's rules report that.
-func (u *Unit) ExamineSettings(ctx context.Context, cfg config.Config, f *doctor.Facts) {
+func (u *Unit) ExamineSettings(ctx context.Context, cfg config.Config, v model.View, f *doctor.Facts) {
 	s, err := u.Conn.Service(ctx, u.Config.Unit)
 	if err != nil {
 		return
 	}
 	read := launch.Read(s.Unit)
-	f.Lacks = doctor.Checklist(cfg, func(option string) bool {
+	unit := doctor.EtcdUnit{Sets: func(option string) bool {
 		value := optionValue(read, option)
 		return value.Err != nil || !slices.Contains([]string{"", "0", "0s", "false"}, value.Text)
-	})
-	f.Settings = append(unitProblems(read, u.Dirs().assumed), u.settingsNotInEffect(ctx)...)
+	}}
+	f.Settings = unitProblems(read, u.Dirs().assumed)
+	// Without data, the node will get a member that the agent configures.
+	if managed, err := u.isManaged(); err == nil && !managed && !v.Data.Value.Empty {
+		adopted := newAdoptedUnit(s.Unit, read, cfg, v)
+		unit.Compaction, unit.CorruptionChecks = adopted.checklistRemedies()
+		f.Settings = append(f.Settings, adopted.settingsNotInEffect(u.runningEnvironment(ctx))...)
+	} else {
+		f.Settings = append(f.Settings, u.settingsNotInEffect(ctx)...)
+	}
+	f.Lacks = doctor.Checklist(cfg, unit)
 }
 
 // unitProblems describes the lines of etcd's unit and its files that an operator should correct.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fakesystemd"
 	"github.com/quorumd/quorumd/units"
@@ -70,20 +72,35 @@ func TestSettingsNotInEffect(t *testing.T) {
 	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"}, Settings: "[Service]\nEnvironment=ETCD_AUTO_COMPACTION_RETENTION=5h\n"})
 	want := func(when string, parts ...string) {
 		t.Helper()
-		got := h.settingsNotInEffect(t.Context())
+		var f doctor.Facts
+		h.ExamineSettings(t.Context(), config.Config{Etcd: h.Config}, model.View{}, &f)
+		got := f.Settings
 		if !cmp.Equal(parts, got, cmp.Comparer(func(a, b string) bool { return strings.Contains(a, b) || strings.Contains(b, a) })) {
 			t.Errorf("%s: got %q, want texts that contain %q", when, got, parts)
 		}
 	}
 	h.restartAgent("quota: 1GiB")
-	want("etcd is stopped")
 	if err := h.StartUnit(h.Config.Unit); err != nil {
 		t.Fatal(err)
 	}
 	h.await(units.UnitState.Running)
-	want("an adopted member", "etcd.quota has no effect, because this member ran before quorumd was installed")
+	want("an adopted member", "etcd.quota has no effect, because this member ran before quorumd was installed, and keeps the settings of its unit; run systemctl edit")
 	h.start()
 	want("the agent has started etcd")
 	h.restartAgent("quota: 2GiB, compaction: 1h")
 	want("after a change", "etcd.compaction has no effect, because etcd-member.service itself sets", "without the configured value of ETCD_QUOTA_BACKEND_BYTES")
+}
+
+// TestChecklistOfNewNode checks that a node without data is advised to use the keys, because the agent
+// will configure its member.
+func TestChecklistOfNewNode(t *testing.T) {
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: sleeper})
+	h.restartAgent("quota: 1GiB")
+	var f doctor.Facts
+	var v model.View
+	v.Data.Value.Empty = true
+	h.ExamineSettings(t.Context(), config.Config{Etcd: h.Config}, v, &f)
+	if got := strings.Join(f.Lacks, "\n"); len(f.Settings) > 0 || !strings.Contains(got, "set etcd.compaction") {
+		t.Errorf("got %q and the checklist %q, want only the advice to set etcd.compaction", f.Settings, got)
+	}
 }

@@ -63,17 +63,25 @@ type settingsPlan struct {
 	ignored map[string]string
 }
 
+// isManaged reports whether the agent has configured this node's member. The saved state cannot tell
+// that, because it is empty before an adoption.
+func (u *Unit) isManaged() (bool, error) {
+	_, err := os.Stat(u.DropIns.Path(u.dropIn(permanentDropIn, false)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // planSettings returns the settings that are safe for etcd's unit. A member that the agent has not
 // configured gets none, because a script or a file can set the same options, and etcd would then
-// refuse to start. The saved state cannot tell that, because it is empty before an adoption.
+// refuse to start. [adoptedUnit] has the advice for such a member.
 func (u *Unit) planSettings(ctx context.Context) (settingsPlan, error) {
 	plan := settingsPlan{variables: map[string]string{}, ignored: map[string]string{}}
 	if len(u.Config.Settings(model.Version{})) == 0 {
 		return plan, nil
 	}
-	_, err := os.Stat(u.DropIns.Path(u.dropIn(permanentDropIn, false)))
-	managed := err == nil
-	if !managed && !errors.Is(err, fs.ErrNotExist) {
+	if managed, err := u.isManaged(); !managed {
 		return plan, err
 	}
 	sets, err := u.ownOptions(ctx)
@@ -81,9 +89,7 @@ func (u *Unit) planSettings(ctx context.Context) (settingsPlan, error) {
 		return plan, err
 	}
 	for _, s := range u.Config.Settings(u.etcdVersion(ctx)) {
-		if !managed {
-			plan.ignored[s.Key] = "this member ran before quorumd was installed, and keeps the settings of its unit; replace the node"
-		} else if i := slices.IndexFunc(s.Options, sets); i >= 0 {
+		if i := slices.IndexFunc(s.Options, sets); i >= 0 {
 			plan.ignored[s.Key] = u.Config.Unit + " itself sets etcd's option " + s.Options[i] + "; remove it from the unit, and restart the agent"
 		} else {
 			maps.Copy(plan.variables, s.Variables)

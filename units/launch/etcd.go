@@ -34,6 +34,7 @@ type Etcd struct {
 	Notes []error
 
 	r       *reader
+	unit    Unit
 	starts  []start
 	configs map[string]configFile
 }
@@ -69,7 +70,7 @@ func Read(u Unit) *Etcd {
 		r.found = []start{{process: p}}
 	}
 	s := r.found[0]
-	e := &Etcd{Wrapped: s.wrapped, InContainer: s.box != nil, Unseen: s.unseen, Fault: r.fault, Notes: r.notes, r: r, starts: r.found, configs: map[string]configFile{}}
+	e := &Etcd{Wrapped: s.wrapped, InContainer: s.box != nil, Unseen: s.unseen, Fault: r.fault, Notes: r.notes, r: r, unit: u, starts: r.found, configs: map[string]configFile{}}
 	e.Program = e.agreed(func(s start) Setting { return r.setting(variable{text: s.program}) }).Text
 	if s.view != nil && filepath.IsAbs(e.Program) {
 		e.Program, _ = r.onHost(s.process, e.Program) // empty if it is unknown
