@@ -28,6 +28,7 @@ type BackupPruner func(context.Context, model.ClusterID) error
 // LastBackup is the newest backup of the cluster.
 type LastBackup struct {
 	Cluster model.ClusterID
+	Name    string
 	At      time.Time
 	Bytes   int64
 	// Unchanged reports whether etcd still had the keys and users of an earlier backup, so none was uploaded.
@@ -58,7 +59,7 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 		a.facts.change(func(v *model.View) {
 			r = a.facts.RecordOutcome(task.Key(), began, end, nil, failure)
 			if err == nil {
-				v.Backup = last.known(began, end)
+				v.Backup, v.NamedBackup = last.known(began, end), last.named()
 			}
 		})
 		a.metrics.backups.update(last, err)
@@ -91,6 +92,10 @@ func (b LastBackup) known(began, end time.Time) model.KnownBackup {
 	return model.KnownBackup{Cluster: b.Cluster, Taken: taken, Current: taken}
 }
 
+func (b LastBackup) named() model.NamedBackup {
+	return model.NamedBackup{Cluster: b.Cluster, Name: b.Name, Time: b.At.UTC()}
+}
+
 // pruneBackups deletes old backups, if a retention is configured. A failure has its own outcome, because
 // it must neither delay the next backup nor make another node take over.
 func (a *Agent) pruneBackups(ctx context.Context, cluster model.ClusterID) {
@@ -115,7 +120,7 @@ func (a *Agent) BackupMade(b LastBackup) {
 	a.facts.change(func(v *model.View) {
 		end := a.now()
 		a.facts.RecordOutcome(model.BackupKey(false), b.At, end, nil, nil)
-		v.Backup = b.known(b.At, end)
+		v.Backup, v.NamedBackup = b.known(b.At, end), b.named()
 	})
 	a.review.due.raise()
 }

@@ -90,7 +90,7 @@ func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64))
 		return s, fmt.Errorf("back up this node's member: %w", err)
 	}
 	if loop := n.loop.Load(); loop != nil && b.RecordOwnCluster(ctx, s.Cluster) == nil {
-		loop.BackupMade(agent.LastBackup{Cluster: s.Cluster, At: s.Time})
+		loop.BackupMade(agent.LastBackup{Cluster: s.Cluster, Name: s.Name, At: s.Time})
 	}
 	return s, nil
 }

@@ -111,6 +111,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 			f.Refused = view.LocalHealth.Err
 		}
 		unit.ExamineSettings(ctx, n.cfg, view, &f)
+		f.MissingBackup = MissingBackup(ctx, n.cfg)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, all.Group, p.address, view)
 		// Ignore an error, because SyncTime does not work on some file systems.

@@ -179,6 +179,9 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 		ClientURL: n.cfg.Etcd.ClientURL, Watchdog: watchdog, Record: rec, Log: n.log, Metrics: n.registry, Origin: n.started,
 	}, all)
 	n.loop.Store(loop)
+	if mayHaveOwnStore(n.cfg) {
+		g.Go(func() error { n.noteOtherBackups(ctx); return nil })
+	}
 	g.Go(func() error { return loop.Run(ctx) })
 	return g.Wait()
 }

@@ -79,6 +79,8 @@ type Facts struct {
 	// Settings describe the configured settings that etcd runs without. Lacks is the result of
 	// [Checklist].
 	Settings, Lacks []string
+	// MissingBackup describes a newer backup that only another node has, or is empty.
+	MissingBackup string
 }
 
 // Unit is an active systemd unit that prevents etcd from starting.
@@ -143,6 +145,9 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 	}
 	for _, text := range f.Settings {
 		add(WarnEtcdSettings, false, "%s", text)
+	}
+	if f.MissingBackup != "" {
+		add(WarnProductionChecklist, false, "%s, so a restore on this node can lose more writes; mount one shared file system at the directory of backup.url on all members", f.MissingBackup)
 	}
 	for _, text := range f.Lacks {
 		add(WarnProductionChecklist, false, "%s", text)

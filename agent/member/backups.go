@@ -137,7 +137,7 @@ func (b *Backups) Newest(ctx context.Context, cluster model.ClusterID) (model.Fo
 }
 
 func lastBackup(s backup.Snapshot, err error) (agent.LastBackup, error) {
-	return agent.LastBackup{Cluster: s.Cluster, At: s.Time, Bytes: s.Size}, err
+	return agent.LastBackup{Cluster: s.Cluster, Name: s.Name, At: s.Time, Bytes: s.Size}, err
 }
 
 // refreshAfter is the age at which a new backup is due even if etcd's data has not changed.

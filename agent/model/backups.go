@@ -29,6 +29,15 @@ type KnownBackup struct {
 	Taken, Current time.Time
 }
 
+// NamedBackup identifies a backup, so that another node can look for it in its own store. It is zero if
+// no backup is known.
+type NamedBackup struct {
+	Cluster ClusterID
+	Name    string
+	// Time is the time in the backup's description, by the clock of the node that made it.
+	Time time.Time
+}
+
 // BackupAge is a [KnownBackup] with ages instead of times, because agents never compare their clocks.
 // It is zero if no backup is known.
 type BackupAge struct {

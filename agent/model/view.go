@@ -27,6 +27,8 @@ type View struct {
 	Store  Fact[History]
 	// Backup is the newest backup that this agent has made or found in the store, or zero.
 	Backup KnownBackup
+	// NamedBackup is the same backup, for the other agents.
+	NamedBackup NamedBackup
 
 	// Comparison is the result of this agent's last [CompareData], or zero.
 	Comparison Comparison
@@ -206,6 +208,8 @@ type Peer struct {
 	// Opinion is that agent's summary, and Fault is the problem of that node that needs an operator.
 	Opinion Opinion
 	Fault   Fault
+	// NamedBackup is the same backup. It is zero for an agent of an earlier release.
+	NamedBackup NamedBackup
 }
 
 // InFlight is the action that runs now.

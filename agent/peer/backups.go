@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"time"
+
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -12,7 +14,13 @@ type Backups struct {
 	// agent has found. Each is null if there is none.
 	Newest *BackupAge `json:"newest,omitempty"`
 	Found  *BackupAge `json:"found,omitempty"`
+	// FoundName and FoundTime are the name of Found, and the time in its description.
+	FoundName string    `json:"found_name,omitempty"`
+	FoundTime time.Time `json:"found_time,omitzero"`
 }
+
+// maxBackupName is longer than each name that an agent gives a backup.
+const maxBackupName = 128
 
 // BackupAge is the age of a backup at the time of the decision.
 type BackupAge struct {
@@ -26,7 +34,8 @@ func fromBackups(v model.View, d model.Decision) *Backups {
 	if d.BackupRole == "" {
 		return nil
 	}
-	return &Backups{Role: d.BackupRole, Newest: fromBackupAge(d.NewestBackup.AgeAt(v.Now)), Found: fromBackupAge(v.Backup.AgeAt(v.Now))}
+	return &Backups{Role: d.BackupRole, Newest: fromBackupAge(d.NewestBackup.AgeAt(v.Now)), Found: fromBackupAge(v.Backup.AgeAt(v.Now)),
+		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time}
 }
 
 func fromBackupAge(a model.BackupAge) *BackupAge {
@@ -47,4 +56,13 @@ func (s Status) backups() (model.BackupRole, model.BackupAge) {
 		return s.Backups.Role, model.BackupAge{}
 	}
 	return s.Backups.Role, model.BackupAge{Cluster: f.Cluster, Taken: span(s.AgeSeconds + f.AgeSeconds), Current: span(s.AgeSeconds + f.CurrentSeconds)}
+}
+
+// namedBackup returns the backup that another agent has found, or zero if it reports no valid one.
+func (s Status) namedBackup() model.NamedBackup {
+	b := s.Backups
+	if b == nil || b.Found == nil || b.FoundName == "" || len(b.FoundName) > maxBackupName {
+		return model.NamedBackup{}
+	}
+	return model.NamedBackup{Cluster: b.Found.Cluster, Name: b.FoundName, Time: b.FoundTime.UTC()}
 }

@@ -13,6 +13,7 @@ import (
 func TestBackupsOverTheWire(t *testing.T) {
 	v, d := view(), decision()
 	v.Backup = model.KnownBackup{Cluster: 9, Taken: v.Now.Add(-time.Hour), Current: v.Now.Add(-time.Minute)}
+	v.NamedBackup = model.NamedBackup{Cluster: 9, Name: "snapshots/9/1-a", Time: v.Backup.Taken.UTC()}
 	d.BackupRole, d.NewestBackup = model.BackupsStalled, model.KnownBackup{Cluster: 9, Taken: v.Now, Current: v.Now}
 	s := BriefFromPass(v, d, Identity{})
 	s.AgeSeconds = 2
@@ -23,6 +24,9 @@ func TestBackupsOverTheWire(t *testing.T) {
 	want := model.BackupAge{Cluster: 9, Taken: time.Hour + 2*time.Second, Current: 62 * time.Second}
 	if p := s.Peer(); p.BackupRole != model.BackupsStalled || p.Backup != want {
 		t.Errorf("the other agent reads %s and %+v, want stalled and %+v", p.BackupRole, p.Backup, want)
+	}
+	if got := s.Peer().NamedBackup; got != v.NamedBackup {
+		t.Errorf("the other agent reads the backup %+v, want %+v", got, v.NamedBackup)
 	}
 	s.Backups.Found.CurrentSeconds = -1000
 	if got := s.Peer().Backup; got != (model.BackupAge{}) {

@@ -24,6 +24,7 @@ func (s Status) Peer() model.Peer {
 	p.Capacity = s.capacity()
 	p.Writes = s.writes()
 	p.BackupRole, p.Backup = s.backups()
+	p.NamedBackup = s.namedBackup()
 	p.ListHash, p.Fence = s.list()
 	p.Space = s.Space.report()
 	p.Verify = s.verify()

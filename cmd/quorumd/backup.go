@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -109,6 +110,9 @@ DATA shows what is known about the data:
 		if err != nil {
 			return err
 		}
+		if cfg := a.runningConfig(); from == "" || from == cfg.Backup.URL {
+			a.warnOfMissingBackup(cmd.Context(), cfg)
+		}
 		list, err := store.List(cmd.Context(), id, limit)
 		if err != nil && len(list) == 0 {
 			return err
@@ -130,6 +134,13 @@ DATA shows what is known about the data:
 		return errors.Join(table(a.ui.out, header, rows), err)
 	}
 	return cmd
+}
+
+// warnOfMissingBackup warns if only another node has the newest backup.
+func (a *app) warnOfMissingBackup(ctx context.Context, cfg config.Config) {
+	if missing := assemble.MissingBackup(ctx, cfg); missing != "" {
+		a.ui.say("warning: %s; to use that backup, run this command on that node", clean(missing))
+	}
 }
 
 func (a *app) backupVerifyCommand() *cobra.Command {

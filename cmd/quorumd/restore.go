@@ -99,6 +99,7 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 		}
 		return a.backupStore(ctx, url)
 	}
+	a.warnOfMissingBackup(ctx, cfg) // before the check, which fails for the name of that backup
 	a.step("checking the snapshot")
 	r, err := assemble.PlanRestore(ctx, cfg, o)
 	if err != nil {

@@ -127,11 +127,14 @@ func (a *app) runningConfig() config.Config {
 	return c
 }
 
-// platform returns the configured platform, even if other keys are invalid.
-func (a *app) platform() config.Platform {
+// quietConfig is like runningConfig, but prints no warning.
+func (a *app) quietConfig() config.Config {
 	c, _ := config.LoadValid(a.configPath, a.environ) // commands that need a valid configuration report the error
-	return c.Platform
+	return c
 }
+
+// platform returns the configured platform, even if other keys are invalid.
+func (a *app) platform() config.Platform { return a.quietConfig().Platform }
 
 // controlPath returns the path of the control socket: from the flag, else from the configuration.
 func (a *app) controlPath(flag string) string {

@@ -92,7 +92,7 @@ The certificate of an agent must be valid for the address in its URL.`,
 		if f.output.value == "json" {
 			err = a.ui.json(r)
 		} else {
-			err = a.ui.report(a.withJournals(cmd.Context(), f, r), f.verbose)
+			err = a.ui.report(a.withLocalFacts(cmd.Context(), f, r), f.verbose)
 		}
 		if err != nil {
 			return err
@@ -199,15 +199,18 @@ type report struct {
 	Others []remoteNode `json:"others"`
 	// journals has the last lines of each failing unit, by the name of its warning.
 	journals map[string][]string
+	// missingBackup describes a newer backup that only another node has, or is empty.
+	missingBackup string
 }
 
-// withJournals adds the journals of failing units to the report of this node's agent. The command
-// reads them itself, because the agent must not publish them.
-func (a *app) withJournals(ctx context.Context, f statusFlags, r report) report {
+// withLocalFacts adds what the command reads on this machine to the report of this node's agent. The
+// agent must not publish the journals of failing units, and reads the backups only while it makes them.
+func (a *app) withLocalFacts(ctx context.Context, f statusFlags, r report) report {
 	if f.endpoint != "" {
 		return r
 	}
 	r.journals = map[string][]string{}
+	r.missingBackup = assemble.MissingBackup(ctx, a.quietConfig())
 	for _, w := range r.Self.Decision.Warnings {
 		r.journals[w.Name] = assemble.JournalOf(ctx, a.runningConfig(), w.Name)
 	}
@@ -331,7 +334,7 @@ func (a *app) show(ctx context.Context, f statusFlags, r report, err error) erro
 			a.ui.fail(err)
 			return nil
 		}
-		return a.ui.report(a.withJournals(ctx, f, r), f.verbose)
+		return a.ui.report(a.withLocalFacts(ctx, f, r), f.verbose)
 	case err != nil:
 		a.ui.fail(err)
 		return nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -9,19 +10,27 @@ import (
 )
 
 // newestBackup prints the age of the newest backup, unless backups are off. On a node without a
-// cluster, the headline describes the backup instead.
-func (u *ui) newestBackup(s peer.Status) {
+// cluster, the headline describes the backup instead. The parameter missing describes a backup that only
+// another node has, or is empty.
+func (u *ui) newestBackup(s peer.Status, missing string) {
 	b := s.Backups
 	age := func(seconds float64) string {
 		return ageOf(time.Now().Add(-time.Duration((seconds + s.AgeSeconds) * float64(time.Second))))
 	}
+	var parts []string
 	switch {
 	case b == nil || b.Newest == nil && (b.Role == model.BackupsOff || s.Members == nil):
 	case b.Newest == nil:
-		fmt.Fprintln(u.out, "newest backup: not known yet")
+		parts = append(parts, "not known yet")
 	case b.Newest.AgeSeconds-b.Newest.CurrentSeconds < 30:
-		fmt.Fprintf(u.out, "newest backup: %s old\n", age(b.Newest.AgeSeconds))
+		parts = append(parts, age(b.Newest.AgeSeconds)+" old")
 	default:
-		fmt.Fprintf(u.out, "newest backup: %s old; it still had all data %s ago\n", age(b.Newest.AgeSeconds), age(b.Newest.CurrentSeconds))
+		parts = append(parts, age(b.Newest.AgeSeconds)+" old", "it still had all data "+age(b.Newest.CurrentSeconds)+" ago")
+	}
+	if missing != "" {
+		parts = append(parts, clean(missing))
+	}
+	if len(parts) > 0 {
+		fmt.Fprintln(u.out, "newest backup: "+strings.Join(parts, "; "))
 	}
 }

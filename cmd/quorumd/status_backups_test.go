@@ -20,13 +20,13 @@ func TestNewestBackupInStatus(t *testing.T) {
 		{&peer.Backups{Role: model.BackupsWorking, Newest: &peer.BackupAge{AgeSeconds: 7198, CurrentSeconds: 58}}, "newest backup: 2h0m0s old; it still had all data 1m0s ago\n"},
 	} {
 		var out strings.Builder
-		(&ui{out: &out}).newestBackup(peer.Status{AgeSeconds: 2, Backups: c.backups, Members: &peer.Members{}})
+		(&ui{out: &out}).newestBackup(peer.Status{AgeSeconds: 2, Backups: c.backups, Members: &peer.Members{}}, "")
 		if out.String() != c.want {
 			t.Errorf("for %+v, status prints %q, want %q", c.backups, out.String(), c.want)
 		}
 	}
 	var out strings.Builder
-	if (&ui{out: &out}).newestBackup(peer.Status{Backups: &peer.Backups{Role: model.BackupsStandby}}); out.Len() > 0 {
+	if (&ui{out: &out}).newestBackup(peer.Status{Backups: &peer.Backups{Role: model.BackupsStandby}}, ""); out.Len() > 0 {
 		t.Errorf("on a node without a cluster, status prints %q, want nothing", out.String())
 	}
 }

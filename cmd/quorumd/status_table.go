@@ -20,7 +20,7 @@ func (u *ui) report(r report, verbose bool) error {
 		return err
 	}
 	u.newestComparison(r.Self)
-	u.newestBackup(r.Self)
+	u.newestBackup(r.Self, r.missingBackup)
 	for _, o := range r.Others {
 		if o.Error != "" {
 			fmt.Fprintf(u.out, "%s: the agent of %s: %s\n", u.paint(red, "no response"), clean(o.Instance), clean(o.Error))

@@ -1,0 +1,111 @@
+package assemble
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/sleep"
+)
+
+// This file finds out whether another node has a backup that this node lacks. That happens if the
+// directory of backup.url is not shared.
+
+const (
+	// noteBackupsEvery is shorter than the interval at which agents read each other's status.
+	noteBackupsEvery = time.Second
+	// ownBackupsTimeout keeps a network file system that hangs from delaying quorumd status for long.
+	ownBackupsTimeout = 2 * time.Second
+	// ownBackupsRead is more than 1, because the upload that has ended last has not always begun last.
+	ownBackupsRead = 5
+)
+
+// mayHaveOwnStore reports whether each node possibly keeps only the backups that it has made.
+func mayHaveOwnStore(cfg config.Config) bool {
+	return cfg.Platform.Static() && !cfg.Worker() && strings.HasPrefix(cfg.Backup.URL, "file:")
+}
+
+// noteOtherBackups saves the backups that the other agents report, until ctx ends.
+func (n *node) noteOtherBackups(ctx context.Context) {
+	saved, _ := n.store.LoadOtherBackups() // ignore the error, because the next report replaces a damaged file
+	failing := false
+	for sleep.For(ctx, noteBackupsEvery) {
+		p := n.published()
+		if p == nil {
+			continue
+		}
+		all := withReportedBackups(saved, p.View)
+		if maps.Equal(all, saved) {
+			continue
+		}
+		err := n.store.SaveOtherBackups(all)
+		if err == nil {
+			saved = all
+		} else if !failing {
+			n.log.Warn("cannot save the backups of other nodes", "error", err)
+		}
+		failing = err != nil
+	}
+}
+
+// withReportedBackups returns the saved backups, updated with the reports of the other agents. A node
+// keeps its entry while it reports none, because its agent forgets its backups at a restart.
+func withReportedBackups(saved record.OtherBackups, v model.View) record.OtherBackups {
+	all := record.OtherBackups{}
+	maps.Copy(all, saved)
+	for id, f := range v.Peers {
+		if b := f.Value.NamedBackup; b.Name != "" && b.Cluster == v.Record.Cluster {
+			all[id] = b
+		}
+	}
+	if listed := v.Group.Value.Fleet(); len(listed) > 0 {
+		maps.DeleteFunc(all, func(id model.InstanceID, _ model.NamedBackup) bool { return !slices.Contains(listed, id) })
+	}
+	return all
+}
+
+// MissingBackup describes the newest backup of another node if this node lacks it, and has no later one.
+// Otherwise it returns "". It needs no running agent.
+func MissingBackup(ctx context.Context, cfg config.Config) string {
+	if !mayHaveOwnStore(cfg) {
+		return ""
+	}
+	others, err := record.Store{Dir: cfg.StateDir}.LoadOtherBackups()
+	if err != nil && !errors.Is(err, fs.ErrPermission) { // listing the backups needs no root
+		return "it is unknown whether another node has a newer backup: " + err.Error()
+	}
+	if len(others) == 0 {
+		return ""
+	}
+	node := slices.MaxFunc(slices.Sorted(maps.Keys(others)), func(a, b model.InstanceID) int { return others[a].Time.Compare(others[b].Time) })
+	newest := others[node]
+	own, err := ownBackups(ctx, cfg.Backup)
+	described := fmt.Sprintf("%s of %s UTC", newest.Name, newest.Time.UTC().Format(time.DateTime))
+	switch {
+	case slices.ContainsFunc(own, func(s backup.Snapshot) bool { return s.Name == newest.Name || s.Time.After(newest.Time) }):
+		return ""
+	case err != nil:
+		return fmt.Sprintf("%s has the backup %s, and this node cannot read its own backups (%v)", node, described, err)
+	}
+	return fmt.Sprintf("%s has a newer backup than this node (%s)", node, described)
+}
+
+// ownBackups returns the newest backups in this node's directory. After an error, it can return some.
+func ownBackups(ctx context.Context, c config.Backup) ([]backup.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, ownBackupsTimeout)
+	defer cancel()
+	store, err := backup.Open(ctx, c.URL, StoreOptions(c))
+	if err != nil {
+		return nil, err
+	}
+	return store.List(ctx, 0, ownBackupsRead)
+}

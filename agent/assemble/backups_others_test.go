@@ -1,0 +1,69 @@
+package assemble
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
+)
+
+func TestReportedBackups(t *testing.T) {
+	old, newer := model.NamedBackup{Cluster: 1, Name: "old"}, model.NamedBackup{Cluster: 1, Name: "newer"}
+	v := model.View{Record: model.Record{Cluster: 1}, Peers: map[model.InstanceID]model.Fact[model.Peer]{
+		"reports":       {Value: model.Peer{NamedBackup: newer}},
+		"restarted":     {},
+		"other-cluster": {Value: model.Peer{NamedBackup: model.NamedBackup{Cluster: 2, Name: "other"}}},
+	}}
+	for id := range v.Peers {
+		v.Group.Value.Instances = append(v.Group.Value.Instances, model.GroupInstance{ID: id})
+	}
+	got := withReportedBackups(record.OtherBackups{"reports": old, "restarted": old, "removed": old}, v)
+	if want := (record.OtherBackups{"reports": newer, "restarted": old}); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// TestMissingBackup checks a node that has one backup, while no agent runs.
+func TestMissingBackup(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir, cfg := t.TempDir(), config.Default()
+	cfg.Platform.Kind, cfg.StateDir, cfg.Backup.URL = config.PlatformStatic, t.TempDir(), "file://"+dir
+	store, err := backup.Open(t.Context(), cfg.Backup.URL, backup.Options{})
+	check(err)
+	data := make([]byte, 512)
+	sum := sha256.Sum256(data)
+	own, err := store.Upload(t.Context(), bytes.NewReader(append(data, sum[:]...)), backup.Snapshot{Cluster: 1, Revision: 5, Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)})
+	check(err)
+	check(store.Publish(t.Context(), own))
+	made := func(name string, after time.Duration) model.NamedBackup {
+		return model.NamedBackup{Cluster: 1, Name: name, Time: own.Time.Add(after)}
+	}
+	want := func(when string, others record.OtherBackups, text string) {
+		t.Helper()
+		check(record.Store{Dir: cfg.StateDir}.SaveOtherBackups(others))
+		if got := MissingBackup(t.Context(), cfg); !strings.HasPrefix(got, text) || text == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", when, got, text)
+		}
+	}
+	want("no report", nil, "")
+	want("a shared directory", record.OtherBackups{"b": made(own.Name, 0), "c": made("deleted", -time.Hour)}, "")
+	want("this node has the newest backup", record.OtherBackups{"b": made("older", -time.Second)}, "")
+	want("own directories", record.OtherBackups{"b": made("newer", time.Second), "c": made("newest", time.Minute)},
+		"c has a newer backup than this node (newest of 2026-01-02 03:05:05 UTC)")
+	check(os.Rename(dir, filepath.Join(t.TempDir(), "unmounted")))
+	want("no directory", record.OtherBackups{"b": made("older", -time.Second)}, "b has the backup older of 2026-01-02 03:04:04 UTC, and this node cannot read")
+}
