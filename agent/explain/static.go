@@ -106,7 +106,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"If the disk does not recover, switch the machine off."},
 	"AttemptsExhausted": {do: "Read etcd's journal on each node, and check the network between the members (2380), the certificates of peers, the disks and the memory. " +
 		"If etcd has no leader, run `quorumd force-election`, which allows the same number of attempts again. " +
-		"If that does not help, stop quorumd and etcd on all nodes, wait five seconds, and start both on all nodes. If only this node's etcd hangs, restart it while the others are healthy."},
+		"If that does not help, stop quorumd and then etcd on all nodes, wait five seconds, and start both on all nodes. If only this node's etcd hangs, restart it while the others are healthy."},
 	"VotersMissing": {"There are fewer voters than nodes on the list. Until the missing voters have joined, no node reboots.",
 		"If this reason stays, run `quorumd status` on the node that has not joined. If the cluster should be smaller, take that node from the list on all nodes."},
 	"AwaitHealthy": {do: "If this reason stays, run `quorumd status --verbose`, which shows the problem, for example a unit that is not active. " +

@@ -137,10 +137,11 @@ func names(machines []oldcluster.Machine) string {
 	return strings.Join(all, ", ")
 }
 
-// stopCommand returns the command that stops etcd, and also the agent if there is one.
+// stopCommand returns the command that stops etcd, and also the agent if there is one. The agent must
+// exit first, because it then starts an etcd that it has stopped, for example for a defragmentation.
 func (r *Restore) stopCommand() string {
 	if r.Managed {
-		return shell.Command("systemctl stop quorumd", r.cfg.Etcd.Unit)
+		return shell.Command("systemctl stop quorumd; systemctl stop", r.cfg.Etcd.Unit)
 	}
 	return shell.Command("systemctl stop", r.cfg.Etcd.Unit)
 }

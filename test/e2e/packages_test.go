@@ -145,7 +145,7 @@ func TestExtension(t *testing.T) {
 		f.awaitState(ctx, h, "locksmithd.service", "ActiveState", "inactive")
 	})
 	f.step("the operator stops the node", forOneChange, func(ctx context.Context) {
-		f.follow(ctx, h, "/", "operate.md", "systemctl stop quorumd etcd-member")
+		f.follow(ctx, h, "/", "operate.md", "systemctl stop etcd-member")
 		f.staysTrue(ctx, 5*time.Second, func() error {
 			if state := f.property(ctx, h, agentUnit, "ActiveState"); state != "inactive" {
 				return errors.New("the agent is " + state)
