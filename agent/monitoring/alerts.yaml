@@ -4,7 +4,16 @@ groups:
 - name: quorumd
   rules:
   - alert: EtcdDown
-    expr: max by (job, cluster) (quorumd_cluster_state{state="down"}) == 1
+    # After the loss of all nodes, the new ones report ClusterMissing, and the state unknown. That is no
+    # outage if the cluster has not worked in the last hour, as at its first start, or if another agent
+    # still sees it work.
+    expr: >-
+      max by (job, cluster) (quorumd_cluster_state{state="down"}) == 1
+      or (
+        max by (job, cluster) (quorumd_decision_info{reason="ClusterMissing"}) == 1
+        and max by (job, cluster) (max_over_time(quorumd_cluster_state{state=~"ok|degraded|at-risk"}[1h])) == 1
+        unless max by (job, cluster) (quorumd_cluster_state{state=~"ok|degraded|at-risk"}) == 1
+      )
     for: 30s # an election takes a second or two
     labels: {severity: page}
     annotations:

@@ -137,3 +137,31 @@ tests:
     alertname: QuorumdWarning
     exp_alerts: [{exp_labels: {severity: ticket, job: quorumd, name: NameFailing}, exp_annotations: {summary: "an agent warns: NameFailing", runbook: "quorumd explain NameFailing"}}]
   - {eval_time: 9m, alertname: QuorumdWarning}
+
+- name: all nodes are lost, and the new ones find no member
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="lost",instance="old",state="ok"}', values: '1x20 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="lost",instance="new",state="ok"}', values: '_x28 0x40'}
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="lost",instance="new",state="unknown"}', values: '_x28 1x40'}
+  - {series: 'quorumd_decision_info{job="quorumd",cluster="lost",instance="new",concern="join",reason="ClusterMissing"}', values: '_x28 1x40'}
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="other",instance="a",state="ok"}', values: '1x70'}
+  alert_rule_test:
+  - {eval_time: 7m15s, alertname: EtcdDown}
+  - eval_time: 7m30s
+    alertname: EtcdDown
+    exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: lost}, exp_annotations: {summary: "etcd accepts no writes", runbook: "quorumd explain EtcdDown"}}]
+
+- name: a first start, and a node that cannot reach a working cluster, are no loss of all nodes
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="first",instance="a",state="ok"}', values: '0x16 1x20'}
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="first",instance="a",state="unknown"}', values: '1x16 0x20'}
+  - {series: 'quorumd_decision_info{job="quorumd",cluster="first",instance="a",concern="join",reason="ClusterMissing"}', values: '1x16 stale'}
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="joins",instance="b",state="at-risk"}', values: '1x36'}
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="joins",instance="c",state="unknown"}', values: '1x36'}
+  - {series: 'quorumd_decision_info{job="quorumd",cluster="joins",instance="c",concern="join",reason="ClusterMissing"}', values: '1x36'}
+  alert_rule_test:
+  - {eval_time: 1m, alertname: EtcdDown}
+  - {eval_time: 4m, alertname: EtcdDown}
+  - {eval_time: 8m, alertname: EtcdDown}
