@@ -52,6 +52,9 @@ func (a *Agent) createObservers() {
 	if a.deps.LocalEtcd != nil {
 		add(model.SourceLocalEtcd, a.observeLocalEtcd)
 	}
+	if a.deps.Links != nil {
+		add(model.SourceLinks, a.observeLinks)
+	}
 	if a.deps.Machine != nil {
 		add(observeWith(a, model.SourceLogin, "logind", a.deps.Machine.Login, &v.Login))
 	}

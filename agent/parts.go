@@ -28,6 +28,7 @@ type Deps struct {
 	PruneBackups  BackupPruner    // nil if all backups stay
 	ReviewBackups BackupReviewer  // nil if no backups are configured
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
+	Links         LinkReader      // nil if this node has no etcd
 	Machine       Machine
 	RebootSources map[model.RebootSource]RebootWatcher // the configured sources
 	// InactiveUnits returns the required units that are not active. It is nil if no unit is required.

@@ -85,7 +85,9 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Un
 	all.Offline = member.Defragmenter{Unit: unit, Etcd: member.Changer{Client: p.client, Backups: &n.backups}}
 	unit.Version = all.Version
 	all.Snapshot = member.SnapshotSaver{Client: p.client, View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
-	all.LocalEtcd = member.LocalEtcdReader{Client: p.client, Ports: etcdPorts(n.cfg.Etcd, self, p.address)}
+	ports := etcdPorts(n.cfg.Etcd, self, p.address)
+	all.LocalEtcd = member.LocalEtcdReader{Client: p.client, Ports: ports}
+	all.Links = member.LinkReader{Client: p.client, MetricsURL: ports.Metrics}
 	return unit
 }
 

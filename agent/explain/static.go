@@ -54,6 +54,8 @@ const (
 
 // staticTexts has the texts that differ on the platform static. An empty text is the same as on AWS.
 var staticTexts = map[string]struct{ meaning, do string }{
+	"VotersDisconnected": {meaning: "Two voters have no connection between their peer ports. Both still serve while a third voter leads, but etcd can stop when that voter fails. " +
+		"If the others would have no quorum, a node neither reboots nor defragments."},
 	"Blocked":       {meaning: "Another task of this agent comes first. For example, a node does not reboot while the agents restart etcd."},
 	"MemberUnclear": {meaning: "etcd, its data directory and the agent's saved state disagree about which member belongs to this node. The agent neither starts nor stops etcd."},
 	"Idle":          {meaning: "There is nothing to do. The cluster needs no maintenance, and no source requires a reboot."},

@@ -133,11 +133,12 @@ const (
 	SourceStore
 	SourceRegion
 	SourceRebooters // for warnings only
+	SourceLinks
 	// NumSources is the number of sources.
 	NumSources
 )
 
-var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters"}
+var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links"}
 
 // String returns the source's name.
 func (s Source) String() string { return sourceNames[s] }

@@ -127,6 +127,7 @@ const (
 	ForceElectionInterrupted Reason = "ForceElectionInterrupted"
 	NotVoter                 Reason = "NotVoter"
 	AttemptsExhausted        Reason = "AttemptsExhausted"
+	VotersDisconnected       Reason = "VotersDisconnected"
 	AwaitLeader              Reason = "AwaitLeader"
 )
 

@@ -51,6 +51,8 @@ type View struct {
 	ClusterVersion Fact[string]
 	// LocalEtcd is the state of this node's etcd, as far as it can be read without a quorum.
 	LocalEtcd Fact[LocalEtcd]
+	// Links are the connections of this node's member to the other members.
+	Links Fact[Links]
 	// Lock is the lock that a node needs before it disrupts its member or its machine.
 	Lock Fact[Lock]
 	// Peers are the reports of the other agents.
@@ -187,6 +189,8 @@ type Peer struct {
 	Terminating bool
 	// Etcd is the state of that node's etcd.
 	Etcd EtcdReport
+	// Links are the connections of that node's member, or nil if its agent reports none.
+	Links *LinkReport
 	// Restart is that node's part in the newest restart plan, or nil if there is none.
 	Restart *RestartAttempt
 	// Recovery is that node's part in the newest recovery of a lost quorum, or nil if there is none.

@@ -95,6 +95,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 	}
 	s.Etcd.Health = fromHealth(v.LocalHealth)
 	s.Etcd.LocalEtcd = fromLocalEtcd(v)
+	s.Etcd.Links = fromLinks(v)
 	if v.Record.Instance == v.Self.Instance {
 		s.Restart = fromRestart(v.Record.Restart)
 	}

@@ -136,6 +136,8 @@ type Etcd struct {
 	DataDir string `json:"data_dir,omitempty"`
 	// LocalEtcd is null if it was not read.
 	LocalEtcd *LocalEtcd `json:"pulse,omitempty"`
+	// Links is missing if the agent cannot read them, or is of an older release.
+	Links *Links `json:"links,omitempty"`
 }
 
 // Unit is the state of a systemd unit, as systemd reports it.

@@ -10,6 +10,8 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/leave"
+	"github.com/quorumd/quorumd/agent/policy/internal/maintain"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
@@ -31,8 +33,9 @@ import (
 //     see package recovery (stopForbidden).
 //   - A restore has replaced its cluster, or the agent has just started it by mistake (stopForbidden).
 //
-// A voter may be removed only if a healthy majority remains (removalForbidden). The other rules protect
-// a voter's data: from a start, from the archive, and from being replaced by a new cluster.
+// A voter may be removed only if a healthy majority remains (removalForbidden). Before a reboot, a
+// defragmentation or a removal, a quorum of the remaining voters must also reach each other (needsLinks).
+// The other rules protect a voter's data: from a start, from the archive, and from a new cluster.
 
 // protectVoter returns why the cluster cannot spare the vote that an action can cost.
 func protectVoter(p *know.Pass, a model.Action) string {
@@ -56,7 +59,7 @@ func protectVoter(p *know.Pass, a model.Action) string {
 	case model.StartEtcd:
 		return startForbidden(p)
 	case model.Reboot:
-		return needsLock(p, anyLock)
+		return cmp.Or(needsLock(p, anyLock), needsLinks(p))
 	case model.Defragment:
 		return defragForbidden(p, a)
 	case model.ArchiveData:
@@ -97,10 +100,27 @@ func completionForbidden(p *know.Pass, a model.CompleteHook) string {
 // removalForbidden returns why a member must not be removed. The removal of a learner fails if that
 // member has become a voter.
 func removalForbidden(p *know.Pass, a model.RemoveMember) string {
-	if a.Learner || p.MayRemove(a.Member) {
+	if a.Learner {
 		return ""
 	}
-	return fmt.Sprintf("no healthy majority is known to remain without member %s", a.Member)
+	if !p.MayRemove(a.Member) {
+		return fmt.Sprintf("no healthy majority is known to remain without member %s", a.Member)
+	}
+	if why, forbids := p.LinksForbidRemoval(a.Member); forbids && !endsSoon(p, a.Member) {
+		return why.Detail
+	}
+	return ""
+}
+
+// endsSoon reports whether EC2 is about to end the instance of a member, so that waiting cannot keep
+// its vote.
+func endsSoon(p *know.Pass, id model.MemberID) bool {
+	if id == p.Own {
+		notice := cmp.Or(p.Record().Terminating, p.State.UnsavedNotice)
+		return notice != nil && leave.DeadlinePassed(p, notice)
+	}
+	m, _ := p.List.Find(id)
+	return p.IsAbandoned(p.List.Instance(m)) && maintain.HookExpiresSoon(p, p.List.Instance(m))
 }
 
 // replacementForbidden returns why the group's tag must not name another cluster. After that change,
@@ -124,12 +144,18 @@ func defragForbidden(p *know.Pass, a model.Defragment) string {
 		return why
 	}
 	if a.Offline {
-		return cmp.Or(needsLock(p, model.LockForDefrag), p.CannotStartAgain(), needsOtherVoters(p))
+		return cmp.Or(needsLock(p, model.LockForDefrag), p.CannotStartAgain(), needsOtherVoters(p), needsLinks(p))
 	}
 	if p.NoSpace() {
 		return defrag.TurnBlocker(p) // etcd keeps running, and refuses the write of a lock, so the agents take turns
 	}
-	return needsLock(p, model.LockForDefrag)
+	return cmp.Or(needsLock(p, model.LockForDefrag), needsLinks(p))
+}
+
+// needsLinks returns why too few of the other voters reach each other to do without this node's voter.
+func needsLinks(p *know.Pass) string {
+	why, _ := p.LinksForbidStop(p.Own)
+	return why.Detail
 }
 
 // needsOtherVoters returns why the cluster cannot spare this node's voter for a while. It returns ""

@@ -23,6 +23,8 @@
 // client also makes mistakes. For example, it requests the lock for the next update before it has
 // released the lock of the last reboot.
 //
+// Each etcd reports to which members it has a connection, which partitions and cut links end (links.go).
+//
 // Operators pause and resume reboots, and reboot a node whose lock they hold (pause.go).
 //
 // With Options.Recover, the members that remain after a loss of the quorum recover the cluster

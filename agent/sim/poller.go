@@ -185,7 +185,7 @@ func (a *agent) poll(s model.Source, gen int) {
 // latency chooses at random how long an observation takes.
 func (a *agent) latency(s model.Source) time.Duration {
 	switch {
-	case s == model.SourceUnit || s == model.SourceData || s == model.SourceLocalEtcd:
+	case s == model.SourceUnit || s == model.SourceData || s == model.SourceLocalEtcd || s == model.SourceLinks:
 		return 0
 	case a.m.slow && !a.w.calm:
 		return a.m.delays.between(10*time.Millisecond, 2*time.Second)

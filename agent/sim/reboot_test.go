@@ -8,7 +8,7 @@ import (
 // TestLinkCutBetweenFollowers cuts the link between two members that both reach the leader, so that
 // every member looks healthy. The leader's node must not reboot during that time, because the other
 // two could not elect a leader. The test also checks that RebootKeepsQuorum catches a policy that
-// does not see that its own member is the leader.
+// sees neither the cut, nor that its own member is the leader.
 func TestLinkCutBetweenFollowers(t *testing.T) {
 	begin := func(t *testing.T, opt Options) (w *world, lead *machine, heal func()) {
 		w = quietWorldWith(t, opt, 3)
@@ -24,7 +24,7 @@ func TestLinkCutBetweenFollowers(t *testing.T) {
 		w.installUpdate(lead)
 		return w, lead, func() { w.reconnect(others[0], others[1]) }
 	}
-	blind := Variant{View: otherLeads}
+	blind := Variant{View: leadWithoutLinks}
 	caught, seeds := 0, 20
 	if testing.Short() {
 		seeds = 4

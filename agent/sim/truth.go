@@ -11,6 +11,7 @@ func (a *agent) newCall(act model.Action) *call {
 	v := &a.View
 	r := Responded{
 		Since:     a.m.agentStarted,
+		Unlinked:  a.unlinked(),
 		Lock:      v.Lock.Err == "" && a.m.clock().Sub(v.Lock.At) <= a.w.cfg.FreshWithin,
 		Group:     v.Group.Err == "" && !v.Group.At.IsZero(),
 		Heartbeat: a.m.terminatingSince != 0 && a.heartbeatAt >= a.m.terminatingSince && v.Group.Ever(),
@@ -103,4 +104,6 @@ type Responded struct {
 	Heartbeat bool
 	// Agents are the other agents that had answered the last request for their status.
 	Agents []model.InstanceID
+	// Unlinked are the pairs of members in which the first one has reported that it does not reach the second.
+	Unlinked [][2]model.MemberID
 }

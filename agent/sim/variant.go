@@ -33,6 +33,7 @@ func Variants() []Variant {
 		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
 		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock, Decide: removeUnmarked},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},
+		{Name: "links ignored, leadership kept", Invariant: QuorumKept, View: leadWithoutLinks},
 		{Name: "volumes ignored", Invariant: VotesKept, View: anyVolume},
 		{Name: "late volume treated as lost", Invariant: RemovalJustified, View: neverMounted},
 		{Name: "learner promoted before it has caught up", Invariant: PromotedCaughtUp, View: allCaughtUp},

@@ -76,10 +76,13 @@ func hideTerminating(_ model.Config, v *model.View) {
 // otherLeads hides from a node that its own member is the leader. Another member seems to lead.
 // Leaving nodes see the real leader.
 func otherLeads(_ model.Config, v *model.View) {
-	own := v.Record.Member
-	if v.Record.Terminating != nil {
-		return
+	if v.Record.Terminating == nil {
+		hideOwnLeadership(v)
 	}
+}
+
+func hideOwnLeadership(v *model.View) {
+	own := v.Record.Member
 	v.Health = maps.Clone(v.Health)
 	var other model.MemberID
 	for _, id := range v.Members.Value.Voters() {

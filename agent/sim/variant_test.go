@@ -54,6 +54,7 @@ var caughtIn = map[string]scene{
 	"learner promoted before it has caught up":               nodeIsReplaced,
 	"learners of terminated instances kept":                  learnerIsTerminated,
 	"lock acquired while other voters are unhealthy":         clientNextToStoppedVoter,
+	"links ignored":                                          leaderLeavesCutFollowers,
 	"lock ignored":                                           nodeLeaves,
 	"lock released after the reboot without a health check":  etcdFailsAfterReboot,
 	"lock released for an operator who has not asked":        etcdFailsAfterReboot,

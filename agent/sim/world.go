@@ -332,5 +332,5 @@ func (w *world) touch(sources ...model.Source) {
 
 // touchEtcd makes all agents read etcd's state again.
 func (w *world) touchEtcd() {
-	w.touch(model.SourceMembers, model.SourceHealth, model.SourceLocalEtcd, model.SourceLock, model.SourceVersions)
+	w.touch(model.SourceMembers, model.SourceHealth, model.SourceLocalEtcd, model.SourceLinks, model.SourceLock, model.SourceVersions)
 }

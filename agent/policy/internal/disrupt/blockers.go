@@ -26,6 +26,9 @@ func Blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 			ver.Tasks = []model.Task{model.PollFast{}}
 		}
 	}
+	if !blocked {
+		ver, blocked = p.LinksForbidStop(p.Own)
+	}
 	if blocked {
 		ver.Tasks = append(ver.Tasks, model.WatchGroup{Every: rebootWatch})
 	}
@@ -141,8 +144,8 @@ func NoOtherLeader(p *know.Pass) (model.Verdict, bool) {
 }
 
 // BlockedByHolder returns why a member must not be removed while another node holds the lock. That
-// node can go down at any moment, so the remaining voters must have a quorum without it. It returns
-// false if they have this quorum. Nodes that hold the lock for ignoredReason do not count.
+// node can go down at any moment, so the remaining voters must have a quorum without it, and must
+// reach each other. It returns false if they have this quorum. Nodes that hold the lock for ignoredReason do not count.
 func BlockedByHolder(p *know.Pass, member model.Member, ignoredReason model.LockReason) (model.Verdict, bool) {
 	if !p.LockIsFresh() {
 		return model.Verdict{Reason: model.LockUnavailable, Detail: p.View.Lock.Err}, true
@@ -151,7 +154,7 @@ func BlockedByHolder(p *know.Pass, member model.Member, ignoredReason model.Lock
 		return h.Instance == p.List.Instance(member) || h.Reason == ignoredReason
 	})
 	if model.RemovalKeepsQuorum(holders.VotersWithout(p, member)) || len(holders) == 0 {
-		return model.Verdict{}, false
+		return p.LinksForbidRemoval(member.ID, holders.members()...)
 	}
 	h := holders[len(holders)-1]
 	return model.Verdict{Reason: model.AwaitLock, Detail: fmt.Sprintf("%s holds the lock (%s, %s) and can go down at any moment", h.Instance, h.Reason, h.Phase)}, true
@@ -180,6 +183,13 @@ func HoldersInProgress(p *know.Pass) Holders {
 // Has reports whether an instance is one of the holders.
 func (hs Holders) Has(id model.InstanceID) bool {
 	return slices.ContainsFunc(hs, func(h model.Holder) bool { return h.Instance == id })
+}
+
+func (hs Holders) members() (ids []model.MemberID) {
+	for _, h := range hs {
+		ids = append(ids, h.Member)
+	}
+	return ids
 }
 
 // VotersWithout returns the number of all voters, and how many healthy ones remain if the member and

@@ -1,6 +1,7 @@
 package know
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/url"
@@ -136,7 +137,8 @@ func (p *Pass) WorkerVotes() string {
 }
 
 // NextLeader returns the voter that should become the leader before this node's member stops. It
-// prefers voters that are not leaving. Among these, it chooses the one with the highest applied
+// prefers voters that are not leaving, and then those that reach the most others, because a voter that
+// does not reach the leader stops serving. Among these, it chooses the one with the highest applied
 // index. It returns false if this node's member is not the leader, or if no other voter is healthy.
 // It never chooses a voter whose data is wrong.
 func (p *Pass) NextLeader(own model.MemberID) (model.MemberID, bool) {
@@ -144,18 +146,21 @@ func (p *Pass) NextLeader(own model.MemberID) (model.MemberID, bool) {
 		return 0, false
 	}
 	var to, leavingTo model.MemberID
-	var index, leavingIndex uint64
+	cuts := p.Cuts()
+	better := func(id, than model.MemberID) bool {
+		applied := cmp.Compare(p.View.Health[id].Value.Applied, p.View.Health[than].Value.Applied)
+		return than == 0 || cmp.Or(cuts.Of(than)-cuts.Of(id), applied) > 0
+	}
 	for _, m := range p.List.Members {
 		if m.ID == own || !p.IsHealthy(m, p.Config.FreshWithin) || p.IsWrong(m.ID) {
 			continue
 		}
-		i := p.View.Health[m.ID].Value.Applied
 		if p.TerminatingInstance(p.List.Instance(m)) {
-			if leavingTo == 0 || i > leavingIndex {
-				leavingTo, leavingIndex = m.ID, i
+			if better(m.ID, leavingTo) {
+				leavingTo = m.ID
 			}
-		} else if to == 0 || i > index {
-			to, index = m.ID, i
+		} else if better(m.ID, to) {
+			to = m.ID
 		}
 	}
 	if to == 0 {

@@ -169,7 +169,7 @@ func (l *leaver) earlierNode() (model.Verdict, bool) {
 		if m.ID == l.member.ID || !l.mayRemoveItself(m) || away.Has(id) {
 			continue
 		}
-		if !l.deadlinePassed && verify.OtherKeepsCopy(l.Pass, m) {
+		if !l.deadlinePassed && l.isNeeded(m) {
 			continue // that node waits until this one has left
 		}
 		// This voter might leave at the same time.
@@ -191,6 +191,12 @@ func (l *leaver) earlierNode() (model.Verdict, bool) {
 		}
 	}
 	return ver, true
+}
+
+// isNeeded reports whether another terminating voter stays, because the cluster needs its data or its links.
+func (l *leaver) isNeeded(m model.Member) bool {
+	_, connects := l.LinksForbidRemoval(m.ID)
+	return connects || verify.OtherKeepsCopy(l.Pass, m)
 }
 
 // mayRemoveItself reports whether another healthy voter terminates, and its agent can remove it.
@@ -294,11 +300,14 @@ func (l *leaver) poolHook() (model.Hook, bool) {
 }
 
 // cannotRemove returns why this node's member must not be removed now. Either the other voters
-// would not be a healthy majority, or the last probes are too old to decide that. It returns
-// false if the member can be removed.
+// would not be a healthy majority that reaches each other, or the last probes are too old to decide
+// that. It returns false if the member can be removed.
 func (l *leaver) cannotRemove() (model.Verdict, bool) {
 	if l.MayRemove(l.member.ID) {
-		return model.Verdict{}, false
+		if l.deadlinePassed { // the others lose this voter anyway, and the removal can only lower their quorum
+			return model.Verdict{}, false
+		}
+		return l.LinksForbidRemoval(l.member.ID)
 	}
 	for _, m := range l.List.Members {
 		if m.ID != l.Own && l.IsHealthy(m, l.Config.StaleAfter) && !l.IsHealthy(m, l.Config.FreshWithin) {

@@ -120,7 +120,7 @@ func removeAbandoned(p *know.Pass) (model.Verdict, bool) {
 		}
 		ver := model.Verdict{Reason: model.MemberTerminating, Detail: fmt.Sprintf("%s (%s): its agent does not respond", m.ID, id)}
 		why, blocked := model.Verdict{}, false
-		if hookExpiresSoon(p, id) {
+		if HookExpiresSoon(p, id) {
 			ver.Reason = model.DeadlineExceeded // the terminate hook expires soon, so there is no time to wait for the lock
 		} else {
 			why, blocked = disrupt.BlockedByHolder(p, m, "")
@@ -153,10 +153,10 @@ func TrackTerminating(p *know.Pass) {
 	p.State.TerminatingSince = next
 }
 
-// hookExpiresSoon reports whether the terminate hook of another instance has possibly had no
+// HookExpiresSoon reports whether the terminate hook of another instance has possibly had no
 // heartbeat for half of its timeout. The time before the termination does not count, because the
 // hook was not open then.
-func hookExpiresSoon(p *know.Pass, id model.InstanceID) bool {
+func HookExpiresSoon(p *know.Pass, id model.InstanceID) bool {
 	half := p.TerminateTimeout() / 2
 	if at := p.State.TerminatingSince[id].Add(half); p.Now.Before(at) {
 		p.Recheck = model.FirstOf(p.Recheck, at)

@@ -226,6 +226,9 @@ func blocker(p *know.Pass, me model.Member) (model.Verdict, bool) {
 	if ver, blocked := othersFirst(p, me, p.Config.StaleAfter); blocked {
 		return ver, true
 	}
+	if ver, blocked := p.LinksForbidRemoval(me.ID); blocked {
+		return ver, true
+	}
 	if !p.ListIsFresh() || !healthRead(p) {
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "checking the other voters", Tasks: []model.Task{model.PollFast{}}}, true
 	}

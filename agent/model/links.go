@@ -1,0 +1,20 @@
+package model
+
+import "time"
+
+// Links are the connections of one member to the peer ports of the others, as its etcd reports them.
+type Links struct {
+	Member MemberID
+	// Reaches are the members to which etcd has an active connection, sorted by id.
+	Reaches []MemberID
+}
+
+// LinkReport is another agent's report about the links of its member.
+type LinkReport struct {
+	Links
+	// Age is the time between the observation and the report.
+	Age time.Duration
+}
+
+// Link is a pair of voters. A has the lower id.
+type Link struct{ A, B MemberID }
