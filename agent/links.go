@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -12,15 +13,43 @@ type LinkReader interface {
 	Links(ctx context.Context, clientURL string) (model.Links, error)
 }
 
-// observeLinks reads to which members this node's member has a connection.
+// PeerURLChecker checks whether the peer URLs of this node's member lead to this node.
+type PeerURLChecker interface {
+	// WrongPeerURL returns the zero value unless all listed URLs are wrong, and it knows a right one.
+	WrongPeerURL(ctx context.Context, listed []string, adopted bool) model.WrongPeerURL
+}
+
+// observeLinks reads to which members this node's member has a connection, and checks its peer URL.
 func (a *Agent) observeLinks(ctx context.Context) {
 	v := a.facts.snapshot()
 	list := v.Members.Value
-	if _, listed := list.Find(v.Record.Member); !listed || len(list.Members) == 1 {
-		a.facts.change(func(v *model.View) { v.Links.Forget() })
+	me, listed := list.Find(v.Record.Member)
+	if !listed || len(list.Members) == 1 {
+		a.facts.change(func(v *model.View) { v.Links, v.WrongPeerURL = model.Fact[model.Links]{}, model.WrongPeerURL{} })
 		return
 	}
 	a.readLinks(ctx, &v)
+	var wrong model.WrongPeerURL
+	// Do not check a URL that works. It can lead through a proxy, and etcd logs each check of a port with TLS.
+	if isUnreached(&v, me.ID) {
+		ctx, cancel := context.WithTimeout(ctx, etcdTimeout)
+		defer cancel()
+		wrong = a.deps.PeerURLs.WrongPeerURL(ctx, me.PeerURLs, v.Record.Adopted)
+	}
+	a.facts.change(func(v *model.View) { v.WrongPeerURL = wrong })
+}
+
+// isUnreached reports whether other members report their links, and none of them reaches a member.
+func isUnreached(v *model.View, id model.MemberID) (unreached bool) {
+	for _, f := range v.Peers {
+		if l := f.Value.Links; f.Known() && l != nil {
+			if slices.Contains(l.Reaches, id) {
+				return false
+			}
+			unreached = true
+		}
+	}
+	return unreached
 }
 
 func (a *Agent) readLinks(ctx context.Context, v *model.View) {

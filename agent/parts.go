@@ -29,6 +29,7 @@ type Deps struct {
 	ReviewBackups BackupReviewer  // nil if no backups are configured
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
 	Links         LinkReader      // nil if this node has no etcd
+	PeerURLs      PeerURLChecker  // nil if Links is nil
 	Machine       Machine
 	RebootSources map[model.RebootSource]RebootWatcher // the configured sources
 	// InactiveUnits returns the required units that are not active. It is nil if no unit is required.

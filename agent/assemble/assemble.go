@@ -21,6 +21,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/static"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
 )
@@ -88,6 +89,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Un
 	ports := etcdPorts(n.cfg.Etcd, self, p.address)
 	all.LocalEtcd = member.LocalEtcdReader{Client: p.client, Ports: ports}
 	all.Links = member.LinkReader{Client: p.client, MetricsURL: ports.Metrics}
+	all.PeerURLs = member.PeerURLChecker{Self: self, Advertised: unit.AdvertisedPeerURLs, IsLocal: static.IsLocal}
 	return unit
 }
 

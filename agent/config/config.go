@@ -309,6 +309,7 @@ func (c Config) Policy() model.Config {
 	p := model.DefaultConfig()
 	p.Platform, p.EtcdUnit = c.Platform.Model(), c.Etcd.Unit
 	p.AcceptedWarnings = c.AcceptedWarnings
+	p.Access = model.EtcdAccess{CAFile: c.Etcd.CAFile, CertFile: c.Etcd.CertFile, KeyFile: c.Etcd.KeyFile, Username: c.Etcd.Username, PasswordFile: c.Etcd.PasswordFile}
 	p.ReplacementWait = c.Lifecycle.ReplacementTimeout
 	p.LockWait = c.Lifecycle.LockTimeout
 	p.ZeroWait = c.Lifecycle.ZeroWait

@@ -155,17 +155,20 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 }
 
 // warnings returns the warnings of the decision, and those of the running agent about writes and
-// etcd's unit. If
-// both have the same warning, it returns only the agent's, because the agent has observed for longer.
+// lasting faults. If both have the same warning, it returns only the agent's, because the agent has
+// observed for longer.
 func (f Facts) warnings() []model.Warning {
 	writes := slices.DeleteFunc(slices.Clone(f.AgentWarnings), func(w model.Warning) bool {
-		return !w.AboutWrite() && w.Name != model.WarnEtcdFailing
+		return !w.AboutWrite() && !slices.Contains(lastingWarnings, w.Name)
 	})
 	own := slices.DeleteFunc(slices.Concat(f.Decision.Warnings, f.Decision.QuietWarnings), func(w model.Warning) bool {
 		return slices.ContainsFunc(writes, func(other model.Warning) bool { return other.Name == w.Name })
 	})
 	return append(own, writes...)
 }
+
+// lastingWarnings appear only after a fault has lasted for longer than an examination takes.
+var lastingWarnings = []string{model.WarnEtcdFailing, model.WarnPeerURLWrong, string(model.VotersDisconnected)}
 
 // crowdedZone returns the availability zone that has so many members that the cluster loses its
 // quorum if this zone fails. It returns "" if there is no such zone, or if the cluster has fewer

@@ -40,6 +40,8 @@ func TestExamine(t *testing.T) {
 		{"etcd is too new", join(model.EtcdTooNew), map[string]bool{string(model.EtcdTooNew): fail}},
 		{"certificate expires soon", expires(now.Add(time.Hour)), map[string]bool{model.WarnCertificateExpiring: warn}},
 		{"certificate has expired", expires(now.Add(-time.Hour)), map[string]bool{model.WarnCertificateExpiring: fail}},
+		{"only the agent has seen lasting faults of the links", Facts{AgentWarnings: []model.Warning{{Name: model.WarnPeerURLWrong}, {Name: string(model.VotersDisconnected)}}},
+			map[string]bool{model.WarnPeerURLWrong: warn, string(model.VotersDisconnected): warn}},
 		{"missing permission", Facts{Denied: []string{"ec2:DescribeInstances"}}, map[string]bool{WarnMissingPermission: fail}},
 		{"wrong clock", Facts{ClockOffset: -time.Minute}, map[string]bool{WarnClockWrong: warn}},
 		{"slow disk", Facts{Disk: time.Second}, map[string]bool{WarnDiskSlow: warn}},

@@ -15,6 +15,8 @@ type Config struct {
 	EtcdUnit string
 	// AcceptedWarnings are the names of the warnings that only quorumd doctor shows.
 	AcceptedWarnings []string
+	// Access is how the agent connects to etcd, for advice.
+	Access EtcdAccess
 	// ReplacementWait is how long a leaving node waits for its replacement.
 	ReplacementWait time.Duration
 	// LockWait is how long a leaving node waits for the lock.

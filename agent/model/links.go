@@ -18,3 +18,11 @@ type LinkReport struct {
 
 // Link is a pair of voters. A has the lower id.
 type Link struct{ A, B MemberID }
+
+// LinkTracking is the part of [State] about faults between the members. Only reports depend on it.
+type LinkTracking struct {
+	// CutSince is since when each pair of healthy voters has had no connection.
+	CutSince map[Link]time.Time
+	// WrongURLSince is since when the peer URL of each member has not led to its node.
+	WrongURLSince map[MemberID]time.Time
+}

@@ -139,6 +139,8 @@ type State struct {
 	Leader LeaderTracking
 	// Cluster is the cluster's state in the summary, and since when it has had this state.
 	Cluster ClusterTracking
+	// Links has the faults between the members, and since when they exist.
+	Links LinkTracking
 	// Writes has the newest attempt of each [Write] on any node. For MemberTagWrite, it has this
 	// node's own attempt.
 	Writes [NumWrites]WriteAttempt

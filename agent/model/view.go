@@ -53,6 +53,8 @@ type View struct {
 	LocalEtcd Fact[LocalEtcd]
 	// Links are the connections of this node's member to the other members.
 	Links Fact[Links]
+	// WrongPeerURL is set if the peer URL of this node's member does not lead to this node.
+	WrongPeerURL WrongPeerURL
 	// Lock is the lock that a node needs before it disrupts its member or its machine.
 	Lock Fact[Lock]
 	// Peers are the reports of the other agents.
@@ -191,6 +193,8 @@ type Peer struct {
 	Etcd EtcdReport
 	// Links are the connections of that node's member, or nil if its agent reports none.
 	Links *LinkReport
+	// WrongPeerURL is set if that agent has found that its member's peer URL does not lead to its node.
+	WrongPeerURL WrongPeerURL
 	// Restart is that node's part in the newest restart plan, or nil if there is none.
 	Restart *RestartAttempt
 	// Recovery is that node's part in the newest recovery of a lost quorum, or nil if there is none.

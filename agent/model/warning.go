@@ -38,6 +38,7 @@ const (
 	WarnUpgradeUnsafe       = "UpgradeUnsafe"
 	WarnDataDir             = "DataDir"
 	WarnPeerURL             = "PeerURL"
+	WarnPeerURLWrong        = "PeerURLWrong"
 	WarnLowDiskSpace        = "LowDiskSpace"
 	WarnActionFailing       = "ActionFailing"
 	WarnCertificateExpiring = "CertificateExpiring"

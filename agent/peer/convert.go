@@ -95,7 +95,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 	}
 	s.Etcd.Health = fromHealth(v.LocalHealth)
 	s.Etcd.LocalEtcd = fromLocalEtcd(v)
-	s.Etcd.Links = fromLinks(v)
+	s.Etcd.Links, s.Etcd.WrongPeerURL = fromLinks(v), WrongPeerURL(v.WrongPeerURL)
 	if v.Record.Instance == v.Self.Instance {
 		s.Restart = fromRestart(v.Record.Restart)
 	}

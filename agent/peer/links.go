@@ -10,6 +10,12 @@ type Links struct {
 	Reaches    []model.MemberID `json:"reaches,omitempty"`
 }
 
+// WrongPeerURL is the peer URL in the member list, and the one that leads to the node.
+type WrongPeerURL struct {
+	Listed  string `json:"listed"`
+	Correct string `json:"correct"`
+}
+
 // fromLinks returns nil if the links are unknown.
 func fromLinks(v model.View) *Links {
 	f := v.Links

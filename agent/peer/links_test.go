@@ -35,3 +35,10 @@ func TestLinksBetweenAgents(t *testing.T) {
 		t.Errorf("after a failed read, the report is %+v, want none", got)
 	}
 }
+
+func TestWrongPeerURLBetweenAgents(t *testing.T) {
+	want := model.WrongPeerURL{Listed: "http://10.0.0.2:2380", Correct: "http://10.0.0.22:2380"}
+	if got := received(t, model.View{WrongPeerURL: want}).WrongPeerURL; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

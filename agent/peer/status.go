@@ -138,6 +138,8 @@ type Etcd struct {
 	LocalEtcd *LocalEtcd `json:"pulse,omitempty"`
 	// Links is missing if the agent cannot read them, or is of an older release.
 	Links *Links `json:"links,omitempty"`
+	// WrongPeerURL is set only if the member's peer URL does not lead to this node.
+	WrongPeerURL WrongPeerURL `json:"wrong_peer_url,omitzero"`
 }
 
 // Unit is the state of a systemd unit, as systemd reports it.

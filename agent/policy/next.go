@@ -134,6 +134,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	join.TrackJoining(p)
 	reboot.Track(p)
 	report.TrackCapacity(p)
+	report.TrackLinks(p)
 	maintain.TrackBackups(p)
 	return p
 }

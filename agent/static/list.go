@@ -88,13 +88,13 @@ func (l list) self(name model.InstanceID, isLocal func(netip.Addr) bool) (Node, 
 	return Node{}, fmt.Errorf("platform.self is %s, but this machine does not have the address %s: correct the list or platform.self", name, named[0].Address)
 }
 
-// isLocal reports whether this machine has an address. It cannot list the interfaces, because the
+// IsLocal reports whether this machine has an address. It cannot list the interfaces, because the
 // agent's sandbox has no netlink. It connects a UDP socket instead, which sends nothing.
 //
 // A successful bind is no proof, because machines with a floating address often set
 // ip_nonlocal_bind. With IPv4, the connect then still fails. With IPv6, Linux chooses the
 // destination as the source only if the address is local.
-func isLocal(ip netip.Addr) bool {
+func IsLocal(ip netip.Addr) bool {
 	var from *net.UDPAddr
 	if ip.Is4() {
 		from = net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))

@@ -34,7 +34,7 @@ type Config struct {
 	// Resolver reads DNS. Default: the resolver of this machine.
 	Resolver Resolver
 
-	isLocal func(netip.Addr) bool // tests replace the function of the same name
+	isLocal func(netip.Addr) bool // tests replace IsLocal
 }
 
 func (c *Config) setDefaults() {
@@ -43,7 +43,7 @@ func (c *Config) setDefaults() {
 		c.Resolver = &net.Resolver{StrictErrors: true}
 	}
 	if c.isLocal == nil {
-		c.isLocal = isLocal
+		c.isLocal = IsLocal
 	}
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 }

@@ -152,8 +152,8 @@ func TestWrongDNS(t *testing.T) {
 // TestIsLocal uses an address that is reserved for documentation. No packet is sent.
 func TestIsLocal(t *testing.T) {
 	for address, want := range map[string]bool{"127.0.0.1": true, "127.0.0.2": true, "203.0.113.77": false, "2001:db8::77": false} {
-		if got := isLocal(netip.MustParseAddr(address)); got != want {
-			t.Errorf("isLocal(%s) = %t, want %t", address, got, want)
+		if got := IsLocal(netip.MustParseAddr(address)); got != want {
+			t.Errorf("IsLocal(%s) = %t, want %t", address, got, want)
 		}
 	}
 }

@@ -117,6 +117,9 @@ func (c *Cluster) Add(name string) *Member {
 	return m
 }
 
+// Programs returns the directory with etcd and etcdctl.
+func (c *Cluster) Programs() string { return filepath.Dir(c.bin) }
+
 // SetToken replaces the initial cluster token before the first start. Use it if the token contains
 // the members' URLs, which are only known after Add.
 func (c *Cluster) SetToken(token string) { c.opts.Token = token }

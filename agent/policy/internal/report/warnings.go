@@ -57,6 +57,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 		alarmWarnings(p, warn)
 		quotaWarning(p, warn)
 	}
+	linkWarnings(p, warn)
 	dataWarnings(p, warn)
 	reboot.PauseWarnings(p, warn)
 	reboot.RepeatedWarnings(p, warn)
@@ -124,7 +125,8 @@ func machineWarnings(p *know.Pass, warn func(name, format string, args ...any)) 
 	if d := p.View.Data.Value; d.Configured != "" {
 		warn(model.WarnDataDir, "etcd's data is in %s, but etcd.data_dir is %s: set etcd.data_dir to %s", d.Dir, d.Configured, d.Dir)
 	}
-	if m, ok := p.List.Find(p.Own); ok && p.Own == p.Record().Member && !p.Record().Adopted && !slices.Contains(m.PeerURLs, p.View.Self.PeerURL) {
+	hasMoved := p.View.WrongPeerURL != model.WrongPeerURL{} // linkWarnings has the advice for that
+	if m, ok := p.List.Find(p.Own); ok && p.Own == p.Record().Member && !p.Record().Adopted && !hasMoved && !slices.Contains(m.PeerURLs, p.View.Self.PeerURL) {
 		warn(model.WarnPeerURL, "this node's member has the peer URL %s, but quorumd.yaml gives %s, so etcd keeps its old settings: correct the settings in quorumd.yaml, then run: systemctl restart quorumd",
 			strings.Join(m.PeerURLs, ","), p.View.Self.PeerURL)
 	}

@@ -1,0 +1,34 @@
+package model
+
+import (
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/shell"
+)
+
+// EtcdAccess has the files and the user with which this node's agent connects to etcd. A field is
+// empty if the configuration does not set it.
+type EtcdAccess struct {
+	CAFile, CertFile, KeyFile string
+	Username, PasswordFile    string
+}
+
+// UpdateMemberCommand returns the command that sets a member's peer URL. It works for root on this node.
+func (a EtcdAccess) UpdateMemberCommand(endpoint string, id MemberID, peerURL string) string {
+	return a.variables(endpoint) + " " + shell.Command("etcdctl member update", id.String(), "--peer-urls="+peerURL)
+}
+
+// variables returns the assignments that connect etcdctl to an endpoint. They are not flags, because
+// etcdctl refuses a flag if the operator has exported its variable.
+func (a EtcdAccess) variables(endpoint string) string {
+	var words []string
+	for _, v := range [][2]string{{"ENDPOINTS", endpoint}, {"CACERT", a.CAFile}, {"CERT", a.CertFile}, {"KEY", a.KeyFile}, {"USER", a.Username}} {
+		if v[1] != "" {
+			words = append(words, "ETCDCTL_"+v[0]+"="+shell.Quote(v[1]))
+		}
+	}
+	if a.PasswordFile != "" {
+		words = append(words, `ETCDCTL_PASSWORD="$(`+shell.Command("head -n 1", a.PasswordFile)+` | tr -d '\r')"`)
+	}
+	return strings.Join(words, " ")
+}

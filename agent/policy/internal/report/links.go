@@ -1,0 +1,147 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// After a member's start, the reports can lack its links for 7 s: 5 s until an agent reads them again,
+// and 2 s until the others read that agent.
+const (
+	linkShownAfter = 10 * time.Second
+	cutWarnsAfter  = 30 * time.Second
+)
+
+// TrackLinks records since when voters have not reached each other, and since when peer URLs have been wrong.
+func TrackLinks(p *know.Pass) {
+	was, next := p.State.Links, model.LinkTracking{}
+	for _, l := range p.Cuts() {
+		if next.CutSince == nil {
+			next.CutSince = map[model.Link]time.Time{}
+		}
+		next.CutSince[l] = know.TrackSince(was.CutSince[l], p.Now, true)
+	}
+	for _, m := range p.List.Members {
+		if _, wrong := wrongPeerURL(p, m); wrong {
+			if next.WrongURLSince == nil {
+				next.WrongURLSince = map[model.MemberID]time.Time{}
+			}
+			next.WrongURLSince[m.ID] = know.TrackSince(was.WrongURLSince[m.ID], p.Now, true)
+		}
+	}
+	p.State.Links = next
+}
+
+// wrongPeerURL returns the report of a member's agent that the member's peer URL does not lead to its
+// node. It ignores a report whose URL etcd would refuse, or that the member list has outdated.
+func wrongPeerURL(p *know.Pass, m model.Member) (model.WrongPeerURL, bool) {
+	w := p.View.WrongPeerURL
+	if m.ID != p.Own {
+		f := p.View.Peers[p.List.Instance(m)]
+		if w = f.Value.WrongPeerURL; !f.Known() || f.Value.Member != m.ID {
+			return w, false
+		}
+	}
+	inUse := func(o model.Member) bool { return slices.Contains(o.PeerURLs, w.Correct) }
+	return w, p.HasList && slices.Contains(m.PeerURLs, w.Listed) && model.IsPeerURL(w.Correct) && !slices.ContainsFunc(p.List.Members, inUse)
+}
+
+// lastingCuts returns the pairs of voters that have had no connection for a time.
+func lastingCuts(p *know.Pass, d time.Duration) know.Cuts {
+	return slices.DeleteFunc(p.Cuts(), func(l model.Link) bool { return !p.Reached(p.State.Links.CutSince[l].Add(d)) })
+}
+
+// urlFix describes a wrong peer URL, and has the command that corrects it on this node.
+type urlFix struct{ cause, command string }
+
+// fixOf returns false unless a member's peer URL has been wrong for some time, and a voter serves.
+func fixOf(p *know.Pass, m model.Member) (urlFix, bool) {
+	w, wrong := wrongPeerURL(p, m)
+	if !wrong || !p.Reached(p.State.Links.WrongURLSince[m.ID].Add(linkShownAfter)) {
+		return urlFix{}, false
+	}
+	i := slices.IndexFunc(p.List.Members, func(o model.Member) bool { return len(o.ClientURLs) > 0 && p.IsHealthy(o, p.Config.StaleAfter) })
+	if i < 0 {
+		return urlFix{}, false
+	}
+	return urlFix{
+		cause:   fmt.Sprintf("the peer URL %s of %s does not lead to that node", w.Listed, p.MemberName(m.ID)),
+		command: p.Config.Access.UpdateMemberCommand(p.List.Members[i].ClientURLs[0], m.ID, w.Correct),
+	}, true
+}
+
+// LinkFault is a lasting fault of the connections between the members.
+type LinkFault struct {
+	// MayFail is how many of the healthy voters can fail, so that a quorum of the others still reach each other.
+	MayFail int
+	Reason  model.Reason
+	// The field Do introduces Command, which is for root on this node. Agents do not end the fault.
+	Cause, Do, Command string
+	// Corrects reports whether Command corrects the fault. Otherwise it only shows the error.
+	Corrects bool
+}
+
+// FindLinkFault returns false if no wrong peer URL and no cut between healthy voters is known.
+func FindLinkFault(p *know.Pass) (LinkFault, bool) {
+	var f LinkFault
+	var causes []string
+	cuts := lastingCuts(p, linkShownAfter)
+	if len(cuts) > 0 {
+		causes = append(causes, p.DescribeCuts(cuts))
+		f.Reason, f.Command = model.VotersDisconnected, p.Config.EtcdJournal()
+		f.Do = fmt.Sprintf("Allow connections to etcd's peer port between %[1]s and %s. To read the error, run on %[1]s", p.MemberName(cuts[0].A), p.MemberName(cuts[0].B))
+	}
+	for _, m := range p.List.Members {
+		fix, wrong := fixOf(p, m)
+		if !wrong {
+			continue
+		}
+		if causes = append(causes, fix.cause); !f.Corrects {
+			f.Reason, f.Command, f.Corrects = model.WarnPeerURLWrong, fix.command, true
+			f.Do = "Correct the peer URL of " + p.MemberName(m.ID) + ". Run as root on this node"
+		}
+	}
+	if len(causes) == 0 {
+		return LinkFault{}, false
+	}
+	f.Cause = strings.Join(causes, "; ")
+	f.MayFail = max(0, p.Connected(cuts)-model.Quorum(len(p.List.Voters())))
+	return f, true
+}
+
+// SummarizeLinks adds a fault of the links to the summary of a cluster that accepts writes. It keeps
+// the advice for another cause, unless that cause is possibly a result of a wrong peer URL.
+func SummarizeLinks(p *know.Pass, s *model.Summary) {
+	if s.State == model.ClusterDown || s.State == model.ClusterUnknown {
+		return
+	}
+	f, found := FindLinkFault(p)
+	if !found {
+		return
+	}
+	if s.MayFail, s.State = min(s.MayFail, f.MayFail), model.ClusterDegraded; s.MayFail == 0 {
+		s.State = model.ClusterAtRisk
+	}
+	etcdFails := slices.Contains([]model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing}, s.Reason)
+	if s.Reason == "" || f.Corrects && etcdFails {
+		s.Reason, s.Do, s.Command = f.Reason, f.Do, f.Command
+	}
+	s.Cause = strings.TrimPrefix(s.Cause+"; "+f.Cause, "; ")
+}
+
+// linkWarnings warns about lasting cuts, and about a wrong peer URL of this node's member.
+func linkWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+	if cuts := lastingCuts(p, cutWarnsAfter); len(cuts) > 0 {
+		warn(string(model.VotersDisconnected), "%s at etcd's peer port; for the next step, run: quorumd status", p.DescribeCuts(cuts))
+	}
+	if me, listed := p.List.Find(p.Own); listed {
+		if fix, wrong := fixOf(p, me); wrong {
+			warn(model.WarnPeerURLWrong, "%s; run as root on this node: %s", fix.cause, fix.command)
+		}
+	}
+}
