@@ -42,6 +42,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Su
 	if !a.putFaultFirst(&s) {
 		a.adoptOpinion(&s)
 	}
+	SummarizeLinks(p, &s)
 	if s.Since = stateSince(p, s.State); verdicts[model.ConcernJoin].Backup != nil {
 		s.Backup = *verdicts[model.ConcernJoin].Backup
 	}
