@@ -33,7 +33,10 @@ func TestLate(t *testing.T) {
 		},
 	}, {
 		name: "the leader's terminate hook expires while instance metadata is unavailable", voters: 3,
-		broken: neverRemoves("instance terminated"),
+		// The cause of the removal depends on how soon EC2 reports the instance as terminated.
+		broken: never("no removal by the coordinator", func(a model.RemoveMember) bool {
+			return a.Why == "instance terminated" || a.Why == "leaving without its agent"
+		}),
 		before: func(w *world) error { w.setTerminateHook(30 * time.Second); return nil },
 		play: func(w *world, all []*machine) error {
 			setMetadata := func(away bool) {
