@@ -24,7 +24,7 @@ func newClusterMetrics(r prometheus.Registerer, self model.Self) clusterMetrics 
 		desired: prometheus.NewGauge(prometheus.GaugeOpts{Name: "quorumd_desired_voters",
 			Help: "Voters that the cluster should have; 0 if that is unknown."}),
 		expiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_certificate_expiry_timestamp_seconds",
-			Help: "Unix time at which a certificate of this node expires. Certificates that the agent renews by itself appear only if the renewal is overdue."}, []string{"file"}),
+			Help: "Unix time at which a certificate of this node expires. For a certificate that only etcd's own unit names, the label is the URL at which etcd presents it. Certificates that the agent renews by itself appear only if the renewal is overdue."}, []string{"file"}),
 		recovered: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_recovered_timestamp_seconds",
 			Help: "Unix time at which this node recovered a lost cluster, with its own data or with a backup. Exists for a week."}, nil),
 		missing: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_recovery_missing_entries",

@@ -201,12 +201,6 @@ func (a *Agent) observeData(context.Context) {
 	put(a.facts, "data", &a.facts.View.Data, v, began, err)
 }
 
-func (a *Agent) observeCertificates(context.Context) {
-	began := a.now()
-	v := a.deps.Certs.Certificates()
-	put(a.facts, "certificates", &a.facts.View.Certificates, v, began, nil)
-}
-
 func (a *Agent) observeMembers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, etcdTimeout)
 	defer cancel()

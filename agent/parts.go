@@ -21,7 +21,8 @@ type Deps struct {
 	Offline       OfflineDefragmenter // nil if this node has no etcd
 	Comparer      Comparer            // nil if this node has no etcd
 	Peers         PeerReader
-	Certs         CertificateFiles // nil if there are no certificates to check
+	Certs         CertificateFiles      // nil if there are no certificates to check
+	Presented     PresentedCertificates // nil if this node has no etcd
 	Version       VersionReader
 	Snapshot      Snapshotter
 	Backups       Backups         // nil if no backups are configured

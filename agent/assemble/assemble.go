@@ -74,6 +74,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Un
 		unit.PeerName = issuer.PeerName
 	}
 	all.Certs = n.certs.CheckMember(all.Certs, n.cfg.Certificates.CA != "", unit)
+	all.Presented = &member.Presented{Sets: n.certs, Address: p.address, IsLocal: static.IsLocal}
 	all.States, all.Unit, all.PortTaken = unit, unit, unit.PortTaken
 	all.Storage = &member.Storage{Store: n.store, Dirs: unit.Dirs(), Self: unit.Self.Instance}
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}

@@ -67,7 +67,7 @@ type View struct {
 	InactiveUnits Fact[[]string]
 	// Rebooters are the other units that can reboot this machine, for warnings only.
 	Rebooters Fact[[]Rebooter]
-	// Certificates are this node's certificate files, for warnings only.
+	// Certificates are this node's certificate files and those that its etcd presents, for warnings only.
 	Certificates Fact[[]Certificate]
 
 	// Record is the state that this node has saved to disk.
@@ -91,6 +91,20 @@ func (v *View) MemberURL() string {
 	return v.Self.ClientURL
 }
 
+// MemberPeerURL is like MemberURL for the peer URL. It uses the saved voters, so it also works while
+// certificates prevent requests to etcd.
+func (v *View) MemberPeerURL() string {
+	if m, ok := v.Members.Value.Find(v.Record.Member); ok && v.Record.Instance == v.Self.Instance && len(m.PeerURLs) > 0 {
+		return m.PeerURLs[0]
+	}
+	for _, m := range v.Record.Voters {
+		if m.Member == v.Record.Member && v.Record.Instance == v.Self.Instance {
+			return m.PeerURL
+		}
+	}
+	return v.Self.PeerURL
+}
+
 // Self identifies this node. It never changes while the agent runs.
 type Self struct {
 	Instance InstanceID
@@ -109,9 +123,15 @@ type Self struct {
 	CACreated time.Time
 }
 
-// Certificate is the state of one of this node's certificate files.
+// ExpiresSoon is the remaining lifetime at which the agent begins to warn about a certificate.
+// Automatic renewal happens earlier, so a warning means that the renewal has failed.
+const ExpiresSoon = 7 * 24 * time.Hour
+
+// Certificate is the state of one of this node's certificate files, or of a certificate that its etcd presents.
 type Certificate struct {
-	File string
+	// File is the path of the file. For a certificate that only etcd's own unit names, File is the URL
+	// at which etcd presents it, and Setting is etcd's variable for the file.
+	File, Setting string
 	// NotAfter is when the certificate in use expires, or zero if none is in use.
 	NotAfter time.Time
 	// Problem is why the file cannot be used, or empty if it is in use.

@@ -30,10 +30,6 @@ const imageOldAfter = 180 * 24 * time.Hour
 // window.
 const templateOldAfter = 7 * 24 * time.Hour
 
-// expiresSoon is the remaining lifetime at which the agent begins to warn about a certificate.
-// Automatic renewal happens earlier, so a warning means that the renewal has failed.
-const expiresSoon = 7 * 24 * time.Hour
-
 // Warnings returns the problems that only an operator can solve. The parameter question is that of the
 // concern join, or nil.
 func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
@@ -161,12 +157,21 @@ func certificateWarnings(p *know.Pass) (out []model.Warning) {
 		case c.Renewal != "":
 			warn(model.WarnCertificateRenewal, "%s, valid until %s, cannot be renewed: %s", c.File, c.NotAfter.UTC().Format(time.DateTime), c.Renewal)
 		case left < 0:
-			warn(model.WarnCertificateExpiring, "%s expired on %s; replace it, and the agent reads it again", c.File, c.NotAfter.UTC().Format(time.DateTime))
-		case left < expiresSoon:
-			warn(model.WarnCertificateExpiring, "%s expires on %s; replace it, and the agent reads it again", c.File, c.NotAfter.UTC().Format(time.DateTime))
+			warn(model.WarnCertificateExpiring, "%s", describeExpiry(c, "expired"))
+		case left < model.ExpiresSoon:
+			warn(model.WarnCertificateExpiring, "%s", describeExpiry(c, "expires"))
 		}
 	}
 	return out
+}
+
+// describeExpiry returns when a certificate expires or expired, and what to replace.
+func describeExpiry(c model.Certificate, verb string) string {
+	date := c.NotAfter.UTC().Format(time.DateTime)
+	if c.Setting != "" {
+		return fmt.Sprintf("the certificate that etcd presents at %s %s on %s; replace the file in etcd's setting %s", c.File, verb, date, c.Setting)
+	}
+	return fmt.Sprintf("%s %s on %s; replace it, and the agent reads it again", c.File, verb, date)
 }
 
 // templateWarnings warns if the image of the group's launch template is missing or old, or if

@@ -1,0 +1,102 @@
+package member
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// etcd logs each handshake without a client certificate that it accepts, so the agent reads a
+// certificate often only while an operator must replace it.
+const (
+	presentedEvery  = time.Hour
+	expiringEvery   = time.Minute
+	presentedWithin = 2 * time.Second
+)
+
+// Presented reads the certificates that this node's etcd presents. The unit of an adopted member can
+// name files that the configuration does not have. Presented is not safe for concurrent use.
+type Presented struct {
+	Sets CertSets
+	// Address is this node's address, and IsLocal reports whether this machine has an address.
+	Address string
+	IsLocal func(netip.Addr) bool
+
+	client, peer presentedPort
+}
+
+// presentedPort is the last certificate that a port has presented.
+type presentedPort struct {
+	url            string
+	read, notAfter time.Time
+	// configured reports whether a file of the configuration had this certificate. That file is watched
+	// already, and the agent possibly renews it.
+	configured bool
+}
+
+// Presented implements [agent.PresentedCertificates].
+func (p *Presented) Presented(ctx context.Context, now time.Time, clientURL, peerURL string) (out []model.Certificate) {
+	for _, port := range []struct {
+		last         *presentedPort
+		set          *certs.Set
+		url, setting string
+	}{{&p.client, p.Sets.Client, clientURL, "ETCD_CERT_FILE"}, {&p.peer, p.Sets.Peer, peerURL, "ETCD_PEER_CERT_FILE"}} {
+		last := port.last
+		if last.url != port.url {
+			*last = presentedPort{url: port.url}
+		}
+		if last.isDue(now) {
+			p.read(ctx, now, port.set, last)
+		}
+		if !last.notAfter.IsZero() && !last.configured {
+			out = append(out, model.Certificate{File: port.url, Setting: port.setting, NotAfter: last.notAfter})
+		}
+	}
+	return out
+}
+
+func (c presentedPort) isDue(now time.Time) bool {
+	every := presentedEvery
+	if !c.configured && c.notAfter.Sub(now) < model.ExpiresSoon {
+		every = expiringEvery
+	}
+	return now.Sub(c.read).Abs() >= every
+}
+
+// read keeps the last certificate if the port does not respond, because etcd presents it again after a restart.
+func (p *Presented) read(ctx context.Context, now time.Time, set *certs.Set, port *presentedPort) {
+	u, err := url.Parse(port.url)
+	if err != nil || u.Scheme != "https" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, presentedWithin)
+	defer cancel()
+	before := p.Sets.Certificates() // the agent can renew a file during the handshake
+	for _, address := range p.ownAddresses(ctx, u.Hostname()) {
+		if notAfter, err := set.PresentedUntil(ctx, net.JoinHostPort(address, u.Port()), u.Hostname()); err == nil {
+			same := func(c model.Certificate) bool { return c.NotAfter.Equal(notAfter) }
+			port.read, port.notAfter, port.configured = now, notAfter, slices.ContainsFunc(append(before, p.Sets.Certificates()...), same)
+			return
+		}
+	}
+}
+
+// ownAddresses returns the addresses of a host that this machine has, and then the node's address. The
+// URL of a member can lead to another machine, which has another certificate.
+func (p *Presented) ownAddresses(ctx context.Context, host string) (own []string) {
+	ctx, cancel := context.WithTimeout(ctx, presentedWithin/2)
+	defer cancel()
+	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host) // after an error, the node's address remains
+	for _, a := range found {
+		if a = a.Unmap(); p.IsLocal(a) && a.String() != p.Address {
+			own = append(own, a.String())
+		}
+	}
+	return append(own, p.Address)
+}
