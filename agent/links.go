@@ -57,8 +57,10 @@ func (a *Agent) readLinks(ctx context.Context, v *model.View) {
 	defer cancel()
 	links, err := a.deps.Links.Links(ctx, v.MemberURL())
 	name := "links of the local member"
-	if !serves(v.Health[v.Record.Member]) {
-		name = "" // the log already has the failure of this member
+	// The read also fails while etcd stops or starts, and before its first connection to a new member.
+	lasts := v.Links.Err != "" && serves(v.Health[v.Record.Member]) && len(v.Members.Value.Voters()) > 1
+	if err != nil && !lasts {
+		name = ""
 	}
 	put(a.facts, name, &a.facts.View.Links, links, v.Now, err)
 }
