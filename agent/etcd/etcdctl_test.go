@@ -41,7 +41,7 @@ func TestUpdateMemberCommand(t *testing.T) {
 	run(etcdctl + " user add " + shell.Quote("root:"+password) + "; " + etcdctl + " auth enable")
 
 	moved := cl.Add("spare").PeerURL
-	run("export ETCDCTL_ENDPOINTS=" + moved + "; " + access.UpdateMemberCommand(m.ClientURL, id, moved))
+	run("export ETCDCTL_ENDPOINTS=" + moved + "; " + access.Connect(m.ClientURL, model.UpdateMember(id, moved)).String())
 	if list := run(etcdctl + " --user " + shell.Quote("root:"+password) + " member list"); !strings.Contains(list, moved) {
 		t.Errorf("the member list is %q, want the peer URL %s", list, moved)
 	}

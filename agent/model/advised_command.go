@@ -34,6 +34,8 @@ const (
 	CmdDefragAll
 	CmdCompact
 	CmdDisarm
+	CmdUpdateMember
+	CmdCancelDowngrade
 	CmdRecover
 	CmdBootstrap
 	CmdJoinRestored
@@ -60,6 +62,8 @@ var commandWords = [NumCommandKinds]string{
 	CmdDefragAll:       DefragAllCommand,
 	CmdCompact:         "etcdctl compaction",
 	CmdDisarm:          "etcdctl alarm disarm",
+	CmdUpdateMember:    "etcdctl member update",
+	CmdCancelDowngrade: CancelDowngradeCommand,
 	CmdRecover:         RecoverCommand,
 	CmdBootstrap:       "quorumd bootstrap --fresh",
 	CmdJoinRestored:    "quorumd restore --join",
@@ -89,6 +93,14 @@ func (c Command) String() string { return c.line }
 
 // Explain returns the command that describes a reason or a warning.
 func Explain[S ~string](name S) Command { return CmdExplain.With(string(name)) }
+
+// WithoutVariables returns an advised line without the assignments that [EtcdAccess.Connect] puts before etcdctl.
+func WithoutVariables(line string) string {
+	if i := strings.LastIndex(line, " etcdctl "); i >= 0 && strings.HasPrefix(line, "ETCDCTL_") {
+		return line[i+1:]
+	}
+	return line
+}
 
 // ParseCommand splits an advised command. The result is NoCommand for any other text, and for a command
 // with an argument that needs quotes. So a line that it accepts runs nothing but a known command.

@@ -13,9 +13,14 @@ type EtcdAccess struct {
 	Username, PasswordFile    string
 }
 
-// UpdateMemberCommand returns the command that sets a member's peer URL. It works for root on this node.
-func (a EtcdAccess) UpdateMemberCommand(endpoint string, id MemberID, peerURL string) string {
-	return a.variables(endpoint) + " " + shell.Command("etcdctl member update", id.String(), "--peer-urls="+peerURL)
+// Connect returns a command of etcdctl that works for root on this node, whatever the operator's shell has set.
+func (a EtcdAccess) Connect(endpoint string, c Command) Command {
+	return Command{strings.TrimSpace(a.variables(endpoint) + " " + c.line)}
+}
+
+// UpdateMember returns the command that sets a member's peer URL.
+func UpdateMember(id MemberID, peerURL string) Command {
+	return CmdUpdateMember.With(id.String(), "--peer-urls="+peerURL)
 }
 
 // variables returns the assignments that connect etcdctl to an endpoint. They are not flags, because

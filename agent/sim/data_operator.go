@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -24,11 +23,11 @@ func (w *world) followDataAdvice() {
 		return
 	}
 	m.logf("advises: %s: %s", s.Do, s.Command)
-	switch s.Command {
+	switch model.WithoutVariables(s.Command) {
 	case model.RejoinCommand:
-		w.namedIn(s.Do).rejoinOrReplace()
+		w.machine(s.Node).rejoinOrReplace()
 	case "quorumd lock release":
-		if holder := w.namedIn(s.Do); holder != nil {
+		if holder := w.machine(s.Node); holder != nil {
 			w.releaseOperatorLock(holder)
 		}
 	case model.VerifyCommand:
@@ -40,16 +39,6 @@ func (w *world) followDataAdvice() {
 	case "quorumd explain " + string(model.DataDiffers):
 		w.chooseCopy(c, m.agent.verify.Findings)
 	}
-}
-
-// namedIn returns the machine that a text names, or nil.
-func (w *world) namedIn(text string) *machine {
-	for word := range strings.FieldsSeq(text) {
-		if m := w.machine(model.InstanceID(strings.Trim(word, ".,:()"))); m != nil {
-			return m
-		}
-	}
-	return nil
 }
 
 // chooseCopy does the steps for a difference that no majority decides. The operator keeps the oldest copy,

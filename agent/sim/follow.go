@@ -139,7 +139,7 @@ func (w *world) follow(reader *machine, s model.Summary) bool {
 	if s.Node != "" {
 		target = w.machine(s.Node)
 	}
-	kind, args := model.ParseCommand(s.Command)
+	kind, args := commandOf(s)
 	if kind == model.NoCommand && s.Command != "" {
 		w.check.fail(w.now, CommandHelps, "%s advises an unknown command: %s", reader.id, s.Command)
 	}
@@ -156,6 +156,10 @@ func (w *world) follow(reader *machine, s model.Summary) bool {
 	target.logf("an operator runs: %s", s.Command)
 	target.runCommand(kind, args, s)
 	return true
+}
+
+func commandOf(s model.Summary) (model.CommandKind, []string) {
+	return model.ParseCommand(model.WithoutVariables(s.Command))
 }
 
 // judgeAdvice checks AdviceRepairs at the end of a run.

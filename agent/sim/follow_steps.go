@@ -154,7 +154,7 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	if s.Node != "" && m != nil && w.attend(m) {
 		return true
 	}
-	if kind, _ := model.ParseCommand(s.Command); s.Node == "" && (kind == model.CmdJournal || kind == model.CmdStatus) { // "run on each node"
+	if kind, _ := commandOf(s); s.Node == "" && (kind == model.CmdJournal || kind == model.CmdStatus) { // "run on each node"
 		found := false
 		for _, o := range w.notTerminated() {
 			found = w.attend(o) || found
@@ -195,12 +195,12 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	case model.QuorumLost:
 		return w.attendAll() || w.restoreIfLost(m) || w.enableRecovery() || w.terminateUseless(s)
 	case model.DataDiffers, model.CorruptAlarm:
-		if kind, _ := model.ParseCommand(s.Command); kind != model.CmdExplain || m.agent == nil || s.Node != "" {
+		if kind, _ := commandOf(s); kind != model.CmdExplain || m.agent == nil || s.Node != "" {
 			return false
 		}
 		w.chooseCopy(c, m.agent.verify.Findings)
 	case model.WarnNoSpaceAlarm:
-		if kind, _ := model.ParseCommand(s.Command); kind != model.CmdExplain {
+		if kind, _ := commandOf(s); kind != model.CmdExplain {
 			return false
 		}
 		c.compact(dbSize) // "delete keys and compact again"

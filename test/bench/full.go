@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/fleet"
 	"github.com/quorumd/quorumd/test/hosts"
 )
@@ -68,7 +69,7 @@ func fillAndCompact(ctx context.Context, f *hosts.Fleet) (time.Duration, error) 
 		}
 		s, err := f.Status(ctx, f.Hosts()[0].ID)
 		if err == nil {
-			_, err = fmt.Sscanf(s.Cluster.Command, "etcdctl compaction %d", &revision)
+			_, err = fmt.Sscanf(model.WithoutVariables(s.Cluster.Command), "etcdctl compaction %d", &revision)
 		}
 		return err
 	})

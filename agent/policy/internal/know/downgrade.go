@@ -8,11 +8,11 @@ import (
 
 // Downgrade is an enabled downgrade of etcd, as an operator must know it.
 type Downgrade struct {
-	// Cause says what is wrong. Do introduces the Command that ends it.
-	Cause, Do, Command string
+	Cause string
+	model.NextStep
 }
 
-func (d Downgrade) String() string { return d.Cause + "; " + d.Do + ": " + d.Command }
+func (d Downgrade) String() string { return d.Cause + ". " + d.Do + ": " + d.Command }
 
 // Downgrade returns the downgrade that an operator has enabled, or false if there is none. Only healthy
 // voters count, because another member possibly has not learned that the downgrade has ended.
@@ -20,9 +20,10 @@ func (p *Pass) Downgrade() (Downgrade, bool) {
 	enabled := slices.ContainsFunc(p.List.Members, func(m model.Member) bool {
 		return p.View.Health[m.ID].Value.Downgrading && p.IsHealthy(m, p.Config.StaleAfter)
 	})
-	return Downgrade{
-		Cause:   "a downgrade of etcd is enabled, so no node can join",
-		Do:      "unless you are downgrading the members in place, cancel it with an etcdctl of 3.6 or later",
-		Command: model.CancelDowngradeCommand,
-	}, enabled
+	if !enabled {
+		return Downgrade{}, false
+	}
+	cancel, _ := p.Etcdctl(model.CmdCancelDowngrade.With())
+	return Downgrade{"a downgrade of etcd is enabled, so no node can join",
+		model.Decide("Unless you are downgrading the members in place, cancel it with an etcdctl of 3.6 or later", cancel)}, true
 }

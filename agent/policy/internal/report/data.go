@@ -95,7 +95,7 @@ func rejoins(p *know.Pass, v model.Voter) bool {
 // because that can be one whose data is right.
 func (a *adviser) summarizeCorruptAlarm(s *model.Summary, unhealthy []know.MemberReport) {
 	s.Reason, s.Cause = model.CorruptAlarm, "etcd has raised a CORRUPT alarm"
-	t, disarm := a.State.Verify, model.CmdDisarm.With()
+	t, disarm := a.State.Verify, etcdctl(a.Pass, model.CmdDisarm.With())
 	endYourself := model.Run("The data of all voters agrees, so end the alarm yourself", disarm)
 	switch ending := a.View.Outcomes[model.EndCorruptAlarm{}.Key()]; {
 	case a.Difference() != "":

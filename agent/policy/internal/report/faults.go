@@ -172,7 +172,7 @@ func (a *adviser) joinFault(s model.Summary) model.Fault {
 	ver := a.verdicts[model.ConcernJoin]
 	switch ver.Reason {
 	case model.EtcdTooOld, model.EtcdTooNew, model.UnitNotFound, model.LowDiskSpace:
-	case model.Healthy, model.Worker, model.Blocked, model.NotInService, model.MemberJoining, model.MemberTerminating, model.CatchingUp:
+	case model.Healthy, model.Worker, model.Blocked, model.NotInService, model.MemberJoining, model.MemberTerminating, model.CatchingUp, model.DowngradeEnabled:
 		return model.Fault{}
 	default:
 		_, terminating := a.IsTerminating()

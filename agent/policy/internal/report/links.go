@@ -57,7 +57,10 @@ func lastingCuts(p *know.Pass, d time.Duration) know.Cuts {
 }
 
 // urlFix describes a wrong peer URL, and has the command that corrects it on this node.
-type urlFix struct{ cause, command string }
+type urlFix struct {
+	cause   string
+	command model.Command
+}
 
 // fixOf returns false unless a member's peer URL has been wrong for some time, and a voter serves.
 func fixOf(p *know.Pass, m model.Member) (urlFix, bool) {
@@ -65,73 +68,65 @@ func fixOf(p *know.Pass, m model.Member) (urlFix, bool) {
 	if !wrong || !p.Reached(p.State.Links.WrongURLSince[m.ID].Add(linkShownAfter)) {
 		return urlFix{}, false
 	}
-	i := slices.IndexFunc(p.List.Members, func(o model.Member) bool { return len(o.ClientURLs) > 0 && p.IsHealthy(o, p.Config.StaleAfter) })
-	if i < 0 {
-		return urlFix{}, false
-	}
-	return urlFix{
-		cause:   fmt.Sprintf("the peer URL %s of %s does not lead to that node", w.Listed, p.MemberName(m.ID)),
-		command: p.Config.Access.UpdateMemberCommand(p.List.Members[i].ClientURLs[0], m.ID, w.Correct),
-	}, true
+	command, serves := p.Etcdctl(model.UpdateMember(m.ID, w.Correct))
+	return urlFix{fmt.Sprintf("the peer URL %s of %s does not lead to that node", w.Listed, p.MemberName(m.ID)), command}, serves
 }
 
-// LinkFault is a lasting fault of the connections between the members.
-type LinkFault struct {
-	// MayFail is how many of the healthy voters can fail, so that a quorum of the others still reach each other.
-	MayFail int
-	Reason  model.Reason
-	// The field Do introduces Command, which is for root on this node. Agents do not end the fault.
-	Cause, Do, Command string
-	// Corrects reports whether Command corrects the fault. Otherwise it only shows the error.
-	Corrects bool
+// linkFault is a lasting fault of the connections between the members. Agents do not end it.
+type linkFault struct {
+	// mayFail is how many of the healthy voters can fail, so that a quorum of the others still reach each other.
+	mayFail int
+	reason  model.Reason
+	cause   string
+	step    model.NextStep
 }
 
-// FindLinkFault returns false if no wrong peer URL and no cut between healthy voters is known.
-func FindLinkFault(p *know.Pass) (LinkFault, bool) {
-	var f LinkFault
+// findLinkFault returns false if no wrong peer URL and no cut between healthy voters is known.
+func findLinkFault(p *know.Pass) (linkFault, bool) {
+	var f linkFault
 	var causes []string
 	cuts := lastingCuts(p, linkShownAfter)
 	if len(cuts) > 0 {
 		causes = append(causes, p.DescribeCuts(cuts))
-		f.Reason, f.Command = model.VotersDisconnected, p.Config.EtcdJournal()
-		f.Do = fmt.Sprintf("Allow connections to etcd's peer port between %[1]s and %s. To read the error, run on %[1]s", p.MemberName(cuts[0].A), p.MemberName(cuts[0].B))
+		first, _ := p.List.Find(cuts[0].A)
+		do := fmt.Sprintf("Allow connections to etcd's peer port between %[1]s and %s. To read the error, run on %[1]s", p.MemberName(cuts[0].A), p.MemberName(cuts[0].B))
+		f.reason, f.step = model.VotersDisconnected, model.Decide(do, etcdJournal(p)).On(p.List.Instance(first))
 	}
 	for _, m := range p.List.Members {
 		fix, wrong := fixOf(p, m)
 		if !wrong {
 			continue
 		}
-		if causes = append(causes, fix.cause); !f.Corrects {
-			f.Reason, f.Command, f.Corrects = model.WarnPeerURLWrong, fix.command, true
-			f.Do = "Correct the peer URL of " + p.MemberName(m.ID) + ". Run as root on this node"
+		if causes = append(causes, fix.cause); f.step.Kind != model.StepRun {
+			f.reason, f.step = model.WarnPeerURLWrong, model.Run("Correct the peer URL of "+p.MemberName(m.ID)+". Run as root on this node", fix.command)
 		}
 	}
 	if len(causes) == 0 {
-		return LinkFault{}, false
+		return linkFault{}, false
 	}
-	f.Cause = strings.Join(causes, "; ")
-	f.MayFail = max(0, p.Connected(cuts)-model.Quorum(len(p.List.Voters())))
+	f.cause = strings.Join(causes, "; ")
+	f.mayFail = max(0, p.Connected(cuts)-model.Quorum(len(p.List.Voters())))
 	return f, true
 }
 
-// SummarizeLinks adds a fault of the links to the summary of a cluster that accepts writes. It keeps
-// the advice for another cause, unless that cause is possibly a result of a wrong peer URL.
-func SummarizeLinks(p *know.Pass, s *model.Summary) {
+// summarizeLinks adds a fault of the links to the summary of a cluster that accepts writes. It keeps the advice
+// for a voter that is missing or unhealthy, unless that is possibly a result of a wrong peer URL.
+func summarizeLinks(p *know.Pass, s *model.Summary) {
 	if s.State == model.ClusterDown || s.State == model.ClusterUnknown {
 		return
 	}
-	f, found := FindLinkFault(p)
+	f, found := findLinkFault(p)
 	if !found {
 		return
 	}
-	if s.MayFail, s.State = min(s.MayFail, f.MayFail), model.ClusterDegraded; s.MayFail == 0 {
+	etcdFails := slices.Contains([]model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing}, s.Reason)
+	if s.State == model.ClusterOK || f.step.Kind == model.StepRun && etcdFails {
+		s.Reason, s.NextStep, s.Local = f.reason, f.step, false
+	}
+	if s.MayFail, s.State = min(s.MayFail, f.mayFail), model.ClusterDegraded; s.MayFail == 0 {
 		s.State = model.ClusterAtRisk
 	}
-	etcdFails := slices.Contains([]model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing}, s.Reason)
-	if s.Reason == "" || f.Corrects && etcdFails {
-		s.Reason, s.Do, s.Command = f.Reason, f.Do, f.Command
-	}
-	s.Cause = strings.TrimPrefix(s.Cause+"; "+f.Cause, "; ")
+	s.Cause = strings.TrimPrefix(s.Cause+"; "+f.cause, "; ")
 }
 
 // linkWarnings warns about lasting cuts, and about a wrong peer URL of this node's member.

@@ -43,9 +43,9 @@ func (a *adviser) summarizeFull(s *model.Summary, raisedBy string) {
 		summarizeStillFull(p, s, m)
 	default:
 		s.Cause = "the NOSPACE alarm is still active, although no database is full any more"
-		s.NextStep = a.wait("Wait, because the agents end the alarm", someSeconds, model.Run("End the alarm yourself", model.CmdDisarm.With()))
+		s.NextStep = a.wait("Wait, because the agents end the alarm", someSeconds, model.Run("End the alarm yourself", etcdctl(p, model.CmdDisarm.With())))
 		if slices.ContainsFunc(p.List.Members, func(m model.Member) bool { return p.IgnoresTurns(p.List.Instance(m)) }) {
-			s.NextStep = model.Run("An agent of an older release may never end the alarm, so end it yourself", model.CmdDisarm.With())
+			s.NextStep = model.Run("An agent of an older release may never end the alarm, so end it yourself", etcdctl(p, model.CmdDisarm.With()))
 		}
 	}
 }
@@ -54,9 +54,14 @@ func (a *adviser) summarizeFull(s *model.Summary, raisedBy string) {
 // compaction, and then the next step.
 func compactFirst(p *know.Pass, m model.MemberSpace, alone, next string) string {
 	if h := p.View.Health[m.Member].Value; hasHistory(p, h) {
-		return "Compact etcd's history (" + model.CompactCommand(h.Revision) + "), unless that has just happened. Then " + next
+		return "Compact etcd's history (" + compaction(p, h).String() + "), unless that has just happened. Then " + next
 	}
 	return alone
+}
+
+// compaction returns the command that deletes all history of a member.
+func compaction(p *know.Pass, h model.Health) model.Command {
+	return etcdctl(p, model.CmdCompact.With(strconv.FormatInt(h.Revision, 10)))
 }
 
 // firstToSolve returns the member that keeps the alarm from ending, or zero if all have room.
@@ -81,7 +86,7 @@ func summarizeStillFull(p *know.Pass, s *model.Summary, m model.MemberSpace) {
 	case hasHistory(p, h):
 		s.Cause = "the database of " + m.Name + " is full"
 		s.NextStep = model.Decide("Compact etcd's history, and the agents do the rest. Clients can then no longer read older revisions",
-			model.CmdCompact.With(strconv.FormatInt(h.Revision, 10)))
+			compaction(p, h))
 	case h.Quota == 0:
 		s.Cause = fmt.Sprintf("the database of %s has %s after a compaction and a defragmentation, and its quota cannot be read", m.Name, mebibytes(h.DBSize))
 		s.NextStep = model.Decide("If the quota is higher, end the alarm yourself. Otherwise delete keys, or raise the quota. The steps are in", explain)

@@ -42,7 +42,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Su
 	if !a.putFaultFirst(&s) {
 		a.adoptOpinion(&s)
 	}
-	SummarizeLinks(p, &s)
+	summarizeLinks(p, &s)
 	if s.Since = stateSince(p, s.State); verdicts[model.ConcernJoin].Backup != nil {
 		s.Backup = *verdicts[model.ConcernJoin].Backup
 	}
@@ -71,6 +71,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 	s.State, s.MayFail = model.StateOf(s.Voters, s.Healthy, s.Desired)
 	full, leaving := fullMember(p), a.verdicts[model.ConcernLeave]
 	recovery, joining := a.verdicts[model.ConcernElection].Recovery, a.verdicts[model.ConcernJoin]
+	downgrade, isDowngrading := p.Downgrade()
 	switch q := joining.Question; {
 	case s.Healthy == 0 && recovery != (model.RecoveryStep{}) && leaving.Reason != model.FinalBackup:
 		s.Reason, s.Cause, s.NextStep = model.QuorumLost, recovery.Text, a.recoveryStep(recovery)
@@ -108,6 +109,8 @@ func (a *adviser) summarizeCluster() model.Summary {
 		a.summarizeDifference(&s, unhealthy)
 	case len(unhealthy) > 0:
 		a.summarizeUnhealthy(&s, unhealthy)
+	case isDowngrading:
+		s.Reason, s.Cause, s.NextStep = model.DowngradeEnabled, downgrade.Cause, downgrade.NextStep
 	case s.Voters < s.Desired:
 		a.summarizeMissing(&s, c)
 	default:

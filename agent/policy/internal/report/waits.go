@@ -98,6 +98,12 @@ func stalled(what string, node model.InstanceID) model.NextStep {
 // etcdJournal returns the command that shows etcd's log.
 func etcdJournal(p *know.Pass) model.Command { return model.CmdJournal.With(p.Config.EtcdUnitName()) }
 
+// etcdctl returns a command of etcdctl that works on this node.
+func etcdctl(p *know.Pass, c model.Command) model.Command {
+	c, _ = p.Etcdctl(c)
+	return c
+}
+
 var (
 	agentJournal = model.CmdJournal.With("quorumd")
 	showWaits    = model.CmdStatus.With("--verbose")
