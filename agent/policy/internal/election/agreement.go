@@ -191,7 +191,7 @@ func maxAttempts(p *know.Pass, forced bool) int {
 // differ by a member that was just added or removed. A majority of the longer list must be in both
 // lists.
 func knowsVoters(p *know.Pass, order []model.MemberID) bool {
-	voters, both := p.KnownVoters(), 0
+	voters, both := p.Electors(), 0
 	for _, v := range voters {
 		if slices.Contains(order, v.Member) {
 			both++

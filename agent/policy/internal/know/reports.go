@@ -81,7 +81,7 @@ func (p *Pass) AllReports() []MemberReport {
 	if p.collected != nil {
 		return p.collected
 	}
-	for _, voter := range p.KnownVoters() {
+	for _, voter := range p.Electors() {
 		v := MemberReport{Voter: voter}
 		if voter.Member == p.Own {
 			v.Report = p.ownReport()
@@ -137,11 +137,34 @@ func (p *Pass) KnownVoters() []model.Voter {
 	return p.Record().Voters
 }
 
+// Electors returns the voters that must elect a leader. These are the known voters, or the founders of a
+// cluster that has not had a leader yet.
+func (p *Pass) Electors() (all []model.Voter) {
+	if !p.AwaitsFirstLeader() {
+		return p.KnownVoters()
+	}
+	founded := p.Record().Proposal
+	for _, m := range founded.Members {
+		all = append(all, model.Voter{Member: founded.MemberID(m.Instance), Instance: m.Instance})
+	}
+	slices.SortFunc(all, func(a, b model.Voter) int { return cmp.Compare(a.Member, b.Member) })
+	return all
+}
+
+// AwaitsFirstLeader reports whether this node has started an initial cluster, and has never read its member list.
+func (p *Pass) AwaitsFirstLeader() bool {
+	if p.View.Members.Ever() || len(p.View.Record.Voters) > 0 {
+		return false
+	}
+	r := p.Record()
+	return r.Proposal != nil && r.EtcdStarted && r.Cluster == r.Proposal.ClusterID() && r.Recovery == nil && r.Terminating == nil
+}
+
 // NeededReports returns how many voters must report that there is no leader before the agents
 // restart etcd. This is a quorum of all voters. A learner might have been promoted since the list
 // was read. So it counts as a voter, unless its agent reports that it is still a learner.
 func (p *Pass) NeededReports() int {
-	n := len(p.KnownVoters())
+	n := len(p.Electors())
 	if p.View.Members.Ever() && p.List.Cluster == p.View.Record.Cluster {
 		for _, m := range p.List.Members {
 			if m.Learner && !p.reportsLearner(m) {
