@@ -90,3 +90,11 @@ func TestRefusalNamesPosition(t *testing.T) {
 		}
 	}
 }
+
+// TestSummaryNamesFrozenMembers checks that the first line does not count a member that hangs as one that knows no leader.
+func TestSummaryNamesFrozenMembers(t *testing.T) {
+	_, d := Next(model.DefaultConfig(), model.State{}, stuckView(know.Leaderless, know.Unresponsive, know.Unresponsive))
+	if want := "etcd does not respond on i-2, i-3; 1 of 3 voters know no leader"; d.Summary.Cause != want {
+		t.Errorf("the cause is %q, want %q", d.Summary.Cause, want)
+	}
+}

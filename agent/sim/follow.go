@@ -43,6 +43,10 @@ type follower struct {
 	rolesCorrected bool
 }
 
+func newFollower() follower {
+	return follower{ran: map[ranStep]int{}, waits: map[*agent]model.NextStep{}, lasting: map[*machine][]lastingFault{}}
+}
+
 type ranStep struct {
 	command string
 	node    model.InstanceID
@@ -56,7 +60,6 @@ func (w *world) beginToFollow() {
 	if !w.opt.Follow {
 		return
 	}
-	w.follower = follower{ran: map[ranStep]int{}, waits: map[*agent]model.NextStep{}, lasting: map[*machine][]lastingFault{}}
 	if w.opt.plan == nil {
 		w.after(pick(w, 0, 20*time.Minute), w.leaveLastingFaults)
 	}

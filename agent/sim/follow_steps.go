@@ -165,7 +165,7 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	}
 	c := w.current()
 	switch s.Reason {
-	case model.EtcdTooOld, model.EtcdTooNew:
+	case model.EtcdTooOld, model.EtcdTooNew, model.EtcdVersionUnknown:
 		w.correctTemplate()
 	case model.TagConflict:
 		if w.static != nil || c.leader == 0 {
@@ -193,7 +193,7 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	case model.AgentsUnreachable, model.ClusterMissing: // "check the other machines"
 		return w.attendAll() || s.Reason == model.ClusterMissing && w.restoreIfLost(m)
 	case model.QuorumLost:
-		return w.attendAll() || w.restoreIfLost(m) || w.enableRecovery() || w.terminateUseless(s)
+		return w.attendAll() || w.terminateUseless(s) || w.restoreIfLost(m) || w.enableRecovery()
 	case model.DataDiffers, model.CorruptAlarm:
 		if kind, _ := commandOf(s); kind != model.CmdExplain || m.agent == nil || s.Node != "" {
 			return false
@@ -235,13 +235,10 @@ func (w *world) enableRecovery() bool {
 	return true
 }
 
-// terminateUseless terminates the instance of a learner whose voters are all lost.
+// terminateUseless terminates the instance that the advice is about, if its words say so.
 func (w *world) terminateUseless(s model.Summary) bool {
 	m := w.machine(s.Node)
-	if m == nil || w.static != nil || w.lossReason() == "" {
-		return false
-	}
-	if c := m.cluster(); c == nil || c.find(m.disk.data.member) == nil || !c.find(m.disk.data.member).learner {
+	if m == nil || !strings.Contains(s.Do, "terminate "+string(m.id)) && !strings.Contains(s.Do, "terminate this instance") {
 		return false
 	}
 	m.terminate()

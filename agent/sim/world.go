@@ -176,6 +176,7 @@ func newWorld(o Options) *world {
 		etcdDelays: newStream(o.Seed, forEtcd, 0),
 		cfg:        model.DefaultConfig(),
 		decide:     policy.Next,
+		follower:   newFollower(),
 		reasons:    make(map[model.Reason]bool),
 	}
 	if v := o.Variant; v != nil {

@@ -53,21 +53,6 @@ func (a *adviser) putFaultFirst(s *model.Summary) bool {
 	return true
 }
 
-// blameSilentAgent names an agent that has not responded for longer than a reboot takes, although its member
-// serves. The work of the other agents often waits for it. Only advice that names no remedy is replaced.
-func (a *adviser) blameSilentAgent(s *model.Summary) {
-	hasRemedy := s.Kind == model.StepWait || s.Kind != model.StepNothing && s.Command != showWaits.String() && s.Reason != model.VotersMissing
-	for _, m := range a.List.Members {
-		node := a.List.Instance(m)
-		silent := a.View.Peers[node].Err != "" && probedNow(a.Pass, a.View.Health[m.ID]) && a.View.Health[m.ID].Value.Serves
-		if silent && a.lasts("no agent on "+string(node), know.RebootWithin) && !hasRemedy {
-			s.Reason, s.Cause = model.AgentsUnreachable, strings.TrimSuffix("the agent of "+string(node)+" does not respond; "+s.Cause, "; ")
-			s.NextStep = model.Decide("Check that its port is open. If the agent is stopped, run on "+string(node), model.CmdStartUnit.With("quorumd")).On(node)
-			hasRemedy = true
-		}
-	}
-}
-
 // isColleague reports whether a report is recent, and not from an agent with another cluster's name.
 func (a *adviser) isColleague(f model.Fact[model.Peer]) bool {
 	return f.Fresh(a.Now, a.Config.StaleAfter) && (f.Value.ClusterName == "" || f.Value.ClusterName == a.View.Self.ClusterName)

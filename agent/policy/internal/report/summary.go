@@ -38,7 +38,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Su
 	a := &adviser{Pass: p, verdicts: verdicts}
 	s := a.summarizeCluster()
 	s.Fault = a.ownFault(s)
-	a.blameSilentAgent(&s)
+	a.blameObstacle(&s)
 	if !a.putFaultFirst(&s) {
 		a.adoptOpinion(&s)
 	}
@@ -89,6 +89,12 @@ func (a *adviser) summarizeCluster() model.Summary {
 			s = model.Summary{State: model.ClusterUnknown, Desired: s.Desired}
 		}
 		s.Reason, s.Cause, s.NextStep = q.Reason, q.Cause, q.NextStep
+		if !isSpecific(q) && hasUnaskedNode(p) { // each new node of a healthy cluster is here for a moment
+			s.NextStep = a.wait("Wait, because the agent asks the other nodes", someSeconds, s.NextStep)
+		}
+	case s.Voters == 0 && p.Own != 0 && p.Record().Terminating != nil:
+		s.Reason, s.Cause = leaving.Reason, "this node is leaving, and no member responds to it"
+		s.NextStep = a.wait("Wait, because the agent looks for the other members", aRestart, model.Decide("Find out why etcd has no leader. Run on each member", etcdJournal(p)))
 	case s.Voters == 0:
 		s.SummarizeMissingCluster(joining)
 		s.NextStep = a.wait("Wait, because the agents look for the cluster, or start it", waits.JoinsWithin, s.NextStep)
@@ -113,10 +119,16 @@ func (a *adviser) summarizeCluster() model.Summary {
 		s.Reason, s.Cause, s.NextStep = model.DowngradeEnabled, downgrade.Cause, downgrade.NextStep
 	case s.Voters < s.Desired:
 		a.summarizeMissing(&s, c)
-	default:
-		a.summarizeComplete(&s)
 	}
 	return s
+}
+
+// hasUnaskedNode reports whether the group has another node in service whose agent has neither responded nor failed to.
+func hasUnaskedNode(p *know.Pass) bool {
+	return slices.ContainsFunc(p.View.Group.Value.Instances, func(i model.GroupInstance) bool {
+		f := p.View.Peers[i.ID]
+		return i.ID != p.View.Self.Instance && i.State == model.StateInService && !f.Ever() && f.Err == ""
+	})
 }
 
 // awaitEnd returns the advice on the last node of a group at zero.
@@ -152,7 +164,11 @@ func (a *adviser) adoptOpinion(s *model.Summary) {
 // findNewNodes returns the tasks that look up the nodes without a member, so that this agent reads their faults.
 // A healthy replacement joins sooner, and then costs no request.
 func (a *adviser) findNewNodes(s model.Summary) []model.Task {
-	if s.Voters >= s.Desired || s.Healthy == 0 || a.Config.Role == model.RoleWorker || !a.lasts("voters are missing", someSeconds) {
+	leaves := func(m model.Member) bool {
+		return a.View.Peers[a.List.Instance(m)].Value.Terminating || m.ID == a.Own && a.Record().Terminating != nil
+	}
+	needsNode := s.Voters < s.Desired || slices.ContainsFunc(a.List.Members, leaves)
+	if !needsNode || s.Healthy == 0 || a.Config.Role == model.RoleWorker || !a.lasts("a new node is needed", time.Minute) {
 		return nil
 	}
 	return append(a.WatchOthers(time.Minute), model.WatchGroup{Every: time.Minute})

@@ -85,7 +85,10 @@ func (a *adviser) summarizeDown(s *model.Summary) {
 		s.NextStep = a.waitFor(noLeader, "Wait, because the agents restart etcd", a.restartsWithin(), readLogs)
 	case model.QuorumLost:
 		s.Do = p.Config.Platform.Advice.QuorumLost.With()
-		if p.Config.Recover {
+		if p.AwaitsFirstLeader() {
+			s.NextStep = model.Decide("This node has never seen a leader. If no client has ever written to this group, terminate this instance, "+
+				"and start again (docs/production.md, If etcd does not form)", model.Command{}).On(p.View.Self.Instance)
+		} else if p.Config.Recover {
 			if ver.Reason == model.QuorumLost { // this detail also names the instances that are not terminated
 				s.Cause = ver.Detail
 			}

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -9,7 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// This file has the summary of a cluster whose voters are all healthy.
+// This file has the advice about missing voters, and about what keeps the agents from their work.
 
 // summarizeMissing explains why the cluster has fewer voters than desired.
 func (a *adviser) summarizeMissing(s *model.Summary, c model.Capacity) {
@@ -36,17 +37,50 @@ func (a *adviser) summarizeMissing(s *model.Summary, c model.Capacity) {
 		s.NextStep = a.waitFor(condition, "Wait until it has joined", waits.JoinsWithin+aCopy, stalled(name+" does not become a voter", node))
 		return
 	}
-	s.NextStep = a.waitFor(condition, texts.AwaitVoter.With(), waits.JoinsWithin, model.Decide(texts.FindVoter.With(), model.Explain(model.VotersMissing)))
+	s.NextStep = a.waitFor(condition, texts.AwaitVoter.With(), waits.JoinsWithin, a.findVoter())
 }
 
-// summarizeComplete explains a lock that keeps the nodes of a healthy and complete cluster from rebooting, if there is one.
-func (a *adviser) summarizeComplete(s *model.Summary) {
+// findVoter returns the advice for a voter that is overdue. It names a node without a member, if there is one.
+func (a *adviser) findVoter() model.NextStep {
+	for _, i := range a.View.Group.Value.Instances {
+		isExpected := i.State == model.StateInService || model.OpenTransition(i.State) == model.TransitionLaunching
+		switch {
+		case !isExpected || a.List.HasInstance(i.ID):
+		case a.View.Peers[i.ID].Err != "":
+			return startAgent(i.ID)
+		default:
+			return stalled(string(i.ID)+" does not join", i.ID)
+		}
+	}
+	return model.Decide(a.Config.Platform.Advice.FindVoter.With(), model.Explain(model.VotersMissing))
+}
+
+// startAgent returns the advice for a node whose agent does not respond.
+func startAgent(node model.InstanceID) model.NextStep {
+	name := string(node)
+	return model.Decide("Check that "+name+" runs, and that its agent's port is open. If the agent is stopped, run on "+name, model.CmdStartUnit.With("quorumd")).On(node)
+}
+
+// blameObstacle names what the work of the agents can be waiting for: an agent that has not responded for longer
+// than a reboot takes although its member serves, or a lock that is held for long. It replaces only advice that
+// names no remedy.
+func (a *adviser) blameObstacle(s *model.Summary) {
+	blame := func(why model.Reason, cause string, step model.NextStep) {
+		if s.Kind == model.StepNothing || s.Command == showWaits.String() || s.Command == model.Explain(model.VotersMissing).String() {
+			s.Reason, s.Cause, s.NextStep = why, strings.TrimSuffix(cause+"; "+s.Cause, "; "), step
+		}
+	}
+	for _, m := range a.List.Members {
+		node, h := a.List.Instance(m), a.View.Health[m.ID]
+		silent := a.View.Peers[node].Err != "" && probedNow(a.Pass, h) && h.Value.Serves
+		if silent && a.lasts("no agent on "+string(node), know.RebootWithin) {
+			blame(model.AgentsUnreachable, "the agent of "+string(node)+" does not respond", startAgent(node))
+		}
+	}
 	for _, h := range a.View.Lock.Value.Holders {
-		if age, long := heldLong(a.Pass, h); long && age > a.Config.Reboot.PauseBetween+waits.LockHeldLongAfter {
-			s.Reason = model.WarnLockHeldLong
-			s.Cause = fmt.Sprintf("%s has held the lock (%s) since %s UTC, so no other node reboots", h.Instance, h.Reason, h.Since.UTC().Format(time.DateTime))
-			s.NextStep = a.releaseStep(h)
-			return
+		if age, long := heldLong(a.Pass, h); long && s.Healthy > 0 && age > a.Config.Reboot.PauseBetween+waits.LockHeldLongAfter {
+			blame(model.WarnLockHeldLong, fmt.Sprintf("%s has held the lock (%s) since %s UTC, so no other node reboots",
+				h.Instance, h.Reason, h.Since.UTC().Format(time.DateTime)), a.releaseStep(h))
 		}
 	}
 }

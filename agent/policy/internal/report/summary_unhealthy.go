@@ -116,7 +116,8 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 	case know.NoReport:
 		return a.explainNoReport(v)
 	case know.Unresponsive:
-		return "has an etcd that does not respond", wait("Wait, because the agent on "+name+" restarts etcd", look("Find out why etcd hangs, and check the disk"))
+		return "has an etcd that does not respond", wait("Wait, because the agent on "+name+" restarts etcd",
+			model.Decide("Restart etcd. If it hangs again, check the disk and etcd's log. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName())).On(v.Instance))
 	case know.Starting:
 		return "has an etcd that is starting or stopped", wait("Wait until etcd on "+name+" has started", look("Find out why etcd does not start"))
 	case know.Leaderless:

@@ -1,0 +1,133 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// adviceCase is a state that does not end without an operator.
+type adviceCase struct {
+	name   string
+	static bool
+	setUp  func(*world)
+	// cause causes the state, and returns the node that the advice must be about, or nil.
+	cause func(w *world, all []*machine) *machine
+	// within is when all nodes must give the advice.
+	within time.Duration
+	// command is the advised command, and words are part of the first line.
+	command, words string
+}
+
+// lasting causes one of the faults that do not end alone, on a follower.
+func lasting(name string, isAboutNode bool) func(*world, []*machine) *machine {
+	return func(w *world, all []*machine) *machine {
+		faults := slices.Concat(lastingFaults, lastingInGroup, lastingOnList)
+		faults[slices.IndexFunc(faults, func(f fault) bool { return f.name == name })].do(w, all[1])
+		if isAboutNode {
+			return all[1]
+		}
+		return nil
+	}
+}
+
+var adviceCases = []adviceCase{
+	{name: "the template goes back to 3.5", cause: func(w *world, all []*machine) *machine {
+		lasting("template names an older etcd", false)(w, all)
+		w.wait(2 * time.Minute)
+		return w.machines[3]
+	}, within: 5 * time.Minute, command: "quorumd explain EtcdTooOld", words: "3.5"},
+	{name: "etcd hangs under an operator's lock", cause: lasting("etcd hangs under an operator's lock", true),
+		within: 3 * time.Minute, command: "systemctl restart etcd-member", words: "while an operator holds its lock"},
+	{name: "an operator forgets the lock", cause: lasting("operator forgets the lock", true),
+		within: 32 * time.Minute, command: "quorumd lock release", words: "no other node reboots"},
+	{name: "a script blocks an update", setUp: withReboots, cause: lasting("script keeps failing", true),
+		within: 3 * time.Minute, command: "quorumd explain ScriptFailed", words: "3 of 3 voters are healthy, but"},
+	{name: "an inhibitor blocks an update", setUp: withReboots, cause: lasting("inhibitor stays", true),
+		within: 32 * time.Minute, command: "quorumd explain Inhibited", words: "is blocked"},
+	{name: "an agent is stopped", cause: lasting("agent stays stopped", true),
+		within: 6 * time.Minute, command: "systemctl start quorumd", words: "does not respond"},
+	{name: "a machine is off", cause: lasting("machine stays off", true),
+		within: 6 * time.Minute, command: model.ReplaceCommand("i-"), words: "does not respond"},
+	{name: "two of three machines return with empty disks", static: true, cause: func(w *world, all []*machine) *machine {
+		w.changeDisk(all[1], w.newDisk())
+		w.changeDisk(all[2], w.newDisk())
+		return all[0]
+	}, within: 35 * time.Minute, command: "quorumd explain QuorumLost", words: "is lost, so too few voters are left"},
+	{name: "two new machines do not join a restored cluster", static: true, cause: func(w *world, all []*machine) *machine {
+		slices.SortFunc(all, func(a, b *machine) int { return strings.Compare(string(a.id), string(b.id)) })
+		w.changeDisk(all[1], w.newDisk())
+		w.changeDisk(all[2], w.newDisk())
+		w.wait(2 * time.Minute)
+		w.restoreOn(all[0])
+		return all[1]
+	}, within: 35 * time.Minute, command: "quorumd restore --join", words: "too few listed nodes belong to it"},
+}
+
+// TestAdviceCases checks that all nodes give the same advice about each case, and that it repairs the cluster.
+func TestAdviceCases(t *testing.T) {
+	for _, c := range adviceCases {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(Options{Full: true, Static: c.static, plan: quietPlan(3), Audit: 97, Length: 24 * time.Hour})
+			defer w.checkInvariants(t, 0)
+			if c.setUp != nil {
+				c.setUp(w)
+			}
+			if w.wait(30 * time.Minute); !w.hasLeader() {
+				t.Fatal("the cluster has not formed")
+			}
+			lead := w.current().host(w.current().leader)
+			about := c.cause(w, append([]*machine{lead}, slices.DeleteFunc(w.notTerminated(), func(m *machine) bool { return m == lead })...))
+			w.wait(c.within)
+			for _, m := range slices.DeleteFunc(w.notTerminated(), func(m *machine) bool { return !m.showsStatus() }) {
+				s := m.readStatus()
+				isAboutNode := s.Node == about.id || s.Node == "" && m == about
+				if s.Kind == model.StepWait || !strings.HasPrefix(s.Command, c.command) || !isAboutNode || !strings.Contains(s.Text(), c.words) {
+					t.Errorf("%s says %q, and advises %+v; want %q, and the command %q for %s", m.id, s.Text(), s.NextStep, c.words, c.command, about.id)
+				}
+			}
+			w.leaveToOperator(3 * time.Hour)
+		})
+	}
+}
+
+// TestNoFirstLeader checks an initial cluster whose elections fail until all members have restarted.
+func TestNoFirstLeader(t *testing.T) {
+	w := newWorld(Options{Full: true, plan: quietPlan(3), Audit: 97, Length: 24 * time.Hour})
+	defer w.checkInvariants(t, 0)
+	w.when(func() bool { return w.current() != nil }, func() {})
+	w.when(func() bool { return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.etcd.running }) }, func() { w.wedge(false) })
+	if w.wait(20 * time.Second); w.hasLeader() {
+		t.Fatal("the cluster has elected a leader without a restart")
+	}
+	w.settles(10 * time.Minute)
+}
+
+// TestFoundersLost checks that the advice leads to a new cluster if most founders end before the first election.
+func TestFoundersLost(t *testing.T) {
+	w := newWorld(Options{Full: true, plan: quietPlan(3), Audit: 97, Length: 24 * time.Hour})
+	defer w.checkInvariants(t, 0)
+	started := func(m *machine) bool { return !m.disk.data.empty() }
+	w.when(func() bool { return slices.ContainsFunc(w.machines, started) }, func() {})
+	first := slices.IndexFunc(w.machines, started)
+	lose(slices.Delete(slices.Clone(w.machines), first, first+1)...)
+	w.leaveToOperator(3 * time.Hour)
+}
+
+// TestQuietReplacement checks that no node asks for an operator during a replacement, not even for a moment.
+func TestQuietReplacement(t *testing.T) {
+	w := scene{voters: 3, play: func(w *world, all []*machine) {
+		w.decided = func(v model.View, work core.Work) {
+			if s := work.Decision.Summary; s.Kind > model.StepWait {
+				t.Errorf("during a replacement, %s advises %+v", v.Self.Instance, s.NextStep)
+			}
+		}
+		w.groupTerminates(all[1])
+	}}.run(Options{})
+	w.checkInvariants(t, 0)
+}
