@@ -114,7 +114,7 @@ lock-histories: etcd
 # a loss of the quorum, with such losses, and with the loss of all instances. It also simulates the
 # platform static. make test simulates only a few seeds.
 sim:
-	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static)$$") -count=1 -timeout 90m -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS)
+	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static|Advice)$$") -count=1 -timeout 90m -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS)
 
 # Runs the tests with the race detector. The skipped tests have no concurrent code, or would take
 # ten times longer. The simulator uses one goroutine for each run, except in TestRealAgents.

@@ -61,6 +61,9 @@
 // (check_data.go) use the true copies, and the results and reports that each agent has received
 // (evidence.go).
 //
+// With Options.Follow, some faults do not end alone (lasting_faults.go). After the faults, one operator replaces
+// all others, and only follows the advice of quorumd status (follow.go, follow_steps.go).
+//
 // Each machine also has an agent. Its main loop is quorumd's real code (package agent/core). The
 // simulator replaces the code that observes (observe.go), acts (act.go) and runs tasks (tasks.go).
 // The agent can crash between any two steps.
