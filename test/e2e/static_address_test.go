@@ -1,0 +1,79 @@
+//go:build e2e && packages && linux
+
+package e2e
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/quorumd/quorumd/test/lab"
+)
+
+// TestStaticNewAddress follows the manual's steps for a new address. Two adopted members move before
+// the operator corrects their peer URLs. Then a member moves that the agent has added.
+func TestStaticNewAddress(t *testing.T) {
+	s := startStatic(t)
+	a, b, c := s.all[0], s.all[1], s.all[2]
+	s.onAll("dpkg -i", "nodes: [etcd-a", "systemctl enable --now quorumd")
+	for _, m := range s.all {
+		m.await(s.commands("grep 'member .* adopted'"))
+	}
+	s.onAll("/etc/default/etcd")
+	s.awaitHealthy()
+
+	t.Log("two members have old peer URLs, and reach only the third")
+	a.run("ETCDCTL_ENDPOINTS=" + strings.Join(s.endpoints(), ",") + " etcdctl move-leader $(etcdctl member list | grep etcd-a | cut -d, -f1)")
+	s.move(b, b.Addr().String(), "10.77.0.22")
+	b.await("quorumd status | grep '^etcd DEGRADED.*peer URL'")
+	s.move(c, c.Addr().String(), "10.77.0.33")
+	for _, m := range s.all {
+		m.await("quorumd status | grep '^etcd AT RISK.*3 of 3.*do not reach each other'")
+	}
+	c.await("quorumd doctor | grep PeerURLWrong")
+	boot := a.BootID()
+	a.run("touch /run/reboot-required")
+	a.await("quorumd status | grep 'reboot: VotersDisconnected'")
+	s.show(a)
+	a.run("rm /run/reboot-required")
+	if a.BootID() != boot {
+		t.Fatal("the only member that reaches both others has rebooted")
+	}
+
+	t.Log("the advised commands correct them")
+	s.updatePeerURL(b, "warning: PeerURLWrong", "10.77.0.22")
+	s.updatePeerURL(a, "do:", "10.77.0.33")
+	s.awaitHealthy()
+	a.run("systemctl stop quorumd etcd")
+	b.await("ETCDCTL_ENDPOINTS=http://10.77.0.22:2379 etcdctl put without etcd-a")
+
+	t.Log("a member that the agent has added gets a new address")
+	a.run("rm -r /var/lib/etcd/default /var/lib/quorumd; sed -i '/_URLS=/d' /etc/default/etcd; systemctl start quorumd")
+	s.awaitHealthy()
+	s.move(a, a.Addr().String(), "10.77.0.44")
+	s.updatePeerURL(a, "do:", "10.77.0.44")
+	s.awaitHealthy()
+}
+
+// move follows the manual's steps up to the correction of the peer URL.
+func (s *staticCluster) move(m *plainMachine, from, to string) {
+	s.t.Helper()
+	addresses := strings.NewReplacer("10.77.0.122", to, "10.77.0.12", from) // the manual's, after s.commands
+	s.follow(m, "    sudo systemctl stop quorumd etcd")
+	m.run(fmt.Sprintf("ip addr del %s/%d dev eth0; ip addr add %s/%[2]d dev eth0", from, lab.Subnet.Bits(), to))
+	m.run(addresses.Replace(s.commands("/g' /etc/default/etcd")))
+	for _, o := range s.all {
+		o.run(addresses.Replace(s.commands("/g' /etc/quorumd/quorumd.yaml")))
+	}
+}
+
+// updatePeerURL waits until a line of the status has the command for an address, and runs it as printed.
+func (s *staticCluster) updatePeerURL(m *plainMachine, line, address string) {
+	s.t.Helper()
+	find := fmt.Sprintf("quorumd status | grep '^%s.*member update.*%s'", line, address)
+	m.await(find)
+	advice := m.run(find)
+	s.t.Log(advice)
+	m.run("unset ETCDCTL_ENDPOINTS; " + regexp.MustCompile(`ETCDCTL_.*`).FindString(advice))
+}
