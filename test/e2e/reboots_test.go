@@ -238,7 +238,8 @@ func (f *Fleet) cutBetweenFollowers(ctx context.Context) {
 		return nil
 	})
 	f.finishScript(ctx, h, waitBefore)
-	f.awaitReason(ctx, id, model.ConcernReboot, model.VotersUnhealthy)
+	// etcd needs some seconds to notice the cut. If the agent has learned of it by now, it keeps the leadership.
+	f.must(f.AwaitReason(ctx, id, string(model.ConcernReboot), string(model.VotersUnhealthy), string(model.VotersDisconnected)))
 	f.staysTrue(ctx, 4*time.Second, func() error { return notRebooted(h, boot) })
 	f.must(heal())
 	f.must(w.Wait(ctx, id))

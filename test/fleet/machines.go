@@ -92,11 +92,11 @@ func (o *Observer) awaitStatus(ctx context.Context, id, what string, ok func(pee
 	})
 }
 
-// AwaitReason waits until an instance's agent reports the given reason for a concern, for example
+// AwaitReason waits until an instance's agent reports one of the reasons for a concern, for example
 // AwaitReplacement for the concern leave.
-func (o *Observer) AwaitReason(ctx context.Context, id, concern, reason string) error {
-	return o.awaitStatus(ctx, id, "report "+reason, func(s peer.Status) error {
-		if got := s.Reason(concern); got != reason {
+func (o *Observer) AwaitReason(ctx context.Context, id, concern string, oneOf ...string) error {
+	return o.awaitStatus(ctx, id, "report "+strings.Join(oneOf, " or "), func(s peer.Status) error {
+		if got := s.Reason(concern); !slices.Contains(oneOf, got) {
 			return fmt.Errorf("the agent reports %s for the concern %s", got, concern)
 		}
 		return nil
