@@ -71,7 +71,7 @@ func urgencyToReplace(s model.Summary) model.Urgency {
 
 // ownFault returns the most urgent fault of this node, or zero. The parameter s describes the cluster.
 func (a *adviser) ownFault(s model.Summary) model.Fault {
-	f := cmp.Or(a.dataFault(), a.memberFault(s), a.updateFault())
+	f := cmp.Or(a.dataFault(), a.memberFault(s), a.updateFault(s))
 	if f.Urgency != model.NoFault {
 		f.Step = f.Step.On(a.View.Self.Instance)
 	}
@@ -168,8 +168,9 @@ func (a *adviser) joinFault(s model.Summary) model.Fault {
 	return explained(model.BlocksMember, "this node does not join", ver)
 }
 
-// updateFault returns what keeps this node from rebooting, or from releasing the lock after its reboot.
-func (a *adviser) updateFault() model.Fault {
+// updateFault returns what keeps this node from rebooting, or from releasing the lock after its reboot. Some
+// reasons never end without an operator. Any other one is a fault if it lasts although the cluster is healthy.
+func (a *adviser) updateFault(s model.Summary) model.Fault {
 	ver := a.verdicts[model.ConcernReboot]
 	switch ver.Reason {
 	case model.ScriptFailed, model.RebootDidNotHelp, model.RebootStalled, model.ClusterTooSmall:
@@ -179,11 +180,11 @@ func (a *adviser) updateFault() model.Fault {
 		}
 		return model.Fault{Urgency: model.BlocksUpdates, Reason: ver.Reason, Cause: "this node must reboot, and " + ver.Detail,
 			Step: model.Decide("When the cause of the pause is over, run", model.CmdResumeReboots.With())}
-	case model.Idle, model.Blocked, model.InstanceTerminating, model.AwaitLock, // there is nothing to do, or another node comes first
+	case model.Idle, model.Blocked, model.InstanceTerminating, model.AwaitLock, model.VotersDisconnected, // there is nothing to do, or the cause is elsewhere
 		model.RebootsDisabled, model.DateExcluded, model.AwaitWindow, model.UsersLoggedIn, model.PauseAfterReboot, model.LockHeldByOperator: // an operator wants this
 		return model.Fault{}
 	default:
-		if !a.lasts("reboot: "+string(ver.Reason), waits.LockHeldLongAfter) {
+		if s.State != model.ClusterOK || !a.lasts("reboot: "+string(ver.Reason), waits.LockHeldLongAfter) {
 			return model.Fault{}
 		}
 	}

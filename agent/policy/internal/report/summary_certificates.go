@@ -63,5 +63,8 @@ func unusableFile(c model.Certificate) model.Fault {
 	if !c.NotAfter.IsZero() {
 		reason, cause = model.WarnCertificateExpiring, "expired on "+c.NotAfter.UTC().Format(time.DateTime)
 	}
+	if c.Setting != "" {
+		return certificateStep(reason, "the certificate that etcd presents at "+c.File+" "+cause, "Replace the file in etcd's setting "+c.Setting+" on this node")
+	}
 	return certificateStep(reason, "the certificate "+c.File+" "+cause, "Replace this file on this node, and the agent reads it again")
 }

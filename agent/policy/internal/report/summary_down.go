@@ -30,7 +30,11 @@ func (a *adviser) recoveryStep(step model.RecoveryStep) model.NextStep {
 	if node, needed := decidingSurvivor(a.Pass); needed && a.lasts("a voter has lost its data", someSeconds) {
 		return model.Decide("Decide whether to continue with the data that is left. To continue, run on "+string(node), allowRecovery).On(node)
 	}
-	return a.wait("Wait, because the agents continue with the data that is left", aCopy, stalled("the recovery does not end", ""))
+	limit := aRestart
+	if a.Record().Recovery.UnderWay() {
+		limit = aCopy
+	}
+	return a.wait("Wait, because the agents continue with the data that is left", limit, stalled("the recovery does not end", ""))
 }
 
 // decidingSurvivor returns a node with data if the recovery does not begin because another voter has lost its
