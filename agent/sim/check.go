@@ -195,7 +195,7 @@ func (e LockIdle) check(c *Checker, at time.Duration) {
 	c.fail(at, FreeLockAcquired, "a slot of the lock has been free since %s although %v wait for the lock", e.Since, e.Waiting)
 }
 
-func (Lost) check(c *Checker, _ time.Duration) { c.lost = true }
+func (e Lost) check(c *Checker, _ time.Duration) { c.lost = !e.Ended }
 
 func (e AfterLoss) check(c *Checker, at time.Duration) {
 	if len(e.Wrong) > 0 {

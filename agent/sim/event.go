@@ -191,7 +191,10 @@ type FreshAccepted struct {
 // Lost reports that only an operator can help. Either the cluster has lost its quorum permanently,
 // or too few of its initial members are left to start it. The simulator sends this event when the
 // faults stop. From then on, the agents must wait.
-type Lost struct{}
+type Lost struct {
+	// Ended reports that an operator has brought the quorum back.
+	Ended bool
+}
 
 // AfterLoss lists the agents' mistakes long after a permanent loss of the quorum. Wrong is empty if
 // every agent waits and reports the right reason.

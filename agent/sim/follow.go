@@ -97,13 +97,16 @@ func (w *world) followAdvice() {
 	}
 }
 
-// publishSummary lets the other agents read the advice if it has changed. The texts change more often, and no
-// agent depends on them.
+// publishSummary lets the other agents read the advice if it has changed. To save time, it ignores a change of the
+// texts, and the advice about the cluster unless the operator of this file acts on it.
 func (a *agent) publishSummary(s model.Summary) {
 	was := a.summary
 	a.summary = s
-	if s.Fault.Reason != was.Fault.Reason || s.Fault.Step != was.Fault.Step || s.State != was.State || s.NextStep != was.NextStep {
-		a.opinion = model.Opinion{State: s.State, Text: s.Text(), Step: s.NextStep}
+	changed := s.Fault.Reason != was.Fault.Reason || s.Fault.Step != was.Fault.Step
+	if o := a.opinion; (a.w.adviceOnly() || a.w.opt.plan != nil) && (s.State != o.State || s.NextStep != o.Step) {
+		a.opinion, changed = model.Opinion{State: s.State, Text: s.Text(), Step: s.NextStep}, true
+	}
+	if changed {
 		a.w.touch(model.SourcePeers)
 	}
 }

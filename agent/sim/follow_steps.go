@@ -129,6 +129,7 @@ func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 	}
 	if named := saysUnlist.FindStringSubmatch(text); named != nil && gone(model.InstanceID(named[1])) {
 		w.logf("", "an operator removes %s from the group's tag", named[1])
+		w.awsFaultAt = w.now
 		for _, g := range w.groups {
 			g.detached = slices.DeleteFunc(slices.Clone(g.detached), func(id model.InstanceID) bool { return string(id) == named[1] })
 			g.changed()
@@ -154,14 +155,8 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	if s.Node != "" && m != nil && w.attend(m) {
 		return true
 	}
-	if kind, _ := commandOf(s); s.Node == "" && (kind == model.CmdJournal || kind == model.CmdStatus) { // "run on each node"
-		found := false
-		for _, o := range w.notTerminated() {
-			found = w.attend(o) || found
-		}
-		if found {
-			return true
-		}
+	if kind, _ := commandOf(s); s.Node == "" && (kind == model.CmdJournal || kind == model.CmdStatus) && w.attendEach() {
+		return true
 	}
 	c := w.current()
 	switch s.Reason {
@@ -191,9 +186,11 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 			m.agent.submit(model.Request{Kind: model.RequestReboot, Why: "the update is repaired"}, requestTimeout, nil)
 		}
 	case model.AgentsUnreachable, model.ClusterMissing: // "check the other machines"
-		return w.attendAll() || s.Reason == model.ClusterMissing && w.restoreIfLost(m)
+		return w.attendSilent() || s.Reason == model.ClusterMissing && w.restoreIfLost(m)
 	case model.QuorumLost:
-		return w.attendAll() || w.terminateUseless(s) || w.restoreIfLost(m) || w.enableRecovery()
+		return w.attendSilent() || w.terminateUseless(s) || w.restoreIfLost(m) || w.enableRecovery()
+	case model.MembersUnavailable:
+		return w.attendEach() || w.lossReason() != "" && w.enableRecovery()
 	case model.DataDiffers, model.CorruptAlarm:
 		if kind, _ := commandOf(s); kind != model.CmdExplain || m.agent == nil || s.Node != "" {
 			return false
@@ -205,7 +202,9 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 		}
 		c.compact(dbSize) // "delete keys and compact again"
 	case model.AttemptsExhausted:
-		m.runCommand(model.CmdForceElection, nil, s)
+		if !w.startUnstarted() {
+			m.runCommand(model.CmdForceElection, nil, s)
+		}
 	case model.VotersUnhealthy, model.WarnLockHeldLong:
 		if w.static == nil || m == nil || m.state != model.InstanceNotFound {
 			return false
@@ -214,6 +213,31 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	default:
 		return false
 	}
+	return true
+}
+
+// attendEach reads the logs of all machines, and reports whether they have shown anything to repair.
+func (w *world) attendEach() (found bool) {
+	for _, m := range w.notTerminated() {
+		found = w.attend(m) || found
+	}
+	return found || w.startUnstarted()
+}
+
+// startUnstarted starts a voter that was added by hand, so that there is a quorum to remove it. Only the result is
+// simulated. It returns false if no such voter keeps the cluster from electing a leader.
+func (w *world) startUnstarted() bool {
+	c := w.current()
+	if c == nil || c.leader != 0 {
+		return false
+	}
+	i := slices.IndexFunc(c.members, func(e *member) bool { return !e.learner && strings.HasPrefix(e.url, byHandURL) })
+	if i < 0 || len(c.holders()) < majority(c.voters())-1 {
+		return false
+	}
+	w.logf("", "an operator starts and removes the voter %s", c.members[i].id)
+	c.remove(c.members[i].id)
+	w.report(Lost{Ended: w.lossReason() == ""})
 	return true
 }
 

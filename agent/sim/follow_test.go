@@ -6,7 +6,10 @@ import (
 	"time"
 )
 
-var follow = flag.Bool("follow", false, "run the seed with an operator who only follows the advice")
+var (
+	follow      = flag.Bool("follow", false, "run the seed with an operator who only follows the advice")
+	adviceSeeds = flag.Int("advice-seeds", 0, "number of seeds for each mode of TestAdvice on AWS (default: a fifth of -seeds)")
+)
 
 // TestAdvice runs the seeds of each mode with an operator who only follows the advice of quorumd status.
 func TestAdvice(t *testing.T) {

@@ -141,8 +141,8 @@ func (w *world) attend(m *machine) bool {
 	return true
 }
 
-// attendAll looks at all machines that do not respond.
-func (w *world) attendAll() (found bool) {
+// attendSilent looks at all machines that do not respond.
+func (w *world) attendSilent() (found bool) {
 	for _, m := range w.notTerminated() {
 		found = !m.showsStatus() && w.attend(m) || found
 	}

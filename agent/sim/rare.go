@@ -99,6 +99,9 @@ func (w *world) restoreLock(at time.Duration) {
 	})
 }
 
+// byHandURL is how the peer URL of each member of addByHand begins.
+const byHandURL = "https://192.0.2."
+
 // addByHand simulates an operator who adds a member that never starts. If it is a voter, the
 // operator removes it later. If it is a learner, the agents remove it.
 func (w *world) addByHand(_ *machine) {
@@ -106,7 +109,7 @@ func (w *world) addByHand(_ *machine) {
 	if c == nil || c.leader == 0 {
 		return
 	}
-	url := fmt.Sprintf("https://192.0.2.%d:2380", w.rng.IntN(250))
+	url := fmt.Sprintf("%s%d:2380", byHandURL, w.rng.IntN(250))
 	if c.add("", url) != nil {
 		return
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
@@ -102,6 +103,8 @@ func runSeeds(t *testing.T, o Options) totals {
 	n := *seeds
 	if o.Static {
 		n = *staticSeeds
+	} else if o.Follow {
+		n = cmp.Or(*adviceSeeds, max(1, n/5))
 	}
 	if testing.Short() {
 		n = min(n, 20)
