@@ -59,7 +59,11 @@ func (a *adviser) summarizeDown(s *model.Summary) {
 	case model.ForceElectionDisabled, model.ForceElectionCooldown, model.AttemptsExhausted:
 		s.Reason = ver.Reason
 	}
-	if p.Config.Platform.SharedFence && summarizeNoVoterLeft(p, s) {
+	var voters []model.Voter
+	for _, v := range summaryVoters(p) {
+		voters = append(voters, v.Voter)
+	}
+	if p.Config.Platform.SharedFence && summarizeNoVoterLeft(p, s, voters) {
 		return
 	}
 	if p.Config.Recover && p.HidesLeader() && recovery.QuorumLost(p) {
@@ -136,10 +140,9 @@ func (a *adviser) summarizeEmptyVoters(s *model.Summary) {
 
 // summarizeNoVoterLeft explains that no voter with data is left, and reports whether that is so.
 // After an interrupted recovery, a node can have archived data that is newer than most backups.
-func summarizeNoVoterLeft(p *know.Pass, s *model.Summary) bool {
-	voters := summaryVoters(p)
+func summarizeNoVoterLeft(p *know.Pass, s *model.Summary, voters []model.Voter) bool {
 	empty := p.HasNoData() && p.Record().EtcdStarted
-	mayHaveData := func(v know.MemberReport) bool {
+	mayHaveData := func(v model.Voter) bool {
 		return !p.IsCertainlyTerminated(v.Instance) && (v.Member != p.Own || !empty)
 	}
 	if len(voters) == 0 || slices.ContainsFunc(voters, mayHaveData) {
