@@ -51,6 +51,11 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 		return p.Step(model.WriteRecord{Why: "offer withdrawn", Record: rec}, "no recovery needs the data on this node"), true
 	case offers:
 		ver := joinRecovery(p, rec)
+		// A survivor that cannot reach this agent finds the data by the tag. Without a permission to write the
+		// tag, the node still takes part.
+		if tag, untagged := fence.RequireMemberTag(p, rec.Cluster); untagged && ver.Action == nil {
+			ver.Action, ver.Recheck = tag.Action, model.FirstOf(ver.Recheck, tag.Recheck)
+		}
 		ver.Tasks = append(watchSurvivors(p, 5*time.Second), model.PollFast{})
 		if mustRescueOffer(p) {
 			ver.Tasks = append(ver.Tasks, model.Backup{Rescue: true, Stopped: true})
