@@ -152,7 +152,7 @@ func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 // decideAbout does what a person does with the words of the advice, and with the steps of quorumd explain. The
 // person sees the world only where the advice points. It returns false if only the advised command is left.
 func (w *world) decideAbout(m *machine, s model.Summary) bool {
-	if s.Node != "" && m != nil && w.attend(m) {
+	if s.Node != "" && m != nil && w.attend(m) || w.terminateUseless(s) {
 		return true
 	}
 	if kind, _ := commandOf(s); s.Node == "" && (kind == model.CmdJournal || kind == model.CmdStatus) && w.attendEach() {
@@ -188,7 +188,7 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	case model.AgentsUnreachable, model.ClusterMissing: // "check the other machines"
 		return w.attendSilent() || s.Reason == model.ClusterMissing && w.restoreIfLost(m)
 	case model.QuorumLost:
-		return w.attendSilent() || w.terminateUseless(s) || w.restoreIfLost(m) || w.enableRecovery()
+		return w.attendSilent() || w.restoreIfLost(m) || w.enableRecovery()
 	case model.MembersUnavailable:
 		return w.attendEach() || w.lossReason() != "" && w.enableRecovery()
 	case model.DataDiffers, model.CorruptAlarm:

@@ -119,7 +119,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 		a.summarizeUnhealthy(&s, unhealthy)
 	case isDowngrading:
 		s.Reason, s.Cause, s.NextStep = model.DowngradeEnabled, downgrade.Cause, downgrade.NextStep
-	case s.Voters < s.Desired:
+	case s.Voters < s.Desired, c.Suspended != "":
 		a.summarizeMissing(&s, c)
 	}
 	return s

@@ -159,8 +159,7 @@ func summarizeNoVoterLeft(p *know.Pass, s *model.Summary, voters []model.Voter) 
 		s.Do += "restore the backup"
 	default:
 		s.Cause += ", and the learner on this node can lack most of the data"
-		s.Do += "terminate this instance, then restore the backup on another node"
-		s.Node = p.View.Self.Instance
+		s.NextStep = model.Decide(s.Do+"terminate this instance, then restore the backup on another node", model.Command{}).On(p.View.Self.Instance)
 	}
 	return true
 }

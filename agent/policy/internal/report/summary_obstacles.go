@@ -18,6 +18,9 @@ func (a *adviser) summarizeMissing(s *model.Summary, c model.Capacity) {
 	if n := s.Desired - s.Voters; n > 1 {
 		s.Cause = fmt.Sprintf("%d voters are missing", n)
 	}
+	if s.Voters >= s.Desired {
+		s.Cause = "no new instance replaces the one that leaves"
+	}
 	if c.Suspended != "" {
 		s.Cause += fmt.Sprintf(", because the process Launch of group %s is suspended", c.Suspended)
 		s.NextStep = model.Run("Let the group launch instances", model.CmdResumeLaunch.With(c.Suspended))
@@ -63,10 +66,12 @@ func startAgent(node model.InstanceID) model.NextStep {
 
 // blameObstacle names what the work of the agents can be waiting for: an agent that has not responded for longer
 // than a reboot takes although its member serves, or a lock that is held for long. It replaces only advice that
-// names no remedy.
+// names no remedy, or that needs the silent agent.
 func (a *adviser) blameObstacle(s *model.Summary) {
 	blame := func(why model.Reason, cause string, step model.NextStep) {
-		if s.Kind == model.StepNothing || s.Command == showWaits.String() || s.Command == model.Explain(model.VotersMissing).String() {
+		hasNoRemedy := s.Kind == model.StepNothing || s.Command == showWaits.String() || s.Command == model.Explain(model.VotersMissing).String()
+		needsThatAgent := why == model.AgentsUnreachable && s.Node == step.Node && s.Kind != model.StepWait
+		if hasNoRemedy || needsThatAgent {
 			s.Reason, s.Cause, s.NextStep = why, strings.TrimSuffix(cause+"; "+s.Cause, "; "), step
 		}
 	}
