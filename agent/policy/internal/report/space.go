@@ -17,7 +17,7 @@ func (a *adviser) summarizeFull(s *model.Summary, raisedBy string) {
 	s.State, s.MayFail, s.Reason = model.ClusterDown, 0, model.Reason(model.WarnNoSpaceAlarm)
 	s.Cause = "the database of " + raisedBy + " is full"
 	if p.Spaces == nil {
-		s.NextStep = model.Decide("To see what the alarm waits for, run on a node with a member", model.CmdStatus.With())
+		s.NextStep = askMember(p)
 		return
 	}
 	m := firstToSolve(p.Spaces)
@@ -48,6 +48,17 @@ func (a *adviser) summarizeFull(s *model.Summary, raisedBy string) {
 			s.NextStep = model.Run("An agent of an older release may never end the alarm, so end it yourself", etcdctl(p, model.CmdDisarm.With()))
 		}
 	}
+}
+
+// askMember returns the advice of a node that does not know what the alarm waits for, such as a worker.
+func askMember(p *know.Pass) model.NextStep {
+	const do = "To see what the alarm waits for, run on "
+	for _, v := range summaryVoters(p) {
+		if _, serves := lastServed(p, v); serves && v.Instance != "" {
+			return model.Decide(do+v.Name(), model.CmdStatus.With()).On(v.Instance)
+		}
+	}
+	return model.Decide(do+"a node with a member", model.CmdStatus.With())
 }
 
 // compactFirst returns the advice alone if a member's history is compacted. Otherwise it advises a
