@@ -49,6 +49,7 @@ type judge struct {
 	truth       truth
 	since, last time.Time            // when the truth last changed, and when it was last compared
 	differs     map[string]time.Time // since when the status of a node has been wrong, by instance id
+	endless     map[string]bool      // whether a node advises a wait that has no end, or whose end has passed
 	shown       bool                 // whether all nodes have shown this truth
 	longest     time.Duration        // longest time from a change until all nodes showed the new state
 	judged      int                  // number of states that lasted longer than shownWithin, so that they were checked
@@ -62,6 +63,7 @@ func (j *judge) add(now time.Time, is truth, reported map[string]peer.Cluster, b
 		j.truth, j.since, j.differs, j.shown = is, now, map[string]time.Time{}, false
 	}
 	j.last = now
+	j.checkWaits(now, reported)
 	if is.state == "" || len(reported) == 0 {
 		return
 	}
@@ -91,6 +93,21 @@ func (j *judge) add(now time.Time, is truth, reported map[string]peer.Cluster, b
 	}
 }
 
+// checkWaits requires in every state that advice to wait has an end, and that other advice follows within shownWithin.
+func (j *judge) checkWaits(now time.Time, reported map[string]peer.Cluster) {
+	for id, c := range reported {
+		isEndless := c.Advice.Kind == model.StepWait.String() && now.Sub(c.Advice.Until) > shownWithin
+		if isEndless && !j.endless[id] {
+			j.errs = append(j.errs, result.As(result.Late, fmt.Errorf("`quorumd status` on %s advises %q until %s, but it is %s",
+				id, c.Do, c.Advice.Until.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime))))
+		}
+		if j.endless == nil {
+			j.endless = map[string]bool{}
+		}
+		j.endless[id] = isEndless
+	}
+}
+
 func (t truth) String() string {
 	return strings.TrimSuffix(string(t.state)+", not serving: "+t.unhealthy, ", not serving: ")
 }
@@ -114,14 +131,22 @@ func (t truth) mismatches(reported map[string]peer.Cluster, blind bool) map[stri
 	return wrong
 }
 
+// blocksUpdates has the reasons for which a healthy cluster needs an operator.
+var blocksUpdates = []model.Reason{model.ScriptFailed, model.RebootDidNotHelp, model.RebootStalled, model.ClusterTooSmall,
+	model.RebootsPaused, model.DowngradeEnabled, model.WarnLockHeldLong}
+
 // mismatch returns what is wrong in the first two lines of `quorumd status`, or "" if both lines
 // are right.
 func (t truth) mismatch(c peer.Cluster) string {
 	switch {
 	case c.State != string(t.state):
 		return "the state is " + c.State
-	case (c.Do == "") != (t.state == model.ClusterOK):
-		return fmt.Sprintf("the advice is %q", c.Do)
+	case c.Do == "" && t.state != model.ClusterOK:
+		return "there is no advice"
+	case c.Do != "" && t.state == model.ClusterOK && !slices.Contains(blocksUpdates, model.Reason(c.Reason)):
+		return fmt.Sprintf("the advice is %q, with the reason %q", c.Do, c.Reason)
+	case c.Advice.Kind == model.StepWait.String() && c.Command != "":
+		return fmt.Sprintf("the advice is to wait, but has the command %q", c.Command)
 	case t.state == model.ClusterDegraded || t.state == model.ClusterAtRisk:
 		for _, id := range strings.Fields(t.unhealthy) {
 			if !strings.Contains(c.Text, id) {
@@ -356,6 +381,15 @@ func TestJudge(t *testing.T) {
 		return peer.Cluster{State: string(state), Text: text, Do: do}
 	}
 	fine, warns, blank := says(model.ClusterOK, "", ""), says(model.ClusterAtRisk, "i-3 does not respond", "Replace it"), peer.Cluster{}
+	start := time.Unix(1e9, 0)
+	waitsUntil := func(end time.Time) map[string]peer.Cluster {
+		c := warns
+		c.SetStep(model.Wait("Wait", end))
+		return map[string]peer.Cluster{"i-1": c}
+	}
+	okBut := func(why model.Reason) map[string]peer.Cluster {
+		return map[string]peer.Cluster{"i-1": {State: string(model.ClusterOK), Reason: string(why), Do: "Correct this"}}
+	}
 	for _, c := range []struct {
 		name     string
 		is       []truth // real state in each second; the last state continues until 20 s have passed
@@ -368,13 +402,18 @@ func TestJudge(t *testing.T) {
 		{"the status names the wrong instance", []truth{risk}, map[string]peer.Cluster{"i-1": says(model.ClusterAtRisk, "i-2 does not respond", "Replace it")}, false, 1},
 		{"the status contains no advice", []truth{risk}, map[string]peer.Cluster{"i-1": says(model.ClusterAtRisk, "i-3 does not respond", "")}, false, 1},
 		{"the advice is to wait, although launching is suspended", []truth{suspended}, map[string]peer.Cluster{"i-1": says(model.ClusterAtRisk, "a voter is missing", "Wait")}, false, 1},
+		{"a wait has ended 10 s ago", []truth{risk}, waitsUntil(start.Add(10 * time.Second)), false, 0},
+		{"a wait has ended 11 s ago", []truth{risk}, waitsUntil(start.Add(9 * time.Second)), false, 1},
+		{"a wait has no end, while no cluster exists", []truth{{}}, waitsUntil(time.Time{}), false, 1},
+		{"a healthy cluster has advice about a script", []truth{ok}, okBut(model.ScriptFailed), false, 0},
+		{"a healthy cluster has advice about its voters", []truth{ok}, okBut(model.VotersUnhealthy), false, 1},
 		{"a new agent does not know the state yet, but another agent does", []truth{risk}, map[string]peer.Cluster{"i-1": blank, "i-2": warns}, false, 0},
 		{"no agent knows the state, although etcd can be read", []truth{risk}, map[string]peer.Cluster{"i-1": blank, "i-2": blank}, false, 2},
 		{"no agent can read etcd, so an unknown state is correct", []truth{ok}, map[string]peer.Cluster{"i-1": blank}, true, 0},
 		{"no cluster exists, so the status is not checked", []truth{{}}, map[string]peer.Cluster{"i-1": fine}, false, 0},
 	} {
 		var j judge
-		now := time.Unix(1e9, 0)
+		now := start
 		for i := range 20 {
 			now = now.Add(shownEvery)
 			j.add(now, c.is[min(i, len(c.is)-1)], c.reported, c.blind)
