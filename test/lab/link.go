@@ -35,6 +35,12 @@ func (n *Net) CutPeers(peers ...netip.Addr) (stop func() error, err error) {
 	return func() error { return errors.Join(in(), out()) }, err
 }
 
+// ClosePort drops every packet that another host sends to a TCP port of this host, until the returned
+// function is called.
+func (n *Net) ClosePort(port uint16) (stop func() error, err error) {
+	return n.drop("closed", "input", fmt.Sprintf(`iifname != "lo" tcp dport %d`, port))
+}
+
 // drop drops all packets that match, either incoming packets (hook "input") or outgoing packets
 // (hook "output"). The rules end when the returned function is called or the namespace is deleted.
 func (n *Net) drop(table, hook, match string) (stop func() error, err error) {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"time"
@@ -174,6 +175,12 @@ func (l *Lab) Dial(ctx context.Context, network, addr string) (net.Conn, error) 
 // DialGRPC is Dial for grpc.WithContextDialer.
 func (l *Lab) DialGRPC(ctx context.Context, addr string) (net.Conn, error) {
 	return l.Dial(ctx, "tcp", addr)
+}
+
+// Command returns a command that runs a program of this machine in the bridge's namespace. The program
+// reaches only the lab's network.
+func (l *Lab) Command(ctx context.Context, argv ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, "nsenter", append([]string{"--net=" + l.hub.path(), "--"}, argv...)...)
 }
 
 // inNamespace calls f on a new thread in a network namespace. A socket stays in the namespace in
