@@ -46,6 +46,20 @@
 //	TestRestoreWithoutAgent
 //	               quorumd restore on machines outside AWS, with a unit like Debian's
 //
+// These tests run each command that quorumd status can advise, as it is printed and on the node that it
+// names. TestRefusals and TestWrongEtcd also do that. Package followed fails if a command has no test.
+//
+//	TestAdviceOnStatic
+//	               an etcd that hangs, fails, is full or has wrong data; a wrong peer URL; a failing
+//	               script; paused reboots; two machines with empty disks, and the restore
+//	TestAdviceForLostMachines
+//	               a lost majority; a machine and an agent that do not respond; a suspended launch.
+//	               It needs the AWS CLI.
+//	TestAdviceForOneNode
+//	               an unreadable backup store; both alarms of etcd; a wrong tag; a lost cluster
+//	TestAdoptedAdvice
+//	               the advice of quorumd doctor and of warnings for adopted members
+//
 // The tests with the build tag systems (make systems-check) boot hosts that resemble the supported
 // operating systems, see package systems.
 //

@@ -81,12 +81,28 @@ func (f *Fleet) bootSystem(ctx context.Context, h *lab.Host) error {
 	return err
 }
 
+const (
+	// On EC2, the agent reads the instance id from the machine's firmware data. The hosts are not
+	// virtual machines and share one firmware, so each host has this directory instead.
+	firmwareDir = "/srv/firmware"
+	// In the agent's sandbox, /proc shows the boot id of the real machine instead of the host's
+	// boot id. So a unit copies the host's boot id to this file at boot.
+	bootIDFile = "/run/boot-id"
+)
+
+// labVariables returns the assignments that quorumd needs because a host is not on EC2.
+func (f *Fleet) labVariables() string {
+	variables := "QUORUMD_SYSTEMD_DMI_DIR=" + firmwareDir + " QUORUMD_SYSTEMD_BOOT_ID_FILE=" + bootIDFile
+	if f.cfg.System != nil { // a system finds the emulated AWS by the names of the real one
+		return variables
+	}
+	return "AWS_ENDPOINT_URL=http://" + f.cfg.awsAddress().String() + " " + variables
+}
+
 // prepareDisk writes to a new host's disk what a machine on EC2 gets from its image. It also writes
 // the address of the emulated AWS. Everything else comes from user-data.
 func (f *Fleet) prepareDisk(h *lab.Host) error {
-	endpoint := "" // a system finds the emulated AWS by the names of the real one
 	if f.cfg.System == nil {
-		endpoint = "AWS_ENDPOINT_URL=http://" + f.cfg.awsAddress().String()
 		h.Bind(f.bin.quorumd, "/srv/quorumd")
 		h.Bind(f.bin.etcd, "/srv/etcd")
 		h.Bind(f.bin.etcdctl, "/opt/bin/etcdctl")
@@ -96,22 +112,15 @@ func (f *Fleet) prepareDisk(h *lab.Host) error {
 			return err
 		}
 	}
-	// On EC2, the agent reads the instance id from the machine's firmware data. The hosts are not
-	// virtual machines and share one firmware, so each host has this directory instead.
-	const firmware = "/srv/firmware"
-	// In the agent's sandbox, /proc shows the boot id of the real machine instead of the host's
-	// boot id. So a unit copies the host's boot id to this file at boot.
-	const boot = "/run/boot-id"
-	dropIn := []byte("[Service]\nEnvironment=" + endpoint +
-		" QUORUMD_SYSTEMD_DMI_DIR=" + firmware + " QUORUMD_SYSTEMD_BOOT_ID_FILE=" + boot + "\n")
+	dropIn := []byte("[Service]\nEnvironment=" + f.labVariables() + "\n")
 	for path, text := range map[string][]byte{
 		"/etc/systemd/system/quorumd.service.d/50-lab.conf": dropIn,
 		// quorumd guard runs in etcd's unit, and needs the same environment as the agent.
 		"/etc/systemd/system/etcd-member.service.d/50-lab.conf": dropIn,
 		"/etc/systemd/system/lab-boot-id.service": []byte("[Unit]\nDefaultDependencies=no\nBefore=basic.target\n" +
-			"[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/cp /proc/sys/kernel/random/boot_id " + boot + "\n"),
+			"[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/cp /proc/sys/kernel/random/boot_id " + bootIDFile + "\n"),
 		"/etc/systemd/system/basic.target.d/50-lab.conf": []byte("[Unit]\nRequires=lab-boot-id.service\nAfter=lab-boot-id.service\n"),
-		firmware + "/board_asset_tag":                    []byte(h.Spec.Hostname + "\n"),
+		firmwareDir + "/board_asset_tag":                 []byte(h.Spec.Hostname + "\n"),
 	} {
 		if err := h.WriteFile(path, text, 0o644); err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 	"github.com/quorumd/quorumd/test/lab"
 )
 
-// TestRefusals causes two states that only an operator ends, and runs the commands of their warnings.
+// TestRefusals causes two states that only an operator ends, and follows the advice.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	f := New(t, Config{Provision: func(h *lab.Host) error {
@@ -21,13 +21,6 @@ func TestRefusals(t *testing.T) {
 	f.Settle(f.Within(forBootstrap))
 	f.step("a FleetLock client's reboot leaves the release unchanged", 2*forOneChange, f.clientRebootLoop)
 	f.step("a node is replaced while a downgrade is enabled", 2*forOneChange, f.replaceDuringDowngrade)
-}
-
-// runAdvised waits for a warning that contains a command, and runs this command on the same host.
-func (f *Fleet) runAdvised(ctx context.Context, id, warning, command string) {
-	f.t.Helper()
-	f.must(f.AwaitWarning(ctx, id, warning, command))
-	f.exec(ctx, f.Host(id), "sh", "-c", "PATH=/opt/bin:$PATH; "+command)
 }
 
 func (f *Fleet) clientRebootLoop(ctx context.Context) {
@@ -40,11 +33,16 @@ func (f *Fleet) clientRebootLoop(ctx context.Context) {
 	f.fleetLock(ctx, h, "pre-reboot", string(model.RebootDidNotHelp))
 
 	boot := h.BootID()
-	f.runAdvised(ctx, id, model.WarnRebootDidNotHelp, "quorumd reboot --reason TEXT")
+	const reboot = "quorumd reboot --reason"
+	o := f.operator(ctx)
+	o.expect(o.follow(f.Host(f.Leader(ctx)), model.CmdExplain, id+".*RebootDidNotHelp"), reboot)
+	f.must(f.AwaitWarning(ctx, id, model.WarnRebootDidNotHelp, reboot+" TEXT"))
+	f.exec(ctx, h, "sh", "-c", reboot+" TEXT")
 	_, err := h.WaitReboot(ctx, boot)
 	f.must(err)
 	f.fleetLock(ctx, h, "pre-reboot", "")
 	f.fleetLock(ctx, h, "steady-state", "")
+	o.awaitOK(f.allHosts()...)
 }
 
 func (f *Fleet) replaceDuringDowngrade(ctx context.Context) {
@@ -57,5 +55,9 @@ func (f *Fleet) replaceDuringDowngrade(ctx context.Context) {
 	if list := f.exec(ctx, f.Host(leader), "/opt/bin/etcdctl", "member", "list"); strings.Contains(list, "unstarted") {
 		f.t.Errorf("the new node has added a learner:\n%s", list)
 	}
-	f.runAdvised(ctx, leader, model.WarnDowngradeEnabled, model.CancelDowngradeCommand)
+	f.must(f.AwaitWarning(ctx, leader, model.WarnDowngradeEnabled, model.CancelDowngradeCommand))
+	o := f.operator(ctx)
+	o.follow(f.Host(leader), model.CmdCancelDowngrade, "a downgrade of etcd is enabled")
+	f.Settle(ctx)
+	o.awaitOK(f.allHosts()...)
 }

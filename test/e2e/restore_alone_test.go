@@ -112,7 +112,14 @@ type plainMachine struct {
 }
 
 // startPlainCluster boots three machines, and starts a cluster on them.
-func startPlainCluster(t *testing.T) (all []*plainMachine) {
+func startPlainCluster(t *testing.T) []*plainMachine {
+	all := startPlainMachines(t, 3)
+	startEtcd(all)
+	return all
+}
+
+// startPlainMachines boots machines that have etcd's unit, but do not start it.
+func startPlainMachines(t *testing.T, count byte) (all []*plainMachine) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -131,7 +138,7 @@ func startPlainCluster(t *testing.T) (all []*plainMachine) {
 	l, err := lab.New(ctx, lab.Options{Logf: t.Logf})
 	must(err)
 	t.Cleanup(func() { must(l.Close()) })
-	for n := range byte(3) {
+	for n := range count {
 		h, err := l.AddHost(lab.HostSpec{Name: fmt.Sprintf("etcd%d", n), Addr: cfg.address(11 + n)})
 		must(err)
 		h.Bind(bin.quorumd, "/opt/bin/quorumd")
@@ -143,12 +150,16 @@ func startPlainCluster(t *testing.T) (all []*plainMachine) {
 		m.env = "ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s ETCDCTL_ENDPOINTS=" + m.url(2379)
 		all = append(all, m)
 	}
+	return all
+}
+
+// startEtcd starts a cluster. Each setting is a further variable of etcd, without its prefix ETCD_.
+func startEtcd(all []*plainMachine, settings ...string) {
 	for _, m := range all {
 		m.run(fmt.Sprintf(`printf 'ETCD_%%s\n' NAME=%s DATA_DIR=/srv/etcd/data INITIAL_CLUSTER=%s LISTEN_PEER_URLS=%s INITIAL_ADVERTISE_PEER_URLS=%[3]s \
-			LISTEN_CLIENT_URLS=%s ADVERTISE_CLIENT_URLS=%[4]s >/etc/default/etcd`, m.Name(), initialCluster(all), m.url(2380), m.url(2379)))
+			LISTEN_CLIENT_URLS=%s ADVERTISE_CLIENT_URLS=%[4]s %s >/etc/default/etcd`, m.Name(), initialCluster(all), m.url(2380), m.url(2379), strings.Join(settings, " ")))
 		m.run("systemd-sysusers --inline 'u etcd'; install -d -o etcd /srv/etcd; systemctl enable --now --no-block etcd")
 	}
-	return all
 }
 
 // initialCluster returns the value of etcd's flag --initial-cluster for these machines.

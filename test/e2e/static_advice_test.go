@@ -26,29 +26,18 @@ func TestAdoptedAdvice(t *testing.T) {
 // in returns the same machine, whose failures end the test t.
 func (m *plainMachine) in(t *testing.T) *plainMachine { return &plainMachine{m.Host, t, m.env} }
 
-// adopt starts the agents on the platform static. Each machine has its own directory for backups.
-func adopt(all []*plainMachine) {
-	unit, err := units.File("quorumd.service")
-	if err != nil {
-		all[0].t.Fatal(err)
-	}
+// adopt starts the agents on the platform static, with further lines of configuration. Each machine has
+// its own directory for backups.
+func adopt(all []*plainMachine, lines ...string) {
 	var nodes []string
 	for _, m := range all {
 		nodes = append(nodes, m.Name()+"="+m.Addr().String())
 	}
+	config := fmt.Sprintf("cluster: a\nplatform: {kind: static, nodes: [%s]}\nbackup: {url: /var/lib/backups}\n"+
+		"etcd: {unit: etcd.service, data_dir: /srv/etcd/data}\n%s\n", strings.Join(nodes, ", "), strings.Join(lines, "\n"))
 	all[0].await("etcdctl endpoint health --cluster")
 	for _, m := range all {
-		for path, text := range map[string]string{
-			"/etc/systemd/system/quorumd.service": string(unit),
-			"/etc/quorumd/quorumd.yaml": fmt.Sprintf("cluster: a\nplatform: {kind: static, nodes: [%s]}\nbackup: {url: /var/lib/backups}\n"+
-				"etcd: {unit: etcd.service, data_dir: /srv/etcd/data}\n", strings.Join(nodes, ", ")),
-			"/etc/systemd/system/quorumd.service.d/data.conf": "[Service]\nReadWritePaths=/srv/etcd\n",
-		} {
-			if err := m.WriteFile(path, []byte(text), 0o644); err != nil {
-				m.t.Fatal(err)
-			}
-		}
-		m.run("mkdir -p /var/lib/backups; systemctl daemon-reload; systemctl start quorumd")
+		startAgent(m, config)
 	}
 	for _, m := range all {
 		m.await("quorumd status --verbose | grep 'member .* adopted'")
@@ -56,6 +45,24 @@ func adopt(all []*plainMachine) {
 	for _, m := range all {
 		m.await("quorumd status")
 	}
+}
+
+// startAgent installs the agent's unit and this configuration, and starts the agent.
+func startAgent(m *plainMachine, config string) {
+	unit, err := units.File("quorumd.service")
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	for path, text := range map[string]string{
+		"/etc/systemd/system/quorumd.service":             string(unit),
+		"/etc/quorumd/quorumd.yaml":                       config,
+		"/etc/systemd/system/quorumd.service.d/data.conf": "[Service]\nReadWritePaths=-/srv/etcd\n",
+	} {
+		if err := m.WriteFile(path, []byte(text), 0o644); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	m.run("mkdir -p /var/lib/backups; systemctl daemon-reload; systemctl start quorumd")
 }
 
 // settingsAdvice captures the variables, the file and the command in the advice for an adopted member.

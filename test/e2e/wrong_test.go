@@ -48,7 +48,9 @@ func TestWrongEtcd(t *testing.T) {
 	f.must(f.Remove(ctx, id))
 	f.awaitLog(ctx, h, etcdUnit, `"name":"default"`)
 	f.until(ctx, "the wrong etcd to stop", func(context.Context) error { return stopped() })
-	f.awaitHeadline(ctx, h, "quorumd explain WrongEtcd")
+	o := f.operator(ctx)
+	o.awaitAdvice(h, model.CmdExplain, "explain WrongEtcd")
+	o.expect(o.follow(f.Host(f.Leader(ctx)), model.CmdExplain, "explain WrongEtcd"), "wrong_etcd")
 
 	step("etcd stays stopped after a reboot")
 	f.reboot(ctx, h)
