@@ -116,7 +116,12 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 	case know.NoReport:
 		return a.explainNoReport(v)
 	case know.Unresponsive:
-		return "has an etcd that does not respond", wait("Wait, because the agent on "+name+" restarts etcd",
+		const cause = "has an etcd that does not respond"
+		if !a.Config.Force.Enabled { // an etcd that starts or stops also responds on no port for a moment
+			restart := model.Run("The agent does not restart etcd, because force_election.enabled is false. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
+			return cause, a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", someSeconds, restart.On(v.Instance))
+		}
+		return cause, wait("Wait, because the agent on "+name+" restarts etcd",
 			model.Decide("Restart etcd. If it hangs again, check the disk and etcd's log. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName())).On(v.Instance))
 	case know.Starting:
 		return "has an etcd that is starting or stopped", wait("Wait until etcd on "+name+" has started", look("Find out why etcd does not start"))
