@@ -33,7 +33,7 @@ func TestAdviceForLostMachines(t *testing.T) {
 	f.exec(ctx, f.Host(silent), "systemctl", "stop", agentUnit)
 	f.Excuse(lost)
 	f.Host(lost).PowerOff()
-	o.awaitHeadline(reader, `\ndo: Wait, because `+lost+` may be rebooting.*at most until`, func(string) error { return nil })
+	o.awaitText(reader, `\ndo: Wait, because `+lost+` may be rebooting.*at most until`)
 	o.follow(reader, model.CmdReplaceInstance, lost+" does not respond")
 	o.follow(reader, model.CmdStartUnit, "the agent of "+silent+" does not respond")
 	o.follow(reader, model.CmdResumeLaunch, "the cluster has 2 of 3 voters")

@@ -23,6 +23,9 @@ func TestAdviceOnStatic(t *testing.T) {
 	all, worker := machines[:3], machines[3]
 	startEtcd(all, "QUOTA_BACKEND_BYTES=16777216", "LISTEN_METRICS_URLS=http://0.0.0.0:2381")
 	adopt(all, "force_election: {enabled: false}")
+	for _, m := range all {
+		m.run("sed -i /^ETCD_INITIAL_CLUSTER/d /etc/default/etcd") // docs/static.md demands this, so that a node can join again
+	}
 	for _, step := range []struct {
 		name string
 		run  func(staticStep)
@@ -32,6 +35,7 @@ func TestAdviceOnStatic(t *testing.T) {
 		{"a peer URL is wrong", staticStep.wrongPeerURL},
 		{"etcd's unit fails", staticStep.unitFails},
 		{"etcd hangs on all nodes", staticStep.allHang},
+		{"etcd hangs on one node, whose agent must not restart it", staticStep.oneHangs},
 		{"a firewall prevents a comparison", staticStep.cannotCompare},
 		{"the database is full", staticStep.fullDatabase},
 		{"a member has wrong data", staticStep.wrongData},
@@ -130,6 +134,15 @@ func (s staticStep) allHang() {
 		s.freezeEtcd(m)
 	}
 	s.follow(s.a.Host, model.CmdForceElection, "^etcd DOWN")
+	s.awaitText(s.a.Host, "^etcd (AT RISK|OK)")
+	for _, m := range s.members() { // the restarts end when there is a leader, so one member can still hang
+		m.Kill("etcd.service", syscall.SIGCONT)
+	}
+}
+
+func (s staticStep) oneHangs() {
+	s.freezeEtcd(s.c)
+	s.follow(s.a.Host, model.CmdRestartUnit, "force_election.enabled is false")
 }
 
 // cannotCompare closes etcd's client port between the machines. Each agent then reaches only its own

@@ -129,6 +129,13 @@ func (o operator) awaitHeadline(reader *lab.Host, pattern string, ok func(head s
 	}
 }
 
+// awaitText waits until the first two lines of quorumd status on a host match a pattern.
+func (o operator) awaitText(reader *lab.Host, pattern string) {
+	o.t.Helper()
+	o.awaitHeadline(reader, pattern, func(string) error { return nil })
+}
+
+// digits matches numbers and durations, whose change makes no new advice.
 var digits = regexp.MustCompile(`\d[\d.:hms]*`)
 
 func (o operator) readJSON(reader *lab.Host) (peer.Cluster, error) {
@@ -144,7 +151,7 @@ func (o operator) readJSON(reader *lab.Host) (peer.Cluster, error) {
 func (o operator) awaitOK(hosts ...*lab.Host) {
 	o.t.Helper()
 	for _, h := range hosts {
-		o.awaitHeadline(h, `^etcd OK: .*\ndo: nothing$`, func(string) error { return nil })
+		o.awaitText(h, `^etcd OK: .*\ndo: nothing$`)
 	}
 }
 

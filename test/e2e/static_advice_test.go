@@ -3,11 +3,13 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -50,7 +52,7 @@ func adopt(all []*plainMachine, lines ...string) {
 // startAgent installs the agent's unit and this configuration, and starts the agent.
 func startAgent(m *plainMachine, config string) {
 	unit, err := units.File("quorumd.service")
-	if err != nil {
+	if err = errors.Join(err, shareBootID(m.Host)); err != nil {
 		m.t.Fatal(err)
 	}
 	for path, text := range map[string]string{
@@ -63,6 +65,18 @@ func startAgent(m *plainMachine, config string) {
 		}
 	}
 	m.run("mkdir -p /var/lib/backups; systemctl daemon-reload; systemctl start quorumd")
+}
+
+// shareBootID copies the host's boot id to a file before each start of the agent, because in the
+// agent's sandbox, /proc shows the boot id of the real machine.
+func shareBootID(h *lab.Host) (err error) {
+	for path, text := range map[string]string{
+		"quorumd.service.d/50-lab.conf": "[Unit]\nRequires=lab-boot-id.service\nAfter=lab-boot-id.service\n[Service]\nEnvironment=QUORUMD_SYSTEMD_BOOT_ID_FILE=/run/boot-id\n",
+		"lab-boot-id.service":           "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/cp /proc/sys/kernel/random/boot_id /run/boot-id\n",
+	} {
+		err = errors.Join(err, h.WriteFile("/etc/systemd/system/"+path, []byte(text), 0o644))
+	}
+	return err
 }
 
 // settingsAdvice captures the variables, the file and the command in the advice for an adopted member.

@@ -174,7 +174,7 @@ func startStatic(t *testing.T) *staticCluster {
 		h.Bind(filepath.Join(etcd, "etcd"), "/usr/bin/etcd")
 		h.Bind(filepath.Join(etcd, "etcdctl"), "/usr/bin/etcdctl")
 		s.must(h.WriteFile("/usr/lib/systemd/system/etcd.service", unit, 0o644))
-		s.shareBootID(h)
+		s.must(shareBootID(h))
 		s.must(h.Start(ctx))
 		s.forbidMetadata(h)
 		m := &plainMachine{Host: h, t: t}
@@ -189,17 +189,6 @@ func startStatic(t *testing.T) *staticCluster {
 	}
 	s.all[0].await("etcdctl endpoint health --cluster")
 	return s
-}
-
-// shareBootID copies the host's boot id to a file before each start of the agent, because in the
-// agent's sandbox, /proc shows the boot id of the real machine.
-func (s *staticCluster) shareBootID(h *lab.Host) {
-	for path, text := range map[string]string{
-		"quorumd.service.d/50-lab.conf": "[Unit]\nRequires=lab-boot-id.service\nAfter=lab-boot-id.service\n[Service]\nEnvironment=QUORUMD_SYSTEMD_BOOT_ID_FILE=/run/boot-id\n",
-		"lab-boot-id.service":           "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/cp /proc/sys/kernel/random/boot_id /run/boot-id\n",
-	} {
-		s.must(h.WriteFile("/etc/systemd/system/"+path, []byte(text), 0o644))
-	}
 }
 
 // close removes the lab. After a failure, it first shows the end of each agent's journal.
