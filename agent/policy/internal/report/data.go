@@ -112,13 +112,24 @@ func (a *adviser) summarizeCorruptAlarm(s *model.Summary, unhealthy []know.Membe
 		v := unhealthy[0]
 		s.Cause += ", and " + v.Name() + " does not serve, so its data cannot be compared"
 		s.NextStep = model.Decide("Start etcd on "+v.Name()+". If it does not start, run there", model.CmdRejoin.With()).On(v.Instance)
-	case t.Newest.Began.After(t.AlarmSince) && t.Newest.Err != "":
+	case a.cannotCompare():
 		s.Cause += ", and the data cannot be compared (" + t.Newest.Err + ")"
 		s.NextStep = model.Decide("Remove no member. Correct this error, and compare again", model.CmdVerify.With())
 	default:
 		s.NextStep = a.wait("Wait, and remove no member: the agents compare the data of all voters", aCopy, model.Run("Remove no member, and compare the data", model.CmdVerify.With()))
 	}
 	s.State, s.MayFail = model.ClusterDown, 0
+}
+
+// cannotCompare reports whether the newest comparison has failed. One from before the alarm counts only if
+// no agent begins another, for example because none reaches a second voter.
+func (a *adviser) cannotCompare() bool {
+	t := a.State.Verify
+	isComparing := t.Running
+	for _, f := range a.View.Peers {
+		isComparing = isComparing || a.isColleague(f) && f.Value.Verify.Comparing
+	}
+	return t.Newest.Err != "" && (t.Newest.Began.After(t.AlarmSince) || !isComparing && a.lasts("no agent compares", someSeconds))
 }
 
 // dataWarnings warns about a difference, and about etcd's alarm.
