@@ -93,10 +93,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 			s.NextStep = a.wait("Wait, because the agent asks the other nodes", someSeconds, s.NextStep)
 		}
 	case s.Voters == 0 && p.Own != 0 && p.Record().Terminating != nil:
-		s.Reason, s.Cause = leaving.Reason, "this node is leaving, and no member responds to it"
-		s.NextStep = a.wait("Wait, because the agent looks for the other members", aRestart,
-			model.Decide("Read etcd's log on each member. If most voters are lost, follow the steps in", model.Explain(model.QuorumLost)))
-		summarizeNoVoterLeft(p, &s, p.LastVoters())
+		a.summarizeLeaving(&s)
 	case s.Voters == 0:
 		s.SummarizeMissingCluster(joining)
 		s.NextStep = a.wait("Wait, because the agents look for the cluster, or start it", waits.JoinsWithin, s.NextStep)

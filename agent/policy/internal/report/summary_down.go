@@ -66,12 +66,7 @@ func (a *adviser) summarizeDown(s *model.Summary) {
 	if p.Config.Platform.SharedFence && summarizeNoVoterLeft(p, s, voters) {
 		return
 	}
-	if p.Config.Recover && p.HidesLeader() && recovery.QuorumLost(p) {
-		if s.Reason == model.LeaderUnknown {
-			s.State = model.ClusterUnknown
-		}
-		s.Reason, s.Cause = model.QuorumLost, "too few voters are left for a quorum, and this node's etcd does not show whether it has a leader"
-		s.NextStep = model.Decide("If etcd is down, continue with the data that is left. Run on this node", allowRecovery).On(p.View.Self.Instance)
+	if summarizeHiddenLoss(p, s) {
 		return
 	}
 	s.NextStep = model.Decide("Find the cause", model.Explain(s.Reason))
@@ -111,6 +106,30 @@ func (a *adviser) summarizeDown(s *model.Summary) {
 	case model.ForceElectionDisabled, model.ForceElectionCooldown:
 		s.NextStep = model.Run("Let the agents restart etcd", model.CmdForceElection.With())
 	}
+}
+
+// summarizeHiddenLoss explains that the quorum is lost, but that this node's etcd does not confirm it. It reports
+// whether that is so.
+func summarizeHiddenLoss(p *know.Pass, s *model.Summary) bool {
+	if !p.Config.Recover || !p.HidesLeader() || !recovery.QuorumLost(p) {
+		return false
+	}
+	if s.Reason == model.LeaderUnknown {
+		s.State = model.ClusterUnknown
+	}
+	s.Reason, s.Cause = model.QuorumLost, "too few voters are left for a quorum, and this node's etcd does not show whether it has a leader"
+	s.NextStep = model.Decide("If etcd is down, continue with the data that is left. Run on this node", allowRecovery).On(p.View.Self.Instance)
+	return true
+}
+
+// summarizeLeaving explains the state on a leaving node that has read no member list since its agent started.
+func (a *adviser) summarizeLeaving(s *model.Summary) {
+	if summarizeNoVoterLeft(a.Pass, s, a.LastVoters()) || summarizeHiddenLoss(a.Pass, s) {
+		return
+	}
+	s.Reason, s.Cause = a.verdicts[model.ConcernLeave].Reason, "this node is leaving, and no member responds to it"+recovery.UnterminatedText(a.Pass)
+	s.NextStep = a.wait("Wait, because the agent looks for the other members", aRestart,
+		model.Decide("Read etcd's log on each member. If most voters are lost, follow the steps in", model.Explain(model.QuorumLost)))
 }
 
 // restartsWithin returns how long the agents need to notice that etcd has no leader, and for both rounds of restarts.
