@@ -23,7 +23,7 @@ func TestAdviceForLostMachines(t *testing.T) {
 	}
 	f := New(t, Config{Agent: "recover: {survivors: ask}\n", Hook: 30 * time.Second})
 	f.Settle(f.Within(forBootstrap))
-	f.step("two instances are terminated", 2*forOneChange, f.loseMajority)
+	f.step("two instances are terminated", 2*forOneChange, f.recoverAsAdvised)
 
 	t.Log("a machine does not respond, another one's agent is stopped, and the group launches no instance")
 	ctx := f.Within(5*time.Minute + 2*forOneChange)
@@ -45,17 +45,17 @@ func TestAdviceForLostMachines(t *testing.T) {
 	f.must(errors.Join(f.Violations(), f.CheckHooks(0, hasNoAgent)))
 }
 
-func (f *Fleet) loseMajority(ctx context.Context) {
+func (f *Fleet) recoverAsAdvised(ctx context.Context) {
 	o, survivor := f.operator(ctx), f.Host(f.Leader(ctx))
-	f.lose(f.followers(ctx)...)
+	f.loseInstances(f.followers(ctx)...)
 	f.AllowNewCluster()
 	o.follow(survivor, model.CmdRecover, "^etcd DOWN")
 	f.Settle(ctx)
 	o.awaitOK(f.allHosts()...)
 }
 
-// lose cuts the power of machines, and then terminates their instances.
-func (f *Fleet) lose(ids ...string) {
+// loseInstances cuts the power of machines, and then terminates their instances.
+func (f *Fleet) loseInstances(ids ...string) {
 	for _, id := range ids {
 		f.Excuse(id)
 		f.Host(id).PowerOff()
@@ -102,7 +102,7 @@ func TestAdviceForOneNode(t *testing.T) {
 	ctx, seen, cluster := f.Within(2*forOneChange), len(f.Cloud.Events()), model.ClusterID(f.Cluster())
 	o = f.operator(ctx)
 	f.Writer.Stop()
-	f.lose(h.Spec.Hostname)
+	f.loseInstances(h.Spec.Hostname)
 	f.must(f.Cloud.SetTag(group, tag, "production"))
 	h = f.awaitNewHost(ctx, seen)
 	mendStore()

@@ -163,6 +163,7 @@ func (s staticStep) cannotCompare() {
 				s.t.Fatal(err)
 			}
 		}
+		s.a.await("! quorumd status --verbose | grep '^health/.*probe: '") // the agent needs some seconds to connect again
 	})
 }
 
