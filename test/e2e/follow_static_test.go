@@ -172,6 +172,7 @@ var compactionFirst = regexp.MustCompile(`\((ETCDCTL_.* etcdctl compaction \d+)\
 
 func (s staticStep) fullDatabase() {
 	s.c.refuses("while true; do "+writeMegabyte+"; done", "database space exceeded")
+	s.awaitOnAll(model.CmdDefragAll, "is full")
 	// A worker that already runs would check etcd only once a minute.
 	startAgent(s.worker, fmt.Sprintf("cluster: a\nrole: worker\nplatform: {kind: static, self: %s}\netcd: {endpoints: [%q]}\n", s.worker.Name(), s.a.url(2379)))
 	s.expect(s.follow(s.worker.Host, model.CmdStatus, "is full"), model.DefragAllCommand)
