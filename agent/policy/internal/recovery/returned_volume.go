@@ -51,9 +51,8 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 		return p.Step(model.WriteRecord{Why: "offer withdrawn", Record: rec}, "no recovery needs the data on this node"), true
 	case offers:
 		ver := joinRecovery(p, rec)
-		// A survivor that cannot reach this agent finds the data by the tag. Without a permission to write the
-		// tag, the node still takes part.
-		if tag, untagged := fence.RequireMemberTag(p, rec.Cluster); untagged && ver.Action == nil {
+		if ver.Action == nil {
+			tag := tagOffer(p, rec.Cluster)
 			ver.Action, ver.Recheck = tag.Action, model.FirstOf(ver.Recheck, tag.Recheck)
 		}
 		ver.Tasks = append(watchSurvivors(p, 5*time.Second), model.PollFast{})
@@ -77,6 +76,18 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 	rec.Cluster, rec.Proposal = p.View.Data.Value.Cluster, nil
 	rec.Recovery = &model.Recovery{Lost: rec.Cluster}
 	return p.Step(model.WriteRecord{Why: "data offered", Record: rec}, "this node has data of cluster "+rec.Cluster.String()), true
+}
+
+// tagOffer returns the next step to tag this instance, so that a survivor that cannot reach this agent finds its
+// data. Without a permission to write the tag, the node still takes part. A copy of another group's data gets no tag.
+func tagOffer(p *know.Pass, id model.ClusterID) model.Verdict {
+	_, regionRead := p.Region(time.Time{})
+	_, storeRead := p.History(time.Time{})
+	if !regionRead || !storeRead || isCopiedCluster(p) {
+		return model.Verdict{}
+	}
+	ver, _ := fence.RequireMemberTag(p, id)
+	return ver
 }
 
 // offerIsVoid reports whether no recovery can use the offered data, because a cluster serves, or
