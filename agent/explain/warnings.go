@@ -8,8 +8,8 @@ import (
 // alsoWarnings are the warnings whose description is in another table than [Warnings], because they are
 // also reasons, or exist only on one platform.
 var alsoWarnings = []string{
-	"ClusterReplaced", "CorruptAlarm", "DataDiffers", "GroupUnavailable", "ListDiffers", "ListUnavailable", "LowDiskSpace",
-	"NoLeader", "NoSpaceAlarm", "RebootDidNotHelp", "TagConflict", "UnlistedVoter",
+	"ClusterReplaced", "CorruptAlarm", "DataDiffers", "DowngradeEnabled", "GroupUnavailable", "ListDiffers", "ListUnavailable", "LowDiskSpace",
+	"NoLeader", "NoSpaceAlarm", "RebootDidNotHelp", "TagConflict", "UnlistedVoter", "VotersDisconnected",
 }
 
 // WarningNames returns the names of all warnings that an agent can report.

@@ -45,7 +45,7 @@ func TestStaticNewAddress(t *testing.T) {
 	s.updatePeerURL(b, "warning: PeerURLWrong", "10.77.0.22")
 	s.updatePeerURL(a, "do:", "10.77.0.33")
 	s.awaitHealthy()
-	a.run("systemctl stop quorumd etcd")
+	a.run("systemctl stop quorumd; systemctl stop etcd")
 	b.await("ETCDCTL_ENDPOINTS=http://10.77.0.22:2379 etcdctl put without etcd-a")
 
 	t.Log("a member that the agent has added gets a new address")

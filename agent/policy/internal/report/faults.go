@@ -143,7 +143,7 @@ func unitFault(p *know.Pass) model.Fault {
 	case u.Value.Failure != "":
 		do := "Correct the error, and etcd starts again. "
 		if hasSpareVoter(p) {
-			do += "If etcd's files are damaged, run " + model.RejoinCommand + ". "
+			do += "If etcd's files are damaged, run " + model.RejoinCommand + " on this node. "
 		}
 		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdFailing, Cause: "etcd's unit keeps failing on this node (" + u.Value.Failure + ")",
 			Step: model.Decide(do+"To read etcd's log, run on this node", etcdJournal(p))}

@@ -116,7 +116,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 		a.summarizeUnhealthy(&s, unhealthy)
 	case isDowngrading:
 		s.Reason, s.Cause, s.NextStep = model.DowngradeEnabled, downgrade.Cause, downgrade.NextStep
-	case s.Voters < s.Desired, c.Suspended != "":
+	case s.Voters < s.Desired, c.Suspended != "" && hasLeavingMember(p):
 		a.summarizeMissing(&s, c)
 	}
 	return s
@@ -160,13 +160,17 @@ func (a *adviser) adoptOpinion(s *model.Summary) {
 	}
 }
 
+// hasLeavingMember reports whether the agent of a member has saved a termination notice.
+func hasLeavingMember(p *know.Pass) bool {
+	return slices.ContainsFunc(p.List.Members, func(m model.Member) bool {
+		return p.View.Peers[p.List.Instance(m)].Value.Terminating || m.ID == p.Own && p.Record().Terminating != nil
+	})
+}
+
 // findNewNodes returns the tasks that look up the nodes without a member, so that this agent reads their faults.
 // A healthy replacement joins sooner, and then costs no request.
 func (a *adviser) findNewNodes(s model.Summary) []model.Task {
-	leaves := func(m model.Member) bool {
-		return a.View.Peers[a.List.Instance(m)].Value.Terminating || m.ID == a.Own && a.Record().Terminating != nil
-	}
-	needsNode := s.Voters < s.Desired || slices.ContainsFunc(a.List.Members, leaves)
+	needsNode := s.Voters < s.Desired || hasLeavingMember(a.Pass)
 	if !needsNode || s.Healthy == 0 || a.Config.Role == model.RoleWorker || !a.lasts("a new node is needed", time.Minute) {
 		return nil
 	}
