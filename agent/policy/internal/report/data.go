@@ -129,7 +129,7 @@ func (a *adviser) cannotCompare() bool {
 	for _, f := range a.View.Peers {
 		isComparing = isComparing || a.isColleague(f) && f.Value.Verify.Comparing
 	}
-	return t.Newest.Err != "" && (t.Newest.Began.After(t.AlarmSince) || !isComparing && a.lasts("no agent compares", someSeconds))
+	return t.Newest.Err != "" && (t.Newest.Began.After(t.AlarmSince) || !isComparing && a.lasts("no agent compares", aMoment))
 }
 
 // dataWarnings warns about a difference, and about etcd's alarm.

@@ -120,7 +120,7 @@ func (a *adviser) memberFault(s model.Summary) model.Fault {
 	if question != nil && question.Local {
 		return model.Fault{Urgency: model.BlocksMember, Reason: question.Reason, Cause: question.Cause, Step: question.NextStep}
 	}
-	if why, disagree := listsDisagree(a.Pass); disagree && a.lasts(string(why.Reason), someSeconds) {
+	if why, disagree := listsDisagree(a.Pass); disagree && a.lasts(string(why.Reason), aMoment) {
 		return explained(model.BlocksMember, "this node changes no member", why)
 	}
 	switch ver := a.verdicts[model.ConcernCluster]; ver.Reason {

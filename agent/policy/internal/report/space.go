@@ -43,7 +43,7 @@ func (a *adviser) summarizeFull(s *model.Summary, raisedBy string) {
 		summarizeStillFull(p, s, m)
 	default:
 		s.Cause = "the NOSPACE alarm is still active, although no database is full any more"
-		s.NextStep = a.wait("Wait, because the agents end the alarm", someSeconds, model.Run("End the alarm yourself", etcdctl(p, model.CmdDisarm.With())))
+		s.NextStep = a.wait("Wait, because the agents end the alarm", aMoment, model.Run("End the alarm yourself", etcdctl(p, model.CmdDisarm.With())))
 		if slices.ContainsFunc(p.List.Members, func(m model.Member) bool { return p.IgnoresTurns(p.List.Instance(m)) }) {
 			s.NextStep = model.Run("An agent of an older release may never end the alarm, so end it yourself", etcdctl(p, model.CmdDisarm.With()))
 		}

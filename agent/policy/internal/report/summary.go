@@ -90,7 +90,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 		}
 		s.Reason, s.Cause, s.NextStep = q.Reason, q.Cause, q.NextStep
 		if !isSpecific(q) && hasUnaskedNode(p) { // each new node of a healthy cluster is here for a moment
-			s.NextStep = a.wait("Wait, because the agent asks the other nodes", someSeconds, s.NextStep)
+			s.NextStep = a.wait("Wait, because the agent asks the other nodes", aMoment, s.NextStep)
 		}
 	case s.Voters == 0 && p.Own != 0 && p.Record().Terminating != nil:
 		a.summarizeLeaving(&s)
@@ -109,7 +109,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 	case quorumUnproven(p):
 		a.summarizeUnhealthy(&s, unhealthy)
 		s.State, s.Cause = model.ClusterUnknown, "too few voters are healthy, so etcd is probably down: "+s.Cause
-		s.NextStep = a.wait("Wait, and "+p.Config.Platform.Advice.Refrain.With()+": the agent checks the voters again", someSeconds, s.NextStep)
+		s.NextStep = a.wait("Wait, and "+p.Config.Platform.Advice.Refrain.With()+": the agent checks the voters again", aMoment, s.NextStep)
 	case p.Difference() != "":
 		a.summarizeDifference(&s, unhealthy)
 	case len(unhealthy) > 0:

@@ -27,7 +27,7 @@ func (a *adviser) recoveryStep(step model.RecoveryStep) model.NextStep {
 	case mayNeedTermination(a.Pass):
 		return model.Decide("Terminate instances that cannot return. The agents then continue with the data that is left", model.Explain(model.QuorumLost))
 	}
-	if node, needed := decidingSurvivor(a.Pass); needed && a.lasts("a voter has lost its data", someSeconds) {
+	if node, needed := decidingSurvivor(a.Pass); needed && a.lasts("a voter has lost its data", aMoment) {
 		return model.Decide("Decide whether to continue with the data that is left. To continue, run on "+string(node), allowRecovery).On(node)
 	}
 	limit := aRestart

@@ -119,7 +119,7 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 		const cause = "has an etcd that does not respond"
 		if !a.Config.Force.Enabled { // an etcd that starts or stops also responds on no port for a moment
 			restart := model.Run("The agent does not restart etcd, because force_election.enabled is false. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
-			return cause, a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", someSeconds, restart.On(v.Instance))
+			return cause, a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", aMoment, restart.On(v.Instance))
 		}
 		return cause, wait("Wait, because the agent on "+name+" restarts etcd",
 			model.Decide("Restart etcd. If it hangs again, check the disk and etcd's log. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName())).On(v.Instance))
@@ -128,7 +128,7 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 	case know.Leaderless:
 		return "has an etcd without a leader", look("Check its network to port 2380 of the other members")
 	}
-	return "has an etcd that does not respond to this node", a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", someSeconds,
+	return "has an etcd that does not respond to this node", a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", aMoment,
 		look("Check the network to the client port of "+name))
 }
 

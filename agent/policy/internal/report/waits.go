@@ -12,9 +12,9 @@ import (
 
 // How long things usually take. Longer waits are in package waits.
 const (
-	someSeconds = 30 * time.Second // an election, a probe, or one request of an agent
-	aRestart    = 3 * time.Minute  // the agents notice that etcd hangs, and restart it
-	aCopy       = 20 * time.Minute // a large database is defragmented, compared, restored or sent to a learner
+	aMoment  = 30 * time.Second // an election, a probe, or one request of an agent
+	aRestart = 3 * time.Minute  // the agents notice that etcd hangs, and restart it
+	aCopy    = 20 * time.Minute // a large database is defragmented, compared, restored or sent to a learner
 )
 
 // sameSpan is how long a condition can be absent and still count as the same one. So a problem that
