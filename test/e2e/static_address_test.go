@@ -60,7 +60,7 @@ func TestStaticNewAddress(t *testing.T) {
 func (s *staticCluster) move(m *plainMachine, from, to string) {
 	s.t.Helper()
 	addresses := strings.NewReplacer("10.77.0.122", to, "10.77.0.12", from) // the manual's, after s.commands
-	s.follow(m, "    sudo systemctl stop quorumd etcd")
+	s.follow(m, "sudo systemctl stop quorumd\n       sudo systemctl stop etcd")
 	m.run(fmt.Sprintf("ip addr del %s/%d dev eth0; ip addr add %s/%[2]d dev eth0", from, lab.Subnet.Bits(), to))
 	m.run(addresses.Replace(s.commands("/g' /etc/default/etcd")))
 	for _, o := range s.all {
