@@ -214,6 +214,7 @@ func TestPolicy(t *testing.T) {
 	want.Defrag = model.DefragConfig{Online: true, FreePercent: 40, MinFree: 100 << 20, Windows: model.Windows{night}}
 	want.BackupRate = 50 << 20
 	want.AcceptedWarnings = []string{"V2Keys"}
+	want.Access = model.EtcdAccess{CAFile: "/tls/ca", CertFile: "/tls/cert", KeyFile: "/tls/key", Username: "quorumd", PasswordFile: "/etc/quorumd/password"}
 	want.BackupEvery, want.NameTTL, want.ImageAfter = time.Hour, 20*time.Second, 24*time.Hour
 	sameName := cmp.Comparer(func(a, b *time.Location) bool { return a.String() == b.String() })
 	if d := cmp.Diff(want, fullConfig().Policy(), sameName); d != "" {
