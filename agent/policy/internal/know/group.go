@@ -106,11 +106,11 @@ func (p *Pass) TerminateTimeout() time.Duration {
 }
 
 // TrackZero records when the group was first seen with a desired capacity of zero, or being
-// deleted. If the group cannot be read for a while, the time starts again, because the capacity was
-// possibly above zero in between.
+// deleted. If the agent has not read the group for a while, the time starts again, because the capacity was
+// possibly above zero in between. A node that is not leaving can go for hours without a read.
 func (p *Pass) TrackZero() {
 	switch g := p.View.Group; {
-	case !g.Known() && p.Now.Sub(g.At) > LifecycleStale:
+	case p.Now.Sub(g.At) > LifecycleStale:
 		p.State.ZeroSince = time.Time{}
 	case !g.Known():
 	case !g.Value.Ends():
