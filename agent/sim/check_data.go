@@ -26,7 +26,7 @@ const (
 	// data since it was raised.
 	AlarmEndsWhenEqual Invariant = "AlarmEndsWhenEqual"
 	// ComparedBeforeLeave requires that a terminating node with time left removes its healthy voter only
-	// after a comparison that began during its termination.
+	// after a comparison that began during its termination, unless it repairs that voter.
 	ComparedBeforeLeave Invariant = "ComparedBeforeLeave"
 	// OneRepair requires that a node does not remove its healthy voter for a repair while the node of the
 	// last repair is missing, and could join.
@@ -171,7 +171,8 @@ func (c *Checker) removedOwnCopy(at time.Duration, e Applied, s *clusterSeen, m 
 	if m.Instance != e.Instance || !healthy || c.nearDeadline(at, e) {
 		return
 	}
-	if e.Uncompared && c.cfg.Verify.Every != 0 && !e.RejoinRequested {
+	isRepair := e.RejoinRequested || e.Known.outvoted(m.ID) // it can have begun before the termination
+	if e.Uncompared && c.cfg.Verify.Every != 0 && !isRepair {
 		c.fail(at, ComparedBeforeLeave, "%s removes its healthy voter %s without a comparison since its termination began", e.Instance, m.ID)
 	}
 	keepsMajority := s.was(w, func(is ClusterIs) bool {

@@ -56,30 +56,34 @@ type informed struct {
 }
 
 // shown returns the differences in a comparison, and the members that had the data of a majority. A copy
-// that a majority has outvoted before has no say.
+// that a majority has outvoted before has no say. Neither has its member, until it is equal to a majority: it can
+// have received another wrong copy from the leader, and would then outvote the right one.
 func (c *comparison) shown() (found evidence, equal []model.MemberID) {
 	w := c.a.w
+	hasSay := func(id model.MemberID) bool { return !w.data.outvoted[c.copies[id]] && !w.isOutvoted(id) }
 	for _, h := range c.Hashes {
 		own := c.copies[h.Member]
 		d := Difference{Cluster: c.Cluster, Member: h.Member, Copy: own}
-		same, others := 0, map[Copy]int{}
+		same, votes, others := 0, 0, map[Copy]int{}
 		for _, o := range c.Hashes {
 			theirs := c.copies[o.Member]
 			switch comparable := h.Behind && o.Hashed || h.Hashed && o.Hashed && h.Compacted == o.Compacted; {
 			case !comparable:
 			case theirs == own:
-				same++
-			case !w.data.outvoted[theirs]:
+				if same++; !w.isOutvoted(o.Member) {
+					votes++
+				}
+			case hasSay(o.Member):
 				others[theirs]++
 				d.Other = o.Member
 			}
 		}
 		switch need := majority(len(c.Hashes)); {
-		case same >= need:
+		case votes >= need, same == len(c.Hashes):
 			equal = append(equal, h.Member)
 		case slices.ContainsFunc(slices.Collect(maps.Values(others)), func(n int) bool { return n >= need }):
 			found = append(found, Difference{Cluster: c.Cluster, Member: h.Member, Copy: own})
-		case d.Other != 0 && !w.data.outvoted[own]:
+		case d.Other != 0 && hasSay(h.Member):
 			found = append(found, d)
 		}
 	}
@@ -174,10 +178,9 @@ func (a *agent) known() evidence {
 // knownWrong reports whether a majority has outvoted the machine's member, in the comparisons of any agent,
 // and no later one has shown it to be equal. A recovery is allowed to leave such data behind, even if it is
 // the newest.
-func (m *machine) knownWrong() bool {
-	id := m.disk.data.member
-	return m.w.data.outvotedAt[id] > m.w.data.equalAt[id]
-}
+func (m *machine) knownWrong() bool { return m.w.isOutvoted(m.disk.data.member) }
+
+func (w *world) isOutvoted(id model.MemberID) bool { return w.data.outvotedAt[id] > w.data.equalAt[id] }
 
 // reportFindings reports each member that an agent's report newly calls wrong or disputed.
 func (a *agent) reportFindings(was, is model.Findings) {
