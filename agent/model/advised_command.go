@@ -41,6 +41,7 @@ const (
 	CmdJoinRestored
 	CmdReplaceInstance
 	CmdResumeLaunch
+	CmdSetTag
 
 	// NumCommandKinds is not a command.
 	NumCommandKinds
@@ -69,6 +70,7 @@ var commandWords = [NumCommandKinds]string{
 	CmdJoinRestored:    "quorumd restore --join",
 	CmdReplaceInstance: "aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id",
 	CmdResumeLaunch:    "aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name",
+	CmdSetTag:          "aws autoscaling create-or-update-tags --tags",
 }
 
 // String returns the words with which each command of this kind begins.

@@ -41,6 +41,8 @@ type Verdict struct {
 
 	// Question is what an operator must decide before this node can get a member, or nil.
 	Question *Summary
+	// Remedy is what ends this verdict if it lasts, or zero if quorumd explain has the steps.
+	Remedy NextStep
 	// Backup is the backup that quorumd recover would restore, or nil.
 	Backup *StoredSnapshot
 	// Recovery is the step of a recovery of a lost quorum, or zero.

@@ -165,6 +165,9 @@ func (w *world) follow(reader *machine, s model.Summary) bool {
 }
 
 func commandOf(s model.Summary) (model.CommandKind, []string) {
+	if strings.HasPrefix(s.Command, model.CmdSetTag.String()) { // its argument can have quotes
+		return model.CmdSetTag, nil
+	}
 	return model.ParseCommand(model.WithoutVariables(s.Command))
 }
 

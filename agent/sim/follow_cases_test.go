@@ -53,6 +53,25 @@ var adviceCases = []adviceCase{
 		within: 6 * time.Minute, command: "systemctl start quorumd", words: "does not respond"},
 	{name: "a machine is off", cause: lasting("machine stays off", true),
 		within: 6 * time.Minute, command: model.ReplaceCommand("i-"), words: "does not respond"},
+	{name: "the tag names an unknown cluster", cause: func(w *world, all []*machine) *machine {
+		w.group.setTag(tagValue{id: "abcdef"})
+		w.group.changed()
+		return all[0]
+	}, within: 3 * time.Minute, command: model.CmdSetTag.String(), words: "names cluster abcdef"},
+	{name: "etcd hangs while a database is full", cause: func(w *world, all []*machine) *machine {
+		w.pauseEtcd(all[1])
+		w.current().raiseAlarm()
+		return all[1]
+	}, within: 3 * time.Minute, command: "systemctl restart etcd-member", words: "is full"},
+	{name: "the data of a detached node is wrong", cause: func(w *world, all []*machine) *machine {
+		w.detach(all[1])
+		w.find(all[1])
+		return all[1]
+	}, within: 3 * time.Minute, words: "would not join again"},
+	{name: "the machine with wrong data is off", cause: func(w *world, all []*machine) *machine {
+		w.find(all[1])
+		return lasting("machine stays off", true)(w, all)
+	}, within: 6 * time.Minute, command: model.ReplaceCommand("i-"), words: "does not respond"},
 	{name: "two of three machines return with empty disks", static: true, cause: func(w *world, all []*machine) *machine {
 		w.changeDisk(all[1], w.newDisk())
 		w.changeDisk(all[2], w.newDisk())
@@ -130,4 +149,47 @@ func TestQuietReplacement(t *testing.T) {
 		w.groupTerminates(all[1])
 	}}.run(Options{})
 	w.checkInvariants(t, 0)
+}
+
+// TestBackupOfNewerEtcd checks that no node advises a restore that it would refuse, because its etcd is too old.
+func TestBackupOfNewerEtcd(t *testing.T) {
+	w := scene{3, withBackups, func(w *world, all []*machine) {
+		w.wait(20 * time.Minute)
+		w.etcds.template.Minor--
+		lose(all...)
+	}}.run(Options{})
+	defer w.checkInvariants(t, 0)
+	for _, m := range w.notTerminated() {
+		if s := m.readStatus(); s.Command != "quorumd explain EtcdTooOld" {
+			t.Errorf("%s says %q, and advises %+v", m.id, s.Text(), s.NextStep)
+		}
+	}
+	w.leaveToOperator(3 * time.Hour)
+}
+
+// TestZeroAgain checks that the last voter waits for Config.ZeroWait, although it has seen the group at zero long ago.
+func TestZeroAgain(t *testing.T) {
+	w := scene{3, withBackups, func(w *world, all []*machine) {
+		last := all[2]
+		w.group.desired = 0 // as with all instances in standby: the group ends none
+		for _, i := range w.group.items {
+			i.state = model.StateStandby
+			i.m.setTarget(model.TargetStandby)
+		}
+		w.group.changed()
+		last.restartAgent(time.Second) // it reads the group once
+		w.wait(time.Hour)
+		for _, i := range w.group.items {
+			w.group.exitStandby(i)
+		}
+		w.wait(10 * time.Minute)
+		w.group.desired = 0
+		w.groupTerminates(all[0])
+		w.groupTerminates(all[1])
+		w.group.changed()
+	}}.run(Options{})
+	w.checkInvariants(t, 0)
+	if left := w.notTerminated(); len(left) > 0 {
+		t.Errorf("%d instances have not ended", len(left))
+	}
 }

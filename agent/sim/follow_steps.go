@@ -52,6 +52,8 @@ func (m *machine) runCommand(kind model.CommandKind, args []string, s model.Summ
 		w.groupTerminates(m)
 	case model.CmdResumeLaunch:
 		w.resumeLaunch()
+	case model.CmdSetTag:
+		w.setTagByHand(s.Command)
 	default:
 		w.check.fail(w.now, CommandHelps, "the simulator's operator cannot run %q", s.Command)
 	}
@@ -108,9 +110,21 @@ func (w *world) resumeLaunch() {
 	}
 }
 
+// setTagByHand runs the command that sets the tag of a group.
+func (w *world) setTagByHand(command string) {
+	named := setsTag.FindStringSubmatch(command)
+	for _, g := range w.groups {
+		if g.name == named[1] {
+			w.awsFaultAt = w.now
+			g.setTag(tagValue{id: named[2], detached: model.JoinIDs(g.detached)})
+		}
+	}
+}
+
 // The steps that a cause or an error can name in words.
 var (
 	saysAbandon = regexp.MustCompile(`--abandon ([a-z0-9,-]+)`)
+	setsTag     = regexp.MustCompile(`ResourceId=([^,]+),.*Value=([0-9a-f]+)`)
 	saysUnlist  = regexp.MustCompile(`(i-[a-z0-9]+) \(EC2 does not know it; if it no longer exists, remove its id`)
 )
 
@@ -158,13 +172,19 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	if kind, _ := commandOf(s); s.Node == "" && (kind == model.CmdJournal || kind == model.CmdStatus) && w.attendEach() {
 		return true
 	}
+	if strings.Contains(s.Do, "if it was added by hand, start it") && w.startUnstarted() {
+		return true
+	}
 	c := w.current()
 	switch s.Reason {
 	case model.EtcdTooOld, model.EtcdTooNew, model.EtcdVersionUnknown:
 		w.correctTemplate()
 	case model.TagConflict:
-		if w.static != nil || c.leader == 0 {
+		if kind, _ := commandOf(s); kind != model.CmdExplain || c.leader == 0 {
 			return false
+		}
+		if w.static != nil {
+			return w.joinOthers(c)
 		}
 		w.logf("", "an operator corrects the groups' tag")
 		for _, g := range w.groups {
@@ -214,6 +234,17 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 		return false
 	}
 	return true
+}
+
+// joinOthers chooses the cluster that serves, and lets the nodes of other clusters join it.
+func (w *world) joinOthers(c *cluster) (found bool) {
+	for _, m := range w.notTerminated() {
+		if own := m.disk.files.fence.Cluster; m.on && own != 0 && own != c.id {
+			w.joinRestored(m)
+			found = true
+		}
+	}
+	return found
 }
 
 // attendEach reads the logs of all machines, and reports whether they have shown anything to repair.

@@ -128,7 +128,11 @@ func (w *world) attend(m *machine) bool {
 		m.lastFault = w.now
 		f.repair()
 	}
-	switch {
+	switch c := m.cluster(); {
+	case m.on && m.agent != nil && c != nil && c.leader == 0 && c.refuses(m.version) != "": // both journals say so
+		m.logf("an operator installs a newer etcd")
+		m.version, m.lastFault = newest(c.minVersion), w.now
+		m.touchLocal()
 	case !m.on || m.agent != nil:
 		return found != nil
 	case m.node.disabled: // the restore has named this step

@@ -175,7 +175,8 @@ func (w *world) exchangeVolumes(m *machine) {
 			w.exchange(m, o)
 		}
 	}
-	w.at(min(w.now+w.between(5*time.Minute, time.Hour), w.opt.Length), back)
+	// The volumes are back before the faults stop, because the world then judges whether the quorum is lost.
+	w.at(min(w.now+w.between(5*time.Minute, time.Hour), max(w.now, w.opt.Length-time.Millisecond)), back)
 }
 
 func (w *world) exchange(m, o *machine) {

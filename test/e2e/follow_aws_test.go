@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -44,6 +46,55 @@ func TestAdviceForLostMachines(t *testing.T) {
 	hasNoAgent := func(id string) bool { return id == lost }
 	f.must(errors.Join(f.Violations(), f.CheckHooks(0, hasNoAgent)))
 }
+
+// TestAdviceForTagAndFiles follows the advice about a wrong tag, and about damaged logs on a majority.
+func TestAdviceForTagAndFiles(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("aws"); err != nil {
+		t.Skip("the aws command is not installed")
+	}
+	f := New(t, Config{Hook: 5 * time.Minute})
+	f.Settle(f.Within(forBootstrap))
+	f.step("the tag names an unknown cluster", 2*forOneChange, func(ctx context.Context) {
+		o := f.operator(ctx)
+		f.must(f.Cloud.SetTag(group, "quorumd:cluster-id", "abcdef0123456789"))
+		o.follow(f.Host(f.followers(ctx)[0]), model.CmdSetTag, "names cluster abcdef0123456789")
+		o.awaitOK(f.allHosts()...)
+	})
+	f.step("the logs of two members are damaged", 4*forOneChange, f.giveUpDamagedFiles)
+}
+
+func (f *Fleet) giveUpDamagedFiles(ctx context.Context) {
+	o, survivor, damaged := f.operator(ctx), f.Host(f.Leader(ctx)), f.followers(ctx)
+	// Only etcd notices a changed entry. With a changed header, the agent cannot read the directory either.
+	damage := []string{"LC_ALL=C sed -i s/:2380/:9999/ $w", "dd if=/dev/zero of=$w bs=8 seek=1 count=8 conv=notrunc"}
+	for i, id := range damaged {
+		f.Excuse(id)
+		f.exec(ctx, f.Host(id), "sh", "-ec", "systemctl stop quorumd; systemctl stop etcd-member; for w in /var/lib/etcd/member/wal/*.wal; do "+damage[i]+"; done")
+	}
+	for _, id := range damaged {
+		f.exec(ctx, f.Host(id), "systemctl", "start", agentUnit)
+	}
+	f.AllowNewCluster()
+	for range damaged {
+		var node string
+		o.awaitHeadline(survivor, "^etcd DOWN", func(head string) error {
+			advice := giveUpFiles.FindStringSubmatch(head)
+			if advice == nil || !slices.Contains(damaged, advice[1]) {
+				return errors.New("the advice is not to move damaged files")
+			}
+			node = advice[1]
+			return nil
+		})
+		f.exec(ctx, f.Host(node), "sh", "-ec", "systemctl stop etcd-member; mv /var/lib/etcd/member /var/lib/etcd/member.damaged")
+		damaged = slices.DeleteFunc(slices.Clone(damaged), func(id string) bool { return id == node })
+	}
+	o.follow(survivor, model.CmdRecover, "^etcd DOWN")
+	f.Settle(ctx)
+	o.awaitOK(f.allHosts()...)
+}
+
+var giveUpFiles = regexp.MustCompile(`files on (\S+) are damaged, stop etcd, move /var/lib/etcd/member to a safe place`)
 
 func (f *Fleet) recoverAsAdvised(ctx context.Context) {
 	o, survivor := f.operator(ctx), f.Host(f.Leader(ctx))

@@ -40,6 +40,7 @@ func TestAdviceOnStatic(t *testing.T) {
 		{"the database is full", staticStep.fullDatabase},
 		{"a member has wrong data", staticStep.wrongData},
 		{"two machines return with empty disks", staticStep.emptyDisks},
+		{"an update is discarded during work that logind does not see", staticStep.discardsUpdate},
 		{"reboots are paused", staticStep.rebootsPaused},
 	} {
 		ok := t.Run(step.name, func(t *testing.T) {
@@ -100,6 +101,24 @@ func (s staticStep) scriptFails() {
 	s.awaitOnAll(model.CmdExplain, "ScriptFailed.*10-drain")
 	s.expect(s.follow(s.a.Host, model.CmdExplain, "ScriptFailed"), "script")
 	s.c.run("rm /run/reboot-required " + script)
+}
+
+// discardsUpdate types the manual's steps for a user of Session Manager, and for an update that is not wanted.
+func (s staticStep) discardsUpdate() {
+	typed := func(page, text string) {
+		commands, err := documented(page, text)
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		s.c.run("sudo() { \"$@\"; }; update_engine_client() { :; }\n" + commands)
+	}
+	typed("production.md", "quorumd pause-reboots")
+	s.c.await("quorumd status | grep '^pause:'")
+	s.c.run("touch /run/reboot-required")
+	s.awaitOnAll(model.CmdResumeReboots, "must reboot")
+	typed("reboots.md", "update_engine_client -reset_status")
+	s.awaitOK(s.a.Host, s.c.Host) // the pause is in the advice while a reboot is required
+	s.c.run("quorumd resume-reboots")
 }
 
 func (s staticStep) rebootsPaused() {

@@ -146,7 +146,7 @@ func membersIn(p *know.Pass, e know.MemberState) string {
 	var out []string
 	for _, v := range p.AllReports() {
 		if v.State == e {
-			out = append(out, string(v.Instance))
+			out = append(out, v.Name())
 		}
 	}
 	return strings.Join(out, ", ")

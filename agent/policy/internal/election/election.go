@@ -188,6 +188,9 @@ func Force(p *know.Pass, r model.Request) model.Verdict {
 
 // needsOperator reports whether a step of a recovery probably does not succeed without an operator.
 func needsOperator(p *know.Pass, step model.Verdict) bool {
+	if rec := p.Record(); rec.OffersData() && !rec.Recovery.UnderWay() && !p.State.UntaggedSince.IsZero() {
+		return false // a returned volume takes part without its tag
+	}
 	if _, optional := step.Action.(model.FindBackup); step.Action != nil && !optional {
 		return p.View.Outcomes[step.Action.Key()].Failures >= know.LastingFailures
 	}

@@ -193,6 +193,11 @@ func (p *Pass) ownReport() model.EtcdReport {
 	return w
 }
 
+// OwnEtcdHangs reports whether this node's etcd runs, and responds on none of its ports. It needs no member list.
+func (p *Pass) OwnEtcdHangs() bool {
+	return p.Own != 0 && p.classify(model.SourceLocalEtcd, p.View.LocalEtcd.At, p.ownReport()) == Unresponsive
+}
+
 // classify returns the state of a member according to its report. A report that there is a leader
 // can be 12 seconds old (Config.StaleAfter). All other reports can support a restart of etcd, so
 // they must not be older than 6 seconds (EvidenceAge).

@@ -116,6 +116,9 @@ func ContinueCluster(p *know.Pass) model.Verdict {
 		return ver
 	}
 	ver := restoreNewest(p)
+	if ver.Backup != nil && ver.Backup.Name != "" {
+		ver.Tasks = append(ver.Tasks, model.WatchVersions{})
+	}
 	ver.Tasks = append(ver.Tasks, model.WatchTagged{Every: 30 * time.Second}) // to find members on detached instances
 	return ver
 }
@@ -157,6 +160,9 @@ func restoreNewest(p *know.Pass) model.Verdict {
 		ver := followChain(p, tagged, c.Last)
 		ver.Reason = model.ClusterMissing
 		return c.named(ver)
+	case c.Found() && isTooNew(p, c.Backup):
+		return c.named(witness.AskOperator(model.EtcdTooOld, fmt.Sprintf("%s; the newest backup is of etcd %s, and this node has etcd %s", missing, c.Backup.Etcd, p.View.EtcdVersion.Value),
+			"If all members are lost, launch instances with the backup's version of etcd, with the steps in", model.Explain(model.EtcdTooOld)))
 	case !c.Found() || !restoresAlone(p, c):
 		return AskForBackup(p, c, missing)
 	}

@@ -223,7 +223,7 @@ func otherSuccessor(p *know.Pass, lost model.ClusterID) (ver model.Verdict, wait
 	case !know.IsFresh(p, model.SourceGroup, g, know.GroupFresh):
 		return model.Verdict{Reason: model.Recovering, Detail: "reading the group: " + g.Err}, true
 	case g.Value.ClusterTag != "" && g.Value.ClusterTag != lost.String():
-		return model.Verdict{Reason: model.TagConflict, Detail: fence.OtherTagText(p, lost)}, true
+		return fence.OtherTag(p, lost), true
 	}
 	return model.Verdict{}, false
 }

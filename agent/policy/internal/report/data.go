@@ -26,8 +26,11 @@ func (a *adviser) summarizeDifference(s *model.Summary, unhealthy []know.MemberR
 	}
 	s.Reason, s.Cause = model.DataDiffers, p.Difference()
 	s.NextStep = a.repairStep()
-	// Neither a repair nor a majority is possible without the other voters.
-	if others := slices.DeleteFunc(unhealthy, func(v know.MemberReport) bool { return p.IsWrong(v.Member) }); len(others) > 0 {
+	// Neither a repair nor a majority is possible without the other voters. A wrong voter needs only its agent.
+	canBeRepaired := func(v know.MemberReport) bool {
+		return p.IsWrong(v.Member) && (v.Member == p.Own || a.isColleague(p.View.Peers[v.Instance]))
+	}
+	if others := slices.DeleteFunc(unhealthy, canBeRepaired); len(others) > 0 {
 		var first model.Summary
 		a.summarizeUnhealthy(&first, others)
 		s.Cause, s.NextStep = s.Cause+"; "+first.Cause, first.NextStep

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -11,13 +12,15 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // This file finds the fault of this node that only an operator can end, and chooses among the faults of all
 // nodes. Without these reports, the other agents would see only that a voter is missing, and advise to wait.
 
 // putFaultFirst replaces the advice of a summary if a node has a fault that is more urgent. All nodes
-// choose the same fault: the most urgent one, and then that of the first node by name. It reports whether there was one.
+// choose the same fault: the most urgent one, then one with its own command, and then that of the first node by
+// name. It reports whether there was one.
 func (a *adviser) putFaultFirst(s *model.Summary) bool {
 	self := a.View.Self.Instance
 	faults := map[model.InstanceID]model.Fault{}
@@ -33,7 +36,7 @@ func (a *adviser) putFaultFirst(s *model.Summary) bool {
 		return false
 	}
 	nodes := slices.SortedFunc(maps.Keys(faults), func(x, y model.InstanceID) int {
-		return cmp.Or(cmp.Compare(faults[y].Urgency, faults[x].Urgency), cmp.Compare(x, y))
+		return cmp.Or(cmp.Compare(faults[y].Urgency, faults[x].Urgency), onlyExplains(faults[x])-onlyExplains(faults[y]), cmp.Compare(x, y))
 	})
 	node := nodes[0]
 	f := faults[node]
@@ -63,15 +66,19 @@ func urgencyToReplace(s model.Summary) model.Urgency {
 	switch s.Reason {
 	case "", model.WarnLockHeldLong: // the holder's fault is the cause of the long wait
 		return model.BlocksUpdates
-	case model.QuorumLost, model.CorruptAlarm, model.WarnNoSpaceAlarm:
+	case model.QuorumLost:
 		return model.BlocksData
+	case model.CorruptAlarm, model.WarnNoSpaceAlarm:
+		if s.Command != showWaits.String() { // otherwise the alarm's end can be waiting for that node
+			return model.BlocksData
+		}
 	}
 	return model.BlocksMember
 }
 
 // ownFault returns the most urgent fault of this node, or zero. The parameter s describes the cluster.
 func (a *adviser) ownFault(s model.Summary) model.Fault {
-	f := cmp.Or(a.dataFault(), a.memberFault(s), a.updateFault(s))
+	f := cmp.Or(a.dataFault(s), a.memberFault(s), a.updateFault(s))
 	if f.Urgency != model.NoFault {
 		f.Step = f.Step.On(a.View.Self.Instance)
 	}
@@ -79,23 +86,32 @@ func (a *adviser) ownFault(s model.Summary) model.Fault {
 }
 
 // dataFault returns what keeps this node's etcd from its data.
-func (a *adviser) dataFault() model.Fault {
+func (a *adviser) dataFault(s model.Summary) model.Fault {
 	f, recovery := model.Fault{Urgency: model.BlocksData}, a.verdicts[model.ConcernElection].Recovery
 	switch start := a.View.Outcomes[model.StartEtcd{}.Key()]; {
 	case a.WrongStart() != nil:
 		f.Reason, f.Cause = model.WrongEtcd, a.WrongStartText()+", so the agent keeps it stopped"
 		f.Step = model.Decide("Correct etcd's unit on this node, so that etcd gets quorumd's settings and data directory. Then allow the next start with the steps in", model.Explain(f.Reason))
 	case a.Unmounted():
-		path := a.View.Data.Value.Unmounted
-		f.Reason, f.Cause = model.AwaitMount, "etcd's data on this node is behind "+path+", which is not mounted"
-		f.Step = model.Decide("Mount "+path+" on this node. If you have moved etcd's data on purpose, follow the steps in", model.Explain(f.Reason))
+		mount := a.View.Data.Value.Unmounted
+		f.Reason, f.Cause = model.AwaitMount, "etcd's data on this node is behind "+mount+", which is not mounted"
+		f.Step = model.Decide("Mount "+mount+" on this node. If you have moved etcd's data on purpose, follow the steps in", model.Explain(f.Reason))
 	case recovery.Fails && a.CanRecover():
 		f.Reason, f.Cause, f.Step = model.QuorumLost, recovery.Text, a.recoveryStep(recovery)
+	case a.IsWrong(a.Own) && s.Healthy > 0 && a.View.Lifecycle.Ever() && a.View.Lifecycle.Value != model.TargetInService && a.Record().Terminating == nil:
+		f.Reason, f.Cause = model.DataDiffers, "the data of this node is wrong, and this node would not join again, because its target state is "+string(a.View.Lifecycle.Value)
+		f.Step = model.Decide("Put this instance back in service in its group, or terminate this instance", model.Command{})
+	case s.Healthy == 0 && a.Record().Terminating != nil && a.OwnEtcdHangs() && a.lasts("etcd hangs on a leaving node", aRestart):
+		f.Reason, f.Cause = model.EtcdUnresponsive, "etcd on this node does not respond, and the agent of a leaving node does not restart it"
+		f.Step = model.Run("Run on this node", model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
 	case unitFault(a.Pass).Urgency != model.NoFault: // its log says more than the next two cases
 		return model.Fault{}
 	case filesUnreadable(a.Pass):
 		f.Reason, f.Cause = model.DataDirUnavailable, "the agent cannot read etcd's data on this node ("+a.View.Data.Err+")"
 		f.Step = model.Decide("Correct this error. If etcd's files are damaged, archive them and join again. Run on this node", model.CmdRejoin.With())
+		if !a.HasList {
+			f.Step = model.Decide("Correct this error. "+giveUpFiles(a.Pass), model.Command{})
+		}
 	case startFails(a.Pass, start):
 		f.Reason, f.Cause = model.StartingEtcd, "the agent cannot start etcd on this node ("+start.LastErr+")"
 		f.Step = model.Decide("Correct this error, and the agent starts etcd. To read the agent's log, run on this node", agentJournal)
@@ -124,7 +140,11 @@ func (a *adviser) memberFault(s model.Summary) model.Fault {
 		return explained(model.BlocksMember, "this node changes no member", why)
 	}
 	switch ver := a.verdicts[model.ConcernCluster]; ver.Reason {
-	case model.TagConflict, model.LeaderTooOld, model.TerminatedMemberResponds:
+	case model.TagConflict:
+		if a.lasts("cluster: "+string(ver.Reason), aMoment) { // AWS shows a corrected tag sooner
+			return explained(model.BlocksMember, "members cannot be replaced", ver)
+		}
+	case model.LeaderTooOld, model.TerminatedMemberResponds:
 		if a.lasts("cluster: "+string(ver.Reason), waits.JoinsWithin) {
 			return explained(model.BlocksMember, "members cannot be replaced", ver)
 		}
@@ -144,11 +164,19 @@ func unitFault(p *know.Pass) model.Fault {
 		do := "Correct the error, and etcd starts again. "
 		if hasSpareVoter(p) {
 			do += "If etcd's files are damaged, run " + model.RejoinCommand + " on this node. "
+		} else if !p.HasList && !p.HasNoData() {
+			do += giveUpFiles(p) + ". "
 		}
 		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdFailing, Cause: "etcd's unit keeps failing on this node (" + u.Value.Failure + ")",
 			Step: model.Decide(do+"To read etcd's log, run on this node", etcdJournal(p))}
 	}
 	return model.Fault{}
+}
+
+// giveUpFiles returns the advice for damaged files if there is no quorum, which quorumd rejoin would need. Without
+// its files, the voter counts as lost, and the advice leads to the data that is left.
+func giveUpFiles(p *know.Pass) string {
+	return "If etcd's files on this node are damaged, stop etcd, move " + shell.Quote(path.Join(p.View.Data.Value.Dir, "member")) + " to a safe place, and run quorumd status again"
 }
 
 // joinFault returns why this node does not join a cluster whose voters are all healthy. Some reasons never
@@ -157,15 +185,26 @@ func (a *adviser) joinFault(s model.Summary) model.Fault {
 	ver := a.verdicts[model.ConcernJoin]
 	switch ver.Reason {
 	case model.EtcdTooOld, model.EtcdTooNew, model.UnitNotFound, model.LowDiskSpace:
+	case model.EtcdVersionUnknown:
+		if a.State.FailedVersion.Since.IsZero() && !a.failsToJoin(s, ver) {
+			return model.Fault{}
+		}
 	case model.Healthy, model.Worker, model.Blocked, model.NotInService, model.MemberJoining, model.MemberTerminating, model.CatchingUp, model.DowngradeEnabled:
 		return model.Fault{}
 	default:
-		_, terminating := a.IsTerminating()
-		if terminating || s.Voters == 0 || s.Healthy < s.Voters || a.HasVoter(a.View.Self.Instance) || !a.lasts("join: "+string(ver.Reason), waits.JoinsWithin) {
+		if !a.failsToJoin(s, ver) {
 			return model.Fault{}
 		}
 	}
 	return explained(model.BlocksMember, "this node does not join", ver)
+}
+
+// failsToJoin reports whether this node has waited for one reason for longer than a join takes, although all
+// voters are healthy.
+func (a *adviser) failsToJoin(s model.Summary, ver model.Verdict) bool {
+	_, terminating := a.IsTerminating()
+	couldJoin := !terminating && s.Voters > 0 && s.Healthy == s.Voters && !a.HasVoter(a.View.Self.Instance)
+	return couldJoin && a.lasts("join: "+string(ver.Reason), waits.JoinsWithin)
 }
 
 // updateFault returns what keeps this node from rebooting, or from releasing the lock after its reboot. Some
@@ -191,8 +230,16 @@ func (a *adviser) updateFault(s model.Summary) model.Fault {
 	return explained(model.BlocksUpdates, "the maintenance of this node is blocked", ver)
 }
 
-// explained returns a fault whose steps are those that quorumd explain has for the verdict's reason.
+// explained returns a fault with the verdict's remedy, or with the steps that quorumd explain has for its reason.
 func explained(u model.Urgency, effect string, why model.Verdict) model.Fault {
 	return model.Fault{Urgency: u, Reason: why.Reason, Cause: fmt.Sprintf("%s (%s)", effect, strings.TrimSuffix(string(why.Reason)+": "+why.Detail, ": ")),
-		Step: model.Decide("Correct this, with the steps in", model.Explain(why.Reason))}
+		Step: cmp.Or(why.Remedy, model.Decide("Correct this, with the steps in", model.Explain(why.Reason)))}
+}
+
+// onlyExplains returns 1 for a fault whose advice is only to read quorumd explain, and 0 for any other.
+func onlyExplains(f model.Fault) int {
+	if f.Step.Command == model.Explain(f.Reason).String() {
+		return 1
+	}
+	return 0
 }

@@ -12,7 +12,7 @@ import (
 
 // summarizeFull explains what the NOSPACE alarm waits for. The parameter raisedBy names the member
 // that has raised it.
-func (a *adviser) summarizeFull(s *model.Summary, raisedBy string) {
+func (a *adviser) summarizeFull(s *model.Summary, raisedBy string, unhealthy []know.MemberReport) {
 	p := a.Pass
 	s.State, s.MayFail, s.Reason = model.ClusterDown, 0, model.Reason(model.WarnNoSpaceAlarm)
 	s.Cause = "the database of " + raisedBy + " is full"
@@ -28,6 +28,9 @@ func (a *adviser) summarizeFull(s *model.Summary, raisedBy string) {
 	case model.SpaceUnknown:
 		s.Cause += fmt.Sprintf(", and on %s, %s", m.Name, m.Detail)
 		s.NextStep = a.wait("Wait, because the agents check the database of "+m.Name, aRestart, model.Decide("Find the cause. Run on "+m.Name, model.CmdDoctor.With()).On(node))
+		if i := slices.IndexFunc(unhealthy, func(v know.MemberReport) bool { return v.Member == m.Member }); i >= 0 {
+			_, s.NextStep = a.explainUnhealthy(unhealthy[i])
+		}
 		if p.IgnoresTurns(node) && p.View.Health[m.Member].Known() {
 			s.NextStep = model.Decide(compactFirst(p, m, "Upgrade quorumd on "+m.Name, "upgrade quorumd on "+m.Name), model.Command{}).On(node)
 		}

@@ -100,7 +100,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 	case p.CorruptAlarm() && s.Healthy > 0:
 		a.summarizeCorruptAlarm(&s, unhealthy)
 	case full != "":
-		a.summarizeFull(&s, full)
+		a.summarizeFull(&s, full, unhealthy)
 	case s.Healthy == 0:
 		a.summarizeDown(&s)
 	case len(unhealthy) > 0 && cannotCheck(p, unhealthy):

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -19,13 +20,14 @@ func (a *adviser) recoveryStep(step model.RecoveryStep) model.NextStep {
 	case !a.CanRecover():
 		return model.Decide("To take part in the recovery, set recover.survivors to ask in quorumd.yaml. Then run on this node", model.CmdRestartUnit.With("quorumd")).On(self)
 	case step.Fails:
-		return model.Decide("The recovery does not advance, so correct the error shown above. To read the agent's log, run on this node", agentJournal).On(self)
+		readLog := model.Decide("The recovery does not advance, so correct the error shown above. To read the agent's log, run on this node", agentJournal)
+		return cmp.Or(a.verdicts[model.ConcernElection].Remedy, readLog.On(self))
 	case r.Open() && r.Snapshot.Name != "":
 		return a.wait("Wait until this node has restored the backup", aCopy, stalled("the restore does not end", self))
 	case step.Undecided:
 		return model.Decide("Decide whether to continue with the data that is left. To continue, run on this node", allowRecovery).On(self)
 	case mayNeedTermination(a.Pass):
-		return model.Decide("Terminate instances that cannot return. The agents then continue with the data that is left", model.Explain(model.QuorumLost))
+		return cmp.Or(startUnknownVoter(a.Pass), model.Decide("Terminate instances that cannot return. The agents then continue with the data that is left", model.Explain(model.QuorumLost)))
 	}
 	if node, needed := decidingSurvivor(a.Pass); needed && a.lasts("a voter has lost its data", aMoment) {
 		return model.Decide("Decide whether to continue with the data that is left. To continue, run on "+string(node), allowRecovery).On(node)
@@ -99,6 +101,7 @@ func (a *adviser) summarizeDown(s *model.Summary) {
 		}
 	case model.AgentsUnreachable:
 		s.Do = "Check the other machines and the network"
+		s.NextStep = cmp.Or(startUnknownVoter(p), s.NextStep)
 		if p.View.Record.Restart.Open() { // a member that restarts cannot report its state
 			s.Reason, s.NextStep = model.RestartingEtcd, a.waitFor(noLeader, "Wait, because the agents restart etcd", a.restartsWithin(), s.NextStep)
 		}
@@ -106,6 +109,17 @@ func (a *adviser) summarizeDown(s *model.Summary) {
 	case model.ForceElectionDisabled, model.ForceElectionCooldown:
 		s.NextStep = model.Run("Let the agents restart etcd", model.CmdForceElection.With())
 	}
+}
+
+// startUnknownVoter returns the advice for a silent voter that belongs to no known node, or zero if there is none.
+// Nothing can prove that such a voter is lost, and only a quorum can remove it.
+func startUnknownVoter(p *know.Pass) model.NextStep {
+	for _, v := range p.AllReports() {
+		if v.State == know.NoReport && v.Instance == "" {
+			return model.Decide("Check the other machines. The voter at "+v.PeerURL+" belongs to no known node: if it was added by hand, start it, with the steps in", model.Explain(model.MemberUnhealthy))
+		}
+	}
+	return model.NextStep{}
 }
 
 // summarizeHiddenLoss explains that the quorum is lost, but that this node's etcd does not confirm it. It reports
@@ -162,7 +176,7 @@ func (a *adviser) summarizeEmptyVoters(s *model.Summary) {
 func summarizeNoVoterLeft(p *know.Pass, s *model.Summary, voters []model.Voter) bool {
 	empty := p.HasNoData() && p.Record().EtcdStarted
 	mayHaveData := func(v model.Voter) bool {
-		return !p.IsCertainlyTerminated(v.Instance) && (v.Member != p.Own || !empty)
+		return !p.IsCertainlyTerminated(v.Instance) && (v.Member != p.Own || !empty && !p.VolumeReplaced())
 	}
 	if len(voters) == 0 || slices.ContainsFunc(voters, mayHaveData) {
 		return false
@@ -170,12 +184,18 @@ func summarizeNoVoterLeft(p *know.Pass, s *model.Summary, voters []model.Voter) 
 	s.Reason, s.Cause = model.QuorumLost, "all voters are terminated"
 	s.NextStep = model.Decide(fmt.Sprintf("If %s.archive or %[1]s/.archive on any node has newer data than your backup, restore it on that node. If not, ",
 		p.View.Data.Value.Dir), model.CmdRecover.With())
+	restore := model.Decide(s.Do+"restore the backup", model.CmdRecover.With())
+	if !p.Config.Backups() {
+		restore = model.Decide(s.Do+"run 'quorumd restore FILE' with a snapshot, because backup.url is not set. If you do not need the data, run", model.CmdBootstrap.With("--discard"))
+	}
 	switch {
 	case p.Own == 0:
-		s.Do += "restore the backup"
+		s.NextStep = restore
 	case empty:
-		s.Cause = "this node has no data, and all other voters are terminated"
-		s.Do += "restore the backup"
+		s.Cause, s.NextStep = "this node has no data, and all other voters are terminated", restore
+	case p.VolumeReplaced():
+		s.Cause = "all other voters are terminated, and this node has another volume than before, whose data can be old"
+		s.NextStep = model.Decide("To use a backup instead, terminate this instance. To keep this data, follow the steps in", model.Explain(model.VolumeReplaced)).On(p.View.Self.Instance)
 	default:
 		s.Cause += ", and the learner on this node can lack most of the data"
 		s.NextStep = model.Decide(s.Do+"terminate this instance, then restore the backup on another node", model.Command{}).On(p.View.Self.Instance)

@@ -22,8 +22,7 @@ func (a *adviser) summarizeMissing(s *model.Summary, c model.Capacity) {
 		s.Cause = "no new instance replaces the one that leaves"
 	}
 	if c.Suspended != "" {
-		s.Cause += fmt.Sprintf(", because the process Launch of group %s is suspended", c.Suspended)
-		s.NextStep = model.Run("Let the group launch instances", model.CmdResumeLaunch.With(c.Suspended))
+		s.Cause, s.NextStep = s.Cause+", because "+suspendedText(c), resumeLaunch(c)
 		return
 	}
 	texts := a.Config.Platform.Advice
@@ -41,6 +40,14 @@ func (a *adviser) summarizeMissing(s *model.Summary, c model.Capacity) {
 		return
 	}
 	s.NextStep = a.waitFor(condition, texts.AwaitVoter.With(), waits.JoinsWithin, a.findVoter())
+}
+
+func suspendedText(c model.Capacity) string {
+	return "the process Launch of group " + c.Suspended + " is suspended"
+}
+
+func resumeLaunch(c model.Capacity) model.NextStep {
+	return model.Run("Let the group launch instances", model.CmdResumeLaunch.With(c.Suspended))
 }
 
 // findVoter returns the advice for a voter that is overdue. It names a node without a member, if there is one.
@@ -65,8 +72,8 @@ func startAgent(node model.InstanceID) model.NextStep {
 }
 
 // blameObstacle names what the work of the agents can be waiting for: an agent that has not responded for longer
-// than a reboot takes although its member serves, or a lock that is held for long. It replaces only advice that
-// names no remedy, or that needs the silent agent.
+// than a reboot takes although its member serves, a lock that is held for long, or a group that does not
+// replace a leaving node. It replaces only advice that names no remedy, or that needs the silent agent.
 func (a *adviser) blameObstacle(s *model.Summary) {
 	blame := func(why model.Reason, cause string, step model.NextStep) {
 		hasNoRemedy := s.Kind == model.StepNothing || s.Command == showWaits.String() || s.Command == model.Explain(model.VotersMissing).String()
@@ -81,6 +88,9 @@ func (a *adviser) blameObstacle(s *model.Summary) {
 		if silent && a.lasts("no agent on "+string(node), know.RebootWithin) {
 			blame(model.AgentsUnreachable, "the agent of "+string(node)+" does not respond", startAgent(node))
 		}
+	}
+	if c := capacity(a.Pass); c.Suspended != "" && s.Healthy > 0 && hasLeavingMember(a.Pass) {
+		blame(model.VotersMissing, suspendedText(c), resumeLaunch(c))
 	}
 	for _, h := range a.View.Lock.Value.Holders {
 		if age, long := heldLong(a.Pass, h); long && s.Healthy > 0 && age > a.Config.Reboot.PauseBetween+waits.LockHeldLongAfter {

@@ -117,8 +117,8 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 		return a.explainNoReport(v)
 	case know.Unresponsive:
 		const cause = "has an etcd that does not respond"
-		if !a.Config.Force.Enabled { // an etcd that starts or stops also responds on no port for a moment
-			restart := model.Run("The agent does not restart etcd, because force_election.enabled is false. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
+		if why := a.whyNoRestart(); why != "" { // an etcd that starts or stops also responds on no port for a moment
+			restart := model.Run("The agent does not restart etcd, because "+why+". Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
 			return cause, a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", aMoment, restart.On(v.Instance))
 		}
 		return cause, wait("Wait, because the agent on "+name+" restarts etcd",
@@ -130,6 +130,17 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 	}
 	return "has an etcd that does not respond to this node", a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", aMoment,
 		look("Check the network to the client port of "+name))
+}
+
+// whyNoRestart returns why an agent leaves an etcd alone that does not respond, or "" if it restarts it.
+func (a *adviser) whyNoRestart() string {
+	switch {
+	case !a.Config.Force.Enabled:
+		return "force_election.enabled is false"
+	case a.RefusesWrites():
+		return "the lock cannot be written during an alarm"
+	}
+	return ""
 }
 
 // explainNoReport is like explainUnhealthy, for a voter whose agent reports nothing about its etcd.
@@ -144,6 +155,9 @@ func (a *adviser) explainNoReport(v know.MemberReport) (string, model.NextStep) 
 	case v.Member == a.Own || a.View.Peers[v.Instance].Fresh(a.Now, a.Config.StaleAfter):
 		return "runs, but its etcd does not respond", a.waitFor(name+" is unhealthy", "Wait, because the agent on "+name+" starts etcd, or joins again", aRestart,
 			model.Decide("Find out why. Run on "+name, model.CmdDoctor.With()).On(v.Instance))
+	}
+	if m, listed := a.List.Find(v.Member); listed && v.Instance == "" && m.Name == "" {
+		return "has never started", a.machineStep(v)
 	}
 	_, holds := disruptionOf(a.Pass, v) // the release of the lock shows that the machine has just run
 	return "does not respond", a.waitFor(fmt.Sprint(name, " does not respond, holds the lock: ", holds), a.Config.Platform.Advice.MayReboot.With(name), know.RebootWithin, a.machineStep(v))

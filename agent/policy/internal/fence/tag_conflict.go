@@ -1,0 +1,63 @@
+package fence
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
+)
+
+// OtherTag returns the verdict of a recovery that cannot continue, because the group's tag does not name
+// the cluster id.
+func OtherTag(p *know.Pass, id model.ClusterID) model.Verdict {
+	ver := model.Verdict{Reason: model.TagConflict, Detail: OtherTagText(p, id)}
+	tagged, self := p.View.Group.Value.TagID(), p.View.Self.Instance
+	h, storeRead := p.History(time.Time{})
+	switch newer := newerData(p, h, tagged); {
+	case p.HasList && p.List.Cluster == tagged:
+		ver.Remedy = model.Decide("To archive the data of this node and join that cluster, run on this node", model.CmdJoinRestored.With()).On(self)
+	case newer != "":
+		ver.Detail = fmt.Sprintf("the group's tag names cluster %s, and %s", tagged, newer)
+		ver.Remedy = model.Decide("Leave the tag as it is. To continue with that data, terminate this instance", model.Command{}).On(self)
+	case storeRead:
+		ver.Remedy = setTag(p, id, "If the cluster in the tag is lost, continue with the data of this node")
+	}
+	return ver
+}
+
+// newerData says where data of the cluster in the tag is left, if that cluster can be a later one than that of
+// this node. Otherwise it returns "".
+func newerData(p *know.Pass, h model.History, tagged model.ClusterID) string {
+	lost := p.Record().Cluster
+	if r := p.Record().Recovery; r.Open() {
+		lost = r.Lost
+	}
+	if tagged == 0 || h.Follows(lost, tagged) {
+		return ""
+	}
+	for node := range witness.Nodes(p, func(o model.Peer) bool { return o.HasData && cmp.Or(o.DataCluster, o.Cluster) == tagged }) {
+		return string(node) + " has data of it"
+	}
+	if s := h.BackupFor(h.Newest(tagged)); h.Follows(tagged, lost) && h.Follows(s.Cluster(), lost) {
+		return "the backup " + s.String() + " is newer than the data of this node"
+	}
+	return ""
+}
+
+// setTag returns the advice to write a cluster's id to the first group whose tag names another one. Only a person
+// can know that the cluster in the tag is not a later one, whose members do not respond.
+func setTag(p *know.Pass, id model.ClusterID, do string) model.NextStep {
+	groups := p.View.Group.Value.AllGroups()
+	i := slices.IndexFunc(groups, func(g model.Group) bool { return g.ClusterTag != "" && g.ClusterTag != id.String() })
+	if i < 0 || strings.ContainsAny(groups[i].Name, `,=[]{}'"\`) { // the AWS CLI would read these as its own syntax
+		return model.NextStep{}
+	}
+	value := model.WriteTag{Cluster: id, Detached: model.JoinIDs(groups[i].Detached)}.Value()
+	tag := fmt.Sprintf("ResourceId=%s,ResourceType=auto-scaling-group,Key=quorumd:cluster-id,Value=%s,PropagateAtLaunch=false", groups[i].Name, value)
+	return model.Decide(do+". Correct the tag", model.CmdSetTag.With(tag))
+}
