@@ -154,5 +154,6 @@ func hasSpareVoter(p *know.Pass) bool {
 
 // filesUnreadable reports whether etcd on this node is down, and the agent cannot read its data directory.
 func filesUnreadable(p *know.Pass) bool {
-	return p.View.Data.Err != "" && p.View.Unit.Known() && p.View.Unit.Value.Stopped() && hasSpareVoter(p)
+	hasNoQuorum := !p.HasList && p.View.Members.Err != "" && p.View.Record.Member != 0
+	return p.View.Data.Err != "" && p.View.Unit.Known() && p.View.Unit.Value.Stopped() && (hasSpareVoter(p) || hasNoQuorum)
 }

@@ -176,7 +176,11 @@ func unitFault(p *know.Pass) model.Fault {
 // giveUpFiles returns the advice for damaged files if there is no quorum, which quorumd rejoin would need. Without
 // its files, the voter counts as lost, and the advice leads to the data that is left.
 func giveUpFiles(p *know.Pass) string {
-	return "If etcd's files on this node are damaged, stop etcd, move " + shell.Quote(path.Join(p.View.Data.Value.Dir, "member")) + " to a safe place, and run quorumd status again"
+	files := "the directory member out of etcd's data directory"
+	if dir := p.View.Data.Value.Dir; dir != "" {
+		files = shell.Quote(path.Join(dir, "member"))
+	}
+	return "If etcd's files on this node are damaged, stop etcd, move " + files + " to a safe place, and run quorumd status again"
 }
 
 // joinFault returns why this node does not join a cluster whose voters are all healthy. Some reasons never
