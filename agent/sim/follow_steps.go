@@ -263,11 +263,18 @@ func (w *world) startUnstarted() bool {
 		return false
 	}
 	i := slices.IndexFunc(c.members, func(e *member) bool { return !e.learner && strings.HasPrefix(e.url, byHandURL) })
-	if i < 0 || len(c.holders()) < majority(c.voters())-1 {
+	running := slices.DeleteFunc(c.holders(), func(m *machine) bool { return !m.etcd.running || c.find(m.disk.data.member).learner })
+	if i < 0 || len(running) < majority(c.voters())-1 {
 		return false
 	}
 	w.logf("", "an operator starts and removes the voter %s", c.members[i].id)
-	c.remove(c.members[i].id)
+	byHand := c.members[i].id
+	for _, e := range slices.Clone(c.members) { // the agents remove these while that voter runs
+		if m := w.machine(e.instance); m != nil && m.terminatedAt > 0 {
+			c.remove(e.id)
+		}
+	}
+	c.remove(byHand)
 	w.report(Lost{Ended: w.lossReason() == ""})
 	return true
 }

@@ -30,6 +30,22 @@ func OtherTag(p *know.Pass, id model.ClusterID) model.Verdict {
 	return ver
 }
 
+// CopiedTag returns the verdict of a node with data of the cluster id, if the group's tag names a cluster that
+// another group still needs. Until the tag is corrected, this data takes part in no recovery.
+func CopiedTag(p *know.Pass, id model.ClusterID) (model.Verdict, bool) {
+	tagged := p.View.Group.Value.TagID()
+	if id == 0 || tagged == 0 || tagged == id {
+		return model.Verdict{}, false
+	}
+	_, regionRead := p.Region(time.Time{})
+	if _, storeRead := p.History(time.Time{}); !regionRead || !storeRead {
+		return model.Verdict{}, false
+	}
+	owner := witness.OwnerOf(p.View, tagged)
+	return model.Verdict{Reason: model.TagConflict, Detail: fmt.Sprintf("this node has data of cluster %s, but %s", id, owner.Elsewhere),
+		Remedy: setTag(p, id, "If this data is the group's own, the tag was copied")}, owner.InUse && !witness.OwnerOf(p.View, id).InUse
+}
+
 // newerData says where data of the cluster in the tag is left, if that cluster can be a later one than that of
 // this node. Otherwise it returns "".
 func newerData(p *know.Pass, h model.History, tagged model.ClusterID) string {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/shell"
 )
@@ -87,6 +88,11 @@ func (a *adviser) ownFault(s model.Summary) model.Fault {
 
 // dataFault returns what keeps this node's etcd from its data.
 func (a *adviser) dataFault(s model.Summary) model.Fault {
+	if s.Healthy == 0 && a.lasts("no voter is healthy", aRestart) {
+		if why, copied := fence.CopiedTag(a.Pass, a.View.Data.Value.Cluster); copied {
+			return explained(model.BlocksData, "no recovery begins", why)
+		}
+	}
 	f, recovery := model.Fault{Urgency: model.BlocksData}, a.verdicts[model.ConcernElection].Recovery
 	switch start := a.View.Outcomes[model.StartEtcd{}.Key()]; {
 	case a.WrongStart() != nil:
@@ -149,7 +155,19 @@ func (a *adviser) memberFault(s model.Summary) model.Fault {
 			return explained(model.BlocksMember, "members cannot be replaced", ver)
 		}
 	}
-	return a.joinFault(s)
+	return cmp.Or(a.leaveFault(s), a.joinFault(s))
+}
+
+// leaveFault returns the fault of a terminating node that keeps its hook open, because it has data of another
+// cluster than the one that serves. Nothing can confirm that its member is removed.
+func (a *adviser) leaveFault(s model.Summary) model.Fault {
+	ver := a.verdicts[model.ConcernLeave]
+	hasOtherData := a.HasList && a.ID.Cluster != 0 && a.ID.Cluster != a.List.Cluster
+	if ver.Reason != model.MembersUnavailable || !hasOtherData || s.Healthy == 0 || !a.lasts("this node does not leave", waits.JoinsWithin) {
+		return model.Fault{}
+	}
+	return model.Fault{Urgency: model.BlocksMember, Reason: ver.Reason, Cause: "this node does not leave, because it has data of the other cluster " + a.ID.Cluster.String(),
+		Step: model.Decide("If that cluster no longer exists, and nobody needs its data, terminate this instance in EC2", model.Command{})}
 }
 
 // unitFault returns the fault of a unit that keeps this node's etcd down. A failing download comes

@@ -114,12 +114,16 @@ func (a *adviser) summarizeDown(s *model.Summary) {
 // startUnknownVoter returns the advice for a silent voter that belongs to no known node, or zero if there is none.
 // Nothing can prove that such a voter is lost, and only a quorum can remove it.
 func startUnknownVoter(p *know.Pass) model.NextStep {
-	for _, v := range p.AllReports() {
-		if v.State == know.NoReport && v.Instance == "" {
-			return model.Decide("Check the other machines. The voter at "+v.PeerURL+" belongs to no known node: if it was added by hand, start it, with the steps in", model.Explain(model.MemberUnhealthy))
-		}
+	all := p.AllReports()
+	i := slices.IndexFunc(all, func(v know.MemberReport) bool { return v.State == know.NoReport && v.Instance == "" })
+	if i < 0 {
+		return model.NextStep{}
 	}
-	return model.NextStep{}
+	unknown := "The voter at " + all[i].PeerURL + " belongs to no known node"
+	if left := slices.DeleteFunc(slices.Clone(all), func(v know.MemberReport) bool { return p.IsLost(v.Instance) }); len(left) < model.Quorum(len(all)) {
+		return model.Decide(unknown+", so no recovery begins. If it has no machine, restore the data of a survivor by hand (docs/recovery.md, A majority is lost)", model.Command{})
+	}
+	return model.Decide("Check the other machines. "+unknown+": if it was added by hand, start it, with the steps in", model.Explain(model.MemberUnhealthy))
 }
 
 // summarizeHiddenLoss explains that the quorum is lost, but that this node's etcd does not confirm it. It reports
