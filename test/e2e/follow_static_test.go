@@ -112,7 +112,7 @@ func (s staticStep) discardsUpdate() {
 		}
 		s.c.run("sudo() { \"$@\"; }; update_engine_client() { :; }\n" + commands)
 	}
-	typed("production.md", "quorumd pause-reboots")
+	typed("production.md", "quorumd pause-reboots --reason work")
 	s.c.await("quorumd status | grep '^pause:'")
 	s.c.run("touch /run/reboot-required")
 	s.awaitOnAll(model.CmdResumeReboots, "must reboot")
