@@ -98,17 +98,20 @@ func TestLastVoterAtZero(t *testing.T) {
 	}
 }
 
-// TestZeroWhileAWSFails checks a last voter while AWS fails. The group's desired capacity was zero
-// before and after the failure, but might have been higher in between. So the last voter must stay.
+// TestZeroWhileAWSFails checks a last voter that has not read the group for long, because AWS fails, or because no
+// rule has needed the group. The group's desired capacity was zero
+// before and after that, but might have been higher in between. So the last voter must stay.
 func TestZeroWhileAWSFails(t *testing.T) {
-	st, v := atZero(time.Minute, 0, "")
-	v.Members.Value.Members, v.Members.Value.Via = v.Members.Value.Members[:1:1], 1
-	v.Group.At, v.Group.Err = t0.Add(-10*time.Minute), "no answer"
-	st.ZeroSince = v.Group.At
-	st, _ = Next(withoutComparisons(), st, v)
-	v.Group = model.Observed(v.Group.Value, t0)
-	if r, a := leaveDecision(st, v); r != model.LastVoter || a != nil {
-		t.Errorf("got reason %s and action %#v, want %s and no action", r, a, model.LastVoter)
+	for _, failure := range []string{"no answer", ""} {
+		st, v := atZero(time.Minute, 0, "")
+		v.Members.Value.Members, v.Members.Value.Via = v.Members.Value.Members[:1:1], 1
+		v.Group.At, v.Group.Err = t0.Add(-10*time.Minute), failure
+		st.ZeroSince = v.Group.At
+		st, _ = Next(withoutComparisons(), st, v)
+		v.Group = model.Observed(v.Group.Value, t0)
+		if r, a := leaveDecision(st, v); r != model.LastVoter || a != nil {
+			t.Errorf("with the error %q, got reason %s and action %#v, want %s and no action", failure, r, a, model.LastVoter)
+		}
 	}
 }
 

@@ -166,30 +166,3 @@ func TestBackupOfNewerEtcd(t *testing.T) {
 	}
 	w.leaveToOperator(3 * time.Hour)
 }
-
-// TestZeroAgain checks that the last voter waits for Config.ZeroWait, although it has seen the group at zero long ago.
-func TestZeroAgain(t *testing.T) {
-	w := scene{3, withBackups, func(w *world, all []*machine) {
-		last := all[2]
-		w.group.desired = 0 // as with all instances in standby: the group ends none
-		for _, i := range w.group.items {
-			i.state = model.StateStandby
-			i.m.setTarget(model.TargetStandby)
-		}
-		w.group.changed()
-		last.restartAgent(time.Second) // it reads the group once
-		w.wait(time.Hour)
-		for _, i := range w.group.items {
-			w.group.exitStandby(i)
-		}
-		w.wait(10 * time.Minute)
-		w.group.desired = 0
-		w.groupTerminates(all[0])
-		w.groupTerminates(all[1])
-		w.group.changed()
-	}}.run(Options{})
-	w.checkInvariants(t, 0)
-	if left := w.notTerminated(); len(left) > 0 {
-		t.Errorf("%d instances have not ended", len(left))
-	}
-}
