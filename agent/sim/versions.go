@@ -99,7 +99,8 @@ func (w *world) correctTemplate() {
 	}
 	w.logf("", "the launch template names etcd %s, and the cluster version is %s", w.etcds.template, c.minVersion)
 	for _, m := range w.notTerminated() {
-		if m.version != w.etcds.template && c.byURL(m.peerURL()) == nil {
+		// The member at this address can be that of a terminated instance.
+		if e := c.byURL(m.peerURL()); m.version != w.etcds.template && (e == nil || w.adviceOnly() && e.instance != m.id && m.disk.data.empty()) {
 			w.groupTerminates(m)
 		}
 	}

@@ -41,7 +41,8 @@ func (a *adviser) putFaultFirst(s *model.Summary) bool {
 	})
 	node := nodes[0]
 	f := faults[node]
-	if f.Urgency < urgencyToReplace(*s) {
+	needsAgent := s.Command == model.CmdStartUnit.With("quorumd").String() && f.Urgency < model.BlocksData && onlyExplains(f) == 1
+	if f.Urgency < urgencyToReplace(*s) || needsAgent { // the fault can be a consequence of the silent agent
 		return false
 	}
 	if node != self {
@@ -207,6 +208,9 @@ func (a *adviser) joinFault(s model.Summary) model.Fault {
 	ver := a.verdicts[model.ConcernJoin]
 	switch ver.Reason {
 	case model.EtcdTooOld, model.EtcdTooNew, model.UnitNotFound, model.LowDiskSpace:
+		if ver.Question != nil { // no cluster runs, and another node can be able to restore it
+			return model.Fault{}
+		}
 	case model.EtcdVersionUnknown:
 		if a.State.FailedVersion.Since.IsZero() && !a.failsToJoin(s, ver) {
 			return model.Fault{}

@@ -42,6 +42,9 @@ func (a *adviser) summarizeFull(s *model.Summary, raisedBy string, unhealthy []k
 		}
 		s.NextStep = a.waitFor(m.Name+" is not defragmented", "Wait until the agents have defragmented the members, one after the other",
 			time.Duration(s.Voters)*aCopy, stalled(m.Name+" is not defragmented", node))
+		if why := p.Difference(); why != "" && s.Kind != model.StepWait { // terminating voters stay for this, and do not defragment
+			s.Reason, s.Cause, s.NextStep = model.DataDiffers, s.Cause+", and "+why, a.repairStep()
+		}
 	case model.SpaceStillFull:
 		summarizeStillFull(p, s, m)
 	default:
