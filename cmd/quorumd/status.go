@@ -168,7 +168,7 @@ func explainUnreachable(path string, err error) error {
 		return unreachableError{fmt.Sprintf("permission denied on the control socket %s: run the command as root", path), err}
 	case errors.Is(err, peer.ErrUnreachable) && shortError(err) == "timed out":
 		return unreachableError{fmt.Sprintf("the agent of this node hangs: it does not respond on %s\n"+
-			"Keep the output of 'journalctl -u quorumd', then run 'systemctl restart quorumd'. etcd keeps running.", path), err}
+			"Keep the output of 'journalctl -u quorumd', then run 'systemctl restart quorumd'. That does not stop etcd.", path), err}
 	case errors.Is(err, peer.ErrUnreachable):
 		return unreachableError{fmt.Sprintf("the agent is not running on this node: nothing listens on %s\n"+
 			"Check it with 'systemctl status quorumd' and 'journalctl -u quorumd'.", path), err}
