@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -197,7 +196,7 @@ func unitFault(p *know.Pass) model.Fault {
 func giveUpFiles(p *know.Pass) string {
 	files := "the directory member out of etcd's data directory"
 	if dir := p.View.Data.Value.Dir; dir != "" {
-		files = shell.Quote(path.Join(dir, "member"))
+		files = shell.Quote(strings.TrimSuffix(dir, "/") + "/member")
 	}
 	return "If etcd's files on this node are damaged, stop etcd, move " + files + " to a safe place, and run quorumd status again"
 }
