@@ -62,7 +62,7 @@ var spared = map[point]string{
 	{"remove-member", "learner of a terminating instance"}: "the agent of the leaving instance usually removes this member first",
 	{"remove-member", "leaving without its agent"}:         "the agent of the leaving instance usually removes this member first",
 	{"remove-member", "replaced by its group"}:             "an agent does this only after a machine has hung for half a minute",
-	{"remove-member", "DowngradeEnabled"}:                  "this removal needs a downgrade that begins between the addition of a learner and its start",
+	{"remove-member", "(DowngradeEnabled)"}:                "this removal needs a downgrade that begins between the addition of a learner and its start",
 	{"remove-member", "rejoining"}:                         needsWrongData,
 	{"write-record", "data compared"}:                      needsWrongData,
 	{"end-corrupt-alarm", ""}:                              needsWrongData,
