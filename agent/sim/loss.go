@@ -310,6 +310,9 @@ func (w *world) successor(c *cluster, since time.Duration) bool {
 	if c.electionsSince > since || c.stuckRemovedAt > since || slices.ContainsFunc(c.members, func(e *member) bool { return e.stuck || e.learner && c.host(e.id) == nil }) {
 		return false
 	}
+	if c.corrupt.active || slices.ContainsFunc(c.members, func(e *member) bool { return !e.learner && w.isOutvoted(e.id) }) {
+		return false // etcd accepts no member during the alarm, and no node may copy wrong data
+	}
 	return slices.ContainsFunc(w.notTerminated(), func(m *machine) bool {
 		return m.agentSound(since) && !m.noIMDS && !m.versionFailed() && m.mayJoin(c) && w.awsSound(since)
 	})
