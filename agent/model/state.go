@@ -70,6 +70,10 @@ type State struct {
 	// NoTagSince is when the agent first read that the group has no tag quorumd:cluster-id, or zero if
 	// the group has the tag.
 	NoTagSince time.Time
+	// Tag is the last value of that tag that the agent has read, and TagChanged is when it last read another
+	// value than before. Until then, TagChanged is zero.
+	Tag        string
+	TagChanged time.Time
 	// StoppedForBackup reports whether this node has stopped its etcd to save its data, because the
 	// group was scaled to zero while etcd had no quorum.
 	StoppedForBackup bool

@@ -166,3 +166,20 @@ func TestBackupOfNewerEtcd(t *testing.T) {
 	}
 	w.leaveToOperator(3 * time.Hour)
 }
+
+// TestTagCopiedAfterRead copies another group's tag just after the new nodes have read whose clusters exist. That
+// result lacks the other group, so no node may base its advice on it.
+func TestTagCopiedAfterRead(t *testing.T) {
+	w := scene{3, withBackups, func(w *world, all []*machine) {
+		w.wait(20 * time.Minute)
+		lose(all...)
+		w.wait(20 * time.Minute)
+		w.decided = func(v model.View, work core.Work) {
+			if s := work.Decision.Summary; strings.HasPrefix(s.Command, "quorumd recover --other-cluster") {
+				t.Errorf("%s says %q, and advises %+v", v.Self.Instance, s.Text(), s.NextStep)
+			}
+		}
+		w.copyTag()
+	}}.run(Options{})
+	w.checkInvariants(t, 0)
+}

@@ -114,8 +114,11 @@ func (p *Pass) History(since time.Time) (model.History, bool) {
 // watched returns the value of a source that the agent reads only while a decision needs it. The
 // result is false unless the value is at most maxAge old, and was read at the time since or later.
 // Until then, the agent reads the source every 5 seconds, and after that at the interval idle.
+//
+// These sources show whose cluster the group's tag names. So a value from before the last change of the
+// tag never counts: it can lack that cluster, which would then look like the group's own.
 func watched[T any](p *Pass, s model.Source, f model.Fact[T], since time.Time, maxAge, idle time.Duration) (T, bool) {
-	old := f.At.Before(since)
+	old := f.At.Before(model.LastOf(since, p.State.TagChanged))
 	p.TooOld[s] = p.TooOld[s] || old
 	ok := !old && IsFresh(p, s, f, maxAge)
 	every := idle

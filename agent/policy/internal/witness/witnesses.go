@@ -227,11 +227,16 @@ func KnownCluster(v *model.View, found []Witness) model.ClusterID {
 	return first.Cluster
 }
 
-// TrackTag records since when the group has had no tag quorumd:cluster-id.
+// TrackTag records when the group's tag quorumd:cluster-id has changed, and since when it is missing.
 func TrackTag(p *know.Pass) {
-	if g := p.View.Group; g.Known() {
-		p.State.NoTagSince = know.TrackSince(p.State.NoTagSince, g.At, g.Value.ClusterTag == "")
+	g, s := p.View.Group, &p.State
+	if !g.Known() {
+		return
 	}
+	if readBefore := s.Tag != "" || !s.NoTagSince.IsZero(); readBefore && s.Tag != g.Value.ClusterTag {
+		s.TagChanged = g.At
+	}
+	s.Tag, s.NoTagSince = g.Value.ClusterTag, know.TrackSince(s.NoTagSince, g.At, g.Value.ClusterTag == "")
 }
 
 // FreshStartAllowed reports whether the group's tag has a valid permit. The permit ends when its
