@@ -205,6 +205,8 @@ type Peer struct {
 	HasData bool
 	Member  MemberID
 	Cluster ClusterID
+	// EtcdStarted reports whether etcd has written data as that member. An earlier release does not publish it.
+	EtcdStarted bool
 	// DataCluster is the cluster of the data on that node's disk, or 0 if that is unknown.
 	DataCluster ClusterID
 	// Terminating reports whether that node has saved a termination notice.

@@ -118,7 +118,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 }
 
 func fromRecord(r model.Record) Record {
-	out := Record{Instance: string(r.Instance), Member: r.Member, Cluster: r.Cluster, Adopted: r.Adopted}
+	out := Record{Instance: string(r.Instance), Member: r.Member, Cluster: r.Cluster, EtcdStarted: r.EtcdStarted, Adopted: r.Adopted}
 	if p := r.Proposal; p != nil {
 		out.Proposal = &Proposal{Group: p.GroupARN, Hash: p.Hash(), Withdrawn: p.Withdrawn, Committed: p.Committed}
 		for _, m := range p.Members {

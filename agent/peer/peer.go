@@ -36,6 +36,7 @@ func (s Status) Peer() model.Peer {
 	}
 	p.Member = r.Member
 	p.Cluster = r.Cluster
+	p.EtcdStarted = r.EtcdStarted
 	p.Terminating = r.Terminating != nil
 	p.Proposal = r.Proposal.policy()
 	p.Restart = s.Restart.policy()

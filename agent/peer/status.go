@@ -68,6 +68,8 @@ type Record struct {
 	Instance string          `json:"instance,omitempty"`
 	Member   model.MemberID  `json:"member,omitempty"`
 	Cluster  model.ClusterID `json:"cluster,omitempty"`
+	// EtcdStarted means that etcd has written data as this member.
+	EtcdStarted bool `json:"ran,omitempty"`
 	// Adopted means that the member ran before quorumd was installed.
 	Adopted     bool               `json:"adopted,omitempty"`
 	Proposal    *Proposal          `json:"promise,omitempty"`

@@ -183,3 +183,16 @@ func TestTagCopiedAfterRead(t *testing.T) {
 	}}.run(Options{})
 	w.checkInvariants(t, 0)
 }
+
+// TestFounderWithoutData loses one founder, and the data of another one, which is terminating. Only its own report
+// shows that this member has run, so that it has lost its vote.
+func TestFounderWithoutData(t *testing.T) {
+	w := scene{3, func(w *world) { w.cfg.Recover, w.plan.terminateHook = true, time.Hour }, func(w *world, all []*machine) {
+		lose(all[1])
+		w.wipe(all[2], false)
+		w.groupTerminates(all[2])
+		all[0].restartAgent(time.Minute)
+	}}.run(Options{Recover: true})
+	defer w.checkInvariants(t, 0)
+	w.leaveToOperator(3 * time.Hour)
+}

@@ -390,7 +390,7 @@ func (m *machine) publish() model.Peer {
 	}
 	if r := m.disk.record; r.Instance == m.id {
 		p.Proposal, p.Member, p.Cluster, p.Terminating = r.Proposal, r.Member, r.Cluster, r.Terminating != nil
-		p.Restart, p.Recovery, p.Etcd = r.Restart, r.Recovery, m.agent.etcdReport()
+		p.EtcdStarted, p.Restart, p.Recovery, p.Etcd = r.EtcdStarted, r.Restart, r.Recovery, m.agent.etcdReport()
 		if l := m.agent.View.Members.Value; l.Cluster == r.Cluster {
 			p.Replaced = l.Replaced
 		}

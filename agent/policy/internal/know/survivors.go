@@ -152,7 +152,7 @@ func (p *Pass) isNewInstance(id model.InstanceID) bool {
 // has a vote before it first starts.
 func (p *Pass) withoutVote(o model.Peer) bool {
 	m, listed := p.List.Find(o.Member)
-	ran := listed && len(m.ClientURLs) > 0 || o.Recovery.Open()
+	ran := o.EtcdStarted || listed && len(m.ClientURLs) > 0 || o.Recovery.Open()
 	return !o.HasData && (o.Member == 0 || o.Proposal == nil || ran)
 }
 
