@@ -196,3 +196,38 @@ func TestFounderWithoutData(t *testing.T) {
 	defer w.checkInvariants(t, 0)
 	w.leaveToOperator(3 * time.Hour)
 }
+
+// TestVolumesReturnWithoutRecovery checks that no node advises to give up the data while recover.survivors is off.
+func TestVolumesReturnWithoutRecovery(t *testing.T) {
+	w := scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, false }, func(w *world, all []*machine) {
+		all[0].keepVolume()
+		lose(all...)
+	}}.run(Options{})
+	defer w.checkInvariants(t, 0)
+	for _, m := range w.notTerminated() {
+		if s := m.readStatus(); !strings.Contains(s.Do, "set recover.survivors to ask") {
+			t.Errorf("%s says %q, and advises %+v", m.id, s.Text(), s.NextStep)
+		}
+	}
+	w.leaveToOperator(3 * time.Hour)
+}
+
+// TestHungVoterOfTwoDuringAlarm checks the advice if an alarm prevents the restart of a voter that the quorum needs.
+func TestHungVoterOfTwoDuringAlarm(t *testing.T) {
+	var hung *machine
+	w := scene{voters: 2, play: func(w *world, all []*machine) {
+		hung = all[1]
+		w.forgetLock(hung) // so that no member is defragmented
+		w.wait(time.Minute)
+		w.current().raiseAlarm()
+		w.wait(time.Minute)
+		w.pauseEtcd(hung)
+	}}.run(Options{})
+	defer w.checkInvariants(t, 0)
+	for _, m := range w.notTerminated() {
+		if s := m.readStatus(); s.Command != "systemctl restart etcd-member" || s.Node != hung.id {
+			t.Errorf("%s says %q, and advises %+v", m.id, s.Text(), s.NextStep)
+		}
+	}
+	w.leaveToOperator(3 * time.Hour)
+}

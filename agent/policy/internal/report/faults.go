@@ -12,6 +12,8 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
@@ -107,9 +109,12 @@ func (a *adviser) dataFault(s model.Summary) model.Fault {
 	case a.IsWrong(a.Own) && s.Healthy > 0 && a.View.Lifecycle.Ever() && a.View.Lifecycle.Value != model.TargetInService && a.Record().Terminating == nil:
 		f.Reason, f.Cause = model.DataDiffers, "the data of this node is wrong, and this node would not join again, because its target state is "+string(a.View.Lifecycle.Value)
 		f.Step = model.Decide("Put this instance back in service in its group, or terminate this instance", model.Command{})
-	case s.Healthy == 0 && a.Record().Terminating != nil && a.OwnEtcdHangs() && a.lasts("etcd hangs on a leaving node", aRestart):
-		f.Reason, f.Cause = model.EtcdUnresponsive, "etcd on this node does not respond, and the agent of a leaving node does not restart it"
+	case s.Healthy == 0 && whyNoRestart(a.Pass) != "" && a.OwnEtcdHangs() && a.lasts("etcd hangs", aRestart):
+		f.Reason, f.Cause = model.EtcdUnresponsive, "etcd on this node does not respond, and the agent does not restart it "+whyNoRestart(a.Pass)
 		f.Step = model.Run("Run on this node", model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
+	case s.Healthy == 0 && withholdsData(a.Pass) && a.lasts("the data is withheld", aMoment):
+		f.Reason, f.Cause = model.QuorumLost, "this node has the data of another instance's member, and no node has a member with data"
+		f.Step = a.recoveryStep(recovery)
 	case unitFault(a.Pass).Urgency != model.NoFault: // its log says more than the next two cases
 		return model.Fault{}
 	case filesUnreadable(a.Pass):
@@ -125,6 +130,31 @@ func (a *adviser) dataFault(s model.Summary) model.Fault {
 		return model.Fault{}
 	}
 	return f
+}
+
+// whyNoRestart returns why the agent leaves a hung etcd alone while no voter is healthy, or "" if it does not.
+// A member does not respond during its own defragmentation, so that is no fault.
+func whyNoRestart(p *know.Pass) string {
+	switch reason := p.Diagnosis.Reason; {
+	case p.Record().Terminating != nil:
+		return "on a leaving node"
+	case reason == model.CorruptAlarm, reason == model.NoSpaceAlarm && !p.State.Space.Report.Turn:
+		return "during an alarm"
+	}
+	return ""
+}
+
+// withholdsData reports whether a returned volume on this node possibly has the last data of the cluster, but takes
+// part in no recovery, because recover.survivors is off.
+func withholdsData(p *know.Pass) bool {
+	if p.CanRecover() || !p.Config.Platform.SharedFence || p.HasList || !recovery.HasReturnedData(p) {
+		return false
+	}
+	for range witness.Nodes(p, func(o model.Peer) bool { return o.HasData && o.Member != 0 }) {
+		return false
+	}
+	ended, _ := witness.OwnerEnded(p)
+	return ended || !p.IsCopy()
 }
 
 // startFails reports whether the agent keeps failing to start etcd, for example because etcd's unit
