@@ -231,3 +231,23 @@ func TestHungVoterOfTwoDuringAlarm(t *testing.T) {
 	}
 	w.leaveToOperator(3 * time.Hour)
 }
+
+// TestVolumeReturnsBesideEmptyNode loses all voters while a new node has read their list. That node must not advise
+// to give up the data while a volume with it is on another node, because the agents refuse that.
+func TestVolumeReturnsBesideEmptyNode(t *testing.T) {
+	w := scene{3, func(w *world) { w.volumesKept, w.cfg.Recover = true, true }, func(w *world, all []*machine) {
+		w.group.resize(4)
+		w.when(func() bool {
+			m := w.machines[len(w.machines)-1]
+			return len(w.machines) > 3 && m.agent != nil && m.agent.View.Members.Ever()
+		}, func() {
+			all[0].keepVolume()
+			lose(all...)
+		})
+	}}.run(Options{})
+	defer w.checkInvariants(t, 0)
+	if s := w.machines[3].readStatus(); s.Voters != 3 || s.Command != "quorumd status" || s.Node == "" {
+		t.Errorf("the empty node says %q, and advises %+v; want the status of the node with the data", s.Text(), s.NextStep)
+	}
+	w.leaveToOperator(3 * time.Hour)
+}

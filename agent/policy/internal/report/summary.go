@@ -94,7 +94,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 		}
 	case s.Voters == 0 && p.Own != 0 && p.Record().Terminating != nil:
 		a.summarizeLeaving(&s)
-	case s.Voters == 0:
+	case s.Voters == 0, s.Healthy == 0 && q == nil && awaitsNewCluster(p):
 		s.SummarizeMissingCluster(joining)
 		s.NextStep = a.wait("Wait, because the agents look for the cluster, or start it", waits.JoinsWithin, s.NextStep)
 	case p.CorruptAlarm() && s.Healthy > 0:
@@ -120,6 +120,11 @@ func (a *adviser) summarizeCluster() model.Summary {
 		a.summarizeMissing(&s, c)
 	}
 	return s
+}
+
+// awaitsNewCluster reports whether an operator has allowed a new cluster, and no node has data that prevents it.
+func awaitsNewCluster(p *know.Pass) bool {
+	return p.View.Group.Value.NewCluster && p.HasNoData() && nodeWithData(p) == ""
 }
 
 // hasUnaskedNode reports whether the group has another node in service whose agent has neither responded nor failed to.

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
 // This file has the summary of a cluster in which no voter is healthy.
@@ -192,7 +193,13 @@ func summarizeNoVoterLeft(p *know.Pass, s *model.Summary, voters []model.Voter) 
 	if !p.Config.Backups() {
 		restore = model.Decide(s.Do+"run 'quorumd restore FILE' with a snapshot, because backup.url is not set. If you do not need the data, run", model.CmdBootstrap.With("--discard"))
 	}
-	switch {
+	switch holder := nodeWithData(p); {
+	case holder != "" && (p.Own == 0 || empty):
+		s.Cause += ", but " + string(holder) + " has data of etcd"
+		s.NextStep = model.Decide("To see how to continue with that data, run on "+string(holder), model.CmdStatus.With()).On(holder)
+		if p.View.Group.Value.NewCluster {
+			s.NextStep = model.Decide("No new cluster starts next to that data. If nobody needs it, terminate "+string(holder)+". To keep it, follow the steps in", model.Explain(model.ExistingData)).On(holder)
+		}
 	case p.Own == 0:
 		s.NextStep = restore
 	case empty:
@@ -205,6 +212,15 @@ func summarizeNoVoterLeft(p *know.Pass, s *model.Summary, voters []model.Voter) 
 		s.NextStep = model.Decide(s.Do+"terminate this instance, then restore the backup on another node", model.Command{}).On(p.View.Self.Instance)
 	}
 	return true
+}
+
+// nodeWithData returns another node of the group that has data of etcd, or "". The commands that continue with a
+// backup or with an empty cluster refuse while there is one.
+func nodeWithData(p *know.Pass) model.InstanceID {
+	for id := range witness.Nodes(p, func(o model.Peer) bool { return o.HasData }) {
+		return id
+	}
+	return ""
 }
 
 // mayNeedTermination reports whether another voter's agent does not respond although its instance
