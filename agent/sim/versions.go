@@ -92,7 +92,7 @@ func (w *world) correctTemplate() {
 		return
 	}
 	for _, m := range c.members {
-		if w.etcds.template = newest(c.minVersion); m.version.Minor > c.minVersion.Minor {
+		if w.etcds.template = newest(c.minVersion); m.version.Minor == c.minVersion.Minor+1 {
 			w.etcds.template = m.version
 			break
 		}
