@@ -251,3 +251,19 @@ func TestVolumeReturnsBesideEmptyNode(t *testing.T) {
 	}
 	w.leaveToOperator(3 * time.Hour)
 }
+
+// TestLastVoterMakesRoom fills the database of a terminating voter that waits for a successor in vain.
+func TestLastVoterMakesRoom(t *testing.T) {
+	w := scene{1, func(w *world) { w.plan.launchBefore, w.plan.terminateHook = false, time.Hour }, func(w *world, all []*machine) {
+		w.groupTerminates(all[0])
+		w.wait(time.Minute)
+		w.current().raiseAlarm()
+		w.current().compact(dbSize)
+		w.wait(time.Minute)
+		w.current().requestInAlarm()
+	}}.run(Options{})
+	defer w.checkInvariants(t, 0)
+	if m := w.machines[0]; w.current().noSpace || m.terminatingSince == 0 || len(w.machines) > 1 {
+		t.Errorf("got the alarm %t and %d machines; want no alarm, and only the terminating machine", w.current().noSpace, len(w.machines))
+	}
+}

@@ -56,9 +56,16 @@ func mayStillDefragment(p *know.Pass) bool {
 	return false
 }
 
+// StaysAlone reports whether this node has the only member, and keeps it even if its instance is terminating. It then
+// waits for a successor, possibly for hours. If the instance ends soon, its last backup comes first.
+func StaysAlone(p *know.Pass) bool {
+	endsSoon := p.View.Group.Value.Ends() || !p.View.Spot.Value.Time.IsZero()
+	return p.HasList && len(p.List.Members) == 1 && p.View.Group.Ever() && !endsSoon
+}
+
 // cannotTakeTurn returns why this node must leave the turn to others, or "" if it can take it.
 func cannotTakeTurn(p *know.Pass) string {
-	if _, terminating := p.InstanceTerminating(); terminating {
+	if _, terminating := p.InstanceTerminating(); terminating && !StaysAlone(p) {
 		return "this node leaves the cluster"
 	}
 	if why := NoRoom(p); why != "" {

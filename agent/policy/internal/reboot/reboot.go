@@ -40,11 +40,14 @@ func Decide(p *know.Pass) model.Verdict {
 	if h, ok := p.OwnLock(); ok && h.Reason != model.LockForLeave {
 		return disrupt.WithFreshLock(p, withLock(p, h))
 	}
-	if ver, terminating := p.InstanceTerminating(); terminating {
-		return ver
+	leaves, terminating := p.InstanceTerminating()
+	if !terminating || defrag.StaysAlone(p) {
+		if ver := defrag.MakeRoom(p); ver.Reason != model.Idle {
+			return ver
+		}
 	}
-	if ver := defrag.MakeRoom(p); ver.Reason != model.Idle {
-		return ver
+	if terminating {
+		return leaves
 	}
 	notReady, blocked := notReady(p)
 	if !blocked {
