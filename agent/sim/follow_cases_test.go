@@ -267,3 +267,14 @@ func TestLastVoterMakesRoom(t *testing.T) {
 		t.Errorf("got the alarm %t and %d machines; want no alarm, and only the terminating machine", w.current().noSpace, len(w.machines))
 	}
 }
+
+// TestLaunchSuspendedBeforeCluster checks the advice for an initial cluster that waits for instances in vain.
+func TestLaunchSuspendedBeforeCluster(t *testing.T) {
+	w := newWorld(Options{Full: true, plan: quietPlan(3), Audit: 97, Length: 24 * time.Hour})
+	defer w.checkInvariants(t, 0)
+	w.when(func() bool { return len(w.machines) > 0 }, func() { w.group.suspended = true; w.group.changed() })
+	w.wait(90 * time.Second)
+	if s := w.machines[0].readStatus(); !strings.HasPrefix(s.Command, "aws autoscaling resume-processes") {
+		t.Errorf("the node says %q, and advises %+v", s.Text(), s.NextStep)
+	}
+}

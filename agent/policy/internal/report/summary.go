@@ -97,6 +97,9 @@ func (a *adviser) summarizeCluster() model.Summary {
 	case s.Voters == 0, s.Healthy == 0 && q == nil && awaitsNewCluster(p):
 		s.SummarizeMissingCluster(joining)
 		s.NextStep = a.wait("Wait, because the agents look for the cluster, or start it", waits.JoinsWithin, s.NextStep)
+		if joining.Reason == model.AwaitCapacity && c.Suspended != "" {
+			s.Cause, s.NextStep = s.Cause+", and "+suspendedText(c), resumeLaunch(c)
+		}
 	case p.CorruptAlarm() && s.Healthy > 0:
 		a.summarizeCorruptAlarm(&s, unhealthy)
 	case full != "":
