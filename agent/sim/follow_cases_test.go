@@ -278,3 +278,17 @@ func TestLaunchSuspendedBeforeCluster(t *testing.T) {
 		t.Errorf("the node says %q, and advises %+v", s.Text(), s.NextStep)
 	}
 }
+
+// TestChosenCopyWaitsForLock checks that the advice names a forgotten lock after the operator has chosen one of two copies.
+func TestChosenCopyWaitsForLock(t *testing.T) {
+	w := scene{2, func(w *world) { w.cfg.Reboot.SmallClusters = true; w.check.cfg = w.cfg }, func(w *world, all []*machine) {
+		w.forgetLock(all[0])
+		w.wait(time.Minute)
+		w.find(all[1])
+	}}.run(Options{})
+	defer w.checkInvariants(t, 0)
+	if len(w.holders()) != 1 {
+		t.Fatalf("got the holders %v, want the operator", w.holders())
+	}
+	w.leaveToOperator(3 * time.Hour)
+}

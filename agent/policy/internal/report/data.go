@@ -41,6 +41,11 @@ func (a *adviser) summarizeDifference(s *model.Summary, unhealthy []know.MemberR
 func (a *adviser) repairStep() model.NextStep {
 	p, explain := a.Pass, model.Explain(model.DataDiffers)
 	wrong := p.WrongVoters()
+	for _, v := range p.DisputedVoters() { // an operator has possibly chosen another copy already
+		if h, blocks := blockingOperator(p, v); blocks && rejoins(p, v) {
+			return releaseForRepair(p, h)
+		}
+	}
 	switch {
 	case p.DisputedVoters() != nil:
 		return model.Decide("Remove no member. Save each copy with etcdctl snapshot save, and then choose one, with the steps in", explain)
@@ -51,11 +56,7 @@ func (a *adviser) repairStep() model.NextStep {
 		return model.Decide("No repair begins until the agents agree about their nodes and their cluster. Correct that first, with the steps in", model.Explain(why.Reason))
 	}
 	if h, blocks := blockingOperator(p, wrong[0]); blocks {
-		do := "The repair waits for the operator's lock on " + string(h.Instance) + ". When that node stays up, release the lock there"
-		if p.CorruptAlarm() {
-			do += ", even if etcd refuses that"
-		}
-		return model.Decide(do, model.CmdReleaseLock.With()).On(h.Instance)
+		return releaseForRepair(p, h)
 	}
 	if i := slices.IndexFunc(wrong, func(v model.Voter) bool { return rejoins(p, v) }); i >= 0 {
 		name := know.VoterNames(wrong[i : i+1])
@@ -68,6 +69,15 @@ func (a *adviser) repairStep() model.NextStep {
 		return a.wait("Wait, because the agent on "+name+" archives its data, and joins again", waits.JoinsWithin+aRestart, stalled(name+" does not join again", wrong[i].Instance))
 	}
 	return model.Run("Archive the wrong data, and get that of the majority. Run on "+know.VoterNames(wrong[:1]), model.CmdRejoin.With()).On(wrong[0].Instance)
+}
+
+// releaseForRepair returns the advice for an operator's slot that delays a repair.
+func releaseForRepair(p *know.Pass, h model.Holder) model.NextStep {
+	do := "The repair waits for the operator's lock on " + string(h.Instance) + ". When that node stays up, release the lock there"
+	if p.CorruptAlarm() {
+		do += ", even if etcd refuses that"
+	}
+	return model.Decide(do, model.CmdReleaseLock.With()).On(h.Instance)
 }
 
 // blockingOperator returns the slot of an operator that delays the repair of a voter. While etcd refuses writes,
