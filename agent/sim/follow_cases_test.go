@@ -292,3 +292,18 @@ func TestChosenCopyWaitsForLock(t *testing.T) {
 	}
 	w.leaveToOperator(3 * time.Hour)
 }
+
+// TestQuorumLostDuringAlarm checks that a full database does not hide a lost quorum.
+func TestQuorumLostDuringAlarm(t *testing.T) {
+	w := scene{3, func(w *world) { w.cfg.Recover = false }, func(w *world, all []*machine) {
+		w.current().raiseAlarm()
+		lose(all[1:]...)
+	}}.run(Options{})
+	defer w.checkInvariants(t, 0)
+	for _, m := range w.notTerminated() {
+		if s := m.readStatus(); s.Command != "quorumd explain QuorumLost" {
+			t.Errorf("%s says %q, and advises %+v", m.id, s.Text(), s.NextStep)
+		}
+	}
+	w.leaveToOperator(3 * time.Hour)
+}

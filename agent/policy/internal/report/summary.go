@@ -102,7 +102,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 		}
 	case p.CorruptAlarm() && s.Healthy > 0:
 		a.summarizeCorruptAlarm(&s, unhealthy)
-	case full != "":
+	case full != "" && (s.Healthy > 0 || p.Spaces != nil): // without a quorum, no agent can end the alarm
 		a.summarizeFull(&s, full, unhealthy)
 	case s.Healthy == 0:
 		a.summarizeDown(&s)
