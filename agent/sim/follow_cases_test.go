@@ -307,3 +307,17 @@ func TestQuorumLostDuringAlarm(t *testing.T) {
 	}
 	w.leaveToOperator(3 * time.Hour)
 }
+
+// TestHungVoterWithOldList lets a voter hang while its agent is stopped, and replaces the other one. By its old list,
+// the quorum is lost, so its agent agrees to no restart.
+func TestHungVoterWithOldList(t *testing.T) {
+	w := scene{2, func(w *world) { w.cfg.Recover, w.plan.launchBefore = true, true }, func(w *world, all []*machine) {
+		all[1].crashAgent()
+		w.groupTerminates(all[0])
+		w.wait(20 * time.Minute)
+		w.pauseEtcd(all[1])
+		all[1].startAgent()
+	}}.run(Options{Recover: true})
+	defer w.checkInvariants(t, 0)
+	w.leaveToOperator(3 * time.Hour)
+}

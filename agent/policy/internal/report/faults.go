@@ -140,6 +140,8 @@ func whyNoRestart(p *know.Pass) string {
 		return "on a leaving node"
 	case reason == model.CorruptAlarm, reason == model.NoSpaceAlarm && !p.State.Space.Report.Turn:
 		return "during an alarm"
+	case reason == model.QuorumLost: // the list of a hung member can be old, so the quorum is possibly not lost
+		return "while the quorum seems lost"
 	}
 	return ""
 }
