@@ -2,8 +2,6 @@ package config
 
 import (
 	"fmt"
-	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -17,7 +15,7 @@ import (
 type Platform struct {
 	// Kind is [PlatformAWS] or [PlatformStatic]. The other fields are only for PlatformStatic.
 	Kind string
-	// Nodes are the nodes that have members, each as NAME=ADDRESS.
+	// Nodes are the nodes that have members, each as a [model.NodeEntry].
 	Nodes []string
 	// SRV is the domain whose SRV records list these nodes instead.
 	SRV string
@@ -49,38 +47,27 @@ func (p Platform) Model() model.Platform {
 const maxNodes = 99
 
 func nodeName(s string) (string, error) {
-	switch id := model.InstanceID(s); {
-	case s == "":
-	case id.Valid():
-		return "", fmt.Errorf("invalid name %q: names of this form are reserved, so write node-%s", s, strings.TrimPrefix(s, "i-"))
-	case !id.ValidName():
-		return "", fmt.Errorf("invalid name %q: must begin with a letter or digit, and have at most 253 letters, digits, dots, dashes and underscores", s)
+	if s == "" {
+		return "", nil
 	}
-	return s, nil
+	return s, model.CheckNodeName(s)
 }
 
-// nodeEntry reads NAME=ADDRESS.
+// nodeEntry reads a [model.NodeEntry], and returns its only spelling.
 func nodeEntry(s string) (string, error) {
-	name, address, found := strings.Cut(s, "=")
-	name, address = strings.TrimSpace(name), strings.TrimSpace(address)
-	if !found || name == "" {
-		return "", fmt.Errorf("invalid node %q: must be NAME=ADDRESS, such as etcd-a=10.0.0.1", s)
-	}
-	if _, err := nodeName(name); err != nil {
-		return "", err
-	}
-	ip, err := netip.ParseAddr(strings.Trim(address, "[]"))
-	if ip = ip.Unmap(); err == nil && ip.Zone() == "" && (ip.IsGlobalUnicast() || ip.IsLoopback() || ip.Is4() && ip.IsLinkLocalUnicast()) {
-		return name + "=" + ip.String(), nil
-	}
-	for _, prefix := range []string{"", "//"} { // etcd's own setting initial-cluster has URLs
-		if u, err := url.Parse(prefix + address); err == nil && u.Port() != "" {
-			if ip, err := netip.ParseAddr(u.Hostname()); err == nil {
-				return "", fmt.Errorf("invalid node %q: must have no scheme or port, so write %s=%s", s, name, ip)
-			}
+	e, err := model.ParseNodeEntry(s)
+	return e.String(), err
+}
+
+// Entries returns the parsed entries of Nodes. It leaves out an invalid one, which a loaded
+// configuration does not have.
+func (p Platform) Entries() (all []model.NodeEntry) {
+	for _, text := range p.Nodes {
+		if e, err := model.ParseNodeEntry(text); err == nil {
+			all = append(all, e)
 		}
 	}
-	return "", fmt.Errorf("invalid address %q of %s: must be the IP address of one machine; for host names, use platform.srv", address, name)
+	return all
 }
 
 // nodeList is a list of nodes. Unlike other lists, it refuses a repetition, because the repeated
@@ -116,14 +103,14 @@ func (v nodeList) setUnique(all []string) error {
 	if len(all) > maxNodes {
 		return fmt.Errorf("has %d entries: must have at most %d, and only the nodes that run etcd", len(all), maxNodes)
 	}
-	for i, entry := range all {
-		name, address, _ := strings.Cut(entry, "=")
-		for j, earlier := range all[:i] {
-			switch otherName, otherAddress, _ := strings.Cut(earlier, "="); {
-			case strings.EqualFold(name, otherName):
-				return fmt.Errorf("entries %d and %d have the same name %s: list each node once", j+1, i+1, name)
-			case address == otherAddress:
-				return fmt.Errorf("%s and %s have the same address %s: list each node once", otherName, name, address)
+	entries := Platform{Nodes: all}.Entries()
+	for i, e := range entries {
+		for j, earlier := range entries[:i] {
+			if strings.EqualFold(string(e.Name), string(earlier.Name)) {
+				return fmt.Errorf("entries %d and %d have the same name %s: list each node once", j+1, i+1, e.Name)
+			}
+			if host := e.SharedHost(earlier); host != "" {
+				return fmt.Errorf("%s and %s have the same address %s: list each node once", earlier.Name, e.Name, host)
 			}
 		}
 	}

@@ -48,7 +48,7 @@ func TestStaticPlatformErrors(t *testing.T) {
 		static("nodes: [10.0.0.1]"):                       "must be NAME=ADDRESS",
 		static("nodes: {a: 10.0.0.1}"):                    "must be a list such as",
 		static("nodes: ['a=http://10.0.0.1:2380']"):       "so write a=10.0.0.1",
-		static("nodes: [a=a.example.com]"):                "for host names, use platform.srv",
+		static("nodes: [a=a client=c, b=C.]"):             "a and b have the same address c",
 		static("nodes: [a=0.0.0.0]"):                      "must be the IP address of one machine",
 		static("nodes: [i-1=10.0.0.1]"):                   "so write node-1",
 		static("nodes: [a/b=10.0.0.1]"):                   `invalid name "a/b"`,

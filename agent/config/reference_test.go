@@ -97,7 +97,7 @@ var meanings = map[string]string{
 	"accepted_warnings": "The names of the [warnings that you accept](operate.md#accept-a-warning). Only `quorumd doctor` shows them.",
 
 	"platform.kind":  "With `aws`, the nodes are the instances of an Auto Scaling group. With [`static`](static.md), they are in a list, and the agent never contacts instance metadata. The other keys of this section are only for `static`.",
-	"platform.nodes": "The nodes that run etcd, each as `NAME=ADDRESS` with an IP address. The list must be the same on all of them.",
+	"platform.nodes": "The nodes that run etcd, each as [`NAME=HOST`](static.md#host-names-two-networks-and-nat), optionally with `client=HOST` and `local=IP`. A host is an IP address or a host name. The list must be the same on all of them.",
 	"platform.srv":   "Instead of `platform.nodes`: the domain whose [SRV records](static.md#a-list-in-dns) list the nodes.",
 	"platform.size":  "How many nodes the SRV records must list. With `platform.nodes`, 0 means the length of that list.",
 	"platform.self":  "This node's name. Default: the only node whose address is on this machine. A worker needs this key.",

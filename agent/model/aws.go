@@ -209,8 +209,10 @@ type Hook struct {
 type Instance struct {
 	State InstanceState
 	// Address is the private IPv4 address, or the IPv6 address if the instance has no IPv4 address;
-	// empty after the termination.
+	// empty after the termination. For a listed node, it can be a host name.
 	Address string
+	// ClientHost is where clients reach a listed node, or empty if they use Address.
+	ClientHost string
 	// Zone is the availability zone, or empty if EC2 does not report it.
 	Zone string
 	// Group is the name of the instance's Auto Scaling group, or empty if it is in none.

@@ -2,21 +2,17 @@ package static
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // Resolver has the methods of [net.Resolver] that this package uses.
@@ -27,6 +23,27 @@ type Resolver interface {
 
 // lookupTimeout lets the resolver try a second server, for which it waits 5 s by default.
 const lookupTimeout = 8 * time.Second
+
+// srvNode is the target of an SRV record, with its lowest address.
+type srvNode struct {
+	Name    model.InstanceID `json:"name"`
+	Address netip.Addr       `json:"address"`
+}
+
+func (n srvNode) isLoopback() bool { return n.Address.IsLoopback() }
+
+type srvNodes []srvNode
+
+func (all srvNodes) list() (list, error) {
+	var l list
+	for _, n := range all {
+		if !n.Address.IsValid() {
+			return nil, fmt.Errorf("%s has no address", n.Name)
+		}
+		l = append(l, model.NodeEntry{Name: n.Name, Host: n.Address.String()})
+	}
+	return l.sorted()
+}
 
 // lookup reads the list from DNS. A response with more or fewer nodes than the configured size is an
 // error, because one missing record must not make the cluster look complete.
@@ -40,7 +57,7 @@ func (c Config) lookup(ctx context.Context) (list, error) {
 	if len(names) != c.Size {
 		return nil, fmt.Errorf("%s has %d names (%s), but platform.size is %d", record, len(names), strings.Join(names, ", "), c.Size)
 	}
-	l := make(list, len(names))
+	l := make(srvNodes, len(names))
 	var g errgroup.Group
 	for i, name := range names {
 		l[i].Name = model.InstanceID(name)
@@ -52,13 +69,11 @@ func (c Config) lookup(ctx context.Context) (list, error) {
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(l, Node.isLoopback); i >= 0 && slices.ContainsFunc(l, func(n Node) bool { return !n.isLoopback() }) {
+	if i := slices.IndexFunc(l, srvNode.isLoopback); i >= 0 && slices.ContainsFunc(l, func(n srvNode) bool { return !n.isLoopback() }) {
 		return nil, fmt.Errorf("%s has the address %s, which other nodes cannot reach: correct it in /etc/hosts or in DNS", l[i].Name, l[i].Address)
 	}
-	return l.sorted()
+	return l.list()
 }
-
-func (n Node) isLoopback() bool { return n.Address.IsLoopback() }
 
 // targets returns the name of the SRV records that etcd itself uses for its peers, and their targets.
 func (c Config) targets(ctx context.Context) (record string, names []string, err error) {
@@ -91,34 +106,4 @@ func (c Config) addressOf(ctx context.Context, host string) (netip.Addr, error) 
 		return netip.Addr{}, fmt.Errorf("%s has no address", host)
 	}
 	return slices.MinFunc(all, func(a, b netip.Addr) int { return a.Unmap().Compare(b.Unmap()) }).Unmap(), nil
-}
-
-// savedList is the file nodes.json, which has the last complete list from DNS. With it, the agent
-// also starts while DNS fails, for example because DNS itself needs this etcd.
-type savedList struct {
-	Version int    `json:"version"`
-	SRV     string `json:"srv"`
-	Nodes   list   `json:"nodes"`
-}
-
-func (c Config) savedPath() string { return filepath.Join(c.Store.Dir, "nodes.json") }
-
-func (c Config) save(l list) error {
-	data, err := json.MarshalIndent(savedList{1, c.SRV, l}, "", "  ")
-	if err == nil {
-		_, err = durable.Update(c.savedPath(), append(data, '\n'), 0o600)
-	}
-	return err
-}
-
-// saved returns the saved list. It returns nil if there is no valid one for the configured domain,
-// because the next complete response of DNS replaces the file.
-func (c Config) saved() list {
-	var s savedList
-	data, err := smallfile.Read(c.savedPath(), smallfile.MaxState)
-	if err != nil || json.Unmarshal(data, &s) != nil || s.Version != 1 || s.SRV != c.SRV {
-		return nil
-	}
-	l, _ := s.Nodes.sorted()
-	return l
 }

@@ -20,7 +20,7 @@ import (
 // Config describes the nodes of a cluster.
 type Config struct {
 	Cluster string
-	// Nodes are the entries NAME=ADDRESS. If there are none, SRV is the domain with the records, and
+	// Nodes are the entries, see [model.NodeEntry]. If there are none, SRV is the domain with the records, and
 	// Size is how many nodes these must name.
 	Nodes []string
 	SRV   string
@@ -57,22 +57,29 @@ type Platform struct {
 	self Node
 
 	mu      sync.Mutex
-	nodes   list      // the last complete list; nil on a worker
-	listErr error     // why the last read of DNS has not confirmed nodes
-	next    time.Time // when to read DNS again
+	nodes   list        // the last complete list; nil on a worker
+	known   addressBook // the addresses of its host names
+	listErr error       // why the last read of DNS has not confirmed nodes or known
+	next    time.Time   // when to read DNS again
 }
 
-// Open reads the list, and finds this node in it. If DNS fails, Open uses the last complete list.
+// Open reads the list, and finds this node in it. If DNS fails, Open uses its last results.
 func Open(ctx context.Context, cfg Config) (*Platform, error) {
 	cfg.setDefaults()
 	p := &Platform{cfg: cfg, next: time.Now().Add(lookupEvery)}
-	err := p.use(cfg.read(ctx))
+	savedNodes, savedAddresses := cfg.saved()
+	l, err := cfg.read(ctx)
 	if err == nil {
-		p.save(p.nodes)
-	} else if cfg.SRV != "" && p.use(cfg.saved(), nil) == nil {
-		p.listErr, err = err, nil
+		p.known = cfg.resolve(ctx, l, savedAddresses)
+		err = p.use(l)
 	}
-	if err != nil {
+	switch {
+	case err == nil:
+		p.listErr = p.known.problem(l)
+		p.save(l, p.known)
+	case cfg.SRV != "" && p.use(savedNodes) == nil:
+		p.listErr = err
+	default:
 		return nil, err
 	}
 	return p, nil
@@ -85,12 +92,10 @@ func (c Config) read(ctx context.Context) (list, error) {
 	return parseList(c.Nodes)
 }
 
-// use makes l the first list, unless err is set, or l lacks this node.
-func (p *Platform) use(l list, err error) error {
-	if err == nil {
-		p.nodes = l
-		p.self, err = l.self(p.cfg.Self, p.cfg.isLocal)
-	}
+// use makes l the first list. It returns an error if l lacks this node.
+func (p *Platform) use(l list) (err error) {
+	p.nodes = l
+	p.self, err = p.cfg.findSelf(l, p.known)
 	return err
 }
 
@@ -101,14 +106,14 @@ func OpenWorker(ctx context.Context, cfg Config, members []string) (*Platform, e
 	cfg.setDefaults()
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	p := &Platform{cfg: cfg, self: Node{Name: cfg.Self}}
+	p := &Platform{cfg: cfg, self: Node{NodeEntry: model.NodeEntry{Name: cfg.Self}}}
 	failed := errors.New("no member is known")
 	for _, member := range members {
 		switch source, err := cfg.sourceToward(ctx, member); {
 		case err != nil:
 			failed = err
-		case !p.self.Address.IsValid() || p.self.isLoopback():
-			p.self.Address = source
+		case !p.self.Address.IsValid() || p.self.Address.IsLoopback():
+			p.self.Host, p.self.Address, p.self.ClientAddress = source.String(), source, source
 		}
 	}
 	if !p.self.Address.IsValid() {
@@ -129,7 +134,7 @@ func (c Config) sourceToward(ctx context.Context, member string) (netip.Addr, er
 	return sourceFor(nil, ip)
 }
 
-// Self returns this node's name and address. They never change while the agent runs.
+// Self returns this node's entry and addresses. They never change while the agent runs.
 func (p *Platform) Self() Node { return p.self }
 
 // Target reports that this node should be in service.
@@ -172,7 +177,7 @@ func (p *Platform) Instances(_ context.Context, names []model.InstanceID) (map[m
 	found := map[model.InstanceID]model.Instance{}
 	for _, n := range nodes {
 		if slices.Contains(names, n.Name) {
-			found[n.Name] = model.Instance{State: model.InstanceRunning, Address: n.Address.String()}
+			found[n.Name] = model.Instance{State: model.InstanceRunning, Address: n.Host, ClientHost: n.Client}
 		}
 	}
 	return found, nil
@@ -192,31 +197,46 @@ func (p *Platform) current() (list, error) {
 // refresh reads DNS again if that is due.
 func (p *Platform) refresh(ctx context.Context) {
 	p.mu.Lock()
-	due := p.cfg.SRV != "" && !time.Now().Before(p.next)
+	l, known := p.nodes, p.known
+	due := (p.cfg.SRV != "" || len(known) > 0) && !time.Now().Before(p.next)
 	p.mu.Unlock()
 	if !due {
 		return
 	}
-	l, err := p.cfg.lookup(ctx)
-	if err == nil && !slices.Contains(l, p.self) {
-		err = fmt.Errorf("the list in DNS (%s) lacks this node, %s", l, p.self)
+	var err error
+	if p.cfg.SRV == "" {
+		known = p.cfg.resolve(ctx, l, known)
+		err = cmp.Or(known.problem(l), p.checkSelf(l, known))
+	} else if found, failed := p.cfg.lookup(ctx); failed != nil {
+		err = failed
+	} else if slices.Contains(found, p.self.NodeEntry) {
+		l = found
+	} else {
+		err = fmt.Errorf("the list in DNS (%s) lacks this node, %s", found, p.self)
 	}
 	if err == nil {
-		p.save(l)
+		p.save(l, known)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.listErr, p.next = err, time.Now().Add(lookupEvery); err == nil {
-		p.nodes = l
-	}
+	p.nodes, p.known, p.listErr, p.next = l, known, err, time.Now().Add(lookupEvery)
 }
 
-// save saves a complete list from DNS. A failure only matters if DNS also fails at the next start.
-func (p *Platform) save(l list) {
-	if p.cfg.SRV == "" || !p.cfg.SaveList {
+// checkSelf returns an error if the host names no longer lead to the addresses that this agent uses.
+func (p *Platform) checkSelf(l list, known addressBook) error {
+	now, err := p.cfg.findSelf(l, known)
+	if err == nil && now != p.self {
+		err = fmt.Errorf("the host names of this node (%s) now lead to other addresses than when the agent started; if that is right, run: systemctl restart quorumd", p.self)
+	}
+	return err
+}
+
+// save saves results from DNS. A failure only matters if DNS also fails at the next start.
+func (p *Platform) save(l list, known addressBook) {
+	if p.cfg.SRV == "" && len(known) == 0 || !p.cfg.SaveList {
 		return
 	}
-	if err := p.cfg.save(l); err != nil {
+	if err := p.cfg.save(l, known); err != nil {
 		p.cfg.Log.Debug("cannot save the list of nodes", "error", err)
 	}
 }
