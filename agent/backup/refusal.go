@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"crypto/x509"
 	"errors"
 	"io/fs"
 	"regexp"
@@ -25,6 +26,9 @@ var notAllowed = regexp.MustCompile(`because no identity-based policy allows the
 // explain adds advice to an error of the SDK. action is the IAM permission that the call needs,
 // and principal is what must have it.
 func explain(action, principal string, err error) error {
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		return unknownCA(err)
+	}
 	var api smithy.APIError
 	if !errors.As(err, &api) {
 		return err

@@ -52,7 +52,7 @@ const (
 func openBucket(ctx context.Context, name, prefix string, o Options) (*bucket, error) {
 	sdk, principal, err := loadSDK(ctx, o)
 	if err != nil {
-		return nil, err
+		return nil, explainCABundle(err)
 	}
 	if o.Credentials != nil {
 		sdk.Credentials = o.Credentials
