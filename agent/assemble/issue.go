@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
@@ -21,7 +21,7 @@ import (
 // issuer returns the issuer of this node's certificates, or nil if the agents issue no
 // certificates. A node that is not a member yet waits here for its first certificates, because it
 // cannot connect to other nodes without them.
-func (n *node) issuer(ctx context.Context, aws *lifecycle.Client, address net.IP) (*issuer.Issuer, error) {
+func (n *node) issuer(ctx context.Context, on platform) (*issuer.Issuer, error) {
 	c := n.cfg.Certificates
 	if c.CA == "" {
 		return nil, nil
@@ -35,9 +35,15 @@ func (n *node) issuer(ctx context.Context, aws *lifecycle.Client, address net.IP
 		names = append([]string{n.cfg.Endpoint.Name}, names...)
 	}
 	ca, server, peer := c.Files()
-	i := issuer.New(issuer.Config{CAFile: ca, ServerFile: server, PeerFile: peer, Life: c.Lifetime, Address: address, Names: names, Group: group,
-		Store: aws.Parameter(c.CA, c.KMSKey), Member: n.hasMember, NoCluster: func(ctx context.Context) error { return n.noCluster(ctx, aws) },
-		ClockOffset: aws.ClockOffset, Log: n.log})
+	cfg := issuer.Config{CAFile: ca, ServerFile: server, PeerFile: peer, Life: c.Lifetime, Address: on.id.PrivateIP.AsSlice(), Names: names, Group: group,
+		Member: n.hasMember, Log: n.log}
+	if aws := on.aws; aws != nil {
+		cfg.Store, cfg.ClockOffset = aws.Parameter(c.CA, c.KMSKey), aws.ClockOffset
+		cfg.NoCluster = func(ctx context.Context) error { return n.noCluster(ctx, aws) }
+	} else {
+		cfg.Store = issuer.File(c.CA)
+	}
+	i := issuer.New(cfg)
 	if n.hasMember() {
 		return i, nil
 	}
@@ -90,6 +96,8 @@ type issuedCertificates struct {
 	member.CertSets
 	files  config.Certificates
 	issuer *issuer.Issuer // nil in quorumd doctor, which does not renew certificates
+	// inFile reports whether each node has its own copy of the CA.
+	inFile bool
 }
 
 // Certificates returns only the files that an operator may have to correct. It omits certificates
@@ -99,7 +107,13 @@ func (c issuedCertificates) Certificates() []model.Certificate {
 	if c.issuer != nil {
 		problem = c.issuer.Problem()
 	}
-	return overdueFiles(c.CertSets.Certificates(), c.files, problem, time.Now())
+	all := c.CertSets.Certificates()
+	for i, f := range all {
+		if c.inFile && certs.IsOtherCA(f.Rejected) {
+			all[i].Rejected, all[i].OtherCA = f.Rejected+", so that node has another CA than this node has in "+c.files.CA, true
+		}
+	}
+	return overdueFiles(all, c.files, problem, time.Now())
 }
 
 // overdueFiles returns the files that an operator may have to correct: the CA file, damaged or

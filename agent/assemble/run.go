@@ -123,11 +123,11 @@ func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
 		return err
 	}
 	n.log = n.log.With("instance", string(self.Instance), "cluster", cluster)
-	renewal, err := n.issuer(ctx, aws, id.PrivateIP.AsSlice())
+	renewal, err := n.issuer(ctx, on)
 	if err != nil {
 		return err
 	}
-	if renewal != nil {
+	if renewal != nil && aws != nil { // a CA in a file is no evidence of a cluster
 		self.CACreated = renewal.CACreated()
 	}
 	client, err := n.etcdClient(cluster, self)

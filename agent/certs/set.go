@@ -129,7 +129,7 @@ func (s *Set) rejection(leaf *x509.Certificate, err error) string {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert == leaf:
 		return invalidReason(leaf.NotBefore, leaf.NotAfter, time.Now()) + "; renew it there"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return "is not from a CA in " + s.files.CA
+		return notFromCA + s.files.CA
 	case errors.As(err, new(x509.HostnameError)):
 		return validFor(leaf) + ", but not for this host"
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:

@@ -2,12 +2,15 @@ package config
 
 import (
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 )
 
 // Certificates configures the certificates that the agents issue and renew.
 type Certificates struct {
-	// CA is the SSM parameter with the CA and its key. Default: the agents issue no certificates.
+	// CA is the SSM parameter with the CA and its key. On the platform static, it is a file. Default: the
+	// agents issue no certificates.
 	CA string
 	// KMSKey is the ARN of the KMS key that encrypts the parameter. Default: the AWS managed key
 	// (aws/ssm).
@@ -26,6 +29,21 @@ type Certificates struct {
 // certificate with its key.
 func (c Certificates) Files() (ca, server, peer string) {
 	return filepath.Join(c.Dir, "ca.pem"), filepath.Join(c.Dir, "server.pem"), filepath.Join(c.Dir, "peer.pem")
+}
+
+// checkCAFile checks certificates.ca on the platform static, where it is a file.
+func (l *loader) checkCAFile(c Config) {
+	const key = "certificates.ca"
+	if !c.Platform.Static() {
+		return
+	}
+	// The key's own rule does not know the platform, so its error describes a parameter.
+	if i := slices.IndexFunc(l.errs, func(e Error) bool { return e.Key == key && strings.HasPrefix(e.Problem, "invalid parameter") }); i >= 0 {
+		l.errs[i].Problem = "invalid path: must be a file such as /etc/quorumd/ca.pem, with only letters, digits and ._/-"
+	}
+	if file := c.Certificates.CA; file != "" && filepath.Dir(file) == filepath.Clean(c.Certificates.Dir) {
+		l.addConflict("is in certificates.dir, where the agent replaces files and etcd can read: move it, for example to /etc/quorumd/ca.pem", key, "certificates.dir")
+	}
 }
 
 // setCertificateFiles sets the certificate files in the section etcd to the files that the agents

@@ -27,15 +27,21 @@ func (l *loader) checkDoubtful(c Config) {
 	l.checkWords("etcd.version_command", c.Etcd.VersionCommand)
 	l.checkWords("reboot.sentinel_command", c.Reboot.SentinelCommand)
 	l.checkParameter("image.parameter", c.Image.Parameter)
-	l.checkParameter("certificates.ca", c.Certificates.CA)
-	if ca := c.Certificates.CA; strings.HasPrefix(ca, "/etc/") && (strings.HasSuffix(ca, ".pem") || strings.HasSuffix(ca, ".crt")) {
-		l.warn(l.from["certificates.ca"], "certificates.ca", "%s is read as an SSM parameter, in which the agents create a new CA: for a file, set etcd.ca_file instead", ca)
+	if !c.Platform.Static() {
+		l.checkCAParameter(c.Certificates.CA)
 	}
 	l.checkEtcdValues(c.Etcd.Environment)
 	for _, key := range l.names {
 		if f, ok := l.fields[key]; ok {
 			l.checkCharacters(f)
 		}
+	}
+}
+
+func (l *loader) checkCAParameter(ca string) {
+	l.checkParameter("certificates.ca", ca)
+	if strings.HasPrefix(ca, "/etc/") && (strings.HasSuffix(ca, ".pem") || strings.HasSuffix(ca, ".crt")) {
+		l.warn(l.from["certificates.ca"], "certificates.ca", "%s is read as an SSM parameter, in which the agents create a new CA: for a file, set etcd.ca_file instead", ca)
 	}
 }
 

@@ -132,6 +132,7 @@ func apply(file, content string, environ []string) (Config, *loader) {
 	l.applyEnviron(environ)
 	l.setPlatformDefaults(&c)
 	l.checkPlatform(c)
+	l.checkCAFile(c)
 	l.setCertificateFiles(&c)
 	l.checkCombinations(c)
 	l.checkDoubtful(c)

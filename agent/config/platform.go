@@ -160,7 +160,7 @@ var unavailable = []struct{ prefix, instead string }{
 	{"lifecycle.", "remove it"},
 	{"endpoint.", "remove it, and give clients the addresses of all nodes"},
 	{"image.", "remove it"},
-	{"certificates.", "remove it, and set etcd.ca_file and the other keys for your own certificates"},
+	{"certificates.kms_key", "remove it, and let only root read the file in certificates.ca"},
 	{"etcd.discovery_tag", "set etcd.endpoints or etcd.discovery_srv instead"},
 }
 

@@ -18,7 +18,7 @@ func adviceFor(p config.Platform) advice {
 			ipVersions: "all nodes of the list need addresses of the same kind",
 			disk:       "use an SSD that no other program writes to",
 			noTLS: "no TLS for clients or between the members, so the network alone protects etcd, and a machine that poses as an agent can make the agents stop etcd; " +
-				"set etcd.ca_file and etcd.peer_ca_file when etcd has TLS",
+				"set etcd.ca_file and etcd.peer_ca_file when etcd has TLS; a new cluster gets it from quorumd init",
 			noBackups: "no backups, so the data ends with the last disk; set backup.url",
 		}
 	}

@@ -41,8 +41,8 @@ var awsOnly = []string{
 	"NotInService", "NotInGroup", "WitnessUnavailable", "StoreConflict", "OtherCluster", "SecondGroup", "AwaitCapacity", "ExistingData",
 	"Bootstrapping", "TaggingInstance", "AbandoningLaunch", "WeightedCapacity", "AwaitEtcdImage", "Recovering",
 	"NoLaunchHook", "NoTerminateHook", "ShortHook", "Retained", "Detached", "ImageGone", "ImageOld", "TemplateOld", "HooksUnavailable",
-	"ScheduledEvent", "Recovered", "Abandoned", "NoMemberTag", "NameFailing", "GroupTagFailing", "ImageFailing", "CertificateRenewal",
-	"ClientCertificateExpiring", "EtcdImageFailing", "MissingPermission", "ClockWrong", "QuorumInOneZone", "LifecycleHookExpires",
+	"ScheduledEvent", "Recovered", "Abandoned", "NoMemberTag", "NameFailing", "GroupTagFailing", "ImageFailing",
+	"EtcdImageFailing", "MissingPermission", "ClockWrong", "QuorumInOneZone", "LifecycleHookExpires",
 }
 
 // These steps are part of several descriptions.
@@ -118,8 +118,9 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"If the unit runs this node's etcd, set `etcd.unit`, and do not stop the unit."},
 	"VoterCountMismatch": {"The number of voters has differed from the number of nodes on the list for over 15 minutes.",
 		"Run `quorumd status` on the nodes that do not vote, or correct the list on all nodes."},
-	"BackupFailing": {do: "Run `quorumd doctor`, which shows the store's error. Correct the store or the agent's credentials. Then run `quorumd backup now`."},
-	"PruneFailing":  {do: "Run `quorumd doctor`, which shows the store's error. Allow the agents to delete files in the store. They retry after `backup.every`."},
+	"CertificateRenewal": {do: "Run `quorumd status`, which shows the error. Check that the file in `certificates.ca` is the same as on the other nodes, and that the clock of the machine is right."},
+	"BackupFailing":      {do: "Run `quorumd doctor`, which shows the store's error. Correct the store or the agent's credentials. Then run `quorumd backup now`."},
+	"PruneFailing":       {do: "Run `quorumd doctor`, which shows the store's error. Allow the agents to delete files in the store. They retry after `backup.every`."},
 	"PortClosed": {"Another node does not respond on a port that the members need. A refused connection counts as a response, so a stopped etcd does not cause this finding.",
 		"In each firewall, allow etcd's client and peer port and the agents' port between the members (by default 2379, 2380 and 2382). Check that the other machine runs."},
 	"DiskSlow":            {do: "Use an SSD. If other programs write to the same disk, move them."},

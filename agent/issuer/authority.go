@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,26 +37,29 @@ const NodeName = "quorumd"
 // this port, because their certificates are from the same CA.
 const PeerName = "quorumd-peer"
 
-// authority is the content of the SSM parameter: the certificates of the CAs, and the private key
-// that issues certificates.
+// authority is the content of a [Store]: the certificates of the CAs, and the private key that issues
+// certificates.
 type authority struct {
+	store Store
 	// acceptedCAs has the certificates of all CAs, in PEM. It is the content of each node's CA file.
 	acceptedCAs []byte
 	certs       []*x509.Certificate
 	// issuer and key are the certificate and the private key of the CA that issues certificates. Both
-	// are nil if the parameter contains no key.
+	// are nil if the store contains no key.
 	issuer *x509.Certificate
 	key    crypto.Signer
 }
 
 // newAuthority creates a CA, and returns the content for the SSM parameter.
-func newAuthority(now time.Time) (string, error) {
+func newAuthority(now time.Time) (string, error) { return newNamedAuthority(caName(now), now) }
+
+func newNamedAuthority(name string, now time.Time) (string, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return "", err
 	}
 	ca := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: caName(now)},
+		Subject:   pkix.Name{CommonName: name},
 		NotBefore: now.Add(-backdate), NotAfter: now.Add(caLife),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
@@ -86,7 +90,17 @@ func (i *Issuer) CACreated() time.Time {
 	return time.Time{}
 }
 
-// parseAuthority parses the content of the SSM parameter: the certificates of one or more CAs, and
+// parseStored is like parseAuthority, but its errors name the store.
+func parseStored(from Store, text string) (*authority, error) {
+	a, err := parseAuthority(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s with the CA is invalid: it %w", describe(from), err)
+	}
+	a.store = from
+	return a, nil
+}
+
+// parseAuthority parses the content of a store: the certificates of one or more CAs, and
 // the private key of at most one of them.
 func parseAuthority(text string) (*authority, error) {
 	a := &authority{}
@@ -177,14 +191,37 @@ type leaf struct {
 	clientOnly bool
 }
 
+// add makes the certificate valid for further DNS names and IP addresses. Clients compare an address
+// only with the addresses of a certificate, never with its DNS names.
+func (l *leaf) add(hosts ...string) {
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip == nil {
+			l.hosts = append(l.hosts, host)
+		} else if !slices.ContainsFunc(l.ips, ip.Equal) {
+			l.ips = append(l.ips, ip)
+		}
+	}
+}
+
+// canIssue returns an error if the CA cannot issue a certificate now.
+func (a *authority) canIssue(now time.Time) error {
+	_, inFile := a.store.(File)
+	switch {
+	case a.issuer == nil:
+		return fmt.Errorf("%s with the CA contains no private key, so no certificate can be issued", describe(a.store))
+	case now.After(a.issuer.NotAfter):
+		return fmt.Errorf("the CA expired on %s", date(a.issuer.NotAfter))
+	case inFile && now.Before(a.issuer.NotBefore): // without AWS, nothing else shows that the clock was reset
+		return fmt.Errorf("the CA is not valid before %s, but this machine's clock shows %s: start its NTP client", date(a.issuer.NotBefore), date(now))
+	}
+	return nil
+}
+
 // issue returns a new certificate with its key, as the content of one file. So a renewal replaces
 // both in one step.
 func (a *authority) issue(l leaf, now time.Time) ([]byte, error) {
-	switch {
-	case a.issuer == nil:
-		return nil, errors.New("the SSM parameter with the CA contains no private key, so no certificate can be issued")
-	case now.After(a.issuer.NotAfter):
-		return nil, fmt.Errorf("the CA expired on %s", date(a.issuer.NotAfter))
+	if err := a.canIssue(now); err != nil {
+		return nil, err
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

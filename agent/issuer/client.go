@@ -39,9 +39,9 @@ func ClientCertificate(ctx context.Context, from Store, app Application, now tim
 	if text == "" {
 		return Issued{}, errors.New("the SSM parameter with the CA does not exist: check its name, the account and the region; the first node of a cluster creates it")
 	}
-	ca, err := parseAuthority(text)
+	ca, err := parseStored(from, text)
 	if err != nil {
-		return Issued{}, fmt.Errorf("the SSM parameter with the CA is invalid: it %w", err)
+		return Issued{}, err
 	}
 	l := leaf{name: app.Name, life: app.Life, clientOnly: true}
 	if app.Gateway && app.Name != "" {

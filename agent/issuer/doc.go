@@ -19,4 +19,6 @@
 //  7. An agent issues no certificates while its clock differs from AWS's clock. If it has already
 //     issued a certificate with a wrong clock, the certificate can be not valid yet, or valid for
 //     too long. The agent then replaces it.
+//  8. On the platform static, the CA and its key are in a [File] on each node instead. An agent never
+//     creates or changes that file. It knows no other clock, so it only checks that the CA is valid.
 package issuer

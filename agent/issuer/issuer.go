@@ -21,7 +21,8 @@ import (
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
-// Config configures an [Issuer]. Only Group, Names and Log are optional.
+// Config configures an [Issuer]. Group, Hosts, Names and Log are optional. With a [File], NoCluster and
+// ClockOffset are optional, too.
 type Config struct {
 	// CAFile contains the CAs that this node accepts. ServerFile and PeerFile each contain a
 	// certificate with its key. The certificate in ServerFile is for etcd's clients, and the one in
@@ -31,6 +32,9 @@ type Config struct {
 	Life time.Duration
 	// Address is this node's private address.
 	Address net.IP
+	// Hosts are the DNS names and IP addresses of this node in a list of nodes. Both certificates are
+	// valid for them.
+	Hosts []string
 	// Names are further DNS names and IP addresses under which clients connect to etcd.
 	Names []string
 	// Group is the id of the Unix group that can read the keys. If it is 0, only root can read them.
@@ -48,7 +52,7 @@ type Config struct {
 	Log         *slog.Logger
 }
 
-// Store keeps the CA and its key, in an SSM parameter.
+// Store keeps the CA and its key, in an SSM parameter or in a [File].
 type Store interface {
 	// Read returns "" if the CA does not exist.
 	Read(ctx context.Context) (string, error)
@@ -70,6 +74,9 @@ type Issuer struct {
 func New(cfg Config) *Issuer {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	if cfg.ClockOffset == nil {
+		cfg.ClockOffset = func() time.Duration { return 0 }
 	}
 	return &Issuer{cfg: cfg}
 }
@@ -138,25 +145,13 @@ type target struct {
 
 func (i *Issuer) targets() []target {
 	c := i.cfg
-	ips := []net.IP{c.Address}
-	if local := net.IPv4(127, 0, 0, 1); !c.Address.Equal(local) {
-		ips = append(ips, local)
-	}
-	// Clients compare an address only with the addresses of a certificate, never with its DNS names.
-	server := leaf{name: NodeName, ips: slices.Clone(ips), hosts: []string{"localhost"}, life: c.Life}
-	for _, name := range c.Names {
-		if ip := net.ParseIP(name); ip == nil {
-			server.hosts = append(server.hosts, name)
-		} else if !slices.ContainsFunc(server.ips, ip.Equal) {
-			server.ips = append(server.ips, ip)
-		}
-	}
-	return []target{
-		{c.ServerFile, server},
-		// The peer certificate contains no host names. If it contained one, etcd would look up the
-		// name, and accept the certificate from each address that it finds.
-		{c.PeerFile, leaf{name: PeerName, ips: ips, life: c.Life}},
-	}
+	own := append([]string{c.Address.String(), "127.0.0.1"}, c.Hosts...)
+	server, peer := leaf{name: NodeName, hosts: []string{"localhost"}, life: c.Life}, leaf{name: PeerName, life: c.Life}
+	server.add(slices.Concat(own, c.Names)...)
+	// The peer certificate contains no names that other machines share. etcd looks up each name, and
+	// accepts the certificate from each address that it finds.
+	peer.add(own...)
+	return []target{{c.ServerFile, server}, {c.PeerFile, peer}}
 }
 
 // Renew issues the certificates that must be replaced, for example because they expire soon. It
@@ -282,11 +277,7 @@ func (i *Issuer) authority(ctx context.Context, now time.Time) (*authority, erro
 			return nil, errors.New("the new SSM parameter with the CA cannot be read yet")
 		}
 	}
-	ca, err := parseAuthority(text)
-	if err != nil {
-		return nil, fmt.Errorf("the SSM parameter with the CA is invalid: it %w", err)
-	}
-	return ca, nil
+	return parseStored(i.cfg.Store, text)
 }
 
 // check returns an error if etcd on this node would reject certificates from the CA in the store.
@@ -297,10 +288,10 @@ func (i *Issuer) check(ca *authority, current []byte) error {
 	case len(current) == 0 || !i.cfg.Member():
 		return nil
 	case ca.issuer != nil && !known(ca.issuer):
-		return fmt.Errorf("the SSM parameter has the key of a CA that this node does not accept yet (%s). "+
-			"Keep the key of the old CA in the parameter until all nodes accept both CAs (docs/tls.md, Replace the CA)", ca.issuer.Subject)
+		return fmt.Errorf("%s has the key of a CA that this node does not accept yet (%s). "+
+			"Keep the key of the old CA in it until all nodes accept both CAs (docs/tls.md, Replace the CA)", describe(ca.store), ca.issuer.Subject)
 	case !slices.ContainsFunc(ca.certs, known):
-		return errors.New("the SSM parameter has none of the CAs that this node accepts: add the certificate of the old CA to the parameter")
+		return fmt.Errorf("%s has none of the CAs that this node accepts: add the certificate of the old CA to it", describe(ca.store))
 	}
 	return nil
 }

@@ -144,6 +144,9 @@ type Certificate struct {
 	// that lacks only the node's address, which an adopted member does not need.
 	Rejected     string
 	OnlyIfJoined bool
+	// OtherCA reports whether the rejected certificate shows that the nodes have different files in
+	// certificates.ca.
+	OtherCA bool
 }
 
 // Data is the state of etcd's data directory.

@@ -16,8 +16,8 @@ import (
 
 // certificateFlags are the flags of quorumd certificate.
 type certificateFlags struct {
-	app                                issuer.Application
-	parameter, region, writeCA, socket string
+	app                                        issuer.Application
+	parameter, region, caFile, writeCA, socket string
 }
 
 func (a *app) certificateCommand() *cobra.Command {
@@ -28,7 +28,7 @@ func (a *app) certificateCommand() *cobra.Command {
 		Short: "Issue a certificate for an application that connects to etcd",
 		Long: `Issue a certificate for an application that connects to etcd, and print it with its key. Run
 the command on a member. With --parameter, it runs on any machine that may read the SSM
-parameter with the CA.
+parameter with the CA. With --ca, it runs on any machine that has the CA in a file.
 
 NAME is the common name of the certificate. If etcd's authentication is on, NAME is also the
 user. Clients of etcd's HTTP gateway, such as Patroni, then need --gateway and a password. The
@@ -40,6 +40,7 @@ NAME, or with --forget.`,
 		Example: `  quorumd certificate billing --write-ca ca.pem > billing.pem
   quorumd certificate billing --lifetime 720h > billing.pem
   quorumd certificate billing --parameter /quorumd/etcd/ca --region eu-central-1 > billing.pem
+  quorumd certificate billing --ca etcd/ca.pem > billing.pem
   quorumd certificate patroni --gateway > patroni.pem
   etcdctl --cacert ca.pem --cert billing.pem --key billing.pem get key`,
 		Args: cobra.ExactArgs(1),
@@ -50,6 +51,7 @@ NAME, or with --forget.`,
 	flags.StringVar(&f.writeCA, "write-ca", "", "also write the CAs that the application must trust to this file")
 	flags.StringVar(&f.parameter, "parameter", "", "the SSM parameter with the CA, on a machine that is not a member")
 	flags.StringVar(&f.region, "region", "", "region of --parameter (default: from AWS_REGION or your AWS profile)")
+	flags.StringVar(&f.caFile, "ca", "", "the file with the CA and its key, on a machine that is not a member")
 	flags.BoolVar(&forget, "forget", false, "issue nothing, and stop warning about the certificate of NAME")
 	socketFlag(cmd, &f.socket)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -57,7 +59,7 @@ NAME, or with --forget.`,
 		if !forget {
 			return a.printCertificate(cmd.Context(), f)
 		}
-		for _, name := range []string{"lifetime", "gateway", "write-ca", "parameter", "region"} {
+		for _, name := range []string{"lifetime", "gateway", "write-ca", "parameter", "region", "ca"} {
 			if flags.Changed(name) {
 				return mistake("--forget issues no certificate, and runs only on a member: omit --%s", name)
 			}
@@ -88,8 +90,8 @@ func (a *app) printCertificate(ctx context.Context, f certificateFlags) error {
 	}
 	const format = "2006-01-02 15:04 MST"
 	a.ui.say("The certificate expires on %s.", issued.Expires.UTC().Format(format))
-	if f.parameter != "" {
-		a.ui.say("quorumd will not warn before that date, because it knows only the certificates that are issued on a member without --parameter.")
+	if f.parameter != "" || f.caFile != "" {
+		a.ui.say("quorumd will not warn before that date, because it knows only the certificates that are issued on a member without --parameter or --ca.")
 		return nil
 	}
 	warn := issued.Expires.Add(-min(warnBeforeExpiry, time.Until(issued.Expires)/3))
@@ -108,10 +110,14 @@ const warnBeforeExpiry = 30 * 24 * time.Hour
 
 func (a *app) issue(ctx context.Context, f certificateFlags) (issuer.Issued, error) {
 	switch {
-	case a.platform().Static(): // even --parameter can contact instance metadata
-		return issuer.Issued{}, mistake("the agents issue no certificates on the platform static: use your own CA")
 	case f.app.Life <= 0:
 		return issuer.Issued{}, mistake("invalid --lifetime %s: must be positive, such as 720h", f.app.Life)
+	case f.caFile != "" && f.parameter+f.region != "":
+		return issuer.Issued{}, mistake("--ca cannot be used together with --parameter or --region")
+	case f.caFile != "":
+		return issueFromFile(ctx, f.caFile, f)
+	case f.parameter != "" && a.platform().Static(): // it can contact instance metadata
+		return issuer.Issued{}, mistake("--parameter does not work on the platform static: omit it, or name the file with the CA with --ca")
 	case f.parameter != "":
 		return assemble.ClientCertificateFrom(ctx, lifecycle.ParameterConfig{Name: f.parameter, Region: f.region, IPv6Only: !hasIPv4()}, f.app)
 	case f.region != "":
@@ -121,11 +127,27 @@ func (a *app) issue(ctx context.Context, f certificateFlags) (issuer.Issued, err
 	if err != nil {
 		return issuer.Issued{}, err
 	}
-	if cfg.Certificates.CA == "" {
-		return issuer.Issued{}, mistake("the agents issue no certificates: certificates.ca is not set; " +
-			"if this machine is not a member, name the SSM parameter with the CA, for example --parameter /quorumd/etcd/ca")
+	const notSet = "the agents issue no certificates: certificates.ca is not set; if this machine is not a member, name the file with the CA with --ca"
+	switch ca, static := cfg.Certificates.CA, cfg.Platform.Static(); {
+	case ca == "" && static:
+		return issuer.Issued{}, mistake(notSet)
+	case ca == "":
+		return issuer.Issued{}, mistake(notSet + ", or its SSM parameter, for example --parameter /quorumd/etcd/ca")
+	case static:
+		return issueFromFile(ctx, ca, f)
+	default:
+		return assemble.ClientCertificate(ctx, ca, f.app)
 	}
-	return assemble.ClientCertificate(ctx, cfg.Certificates.CA, f.app)
+}
+
+// issueFromFile issues a certificate with the CA in a file. --write-ca must not name that file, because
+// the CA's key would be lost.
+func issueFromFile(ctx context.Context, file string, f certificateFlags) (issuer.Issued, error) {
+	source, _ := os.Stat(file) // the issuer reports a file that cannot be read
+	if target, err := os.Stat(f.writeCA); err == nil && os.SameFile(source, target) {
+		return issuer.Issued{}, mistake("--write-ca would overwrite the key of the CA in %s: choose another file", file)
+	}
+	return issuer.ClientCertificate(ctx, issuer.File(file), f.app, time.Now())
 }
 
 func (a *app) noteCertificate(ctx context.Context, socket string, c control.Certificate) error {

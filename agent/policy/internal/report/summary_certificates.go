@@ -31,9 +31,13 @@ func rejectedCertificate(p *know.Pass) (why string, own bool) {
 func certificateFault(p *know.Pass, s model.Summary, question *model.Summary) model.Fault {
 	why, own := rejectedCertificate(p)
 	blind := s.State == model.ClusterUnknown || s.Healthy == 0 && s.Reason == model.VotersUnhealthy
+	otherCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.OtherCA })
 	switch {
 	case own:
 		return certificateStep(model.WarnCertificateRejected, why, "Give this node a certificate that also has its address")
+	case otherCA >= 0 && (blind || p.Record().Member == 0):
+		return certificateStep(model.WarnCertificateRejected, p.View.Certificates.Value[otherCA].Rejected,
+			"Give all nodes the same file, and restart the agent where you have replaced it. If a cluster exists, use the file of its members")
 	case !blind || isSpecific(question):
 		return model.Fault{}
 	case why != "":
