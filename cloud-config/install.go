@@ -68,7 +68,10 @@ mkdir -p "$bin"
 work=$(mktemp -d "$bin/.install.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 
-fetch() { # URL FILE
+` + installFunctions
+
+// installFunctions download programs to the directory $bin. They need the empty directory $work.
+const installFunctions = `fetch() { # URL FILE
 	case $1 in
 	file://*) cp "${1#file://}" "$2" ;;
 	*)
@@ -103,7 +106,7 @@ install_one() { # NAME URL SHA256
 	case $2 in
 	*.tar.gz)
 		mkdir "$work/$1.d"
-		tar -xzf "$work/$1.download" -C "$work/$1.d" --strip-components=1
+		tar -xzf "$work/$1.download" -C "$work/$1.d" --strip-components=1 --no-same-owner
 		for tool in etcdctl etcdutl; do
 			if [ -f "$work/$1.d/$tool" ]; then put "$work/$1.d/$tool" "$tool"; fi
 		done

@@ -48,7 +48,7 @@ write_files:
       	case $2 in
       	*.tar.gz)
       		mkdir "$work/$1.d"
-      		tar -xzf "$work/$1.download" -C "$work/$1.d" --strip-components=1
+      		tar -xzf "$work/$1.download" -C "$work/$1.d" --strip-components=1 --no-same-owner
       		for tool in etcdctl etcdutl; do
       			if [ -f "$work/$1.d/$tool" ]; then put "$work/$1.d/$tool" "$tool"; fi
       		done
