@@ -41,7 +41,7 @@ func (n *node) issuer(ctx context.Context, on platform) (*issuer.Issuer, error) 
 		cfg.Store, cfg.ClockOffset = aws.Parameter(c.CA, c.KMSKey), aws.ClockOffset
 		cfg.NoCluster = func(ctx context.Context) error { return n.noCluster(ctx, aws) }
 	} else {
-		cfg.Store = issuer.File(c.CA)
+		cfg.Store, cfg.Hosts = issuer.File(c.CA), on.static.Self().Hosts()
 	}
 	i := issuer.New(cfg)
 	if n.hasMember() {
