@@ -62,6 +62,9 @@ type Deployment struct {
 	BinarySHA256 string `json:"binary_sha256"`
 	EtcdVersion  string `json:"etcd_version"`
 	EtcdImage    string `json:"etcd_image"`
+
+	// Machines is nil for a deployment in AWS.
+	Machines *Machines `json:"machines,omitempty"`
 }
 
 // Names of files in the directory of a deployment.
@@ -97,14 +100,8 @@ func (d Deployment) backupURL() string {
 	return "s3://" + d.Bucket() + "/" + strings.TrimSuffix(backupPrefix, "/")
 }
 
-// Config returns the quorumd.yaml of a new deployment.
-func (d Deployment) Config() []byte {
-	dir := ""
-	if d.System == SystemFCOS {
-		dir = "  dir: /etc/etcd/tls\n"
-	}
-	return fmt.Appendf(nil, `# After an edit, run 'quorumd init %s --update', and deploy again.
-etcd:
+// productionKeys are the settings of each new deployment.
+const productionKeys = `etcd:
   compaction: 1h
   corruption_checks: true
 defrag:
@@ -113,7 +110,16 @@ verify:
   repair: automatic
 listen:
   fleetlock_users: [root, zincati]
-certificates:
+`
+
+// Config returns the quorumd.yaml of a new deployment.
+func (d Deployment) Config() []byte {
+	dir := ""
+	if d.System == SystemFCOS {
+		dir = "  dir: /etc/etcd/tls\n"
+	}
+	return fmt.Appendf(nil, `# After an edit, run 'quorumd init %s --update', and deploy again.
+%scertificates:
   ca: %s
 %sbackup:
   url: %s
@@ -123,7 +129,7 @@ endpoint:
   zone: %s
 image:
   parameter: %s
-`, d.Name, d.caParameter(), dir, d.backupURL(), d.DNSName, cmp.Or(d.Zone, zoneMark), d.imageParameter())
+`, d.Name, productionKeys, d.caParameter(), dir, d.backupURL(), d.DNSName, cmp.Or(d.Zone, zoneMark), d.imageParameter())
 }
 
 // PinEtcd sets etcd's version if nothing names one, so that the default of a later release does not

@@ -61,13 +61,29 @@ func (r rule) check(required bool) error {
 
 // Check returns all mistakes that can be known without AWS. The values that quorumd init reads from
 // AWS can still be empty.
-func (d Deployment) Check() error { return d.check(false) }
+func (d Deployment) Check() error {
+	if d.Machines != nil {
+		return d.checkMachines()
+	}
+	return d.check(false)
+}
+
+func (d Deployment) checkName() error {
+	return rule{"name", d.Name, namePattern, "a word such as etcd, of at most 26 lower-case letters, digits and hyphens"}.check(true)
+}
+
+func (d Deployment) checkEtcdSupported() error {
+	if v, known := d.etcd(); known && (v.Minor < oldestEtcd || v.Minor > newestEtcd) {
+		return fmt.Errorf("quorumd supports etcd 3.%d to 3.%d, not %s: choose another --etcd-version", oldestEtcd, newestEtcd, v)
+	}
+	return nil
+}
 
 func (d Deployment) checkComplete() error { return d.check(true) }
 
 func (d Deployment) check(complete bool) error {
 	errs := []error{
-		rule{"name", d.Name, namePattern, "a word such as etcd, of at most 26 lower-case letters, digits and hyphens"}.check(true),
+		d.checkName(),
 		rule{"--vpc", d.VPC, vpcPattern, "the id of a VPC, such as vpc-0123456789abcdef0"}.check(true),
 		d.checkSubnets(),
 		rule{"--region", d.Region, regionPattern, "a region such as eu-central-1"}.check(complete),
@@ -81,9 +97,7 @@ func (d Deployment) check(complete bool) error {
 		d.checkLogin(),
 		Download{URL: cmp.Or(d.BinaryURL, "s3://bucket/key"), SHA256: d.BinarySHA256}.check("binary", d.System.format()),
 		d.options(nil).checkEtcd(d.System.format(), config.Default()),
-	}
-	if v, known := d.etcd(); known && (v.Minor < oldestEtcd || v.Minor > newestEtcd) {
-		errs = append(errs, fmt.Errorf("quorumd supports etcd 3.%d to 3.%d, not %s: choose another --etcd-version", oldestEtcd, newestEtcd, v))
+		d.checkEtcdSupported(),
 	}
 	if !d.Format.wholeGroup() {
 		errs = append(errs, fmt.Errorf("invalid --format %q: must be %s or %s", d.Format, Terraform, CloudFormation))
@@ -157,14 +171,7 @@ func checkEncoding(configuration []byte, file string) error {
 // its CA and its backups, a cluster would also lose the evidence that it has existed. The name, the
 // ports and the hooks must be the same for old and new instances, so an update cannot change them.
 func (d Deployment) checkOwnKeys(c config.Config, file string) error {
-	var errs config.Errors
-	usual := config.Default()
-	for _, k := range []struct{ key, got, want string }{
-		{"cluster", cmp.Or(c.Cluster, d.Name), d.Name},
-		{"etcd.client_port", strconv.Itoa(c.Etcd.ClientPort), strconv.Itoa(usual.Etcd.ClientPort)},
-		{"etcd.peer_port", strconv.Itoa(c.Etcd.PeerPort), strconv.Itoa(usual.Etcd.PeerPort)},
-		{"etcd.metrics_port", strconv.Itoa(c.Etcd.MetricsPort), strconv.Itoa(usual.Etcd.MetricsPort)},
-		{"listen.agents", c.Listen.Agents, usual.Listen.Agents},
+	return checkFixedKeys(file, slices.Concat([]fixedKey{{"cluster", cmp.Or(c.Cluster, d.Name), d.Name}}, fixedPorts(c), []fixedKey{
 		{"lifecycle.launch_hook", cmp.Or(c.Lifecycle.LaunchHook, launchHook), launchHook},
 		{"lifecycle.terminate_hook", cmp.Or(c.Lifecycle.TerminateHook, terminateHook), terminateHook},
 		{"certificates.ca", c.Certificates.CA, d.caParameter()},
@@ -172,7 +179,25 @@ func (d Deployment) checkOwnKeys(c config.Config, file string) error {
 		{"endpoint.name", c.Endpoint.Name, d.DNSName},
 		{"endpoint.zone", c.Endpoint.Zone, cmp.Or(d.Zone, zoneMark)},
 		{"image.parameter", c.Image.Parameter, d.imageParameter()},
-	} {
+	}))
+}
+
+// fixedKey is a key that the operator of a deployment must not change.
+type fixedKey struct{ key, got, want string }
+
+func fixedPorts(c config.Config) []fixedKey {
+	usual := config.Default()
+	return []fixedKey{
+		{"etcd.client_port", strconv.Itoa(c.Etcd.ClientPort), strconv.Itoa(usual.Etcd.ClientPort)},
+		{"etcd.peer_port", strconv.Itoa(c.Etcd.PeerPort), strconv.Itoa(usual.Etcd.PeerPort)},
+		{"etcd.metrics_port", strconv.Itoa(c.Etcd.MetricsPort), strconv.Itoa(usual.Etcd.MetricsPort)},
+		{"listen.agents", c.Listen.Agents, usual.Listen.Agents},
+	}
+}
+
+func checkFixedKeys(file string, keys []fixedKey) error {
+	var errs config.Errors
+	for _, k := range keys {
 		if k.got != k.want {
 			errs = append(errs, config.Error{Origin: config.Origin{File: file}, Key: k.key,
 				Problem: fmt.Sprintf("must stay %s, because it belongs to the deployment", k.want)})

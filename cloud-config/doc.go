@@ -31,6 +31,9 @@
 //
 // A worker (role: worker in the configuration) gets no etcd.
 //
+// For a fixed list of machines, [Deployment.MachineFiles] writes the same files and units for Ignition,
+// and as a script for a running machine. Unlike user data, these files contain the key of the CA.
+//
 // # Validation
 //
 // All options are checked before anything is written, because a machine that has received invalid

@@ -18,6 +18,14 @@ type (
 		Version string          `json:"-" yaml:"version"`
 		Storage ignitionStorage `json:"storage" yaml:"storage"`
 		Systemd ignitionSystemd `json:"systemd" yaml:"systemd"`
+		Passwd  *ignitionPasswd `json:"passwd,omitempty" yaml:"-"`
+	}
+	ignitionPasswd struct {
+		Users []ignitionUser `json:"users"`
+	}
+	ignitionUser struct {
+		Name    string   `json:"name"`
+		SSHKeys []string `json:"sshAuthorizedKeys"`
 	}
 	ignitionStorage struct {
 		Directories []ignitionDir  `json:"directories,omitempty" yaml:"directories,omitempty"`
@@ -41,6 +49,7 @@ type (
 		// data URL.
 		Inline       string                `json:"-" yaml:"inline,omitempty"`
 		Source       string                `json:"source,omitempty" yaml:"source,omitempty"`
+		Compression  string                `json:"compression,omitempty" yaml:"-"`
 		Verification *ignitionVerification `json:"verification,omitempty" yaml:"verification,omitempty"`
 	}
 	ignitionVerification struct {
@@ -89,6 +98,9 @@ func ignitionOf(m machine, butane bool) ignitionDoc {
 		default:
 			out.Contents.Source = "data:;base64," + base64.StdEncoding.EncodeToString([]byte(f.content))
 		}
+		if f.compressed {
+			out.Contents.Compression = "gzip"
+		}
 		doc.Storage.Files = append(doc.Storage.Files, out)
 	}
 	for _, u := range m.units {
@@ -97,6 +109,9 @@ func ignitionOf(m machine, butane bool) ignitionDoc {
 			out.DropIns = append(out.DropIns, ignitionDropIn{Name: d.name, Contents: d.content})
 		}
 		doc.Systemd.Units = append(doc.Systemd.Units, out)
+	}
+	if len(m.sshKeys) > 0 {
+		doc.Passwd = &ignitionPasswd{[]ignitionUser{{"core", m.sshKeys}}}
 	}
 	return doc
 }

@@ -31,6 +31,8 @@ type machine struct {
 	units []unit
 	// commands run once, after the files were written. Ignition cannot run them.
 	commands [][]string
+	// sshKeys are for the user core. Only Ignition installs them.
+	sshKeys []string
 }
 
 // file is one file that belongs to root. Exactly one of content and from is set.
@@ -39,6 +41,8 @@ type file struct {
 	mode    int
 	content string
 	from    Download
+	// compressed reports whether content is in the format of gzip. Only Ignition reads that.
+	compressed bool
 }
 
 // unit is a unit of systemd, or the additions to a unit that the system already has.

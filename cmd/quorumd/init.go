@@ -14,11 +14,18 @@ import (
 	"github.com/quorumd/quorumd/cmd/quorumd/internal/deployment"
 )
 
-const initHelp = `Write a directory with everything that a cluster for production needs: quorumd.yaml, the
-agent's binary, and a Terraform module or CloudFormation templates. Then print the commands
+const initHelp = `Write a directory with everything that a cluster for production needs. Then print the commands
 that deploy it.
 
-The cluster has TLS, backups in a versioned bucket, a DNS name in a private zone, encrypted
+With --nodes, the cluster runs on your own machines, and init sends no request. The directory has
+a new CA, a script for a running Debian or Ubuntu, and Ignition files for Flatcar and Fedora
+CoreOS. Keep it secret, because these files contain the key of the CA. The cluster has TLS,
+backups, compaction, comparisons of the data and automatic defragmentation.
+
+With --vpc, the cluster runs in AWS. The directory has quorumd.yaml, the agent's binary, and a
+Terraform module or CloudFormation templates.
+
+That cluster has TLS, backups in a versioned bucket, a DNS name in a private zone, encrypted
 gp3 disks, compaction, corruption checks and automatic defragmentation. Clients and
 monitoring get security groups to attach. The deployment fails if etcd does not form, and
 you can then repeat it.
@@ -35,10 +42,11 @@ func (a *app) initCommand() *cobra.Command {
 	format := &choice{string(cloudconfig.Terraform), names([]cloudconfig.Format{cloudconfig.Terraform, cloudconfig.CloudFormation})}
 	system := &choice{string(cloudconfig.SystemFlatcar), []string{string(cloudconfig.SystemFlatcar), string(cloudconfig.SystemFCOS)}}
 	cmd := &cobra.Command{
-		Use:   "init NAME --vpc VPC --subnets SUBNET,SUBNET,SUBNET",
+		Use:   "init NAME (--nodes NODE,NODE,NODE | --vpc VPC --subnets SUBNET,SUBNET,SUBNET)",
 		Short: "Write the deployment of a new cluster for production",
 		Long:  initHelp,
-		Example: `  quorumd init etcd --vpc vpc-0123abcd --subnets subnet-0123abcd,subnet-1234abcd,subnet-2345abcd
+		Example: `  quorumd init etcd --nodes etcd-a=10.0.0.1,etcd-b=10.0.0.2,etcd-c=10.0.0.3
+  quorumd init etcd --vpc vpc-0123abcd --subnets subnet-0123abcd,subnet-1234abcd,subnet-2345abcd
   quorumd init etcd --vpc ... --subnets ... --format cloudformation --system fcos --key-pair ops
   quorumd init etcd --update --size 5
   quorumd init etcd --update --binary bin/quorumd`,
@@ -51,8 +59,8 @@ func (a *app) initCommand() *cobra.Command {
 	}
 	d, flags := &o.Given, cmd.Flags()
 	flags.SortFlags = false
-	flags.StringVar(&d.VPC, "vpc", "", "id of the VPC (required)")
-	flags.StringSliceVar(&d.Subnets, "subnets", nil, "ids of subnets in at least three availability zones (required)")
+	flags.StringVar(&d.VPC, "vpc", "", "id of the VPC (required without --nodes)")
+	flags.StringSliceVar(&d.Subnets, "subnets", nil, "ids of subnets in at least three availability zones (required without --nodes)")
 	flags.StringVar(&d.Region, "region", "", "region of the VPC (default: from AWS_REGION or your AWS profile)")
 	flags.VarP(format, "format", "f", "the tool that deploys the cluster")
 	flags.Var(system, "system", "Flatcar Container Linux or Fedora CoreOS")
@@ -69,8 +77,12 @@ func (a *app) initCommand() *cobra.Command {
 	flags.StringVar(&o.Binary, "binary", "", "file of the agent's binary, which the deployment uploads (default: this binary)")
 	flags.StringVar(&d.BinaryURL, "binary-url", "", "URL of the agent's binary (https, http or s3), instead of an upload")
 	flags.StringVar(&d.BinarySHA256, "binary-sha256", "", "SHA-256 of the file at --binary-url")
-	flags.StringVar(&d.EtcdVersion, "etcd-version", "", "version of etcd's image (default "+cloudconfig.DefaultEtcdVersion+")")
+	flags.StringVar(&d.EtcdVersion, "etcd-version", "", "version of etcd (default "+cloudconfig.DefaultEtcdVersion+")")
 	flags.StringVar(&d.EtcdImage, "etcd-image", "", "etcd's image in a mirror, or with a digest")
+	flags.StringSliceVar(&o.Machines.Nodes, "nodes", nil, "all machines of a cluster outside AWS, each as NAME=ADDRESS")
+	flags.StringVar(&o.SSHKeyFile, "ssh-key", "", "with --nodes: file with the public keys that Ignition gives to the user core")
+	flags.StringVar(&o.Machines.EtcdURL, "etcd-url", "", "with --nodes: URL of etcd's archive for the script (default: etcd's release on GitHub)")
+	flags.StringVar(&o.Machines.EtcdSHA256, "etcd-sha256", "", "SHA-256 of the file at --etcd-url")
 	for name, c := range map[string]*choice{"format": format, "system": system} {
 		// Ignore the error, because it only means that the flag does not exist.
 		_ = cmd.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(c.allowed, cobra.ShellCompDirectiveNoFileComp))

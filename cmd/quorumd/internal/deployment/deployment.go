@@ -1,5 +1,6 @@
-// Package deployment does the work of quorumd init. It checks a deployment against the operator's
-// AWS account, and writes or updates its directory. Package cloudconfig renders the templates.
+// Package deployment does the work of quorumd init. It writes or updates the directory of a deployment,
+// in AWS or on a list of machines. It checks the first kind against the operator's AWS account. Package
+// cloudconfig renders the templates.
 package deployment
 
 import (
@@ -41,6 +42,12 @@ func (c Command) Run(ctx context.Context, o Options) error {
 	if o.Update {
 		return c.update(ctx, o)
 	}
+	if err := o.checkKind(o.has("nodes")); err != nil {
+		return err
+	}
+	if o.has("nodes") {
+		return c.createOnMachines(o)
+	}
 	return c.create(ctx, o)
 }
 
@@ -51,13 +58,9 @@ func (c Command) create(ctx context.Context, o Options) error {
 	if !o.has("session-manager") {
 		d.SessionManager = d.System == cloudconfig.SystemFlatcar
 	}
-	var b agentBinary
-	if d.BinaryURL == "" {
-		var err error
-		if b, err = readAgentBinary(o.Binary); err != nil {
-			return UsageError{err}
-		}
-		d.BinarySHA256 = b.sum
+	b, err := o.newBinary(&d)
+	if err != nil {
+		return UsageError{err}
 	}
 	if err := errors.Join(d.Check(), checkNewDirectory(o.Dir)); err != nil {
 		return UsageError{err}
@@ -75,7 +78,7 @@ func (c Command) create(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	if err := createDirectory(o.Dir, append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: configuration})); err != nil {
+	if err := createDirectory(o.Dir, 0o755, append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: configuration})); err != nil {
 		return err
 	}
 	return c.sayNextSteps(d, o.Dir)
@@ -86,6 +89,9 @@ func (c Command) update(ctx context.Context, o Options) error {
 	saved, configuration, err := readDirectory(o.Dir)
 	if err != nil {
 		return UsageError{err}
+	}
+	if err := o.checkKind(saved.Machines != nil); err != nil {
+		return err
 	}
 	d, err := o.applyTo(saved)
 	if err != nil {
@@ -104,7 +110,29 @@ func (c Command) update(ctx context.Context, o Options) error {
 	}
 	source := filepath.Join(o.Dir, cloudconfig.ConfigFile)
 	c.SayWarningsOf(source, configuration)
-	files, err := deploymentFiles(d, configuration, source, b)
+	if d.Machines != nil {
+		err = updateOnMachines(ctx, o.Dir, saved, d, cloudconfig.MachineInput{Config: configuration, Source: source, Binary: b.content}, b)
+	} else {
+		err = updateInAWS(ctx, o.Dir, saved, d, configuration, b)
+	}
+	if err != nil {
+		return err
+	}
+	if warning != "" {
+		c.Say("%s", warning)
+	}
+	if own, err := c.OwnSum(); err == nil && own != d.BinarySHA256 && d.BinarySHA256 == saved.BinarySHA256 {
+		c.Say("The nodes keep their binary, which differs from this one. To upgrade them, add --binary FILE.")
+	}
+	if d.Machines != nil {
+		return c.sayMachineUpdate(saved, d, o.Dir)
+	}
+	return c.sayNextSteps(d, o.Dir)
+}
+
+// updateInAWS writes the templates again. It checks the account only for a flag that has changed.
+func updateInAWS(ctx context.Context, dir string, saved, d cloudconfig.Deployment, configuration []byte, b agentBinary) error {
+	files, err := deploymentFiles(d, configuration, filepath.Join(dir, cloudconfig.ConfigFile), b)
 	if err != nil {
 		return err
 	}
@@ -117,16 +145,7 @@ func (c Command) update(ctx context.Context, o Options) error {
 			return err
 		}
 	}
-	if err := replaceFiles(o.Dir, files); err != nil {
-		return err
-	}
-	if warning != "" {
-		c.Say("%s", warning)
-	}
-	if own, err := c.OwnSum(); err == nil && own != d.BinarySHA256 && d.BinarySHA256 == saved.BinarySHA256 {
-		c.Say("The instances keep their binary, which differs from this one. To upgrade them, add --binary FILE.")
-	}
-	return c.sayNextSteps(d, o.Dir)
+	return replaceFiles(dir, files)
 }
 
 // sayNextSteps describes the deployment, and prints the commands that deploy it.

@@ -26,8 +26,13 @@ type savedDeployment struct {
 	cloudconfig.Deployment
 }
 
-// deploymentVersion must increase when an older release would write wrong templates from the file.
-const deploymentVersion = 1
+// versionOf must increase when an older release would write wrong templates from the file.
+func versionOf(d cloudconfig.Deployment) int {
+	if d.Machines != nil {
+		return 2
+	}
+	return 1
+}
 
 // architectures contains EC2's name for each of Go's architectures.
 var architectures = map[string]string{"amd64": "x86_64", "arm64": "arm64"}
@@ -60,7 +65,7 @@ func readAgentBinary(path string) (b agentBinary, err error) {
 	}
 	b = agentBinary{path: path, architecture: architectures[settings["GOARCH"]]}
 	if settings["GOOS"] != "linux" || b.architecture == "" {
-		return b, fmt.Errorf("%s is for %s/%s, but the instances need linux/amd64 or linux/arm64: name such a binary with --binary FILE", path, settings["GOOS"], settings["GOARCH"])
+		return b, fmt.Errorf("%s is for %s/%s, but the machines need linux/amd64 or linux/arm64: name such a binary with --binary FILE", path, settings["GOOS"], settings["GOARCH"])
 	}
 	if b.content, err = os.ReadFile(path); err != nil {
 		return b, fmt.Errorf("read the agent's binary: %w", err)
@@ -82,13 +87,18 @@ func (b agentBinary) checkRunsOn(architecture, what string) error {
 // one, so that an update that was cut off can be repeated.
 func deploymentFiles(d cloudconfig.Deployment, configuration []byte, source string, b agentBinary) ([]cloudconfig.File, error) {
 	templates, err := d.Files(configuration, source)
+	return withOwnFiles(d, b, templates, err)
+}
+
+// withOwnFiles adds deploymentFile and the binary to the templates. err is the error of their rendering.
+func withOwnFiles(d cloudconfig.Deployment, b agentBinary, templates []cloudconfig.File, err error) ([]cloudconfig.File, error) {
 	if errors.As(err, new(cloudconfig.Error)) {
 		return nil, UsageError{err}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("write the templates: %w", err)
 	}
-	saved, err := json.MarshalIndent(savedDeployment{deploymentVersion, d}, "", "  ")
+	saved, err := json.MarshalIndent(savedDeployment{versionOf(d), d}, "", "  ")
 	files := []cloudconfig.File{{Name: deploymentFile, Mode: 0o644, Content: append(saved, '\n')}}
 	if b.content != nil {
 		files = append(files, cloudconfig.File{Name: cloudconfig.BinaryFile, Mode: 0o755, Content: b.content})
@@ -107,11 +117,11 @@ func checkNewDirectory(dir string) error {
 }
 
 // createDirectory writes the files to a new directory. After an error, the directory does not exist.
-func createDirectory(dir string, files []cloudconfig.File) error {
+func createDirectory(dir string, mode fs.FileMode, files []cloudconfig.File) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o755); err != nil {
+	if err := os.Mkdir(dir, mode); err != nil {
 		return err
 	}
 	if err := replaceFiles(dir, files); err != nil {
@@ -152,8 +162,8 @@ func readDirectory(dir string) (cloudconfig.Deployment, []byte, error) {
 	if err := json.Unmarshal(smallfile.UTF8(data), &saved); err != nil {
 		return saved.Deployment, nil, fmt.Errorf("read %s: %w", file, err)
 	}
-	if saved.Version != deploymentVersion {
-		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only version %d: use the release that has written it", file, saved.Version, deploymentVersion)
+	if known := versionOf(saved.Deployment); saved.Version != known {
+		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only version %d: use the release that has written it", file, saved.Version, known)
 	}
 	configuration, err := config.ReadFile(filepath.Join(dir, cloudconfig.ConfigFile))
 	return saved.Deployment, configuration, err

@@ -16,6 +16,9 @@ type Options struct {
 	Given       cloudconfig.Deployment
 	Dir, Binary string
 	Update      bool
+	// Machines and SSHKeyFile have the flags for a list of machines.
+	Machines   cloudconfig.Machines
+	SSHKeyFile string
 	// Changed contains the names of the flags on the command line.
 	Changed []string
 }
@@ -61,6 +64,7 @@ func (o Options) applyTo(d cloudconfig.Deployment) (cloudconfig.Deployment, erro
 		case "etcd-image":
 			d.EtcdImage = g.EtcdImage
 		case "update", "dir", "binary-sha256":
+		case "nodes", "ssh-key", "etcd-url", "etcd-sha256": // see applyToMachines
 		default:
 			fixed = append(fixed, "--"+flag)
 		}
@@ -76,7 +80,20 @@ func (o Options) applyTo(d cloudconfig.Deployment) (cloudconfig.Deployment, erro
 	if !d.ImageFixesEtcd() && d.EtcdVersion == "" {
 		return d, errors.New("--etcd-version is required, because the new image does not name a version")
 	}
-	return d, nil
+	var err error
+	if d.Machines != nil {
+		d.Machines, err = o.applyToMachines(*d.Machines)
+	}
+	return d, err
+}
+
+// newBinary returns the binary of a new deployment, and sets its checksum in d.
+func (o Options) newBinary(d *cloudconfig.Deployment) (b agentBinary, err error) {
+	if d.BinaryURL == "" {
+		b, err = readAgentBinary(o.Binary)
+		d.BinarySHA256 = b.sum
+	}
+	return b, err
 }
 
 // updatedBinary returns the binary that an updated deployment uploads, and sets its checksum in d.
@@ -96,6 +113,8 @@ func (o Options) updatedBinary(d *cloudconfig.Deployment) (agentBinary, error) {
 	if err != nil {
 		return b, err
 	}
-	d.BinarySHA256 = b.sum
+	if d.BinarySHA256 = b.sum; d.Machines != nil { // the script checks that the binary runs
+		return b, nil
+	}
 	return b, b.checkRunsOn(d.Architecture, "the cluster's image")
 }

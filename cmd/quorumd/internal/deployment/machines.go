@@ -1,0 +1,172 @@
+package deployment
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/agent/smallfile"
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
+)
+
+// machineFlags are only for a deployment on machines, and commonFlags are for both kinds.
+var (
+	machineFlags = []string{"nodes", "ssh-key", "etcd-url", "etcd-sha256"}
+	commonFlags  = []string{"dir", "update", "binary", "binary-url", "binary-sha256", "etcd-version", "etcd-image"}
+)
+
+// checkKind returns an error if a flag belongs to the other kind of deployment.
+func (o Options) checkKind(onMachines bool) error {
+	for _, flag := range o.Changed {
+		switch own := slices.Contains(machineFlags, flag); {
+		case onMachines && !own && !slices.Contains(commonFlags, flag):
+			return mistake("--%s is not for a cluster on a list of machines: remove it from the command", flag)
+		case !onMachines && own:
+			return mistake("--%s is only for a cluster that init has created with --nodes", flag)
+		}
+	}
+	return nil
+}
+
+// createOnMachines writes a new directory with a new CA. It sends no request.
+func (c Command) createOnMachines(o Options) error {
+	g := o.Given
+	d := cloudconfig.Deployment{Name: g.Name, BinaryURL: g.BinaryURL, BinarySHA256: g.BinarySHA256, EtcdVersion: g.EtcdVersion, EtcdImage: g.EtcdImage}
+	var err error
+	if d.Machines, err = o.applyToMachines(cloudconfig.Machines{}); err != nil {
+		return UsageError{err}
+	}
+	b, err := o.newBinary(&d)
+	if err := errors.Join(err, d.Check(), checkNewDirectory(o.Dir)); err != nil {
+		return UsageError{err}
+	}
+	d.PinEtcd()
+	in := cloudconfig.MachineInput{Config: d.MachinesConfig(), Source: cloudconfig.ConfigFile, Binary: b.content}
+	if in.CA, err = issuer.NewCA(d.Name, time.Now()); err != nil {
+		return fmt.Errorf("create the CA: %w", err)
+	}
+	generated, err := d.MachineFiles(in)
+	files, err := withOwnFiles(d, b, generated, err)
+	if err != nil {
+		return err
+	}
+	files = append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: in.Config},
+		cloudconfig.File{Name: cloudconfig.CAFile, Mode: cloudconfig.SecretMode, Content: []byte(in.CA)})
+	if err := createDirectory(o.Dir, 0o700, files); err != nil {
+		return err
+	}
+	c.sayMachines(d, o.Dir)
+	c.Say("The cluster has TLS. Each user that can read this directory can get access to etcd, so keep it secret.")
+	if len(d.Machines.SSHKeys) == 0 {
+		c.Say("The files for Ignition have no SSH key. Unless your provider installs one, add it with --update --ssh-key FILE.")
+	}
+	c.Say("Boot each new Flatcar with %s, or Fedora CoreOS with %s. On each running Debian or Ubuntu, run the first command instead.", cloudconfig.FlatcarFile, cloudconfig.FCOSFile)
+	c.Say("Then run the second command for one machine:")
+	_, err = fmt.Fprintf(c.Out, "%s\nssh -t MACHINE sudo quorumd bootstrap --fresh\n", scriptCommand(o.Dir))
+	return err
+}
+
+// updateOnMachines writes the generated files again. It keeps the CA and quorumd.yaml.
+func updateOnMachines(ctx context.Context, dir string, saved, d cloudconfig.Deployment, in cloudconfig.MachineInput, b agentBinary) error {
+	if err := checkNewList(*saved.Machines, *d.Machines); err != nil {
+		return UsageError{err}
+	}
+	var err error
+	if in.CA, err = issuer.File(filepath.Join(dir, cloudconfig.CAFile)).Load(ctx, time.Now()); err != nil {
+		return mistake("%w; an update creates no CA, and each member has a copy in /etc/quorumd/ca.pem", err)
+	}
+	generated, err := d.MachineFiles(in)
+	files, err := withOwnFiles(d, b, generated, err)
+	if err != nil {
+		return err
+	}
+	return replaceFiles(dir, files)
+}
+
+// sayMachineUpdate prints how the machines get an update.
+func (c Command) sayMachineUpdate(saved, d cloudconfig.Deployment, dir string) error {
+	c.sayMachines(d, dir)
+	if gone := without(saved.Machines.Names(), d.Machines.Names()); len(gone) > 0 {
+		c.Say("The list no longer has %s. First remove each such member from etcd (docs/machines.md, Add, replace or remove a machine).", strings.Join(gone, ", "))
+	}
+	c.Say("Run this command for each installed machine, also on Flatcar and Fedora CoreOS. Then install each new machine, which joins on its own:")
+	_, err := fmt.Fprintln(c.Out, scriptCommand(dir))
+	return err
+}
+
+func (c Command) sayMachines(d cloudconfig.Deployment, dir string) {
+	names := d.Machines.Names()
+	c.Say("Wrote %s for the machines %s.", dir, strings.Join(names, ", "))
+	if n := len(names); n < 3 {
+		c.Say("With fewer than three members, etcd stops whenever one machine fails or reboots.")
+	} else if n%2 == 0 {
+		c.Say("%d members tolerate no more failures than %d. Prefer an odd number.", n, n-1)
+	}
+}
+
+func scriptCommand(dir string) string {
+	return "ssh MACHINE sudo sh <" + shell.Quote(filepath.Join(dir, cloudconfig.ScriptFile))
+}
+
+// applyToMachines returns m with the flags of the command line.
+func (o Options) applyToMachines(m cloudconfig.Machines) (_ *cloudconfig.Machines, err error) {
+	if o.has("nodes") {
+		m.Nodes = o.Machines.Nodes
+	}
+	if o.has("etcd-url") || o.has("etcd-sha256") {
+		m.EtcdURL, m.EtcdSHA256 = o.Machines.EtcdURL, o.Machines.EtcdSHA256
+	} else if m.EtcdURL != "" && o.has("etcd-version") {
+		return nil, fmt.Errorf("the script downloads etcd from %s: also name the new version's file with --etcd-url and --etcd-sha256", m.EtcdURL)
+	}
+	if o.has("ssh-key") {
+		m.SSHKeys, err = readSSHKeys(o.SSHKeyFile)
+	}
+	return &m, err
+}
+
+// checkNewList refuses a list with which the old members would have no quorum. Such a list has probably
+// only the machines that the operator wants to add.
+func checkNewList(before, after cloudconfig.Machines) error {
+	old := before.Names()
+	if gone := without(old, after.Names()); 2*len(gone) >= len(old) {
+		return fmt.Errorf("--nodes lacks %s: it must be the whole list, and keep most of the machines of %s",
+			strings.Join(gone, ", "), strings.Join(before.Nodes, ","))
+	}
+	return nil
+}
+
+func without(all, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(others, name) })
+}
+
+var publicKey = regexp.MustCompile(`^(ssh|ecdsa|sk)-\S+[ \t]+AAAA[A-Za-z0-9+/]+=*([ \t].*)?$`)
+
+// readSSHKeys reads a file with one public key in each line. No error has the file's content, because
+// it can be a private key.
+func readSSHKeys(file string) (keys []string, err error) {
+	const valid = "must have one public key in each line, as in ~/.ssh/id_ed25519.pub"
+	data, err := smallfile.Read(file, smallfile.MaxText)
+	if err != nil {
+		return nil, fmt.Errorf("read the file of --ssh-key: %w", err)
+	}
+	for i, line := range strings.Split(string(smallfile.UTF8(data)), "\n") {
+		switch line = strings.TrimSpace(line); {
+		case line == "" || line[0] == '#' || slices.Contains(keys, line): // Ignition refuses a repeated key
+		case publicKey.MatchString(line):
+			keys = append(keys, line)
+		default:
+			return nil, fmt.Errorf("%s:%d: invalid --ssh-key: %s", file, i+1, valid)
+		}
+	}
+	if keys == nil {
+		return nil, fmt.Errorf("%s has no key: --ssh-key %s", file, valid)
+	}
+	return keys, nil
+}
