@@ -29,7 +29,7 @@ type Job struct {
 	// data in Dirs.
 	Snapshot string
 	// Source identifies the content of Snapshot if that is a temporary file, whose path differs in each
-	// attempt.
+	// attempt. It can also be [NoKeys].
 	Source string `json:",omitzero"`
 	// End is the last entry that the log in Dirs must have. It can be zero.
 	End model.LogEnd `json:",omitzero"`
@@ -138,6 +138,11 @@ func (j Job) run(ctx context.Context, report func(string)) error {
 			return err
 		}
 	}
+	if j.Source == NoKeys {
+		if err := requireNoData(j.Dirs); err != nil {
+			return errors.Join(err, w.removeDir())
+		}
+	}
 	if err := w.install(j.Why, report); err != nil {
 		return err
 	}
@@ -152,7 +157,7 @@ func (w workDir) finishOther(j Job, report func(string)) error {
 	if err != nil || old == nil || old.sameAs(j) {
 		return err
 	}
-	if data, err := datadir.Inspect(w.dirs); w.isComplete() && err == nil && data.Empty {
+	if data, err := datadir.Inspect(w.dirs); w.isComplete() && err == nil && data.Empty && old.Source != NoKeys {
 		if err := w.install(old.Why, report); err != nil {
 			return err
 		}
@@ -168,7 +173,7 @@ func (w workDir) build(ctx context.Context, j Job, report func(string)) error {
 	if err := w.saveJob(j); err != nil {
 		return err
 	}
-	from, err := j.source(ctx)
+	from, err := j.source(ctx, w)
 	if err != nil {
 		return err
 	}
@@ -255,9 +260,13 @@ func (j Job) finishDatabase(ctx context.Context, path string, report func(string
 var ErrCorrupt = errors.New("etcd has raised a CORRUPT alarm for the data of this node, so the data can be wrong. " +
 	"If another instance has the data, terminate this one. If not, restore a backup on this node: quorumd restore FILE")
 
-// source returns the snapshot, or else the data in Dirs. It returns an error if the data is from a
-// newer etcd than the installed one, or than the etcd packages in this program support.
-func (j Job) source(ctx context.Context) (s source, err error) {
+// source returns an empty database, the snapshot, or else the data in Dirs. It returns an error if the
+// data is from a newer etcd than the installed one, or than the etcd packages in this program support.
+func (j Job) source(ctx context.Context, w workDir) (s source, err error) {
+	if j.Source == NoKeys {
+		s.path, err = w.writeEmptyDatabase()
+		return s, err
+	}
 	if s.path = j.Snapshot; s.path == "" {
 		if err := j.checkEnd(); err != nil {
 			return s, err
@@ -303,11 +312,15 @@ func Newer(a, b string) bool {
 // CheckSpace returns an error if there is too little disk space for Run. Run keeps the old data and
 // writes a copy of the database.
 func (j Job) CheckSpace() error {
-	info, err := os.Stat(cmp.Or(j.Snapshot, databaseIn(j.Dirs.Data)))
-	if err != nil {
-		return err
+	var size int64
+	if j.Source != NoKeys {
+		info, err := os.Stat(cmp.Or(j.Snapshot, databaseIn(j.Dirs.Data)))
+		if err != nil {
+			return err
+		}
+		size = info.Size()
 	}
-	if err := datadir.CheckSpace(j.Dirs.Data, info.Size()+datadir.StartSpace); err != nil {
+	if err := datadir.CheckSpace(j.Dirs.Data, size+datadir.StartSpace); err != nil {
 		return err
 	}
 	if j.Dirs.WAL == "" {

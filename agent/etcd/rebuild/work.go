@@ -27,7 +27,7 @@ type workDir struct {
 // The files in the work directory.
 const (
 	jobFile  = "job.json" // the job that creates the other files
-	copyFile = "db"       // a copy of the old database, which only older versions of quorumd made
+	copyFile = "db"       // the database of an empty cluster; older versions of quorumd copied the old one there
 	partDir  = "part"     // incomplete new data
 	newDir   = "new"      // complete new data
 )
