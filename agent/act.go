@@ -47,7 +47,7 @@ func (a *Agent) begin(ctx context.Context, d model.Decision) {
 	// whether the action has taken effect.
 	parent, timeout := context.WithoutCancel(ctx), actionTimeout
 	switch act := d.Action.(type) {
-	case model.StartEtcd, model.RestartEtcd, model.StopEtcd, model.ArchiveData: // systemd and the disk can be slow
+	case model.StartEtcd, model.RestartEtcd, model.StopEtcd, model.ArchiveData, model.BuildEmpty: // systemd and the disk can be slow
 		timeout = stopTimeout
 	case model.Defragment:
 		timeout = defragTimeout
@@ -191,6 +191,8 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return "", a.deps.MemberTags.TagInstance(ctx, act.Cluster)
 	case model.BuildSuccessor:
 		return "", a.deps.Successor.Build(ctx, act)
+	case model.BuildEmpty:
+		return "", a.deps.Successor.BuildEmpty(ctx, act)
 	case model.RecordCluster:
 		return "", a.deps.Successor.Record(ctx, act)
 	case model.StopEtcd:

@@ -253,6 +253,9 @@ type SuccessorBuilder interface {
 	// Build replaces this node's data with the data of a new cluster. After an error or a crash,
 	// Build can be repeated.
 	Build(ctx context.Context, how model.BuildSuccessor) error
+	// BuildEmpty writes the data of a new cluster without keys. It fails if this node has other data,
+	// and can be repeated like Build.
+	BuildEmpty(ctx context.Context, how model.BuildEmpty) error
 	// Claim registers a new cluster in the backup store as the successor of a lost cluster. A cluster
 	// has at most one successor. If another node has already registered one, Claim returns that
 	// successor.

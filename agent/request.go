@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,6 +17,9 @@ const requestTimeout = time.Minute
 // Submit passes an operator's request to the loop and waits for the answer. If there is no answer
 // after a minute, it returns the reason for the delay as an error.
 func (a *Agent) Submit(ctx context.Context, r model.Request) (model.AnswerRequest, error) {
+	if r.Kind == model.FreshStart {
+		r.Nonce = rand.Text()
+	}
 	ans, err := a.submit(ctx, r, requestTimeout)
 	if err == nil && !ans.OK && ans.Undecided {
 		err = fmt.Errorf("%s: %s", ans.Reason, ans.Answer)

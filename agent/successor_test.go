@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,6 +37,8 @@ func (s *survivor) LogEnd(context.Context) (model.LogEnd, error) {
 }
 
 // Build runs until the agent stops.
+func (*survivor) BuildEmpty(context.Context, model.BuildEmpty) error { return errors.ErrUnsupported }
+
 func (s *survivor) Build(ctx context.Context, _ model.BuildSuccessor) error {
 	<-ctx.Done()
 	return s.note("build-successor canceled")

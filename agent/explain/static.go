@@ -39,7 +39,7 @@ var awsOnly = []string{
 	"AwaitNameExpiry", "AwaitHook", "Left", "DeadlineExceeded", "TerminationCanceled", "InstanceTerminating", "MemberTerminating",
 	"WritingName", "WritingImage", "WritingTag", "RemovingDeadMember", "TerminatedMemberResponds",
 	"NotInService", "NotInGroup", "WitnessUnavailable", "StoreConflict", "OtherCluster", "SecondGroup", "AwaitCapacity", "ExistingData",
-	"Bootstrapping", "TaggingInstance", "AbandoningLaunch", "WeightedCapacity", "AwaitEtcdImage", "Recovering",
+	"TaggingInstance", "AbandoningLaunch", "WeightedCapacity", "AwaitEtcdImage", "Recovering",
 	"NoLaunchHook", "NoTerminateHook", "ShortHook", "Retained", "Detached", "ImageGone", "ImageOld", "TemplateOld", "HooksUnavailable",
 	"ScheduledEvent", "Recovered", "Abandoned", "NoMemberTag", "NameFailing", "GroupTagFailing", "ImageFailing",
 	"EtcdImageFailing", "MissingPermission", "ClockWrong", "QuorumInOneZone", "LifecycleHookExpires",
@@ -83,8 +83,13 @@ var staticTexts = map[string]struct{ meaning, do string }{
 	"GroupUnavailable": {"The agent cannot read the file `fence.json` in `state_dir`, so it does not know this node's cluster. etcd does not start, and the node does not reboot.",
 		"Run `quorumd status`, which shows the error and what to do."},
 	"ClusterMissing": {"This node has no data, and no member responds. The agents never start a cluster on their own.",
-		"Start etcd on the other nodes, or repair the network to them. If all data is lost, " + restoreSnapshot},
-	"AwaitAgreement": {"The agents do not agree yet on a plan to restart an etcd without a leader.",
+		"If the cluster exists, start etcd on the other nodes, or repair the network to them. " +
+			"For the first cluster, start the agents on all nodes, and run `quorumd bootstrap --fresh` on one. If all data is lost, " + restoreSnapshot +
+			" If you do not need that data, run `quorumd bootstrap --fresh --discard` instead."},
+	"Bootstrapping": {"An operator has run `quorumd bootstrap --fresh`. All nodes agree on the new cluster, and save its id. " +
+		"Then etcd starts on the node on which the command ran, and the others join one after another.",
+		"If this reason stays, run `quorumd status` on the node that it names. That node shows an error, or the nodes whose agents it needs. Start these agents."},
+	"AwaitAgreement": {"The agents do not agree yet on a new cluster, or on a plan to restart an etcd without a leader.",
 		"If this reason stays, run `quorumd status --verbose`, which shows what is missing. Then run `quorumd status` on the nodes that it names."},
 	"PeerURLInUse": {do: "Run `quorumd status --verbose`, which names the member. If this machine replaces that member's machine, run `etcdctl member remove` with its id. " +
 		"Otherwise two nodes have the same address: correct the address of one of them."},

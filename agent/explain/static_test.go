@@ -14,7 +14,7 @@ import (
 func TestStaticHasNoWordAboutAWS(t *testing.T) {
 	for _, e := range Static() {
 		text := e.Meaning + " " + e.Do
-		if word := wording.AboutAWS(text); word != "" || strings.Contains(text, "quorumd recover") || strings.Contains(text, "quorumd bootstrap") {
+		if word := wording.AboutAWS(text); word != "" || strings.Contains(text, "quorumd recover") {
 			t.Errorf("%s: the text is about AWS (%q): add the name to staticTexts, or to awsOnly: %s", e.Name, word, text)
 		}
 	}

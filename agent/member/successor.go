@@ -67,6 +67,20 @@ func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how model.Build
 	})
 }
 
+// BuildEmpty implements [agent.SuccessorBuilder].
+func (s Successor) BuildEmpty(ctx context.Context, how model.BuildEmpty) error {
+	dirs, err := s.Dirs.FindForStart(ctx)
+	if err != nil {
+		return err
+	}
+	job := NewCluster(dirs, s.Self, how.Token, "before-bootstrap")
+	job.Source, job.PeerURL, job.Above = rebuild.NoKeys, how.PeerURL, how.Above
+	if err = s.Dirs.Prepare(ctx, dirs); err == nil {
+		err = rebuild.RunChild(ctx, job, func(step string) { s.Log.Debug("building new data for etcd", "step", step) })
+	}
+	return durable.ExplainReadOnly(err, dirs.Data, dirs.WAL)
+}
+
 // download copies a snapshot from the backup store to the disk with etcd's data, and checks it. The
 // file is deleted while it is still open, so that a crash leaves no file behind.
 func (s Successor) download(ctx context.Context, dir string, want model.StoredSnapshot) (*os.File, error) {

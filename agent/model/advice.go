@@ -80,8 +80,7 @@ var staticAdvice = Advice{
 	MovedVolume:  "put the disk back into {1}, or give this machine the name and the address of {1}",
 }
 
-// RestoreInstead is the answer to a request for a new cluster or a recovery, on a platform without a
-// shared fence.
-const RestoreInstead = "on the platform static, the agents start no new cluster and no recovery, because nothing proves that a machine is lost. " +
+// RestoreInstead is the answer to a request for a recovery, on a platform without a shared fence.
+const RestoreInstead = "on the platform static, the agents start no recovery, because nothing proves that a machine is lost. " +
 	"To continue with a snapshot, run 'quorumd restore FILE' on one node, then 'quorumd restore --join' on each other node. " +
-	"To start an empty cluster, start etcd with its own settings, and the agents adopt it (docs/static.md)"
+	"If all data is lost, and you do not need it, run 'quorumd bootstrap --fresh' (docs/static.md)"

@@ -106,6 +106,8 @@ type Decision struct {
 	Compared ComparisonReport
 	// Evidence is what these comparisons mean for the backups. It is zero without backups.
 	Evidence Evidence
+	// Readiness is this node's report for the founder of a new cluster, on the platform static.
+	Readiness Readiness
 	// Summary is the state of the cluster, also for operators only.
 	Summary Summary
 }

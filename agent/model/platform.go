@@ -12,8 +12,8 @@ type Platform struct {
 	// name again. Without this proof, only an operator removes another node's voter or lock.
 	ProvesDeath bool
 	// SharedFence reports whether all nodes read the id of their cluster from one place, such as the
-	// group's tag. Only then can the agents start or recover a cluster, because that place chooses
-	// between two new clusters.
+	// group's tag. Only then can the agents start or recover a cluster on their own, because that
+	// place chooses between two new clusters.
 	SharedFence bool
 	// Hooks reports whether the platform launches and terminates machines, and waits for the agent
 	// while it does that.

@@ -14,7 +14,8 @@ import (
 // before the agent publishes it, and never has two proposals at the same time.
 type Proposal struct {
 	// GroupARN is the ARN of the Auto Scaling group. If the cluster replaces an earlier one, GroupARN
-	// names the earlier cluster instead, for example "successor of 8f".
+	// names the earlier cluster instead, for example "successor of 8f". On the platform static, it
+	// describes a [Founding].
 	GroupARN string
 	// Members are the proposed members, sorted by instance id.
 	Members []ProposedMember

@@ -39,6 +39,8 @@ type Request struct {
 	Abandon string
 	// Discard allows a new, empty cluster although there is evidence of an old one, such as a backup.
 	Discard bool
+	// Nonce is a random word, which the agent adds. On the platform static, it makes the new cluster's id unique.
+	Nonce string
 }
 
 // RequestKind is the kind of a request.
@@ -47,7 +49,8 @@ type RequestKind string
 // The kinds of requests. If a kind uses further fields of Request, its comment names them.
 const (
 	// FreshStart deletes the tag of a cluster that no longer exists, so that the group forms a new,
-	// empty cluster (quorumd bootstrap --fresh). Field: Discard.
+	// empty cluster (quorumd bootstrap --fresh). On the platform static, it starts a [Founding].
+	// Fields: Discard, Nonce.
 	FreshStart RequestKind = "bootstrap-fresh"
 	// RestoreSnapshot starts a new cluster from a backup after all data of the cluster is lost
 	// (quorumd recover). Before the agent accepts the request, it reserves the lost cluster in the

@@ -202,6 +202,8 @@ type Peer struct {
 	OS string
 	// Proposal is that agent's proposal of an initial cluster, or nil if there is none.
 	Proposal *Proposal
+	// Readiness is what that node has found against a new cluster, on the platform static.
+	Readiness Readiness
 	// HasData reports whether that node possibly has etcd data, even in a directory that its agent
 	// does not know. Member and Cluster are the ids that the node has saved, or 0 if it has saved
 	// none.

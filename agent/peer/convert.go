@@ -74,6 +74,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		Record:      fromRecord(v.Record),
 		Cluster:     fromSummary(d.Summary),
 		Fault:       fromFault(d.Summary.Fault),
+		Readiness:   fromReadiness(d.Readiness),
 		Space:       fromSpace(d),
 		Lifecycle:   fromLifecycle(v),
 		Decision:    fromDecision(v, d, about.Sequence),

@@ -27,6 +27,7 @@ func (s Status) Peer() model.Peer {
 	p.BackupRole, p.Backup = s.backups()
 	p.NamedBackup = s.namedBackup()
 	p.ListHash, p.Fence = s.list()
+	p.Readiness = s.Readiness.policy()
 	p.Space = s.Space.report()
 	p.Verify = s.verify()
 	p.Opinion, p.Fault = s.opinion(), s.fault()

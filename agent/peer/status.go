@@ -37,6 +37,9 @@ type Status struct {
 	// Restart is the newest plan to restart etcd because there was no leader, or null.
 	Restart *RestartAttempt `json:"election,omitempty"`
 
+	// Readiness is set only on the platform static, while no member responds.
+	Readiness *Readiness `json:"readiness,omitempty"`
+
 	// Space is set only during a NOSPACE alarm.
 	Space *Space `json:"space,omitempty"`
 

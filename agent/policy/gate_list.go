@@ -15,6 +15,8 @@ func listForbids(p *know.Pass, a model.Action) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	switch a := a.(type) {
+	case model.BuildEmpty:
+		return p.ListProblem()
 	case model.StartEtcd, model.RestartEtcd:
 		return fenceForbidsStart(p)
 	case model.StopEtcd:
@@ -38,6 +40,18 @@ func fenceForbidsStart(p *know.Pass) (model.Verdict, bool) {
 		return notInFence(c), true
 	}
 	return model.Verdict{}, false
+}
+
+// needsFounding returns why this node must not write the data of an empty cluster, or "" if it can.
+func needsFounding(p *know.Pass) string {
+	f, committed := p.Founds()
+	switch {
+	case !committed || !p.GroupIsFresh() || len(p.WithoutFence(f.Cluster())) > 0:
+		return "not all nodes have saved the id of a new cluster"
+	case !p.HasNoData() || !p.EtcdDown():
+		return "this node possibly has etcd data"
+	}
+	return ""
 }
 
 func notInFence(c model.ClusterID) model.Verdict {

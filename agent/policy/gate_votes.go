@@ -66,6 +66,8 @@ func protectVoter(p *know.Pass, a model.Action) string {
 		return dataInUse(p)
 	case model.BuildSuccessor, model.ClaimData, model.RecordCluster:
 		return needsRecovery(p)
+	case model.BuildEmpty:
+		return needsFounding(p)
 	case model.ReplaceTag:
 		return replacementForbidden(p, a)
 	}

@@ -69,6 +69,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	if d.BackupRole.Makes() && !slices.Contains(d.Tasks, model.Task(model.Backup{Final: true})) {
 		d.Tasks = append(d.Tasks, model.Backup{})
 	}
+	d.Readiness = join.Readiness(p)
 	d.Interrupt = defrag.Interrupt(p)
 	d.Writes = report.TrackWrites(p, d.Tasks)
 	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)

@@ -4,6 +4,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/election"
+	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
@@ -34,8 +35,13 @@ func handleRequests(p *know.Pass) model.Verdict {
 
 // handleRequest returns the next step for one request.
 func handleRequest(p *know.Pass, r model.Request) model.Verdict {
-	if !p.Config.Platform.SharedFence && (r.Kind == model.FreshStart || r.Kind == model.RestoreSnapshot || r.Kind == model.AllowRecovery) {
-		return know.Refuse(r, model.RequestRefused, model.RestoreInstead)
+	if !p.Config.Platform.SharedFence {
+		switch r.Kind {
+		case model.FreshStart:
+			return join.Bootstrap(p, r)
+		case model.RestoreSnapshot, model.AllowRecovery:
+			return know.Refuse(r, model.RequestRefused, model.RestoreInstead)
+		}
 	}
 	switch r.Kind {
 	case model.FreshStart:

@@ -268,8 +268,8 @@ func TestStaticSteps(t *testing.T) {
 	}
 }
 
-func TestStaticRefusesNewClusters(t *testing.T) {
-	for _, kind := range []model.RequestKind{model.FreshStart, model.AllowRecovery, model.RestoreSnapshot} {
+func TestStaticRefusesRecoveries(t *testing.T) {
+	for _, kind := range []model.RequestKind{model.AllowRecovery, model.RestoreSnapshot} {
 		v := onList()
 		v.Requests = []model.Request{{ID: "1", Kind: kind, Discard: true, Abandon: "b,c"}}
 		_, d := decideStatic(t, model.State{}, v)

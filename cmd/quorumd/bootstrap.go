@@ -17,32 +17,36 @@ func (a *app) bootstrapCommand() *cobra.Command {
 	var socket string
 	cmd := &cobra.Command{
 		Use:   "bootstrap --fresh",
-		Short: "Form a new, empty cluster after the old one is permanently lost",
-		Long: `If all members of the group's cluster are missing, new nodes wait with the reason
-ClusterMissing. They do not form a new cluster, because the old one could still exist, and
-only be unreachable.
+		Short: "Start a new, empty cluster: on static the first one, on AWS after the old one is lost",
+		Long: `On the platform static, no cluster starts on its own. Run 'quorumd bootstrap --fresh' once, on
+any node of the list. The agents of all nodes must respond and have the same list, and no node
+may have etcd data.
 
-Run 'quorumd bootstrap --fresh' only if the old cluster is permanently lost, and you do not
+On AWS, the first cluster needs no command. If all members of the group's cluster are missing,
+new nodes wait with the reason ClusterMissing. They do not form a new cluster, because the old
+one could still exist, and only be unreachable.
+
+Run the command there only if the old cluster is permanently lost, and you do not
 need its data. The agent replaces the old cluster's id in the group's tag quorumd:cluster-id, and
 the nodes form a new, EMPTY cluster. If the agent finds a member or any data on a node of the
 group, it refuses the request.
 
-The agent also refuses if it finds other evidence of a cluster, such as a backup, or if it cannot
-read the backup store. To ignore that, add --discard. No backup is deleted.
+On both platforms, the agent also refuses if it finds other evidence of a cluster, such as a
+backup, or if it cannot read the backup store. To ignore that, add --discard. No backup is deleted.
 
-To continue with a backup instead, run 'quorumd recover'. If you have only a snapshot file, run
-'quorumd restore FILE'.`,
+To continue with a backup instead, run 'quorumd recover'. If you have only a snapshot file, or on
+the platform static, run 'quorumd restore FILE'.`,
 		Example: `  quorumd bootstrap --fresh
   quorumd bootstrap --fresh --discard --yes`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().BoolVar(&fresh, "fresh", false, "give up the cluster in the group's tag, so that a new cluster can form")
+	cmd.Flags().BoolVar(&fresh, "fresh", false, "start a new, empty cluster; on AWS, this gives up the cluster in the group's tag")
 	cmd.Flags().BoolVar(&discard, "discard", false, "start an empty cluster although there is a backup or other evidence of an old one")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if a.platform().Static() {
-			return errors.New(model.RestoreInstead)
+		if !fresh && a.platform().Static() {
+			return usageError{errors.New("--fresh is required; to start a new, empty cluster, run: quorumd bootstrap --fresh")}
 		}
 		if !fresh {
 			return usageError{errors.New("--fresh is required; a group that has never had a cluster forms a cluster without this command")}
@@ -61,7 +65,11 @@ func (a *app) freshStart(ctx context.Context, path string, discard, yes bool) er
 	if err != nil && !errors.Is(err, peer.ErrStalled) {
 		return err
 	}
-	a.explainFresh(s)
+	if s.Static() {
+		a.explainFreshList(s, discard)
+	} else {
+		a.explainFresh(s)
+	}
 	if err := a.ui.confirm(ctx, yes); err != nil {
 		return err
 	}
@@ -110,6 +118,15 @@ func (a *app) explainFresh(s peer.Status) {
 	}
 	a.ui.say("If you continue, the nodes of the group form a new, EMPTY cluster.")
 	a.ui.say("If you have a backup, stop here and restore it: quorumd recover (or quorumd restore FILE, if the backup is only a file)")
+}
+
+// explainFreshList is like explainFresh, for the platform static.
+func (a *app) explainFreshList(s peer.Status, discard bool) {
+	a.ui.say("This node reports: %s", orUnknown(s.Cluster.Text))
+	if discard {
+		a.ui.say("With --discard, the nodes give up each cluster that they have belonged to. No backup is deleted.")
+	}
+	a.ui.say("If you continue, and no node has etcd data, the nodes start the new, EMPTY cluster %s.", clean(s.ClusterName))
 }
 
 func orUnknown(s string) string {

@@ -36,7 +36,7 @@ func TestStatic(t *testing.T) {
 	if after := s.etcdRuns(); after != before {
 		t.Errorf("the installation has restarted etcd: its runs were %s, and are %s", before, after)
 	}
-	a.refuses("quorumd bootstrap --fresh --yes", "quorumd restore --join")
+	a.refuses("quorumd bootstrap --fresh --yes", "a member of cluster")
 	a.refuses("quorumd recover --yes", "quorumd restore --join")
 
 	t.Log("no node reboots while the lists differ; then all reboot, one at a time")

@@ -53,6 +53,14 @@ var spared = map[point]string{
 	{"write-record", "wrong etcd"}:                    "TestWrongStartSteps of agent/policy restarts the agent between the steps",
 	{"write-record", "wrong etcd stopped"}:            "TestWrongStartSteps of agent/policy restarts the agent between the steps",
 	{"write-record", "etcd corrected"}:                "the agent repeats this action until it succeeds",
+	// Only the platform static has the following actions.
+	{"write-record", "cluster proposed"}: onlyOnList,
+	{"write-record", "agreement"}:        onlyOnList,
+	{"write-record", "proposal ended"}:   onlyOnList,
+	{"write-record", "cluster agreed"}:   onlyOnList,
+	{"write-record", "cluster given up"}: onlyOnList,
+	{"write-record", "cluster built"}:    onlyOnList,
+	{"build-empty", ""}:                  onlyOnList,
 	// The following removals are rare or slow. They need no kills, because the tests kill agents at
 	// other removals, which use the same call to etcd.
 	{"remove-member", "volume replaced"}:                   "the machines in this test have no volumes, so only the simulator tests this action",
@@ -68,6 +76,8 @@ var spared = map[point]string{
 	{"end-corrupt-alarm", ""}:                              needsWrongData,
 	{"remove-member", "(r)"}:                               "this removal needs a learner with an incompatible version of etcd",
 }
+
+const onlyOnList = "the fleets of this test run on AWS; TestBootstrapSurvivesCrashes of agent/sim ends the agents before and after each action"
 
 const needsWrongData = "this needs a member with wrong data, which no fleet with kills has; only the simulator crashes agents during a repair"
 

@@ -47,7 +47,7 @@ func askToJoin(kind model.StepKind, why model.Reason, cause string) model.Verdic
 // nextFence returns the fence that this node should have. It has another cluster than the saved one
 // only if that cluster has replaced the saved one, and has no rival.
 func nextFence(p *know.Pass) model.Fence {
-	own := p.View.Group.Value.Fence()
+	own := foundedFence(p)
 	if own.Cluster == 0 {
 		own.Cluster = firstCluster(p)
 	}
@@ -73,6 +73,22 @@ func nextFence(p *know.Pass) model.Fence {
 		all.Cluster = newest[0]
 	}
 	return all
+}
+
+// foundedFence returns this node's fence. If the founder has committed to the cluster to which this node
+// has agreed, the result names that cluster. Another node's fence can name it only after that.
+func foundedFence(p *know.Pass) model.Fence {
+	own := p.View.Group.Value.Fence()
+	f, agreed := p.Founding()
+	if !agreed || !f.Admits(own.Cluster) {
+		return own
+	}
+	_, committed := p.Founds()
+	if committed || slices.ContainsFunc(p.RecentPeers(), func(o model.Peer) bool { return o.Fence.Cluster == f.Cluster() }) {
+		own = own.Replacing(f.Replaces...)
+		own.Cluster = f.Cluster()
+	}
+	return own
 }
 
 // firstCluster returns the cluster for a node without a fence, or 0 if the node must wait. A node

@@ -3,6 +3,9 @@
 //   - empty_cluster.go decides whether an empty cluster may start. That is the last resort: every
 //     witness was read, and none knows a cluster. Then all instances must publish the same list of
 //     members, and the group's tag must have the id, before etcd starts (initial_cluster.go).
+//   - On the platform static, only quorumd bootstrap --fresh starts an empty cluster, and only if
+//     founding_obstacles.go finds nothing against it. All nodes agree to one founder (founding_request.go),
+//     and save the cluster's id, before the founder writes etcd's data (founding.go).
 //   - without_data.go: A node without data joins as a learner. Only one learner joins at a time.
 //   - with_data.go: A node with data adopts its member, or starts it. If the member was removed, or
 //     its volume was replaced, the node archives the data and joins again.

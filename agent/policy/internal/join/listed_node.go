@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -24,10 +25,20 @@ func watchList(p *know.Pass) []model.Task {
 }
 
 // awaitCluster returns the verdict of a node without data while no member responds. The node never
-// starts a cluster, because the other machines can have one, however long they have not responded.
-func awaitCluster() model.Verdict {
-	return witness.AskOperator(model.ClusterMissing, "this node has no data, and no member responds",
-		"Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in", model.Explain(model.ClusterMissing))
+// starts a cluster on its own, because the other machines can have one, however long they have not
+// responded. It advises a new cluster only if nothing is against one.
+func awaitCluster(p *know.Pass) model.Verdict {
+	all := obstacles(p)
+	if len(all) == 0 {
+		return witness.AskOperator(model.ClusterMissing, "no listed node has data, and no cluster has started",
+			"To start a new, empty cluster, run on one node", model.CmdBootstrap.With())
+	}
+	cause := "this node has no data, and no member responds; " + cmp.Or(all.text(model.ObstacleNode), all.text(model.ObstacleWitness), all.text(model.ObstacleUnread))
+	do := "Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in"
+	if len(knownClusters(p)) == 0 && len(p.View.Store.Value) == 0 {
+		do = "Correct this. A new cluster needs the agents of all nodes, and no data on any. To start one, or to restore a snapshot, follow the steps in"
+	}
+	return witness.AskOperator(model.ClusterMissing, cause, do, model.Explain(model.ClusterMissing))
 }
 
 // unconfirmedCluster returns why a node without data must not join the cluster that responds. It

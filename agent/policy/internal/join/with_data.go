@@ -23,6 +23,9 @@ func withData(p *know.Pass) model.Verdict {
 	if p.VolumeReplaced() && u.Down() {
 		return removeReplaced(p)
 	}
+	if ver, ok := finishFounding(p); ok {
+		return ver
+	}
 	if ver, ok := recordData(p, rec); ok {
 		return ver
 	}

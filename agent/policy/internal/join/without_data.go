@@ -30,11 +30,14 @@ func withoutData(p *know.Pass) model.Verdict {
 	if why := p.NotMounted(); why != "" {
 		return waitOrAbandon(p, model.Verdict{Reason: model.AwaitMount, Detail: why}, model.Member{})
 	}
+	if ver, due := foundingStep(p); due {
+		return ver
+	}
 	if p.VolumeReplaced() {
 		return resetReplaced(p)
 	}
 	if !p.HasList && p.HasOwnFence() {
-		return awaitCluster()
+		return awaitCluster(p)
 	}
 	if !p.HasList {
 		return firstCluster(p)

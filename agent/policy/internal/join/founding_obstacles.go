@@ -1,0 +1,174 @@
+package join
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// obstacle is one reason against a new, empty cluster on a list.
+type obstacle struct {
+	kind model.Obstacle
+	text string
+}
+
+type obstacleList []obstacle
+
+func (l obstacleList) has(kind model.Obstacle) bool {
+	return slices.ContainsFunc(l, func(o obstacle) bool { return o.kind == kind })
+}
+
+// text describes all obstacles of one kind.
+func (l obstacleList) text(kind model.Obstacle) string {
+	var all []string
+	for _, o := range l {
+		if o.kind == kind {
+			all = append(all, o.text)
+		}
+	}
+	return strings.Join(all, "; ")
+}
+
+// obstacles decides whether an empty cluster may start on a list, for the command and for the advice.
+// It may only if all listed nodes respond, have the same list and have no data, and no witness knows
+// a cluster. The result has at most one obstacle for each node.
+func obstacles(p *know.Pass) (all obstacleList) {
+	if o := clusterObstacle(p); o.kind != model.NoObstacle {
+		return obstacleList{o}
+	}
+	for _, i := range p.View.Group.Value.Instances {
+		o := peerObstacle(p, i.ID)
+		if o.kind != model.NoObstacle {
+			all = append(all, o)
+		}
+	}
+	if len(all) == 0 && p.View.Members.Err == "" && !p.View.Members.Ever() {
+		return obstacleList{{model.ObstacleUnread, "this node has not looked for members yet"}}
+	}
+	return all
+}
+
+// clusterObstacle returns an obstacle that makes the reports of single nodes irrelevant.
+func clusterObstacle(p *know.Pass) obstacle {
+	g := p.View.Group
+	switch ver, _ := p.ListProblem(); {
+	case p.HasList:
+		return obstacle{model.ObstacleNode, fmt.Sprintf("a member of cluster %s responds", p.List.Cluster)}
+	case g.Err != "":
+		return obstacle{model.ObstacleNode, "this node cannot read its list or its fence: " + g.Err}
+	case !p.GroupIsFresh():
+		return obstacle{model.ObstacleUnread, "this node has not read its list yet"}
+	case ver.Reason == model.ListUnavailable:
+		return obstacle{model.ObstacleNode, "the list of nodes is not confirmed: " + ver.Detail}
+	case ver.Reason == model.ListDiffers:
+		return obstacle{model.ObstacleNode, ver.Detail}
+	}
+	return obstacle{kind: model.NoObstacle}
+}
+
+// peerObstacle returns the obstacle on one listed node, which can be this one.
+func peerObstacle(p *know.Pass, id model.InstanceID) obstacle {
+	if id == p.View.Self.Instance {
+		rec := p.Record()
+		return reportedObstacle(model.Peer{Instance: id, HasData: p.DirHasData(), DataCluster: p.DataCluster(), Cluster: rec.Cluster, Proposal: rec.Proposal,
+			Fence: p.View.Group.Value.Fence(), Readiness: Readiness(p)})
+	}
+	switch f := p.View.Peers[id]; {
+	case f.Err != "" && f.Value.AuthFailed:
+		return obstacle{model.ObstacleNode, fmt.Sprintf("certificates prevent requests to the agent of %s: all nodes need the same CA", id)}
+	case f.Err != "":
+		return obstacle{model.ObstacleNode, fmt.Sprintf("the agent of %s does not respond", id)}
+	case !p.AgentResponds(id):
+		return obstacle{model.ObstacleUnread, fmt.Sprintf("the agent of %s has not responded yet", id)}
+	case f.Value.ListHash == "":
+		return obstacle{model.ObstacleUnread, fmt.Sprintf("the agent of %s has not read its list and its fence: run %s there", id, model.CmdStatus)}
+	default:
+		return reportedObstacle(f.Value)
+	}
+}
+
+// reportedObstacle returns the most serious obstacle in the report of a node.
+func reportedObstacle(o model.Peer) obstacle {
+	own := obstacle{o.Readiness.Obstacle, model.Naming(o.Instance, o.Readiness.Cause)}
+	switch known := cmp.Or(o.Fence.Cluster, o.Cluster); {
+	case o.HasData && o.DataCluster != 0:
+		return obstacle{model.ObstacleNode, fmt.Sprintf("%s has etcd data of cluster %s", o.Instance, o.DataCluster)}
+	case o.Proposal != nil && o.Proposal.Committed:
+		return obstacle{model.ObstacleNode, fmt.Sprintf("%s already starts cluster %s", o.Instance, o.Proposal.ClusterID())}
+	case own.kind == model.ObstacleNode:
+		return own
+	case own.kind == model.ObstacleUnread:
+		own.text = cmp.Or(own.text, fmt.Sprintf("the agent of %s does not report whether it can take part: it needs this version of quorumd", o.Instance))
+		return own
+	case o.HasData:
+		return obstacle{model.ObstacleNode, fmt.Sprintf("%s possibly has etcd data", o.Instance)}
+	case known != 0:
+		return obstacle{model.ObstacleWitness, fmt.Sprintf("%s has belonged to cluster %s", o.Instance, known)}
+	}
+	return own
+}
+
+// Readiness returns what this node's machine and its backup store have against a new cluster. The
+// agent publishes it. It is zero on AWS, and while a member responds.
+func Readiness(p *know.Pass) model.Readiness {
+	if !p.HasOwnFence() || p.HasList {
+		return model.Readiness{}
+	}
+	v := p.View
+	if !v.Data.Ever() && v.Data.Err == "" || !v.Unit.Ever() && v.Unit.Err == "" || v.Record.Instance == "" && p.DirIsEmpty() {
+		return model.Readiness{Cause: "the agent of this node has just started"}
+	}
+	if why := machineObstacle(p); why != "" {
+		return model.Readiness{Obstacle: model.ObstacleNode, Cause: why}
+	}
+	// A node saves its agreement in the record. So the founder commits only on reads from after the request.
+	h, read := p.History(v.Outcomes[model.WriteRecord{}.Key()].Succeeded)
+	r := model.Readiness{Obstacle: model.ObstacleWitness, Revision: h.HighestRevision()}
+	switch {
+	case !read && v.Store.Err != "":
+		r.Cause = "this node cannot read the backup store: " + v.Store.Err
+	case !read:
+		r.Obstacle, r.Cause = model.ObstacleUnread, "this node has not read the backup store yet"
+	case len(h) > 0:
+		r.Cause = "the backup store of this node knows cluster " + append(h.Ends(), h.IDs()...)[0].String()
+	default:
+		r.Obstacle = model.NoObstacle
+	}
+	return r
+}
+
+// machineObstacle returns why this node possibly has a member, or could not start one. Otherwise it
+// returns "".
+func machineObstacle(p *know.Pass) string {
+	data := p.View.Data.Value
+	switch why, unclear := whyUnclear(p); {
+	case unclear:
+		return fmt.Sprintf("this node cannot check its etcd (%s)", strings.TrimSuffix(string(why.Reason)+": "+why.Detail, ": "))
+	case p.NotMounted() != "":
+		return "this node possibly has etcd data: " + p.NotMounted()
+	case !data.Empty:
+		return "this node has etcd data in " + data.Dir
+	case !p.EtcdDown():
+		return "etcd runs on this node"
+	case p.WrongStart() != nil:
+		return p.WrongStartText() + ": run " + model.Explain(model.WrongEtcd).String()
+	case p.View.Record.Instance != p.View.Self.Instance:
+		return "this node has the saved state of " + string(p.View.Record.Instance)
+	case data.LowSpace != "":
+		return "this node has too little disk space for etcd: " + data.LowSpace
+	}
+	return ""
+}
+
+// names joins the names of nodes with commas.
+func names[S ~string](all []S) string {
+	var b strings.Builder
+	for _, name := range all {
+		b.WriteString(", " + string(name))
+	}
+	return strings.TrimPrefix(b.String(), ", ")
+}
