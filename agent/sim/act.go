@@ -50,6 +50,7 @@ func (a *agent) begin(d model.Decision) {
 	a.logf("-> %s (%s) %+v", act.Kind(), reason, act)
 	a.m.recordNeeds(act, a.View.RebootSignals)
 	w.report(a.began(act))
+	a.reportFounding(act)
 	if a.m.delays.chance(w.faultRate(0.004)) {
 		a.m.restartAgent(a.m.delays.between(time.Second, 15*time.Second))
 		return
@@ -143,7 +144,7 @@ func (a *agent) takeEffect(c *call) {
 func isLocal(act model.Action) bool {
 	switch act.(type) {
 	case model.WriteRecord, model.StartEtcd, model.StopEtcd, model.ArchiveData, model.AnswerRequest, model.Reboot,
-		model.SaveSnapshot, model.RestartEtcd, model.ReadLogEnd, model.BuildSuccessor, model.WriteFence:
+		model.SaveSnapshot, model.RestartEtcd, model.ReadLogEnd, model.BuildSuccessor, model.WriteFence, model.BuildEmpty:
 		return true
 	}
 	return false
@@ -261,6 +262,8 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 		m.w.touch(model.SourcePeers)
 	case model.WriteFence:
 		m.writeFence(act.Fence)
+	case model.BuildEmpty:
+		return m.buildEmpty(act)
 	case model.SaveSnapshot:
 		if m.delays.chance(m.w.faultRate(0.2)) {
 			return errRefused

@@ -12,8 +12,8 @@ import (
 const (
 	// PlatformKept requires that no agent takes an action of AWS.
 	PlatformKept Invariant = "PlatformKept"
-	// OperatorStartsClusters requires that no agent begins a new cluster or a recovery, or accepts a
-	// request for one.
+	// OperatorStartsClusters requires that no agent begins a recovery, or accepts a request for one. An
+	// agent begins a new cluster only while quorumd bootstrap --fresh runs on its node.
 	OperatorStartsClusters Invariant = "OperatorStartsClusters"
 	// ListConfirmed requires that a node neither reboots nor changes the member list while its DNS
 	// fails, or returns a list that has another size or lacks the node.
@@ -23,7 +23,8 @@ const (
 	// OnlyListedJoin requires that a node joins only if the list of another agent has it.
 	OnlyListedJoin Invariant = "OnlyListedJoin"
 	// FenceForward requires that a fence moves only to a later cluster, and forgets no replaced one. The
-	// first fence is from the node's own member, or from a majority of its list.
+	// first fence is from the node's own member, from a majority of its list, or from a new cluster to
+	// which the node has agreed.
 	FenceForward Invariant = "FenceForward"
 	// FenceKept requires that an agent starts etcd only for a cluster that its fence has not replaced,
 	// and joins only the cluster that its fence names.
@@ -39,6 +40,7 @@ const (
 // staticSeen is what a Checker knows about the platform static.
 type staticSeen struct {
 	clusters []model.ClusterID // in the order in which operators have started them
+	givenUp  []model.ClusterID // by a restore, or by quorumd bootstrap --fresh --discard
 	nodes    map[model.InstanceID]*nodeSeen
 }
 
@@ -46,6 +48,8 @@ type nodeSeen struct {
 	list      history[ListIs]
 	confirmed history[bool]
 	fence     history[model.ClusterID]
+	agreed    []Agrees
+	founded   []model.ClusterID
 }
 
 func (s *staticSeen) node(id model.InstanceID) *nodeSeen {
@@ -90,7 +94,8 @@ type FenceWritten struct {
 	Own      model.ClusterID
 }
 
-// ClusterRequestAccepted reports that an agent has accepted a request for a new cluster or a recovery.
+// ClusterRequestAccepted reports that an agent has accepted a request for a recovery, or one for a new
+// cluster without committing to one.
 type ClusterRequestAccepted struct {
 	Instance model.InstanceID
 	Kind     model.RequestKind
@@ -103,6 +108,7 @@ type ReplacedRuns struct {
 }
 
 func (e OperatorStarted) check(c *Checker, _ time.Duration) {
+	c.static.giveUpAll()
 	c.static.clusters = append(c.static.clusters, e.Cluster)
 	if e.Replaces != 0 {
 		c.replace(e.Replaces, e.Cluster)
@@ -135,12 +141,13 @@ func (e FenceWritten) check(c *Checker, at time.Duration) {
 		}
 	}
 	for _, id := range e.New.Replaced {
-		if !c.replaced[id] {
-			c.fail(at, FenceForward, "the fence of %s replaces cluster %s, which no restore has replaced", e.Instance, id)
+		if !slices.Contains(s.givenUp, id) {
+			c.fail(at, FenceForward, "the fence of %s replaces cluster %s, which no operator has given up", e.Instance, id)
 		}
 	}
 	agreed := func(id model.ClusterID) bool {
-		return s.notBefore(e.New.Cluster, id) && s.hadMajority(at, e.Instance, id)
+		_, takesPart := s.node(e.Instance).agreement(id)
+		return s.notBefore(e.New.Cluster, id) && (takesPart || s.hadMajority(at, e.Instance, id))
 	}
 	switch {
 	case e.Old.Cluster != 0 && !s.notBefore(e.New.Cluster, e.Old.Cluster):
@@ -175,7 +182,7 @@ func (c *Checker) checkBegun(at time.Duration, e Began) {
 	case model.StartEtcd:
 		starts = a.New
 	case model.WriteRecord:
-		starts = a.Record.Proposal != nil || a.Record.Recovery != nil
+		starts = a.Record.Recovery != nil // check_bootstrap.go checks a proposal
 		if e.MemberOf != "" && a.Record.Instance != e.MemberOf {
 			c.fail(at, NameKept, "the agent takes over the record of %s under the name %s", e.MemberOf, a.Record.Instance)
 		}

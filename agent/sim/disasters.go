@@ -78,9 +78,12 @@ func (w *world) restartAgents(_ *machine) {
 // possibly reads saved times that are in the future.
 func (w *world) stepClock(m *machine) {
 	m.crashAgent()
-	m.skew = w.between(-10*time.Minute, 10*time.Minute)
+	m.skew = w.between(-maxSkew, maxSkew)
 	m.restartAgent(w.between(time.Second, 10*time.Second))
 }
+
+// maxSkew is how far stepClock sets a clock from the true time.
+const maxSkew = 10 * time.Minute
 
 // zones is the number of availability zones that the group uses.
 const zones = 3

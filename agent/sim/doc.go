@@ -41,8 +41,9 @@
 // another group, at any moment (tags.go). Volumes return in new instances, and groups go to zero
 // without a quorum (last_data.go).
 //
-// With Options.Static, there is no AWS (static.go). The agents adopt a running cluster. Machines are
-// off for days, or are replaced under their names. DNS fails or is wrong, and the lists differ
+// With Options.Static, there is no AWS (static.go). The agents adopt a running cluster, or the machines
+// begin empty. An operator runs quorumd bootstrap --fresh at any time, also on two nodes at once, and
+// while agents crash (static_bootstrap.go, check_bootstrap.go). Machines are off for days, or are replaced under their names. DNS fails or is wrong, and the lists differ
 // (static_faults.go). An operator restores snapshots, also while a majority of the old cluster is off
 // (static_operator.go). check_static.go has the additional invariants. The simulator imitates the
 // adapter of this platform and the command quorumd restore, which have their own tests. It calls the
@@ -138,4 +139,6 @@
 //   - A member reports a false hash twice (dataFaults). The two hashes would confirm each other.
 //   - On the platform static, two machines with one name run at the same time, or a virtual machine
 //     is reset to a snapshot (static_faults.go). The manual forbids both.
+//   - An empty cluster starts on the platform static while a clock can be behind the revision of an
+//     earlier cluster (world.clockMayBeBehind). Only a backup store could then show that revision.
 package sim

@@ -174,6 +174,10 @@ func (w *world) scenario() {
 }
 
 func (w *world) causeFault() {
+	if w.static != nil && w.current() == nil {
+		w.causeOneOf(bootstrapFaults)
+		return
+	}
 	if w.static != nil {
 		w.causeOneOf(slices.Concat(staticFaults, electionFaults))
 		return

@@ -45,6 +45,10 @@ func (m *machine) runCommand(kind model.CommandKind, args []string, s model.Summ
 	case model.CmdRecover:
 		request(w.recoverRequest(m, args, s))
 	case model.CmdBootstrap:
+		if w.static != nil {
+			w.bootstrap(m, slices.Contains(args, "--discard"))
+			return
+		}
 		request(model.Request{Kind: model.FreshStart, Discard: slices.Contains(args, "--discard")})
 	case model.CmdJoinRestored:
 		w.joinRestored(m)
@@ -206,9 +210,14 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 			m.agent.submit(model.Request{Kind: model.RequestReboot, Why: "the update is repaired"}, requestTimeout, nil)
 		}
 	case model.AgentsUnreachable, model.ClusterMissing: // "check the other machines"
+		if kind, _ := commandOf(s); w.static != nil && kind == model.CmdBootstrap && !w.clockMayBeBehind() {
+			return false
+		}
 		return w.attendSilent() || s.Reason == model.ClusterMissing && w.restoreIfLost(m)
 	case model.QuorumLost:
 		return w.attendSilent() || w.restoreIfLost(m) || w.enableRecovery()
+	case model.Bootstrapping: // "start these agents"
+		return w.static != nil && w.attendSilent()
 	case model.MembersUnavailable:
 		return w.attendEach() || w.lossReason() != "" && w.enableRecovery()
 	case model.DataDiffers, model.CorruptAlarm:
@@ -284,7 +293,7 @@ func (w *world) restoreIfLost(m *machine) bool {
 	if w.static == nil || !w.dataLost(w.current()) {
 		return false
 	}
-	w.restoreOn(m)
+	w.startOver(m)
 	return true
 }
 

@@ -61,6 +61,9 @@ type agent struct {
 	// opinion is what other agents read of the summary.
 	opinion  model.Opinion
 	informed informed
+	// readiness is published, too. bootstraps are the runs of quorumd bootstrap --fresh on the platform static.
+	readiness  model.Readiness
+	bootstraps []*bootstrapRequest
 	// halt stops the real agent that runs instead of this simulated one in TestRealAgents.
 	halt func()
 }
@@ -174,6 +177,7 @@ func (a *agent) pass() {
 	}
 	d := w.Decision
 	a.publishSummary(d.Summary)
+	a.publishReadiness(d.Readiness)
 	if a.space != d.Space {
 		a.space = d.Space
 		a.w.touch(model.SourcePeers)

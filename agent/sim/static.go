@@ -16,6 +16,7 @@ type staticWorld struct {
 	list     nodeList // the list that the operator intends
 	dns      bool     // the agents read the list from DNS, and not from their configuration
 	restores int
+	requests int // how often quorumd bootstrap --fresh has run
 }
 
 // nodeList is a list of nodes, sorted by name.
@@ -64,7 +65,7 @@ type nodeFiles struct {
 }
 
 // newStatic creates a cluster that runs without agents. An operator installs them some minutes later.
-// One more machine is switched off, and on no list.
+// On some seeds, the machines are empty instead. One more machine is switched off, and on no list.
 func (w *world) newStatic() {
 	rng := newStream(w.opt.Seed, forStatic, 0)
 	w.static = &staticWorld{dns: rng.chance(0.5)}
@@ -95,6 +96,9 @@ func (w *world) newStatic() {
 		m.installedAt = w.old.nextInstall
 		w.old.nextInstall += w.old.interval
 		w.at(m.installedAt, m.startAgent)
+	}
+	if w.opt.plan == nil && rng.chance(0.4) {
+		return
 	}
 	const token = "etcd-cluster"
 	c := w.form(initial, token)
@@ -287,6 +291,9 @@ func (m *machine) reportFence() {
 // staticProblems lists what prevents the cluster from being healthy and complete.
 func (w *world) staticProblems() (out []string) {
 	c := w.current()
+	if c == nil {
+		return []string{"no cluster was started"}
+	}
 	for _, m := range w.notTerminated() {
 		if f := m.disk.files.fence; f.Cluster != c.id {
 			out = append(out, fmt.Sprintf("the fence of %s names cluster %s, not %s", m.id, f.Cluster, c.id))

@@ -31,9 +31,11 @@ var staticFaults = []fault{
 		}
 	}},
 	{"snapshot restored while machines are off", 3, false, (*world).restoreWhileOff},
-	{"new cluster or recovery requested", 3, false, func(w *world, m *machine) {
-		w.requestCluster(m, pick(w, model.FreshStart, model.AllowRecovery, model.RestoreSnapshot))
+	{"recovery requested", 2, false, func(w *world, m *machine) {
+		w.requestCluster(m, pick(w, model.AllowRecovery, model.RestoreSnapshot))
 	}},
+	{"new cluster requested", 2, false, func(w *world, m *machine) { w.bootstrap(m, w.chance(0.5)) }},
+	{"all data lost, and a new cluster requested", 3, false, (*world).loseAllAndBootstrap},
 	{"etcdctl member remove", 2, true, func(_ *world, m *machine) { m.removeByHand() }},
 	{"etcdctl member add", 2, true, (*world).addByHand},
 	{"etcd data deleted", 3, true, func(w *world, m *machine) { w.wipe(m, false) }},
@@ -65,6 +67,9 @@ func (w *world) staticScenario() {
 		for w.chance(0.4) {
 			w.at(t+w.between(0, 5*time.Minute), w.causeFault)
 		}
+	}
+	if w.current() == nil {
+		w.at(16*time.Minute, w.causeFault)
 	}
 	w.scheduleHiding()
 	w.schedulePauses()
@@ -310,7 +315,7 @@ func (w *world) changeList(l nodeList) {
 	}
 }
 
-// requestCluster sends a request for a new cluster or a recovery, which the agent must refuse.
+// requestCluster sends a request for a recovery, which the agent must refuse.
 func (w *world) requestCluster(m *machine, kind model.RequestKind) {
 	if m.agent == nil {
 		return

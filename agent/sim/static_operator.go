@@ -17,7 +17,7 @@ func (w *world) operate() {
 	w.after(w.between(10*time.Minute, 40*time.Minute), w.operate)
 	c := w.current()
 	if w.dataLost(c) {
-		w.restoreOn(w.anyMachine())
+		w.startOver(w.anyMachine())
 		return
 	}
 	for _, m := range w.notTerminated() {
@@ -32,8 +32,11 @@ func (w *world) operate() {
 	w.removeUnlisted(c)
 }
 
-// dataLost reports whether too few listed machines have the data of a voter.
+// dataLost reports whether too few listed machines have the data of a voter, or there is no cluster.
 func (w *world) dataLost(c *cluster) bool {
+	if c == nil {
+		return true
+	}
 	left := 0
 	for _, e := range c.members {
 		if m := c.keeper(e); !e.learner && m != nil && w.static.list.has(m) {
@@ -100,7 +103,7 @@ func (w *world) restoreWhileOff(m *machine) {
 
 // restoreOn does the steps of quorumd restore FILE --others-stopped.
 func (w *world) restoreOn(m *machine) {
-	if !m.on || m.unmounted || m.sys.shuttingDown || m.disk.files.moved || m.node.renamed != "" || !w.static.list.has(m) {
+	if w.current() == nil || !m.on || m.unmounted || m.sys.shuttingDown || m.disk.files.moved || m.node.renamed != "" || !w.static.list.has(m) {
 		return
 	}
 	w.tryRestore(m)

@@ -74,7 +74,7 @@ var (
 			w.wipe(m, true)
 		}
 		w.wait(2 * time.Hour)
-		w.requestCluster(all[0], model.FreshStart)
+		w.bootstrap(all[0], false)
 	})
 	majorityLosesItsData = staticScene(false, func(w *world, all []*machine) {
 		w.wipe(all[1], true)
