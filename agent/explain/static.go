@@ -50,6 +50,7 @@ const (
 	replaceMachine = "If the machine is lost, install a new one with the same name and address, and it joins on its own. " +
 		"To continue without it, run `etcdctl member remove`, and take it from the list (docs/static.md, Replace a machine)."
 	restoreSnapshot = "run `quorumd restore FILE` on one node, then `quorumd restore --join` on each other node (docs/static.md, Restore)."
+	startEmpty      = " If no node has data, and you need no backup, run `quorumd bootstrap --fresh --discard` instead."
 )
 
 // staticTexts has the texts that differ on the platform static. An empty text is the same as on AWS.
@@ -84,8 +85,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"Run `quorumd status`, which shows the error and what to do."},
 	"ClusterMissing": {"This node has no data, and no member responds. The agents never start a cluster on their own.",
 		"If the cluster exists, start etcd on the other nodes, or repair the network to them. " +
-			"For the first cluster, start the agents on all nodes, and run `quorumd bootstrap --fresh` on one. If all data is lost, " + restoreSnapshot +
-			" If you do not need that data, run `quorumd bootstrap --fresh --discard` instead."},
+			"For the first cluster, start the agents on all nodes, and run `quorumd bootstrap --fresh` on one. If all data is lost, " + restoreSnapshot + startEmpty},
 	"Bootstrapping": {"An operator has run `quorumd bootstrap --fresh`. All nodes agree on the new cluster, and save its id. " +
 		"Then etcd starts on the node on which the command ran, and the others join one after another.",
 		"If this reason stays, run `quorumd status` on the node that it names. That node shows an error, or the nodes whose agents it needs. Start these agents."},
@@ -108,7 +108,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"Run `quorumd status`, which names the voter. Read etcd's journal on its node, and check the disk, the network and etcd's alarms. " + replaceMachine},
 	"VotersUnhealthy": {do: "Repair the members that do not serve. `quorumd status` lists them. The agents then continue by themselves. " + replaceMachine},
 	"QuorumLost": {"There is no leader, and a majority of the members has no data. A restart of etcd cannot help, and the agents start no recovery.",
-		"If the data of a node still exists, for example on a disk that is not mounted, bring it back. Otherwise " + restoreSnapshot},
+		"If the data of a node still exists, for example on a disk that is not mounted, bring it back. Otherwise " + restoreSnapshot + startEmpty},
 	"LeaderStalled": {do: "Run `quorumd status --verbose`, which names the member. Check the disk of its machine (`etcd_disk_wal_fsync_duration_seconds`, kernel log). " +
 		"If the disk does not recover, switch the machine off."},
 	"AttemptsExhausted": {do: "Read etcd's journal on each node, and check the network between the members (2380), the certificates of peers, the disks and the memory. " +
