@@ -32,8 +32,10 @@ func TestDowngrade(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", command)
 		cmd.Env = []string{"PATH=" + tools, "ETCDCTL_ENDPOINTS=" + m.ClientURL}
 		out, err := cmd.CombinedOutput()
-		// etcd 3.5 applies both commands, but never responds.
-		if unanswered := version.Minor == 5 && strings.Contains(string(out), "deadline exceeded"); err != nil && !unanswered {
+		// etcd 3.5 applies both commands, but waits until the deadline. Client and server have the same
+		// deadline, so the error comes from either. The probes below check the effect.
+		timedOut := strings.Contains(string(out), "deadline exceeded") || strings.Contains(string(out), "request timed out")
+		if unanswered := version.Minor == 5 && timedOut; err != nil && !unanswered {
 			t.Fatalf("%s: %v\n%s", command, err, out)
 		}
 	}
