@@ -80,6 +80,7 @@ func TestOnlySnapshotLeft(t *testing.T) {
 			v.Tagged.Value["i-8"] = model.TaggedInstance{State: model.InstanceRunning, Cluster: 77}
 		}, ""},
 		{"the members were terminated only just now", func(_ *model.Config, st *model.State, _ *model.View) { st.NoVotersSince = time.Time{} }, "checking for 15 seconds"},
+		{"the group's tag has only just changed", func(_ *model.Config, st *model.State, _ *model.View) { st.Tag = "8" }, "checking for 15 seconds"},
 		{"the tags were read before the members were terminated", func(_ *model.Config, _ *model.State, v *model.View) { v.Tagged.At = t0.Add(-1) }, "checking for 15 seconds"},
 		{"the tags cannot be read", func(_ *model.Config, _ *model.State, v *model.View) { v.Tagged.Err = "denied" }, "reading the tags quorumd:member: denied"},
 		{"this node was a member of another cluster", func(_ *model.Config, _ *model.State, v *model.View) { v.Record.Cluster = 8 }, "this node was a member of cluster 8"},

@@ -87,8 +87,12 @@ func refuseFor(p *know.Pass, id model.InstanceID, what string) model.Verdict {
 }
 
 // TrackNoVoters records since when no instance outside the group can have a voter of the group's
-// cluster, as far as EC2 shows.
+// cluster, as far as EC2 shows. The time begins again when the tag names another cluster, because the
+// node that has just started that cluster may not show in the other facts yet.
 func TrackNoVoters(p *know.Pass) {
+	if p.State.NoVotersSince.Before(p.State.TagChanged) {
+		p.State.NoVotersSince = time.Time{}
+	}
 	tag := p.View.Group.Value.ClusterTag
 	tagsAreRead := tag != "" && p.View.Tagged.Known() && model.TaggedCluster(p.View).String() == tag
 	noVoters := tagsAreRead && !p.HasList && possibleVoter(p) == ""
