@@ -321,3 +321,30 @@ func TestHungVoterWithOldList(t *testing.T) {
 	defer w.checkInvariants(t, 0)
 	w.leaveToOperator(3 * time.Hour)
 }
+
+// TestLeavingLearnerDelaysNewCluster loses all voters while a learner without data leaves. Its hook stays open,
+// because no member can remove it, and the new cluster waits for that instance.
+func TestLeavingLearnerDelaysNewCluster(t *testing.T) {
+	w := scene{3, func(w *world) { w.cfg.Recover, w.plan.terminateHook = false, time.Hour }, func(w *world, all []*machine) {
+		w.group.resize(4)
+		w.when(func() bool {
+			return len(w.machines) > 3 && w.machines[3].disk.record.Member != 0
+		}, func() {
+			lose(all...)
+			w.groupTerminates(w.machines[3])
+			w.group.resize(3)
+		})
+	}}.run(Options{})
+	defer w.checkInvariants(t, 0)
+	if m := w.machines[3]; m.terminatingSince == 0 || m.terminatedAt > 0 {
+		t.Fatalf("the hook of %s is not open", m.id)
+	}
+	fresh := w.machines[len(w.machines)-1]
+	fresh.request(model.Request{Kind: model.FreshStart, Discard: true}, model.Summary{})
+	w.wait(20 * time.Minute)
+	fresh = w.machines[len(w.machines)-1]
+	if s := fresh.readStatus(); !strings.Contains(s.Do, model.TerminateCommand(w.machines[3].id)) {
+		t.Errorf("%s says %q, and advises %+v; want the instance that delays the cluster", fresh.id, s.Text(), s.NextStep)
+	}
+	w.leaveToOperator(3 * time.Hour)
+}

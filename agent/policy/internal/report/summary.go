@@ -1,6 +1,7 @@
 package report
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -96,6 +97,10 @@ func (a *adviser) summarizeCluster() model.Summary {
 		a.summarizeLeaving(&s)
 	case s.Voters == 0, s.Healthy == 0 && q == nil && awaitsNewCluster(p):
 		s.SummarizeMissingCluster(joining)
+		if id := leavingFounder(p); joining.Reason == model.AwaitCapacity && id != "" {
+			s.NextStep = model.Decide(fmt.Sprintf("No cluster starts before %[1]s has left. If nobody needs its data, terminate %[1]s with '%s'. To see why it stays, run on it",
+				id, model.TerminateCommand(id)), model.CmdStatus.With()).On(id)
+		}
 		s.NextStep = a.wait("Wait, because the agents look for the cluster, or start it", waits.JoinsWithin, s.NextStep)
 		if joining.Reason == model.AwaitCapacity && c.Suspended != "" {
 			s.Cause, s.NextStep = s.Cause+", and "+suspendedText(c), resumeLaunch(c)

@@ -50,6 +50,16 @@ func resumeLaunch(c model.Capacity) model.NextStep {
 	return model.Run("Let the group launch instances", model.CmdResumeLaunch.With(c.Suspended))
 }
 
+// leavingFounder returns an instance whose open terminate hook delays the initial cluster, or "".
+func leavingFounder(p *know.Pass) model.InstanceID {
+	for _, i := range p.Founders() {
+		if i.State == model.StateTerminatingWait {
+			return i.ID
+		}
+	}
+	return ""
+}
+
 // findVoter returns the advice for a voter that is overdue. It names a node without a member, if there is one.
 func (a *adviser) findVoter() model.NextStep {
 	for _, i := range a.View.Group.Value.Instances {
