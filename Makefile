@@ -219,7 +219,7 @@ docs:
 bench: build etcd
 	$(GO) run ./test/bench
 
-# Builds the release of the current tag. To try the build without a tag: make release RELEASE=v0.0.0
+# Builds the packages of the current commit. In a checkout with changes: make release RELEASE=v0.0.0
 release:
 	@dir=$$(units/release/build.sh $(RELEASE)) && $(GO) test -count=1 ./units/release -dist "$$dir" && ls -l "$$dir"
 

@@ -3,7 +3,7 @@
 # for Flatcar, an SBOM for each architecture, and SHA256SUMS. It needs no network once the module
 # cache is full, and each build of a commit gives the same files.
 #
-#   units/release/build.sh            # the tag of the current commit, in a clean checkout
+#   units/release/build.sh            # the current commit, in a clean checkout
 #   units/release/build.sh v0.0.0     # any checkout, to try the build
 #   units/release/build.sh --test v0.0.0
 #                                     # for tests: only this machine's architecture, without an SBOM,
@@ -18,9 +18,10 @@ if [ "${1:-}" = --test ]; then
 	architectures=$native sbom='' dist=.cache/dist
 	shift
 fi
-version=${1:-}
+version=${1:-} releases=https://github.com/quorumd/quorumd/releases/download
 if [ -z "$version" ]; then
-	version=$(git describe --tags --exact-match) || { echo "release: the current commit has no tag: add one, for example with git tag v1.2.3" >&2; exit 2; }
+	version=$(units/release/version.sh)
+	git describe --tags --exact-match --match 'v[0-9]*' >/dev/null 2>&1 || releases='' # only a tag is published
 	test -z "$(git status --porcelain)" || { echo "release: the checkout has changes: commit them, or use git worktree" >&2; exit 2; }
 fi
 [[ $version =~ ^v[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?$ ]] || { echo "release: invalid version $version: must be like v1.2.3" >&2; exit 2; }
@@ -30,7 +31,6 @@ command -v mksquashfs >/dev/null || { echo "release: mksquashfs is missing: apt-
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH CGO_ENABLED=0 GOOS=linux
 revision=$(git rev-parse HEAD)
-releases=https://github.com/quorumd/quorumd/releases/download
 umask 022
 out=$PWD/$dist/$version
 work=$(mktemp -d)
@@ -45,7 +45,7 @@ done
 
 build() { # ARCHITECTURE FILE
 	GOARCH=$1 go build -trimpath -buildvcs=false -tags grpcnotrace \
-		-ldflags "-s -w -X main.version=$version -X main.revision=$revision -X main.releaseURL=$releases/$version/${2##*/}" -o "$2" ./cmd/quorumd
+		-ldflags "-s -w -X main.version=$version -X main.revision=$revision -X main.releaseURL=${releases:+$releases/$version/${2##*/}}" -o "$2" ./cmd/quorumd
 }
 
 # The program itself writes the files that describe its commands and messages.

@@ -124,6 +124,9 @@ func checkPackages(t *testing.T) {
 	}
 }
 
+// withoutTag matches the version of a commit that has no tag.
+var withoutTag = regexp.MustCompile(`\.g[0-9a-f]{12,}$`)
+
 // checkUserData runs "quorumd cloud-config" with a released binary. The user data must contain
 // the URL and the checksum of this binary.
 func checkUserData(t *testing.T) {
@@ -135,12 +138,18 @@ func checkUserData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), found[0], "cloud-config", "--format", "butane").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	out, err := exec.CommandContext(t.Context(), found[0], "cloud-config", "--format", "butane").CombinedOutput()
 	name := filepath.Base(found[0])
 	version := strings.TrimSuffix(strings.TrimPrefix(name, "quorumd-"), "-linux-"+runtime.GOARCH)
+	if withoutTag.MatchString(version) {
+		if err == nil || !strings.Contains(string(out), "--binary-url is required") {
+			t.Errorf("a build without a tag has no download address, but the command printed:\n%s", out)
+		}
+		return
+	}
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
 	for _, want := range []string{"/releases/download/" + version + "/" + name, fmt.Sprintf("%x", sha256.Sum256(data))} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("the user data lacks %s", want)
