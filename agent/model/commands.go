@@ -22,6 +22,11 @@ func TerminateCommand(ids ...InstanceID) string {
 	return shell.Command("aws ec2 terminate-instances --instance-ids", ids...)
 }
 
+// ForgetCommand deletes a fact from the agent's saved state, which needs a stopped agent.
+func ForgetCommand(fact string) string {
+	return "systemctl stop quorumd; quorumd forget " + fact + "; systemctl start quorumd"
+}
+
 // ReplaceCommand lets the group replace an instance.
 func ReplaceCommand(id InstanceID) string {
 	return CmdReplaceInstance.With(string(id)).String()

@@ -42,7 +42,7 @@ func TestLateBindMount(t *testing.T) {
 		f.exec(ctx, h, "sh", "-ec", "umount /var/lib/etcd; cp -a /data/etcd/member /var/lib/etcd/")
 		f.exec(ctx, h, "systemctl", "start", "--no-block", etcdUnit, agentUnit)
 		awaitMount(ctx)
-		f.exec(ctx, h, "sh", "-ec", `systemctl stop quorumd; sed -i '/"volume/d' /var/lib/quorumd/record.json; systemctl start quorumd`)
+		f.exec(ctx, h, "sh", "-ec", `systemctl stop quorumd; /opt/bin/quorumd forget volume --yes; systemctl start quorumd`)
 	})
 	f.step("the record has no mounts, and the agent learns them while etcd runs", time.Minute, func(ctx context.Context) {
 		f.exec(ctx, h, "systemctl", "stop", agentUnit, etcdUnit)

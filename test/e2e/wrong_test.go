@@ -61,7 +61,7 @@ func TestWrongEtcd(t *testing.T) {
 	f.exec(ctx, h, "sh", "-ec", "echo ETCD_NAME=n1 >/etc/etcd.env; ln -s /bin/false /opt/bin/docker")
 	setUnit("ExecStartPre=/opt/bin/docker run -d --name etcd --env-file /etc/etcd.env etcd:v3.6.16\nExecStart=/opt/bin/docker logs -f etcd")
 	f.exec(ctx, h, "sh", "-ec", `mv /var/lib/etcd/member /var/lib/wrong-etcd
-		systemctl stop quorumd; sed -i '/"wrong_etcd/d' /var/lib/quorumd/record.json; systemctl start quorumd`)
+		systemctl stop quorumd; /opt/bin/quorumd forget wrong-etcd --yes; systemctl start quorumd`)
 	f.awaitHeadline(ctx, h, "does not pass ETCD_NAME to its container")
 
 	step("a correct unit")

@@ -1,0 +1,102 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
+)
+
+// savedFact is a part of the agent's saved state that keeps etcd stopped until an operator deletes it.
+type savedFact struct {
+	name, short, long string
+	// risk is what the operator confirms.
+	risk string
+	// remove deletes the fact, and reports whether the record had it.
+	remove func(*model.Record) bool
+}
+
+var savedFacts = []savedFact{{
+	name:  "volume",
+	short: "Accept that etcd's data is now on another volume or mount",
+	long: `Delete the id of the volume and the mounts that the agent has saved for etcd's data. The
+agent then starts etcd with the data that the directories have now. Use this command after
+you have moved the data on purpose (AwaitMount), or have replaced the volumes of all nodes
+while etcd was stopped everywhere (VolumeReplaced).`,
+	risk: "etcd's directories must have the complete and newest data of this member. With an older copy, the cluster can lose acknowledged writes.",
+	remove: func(r *model.Record) (had bool) {
+		had, r.Volume = r.Volume != (model.Volume{}), model.Volume{}
+		return had
+	},
+}, {
+	name:  "wrong-etcd",
+	short: "Allow the next start after etcd has run as the wrong member",
+	long: `Allow the agent to start etcd again, after it has stopped an etcd that ran as another member
+or in another cluster (WrongEtcd). First correct etcd's unit, and move away the data that
+the wrong etcd has created.`,
+	risk: "etcd's unit must be corrected, and the data of the wrong etcd must be moved away.",
+	remove: func(r *model.Record) (had bool) {
+		had, r.WrongStart = r.WrongStart != nil, nil
+		return had
+	},
+}}
+
+func (a *app) forgetCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "forget",
+		Short: "Delete a saved fact that keeps etcd stopped",
+		Long: `Delete a fact from the agent's saved state, after you have corrected what it is about.
+The agent must be stopped. The command does not change etcd's data.`,
+		Example: "  " + model.ForgetCommand("volume"),
+	}
+	for _, fact := range savedFacts {
+		var yes bool
+		sub := &cobra.Command{
+			Use: fact.name, Short: fact.short, Long: fact.long,
+			Example: "  " + model.ForgetCommand(fact.name),
+			Args:    cobra.NoArgs,
+			RunE:    func(cmd *cobra.Command, _ []string) error { return a.forget(cmd.Context(), fact, yes) },
+		}
+		sub.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+		cmd.AddCommand(sub)
+	}
+	return cmd
+}
+
+// forget deletes a fact from the record. It holds the agent's lock of state_dir, so that no agent writes the fact again.
+func (a *app) forget(ctx context.Context, fact savedFact, yes bool) error {
+	cfg, _, err := a.load()
+	if err != nil {
+		return err
+	}
+	store := record.Store{Dir: cfg.StateDir}
+	lock, err := store.Lock()
+	if errors.Is(err, record.ErrLocked) {
+		return fmt.Errorf("the agent runs, so nothing was changed; run: %s", model.ForgetCommand(fact.name))
+	}
+	if err != nil {
+		return err
+	}
+	defer lock.Close() // ignore the error, because the end of the process releases the lock, too
+	rec, err := store.Load()
+	if err != nil {
+		return err
+	}
+	if !fact.remove(&rec) {
+		a.ui.say("Nothing was changed, because the saved state in %s has no %s.", store.Dir, fact.name)
+		return nil
+	}
+	a.ui.say("%s", fact.risk)
+	if err := a.ui.confirm(ctx, yes); err != nil {
+		return err
+	}
+	if err := store.Save(rec); err != nil {
+		return err
+	}
+	a.ui.say("The saved state no longer has the %s.", fact.name)
+	return nil
+}
