@@ -131,7 +131,7 @@ func checkSpace(dir string, need int64) error {
 		return fmt.Errorf("check free space: %w", err)
 	}
 	if free := int64(s.Bavail) * int64(s.Bsize); free < need {
-		return fmt.Errorf("%s has %d MiB left, but a snapshot needs %d MiB: %w", dir, free>>20, need>>20, errRefused)
+		return fmt.Errorf("%s has %s left, but a snapshot needs %s: %w", dir, model.Megabytes(int64(free)), model.Megabytes(int64(need)), errRefused)
 	}
 	return nil
 }

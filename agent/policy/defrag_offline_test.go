@@ -67,7 +67,7 @@ func TestGateOfOfflineDefrag(t *testing.T) {
 // TestDefragNeedsRoom checks that a node without room for a copy does not acquire the lock, and that
 // an operator learns why.
 func TestDefragNeedsRoom(t *testing.T) {
-	const why = "/var/lib/etcd has 536 MB left, but a defragmentation needs 664 MB: enlarge the volume, or move old archives away"
+	const why = "/var/lib/etcd has 536.9 MB left, but a defragmentation needs 664.9 MB: enlarge the volume, or move old archives away"
 	for name, c := range map[string]struct {
 		change func(*model.View)
 		want   model.Action

@@ -177,7 +177,7 @@ func TestFullSummary(t *testing.T) {
 		"Wait until the agents have defragmented":                                 func(*fullNode) {},
 		"older revisions: ETCDCTL_ENDPOINTS=https://1:2379 etcdctl compaction 50": func(n *fullNode) { defragmented(n, 1) },
 		"live data fills the quota: after a compaction and a defragmentation, ":   func(n *fullNode) { defragmented(n, 50) },
-		"of i-1 has 97 MiB of 100 MiB; Delete keys":                               func(n *fullNode) { defragmented(n, 50) },
+		"of i-1 has 101.7 MB of 104.9 MB; Delete keys":                            func(n *fullNode) { defragmented(n, 50) },
 		"i-3 cannot be defragmented: no room":                                     func(n *fullNode) { publishSpace(&n.v, model.SpaceReport{Err: "no room"}, "i-3") },
 		"on i-3, the agent does not respond":                                      func(n *fullNode) { delete(n.v.Peers, "i-3") },
 		"no database is full any more":                                            func(n *fullNode) { fillDatabases(&n.v, 60, 60, 60) },
@@ -201,8 +201,8 @@ func TestSpaceWarnings(t *testing.T) {
 		disk, want         string
 	}{
 		{79, 79, 100, "", ""},
-		{80, 80, 100, "", "NearQuota: the database of member 2 (i-2) has 80 % of its quota of 100 MiB, and etcd refuses writes at 100 %; 80 MiB are in use; compact"},
-		{90, 20, 100, "", "20 MiB are in use; to free the rest, run: quorumd defrag --all"},
+		{80, 80, 100, "", "NearQuota: the database of member 2 (i-2) has 80 % of its quota of 104.9 MB, and etcd refuses writes at 100 %; 83.9 MB are in use; compact"},
+		{90, 20, 100, "", "21.0 MB are in use; to free the rest, run: quorumd defrag --all"},
 		{90, 90, 0, "", ""},
 		{10, 10, 100, "/d has too little", "NoRecoverySpace: /d has too little; after a loss of the quorum"},
 	} {

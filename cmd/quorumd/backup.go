@@ -281,7 +281,7 @@ func (c *counter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+func megabytes(n int64) string { return model.Megabytes(n) }
 
 func compressedSize(s backup.Snapshot) string {
 	if !s.Compressed() {

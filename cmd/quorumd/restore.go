@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 )
 
@@ -46,7 +48,7 @@ members yourself with 'etcdctl member add'.`,
   quorumd restore snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab
   quorumd restore s3://my-bucket/old/snapshot.db.gz --yes --output json
   quorumd restore --join`,
-		Args: cobra.MaximumNArgs(1),
+		Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeFiles,
 	}
 	output := outputFlag(cmd, "table", "json")
 	f := cmd.Flags()
@@ -109,7 +111,7 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 	if r.Entry != "" {
 		a.ui.say("The snapshot is the file %s in the archive.", clean(r.Entry))
 	}
-	a.ui.say("Snapshot: %d MB, revision %d, etcd %s, members:", r.Contents.Size/1_000_000, r.Contents.Revision, orUnknown(r.Contents.Version))
+	a.ui.say("Snapshot: %s, revision %d, etcd %s, members:", model.Megabytes(r.Contents.Size), r.Contents.Revision, snapshotVersion(r.Backup.Etcd, r.Contents.Version))
 	for _, m := range r.Contents.Members {
 		a.ui.say("  %s %s %s", m.ID, orUnknown(m.Name), clean(strings.Join(m.PeerURLs, ",")))
 	}
@@ -155,6 +157,12 @@ func isStdin(argument string) bool {
 	named, _ := os.Stat(argument) // SameFile returns false after an error
 	stdin, _ := os.Stdin.Stat()
 	return argument == "-" || os.SameFile(named, stdin)
+}
+
+// snapshotVersion returns the version of etcd that quorumd backup list shows. Other data has only the cluster's
+// version, which lacks the last number.
+func snapshotVersion(listed, cluster string) string {
+	return clean(orUnknown(cmp.Or(listed, strings.TrimSuffix(cluster, ".0"))))
 }
 
 // confirmRestore asks on the terminal if the snapshot has come from standard input.

@@ -54,7 +54,7 @@ func TestDefrag(t *testing.T) {
 			out := f.exec(ctx, h, "sh", "-c", "! "+f.program()+" "+command+" 2>&1")
 			status, err := client.Status(ctx, f.ClientURL(inst))
 			f.must(err)
-			if want := fmt.Sprintf("but a defragmentation needs %d MB", 128+status.DbSizeInUse/1_000_000); !strings.Contains(out, want) {
+			if want := fmt.Sprintf("but a defragmentation needs %d.", 128+(status.DbSizeInUse+50_000)/1_000_000); !strings.Contains(out, want) {
 				t.Errorf("quorumd %s printed %q, want %q", command, out, want)
 			}
 		}

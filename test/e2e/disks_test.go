@@ -105,7 +105,7 @@ func (f *Fleet) formWithBadDisks(ctx context.Context, bad *badDisks) {
 
 	f.t.Log("another node has a full data directory, so its agent reports the full disk and no node starts etcd")
 	f.exec(ctx, full, "rm", "/var/lib/quorumd/fill")
-	const room = "/var/lib/etcd has less than 128 MB left, which etcd needs to start"
+	const room = "/var/lib/etcd has less than 128.0 MB left, which etcd needs to start"
 	f.awaitReason(ctx, noData.Spec.Hostname, model.ConcernJoin, model.LowDiskSpace)
 	f.must(f.AwaitWarning(ctx, noData.Spec.Hostname, "LowDiskSpace", room+": etcd stops when its disk is full"))
 	f.awaitLog(ctx, noData, agentUnit, room)
@@ -141,7 +141,7 @@ func (f *Fleet) formWithBadDisks(ctx context.Context, bad *badDisks) {
 // full disk and keep the data. When the test has freed space, etcd must start as the same member.
 func (f *Fleet) fillMemberDisk(ctx context.Context, h *lab.Host) {
 	f.exec(ctx, h, "sh", "-ec", fillDisk("/var/lib/etcd"))
-	f.must(f.AwaitWarning(ctx, h.Spec.Hostname, "LowDiskSpace", "/var/lib/etcd has less than 128 MB left"))
+	f.must(f.AwaitWarning(ctx, h.Spec.Hostname, "LowDiskSpace", "/var/lib/etcd has less than 128.0 MB left"))
 	client, err := f.Client(f.Endpoints()...)
 	f.must(err)
 	defer client.Close()

@@ -286,7 +286,7 @@ func TestLowSpace(t *testing.T) {
 		t.Skip("needs root to mount")
 	}
 	t.Parallel()
-	const text = " has less than 128 MB left, which etcd needs to start"
+	const text = " has less than 128.0 MB left, which etcd needs to start"
 	disk := filepath.Join(t.TempDir(), "disk")
 	for size, full := range map[string]bool{"size=120m": true, "size=140m": false} {
 		withMount(t, disk, size, func() {

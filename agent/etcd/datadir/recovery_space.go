@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // NoRecoverySpace returns a message if the file system of a data directory has no room for a
@@ -19,17 +21,17 @@ func NoRecoverySpace(dir string) string {
 	if free, err := freeSpace(dir); err != nil || free >= need {
 		return ""
 	}
-	text := fmt.Sprintf("%s has less than %d MB left, which a recovery needs", dir, megabytes(need))
+	text := fmt.Sprintf("%s has less than %s left, which a recovery needs", dir, model.Megabytes(roundUp(need)))
 	for _, archive := range []string{filepath.Clean(dir) + ".archive", filepath.Join(dir, insideName)} {
 		if size := sizeOf(archive); size > 0 {
-			text += fmt.Sprintf("; old data in %s uses %d MB", archive, megabytes(size))
+			text += fmt.Sprintf("; old data in %s uses %s", archive, model.Megabytes(roundUp(size)))
 		}
 	}
 	return text
 }
 
-// megabytes rounds up.
-func megabytes(bytes int64) int64 { return (bytes + 999_999) / 1_000_000 }
+// roundUp rounds to whole megabytes, so that the message changes less often.
+func roundUp(bytes int64) int64 { return (bytes + 999_999) / 1_000_000 * 1_000_000 }
 
 // sizeOf returns the size of all files below a directory that can be read.
 func sizeOf(dir string) (bytes int64) {

@@ -18,7 +18,7 @@ func TestNoRecoverySpace(t *testing.T) {
 	disk := filepath.Join(t.TempDir(), "disk")
 	dir := filepath.Join(disk, "etcd")
 	db, old := filepath.Join(dir, "member", "snap", "db"), filepath.Join(dir+".archive", "1", "db")
-	const short = " has less than 288 MB left, which a recovery needs"
+	const short = " has less than 288.0 MB left, which a recovery needs"
 	withMount(t, disk, "size=140m", func() {
 		for _, step := range []struct {
 			file string
@@ -28,7 +28,7 @@ func TestNoRecoverySpace(t *testing.T) {
 			{filepath.Join(dir, "other"), 1, ""},
 			{db, 10_000_000, ""},
 			{db, 160_000_000, dir + short},
-			{old, 30_000_000, dir + short + "; old data in " + dir + ".archive uses 30 MB"},
+			{old, 30_000_000, dir + short + "; old data in " + dir + ".archive uses 30.0 MB"},
 		} {
 			if err := errors.Join(os.MkdirAll(filepath.Dir(step.file), 0o700), os.WriteFile(step.file, nil, 0o600), os.Truncate(step.file, step.size)); err != nil {
 				t.Error(err)

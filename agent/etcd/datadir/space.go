@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"syscall"
+
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // StartSpace is the free space in bytes that etcd needs to start. It allocates up to two segments
@@ -20,7 +22,7 @@ func LowSpace(dir string) string {
 	if free, err := freeSpace(dir); err != nil || free >= StartSpace {
 		return ""
 	}
-	return fmt.Sprintf("%s has less than %d MB left, which etcd needs to start", dir, StartSpace/1_000_000)
+	return fmt.Sprintf("%s has less than %s left, which etcd needs to start", dir, model.Megabytes(StartSpace))
 }
 
 // Free returns the free space of a directory's file system in bytes, or 0 if it is unknown. It rounds
@@ -41,7 +43,7 @@ func CheckSpace(dir string, need int64) error {
 		return fmt.Errorf("check free space: %w", err)
 	}
 	if free < need {
-		return fmt.Errorf("%s has %d MB left, but %d MB are needed: enlarge the volume, or move old archives away", dir, free/1_000_000, need/1_000_000)
+		return fmt.Errorf("%s has %s left, but %s are needed: enlarge the volume, or move old archives away", dir, model.Megabytes(free), model.Megabytes(need))
 	}
 	return nil
 }

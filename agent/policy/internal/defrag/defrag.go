@@ -56,8 +56,8 @@ func NoRoom(p *know.Pass) string {
 	if !hasOwnData(p) || d.Free == 0 && d.LowSpace == "" || d.Free >= need {
 		return ""
 	}
-	return fmt.Sprintf("%s has %d MB left, but a defragmentation needs %d MB: enlarge the volume, or move old archives away",
-		d.Dir, d.Free/1_000_000, need/1_000_000)
+	return fmt.Sprintf("%s has %s left, but a defragmentation needs %s: enlarge the volume, or move old archives away",
+		d.Dir, model.Megabytes(d.Free), model.Megabytes(need))
 }
 
 // hasOwnData reports whether the data directory that the agent observes has the member's data.

@@ -105,11 +105,11 @@ func summarizeStillFull(p *know.Pass, s *model.Summary, m model.MemberSpace) {
 		s.NextStep = model.Decide("Compact etcd's history, and the agents do the rest. Clients can then no longer read older revisions",
 			compaction(p, h))
 	case h.Quota == 0:
-		s.Cause = fmt.Sprintf("the database of %s has %s after a compaction and a defragmentation, and its quota cannot be read", m.Name, mebibytes(h.DBSize))
+		s.Cause = fmt.Sprintf("the database of %s has %s after a compaction and a defragmentation, and its quota cannot be read", m.Name, model.Megabytes(h.DBSize))
 		s.NextStep = model.Decide("If the quota is higher, end the alarm yourself. Otherwise delete keys, or raise the quota. The steps are in", explain)
 	default:
 		s.Cause = fmt.Sprintf("live data fills the quota: after a compaction and a defragmentation, the database of %s has %s of %s",
-			m.Name, mebibytes(h.DBSize), mebibytes(h.Quota))
+			m.Name, model.Megabytes(h.DBSize), model.Megabytes(h.Quota))
 		s.NextStep = model.Decide("Delete keys and compact again, or raise the quota. The steps are in", explain)
 	}
 }
@@ -137,7 +137,7 @@ func quotaWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 		advice = "to free the rest, run: " + model.DefragAllCommand
 	}
 	warn(model.WarnNearQuota, "the database of member %s (%s) has %d %% of its quota of %s, and etcd refuses writes at 100 %%; %s are in use; %s",
-		fullest.ID, p.List.Instance(fullest), int(100*share), mebibytes(h.Quota), mebibytes(h.DBInUse), advice)
+		fullest.ID, p.List.Instance(fullest), int(100*share), model.Megabytes(h.Quota), model.Megabytes(h.DBInUse), advice)
 }
 
 // nearQuota is the share of the quota at which the agents begin to warn.
@@ -149,5 +149,3 @@ func recoverySpaceWarning(p *know.Pass, warn func(name, format string, args ...a
 		warn(model.WarnNoRecoverySpace, "%s; after a loss of the quorum, etcd would stay down: free some space or enlarge the disk", d.NoRecoverySpace)
 	}
 }
-
-func mebibytes(bytes int64) string { return fmt.Sprintf("%d MiB", (bytes+1<<19)>>20) }

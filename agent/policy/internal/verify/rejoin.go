@@ -107,8 +107,8 @@ func cannotRejoin(p *know.Pass) (model.Verdict, bool) {
 		return refuse(model.RequestRefused, "the new member would get the peer URL %s, but this one has %s, so etcd's unit may refuse it; to see the steps, run: quorumd explain %s",
 			p.View.Self.PeerURL, me.PeerURLs[0], model.Rejoining), true
 	case d.LowSpace != "" || d.Free != 0 && d.Free < size+spareSpace:
-		return refuse(model.LowDiskSpace, "%s has %d MB left, but the new member needs %d MB next to the archive: enlarge the volume, or move old archives away",
-			d.Dir, d.Free/1_000_000, (size+spareSpace)/1_000_000), true
+		return refuse(model.LowDiskSpace, "%s has %s left, but the new member needs %s next to the archive: enlarge the volume, or move old archives away",
+			d.Dir, model.Megabytes(d.Free), model.Megabytes(size+spareSpace)), true
 	}
 	return needsOwnCopy(p)
 }

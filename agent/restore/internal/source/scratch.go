@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // scratch has the temporary files of one snapshot. They have no names, so that they also disappear if
@@ -94,8 +95,8 @@ var errNoSpace = errors.New("set TMPDIR to a directory with more space, or enlar
 func (t *tempFile) checkSpace(more int64) error {
 	free, err := t.free(t.dir)
 	if err == nil && free < more+reserve {
-		err = fmt.Errorf("the unpacked data needs at least %d MB, but %s has only %d MB for it: %w",
-			(t.written+more+999_999)/1_000_000, t.dir, max(0, t.written+free-reserve)/1_000_000, errNoSpace)
+		err = fmt.Errorf("the unpacked data needs at least %s, but %s has only %s for it: %w",
+			model.Megabytes(t.written+more), t.dir, model.Megabytes(max(0, t.written+free-reserve)), errNoSpace)
 	}
 	return err
 }
