@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,7 +28,8 @@ when this node holds the lock and all other voters are healthy. So only one memb
 is defragmented.
 
 With --all, the agents defragment all members, one after the other. The command shows which
-members are done. If you interrupt the command, the agents continue.
+members are done, and why etcd has kept running on one. If you interrupt the command, the
+agents continue.
 
 The agent stops etcd, copies its database, and starts etcd again. So the member's clients move
 to other members. If that is not possible or not safe, etcd defragments its database while it
@@ -47,7 +49,7 @@ To do this automatically, set defrag.free_percent in the configuration.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		path := a.controlPath(socket)
 		if all {
-			return explainUnreachable(path, a.ui.defragAll(cmd.Context(), control.NewClient(path)))
+			return explainUnreachable(path, a.defragAll(cmd.Context(), control.NewClient(path)))
 		}
 		answer, err := control.NewClient(path).Submit(cmd.Context(), control.Request{Kind: string(model.RequestDefrag)})
 		if err != nil {
@@ -74,7 +76,8 @@ func copyDatabaseCommand() *cobra.Command {
 const defragEvery = time.Second
 
 // defragAll requests the defragmentation of all members, and reports the result of each one.
-func (u *ui) defragAll(ctx context.Context, agent *control.Client) error {
+func (a *app) defragAll(ctx context.Context, agent *control.Client) error {
+	u := a.ui
 	left, err := agent.RequestDefrags(ctx)
 	if errors.Is(err, control.ErrNoSpace) {
 		return u.defragFull(ctx, agent)
@@ -111,6 +114,9 @@ func (u *ui) defragAll(ctx context.Context, agent *control.Client) error {
 				failed++
 			}
 			fmt.Fprintf(u.out, "%s: %s\n", clean(string(id)), clean(result))
+			if result == defragDone {
+				a.sayIfOnline(ctx, status, string(id))
+			}
 			return true
 		})
 	}
@@ -118,6 +124,36 @@ func (u *ui) defragAll(ctx context.Context, agent *control.Client) error {
 		return fmt.Errorf("%d of %d members were not defragmented", failed, all)
 	}
 	return nil
+}
+
+// sayIfOnline says if etcd kept running during the last defragmentation on an instance, and why. Only that
+// instance's agent knows it. The parameter own is the status of this node.
+func (a *app) sayIfOnline(ctx context.Context, own peer.Status, instance string) {
+	s, err := a.statusOf(ctx, own, instance)
+	if err != nil {
+		a.ui.say("  It is unknown whether etcd kept running: %s", clean(err.Error()))
+	}
+	for _, o := range s.Decision.Outcomes {
+		if o.Key == (model.Defragment{}).Key() && strings.HasPrefix(o.Detail, model.DefragOnline("")) {
+			a.ui.say("  The defragmentation was %s", clean(o.Detail))
+		}
+	}
+}
+
+// statusOf returns the status of an instance's agent, which is own or one that own lists.
+func (a *app) statusOf(ctx context.Context, own peer.Status, instance string) (peer.Status, error) {
+	if instance == own.Instance {
+		return own, nil
+	}
+	i := slices.IndexFunc(own.Agents, func(o peer.Agent) bool { return o.Instance == instance && o.URL != "" })
+	if i < 0 {
+		return peer.Status{}, fmt.Errorf("the address of the agent of %s is unknown", instance)
+	}
+	client, err := a.agentClient(statusFlags{})
+	if err != nil {
+		return peer.Status{}, err
+	}
+	return peer.Fetch(ctx, client, own.Agents[i].URL)
 }
 
 // hasLeft reports whether the member list proves that an instance has no member. The request of such an
