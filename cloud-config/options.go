@@ -142,6 +142,9 @@ func (o Options) check(f Format) (config.Config, error) {
 	if f.wholeGroup() && c.Worker() {
 		return c, fmt.Errorf("%s creates a group of etcd members, but the configuration has role: worker. For workers, create your own group with user data", f)
 	}
+	if f.wholeGroup() && c.Platform.Static() {
+		return c, fmt.Errorf("%s creates a group on AWS, but %s has platform.kind: static. For your own machines, run: quorumd init NAME --nodes NODE,NODE,NODE", f, name)
+	}
 	if !f.wholeGroup() {
 		errs = append(errs, unusedFlags(f, map[string]string{"--user-data": string(o.UserData)}))
 	} else if f = o.userData(); !slices.Contains(UserDataFormats(), f) {

@@ -60,12 +60,13 @@ and user data for cloud-init install the catalog. To install it manually, run:
 	return cmd
 }
 
-// explanations returns all descriptions for the configured platform.
+// explanations returns all descriptions for the configured platform, and with the configured unit of etcd.
 func (a *app) explanations() []explain.Entry {
-	if a.platform().Static() {
-		return explain.Static()
+	c, all := a.quietConfig(), explain.All()
+	if c.Platform.Static() {
+		all = explain.Static()
 	}
-	return explain.All()
+	return explain.WithUnit(all, c.Etcd.Unit)
 }
 
 // findEntries returns the entries with these names, which can be in upper or lower case. Without
