@@ -108,7 +108,7 @@ var meanings = map[string]string{
 	"etcd.discovery_srv":    "For workers: the domain whose SRV records list the members.",
 	"etcd.discovery_tag":    "For workers: a tag of the members' Auto Scaling group, as `KEY` or `KEY=VALUE`.",
 	"etcd.member_names":     "The host names of members that existed before quorumd, if their [certificates have no addresses](take-over.md#certificates-with-only-host-names).",
-	"etcd.data_dir":         "etcd's data directory. [The guard](design.md#the-guard) must have the same path.",
+	"etcd.data_dir":         "etcd's data directory. The agent saves this path for [the guard](design.md#the-guard).",
 	"etcd.client_port":      "etcd's port for clients. All three ports must be the same on all members.",
 	"etcd.peer_port":        "etcd's port for other members.",
 	"etcd.metrics_port":     "etcd's port for metrics.",

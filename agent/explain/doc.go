@@ -1,5 +1,5 @@
 // Package explain describes each reason and each warning of package model to operators, and what
-// to do about it. `quorumd explain` and the tables of docs/reasons.md use the same text.
+// to do about it. `quorumd explain` prints the text, and docs/reasons.md has its first sentence.
 package explain
 
 // Topic is the heading of a table of reasons.

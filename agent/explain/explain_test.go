@@ -95,14 +95,19 @@ func TestEntriesAreInTheOrderOfTheirTopics(t *testing.T) {
 	}
 }
 
-// TestReference compares the tables of docs/reasons.md with the entries of this package.
+// TestReference compares the tables of docs/reasons.md with the first sentence of each entry, and its links.
 func TestReference(t *testing.T) {
 	var b strings.Builder
 	for _, topic := range Topics() {
-		fmt.Fprintf(&b, "\n## %s\n\n%s", strings.ToUpper(string(topic[:1]))+string(topic[1:]), reference.Header("word", "means", "what to do"))
+		fmt.Fprintf(&b, "\n## %s\n\n%s", strings.ToUpper(string(topic[:1]))+string(topic[1:]), reference.Header("word", "means", "more"))
 		for _, e := range All() {
 			if e.Topic == topic {
-				b.WriteString(reference.Row("`"+e.Name+"`", e.Meaning, section.ReplaceAllStringFunc(e.Do, sectionLink)))
+				var links []string
+				for _, ref := range section.FindAllString(e.Meaning+e.Do, -1) {
+					links = append(links, sectionLink(ref))
+				}
+				first, _, _ := strings.Cut(e.Meaning, ". ")
+				b.WriteString(reference.Row("`"+e.Name+"`", strings.TrimSuffix(first, ".")+".", strings.Join(links, ", ")))
 			}
 		}
 	}
@@ -112,5 +117,5 @@ func TestReference(t *testing.T) {
 // sectionLink turns a reference to a section of the manual into a link.
 func sectionLink(ref string) string {
 	m := section.FindStringSubmatch(ref)
-	return fmt.Sprintf("([%s](%s#%s))", m[2], strings.TrimPrefix(m[1], "docs/"), anchor(m[2]))
+	return fmt.Sprintf("[%s](%s#%s)", m[2], strings.TrimPrefix(m[1], "docs/"), anchor(m[2]))
 }

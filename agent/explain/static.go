@@ -80,7 +80,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"Until another member responds, the agent cannot know whose data it is, so it waits."},
 	"WrongEtcd": {do: "Correct etcd's unit, so that etcd gets the variables of `90-quorumd.conf` and uses this node's data directory, and run `systemctl daemon-reload`. " +
 		"Move away the data that the wrong etcd has created, but keep the data of this node's member. " +
-		"Then run `systemctl stop quorumd; sed -i '/\"wrong_etcd/d' /var/lib/quorumd/record.json; systemctl start quorumd` (docs/operate.md, A wrong etcd)."},
+		"Then run `systemctl stop quorumd; quorumd forget wrong-etcd; systemctl start quorumd` (docs/operate.md, A wrong etcd)."},
 	"GroupUnavailable": {"The agent cannot read the file `fence.json` in `state_dir`, so it does not know this node's cluster. etcd does not start, and the node does not reboot.",
 		"Run `quorumd status`, which shows the error and what to do."},
 	"ClusterMissing": {"This node has no data, and no member responds. The agents never start a cluster on their own.",
@@ -95,7 +95,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"Otherwise two nodes have the same address: correct the address of one of them."},
 	"AwaitMount": {do: "Run `quorumd status --verbose`, which names the mount unit, the path or the volume. Mount it. " +
 		"If the volume is lost, mount an empty one, and the node joins again. If you have moved the data on purpose, check that etcd's directories have the complete and newest data of this member. " +
-		"Only then run `systemctl stop quorumd; sed -i '/\"volume/d' /var/lib/quorumd/record.json; systemctl start quorumd` (docs/operate.md, Late mounts)."},
+		"Only then run `systemctl stop quorumd; quorumd forget volume; systemctl start quorumd` (docs/operate.md, Late mounts)."},
 	"LowDiskSpace": {"The file system of etcd's data directory has less free space than etcd's next two log segments need (128 MB). " +
 		"When the disk is full, etcd stops, and cannot start until there is free space. Its data stays unchanged. A new node does not join.",
 		"Run `quorumd status`, which names the directory. Free some space on its file system, or enlarge it. The agent and systemd then continue by themselves."},

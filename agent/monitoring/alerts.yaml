@@ -19,6 +19,7 @@ groups:
     annotations:
       summary: "etcd accepts no writes"
       runbook: "quorumd explain EtcdDown"
+      runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md"
   - alert: EtcdAtRisk
     expr: max by (job, cluster) (quorumd_cluster_state{state="at-risk"}) == 1
     for: 10m # a reboot or a replacement takes a few minutes
@@ -26,6 +27,7 @@ groups:
     annotations:
       summary: "etcd stops if one more member fails"
       runbook: "quorumd explain EtcdAtRisk"
+      runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#a-member-is-down"
   - alert: EtcdDegraded
     expr: max by (job, cluster) (quorumd_cluster_state{state="degraded"}) == 1
     for: 30m
@@ -33,6 +35,7 @@ groups:
     annotations:
       summary: "a voter is missing or not healthy"
       runbook: "quorumd explain EtcdDegraded"
+      runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#a-member-is-down"
   - alert: EtcdStateUnknown
     # Alert only if no agent knows the state. If no agent responds, the metric quorumd_cluster_state
     # does not exist, so the rule also uses the metric up.
@@ -42,12 +45,14 @@ groups:
     annotations:
       summary: "no agent knows whether etcd works"
       runbook: "quorumd explain EtcdStateUnknown"
+      runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#the-state-is-unknown"
   - alert: EtcdRestartsExhausted
     expr: max by (job, cluster) (quorumd_decision_info{reason="AttemptsExhausted"}) == 1
     labels: {severity: page}
     annotations:
       summary: "restarts did not help, and the agents do not restart etcd again"
       runbook: "quorumd explain EtcdRestartsExhausted"
+      runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#no-leader"
   - alert: BackupOverdue
     # The agents warn with BackupLate after three times backup.every. They also make a backup every
     # day, even if no data has changed. Without backup.url, neither metric exists.

@@ -38,7 +38,7 @@ tests:
   - {eval_time: 30s, alertname: EtcdDown}
   - eval_time: 1m
     alertname: EtcdDown
-    exp_alerts: [{exp_labels: {severity: page, job: quorumd}, exp_annotations: {summary: "etcd accepts no writes", runbook: "quorumd explain EtcdDown"}}]
+    exp_alerts: [{exp_labels: {severity: page, job: quorumd}, exp_annotations: {summary: "etcd accepts no writes", runbook: "quorumd explain EtcdDown", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md"}}]
   - {eval_time: 5m, alertname: EtcdStateUnknown}
 
 - name: a reboot of five minutes causes no alert, but a missing replacement does
@@ -49,7 +49,7 @@ tests:
   alert_rule_test:
   - eval_time: 11m
     alertname: EtcdAtRisk
-    exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: long}, exp_annotations: {summary: "etcd stops if one more member fails", runbook: "quorumd explain EtcdAtRisk"}}]
+    exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: long}, exp_annotations: {summary: "etcd stops if one more member fails", runbook: "quorumd explain EtcdAtRisk", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#a-member-is-down"}}]
 
 - name: one voter of five is missing
   interval: 1m
@@ -59,7 +59,7 @@ tests:
   - {eval_time: 29m, alertname: EtcdDegraded}
   - eval_time: 31m
     alertname: EtcdDegraded
-    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd}, exp_annotations: {summary: "a voter is missing or not healthy", runbook: "quorumd explain EtcdDegraded"}}]
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd}, exp_annotations: {summary: "a voter is missing or not healthy", runbook: "quorumd explain EtcdDegraded", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#a-member-is-down"}}]
 
 - name: no agent knows the state, and restarts did not help
   interval: 15s
@@ -69,10 +69,10 @@ tests:
   alert_rule_test:
   - eval_time: 6m
     alertname: EtcdStateUnknown
-    exp_alerts: [{exp_labels: {severity: page, job: quorumd}, exp_annotations: {summary: "no agent knows whether etcd works", runbook: "quorumd explain EtcdStateUnknown"}}]
+    exp_alerts: [{exp_labels: {severity: page, job: quorumd}, exp_annotations: {summary: "no agent knows whether etcd works", runbook: "quorumd explain EtcdStateUnknown", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#the-state-is-unknown"}}]
   - eval_time: 15s
     alertname: EtcdRestartsExhausted
-    exp_alerts: [{exp_labels: {severity: page, job: quorumd}, exp_annotations: {summary: "restarts did not help, and the agents do not restart etcd again", runbook: "quorumd explain EtcdRestartsExhausted"}}]
+    exp_alerts: [{exp_labels: {severity: page, job: quorumd}, exp_annotations: {summary: "restarts did not help, and the agents do not restart etcd again", runbook: "quorumd explain EtcdRestartsExhausted", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#no-leader"}}]
 
 - name: agents that do not work
   interval: 15s
@@ -109,7 +109,7 @@ tests:
   - {eval_time: 5m, alertname: EtcdStateUnknown}
   - eval_time: 6m
     alertname: EtcdStateUnknown
-    exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: "off"}, exp_annotations: {summary: "no agent knows whether etcd works", runbook: "quorumd explain EtcdStateUnknown"}}]
+    exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: "off"}, exp_annotations: {summary: "no agent knows whether etcd works", runbook: "quorumd explain EtcdStateUnknown", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md#the-state-is-unknown"}}]
 
 - name: backups are late, although the newest one is less than a day old
   interval: 15s
@@ -150,7 +150,7 @@ tests:
   - {eval_time: 7m15s, alertname: EtcdDown}
   - eval_time: 7m30s
     alertname: EtcdDown
-    exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: lost}, exp_annotations: {summary: "etcd accepts no writes", runbook: "quorumd explain EtcdDown"}}]
+    exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: lost}, exp_annotations: {summary: "etcd accepts no writes", runbook: "quorumd explain EtcdDown", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md"}}]
 
 - name: a first start, and a node that cannot reach a working cluster, are no loss of all nodes
   interval: 15s
