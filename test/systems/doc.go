@@ -8,6 +8,7 @@
 //	Flatcar        Ignition, Docker, sshd
 //	FedoraCoreOS   Ignition, podman with its generator for quadlets, sshd
 //	CloudInit      cloud-init
+//	Debian         sshd
 //
 // The scripts in testdata add what the system's own image has: users, presets, and for Flatcar a
 // unit for etcd. That unit and its wrapper are this project's own, and behave like Flatcar's. As

@@ -54,6 +54,9 @@ func (s *S3) endpoints() []string {
 func (s *S3) names() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.region == "" {
+		return []string{PrivateS3}
+	}
 	names := s.endpoints()
 	for bucket := range s.buckets {
 		for _, endpoint := range s.endpoints() {

@@ -36,6 +36,13 @@ var (
 		scripts: []string{"common.sh", "cloud-init.sh"}}
 )
 
+// Debian is a running machine that reads no user data.
+var Debian = &System{Name: "debian", Quorumd: "/usr/local/bin/quorumd", scripts: []string{"common.sh", "debian.sh"}}
+
+// IgnitionFile is where an installer on bare metal puts the configuration. If a host has this file,
+// Ignition does not use instance metadata.
+const IgnitionFile = "/usr/lib/ignition/user.ign"
+
 //go:embed testdata/*.sh
 var scripts embed.FS
 
@@ -44,7 +51,7 @@ var buildWrapper = sync.OnceValues(func() (string, error) {
 })
 
 // Boot installs the system on a new host of a lab with [lab.Options.Full], and boots it. The host's
-// instance metadata must already serve the user data. Boot returns when systemd accepts commands.
+// instance metadata must already serve the user data, unless it has [IgnitionFile]. Boot returns when systemd accepts commands.
 func (s *System) Boot(ctx context.Context, h *lab.Host, in *Internet) error {
 	if err := in.connect(h); err != nil {
 		return err

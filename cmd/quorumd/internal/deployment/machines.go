@@ -64,11 +64,12 @@ func (c Command) createOnMachines(o Options) error {
 	}
 	c.sayMachines(d, o.Dir)
 	c.Say("The cluster has TLS. Each user that can read this directory can get access to etcd, so keep it secret.")
+	c.Say("Each machine keeps only the backups that it makes, until you give all machines one store (docs/machines.md).")
 	if len(d.Machines.SSHKeys) == 0 {
 		c.Say("The files for Ignition have no SSH key. Unless your provider installs one, add it with --update --ssh-key FILE.")
 	}
 	c.Say("Boot each new Flatcar with %s, or Fedora CoreOS with %s. On each running Debian or Ubuntu, run the first command instead.", cloudconfig.FlatcarFile, cloudconfig.FCOSFile)
-	c.Say("Then run the second command for one machine:")
+	c.Say("Then run the second command for one machine. On Flatcar, the program is /opt/bin/quorumd.")
 	_, err = fmt.Fprintf(c.Out, "%s\nssh -t MACHINE sudo quorumd bootstrap --fresh\n", scriptCommand(o.Dir))
 	return err
 }

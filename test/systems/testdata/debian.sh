@@ -1,0 +1,1 @@
+touch /etc/cloud/cloud-init.disabled
