@@ -81,6 +81,10 @@ func TestBootstrapObstacles(t *testing.T) {
 		{"all nodes need the same CA", hard, func(v *model.View) {
 			v.Peers["c"] = model.Fact[model.Peer]{Err: "tls", Value: model.Peer{AuthFailed: true}}
 		}},
+		{"agent of c: a node has another CA", hard, func(v *model.View) {
+			v.Peers["c"] = model.Fact[model.Peer]{Err: "tls", Value: model.Peer{AuthFailed: true}}
+			v.Certificates = model.Observed([]model.Certificate{{Rejected: "that node has another CA", OtherCA: true}}, t0)
+		}},
 		{"c has another list", hard, onC(func(o *model.Peer) { o.ListHash = "other" })},
 		{"c uses the cluster name x", hard, onC(func(o *model.Peer) { o.ClusterName = "x" })},
 		{"not confirmed: no such host", hard, func(v *model.View) { v.Group.Value.ListErr = "no such host" }},
@@ -196,6 +200,14 @@ func TestFoundingSteps(t *testing.T) {
 		"then the data":                     {func(v *model.View) { fenced(v, "a", "c") }, "build-empty"},
 		"not while DNS fails":               {func(v *model.View) { fenced(v, "a", "c"); v.Group.Value.ListErr = "timeout" }, "none"},
 		"not next to another cluster":       {func(v *model.View) { fenced(v, "a"); publishFence(v, "c", fenceOf(7)) }, "cluster given up"},
+		"nor next to its data": {func(v *model.View) {
+			fenced(v, "a", "c")
+			changePeer(v, "c", func(o *model.Peer) { o.HasData, o.DataCluster = true, 7 })
+		}, "cluster given up"},
+		"never a second time": {func(v *model.View) {
+			fenced(v, "a", "c")
+			changePeer(v, "c", func(o *model.Peer) { o.HasData, o.DataCluster = true, own.Cluster() })
+		}, "cluster built"},
 		"the data is saved before etcd starts": {func(v *model.View) {
 			fenced(v, "a", "c")
 			v.Data.Value = model.Data{Member: v.Record.Member, Cluster: own.Cluster()}

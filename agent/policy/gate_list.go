@@ -48,6 +48,8 @@ func needsFounding(p *know.Pass) string {
 	switch {
 	case !committed || !p.GroupIsFresh() || len(p.WithoutFence(f.Cluster())) > 0:
 		return "not all nodes have saved the id of a new cluster"
+	case p.HasServed(f.Cluster()):
+		return "the cluster has already started"
 	case !p.HasNoData() || !p.EtcdDown():
 		return "this node possibly has etcd data"
 	}

@@ -16,7 +16,9 @@ func foundingStep(p *know.Pass) (model.Verdict, bool) {
 	if !p.HasOwnFence() {
 		return model.Verdict{}, false
 	}
-	if f, committed := p.Founds(); committed {
+	if f, committed := p.Founds(); committed && p.HasServed(f.Cluster()) {
+		return finishFounding(p) // this node has lost the data that it wrote, and must join again
+	} else if committed {
 		return buildFounded(p, f), true
 	}
 	f, open := p.Founding()
@@ -120,11 +122,11 @@ func listedPeers(p *know.Pass) []model.Peer {
 	})
 }
 
-// knownClusters returns the clusters in the fences and the records of all nodes that respond, sorted.
+// knownClusters returns the clusters in the fences, the records and the data of all nodes that respond, sorted.
 func knownClusters(p *know.Pass) []model.ClusterID {
 	all := []model.ClusterID{p.View.Group.Value.Fence().Cluster, p.Record().Cluster}
 	for _, o := range listedPeers(p) {
-		all = append(all, o.Fence.Cluster, o.Cluster)
+		all = append(all, o.Fence.Cluster, o.Cluster, o.DataCluster)
 	}
 	return model.Fence{}.Replacing(all...).Replaced
 }

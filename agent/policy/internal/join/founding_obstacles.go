@@ -79,7 +79,7 @@ func peerObstacle(p *know.Pass, id model.InstanceID) obstacle {
 	}
 	switch f := p.View.Peers[id]; {
 	case f.Err != "" && f.Value.AuthFailed:
-		return obstacle{model.ObstacleNode, fmt.Sprintf("certificates prevent requests to the agent of %s: all nodes need the same CA", id)}
+		return obstacle{model.ObstacleNode, certificateObstacle(p, id)}
 	case f.Err != "":
 		return obstacle{model.ObstacleNode, fmt.Sprintf("the agent of %s does not respond", id)}
 	case !p.AgentResponds(id):
@@ -89,6 +89,15 @@ func peerObstacle(p *know.Pass, id model.InstanceID) obstacle {
 	default:
 		return reportedObstacle(f.Value)
 	}
+}
+
+// certificateObstacle describes why TLS fails between this node and another one.
+func certificateObstacle(p *know.Pass, id model.InstanceID) string {
+	why := "all nodes need the same CA, and the right time"
+	if slices.ContainsFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.OtherCA }) {
+		why = "a node has another CA, so give all nodes the same file in certificates.ca"
+	}
+	return fmt.Sprintf("certificates prevent requests to the agent of %s: %s", id, why)
 }
 
 // reportedObstacle returns the most serious obstacle in the report of a node.

@@ -1,6 +1,10 @@
 package know
 
-import "github.com/quorumd/quorumd/agent/model"
+import (
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
 
 // Founding returns the new cluster that this node has proposed, or to which it has agreed. It returns
 // false if there is none.
@@ -14,6 +18,12 @@ func (p *Pass) Founds() (model.Founding, bool) {
 	f, ok := p.Founding()
 	rec := p.Record()
 	return f, ok && rec.Proposal.Committed && rec.Cluster == f.Cluster()
+}
+
+// HasServed reports whether a member of a cluster responds, or another node has its data. A founder's
+// record can be older than that, for example if the machine was reset to a snapshot.
+func (p *Pass) HasServed(c model.ClusterID) bool {
+	return p.HasList && p.List.Cluster == c || slices.ContainsFunc(p.RecentPeers(), func(o model.Peer) bool { return o.HasData && o.DataCluster == c })
 }
 
 // WithoutFence returns the listed nodes that are not known to have a cluster in their fence. It
