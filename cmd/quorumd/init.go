@@ -79,7 +79,7 @@ func (a *app) initCommand() *cobra.Command {
 	flags.StringVar(&d.BinarySHA256, "binary-sha256", "", "SHA-256 of the file at --binary-url")
 	flags.StringVar(&d.EtcdVersion, "etcd-version", "", "version of etcd (default "+cloudconfig.DefaultEtcdVersion+")")
 	flags.StringVar(&d.EtcdImage, "etcd-image", "", "etcd's image in a mirror, or with a digest")
-	flags.StringSliceVar(&o.Machines.Nodes, "nodes", nil, "all machines of a cluster outside AWS, each as NAME=ADDRESS")
+	flags.StringArrayVar(&o.Machines.Nodes, "nodes", nil, "`LIST` of all machines of a cluster outside AWS, each as NAME=ADDRESS, with commas between them")
 	flags.StringVar(&o.SSHKeyFile, "ssh-key", "", "with --nodes: file with the public keys that Ignition gives to the user core")
 	flags.StringVar(&o.Machines.EtcdURL, "etcd-url", "", "with --nodes: URL of etcd's archive for the script (default: etcd's release on GitHub)")
 	flags.StringVar(&o.Machines.EtcdSHA256, "etcd-sha256", "", "SHA-256 of the file at --etcd-url")

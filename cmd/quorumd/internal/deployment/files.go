@@ -26,12 +26,18 @@ type savedDeployment struct {
 	cloudconfig.Deployment
 }
 
+// The versions of deploymentFile. A deployment in AWS keeps the first, so that older releases read it.
+const (
+	awsVersion      = 1
+	machinesVersion = 2
+)
+
 // versionOf must increase when an older release would write wrong templates from the file.
 func versionOf(d cloudconfig.Deployment) int {
 	if d.Machines != nil {
-		return 2
+		return machinesVersion
 	}
-	return 1
+	return awsVersion
 }
 
 // architectures contains EC2's name for each of Go's architectures.
@@ -162,8 +168,11 @@ func readDirectory(dir string) (cloudconfig.Deployment, []byte, error) {
 	if err := json.Unmarshal(smallfile.UTF8(data), &saved); err != nil {
 		return saved.Deployment, nil, fmt.Errorf("read %s: %w", file, err)
 	}
-	if known := versionOf(saved.Deployment); saved.Version != known {
-		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only version %d: use the release that has written it", file, saved.Version, known)
+	switch want := versionOf(saved.Deployment); {
+	case saved.Version > machinesVersion:
+		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only versions up to %d: use the release that has written it", file, saved.Version, machinesVersion)
+	case saved.Version != want:
+		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but its content needs version %d: restore the file that init has written", file, saved.Version, want)
 	}
 	configuration, err := config.ReadFile(filepath.Join(dir, cloudconfig.ConfigFile))
 	return saved.Deployment, configuration, err

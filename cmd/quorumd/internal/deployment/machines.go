@@ -119,7 +119,8 @@ func scriptCommand(dir string) string {
 // applyToMachines returns m with the flags of the command line.
 func (o Options) applyToMachines(m cloudconfig.Machines) (_ *cloudconfig.Machines, err error) {
 	if o.has("nodes") {
-		m.Nodes = o.Machines.Nodes
+		// A list from a file has line breaks, at which a flag of the type StringSlice would silently end.
+		m.Nodes = strings.FieldsFunc(strings.Join(o.Machines.Nodes, ","), func(r rune) bool { return r == ',' || r == '\n' || r == '\r' })
 	}
 	if o.has("etcd-url") || o.has("etcd-sha256") {
 		m.EtcdURL, m.EtcdSHA256 = o.Machines.EtcdURL, o.Machines.EtcdSHA256
