@@ -93,6 +93,7 @@ func (o *ownMachines) useCluster() {
 	before := o.etcdRuns()
 	o.types(installAll)
 	o.computer.run("echo 'log: {level: debug}' >>/root/etcd/quorumd.yaml")
+	o.computer.run(`sed -i 's/$/\r/' /root/etcd/ca.pem`) // it is still the same CA
 	o.types("quorumd init etcd --update")
 	o.types(installAll)
 	o.awaitHealthy()
@@ -230,7 +231,7 @@ func (o *ownMachines) refuseOtherCA(odd *plainMachine) {
 	for _, m := range o.all {
 		m.await("quorumd status | grep 'has another CA than this node has in /etc/quorumd/ca.pem'")
 		o.show(m)
-		m.refuses(startFresh+" --yes", "another CA")
+		m.refuses(startFresh+" --yes", "a node has another CA")
 	}
 	odd.run(o.refusesScript("etcd", odd, "this machine has another CA"))
 	for _, m := range o.all {
