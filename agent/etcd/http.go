@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"sync"
 	"time"
+
+	"github.com/quorumd/quorumd/agent/certs"
 )
 
 // httpGet requests a path from a member's client port, on a connection of its own. The caller must
@@ -16,18 +18,23 @@ func (c *Client) httpGet(ctx context.Context, clientURL, path string) (*http.Res
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10}
-	if c.cfg.TLS != nil {
-		transport.TLSClientConfig = c.cfg.TLS.Client(u.Hostname())
-	}
-	if dial := c.cfg.DialContext; dial != nil {
-		transport.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }
-	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, clientURL+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	return transport.RoundTrip(req)
+	return c.transport(c.cfg.TLS, u.Hostname()).RoundTrip(req)
+}
+
+// transport opens a new connection for each request, never through a proxy. The set can be nil.
+func (c *Client) transport(set *certs.Set, host string) *http.Transport {
+	t := &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10}
+	if set != nil {
+		t.TLSClientConfig = set.Client(host)
+	}
+	if dial := c.cfg.DialContext; dial != nil {
+		t.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }
+	}
+	return t
 }
 
 // cached is the result of a request that is too expensive for each probe.

@@ -102,10 +102,7 @@ func (c *Client) checkPort(ctx context.Context, rawURL string, read func(io.Read
 		return model.PortInconclusive
 	}
 	// Open a new connection each time, to check that the port still accepts connections.
-	transport := &http.Transport{DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10}
-	if c.cfg.PeerTLS != nil {
-		transport.TLSClientConfig = c.cfg.PeerTLS.Client(u.Hostname())
-	}
+	transport := c.transport(c.cfg.PeerTLS, u.Hostname())
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, rawURL, nil)
 	if err != nil {
 		return model.PortInconclusive

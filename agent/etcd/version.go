@@ -52,10 +52,7 @@ func (c *Client) versionAt(ctx context.Context, peerURL string) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	transport := &http.Transport{DisableKeepAlives: true} // without a proxy; requests are too rare to keep the connection
-	if c.cfg.PeerTLS != nil {
-		transport.TLSClientConfig = c.cfg.PeerTLS.Client(u.Hostname())
-	}
+	transport := c.transport(c.cfg.PeerTLS, u.Hostname())
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, normalize(peerURL)+"/version", nil)
 	if err != nil {
 		return "", err
