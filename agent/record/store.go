@@ -58,6 +58,9 @@ func (s Store) Save(r model.Record) error {
 	if err != nil {
 		return fmt.Errorf("write record: %w", err)
 	}
+	if err := s.rememberAdoption(r); err != nil {
+		return err
+	}
 	if err := durable.WriteFile(s.path(recordFile), data, 0o600); err != nil {
 		return fmt.Errorf("write record: %w", err)
 	}
