@@ -118,6 +118,9 @@ func New(opts Options, deps Deps) *Agent {
 		// rebooted for this source.
 		a.facts.View.RebootSignals[s] = model.Fact[model.RebootSignal]{}
 	}
+	if deps.JoinCheck != nil {
+		a.facts.View.JoinObstacles.Err = "the first check has not ended"
+	}
 	a.status = newThrottle(statusSpacing, a.showStatus)
 	a.createObservers()
 	for s, o := range a.sources {

@@ -213,8 +213,9 @@ func (a *Agent) observeMembers(ctx context.Context) {
 }
 
 // observeVersions reads the version of etcd that this node's unit starts, and the version of the
-// cluster.
+// cluster. It first checks whether this node could join.
 func (a *Agent) observeVersions(ctx context.Context) {
+	a.observeJoinObstacles(ctx)
 	began := a.now()
 	versionCtx, cancel := context.WithTimeout(ctx, awsTimeout)
 	own, err := a.deps.Version.Version(versionCtx)

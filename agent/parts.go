@@ -31,6 +31,7 @@ type Deps struct {
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
 	Links         LinkReader      // nil if this node has no etcd
 	PeerURLs      PeerURLChecker  // nil if Links is nil
+	JoinCheck     JoinChecker     // nil if this node has no etcd
 	Machine       Machine
 	RebootSources map[model.RebootSource]RebootWatcher // the configured sources
 	// InactiveUnits returns the required units that are not active. It is nil if no unit is required.

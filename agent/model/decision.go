@@ -130,7 +130,7 @@ const (
 	SourceRebootSignals
 	SourceLogin
 	SourceUnits
-	SourceVersions
+	SourceVersions // also View.JoinObstacles
 	SourceLocalEtcd
 	SourceCertificates // for warnings only
 	SourceTagged

@@ -42,7 +42,7 @@ func (v *View) Observed(s Source) Observation {
 	case SourceUnits:
 		return &v.InactiveUnits
 	case SourceVersions:
-		return versions{&v.EtcdVersion, &v.ClusterVersion}
+		return several{&v.EtcdVersion, &v.ClusterVersion, &v.JoinObstacles}
 	case SourceLocalEtcd:
 		return &v.LocalEtcd
 	case SourceCertificates:
@@ -99,9 +99,9 @@ func (all facts[K, T]) Forget() {
 	}
 }
 
-// versions has the etcd version of this node and the version of the cluster.
-type versions [2]*Fact[string]
+// several are facts of different types that come from the same source.
+type several [3]Observation
 
-func (v versions) Since(t time.Time) bool { return v[0].Since(t) && v[1].Since(t) }
-func (v versions) Stamp(t time.Time)      { v[0].Stamp(t); v[1].Stamp(t) }
-func (v versions) Forget()                { v[0].Forget(); v[1].Forget() }
+func (s several) Since(t time.Time) bool { return s[0].Since(t) && s[1].Since(t) && s[2].Since(t) }
+func (s several) Stamp(t time.Time)      { s[0].Stamp(t); s[1].Stamp(t); s[2].Stamp(t) }
+func (s several) Forget()                { s[0].Forget(); s[1].Forget(); s[2].Forget() }

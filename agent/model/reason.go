@@ -84,6 +84,7 @@ const (
 	Bootstrapping      Reason = "Bootstrapping"
 	AwaitAgreement     Reason = "AwaitAgreement"
 	DataLost           Reason = "DataLost"
+	CannotJoin         Reason = "CannotJoin"
 	PeerURLInUse       Reason = "PeerURLInUse"
 	AwaitMount         Reason = "AwaitMount"
 	VolumeReplaced     Reason = "VolumeReplaced"

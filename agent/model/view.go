@@ -1,6 +1,9 @@
 package model
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // View has everything that the agent knows when it makes a decision. policy.Next does not change it.
 type View struct {
@@ -49,6 +52,9 @@ type View struct {
 	// ClusterVersion is etcd's cluster version, such as "3.6.0". It is the lowest minor version of the
 	// members.
 	ClusterVersion Fact[string]
+	// JoinObstacles describe why this node could not start a new member. The fact is zero only if the
+	// agent has no such check, as on a worker.
+	JoinObstacles Fact[[]string]
 	// LocalEtcd is the state of this node's etcd, as far as it can be read without a quorum.
 	LocalEtcd Fact[LocalEtcd]
 	// Links are the connections of this node's member to the other members.
@@ -118,9 +124,18 @@ type Self struct {
 	Address string
 	// PeerURL and ClientURL are the URLs that this node's member advertises; empty on a worker.
 	PeerURL, ClientURL string
+	// OtherPeerURLs are the further peer URLs in etcd's unit, separated by commas.
+	OtherPeerURLs string
+	// OwnSettings reports whether a new member keeps the name, the URLs and the TLS settings of etcd's unit.
+	OwnSettings bool
 	// CACreated is when an agent created the CA in certificates.ca. It is zero if there is no such CA,
 	// or if an operator has created it.
 	CACreated time.Time
+}
+
+// PeerURLs returns all peer URLs of a new member of this node.
+func (s Self) PeerURLs() []string {
+	return strings.Split(strings.TrimSuffix(s.PeerURL+","+s.OtherPeerURLs, ","), ",")
 }
 
 // ExpiresSoon is the remaining lifetime at which the agent begins to warn about a certificate.

@@ -25,6 +25,7 @@ type refusal struct {
 //   - another action still runs,
 //   - this node's own list or fence forbids it (gate_list.go),
 //   - the cluster could lose a vote that it needs (gate_votes.go),
+//   - this node would give up its member, and could not join again (gate_join.go),
 //   - the agent has not yet observed the effects of the last action,
 //   - the same action failed recently, or
 //   - the action starts etcd too early.
@@ -37,6 +38,9 @@ func gate(p *know.Pass, a model.Action) (refusal, bool) {
 	}
 	if why := protectVoter(p, a); why != "" {
 		return refusal{reason: model.StillVoter, detail: why}, true
+	}
+	if why, forbids := joinForbids(p, a); forbids {
+		return refusal{reason: why.Reason, detail: why.Detail, tasks: why.Tasks}, true
 	}
 	if last := p.View.Last; last.Action != nil && !observedSince(p, unseenSources(p, last.Action), last.Ended) {
 		return refusal{reason: model.Refreshing, tasks: refreshTasks(last.Action.ChangedSources())}, true

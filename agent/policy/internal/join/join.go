@@ -94,7 +94,8 @@ func joinTasks(p *know.Pass, ver model.Verdict) []model.Task {
 	if why != model.Healthy {
 		tasks = append(tasks, model.PollFast{})
 	}
-	if m, in := p.List.Find(p.Own); p.Own == 0 || in && m.Learner {
+	_, hasObstacle := p.JoinObstacle() // only another check shows that an operator has removed it
+	if m, in := p.List.Find(p.Own); p.Own == 0 || in && m.Learner || hasObstacle {
 		tasks = append(tasks, model.WatchVersions{})
 	}
 	return tasks

@@ -192,6 +192,7 @@ func atFault(p *know.Pass, learner model.Member) bool {
 	unitFails, imageFails := u.Known() && u.Value.Failing(), u.Known() && u.Value.Download.Failing
 	etcdFails := unitFails || p.WrongStart() != nil || p.View.Outcomes[model.StartEtcd{}.Key()].Failures > 0
 	diskFails := p.View.Data.Value.LowSpace != "" || p.NotMounted() != ""
-	getsNoLearner := learner.ID == 0 && (imageFails || p.View.Outcomes[model.AddLearner{}.Key()].Failures > 0)
+	_, hasObstacle := p.JoinObstacle()
+	getsNoLearner := learner.ID == 0 && (imageFails || hasObstacle || p.View.Outcomes[model.AddLearner{}.Key()].Failures > 0)
 	return etcdFails || diskFails || getsNoLearner
 }

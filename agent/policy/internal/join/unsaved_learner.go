@@ -27,8 +27,8 @@ func ClaimLearner(p *know.Pass) {
 	}
 }
 
-// ClaimNamedMembers assigns each member without an instance to the listed node whose name it has, if
-// that node's record confirms the member. On the platform static, a name alone proves nothing, and
+// ClaimNamedMembers assigns each member without an instance to the listed node whose name or peer URL
+// it has, if that node's record confirms the member. On the platform static, a name alone proves nothing, and
 // during the NOSPACE alarm, etcd stores neither the join key nor a link. A voter is assigned only
 // during the alarm, so that its node saves the link afterwards.
 func ClaimNamedMembers(p *know.Pass) {
@@ -41,7 +41,7 @@ func ClaimNamedMembers(p *know.Pass) {
 		if !hasOnlyName || canSaveLink {
 			continue
 		}
-		node := model.InstanceID(m.Name)
+		node := probableNode(p, m)
 		member, cluster := p.View.Peers[node].Value.Member, p.View.Peers[node].Value.Cluster
 		if r := p.Record(); node == p.View.Self.Instance {
 			member, cluster = r.Member, r.Cluster
@@ -52,4 +52,21 @@ func ClaimNamedMembers(p *know.Pass) {
 			p.List.Instances = links
 		}
 	}
+}
+
+// probableNode returns the node with a member's name, or else the node that advertises its peer URL.
+func probableNode(p *know.Pass, m model.Member) model.InstanceID {
+	g := p.View.Group.Value
+	if _, listed := g.Find(model.InstanceID(m.Name)); !listed {
+		for _, i := range g.Instances {
+			url := p.View.Peers[i.ID].Value.PeerURL
+			if i.ID == p.View.Self.Instance {
+				url = p.View.Self.PeerURL
+			}
+			if slices.Contains(m.PeerURLs, url) {
+				return i.ID
+			}
+		}
+	}
+	return model.InstanceID(m.Name)
 }

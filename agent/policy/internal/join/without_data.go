@@ -90,6 +90,9 @@ func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
 		if ver, ok := removeFailedLearner(p, m); ok {
 			return ver
 		}
+		if ver, due := linkLearner(p, m); due {
+			return waitOrAbandon(p, ver, m)
+		}
 		return waitOrAbandon(p, startListed(p, rec), m)
 	case !known && m.Name == "" && m.Learner:
 		rec.Join(m.ID, p.List.Cluster, p.View.Data.Value.Volume)
@@ -110,6 +113,14 @@ func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
 	}
 	return model.Verdict{Reason: model.DataLost, Detail: m.ID.String(),
 		Action: p.Remove(m, p.View.Self.Instance, "data directory lost")}
+}
+
+// linkLearner saves to which node a learner belongs, if it will start with the name in etcd's unit.
+// The other agents could not tell that from the name, and would not promote it.
+func linkLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
+	self := p.View.Self
+	due := self.OwnSettings && m.Learner && p.List.Instances[m.ID] != self.Instance && !p.NoSpace()
+	return model.Verdict{Reason: model.Joining, Detail: m.ID.String(), Action: model.LinkInstance{Member: m.ID, Instance: self.Instance}}, due
 }
 
 // isProposed reports whether m is this node's member in the initial cluster that this node
@@ -156,6 +167,9 @@ func joinAsLearner(p *know.Pass) model.Verdict {
 	if p.View.Unit.Value.Download.Pending {
 		// A learner that cannot start would keep all other nodes from joining.
 		return waitOrAbandon(p, model.Verdict{Reason: model.AwaitEtcdImage, Detail: "the download of etcd's image is not complete"}, model.Member{})
+	}
+	if ver, blocked := p.JoinObstacle(); blocked {
+		return waitOrAbandon(p, ver, model.Member{})
 	}
 	if ver, wait := fence.AwaitMemberTag(p, p.List.Cluster); wait {
 		return ver

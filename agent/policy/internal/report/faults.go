@@ -238,7 +238,7 @@ func giveUpFiles(p *know.Pass) string {
 func (a *adviser) joinFault(s model.Summary) model.Fault {
 	ver := a.verdicts[model.ConcernJoin]
 	switch ver.Reason {
-	case model.EtcdTooOld, model.EtcdTooNew, model.UnitNotFound, model.LowDiskSpace:
+	case model.EtcdTooOld, model.EtcdTooNew, model.CannotJoin, model.UnitNotFound, model.LowDiskSpace:
 		if ver.Question != nil { // no cluster runs, and another node can be able to restore it
 			return model.Fault{}
 		}

@@ -122,7 +122,7 @@ func machineWarnings(p *know.Pass, warn func(name, format string, args ...any)) 
 		warn(model.WarnDataDir, "etcd's data is in %s, but etcd.data_dir is %s: set etcd.data_dir to %s", d.Dir, d.Configured, d.Dir)
 	}
 	hasMoved := p.View.WrongPeerURL != model.WrongPeerURL{} // linkWarnings has the advice for that
-	if m, ok := p.List.Find(p.Own); ok && p.Own == p.Record().Member && !p.Record().Adopted && !hasMoved && !slices.Contains(m.PeerURLs, p.View.Self.PeerURL) {
+	if m, ok := p.List.Find(p.Own); ok && p.Own == p.Record().Member && !p.Record().Adopted && !p.View.Self.OwnSettings && !hasMoved && !slices.Contains(m.PeerURLs, p.View.Self.PeerURL) {
 		warn(model.WarnPeerURL, "this node's member has the peer URL %s, but quorumd.yaml gives %s, so etcd keeps its old settings: correct the settings in quorumd.yaml, then run: systemctl restart quorumd",
 			strings.Join(m.PeerURLs, ","), p.View.Self.PeerURL)
 	}

@@ -28,6 +28,9 @@ func RequestRejoin(p *know.Pass, r model.Request) model.Verdict {
 	_, terminating := p.InstanceTerminating()
 	why, refused := needsOwnCopy(p)
 	if !terminating {
+		if ver, waits := p.AwaitJoinCheck(p.Config.FreshWithin); waits {
+			return ver
+		}
 		why, refused = cannotRejoin(p)
 	}
 	if refused {
@@ -94,6 +97,7 @@ func cannotRejoin(p *know.Pass) (model.Verdict, bool) {
 	refuse := func(why model.Reason, format string, args ...any) model.Verdict {
 		return model.Verdict{Reason: why, Detail: fmt.Sprintf(format, args...)}
 	}
+	obstacle, hasObstacle := p.JoinObstacle()
 	switch target := p.View.Lifecycle; {
 	case p.ID.Cluster != p.List.Cluster:
 		return refuse(model.ForeignData, "this node's data is of cluster %s, but the members that respond are of cluster %s; to join them, run: %s", p.ID.Cluster, p.List.Cluster, know.JoinCommand), true
@@ -103,6 +107,8 @@ func cannotRejoin(p *know.Pass) (model.Verdict, bool) {
 		return refuse(model.LastVoter, "no other voter has data that this node could get; to see how to restore a backup, run: quorumd explain %s", model.DataDiffers), true
 	case p.Unmounted() || p.WrongStart() != nil:
 		return refuse(model.RequestRefused, "%s; to see what to do, run: quorumd status", p.CannotStartAgain()), true
+	case hasObstacle:
+		return obstacle, true
 	case listed && rec.Adopted && !slices.Contains(me.PeerURLs, p.View.Self.PeerURL):
 		return refuse(model.RequestRefused, "the new member would get the peer URL %s, but this one has %s, so etcd's unit may refuse it; to see the steps, run: quorumd explain %s",
 			p.View.Self.PeerURL, me.PeerURLs[0], model.Rejoining), true
