@@ -34,7 +34,7 @@ func (a *Agent) observeLinks(ctx context.Context) {
 	if isUnreached(&v, me.ID) {
 		ctx, cancel := context.WithTimeout(ctx, etcdTimeout)
 		defer cancel()
-		wrong = a.deps.PeerURLs.WrongPeerURL(ctx, me.PeerURLs, v.Record.Adopted)
+		wrong = a.deps.PeerURLs.WrongPeerURL(ctx, me.PeerURLs, v.Record.Adopted || v.Self.OwnSettings)
 	}
 	a.facts.change(func(v *model.View) { v.WrongPeerURL = wrong })
 }

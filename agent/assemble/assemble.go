@@ -16,7 +16,6 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
-	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -67,15 +66,11 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Se
 // addEtcdDeps adds the dependencies that observe and control etcd on this node. It changes nothing
 // on the node.
 func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Unit {
-	unit := &member.Unit{Conn: p.conn, DropIns: units.Dirs{System: n.cfg.Systemd.SystemDir, Runtime: n.cfg.Systemd.RuntimeDir},
-		Config: n.cfg.Etcd, Self: self, Address: p.address, Store: n.store, Log: n.log,
-		Machine: func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }}
-	if n.cfg.Certificates.CA != "" {
-		unit.PeerName = issuer.PeerName
-	}
+	unit := p.unit
+	unit.Machine = func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }
 	all.Certs = n.certs.CheckMember(all.Certs, n.cfg.Certificates.CA != "", unit)
 	all.Presented = &member.Presented{Sets: n.certs, Address: p.address, IsLocal: static.IsLocal}
-	all.States, all.Unit, all.PortTaken = unit, unit, unit.PortTaken
+	all.States, all.Unit, all.PortTaken, all.JoinCheck = unit, unit, unit.PortTaken, unit
 	all.Storage = &member.Storage{Store: n.store, Dirs: unit.Dirs(), Self: unit.Self.Instance}
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
 	next := member.Successor{Dirs: unit.Dirs(), Self: self, Etcd: all.Version, Log: n.log}
@@ -87,10 +82,10 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Un
 	all.Offline = member.Defragmenter{Unit: unit, Etcd: member.Changer{Client: p.client, Backups: &n.backups}}
 	unit.Version = all.Version
 	all.Snapshot = member.SnapshotSaver{Client: p.client, View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
-	ports := etcdPorts(n.cfg.Etcd, self, p.address)
+	ports := unit.Ports
 	all.LocalEtcd = member.LocalEtcdReader{Client: p.client, Ports: ports}
 	all.Links = member.LinkReader{Client: p.client, MetricsURL: ports.Metrics}
-	all.PeerURLs = member.PeerURLChecker{Self: self, Advertised: unit.AdvertisedPeerURLs, IsLocal: static.IsLocal}
+	all.PeerURLs = member.PeerURLChecker{Self: self, Advertised: unit.AdvertisedPeerURLs, IsLocal: static.IsLocal, Routes: unit.Routes(), Host: p.node().Host}
 	return unit
 }
 

@@ -81,7 +81,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	if err != nil {
 		return doctor.Facts{}, err
 	}
-	if p.client, err = n.etcdClient(p.cluster, self); err != nil {
+	if self, err = n.connect(ctx, self, &p); err != nil {
 		return doctor.Facts{}, err
 	}
 	defer p.client.Close()
@@ -174,7 +174,7 @@ func (n *node) checkPorts(ctx context.Context, group agent.GroupReader, address 
 	for _, id := range ids {
 		if i := found[id]; i.State == model.InstanceRunning {
 			in, _ := v.Group.Value.Find(id)
-			hosts = append(hosts, doctor.Host{Instance: id, Address: i.Address, Zone: i.Zone, InService: in.State == model.StateInService})
+			hosts = append(hosts, doctor.Host{Instance: id, Address: i.Address, ClientHost: i.ClientHost, Zone: i.Zone, InService: in.State == model.StateInService})
 		}
 	}
 	doctor.Try(ctx, hosts, []int{n.cfg.Etcd.ClientPort, n.cfg.Etcd.PeerPort, n.cfg.Listen.AgentPort()})

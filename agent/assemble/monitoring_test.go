@@ -56,7 +56,7 @@ func exportedMetrics(t *testing.T) map[string]metric {
 	t.Helper()
 	n := &node{cfg: config.Default(), log: slog.New(slog.DiscardHandler), registry: prometheus.NewRegistry()}
 	n.register()
-	var p parts // can be empty, because the test only reads the metrics
+	p := parts{unit: &member.Unit{}} // can be empty, because the test only reads the metrics
 	all := n.commonDeps(model.Self{}, p)
 	n.addEtcdDeps(&all, model.Self{}, p)
 	all.Backups = &member.Backups{}

@@ -3,16 +3,13 @@ package assemble
 import (
 	"context"
 	"log/slog"
-	"net"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/fleetlock"
 	"github.com/quorumd/quorumd/agent/host"
 	"github.com/quorumd/quorumd/agent/model"
@@ -22,12 +19,6 @@ import (
 
 // keepSnapshots is how many snapshots stay in state_dir.
 const keepSnapshots = 3
-
-// etcdPorts returns the URLs on which this node's member listens.
-func etcdPorts(c config.Etcd, self model.Self, address string) etcd.Ports {
-	return etcd.Ports{Client: self.ClientURL, Peer: self.PeerURL,
-		Metrics: "http://" + net.JoinHostPort(address, strconv.Itoa(c.MetricsPort))}
-}
 
 // scheduledEvery is how often the agent reads EC2's scheduled events. That is often enough, because
 // EC2 announces an event days before it happens.

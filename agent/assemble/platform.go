@@ -78,6 +78,15 @@ func openPlatform(ctx context.Context, cfg config.Config, o platformOptions) (p 
 	return p, nil
 }
 
+// node returns this node's entry. An instance has only its private address.
+func (p platform) node() static.Node {
+	if p.static != nil {
+		return p.static.Self()
+	}
+	ip := p.id.PrivateIP
+	return static.Node{NodeEntry: model.NodeEntry{Name: p.id.InstanceID, Host: ip.String()}, Address: ip, ClientAddress: ip}
+}
+
 func (p platform) close() {
 	if p.aws != nil {
 		p.aws.Close()
@@ -145,7 +154,7 @@ func openForRestore(cfg config.Config) restore.OpenPlatform {
 		if p.metadata != nil {
 			p.metadata.Close()
 		}
-		return restore.Platform{Name: p.id.InstanceID, Address: p.id.PrivateIP.String(), AWS: p.aws, Static: p.static,
+		return restore.Platform{Node: p.node(), AWS: p.aws, Static: p.static,
 			Store: StoreOptions(cfg.Backup), ForStore: p.forStore}, nil
 	}
 }

@@ -130,18 +130,18 @@ func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
 	if renewal != nil && aws != nil { // a CA in a file is no evidence of a cluster
 		self.CACreated = renewal.CACreated()
 	}
-	client, err := n.etcdClient(cluster, self)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	n.etcd.Store(client)
 	conn, err := units.Dial(ctx, units.Options{Log: n.log, Origin: n.started})
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	return n.runLoop(ctx, self, rec, parts{platform: on, client: client, conn: conn, address: id.PrivateIP.String(), cluster: cluster, issuer: renewal})
+	p := parts{platform: on, conn: conn, address: id.PrivateIP.String(), cluster: cluster, issuer: renewal}
+	if self, err = n.connect(ctx, self, &p); err != nil {
+		return err
+	}
+	defer p.client.Close()
+	n.etcd.Store(p.client)
+	return n.runLoop(ctx, self, rec, p)
 }
 
 // parts has the platform, the clients for etcd and systemd, and the properties of this node.
@@ -149,6 +149,7 @@ type parts struct {
 	platform
 	client  *etcd.Client
 	conn    *units.Conn
+	unit    *member.Unit // nil on a worker
 	address string
 	cluster string
 	issuer  *issuer.Issuer // nil if the agents issue no certificates
@@ -312,15 +313,16 @@ func (n *node) self(id lifecycle.Identity, cluster string) (model.Self, error) {
 	if err != nil {
 		return model.Self{}, err
 	}
-	host := id.PrivateIP.String()
-	self := model.Self{Instance: id.InstanceID, ClusterName: cluster, Machine: machine, Boot: boot, OS: units.OSName("/etc/os-release"), Address: host}
-	if !n.cfg.Worker() {
-		self.PeerURL, self.ClientURL = n.cfg.Etcd.PeerURL(host), n.cfg.Etcd.ClientURL(host)
-	}
-	return self, nil
+	return model.Self{Instance: id.InstanceID, ClusterName: cluster, Machine: machine, Boot: boot, OS: units.OSName("/etc/os-release"), Address: id.PrivateIP.String()}, nil
 }
 
-func (n *node) etcdClient(cluster string, self model.Self) (*etcd.Client, error) {
-	return etcd.New(etcd.Config{Cluster: cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.Client, PeerTLS: n.certs.Peer,
-		Username: n.cfg.Etcd.Username, PasswordFile: n.cfg.Etcd.PasswordFile, Log: n.log})
+// connect adds etcd's unit and a client for etcd to p. It returns self with the URLs of this node's member.
+func (n *node) connect(ctx context.Context, self model.Self, p *parts) (_ model.Self, err error) {
+	if !n.cfg.Worker() {
+		p.unit = member.NewUnit(ctx, p.conn, n.cfg, p.node(), self, n.log)
+		self = p.unit.Self
+	}
+	p.client, err = etcd.New(etcd.Config{Cluster: p.cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.Client, PeerTLS: n.certs.Peer,
+		Username: n.cfg.Etcd.Username, PasswordFile: n.cfg.Etcd.PasswordFile, DialContext: p.unit.Routes().Dial, Log: n.log})
+	return self, err
 }

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -118,8 +119,11 @@ func hostOf(url string) string {
 // one.
 func Endpoints(v *model.View, clientURL func(host string) string) []string {
 	var found, out []string
-	for _, host := range Hosts(v) {
-		found = append(found, clientURL(host))
+	for id, host := range Hosts(v) {
+		found = append(found, clientURL(cmp.Or(v.Instances.Value[id].ClientHost, host)))
+		if report := v.Peers[id]; report.Known() { // etcd's unit can have another URL than the list
+			found = append(found, report.Value.ClientURL)
+		}
 	}
 	slices.Sort(found)
 	var listed []string

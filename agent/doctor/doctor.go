@@ -79,6 +79,8 @@ type Facts struct {
 	// Settings describe the configured settings that etcd runs without. Lacks is the result of
 	// [Checklist].
 	Settings, Lacks []string
+	// JoinObstacles describe why this node could not start a new member.
+	JoinObstacles []string
 	// MissingBackup describes a newer backup that only another node has, or is empty.
 	MissingBackup string
 }
@@ -140,8 +142,15 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 	switch v := f.Decision.Verdicts[model.ConcernJoin]; {
 	case f.Unhealthy && f.Refused != "":
 		add(WarnNotHealthy, true, "certificates or a password prevent requests to this node's etcd: %s", f.Refused)
-	case f.Unhealthy && v.Reason != model.NotInService:
+	case f.Unhealthy && v.Reason != model.NotInService && v.Reason != model.CannotJoin:
 		add(WarnNotHealthy, false, "this node has no healthy voter (%s)", strings.TrimSuffix(string(v.Reason)+": "+v.Detail, ": "))
+	}
+	for _, text := range f.JoinObstacles {
+		if f.Decision.Verdicts[model.ConcernJoin].Reason == model.CannotJoin {
+			add(string(model.CannotJoin), true, "this node cannot join: %s", text)
+		} else {
+			add(string(model.CannotJoin), false, "without its data, this node could not join again: %s", text)
+		}
 	}
 	for _, text := range f.Settings {
 		add(WarnEtcdSettings, false, "%s", text)

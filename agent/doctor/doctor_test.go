@@ -50,6 +50,7 @@ func TestExamine(t *testing.T) {
 		{"one closed port", Facts{Hosts: []Host{{Tried: 3, Unresponsive: []int{2380}}}}, map[string]bool{WarnPortClosed: fail}},
 		{"all ports closed, in service", Facts{Hosts: []Host{{Tried: 1, Unresponsive: []int{2380}, InService: true}}}, map[string]bool{WarnPortClosed: fail}},
 		{"all ports closed, not in service yet", Facts{Hosts: []Host{{Tried: 1, Unresponsive: []int{2380}}}}, map[string]bool{WarnPortClosed: warn}},
+		{"a machine with both kinds of address", Facts{Address: "fd00::1", Hosts: []Host{{Address: "10.0.0.1", Tried: 3}}}, nil},
 		{"only one of two instances has an IPv4 address", Facts{Address: "fd00::1", Hosts: []Host{{Address: "10.0.0.1", Tried: 1, Unresponsive: []int{2380}}}}, map[string]bool{WarnPortClosed: fail}},
 		{"only IPv6 addresses", Facts{Address: "fd00::1", Hosts: []Host{{Address: "fd00::2", Tried: 1}}}, nil},
 		{"a zone for each member", Facts{Zone: "a", Hosts: []Host{{Zone: "b"}, {Zone: "c"}}}, nil},

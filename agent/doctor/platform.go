@@ -13,7 +13,7 @@ type advice struct {
 func adviceFor(p config.Platform) advice {
 	if p.Static() {
 		return advice{
-			checks:     "list, ports, disk, mounts, certificates, versions, units",
+			checks:     "list, ports, disk, mounts, certificates, versions, units, rejoin",
 			firewall:   "each firewall",
 			ipVersions: "all nodes of the list need addresses of the same kind",
 			disk:       "use an SSD that no other program writes to",
@@ -23,7 +23,7 @@ func adviceFor(p config.Platform) advice {
 		}
 	}
 	return advice{
-		checks:     "ports, hooks, permissions, zones, disk, clock, mounts, certificates, versions, units",
+		checks:     "ports, hooks, permissions, zones, disk, clock, mounts, certificates, versions, units, rejoin",
 		firewall:   "the security group",
 		ipVersions: "all subnets of the group must be IPv6-only, or none",
 		disk:       "check the volume's type and the instance's burst credits",

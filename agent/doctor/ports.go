@@ -24,6 +24,7 @@ const portTimeout = 3 * time.Second
 type Host struct {
 	Instance     model.InstanceID
 	Address      string
+	ClientHost   string // for the first port, if that is not at Address
 	Zone         string
 	Tried        int
 	Unresponsive []int
@@ -41,15 +42,19 @@ func Try(ctx context.Context, hosts []Host, ports []int) {
 	defer cancel()
 	var all sync.WaitGroup
 	for i := range hosts {
-		all.Go(func() { hosts[i].Tried, hosts[i].Unresponsive = len(ports), unresponsive(ctx, hosts[i].Address, ports) })
+		all.Go(func() { hosts[i].Tried, hosts[i].Unresponsive = len(ports), unresponsive(ctx, hosts[i], ports) })
 	}
 	all.Wait()
 }
 
-func unresponsive(ctx context.Context, address string, ports []int) (out []int) {
+func unresponsive(ctx context.Context, h Host, ports []int) (out []int) {
 	quiet := make([]bool, len(ports))
 	var all sync.WaitGroup
 	for i, port := range ports {
+		address := h.Address
+		if i == 0 && h.ClientHost != "" {
+			address = h.ClientHost
+		}
 		all.Go(func() {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(address, strconv.Itoa(port)))
 			if err == nil {
@@ -75,7 +80,7 @@ func addClosedPorts(a advice, self string, hosts []Host, add func(word string, f
 		name := fmt.Sprintf("%s (%s)", h.Address, h.Instance)
 		remedy := "allow etcd's ports and listen.agents (by default 2379, 2380 and 2382) between the members in " + a.firewall
 		switch {
-		case strings.Contains(h.Address, ":") != strings.Contains(self, ":"):
+		case len(h.Unresponsive) == h.Tried && net.ParseIP(h.Address) != nil && strings.Contains(h.Address, ":") != strings.Contains(self, ":"):
 			add(WarnPortClosed, true, "%s and this node (%s) cannot connect, because only one of them has an IPv4 address; %s", name, self, a.ipVersions)
 			continue
 		case len(h.Unresponsive) == 0:

@@ -44,9 +44,13 @@ func (c *Client) addLearner(ctx context.Context, instance model.InstanceID, peer
 	if err != nil {
 		return 0, err
 	}
+	urls := []string{peerURL}
+	if peerURL == c.cfg.Self.PeerURL {
+		urls = c.cfg.Self.PeerURLs()
+	}
 	var id model.MemberID
 	err = c.write(ctx, via, func(ctx context.Context, e *endpoint) error {
-		resp, err := e.cl.MemberAddAsLearner(ctx, []string{peerURL})
+		resp, err := e.cl.MemberAddAsLearner(ctx, urls)
 		switch {
 		case err == nil:
 			id = model.MemberID(resp.Member.ID)

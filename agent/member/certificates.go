@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -97,7 +98,13 @@ type memberCertificates struct {
 	sets CertSets
 	unit *Unit
 	// presented are the operator's certificates that etcd presents if the agent configures it.
-	presented []*certs.Set
+	presented []presentedFile
+}
+
+// presentedFile is a certificate, and the host for which it must be valid.
+type presentedFile struct {
+	set  *certs.Set
+	host string
 }
 
 // CheckMember prepares the certificates for the connections to the members, and returns
@@ -105,10 +112,10 @@ type memberCertificates struct {
 func (c CertSets) CheckMember(files agent.CertificateFiles, issued bool, u *Unit) agent.CertificateFiles {
 	c.LearnNames(u, u.Address)
 	m := memberCertificates{CertificateFiles: files, sets: c, unit: u}
-	if !issued {
+	if !issued && !u.Self.OwnSettings { // [Unit.JoinObstacles] checks the unit's own files
 		cert, key := u.Config.ServerPair()
 		server, _ := certs.New(certs.Files{CA: u.Config.CAFile, Cert: cert, Key: key}, nil) // nil without TLS
-		m.presented = []*certs.Set{server, c.Peer}
+		m.presented = []presentedFile{{server, cmp.Or(u.node.ClientHost(), u.Address)}, {c.Peer, cmp.Or(u.node.Host, u.Address)}}
 	}
 	return m
 }
@@ -119,8 +126,8 @@ func (m memberCertificates) Certificates() []model.Certificate {
 		m.sets.LearnNames(m.unit, m.unit.Address)
 	}
 	out := m.CertificateFiles.Certificates()
-	for _, set := range m.presented {
-		if why := set.NotValidFor(m.unit.Address); why != "" {
+	for _, file := range m.presented {
+		if why := file.set.NotValidFor(file.host); why != "" {
 			out = append(out, model.Certificate{Rejected: why, OnlyIfJoined: true})
 		}
 	}

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -21,6 +22,10 @@ type PeerURLChecker struct {
 	Advertised func(context.Context) []string
 	// IsLocal reports whether this machine has an address.
 	IsLocal func(netip.Addr) bool
+	// Routes show which other addresses lead to this machine.
+	Routes Routes
+	// Host is the host of this node's entry. Default: Self.Address.
+	Host string
 }
 
 // AdvertisedPeerURLs returns the peer URLs in etcd's unit, or none if the unit cannot be read.
@@ -48,7 +53,7 @@ func (c PeerURLChecker) WrongPeerURL(ctx context.Context, listed []string, adopt
 	if err != nil {
 		return model.WrongPeerURL{}
 	}
-	moved := first.Scheme + "://" + net.JoinHostPort(c.Self.Address, first.Port())
+	moved := first.Scheme + "://" + net.JoinHostPort(cmp.Or(c.Host, c.Self.Address), first.Port())
 	correct := ""
 	for _, u := range append(c.Advertised(ctx), moved, c.Self.PeerURL) {
 		if model.IsPeerURL(u) && strings.HasPrefix(u, first.Scheme+"://") && c.follow(ctx, u) == here {
@@ -78,6 +83,9 @@ func (c PeerURLChecker) follow(ctx context.Context, rawURL string) destination {
 		return unknown
 	}
 	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", u.Hostname())
+	if routed := c.Routes[model.CanonicalHost(u.Hostname())]; len(routed) > 0 {
+		addresses, err = routed, nil
+	}
 	if dns := (*net.DNSError)(nil); err != nil && !(errors.As(err, &dns) && dns.IsNotFound) {
 		return unknown
 	}

@@ -8,17 +8,18 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/agent/static"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )
@@ -39,8 +40,10 @@ type Unit struct {
 	DropIns units.Dirs
 	Config  config.Etcd
 	Self    model.Self
-	Address string // this instance's private address
-	Store   record.Store
+	Address string // the address on this machine for peers
+	// Ports are the URLs at which the agent checks this node's member.
+	Ports etcd.Ports
+	Store record.Store
 	// PeerName is the common name that etcd requires in its peers' certificates. If it is empty, etcd
 	// accepts any name.
 	PeerName string
@@ -53,6 +56,12 @@ type Unit struct {
 	failures    unitFailures
 	// DirChosen is set if an operator has named Config.DataDir, even if it equals the default.
 	DirChosen bool
+
+	// [NewUnit] sets the remaining fields.
+	node      static.Node
+	listed    bool // the node is an entry of a list
+	routes    Routes
+	addresses systemAddresses
 }
 
 // Watch reports the unit's state and every change until ctx ends.
@@ -150,15 +159,17 @@ func (u *Unit) Start(ctx context.Context, how model.StartEtcd) error {
 // PortTaken reports whether a process possibly listens on this node's client port. Only a refused
 // connection shows that the port is free.
 func (u *Unit) PortTaken(ctx context.Context) bool {
-	dialer := net.Dialer{Timeout: time.Second}
-	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(u.Address, strconv.Itoa(u.Config.ClientPort)))
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_, port, _ := strings.Cut(u.Self.ClientURL, "://")
+	conn, err := u.routes.Dial(ctx, port)
 	if err == nil {
 		conn.Close() // ignore the error, because nothing was sent
 	}
 	return !errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// writeEnvironment writes the drop-ins with etcd's environment, and returns the variables in them.
+// writeEnvironment writes the drop-ins with etcd's environment, and returns the variables that etcd must get.
 func (u *Unit) writeEnvironment(ctx context.Context, how model.StartEtcd) ([]units.EnvVar, error) {
 	rec, err := u.Store.Load()
 	if err != nil {
@@ -170,10 +181,13 @@ func (u *Unit) writeEnvironment(ctx context.Context, how model.StartEtcd) ([]uni
 		if err != nil {
 			return nil, err
 		}
-		with := Unit{Config: u.Config, Self: u.Self, Address: u.Address, PeerName: u.PeerName}
-		with.Config.DataDir = dirs.Data
-		vars = with.environment(how)
-		if err := u.write(permanentDropIn, false, vars); err != nil {
+		unit, err := u.withoutDropIns(ctx)
+		if err != nil {
+			return nil, err
+		}
+		m := u.planMember(launch.Read(unit), dirs.Data, how)
+		vars = m.wanted
+		if err := u.write(permanentDropIn, false, m.written); err != nil {
 			return nil, err
 		}
 	}
@@ -195,7 +209,7 @@ func (u *Unit) writeEnvironment(ctx context.Context, how model.StartEtcd) ([]uni
 // example because an operator has turned on TLS. The other members still use the old URL, so etcd
 // must keep its old settings.
 func (u *Unit) peerURLChanged(rec model.Record) bool {
-	return slices.ContainsFunc(rec.Voters, func(v model.Voter) bool { return v.Member == rec.Member && v.PeerURL != u.Self.PeerURL })
+	return !u.Self.OwnSettings && slices.ContainsFunc(rec.Voters, func(v model.Voter) bool { return v.Member == rec.Member && v.PeerURL != u.Self.PeerURL })
 }
 
 // checkFirstStart returns an error if etcd has no data yet, and its unit overrides quorumd's
@@ -298,8 +312,12 @@ func (u *Unit) write(name string, runtime bool, vars []units.EnvVar) error {
 // an initial cluster, firstDropIn overrides ETCD_INITIAL_CLUSTER_STATE.
 func (u *Unit) environment(how model.StartEtcd) []units.EnvVar {
 	c := u.Config
-	client := []string{c.ClientURL(u.Address)}
-	if ip := net.ParseIP(u.Address); ip == nil || !ip.IsLoopback() {
+	forClients := u.Address
+	if u.node.ClientAddress.IsValid() {
+		forClients = u.node.ClientAddress.String()
+	}
+	client := []string{c.ClientURL(forClients)}
+	if ip := net.ParseIP(forClients); ip == nil || !ip.IsLoopback() {
 		client = append(client, c.ClientURL("127.0.0.1"))
 	}
 	initial := make([]string, len(how.Initial))
@@ -309,13 +327,13 @@ func (u *Unit) environment(how model.StartEtcd) []units.EnvVar {
 	vars := []units.EnvVar{
 		{Name: "ETCD_NAME", Value: string(u.Self.Instance)},
 		{Name: "ETCD_DATA_DIR", Value: filepath.Clean(c.DataDir)},
-		{Name: "ETCD_INITIAL_ADVERTISE_PEER_URLS", Value: u.Self.PeerURL},
+		{Name: "ETCD_INITIAL_ADVERTISE_PEER_URLS", Value: strings.Join(u.Self.PeerURLs(), ",")},
 		{Name: "ETCD_ADVERTISE_CLIENT_URLS", Value: u.Self.ClientURL},
 		{Name: "ETCD_LISTEN_PEER_URLS", Value: c.PeerURL(u.Address)},
 		{Name: "ETCD_LISTEN_CLIENT_URLS", Value: strings.Join(client, ",")},
 		// After a restart without a quorum, etcd does not serve its client port. The metrics port still
 		// shows whether the member knows a leader.
-		{Name: "ETCD_LISTEN_METRICS_URLS", Value: "http://" + net.JoinHostPort(u.Address, strconv.Itoa(c.MetricsPort))},
+		{Name: "ETCD_LISTEN_METRICS_URLS", Value: u.metricsURL()},
 		{Name: "ETCD_INITIAL_CLUSTER", Value: strings.Join(initial, ",")},
 		{Name: "ETCD_INITIAL_CLUSTER_STATE", Value: "existing"},
 		{Name: "ETCD_STRICT_RECONFIG_CHECK", Value: "true"},

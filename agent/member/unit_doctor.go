@@ -26,7 +26,11 @@ func (u *Unit) ExamineSettings(ctx context.Context, cfg config.Config, v model.V
 		value := optionValue(read, option)
 		return value.Err != nil || !slices.Contains([]string{"", "0", "0s", "false"}, value.Text)
 	}}
+	f.JoinObstacles = v.JoinObstacles.Value
 	f.Settings = unitProblems(read, u.Dirs().assumed)
+	if err := v.JoinObstacles.Err; err != "" {
+		f.Settings = append(f.Settings, "it is unknown whether this node could join again: "+err)
+	}
 	// Without data, the node will get a member that the agent configures.
 	if managed, err := u.isManaged(); err == nil && !managed && !v.Data.Value.Empty {
 		adopted := newAdoptedUnit(s.Unit, read, cfg, v)

@@ -1,14 +1,12 @@
 package member
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io/fs"
 	"maps"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
@@ -111,19 +109,11 @@ func (u *Unit) etcdVersion(ctx context.Context) (v model.Version) {
 // ownOptions returns a function that reports whether etcd's unit sets an option without
 // settingsDropIn: as a flag or as a variable, and under its old or its new name.
 func (u *Unit) ownOptions(ctx context.Context) (func(option string) bool, error) {
-	s, err := u.Conn.Service(ctx, u.Config.Unit)
+	unit, err := u.without(ctx, u.dropIn(settingsDropIn, false))
 	if err != nil {
 		return nil, err
 	}
-	written, err := os.ReadFile(u.DropIns.Path(u.dropIn(settingsDropIn, false)))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	s.Environment = slices.DeleteFunc(s.Environment, func(assignment string) bool {
-		name, value, _ := strings.Cut(assignment, "=")
-		return bytes.Contains(written, []byte(units.EnvVar{Name: name, Value: value}.Line()))
-	})
-	etcd := launch.Read(s.Unit)
+	etcd := launch.Read(unit)
 	return func(option string) bool { return optionValue(etcd, option).IsSet() }, etcd.Fault
 }
 

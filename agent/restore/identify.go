@@ -56,8 +56,8 @@ func (r *Restore) identifyInstance(ctx context.Context, rec model.Record) error 
 		return err
 	}
 	r.aws = p.AWS
-	host := p.Address
-	r.self = model.Self{Instance: p.Name, Address: host, PeerURL: r.cfg.Etcd.PeerURL(host), ClientURL: r.cfg.Etcd.ClientURL(host)}
+	r.unit = member.NewUnit(ctx, r.conn, r.cfg, p.Node, model.Self{Instance: p.Node.Name, Address: p.Node.Address.String()}, nil)
+	r.self = r.unit.Self
 	r.self.PeerURL, r.backups = rec.PeerURL(r.self), p.ForStore(p.Store)
 	if p.Static != nil {
 		return r.identifyStatic(ctx, p.Static, rec)

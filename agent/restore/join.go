@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
@@ -34,6 +35,9 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 	if err := r.checkMounted(); err != nil {
 		return err
 	}
+	if err := r.checkCanJoin(ctx); err != nil {
+		return err
+	}
 	dirs, err := r.unit.Dirs().Find(ctx)
 	if err != nil {
 		return err
@@ -51,6 +55,15 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 		return r.checkStaticRejoin(ctx, data)
 	}
 	return r.checkReplaced(ctx, data)
+}
+
+// checkCanJoin returns an error if this node could not start a new member.
+func (r *Restore) checkCanJoin(ctx context.Context) error {
+	found, err := r.unit.JoinObstacles(ctx)
+	if err == nil && len(found) > 0 {
+		err = fmt.Errorf("this node could not join, so its data stays (%s): %s", model.CannotJoin, strings.Join(found, "; "))
+	}
+	return err
 }
 
 // whatInsteadOfJoin is the advice if there is no restored cluster to join.

@@ -50,10 +50,9 @@ type Options struct {
 
 // Platform has the identity of this node, and either a client for AWS or the list of nodes.
 type Platform struct {
-	Name    model.InstanceID
-	Address string
-	AWS     *lifecycle.Client
-	Static  *static.Platform
+	Node   static.Node
+	AWS    *lifecycle.Client
+	Static *static.Platform
 	// Store has the options of the backup store that the configuration sets.
 	Store backup.Options
 	// ForStore adds to the options of a backup store how this node reaches S3.
@@ -118,7 +117,7 @@ func (r *Restore) client() (*etcd.Client, error) {
 		return nil, err
 	}
 	return etcd.New(etcd.Config{Cluster: "restore", Self: r.self, TLS: certs.Client, PeerTLS: certs.Peer,
-		Username: r.cfg.Etcd.Username, PasswordFile: r.cfg.Etcd.PasswordFile})
+		Username: r.cfg.Etcd.Username, PasswordFile: r.cfg.Etcd.PasswordFile, DialContext: r.unit.Routes().Dial})
 }
 
 // certificates returns the certificates with which a restore connects to members and agents.

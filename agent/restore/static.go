@@ -1,11 +1,11 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -46,13 +46,14 @@ func (r *Restore) identifyStatic(ctx context.Context, p *static.Platform, rec mo
 	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
 	r.nodeList = &nodeList{nodes: nodes, reports: map[model.InstanceID]model.Peer{}}
 	for id, n := range nodes {
-		r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(n.Address))
+		r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(cmp.Or(n.ClientHost, n.Address)))
 		if id == r.self.Instance {
 			continue
 		}
 		once, cancel := context.WithTimeout(ctx, 3*time.Second)
 		if report, err := agents.Peer(once, n.Address); err == nil {
 			r.nodeList.reports[id] = report
+			r.memberURLs = append(r.memberURLs, report.ClientURL)
 		}
 		cancel()
 	}
@@ -130,10 +131,7 @@ func (l *nodeList) hasHost(rawURL string) bool {
 	if err != nil {
 		return false
 	}
-	host := u.Hostname()
-	if ip, err := netip.ParseAddr(host); err == nil {
-		host = ip.String()
-	}
+	host := model.CanonicalHost(u.Hostname())
 	for name, n := range l.nodes {
 		if host == n.Address || strings.EqualFold(host, string(name)) {
 			return true

@@ -28,8 +28,8 @@ func (a *app) doctorCommand() *cobra.Command {
 		Short: "Find out why this node cannot join, serve or leave the cluster",
 		Long: `Check what this node needs: the ports between the members in both directions, the group's
 lifecycle hooks, IAM permissions, availability zones, disk, clock, mounts, certificates,
-the version of etcd, systemd units, and reboot scripts. The command changes nothing, and
-needs neither etcd nor the agent.
+the version of etcd, systemd units, reboot scripts, and whether the node could join again
+without its data (rejoin). The command changes nothing, and needs neither etcd nor the agent.
 
 FAIL means that the node stays out of the cluster, or that data can be lost. Everything
 else is a warning. The second column is the name of the finding. 'quorumd explain NAME'

@@ -116,6 +116,14 @@ func (e *Etcd) Option(name string) Setting {
 	return e.agreed(func(s start) Setting { return e.option(s, name) })
 }
 
+// HasFlag reports whether etcd gets an option as a flag.
+func (e *Etcd) HasFlag(name string) bool {
+	return slices.ContainsFunc(e.starts[0].args, func(arg string) bool {
+		flag, _, _ := strings.Cut(arg, "=")
+		return flag == "-"+name || flag == "--"+name
+	})
+}
+
 // Path returns the value of an option that names a file or a directory, as an absolute path on the
 // host.
 func (e *Etcd) Path(name string) Setting {
