@@ -67,7 +67,8 @@
 //
 // The tests with the build tag packages (make package-check) install the agent without user-data.
 // They read their commands from the manual. TestStatic follows docs/static.md with Debian's unit for
-// etcd, and without the emulated AWS.
+// etcd, and without the emulated AWS. In TestStaticOwnURLs, TestStaticListedURLs and TestStaticSRV,
+// nodes with host names, two networks, NAT, TLS and SRV records lose their data.
 //
 // When a test fails, the journals of all hosts and the group's event log are in .cache/e2e/<test>.
 package e2e

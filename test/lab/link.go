@@ -41,6 +41,11 @@ func (n *Net) ClosePort(port uint16) (stop func() error, err error) {
 	return n.drop("closed", "input", fmt.Sprintf(`iifname != "lo" tcp dport %d`, port))
 }
 
+// Translate sends this host's packets for a public IPv4 address to a private one, as a router with NAT would.
+func (n *Net) Translate(public, private netip.Addr) error {
+	return n.nft(fmt.Sprintf("table ip translate {\n chain out {\n type nat hook output priority -100;\n ip daddr %s dnat to %s\n }\n}", public, private))
+}
+
 // drop drops all packets that match, either incoming packets (hook "input") or outgoing packets
 // (hook "output"). The rules end when the returned function is called or the namespace is deleted.
 func (n *Net) drop(table, hook, match string) (stop func() error, err error) {
