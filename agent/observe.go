@@ -213,9 +213,9 @@ func (a *Agent) observeMembers(ctx context.Context) {
 }
 
 // observeVersions reads the version of etcd that this node's unit starts, and the version of the
-// cluster. It first checks whether this node could join.
+// cluster. It then checks whether this node could join, so a recent check implies recent versions.
 func (a *Agent) observeVersions(ctx context.Context) {
-	a.observeJoinObstacles(ctx)
+	defer a.observeJoinObstacles(ctx)
 	began := a.now()
 	versionCtx, cancel := context.WithTimeout(ctx, awsTimeout)
 	own, err := a.deps.Version.Version(versionCtx)

@@ -27,5 +27,19 @@ func joinForbids(p *know.Pass, a model.Action) (model.Verdict, bool) {
 	if ver, blocked := p.JoinObstacle(); blocked {
 		return ver, true
 	}
-	return p.AwaitJoinCheck(maxAge)
+	if ver, waits := p.AwaitJoinCheck(maxAge); waits {
+		return ver, true
+	}
+	return wrongVersion(p)
+}
+
+// wrongVersion returns a verdict if this node's etcd is known to be too old or too new for the cluster.
+func wrongVersion(p *know.Pass) (model.Verdict, bool) {
+	own, known := model.ParseVersion(p.View.EtcdVersion.Value)
+	if !known {
+		return model.Verdict{}, false
+	}
+	ver, refused := p.CheckOwnVersion(own)
+	ver.Tasks = []model.Task{model.WatchVersions{}}
+	return ver, refused && ver.Reason != model.EtcdVersionUnknown
 }

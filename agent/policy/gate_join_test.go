@@ -91,3 +91,20 @@ func TestLearnerWithOwnName(t *testing.T) {
 		t.Errorf("the learner %+v belongs to %q, want c", *m, p.List.Instance(*m))
 	}
 }
+
+// TestWrongVersionKeepsMember checks that only a version that is known not to fit prevents the removal.
+func TestWrongVersionKeepsMember(t *testing.T) {
+	for _, tt := range []struct {
+		own, cluster string
+		want         model.Reason
+	}{{"3.5.21", "3.6.0", model.EtcdTooOld}, {"3.8.0", "3.6.0", model.EtcdTooNew}, {"3.7.0", "3.6.0", model.DataLost}, {"3.5.21", "", model.DataLost}, {"", "3.6.0", model.DataLost}} {
+		v := onList()
+		setVersions(&v, "3.6.16")
+		loseData(&v)
+		v.EtcdVersion, v.ClusterVersion, v.JoinObstacles = model.Observed(tt.own, t0), model.Observed(tt.cluster, t0), model.Observed[[]string](nil, t0)
+		_, d := Next(staticConfig(), model.State{}, v)
+		if got := d.Verdicts[model.ConcernJoin].Reason; got != tt.want || (d.Action != nil) != (tt.want == model.DataLost) {
+			t.Errorf("etcd %q in a cluster of %q: got the reason %s and the action %v, want %s", tt.own, tt.cluster, got, d.Action, tt.want)
+		}
+	}
+}
