@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -52,14 +53,15 @@ func (c *Client) versionAt(ctx context.Context, peerURL string) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	transport := c.transport(c.cfg.PeerTLS, u.Hostname())
+	set := cmp.Or(c.cfg.PeerTLS, c.cfg.TLS) // if only etcd's unit has the TLS of the peers, they often have the same CA
+	transport := c.transport(set, u.Hostname())
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, normalize(peerURL)+"/version", nil)
 	if err != nil {
 		return "", err
 	}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", peerURL, explained(c.cfg.PeerTLS, err))
+		return "", fmt.Errorf("%s: %w", peerURL, explained(set, err))
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {

@@ -92,6 +92,8 @@ func TestStaticOwnURLs(t *testing.T) {
 		"etcd: {unit: etcd.service, data_dir: /var/lib/etcd/default, ca_file: /etc/etcd/ca.pem, cert_file: /etc/etcd/client.pem, key_file: /etc/etcd/client.key}")
 	s.awaitHealthy()
 
+	c.await("quorumd status --verbose | grep '^cluster-version *[0-9.]*s *$'")
+
 	t.Log("doctor and rejoin name the obstacle until the operator has followed the manual")
 	c.run("quorumd doctor | grep '^warn *CannotJoin .*could not join again.*ETCD_INITIAL_CLUSTER.*/etc/default/etcd:2'")
 	c.refuses("quorumd rejoin", "delete this setting from /etc/default/etcd")
