@@ -3,7 +3,6 @@ package member
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -168,11 +167,8 @@ func (u *Unit) addressesHere(ctx context.Context, host string) (here []netip.Add
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	all, err := u.addresses.lookup(ctx, "ip", host)
-	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
-		err = errors.New(dns.Err) // the rest repeats the name
-	}
 	if err != nil {
-		return nil, fmt.Errorf("does not resolve (%w)", err)
+		return nil, static.NotResolved(err)
 	}
 	var elsewhere netip.Addr
 	for _, a := range all {

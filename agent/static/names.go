@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -75,14 +76,24 @@ func (c Config) resolve(ctx context.Context, l list, last addressBook) addressBo
 // local= does not take its address from the name, and a single node has no other nodes.
 func (l list) isReachedOverLoopback(e model.NodeEntry) bool { return e.Local.IsValid() || len(l) == 1 }
 
+// NotResolved shortens the error of a lookup to the rest of a sentence about the name. It leaves out the
+// query's port, because a text that changes with each lookup would fill the log.
+func NotResolved(err error) error {
+	why := err.Error()
+	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
+		why = dns.Err
+	}
+	if i := strings.LastIndex(why, "->"); i >= 0 {
+		why = "DNS server " + why[i+len("->"):]
+	}
+	return fmt.Errorf("does not resolve (%s)", why)
+}
+
 // lookupHost returns the sorted addresses of a host name. Its error continues a sentence about the name.
 func (c Config) lookupHost(ctx context.Context, host string, allowLoopback bool) ([]netip.Addr, error) {
 	all, err := c.Resolver.LookupNetIP(ctx, "ip", host)
-	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
-		err = errors.New(dns.Err) // the rest repeats the name
-	}
 	if err != nil {
-		return nil, fmt.Errorf("does not resolve (%w)", err)
+		return nil, NotResolved(err)
 	}
 	if len(all) == 0 {
 		return nil, errors.New("does not resolve")

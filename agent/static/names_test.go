@@ -89,3 +89,10 @@ func TestNameStopsResolving(t *testing.T) {
 		}
 	}
 }
+
+func TestNotResolved(t *testing.T) {
+	got := NotResolved(&net.DNSError{Name: "a", Err: "read udp 10.0.0.1:46566->10.0.0.53:53: i/o timeout"})
+	if want := "does not resolve (DNS server 10.0.0.53:53: i/o timeout)"; got.Error() != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
