@@ -26,8 +26,8 @@ func settingsSuite() suite {
 // One member is stopped. The agents must adopt all three members, and start the stopped one.
 //
 // Then one of the running members loses its data. Its etcd unit still contains
-// initial-cluster-state=new, but the node must join the existing cluster as a new member. At the
-// end, the instances of the other two members are terminated at the same time.
+// initial-cluster-state=new, but the node must join the existing cluster as a new member, with its
+// old name. At the end, the instances of the other two members are terminated at the same time.
 func unusualMembers(w *world) error {
 	older := w.Hosts()
 	for _, h := range older {
@@ -54,11 +54,13 @@ func unusualMembers(w *world) error {
 		return w.CheckMachine(w.ctx, inst)
 	}))
 	wiped := older[1]
+	const name = "my etcd 1"
+	old := get(w.Members(w.ctx))[name].ID
 	w.ExpectNewMember(wiped.ID)
 	must(errors.Join(w.PowerOff(wiped.ID), os.RemoveAll(unusualDataDir(wiped)), os.RemoveAll(unusualWALDir(wiped)), w.PowerOn(wiped.ID)))
 	must(w.await("the node without data to join as a new member", func() error {
 		members, err := w.Members(w.ctx)
-		if err == nil && !members.Votes(wiped.ID) {
+		if err == nil && (!members.Votes(name) || members[name].ID == old) {
 			err = errors.New(members.String())
 		}
 		return err
