@@ -65,6 +65,16 @@ func TestEmptyListAdvisesBootstrap(t *testing.T) {
 	}
 }
 
+func TestBackupOfAnotherNodeAdvisesRestore(t *testing.T) {
+	v := emptyList()
+	changePeer(&v, "c", func(o *model.Peer) {
+		o.Readiness = model.Readiness{Obstacle: model.ObstacleWitness, Cause: "this node knows one", Revision: 70}
+	})
+	if s := decideEmpty(v).Summary; !strings.Contains(s.Do, "If all data is lost, restore a snapshot") {
+		t.Errorf("got %+v, want the advice to restore", s)
+	}
+}
+
 // TestBootstrapObstacles gives each obstacle to the advice, to a new request, and to a request to which
 // all nodes have agreed.
 func TestBootstrapObstacles(t *testing.T) {
@@ -225,6 +235,20 @@ func TestFoundingSteps(t *testing.T) {
 		if d := decideEmpty(v); stepOf(d) != c.want {
 			t.Errorf("%s: got %q, want %q: %+v", name, stepOf(d), c.want, d.Verdicts)
 		}
+	}
+}
+
+// TestFoundingHidesLostCluster checks that no node advises a restore while another one starts a cluster.
+func TestFoundingHidesLostCluster(t *testing.T) {
+	v := emptyList()
+	f := foundingOf(v, "a")
+	f.Replaces = []model.ClusterID{7}
+	v.Record.Member, v.Record.Cluster, v.Record.EtcdStarted, v.Record.Proposal = 2, 7, true, f.Proposal()
+	v.Record.Voters = []model.Voter{{Member: 1, Instance: "a"}, {Member: 2, Instance: "b"}, {Member: 3, Instance: "c"}}
+	v.Group.Value.SetFence(fenceOf(7))
+	publishProposal(&v, f.Proposal(), "a")
+	if s := decideEmpty(v).Summary; s.State != model.ClusterUnknown || s.Kind != model.StepWait || !strings.Contains(s.Cause, "a starts cluster") {
+		t.Errorf("got %+v, want to wait for the cluster of a", s)
 	}
 }
 

@@ -3,6 +3,7 @@ package join
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -35,7 +36,8 @@ func awaitCluster(p *know.Pass) model.Verdict {
 	}
 	cause := "this node has no data, and no member responds; " + cmp.Or(all.text(model.ObstacleNode), all.text(model.ObstacleWitness), all.text(model.ObstacleUnread))
 	do := "Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in"
-	if len(knownClusters(p)) == 0 && len(p.View.Store.Value) == 0 {
+	hasBackup := len(p.View.Store.Value) > 0 || slices.ContainsFunc(listedPeers(p), func(o model.Peer) bool { return o.Readiness.Revision > 0 })
+	if len(knownClusters(p)) == 0 && !hasBackup {
 		do = "Correct this. A new cluster needs the agents of all nodes, and no data on any. To start one, or to restore a snapshot, follow the steps in"
 	}
 	return witness.AskOperator(model.ClusterMissing, cause, do, model.Explain(model.ClusterMissing))

@@ -73,7 +73,12 @@ func (a *adviser) summarizeCluster() model.Summary {
 	full, leaving := fullMember(p), a.verdicts[model.ConcernLeave]
 	recovery, joining := a.verdicts[model.ConcernElection].Recovery, a.verdicts[model.ConcernJoin]
 	downgrade, isDowngrading := p.Downgrade()
+	_, founding := p.Founding()
 	switch q := joining.Question; {
+	case s.Healthy == 0 && founding && joining.Reason == model.Bootstrapping: // the saved voters are of a cluster that is given up
+		s = model.Summary{State: model.ClusterUnknown, Desired: s.Desired}
+		s.SummarizeMissingCluster(joining)
+		s.NextStep = a.wait("Wait, because the agents start a new cluster", waits.JoinsWithin, s.NextStep)
 	case s.Healthy == 0 && recovery != (model.RecoveryStep{}) && leaving.Reason != model.FinalBackup:
 		s.Reason, s.Cause, s.NextStep = model.QuorumLost, recovery.Text, a.recoveryStep(recovery)
 	case s.Healthy == 0 && (leaving.Reason == model.FinalBackup || leaving.Reason == model.EndsWithoutBackup):
