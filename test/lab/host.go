@@ -275,7 +275,8 @@ func (h *Host) Kill(unit string, sig syscall.Signal) int {
 	found := map[int]bool{}
 	for _, root := range []string{"", "systemd", "unified"} {
 		_ = filepath.WalkDir(filepath.Join("/sys/fs/cgroup", root, group), func(path string, d fs.DirEntry, err error) error {
-			if err == nil && d.IsDir() && d.Name() == unit {
+			// podman moves the processes of a unit to cgroups below the unit's own.
+			if err == nil && d.IsDir() && strings.Contains(path+"/", "/"+unit+"/") {
 				for _, pid := range readPids(filepath.Join(path, "cgroup.procs")) {
 					found[pid] = true
 				}
