@@ -82,3 +82,15 @@ func TestClusterVersionTLS(t *testing.T) {
 		}
 	}
 }
+
+// TestClusterVersionWithoutPeerCertificate checks that the client port serves if only etcd's unit has the TLS of the peers.
+func TestClusterVersionWithoutPeerCertificate(t *testing.T) {
+	t.Parallel()
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	c := clientOf(t, m, nil, func(*Config) {})
+	c.SetEndpoints([]string{m.ClientURL})
+	eventually(t, "ClusterVersion returns the version", func() bool {
+		v, err := c.ClusterVersion(testContext(t), []string{strings.Replace(m.PeerURL, "http://", "https://", 1)})
+		return err == nil && strings.HasPrefix(v, "3.")
+	})
+}
