@@ -27,7 +27,8 @@ func settingsSuite() suite {
 //
 // Then one of the running members loses its data. Its etcd unit still contains
 // initial-cluster-state=new, but the node must join the existing cluster as a new member, with its
-// old name. At the end, the instances of the other two members are terminated at the same time.
+// old name. At the end, the instances of the other two members are terminated at the same time,
+// and then its own.
 func unusualMembers(w *world) error {
 	older := w.Hosts()
 	for _, h := range older {
@@ -65,7 +66,15 @@ func unusualMembers(w *world) error {
 		}
 		return err
 	}))
-	return errors.Join(w.Terminate(older[0].ID), w.Terminate(older[2].ID))
+	must(errors.Join(w.Terminate(older[0].ID), w.Terminate(older[2].ID)))
+	must(w.await("the members of the two instances to be removed", func() error {
+		members, err := w.Members(w.ctx)
+		if err == nil && (members["my etcd 0"] != nil || members["my etcd 2"] != nil) {
+			err = errors.New(members.String())
+		}
+		return err
+	}))
+	return w.Terminate(wiped.ID) // a settled fleet has only members with the names of instances
 }
 
 func unusualDataDir(h *hosts.Host) string { return filepath.Join(h.Dir, "etcd data") }
