@@ -76,6 +76,11 @@ func withReportedBackups(saved record.OtherBackups, v model.View) record.OtherBa
 // MissingBackup describes the newest backup of another node if this node lacks it, and has no later one.
 // Otherwise it returns "". It needs no running agent.
 func MissingBackup(ctx context.Context, cfg config.Config) string {
+	return MissingBackupAbove(ctx, cfg, 0)
+}
+
+// MissingBackupAbove is like [MissingBackup], but ignores the backups that have no higher revision than some data.
+func MissingBackupAbove(ctx context.Context, cfg config.Config, revision int64) string {
 	if !mayHaveOwnStore(cfg) {
 		return ""
 	}
@@ -83,6 +88,10 @@ func MissingBackup(ctx context.Context, cfg config.Config) string {
 	if err != nil && !errors.Is(err, fs.ErrPermission) { // listing the backups needs no root
 		return "it is unknown whether another node has a newer backup: " + err.Error()
 	}
+	maps.DeleteFunc(others, func(_ model.InstanceID, b model.NamedBackup) bool {
+		theirs, known := backup.RevisionInName(b.Name)
+		return known && theirs <= revision
+	})
 	if len(others) == 0 {
 		return ""
 	}

@@ -111,7 +111,7 @@ DATA shows what is known about the data:
 			return err
 		}
 		if cfg := a.runningConfig(); from == "" || from == cfg.Backup.URL {
-			a.warnOfMissingBackup(cmd.Context(), cfg)
+			a.warnOfMissingBackup(cmd.Context(), cfg, 0)
 		}
 		list, err := store.List(cmd.Context(), id, limit)
 		if err != nil && len(list) == 0 {
@@ -136,9 +136,9 @@ DATA shows what is known about the data:
 	return cmd
 }
 
-// warnOfMissingBackup warns if only another node has the newest backup.
-func (a *app) warnOfMissingBackup(ctx context.Context, cfg config.Config) {
-	if missing := assemble.MissingBackup(ctx, cfg); missing != "" {
+// warnOfMissingBackup warns if only another node has the newest backup, and that backup is above a revision.
+func (a *app) warnOfMissingBackup(ctx context.Context, cfg config.Config, revision int64) {
+	if missing := assemble.MissingBackupAbove(ctx, cfg, revision); missing != "" {
 		a.ui.say("warning: %s; to use that backup, run this command on that node", clean(missing))
 	}
 }

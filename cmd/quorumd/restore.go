@@ -101,13 +101,17 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 		}
 		return a.backupStore(ctx, url)
 	}
-	a.warnOfMissingBackup(ctx, cfg) // before the check, which fails for the name of that backup
 	a.step("checking the snapshot")
 	r, err := assemble.PlanRestore(ctx, cfg, o)
 	if err != nil {
+		a.warnOfMissingBackup(context.WithoutCancel(ctx), cfg, 0) // the check fails for the name of that backup
 		return err
 	}
 	defer r.Close()
+	a.warnOfMissingBackup(ctx, cfg, r.Contents.Revision)
+	if newer := r.NewerOwnData(ctx); newer != "" {
+		a.ui.say("warning: %s", clean(newer))
+	}
 	if r.Entry != "" {
 		a.ui.say("The snapshot is the file %s in the archive.", clean(r.Entry))
 	}
