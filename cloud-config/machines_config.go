@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
@@ -47,6 +48,17 @@ func (m Machines) Names() (names []string) {
 		names = append(names, name)
 	}
 	return names
+}
+
+// Entries returns the nodes of a valid list.
+func (m Machines) Entries() (nodes []model.NodeEntry) {
+	entries, _ := m.entries()
+	for _, text := range entries {
+		if e, err := model.ParseNodeEntry(text); err == nil {
+			nodes = append(nodes, e)
+		}
+	}
+	return nodes
 }
 
 // machineConfig returns the configuration for one system. The keys of init are at its end, so the lines

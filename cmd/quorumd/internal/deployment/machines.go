@@ -141,6 +141,19 @@ func checkNewList(before, after cloudconfig.Machines) error {
 		return fmt.Errorf("--nodes lacks %s: it must be the whole list, and keep most of the machines of %s",
 			strings.Join(gone, ", "), strings.Join(before.Nodes, ","))
 	}
+	return checkNoExchange(before, after)
+}
+
+// checkNoExchange refuses a list in which an old node has the address of another old node. The machine at that
+// address would get another name, and its agent would then wait for an operator.
+func checkNoExchange(before, after cloudconfig.Machines) error {
+	for _, now := range after.Entries() {
+		for _, was := range before.Entries() {
+			if host := now.SharedHost(was); host != "" && now.Name != was.Name && slices.Contains(before.Names(), string(now.Name)) {
+				return fmt.Errorf("--nodes gives %s the address %s, which belongs to %s: correct the list; to use that address again, first take its node from the list", now.Name, host, was.Name)
+			}
+		}
+	}
 	return nil
 }
 
