@@ -76,7 +76,7 @@ func TestStatic(t *testing.T) {
 	a.await("etcdctl put after-the-backup yes")
 	a.refuses("quorumd restore --yes "+name, "is healthy")
 	s.must(c.Shutdown(t.Context()))
-	s.follow(b, "rm /var/lib/quorumd/etcd-allowed")
+	s.follow(b, "rm -f /var/lib/quorumd/etcd-allowed")
 	a.run("systemctl stop etcd")
 	a.refuses("quorumd restore --yes "+name, "etcd-b, etcd-c may have the old data")
 	s.said(a.run(strings.Replace(s.commands("--others-stopped"), "NAME", "--yes "+name, 1)))

@@ -161,7 +161,7 @@ func (o *ownMachines) restore(writer *fleet.Writer) {
 		o.said(m.run(fill.Replace(o.typed("static.md", text))))
 	}
 	for _, m := range others {
-		step(m, "rm /var/lib/quorumd/etcd-allowed")
+		step(m, "rm -f /var/lib/quorumd/etcd-allowed")
 	}
 	step(a, "--others-stopped")
 	for _, m := range others {

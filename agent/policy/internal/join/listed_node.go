@@ -32,7 +32,7 @@ func awaitCluster(p *know.Pass) model.Verdict {
 	all := obstacles(p)
 	if len(all) == 0 {
 		return witness.AskOperator(model.ClusterMissing, "no listed node has data, and no cluster has started",
-			"To start a new, empty cluster, run on one node", model.CmdBootstrap.With())
+			"If these machines replace a lost cluster, restore its backup instead (quorumd explain ClusterMissing). To start a new, empty cluster, run on one node", model.CmdBootstrap.With())
 	}
 	cause := "this node has no data, and no member responds; " + cmp.Or(all.text(model.ObstacleNode), all.text(model.ObstacleWitness), all.text(model.ObstacleUnread))
 	do := "Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in"
