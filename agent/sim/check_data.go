@@ -144,7 +144,7 @@ func (c *Checker) repaired(at time.Duration, e Applied, s *clusterSeen, m Member
 		return
 	}
 	// No node can join during an alarm, or while no majority decides.
-	cannotJoin := s.wasCorrupt(w) || e.RejoinRequested && !s.was(w, ClusterIs.hasMajority)
+	cannotJoin := s.wasCorrupt(w) || e.RejoinRequested && !s.was(w, c.hasMajority)
 	complete := s.was(w, func(is ClusterIs) bool {
 		_, back := is.voterOn(last)
 		return back || c.desired.sometime(e.window(at, groupAge), func(p period[int]) bool { return len(is.voters()) >= p.is })
@@ -154,11 +154,14 @@ func (c *Checker) repaired(at time.Duration, e Applied, s *clusterSeen, m Member
 	}
 }
 
-// hasMajority reports whether a majority of all voters has the same data.
-func (e ClusterIs) hasMajority() bool {
+// hasMajority reports whether a majority of all voters has the same data. A voter that a majority has
+// outvoted before has no say.
+func (c *Checker) hasMajority(e ClusterIs) bool {
 	voters, count := e.voters(), map[Copy]int{}
 	return slices.ContainsFunc(voters, func(m MemberIs) bool {
-		count[m.Copy]++
+		if !c.data.differed[m.ID] {
+			count[m.Copy]++
+		}
 		return count[m.Copy] >= majority(len(voters))
 	})
 }

@@ -25,7 +25,9 @@ type RevisionBegins struct {
 }
 
 func (e RevisionBegins) check(c *Checker, at time.Duration) {
-	if e.Revision <= e.Seen {
+	// A replaced cluster is older than the one that has replaced it, even if it first starts later. Other
+	// invariants decide whether it may start, and how soon it must stop.
+	if e.Revision <= e.Seen && !c.replaced[e.Cluster] {
 		c.fail(at, RevisionRises, "cluster %s begins at revision %d, but clients can have seen revision %d in cluster %s", e.Cluster, e.Revision, e.Seen, e.SeenIn)
 	}
 }
