@@ -64,7 +64,7 @@ func TestMissingBackup(t *testing.T) {
 	want("this node has the newest backup", record.OtherBackups{"b": made("older", -time.Second)}, "")
 	want("own directories", record.OtherBackups{"b": made("newer", time.Second), "c": made("newest", time.Minute)},
 		"c has a newer backup than this node (newest of 2026-01-02 03:05:05 UTC)")
-	want("a name with a revision", record.OtherBackups{"b": made("snapshots/1/00000000000000000009-abc", time.Second)}, "b has a newer backup")
+	want("a name with a revision", record.OtherBackups{"b": made("snapshots/1/00000000000000000009-abcdefgh", time.Second)}, "b has a newer backup")
 	if lower, same := MissingBackupAbove(t.Context(), cfg, 8), MissingBackupAbove(t.Context(), cfg, 9); lower == "" || same != "" {
 		t.Errorf("got %q for older data, and %q for data with the backup's revision; want only the first warning", lower, same)
 	}
