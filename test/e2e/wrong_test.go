@@ -50,7 +50,7 @@ func TestWrongEtcd(t *testing.T) {
 	f.until(ctx, "the wrong etcd to stop", func(context.Context) error { return stopped() })
 	o := f.operator(ctx)
 	o.awaitAdvice(h, model.CmdExplain, "explain WrongEtcd")
-	o.expect(o.follow(f.Host(f.Leader(ctx)), model.CmdExplain, "explain WrongEtcd"), "wrong_etcd")
+	o.expect(o.follow(f.Host(f.Leader(ctx)), model.CmdExplain, "explain WrongEtcd"), "quorumd forget wrong-etcd")
 
 	step("etcd stays stopped after a reboot")
 	f.reboot(ctx, h)
