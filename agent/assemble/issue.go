@@ -21,7 +21,7 @@ import (
 // issuer returns the issuer of this node's certificates, or nil if the agents issue no
 // certificates. A node that is not a member yet waits here for its first certificates, because it
 // cannot connect to other nodes without them.
-func (n *node) issuer(ctx context.Context, on platform) (*issuer.Issuer, error) {
+func (n *node) issuer(ctx context.Context, on platform, image etcdImage) (*issuer.Issuer, error) {
 	c := n.cfg.Certificates
 	if c.CA == "" {
 		return nil, nil
@@ -39,7 +39,14 @@ func (n *node) issuer(ctx context.Context, on platform) (*issuer.Issuer, error) 
 		Member: n.hasMember, Log: n.log}
 	if aws := on.aws; aws != nil {
 		cfg.Store, cfg.ClockOffset = aws.Parameter(c.CA, c.KMSKey), aws.ClockOffset
-		cfg.NoCluster = func(ctx context.Context) error { return n.noCluster(ctx, aws) }
+		wait := imageWait{image: image, heartbeat: aws.Heartbeat, hook: n.cfg.Lifecycle.LaunchHook, end: n.started.Add(n.cfg.Lifecycle.LaunchTimeout)}
+		cfg.NoCluster = func(ctx context.Context) error {
+			g, err := n.noCluster(ctx, aws)
+			if err != nil {
+				return err
+			}
+			return wait.check(ctx, g, time.Now())
+		}
 	} else {
 		cfg.Store, cfg.Hosts = issuer.File(c.CA), on.static.Self().Hosts()
 	}
@@ -53,21 +60,20 @@ func (n *node) issuer(ctx context.Context, on platform) (*issuer.Issuer, error) 
 	return i, err
 }
 
-// noCluster returns an error if this node or its group already has a cluster. The agent must then
-// not create a new CA, because the members would reject the certificates of this new CA.
-func (n *node) noCluster(ctx context.Context, aws *lifecycle.Client) error {
+// noCluster returns the group, or an error if this node or its group already has a cluster. The agent
+// must then not create a new CA, because the members would reject the certificates of this new CA.
+func (n *node) noCluster(ctx context.Context, aws *lifecycle.Client) (g model.Group, err error) {
 	if n.hasMember() {
-		return errors.New("this node is a member of a cluster that uses the CA; create the parameter again with the CA and its key")
+		return g, errors.New("this node is a member of a cluster that uses the CA; create the parameter again with the CA and its key")
 	}
-	g, err := aws.Group(ctx)
-	if err != nil {
-		return err
+	if g, err = aws.Group(ctx); err != nil {
+		return g, err
 	}
 	if g.ClusterTag != "" {
-		return fmt.Errorf("the members and clients of cluster %s use the CA; create the parameter again with the CA and its key; "+
+		return g, fmt.Errorf("the members and clients of cluster %s use the CA; create the parameter again with the CA and its key; "+
 			"if the key is lost, store a new CA in it (docs/tls.md, Replace the CA)", g.ClusterTag)
 	}
-	return nil
+	return g, nil
 }
 
 // etcdGroup returns the id of the Unix group etcd, whose members can read the private keys. It

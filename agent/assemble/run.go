@@ -123,18 +123,18 @@ func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
 		return err
 	}
 	n.log = n.log.With("instance", string(self.Instance), "cluster", cluster)
-	renewal, err := n.issuer(ctx, on)
+	conn, err := units.Dial(ctx, units.Options{Log: n.log, Origin: n.started})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	renewal, err := n.issuer(ctx, on, &member.Unit{Conn: conn})
 	if err != nil {
 		return err
 	}
 	if renewal != nil && aws != nil { // a CA in a file is no evidence of a cluster
 		self.CACreated = renewal.CACreated()
 	}
-	conn, err := units.Dial(ctx, units.Options{Log: n.log, Origin: n.started})
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
 	p := parts{platform: on, conn: conn, address: id.PrivateIP.String(), cluster: cluster, issuer: renewal}
 	if self, err = n.connect(ctx, self, &p); err != nil {
 		return err

@@ -75,7 +75,7 @@ func (u *Unit) State(ctx context.Context) (model.Unit, error) {
 	s, err := u.Conn.State(ctx, u.Config.Unit)
 	state := u.unitState(s, err)
 	if err == nil && s.ActiveState != units.ActiveStateActive { // an active etcd has its image
-		state.Download = u.download(ctx)
+		state.Download = u.Download(ctx)
 	}
 	if err != nil || !state.Stopped() {
 		return state, err

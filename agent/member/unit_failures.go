@@ -62,9 +62,9 @@ func (f *unitFailures) forget() {
 	f.count = 0
 }
 
-// download returns the state of the download of etcd's image. Without the unit, or if an operator
+// Download returns the state of the download of etcd's image. Without the unit, or if an operator
 // has stopped it, no download is pending, and etcd's own unit gets the image.
-func (u *Unit) download(ctx context.Context) model.Download {
+func (u *Unit) Download(ctx context.Context) model.Download {
 	s, err := u.Conn.State(ctx, units.ImageUnit)
 	switch {
 	case err != nil:
@@ -74,4 +74,10 @@ func (u *Unit) download(ctx context.Context) model.Download {
 		return model.Download{}
 	}
 	return model.Download{Pending: true, Failing: s.Failed() || s.NRestarts > 0}
+}
+
+// Downloaded reports whether the unit that downloads etcd's image has succeeded.
+func (u *Unit) Downloaded(ctx context.Context) bool {
+	s, err := u.Conn.State(ctx, units.ImageUnit)
+	return err == nil && s.SubState == "exited"
 }

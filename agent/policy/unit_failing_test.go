@@ -22,6 +22,15 @@ func downloading(d model.Download) model.View {
 	return v
 }
 
+// downloadingFirst returns the view of a node in a new group, which has never had a cluster.
+func downloadingFirst(d model.Download) model.View {
+	v := downloading(d)
+	v.Members, v.Health, v.Peers = model.Fact[model.MemberList]{}, nil, nil
+	v.Group.Value.ClusterTag = ""
+	v.Region, v.Store = model.Observed(model.Region{}, v.Now), model.Observed(model.History{}, v.Now)
+	return v
+}
+
 // TestDownloadAndFailures checks that only a node without a member waits for etcd's image, and that
 // the summary and a warning name a unit that fails.
 func TestDownloadAndFailures(t *testing.T) {
@@ -43,6 +52,10 @@ func TestDownloadAndFailures(t *testing.T) {
 		{"the download runs", downloading(model.Download{Pending: true}), 0, result{model.AwaitEtcdImage, "", ""}},
 		{"the download fails", downloading(failing), time.Minute, result{model.AwaitEtcdImage, "", model.WarnEtcdImageFailing}},
 		{"the download fails for long", downloading(failing), time.Hour, result{model.AbandoningLaunch, model.CompleteHook{}.Kind(), model.WarnEtcdImageFailing}},
+		{"a first node has the image", downloadingFirst(model.Download{}), time.Hour, result{model.AgentsUnreachable, "", ""}},
+		{"a first download is slow", downloadingFirst(model.Download{Pending: true}), time.Hour, result{model.AwaitEtcdImage, "", ""}},
+		{"a first download fails", downloadingFirst(failing), time.Minute, result{model.AwaitEtcdImage, "", model.WarnEtcdImageFailing}},
+		{"a first download fails for long", downloadingFirst(failing), time.Hour, result{model.AbandoningLaunch, model.CompleteHook{}.Kind(), model.WarnEtcdImageFailing}},
 		{"a stopped member", stopped, 0, result{model.StartingEtcd, model.StartEtcd{}.Kind(), ""}},
 		{"etcd keeps failing", crashing, 0, result{model.Healthy, "", model.WarnEtcdFailing}},
 	} {

@@ -107,3 +107,32 @@ func (f *Fleet) awaitOutage(ctx context.Context, what, finding string, read func
 		return nil
 	}))
 }
+
+// TestSystemsFirstImage starts a new cluster while the registry is down. The first instance must leave
+// nothing behind, so that its replacement starts the cluster without an operator.
+func TestSystemsFirstImage(t *testing.T) {
+	f := newIssued(t, Config{System: systems.Flatcar, Size: 1, UserData: func(f *Fleet) []byte {
+		f.Internet.Registry.SetDown(true)
+		return f.initUserData("", "lifecycle: {launch_timeout: 30s}")
+	}})
+	ctx := f.Within(2 * forBootstrap)
+	first := f.awaitNewHost(ctx, 0)
+	for command, text := range map[string]string{"status": "download of etcd's image", "doctor": "503 Service Unavailable"} {
+		f.until(ctx, "quorumd "+command+" to show the cause", func(ctx context.Context) error {
+			if out, _ := first.Exec(ctx, "sh", "-c", systems.Flatcar.Quorumd+" "+command+" 2>&1"); !strings.Contains(string(out), text) {
+				return fmt.Errorf("want %q, got:\n%s", text, out)
+			}
+			return nil
+		})
+	}
+	for _, kind := range []fakeaws.EventKind{fakeaws.Heartbeat, fakeaws.BecameTerminated} {
+		_, err := f.AwaitEvent(ctx, 0, kind, first.Spec.Hostname)
+		f.must(err)
+	}
+	if f.Cloud.Parameter(caParameter) != "" {
+		t.Fatal("a node without etcd's image has created the CA")
+	}
+	f.Internet.Registry.SetDown(false)
+	_, err := f.Observer.Settle(ctx)
+	f.must(err)
+}

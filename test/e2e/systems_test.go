@@ -76,8 +76,9 @@ func newIssued(t *testing.T, cfg Config) *Fleet {
 }
 
 // initUserData creates what a deployment of quorumd init creates outside of the group, and returns
-// the user data of its launch template. image is the value of --etcd-image.
-func (f *Fleet) initUserData(image string) []byte {
+// the user data of its launch template. image is the value of --etcd-image. settings are further
+// lines of quorumd.yaml.
+func (f *Fleet) initUserData(image string, settings ...string) []byte {
 	ctx := f.Within(5 * time.Minute) // the first run builds the S3 server
 	binary, err := os.ReadFile(f.bin.quorumd)
 	f.must(err)
@@ -89,7 +90,7 @@ func (f *Fleet) initUserData(image string) []byte {
 	f.must(f.Internet.S3.AddBucket(ctx, d.Bucket()))
 	f.must(f.Internet.S3.Write(ctx, d.Bucket(), key, binary))
 	f.Cloud.SetParameter("/quorumd/"+group+"/image", "ami-0fa4eaa5000000001")
-	data, err := d.UserData(d.Config())
+	data, err := d.UserData(append(d.Config(), strings.Join(settings, "\n")...))
 	f.must(err)
 	return data
 }

@@ -44,6 +44,11 @@ func proposalIsAgreed(rec model.Record, tag string) bool {
 // list, the node commits to the proposal, which means that it will start this cluster.
 func agree(p *know.Pass, rec model.Record) model.Verdict {
 	own := rec.Proposal
+	if own == nil && p.View.Unit.Value.Download.Pending {
+		// Without this node's proposal, no node writes the tag. So the instances that replace these
+		// ones can start the cluster without an operator.
+		return abandonWithoutImage(p)
+	}
 	want, ver, ok := candidate(p)
 	if !ok {
 		// If the group has changed, withdraw this node's old proposal. The other nodes propose a new list

@@ -161,19 +161,48 @@ func launchHookCompleted(p *know.Pass, h model.Hook) bool {
 // parameter learner is this node's learner, or zero if there is none. The node removes this learner
 // before it abandons the launch.
 func waitOrAbandon(p *know.Pass, ver model.Verdict, learner model.Member) model.Verdict {
-	hook, waits := awaitedLaunchHook(p)
-	blamesItself := p.State.LaunchAbandoned || atFault(p, learner)
-	if !waits || p.State.LaunchingSince.IsZero() || !blamesItself {
-		return ver
-	}
-	if at := p.State.LaunchingSince.Add(p.Config.LaunchTimeout); p.Now.Before(at) {
-		ver.Recheck = model.FirstOf(ver.Recheck, at)
+	if !launchTimedOut(p, &ver, atFault(p, learner)) {
 		return ver
 	}
 	total, healthy := p.CountVoters(p.Config.FreshWithin, nil)
 	if !p.ListIsFresh() || healthy < total {
 		return ver
 	}
+	return abandon(p, learner)
+}
+
+// awaitImage is the verdict of a node whose etcd could not start yet.
+func awaitImage() model.Verdict {
+	return model.Verdict{Reason: model.AwaitEtcdImage, Detail: "the download of etcd's image is not complete"}
+}
+
+// abandonWithoutImage is like waitOrAbandon, for a node that has proposed no initial cluster because
+// it lacks etcd's image. No cluster exists whose health could matter.
+func abandonWithoutImage(p *know.Pass) model.Verdict {
+	ver := awaitImage()
+	if !launchTimedOut(p, &ver, p.View.Unit.Value.Download.Failing) {
+		return ver
+	}
+	return abandon(p, model.Member{})
+}
+
+// launchTimedOut reports whether a node with a fault of its own has waited in its launch hook for
+// Config.LaunchTimeout. Before that time, it sets when to check again in ver.
+func launchTimedOut(p *know.Pass, ver *model.Verdict, hasFault bool) bool {
+	_, waits := awaitedLaunchHook(p)
+	if blamesItself := p.State.LaunchAbandoned || hasFault; !waits || p.State.LaunchingSince.IsZero() || !blamesItself {
+		return false
+	}
+	at := p.State.LaunchingSince.Add(p.Config.LaunchTimeout)
+	if p.Now.Before(at) {
+		ver.Recheck = model.FirstOf(ver.Recheck, at)
+	}
+	return !p.Now.Before(at)
+}
+
+// abandon removes this node's learner if it has one, and then abandons the launch.
+func abandon(p *know.Pass, learner model.Member) model.Verdict {
+	hook, _ := awaitedLaunchHook(p)
 	p.State.LaunchAbandoned = true
 	if learner.ID != 0 {
 		return model.Verdict{Reason: model.AbandoningLaunch, Detail: learner.ID.String(),

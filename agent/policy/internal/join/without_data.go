@@ -166,7 +166,7 @@ func joinAsLearner(p *know.Pass) model.Verdict {
 	}
 	if p.View.Unit.Value.Download.Pending {
 		// A learner that cannot start would keep all other nodes from joining.
-		return waitOrAbandon(p, model.Verdict{Reason: model.AwaitEtcdImage, Detail: "the download of etcd's image is not complete"}, model.Member{})
+		return waitOrAbandon(p, awaitImage(), model.Member{})
 	}
 	if ver, blocked := p.JoinObstacle(); blocked {
 		return waitOrAbandon(p, ver, model.Member{})
