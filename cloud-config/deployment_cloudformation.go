@@ -106,6 +106,9 @@ func (p plan) groupStack() (stack, error) {
 	if err != nil {
 		return s, err
 	}
+	// wait.sh starts the instance refresh. AWS would refuse that of CloudFormation if it has a desired
+	// configuration, because the image comes from a parameter.
+	s.resources = s.resources.with(nil, "Group", "UpdatePolicy")
 	if p.Zone == "" {
 		s.parameters = append(s.parameters, pair{key: "Zone", value: parameter("String", "The output Zone of base.yaml",
 			pair{key: "AllowedPattern", value: zoneIDPattern.String()})})

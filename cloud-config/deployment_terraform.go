@@ -34,7 +34,10 @@ func (p plan) fill(text string, more ...string) []byte {
 	)...).Replace(text))
 }
 
-func (p plan) waitFile() File { return File{waitScript, 0o755, p.fill(waitText)} }
+func (p plan) waitFile() File {
+	giveUp := int(p.config.Lifecycle.LaunchTimeout.Seconds()) + hookTimeout
+	return File{waitScript, 0o755, p.fill(waitText, "{{.GiveUpSeconds}}", strconv.Itoa(giveUp), "{{.LaunchHook}}", launchHook)}
+}
 
 // terraformFiles returns a module that Terraform can apply directly.
 func (p plan) terraformFiles() ([]File, error) {
@@ -84,8 +87,7 @@ func (p plan) terraformGroup() (terraformGroup, error) {
 	if p.KeyPair != "" {
 		g.defaults["login_key_pair"] = strconv.Quote(p.KeyPair)
 	}
-	g.groupTail = "\n\n  # terraform_data.formed waits instead. After a timeout here, Terraform would want to replace the group.\n" +
-		`  wait_for_capacity_timeout = "0"`
+	g.sections = map[string]bool{"deployment": true}
 	needs := "aws_ssm_parameter.image, aws_s3_bucket_versioning.etcd"
 	if p.BinaryURL == "" {
 		needs += ", aws_s3_object.binary"

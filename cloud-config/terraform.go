@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,8 +29,10 @@ type terraformGroup struct {
 	zone string
 	// defaults contains the default of a variable as an expression, by the variable's name.
 	defaults map[string]string
-	// templateTail and groupTail are further lines of the launch template and of the group.
-	templateTail, groupTail string
+	// templateTail has further lines of the launch template.
+	templateTail string
+	// sections has the conditions of the text that are true, see withSections.
+	sections map[string]bool
 }
 
 // renderTerraform writes the template of a whole group for Terraform. It describes the same group
@@ -61,7 +64,7 @@ func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
 	if err := json.Indent(&indented, compact, "  ", "  "); err != nil {
 		return nil, err
 	}
-	text := terraformText
+	text := withSections(terraformText, g.sections)
 	if c.Image.Parameter != "" {
 		text = withDefault(text, "image", strconv.Quote(imageReference(c.Image)))
 	}
@@ -73,7 +76,6 @@ func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
 	return []byte(strings.NewReplacer(
 		"{{.Image}}", imageDescription(o.userData()),
 		"{{.TemplateTail}}", g.templateTail,
-		"{{.GroupTail}}", g.groupTail,
 		"{{.SessionActions}}", strings.Join(quoted(sessionActions), ",\n        "),
 		// Terraform accepts JSON as an expression. The space before each colon is the style of
 		// "terraform fmt".
@@ -87,6 +89,25 @@ func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
 		"{{.TerminateHook}}", cmp.Or(c.Lifecycle.TerminateHook, terminateHook),
 		"{{.HookTimeout}}", strconv.Itoa(hookTimeout),
 	).Replace(text)), nil
+}
+
+// withSections returns the lines of a text that apply. The lines between "#if NAME" and "#end" apply
+// if the condition NAME is true, and those after "#if !NAME" if it is false. Sections can be nested.
+func withSections(text string, conditions map[string]bool) string {
+	var out strings.Builder
+	var open []bool
+	for line := range strings.Lines(text) {
+		switch condition, begins := strings.CutPrefix(strings.TrimSpace(line), "#if "); {
+		case begins:
+			name, negated := strings.CutPrefix(condition, "!")
+			open = append(open, conditions[name] != negated)
+		case condition == "#end":
+			open = open[:len(open)-1]
+		case !slices.Contains(open, false):
+			out.WriteString(line)
+		}
+	}
+	return out.String()
 }
 
 // withDefault sets the default of a variable in the text of group.tf.tmpl.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -25,6 +26,24 @@ type pair struct {
 	key   string
 	value any
 	note  string
+}
+
+// with returns a copy in which the key at the end of a path has this value. nil removes the key. The
+// other keys of the path must name objects.
+func (o object) with(value any, path ...string) object {
+	o = slices.Clone(o)
+	i := slices.IndexFunc(o, func(p pair) bool { return p.key == path[0] })
+	switch {
+	case len(path) > 1:
+		o[i].value = o[i].value.(object).with(value, path[1:]...)
+	case i < 0:
+		o = append(o, pair{key: path[0], value: value})
+	case value == nil:
+		o = slices.Delete(o, i, i+1)
+	default:
+		o[i].value = value
+	}
+	return o
 }
 
 // MarshalYAML implements yaml.Marshaler.

@@ -27,8 +27,8 @@ Terraform module or CloudFormation templates.
 
 That cluster has TLS, backups in a versioned bucket, a DNS name in a private zone, encrypted
 gp3 disks, compaction, corruption checks and automatic defragmentation. Clients and
-monitoring get security groups to attach. The deployment fails if etcd does not form, and
-you can then repeat it.
+monitoring get security groups to attach. The deployment fails unless all members run
+its template, and you can then repeat it.
 
 init changes nothing in AWS. It uses your AWS credentials to check the network, and to find
 the current image of the system. The subnets must reach the APIs of AWS, etcd's registry

@@ -143,20 +143,13 @@ func TestInitTerraform(t *testing.T) {
 
 	// The size changes first, because moto cannot launch instances from a template's second version.
 	update := m.command(t, production, "bin/quorumd init etcd --update") + "\n" + apply
-	r.sh(t, update)
+	refreshing, nodes := r.withMembers(t)
+	refreshing.sh(t, update)
+	nodes.check(t, "11111", 0)
 	r.write(t, "etcd/quorumd.yaml", string(r.read(t, "etcd/quorumd.yaml"))+"log: {level: debug}\n")
 	r.fails(t, apply, 1, "has changed")
-	refreshing, refreshes := r.withRefreshes(t)
 	refreshing.sh(t, update)
-	select {
-	case form := <-refreshes:
-		// AWS refuses skip matching and a desired configuration with an image from a parameter.
-		if text := form.Encode(); form.Get("Preferences.MinHealthyPercentage") != "100" || strings.Contains(text, "SkipMatching=true") || strings.Contains(text, "DesiredConfiguration") {
-			t.Errorf("the refresh must keep all members, without skip matching and a desired configuration: %s", text)
-		}
-	default:
-		t.Error("the new user data has started no instance refresh")
-	}
+	nodes.check(t, "22222", 1)
 	if diff := cmp.Diff(group{5, map[string]string{"Name": groupName, lifecycle.ClusterTag: "a1"}}, c.group(t)); diff != "" || *c.describe(t).AutoScalingGroupARN != created {
 		t.Errorf("the group must be the one of the first apply, with another size (-want +got):\n%s", diff)
 	}

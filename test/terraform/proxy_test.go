@@ -46,25 +46,3 @@ func (r rig) whileJoining(t *testing.T) rig {
 	r.env = append(r.env, "WAIT_SECONDS=0")
 	return r
 }
-
-// withRefreshes returns a rig that accepts StartInstanceRefresh, which moto lacks. The channel gets the
-// parameters of the first request. No instance is replaced.
-func (r rig) withRefreshes(t *testing.T) (rig, <-chan url.Values) {
-	t.Helper()
-	proxy, requests := motoProxy(t), make(chan url.Values, 1)
-	return r.withAutoScaling(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		body, _ := io.ReadAll(req.Body) // moto rejects an incomplete request
-		form, _ := url.ParseQuery(string(body))
-		if form.Get("Action") != "StartInstanceRefresh" {
-			req.Body = io.NopCloser(bytes.NewReader(body))
-			proxy.ServeHTTP(w, req)
-			return
-		}
-		select {
-		case requests <- form:
-		default:
-		}
-		_, _ = io.WriteString(w, "<StartInstanceRefreshResponse><StartInstanceRefreshResult><InstanceRefreshId>1</InstanceRefreshId>"+
-			"</StartInstanceRefreshResult></StartInstanceRefreshResponse>")
-	})), requests
-}
