@@ -93,9 +93,11 @@ func (d Deployment) BinarySource() string {
 	return cmp.Or(d.BinaryURL, "s3://"+d.Bucket()+"/"+d.binaryKey())
 }
 
-func (d Deployment) binaryKey() string      { return "bin/quorumd-" + d.BinarySHA256 }
-func (d Deployment) caParameter() string    { return "/quorumd/" + d.Name + "/ca" }
-func (d Deployment) imageParameter() string { return "/quorumd/" + d.Name + "/image" }
+// ImageParameter returns the name of the SSM parameter with the image of new instances.
+func (d Deployment) ImageParameter() string { return "/quorumd/" + d.Name + "/image" }
+
+func (d Deployment) binaryKey() string   { return "bin/quorumd-" + d.BinarySHA256 }
+func (d Deployment) caParameter() string { return "/quorumd/" + d.Name + "/ca" }
 func (d Deployment) backupURL() string {
 	return "s3://" + d.Bucket() + "/" + strings.TrimSuffix(backupPrefix, "/")
 }
@@ -129,7 +131,7 @@ endpoint:
   zone: %s
 image:
   parameter: %s
-`, d.Name, productionKeys, d.caParameter(), dir, d.backupURL(), d.DNSName, cmp.Or(d.Zone, zoneMark), d.imageParameter())
+`, d.Name, productionKeys, d.caParameter(), dir, d.backupURL(), d.DNSName, cmp.Or(d.Zone, zoneMark), d.ImageParameter())
 }
 
 // PinEtcd sets etcd's version if nothing names one, so that the default of a later release does not

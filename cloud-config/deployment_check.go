@@ -178,7 +178,7 @@ func (d Deployment) checkOwnKeys(c config.Config, file string) error {
 		{"backup.url", c.Backup.URL, d.backupURL()},
 		{"endpoint.name", c.Endpoint.Name, d.DNSName},
 		{"endpoint.zone", c.Endpoint.Zone, cmp.Or(d.Zone, zoneMark)},
-		{"image.parameter", c.Image.Parameter, d.imageParameter()},
+		{"image.parameter", c.Image.Parameter, d.ImageParameter()},
 	}))
 }
 

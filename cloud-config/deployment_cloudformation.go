@@ -76,7 +76,7 @@ func (p plan) baseStack() stack {
 		resources: object{
 			{key: "BackupBucket", value: backupBucket(p.Bucket(), backupPrefix, "RetainExceptOnCreate", p.config.Backup.Keep)},
 			{key: "Image", value: resource("AWS::SSM::Parameter", object{
-				{key: "Name", value: p.imageParameter()},
+				{key: "Name", value: p.ImageParameter()},
 				{key: "Type", value: "String"},
 				{key: "DataType", value: "aws:ec2:image"},
 				{key: "Value", value: p.Image},

@@ -67,7 +67,7 @@ func (p plan) terraformFiles() ([]File, error) {
 	groups, ports := p.terraformAccess()
 	return []File{
 		{"group.tf", 0o644, append([]byte(generatedHead), group...)},
-		{"cluster.tf", 0o644, p.fill(cluster, "{{.Image}}", p.Image, "{{.ImageParameter}}", p.imageParameter(),
+		{"cluster.tf", 0o644, p.fill(cluster, "{{.Image}}", p.Image, "{{.ImageParameter}}", p.ImageParameter(),
 			"{{.BackupPrefix}}", backupPrefix, "{{.OldVersionDays}}", strconv.Itoa(oldVersionDays),
 			"{{.BackupDaysVariable}}\n", daysVariable, "{{.Expiration}}", expiration, "{{.VersioningNote}}", versioningNote(p.config.Backup.Keep),
 			"{{.Groups}}\n", groups, "{{.Ports}}\n", ports, "{{.Unchanged}}", strings.Join(sums, ",\n        "))},

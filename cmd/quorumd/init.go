@@ -32,7 +32,8 @@ its template, and you can then repeat it.
 
 init changes nothing in AWS. It uses your AWS credentials to check the network, and to find
 the current image of the system. The subnets must reach the APIs of AWS, etcd's registry
-and the update servers of the system, for example through a NAT gateway.
+and the update servers of the system, for example through a NAT gateway. init refuses what
+cannot work, and warns if it cannot be sure.
 
 To change the cluster later, edit quorumd.yaml in the directory or choose other flags, run
 init with --update, and deploy again. An update keeps each setting that you do not name.`

@@ -34,15 +34,21 @@ func (r rig) withAutoScaling(t *testing.T, h http.Handler) rig {
 // form. moto puts an instance in service at once.
 func (r rig) whileJoining(t *testing.T) rig {
 	t.Helper()
+	r = r.withAutoScaling(t, replacing(t, ">InService<", ">Pending:Wait<"))
+	r.env = append(r.env, "WAIT_SECONDS=0")
+	return r
+}
+
+// replacing returns a handler that replaces a text in moto's responses.
+func replacing(t *testing.T, old, replacement string) http.Handler {
+	t.Helper()
 	proxy := motoProxy(t)
 	proxy.ModifyResponse = func(resp *http.Response) error {
 		body, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		resp.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(">InService<"), []byte(">Pending:Wait<"))))
+		resp.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(old), []byte(replacement))))
 		resp.Header.Del("Content-Length")
 		return err
 	}
-	r = r.withAutoScaling(t, proxy)
-	r.env = append(r.env, "WAIT_SECONDS=0")
-	return r
+	return proxy
 }

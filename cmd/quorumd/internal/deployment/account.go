@@ -18,6 +18,8 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 	dnstypes "github.com/aws/aws-sdk-go-v2/service/route53/types"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/ssm"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go"
 
@@ -31,10 +33,13 @@ type account struct {
 	ec2        *ec2.Client
 	groups     *autoscaling.Client
 	dns        *route53.Client
+	s3         *s3.Client
+	ssm        *ssm.Client
+	warn       func(format string, args ...any)
 }
 
 // openAccount finds the operator's credentials. If region is empty, the SDK's settings must have one.
-func openAccount(ctx context.Context, region string) (account, error) {
+func (c Command) openAccount(ctx context.Context, region string) (account, error) {
 	sdk, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithRegion(region), awsconfig.WithAppID("quorumd"),
 		awsconfig.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(time.Minute)))
 	if err != nil {
@@ -47,7 +52,8 @@ func openAccount(ctx context.Context, region string) (account, error) {
 	if err != nil {
 		return account{}, fmt.Errorf("init needs AWS credentials, for example from AWS_PROFILE, to check the network and to find the image: %w", err)
 	}
-	return account{aws.ToString(caller.Account), sdk.Region, ec2.NewFromConfig(sdk), autoscaling.NewFromConfig(sdk), route53.NewFromConfig(sdk)}, nil
+	return account{aws.ToString(caller.Account), sdk.Region, ec2.NewFromConfig(sdk), autoscaling.NewFromConfig(sdk), route53.NewFromConfig(sdk),
+		s3.NewFromConfig(sdk), ssm.NewFromConfig(sdk), c.warn}, nil
 }
 
 // readError explains a failed request for the value of a flag. If AWS does not know the value, the
@@ -63,7 +69,8 @@ func (a account) readError(flag string, err error) error {
 // complete checks a new deployment against the account, and sets the values that are still empty.
 func (a account) complete(ctx context.Context, d *cloudconfig.Deployment, b agentBinary) error {
 	d.Account, d.Region = a.id, a.region
-	if err := a.checkSubnets(ctx, *d); err != nil {
+	subnets, err := a.checkSubnets(ctx, *d)
+	if err != nil {
 		return err
 	}
 	if err := a.checkNameFree(ctx, d.Name); err != nil {
@@ -76,28 +83,42 @@ func (a account) complete(ctx context.Context, d *cloudconfig.Deployment, b agen
 		return err
 	}
 	d.InstanceType = cmp.Or(d.InstanceType, map[string]string{"x86_64": "m7i.large", "arm64": "m7g.large"}[d.Architecture])
-	return a.checkInstances(ctx, *d)
+	if err := a.checkInstances(ctx, *d); err != nil {
+		return err
+	}
+	if err := a.checkOffered(ctx, *d); err != nil {
+		return err
+	}
+	if err := a.checkLeftovers(ctx, *d); err != nil {
+		return err
+	}
+	a.checkRoutes(ctx, d.VPC, subnets)
+	a.checkDiskKey(ctx)
+	return nil
 }
 
-func (a account) checkSubnets(ctx context.Context, d cloudconfig.Deployment) error {
+func (a account) checkSubnets(ctx context.Context, d cloudconfig.Deployment) ([]ec2types.Subnet, error) {
 	out, err := a.ec2.DescribeSubnets(ctx, &ec2.DescribeSubnetsInput{SubnetIds: d.Subnets})
 	if err != nil {
-		return a.readError("--subnets", err)
+		return nil, a.readError("--subnets", err)
 	}
 	zones := map[string]bool{}
 	for _, s := range out.Subnets {
 		switch id, vpc := aws.ToString(s.SubnetId), aws.ToString(s.VpcId); {
 		case vpc != d.VPC:
-			return mistake("%s belongs to %s, not to %s: correct --subnets or --vpc", id, vpc, d.VPC)
+			return nil, mistake("%s belongs to %s, not to %s: correct --subnets or --vpc", id, vpc, d.VPC)
 		case aws.ToBool(s.Ipv6Native):
-			return mistake("%s has only IPv6 addresses, but the templates need IPv4: choose other --subnets", id)
+			return nil, mistake("%s has only IPv6 addresses, but the templates need IPv4: choose other --subnets", id)
+		case d.Zone == "" && s.OwnerId != nil && *s.OwnerId != a.id:
+			return nil, mistake("the account %s shares %s, so only that account can create a private zone for its VPC: name a zone of your account with --zone. "+
+				"It must be public, or associated with %s", *s.OwnerId, id, vpc)
 		}
 		zones[aws.ToString(s.AvailabilityZone)] = true
 	}
 	if len(zones) < 3 {
-		return mistake("--subnets are only in %s: etcd needs three availability zones to survive the loss of one", strings.Join(slices.Sorted(maps.Keys(zones)), " and "))
+		return nil, mistake("--subnets are only in %s: etcd needs three availability zones to survive the loss of one", strings.Join(slices.Sorted(maps.Keys(zones)), " and "))
 	}
-	return nil
+	return out.Subnets, nil
 }
 
 // checkNameFree prevents a new directory from replacing the stack of a cluster that runs.

@@ -34,6 +34,8 @@ func (e UsageError) Unwrap() error { return e.err }
 
 func mistake(format string, args ...any) error { return UsageError{fmt.Errorf(format, args...)} }
 
+func (c Command) warn(format string, args ...any) { c.Say("Warning: "+format, args...) }
+
 // Run writes a new directory, or updates one.
 func (c Command) Run(ctx context.Context, o Options) error {
 	if err := o.checkFlags(); err != nil {
@@ -62,10 +64,10 @@ func (c Command) create(ctx context.Context, o Options) error {
 	if err != nil {
 		return UsageError{err}
 	}
-	if err := errors.Join(d.Check(), checkNewDirectory(o.Dir)); err != nil {
+	if err := errors.Join(d.Check(), checkNewDirectory(o.Dir), c.checkRegistry(d.EtcdImage, d.Image != "")); err != nil {
 		return UsageError{err}
 	}
-	acc, err := openAccount(ctx, d.Region)
+	acc, err := c.openAccount(ctx, d.Region)
 	if err != nil {
 		return err
 	}
@@ -113,7 +115,7 @@ func (c Command) update(ctx context.Context, o Options) error {
 	if d.Machines != nil {
 		err = updateOnMachines(ctx, o.Dir, saved, d, cloudconfig.MachineInput{Config: configuration, Source: source, Binary: b.content}, b)
 	} else {
-		err = updateInAWS(ctx, o.Dir, saved, d, configuration, b)
+		err = c.updateInAWS(ctx, o.Dir, saved, d, configuration, b)
 	}
 	if err != nil {
 		return err
@@ -131,17 +133,26 @@ func (c Command) update(ctx context.Context, o Options) error {
 }
 
 // updateInAWS writes the templates again. It checks the account only for a flag that has changed.
-func updateInAWS(ctx context.Context, dir string, saved, d cloudconfig.Deployment, configuration []byte, b agentBinary) error {
+func (c Command) updateInAWS(ctx context.Context, dir string, saved, d cloudconfig.Deployment, configuration []byte, b agentBinary) error {
 	files, err := deploymentFiles(d, configuration, filepath.Join(dir, cloudconfig.ConfigFile), b)
 	if err != nil {
 		return err
 	}
+	if d.EtcdImage != saved.EtcdImage {
+		// The directory does not show whether the image of the system is the operator's own.
+		if err := c.checkRegistry(d.EtcdImage, true); err != nil {
+			return err
+		}
+	}
 	if d.InstanceType != saved.InstanceType || d.KeyPair != saved.KeyPair {
-		acc, err := openAccount(ctx, d.Region)
+		acc, err := c.openAccount(ctx, d.Region)
 		if err != nil {
 			return err
 		}
-		if err := acc.checkInstances(ctx, d); err != nil {
+		if err = acc.checkInstances(ctx, d); err == nil && d.InstanceType != saved.InstanceType {
+			err = acc.checkOffered(ctx, d)
+		}
+		if err != nil {
 			return err
 		}
 	}

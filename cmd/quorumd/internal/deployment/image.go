@@ -64,7 +64,6 @@ func (a account) findImage(ctx context.Context, d cloudconfig.Deployment, b agen
 		}
 	}
 	p := publishers[d.System]
-	filter := func(name, value string) ec2types.Filter { return ec2types.Filter{Name: &name, Values: []string{value}} }
 	out, err := a.ec2.DescribeImages(ctx, &ec2.DescribeImagesInput{Owners: []string{p.owner},
 		Filters: []ec2types.Filter{filter("name", p.name), filter("architecture", architecture), filter("state", "available")}})
 	if err != nil {
