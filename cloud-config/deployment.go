@@ -63,6 +63,10 @@ type Deployment struct {
 	EtcdVersion  string `json:"etcd_version"`
 	EtcdImage    string `json:"etcd_image"`
 
+	// Module reports whether Terraform's resources are in a module below the directory. Release 636d9e95
+	// put them into the directory itself. They stay there, because the operator's files name their addresses.
+	Module bool `json:"module,omitempty"`
+
 	// Machines is nil for a deployment in AWS.
 	Machines *Machines `json:"machines,omitempty"`
 }
@@ -158,7 +162,7 @@ func (d Deployment) UserData(configuration []byte) ([]byte, error) {
 	return Render(d.System.format(), o)
 }
 
-// File is a generated file of a deployment.
+// File is a generated file of a deployment. Its name can begin with a directory.
 type File struct {
 	Name    string
 	Mode    fs.FileMode
@@ -175,7 +179,7 @@ func (d Deployment) Files(configuration []byte, source string) ([]File, error) {
 	p.options.ConfigName = source
 	var err error
 	if p.config, err = p.options.check(d.Format); err == nil {
-		err = cmp.Or(checkEncoding(configuration, source), d.checkOwnKeys(p.config, source))
+		err = cmp.Or(checkEncoding(configuration, source), d.checkOwnKeys(p.config, source), p.checkFitsModule(source))
 		_, from, _ := config.Parse(source, configuration, nil) // check has parsed it without an error
 		err = from.Locate(err)
 	}

@@ -21,7 +21,8 @@ const readZone = `zone=$(aws cloudformation describe-stack-resource --region "$r
 // own stack, because the binary must be in it before the first instance starts. Also, the rollback
 // of the group could delete neither a bucket nor a zone to which the agents have written.
 func (p plan) cloudFormationFiles() ([]File, error) {
-	base, err := p.baseStack().render(generatedHead)
+	b := withBucketKey(p.baseStack())
+	base, err := b.render(generatedHead)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +30,7 @@ func (p plan) cloudFormationFiles() ([]File, error) {
 	if err != nil {
 		return nil, err
 	}
-	group, err := s.render(generatedHead)
+	group, err := p.withOperatorParameters(s).render(generatedHead)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +53,7 @@ func (p plan) cloudFormationFiles() ([]File, error) {
 		{"base.yaml", 0o644, base},
 		{"group.yaml", 0o644, group},
 		{DeployScript, 0o755, p.fill(deployText, "{{.Checksums}}", strings.Join(sums, "\n"), "{{.Between}}\n", between,
-			"{{.Parameters}}", strings.Join(values, " \\\n\t"))},
+			"{{.Arguments}}", strings.Join(argumentNames(b), " "), "{{.Parameters}}", strings.Join(values, " \\\n\t"))},
 		p.waitFile(),
 	}, nil
 }

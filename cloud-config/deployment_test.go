@@ -23,6 +23,7 @@ func deployments(f cloudconfig.Format) (own, given cloudconfig.Deployment) {
 	own = cloudconfig.Deployment{Name: "payments", Format: f, System: cloudconfig.SystemFlatcar, Region: "eu-central-1", Account: "123456789012",
 		VPC: "vpc-0000000a", Subnets: []string{"subnet-0000000a", "subnet-0000000b", "subnet-0000000c"}, DNSName: "payments.quorumd.internal",
 		Size: 3, InstanceType: "m7i.large", Image: "ami-0000000a", DiskDevice: "/dev/xvda", DiskGiB: 50, SessionManager: true, BinarySHA256: agentSum}
+	own.Module = f == cloudconfig.Terraform
 	given = own
 	given.System, given.SessionManager, given.KeyPair = cloudconfig.SystemFCOS, false, "my key"
 	given.Zone, given.BinaryURL = "Z0123456789ABCDEFGHIJ", download().URL
@@ -156,6 +157,23 @@ func TestDeploymentKeepsSharedKeys(t *testing.T) {
 		}
 		if _, err := d.Files([]byte(text), cloudconfig.ConfigFile); err == nil || !strings.Contains(err.Error(), key+": must stay") {
 			t.Errorf("got the error %v for %s: %s, want a refusal of this key", err, key, value)
+		}
+	}
+}
+
+// TestModuleRefusesFixedValues checks the configurations with which two clusters of one module would
+// share a name or their backups. A directory of release 636d9e95 has one cluster, so it accepts them.
+func TestModuleRefusesFixedValues(t *testing.T) {
+	d, _ := deployments(cloudconfig.Terraform)
+	for text, want := range map[string]string{
+		string(d.Config()) + "cluster: payments\n":                                                  "cluster: remove this key",
+		strings.Replace(string(d.Config()), "/quorumd/payments/ca", `"/quorumd/payments/\x63a"`, 1): "without escapes",
+	} {
+		for _, d.Module = range []bool{true, false} {
+			_, err := d.Files([]byte(text), cloudconfig.ConfigFile)
+			if (err != nil) != d.Module || err != nil && !strings.Contains(err.Error(), want) {
+				t.Errorf("module %t: got the error %v, want %q only for a module", d.Module, err, want)
+			}
 		}
 	}
 }

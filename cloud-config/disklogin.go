@@ -54,19 +54,24 @@ func loginConditions() object {
 	}
 }
 
+// when returns a resource that exists only under a condition.
+func when(condition string, r object) object {
+	return slices.Insert(r, 1, pair{key: "Condition", value: condition})
+}
+
+// policyOfRole returns a further policy of the instances' role.
+func policyOfRole(name string, statements ...object) object {
+	return resource("AWS::IAM::Policy", object{
+		{key: "PolicyName", value: name},
+		{key: "Roles", value: []any{ref("Role")}},
+		{key: "PolicyDocument", value: object{{key: "Version", value: "2012-10-17"}, {key: "Statement", value: statements}}},
+	})
+}
+
 func loginResources() object {
-	when := func(condition string, r object) object {
-		return slices.Insert(r, 1, pair{key: "Condition", value: condition})
-	}
 	return object{
-		{key: "SessionManagerPolicy", value: when("HasSessionManager", resource("AWS::IAM::Policy", object{
-			{key: "PolicyName", value: "quorumd-session-manager"},
-			{key: "Roles", value: []any{ref("Role")}},
-			{key: "PolicyDocument", value: object{
-				{key: "Version", value: "2012-10-17"},
-				{key: "Statement", value: []object{{{key: "Effect", value: "Allow"}, {key: "Action", value: sessionActions}, {key: "Resource", value: "*"}}}},
-			}},
-		}))},
+		{key: "SessionManagerPolicy", value: when("HasSessionManager", policyOfRole("quorumd-session-manager",
+			object{{key: "Effect", value: "Allow"}, {key: "Action", value: sessionActions}, {key: "Resource", value: "*"}}))},
 		{key: "LoginIngress", value: when("HasLoginSecurityGroup", openPort("SSH", ref("LoginSecurityGroup"), sshPort))},
 	}
 }

@@ -25,12 +25,8 @@ const userDataEnd = "END_OF_USER_DATA"
 type terraformGroup struct {
 	// userData is the content of a heredoc, see heredoc.
 	userData string
-	// zone is the expression for the id of a hosted zone that another file creates, or empty.
-	zone string
 	// defaults contains the default of a variable as an expression, by the variable's name.
 	defaults map[string]string
-	// templateTail has further lines of the launch template.
-	templateTail string
 	// sections has the conditions of the text that are true, see withSections.
 	sections map[string]bool
 }
@@ -49,9 +45,6 @@ func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
 		return nil, Error{fmt.Errorf("the configuration must not contain %s, because that ends the user data in Terraform's file", userDataEnd)}
 	}
 	a := arns{partition: "${data.aws_partition.current.partition}", region: "${data.aws_region.current.id}", account: "${data.aws_caller_identity.current.account_id}", text: plainText}
-	if g.zone != "" {
-		a.zone = a.globalARN("route53", "hostedzone/"+g.zone)
-	}
 	policy, err := rolePolicy(a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${var.name}"), a.regionalARN("ec2", "instance/*"), a.region, optionalRights(o, c, a)...)
 	if err != nil {
 		return nil, err
@@ -68,14 +61,12 @@ func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
 	if c.Image.Parameter != "" {
 		text = withDefault(text, "image", strconv.Quote(imageReference(c.Image)))
 	}
-	for name, value := range g.defaults {
-		text = withDefault(text, name, value)
-	}
+	text = withDefaults(text, g.defaults)
 	// Do not use text/template. It can call any method by name, so the linker would keep all methods
 	// of all types, and the binary would be much larger.
 	return []byte(strings.NewReplacer(
 		"{{.Image}}", imageDescription(o.userData()),
-		"{{.TemplateTail}}", g.templateTail,
+		"{{.NamePattern}}", namePattern.String(),
 		"{{.SessionActions}}", strings.Join(quoted(sessionActions), ",\n        "),
 		// Terraform accepts JSON as an expression. The space before each colon is the style of
 		// "terraform fmt".
@@ -110,7 +101,14 @@ func withSections(text string, conditions map[string]bool) string {
 	return out.String()
 }
 
-// withDefault sets the default of a variable in the text of group.tf.tmpl.
+func withDefaults(text string, defaults map[string]string) string {
+	for name, value := range defaults {
+		text = withDefault(text, name, value)
+	}
+	return text
+}
+
+// withDefault sets the default of a variable, if the text declares it.
 func withDefault(text, name, value string) string {
 	head := regexp.MustCompile(`(variable "` + name + `" \{\n  description .*\n  type .*\n)(  default .*\n)?`)
 	return head.ReplaceAllString(text, "${1}  default     = "+strings.ReplaceAll(value, "$", "$$")+"\n")

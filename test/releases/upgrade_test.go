@@ -152,8 +152,10 @@ func (c *cluster) noConflict() error {
 // TestPrograms builds each release, so that no compiler slows down a fleet later.
 func TestPrograms(t *testing.T) {
 	for _, release := range released(t) {
-		if out := must(buildCommit(t, release).run(t, "version"))(t); !strings.Contains(out, release) {
-			t.Errorf("the build of %s reports the version %q", release, out)
-		}
+		t.Run(release, func(t *testing.T) {
+			if out := must(buildCommit(t, release).run(t, "version"))(t); !strings.Contains(out, release) {
+				t.Errorf("the build of %s reports the version %q", release, out)
+			}
+		})
 	}
 }

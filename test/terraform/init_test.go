@@ -122,7 +122,7 @@ func TestInitTerraform(t *testing.T) {
 	r, c := newRig(t), newCloud()
 	m := newManual(t, c)
 	r.sh(t, m.command(t, "README.md", "bin/quorumd init"))
-	r.sh(t, m.command(t, "README.md", "terraform -chdir=etcd init")+"\nterraform -chdir=etcd fmt -check -diff")
+	r.sh(t, m.command(t, "README.md", "terraform -chdir=etcd init")+"\nterraform -chdir=etcd fmt -check -diff -recursive")
 	apply := m.command(t, "README.md", "terraform -chdir=etcd apply")
 
 	r.whileJoining(t).fails(t, apply, 1, "etcd has not formed")
@@ -156,7 +156,7 @@ func TestInitTerraform(t *testing.T) {
 
 	destroy := m.command(t, production, "terraform -chdir=etcd destroy")
 	r.fails(t, destroy, 1, "prevent_destroy")
-	r.write(t, "etcd/destroy_override.tf", advice(t, "production.md", `resource "aws_autoscaling_group"`))
+	r.write(t, "etcd/module/destroy_override.tf", advice(t, "production.md", `resource "aws_autoscaling_group"`))
 	r.sh(t, destroy)
 	checkKept()
 	r.fails(t, "terraform -chdir=etcd destroy", 1, "BucketNotEmpty")
@@ -246,7 +246,7 @@ func TestInitBadInput(t *testing.T) {
 
 	// With a URL, the instance type chooses the architecture. The module needs no zone and no upload.
 	r.sh(t, "bin/quorumd init etcd"+network+"--zone "+zone+" --instance-type m7g.large --binary-url s3://tools/quorumd --binary-sha256 "+strings.Repeat("1", 64))
-	r.sh(t, "grep -F "+armFlatcar+" etcd/cluster.tf\ngrep -F etcd.example.com etcd/quorumd.yaml\nterraform -chdir=etcd init\nterraform -chdir=etcd plan")
+	r.sh(t, "grep -F "+armFlatcar+" etcd/quorumd_inputs.tf\ngrep -F etcd.example.com etcd/quorumd.yaml\nterraform -chdir=etcd init\nterraform -chdir=etcd plan")
 	r.fails(t, "bin/quorumd init etcd --update --instance-type m7i.large", 2, "is for x86_64, but the image")
 	r.sh(t, "bin/quorumd init etcd --update --etcd-version 3.5.35 2>&1 | grep -F 'undo an unfinished upgrade'")
 	r.fails(t, "bin/quorumd init etcd --update --etcd-version 3.7.3", 2, "first upgrade to 3.6")

@@ -57,6 +57,7 @@ func (c Command) Run(ctx context.Context, o Options) error {
 // it sends a request.
 func (c Command) create(ctx context.Context, o Options) error {
 	d := o.Given
+	d.Module = d.Format == cloudconfig.Terraform
 	if !o.has("session-manager") {
 		d.SessionManager = d.System == cloudconfig.SystemFlatcar
 	}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
@@ -26,15 +27,19 @@ type savedDeployment struct {
 	cloudconfig.Deployment
 }
 
-// The versions of deploymentFile. A deployment in AWS keeps the first, so that older releases read it.
+// The versions of deploymentFile. A deployment in AWS without a module keeps the first, so that older releases read it.
 const (
 	awsVersion      = 1
 	machinesVersion = 2
+	moduleVersion   = 3
 )
 
 // versionOf must increase when an older release would write wrong templates from the file.
 func versionOf(d cloudconfig.Deployment) int {
-	if d.Machines != nil {
+	switch {
+	case d.Module:
+		return moduleVersion
+	case d.Machines != nil:
 		return machinesVersion
 	}
 	return awsVersion
@@ -143,13 +148,16 @@ func replaceFiles(dir string, files []cloudconfig.File) error {
 		return err
 	}
 	defer os.RemoveAll(staged)
-	for _, f := range files {
-		if err := os.WriteFile(filepath.Join(staged, f.Name), f.Content, f.Mode); err != nil {
+	for i, f := range files {
+		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, f.Name)), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(staged, strconv.Itoa(i)), f.Content, f.Mode); err != nil {
 			return err
 		}
 	}
-	for _, f := range files {
-		if err := os.Rename(filepath.Join(staged, f.Name), filepath.Join(dir, f.Name)); err != nil {
+	for i, f := range files {
+		if err := os.Rename(filepath.Join(staged, strconv.Itoa(i)), filepath.Join(dir, f.Name)); err != nil {
 			return err
 		}
 	}
@@ -169,8 +177,8 @@ func readDirectory(dir string) (cloudconfig.Deployment, []byte, error) {
 		return saved.Deployment, nil, fmt.Errorf("read %s: %w", file, err)
 	}
 	switch want := versionOf(saved.Deployment); {
-	case saved.Version > machinesVersion:
-		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only versions up to %d: use the release that has written it", file, saved.Version, machinesVersion)
+	case saved.Version > moduleVersion:
+		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but this quorumd reads only versions up to %d: use the release that has written it", file, saved.Version, moduleVersion)
 	case saved.Version != want:
 		return saved.Deployment, nil, fmt.Errorf("%s has version %d, but its content needs version %d: restore the file that init has written", file, saved.Version, want)
 	}

@@ -193,7 +193,7 @@ func (a account) checkBucket(ctx context.Context, d cloudconfig.Deployment) {
 	if a.unchecked("whether the bucket "+d.Bucket()+" exists", "s3:ListBucket", err) {
 		return
 	}
-	use := "Terraform fails unless you import it."
+	use := "Terraform fails unless you write bucket = \"" + d.Bucket() + "\" to terraform.tfvars in the new directory."
 	if d.Format == cloudconfig.CloudFormation {
 		use = "Unless it belongs to the stack quorumd-base-" + d.Name + ", add CreateBackupBucket=false to deploy.sh."
 	}
