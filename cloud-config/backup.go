@@ -50,6 +50,9 @@ func backupRights(c config.Config, a arns) []object {
 		{key: "Resource", value: a.globalARN("s3", bucket)},
 		{key: "Condition", value: object{{key: "StringLike", value: object{{key: "s3:prefix", value: prefix + "*"}}}}},
 	}}
+	if a.ownBucket { // S3 reports a missing object only to a role that may list the bucket
+		rights[1] = rights[1].with(nil, "Condition")
+	}
 	if c.Backup.Keep.On() {
 		rights = append(rights, object{
 			{key: "Sid", value: "DeleteOldBackups"},

@@ -92,7 +92,7 @@ func renderCloudFormation(o Options, userData string, c config.Config) ([]byte, 
 // string, or a function of CloudFormation that returns one. Do not put the user data into Fn::Sub,
 // because Fn::Sub would replace each ${...} in it.
 func groupStack(o Options, userData any, c config.Config, a arns, roleAttributes object) (stack, error) {
-	policy, err := rolePolicy(a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${ClusterName}"),
+	policy, err := rolePolicy(c.Image, a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${ClusterName}"),
 		a.regionalARN("ec2", "instance/*"), ref("AWS::Region"), optionalRights(o, c, a)...)
 	if err != nil {
 		return stack{}, err

@@ -135,6 +135,7 @@ endpoint:
   zone: %s
 image:
   parameter: %s
+  read_template: false
 `, d.Name, productionKeys, d.caParameter(), dir, d.backupURL(), d.DNSName, cmp.Or(d.Zone, zoneMark), d.ImageParameter())
 }
 

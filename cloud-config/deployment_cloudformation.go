@@ -21,7 +21,7 @@ const readZone = `zone=$(aws cloudformation describe-stack-resource --region "$r
 // own stack, because the binary must be in it before the first instance starts. Also, the rollback
 // of the group could delete neither a bucket nor a zone to which the agents have written.
 func (p plan) cloudFormationFiles() ([]File, error) {
-	b := withBucketKey(p.baseStack())
+	b := withTLSPolicy(withBucketKey(p.baseStack()))
 	base, err := b.render(generatedHead)
 	if err != nil {
 		return nil, err
@@ -100,6 +100,7 @@ func (p plan) groupStack() (stack, error) {
 		return stack{}, err
 	}
 	a := stackARNs()
+	a.ownBucket = true
 	if p.Zone == "" {
 		a.zone = a.globalARN("route53", "hostedzone/${Zone}")
 	}

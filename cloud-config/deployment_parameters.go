@@ -2,8 +2,8 @@ package cloudconfig
 
 import "slices"
 
-// This file has the parameters that an operator gives to deploy.sh. Each is empty by default, and then
-// adds no property, so that an update replaces no resource.
+// This file has the parameters that an operator gives to deploy.sh. An empty one adds no property, so
+// that an update replaces no resource.
 
 // optional is a parameter with the condition Has<name>.
 type optional struct{ name, pattern, words string }
@@ -54,7 +54,27 @@ func withBucketKey(base stack) stack {
 		{key: "BucketKeyEnabled", value: true},
 		{key: "ServerSideEncryptionByDefault", value: object{{key: "SSEAlgorithm", value: "aws:kms"}, {key: "KMSMasterKeyID", value: ref(bucketKey.name)}}},
 	}}}}), "BackupBucket", "Properties", "BucketEncryption")
+	base.resources[0].note = "S3 encrypts each object with its own key, unless BucketKmsKey names yours. The deployment creates no\n" +
+		"key, because its deletion would make the backups unreadable.\ntrivy:ignore:AWS-0132"
 	return base.withOptional(bucketKey)
+}
+
+// withTLSPolicy adds the policy with which a new bucket refuses requests without TLS.
+func withTLSPolicy(base stack) stack {
+	base.parameters = base.parameters.with(parameter("String", "Whether the new bucket gets a policy that requires TLS. Use false if you manage its policy yourself",
+		pair{key: "Default", value: "true"}, pair{key: "AllowedValues", value: []string{"true", "false"}}), "BucketRequiresTls")
+	base.conditions = base.conditions.with(object{{key: "Fn::And", value: []any{equals("CreateBackupBucket", "true"), equals("BucketRequiresTls", "true")}}}, "HasBucketPolicy")
+	policy := resource("AWS::S3::BucketPolicy", object{
+		{key: "Bucket", value: ref("BackupBucket")},
+		{key: "PolicyDocument", value: object{{key: "Version", value: "2012-10-17"}, {key: "Statement", value: []object{{
+			{key: "Sid", value: "RequireTLS"}, {key: "Effect", value: "Deny"}, {key: "Principal", value: "*"}, {key: "Action", value: "s3:*"},
+			{key: "Resource", value: []any{sub("arn:${AWS::Partition}:s3:::${BackupBucket}"), sub("arn:${AWS::Partition}:s3:::${BackupBucket}/*")}},
+			{key: "Condition", value: object{{key: "Bool", value: object{{key: "aws:SecureTransport", value: "false"}}}}},
+		}}}}},
+	})
+	// The bucket outlives its stack, so its policy must, too.
+	base.resources = base.resources.with(when("HasBucketPolicy", policy).with("RetainExceptOnCreate", "DeletionPolicy").with("Retain", "UpdateReplacePolicy"), "BucketPolicy")
+	return base
 }
 
 // withOperatorParameters adds the parameters to the group's stack, and the outputs for its role.

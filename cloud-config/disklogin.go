@@ -5,14 +5,16 @@ import "slices"
 // This file has the CloudFormation template's settings for the disk and the login. All of them are
 // off by default, so that an update does not change the instances of an existing stack.
 
-// sessionActions are the permissions that the SSM agent needs for Session Manager. AWS's policy
+// sessionActions and registerAction are what the SSM agent needs for Session Manager. AWS's policy
 // AmazonSSMManagedInstanceCore would also let the nodes read every SSM parameter, such as the CA of
 // another cluster.
 var sessionActions = []string{
-	"ssm:UpdateInstanceInformation",
 	"ssmmessages:CreateControlChannel", "ssmmessages:CreateDataChannel",
 	"ssmmessages:OpenControlChannel", "ssmmessages:OpenDataChannel",
 }
+
+// registerAction is the only one that IAM can limit to a type of resource.
+const registerAction = "ssm:UpdateInstanceInformation"
 
 const sshPort = 22
 
@@ -71,7 +73,8 @@ func policyOfRole(name string, statements ...object) object {
 func loginResources() object {
 	return object{
 		{key: "SessionManagerPolicy", value: when("HasSessionManager", policyOfRole("quorumd-session-manager",
-			object{{key: "Effect", value: "Allow"}, {key: "Action", value: sessionActions}, {key: "Resource", value: "*"}}))},
+			object{{key: "Effect", value: "Allow"}, {key: "Action", value: sessionActions}, {key: "Resource", value: "*"}},
+			object{{key: "Effect", value: "Allow"}, {key: "Action", value: registerAction}, {key: "Resource", value: stackARNs().regionalARN("ec2", "instance/*")}}))},
 		{key: "LoginIngress", value: when("HasLoginSecurityGroup", openPort("SSH", ref("LoginSecurityGroup"), sshPort))},
 	}
 }

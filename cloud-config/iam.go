@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
@@ -46,7 +47,7 @@ func scopes() map[string]scope {
 // a CloudFormation template, these values can be functions such as Ref.
 //
 // JSON has no comments, so each statement's Sid says what the statement is for.
-func rolePolicy(group, instances, region any, additional ...object) (object, error) {
+func rolePolicy(image config.Image, group, instances, region any, additional ...object) (object, error) {
 	actions := map[scope][]string{}
 	known := scopes()
 	for _, a := range lifecycle.Permissions() {
@@ -54,11 +55,16 @@ func rolePolicy(group, instances, region any, additional ...object) (object, err
 		if !ok {
 			return nil, fmt.Errorf("permission %s has no scope", a)
 		}
-		actions[s] = append(actions[s], a)
+		if a != lifecycle.TemplatePermission || image.ReadTemplate {
+			actions[s] = append(actions[s], a)
+		}
+	}
+	note := "AWS cannot limit these actions to a resource. They can read all groups and instances of\nthe region."
+	if image.ReadTemplate {
+		note += " They also read the user data of all launch templates, unless image.read_template is false."
 	}
 	read := object{
-		{key: "Sid", value: "ReadOnlyWhichAWSCannotScope",
-			note: "AWS cannot limit these actions to a resource. They can read all groups and instances of\nthe region."},
+		{key: "Sid", value: "ReadOnlyWhichAWSCannotScope", note: note},
 		{key: "Effect", value: "Allow"}, {key: "Action", value: actions[unscoped]}, {key: "Resource", value: "*"},
 	}
 	if region != "" {

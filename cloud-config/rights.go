@@ -16,6 +16,8 @@ type arns struct {
 	// zone is the ARN of a hosted zone that the template creates or imports. If it is nil, the
 	// configuration names the zone.
 	zone any
+	// ownBucket reports whether the bucket for backups has only this cluster's files.
+	ownBucket bool
 }
 
 func plainText(s string) any { return s }

@@ -45,7 +45,7 @@ func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
 		return nil, Error{fmt.Errorf("the configuration must not contain %s, because that ends the user data in Terraform's file", userDataEnd)}
 	}
 	a := arns{partition: "${data.aws_partition.current.partition}", region: "${data.aws_region.current.id}", account: "${data.aws_caller_identity.current.account_id}", text: plainText}
-	policy, err := rolePolicy(a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${var.name}"), a.regionalARN("ec2", "instance/*"), a.region, optionalRights(o, c, a)...)
+	policy, err := rolePolicy(c.Image, a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${var.name}"), a.regionalARN("ec2", "instance/*"), a.region, optionalRights(o, c, a)...)
 	if err != nil {
 		return nil, err
 	}
@@ -66,6 +66,7 @@ func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
 	// of all types, and the binary would be much larger.
 	return []byte(strings.NewReplacer(
 		"{{.Image}}", imageDescription(o.userData()),
+		"{{.RegisterAction}}", registerAction, "{{.Instances}}", fmt.Sprint(a.regionalARN("ec2", "instance/*")),
 		"{{.NamePattern}}", namePattern.String(),
 		"{{.SessionActions}}", strings.Join(quoted(sessionActions), ",\n        "),
 		// Terraform accepts JSON as an expression. The space before each colon is the style of

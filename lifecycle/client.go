@@ -50,6 +50,8 @@ type ClientConfig struct {
 	// ImageParameter is the name of the SSM parameter that contains the id of the image for new
 	// instances. It can be empty.
 	ImageParameter string
+	// SkipTemplate keeps the client from using [TemplatePermission].
+	SkipTemplate bool
 
 	// Timeout limits one API call including its retry. Default 5 s.
 	Timeout time.Duration

@@ -64,7 +64,7 @@ func ErrorKind(err error) string {
 	return "no response"
 }
 
-// Permissions returns the IAM actions that [Client] needs in every configuration, sorted. [Name]
+// Permissions returns the IAM actions that [Client] needs by default, sorted. [Name]
 // and [Parameter] need further permissions.
 func Permissions() []string {
 	return []string{
@@ -78,7 +78,7 @@ func Permissions() []string {
 		"ec2:CreateTags",
 		"ec2:DescribeImages",
 		"ec2:DescribeInstances",
-		"ec2:DescribeLaunchTemplateVersions",
+		TemplatePermission,
 	}
 }
 

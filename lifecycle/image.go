@@ -15,11 +15,17 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
+// TemplatePermission is the one of [Permissions] that only [Client.Template] needs.
+const TemplatePermission = "ec2:DescribeLaunchTemplateVersions"
+
 // Template reads the version of the launch template that the group uses for new instances, and the
 // image in this version. The result is zero if the group uses a launch configuration. If the
 // template gets the image from an SSM parameter other than ClientConfig.ImageParameter, the result
-// contains no image.
+// contains no image. With ClientConfig.SkipTemplate, the result has only the image in that parameter.
 func (c *Client) Template(ctx context.Context) (model.Template, error) {
+	if c.cfg.SkipTemplate {
+		return c.withImage(ctx, model.Template{}, "resolve:ssm:"+c.cfg.ImageParameter)
+	}
 	group, err := c.groupName(ctx)
 	if err != nil {
 		return model.Template{}, fmt.Errorf("read launch template: %w", err)
@@ -48,6 +54,11 @@ func (c *Client) Template(ctx context.Context) (model.Template, error) {
 	if v.LaunchTemplateData != nil {
 		image = aws.ToString(v.LaunchTemplateData.ImageId)
 	}
+	return c.withImage(ctx, t, image)
+}
+
+// withImage adds the image to a template. image is the template's ImageId.
+func (c *Client) withImage(ctx context.Context, t model.Template, image string) (_ model.Template, err error) {
 	if p := c.cfg.ImageParameter; p != "" && image == "resolve:ssm:"+p {
 		if image, err = c.Parameter(p, "").readImage(ctx); err != nil {
 			return model.Template{}, err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/test/fakeaws"
 )
 
@@ -30,5 +31,20 @@ func TestTemplate(t *testing.T) {
 			t.Errorf("Template during the fault %s: got %+v, error %v, want an error", kind, got, err)
 		}
 		r.cloud.ClearFaults()
+	}
+}
+
+// TestSkipTemplate checks that the agent still notices a deleted image without the permission to read templates.
+func TestSkipTemplate(t *testing.T) {
+	r := newRig(t, groupWithHooks(1))
+	r.fault(fakeaws.Fault{Kind: fakeaws.AccessDenied, Action: "DescribeLaunchTemplateVersions"})
+	const id = "ami-0fa4eaa5000000001"
+	r.cloud.SetParameter("/etcd/image", id)
+	r.cloud.DeregisterImage(id)
+	for parameter, want := range map[string]model.Template{"": {}, "/etcd/image": {Image: model.Image{ID: id, Gone: true}}} {
+		_, client := r.newClients(func(c *lifecycle.ClientConfig) { c.ImageParameter, c.SkipTemplate = parameter, true })
+		if got, err := client.Template(r.ctx); err != nil || got != want {
+			t.Errorf("with the parameter %q: got %+v, error %v, want %+v", parameter, got, err, want)
+		}
 	}
 }

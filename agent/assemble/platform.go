@@ -127,7 +127,7 @@ func (p platform) deps(cfg config.Config) agent.Platform {
 // clientConfig returns the settings of the agent's client for AWS.
 func (n *node) clientConfig(rec model.Record, observe func(service, operation, result string, took time.Duration)) lifecycle.ClientConfig {
 	return lifecycle.ClientConfig{Cluster: rec.Cluster, LaunchHook: n.cfg.Lifecycle.LaunchHook, TerminateHook: n.cfg.Lifecycle.TerminateHook,
-		ImageParameter: n.cfg.Image.Parameter, Observe: observe}
+		ImageParameter: n.cfg.Image.Parameter, SkipTemplate: !n.cfg.Image.ReadTemplate, Observe: observe}
 }
 
 // PlanRestore calls [restore.Plan] for this instance.

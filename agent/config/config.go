@@ -274,6 +274,7 @@ func Default() Config {
 			PeerPort:    2380,
 			MetricsPort: 2381,
 		},
+		Image: Image{ReadTemplate: true},
 		Lifecycle: Lifecycle{
 			PollInterval:       time.Second,
 			LaunchTimeout:      p.LaunchTimeout,

@@ -92,7 +92,7 @@ reboot:
   scripts_dir: /f
   script_timeout: 1m
 endpoint: {name: etcd.example.com, zone: Z0123, ttl: 20s}
-image: {parameter: /etcd/image}
+image: {parameter: /etcd/image, read_template: false}
 certificates: {ca: "", kms_key: "arn:aws:kms:eu-central-1:123456789012:key/1234-ab", dir: /g, lifetime: 24h, names: [lb.example.com]}
 verify: {every: 30m, repair: automatic}
 defrag: {online: true, free_percent: 40, min_free_mib: 100, windows: [{start: 02:30, length: 90m}]}

@@ -96,6 +96,7 @@ func fields(c *Config) []field {
 		{"endpoint.zone", text{&c.Endpoint.Zone, zone}},
 		{"endpoint.ttl", spelled{duration{&c.Endpoint.TTL, time.Second, 5 * time.Minute}, seconds}},
 		{"image.parameter", text{&c.Image.Parameter, ssmParameter}},
+		{"image.read_template", flag{&c.Image.ReadTemplate}},
 		{"certificates.ca", text{&c.Certificates.CA, ssmParameter}},
 		{"certificates.kms_key", text{&c.Certificates.KMSKey, kmsARN}},
 		{"certificates.dir", text{&c.Certificates.Dir, directory}},

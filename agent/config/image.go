@@ -8,6 +8,9 @@ type Image struct {
 	// When all voters have run the same release of the operating system for a day, the agents write
 	// the image of that release to the parameter. Default: the agents do not change the image.
 	Parameter string
+	// ReadTemplate lets the agent read the group's launch template, which it needs only for warnings.
+	// IAM cannot limit that permission to one template.
+	ReadTemplate bool
 }
 
 // imageAfter is how long all voters must have run a release of the operating system before new

@@ -164,7 +164,8 @@ var meanings = map[string]string{
 	"endpoint.zone": "The id of the Route 53 zone of that name.",
 	"endpoint.ttl":  "The TTL of the record.",
 
-	"image.parameter": "The SSM parameter in which the agents keep the [image of new instances](production.md#image-of-new-instances) up to date.",
+	"image.parameter":     "The SSM parameter in which the agents keep the [image of new instances](production.md#image-of-new-instances) up to date.",
+	"image.read_template": "Whether the agent reads the launch template for its warnings. That permission [shows all launch templates of the region](groups.md#launch-templates).",
 
 	"certificates.ca":       "The SSM parameter with the CA and its key, or on the platform `static` [a file](tls.md#a-ca-in-a-file). With this key, the agents [issue all certificates](tls.md#certificates-that-the-agents-issue).",
 	"certificates.kms_key":  "The ARN of the KMS key that encrypts the parameter. Default: the AWS managed key `aws/ssm`.",

@@ -114,7 +114,7 @@ Resources:
             Version: "2012-10-17"
             Statement:
               - # AWS cannot limit these actions to a resource. They can read all groups and instances of
-                # the region.
+                # the region. They also read the user data of all launch templates, unless image.read_template is false.
                 Sid: ReadOnlyWhichAWSCannotScope
                 Effect: Allow
                 Action:
@@ -237,12 +237,15 @@ Resources:
         Statement:
           - Effect: Allow
             Action:
-              - ssm:UpdateInstanceInformation
               - ssmmessages:CreateControlChannel
               - ssmmessages:CreateDataChannel
               - ssmmessages:OpenControlChannel
               - ssmmessages:OpenDataChannel
             Resource: '*'
+          - Effect: Allow
+            Action: ssm:UpdateInstanceInformation
+            Resource:
+              Fn::Sub: arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:instance/*
   LoginIngress:
     Type: AWS::EC2::SecurityGroupIngress
     Condition: HasLoginSecurityGroup

@@ -273,12 +273,15 @@ resource "aws_iam_role_policy" "etcd_session_manager" {
       Effect   = "Allow"
       Resource = "*"
       Action = [
-        "ssm:UpdateInstanceInformation",
         "ssmmessages:CreateControlChannel",
         "ssmmessages:CreateDataChannel",
         "ssmmessages:OpenControlChannel",
         "ssmmessages:OpenDataChannel",
       ]
+      }, {
+      Effect   = "Allow"
+      Resource = "arn:${data.aws_partition.current.partition}:ec2:${data.aws_region.current.id}:${data.aws_caller_identity.current.account_id}:instance/*"
+      Action   = "ssm:UpdateInstanceInformation"
     }]
   })
 }

@@ -222,7 +222,8 @@ func TestUpdateOfDirectory(t *testing.T) {
 	c.writeClusterTag(t, "a1")
 	before := r.state(t, "etcd")
 
-	r.sh(t, "bin/quorumd init etcd --update\nterraform -chdir=etcd fmt -check -diff group.tf cluster.tf outputs.tf quorumd_inputs.tf")
+	r.warns(t, "bin/quorumd init etcd --update", "bucket_requires_tls = false")
+	r.warns(t, "bin/quorumd init etcd --update\nterraform -chdir=etcd fmt -check -diff group.tf cluster.tf outputs.tf quorumd_inputs.tf")
 	out := r.sh(t, "terraform -chdir=etcd apply")
 	changes := regexp.MustCompile(`# (\S+) (?:must be replaced|will be destroyed)`).FindAllStringSubmatch(out, -1)
 	if len(changes) != 1 || changes[0][1] != "terraform_data.formed" {

@@ -4,10 +4,12 @@
 package deployment
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 
 	"github.com/quorumd/quorumd/agent/shell"
@@ -157,7 +159,21 @@ func (c Command) updateInAWS(ctx context.Context, dir string, saved, d cloudconf
 			return err
 		}
 	}
+	c.warnOfBucketPolicy(dir, d)
 	return replaceFiles(dir, files)
+}
+
+// warnOfBucketPolicy warns before the first update of a directory whose bucket had no policy, because a
+// bucket can have only one.
+func (c Command) warnOfBucketPolicy(dir string, d cloudconfig.Deployment) {
+	file, off := "cluster.tf", "write bucket_requires_tls = false to terraform.tfvars"
+	if d.Format == cloudconfig.CloudFormation {
+		file, off = "base.yaml", "add BucketRequiresTls=false to deploy.sh"
+	}
+	// Ignore the error, because a directory without this file has deployed no bucket.
+	if old, _ := os.ReadFile(filepath.Join(dir, file)); !d.Module && old != nil && !bytes.Contains(old, []byte("RequireTLS")) {
+		c.warn("the bucket now gets a policy that requires TLS. If it has a policy of your own, %s, so that yours stays.", off)
+	}
 }
 
 // sayNextSteps describes the deployment, and prints the commands that deploy it.
