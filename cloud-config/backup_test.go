@@ -1,8 +1,8 @@
 package cloudconfig_test
 
 import (
-	"bytes"
 	"encoding/json"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -11,9 +11,9 @@ import (
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 )
 
-// withRetention adds a retention to the configuration of a deployment.
-func withRetention(configuration []byte) []byte {
-	return bytes.Replace(configuration, []byte("\nbackup:\n"), []byte("\nbackup:\n  keep_weekly: 52\n"), 1)
+// withoutRetention removes the retention from the configuration of a deployment.
+func withoutRetention(configuration []byte) []byte {
+	return regexp.MustCompile(`(?m)^  keep.*\n`).ReplaceAll(configuration, nil)
 }
 
 // TestRetentionInTemplates checks each format with and without a retention. Only with it, the nodes
@@ -22,7 +22,7 @@ func TestRetentionInTemplates(t *testing.T) {
 	for _, on := range []bool{false, true} {
 		o := cloudconfig.Options{Group: "payments", Config: []byte("\nbackup:\n  url: s3://payments-backups/etcd\n")}
 		if on {
-			o.Config = withRetention(o.Config)
+			o.Config = append(o.Config, "  keep_weekly: 52\n"...)
 		}
 		check := func(what, text string, hasBucket bool) {
 			t.Helper()
@@ -40,8 +40,8 @@ func TestRetentionInTemplates(t *testing.T) {
 			check(string(f), render(t, f, o), f == cloudconfig.CloudFormation)
 			d, _ := deployments(f)
 			configuration := d.Config()
-			if on {
-				configuration = withRetention(configuration)
+			if !on {
+				configuration = withoutRetention(configuration)
 			}
 			files, err := d.Files(configuration, cloudconfig.ConfigFile)
 			if err != nil {

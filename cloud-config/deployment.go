@@ -130,6 +130,9 @@ func (d Deployment) Config() []byte {
 %sbackup:
   url: %s
   compress: true
+  keep: 8
+  keep_hourly: 24
+  keep_daily: 30
 endpoint:
   name: %s
   zone: %s

@@ -54,7 +54,7 @@ func deploymentTemplates(t *testing.T) (paths []string) {
 		dir := writeDeployment(t, d, d.Config())
 		paths = append(paths, filepath.Join(dir, "base.yaml"), filepath.Join(dir, "group.yaml"))
 	}
-	return append(paths, filepath.Join(writeDeployment(t, own, withRetention(own.Config())), "base.yaml"))
+	return append(paths, filepath.Join(writeDeployment(t, own, withoutRetention(own.Config())), "base.yaml"))
 }
 
 // TestDeploymentFilesAreComplete checks that no placeholder remains, that sh can parse the scripts,
