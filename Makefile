@@ -153,6 +153,7 @@ e2e-repeat: build etcd
 .PHONY: systems-check
 systems-check: etcd
 	test/lab/prepare.sh --full
+	@test/iam/prepare.sh || test $$? = 3
 	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e
 
 # Runs real clients with the settings of docs/clients.md. STAGES selects some of the changes of the
@@ -206,8 +207,8 @@ emulator-check:
 	$(TEST) -count=1 $(or $(only),-run 'TestSuite|TestMoto') -v ./test/fakeaws ./test/moto
 	test/imdsmock/check.sh
 
-# Deploys what init and cloud-config write. Installs Terraform, its AWS provider, the AWS CLI and
-# moto with micromamba. If micromamba is not installed, the check is skipped.
+# Deploys what init and cloud-config write. Installs Terraform, its AWS provider, the AWS CLI, moto
+# and trivy with micromamba, and an evaluator of IAM with npm. Without micromamba, the check is skipped.
 terraform-check: build
 	test/terraform/check.sh -v $(only)
 

@@ -148,7 +148,7 @@ func accessResources(name string, a access) object {
 	var egress []object
 	var rules object
 	for _, p := range a.ports {
-		egress = append(egress, object{{key: "DestinationSecurityGroupId", value: members()},
+		egress = append(egress, object{{key: "Description", value: a.name}, {key: "DestinationSecurityGroupId", value: members()},
 			{key: "IpProtocol", value: "tcp"}, {key: "FromPort", value: p.number}, {key: "ToPort", value: p.number}})
 		rules = append(rules, pair{key: name + "To" + p.name, value: openPort(a.name, getAtt(name+"Access", "GroupId"), p.number)})
 	}

@@ -117,6 +117,7 @@ func TestSystemsFirstImage(t *testing.T) {
 	}})
 	ctx := f.Within(2 * forBootstrap)
 	first := f.awaitNewHost(ctx, 0)
+	f.Excuse(first.Spec.Hostname) // no member list exists when this instance ends
 	for command, text := range map[string]string{"status": "download of etcd's image", "doctor": "503 Service Unavailable"} {
 		f.until(ctx, "quorumd "+command+" to show the cause", func(ctx context.Context) error {
 			if out, _ := first.Exec(ctx, "sh", "-c", systems.Flatcar.Quorumd+" "+command+" 2>&1"); !strings.Contains(string(out), text) {

@@ -75,6 +75,17 @@ func newIssued(t *testing.T, cfg Config) *Fleet {
 	return f
 }
 
+// deployment returns what quorumd init would save for this fleet.
+func (f *Fleet) deployment(image string) cloudconfig.Deployment {
+	hash, err := sum(f.bin.quorumd)
+	f.must(err)
+	return cloudconfig.Deployment{Name: group, System: cloudconfig.System(f.cfg.System.Name), Region: f.Cloud.Region(), Account: "123456789012",
+		DNSName: dnsName, Zone: "Z123", BinarySHA256: hash, EtcdVersion: f.Internet.Registry.Version, EtcdImage: image,
+		// The user data does not depend on these.
+		VPC: "vpc-0000000a", Subnets: []string{"subnet-0000000a", "subnet-0000000b", "subnet-0000000c"}, Size: 3,
+		InstanceType: "m7i.large", Image: "ami-0000000a", DiskDevice: "/dev/xvda", DiskGiB: 50, SessionManager: true}
+}
+
 // initUserData creates what a deployment of quorumd init creates outside of the group, and returns
 // the user data of its launch template. image is the value of --etcd-image. settings are further
 // lines of quorumd.yaml.
@@ -82,10 +93,7 @@ func (f *Fleet) initUserData(image string, settings ...string) []byte {
 	ctx := f.Within(5 * time.Minute) // the first run builds the S3 server
 	binary, err := os.ReadFile(f.bin.quorumd)
 	f.must(err)
-	hash, err := sum(f.bin.quorumd)
-	f.must(err)
-	d := cloudconfig.Deployment{Name: group, System: cloudconfig.System(f.cfg.System.Name), Region: f.Cloud.Region(), Account: "123456789012",
-		DNSName: dnsName, Zone: "Z123", BinarySHA256: hash, EtcdVersion: f.Internet.Registry.Version, EtcdImage: image}
+	d := f.deployment(image)
 	key := strings.TrimPrefix(d.BinarySource(), "s3://"+d.Bucket()+"/")
 	f.must(f.Internet.S3.AddBucket(ctx, d.Bucket()))
 	f.must(f.Internet.S3.Write(ctx, d.Bucket(), key, binary))
@@ -267,7 +275,12 @@ func (f *Fleet) loseAll(ctx context.Context) {
 	launched, err := f.AwaitEvent(ctx, seen, fakeaws.BecameRunning, "")
 	f.must(err)
 	f.awaitQuorumd(ctx, f.Host(launched.Instance), "", "recover", "--yes")
-	_, err = f.Observer.Settle(ctx)
+	f.checkRestored(ctx)
+}
+
+// checkRestored checks that the cluster has all writes of the stopped writer, and starts a new writer.
+func (f *Fleet) checkRestored(ctx context.Context) {
+	_, err := f.Observer.Settle(ctx)
 	f.must(err)
 	client, err := f.Client(f.Endpoints()...)
 	f.must(err)

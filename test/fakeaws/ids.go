@@ -44,7 +44,8 @@ func accessKey(instanceID string) string {
 	return accessKeyPrefix + strings.ToUpper(strings.TrimPrefix(instanceID, "i-"))
 }
 
-func instanceOfKey(key string) string {
+// InstanceOfKey returns the instance whose metadata has this access key, or "".
+func InstanceOfKey(key string) string {
 	if hex, ok := strings.CutPrefix(key, accessKeyPrefix); ok {
 		return "i-" + strings.ToLower(hex)
 	}

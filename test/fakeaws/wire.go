@@ -99,7 +99,7 @@ func (c *Cloud) parse(w http.ResponseWriter, r *http.Request) *request {
 	scope := ""
 	if m := credential.FindStringSubmatch(r.Header.Get("Authorization")); m != nil {
 		req.accessKey, scope = m[1], m[2]
-		req.instance = instanceOfKey(req.accessKey)
+		req.instance = InstanceOfKey(req.accessKey)
 	}
 	switch v := r.Form.Get("Version"); {
 	case scope == serviceSSM:

@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	"github.com/quorumd/quorumd/test/fakeaws"
+	"github.com/quorumd/quorumd/test/iam"
 	"github.com/quorumd/quorumd/test/lab"
 	"github.com/quorumd/quorumd/test/testca"
 )
@@ -35,6 +36,8 @@ type Internet struct {
 	Registry  *Registry
 	S3        *S3
 	PrivateCA *testca.CA
+	// Recorder has the requests of the hosts to AWS.
+	Recorder iam.Recorder
 
 	files   sync.Map // the content of downloads, by host and path
 	addr    netip.Addr
@@ -74,6 +77,7 @@ func NewInternet(ctx context.Context, l *lab.Lab, addr netip.Addr, cloud *fakeaw
 	server := &http.Server{
 		ErrorLog: log.New(io.Discard, "", 0), // hosts lose their power in the middle of requests
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			in.Recorder.Record(r)
 			switch {
 			case slices.Contains(in.apis, r.Host):
 				aws.ServeHTTP(w, r)

@@ -19,6 +19,7 @@ import (
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/lifecycle"
+	"github.com/quorumd/quorumd/test/iam"
 )
 
 // printPolicies prints the policies of the only role.
@@ -135,6 +136,12 @@ func TestInitTerraform(t *testing.T) {
 	if image := ssm(t, "GetParameter", parameter{Name: imageParameter}); image != newestFlatcar {
 		t.Errorf("the first image is %s, want %s", image, newestFlatcar)
 	}
+	// TestSystemsDrill judges the requests of a fleet by the policies of CloudFormation.
+	policies := r.state(t, "etcd").policies(t, "module.cluster.")
+	if diff := cmp.Diff(iam.OfStacks(t, d), policies, sameInIAM); diff != "" {
+		t.Errorf("policies (-CloudFormation +Terraform):\n%s", diff)
+	}
+	judgeRole(t, policies, d, "", "")
 	r.sh(t, "aws s3api get-bucket-versioning --bucket "+d.Bucket()+" | grep Enabled")
 	r.sh(t, m.command(t, production, "aws ec2 describe-instances")+" | grep -c running | grep -x 3")
 
@@ -169,7 +176,8 @@ func TestInitCloudFormation(t *testing.T) {
 	m := newManual(t, c)
 	c.createKeyPair(t, "my key")
 	r.sh(t, m.command(t, production, "bin/quorumd init etcd --vpc")+" --system fcos --key-pair 'my key'")
-	deploy := m.command(t, production, "etcd/deploy.sh")
+	// In an update, moto takes each default for a change, and then fails on a resource whose condition is false.
+	deploy := m.command(t, production, "etcd/deploy.sh") + " PermissionsBoundary= RolePath= Policies= SecurityGroups= DiskKmsKey= BucketKmsKey= ClientCidr="
 
 	r.whileJoining(t).fails(t, deploy, 1, "etcd has not formed")
 	d := c.checkDeployment(t, r)

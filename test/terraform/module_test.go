@@ -83,9 +83,18 @@ resource "aws_iam_policy" "own" {
   provider = aws.production
   policy   = jsonencode({ Version = "2012-10-17", Statement = [{ Effect = "Allow", Action = "*", Resource = "*" }] })
 }
-variable "tagged" { default = true }
-variable "egress" { default = { vpc = "10.0.0.0/16" } }
-variable "buckets" { default = { search = "shared" } }
+variable "tagged" {
+  type    = bool
+  default = false
+}
+variable "egress" {
+  type    = map(string)
+  default = { vpc = "10.0.0.0/16" }
+}
+variable "buckets" {
+  type    = map(string)
+  default = { search = "shared" }
+}
 `
 
 // settings has each variable of the manual's table, with values that the first plan does not know.
@@ -113,17 +122,8 @@ func TestModule(t *testing.T) {
 	r.write(t, "main.tf", company+call)
 	r.sh(t, "terraform init")
 	r.sh(t, "mkdir .aws\nprintf '[profile production]\\naws_access_key_id=test\\naws_secret_access_key=test\\n' >.aws/config")
-	// moto mistakes the tags of a new launch template for tags of its instances, and loses those of a new bucket.
-	r.sh(t, "terraform apply -var tagged=false")
-	r.checkNoChanges(t, "terraform plan -var tagged=false")
-
-	t.Log("new tags replace the members of both clusters, and need no binary")
-	r.sh(t, "rm etcd/quorumd\nterraform apply\nterraform plan -detailed-exitcode")
-	nodes.check(t, "222222", 2)
-	s := r.state(t, ".")
-	for name, store := range map[string]string{"payments": "", "search": "shared/"} {
-		t.Run(name, func(t *testing.T) { s.checkCluster(t, r, name, store) })
-	}
+	r.sh(t, "terraform apply")
+	r.checkNoChanges(t, "terraform plan")
 
 	t.Log("a change on which the module depends replaces nothing")
 	r.write(t, "main.tf", edit(t, company, `bucket   = "shared"`, "bucket = \"shared\"\ntags = { a = 1 }")+call)
@@ -131,7 +131,7 @@ func TestModule(t *testing.T) {
 		t.Errorf("the plan must destroy nothing, and keep the launch templates:\n%s", plan)
 	}
 	r.write(t, "main.tf", company+call)
-	r.fails(t, `terraform plan -refresh=false -var 'buckets={search="other"}'`, 1, "cannot change")
+	r.fails(t, `terraform plan -refresh=false -var 'buckets={search="other"}'`, 1, "These values of a cluster cannot change")
 
 	// This is only a plan, because moto cannot change such rules.
 	plan := r.sh(t, `terraform plan -refresh=false -var 'egress={a="pl-0000000a", b="sg-0000000b", c="fd00::/8"}'`)
@@ -139,6 +139,15 @@ func TestModule(t *testing.T) {
 		if !regexp.MustCompile(want).MatchString(plan) {
 			t.Errorf("the plan lacks %s:\n%s", want, plan)
 		}
+	}
+
+	// The tags come last, because moto reports those of a launch template wrongly. No plan is then empty.
+	t.Log("new tags replace the members of both clusters, and need no binary")
+	r.sh(t, "rm etcd/quorumd\nterraform apply -var tagged=true")
+	nodes.check(t, "222222", 2)
+	s := r.state(t, ".")
+	for name, store := range map[string]string{"payments": "", "search": "shared/"} {
+		t.Run(name, func(t *testing.T) { s.checkCluster(t, r, name, store) })
 	}
 }
 
@@ -172,6 +181,7 @@ func (s state) checkCluster(t *testing.T, r rig, name, store string) {
 	r.sh(t, "aws s3 ls "+inStore.Replace(d.BinarySource()))
 
 	key, policy, group := s.text(t, "aws_kms_key.own", "arn"), s.text(t, "aws_iam_policy.own", "arn"), s.text(t, "aws_security_group.own", "id")
+	judgeRole(t, s.policies(t, module), d, store, key)
 	checks := [][3]string{
 		{"aws_autoscaling_group.etcd", "arn", ":" + region + ":"},
 		{"aws_autoscaling_group.etcd", "tag", `"value":"` + name + `"`},
@@ -204,7 +214,9 @@ func (s state) checkCluster(t *testing.T, r rig, name, store string) {
 			t.Errorf("%s must not exist with an existing bucket", local)
 		case attributes["cidr_ipv4"] == "0.0.0.0/0" || attributes["cidr_ipv6"] == "::/0":
 			t.Errorf("%s is open to all addresses", local)
-		case hasTags && local != "aws_s3_object.binary" && !strings.Contains(s.text(t, address, "tags"), name): // an object can have only 10 tags
+		case local == "aws_s3_object.binary": // it gets no tags, because an object can have only 10
+		case local == "aws_launch_template.etcd": // moto does not report its own tags
+		case hasTags && !strings.Contains(s.text(t, address, "tags"), name):
 			t.Errorf("%s lacks the tag", local)
 		}
 	}

@@ -64,7 +64,7 @@ func (r rig) warns(t *testing.T, line string, patterns ...string) []string {
 func (r rig) withAWS(t *testing.T, h http.Handler) rig {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
-	r.env = []string{"AWS_ENDPOINT_URL=" + server.URL}
+	r.env, r.s3URL = []string{"AWS_ENDPOINT_URL=" + server.URL}, server.URL
 	return r
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"sync"
 	"testing"
 )
 
@@ -51,4 +52,26 @@ func replacing(t *testing.T, old, replacement string) http.Handler {
 		return err
 	}
 	return proxy
+}
+
+// keepingPolicies returns a handler for S3 that keeps the policies of buckets from moto. moto ignores
+// the condition on TLS, so it would deny each request for an object. Package iam judges these policies.
+func keepingPolicies(t *testing.T) http.HandlerFunc {
+	t.Helper()
+	proxy := motoProxy(t)
+	var policies sync.Map
+	return func(w http.ResponseWriter, req *http.Request) {
+		policy, exists := policies.Load(req.URL.Path)
+		switch isPolicy := req.URL.Query().Has("policy"); {
+		case isPolicy && req.Method == http.MethodPut:
+			body, _ := io.ReadAll(req.Body) // Terraform reads the policy again, and compares it
+			policies.Store(req.URL.Path, body)
+		case isPolicy && req.Method == http.MethodDelete:
+			policies.Delete(req.URL.Path)
+		case isPolicy && exists:
+			_, _ = w.Write(policy.([]byte))
+		default:
+			proxy.ServeHTTP(w, req)
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"net"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,7 +33,7 @@ const (
 
 // rig is a directory for Terraform, with its own emulated AWS.
 type rig struct {
-	dir string
+	dir, s3URL string
 	// env contains further variables for the programs.
 	env []string
 }
@@ -52,7 +53,9 @@ func newRig(t *testing.T) rig {
 	if *tools == "" || slices.ContainsFunc(interfaces, func(i net.Interface) bool { return i.Flags&(net.FlagUp|net.FlagLoopback) == net.FlagUp }) {
 		t.Fatal("this test needs its programs, and a network with only a loopback interface: run make terraform-check")
 	}
-	r := rig{dir: t.TempDir()}
+	s3 := httptest.NewServer(keepingPolicies(t))
+	t.Cleanup(s3.Close)
+	r := rig{dir: t.TempDir(), s3URL: s3.URL}
 	must(t, os.Mkdir(filepath.Join(r.dir, "bin"), 0o755))
 	must(t, os.Symlink(*quorumd, filepath.Join(r.dir, "bin/quorumd")))
 	moto := r.command(t, "moto_server", "-H", motoHost, "-p", motoPort)
@@ -88,7 +91,8 @@ func (r rig) command(t *testing.T, program string, args ...string) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Env = []string{
 		"HOME=" + r.dir, "PATH=" + filepath.Join(*tools, "bin") + ":/usr/bin:/bin",
-		"AWS_ENDPOINT_URL=" + motoURL, "AWS_REGION=" + region, "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test",
+		"AWS_ENDPOINT_URL=" + motoURL, "AWS_ENDPOINT_URL_S3=" + r.s3URL,
+		"AWS_REGION=" + region, "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test",
 		"AWS_EC2_METADATA_DISABLED=true", "CHECKPOINT_DISABLE=1", "TF_INPUT=0", "TF_CLI_ARGS=-no-color",
 		// For S3 Control, the provider puts the account's id before the host's name. moto also answers as a proxy.
 		"HTTP_PROXY=" + motoURL, "NO_PROXY=" + motoHost,

@@ -1,0 +1,7 @@
+// Package iam lets another project's evaluator judge the role of a deployment, with resources and
+// conditions. The evaluator is @cloud-copilot/iam-simulate, which prepare.sh installs. It runs without a
+// network.
+//
+// A [Recorder] collects the requests that a fleet really sends. [Cluster] lists the requests that a role
+// needs, also the rare ones, and those that it must not allow.
+package iam
