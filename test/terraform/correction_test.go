@@ -44,6 +44,8 @@ func TestCorrections(t *testing.T) {
 	t.Log("the script judges only its own account, and without --replace it changes nothing")
 	wait := "WAIT_SECONDS=0 sh $(find etcd -name wait.sh) 3 etcd " + region
 	r.fails(t, wait+" 210987654321", 2, "belong to 123456789012")
+	r.sh(t, "mkdir -p .aws\nprintf '[profile other]\\nrole_arn=arn:aws:iam::210987654321:role/deploy\\ncredential_source=Environment\\n' >.aws/config")
+	r.fails(t, "CLI_PROFILE=other "+wait+" 123456789012", 2, "belong to 210987654321")
 	r.fails(t, wait+" 123456789012 7", 1, "only 0 of 3 members run the new template")
 	nodes.check(t, "666", 3)
 }

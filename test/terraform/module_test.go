@@ -133,6 +133,17 @@ func TestModule(t *testing.T) {
 	r.write(t, "main.tf", company+call)
 	r.fails(t, `terraform plan -refresh=false -var 'buckets={search="other"}'`, 1, "These values of a cluster cannot change")
 
+	r.fails(t, `terraform plan -refresh=false -var 'egress={}'`, 1, "must reach at least S3")
+
+	t.Log("the manual's moved block renames the module")
+	renamed := edit(t, call, `module "etcd"`, `module "kv"`)
+	r.write(t, "main.tf", company+renamed+"\n"+advice(t, "terraform.md", "moved {"))
+	if plan := r.sh(t, "terraform get\nterraform plan -refresh=false"); !strings.Contains(plan, "0 to add, 0 to change, 0 to destroy") {
+		t.Errorf("the plan must change nothing:\n%s", plan)
+	}
+	r.write(t, "main.tf", company+call)
+	r.sh(t, "terraform get")
+
 	// This is only a plan, because moto cannot change such rules.
 	plan := r.sh(t, `terraform plan -refresh=false -var 'egress={a="pl-0000000a", b="sg-0000000b", c="fd00::/8"}'`)
 	for _, want := range []string{`prefix_list_id += "pl-0000000a"`, `referenced_security_group_id += "sg-0000000b"`, `cidr_ipv6 += "fd00::/8"`} {
