@@ -76,6 +76,8 @@ type Config struct {
 	BackupEvery time.Duration
 	// BackupRate is the maximum speed of an upload in bytes per second, or 0 if there is none.
 	BackupRate int64
+	// LogEvery is how often the new entries of etcd's log are uploaded. If it is 0, they are not.
+	LogEvery time.Duration
 	// Recover reports whether the nodes build a new cluster from the data of one remaining member
 	// after the cluster has permanently lost its quorum. All remaining nodes must have this setting.
 	Recover bool

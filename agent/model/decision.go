@@ -93,6 +93,11 @@ type Decision struct {
 	// BackupRole is this agent's part in the backups. NewestBackup is for operators only.
 	BackupRole   BackupRole
 	NewestBackup KnownBackup
+	// LogRole is this agent's part in the uploads of the log, or empty without backup.log.
+	LogRole BackupRole
+	// SavedUntil is the time up to which the store is known to have all writes, in the log or in a snapshot.
+	// It is zero if that is unknown, and without backup.log.
+	SavedUntil time.Time
 	// Recovered is the recovery that the warning Recovered describes, or nil if there is no such
 	// warning.
 	Recovered *Recovery

@@ -150,6 +150,8 @@ type State struct {
 	Writes [NumWrites]WriteAttempt
 	// Backups has the newest backup of the cluster, and since when this agent makes the backups.
 	Backups BackupTracking
+	// Log is the same for the uploads of the log. It stays zero without backup.log.
+	Log BackupTracking
 	// Verify has what the comparisons have shown about the voters' data.
 	Verify VerifyTracking
 }

@@ -32,6 +32,8 @@ type View struct {
 	Backup KnownBackup
 	// NamedBackup is the same backup, for the other agents.
 	NamedBackup NamedBackup
+	// Log is when this agent last knew that the stored log had all writes, or zero.
+	Log KnownBackup
 
 	// Comparison is the result of this agent's last [CompareData], or zero.
 	Comparison Comparison
@@ -260,6 +262,8 @@ type Peer struct {
 	Fault   Fault
 	// NamedBackup is the same backup. It is zero for an agent of an earlier release.
 	NamedBackup NamedBackup
+	// Log is that agent's part in the uploads of the log.
+	Log LogReport
 }
 
 // InFlight is the action that runs now.

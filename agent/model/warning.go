@@ -48,6 +48,7 @@ const (
 	WarnScheduledEvent      = "ScheduledEvent"
 	WarnBackupFailing       = "BackupFailing"
 	WarnBackupLate          = "BackupLate"
+	WarnLogLate             = "LogLate"
 	WarnV2Keys              = "V2Keys"
 	WarnPruneFailing        = "PruneFailing"
 	WarnRecovered           = "Recovered"

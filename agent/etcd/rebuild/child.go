@@ -3,16 +3,19 @@ package rebuild
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"strings"
 	"syscall"
 
 	"github.com/quorumd/quorumd/agent/etcd/internal/child"
+	"github.com/quorumd/quorumd/agent/internal/logentry"
 )
 
 // ChildCommand is the subcommand of quorumd that calls [Child].
@@ -26,12 +29,7 @@ func RunChild(ctx context.Context, j Job, report func(string)) error {
 	if err != nil {
 		return err
 	}
-	cmd := child.Command(ctx, ChildCommand)
-	// Ctrl-C must reach only the caller, which then ends the child.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	// With the agent's low limit, the child's garbage collector would run all the time. GOGC keeps its
-	// memory near what it really needs.
-	cmd.Env = append(os.Environ(), "GOMEMLIMIT=off", "GOGC=25")
+	cmd := childCommand(ctx, "25")
 	cmd.Stdin = bytes.NewReader(job)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -53,6 +51,56 @@ func RunChild(ctx context.Context, j Job, report func(string)) error {
 	return nil
 }
 
+func childCommand(ctx context.Context, gcPercent string) child.Cmd {
+	cmd := child.Command(ctx, ChildCommand)
+	// Ctrl-C must reach only the caller, which then ends the child.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// With the agent's low limit, the child's garbage collector would run all the time. GOGC keeps its
+	// memory near what it really needs.
+	cmd.Env = append(os.Environ(), "GOMEMLIMIT=off", "GOGC="+gcPercent)
+	return cmd
+}
+
+// childJob is the input of the child process. If Forward is set, the entries follow.
+type childJob struct {
+	Job
+	Forward *Forward `json:",omitempty"`
+}
+
+// RunChild runs the replay in a child process, for the same reasons as the function [RunChild]. It reads
+// entries until the replay needs no more.
+func (f Forward) RunChild(ctx context.Context, entries iter.Seq[logentry.Entry]) (result Forwarded, err error) {
+	job, err := json.Marshal(childJob{Forward: &f})
+	if err != nil {
+		return result, err
+	}
+	cmd, out := childCommand(ctx, "100"), new(bytes.Buffer)
+	cmd.Stdout = out
+	pipe, err := cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return result, fmt.Errorf("replay the log: %w", err)
+	}
+	// A write fails only if the child has ended, and then its result tells why.
+	in := bufio.NewWriterSize(pipe, 64<<10)
+	_, _ = in.Write(job)
+	for e := range entries {
+		if _, err := in.Write(e.Append(in.AvailableBuffer())); err != nil {
+			break
+		}
+	}
+	_, _ = in.Flush(), pipe.Close()
+	if err = cmd.Wait(); err == nil {
+		return result, json.Unmarshal(out.Bytes(), &result)
+	}
+	if failure := cmd.Failure(); failure != "" {
+		err = childError(failure)
+	}
+	return result, fmt.Errorf("replay the log: %w", cmp.Or(context.Cause(ctx), err))
+}
+
 // childError is the text of an error in the child process.
 type childError string
 
@@ -65,9 +113,13 @@ func (e childError) Is(target error) bool {
 
 // Child reads a job from in, runs it and writes its steps to out.
 func Child(ctx context.Context, in io.Reader, out io.Writer) error {
-	var j Job
-	if err := json.NewDecoder(in).Decode(&j); err != nil {
+	var j childJob
+	decoder := json.NewDecoder(in)
+	if err := decoder.Decode(&j); err != nil {
 		return fmt.Errorf("read the job: %w", err)
 	}
-	return Run(ctx, j, func(step string) { fmt.Fprintln(out, step) })
+	if j.Forward != nil {
+		return j.Forward.run(ctx, io.MultiReader(decoder.Buffered(), in), out)
+	}
+	return Run(ctx, j.Job, func(step string) { fmt.Fprintln(out, step) })
 }

@@ -26,6 +26,8 @@ type Contents struct {
 	Revision int64
 	// Applied is the index of the last log entry that the snapshot contains.
 	Applied uint64
+	// Term is the raft term of that entry, or 0 if it is unknown.
+	Term uint64
 	// Version is the cluster version, such as 3.6.0. It is empty if the snapshot does not contain
 	// it.
 	Version string
@@ -116,6 +118,9 @@ func (c *Contents) read(tx *bbolt.Tx) error {
 	if b := tx.Bucket(schema.Meta.Name()); b != nil {
 		if index := b.Get(schema.MetaConsistentIndexKeyName); len(index) == 8 {
 			c.Applied = binary.BigEndian.Uint64(index)
+		}
+		if term := b.Get(schema.MetaTermKeyName); len(term) == 8 {
+			c.Term = binary.BigEndian.Uint64(term)
 		}
 		// If the last write was a deletion, a compaction removes this revision from the keys.
 		if compacted := b.Get(schema.FinishedCompactKeyName); len(compacted) >= 8 {

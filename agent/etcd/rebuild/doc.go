@@ -14,6 +14,9 @@
 //
 // The locks of the old cluster are released, unless the data has their last state (locks.go).
 //
+// For continuous backups, a [Follower] reads the log of a running member, and [Forward] applies such
+// entries to a snapshot.
+//
 // The package uses etcd's Go packages and does not start etcd. So it also works if etcd runs in a
 // container.
 package rebuild

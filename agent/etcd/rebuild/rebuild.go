@@ -281,10 +281,18 @@ func (j Job) source(ctx context.Context, w workDir) (s source, err error) {
 	case err != nil:
 	case Newer(c.Version, j.Etcd):
 		err = fmt.Errorf("the data is from etcd %s, but etcd %s is installed: install the newer etcd on this node", c.Version, j.Etcd)
-	case Newer(c.Version, version.Version):
-		err = fmt.Errorf("the data is from etcd %s, but this quorumd only supports etcd up to %s: install a newer quorumd", c.Version, version.Version)
+	default:
+		err = checkSupported(c.Version)
 	}
 	return s, err
+}
+
+// checkSupported returns an error if a cluster's version is newer than the etcd packages in this program.
+func checkSupported(cluster string) error {
+	if Newer(cluster, version.Version) {
+		return fmt.Errorf("the data is from etcd %s, but this quorumd only supports etcd up to %s: install a newer quorumd", cluster, version.Version)
+	}
+	return nil
 }
 
 // checkCorrupt returns an error if the data of this node's member is corrupt. It allows any snapshot,

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
@@ -184,8 +185,13 @@ type database struct {
 	users   auth.AuthStore
 	alarms  *v3alarm.AlarmStore
 	applier apply.UberApplier
-	version string // of the cluster that has written the log, or empty if it is unknown
+	clients wait.Wait // has none, so the applier skips reads
+	version string    // of the cluster that has written the log, or empty if it is unknown
 }
+
+// minLeaseTTL is the TTL to which etcd raises shorter leases, with the default election timeout. The log
+// has only the TTL that the client has requested.
+const minLeaseTTL = 2
 
 func openDatabase(path, version string) (*database, error) {
 	log := zap.NewNop()
@@ -194,8 +200,9 @@ func openDatabase(path, version string) (*database, error) {
 	cfg.UnsafeNoFsync = true // faster, and safe because a copy is synced before it is used
 	be := backend.New(cfg)
 	cluster := membership.NewCluster(log)
-	lessor := lease.NewLessor(log, be, cluster, lease.LessorConfig{})
-	db := &database{be: be, lessor: lessor, kv: mvcc.New(log, be, lessor, mvcc.StoreConfig{}), version: version}
+	lessor := lease.NewLessor(log, be, cluster, lease.LessorConfig{MinLeaseTTL: minLeaseTTL})
+	kv := mvcc.New(log, be, lessor, mvcc.StoreConfig{CompactionSleepInterval: time.Nanosecond}) // no client needs the pauses
+	db := &database{be: be, lessor: lessor, kv: kv, clients: wait.New(), version: version}
 	tokens, err := auth.NewTokenProvider(log, "", nil, 0)
 	if err != nil {
 		return nil, errors.Join(err, db.close())
@@ -221,29 +228,38 @@ func (db *database) close() error {
 // apply applies an entry. It skips entries that change the members or their versions, because the
 // new cluster has its own members.
 func (db *database) apply(e *raftpb.Entry) error {
+	_, _, err := db.applyEntry(e)
+	return err
+}
+
+// applyEntry is like apply, but also returns the request and its result. Both can be nil.
+func (db *database) applyEntry(e *raftpb.Entry) (*etcdserverpb.InternalRaftRequest, *apply.Result, error) {
 	if e.GetType() != raftpb.EntryNormal || len(e.Data) == 0 {
-		return nil
+		return nil, nil, nil
 	}
-	var r etcdserverpb.InternalRaftRequest
-	if err := proto.Unmarshal(e.Data, &r); err != nil {
-		return nil // this is an entry of etcd 3.5 about members or versions, in the format of API v2
+	r := new(etcdserverpb.InternalRaftRequest)
+	if err := proto.Unmarshal(e.Data, r); err != nil {
+		return nil, nil, nil // this is an entry of etcd 3.5 about members or versions, in the format of API v2
+	}
+	if lowered := r.ClusterVersionSet.GetVer(); Newer(db.version, lowered) {
+		db.version = lowered
 	}
 	if r.ClusterVersionSet != nil || r.ClusterMemberAttrSet != nil || r.DowngradeInfoSet != nil {
-		return nil
+		return nil, nil, checkSupported(r.ClusterVersionSet.GetVer())
 	}
 	if unknown := r.ProtoReflect().GetUnknown(); len(unknown) > 0 {
 		if field, _, _ := protowire.ConsumeTag(unknown); field == fieldV2 {
-			return nil
+			return nil, nil, nil
 		}
-		return fmt.Errorf("entry %d contains a request that this quorumd does not know: install a newer quorumd", e.GetIndex())
+		return nil, nil, fmt.Errorf("entry %d contains a request that this quorumd does not know: install a newer quorumd", e.GetIndex())
 	}
 	// Most refusals are ordinary. If a lease does not exist, for example, etcd has returned the same
 	// error to the client.
-	result, _ := apply.Apply(zap.NewNop(), e, db.applier, wait.New(), membership.ApplyBoth)
-	if result != nil && result.Err != nil && db.mayHaveApplied(&r, result.Err) {
-		return fmt.Errorf("quorumd cannot apply entry %d (%v), but %w", e.GetIndex(), result.Err, ErrUncertain)
+	result, _ := apply.Apply(zap.NewNop(), e, db.applier, db.clients, membership.ApplyBoth)
+	if result != nil && result.Err != nil && db.mayHaveApplied(r, result.Err) {
+		return nil, nil, fmt.Errorf("quorumd cannot apply entry %d (%v), but %w", e.GetIndex(), result.Err, ErrUncertain)
 	}
-	return nil
+	return r, result, nil
 }
 
 // fieldV2 is the number of InternalRaftRequest.v2, which etcd 3.7 has removed.

@@ -1,0 +1,30 @@
+package etcd
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"regexp"
+)
+
+var markPattern = regexp.MustCompile(`^/quorumd/[^/]+/mark/[A-Z2-7]{26,}$`)
+
+// IsMark reports whether a key is that of a mark, see [Client.Mark].
+func IsMark(key []byte) bool { return markPattern.Match(key) }
+
+// Mark deletes a random key that does not exist, through the member at a client URL. That adds an entry
+// to the log, but no revision. Mark returns the key, and the member's exact revision at this entry.
+func (c *Client) Mark(ctx context.Context, clientURL string) (key string, revision int64, err error) {
+	err = c.callMember(ctx, clientURL, c.timing.call, func(ctx context.Context, e *endpoint) error {
+		key = c.prefix() + "mark/" + rand.Text() // a refused attempt can be in the log, too
+		r, err := e.cl.Delete(ctx, key)
+		if err == nil {
+			revision = r.Header.Revision
+		}
+		return err
+	})
+	if err != nil {
+		return "", 0, fmt.Errorf("add a mark to etcd's log: %w", err)
+	}
+	return key, revision, nil
+}

@@ -1,0 +1,228 @@
+package rebuild
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/cindex"
+	"go.etcd.io/etcd/server/v3/lease"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/quorumd/quorumd/agent/internal/logentry"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Forward describes a replay of stored log entries on top of a snapshot.
+//
+// The replay compares its revision with etcd's at each mark. It continues beyond its target up to the
+// next mark, because only that mark shows that the data at the target is right.
+type Forward struct {
+	// Base is the path of a snapshot with its checksum. The replay destroys it.
+	Base string
+	// Taken is when that snapshot was made.
+	Taken time.Time
+	// Out is the path of an empty file for the snapshot with the data at the target.
+	Out string
+	// The target is at most one of Index, Revision and Time. Without one, the replay applies all entries,
+	// and writes nothing. Time selects the entries before the first one that was read later.
+	Index    uint64
+	Revision int64
+	Time     time.Time
+	// MinDeleted is the number of keys from which on a request is a [Deletion], or 0 for none.
+	MinDeleted int64
+}
+
+// Forwarded is the result of a [Forward].
+type Forwarded struct {
+	// Confirmed is the last mark at which the replay had etcd's revision, or else the base.
+	Confirmed model.LogPoint
+	// Saved is the last entry in the file Out. It is zero unless the replay has reached and confirmed its
+	// target.
+	Saved model.LogPoint
+	// Later is the index of a later entry with the target's revision, which has changed leases, users or
+	// alarms. It is 0 if there is none.
+	Later uint64
+	// Stopped is why the replay could not continue, or empty.
+	Stopped string
+	// Deletions ends at Confirmed.
+	Deletions []Deletion
+}
+
+// Deletion is a request that has deleted keys.
+type Deletion struct {
+	Time time.Time `json:"time"`
+	// Revision is the first revision without the keys.
+	Revision int64 `json:"revision"`
+	Keys     int64 `json:"keys"`
+	// User is empty without authentication, and if a lease has expired.
+	User string `json:"user"`
+	// Key is the key or the beginning of the range in the request. Lease is set instead if the keys have
+	// ended with a lease.
+	Key   string `json:"key,omitempty"`
+	Lease string `json:"lease,omitempty"`
+}
+
+// forwarding is the state of a replay.
+type forwarding struct {
+	Forward
+	db          *database
+	at, saved   model.LogPoint
+	later       uint64
+	unconfirmed []Deletion
+	result      Forwarded
+}
+
+// run applies the entries from in, and writes the result to out as JSON.
+func (f Forward) run(ctx context.Context, in io.Reader, out io.Writer) error {
+	c, err := Describe(ctx, f.Base, true)
+	if err != nil {
+		return err
+	}
+	if err := checkSupported(c.Version); err != nil {
+		return err
+	}
+	if err := os.Truncate(f.Base, c.Size-sha256.Size); err != nil {
+		return err
+	}
+	db, err := openDatabase(f.Base, c.Version)
+	if err != nil {
+		return err
+	}
+	r := &forwarding{Forward: f, db: db, at: model.LogPoint{Term: c.Term, Index: c.Applied, Revision: db.kv.Rev(), Time: f.Taken}}
+	r.result.Confirmed = r.at
+	if err := errors.Join(r.applyAll(ctx, bufio.NewReaderSize(in, 64<<10)), db.close()); err != nil {
+		return err
+	}
+	if r.isConfirmed() {
+		r.result.Saved = r.saved
+	}
+	return json.NewEncoder(out).Encode(r.result)
+}
+
+func (r *forwarding) isConfirmed() bool {
+	return r.saved.Index != 0 && r.result.Confirmed.Index >= r.saved.Index
+}
+
+func (r *forwarding) applyAll(ctx context.Context, in logentry.Reader) error {
+	for ctx.Err() == nil {
+		if err := r.saveIf(r.at.Index == r.Index || r.at.Revision == r.Revision); err != nil {
+			return err
+		}
+		if r.isConfirmed() && r.result.Confirmed.Revision > r.Revision {
+			return nil
+		}
+		e, err := logentry.Read(in)
+		if errors.Is(err, io.EOF) {
+			return r.saveIf(r.at.Time.Equal(r.Time))
+		} else if err != nil {
+			return err
+		}
+		if err := r.saveIf(!r.Time.IsZero() && e.Read.After(r.Time)); err != nil {
+			return err
+		}
+		if err := r.apply(e); err != nil {
+			r.result.Stopped = err.Error()
+			return nil
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (r *forwarding) apply(e logentry.Entry) error {
+	if e.Index != r.at.Index+1 || e.Term < r.at.Term {
+		return fmt.Errorf("entry %d of term %d cannot follow entry %d of term %d", e.Index, e.Term, r.at.Index, r.at.Term)
+	}
+	d := r.endsWithLease(e)
+	request, result, err := r.db.applyEntry(&raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: new(raftpb.EntryType(e.Type)), Data: e.Data})
+	if err != nil {
+		return err
+	}
+	if result != nil && result.Physc != nil {
+		<-result.Physc // otherwise the file would grow while a compaction lags behind
+	}
+	before := r.at.Revision
+	r.at = model.LogPoint{Term: e.Term, Index: e.Index, Revision: r.db.kv.Rev(), Time: e.Read}
+	switch {
+	case r.at.Revision > before && r.MinDeleted > 0:
+		d.add(request.DeleteRange, request.Txn, result.Resp)
+		if d.Time, d.Revision, d.User = e.Read, r.at.Revision, request.Header.GetUsername(); d.Keys >= r.MinDeleted {
+			r.unconfirmed = append(r.unconfirmed, d)
+		}
+	case before == r.Revision && r.at.Revision == before && changesWithoutRevision(e):
+		r.later = e.Index
+	}
+	if e.Revision == 0 {
+		return nil
+	}
+	if e.Revision != r.at.Revision {
+		return fmt.Errorf("the replay has revision %d at entry %d, but etcd had revision %d", r.at.Revision, e.Index, e.Revision)
+	}
+	r.result.Confirmed, r.result.Later = r.at, r.later
+	r.result.Deletions, r.unconfirmed = append(r.result.Deletions, r.unconfirmed...), nil
+	return nil
+}
+
+// changesWithoutRevision reports whether an entry that has made no revision can have changed something.
+func changesWithoutRevision(e logentry.Entry) bool {
+	switch kindOf(e) {
+	case "put", "delete_range", "txn", "compaction":
+		return false
+	}
+	return Writes(e)
+}
+
+// endsWithLease returns the keys that an entry deletes if it revokes a lease.
+func (r *forwarding) endsWithLease(e logentry.Entry) Deletion {
+	if r.MinDeleted > 0 && kindOf(e) == "lease_revoke" {
+		if l := r.db.lessor.Lookup(lease.LeaseID(decode(e).LeaseRevoke.GetID())); l != nil {
+			return Deletion{Keys: int64(len(l.Keys())), Lease: fmt.Sprintf("%016x", int64(l.ID))}
+		}
+	}
+	return Deletion{}
+}
+
+// add counts the keys that a deletion or a transaction has deleted.
+func (d *Deletion) add(del *pb.DeleteRangeRequest, txn *pb.TxnRequest, response any) {
+	switch r := response.(type) {
+	case *pb.DeleteRangeResponse:
+		if r.GetDeleted() > d.Keys { // name the largest part
+			d.Key = string(del.GetKey())
+		}
+		d.Keys += r.GetDeleted()
+	case *pb.TxnResponse:
+		ops := txn.GetFailure()
+		if r.GetSucceeded() {
+			ops = txn.GetSuccess()
+		}
+		for i, one := range r.GetResponses() {
+			d.add(ops[i].GetRequestDeleteRange(), nil, one.GetResponseDeleteRange())
+			d.add(nil, ops[i].GetRequestTxn(), one.GetResponseTxn())
+		}
+	}
+}
+
+// saveIf writes the current data to the file Out, when the replay first reaches its target.
+func (r *forwarding) saveIf(reached bool) error {
+	if !reached || r.saved.Index != 0 {
+		return nil
+	}
+	out, err := os.OpenFile(r.Out, os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return err
+	}
+	cindex.UpdateConsistentIndexForce(r.db.be.BatchTx(), r.at.Index, r.at.Term)
+	data, sum := r.db.be.Snapshot(), sha256.New()
+	if _, err = data.WriteTo(io.MultiWriter(out, sum)); err == nil {
+		_, err = out.Write(sum.Sum(nil))
+	}
+	r.saved = r.at
+	return errors.Join(err, data.Close(), out.Close())
+}

@@ -1,0 +1,49 @@
+package model
+
+import (
+	"fmt"
+	"time"
+)
+
+// UploadLog uploads the new entries of the raft log of this node's member, at the interval
+// Config.LogEvery.
+type UploadLog struct{}
+
+func (UploadLog) task() {}
+
+// LogKey is the key in View.Outcomes for [UploadLog].
+const LogKey = "log"
+
+// LogReport is an agent's part in the uploads of the log. It is zero for an agent without backup.log.
+type LogReport struct {
+	// Role is never BackupsOff.
+	Role BackupRole
+	// Uploaded tells how long ago this agent last knew that the store had all writes.
+	Uploaded BackupAge
+	// Err is why the agent's last attempt has failed, if Role is BackupsStalled.
+	Err string
+}
+
+// LogPoint is an entry of the log in the backup store.
+type LogPoint struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+	// Revision is etcd's revision after the entry.
+	Revision int64 `json:"revision"`
+	// Time is when an agent has read the entry.
+	Time time.Time `json:"time"`
+}
+
+// String returns the revision and the time.
+func (p LogPoint) String() string {
+	return fmt.Sprintf("revision %d of %s", p.Revision, p.Time.UTC().Format(time.RFC3339))
+}
+
+// LogReportOf returns what an agent with this role reports to the others.
+func LogReportOf(v *View, role BackupRole, now time.Time) LogReport {
+	r := LogReport{Role: role, Uploaded: v.Log.AgeAt(now)}
+	if role == BackupsStalled {
+		r.Err = v.Outcomes[LogKey].LastErr
+	}
+	return r
+}
