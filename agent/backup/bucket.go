@@ -29,8 +29,16 @@ const (
 )
 
 func (b *bucket) list(ctx context.Context, prefix string) ([]file, error) {
+	return b.listUpTo(ctx, prefix, nil)
+}
+
+func (b *bucket) children(ctx context.Context, dir string) ([]file, error) {
+	return b.listUpTo(ctx, dir, aws.String("/"))
+}
+
+func (b *bucket) listUpTo(ctx context.Context, prefix string, delimiter *string) ([]file, error) {
 	var out []file
-	in := &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: aws.String(b.key(prefix))}
+	in := &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: aws.String(b.key(prefix)), Delimiter: delimiter}
 	for {
 		page, err := send(ctx, b, permitList, *in.Prefix, b.s3.ListObjectsV2, in)
 		if err != nil {
@@ -43,6 +51,9 @@ func (b *bucket) list(ctx context.Context, prefix string) ([]file, error) {
 		}
 		for _, o := range page.Contents {
 			out = append(out, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified)})
+		}
+		for _, dir := range page.CommonPrefixes {
+			out = append(out, file{name: strings.TrimPrefix(aws.ToString(dir.Prefix), b.key(""))})
 		}
 		if !aws.ToBool(page.IsTruncated) {
 			return out, nil
@@ -111,6 +122,9 @@ func (o *object) nextPart() error {
 // write stores a small file with one request, and a large one in parts. S3 shows the object only
 // after the upload of all parts is completed.
 func (b *bucket) write(ctx context.Context, name string, r io.Reader) error {
+	if whole, ok := r.(*bytes.Buffer); ok && whole.Len() <= partSize {
+		return b.put(ctx, b.key(name), whole.Bytes(), nil)
+	}
 	// Most files are small descriptions, so allocate a whole part only if the file needs it.
 	part := make([]byte, 64<<10)
 	n, err := io.ReadFull(r, part)

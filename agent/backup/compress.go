@@ -56,10 +56,14 @@ type compressor struct {
 
 func newCompressor(r io.Reader) (c *compressor, err error) {
 	c = &compressor{r: r, chunk: make([]byte, 128<<10)}
+	c.encoder, err = newEncoder(&c.ready)
+	return c, err
+}
+
+func newEncoder(w io.Writer) (*zstd.Encoder, error) {
 	// The agent shares the processors with etcd, so use one goroutine and the fastest level. The default
 	// window needs more time and memory, and makes the result less than 1 % smaller.
-	c.encoder, err = zstd.NewWriter(&c.ready, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(1<<20))
-	return c, err
+	return zstd.NewWriter(w, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(1<<20))
 }
 
 // Read implements io.Reader.

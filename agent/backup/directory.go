@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -104,6 +105,30 @@ func (d directory) list(ctx context.Context, prefix string) ([]file, error) {
 	return out, nil
 }
 
+func (d directory) children(ctx context.Context, dir string) ([]file, error) {
+	var out []file
+	err := d.do(ctx, func() error {
+		all, err := os.ReadDir(d.path(dir))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		for _, e := range all {
+			if e.IsDir() {
+				out = append(out, file{name: dir + e.Name() + "/"})
+			} else if info, err := e.Info(); err == nil {
+				out = append(out, file{name: dir + e.Name(), changed: info.ModTime()})
+			} else if !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err // do not read out, because the call possibly still runs
+	}
+	return out, nil
+}
+
 // open returns a reader whose first Read reports whether the file exists.
 func (d directory) open(ctx context.Context, name string) (io.ReadCloser, error) {
 	r, w := io.Pipe()
@@ -139,7 +164,7 @@ func (d directory) create(ctx context.Context, name string, data []byte) error {
 	return d.do(ctx, func() error { return d.store(name, bytes.NewReader(data), os.Link) })
 }
 
-// remove also removes the file's directory if it is empty then, because each recovery adds one.
+// remove also removes the file's directories if they are empty then, because each recovery adds one.
 func (d directory) remove(ctx context.Context, name string) error {
 	return d.do(ctx, func() error {
 		path := d.path(name)
@@ -149,7 +174,9 @@ func (d directory) remove(ctx context.Context, name string) error {
 		dir := filepath.Dir(path)
 		// Ignore the errors. Several calls can clean up at once, and the directory is usually not empty.
 		_ = sweep(dir)
-		_ = syscall.Rmdir(dir)
+		for depth := strings.Count(name, "/"); syscall.Rmdir(dir) == nil && depth > 2; depth-- {
+			dir = filepath.Dir(dir)
+		}
 		return nil
 	})
 }

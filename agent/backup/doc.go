@@ -14,6 +14,7 @@
 //	clusters/<cluster id>.announced                   a node began to restore a backup as this cluster
 //	successors/<cluster id>                           after the loss of this cluster: the new
 //	                                                  cluster that continues with its data
+//	log/<cluster id>/<range>/...                      segments of etcd's log, see log_segment.go
 //
 // A lifecycle rule of the bucket can delete old files in snapshots/, because a running cluster
 // uploads a new snapshot at least once a day. The rule must not delete files in the other

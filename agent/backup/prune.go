@@ -74,6 +74,9 @@ func (s *Store) Plan(ctx context.Context, cluster model.ClusterID, r Retention, 
 				e.Keep = append(e.Keep, KeepConfirmed)
 			}
 		}
+		if err := s.keepBases(ctx, id, backups); err != nil {
+			return nil, err
+		}
 		plan = append(plan, backups...)
 		plan = append(plan, remains(files[id], lastStored(files[cluster], now).Add(-leftoverAge))...)
 	}
@@ -159,7 +162,8 @@ func (s *Store) describe(ctx context.Context, e *Entry) {
 		e.setApart(KeepUnreadable)
 		return
 	}
-	e.Time, e.marked = info.Time, info.Marked()
+	e.Time, e.taken, e.marked = info.Time, info.Time, info.Marked()
+	s.indexes.Store(e.Name, info.Index)
 	if info.Final { // an operator has moved it here
 		e.setApart(KeepFinal)
 		return
@@ -255,7 +259,7 @@ func (d *descriptions) fill(e *Entry) bool {
 	if !found || !have.stored.Equal(e.stored) {
 		return false
 	}
-	e.Time, e.marked = have.taken, have.marked
+	e.Time, e.taken, e.marked = have.taken, have.taken, have.marked
 	return true
 }
 

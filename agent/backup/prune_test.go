@@ -49,6 +49,14 @@ func (m *memory) list(_ context.Context, prefix string) (out []file, _ error) {
 	return out, nil
 }
 
+func (m *memory) children(ctx context.Context, dir string) ([]file, error) {
+	all, err := m.list(ctx, dir)
+	for i, f := range all {
+		all[i].name = dir + strings.SplitAfter(f.name[len(dir):], "/")[0]
+	}
+	return slices.CompactFunc(all, func(a, b file) bool { return a.name == b.name }), err
+}
+
 func (m *memory) open(_ context.Context, name string) (io.ReadCloser, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -28,6 +28,8 @@ const (
 	KeepNewest Keep = "newest of its cluster"
 	// KeepConfirmed is for the confirmed backup with the most writes.
 	KeepConfirmed Keep = "newest confirmed"
+	// KeepLog is for a backup with which a replay of the stored log begins.
+	KeepLog Keep = "base of the log"
 	// KeepFuture is for a backup whose time has not come yet, so a clock is wrong.
 	KeepFuture Keep = "time in the future"
 	// KeepLate is for a backup that a cluster has made after another cluster replaced it. The cluster
@@ -53,6 +55,7 @@ type Entry struct {
 
 	files  []string  // the description is first
 	stored time.Time // when the description was written, by the store's clock
+	taken  time.Time // the time in the description, without a correction
 	marked bool
 	// apart reports whether the backup stays without taking the place of another one.
 	apart bool

@@ -73,6 +73,9 @@ type Store struct {
 type storage interface {
 	// list returns the files whose name begins with a prefix, in any order.
 	list(ctx context.Context, prefix string) ([]file, error)
+	// children returns the files and directories directly in a directory, in any order. The name of a
+	// directory ends with a slash.
+	children(ctx context.Context, dir string) ([]file, error)
 	open(ctx context.Context, name string) (io.ReadCloser, error)
 	// write stores a file. If write fails, no file exists, not even an incomplete one.
 	write(ctx context.Context, name string, r io.Reader) error
@@ -313,6 +316,11 @@ func (s *Store) listed(ctx context.Context, name string, confirmed map[string]bo
 	return snapshot, err
 }
 
+// invalidError is the error of a description whose content is wrong.
+type invalidError struct{ error }
+
+func (e invalidError) Unwrap() error { return e.error }
+
 // description reads the .json file of a snapshot, which does not show a confirmation.
 func (s *Store) description(ctx context.Context, name string) (Snapshot, error) {
 	if !namePattern.MatchString(name) {
@@ -324,10 +332,10 @@ func (s *Store) description(ctx context.Context, name string) (Snapshot, error) 
 	}
 	snapshot := Snapshot{}
 	if err := json.Unmarshal(data, &snapshot); err != nil {
-		return Snapshot{}, fmt.Errorf("read snapshot %s: invalid %s: %w", name, manifestSuffix, err)
+		return Snapshot{}, invalidError{fmt.Errorf("read snapshot %s: invalid %s: %w", name, manifestSuffix, err)}
 	}
 	if snapshot.Name != name {
-		return Snapshot{}, fmt.Errorf("read snapshot %s: %s%s describes the snapshot %q instead", name, name, manifestSuffix, snapshot.Name)
+		return Snapshot{}, invalidError{fmt.Errorf("read snapshot %s: %s%s describes the snapshot %q instead", name, name, manifestSuffix, snapshot.Name)}
 	}
 	snapshot.Confirmed = false
 	return snapshot, nil

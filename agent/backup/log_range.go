@@ -1,0 +1,251 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/logentry"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// LogRange is a part of a cluster's log that the agents have uploaded without a gap. They begin a new
+// range if no member has the next entry, or if the cluster has another history under the same id. A
+// replay never leaves its range.
+type LogRange struct {
+	Cluster model.ClusterID
+	// Name is the range's directory: a number that grows with each range, and the time Began.
+	Name  string
+	Began time.Time
+	// Start is the oldest segment that is left, and End the newest one. Both are zero in a new range.
+	Start, End Segment
+	// Mark is the last mark, or zero. No replay can confirm the entries after it.
+	Mark model.LogPoint
+
+	number int
+	// replaced is when the next range began, or zero.
+	replaced time.Time
+}
+
+func (r LogRange) dir() string { return logDir + r.Cluster.String() + "/" + r.Name + "/" }
+
+// Next returns the range that begins after r, which can be zero.
+func (r LogRange) Next(cluster model.ClusterID, now time.Time) LogRange {
+	now = now.UTC().Truncate(time.Millisecond)
+	return LogRange{Cluster: cluster, Name: fmt.Sprintf("%06d-%s", r.number+1, now.Format(logTime)), Began: now, number: r.number + 1}
+}
+
+// covers reports whether a snapshot of this time is from the range's history. Its index cannot show
+// that, because a cluster that is created again by hand can have the same id.
+func (r LogRange) covers(taken time.Time) bool {
+	return !taken.Before(r.Began) && (r.replaced.IsZero() || taken.Before(r.replaced) || !taken.After(r.End.Last.Time))
+}
+
+// isBase reports whether a replay can begin with a snapshot. That of a stopped member can have entries
+// that were never committed.
+func (r LogRange) isBase(b Snapshot) bool {
+	stopped := b.Final || b.Term != 0
+	return r.covers(b.Time) && b.Index != 0 && b.Index+1 >= r.Start.First && !stopped && !b.Marked()
+}
+
+// LogClusters returns the clusters of which the store has a log.
+func (s *Store) LogClusters(ctx context.Context) (ids []model.ClusterID, err error) {
+	dirs, err := s.sortedChildren(ctx, logDir)
+	for _, d := range dirs {
+		if id, err := model.ParseID[model.ClusterID](path.Base(d.name)); err == nil && id != 0 && d.name == logDir+id.String()+"/" {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
+}
+
+func (s *Store) sortedChildren(ctx context.Context, dir string) ([]file, error) {
+	all, err := s.files.children(ctx, dir)
+	if err != nil {
+		return nil, fmt.Errorf("list %s/%s: %w", s.url, dir, err)
+	}
+	slices.SortFunc(all, func(a, b file) int { return strings.Compare(a.name, b.name) })
+	return all, nil
+}
+
+// LogRanges returns the ranges of a cluster, the newest first. It lists only their ends, so it does not
+// notice a segment that was deleted in between. After an error, the sequence ends.
+func (s *Store) LogRanges(ctx context.Context, cluster model.ClusterID) iter.Seq2[LogRange, error] {
+	return func(yield func(LogRange, error) bool) {
+		dirs, err := s.sortedChildren(ctx, logDir+cluster.String()+"/")
+		if err != nil {
+			yield(LogRange{}, err)
+		}
+		var replaced time.Time
+		for _, d := range slices.Backward(dirs) {
+			digits, when, _ := strings.Cut(path.Base(d.name), "-")
+			number, _ := strconv.Atoi(digits) // the comparison of the names finds each error
+			began, _ := time.Parse(logTime, when)
+			r := LogRange{number: number - 1}.Next(cluster, began)
+			if r.replaced = replaced; r.dir() != d.name {
+				continue
+			}
+			if err := s.findEnds(ctx, &r); err != nil {
+				yield(LogRange{}, err)
+				return
+			}
+			if r.End.First == 0 {
+				continue
+			}
+			if replaced = r.Began; !yield(r, nil) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Store) findEnds(ctx context.Context, r *LogRange) error {
+	_, err := s.walk(ctx, *r, r.dir(), 0, true, func(g Segment) bool {
+		if r.End.First == 0 {
+			r.End = g
+		}
+		if g.Last.Revision != 0 {
+			r.Mark = g.Last
+		}
+		return r.Mark.Index == 0
+	})
+	if err == nil {
+		_, err = s.walk(ctx, *r, r.dir(), 0, false, func(g Segment) bool { r.Start = g; return false })
+	}
+	return err
+}
+
+// walk calls visit for the segments below dir whose last index is at least from, in the order of this
+// index or backward, until visit returns false. It lists a directory only when it reaches it.
+func (s *Store) walk(ctx context.Context, r LogRange, dir string, from uint64, backward bool, visit func(Segment) bool) (more bool, err error) {
+	all, err := s.sortedChildren(ctx, dir)
+	if backward {
+		slices.Reverse(all)
+	}
+	least, more := Segment{Last: model.LogPoint{Index: from}}.pathIn(r.dir()), err == nil
+	for _, f := range all {
+		if g, ok := parseSegment(r.dir(), f); ok && g.Last.Index >= from {
+			more = visit(g)
+		} else if strings.HasSuffix(f.name, "/") && len(f.name) > len(dir) && (f.name > least || strings.HasPrefix(least, f.name)) {
+			more, err = s.walk(ctx, r, f.name, from, backward, visit)
+		}
+		if !more {
+			break
+		}
+	}
+	return more, err
+}
+
+// maxOverlap is how many segments ReadLog examines for one that closes a gap. Two agents can upload the
+// same entries, and end their segments at different ones.
+const maxOverlap = 1000
+
+// ReadLog calls visit for the entries of a range from the index next up to its last mark, until visit
+// returns false. It returns ErrLogDamaged at the first entry that no intact segment has.
+func (s *Store) ReadLog(ctx context.Context, r LogRange, next uint64, visit func(logentry.Entry) bool) error {
+	var last string // the sum of the entry before next
+	var failure error
+	passed, wanted := 0, next <= r.Mark.Index
+	_, err := s.walk(ctx, r, r.dir(), next, false, func(g Segment) bool {
+		if passed++; !wanted || g.First > next || g.Last.Index < next {
+			if g.First > next && failure == nil {
+				failure = fmt.Errorf("%w: no segment has the entries %d to %d", ErrLogDamaged, next, g.First-1)
+			}
+			return wanted && passed < maxOverlap
+		}
+		entries, previous, err := s.readSegment(ctx, r, g)
+		if err == nil && next > g.First {
+			previous = entries[next-g.First-1].Sum()
+		}
+		if err == nil && last != "" && previous != last {
+			err = fmt.Errorf("%w: %s continues another history", ErrLogDamaged, g.file.name)
+		}
+		if failure = err; err != nil {
+			return errors.Is(err, ErrLogDamaged)
+		}
+		for _, e := range entries[next-g.First:] {
+			if wanted = visit(e) && e.Index < r.Mark.Index; !wanted {
+				break
+			}
+		}
+		next, last, passed = g.Last.Index+1, g.Sum, 0
+		return wanted
+	})
+	if err != nil || !wanted {
+		return err
+	}
+	return cmp.Or(failure, fmt.Errorf("%w: no segment has entry %d", ErrLogDamaged, next))
+}
+
+// Bases returns the snapshots with which a replay of a range can begin, the oldest first, or backward. If
+// upTo is not 0, it leaves out those with a higher revision. It skips a description that is invalid.
+// After an error, the sequence ends.
+func (s *Store) Bases(ctx context.Context, r LogRange, upTo int64, backward bool) iter.Seq2[Snapshot, error] {
+	return func(yield func(Snapshot, error) bool) {
+		found, err := s.files.list(ctx, regularDir+r.Cluster.String()+"/")
+		var first int64 // the revision of the first mark
+		if err == nil {
+			_, err = s.walk(ctx, r, r.dir(), 0, false, func(g Segment) bool { first = g.Last.Revision; return first == 0 })
+		}
+		if err != nil {
+			yield(Snapshot{}, fmt.Errorf("list snapshots: %w", err))
+			return
+		}
+		names, confirmed := completeSnapshots(found, false), confirmedAmong(found)
+		// Only the last few snapshots before the first mark can reach the log. The store can have thousands.
+		if i := slices.IndexFunc(names, func(name string) bool { return revisionInName(name) < first }); i >= 0 {
+			names = names[:min(len(names), i+parallelReads)]
+		}
+		if !backward {
+			slices.Reverse(names)
+		}
+		for _, name := range names {
+			if upTo != 0 && revisionInName(name) > upTo {
+				continue
+			}
+			b, err := s.listed(ctx, name, confirmed)
+			if errors.Is(err, fs.ErrNotExist) || errors.As(err, new(invalidError)) || err == nil && !r.isBase(b) {
+				continue
+			}
+			if !yield(b, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// OldestBase returns the first result of Bases. Its Name is empty if there is none.
+func (s *Store) OldestBase(ctx context.Context, r LogRange) (Snapshot, error) {
+	for b, err := range s.Bases(ctx, r, 0, false) {
+		return b, err
+	}
+	return Snapshot{}, nil
+}
+
+// LogAfter returns the range that has the most entries after a snapshot. Its Name is empty if no range
+// has a later mark.
+func (s *Store) LogAfter(ctx context.Context, b Snapshot) (best LogRange, err error) {
+	for r, err := range s.LogRanges(ctx, b.Cluster) {
+		if err != nil {
+			return LogRange{}, err
+		}
+		if b.Lacks(r.Mark) && r.covers(b.Time) && r.Mark.Index > best.Mark.Index {
+			best = r
+		}
+	}
+	return best, nil
+}
+
+// Lacks reports whether an entry of the log is later than the description of the snapshot. Like raft, it
+// takes the higher term first, because a stopped member can end with entries that were never committed.
+func (s Snapshot) Lacks(p model.LogPoint) bool {
+	return s.Index != 0 && !s.Final && (p.Index > s.Index || s.Term != 0 && p.Term > s.Term)
+}

@@ -1,0 +1,201 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/quorumd/quorumd/agent/internal/logentry"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// A segment is a file with consecutive committed entries of etcd's log. Its name is
+//
+//	log/<cluster id>/<range>/<last: 14 digits>/<3 more digits>/<last>-<first>-<term>-<revision>-<time>-<sum>.zst
+//
+// first and last are the indexes of its entries. The other fields describe the last entry, so a list of
+// names is enough to continue the log. The directories come from the index and not from a clock, so
+// three short lists find any entry, whichever agents have uploaded the segments.
+//
+// The content is a zstd stream of a segmentHeader as one line of JSON, the entries (see
+// [logentry.Entry.Append]), and the SHA-256 of both. A later format must keep the names, the first line
+// and the checksum, so that this release can refuse it.
+
+const (
+	logDir         = "log/"
+	segmentVersion = 1
+	logTime        = "20060102T150405.000Z"
+)
+
+// ErrLogDamaged means that the stored log lacks an entry, or has a wrong one. Reading it again cannot help.
+var ErrLogDamaged = errors.New("the stored log is damaged")
+
+type segmentHeader struct {
+	Version int             `json:"version"`
+	Cluster model.ClusterID `json:"cluster"`
+	Range   string          `json:"range"`
+	// Previous is the sum of the entry before the first one. It is empty at the beginning of a range.
+	Previous string `json:"previous"`
+	// Member and Etcd name the source of the entries and of the marks.
+	Member model.MemberID `json:"member"`
+	Etcd   string         `json:"etcd"`
+}
+
+// Segment is what the name of a segment says.
+type Segment struct {
+	First uint64
+	// Last is the last entry. Its Revision is 0 unless it is a mark.
+	Last model.LogPoint
+	// Sum is that of the last entry.
+	Sum string
+
+	file file
+}
+
+// pathIn returns the name of the segment's file in the directory of a range.
+func (g Segment) pathIn(dir string) string {
+	last := fmt.Sprintf("%020d", g.Last.Index)
+	return fmt.Sprintf("%s%s/%s/%s-%020d-%d-%d-%s-%s.zst", dir, last[:14], last[14:17], last, g.First, g.Last.Term, g.Last.Revision, g.Last.Time.UTC().Format(logTime), g.Sum)
+}
+
+// parseSegment returns false for any file that is no segment of the range in this directory.
+func parseSegment(dir string, f file) (Segment, bool) {
+	g, when := Segment{file: f}, ""
+	words := strings.ReplaceAll(strings.TrimSuffix(path.Base(f.name), ".zst"), "-", " ")
+	_, err := fmt.Sscanf(words, "%d %d %d %d %s %s", &g.Last.Index, &g.First, &g.Last.Term, &g.Last.Revision, &when, &g.Sum)
+	if err == nil {
+		g.Last.Time, err = time.Parse(logTime, when)
+	}
+	return g, err == nil && g.First <= g.Last.Index && g.pathIn(dir) == f.name
+}
+
+// A segment ends early at one of these sizes, which limit the memory of an upload and of a replay.
+const (
+	maxSegment       = 32 << 20
+	maxStoredSegment = 4 << 20
+)
+
+// LogWriter adds segments to a range. It holds only compressed data.
+type LogWriter struct {
+	store   *Store
+	dir     string
+	header  segmentHeader
+	encoder *zstd.Encoder
+	sum     hash.Hash
+	out     *bytes.Buffer // nil without an entry
+	size    int
+	first   uint64
+	last    logentry.Entry
+	scratch []byte
+}
+
+// AppendLog returns a writer for the entries of a member that follow the end of a range.
+func (s *Store) AppendLog(r LogRange, member model.MemberID, etcd string) (*LogWriter, error) {
+	encoder, err := newEncoder(nil)
+	return &LogWriter{store: s, dir: r.dir(), encoder: encoder, sum: sha256.New(),
+		header: segmentHeader{segmentVersion, r.Cluster, r.Name, r.End.Sum, member, etcd}}, err
+}
+
+// Add adds the next entry to the open segment, and reports whether the segment is full.
+func (w *LogWriter) Add(e logentry.Entry) (full bool, err error) {
+	b := w.scratch[:0]
+	if w.out == nil {
+		line, err := json.Marshal(w.header)
+		if err != nil {
+			return false, err
+		}
+		b, w.out, w.size, w.first = append(line, '\n'), new(bytes.Buffer), 0, e.Index
+		w.encoder.Reset(w.out)
+		w.sum.Reset()
+	}
+	b = e.Append(b)
+	w.scratch, w.last, w.size = b, e, w.size+len(b)
+	w.sum.Write(b)
+	_, err = w.encoder.Write(b)
+	return w.size >= maxSegment || w.out.Len() >= maxStoredSegment, err
+}
+
+// Flush uploads the open segment, if there is one. After an error, the writer is useless.
+func (w *LogWriter) Flush(ctx context.Context) error {
+	if w.out == nil {
+		return nil
+	}
+	e, out := w.last, w.out
+	g := Segment{First: w.first, Last: model.LogPoint{Term: e.Term, Index: e.Index, Revision: e.Revision, Time: e.Read}, Sum: e.Sum()}
+	w.out, w.header.Previous = nil, g.Sum
+	_, err := w.encoder.Write(w.sum.Sum(nil))
+	if err = errors.Join(err, w.encoder.Close()); err == nil {
+		err = w.store.files.write(ctx, g.pathIn(w.dir), out)
+	}
+	if err != nil {
+		return fmt.Errorf("upload the log: %w", err)
+	}
+	return nil
+}
+
+// readSegment returns the entries of a segment after it has checked all of them, and the sum of the entry
+// before them.
+func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment) (entries []logentry.Entry, previous string, err error) {
+	damaged := func(format string, args ...any) error {
+		return fmt.Errorf("%w: %s %s", ErrLogDamaged, g.file.name, fmt.Sprintf(format, args...))
+	}
+	data, err := s.unpack(ctx, g.file.name)
+	switch {
+	case errors.Is(err, ErrDamaged):
+		return nil, "", damaged("was cut or changed")
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, "", damaged("was deleted")
+	case err != nil:
+		return nil, "", fmt.Errorf("read %s: %w", g.file.name, err)
+	}
+	var h segmentHeader
+	line, rest, _ := bytes.Cut(data, []byte("\n"))
+	switch err := json.Unmarshal(line, &h); {
+	case h.Version > segmentVersion:
+		return nil, "", fmt.Errorf("read %s: format %d is not supported: use a newer quorumd", g.file.name, h.Version)
+	case err != nil || h.Version != segmentVersion:
+		return nil, "", damaged("is no segment")
+	case h.Cluster != r.Cluster || h.Range != r.Name:
+		return nil, "", damaged("belongs to the range %.40q of cluster %s", h.Range, h.Cluster)
+	}
+	var e logentry.Entry
+	for in := bytes.NewReader(rest); in.Len() > 0; entries = append(entries, e) {
+		if e, err = logentry.Read(in); err != nil || e.Index != g.First+uint64(len(entries)) {
+			return nil, "", damaged("has other entries than its name says")
+		}
+	}
+	if e.Index != g.Last.Index || e.Term != g.Last.Term || e.Revision != g.Last.Revision || !e.Read.Equal(g.Last.Time) || e.Sum() != g.Sum {
+		return nil, "", damaged("has another last entry than its name says")
+	}
+	return entries, h.Previous, nil
+}
+
+// unpack returns the content of a segment without its checksum.
+func (s *Store) unpack(ctx context.Context, name string) ([]byte, error) {
+	f, err := s.files.open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // ignore the error, because the file was only read
+	d, err := newDecompressor(f)
+	if err != nil {
+		return nil, err
+	}
+	defer d.Close()
+	data, err := io.ReadAll(newChecker(io.LimitReader(d, 2*maxSegment+logentry.MaxData)))
+	if err != nil {
+		return nil, err
+	}
+	return data[:len(data)-sha256.Size], nil
+}
