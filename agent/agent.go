@@ -111,6 +111,9 @@ func New(opts Options, deps Deps) *Agent {
 	if deps.Backups != nil {
 		a.metrics.backups = newBackupMetrics(opts.Metrics)
 	}
+	if deps.UploadLog != nil {
+		a.registerLoss(opts.Metrics)
+	}
 	a.facts = newFactStore(core.New(opts.Policy, opts.Poll, opts.Self, opts.Record, opts.Now()), opts.Now, opts.Log)
 	for s := range deps.RebootSources {
 		// Add each configured reboot source before its first observation. Otherwise the agent would

@@ -76,6 +76,8 @@ func (a *Agent) startTask(ctx context.Context, task model.Task) {
 			a.awaitCompaction(ctx, t)
 		case model.Backup:
 			a.makeBackups(agentCtx, ctx, t)
+		case model.UploadLog:
+			a.uploadLog(ctx)
 		case model.CompareData:
 			a.compareData(ctx, t)
 		case model.ExtendLog:

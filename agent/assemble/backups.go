@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/backup"
@@ -14,6 +15,9 @@ import (
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
 )
+
+// gapWait is the time in which each other node notices that an upload of the log fails, and takes over.
+const gapWait = 15 * time.Second
 
 // addBackups sets all.Backups if the configuration has a URL for backups.
 func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self, p parts) error {
@@ -37,7 +41,11 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	b := &member.Backups{Store: store, Client: p.client, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
 	b.Findings = n.findings
 	all.Backups, all.ReviewBackups = b, b.Review
-	if b.Keep = c.Keep; b.Keep.On() {
+	if c.Log.On() {
+		b.KeepLog = c.Log.Keep
+		all.UploadLog = (&member.LogUploader{Backups: b, Every: c.Log.Every, GapWait: gapWait}).Run
+	}
+	if b.Keep = c.Keep; b.Keep.On() || c.Log.On() {
 		all.PruneBackups = b.Prune
 	}
 	n.backups.Store(b)

@@ -59,7 +59,7 @@ func exportedMetrics(t *testing.T) map[string]metric {
 	p := parts{unit: &member.Unit{}} // can be empty, because the test only reads the metrics
 	all := n.commonDeps(model.Self{}, p)
 	n.addEtcdDeps(&all, model.Self{}, p)
-	all.Backups = &member.Backups{}
+	all.Backups, all.UploadLog = &member.Backups{}, new(member.LogUploader).Run
 	recorder := histogramRecorder{n.registry, map[string]bool{}}
 	agent.New(agent.Options{Policy: n.cfg.Policy(), Metrics: recorder}, all)
 	exported := map[string]metric{}

@@ -86,6 +86,9 @@ func (l *loader) checkBackup(c Config) {
 			l.addConflict("is only for backups in S3, so remove it", "backup.kms_key", "backup.url")
 		}
 	}
+	if c.Backup.Log.On() && c.Backup.URL == "" {
+		l.addConflict("needs a place for the log: set backup.url", "backup.log.every")
+	}
 	if c.Backup.AES256 && c.Backup.KMSKey != "" {
 		l.addConflict("selects another encryption than backup.kms_key: remove one of them", "backup.aes256", "backup.kms_key")
 	}

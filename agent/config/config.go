@@ -202,6 +202,8 @@ type Backup struct {
 	Rate int64
 	// Keep is which regular snapshots stay. Default: all.
 	Keep Retention
+	// Log configures the uploads of etcd's log.
+	Log BackupLog
 	// KMSKey encrypts the snapshots in S3. Default: the encryption of the bucket.
 	KMSKey string
 	// AES256 requests S3's own encryption with a header, which the policy of a bucket can require.
@@ -209,6 +211,17 @@ type Backup struct {
 	// VirtualHosts puts the bucket's name into the host name of another S3 server, instead of the path.
 	VirtualHosts bool
 }
+
+// BackupLog configures continuous backups.
+type BackupLog struct {
+	// Every is how often the new entries of etcd's log are uploaded. Default: never.
+	Every time.Duration
+	// Keep is for how long each moment can be restored.
+	Keep time.Duration
+}
+
+// On reports whether the agents upload the log.
+func (l BackupLog) On() bool { return l.Every != 0 }
 
 // Retention is how many of the newest snapshots stay, and for how many hours, days and weeks the last
 // one stays.
@@ -297,7 +310,7 @@ func Default() Config {
 		Certificates:  Certificates{Dir: "/etc/ssl/certs/etcd", Lifetime: 30 * 24 * time.Hour},
 		ForceElection: p.Force,
 		Recover:       Recover{Survivors: RecoverAutomatic, Snapshot: string(p.Restore)},
-		Backup:        Backup{Every: 15 * time.Minute, Rate: 12 << 20},
+		Backup:        Backup{Every: 15 * time.Minute, Rate: 12 << 20, Log: BackupLog{Keep: 7 * 24 * time.Hour}},
 		StateDir:      "/var/lib/quorumd",
 		Systemd: Systemd{SystemDir: "/etc/systemd/system", RuntimeDir: "/run/systemd/system",
 			BootIDFile: "/proc/sys/kernel/random/boot_id", MachineIDFile: "/etc/machine-id", DMIDir: "/sys/class/dmi/id"},
@@ -326,7 +339,7 @@ func (c Config) Policy() model.Config {
 	p.RecoverAlways, p.RecoverAsk = c.Recover.Survivors == RecoverAlways, c.Recover.Survivors == RecoverAsk
 	p.Restore = model.RestoreMode(c.Recover.Snapshot)
 	if c.Backup.URL != "" {
-		p.BackupEvery, p.BackupRate = c.Backup.Every, c.Backup.Rate
+		p.BackupEvery, p.BackupRate, p.LogEvery = c.Backup.Every, c.Backup.Rate, c.Backup.Log.Every
 	}
 	p.Defrag = c.Defrag.policy()
 	p.Verify = c.Verify.policy()

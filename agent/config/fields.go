@@ -121,6 +121,8 @@ func fields(c *Config) []field {
 		{"backup.keep_hourly", number{&c.Backup.Keep.Hourly, 0, 10000}},
 		{"backup.keep_daily", number{&c.Backup.Keep.Daily, 0, 10000}},
 		{"backup.keep_weekly", number{&c.Backup.Keep.Weekly, 0, 10000}},
+		{"backup.log.every", durationOrOff{duration{&c.Backup.Log.Every, time.Second, 5 * time.Minute}}},
+		{"backup.log.keep", duration{&c.Backup.Log.Keep, time.Hour, 366 * 24 * time.Hour}},
 		{"backup.kms_key", text{&c.Backup.KMSKey, kmsKey}},
 		{"backup.aes256", flag{&c.Backup.AES256}},
 		{"backup.virtual_hosts", flag{&c.Backup.VirtualHosts}},

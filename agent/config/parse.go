@@ -113,6 +113,9 @@ func (l *loader) hintForKey(key string) string {
 		return "" // the message is not shown, and a wrong file can have 100,000 keys
 	}
 	section, _, _ := strings.Cut(key, ".")
+	if inner := key[:max(0, strings.LastIndexByte(key, '.'))]; l.sections[inner] {
+		section = inner
+	}
 	name, siblings := key[strings.LastIndexByte(key, '.')+1:], l.keysOf(section)
 	if similar := nearest.Word(name, siblings); similar != "" {
 		return "; did you mean " + section + "." + similar + "?"

@@ -190,6 +190,8 @@ var meanings = map[string]string{
 	"backup.keep_hourly":   "For how many hours the last backup of each hour stays.",
 	"backup.keep_daily":    "For how many days the last backup of each day stays.",
 	"backup.keep_weekly":   "For how many weeks the last backup of each week stays.",
+	"backup.log.every":     "How often an agent uploads the new entries of [the log of etcd](continuous-backups.md). 0 turns that off.",
+	"backup.log.keep":      "For how long each moment can be restored. The agents [delete the older log](continuous-backups.md#delete-the-old-log).",
 	"backup.kms_key":       "The KMS key that encrypts the backups in S3: its ARN, its id, `alias/NAME`, or `aws/s3` for the AWS managed key. Default: the bucket's own encryption.",
 	"backup.aes256":        "Whether each upload requests S3's own encryption with a header, which the policy of a bucket can require. Not together with `backup.kms_key`.",
 	"backup.virtual_hosts": "Whether the bucket's name is in the host name of another S3 server (`AWS_ENDPOINT_URL_S3`), instead of the path.",

@@ -30,11 +30,12 @@ func (c Config) Tree() map[string]any {
 	tree := map[string]any{}
 	for _, f := range fields(&c) {
 		at, name := tree, f.key
-		if section, key, ok := strings.Cut(f.key, "."); ok {
-			if tree[section] == nil {
-				tree[section] = map[string]any{}
+		for strings.Contains(name, ".") {
+			section, key, _ := strings.Cut(name, ".")
+			if at[section] == nil {
+				at[section] = map[string]any{}
 			}
-			at, name = tree[section].(map[string]any), key
+			at, name = at[section].(map[string]any), key
 		}
 		at[name] = f.val.plainValue()
 	}
@@ -49,12 +50,14 @@ func (c Config) YAML() ([]byte, error) {
 	sections := map[string]*yaml.Node{}
 	for _, f := range fields(&c) {
 		at, name := root, f.key
-		if section, key, ok := strings.Cut(f.key, "."); ok {
-			if sections[section] == nil {
-				sections[section] = &yaml.Node{Kind: yaml.MappingNode}
-				root.Content = append(root.Content, word(section), sections[section])
+		for strings.Contains(name, ".") {
+			section, key, _ := strings.Cut(name, ".")
+			path := strings.TrimSuffix(f.key, key)
+			if sections[path] == nil {
+				sections[path] = &yaml.Node{Kind: yaml.MappingNode}
+				at.Content = append(at.Content, word(section), sections[path])
 			}
-			at, name = sections[section], key
+			at, name = sections[path], key
 		}
 		var v yaml.Node
 		if err := v.Encode(f.val.plainValue()); err != nil {

@@ -28,7 +28,7 @@ const (
 func (c *Core) updateTasks(listed []model.Task, w *Work) {
 	for _, d := range listed {
 		switch d.(type) {
-		case model.Heartbeat, model.KeepQueued, model.RunScripts, model.WatchCompaction, model.Backup, model.CompareData, model.ExtendLog:
+		case model.Heartbeat, model.KeepQueued, model.RunScripts, model.WatchCompaction, model.Backup, model.CompareData, model.ExtendLog, model.UploadLog:
 			if !slices.Contains(c.running, d) && !slices.Contains(c.ending, d) {
 				c.running = append(c.running, d)
 				w.Start = append(w.Start, d)
@@ -177,6 +177,11 @@ func BackupPause(d model.Backup, r model.Outcome, newest time.Time, every time.D
 		return min(left, every)
 	}
 	return every // the newest backup is old, but the data has not changed since then
+}
+
+// LogPause returns the pause after an upload of the log has failed.
+func LogPause(r model.Outcome) time.Duration {
+	return time.Duration(min(r.Failures, 5)) * 2 * time.Second
 }
 
 // ObserveNext returns the sources that must be observed immediately after another source has

@@ -233,7 +233,7 @@ var fatalWarnings = []string{
 	model.WarnNoTerminateHook, model.WarnShortHook, model.WarnTagConflict, model.WarnDetached,
 	model.WarnCorruptAlarm, model.WarnCertificateInvalid, model.WarnLowDiskSpace, model.WarnBackupFailing,
 	model.WarnBackupLate, model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.WarnCertificateRejected, string(model.DataDiffers),
-	model.WarnDowngradeEnabled,
+	model.WarnDowngradeEnabled, model.WarnLogLate,
 }
 
 // isFailure reports whether a warning counts as a failure. A certificate that expires soon is only

@@ -26,7 +26,9 @@ type Backups struct {
 	Every  time.Duration     // minimum interval between two backups
 	Rate   int64             // maximum speed of a regular backup in bytes per second, or 0
 	Keep   backup.Retention  // for Prune
-	Log    *slog.Logger
+	// KeepLog is for how long Prune keeps the stored log, or 0 for ever.
+	KeepLog time.Duration
+	Log     *slog.Logger
 	// Findings returns what comparisons have shown about the members' data. It can be nil.
 	Findings func() model.Findings
 

@@ -64,8 +64,18 @@ groups:
     annotations:
       summary: "the newest backup of etcd is too old, or there is none"
       runbook: "quorumd explain BackupOverdue"
+  - alert: BackupLogOverdue
+    # The agents know backup.log.every, so their warning decides. Without that key, the alert never fires.
+    expr: >-
+      min by (job, cluster) (quorumd_backup_loss_seconds)
+      and max by (job, cluster) (quorumd_warning{name="LogLate"}) == 1
+    for: 5m
+    labels: {severity: ticket}
+    annotations:
+      summary: "the loss of all nodes would lose the writes of the last {{ $value | humanizeDuration }}"
+      runbook: "quorumd explain BackupLogOverdue"
   - alert: QuorumdWarning
-    expr: max by (job, cluster, name) (quorumd_warning{name!="BackupLate"}) == 1 # see BackupOverdue
+    expr: max by (job, cluster, name) (quorumd_warning{name!~"BackupLate|LogLate"}) == 1 # these two have their own alerts
     for: 5m
     labels: {severity: ticket}
     annotations:

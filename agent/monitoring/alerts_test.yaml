@@ -124,6 +124,20 @@ tests:
   - {eval_time: 16m, alertname: QuorumdWarning}
   - {eval_time: 19m, alertname: BackupOverdue}
 
+- name: the log is late, and one node has not heard of the last snapshot
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_backup_loss_seconds{job="quorumd",instance="a"}', values: '90+15x40'}
+  - {series: 'quorumd_backup_loss_seconds{job="quorumd",instance="b"}', values: '900+15x40'}
+  - {series: 'quorumd_warning{job="quorumd",instance="b",name="LogLate"}', values: '1x30 stale'}
+  alert_rule_test:
+  - {eval_time: 4m, alertname: BackupLogOverdue}
+  - eval_time: 6m
+    alertname: BackupLogOverdue
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd}, exp_annotations: {summary: "the loss of all nodes would lose the writes of the last 7m 30s", runbook: "quorumd explain BackupLogOverdue"}}]
+  - {eval_time: 6m, alertname: QuorumdWarning}
+  - {eval_time: 9m, alertname: BackupLogOverdue}
+
 - name: the DNS record cannot be written, and the coordinator is replaced before the alert fires
   interval: 15s
   input_series:

@@ -30,7 +30,7 @@ const status = `{"instance": "i-0a", "quorumd": "v1", "cluster_name": "prod", "a
   "cluster": {"state": "at-risk", "since": "2026-01-02T03:04:05Z", "text": "2 of 3 voters are healthy, and etcd stops if one more fails: i-0c does not respond",
     "do": "Check that i-0c runs", "command": "journalctl -u etcd-member"},
   "group": {"instances": [{"id": "i-0a", "state": "InService"}, {"id": "i-0b", "state": "InService"}, {"id": "i-0d", "state": "Pending"}]},
-  "backups": {"role": "standby", "newest": {"cluster": "9", "age_seconds": 7300, "current_seconds": 130}},
+  "backups": {"role": "standby", "newest": {"cluster": "9", "age_seconds": 7300, "current_seconds": 130}, "log": {"role": "standby", "loss_seconds": 130}},
   "facts": [{"name": "group", "observed": true, "age_seconds": %d}],
   "members": {"list": [{"id": "a1", "instance": "i-0a", "health": {"serves": true, "leader": "b2", "term": 3, "alarms": ["NOSPACE"]}},
     {"id": "b2", "instance": "i-0b", "health": {"serves": true, "leader": "b2", "term": 3, "version": "3.6.16"}}, {"id": "c3", "instance": "i-0c", "health": null}]},
@@ -120,7 +120,7 @@ func TestInBrowser(t *testing.T) {
 		`<div class="node ok"><b>i-0b</b><div><span>leader</span><span>healthy</span><span>etcd 3.6.16</span><span>InService</span></div></div>`,
 		`<div class="node down"><b>i-0c</b><div><span>voter</span><span>not healthy</span></div></div>`,
 		`<div class="node unknown"><b>i-0d</b><div><span>no member</span><span>Pending</span></div></div>`,
-		`<section><h2>Backups</h2><p id="backups">The newest backup is 2h old. It still had all data 2m ago.</p>`,
+		`<section><h2>Backups</h2><p id="backups">The newest backup is 2h old. It still had all data 2m ago. With the log, at most the last 2m of writes would be lost.</p>`,
 		"<b>TagConflict</b> &lt;img src=x onerror=alert(1)&gt;", "etcd AT RISK: <i>i-0123456789abcdef0</i> does not respond", "i-0b is the leader", "observed by i-0a",
 	} {
 		if !strings.Contains(dom, want) {

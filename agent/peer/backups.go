@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -17,6 +18,44 @@ type Backups struct {
 	// FoundName and FoundTime are the name of Found, and the time in its description.
 	FoundName string    `json:"found_name,omitempty"`
 	FoundTime time.Time `json:"found_time,omitzero"`
+	// Log is null without backup.log.every.
+	Log *BackupLog `json:"log,omitempty"`
+}
+
+// BackupLog is an agent's part in the uploads of etcd's log.
+type BackupLog struct {
+	// Role is standby, working or stalled. Error is why it is stalled.
+	Role  model.BackupRole `json:"role"`
+	Error string           `json:"error,omitempty"`
+	// LossSeconds is for how long writes would be lost at most if all nodes were lost. It is null if that is
+	// unknown.
+	LossSeconds *float64 `json:"loss_seconds,omitempty"`
+	// Uploaded tells how long ago this agent itself knew that the stored log had all writes.
+	Uploaded *BackupAge `json:"uploaded,omitempty"`
+}
+
+// maxLogError limits the error of another agent, which becomes part of a warning.
+const maxLogError = 300
+
+func fromLog(v model.View, d model.Decision) *BackupLog {
+	if d.LogRole == "" {
+		return nil
+	}
+	r := model.LogReportOf(&v, d.LogRole, v.Now)
+	out := &BackupLog{Role: r.Role, Error: r.Err, Uploaded: fromBackupAge(r.Uploaded)}
+	if !d.SavedUntil.IsZero() {
+		out.LossSeconds = new(max(0, v.Now.Sub(d.SavedUntil)).Seconds())
+	}
+	return out
+}
+
+// log converts the part of another agent in the uploads of the log.
+func (s Status) log() model.LogReport {
+	if s.Backups == nil || s.Backups.Log == nil {
+		return model.LogReport{}
+	}
+	l := s.Backups.Log
+	return model.LogReport{Role: l.Role, Uploaded: s.backupAge(l.Uploaded), Err: fmt.Sprintf("%.*s", maxLogError, l.Error)}
 }
 
 // maxBackupName is longer than each name that an agent gives a backup.
@@ -35,7 +74,7 @@ func fromBackups(v model.View, d model.Decision) *Backups {
 		return nil
 	}
 	return &Backups{Role: d.BackupRole, Newest: fromBackupAge(d.NewestBackup.AgeAt(v.Now)), Found: fromBackupAge(v.Backup.AgeAt(v.Now)),
-		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time}
+		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, Log: fromLog(v, d)}
 }
 
 func fromBackupAge(a model.BackupAge) *BackupAge {
@@ -51,11 +90,14 @@ func (s Status) backups() (model.BackupRole, model.BackupAge) {
 	if s.Backups == nil {
 		return "", model.BackupAge{}
 	}
-	f := s.Backups.Found
+	return s.Backups.Role, s.backupAge(s.Backups.Found)
+}
+
+func (s Status) backupAge(f *BackupAge) model.BackupAge {
 	if f == nil || !validSeconds(f.AgeSeconds) || !validSeconds(f.CurrentSeconds) {
-		return s.Backups.Role, model.BackupAge{}
+		return model.BackupAge{}
 	}
-	return s.Backups.Role, model.BackupAge{Cluster: f.Cluster, Taken: span(s.AgeSeconds + f.AgeSeconds), Current: span(s.AgeSeconds + f.CurrentSeconds)}
+	return model.BackupAge{Cluster: f.Cluster, Taken: span(s.AgeSeconds + f.AgeSeconds), Current: span(s.AgeSeconds + f.CurrentSeconds)}
 }
 
 // namedBackup returns the backup that another agent has found, or zero if it reports no valid one.

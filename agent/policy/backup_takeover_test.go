@@ -18,6 +18,9 @@ type backupNode struct {
 	found  model.KnownBackup // what that agent has found in the store
 	down   bool
 	dbSize int64
+	// logEvery turns on the log, and uploaded is what the first agent has stored of it.
+	logEvery time.Duration
+	uploaded model.KnownBackup
 }
 
 // at returns the decision at a time after t0.
@@ -35,11 +38,12 @@ func (n *backupNode) at(d time.Duration) model.Decision {
 		v.Health[id] = model.Observed(model.Health{Cluster: 9, Member: id, Leader: 3, Serves: true, DBSize: n.dbSize}, now)
 	}
 	v.Members = model.Observed(list, now)
+	n.first.Log.Uploaded = n.uploaded.AgeAt(now)
 	if n.first.Backup = n.found.AgeAt(now); !n.down {
 		v.Peers["i-1"] = model.Observed(n.first, now)
 	}
 	cfg := withoutComparisons()
-	cfg.BackupEvery = 10 * time.Minute
+	cfg.BackupEvery, cfg.LogEvery = 10*time.Minute, n.logEvery
 	var decision model.Decision
 	n.state, decision = Next(cfg, n.state, *v)
 	return decision
@@ -106,5 +110,45 @@ func TestBackupRole(t *testing.T) {
 	n.down = true
 	if got := n.at(40 * time.Minute).NewestBackup; got != n.found {
 		t.Errorf("after the other agent has ended, the newest backup is %+v, want %+v", got, n.found)
+	}
+}
+
+// TestLogTakeover checks when the second node begins to upload the log, and when it warns because its own
+// attempts do not end either.
+func TestLogTakeover(t *testing.T) {
+	const never = 5 * time.Minute
+	with := func(role model.BackupRole) model.Peer { return model.Peer{Log: model.LogReport{Role: role}} }
+	differs := func(id model.MemberID) (s model.State) {
+		s.Verify.Findings = model.Findings{{Member: id, State: model.DataWrong}}
+		return s
+	}
+	for name, c := range map[string]struct {
+		node         backupNode
+		works        bool
+		begins, warn time.Duration
+	}{
+		"the agent uploads":              {backupNode{first: with(model.BackupsWorking)}, true, never, never},
+		"the agent has no backup.log":    {backupNode{}, false, 0, 100 * time.Second},
+		"the agent fails":                {backupNode{first: with(model.BackupsStalled)}, false, 0, 100 * time.Second},
+		"the agent hangs":                {backupNode{first: with(model.BackupsWorking)}, false, 30 * time.Second, 100 * time.Second},
+		"the first snapshot has 1.8 GB":  {backupNode{first: with(model.BackupsWorking), dbSize: 18e8}, false, 210 * time.Second, 100 * time.Second},
+		"the data of the first differs":  {backupNode{first: with(model.BackupsWorking), state: differs(1)}, false, 0, 100 * time.Second},
+		"the data of the second differs": {backupNode{state: differs(2)}, false, never, 100 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := c.node
+			n.logEvery = 10 * time.Second
+			for at := time.Duration(0); at < never; at += 10 * time.Second {
+				if c.works {
+					n.uploaded = model.KnownBackup{Cluster: 9, Taken: t0.Add(at), Current: t0.Add(at)}
+				}
+				d := n.at(at)
+				uploads := slices.Contains(d.Tasks, model.Task(model.UploadLog{}))
+				warns := slices.ContainsFunc(d.Warnings, func(w model.Warning) bool { return w.Name == model.WarnLogLate })
+				if uploads != (at >= c.begins) || warns != (at >= c.warn) || !d.SavedUntil.Equal(n.uploaded.Current) {
+					t.Fatalf("after %s: uploads %t, warns %t, saved until %s; want uploads after %s, and the warning after %s", at, uploads, warns, d.SavedUntil, c.begins, c.warn)
+				}
+			}
+		})
 	}
 }

@@ -69,6 +69,12 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	if d.BackupRole.Makes() && !slices.Contains(d.Tasks, model.Task(model.Backup{Final: true})) {
 		d.Tasks = append(d.Tasks, model.Backup{})
 	}
+	if d.LogRole = maintain.LogRole(p); d.LogRole != "" {
+		d.SavedUntil = model.LastOf(p.State.Log.Newest.Current, d.NewestBackup.Current)
+	}
+	if d.LogRole.Makes() {
+		d.Tasks = append(d.Tasks, model.UploadLog{})
+	}
 	d.Readiness = join.Readiness(p)
 	d.Interrupt = defrag.Interrupt(p)
 	d.Writes = report.TrackWrites(p, d.Tasks)

@@ -23,7 +23,7 @@ import (
 
 // Plan checks whether the snapshot can be restored on this node now.
 func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) (*Restore, error) {
-	snapshot, err := source.Open(ctx, o.Snapshot, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
+	snapshot, err := openSource(ctx, cfg, o, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
 		TempDirs: tempDirs(cmp.Or(o.DataDir, cfg.Etcd.DataDir)), Progress: o.Progress})
 	if err != nil {
 		return nil, err
@@ -34,6 +34,7 @@ func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) 
 		return nil, err
 	}
 	r.snapshot, r.Contents, r.Entry, r.Backup = snapshot, snapshot.Contents, snapshot.Entry, snapshot.Backup
+	r.Replayed = snapshot.Replayed
 	if err := r.plan(ctx, o); err != nil {
 		r.Close()
 		return nil, err
@@ -147,6 +148,9 @@ func (r *Restore) checkCluster(dirs datadir.Dirs) error {
 	rec, err := r.store.Load()
 	if err != nil {
 		return err
+	}
+	if r.Replayed.Base.Name != "" && r.Replayed.Base.Cluster == rec.Cluster {
+		return nil // a replay keeps the members of its snapshot, which can all have been replaced
 	}
 	known := []model.MemberID{rec.Member}
 	for _, v := range rec.Voters {

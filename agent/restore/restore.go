@@ -29,6 +29,8 @@ type Options struct {
 	Snapshot     string // a file, a data directory, a backup's name, a URL, or "-" for Stdin
 	NoChecksum   bool   // the file is a copy of etcd's database, which has no checksum
 	OtherCluster bool   // allow a snapshot from another cluster
+	// Moment replaces Snapshot with data from the configured store. It can be nil.
+	Moment *Moment
 	// OthersStopped skips the check whether other instances can start the old cluster again.
 	OthersStopped bool
 	// Name and PeerURL describe the member. If they are empty, they come from instance metadata or
@@ -73,6 +75,8 @@ type Restore struct {
 	Entry string
 	// Backup is the description of the snapshot if it is from a backup store, or zero.
 	Backup backup.Snapshot
+	// Replayed describes the data of Options.Moment, or is zero.
+	Replayed Replayed
 	// Managed is set if quorumd's agent runs etcd on this machine.
 	Managed bool
 	// Unchecked is why Run could not check the health of the restored etcd, for example because of a

@@ -23,11 +23,12 @@ import (
 func (a *app) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "Make, list, check and prune snapshots of etcd",
+		Short: "Make, list, check, export and prune backups of etcd",
 		Long: `One agent of the cluster uploads snapshots of etcd to backup.url, at the interval that
 backup.every sets. If the data has not changed since the last snapshot, the agent uploads
 the next one only after a day. The agents delete old snapshots only if backup.keep,
-keep_hourly, keep_daily or keep_weekly is set.
+keep_hourly, keep_daily or keep_weekly is set. With backup.log.every, an agent also uploads
+etcd's log, from which 'backup export' and 'quorumd restore' get the data of any moment.
 
 'backup now' sends a request to the agent of this node. The other subcommands read
 backup.url themselves, so they also work on machines without an agent.`,
@@ -37,10 +38,10 @@ backup.url themselves, so they also work on machines without an agent.`,
   quorumd backup prune --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usageError{errors.New("a subcommand is required: now, list, verify or prune")}
+			return usageError{errors.New("a subcommand is required: now, list, verify, deletions, export or prune")}
 		},
 	}
-	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupPruneCommand())
+	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupDeletionsCommand(), a.backupExportCommand(), a.backupPruneCommand())
 	return cmd
 }
 
@@ -81,6 +82,7 @@ differs and no majority decides, the agent uploads the snapshot, and marks it.`,
 func (a *app) backupListCommand() *cobra.Command {
 	var from, cluster string
 	var limit int
+	var log bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the snapshots in backup.url",
@@ -91,7 +93,10 @@ DATA shows what is known about the data:
 
   confirmed     a later comparison has shown that its member had the data of a majority
   not-compared  no comparison has shown the data to be right or wrong
-  marked        the data can be wrong, so the snapshot is restored only if you name it`,
+  marked        the data can be wrong, so the snapshot is restored only if you name it
+
+If the store has etcd's log, the command also says on standard error which revisions and times
+can be restored. With --log, it prints only these ranges, on standard output.`,
 		Example: `  quorumd backup list
   quorumd backup list --cluster cdf818194e3a8c32 --limit 0
   quorumd backup list --url s3://bucket/etcd --output json`,
@@ -100,6 +105,7 @@ DATA shows what is known about the data:
 	output := outputFlag(cmd, "table", "json")
 	urlFlag(cmd, &from)
 	cmd.Flags().StringVar(&cluster, "cluster", "", "only snapshots of the cluster with this id, the highest revision first")
+	cmd.Flags().BoolVar(&log, "log", false, "list the ranges that the stored log can restore, instead of the snapshots")
 	cmd.Flags().IntVar(&limit, "limit", 20, "maximum number of snapshots, or 0 for all")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		id, err := model.ParseID[model.ClusterID](cluster)
@@ -113,6 +119,9 @@ DATA shows what is known about the data:
 		if cfg := a.runningConfig(); from == "" || from == cfg.Backup.URL {
 			a.warnOfMissingBackup(cmd.Context(), cfg, 0)
 		}
+		if log {
+			return a.ui.listSpans(cmd.Context(), store, id, output.value)
+		}
 		list, err := store.List(cmd.Context(), id, limit)
 		if err != nil && len(list) == 0 {
 			return err
@@ -120,6 +129,7 @@ DATA shows what is known about the data:
 		if output.value == "json" {
 			return errors.Join(a.ui.json(list), err)
 		}
+		defer a.ui.saySpans(cmd.Context(), store, id)
 		header, rows := []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "DATA", "FINAL"}, make([][]string, len(list))
 		for i, s := range list {
 			a.ui.warnIfMarked(s)
@@ -149,8 +159,12 @@ func (a *app) backupVerifyCommand() *cobra.Command {
 		Use:   "verify [NAME]",
 		Short: "Download a snapshot and check that it is complete",
 		Long: `Download a snapshot, by default the newest one, and check its size, its SHA-256 and etcd's
-own checksum. Nothing is written to the disk. The command also fails if the snapshot is
-marked, because its data can then be wrong.`,
+own checksum. The command also fails if the snapshot is marked, because its data can then be
+wrong.
+
+If the store has etcd's log, the command replays it from the previous snapshot to this one, and
+compares the data. Without NAME, it also replays the log after the snapshot. Only these replays
+need temporary files, of three times the snapshot's size.`,
 		Example: `  quorumd backup verify
   quorumd backup verify snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab`,
 		Args: cobra.MaximumNArgs(1),
@@ -175,7 +189,8 @@ marked, because its data can then be wrong.`,
 		}
 		a.ui.say("The snapshot is complete.")
 		a.ui.sayStanding(s)
-		return a.ui.snapshot(output.value, s)
+		err = a.verifyLog(cmd.Context(), store, s, len(args) == 0)
+		return errors.Join(a.ui.snapshot(output.value, s), err)
 	}
 	return cmd
 }

@@ -37,6 +37,10 @@ SNAPSHOT is a name from 'quorumd backup list', an s3:// URL, a file, - for stand
 the data directory of a stopped member. A file can be in the formats gzip, zstd, bzip2, zip and
 tar. The command unpacks it to etcd's data directory or to /var/tmp, or to TMPDIR if that is set.
 
+With backup.log.every, replace SNAPSHOT with --latest to lose only the last seconds, or with
+--revision or --time to go back to any moment. If the store cannot restore exactly that moment,
+the command refuses before it stops etcd.
+
 Nothing is deleted. The old data stays next to the new data, in a directory whose name ends
 in .archive. If a command is interrupted, run it again to continue. The revisions of the new
 cluster are above those of all earlier clusters, so that clients notice the change.
@@ -47,10 +51,12 @@ members yourself with 'etcdctl member add'.`,
 		Example: `  quorumd restore snapshot.db
   quorumd restore snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab
   quorumd restore s3://my-bucket/old/snapshot.db.gz --yes --output json
+  quorumd restore --latest
+  quorumd restore --revision 1819 --others-stopped
   quorumd restore --join`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeFiles,
 	}
-	output := outputFlag(cmd, "table", "json")
+	output, moment := outputFlag(cmd, "table", "json"), addMomentFlags(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&join, "join", false, "join the cluster that was restored on another node")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
@@ -62,8 +68,14 @@ members yourself with 'etcdctl member add'.`,
 	f.StringVar(&o.Unit, "unit", "", "etcd's unit on a machine without the agent (default: etcd-member.service or etcd.service)")
 	f.StringVar(&o.DataDir, "data-dir", "", "etcd's data directory on a machine without the agent (default: from etcd's unit)")
 	f.DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time until etcd serves, including the download")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if join == (len(args) == 1) {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if o.Moment, err = moment.moment(); err != nil {
+			return err
+		}
+		if o.Moment != nil && (join || len(args) == 1) {
+			return usageError{errors.New("--revision, --time and --latest choose the snapshot themselves, so remove the snapshot or --join")}
+		}
+		if o.Moment == nil && join == (len(args) == 1) {
 			return usageError{errors.New("either a snapshot or --join is required, for example quorumd restore snapshot.db")}
 		}
 		ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("timed out after %s: to allow more time, use --timeout", timeout))
@@ -71,7 +83,9 @@ members yourself with 'etcdctl member add'.`,
 		if join {
 			return a.rejoin(ctx, yes)
 		}
-		o.Snapshot = args[0]
+		if o.Moment == nil {
+			o.Snapshot = args[0]
+		}
 		return a.restore(ctx, o, yes, output.value == "json")
 	}
 	return cmd
@@ -120,8 +134,17 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 		a.ui.say("  %s %s %s", m.ID, orUnknown(m.Name), clean(strings.Join(m.PeerURLs, ",")))
 	}
 	a.ui.sayRestored(r.Backup, len(r.Contents.Corrupt) > 0)
+	if o.Moment != nil {
+		a.ui.sayReplayed(r.Replayed)
+	} else {
+		a.sayLaterLog(ctx, r.Backup)
+	}
 	a.ui.say("This node becomes the only member (%s, %s). If there is data in %s, it is archived.", r.Job.Name, r.Job.PeerURL, r.Job.Dirs.Data)
-	a.ui.say("Everything that was written after the snapshot is lost.")
+	if r.Replayed.At.Index != 0 {
+		a.ui.say("Everything that was written after revision %d is lost.", r.Replayed.At.Revision)
+	} else {
+		a.ui.say("Everything that was written after the snapshot is lost.")
+	}
 	if err := a.confirmRestore(ctx, o.Snapshot, yes); err != nil {
 		return err
 	}

@@ -27,6 +27,9 @@ func (u *ui) newestBackup(s peer.Status, missing string) {
 	default:
 		parts = append(parts, age(b.Newest.AgeSeconds)+" old", "it still had all data "+age(b.Newest.CurrentSeconds)+" ago")
 	}
+	if b != nil && b.Log != nil && b.Log.LossSeconds != nil {
+		parts = append(parts, "with the log, at most the last "+age(*b.Log.LossSeconds)+" of writes would be lost")
+	}
 	if missing != "" {
 		parts = append(parts, clean(missing))
 	}

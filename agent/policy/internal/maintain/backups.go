@@ -12,7 +12,13 @@ import (
 // TrackBackups records the newest backup that this agent or another one has found in the store. An
 // agent reports only what it has read itself, so an error in an age cannot grow from node to node.
 func TrackBackups(p *know.Pass) {
-	t := &p.State.Backups
+	track(p, &p.State.Backups, p.View.Backup, func(o model.Peer) model.BackupAge { return o.Backup })
+	if p.Config.LogEvery != 0 {
+		track(p, &p.State.Log, p.View.Log, func(o model.Peer) model.BackupAge { return o.Log.Uploaded })
+	}
+}
+
+func track(p *know.Pass, t *model.BackupTracking, own model.KnownBackup, reported func(model.Peer) model.BackupAge) {
 	if p.HasList && t.Newest.Cluster != p.List.Cluster {
 		*t = model.BackupTracking{Newest: model.KnownBackup{Cluster: p.List.Cluster}, SeenSince: p.Now}
 	}
@@ -24,9 +30,9 @@ func TrackBackups(p *know.Pass) {
 			t.Newest.Taken, t.Newest.Current = model.LastOf(t.Newest.Taken, b.Taken), model.LastOf(t.Newest.Current, b.Current)
 		}
 	}
-	add(p.View.Backup)
+	add(own)
 	for _, f := range p.View.Peers {
-		add(f.Value.Backup.ReadAt(f.At))
+		add(reported(f.Value).ReadAt(f.At))
 	}
 }
 
@@ -73,16 +79,12 @@ func Evidence(p *know.Pass, role model.BackupRole) model.Evidence {
 // candidate does that. A node also does if no agent before it can, or if the backups are late for
 // another reason. If two nodes make backups, the second one usually finds that none is due.
 func makesBackups(p *know.Pass) bool {
-	if !p.HasList || p.Own == 0 || p.MemberUnclear != "" || verify.InDoubt(p) {
-		return false
-	}
-	all := backupCandidates(p)
-	own := slices.IndexFunc(all, func(m model.Member) bool { return m.ID == p.Own })
-	if own < 0 {
+	earlier, isCandidate := candidatesBefore(p)
+	if !isCandidate {
 		return false
 	}
 	before := 0
-	for _, m := range all[:own] {
+	for _, m := range earlier {
 		id := p.List.Instance(m)
 		if role := p.View.Peers[id].Value.BackupRole; role != model.BackupsOff && role != model.BackupsStalled && !p.AgentUnresponsive(id) {
 			before++
@@ -95,6 +97,16 @@ func makesBackups(p *know.Pass) bool {
 	// nothing. Each node gives the one before it the time for an upload.
 	wait := 2*(p.Config.BackupEvery+uploadTime(p)) + time.Duration(before-1)*(uploadTime(p)+15*time.Second)
 	return p.Reached(p.State.Backups.Unconfirmed().Add(wait))
+}
+
+// candidatesBefore returns the candidates that come before this node's member, if that is one.
+func candidatesBefore(p *know.Pass) (before []model.Member, isCandidate bool) {
+	if !p.HasList || p.Own == 0 || p.MemberUnclear != "" || verify.InDoubt(p) {
+		return nil, false
+	}
+	all := backupCandidates(p)
+	own := slices.IndexFunc(all, func(m model.Member) bool { return m.ID == p.Own })
+	return all[:max(own, 0)], own >= 0
 }
 
 // backupCandidates returns the healthy voters whose data is not wrong, sorted by id. The leader is last,

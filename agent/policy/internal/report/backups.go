@@ -27,6 +27,29 @@ func backupWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 	warn(model.WarnBackupLate, "the newest backup is %d min old, and possibly lacks later writes"+advice, p.Now.Sub(t.Newest.Taken)/time.Minute)
 }
 
+// logLateAfter is added to three intervals of the log. Each healthy voter's node has tried by then.
+const logLateAfter = time.Minute
+
+// logWarning is like backupWarning, for the log.
+func logWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+	late := p.Now.Sub(p.State.Log.Unconfirmed())
+	if p.Config.LogEvery == 0 || !p.HasList || p.Own == 0 || late <= backupLateAfter*p.Config.LogEvery+logLateAfter {
+		return
+	}
+	why := "no agent reports an error"
+	for _, m := range p.List.Members {
+		id := p.List.Instance(m)
+		err := p.View.Peers[id].Value.Log.Err
+		if last := p.View.Outcomes[model.LogKey]; m.ID == p.Own && last.Failures > 0 {
+			err = last.LastErr
+		}
+		if err != "" {
+			why = string(id) + " reports: " + err
+		}
+	}
+	warn(model.WarnLogLate, "the stored log possibly lacks the writes of the last %d min; %s", late/time.Minute, why)
+}
+
 // v2Warning warns if a member has keys of the v2 API. All members have the same keys, but possibly only
 // some of them serve that API.
 func v2Warning(p *know.Pass, warn func(name, format string, args ...any)) {

@@ -65,6 +65,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	clientCertificateWarnings(p, warn)
 	WriteWarnings(p, warn)
 	backupWarning(p, warn)
+	logWarning(p, warn)
 	v2Warning(p, warn)
 	recovery.RecoveredWarning(p, warn)
 	return out

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -115,4 +116,4 @@ func (t *tempFile) Write(p []byte) (int, error) {
 }
 
 // pathOf returns a path under which a child process can open a file without a name.
-func pathOf(f *os.File) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()) }
+func pathOf(f *os.File) string { return replay.Path(f) }

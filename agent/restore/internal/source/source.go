@@ -55,6 +55,8 @@ type Snapshot struct {
 	Store *backup.Store
 	// Backup is the description in that store, or zero.
 	Backup backup.Snapshot
+	// Replayed is zero unless the snapshot is from [OpenMoment].
+	Replayed Replayed
 
 	temporary *os.File // nil if Path is the operator's own file
 }

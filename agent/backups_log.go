@@ -1,0 +1,58 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
+)
+
+// LogUploader uploads the raft log of this node's member until ctx ends, or until an error. After each
+// interval, it calls current with the time up to which the store can restore all writes. That time is zero
+// while the uploads work, but still lack their snapshot.
+type LogUploader func(ctx context.Context, current func(model.ClusterID, time.Time)) error
+
+// uploadLog runs the task [model.UploadLog].
+func (a *Agent) uploadLog(ctx context.Context) {
+	for {
+		began := a.now()
+		err := a.deps.UploadLog(ctx, func(cluster model.ClusterID, at time.Time) {
+			a.facts.change(func(v *model.View) {
+				a.facts.RecordOutcome(model.LogKey, began, a.now(), nil, nil)
+				if at.After(v.Log.Current) {
+					v.Log = model.KnownBackup{Cluster: cluster, Taken: at, Current: at}
+				}
+			})
+		})
+		if ctx.Err() != nil {
+			return
+		}
+		var r model.Outcome
+		a.facts.change(func(*model.View) { r = a.facts.RecordOutcome(model.LogKey, began, a.now(), nil, err) })
+		if r.Failures == 1 {
+			a.log.Warn("cannot upload the log", "error", err)
+		}
+		if !sleep.For(ctx, core.LogPause(r)) {
+			return
+		}
+	}
+}
+
+// registerLoss adds the metric for the loss. It is computed for each request, so it also grows while the
+// agent's loop hangs.
+func (a *Agent) registerLoss(r prometheus.Registerer) {
+	started := a.now()
+	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "quorumd_backup_loss_seconds",
+		Help: "For how many seconds writes would be lost at most if all nodes were lost now. Exists with backup.log.every. Use the minimum of all nodes."},
+		func() float64 {
+			since := started
+			if p := a.Published(); p != nil && !p.Decision.SavedUntil.IsZero() {
+				since = p.Decision.SavedUntil
+			}
+			return a.now().Sub(since).Seconds()
+		}))
+}

@@ -1,0 +1,205 @@
+// Package replay turns a snapshot and the log in a backup store into an ordinary snapshot of a later
+// moment. It changes nothing in the store, and leaves no file behind.
+//
+// Each result is confirmed: the replay had etcd's own revision at the first mark after it.
+package replay
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/internal/logentry"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Replayer replays the log of a store.
+type Replayer struct {
+	Store *backup.Store
+	// Temp returns an empty file without a name, on a disk with space for this many bytes.
+	Temp func(size int64) (*os.File, error)
+	// Report is called at the beginning of each long step.
+	Report func(step string)
+}
+
+// Result is a snapshot with its checksum. The caller must close the file.
+type Result struct {
+	File *os.File
+	// Base is the snapshot with which the replay began, and At is the last entry in File.
+	Base backup.Snapshot
+	At   model.LogPoint
+}
+
+// Short is the error of a replay that has ended before its target, and would end there again.
+type Short struct {
+	// Confirmed is the last point that can be restored. It is zero if no snapshot fits.
+	Confirmed model.LogPoint
+	Why       string
+}
+
+func (s Short) Error() string {
+	if s.Confirmed.Index == 0 {
+		return s.Why
+	}
+	return fmt.Sprintf("%s; the replay is right up to %s", s.Why, s.Confirmed)
+}
+
+// Path returns a path under which a child process can open a file without a name.
+func Path(f *os.File) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()) }
+
+// snapshotDelay is far more than the time between the description of a snapshot and its data.
+const snapshotDelay = time.Minute
+
+// After returns the data at a mark that follows the description of a snapshot, or a [Short]. The File of
+// the result is nil if the snapshot itself already has that mark.
+func (p Replayer) After(ctx context.Context, b backup.Snapshot, r backup.LogRange, at model.LogPoint) (Result, error) {
+	if b.Term == 0 && at.Time.Before(b.Time.Add(snapshotDelay)) {
+		f, c, err := p.download(ctx, b)
+		if err == nil {
+			err = f.Close()
+		}
+		if err != nil && !errors.Is(err, backup.ErrDamaged) || c.Applied >= at.Index {
+			return Result{}, err
+		}
+	}
+	return p.to(ctx, r, rebuild.Forward{Index: at.Index}, at.Revision)
+}
+
+// to replays a range up to the target in f. It begins with the newest intact snapshot before the target.
+// The target has at most the revision upTo, unless that is 0.
+func (p Replayer) to(ctx context.Context, r backup.LogRange, f rebuild.Forward, upTo int64) (Result, error) {
+	short := Short{Why: "no snapshot is old enough"}
+	for b, err := range p.Store.Bases(ctx, r, upTo, true) {
+		if err != nil {
+			return Result{}, err
+		}
+		if f.Index != 0 && b.Index > f.Index || !f.Time.IsZero() && b.Time.After(f.Time) {
+			continue
+		}
+		result, err := p.from(ctx, r, b, f)
+		if !errors.As(err, new(tooNew)) && !errors.Is(err, backup.ErrDamaged) {
+			return result, err
+		}
+		short.Why = err.Error()
+		p.Report("looking for an older snapshot, because " + short.Why)
+	}
+	return Result{}, short
+}
+
+// tooNew is the error for a snapshot that has later entries than the target. Its description is from just
+// before the snapshot, and so does not show that.
+type tooNew struct {
+	name     string
+	revision int64
+}
+
+func (e tooNew) Error() string { return fmt.Sprintf("%s already has revision %d", e.name, e.revision) }
+
+// from replays a range from one snapshot up to the target in f.
+func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot, f rebuild.Forward) (Result, error) {
+	out, err := p.Temp(2 * b.Size)
+	if err != nil {
+		return Result{}, err
+	}
+	f.Out = Path(out)
+	done, err := p.forward(ctx, r, b, f)
+	if err == nil && done.Saved.Index != 0 && done.Later != 0 {
+		// An entry shows only afterwards whether it makes a revision. So the last state of a revision can
+		// need a second replay.
+		done, err = p.forward(ctx, r, b, rebuild.Forward{Out: f.Out, Index: done.Later})
+	}
+	if err == nil && done.Saved.Index == 0 {
+		err = Short{done.Confirmed, cmp.Or(done.Stopped, "the log ends before the target")}
+	}
+	if err != nil {
+		return Result{}, errors.Join(err, out.Close())
+	}
+	return Result{out, b, done.Saved}, nil
+}
+
+// forward downloads a snapshot, and runs f with the entries that follow it.
+func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snapshot, f rebuild.Forward) (done rebuild.Forwarded, err error) {
+	base, c, err := p.download(ctx, b)
+	if err != nil {
+		return done, err
+	}
+	defer base.Close() // ignore the error, because the content is no longer needed
+	late := f.Index != 0 && c.Applied > f.Index || f.Revision != 0 && c.Revision > f.Revision
+	if !f.Time.IsZero() && c.Applied >= r.Start.First {
+		late = true // also if the entry is damaged, because its time is then unknown
+		err = p.Store.ReadLog(ctx, r, c.Applied, func(e logentry.Entry) bool { late = e.Read.After(f.Time); return false })
+	}
+	if err != nil && !errors.Is(err, backup.ErrLogDamaged) {
+		return done, err
+	}
+	if late {
+		return done, tooNew{b.Name, c.Revision}
+	}
+	p.Report("replaying the log")
+	var unread error
+	f.Base, f.Taken = Path(base), b.Time
+	done, err = f.RunChild(ctx, func(yield func(logentry.Entry) bool) { unread = p.Store.ReadLog(ctx, r, c.Applied+1, yield) })
+	if errors.Is(unread, backup.ErrLogDamaged) {
+		done.Stopped, unread = cmp.Or(done.Stopped, unread.Error()), nil
+	}
+	return done, cmp.Or(err, unread)
+}
+
+func (p Replayer) download(ctx context.Context, b backup.Snapshot) (f *os.File, c rebuild.Contents, err error) {
+	p.Report("downloading " + b.Name)
+	if f, err = p.Temp(b.Size); err != nil {
+		return nil, c, err
+	}
+	if err = p.Store.Download(ctx, b, f); err == nil {
+		c, err = rebuild.Describe(ctx, Path(f), true) // Download has checked the checksum
+	}
+	if err != nil {
+		return nil, c, errors.Join(err, f.Close())
+	}
+	return f, c, nil
+}
+
+// Deletions returns the requests of a cluster since a time that have deleted at least min keys, the
+// oldest first. It also returns why a part of the log is missing in the result.
+func (p Replayer) Deletions(ctx context.Context, cluster model.ClusterID, since time.Time, min int64) (found []rebuild.Deletion, err error) {
+	spans, err := Spans(ctx, p.Store, cluster)
+	if err == nil && len(spans) == 0 {
+		err = noLog(cluster)
+	}
+	for _, s := range spans {
+		if s.To.Before(since) {
+			continue
+		}
+		p.Report("the log has " + s.String())
+		b, failure := p.baseBefore(ctx, s, since)
+		var done rebuild.Forwarded
+		if failure == nil {
+			done, failure = p.forward(ctx, s.log, b, rebuild.Forward{MinDeleted: min})
+		}
+		if failure == nil && done.Stopped != "" {
+			failure = Short{done.Confirmed, done.Stopped}
+		}
+		for _, d := range done.Deletions {
+			if !d.Time.Before(since) {
+				found = append(found, d)
+			}
+		}
+		err = errors.Join(err, failure)
+	}
+	return found, err
+}
+
+// baseBefore returns the newest base from well before a time, or else the oldest one.
+func (p Replayer) baseBefore(ctx context.Context, s Span, t time.Time) (backup.Snapshot, error) {
+	for b, err := range p.Store.Bases(ctx, s.log, 0, true) {
+		if err != nil || b.Time.Add(readDelay).Before(t) {
+			return b, err
+		}
+	}
+	return s.base, nil
+}

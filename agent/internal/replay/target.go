@@ -1,0 +1,160 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Span is the part of a range of the log that can be restored, as far as the names of the files show.
+type Span struct {
+	Cluster model.ClusterID `json:"cluster"`
+	From    time.Time       `json:"from"`
+	To      time.Time       `json:"to"`
+	// FromRevision is that in the description of the oldest snapshot, which can have a few more.
+	FromRevision int64 `json:"from_revision"`
+	ToRevision   int64 `json:"to_revision"`
+
+	log  backup.LogRange
+	base backup.Snapshot
+}
+
+// String returns the revisions and the times in the form of the flags.
+func (s Span) String() string {
+	return fmt.Sprintf("revisions %d to %d, from %s to %s", s.FromRevision, s.ToRevision, s.From.Format(time.RFC3339), s.To.Format(time.RFC3339))
+}
+
+// readDelay is more than the usual time between a write and the moment at which an agent reads its entry.
+const readDelay = 2 * time.Second
+
+// Spans returns what can be restored of a cluster, or of all clusters for 0. The oldest span is first.
+func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) (spans []Span, err error) {
+	ids := []model.ClusterID{cluster}
+	if cluster == 0 {
+		if ids, err = store.LogClusters(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for _, id := range ids {
+		for r, err := range store.LogRanges(ctx, id) {
+			var b backup.Snapshot
+			if err == nil {
+				b, err = store.OldestBase(ctx, r)
+			}
+			if err != nil {
+				return nil, err
+			}
+			if b.Name != "" && r.Mark.Index > b.Index {
+				from := model.FirstOf(b.Time.UTC().Add(readDelay+time.Second).Truncate(time.Second), r.Mark.Time)
+				spans = append(spans, Span{id, from, r.Mark.Time, b.Revision, r.Mark.Revision, r, b})
+			}
+		}
+	}
+	slices.SortStableFunc(spans, func(a, b Span) int { return a.From.Compare(b.From) })
+	return spans, nil
+}
+
+// Target is a moment in the history of a cluster. It has either a revision or a time.
+type Target struct {
+	// Revision selects the last state with this revision. So it includes the leases and users that were
+	// changed before the next one.
+	Revision int64
+	// Time selects the writes that an agent had read by then. It never includes a later write.
+	Time time.Time
+}
+
+func (t Target) String() string {
+	if t.Revision != 0 {
+		return fmt.Sprintf("revision %d", t.Revision)
+	}
+	return t.Time.UTC().Format(time.RFC3339Nano)
+}
+
+func (s Span) has(t Target) bool {
+	if t.Revision != 0 {
+		return s.FromRevision <= t.Revision && t.Revision <= s.ToRevision
+	}
+	return !t.Time.Before(s.base.Time) && !t.Time.After(s.To)
+}
+
+// To returns exactly the data of a cluster at a target, or an error that names what can be restored.
+func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Result, error) {
+	spans, err := Spans(ctx, p.Store, cluster)
+	if err != nil {
+		return Result{}, err
+	}
+	having := slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return !s.has(t) })
+	if len(having) == 0 {
+		return Result{}, p.outside(ctx, cluster, t, spans)
+	}
+	s := having[len(having)-1]
+	// Two agents can have uploaded the same entries to two ranges, but then at the same time.
+	if first := having[0]; t.Revision != 0 && first.To.Before(s.log.Began) && first.log.Mark.Index >= s.log.Start.First {
+		return Result{}, fmt.Errorf("cluster %s was created again with the same id, and has had %s twice: use --time; the log has %s", cluster, t, list(having))
+	}
+	result, err := p.to(ctx, s.log, rebuild.Forward{Revision: t.Revision, Time: t.Time}, t.Revision)
+	if short := (Short{}); errors.As(err, &short) {
+		if short.Confirmed.Index == 0 {
+			return result, fmt.Errorf("cannot restore %s: %w; choose a later target; the log has %s", t, err, s)
+		}
+		s.From, s.To, s.ToRevision = model.FirstOf(s.From, short.Confirmed.Time), short.Confirmed.Time.UTC(), short.Confirmed.Revision
+		return result, fmt.Errorf("cannot restore %s: %s; before that point, the log has %s; a target after the next snapshot can work, too", t, short.Why, s)
+	}
+	return result, err
+}
+
+// outside returns the error for a target that no span of its cluster has.
+func (p Replayer) outside(ctx context.Context, cluster model.ClusterID, t Target, own []Span) error {
+	err := noLog(cluster)
+	if len(own) > 0 {
+		err = fmt.Errorf("the log of cluster %s has only %s", cluster, list(own))
+	}
+	all, _ := Spans(ctx, p.Store, 0) // ignore the error, because the result only improves the message
+	if i := slices.IndexFunc(all, func(s Span) bool { return s.has(t) }); i >= 0 {
+		return fmt.Errorf("cannot restore %s: %w; the log of cluster %s has this target: to use it, add --cluster %[3]s", t, err, all[i].Cluster)
+	}
+	if t.Time.After(time.Now()) {
+		return fmt.Errorf("cannot restore %s, which is in the future: %w", t, err)
+	}
+	return fmt.Errorf("cannot restore %s: %w", t, err)
+}
+
+func noLog(cluster model.ClusterID) error {
+	return fmt.Errorf("the store has no log of cluster %s that follows a snapshot; the agents upload one if backup.log.every is set", cluster)
+}
+
+func list(spans []Span) string {
+	texts := make([]string, len(spans))
+	for i, s := range spans {
+		texts[i] = s.String()
+	}
+	return strings.Join(texts, ", and ")
+}
+
+// Latest returns the data at the last mark after a snapshot that a replay confirms. The File of the result
+// is nil if the log adds nothing to the snapshot. If the log has later marks, warning says why they are
+// useless.
+func (p Replayer) Latest(ctx context.Context, b backup.Snapshot) (result Result, warning string, err error) {
+	r, err := p.Store.LogAfter(ctx, b)
+	if err != nil || r.Name == "" {
+		return result, "", err
+	}
+	result, err = p.After(ctx, b, r, r.Mark)
+	short := Short{}
+	if !errors.As(err, &short) {
+		return result, "", err
+	}
+	warning = fmt.Sprintf("the log ends at %s, but not all of it can be used: %s", r.Mark, short.Why)
+	if !b.Lacks(short.Confirmed) {
+		return Result{}, warning, nil
+	}
+	result, err = p.After(ctx, b, r, short.Confirmed)
+	return result, warning, err
+}

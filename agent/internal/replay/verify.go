@@ -1,0 +1,91 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Verified says which parts of the log [Replayer.Verify] has found right.
+type Verified struct {
+	// From and To name two snapshots. A replay from the first one gave the data of the second one. Both are
+	// empty if the log does not connect two snapshots.
+	From, To string
+	// End is the last mark, which a replay from the snapshot has reached, or zero.
+	End model.LogPoint
+}
+
+// Verify replays the log from the previous snapshot to b, and compares the data. A mark checks only the
+// revision, so only this finds wrong values, leases or users. If the log does not reach b yet, Verify
+// takes the last snapshot that it reaches. With toEnd, it also replays the entries after b.
+func (p Replayer) Verify(ctx context.Context, b backup.Snapshot, toEnd bool) (v Verified, err error) {
+	for r, err := range p.Store.LogRanges(ctx, b.Cluster) {
+		if err == nil && r.Began.After(b.Time) {
+			continue
+		}
+		if err == nil {
+			v.From, v.To, err = p.verifyUpTo(ctx, r, b)
+		}
+		if err != nil {
+			return Verified{}, err
+		}
+		break
+	}
+	if !toEnd {
+		return v, nil
+	}
+	r, err := p.Store.LogAfter(ctx, b)
+	if err != nil || r.Name == "" {
+		return v, err
+	}
+	result, err := p.After(ctx, b, r, r.Mark)
+	if err != nil {
+		return v, fmt.Errorf("the log after %s cannot be restored: %w; to begin again with a new snapshot, run: quorumd backup now", b.Name, err)
+	}
+	if v.End = result.At; result.File == nil {
+		return v, nil
+	}
+	return v, result.File.Close()
+}
+
+// verifyUpTo compares the last two snapshots of a range up to newest, and returns their names.
+func (p Replayer) verifyUpTo(ctx context.Context, r backup.LogRange, newest backup.Snapshot) (from, to string, err error) {
+	var want Result
+	for b, err := range p.Store.Bases(ctx, r, newest.Revision, true) {
+		switch {
+		case err != nil:
+			return "", "", err
+		case b.Index > min(newest.Index, r.Mark.Index):
+		case want.File == nil:
+			f, c, err := p.download(ctx, b)
+			if err != nil {
+				return "", "", err
+			}
+			defer f.Close() // ignore the error, because the file was only read
+			if c.Applied <= r.Mark.Index {
+				want = Result{f, b, model.LogPoint{Index: c.Applied}}
+			}
+		case b.Index < want.Base.Index && b.Time.Before(want.Base.Time):
+			return b.Name, want.Base.Name, p.compare(ctx, r, b, want)
+		}
+	}
+	return "", "", nil
+}
+
+func (p Replayer) compare(ctx context.Context, r backup.LogRange, from backup.Snapshot, want Result) error {
+	got, err := p.from(ctx, r, from, rebuild.Forward{Index: want.At.Index})
+	if err != nil {
+		return fmt.Errorf("the log between %s and %s cannot be restored: %w", from.Name, want.Base.Name, err)
+	}
+	defer got.File.Close() // ignore the error, because the content is no longer needed
+	parts, err := rebuild.Differences(ctx, Path(got.File), Path(want.File))
+	if err == nil && len(parts) > 0 {
+		err = fmt.Errorf("a replay of the log from %s has other %s than %s, so one of the three is wrong; to compare the members, run: quorumd verify",
+			from.Name, strings.Join(parts, " and "), want.Base.Name)
+	}
+	return err
+}

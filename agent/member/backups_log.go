@@ -1,0 +1,266 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/internal/logentry"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
+)
+
+const (
+	// readLogEvery is the precision of the times in the stored log.
+	readLogEvery = time.Second
+	// markWait is how long a member can need to write an entry to which it has already responded.
+	markWait = 5 * time.Second
+	// logStoreTimeout ends a request to the store that hangs, so that another node takes over.
+	logStoreTimeout = 30 * time.Second
+)
+
+// errOtherHistory means that the cluster was created again by hand, and has got the same id.
+var errOtherHistory = errors.New("the store has the log of another cluster with the same id")
+
+// LogUploader uploads the raft log of this node's member. It saves nothing on the node. Segments can
+// overlap, so several nodes can upload at once.
+type LogUploader struct {
+	*Backups
+	// Every is the interval between two uploads.
+	Every time.Duration
+	// GapWait is how long the other nodes get to upload entries that this node's member lacks. After that,
+	// this node begins a new range.
+	GapWait time.Duration
+
+	// gap is the end of the stored log that this node cannot continue, and gapSince when it first tried.
+	gap      backup.Segment
+	gapSince time.Time
+}
+
+// Run implements agent.LogUploader. It continues where the stored log ends.
+func (l *LogUploader) Run(ctx context.Context, current func(model.ClusterID, time.Time)) error {
+	v := l.View()
+	db, err := l.Client.Database(ctx, v.MemberURL())
+	if err != nil {
+		return err
+	}
+	r, err := l.newestRange(ctx, db.Cluster)
+	if err != nil {
+		return err
+	}
+	u := &logUpload{LogUploader: l, url: v.MemberURL(), db: db, current: current}
+	switch {
+	case r.Name == "":
+		return u.run(ctx, r.Next(db.Cluster, time.Now()))
+	case r.Began.After(time.Now()):
+		err = errors.New("the stored log begins in the future, so a clock is or was wrong")
+	default:
+		if err = u.run(ctx, r); !errors.Is(err, errOtherHistory) && !l.gapLasts(err, r.End) {
+			return err
+		}
+	}
+	l.Log.Warn("beginning a new range of the log", "cause", err)
+	u = &logUpload{LogUploader: l, url: u.url, db: db, current: current}
+	return u.run(ctx, r.Next(db.Cluster, time.Now()))
+}
+
+func (l *LogUploader) newestRange(ctx context.Context, cluster model.ClusterID) (backup.LogRange, error) {
+	ctx, cancel := context.WithTimeout(ctx, logStoreTimeout)
+	defer cancel()
+	for r, err := range l.Store.LogRanges(ctx, cluster) {
+		return r, err
+	}
+	return backup.LogRange{}, nil
+}
+
+// gapLasts reports whether err is a gap, and no node has continued the log from this end for GapWait.
+func (l *LogUploader) gapLasts(err error, end backup.Segment) bool {
+	if !errors.Is(err, rebuild.ErrGap) {
+		return false
+	}
+	if end.Sum != l.gap.Sum {
+		l.gap, l.gapSince = end, time.Now()
+		return false
+	}
+	return time.Since(l.gapSince) >= l.GapWait
+}
+
+// logUpload is the state of the uploads to one range, up to the first error.
+type logUpload struct {
+	*LogUploader
+	url     string
+	db      etcd.Database
+	current func(model.ClusterID, time.Time)
+
+	follower *rebuild.Follower
+	writer   *backup.LogWriter
+	// stored is the segment whose last entry the member must have, too. It is zero after the comparison.
+	stored backup.Segment
+	// unmarked reports whether the store lacks a mark after the last write.
+	unmarked bool
+}
+
+// run uploads to a range until an error. It also uploads a snapshot if the range has none.
+func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
+	dirs, err := u.Dirs.Find(ctx)
+	if err != nil {
+		return err
+	}
+	next := r.End.Last.Index
+	if u.stored, u.unmarked = r.End, r.End.Last.Revision == 0; next == 0 {
+		next, r.Start.First = u.db.Applied, u.db.Applied
+	}
+	if u.follower, err = rebuild.Follow(dirs, next); err != nil {
+		return err
+	}
+	if u.writer, err = u.Store.AppendLog(r, u.db.Member, u.db.Version); err != nil {
+		return err
+	}
+	began := time.Now()
+	if err := u.mark(ctx); err != nil {
+		return err
+	}
+	u.current(u.db.Cluster, time.Time{})
+	g, ctx := errgroup.WithContext(ctx)
+	based := make(chan struct{})
+	g.Go(func() error {
+		if err := u.ensureBase(ctx, r); err != nil {
+			return err
+		}
+		close(based)
+		u.current(u.db.Cluster, began)
+		return nil
+	})
+	g.Go(func() error { return u.repeat(ctx, began, based) })
+	return g.Wait()
+}
+
+// ensureBase uploads a snapshot unless the range has one, because the log alone restores nothing.
+func (u *logUpload) ensureBase(ctx context.Context, r backup.LogRange) error {
+	b, err := u.Store.OldestBase(ctx, r)
+	if b.Name != "" || ctx.Err() != nil {
+		return err
+	}
+	// A description that cannot be read must not prevent the uploads, so ignore that error.
+	if b, err = u.Upload(ctx, func(int64, int64) {}); err == nil && b.Marked() {
+		err = fmt.Errorf("the log needs a snapshot, but %s is marked", b.Name)
+	}
+	return err
+}
+
+// repeat uploads the new writes in each interval after last. It reports that only after based is closed.
+func (u *logUpload) repeat(ctx context.Context, last time.Time, based <-chan struct{}) error {
+	for sleep.For(ctx, min(readLogEvery, time.Until(last.Add(u.Every)))) {
+		if time.Since(last) < u.Every {
+			if err := u.poll(ctx); err != nil {
+				return err
+			}
+			continue
+		}
+		last = time.Now()
+		if err := u.uploadWrites(ctx); err != nil {
+			return err
+		}
+		select {
+		case <-based:
+			u.current(u.db.Cluster, last)
+		default:
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// uploadWrites makes sure that the store has all writes that the member has applied.
+func (u *logUpload) uploadWrites(ctx context.Context) error {
+	db, err := u.Client.Database(ctx, u.url)
+	if err != nil {
+		return err
+	}
+	if db.Cluster != u.db.Cluster || db.Member != u.db.Member || db.Version != u.db.Version {
+		return errors.New("this node has another member or another version of etcd now")
+	}
+	if err := u.poll(ctx); err != nil {
+		return err
+	}
+	// Files that end before the applied entry could look like a cluster without writes.
+	if u.unmarked || u.follower.HoldsWrite() || u.follower.End() < db.Applied {
+		return u.mark(ctx)
+	}
+	return u.checkData()
+}
+
+// mark adds a mark to the log, and uploads the entries up to it if one of them is a write. Without a
+// quorum, it uploads those that are known to be committed.
+func (u *logUpload) mark(ctx context.Context) error {
+	if err := u.checkData(); err != nil {
+		return err
+	}
+	key, revision, err := u.Client.Mark(ctx, u.url)
+	if err != nil {
+		if failure := u.poll(ctx); failure != nil || !u.unmarked {
+			return errors.Join(err, failure)
+		}
+		return errors.Join(err, u.flush(ctx))
+	}
+	if u.stored.First != 0 {
+		if db, err := u.Client.Database(ctx, u.url); err != nil {
+			return err
+		} else if db.Applied < u.stored.Last.Index { // the new mark would follow each entry of this history
+			return errOtherHistory
+		}
+	}
+	u.follower.Expect(key, revision)
+	for until := time.Now().Add(markWait); ; {
+		late := time.Now().After(until)
+		if err := u.poll(ctx); err != nil || !u.follower.Expects() {
+			return err
+		}
+		if late {
+			return fmt.Errorf("%w: the files do not have a request that etcd has applied", rebuild.ErrGap)
+		}
+		if !sleep.For(ctx, 10*time.Millisecond) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (u *logUpload) poll(ctx context.Context) error {
+	return u.follower.Poll(func(e logentry.Entry) error {
+		if u.stored.First != 0 {
+			if e.Sum() != u.stored.Sum {
+				return errOtherHistory
+			}
+			u.stored = backup.Segment{}
+			return nil
+		}
+		u.unmarked = u.unmarked || rebuild.Writes(e)
+		full, err := u.writer.Add(e)
+		if marked := e.Revision != 0; err == nil && (full || marked && u.unmarked) {
+			u.unmarked, err = u.unmarked && !marked, u.flush(ctx)
+		}
+		return err
+	})
+}
+
+func (u *logUpload) flush(ctx context.Context) error {
+	if err := u.checkData(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, logStoreTimeout)
+	defer cancel()
+	return u.writer.Flush(ctx)
+}
+
+// checkData returns an error if the member's data differs, because its marks can then be wrong.
+func (u *logUpload) checkData() error {
+	if u.findings().Of(u.db.Member).State.Differs() {
+		return errors.New("the data of this node's member differs from that of another member, so it uploads no log")
+	}
+	return nil
+}

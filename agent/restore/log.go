@@ -1,0 +1,119 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/internal/replay"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/restore/internal/source"
+)
+
+// The types of the commands that read the log in a backup store.
+type (
+	// Moment selects data from the snapshots and the log of a store.
+	Moment = source.Moment
+	// Replayed describes the data of a Moment.
+	Replayed = source.Replayed
+	// Span is a part of the log that can be restored.
+	Span = replay.Span
+)
+
+// Spans returns what the log can restore of a cluster, or of all clusters for 0.
+func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) ([]Span, error) {
+	return replay.Spans(ctx, store, cluster)
+}
+
+// Replayer returns what replays the log of a store, with the temporary files of a restore.
+func Replayer(cfg config.Config, store *backup.Store, report func(step string)) replay.Replayer {
+	return source.Replayer(store, tempDirs(cfg.Etcd.DataDir), report)
+}
+
+// ClusterOfLog returns the cluster whose log a command reads: the named one, or else the newest one with
+// backups in the chain of this node's cluster, or in the store's only chain.
+func ClusterOfLog(ctx context.Context, cfg config.Config, store *backup.Store, named model.ClusterID) (model.ClusterID, error) {
+	if named != 0 {
+		return named, nil
+	}
+	h, err := store.History(ctx)
+	if err != nil {
+		return 0, err
+	}
+	rec, _ := record.Store{Dir: cfg.StateDir}.Load() // ignore the error, because the commands also work on other machines
+	own := rec.Cluster
+	if _, known := h[own]; !known {
+		own = 0
+	}
+	const remedy = "take the id from 'quorumd backup list', and add --cluster ID"
+	switch c := h.ChooseBackup(own); {
+	case !c.EndKnown():
+		return 0, fmt.Errorf("the order of the clusters is unknown, because %s: %s", c.Broken, remedy)
+	case c.Several:
+		return 0, errors.New("the store has several clusters: " + remedy)
+	case !c.Found():
+		return 0, errors.New("the store has no backup that is not marked; to see its content, run: quorumd backup list")
+	default:
+		return c.Backup.Cluster(), nil
+	}
+}
+
+// Export writes the data of a moment to a new file, as an ordinary snapshot. After an error, the file does
+// not exist.
+func Export(ctx context.Context, cfg config.Config, store *backup.Store, m Moment, path string, report func(step string)) (_ Replayed, err error) {
+	if _, err := os.Lstat(path); err == nil {
+		return Replayed{}, fmt.Errorf("%s exists already: choose another name", path)
+	}
+	out, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".part")
+	if err != nil {
+		return Replayed{}, fmt.Errorf("write %s: %w", path, err)
+	}
+	defer os.Remove(out.Name()) // ignore the error, because after the rename the file does not exist
+	defer out.Close()           // ignore the error, because Sync has returned any write error
+	if m.Cluster, err = ClusterOfLog(ctx, cfg, store, m.Cluster); err != nil {
+		return Replayed{}, err
+	}
+	s, err := source.OpenMoment(ctx, store, m, source.Options{TempDirs: append(tempDirs(cfg.Etcd.DataDir), filepath.Dir(path)), Progress: func(string, int64, int64) {}}, report)
+	if err != nil {
+		return Replayed{}, err
+	}
+	defer s.Close()
+	in, err := os.Open(s.Path)
+	if err != nil {
+		return Replayed{}, err
+	}
+	defer in.Close() // ignore the error, because the file was only read
+	if _, err = io.Copy(out, in); err == nil {
+		err = out.Sync()
+	}
+	if err == nil {
+		err = os.Rename(out.Name(), path)
+	}
+	if err != nil {
+		return Replayed{}, fmt.Errorf("write %s: %w", path, err)
+	}
+	return s.Replayed, durable.SyncDir(filepath.Dir(path))
+}
+
+// openSource returns the snapshot that the options select.
+func openSource(ctx context.Context, cfg config.Config, o Options, how source.Options) (*source.Snapshot, error) {
+	if o.Moment == nil {
+		return source.Open(ctx, o.Snapshot, how)
+	}
+	store, err := o.Store(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	m := *o.Moment
+	if m.Cluster, err = ClusterOfLog(ctx, cfg, store, m.Cluster); err != nil {
+		return nil, err
+	}
+	return source.OpenMoment(ctx, store, m, how, o.Report)
+}

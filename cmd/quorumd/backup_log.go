@@ -1,0 +1,285 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/restore"
+)
+
+// momentFlags select a moment in the log of the backup store.
+type momentFlags struct {
+	cmd           *cobra.Command
+	revision      int64
+	time, cluster string
+	latest        bool
+}
+
+func addMomentFlags(cmd *cobra.Command) *momentFlags {
+	m, f := &momentFlags{cmd: cmd}, cmd.Flags()
+	f.Int64Var(&m.revision, "revision", 0, "use the stored log up to this revision")
+	f.StringVar(&m.time, "time", "", "use the stored log up to this time, such as 2026-12-27T08:43:29Z")
+	f.BoolVar(&m.latest, "latest", false, "use the newest backup, and all of the stored log that is whole")
+	clusterFlag(cmd, &m.cluster)
+	return m
+}
+
+func clusterFlag(cmd *cobra.Command, id *string) {
+	cmd.Flags().StringVar(id, "cluster", "", "id of the cluster whose log is used (default: this node's, or the only one)")
+}
+
+func parseCluster(text string) (model.ClusterID, error) {
+	id, err := model.ParseID[model.ClusterID](text)
+	if err != nil {
+		return 0, usageError{errors.New("--cluster must be a cluster id such as cdf818194e3a8c32")}
+	}
+	return id, nil
+}
+
+// moment returns nil if the flags select none. A flag with an empty value counts, so that an unset
+// variable of a script never selects another moment.
+func (m *momentFlags) moment() (_ *restore.Moment, err error) {
+	set, given := m.cmd.Flags().Changed, 0
+	for _, one := range []bool{set("revision"), set("time"), m.latest} {
+		if one {
+			given++
+		}
+	}
+	var out restore.Moment
+	switch out.Revision = m.revision; {
+	case given == 0 && !set("cluster"):
+		return nil, nil
+	case given != 1:
+		return nil, usageError{errors.New("exactly one of --revision, --time and --latest is required")}
+	case set("revision") && m.revision < 1:
+		return nil, usageError{errors.New("--revision must be at least 1; to find one, run: quorumd backup deletions")}
+	case set("time"):
+		if out.Time, err = parseMoment(m.time); err != nil {
+			return nil, usageError{err}
+		}
+	}
+	out.Cluster, err = parseCluster(m.cluster)
+	return &out, err
+}
+
+// parseMoment reads a time as in RFC 3339, or as quorumd and date print it. It never guesses the zone,
+// because that would restore the data of another hour.
+func parseMoment(text string) (time.Time, error) {
+	s := strings.ToUpper(strings.TrimSpace(text))
+	s = strings.ReplaceAll(strings.Replace(strings.Replace(s, "UTC", "Z", 1), " ", "T", 1), " ", "")
+	for _, clock := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04"} {
+		for _, zone := range []string{"Z07:00", "Z0700", "Z07"} {
+			if t, err := time.Parse(clock+zone, s); err == nil && t.Unix() > 0 {
+				return t, nil
+			}
+		}
+		if _, err := time.Parse(clock, s); err == nil {
+			return time.Time{}, fmt.Errorf("--time %q has no zone: for UTC write %sZ, or add an offset such as +02:00", text, s)
+		}
+	}
+	return time.Time{}, fmt.Errorf("invalid --time %q: must be a date, a time and a zone, such as 2026-12-27T08:43:29Z", text)
+}
+
+func (a *app) backupExportCommand() *cobra.Command {
+	var from string
+	cmd := &cobra.Command{
+		Use:   "export FILE",
+		Short: "Write the data of any moment to a file, as a snapshot of etcd",
+		Long: `Replay the stored log on top of a snapshot, and write the result to a new file. The file is an
+ordinary snapshot of etcd, with the keys, revisions, leases and users of that moment. The
+command changes neither the cluster nor the store. It needs backup.log.every, except with --latest.
+
+With --revision or --time, the command writes exactly that moment, or fails. With --latest, it
+uses as much of the log as is whole, and warns if that is not all.`,
+		Example: `  quorumd backup export --revision 1819 before.db
+  quorumd backup export --time 2026-12-27T08:43:29Z before.db
+  quorumd backup export --url s3://bucket/etcd --latest newest.db`,
+		Args: cobra.ExactArgs(1),
+	}
+	output, flags := outputFlag(cmd, "text", "json"), addMomentFlags(cmd)
+	urlFlag(cmd, &from)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		m, err := flags.moment()
+		if err != nil || m == nil {
+			return cmp.Or[error](err, usageError{errors.New("one of --revision, --time and --latest is required; to see what the store has, run: quorumd backup list")})
+		}
+		if args[0] == "-" {
+			return usageError{errors.New("the command cannot write to standard output: name a file")}
+		}
+		store, err := a.backupStore(cmd.Context(), from)
+		if err != nil {
+			return err
+		}
+		r, err := restore.Export(cmd.Context(), a.runningConfig(), store, *m, args[0], a.step)
+		if err != nil {
+			return err
+		}
+		a.ui.sayReplayed(r)
+		result := exportResult{args[0], r.Base.Cluster, r.Base.Name, cmp.Or(r.At.Revision, r.Base.Revision), cmp.Or(r.At.Time, r.Base.Time).UTC(), r.Warning}
+		if output.value == "json" {
+			return a.ui.json(result)
+		}
+		_, err = fmt.Fprintf(a.ui.out, "%s (cluster %s, revision %d)\n", clean(result.File), result.Cluster, result.Revision)
+		return err
+	}
+	return cmd
+}
+
+// exportResult is the result of quorumd backup export as JSON.
+type exportResult struct {
+	File     string          `json:"file"`
+	Cluster  model.ClusterID `json:"cluster"`
+	Snapshot string          `json:"snapshot"`
+	Revision int64           `json:"revision"`
+	Time     time.Time       `json:"time"`
+	Warning  string          `json:"warning,omitempty"`
+}
+
+// sayReplayed says where the data of a replay ends, and what the log has added.
+func (u *ui) sayReplayed(r restore.Replayed) {
+	if r.Warning != "" {
+		u.say("warning: %s", clean(r.Warning))
+	}
+	if r.At.Index == 0 {
+		u.say("The data is that of %s. The log adds nothing to it.", clean(r.Base.Name))
+		return
+	}
+	u.say("The data ends at %s. The log adds %s to %s.", r.At, gain(r.Base, r.At), clean(r.Base.Name))
+}
+
+// gain describes how much later a point of the log is than a snapshot.
+func gain(s backup.Snapshot, p model.LogPoint) string {
+	return fmt.Sprintf("%d revisions and %s", max(0, p.Revision-s.Revision), max(0, p.Time.Sub(s.Time)).Round(time.Second))
+}
+
+// sayLaterLog says that the log has writes which a restore of only this backup loses.
+func (a *app) sayLaterLog(ctx context.Context, s backup.Snapshot) {
+	if s.Name == "" || a.runningConfig().Backup.URL == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	store, err := a.backupStore(ctx, "")
+	if err != nil {
+		return // the restore does not depend on this hint
+	}
+	if r, _ := store.LogAfter(ctx, s); r.Mark.Revision > s.Revision {
+		a.ui.say("The stored log has %s more, up to %s. To get these writes, too, use --latest instead of the name.", gain(s, r.Mark), r.Mark)
+	}
+}
+
+func (a *app) backupDeletionsCommand() *cobra.Command {
+	var from, cluster string
+	var since time.Duration
+	var least int64
+	cmd := &cobra.Command{
+		Use:   "deletions",
+		Short: "Show when, by which user and at which revision many keys were deleted",
+		Long: `Replay the stored log, and list each request that has deleted many keys. The revision before
+the one in the list is the last one with these keys. KEY is the key or the prefix in the request,
+or the lease with which the keys have ended. USER is empty without etcd's authentication.
+
+The command needs backup.log.every. It changes neither the cluster nor the store.`,
+		Example: `  quorumd backup deletions
+  quorumd backup deletions --since 48h --min-keys 1`,
+		Args: cobra.NoArgs,
+	}
+	output := outputFlag(cmd, "table", "json")
+	urlFlag(cmd, &from)
+	clusterFlag(cmd, &cluster)
+	cmd.Flags().DurationVar(&since, "since", 2*time.Hour, "how far to look back")
+	cmd.Flags().Int64Var(&least, "min-keys", 10, "list only requests that have deleted at least this many keys")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		ctx, cfg := cmd.Context(), a.runningConfig()
+		if since <= 0 || least < 1 {
+			return usageError{errors.New("--since and --min-keys must be positive, for example --since 2h --min-keys 10")}
+		}
+		id, err := parseCluster(cluster)
+		if err != nil {
+			return err
+		}
+		store, err := a.backupStore(ctx, from)
+		if err != nil {
+			return err
+		}
+		if id, err = restore.ClusterOfLog(ctx, cfg, store, id); err != nil {
+			return err
+		}
+		found, err := restore.Replayer(cfg, store, a.step).Deletions(ctx, id, time.Now().Add(-since), least)
+		switch {
+		case err != nil && len(found) == 0:
+			return err
+		case output.value == "json":
+			return errors.Join(a.ui.json(append([]rebuild.Deletion{}, found...)), err)
+		case len(found) == 0:
+			a.ui.say("The stored log of the last %s has no request that has deleted %d keys or more. To see more, use --since or --min-keys.", since, least)
+			return nil
+		}
+		return errors.Join(a.ui.deletions(found), err)
+	}
+	return cmd
+}
+
+func (u *ui) deletions(found []rebuild.Deletion) error {
+	rows := make([][]string, len(found))
+	for i, d := range found {
+		what := fmt.Sprintf("%.100q", d.Key)
+		if d.Lease != "" {
+			what = "lease " + d.Lease
+		}
+		rows[i] = []string{d.Time.Format(time.RFC3339), strconv.FormatInt(d.Revision, 10), strconv.FormatInt(d.Keys, 10), cmp.Or(d.User, "-"), what}
+	}
+	err := table(u.out, []string{"TIME", "REVISION", "KEYS", "USER", "KEY"}, rows)
+	u.say("To get the data from before the last one, run: quorumd backup export --revision %d before.db", found[len(found)-1].Revision-1)
+	return err
+}
+
+// listSpans prints the parts of the log that can be restored.
+func (u *ui) listSpans(ctx context.Context, store *backup.Store, cluster model.ClusterID, format string) error {
+	spans, err := restore.Spans(ctx, store, cluster)
+	if err != nil {
+		return err
+	}
+	if format == "json" {
+		return u.json(append([]restore.Span{}, spans...))
+	}
+	rows := make([][]string, len(spans))
+	for i, s := range spans {
+		rows[i] = []string{s.Cluster.String(), s.From.Format(time.RFC3339), s.To.Format(time.RFC3339), strconv.FormatInt(s.FromRevision, 10), strconv.FormatInt(s.ToRevision, 10)}
+	}
+	return table(u.out, []string{"CLUSTER", "FROM", "TO", "FROM REVISION", "TO REVISION"}, rows)
+}
+
+// saySpans adds the parts of the log to the table of snapshots. It uses standard error, because scripts
+// read that table.
+func (u *ui) saySpans(ctx context.Context, store *backup.Store, cluster model.ClusterID) {
+	spans, err := restore.Spans(ctx, store, cluster)
+	if err != nil {
+		u.say("warning: cannot read the stored log: %s", clean(err.Error()))
+	}
+	for _, s := range spans {
+		u.say("The log of cluster %s can restore %s.", s.Cluster, s)
+	}
+}
+
+// verifyLog replays the log around a snapshot, if the store has one.
+func (a *app) verifyLog(ctx context.Context, store *backup.Store, s backup.Snapshot, toEnd bool) error {
+	v, err := restore.Replayer(a.runningConfig(), store, a.step).Verify(ctx, s, toEnd)
+	if v.To != "" {
+		a.ui.say("A replay of the log from %s has the same keys, leases and users as %s.", v.From, v.To)
+	}
+	if v.End.Index != 0 {
+		a.ui.say("The log after the snapshot is whole up to %s.", v.End)
+	}
+	return err
+}
