@@ -1,0 +1,171 @@
+//go:build faults && linux
+
+package faults
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/hosts"
+)
+
+func logSuites() []suite {
+	return []suite{
+		{name: "the log in a directory", cfg: withLog, scenarios: []scenario{
+			{name: "the node that uploads replaced, then lost keys copied back", within: 3 * time.Minute, run: copyKeysBack},
+			{name: "the revision before a mistaken delete restored", within: 3 * time.Minute, run: restoreBeforeDelete},
+			{name: "all machines lost, then the latest data restored", within: 3 * time.Minute, run: restoreLatest},
+		}},
+	}
+}
+
+func withLog(c *hosts.Config) {
+	c.Backups, c.AgentEnv = true, append(c.AgentEnv, "QUORUMD_BACKUP_LOG_EVERY=1s", "QUORUMD_BACKUP_EVERY=24h")
+}
+
+// awaitStoredLog waits until an agent reports that the store has all writes so far, and returns its host.
+func (w *world) awaitStoredLog() (uploader *hosts.Host) {
+	began := time.Now()
+	must(w.await("the upload of the log", func() error {
+		for _, uploader = range w.Hosts() {
+			waited := time.Since(began).Seconds()
+			s, err := w.Status(w.ctx, uploader.ID)
+			if err != nil || s.Backups == nil || s.Backups.Log == nil {
+				continue
+			}
+			if l := s.Backups.Log; l.Role == model.BackupsWorking && l.Uploaded != nil && l.Uploaded.CurrentSeconds+s.AgeSeconds < waited {
+				return nil
+			}
+		}
+		return errors.New("no agent reports a later upload")
+	}))
+	return uploader
+}
+
+// appData describes the keys below a prefix, the leases and the users. It has the keys' revisions only if
+// exact is true.
+func (w *world) appData(prefix string, exact bool) (lines []string) {
+	c := get(w.Client(w.Endpoints()...))
+	defer c.Close()
+	for _, kv := range get(c.Get(w.ctx, prefix, clientv3.WithPrefix())).Kvs {
+		if !exact {
+			kv.CreateRevision, kv.ModRevision, kv.Version = 0, 0, 0
+		}
+		if lines = append(lines, fmt.Sprintf("%q %q %x %d %d %d", kv.Key, kv.Value, kv.Lease, kv.CreateRevision, kv.ModRevision, kv.Version)); kv.Lease != 0 {
+			lines = append(lines, fmt.Sprint("TTL ", get(c.TimeToLive(w.ctx, clientv3.LeaseID(kv.Lease))).GrantedTTL))
+		}
+	}
+	return append(lines, get(c.UserList(w.ctx)).Users...)
+}
+
+// deleteByMistake writes keys and a user, and deletes the keys. It returns the data from before, and the
+// revision that quorumd backup deletions advises.
+func (w *world) deleteByMistake(prefix string, exact bool) (before []string, revision string) {
+	c := get(w.Client(w.Endpoints()...))
+	defer c.Close()
+	lease := clientv3.WithLease(get(c.Grant(w.ctx, 3600)).ID)
+	for i, text := range []string{"", "plain", "-dash", "two  spaces ", "line\nbreak\n", "\x00\xff\xfe", `"quoted" \ 'too'`, "%s $HOME `id`", "ü(1) = 2"} {
+		get(c.Put(w.ctx, prefix+text, text))
+		get(c.Put(w.ctx, fmt.Sprint(prefix, "leased", i), text, lease))
+	}
+	get(c.UserAdd(w.ctx, prefix, "password"))
+	before = w.appData(prefix, exact)
+	deleted := get(c.Delete(w.ctx, prefix, clientv3.WithPrefix())).Header.Revision
+	out := get(w.command(w.awaitStoredLog(), "backup", "deletions"))
+	revision = strconv.FormatInt(deleted-1, 10)
+	if !strings.Contains(out, "backup export --revision "+revision+" ") {
+		must(fmt.Errorf("quorumd backup deletions does not advise revision %s:\n%s", revision, out))
+	}
+	return before, revision
+}
+
+func (w *world) hasAppData(prefix string, exact bool, want []string) error {
+	if diff := cmp.Diff(want, w.appData(prefix, exact)); diff != "" {
+		return fmt.Errorf("the data differs from that before the mistake (-want +got):\n%s", diff)
+	}
+	return nil
+}
+
+// copyKeysBack runs the commands of the manual as they are, except for the revision and the address.
+func copyKeysBack(w *world) error {
+	must(w.Lose(w.awaitStoredLog().ID))
+	get(w.Settle(w.ctx))
+	before, revision := w.deleteByMistake("/app/", false)
+	h := w.awaitStoredLog()
+	var spans []json.RawMessage
+	if must(json.Unmarshal([]byte(get(w.command(h, "backup", "list", "--log", "--output", "json"))), &spans)); len(spans) != 1 {
+		return fmt.Errorf("after a takeover, the log has the ranges %s, want one", spans)
+	}
+	if out, _ := w.command(h, "status"); !strings.Contains(out, "of writes would be lost") { // the exit code can still show the join
+		return fmt.Errorf("quorumd status does not show the loss:\n%s", out)
+	}
+	_, page, _ := strings.Cut(string(get(os.ReadFile("../../docs/continuous-backups.md"))), "### Copy the lost keys back")
+	page, _, _ = strings.Cut(page, "\n## ")
+	script := strings.Join(regexp.MustCompile(`(?m)^ {7}.*$`).FindAllString(page, -1), "\n")
+	bin := filepath.Join(w.Dir(), "bin")
+	must(errors.Join(os.Mkdir(bin, 0o700), os.Symlink(w.Binaries().Quorumd, filepath.Join(bin, "quorumd"))))
+	cmd := exec.CommandContext(w.ctx, "sh", "-ec", strings.NewReplacer("1819", revision, "127.0.0.1", h.Addr.String()).Replace(script))
+	cmd.Dir, cmd.WaitDelay = bin, time.Second
+	cmd.Env = slices.Concat(os.Environ(), h.AgentEnv(), []string{"ETCDCTL_ENDPOINTS=" + h.ClientURL(),
+		"PATH=" + bin + ":" + filepath.Dir(w.Binaries().Etcdctl) + ":" + os.Getenv("PATH")})
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("the commands of the manual: %w\n%s", err, out)
+	}
+	get(w.command(h, "backup", "now"))
+	must(w.awaitWrites(w.writer.Acked() + 5))
+	if out := get(w.command(w.awaitStoredLog(), "backup", "verify")); !strings.Contains(out, "has the same keys") {
+		return fmt.Errorf("quorumd backup verify has compared nothing:\n%s", out)
+	}
+	return w.hasAppData("/app/", false, before)
+}
+
+// restoreBeforeDelete goes back to a revision in a cluster that has no other fault.
+func restoreBeforeDelete(w *world) error {
+	before, revision := w.deleteByMistake("/other/", true)
+	nodes, old := w.threeHosts(), w.clusterID()
+	if out, _ := w.restore(nodes[0], "--others-stopped", "--revision", revision+"000"); !strings.Contains(out, "has only revisions") || strings.Contains(out, "stopping") {
+		return fmt.Errorf("a revision in the future must be refused before etcd stops:\n%s", out)
+	}
+	w.writer.Stop()
+	for _, h := range nodes[1:] {
+		must(w.PowerOff(h.ID))
+	}
+	w.AllowNewCluster()
+	get(w.restore(nodes[0], "--others-stopped", "--revision", revision))
+	for _, h := range nodes[1:] {
+		must(w.Lose(h.ID))
+	}
+	w.startWriter()
+	must(w.awaitSuccessor(old))
+	return w.hasAppData("/other/", true, before)
+}
+
+// restoreLatest needs the writes that no snapshot has.
+func restoreLatest(w *world) error {
+	w.awaitStoredLog()
+	must(w.awaitWrites(w.writer.Acked() + 20))
+	saved := w.writtenKeys()
+	w.awaitStoredLog()
+	w.writer.Stop()
+	old, nodes := w.clusterID(), w.loseAll()
+	w.AllowNewCluster()
+	if out := get(w.restore(nodes[0], "--latest")); !strings.Contains(out, "The log adds") {
+		return fmt.Errorf("quorumd restore does not say what the log adds:\n%s", out)
+	}
+	must(w.hasKeys(saved))
+	w.startWriter()
+	return w.awaitSuccessor(old)
+}
