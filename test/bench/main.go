@@ -27,6 +27,8 @@
 //	         etcdctl defrag
 //	full     how long a cluster with full databases refuses writes after a compaction
 //	backup   how much longer a write takes while an agent uploads a backup
+//	log      how much longer a write takes while an agent uploads etcd's log; that agent's memory
+//	replay   how long a replay of the log takes, compared with the same writes of a client
 //	verify   how much longer a write takes while the data is compared; what that adds to a leave
 //	compress how long a compressed backup takes, compared with etcdctl, zstd and an upload
 //	upload   the memory of an agent that uploads 200 MB and 2 GB to S3; how the time of a backup and
@@ -113,6 +115,8 @@ var parts = []struct {
 	{"defrag", measureDefrag},
 	{"full", measureFull},
 	{"backup", measureBackup},
+	{"log", measureLog},
+	{"replay", measureReplay},
 	{"verify", measureVerify},
 	{"compress", measureCompress},
 	{"upload", measureUpload},

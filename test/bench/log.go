@@ -1,0 +1,224 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/fleet"
+	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/s3proc"
+)
+
+const (
+	logRate     = 1000             // writes per second
+	logRun      = 20 * time.Second // two uploads
+	logRuns     = 5
+	logKeys     = 2000
+	logCompacts = 5000 // the number of writes between two compactions
+	logWriters  = 20
+)
+
+// updates are conditional writes of objects like those of Kubernetes. The database keeps its size.
+type updates struct {
+	client *clientv3.Client
+	values []string
+	next   atomic.Int64
+}
+
+func newUpdates(f *hosts.Fleet) (*updates, error) {
+	client, err := f.Client(f.Endpoints()...)
+	u, o := &updates{client: client, values: make([]string, logKeys+1)}, newObjects(1)
+	for i := range u.values {
+		_, u.values[i] = o.next()
+	}
+	return u, err
+}
+
+// write makes the next write, and returns its revision and its duration.
+func (u *updates) write(ctx context.Context) (revision int64, took time.Duration, err error) {
+	n := int(u.next.Add(1))
+	key, began := "/registry/"+strconv.Itoa(n%logKeys), time.Now()
+	r, err := u.client.Txn(ctx).If(clientv3.Compare(clientv3.Version(key), ">", -1)).Then(clientv3.OpPut(key, u.values[n%len(u.values)])).Commit()
+	if took = time.Since(began); err != nil {
+		return 0, 0, err
+	}
+	if n%logCompacts == 0 {
+		_, err = u.client.Compact(ctx, r.Header.Revision)
+	}
+	return r.Header.Revision, took, err
+}
+
+// run makes n writes with several writers, which begin one write in each pause. It returns the median
+// duration in milliseconds.
+func (u *updates) run(ctx context.Context, n, writers int, pause time.Duration) (float64, error) {
+	took, began := make([]float64, n), time.Now()
+	g, ctx := errgroup.WithContext(ctx)
+	for first := range writers {
+		g.Go(func() error {
+			for i := first; i < n; i += writers {
+				time.Sleep(time.Until(began.Add(time.Duration(i) * pause)))
+				_, d, err := u.write(ctx)
+				if took[i] = d.Seconds() * 1000; err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	err := g.Wait()
+	return quantile(took, 0.5), err
+}
+
+// withAndWithoutLog runs f with two equal fleets, of which only the first one uploads its log. Their data
+// is in memory, so that the disk hides no difference.
+func (b *bench) withAndWithoutLog(ctx context.Context, size int, change func(*hosts.Config), f func(logged *hosts.Fleet, with, without *updates) error) (err error) {
+	var fleets [2]*hosts.Fleet
+	var writes [2]*updates
+	for i, every := range []string{"10s", "0"} {
+		dir, err := os.MkdirTemp("/dev/shm", "quorumd-bench-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		fleets[i], err = b.launchAs(ctx, size, func(c *hosts.Config) {
+			change(c)
+			c.Dir, c.AgentEnv = dir, append(c.AgentEnv, "QUORUMD_BACKUP_EVERY=24h", "QUORUMD_BACKUP_LOG_EVERY="+every)
+			c.EtcdEnv = append(c.EtcdEnv, "ETCD_SNAPSHOT_COUNT=10000")
+		})
+		if err != nil {
+			return err
+		}
+		defer fleets[i].Close()
+		if writes[i], err = newUpdates(fleets[i]); err != nil {
+			return err
+		}
+		defer writes[i].client.Close()
+	}
+	if _, err := awaitLog(ctx, fleets[0]); err != nil {
+		return err
+	}
+	return f(fleets[0], writes[0], writes[1])
+}
+
+// awaitLog waits until the store has all writes so far, and returns the host that uploads the log.
+func awaitLog(ctx context.Context, f *hosts.Fleet) (uploader *hosts.Host, err error) {
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	err = fleet.Until(ctx, time.Second, "the upload of the log", func(ctx context.Context) error {
+		for _, uploader = range f.Hosts() {
+			s, err := f.Status(ctx, uploader.ID)
+			if err != nil || s.Backups == nil || s.Backups.Log == nil {
+				continue
+			}
+			if l := s.Backups.Log; l.Role == model.BackupsWorking && l.Uploaded != nil && l.Uploaded.CurrentSeconds+s.AgeSeconds < time.Since(began).Seconds()-1 {
+				return nil
+			}
+		}
+		return errors.New("no agent has uploaded it yet")
+	})
+	return uploader, err
+}
+
+// measureLog writes to a cluster that uploads its log to S3, and to one that does not, in turns, because
+// the speed of the machine drifts.
+func measureLog(ctx context.Context, b *bench) error {
+	s3URL, err := s3proc.Run(ctx, b.progress)
+	if err != nil {
+		return err
+	}
+	return b.withAndWithoutLog(ctx, 3, allFeatures(s3URL), func(f *hosts.Fleet, with, without *updates) error {
+		var usual, more, cpu, rates []float64
+		const writes = logRate * int(logRun/time.Second)
+		for run := range logRuns {
+			h, err := awaitLog(ctx, f)
+			if err != nil {
+				return err
+			}
+			base, errBase := without.run(ctx, writes, logWriters, time.Second/logRate)
+			end, began, share := cpuShare(h, hosts.AgentUnit), time.Now(), 0.0
+			logged, err := with.run(ctx, writes, logWriters, time.Second/logRate)
+			if err := errors.Join(errBase, err, end(&share)); err != nil {
+				return err
+			}
+			b.say("log: run %d of %d: median write %.3f ms without the log, %.3f ms with it", run+1, logRuns, base, logged)
+			usual, more, cpu = append(usual, base), append(more, 100*(logged/base-1)), append(cpu, share)
+			rates = append(rates, float64(writes)/time.Since(began).Seconds())
+		}
+		var peaks []float64
+		for _, h := range f.Hosts() {
+			kib, err := peakKiB(h.Machine().UnitPID(hosts.AgentUnit))
+			if err != nil {
+				return err
+			}
+			peaks = append(peaks, kib/1024)
+		}
+		b.add("log", "writes in a second", "writes", rates).atLeast(0.95 * logRate)
+		b.add("log", "median write without the log", "ms", usual)
+		b.add("log", "how much longer a write takes with the log", "%", more).atMost(5)
+		b.add("log", "CPU time of the agent that uploads, in percent of one core", "%", cpu)
+		b.add("log", "highest resident memory of an agent", "MiB", []float64{slices.Max(peaks)}).atMost(100)
+		return nil
+	})
+}
+
+// measureReplay compares quorumd backup export with a client that repeats the same writes. That client
+// must keep their order, so it makes one after the other.
+func measureReplay(ctx context.Context, b *bench) error {
+	n := int(b.scaled(20_000))
+	return b.withAndWithoutLog(ctx, 1, func(c *hosts.Config) { c.Backups = true }, func(f *hosts.Fleet, with, without *updates) error {
+		first, _, err := with.write(ctx)
+		if err == nil {
+			_, err = with.run(ctx, 10*n, logWriters, 0)
+		}
+		if err == nil {
+			_, err = awaitLog(ctx, f)
+		}
+		var short, faster, longer, memory, larger []float64
+		for run := 0; run < 3 && err == nil; run++ {
+			began := time.Now()
+			_, errClient := without.run(ctx, n, 1, 0)
+			client := time.Since(began).Seconds()
+			one, oneMiB, errOne := b.export(ctx, f, first+int64(n))
+			ten, tenMiB, errTen := b.export(ctx, f, first+int64(10*n))
+			b.say("replay: client %.1f s, replay %.1f s with %.0f MiB, ten times the log %.1f s with %.0f MiB", client, one, oneMiB, ten, tenMiB)
+			short, faster, longer = append(short, one), append(faster, client/one), append(longer, ten/one)
+			memory, larger, err = append(memory, oneMiB), append(larger, tenMiB/oneMiB), errors.Join(errClient, errOne, errTen)
+		}
+		if err != nil {
+			return err
+		}
+		b.add("replay", fmt.Sprintf("time of an export after %d writes", n), "s", short)
+		b.add("replay", "how much faster than the same writes of a client", "x", faster).atLeast(5)
+		b.add("replay", "time with ten times the log", "x", longer).atMost(12)
+		b.add("replay", "highest resident memory of the export", "MiB", memory)
+		b.add("replay", "memory with ten times the log", "x", larger).atMost(1.25)
+		return nil
+	})
+}
+
+// export returns the seconds that the export of a revision takes, and the memory of its larger process.
+func (b *bench) export(ctx context.Context, f *hosts.Fleet, revision int64) (seconds, mib float64, err error) {
+	file, began := filepath.Join(f.Dir(), "export.db"), time.Now()
+	cmd := exec.CommandContext(ctx, b.bin.Quorumd, "backup", "export", "--url", f.BackupURL(), "--revision", strconv.FormatInt(revision, 10), file)
+	cmd.Env = append(f.Hosts()[0].AgentEnv(), "TMPDIR="+f.Dir())
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return 0, 0, fmt.Errorf("quorumd backup export: %w: %s", err, out)
+	}
+	return time.Since(began).Seconds(), float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024, os.Remove(file)
+}
