@@ -156,6 +156,12 @@ func (a *Agent) resultOf(ctx context.Context, act model.Action) (result model.Re
 			return a.deps.Offline.Defragment(ctx, act.ClientURL)
 		}
 		return model.Defragmentation{Why: act.Why}, a.deps.Members.Defragment(ctx, act.ClientURL)
+	case model.BuildSuccessor:
+		err = a.deps.Successor.Build(ctx, act)
+		if short := (model.ShortLog{}); errors.As(err, &short) {
+			return short, err
+		}
+		return model.Note(""), err
 	case model.ReadLogEnd:
 		result, err = a.deps.Successor.LogEnd(ctx)
 	case model.ClaimData:
@@ -189,8 +195,6 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return "", a.deps.Tags.ReplaceTag(ctx, act.Old, act.New)
 	case model.TagInstance:
 		return "", a.deps.MemberTags.TagInstance(ctx, act.Cluster)
-	case model.BuildSuccessor:
-		return "", a.deps.Successor.Build(ctx, act)
 	case model.BuildEmpty:
 		return "", a.deps.Successor.BuildEmpty(ctx, act)
 	case model.RecordCluster:

@@ -182,14 +182,18 @@ func (s *Store) allFiles(ctx context.Context) (map[model.ClusterID][]file, error
 }
 
 func (s *Store) historyOf(ctx context.Context, all map[model.ClusterID][]file) (model.History, error) {
+	withLog, err := s.LogClusters(ctx)
+	if err != nil {
+		return nil, err
+	}
 	ids := slices.Collect(maps.Keys(all))
 	clusters := make([]model.StoredCluster, len(ids))
 	var g errgroup.Group
 	g.SetLimit(parallelReads)
 	for i, id := range ids {
-		g.Go(func() error {
-			clusters[i] = s.cachedCluster(ctx, id, all[id])
-			return ctx.Err()
+		g.Go(func() (err error) {
+			clusters[i], err = s.cachedCluster(ctx, id, all[id], slices.Contains(withLog, id))
+			return cmp.Or(ctx.Err(), err)
 		})
 	}
 	if err := g.Wait(); err != nil {
@@ -202,28 +206,35 @@ func (s *Store) historyOf(ctx context.Context, all map[model.ClusterID][]file) (
 	return h, nil
 }
 
-// cachedCluster returns the result of readCluster. It caches the result only for a cluster with a
+// cachedCluster returns the result of readCluster, with the end of the log if the cluster has one. It caches the result only for a cluster with a
 // successor. The mark "final" of another cluster's backup can change twice within a second, and the
 // times of files in S3 would not show that.
-func (s *Store) cachedCluster(ctx context.Context, id model.ClusterID, files []file) model.StoredCluster {
+func (s *Store) cachedCluster(ctx context.Context, id model.ClusterID, files []file, hasLog bool) (model.StoredCluster, error) {
 	c := &s.cache
 	c.mu.Lock()
 	old, found := c.clusters[id]
 	c.mu.Unlock()
 	if found && slices.EqualFunc(old.files, files, func(a, b file) bool { return a.name == b.name && a.changed.Equal(b.changed) }) {
-		return old.cluster
+		return old.cluster, nil
 	}
-	cluster := s.readCluster(ctx, id, files)
+	cluster, newest := s.readCluster(ctx, id, files)
+	if hasLog && newest.Name != "" {
+		r, err := s.LogAfter(ctx, newest)
+		if err != nil {
+			return cluster, err
+		}
+		cluster.Backup.Log, cluster.Revision = r.Mark, model.HigherRevision(cluster.Revision, r.Mark.Revision)
+	}
 	if cluster.Damaged == "" && cluster.Successor.Cluster != 0 {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.clusters[id] = cachedCluster{files, cluster}
 	}
-	return cluster
+	return cluster, nil
 }
 
-// readCluster reads the small files about one cluster.
-func (s *Store) readCluster(ctx context.Context, id model.ClusterID, files []file) (c model.StoredCluster) {
+// readCluster reads the small files about one cluster. It also returns the description of c.Backup.
+func (s *Store) readCluster(ctx context.Context, id model.ClusterID, files []file) (c model.StoredCluster, chosen Snapshot) {
 	damaged := func(name string, err error) {
 		if err != nil {
 			c.Damaged = cmp.Or(c.Damaged, fmt.Sprintf("%s cannot be read: %v", name, err))
@@ -259,9 +270,10 @@ func (s *Store) readCluster(ctx context.Context, id model.ClusterID, files []fil
 	damaged("the newest backup of cluster "+id.String(), err)
 	if err == nil && newest.Name != "" {
 		// Prefer the time in the description, because a copy of the store changes the times of files.
-		c.Backup, c.LastBackup = s.preferConfirmed(ctx, files, newest).Stored(), newest.Time
+		chosen = s.preferConfirmed(ctx, files, newest)
+		c.Backup, c.LastBackup = chosen.Stored(), newest.Time
 	}
-	return c
+	return c, chosen
 }
 
 // revisionInName returns the revision in the name of any file of a snapshot, or else 0. Clients can

@@ -237,7 +237,9 @@ func (s *Store) LogAfter(ctx context.Context, b Snapshot) (best LogRange, err er
 		if err != nil {
 			return LogRange{}, err
 		}
-		if b.Lacks(r.Mark) && r.covers(b.Time) && r.Mark.Index > best.Mark.Index {
+		// The clock of the snapshot's node can have been behind. The replay then begins with another one.
+		within := r.covers(b.Time) || r.replaced.IsZero() && b.Index >= r.Start.First
+		if b.Lacks(r.Mark) && within && r.Mark.Index > best.Mark.Index {
 			best = r
 		}
 	}

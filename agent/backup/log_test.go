@@ -223,3 +223,29 @@ func FuzzEntries(f *testing.F) {
 		}
 	})
 }
+
+func TestLogAfter(t *testing.T) {
+	s, _ := emptyStore(t)
+	first := LogRange{}.Next(1, hourOfLog(10))
+	addSegment(t, s, first, "a", 10, 20)
+	addSegment(t, s, first.Next(1, hourOfLog(30)), "a", 30, 40)
+	for name, c := range map[string]struct {
+		b   Snapshot
+		end uint64
+	}{
+		"in the first range":                      {Snapshot{Index: 15, Time: hourOfLog(15)}, 20},
+		"between the ranges":                      {Snapshot{Index: 25, Time: hourOfLog(25)}, 0},
+		"in the second range":                     {Snapshot{Index: 35, Time: hourOfLog(35)}, 40},
+		"with a clock that is behind":             {Snapshot{Index: 35, Time: hourOfLog(1)}, 40},
+		"after the log":                           {Snapshot{Index: 40, Time: hourOfLog(41)}, 0},
+		"final":                                   {Snapshot{Index: 35, Time: hourOfLog(35), Final: true}, 0},
+		"of an earlier release":                   {Snapshot{Time: hourOfLog(35)}, 0},
+		"of a stopped member that was behind":     {Snapshot{Index: 35, Term: 2, Time: hourOfLog(50)}, 40},
+		"of an old leader with unfinished writes": {Snapshot{Index: 45, Term: 1, Time: hourOfLog(50)}, 40},
+	} {
+		c.b.Cluster = 1
+		if r, err := s.LogAfter(t.Context(), c.b); err != nil || r.Mark.Index != c.end {
+			t.Errorf("a snapshot %s: got the log up to %d, error %v; want %d", name, r.Mark.Index, err, c.end)
+		}
+	}
+}

@@ -135,7 +135,13 @@ func (b *Backups) Newest(ctx context.Context, cluster model.ClusterID) (model.Fo
 	if err != nil || newest.Name == "" {
 		return model.FoundBackup{}, err
 	}
-	return model.FoundBackup{StoredSnapshot: newest.Stored(), Index: newest.Index}, nil
+	r, err := b.Store.LogAfter(ctx, newest)
+	if err != nil {
+		return model.FoundBackup{}, err
+	}
+	found := model.FoundBackup{StoredSnapshot: newest.Stored(), Index: newest.Index}
+	found.Log = r.Mark
+	return found, nil
 }
 
 func lastBackup(s backup.Snapshot, err error) (agent.LastBackup, error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -60,7 +61,9 @@ func (s Successor) build(ctx context.Context, dirs datadir.Dirs, how model.Build
 			return err
 		}
 		defer snapshot.Close() // also frees the disk space, because the file is already deleted
-		job.Snapshot = fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), snapshot.Fd())
+		if job.Snapshot = replay.Path(snapshot); how.Snapshot.Log.Index != 0 {
+			job.Source = how.Snapshot.Log.String() // an interrupted job can have had another end of the log
+		}
 	}
 	return rebuild.RunChild(ctx, job, func(step string) {
 		s.Log.Info("building new data for etcd", "step", step)
@@ -94,15 +97,54 @@ func (s Successor) download(ctx context.Context, dir string, want model.StoredSn
 	if snapshot.SHA256 != want.SHA256 {
 		return nil, fmt.Errorf("snapshot %s was replaced: its SHA-256 is %s instead of %s", want.Name, snapshot.SHA256, want.SHA256)
 	}
-	if err := datadir.CheckSpace(dir, 2*snapshot.Size+datadir.StartSpace); err != nil {
+	if want.Log.Index != 0 {
+		return s.replay(ctx, dir, snapshot, want.Log)
+	}
+	f, err := unnamedFile(dir, 2*snapshot.Size)
+	if err != nil {
+		return nil, err
+	}
+	s.Log.Info("downloading snapshot", "snapshot", want.Name, "bytes", snapshot.Size)
+	if err := s.Store.Download(ctx, snapshot, f); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// replay returns a snapshot with the data at a mark of the stored log, or a [model.ShortLog].
+func (s Successor) replay(ctx context.Context, dir string, b backup.Snapshot, to model.LogPoint) (*os.File, error) {
+	r, err := s.Store.LogAfter(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	if r.Mark.Index < to.Index {
+		return nil, model.ShortLog{Confirmed: r.Mark, Why: "its end was deleted"}
+	}
+	p := replay.Replayer{Store: s.Store, Temp: func(size int64) (*os.File, error) { return unnamedFile(dir, size) },
+		Report: func(step string) { s.Log.Info("building new data for etcd", "step", step) }}
+	result, err := p.After(ctx, b, r, to)
+	short := replay.Short{}
+	switch {
+	case errors.As(err, &short) && b.Lacks(short.Confirmed) && short.Confirmed.Index < to.Index:
+		return nil, model.ShortLog(short)
+	case errors.As(err, &short):
+		return nil, model.ShortLog{Why: short.Why}
+	case err == nil && result.File == nil:
+		return nil, model.ShortLog{Why: "the snapshot already has its last entry"}
+	}
+	return result.File, err
+}
+
+// unnamedFile returns an empty file that is already deleted, if the disk has space for size and for etcd.
+func unnamedFile(dir string, size int64) (*os.File, error) {
+	if err := datadir.CheckSpace(dir, size+datadir.StartSpace); err != nil {
 		return nil, err
 	}
 	f, err := os.CreateTemp(dir, ".snapshot")
 	if err != nil {
 		return nil, err
 	}
-	s.Log.Info("downloading snapshot", "snapshot", want.Name, "bytes", snapshot.Size)
-	if err := errors.Join(os.Remove(f.Name()), s.Store.Download(ctx, snapshot, f)); err != nil {
+	if err := os.Remove(f.Name()); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil

@@ -47,3 +47,16 @@ func LogReportOf(v *View, role BackupRole, now time.Time) LogReport {
 	}
 	return r
 }
+
+// ShortLog is the error and the [Result] of a [BuildSuccessor] whose replay has ended before the mark
+// Snapshot.Log, and would end there again. The action has changed nothing.
+type ShortLog struct {
+	// Confirmed is the last mark that can be restored. It is zero if the log adds nothing to the snapshot.
+	Confirmed LogPoint
+	Why       string
+}
+
+func (s ShortLog) Error() string { return "not all of the stored log can be used: " + s.Why }
+
+// Text implements [Result].
+func (s ShortLog) Text() string { return s.Why }

@@ -29,7 +29,8 @@ type StoredCluster struct {
 	// backup with the most writes, or zero if there is none.
 	LastBackup time.Time
 	Backup     StoredSnapshot
-	// Revision is the highest revision in the cluster's record and in the names of its backups, or 0.
+	// Revision is the highest revision in the cluster's record and in the names of its backups and of the
+	// log after them, or 0.
 	Revision int64
 	// Successor is the cluster that continues with the data, or zero if there is none.
 	Successor Successor

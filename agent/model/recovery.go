@@ -90,7 +90,13 @@ type StoredSnapshot struct {
 	// Final reports whether the snapshot contains all writes, because it was made after the last
 	// voter had stopped etcd.
 	Final bool `json:"final,omitempty"`
+	// Log is the mark up to which the stored log continues the snapshot. If it is zero, only the snapshot is
+	// restored.
+	Log LogPoint `json:"log,omitzero"`
 }
+
+// Until returns the time of the last write in the snapshot and its log.
+func (s StoredSnapshot) Until() time.Time { return LastOf(s.Taken, s.Log.Time) }
 
 // FoundBackup is the result of [FindBackup].
 type FoundBackup struct {
@@ -107,9 +113,13 @@ func (s FoundBackup) Text() string {
 	return strings.Join([]string{s.Name, s.SHA256, s.Taken.Format(time.RFC3339Nano), s.Etcd, s.Voters, strconv.FormatUint(s.Index, 10), strconv.FormatBool(s.Final)}, " ")
 }
 
-// String returns the snapshot's name and the time when it was taken.
+// String returns the snapshot's name, the time when it was taken, and what its log adds.
 func (s StoredSnapshot) String() string {
-	return fmt.Sprintf("%s of %s UTC", s.Name, s.Taken.UTC().Format(time.DateTime))
+	text := fmt.Sprintf("%s of %s UTC", s.Name, s.Taken.UTC().Format(time.DateTime))
+	if s.Log.Index != 0 {
+		text += fmt.Sprintf(" and %s of its log, up to %s", s.Until().Sub(s.Taken).Round(time.Second), s.Log)
+	}
+	return text
 }
 
 // Successor is the cluster that continues with the data of a lost cluster. The backup store has at

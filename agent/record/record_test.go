@@ -54,15 +54,19 @@ func sample() model.Record {
 		},
 		SoloRestarts: &model.SoloRestarts{Restarts: 2, Last: time.Date(2026, 1, 2, 3, 4, 5, 12, time.UTC)},
 		Recovery: &model.Recovery{Lost: 2, Terminated: []model.InstanceID{"i-0b"}, Abandoned: []model.InstanceID{"i-0d"}, Agreed: true, Survivors: []model.InstanceID{"i-0c"}, LeftTo: "i-0c", End: model.LogEnd{Term: 3, Index: 4}, Committed: 5, Allowed: true,
-			Done:     time.Date(2026, 1, 2, 3, 4, 5, 13, time.UTC),
-			Snapshot: model.StoredSnapshot{Name: "snapshots/2/1-a", SHA256: "f0", Taken: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Etcd: "3.6.16", Voters: "i-0b", Final: true}},
+			Done: time.Date(2026, 1, 2, 3, 4, 5, 13, time.UTC),
+			Snapshot: model.StoredSnapshot{Name: "snapshots/2/1-a", SHA256: "f0", Taken: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Etcd: "3.6.16", Voters: "i-0b", Final: true,
+				Log: model.LogPoint{Term: 2, Index: 90, Revision: 70, Time: time.Date(2026, 1, 2, 3, 9, 5, 0, time.UTC)}}},
 	}
 }
 
 // TestOldestVersion checks that a record has the lowest version that supports its content, so that
 // older agents can read it.
 func TestOldestVersion(t *testing.T) {
-	v12 := sample()
+	v13 := sample()
+	v12, withoutLog := v13, *v13.Recovery
+	withoutLog.Snapshot.Log = model.LogPoint{}
+	v12.Recovery = &withoutLog
 	v11 := v12
 	v11.Findings = nil
 	v10 := v11
@@ -95,7 +99,7 @@ func TestOldestVersion(t *testing.T) {
 	v2.Voters, v2.Restart = nil, nil
 	v1 := v2
 	v1.Reboot, v1.LastReboot = nil, nil
-	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11, `"version": 12,`: v12} {
+	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11, `"version": 12,`: v12, `"version": 13,`: v13} {
 		b, err := Encode(r)
 		must(t, err)
 		if !strings.Contains(string(b), want) {

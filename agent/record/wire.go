@@ -14,7 +14,7 @@ import (
 // version is the newest version of the file format. Increase it for every new field, so that an
 // older quorumd refuses to read the file. Otherwise the older quorumd would save the file again
 // without the new field.
-const version = 12
+const version = 13
 
 // versionOf returns the oldest version of the format that supports everything in the record. So an
 // older agent can read the file if possible. Each version has added fields:
@@ -30,6 +30,7 @@ const version = 12
 //	10 recoveries from a final backup, or without instances that an operator has abandoned
 //	11 the mounts of etcd's directories, and an etcd that has started as the wrong member
 //	12 a difference between the data of the voters
+//	13 recoveries with the stored log
 func versionOf(r model.Record) int {
 	needs := [version + 1]bool{
 		2:  r.Reboot != nil || r.LastReboot != nil,
@@ -43,6 +44,7 @@ func versionOf(r model.Record) int {
 		10: r.Recovery != nil && (r.Recovery.Snapshot.Final || len(r.Recovery.Abandoned) > 0),
 		11: r.Volume.Mounts != "" || r.WrongStart != nil,
 		12: len(r.Findings) > 0,
+		13: r.Recovery != nil && r.Recovery.Snapshot.Log != (model.LogPoint{}),
 	}
 	v := version
 	for v > 1 && !needs[v] {

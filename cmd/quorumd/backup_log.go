@@ -162,19 +162,29 @@ func gain(s backup.Snapshot, p model.LogPoint) string {
 	return fmt.Sprintf("%d revisions and %s", max(0, p.Revision-s.Revision), max(0, p.Time.Sub(s.Time)).Round(time.Second))
 }
 
-// sayLaterLog says that the log has writes which a restore of only this backup loses.
-func (a *app) sayLaterLog(ctx context.Context, s backup.Snapshot) {
+// logAfter returns the end of the log that follows a backup in the configured store, or zero. It only
+// warns after an error, because the result is only shown.
+func (a *app) logAfter(ctx context.Context, s backup.Snapshot) model.LogPoint {
 	if s.Name == "" || a.runningConfig().Backup.URL == "" {
-		return
+		return model.LogPoint{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
+	var r backup.LogRange
 	store, err := a.backupStore(ctx, "")
-	if err != nil {
-		return // the restore does not depend on this hint
+	if err == nil {
+		r, err = store.LogAfter(ctx, s)
 	}
-	if r, _ := store.LogAfter(ctx, s); r.Mark.Revision > s.Revision {
-		a.ui.say("The stored log has %s more, up to %s. To get these writes, too, use --latest instead of the name.", gain(s, r.Mark), r.Mark)
+	if err != nil {
+		a.ui.say("warning: cannot read the stored log: %s", clean(err.Error()))
+	}
+	return r.Mark
+}
+
+// sayLaterLog says that the log has writes which a restore of only this backup loses.
+func (a *app) sayLaterLog(ctx context.Context, s backup.Snapshot) {
+	if end := a.logAfter(ctx, s); end.Revision > s.Revision {
+		a.ui.say("The stored log has %s more, up to %s. To get these writes, too, use --latest instead of the name.", gain(s, end), end)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 func (a *app) recoverCommand() *cobra.Command {
@@ -32,7 +33,8 @@ If all members are lost, run it on a new node. With --yes, this node restores th
 as a new cluster, and the other nodes join it. Before that, the agent checks for 15 seconds that
 EC2 has terminated all old members, and that no node has newer data. If a check fails, the agent
 refuses the request and names the instance. A final backup contains all writes, so the nodes
-restore it on their own.
+restore it on their own. If the store has etcd's log, the node also replays it, unless you name
+the backup with --snapshot.
 
 The command says whether a comparison of the members has confirmed the backup. It passes over
 marked backups, whose data can be wrong. To restore one of them, name it with --snapshot.
@@ -82,6 +84,8 @@ type recoverOutput struct {
 	// Snapshot is the backup that would be restored. It is missing if this node still has the
 	// cluster's data.
 	Snapshot backup.Snapshot `json:"snapshot,omitzero"`
+	// Log is where the stored log ends, if the recovery adds it to the snapshot.
+	Log model.LogPoint `json:"log,omitzero"`
 	alternatives
 	// Answer is the agent's answer. It is empty without --yes.
 	Answer string `json:"answer,omitempty"`
@@ -106,6 +110,9 @@ func (a *app) recover(ctx context.Context, o recoverOptions) error {
 	if !hasData {
 		if r.Snapshot, err = a.backupOf(ctx, cluster, s, o); err != nil {
 			return err
+		}
+		if o.snapshot == "" {
+			r.Log = a.logAfter(ctx, r.Snapshot)
 		}
 		r.alternatives = a.alternativesTo(ctx, r.Snapshot, o.snapshot != "")
 		request.Kind, request.Snapshot, next = string(model.RestoreSnapshot), &r.Snapshot, "restore this backup"
@@ -262,6 +269,11 @@ func (a *app) explainRecovery(r recoverOutput, s peer.Status) {
 	}
 	if r.Snapshot.Final {
 		a.ui.say("This is the cluster's final backup. It contains all writes.")
+		return
+	}
+	if r.Log.Index != 0 {
+		a.ui.say("The stored log adds %s to the backup. Everything that was written after %s is missing.", gain(r.Snapshot, r.Log), r.Log)
+		a.ui.say("To restore the backup without the log, add: %s", clean(shell.Command("--snapshot", r.Snapshot.Name)))
 		return
 	}
 	a.ui.say("Everything that was written after %s UTC (revision %d) is missing from the backup.", r.Snapshot.Time.UTC().Format(time.DateTime), r.Snapshot.Revision)

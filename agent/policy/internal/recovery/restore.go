@@ -103,7 +103,7 @@ func TrackNoVoters(p *know.Pass) {
 // snapshot. The node accepts the request only if no other data of the cluster is left. After that,
 // the node restores the snapshot, and the other nodes join the new cluster.
 func RestoreSnapshot(p *know.Pass, r model.Request) model.Verdict {
-	if old := p.Record().Recovery; restoresAlready(old, r.Snapshot) {
+	if old := p.Record().Recovery; restoresAlready(old, r) {
 		return answerRestore(p, r, old)
 	}
 	if p.Config.Restore == model.RestoreOff {
@@ -125,11 +125,13 @@ func RestoreSnapshot(p *know.Pass, r model.Request) model.Verdict {
 	return ver
 }
 
-// restoresAlready reports whether this node has begun to restore the snapshot s.
-func restoresAlready(r *model.Recovery, s model.StoredSnapshot) bool {
-	if !r.UnderWay() || !r.WithoutSurvivor() {
+// restoresAlready reports whether this node has begun to restore what a request asks for. An operator who
+// names a snapshot gets only that snapshot, because the log can have the mistake that it must undo.
+func restoresAlready(r *model.Recovery, request model.Request) bool {
+	if !r.UnderWay() || !r.WithoutSurvivor() || r.Snapshot.Log.Index != 0 && !request.Newest {
 		return false
 	}
+	s := request.Snapshot
 	return r.Snapshot.Name == s.Name && r.Snapshot.SHA256 == s.SHA256
 }
 
@@ -168,15 +170,16 @@ func beginRestore(p *know.Pass, s model.StoredSnapshot) model.Verdict {
 func answerRestore(p *know.Pass, r model.Request, old *model.Recovery) model.Verdict {
 	have, _, claim := dataOwner(p, old)
 	build := p.View.Outcomes[model.BuildSuccessor{Token: fence.Successor(p, old).Token()}.Key()]
+	_, shortened := build.Result.(model.ShortLog)
 	switch {
 	// The node has not reserved the data in the backup store yet. restoreData returns the action for
 	// that.
 	case claim != nil:
 		return model.Verdict{Reason: model.Recovering, Detail: "reserving the data in the backup store: " + p.View.Outcomes[claim.Key()].LastErr}
-	case have.Instance == p.View.Self.Instance && build.Failures > 0:
+	case have.Instance == p.View.Self.Instance && build.Failures > 0 && !shortened:
 		return know.Refuse(r, model.RequestRefused, "this node already tries to restore "+r.Snapshot.String()+", but fails: "+build.LastErr+"; to choose another backup, add --snapshot NAME")
 	case have.Instance == p.View.Self.Instance:
-		return know.Accept(r, "this node restores "+r.Snapshot.String()+"; to watch the progress, run: quorumd status --watch")
+		return know.Accept(r, "this node restores "+old.Snapshot.String()+"; to watch the progress, run: quorumd status --watch")
 	case !stateKnown(p, have.Instance):
 		return awaitState(have.Instance)
 	case !witness.IsOwn(p.View, model.StoredCluster{Name: p.View.Self.ClusterName, Group: have.Group}):
@@ -318,6 +321,9 @@ func restoreData(p *know.Pass, rec model.Record, next *model.Proposal) model.Ver
 		return p.Step(*claim, "reserving the data of cluster "+claim.Lost.String()+" in the backup store")
 	case !know.ReadSince(p, model.SourceGroup, g, since) || !read:
 		return model.Verdict{Reason: model.Recovering, Detail: "reading the group and the backup store again: " + p.View.Store.Err}
+	}
+	if ver, wait := shortenLog(p, rec); wait {
+		return ver
 	}
 	build := buildAction(p, r, next, "lost-")
 	ver := p.Step(build, "restoring "+r.Snapshot.String())

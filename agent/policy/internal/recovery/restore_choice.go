@@ -87,7 +87,7 @@ func askAbout(p *know.Pass, c BackupChoice, cause string) model.Verdict {
 		return witness.AskOperator(model.ClusterMissing, cause+lacks,
 			"If all members are lost and you have a snapshot file, run 'quorumd restore FILE'. If you do not need the data, run", model.CmdBootstrap.With("--discard"))
 	case !c.Backup.Final:
-		cause += "; the newest backup lacks all writes after " + c.Backup.Taken.UTC().Format(time.DateTime) + " UTC"
+		cause += "; the newest backup lacks all writes after " + c.Backup.Until().UTC().Format(time.DateTime) + " UTC"
 	}
 	return witness.AskOperator(model.ClusterMissing, cause, "If all members are lost, continue with a backup", model.CmdRecover.With())
 }
@@ -258,7 +258,10 @@ func prepareRestore(p *know.Pass, r model.Request) (s model.StoredSnapshot, ver 
 		return s, refused("the group's tag quorumd:cluster-id is %q, which is not the id of a cluster", p.View.Group.Value.ClusterTag), false
 	}
 	c := ChooseBackup(p, cmp.Or(tagged, s.Cluster()))
-	s.Final = c.HasAllWrites(s) && c.rival == 0
+	s.Final, s.Log = c.HasAllWrites(s) && c.rival == 0, model.LogPoint{}
+	if r.Newest && c.Is(s) {
+		s.Log = c.Backup.Log
+	}
 	copiesNewest := r.OtherCluster && r.Newest && c.Found()
 	ownerUnknown := p.View.Store.Value[c.Last].Group == ""
 	switch ver, blocked := refuseChoice(p, r, c, tagged); {

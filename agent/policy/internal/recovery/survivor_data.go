@@ -51,6 +51,9 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	if ver, wait := chooseData(p, rec); wait {
 		return ver
 	}
+	if ver, wait := shortenLog(p, rec); wait {
+		return ver
+	}
 	if ver, wait := compareBackup(p, rec); wait {
 		return ver
 	}
@@ -71,7 +74,7 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	return p.Step(build, "building the data of cluster "+next.ClusterID().String())
 }
 
-// compareBackup returns the next step to find out whether the newest backup contains writes that
+// compareBackup returns the next step to find out whether the newest backup or its log has writes that
 // all survivors lack. That happens if they were cut off for a long time. The backup then has all
 // committed entries of their logs, so this node uses it. The node continues with its own data if the
 // backup store cannot be read, or if the backup is from a newer version of etcd.
@@ -92,16 +95,19 @@ func compareBackup(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 		return p.Step(find, "looking for a newer backup"), true
 	}
 	s, _ := last.Result.(model.FoundBackup) // zero if there is no backup
-	if version := p.View.EtcdVersion; s.Index > r.End.Index && !version.Ever() && version.Err == "" {
+	s.StoredSnapshot = usableLog(p, r.Lost, s.StoredSnapshot)
+	end := endOf(s, r.End)
+	newer := end.Compare(r.End) > 0
+	if version := p.View.EtcdVersion; newer && !version.Ever() && version.Err == "" {
 		return model.Verdict{Reason: model.Recovering, Detail: "reading the version of etcd", Tasks: []model.Task{model.WatchVersions{}}}, true
 	}
 	allowed = allowed && !isTooNew(p, s.StoredSnapshot)
-	if s.Index <= r.End.Index || !allowed && s.Index <= r.Committed {
+	if !newer || !allowed && end.Index <= r.Committed {
 		return model.Verdict{}, false
 	}
-	r.Committed = max(r.Committed, s.Index) // so the report counts the entries of an unused backup as missing
+	r.Committed = max(r.Committed, end.Index) // so the report counts the entries of an unused backup as missing
 	if allowed {
-		r.Snapshot, r.End.Index = s.StoredSnapshot, s.Index
+		r.Snapshot, r.End = s.StoredSnapshot, end
 	}
 	return p.Step(model.WriteRecord{Why: "backup compared", Record: rec}, "the backup "+s.String()+" is newer than the data that is left"), true
 }
