@@ -71,6 +71,11 @@ func (a *agent) ageBackups(polled time.Time) {
 			f.Value.Backup = f.Value.Backup.ReadAt(f.At).AgeAt(polled)
 			a.View.Peers[id] = f
 		}
+		// An upload of the log causes no poll, so read its time from the other agent.
+		if o := a.w.machine(id); f.Known() && f.Value.Log.Uploaded.Cluster != 0 && o != nil && o.agent != nil {
+			f.Value.Log.Uploaded = o.agent.View.Log.AgeAt(o.clock().Add(polled.Sub(a.m.clock())))
+			a.View.Peers[id] = f
+		}
 	}
 }
 
@@ -85,6 +90,9 @@ func (w *world) checkBackups() {
 		return own == c && e != nil && m.agent != nil && w.backups.uploadFault(m) == uploadsWork
 	})
 	recent := slices.ContainsFunc(w.backups.all, func(b storedBackup) bool { return b.of == c && w.now-b.at <= 3*w.cfg.BackupEvery })
+	if able {
+		w.checkLog(c)
+	}
 	if able && !recent {
 		w.check.fail(w.now, BackupsContinue, "cluster %s has no backup of the last %s, although an agent can make one", c.id, 3*w.cfg.BackupEvery)
 	}
@@ -93,19 +101,21 @@ func (w *world) checkBackups() {
 // backupVariants are the broken policies with which backups depend on one agent.
 func backupVariants() []Variant {
 	return []Variant{
-		{Name: "backups left to an agent that is down", Invariant: BackupsContinue, Decide: onlyFirstBacksUp},
+		{Name: "backups left to an agent that is down", Invariant: BackupsContinue, Decide: onlyFirst(model.Backup{})},
 		{Name: "backups left to an agent that hangs", Invariant: BackupsContinue, View: allBackupsWork},
 	}
 }
 
-// onlyFirstBacksUp chooses the node for backups only by the health of its member.
-func onlyFirstBacksUp(_ model.Config, v model.View, d *model.Decision) {
-	for _, m := range v.Members.Value.Members {
-		if h := v.Health[m.ID].Value; h.Serves && h.Leader != m.ID {
-			if m.ID != v.Record.Member {
-				d.Tasks = slices.DeleteFunc(slices.Clone(d.Tasks), func(t model.Task) bool { return t == model.Task(model.Backup{}) })
+// onlyFirst returns a policy that chooses the node for a task only by the health of its member.
+func onlyFirst(task model.Task) func(model.Config, model.View, *model.Decision) {
+	return func(_ model.Config, v model.View, d *model.Decision) {
+		for _, m := range v.Members.Value.Members {
+			if h := v.Health[m.ID].Value; h.Serves && h.Leader != m.ID {
+				if m.ID != v.Record.Member {
+					d.Tasks = slices.DeleteFunc(slices.Clone(d.Tasks), func(t model.Task) bool { return t == task })
+				}
+				return
 			}
-			return
 		}
 	}
 }

@@ -62,6 +62,9 @@
 // (check_data.go) use the true copies, and the results and reports that each agent has received
 // (evidence.go).
 //
+// In half of the worlds with backups, the agents also upload the log (stored_log.go). A member that takes
+// over can lack the next entry, and some segments are damaged.
+//
 // With Options.Follow, some faults do not end alone (lasting_faults.go). After the faults, one operator replaces
 // all others, and only follows the advice of quorumd status (follow.go, follow_steps.go).
 //

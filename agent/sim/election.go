@@ -73,7 +73,7 @@ func (a *agent) etcdReport() model.EtcdReport {
 
 // samePeer reports whether two reports of an agent are equal except for their ages and indices.
 func samePeer(a, b model.Peer) bool {
-	a.Etcd.Age, b.Etcd.Age, a.Backup = 0, 0, b.Backup
+	a.Etcd.Age, b.Etcd.Age, a.Backup, a.Log.Uploaded = 0, 0, b.Backup, b.Log.Uploaded
 	a.Etcd.LocalEtcd, b.Etcd.LocalEtcd = withoutIndices(a.Etcd.LocalEtcd), withoutIndices(b.Etcd.LocalEtcd)
 	a.Verify.Own = a.Verify.Own.Rebased(a.Verify.Own.Began, b.Verify.Own.Began)
 	a.Links, b.Links = withoutAge(a.Links), withoutAge(b.Links)

@@ -52,6 +52,7 @@ type agent struct {
 	respondedProcess int
 	// backupRole is the role in the last decision. It stays empty in a world without backups.
 	backupRole model.BackupRole
+	logRole    model.BackupRole // the same for the log
 	// space is the report that the agent publishes during a NOSPACE alarm.
 	space model.SpaceReport
 	// verify is the report about comparisons in the last decision, with times by the machine's clock.
@@ -190,6 +191,7 @@ func (a *agent) pass() {
 		}
 	}
 	a.publishBackupRole(d.BackupRole)
+	a.publishLogRole(d.LogRole)
 	a.publishVerify(d.Verify, v.Now)
 	a.apply(w)
 	if d.Interrupt != "" {

@@ -386,7 +386,7 @@ func (m *machine) publish() model.Peer {
 		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space,
 		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()), Verify: m.agent.verifyReport(),
 		Opinion: m.agent.opinion, Fault: m.agent.summary.Fault,
-		Links: m.agent.linkReport(), Readiness: m.agent.readiness,
+		Links: m.agent.linkReport(), Readiness: m.agent.readiness, Log: model.LogReportOf(&m.agent.View, m.agent.logRole, m.clock()),
 	}
 	if r := m.disk.record; r.Instance == m.id {
 		p.Proposal, p.Member, p.Cluster, p.Terminating = r.Proposal, r.Member, r.Cluster, r.Terminating != nil

@@ -48,9 +48,13 @@ func (a *agent) effectRecovery(act model.Action) (model.Result, error) {
 		}
 		return model.LogEnd{Term: 1, Index: m.disk.data.index}, nil
 	case model.BuildSuccessor:
-		return nil, m.buildSuccessor(act)
+		err := m.buildSuccessor(act)
+		if short := (model.ShortLog{}); errors.As(err, &short) {
+			return short, err
+		}
+		return nil, err
 	case model.FindBackup:
-		return a.w.backups.find(act.Cluster)
+		return a.w.backups.find(act.Cluster, m.id)
 	case model.ClaimData:
 		v := a.w.opt.Variant
 		have, err := a.w.backups.claim(act, v != nil && v.Overwrite)
@@ -80,6 +84,9 @@ func (m *machine) buildSuccessor(act model.BuildSuccessor) error {
 		return errCorrupt
 	}
 	m.agent.reportUse("a new cluster")
+	if m.disk.data.cluster == m.disk.record.Cluster { // otherwise the action is repeated
+		m.checkLogUsed(m.cluster(), m.disk.data.index)
+	}
 	m.formSuccessor(m.cluster(), m.disk.data.index, m.diskRevision(), m.copy(), act)
 	return nil
 }

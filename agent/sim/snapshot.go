@@ -89,9 +89,13 @@ func (w *world) requestRestore(losses int) {
 			if m.agent == nil || store.rng.IntN(2) == 0 || w.restoresAlone() && m.agent.Reason(model.ConcernJoin) != model.StoreConflict {
 				continue
 			}
-			snapshot := w.snapshot()
-			store.chosen[snapshot.Name] = true
-			m.agent.submit(model.Request{Kind: model.RestoreSnapshot, Snapshot: snapshot}, requestTimeout, func(ans model.AnswerRequest, ok bool) {
+			r := model.Request{Kind: model.RestoreSnapshot, Snapshot: w.snapshot()}
+			if newest := store.newest(r.Snapshot.Cluster()); w.cfg.LogEvery != 0 && newest.of != nil && w.log.rng.IntN(3) > 0 {
+				r.Snapshot, r.Newest = newest.StoredSnapshot, true // only a request without a name uses the log
+			} else {
+				store.chosen[r.Snapshot.Name] = true
+			}
+			m.agent.submit(r, requestTimeout, func(ans model.AnswerRequest, ok bool) {
 				if ok && ans.OK && losses > 0 && w.timeLeft() {
 					losses--
 					w.after(store.between(0, 10*time.Second), m.terminate)
@@ -199,7 +203,14 @@ func (m *machine) restoreSnapshot(act model.BuildSuccessor) error {
 	if m.unmounted || n < 0 {
 		return errNoLog
 	}
-	b := m.w.backups.all[n]
+	b, err := m.w.log.replay(m.w.backups.all[n], act.Snapshot.Log)
+	if err != nil {
+		m.w.logf(m.id, "cannot replay all of the log")
+		return err
+	}
+	if !m.w.backups.chosen[b.Name] && b.Name == m.w.backups.newest(b.of.id).Name {
+		m.checkLogUsed(b.of, b.Index)
+	}
 	if d := m.disk.data; d.cluster == b.of.id && d.index > b.Index && !m.knownWrong() {
 		m.w.check.fail(m.w.now, WriteKept, "%s replaces its log up to index %d with a backup up to index %d", m.id, d.index, b.Index)
 	}

@@ -48,6 +48,7 @@ func (w *world) planBackups() {
 	if w.opt.Restore || w.opt.Seed%4 == 3 {
 		w.cfg.BackupEvery = 15 * time.Minute
 	}
+	w.planLog()
 }
 
 // between returns a random duration between two limits.
@@ -138,11 +139,11 @@ func (s *backupStore) withdrawFinal(id model.ClusterID) {
 }
 
 // find returns the newest backup of a cluster, as [model.FindBackup] does.
-func (s *backupStore) find(id model.ClusterID) (model.Result, error) {
-	if s.rng.IntN(4) == 0 {
+func (s *backupStore) find(id model.ClusterID, by model.InstanceID) (model.Result, error) {
+	if s.w.log.unread[by] = s.rng.IntN(4) == 0; s.w.log.unread[by] {
 		return nil, errRefused
 	}
-	return s.newest(id).FoundBackup, nil
+	return s.w.log.withLog(s.newest(id)), nil
 }
 
 func (s *backupStore) newest(id model.ClusterID) (newest storedBackup) {
@@ -164,10 +165,10 @@ func (a *agent) observeStore(began time.Time) func() bool {
 	for _, b := range s.all {
 		c := h[b.of.id]
 		if c.Backup.Name == "" {
-			c.Backup = s.newest(b.of.id).StoredSnapshot
+			c.Backup = a.w.log.withLog(s.newest(b.of.id)).StoredSnapshot
 			c.LastBackup = c.Backup.Taken
 		}
-		c.Revision = max(c.Revision, b.revision)
+		c.Revision = max(c.Revision, b.revision, c.Backup.Log.Revision)
 		h[b.of.id] = c
 	}
 	return func() bool { return storeAny(&a.View.Store, h, began, nil) }

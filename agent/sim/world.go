@@ -137,6 +137,7 @@ type world struct {
 
 	quotas   quotas
 	backups  backupStore
+	log      storedLog
 	tags     tagFaults
 	data     dataWorld
 	follower follower
