@@ -23,13 +23,17 @@ import (
 )
 
 func logSuites() []suite {
-	return []suite{
+	return append(kubernetesSuites(), []suite{
+		{name: "the log after a loss", cfg: withLog, scenarios: []scenario{
+			{name: "all machines lost, then recover with a damaged log", within: 3 * time.Minute, run: recoverWithLog},
+			{name: "a survivor that is behind the log", within: 3 * time.Minute, run: survivorBehindLog},
+		}},
 		{name: "the log in a directory", cfg: withLog, scenarios: []scenario{
 			{name: "the node that uploads replaced, then lost keys copied back", within: 3 * time.Minute, run: copyKeysBack},
 			{name: "the revision before a mistaken delete restored", within: 3 * time.Minute, run: restoreBeforeDelete},
 			{name: "all machines lost, then the latest data restored", within: 3 * time.Minute, run: restoreLatest},
 		}},
-	}
+	}...)
 }
 
 func withLog(c *hosts.Config) {
@@ -165,6 +169,50 @@ func restoreLatest(w *world) error {
 	if out := get(w.restore(nodes[0], "--latest")); !strings.Contains(out, "The log adds") {
 		return fmt.Errorf("quorumd restore does not say what the log adds:\n%s", out)
 	}
+	must(w.hasKeys(saved))
+	w.startWriter()
+	return w.awaitSuccessor(old)
+}
+
+// recoverWithLog needs the writes up to a damaged segment, and a report that says where the data ends.
+func recoverWithLog(w *world) error {
+	w.awaitStoredLog()
+	must(w.awaitWrites(w.writer.Acked() + 20))
+	saved, old := w.writtenKeys(), w.clusterID()
+	w.awaitStoredLog()
+	must(w.awaitWrites(w.writer.Acked() + 20))
+	w.awaitStoredLog()
+	w.writer.Stop()
+	nodes := w.loseAll()
+	segments := get(filepath.Glob(w.storePath("log/" + old.String() + "/*/*/*/*.zst")))
+	end := get(w.store().LogAfter(w.ctx, w.newestBackup(old))).Mark
+	must(os.Truncate(segments[len(segments)-1], 10))
+	w.AllowNewCluster()
+	if out := get(w.runRecover(nodes[0])); !strings.Contains(out, "The stored log adds") {
+		return fmt.Errorf("quorumd recover does not say what the log adds:\n%s", out)
+	}
+	w.revision()
+	must(errors.Join(w.hasKeys(saved), w.awaitLog(nodes[0], 0, "not all of the stored log can be used")))
+	w.startWriter()
+	must(w.awaitSuccessor(old))
+	if out, _ := w.command(nodes[0], "status"); !strings.Contains(out, "of its log, up to revision") || strings.Contains(out, end.String()) {
+		return fmt.Errorf("quorumd status must name a point of the log before %s:\n%s", end, out)
+	}
+	return nil
+}
+
+// survivorBehindLog is like staleSurvivor, but only the log has the writes that the survivor has missed.
+func survivorBehindLog(w *world) error {
+	ids, leader := w.followers()
+	if ids[0] == w.awaitStoredLog().ID {
+		slices.Reverse(ids)
+	}
+	must(w.PowerOff(ids[0]))
+	must(w.awaitWrites(w.writer.Acked() + 20))
+	saved, old := w.writtenKeys(), w.clusterID()
+	w.awaitStoredLog()
+	must(errors.Join(w.PowerOff(ids[1]), w.PowerOff(leader), w.PowerOn(ids[0])))
+	must(w.awaitRecovery(ids[1], leader))
 	must(w.hasKeys(saved))
 	w.startWriter()
 	return w.awaitSuccessor(old)
