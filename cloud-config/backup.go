@@ -32,7 +32,7 @@ func checkBackupPrefix(file string, c config.Config, f Format) error {
 }
 
 // backupRights returns the IAM statements for backups. Only a retention adds the permission to
-// delete, and only for regular backups. It does not include the old versions in a bucket.
+// delete, and only for regular backups and the log. It does not include the old versions in a bucket.
 func backupRights(c config.Config, a arns) []object {
 	bucket, prefix := backupLocation(c)
 	if bucket == "" {
@@ -59,6 +59,14 @@ func backupRights(c config.Config, a arns) []object {
 			{key: "Effect", value: "Allow"},
 			{key: "Action", value: "s3:DeleteObject"},
 			{key: "Resource", value: a.globalARN("s3", bucket+"/"+prefix+"snapshots/*")},
+		})
+	}
+	if c.Backup.Log.On() {
+		rights = append(rights, object{
+			{key: "Sid", value: "DeleteOldLog"},
+			{key: "Effect", value: "Allow"},
+			{key: "Action", value: "s3:DeleteObject"},
+			{key: "Resource", value: a.globalARN("s3", bucket+"/"+prefix+"log/*")},
 		})
 	}
 	return append(rights, backupKeyRights(c.Backup.KMSKey, a)...)
@@ -154,6 +162,12 @@ func backupBucket(bucket, prefix, deletion string, keep config.Retention) object
 				{key: "Prefix", value: prefix + "snapshots/",
 					note: "Do not delete the objects below successors/ and clusters/. They record which cluster continues with the\ndata of a backup. Without them, two clusters could continue with the same data."},
 				expiration,
+				{key: "NoncurrentVersionExpiration", value: object{{key: "NoncurrentDays", value: oldVersionDays}}},
+			}, {
+				{key: "Id", value: "old-log"},
+				{key: "Status", value: "Enabled"},
+				{key: "Prefix", value: prefix + "log/", note: "The agents delete the old log themselves, because only they know which part a snapshot needs."},
+				{key: "ExpiredObjectDeleteMarker", value: true},
 				{key: "NoncurrentVersionExpiration", value: object{{key: "NoncurrentDays", value: oldVersionDays}}},
 			}, {
 				{key: "Id", value: "uploads-that-were-cut-off"},

@@ -26,6 +26,7 @@ func TestRetentionInTemplates(t *testing.T) {
 		}
 		check := func(what, text string, hasBucket bool) {
 			t.Helper()
+			text = aboutLog.ReplaceAllString(text, "")
 			has := func(words ...string) bool {
 				return strings.Contains(text, words[0]) || strings.Contains(text, words[1])
 			}
@@ -66,5 +67,29 @@ func TestDeleteInPolicy(t *testing.T) {
 	want := map[string]any{"Sid": "DeleteOldBackups", "Effect": "Allow", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::payments-backups/etcd/snapshots/*"}
 	if d := cmp.Diff(want, p.Statement[len(p.Statement)-1]); d != "" {
 		t.Errorf("the last statement of the policy (-want +got):\n%s", d)
+	}
+}
+
+// aboutLog matches the statement and the rule for the log in each format.
+var aboutLog = regexp.MustCompile(`(?s)DeleteOldLog.*?log/\*|old-log.*?uploads-that`)
+
+// TestLogInTemplates checks that a new deployment uploads its log, and can delete it. The bucket must delete
+// no current segment.
+func TestLogInTemplates(t *testing.T) {
+	for _, f := range []cloudconfig.Format{cloudconfig.Terraform, cloudconfig.CloudFormation} {
+		d, _ := deployments(f)
+		files, err := d.Files(d.Config(), cloudconfig.ConfigFile)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var found []string
+		for _, file := range files {
+			found = append(found, aboutLog.FindAllString(string(file.Content), -1)...)
+		}
+		text := strings.Join(found, "\n")
+		if len(found) != 2 || !strings.Contains(text, "s3:DeleteObject") || !strings.Contains(text, "Noncurrent") && !strings.Contains(text, "noncurrent_days") ||
+			strings.Contains(text, "InDays") || strings.Contains(text, " days = ") {
+			t.Errorf("%s: want the permission to delete the log, and a rule only for its old versions; got:\n%s", f, text)
+		}
 	}
 }

@@ -129,6 +129,7 @@ func (d Deployment) Config() []byte {
   ca: %s
 %sbackup:
   url: %s
+  log: {every: 10s, keep: 7d}
   compress: true
   keep: 8
   keep_hourly: 24

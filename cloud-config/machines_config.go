@@ -20,6 +20,7 @@ func (d Deployment) MachinesConfig() []byte {
 # 'quorumd init %s --update', and run install.sh on each machine.
 %sbackup:
   url: file://%s
+  log: {every: 10s, keep: 1d} # keep more when the backups no longer share a disk with etcd
   compress: true
   keep: 8
   keep_hourly: 24

@@ -803,6 +803,13 @@ Resources:
               Ref: BackupDays
             NoncurrentVersionExpiration:
               NoncurrentDays: 7
+          - Id: old-log
+            Status: Enabled
+            # The agents delete the old log themselves, because only they know which part a snapshot needs.
+            Prefix: etcd/log/
+            ExpiredObjectDeleteMarker: true
+            NoncurrentVersionExpiration:
+              NoncurrentDays: 7
           - Id: uploads-that-were-cut-off
             Status: Enabled
             AbortIncompleteMultipartUpload:
