@@ -155,6 +155,7 @@ func (u *uploader) failure() error { <-u.ended; return u.err }
 // sync waits until the uploader reports that the store has all writes so far.
 func (u *uploader) sync() *uploader {
 	u.l.Helper()
+	u.users(u.l.ctx) // afterwards, the member has applied the writes through other members, too
 	for began := time.Now(); ; {
 		if at := u.current.Load(); at != nil && at.After(began) {
 			return u

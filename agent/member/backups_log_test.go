@@ -24,6 +24,7 @@ import (
 // mixed makes each kind of write at once, and returns the last revision.
 func (l *logLab) mixed(root, app *clientv3.Client, round int) int64 {
 	ctx, key := l.ctx, fmt.Sprint("/app/", round, "/")
+	l.puts(root, key+"first", 1) // a lease before the first write would belong to the last round's revision
 	var all sync.WaitGroup
 	all.Go(func() { l.puts(app, key, 20) })
 	all.Go(func() {
@@ -54,6 +55,7 @@ func TestLogIsExact(t *testing.T) {
 	l.enableAuth(clientv3.PermissionType(clientv3.PermReadWrite))
 	root, app := l.client(l.member(0), "root"), l.client(l.member(1), "app")
 	u, truths := l.uploader(l.member(0)).start().sync(), map[replay.Target]string{}
+	second := l.uploader(l.member(2))
 	for round := range 4 {
 		switch round {
 		case 1:
@@ -61,7 +63,7 @@ func TestLogIsExact(t *testing.T) {
 		case 2:
 			u = l.uploader(l.member(1)).start()
 		case 3:
-			defer l.uploader(l.member(2)).start().sync().stop()
+			second.start().sync()
 			u.snapshot()
 		}
 		revision := l.mixed(root, app, round)
@@ -72,6 +74,7 @@ func TestLogIsExact(t *testing.T) {
 	got(root.UserAdd(l.ctx, "late", "latesecret"))
 	got(root.Grant(l.ctx, 3600))
 	u.sync()
+	second.sync() // the time of an entry can be from either one
 	before := l.truth(root)
 	truths[replay.Target{Revision: revision}], truths[replay.Target{Time: time.Now().Add(time.Millisecond)}] = before, before
 	app = l.client(l.member(1), "app")
@@ -255,8 +258,6 @@ func TestLogOfQuietCluster(t *testing.T) {
 	c := l.client(l.member(0), "")
 	one, two := l.uploader(l.member(1)).start().sync(), l.uploader(l.member(2)).start().sync()
 	revision := l.puts(c, "/LAST", 1)
-	l.truth(l.client(l.member(1), "")) // waits until the members have applied the write
-	l.truth(l.client(l.member(2), ""))
 	if one.sync(); !l.stored("LAST") {
 		t.Fatal("the store lacks the last write")
 	}
@@ -447,6 +448,33 @@ func TestLogOfClusterWithSameID(t *testing.T) {
 				l.wantRefusal(replay.Target{Revision: 5}, "twice: use --time")
 			}
 		})
+	}
+}
+
+// TestLogBeforeLaterSnapshot has a snapshot with fewer entries than the log, but from a later time. The log
+// counts if its member was only behind. It must not if the cluster was created again, and the same script
+// has written other values, so that each mark fits.
+func TestLogBeforeLaterSnapshot(t *testing.T) {
+	t.Parallel()
+	l := newLogLab(t, 1)
+	m := l.member(0)
+	c, u := l.client(m, ""), l.uploader(m).start().sync()
+	revision := l.puts(c, "/old", 10)
+	behind, middle := u.snapshot(), l.truth(c)
+	l.puts(c, "/later", 40)
+	u.sync().stop()
+	behind.Time = time.Now()
+	l.ok(l.store.Publish(l.ctx, behind))
+	l.wantLatest(c)
+
+	m.Kill()
+	l.ok(errors.Join(os.RemoveAll(m.Dir), os.Remove(filepath.Join(l.dir, behind.Name+".json"))))
+	l.etcd.StartAll()
+	l.puts(l.client(m, ""), "/new", 10)
+	l.uploader(m).snapshot()
+	l.wantSame("the old history", l.at(replay.Target{Revision: revision}), middle)
+	if data, warning := l.latest(); data != "" || !strings.Contains(warning, "other data than the later snapshot") {
+		t.Errorf("got %d bytes of data from the old log, and the warning %q; want only a warning about other data", len(data), warning)
 	}
 }
 

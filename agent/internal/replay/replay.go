@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"time"
 
@@ -59,22 +60,57 @@ const snapshotDelay = time.Minute
 // the result is nil if the snapshot itself already has that mark.
 func (p Replayer) After(ctx context.Context, b backup.Snapshot, r backup.LogRange, at model.LogPoint) (Result, error) {
 	if b.Term == 0 && at.Time.Before(b.Time.Add(snapshotDelay)) {
-		f, c, err := p.download(ctx, b)
-		if err == nil {
-			err = f.Close()
-		}
-		if err != nil && !errors.Is(err, backup.ErrDamaged) || c.Applied >= at.Index {
+		if lacks, err := p.lacks(ctx, b, r, at); !lacks || err != nil {
 			return Result{}, err
 		}
 	}
 	return p.to(ctx, r, rebuild.Forward{Index: at.Index}, at.Revision)
 }
 
+// lacks reports whether a snapshot really lacks a mark. A snapshot from after the end of the log can lack
+// it for two reasons: its member was behind, or its cluster was created again with the same id. Only a
+// comparison of the data tells these apart.
+func (p Replayer) lacks(ctx context.Context, b backup.Snapshot, r backup.LogRange, at model.LogPoint) (bool, error) {
+	f, c, err := p.download(ctx, b)
+	if err != nil {
+		if errors.Is(err, backup.ErrDamaged) {
+			return true, nil
+		}
+		return false, err
+	}
+	defer f.Close() // ignore the error, because the file was only read
+	if c.Applied >= at.Index || !b.Time.After(r.Mark.Time) {
+		return c.Applied < at.Index, nil
+	}
+	got, err := p.to(ctx, r, rebuild.Forward{Index: c.Applied}, 0)
+	if err != nil {
+		return false, err
+	}
+	defer got.File.Close() // ignore the error, because the content is no longer needed
+	parts, err := rebuild.Differences(ctx, Path(got.File), Path(f))
+	if err == nil && len(parts) > 0 {
+		err = Short{Why: "it has other data than the later snapshot " + b.Name}
+	}
+	return true, err
+}
+
+// bases is like [backup.Store.Bases], the newest first. It leaves out the snapshots from after the last
+// mark, because they can be of a cluster that was created again with the same id.
+func (p Replayer) bases(ctx context.Context, r backup.LogRange, upTo int64) iter.Seq2[backup.Snapshot, error] {
+	return func(yield func(backup.Snapshot, error) bool) {
+		for b, err := range p.Store.Bases(ctx, r, upTo, true) {
+			if !b.Time.After(r.Mark.Time) && !yield(b, err) {
+				return
+			}
+		}
+	}
+}
+
 // to replays a range up to the target in f. It begins with the newest intact snapshot before the target.
 // The target has at most the revision upTo, unless that is 0.
 func (p Replayer) to(ctx context.Context, r backup.LogRange, f rebuild.Forward, upTo int64) (Result, error) {
 	short := Short{Why: "no snapshot is old enough"}
-	for b, err := range p.Store.Bases(ctx, r, upTo, true) {
+	for b, err := range p.bases(ctx, r, upTo) {
 		if err != nil {
 			return Result{}, err
 		}
@@ -196,7 +232,7 @@ func (p Replayer) Deletions(ctx context.Context, cluster model.ClusterID, since 
 
 // baseBefore returns the newest base from well before a time, or else the oldest one.
 func (p Replayer) baseBefore(ctx context.Context, s Span, t time.Time) (backup.Snapshot, error) {
-	for b, err := range p.Store.Bases(ctx, s.log, 0, true) {
+	for b, err := range p.bases(ctx, s.log, 0) {
 		if err != nil || b.Time.Add(readDelay).Before(t) {
 			return b, err
 		}

@@ -51,7 +51,7 @@ func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) (s
 			if err != nil {
 				return nil, err
 			}
-			if b.Name != "" && r.Mark.Index > b.Index {
+			if b.Name != "" && r.Mark.Index > b.Index && !b.Time.After(r.Mark.Time) {
 				from := model.FirstOf(b.Time.UTC().Add(readDelay+time.Second).Truncate(time.Second), r.Mark.Time)
 				spans = append(spans, Span{id, from, r.Mark.Time, b.Revision, r.Mark.Revision, r, b})
 			}

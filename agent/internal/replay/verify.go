@@ -55,7 +55,7 @@ func (p Replayer) Verify(ctx context.Context, b backup.Snapshot, toEnd bool) (v 
 // verifyUpTo compares the last two snapshots of a range up to newest, and returns their names.
 func (p Replayer) verifyUpTo(ctx context.Context, r backup.LogRange, newest backup.Snapshot) (from, to string, err error) {
 	var want Result
-	for b, err := range p.Store.Bases(ctx, r, newest.Revision, true) {
+	for b, err := range p.bases(ctx, r, newest.Revision) {
 		switch {
 		case err != nil:
 			return "", "", err
