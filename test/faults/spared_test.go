@@ -49,6 +49,7 @@ var spared = map[point]string{
 	{"write-record", "first record on a copied disk"}: "agents are killed at the same action on a new disk",
 	{"write-record", "volume replaced"}:               "the machines in this test have no volumes, so only the simulator tests this action",
 	{"write-record", "backup compared"}:               "a restarted agent looks for the backup again",
+	{"write-record", "log shortened"}:                 "a restarted agent replays the log again, and the simulator ends agents at this action",
 	{"write-record", "quorum returned"}:               "the simulator ends agents at this action",
 	{"write-record", "wrong etcd"}:                    "TestWrongStartSteps of agent/policy restarts the agent between the steps",
 	{"write-record", "wrong etcd stopped"}:            "TestWrongStartSteps of agent/policy restarts the agent between the steps",

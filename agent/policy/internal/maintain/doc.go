@@ -10,5 +10,5 @@
 //   - endpoint.go keeps the addresses of the serving voters in the DNS record for clients.
 //   - image.go writes the image for new instances.
 //   - backups.go chooses the node that uploads backups. The next node takes over if that agent is
-//     down, fails or hangs, or if the backups are late.
+//     down, fails or hangs, or if the backups are late. backup_log.go does the same for etcd's log.
 package maintain
