@@ -183,11 +183,13 @@ func measureReplay(ctx context.Context, b *bench) error {
 	n := int(b.scaled(20_000))
 	return b.withAndWithoutLog(ctx, 1, func(c *hosts.Config) { c.Backups = true }, func(f *hosts.Fleet, with, without *updates) error {
 		first, _, err := with.write(ctx)
-		if err == nil {
-			_, err = with.run(ctx, 10*n, logWriters, 0)
-		}
-		if err == nil {
-			_, err = awaitLog(ctx, f)
+		for _, writes := range []int{n, 9 * n} {
+			if err == nil {
+				_, err = with.run(ctx, writes, logWriters, 0)
+			}
+			if err == nil { // each target needs its mark, because a replay continues up to the next one
+				_, err = awaitLog(ctx, f)
+			}
 		}
 		var short, faster, longer, memory, larger []float64
 		for run := 0; run < 3 && err == nil; run++ {

@@ -116,7 +116,7 @@ func (r *forwarding) applyAll(ctx context.Context, in logentry.Reader) error {
 		if err := r.saveIf(r.at.Index == r.Index || r.at.Revision == r.Revision); err != nil {
 			return err
 		}
-		if r.isConfirmed() && r.result.Confirmed.Revision > r.Revision {
+		if r.isConfirmed() && r.at.Revision > r.Revision && r.result.Later == r.later {
 			return nil
 		}
 		e, err := logentry.Read(in)
