@@ -149,7 +149,7 @@ func TestLogStopsAtDoubt(t *testing.T) {
 				l.wantLatest(root)
 				return
 			}
-			l.wantRefusal(replay.Target{Revision: last}, "the old etcd can have applied it", fmt.Sprintf("to %d, from", good))
+			l.wantRefusal(replay.Target{Revision: last}, "the old etcd can have applied it", fmt.Sprintf("to %d, from", good-1))
 			data, warning := l.latest()
 			if l.wantSame("without a target", data, before); !strings.Contains(warning, "can have applied it") {
 				t.Errorf("got the warning %q, want one about the request", warning)
@@ -183,8 +183,9 @@ func TestLogWrongReplay(t *testing.T) {
 	l := newLogLab(t, 1)
 	c, u := l.client(l.member(0), ""), l.uploader(l.member(0)).start().sync()
 	good := l.puts(c, "/a", 3)
-	u.sync().stop()
 	before := l.truth(c)
+	l.puts(c, "/open", 1)
+	u.sync().stop()
 	l.puts(c, "/odd", 1)
 	l.puts(c, "/b", 5)
 	u.start().sync()
@@ -195,7 +196,7 @@ func TestLogWrongReplay(t *testing.T) {
 		}
 	})
 	// The replay reaches this revision, but with other data. Only the mark after the target shows that.
-	skips.wantRefusal(replay.Target{Revision: good + 2}, "but etcd had revision", fmt.Sprintf("to %d, from", good))
+	skips.wantRefusal(replay.Target{Revision: good + 3}, "but etcd had revision", fmt.Sprintf("to %d, from", good))
 	skips.wantSame("before the skipped entry", skips.at(replay.Target{Revision: good}), before)
 
 	next := u.snapshot()
@@ -301,6 +302,8 @@ func TestLogBases(t *testing.T) {
 	t.Parallel()
 	l := newLogLab(t, 1)
 	c, u := l.client(l.member(0), ""), l.uploader(l.member(0)).start().sync()
+	l.puts(c, "/first", 1)
+	u.sync() // the agent has now read all entries of the first snapshot
 	described, early := got(u.Client.Database(l.ctx, l.member(0).ClientURL)), time.Now()
 	revision := l.puts(c, "/a", 2)
 	within := l.truth(c)
@@ -374,8 +377,11 @@ func TestLogBadInput(t *testing.T) {
 	foreign.uploader(foreign.member(0)).start().sync().stop()
 	c, u := l.client(l.member(0), ""), l.uploader(l.member(0)).start().sync()
 	good := l.puts(c, "/a", 3)
+	atGood := l.truth(c)
+	open := l.puts(c, "/open", 1)
 	u.sync().stop()
 	before, middle := l.truth(c), len(l.segments())
+	got(c.Grant(l.ctx, 600)) // a change without a revision, which only the damaged segment has
 	l.puts(c, "/b", 3)
 	u.start().sync()
 	last := l.puts(c, "/c", 3)
@@ -401,7 +407,8 @@ func TestLogBadInput(t *testing.T) {
 			l := l.fork(t)
 			l.ok(harm(l, l.segments()[middle]))
 			l.wantRefusal(replay.Target{Revision: last}, "the stored log is damaged", works)
-			l.wantSame("an earlier target", l.at(replay.Target{Revision: good}), before)
+			l.wantSame("an earlier target", l.at(replay.Target{Revision: good}), atGood)
+			l.wantRefusal(replay.Target{Revision: open}, "the stored log is damaged", works)
 			data, warning := l.latest()
 			if l.wantSame("without a target", data, before); !strings.Contains(warning, "damaged") {
 				t.Errorf("got the warning %q, want one about the damage", warning)

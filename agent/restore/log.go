@@ -38,8 +38,9 @@ func Replayer(cfg config.Config, store *backup.Store, report func(step string)) 
 }
 
 // ClusterOfLog returns the cluster whose log a command reads: the named one, or else the newest one with
-// backups in the chain of this node's cluster, or in the store's only chain.
-func ClusterOfLog(ctx context.Context, cfg config.Config, store *backup.Store, named model.ClusterID) (model.ClusterID, error) {
+// backups in the chain of this node's cluster, or in the store's only chain. It calls report with a warning if
+// a later cluster has replaced that one.
+func ClusterOfLog(ctx context.Context, cfg config.Config, store *backup.Store, named model.ClusterID, report func(string)) (model.ClusterID, error) {
 	if named != 0 {
 		return named, nil
 	}
@@ -61,6 +62,9 @@ func ClusterOfLog(ctx context.Context, cfg config.Config, store *backup.Store, n
 	case !c.Found():
 		return 0, errors.New("the store has no backup that is not marked; to see its content, run: quorumd backup list")
 	default:
+		if id := c.Backup.Cluster(); id != c.Last {
+			report(fmt.Sprintf("warning: the newest cluster %s has no usable snapshot, so the data is that of the earlier cluster %s, and lacks all later writes", c.Last, id))
+		}
 		return c.Backup.Cluster(), nil
 	}
 }
@@ -77,7 +81,7 @@ func Export(ctx context.Context, cfg config.Config, store *backup.Store, m Momen
 	}
 	defer os.Remove(out.Name()) // ignore the error, because after the rename the file does not exist
 	defer out.Close()           // ignore the error, because Sync has returned any write error
-	if m.Cluster, err = ClusterOfLog(ctx, cfg, store, m.Cluster); err != nil {
+	if m.Cluster, err = ClusterOfLog(ctx, cfg, store, m.Cluster, report); err != nil {
 		return Replayed{}, err
 	}
 	s, err := source.OpenMoment(ctx, store, m, source.Options{TempDirs: append(tempDirs(cfg.Etcd.DataDir), filepath.Dir(path)), Progress: func(string, int64, int64) {}}, report)
@@ -112,7 +116,7 @@ func openSource(ctx context.Context, cfg config.Config, o Options, how source.Op
 		return nil, err
 	}
 	m := *o.Moment
-	if m.Cluster, err = ClusterOfLog(ctx, cfg, store, m.Cluster); err != nil {
+	if m.Cluster, err = ClusterOfLog(ctx, cfg, store, m.Cluster, o.Report); err != nil {
 		return nil, err
 	}
 	return source.OpenMoment(ctx, store, m, how, o.Report)

@@ -35,7 +35,7 @@ func addMomentFlags(cmd *cobra.Command) *momentFlags {
 }
 
 func clusterFlag(cmd *cobra.Command, id *string) {
-	cmd.Flags().StringVar(id, "cluster", "", "id of the cluster whose log is used (default: this node's, or the only one)")
+	cmd.Flags().StringVar(id, "cluster", "", "id of the cluster whose log is used (default: the newest one with a backup)")
 }
 
 func parseCluster(text string) (model.ClusterID, error) {
@@ -99,8 +99,9 @@ func (a *app) backupExportCommand() *cobra.Command {
 ordinary snapshot of etcd, with the keys, revisions, leases and users of that moment. The
 command changes neither the cluster nor the store. It needs backup.log.every, except with --latest.
 
-With --revision or --time, the command writes exactly that moment, or fails. With --latest, it
-uses as much of the log as is whole, and warns if that is not all.`,
+With --revision, the command writes exactly that moment, or fails. With --time, it writes what
+an agent had read by then, or fails. With --latest, it uses as much of the log as is whole, and
+warns if that is not all.`,
 		Example: `  quorumd backup export --revision 1819 before.db
   quorumd backup export --time 2026-12-27T08:43:29Z before.db
   quorumd backup export --url s3://bucket/etcd --latest newest.db`,
@@ -222,7 +223,7 @@ The command needs backup.log.every. It changes neither the cluster nor the store
 		if err != nil {
 			return err
 		}
-		if id, err = restore.ClusterOfLog(ctx, cfg, store, id); err != nil {
+		if id, err = restore.ClusterOfLog(ctx, cfg, store, id, a.step); err != nil {
 			return err
 		}
 		found, err := restore.Replayer(cfg, store, a.step).Deletions(ctx, id, time.Now().Add(-since), least)
@@ -289,7 +290,7 @@ func (a *app) verifyLog(ctx context.Context, store *backup.Store, s backup.Snaps
 		a.ui.say("A replay of the log from %s has the same keys, leases and users as %s.", v.From, v.To)
 	}
 	if v.End.Index != 0 {
-		a.ui.say("The log after the snapshot is whole up to %s.", v.End)
+		a.ui.say("The log is whole up to %s.", v.End)
 	}
 	return err
 }

@@ -144,6 +144,10 @@ func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot
 	}
 	f.Out = Path(out)
 	done, err := p.forward(ctx, r, b, f)
+	// The entries that cannot be used can change leases or users before the next revision.
+	if endsInRevision := done.Stopped != "" && done.Confirmed.Revision <= f.Revision; err == nil && endsInRevision {
+		err = Short{done.Confirmed, done.Stopped}
+	}
 	if err == nil && done.Saved.Index != 0 && done.Later != 0 {
 		// An entry shows only afterwards whether it makes a revision. So the last state of a revision can
 		// need a second replay.

@@ -104,7 +104,11 @@ func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Re
 		if short.Confirmed.Index == 0 {
 			return result, fmt.Errorf("cannot restore %s: %w; choose a later target; the log has %s", t, err, s)
 		}
-		s.From, s.To, s.ToRevision = model.FirstOf(s.From, short.Confirmed.Time), short.Confirmed.Time.UTC(), short.Confirmed.Revision
+		// The last state of the confirmed revision is in the part that cannot be used.
+		s.From, s.To, s.ToRevision = model.FirstOf(s.From, short.Confirmed.Time), short.Confirmed.Time.UTC(), short.Confirmed.Revision-1
+		if s.ToRevision < s.FromRevision {
+			return result, fmt.Errorf("cannot restore %s: %s; only the snapshot %s is before that point; a target after the next snapshot can work", t, short.Why, s.base.Name)
+		}
 		return result, fmt.Errorf("cannot restore %s: %s; before that point, the log has %s; a target after the next snapshot can work, too", t, short.Why, s)
 	}
 	return result, err

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -15,13 +16,13 @@ type Verified struct {
 	// From and To name two snapshots. A replay from the first one gave the data of the second one. Both are
 	// empty if the log does not connect two snapshots.
 	From, To string
-	// End is the last mark, which a replay from the snapshot has reached, or zero.
+	// End is the last mark, which a replay from a snapshot has reached, or zero.
 	End model.LogPoint
 }
 
 // Verify replays the log from the previous snapshot to b, and compares the data. A mark checks only the
 // revision, so only this finds wrong values, leases or users. If the log does not reach b yet, Verify
-// takes the last snapshot that it reaches. With toEnd, it also replays the entries after b.
+// takes the last snapshot that it reaches, and replays the rest of the log. With toEnd, it also replays the entries after b.
 func (p Replayer) Verify(ctx context.Context, b backup.Snapshot, toEnd bool) (v Verified, err error) {
 	for r, err := range p.Store.LogRanges(ctx, b.Cluster) {
 		if err == nil && r.Began.After(b.Time) {
@@ -29,6 +30,9 @@ func (p Replayer) Verify(ctx context.Context, b backup.Snapshot, toEnd bool) (v 
 		}
 		if err == nil {
 			v.From, v.To, err = p.verifyUpTo(ctx, r, b)
+		}
+		if endsBefore := v.To != b.Name && r.Mark.Time.Before(b.Time.Add(snapshotDelay)); err == nil && endsBefore {
+			v.End, err = p.verifyRest(ctx, r)
 		}
 		if err != nil {
 			return Verified{}, err
@@ -46,10 +50,24 @@ func (p Replayer) Verify(ctx context.Context, b backup.Snapshot, toEnd bool) (v 
 	if err != nil {
 		return v, fmt.Errorf("the log after %s cannot be restored: %w; to begin again with a new snapshot, run: quorumd backup now", b.Name, err)
 	}
-	if v.End = result.At; result.File == nil {
+	if result.File == nil {
 		return v, nil
 	}
+	v.End = result.At
 	return v, result.File.Close()
+}
+
+// verifyRest replays the end of a range, from the last snapshot before it. It returns zero if the range has no
+// such snapshot.
+func (p Replayer) verifyRest(ctx context.Context, r backup.LogRange) (model.LogPoint, error) {
+	result, err := p.to(ctx, r, rebuild.Forward{Index: r.Mark.Index}, r.Mark.Revision)
+	if short := (Short{}); errors.As(err, &short) && short.Confirmed.Index == 0 {
+		return model.LogPoint{}, nil
+	}
+	if err != nil {
+		return model.LogPoint{}, fmt.Errorf("the end of the log cannot be restored: %w", err)
+	}
+	return result.At, result.File.Close()
 }
 
 // verifyUpTo compares the last two snapshots of a range up to newest, and returns their names.
