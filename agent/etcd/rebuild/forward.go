@@ -42,6 +42,8 @@ type Forward struct {
 
 // Forwarded is the result of a [Forward].
 type Forwarded struct {
+	// Complete reports whether the replay has ended because no later entry can belong to the target.
+	Complete bool
 	// Confirmed is the last mark at which the replay had etcd's revision, or else the base.
 	Confirmed model.LogPoint
 	// Saved is the last entry in the file Out. It is zero unless the replay has reached and confirmed its
@@ -117,6 +119,7 @@ func (r *forwarding) applyAll(ctx context.Context, in logentry.Reader) error {
 			return err
 		}
 		if r.isConfirmed() && r.at.Revision > r.Revision && r.result.Later == r.later {
+			r.result.Complete = true
 			return nil
 		}
 		e, err := logentry.Read(in)

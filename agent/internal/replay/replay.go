@@ -145,7 +145,7 @@ func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot
 	f.Out = Path(out)
 	done, err := p.forward(ctx, r, b, f)
 	// The entries that cannot be used can change leases or users before the next revision.
-	if endsInRevision := done.Stopped != "" && done.Confirmed.Revision <= f.Revision; err == nil && endsInRevision {
+	if endsInRevision := f.Revision != 0 && done.Stopped != "" && !done.Complete; err == nil && endsInRevision {
 		err = Short{done.Confirmed, done.Stopped}
 	}
 	if err == nil && done.Saved.Index != 0 && done.Later != 0 {
