@@ -76,6 +76,7 @@ func (c Cluster) Needed() []Request {
 		request("s3:PutObject", c.object("backups/clusters/a1.json")),
 		request("s3:AbortMultipartUpload", c.object(snapshot)),
 		request("s3:DeleteObject", c.object(snapshot)),
+		request("s3:DeleteObject", c.object("backups/log/a1/1.zst")),
 		request("ssm:UpdateInstanceInformation", c.arn("ec2", "instance/"+caller)),
 	}
 	for _, action := range lifecycle.Permissions() {
