@@ -155,6 +155,7 @@ e2e-repeat: build etcd
 systems-check: etcd
 	test/lab/prepare.sh --full
 	@test/iam/prepare.sh || test $$? = 3
+	@test/ignition/build.sh >/dev/null
 	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e
 
 # Runs real clients with the settings of docs/clients.md. STAGES selects some of the changes of the

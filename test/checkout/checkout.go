@@ -36,15 +36,25 @@ func Root() (string, error) {
 // program is missing, Etcd first builds all three, which takes minutes. It writes the build's
 // output to progress.
 func Etcd(ctx context.Context, version string, progress io.Writer) (dir string, err error) {
+	return runBuild(ctx, progress, "test/etcd/build.sh", version)
+}
+
+// Ignition is like [Etcd], and returns the path of Ignition in the version of Flatcar Container Linux.
+func Ignition(ctx context.Context, progress io.Writer) (path string, err error) {
+	return runBuild(ctx, progress, "test/ignition/build.sh")
+}
+
+// runBuild runs a script of the checkout, and returns the path that it prints.
+func runBuild(ctx context.Context, progress io.Writer, name string, args ...string) (string, error) {
 	root, err := Root()
 	if err != nil {
 		return "", err
 	}
-	script := exec.CommandContext(ctx, filepath.Join(root, "test/etcd/build.sh"), version)
+	script := exec.CommandContext(ctx, filepath.Join(root, name), args...)
 	script.Stderr = progress
 	out, err := script.Output()
 	if err != nil {
-		return "", fmt.Errorf("build etcd %s: %w", version, err)
+		return "", fmt.Errorf("%s %v: %w", name, args, err)
 	}
 	return string(bytes.TrimSpace(out)), nil
 }

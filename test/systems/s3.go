@@ -78,9 +78,10 @@ func (s *S3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "<Error><Code>NoSuchBucket</Code></Error>", http.StatusNotFound)
 		return
 	}
-	// Ignition finds the bucket's region with a request that has no credentials.
+	// Ignition finds the bucket's region with a request for the bucket itself. That has no credentials, or
+	// those of the role, which can lack the permission. S3 names the region in both refusals.
 	w.Header().Set("X-Amz-Bucket-Region", s.region)
-	if r.Header.Get("Authorization") == "" {
+	if r.Header.Get("Authorization") == "" || r.Method == http.MethodHead && key == "" {
 		http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
 		return
 	}

@@ -50,6 +50,8 @@ var buildWrapper = sync.OnceValues(func() (string, error) {
 	return checkout.Build(context.Background(), "./test/systems/wrapper", os.Stderr)
 })
 
+var buildIgnition = sync.OnceValues(func() (string, error) { return checkout.Ignition(context.Background(), os.Stderr) })
+
 // Boot installs the system on a new host of a lab with [lab.Options.Full], and boots it. The host's
 // instance metadata must already serve the user data, unless it has [IgnitionFile]. Boot returns when systemd accepts commands.
 func (s *System) Boot(ctx context.Context, h *lab.Host, in *Internet) error {
@@ -61,6 +63,11 @@ func (s *System) Boot(ctx context.Context, h *lab.Host, in *Internet) error {
 		if err != nil {
 			return err
 		}
+		ignition, err := buildIgnition()
+		if err != nil {
+			return err
+		}
+		h.Bind(ignition, "/usr/sbin/ignition")
 		h.Bind(wrapper, "/usr/lib/flatcar/etcd-wrapper")
 		h.Bind(in.etcdctl, "/usr/bin/etcdctl")
 		if err := MountEtcNoexec(h); err != nil {
