@@ -245,8 +245,10 @@ func (m *machine) restoreSnapshot(act model.BuildSuccessor) error {
 			m.w.check.replace(lost, next.id)
 		}
 	}
-	for c := b.of; c.predecessor != nil; c = c.predecessor { // this cluster has never started
-		m.w.check.replace(c.predecessor.id, next.id)
+	for _, c := range []*cluster{b.of, m.w.cluster(m.disk.record.Recovery.Lost)} {
+		for ; c != nil && c.predecessor != nil; c = c.predecessor { // this cluster has never started
+			m.w.check.replace(c.predecessor.id, next.id)
+		}
 	}
 	return nil
 }
