@@ -79,35 +79,34 @@ type SetSlots struct {
 // still too large.
 type EndNoSpace struct{}
 
-func (AddLearner) Kind() string                { return "add-learner" }
-func (LinkInstance) Kind() string              { return "link-instance" }
-func (Promote) Kind() string                   { return "promote" }
-func (RemoveMember) Kind() string              { return "remove-member" }
-func (MoveLeader) Kind() string                { return "move-leader" }
-func (AcquireLock) Kind() string               { return "acquire-lock" }
-func (MarkInProgress) Kind() string            { return "mark-in-progress" }
-func (ReleaseLock) Kind() string               { return "release-lock" }
-func (SetSlots) Kind() string                  { return "set-slots" }
-func (EndNoSpace) Kind() string                { return "end-no-space" }
-func (a AddLearner) Key() string               { return a.Kind() }
-func (a LinkInstance) Key() string             { return a.Kind() }
-func (a Promote) Key() string                  { return a.Kind() + "/" + a.Member.String() }
-func (a RemoveMember) Key() string             { return a.Kind() + "/" + a.Member.String() }
-func (a MoveLeader) Key() string               { return a.Kind() }
-func (a AcquireLock) Key() string              { return a.Kind() }
-func (a MarkInProgress) Key() string           { return a.Kind() }
-func (a ReleaseLock) Key() string              { return fmt.Sprintf("%s/%d", a.Kind(), a.Revision) }
-func (a SetSlots) Key() string                 { return a.Kind() }
-func (a EndNoSpace) Key() string               { return a.Kind() }
-func (AddLearner) ChangedSources() Sources     { return SetOf(SourceMembers) }
-func (LinkInstance) ChangedSources() Sources   { return SetOf(SourceMembers) }
-func (Promote) ChangedSources() Sources        { return SetOf(SourceMembers, SourceHealth) }
-func (RemoveMember) ChangedSources() Sources   { return SetOf(SourceMembers, SourceHealth) }
-func (MoveLeader) ChangedSources() Sources     { return SetOf(SourceHealth) }
-func (MarkInProgress) ChangedSources() Sources { return SetOf(SourceLock) }
-func (ReleaseLock) ChangedSources() Sources    { return SetOf(SourceLock) }
-func (SetSlots) ChangedSources() Sources       { return SetOf(SourceLock) }
-func (EndNoSpace) ChangedSources() Sources     { return SetOf(SourceHealth) }
+func (AddLearner) Kind() string              { return "add-learner" }
+func (LinkInstance) Kind() string            { return "link-instance" }
+func (Promote) Kind() string                 { return "promote" }
+func (RemoveMember) Kind() string            { return "remove-member" }
+func (MoveLeader) Kind() string              { return "move-leader" }
+func (AcquireLock) Kind() string             { return "acquire-lock" }
+func (MarkInProgress) Kind() string          { return "mark-in-progress" }
+func (ReleaseLock) Kind() string             { return "release-lock" }
+func (SetSlots) Kind() string                { return "set-slots" }
+func (EndNoSpace) Kind() string              { return "end-no-space" }
+func (a AddLearner) Key() string             { return a.Kind() }
+func (a LinkInstance) Key() string           { return a.Kind() }
+func (a Promote) Key() string                { return a.Kind() + "/" + a.Member.String() }
+func (a RemoveMember) Key() string           { return a.Kind() + "/" + a.Member.String() }
+func (a MoveLeader) Key() string             { return a.Kind() }
+func (a AcquireLock) Key() string            { return a.Kind() }
+func (a MarkInProgress) Key() string         { return a.Kind() }
+func (a ReleaseLock) Key() string            { return fmt.Sprintf("%s/%d", a.Kind(), a.Revision) }
+func (a SetSlots) Key() string               { return a.Kind() }
+func (a EndNoSpace) Key() string             { return a.Kind() }
+func (AddLearner) ChangedSources() Sources   { return SetOf(SourceMembers) }
+func (LinkInstance) ChangedSources() Sources { return SetOf(SourceMembers) }
+func (Promote) ChangedSources() Sources      { return SetOf(SourceMembers, SourceHealth) }
+func (RemoveMember) ChangedSources() Sources { return SetOf(SourceMembers, SourceHealth) }
+func (MoveLeader) ChangedSources() Sources   { return SetOf(SourceHealth) }
+func (ReleaseLock) ChangedSources() Sources  { return SetOf(SourceLock) }
+func (SetSlots) ChangedSources() Sources     { return SetOf(SourceLock) }
+func (EndNoSpace) ChangedSources() Sources   { return SetOf(SourceHealth) }
 
 func (AddLearner) VoteCost() VoteCost     { return LeavesVotes }
 func (LinkInstance) VoteCost() VoteCost   { return LeavesVotes }
@@ -119,6 +118,10 @@ func (MarkInProgress) VoteCost() VoteCost { return LeavesVotes }
 func (ReleaseLock) VoteCost() VoteCost    { return LeavesVotes }
 func (SetSlots) VoteCost() VoteCost       { return LeavesVotes }
 func (EndNoSpace) VoteCost() VoteCost     { return LeavesVotes }
+
+// ChangedSources returns the sources of the lock and of the members. A node whose instance ends soon
+// removes its member without the lock, so the member list from before the mark can be out of date.
+func (MarkInProgress) ChangedSources() Sources { return SetOf(SourceLock, SourceMembers) }
 
 // ChangedSources returns SourceLock. If the node reserves the lock, the result also has the sources
 // of the members and their health. AcquireLock does not change these, but the agent must read them

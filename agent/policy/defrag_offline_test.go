@@ -41,6 +41,22 @@ func TestDefragStopsEtcd(t *testing.T) {
 	}
 }
 
+// TestDefragReadsMembersAfterMark checks that etcd is not stopped on a member list from before the mark. A
+// node whose instance ends soon can have removed its member since, without the lock.
+func TestDefragReadsMembersAfterMark(t *testing.T) {
+	for _, readAgain := range []bool{false, true} {
+		v := aboutToDefragment()
+		v.Last = model.LastAction{Action: model.MarkInProgress{}, Ended: t0}
+		if v.Lock.At, v.Members.At = t0, t0; !readAgain {
+			v.Members.At = t0.Add(-100 * time.Millisecond)
+		}
+		_, d := nextAfterCompaction(model.DefaultConfig(), model.State{}, v)
+		if _, stops := d.Action.(model.Defragment); stops != readAgain {
+			t.Errorf("members read after the mark: %t; got the verdict %+v", readAgain, d.Verdicts[model.ConcernReboot])
+		}
+	}
+}
+
 // TestGateOfOfflineDefrag checks the gate alone, as if a concern had made a mistake.
 func TestGateOfOfflineDefrag(t *testing.T) {
 	for name, change := range map[string]func(*model.Config, *model.View){
