@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -11,6 +12,10 @@ import (
 )
 
 var errWatchClosed = errors.New("watch ended")
+
+// addDelay is longer than a node usually needs to add its learner after it has written its join key.
+// etcd reports no change of the members, so [Client.Watch] reports that key again after this time.
+const addDelay = 250 * time.Millisecond
 
 // Watch calls onChange when the agent should read its data from etcd again. It returns when ctx
 // ends or the watch fails. For a member, it watches the members' lock and the join keys of new
@@ -42,11 +47,18 @@ func (c *Client) Watch(ctx context.Context, onChange func()) error {
 		more = e.cl.Watch(ctx, c.keys().pause())
 	}
 	changes := e.cl.Watch(ctx, lock, opts...)
+	var added <-chan time.Time
 	for {
 		var resp clientv3.WatchResponse
 		var ok bool
 		select {
+		case <-added:
+			onChange()
+			continue
 		case resp, ok = <-more:
+			if c.cfg.Group == model.MembersGroup {
+				added = time.After(addDelay)
+			}
 		case resp, ok = <-changes:
 		}
 		switch err := resp.Err(); {

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,6 +49,28 @@ func TestWatch(t *testing.T) {
 	if err := <-done; err == nil {
 		t.Error("Watch returned no error after its context was canceled, want one")
 	}
+}
+
+// TestWatchReportsJoinAgain checks that a join key causes a second call. The first one can come before
+// the learner exists, and the coordinator would then find it only seconds later.
+func TestWatchReportsJoinAgain(t *testing.T) {
+	t.Parallel()
+	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
+	c, ctx := clientOf(t, cl.Member("i-a"), cl.ClientURLs()), testContext(t)
+	var calls atomic.Int32
+	go func() { _ = c.Watch(ctx, func() { calls.Add(1) }) }()
+	// The watch can begin after a write, so repeat the write until one of them has caused two calls.
+	for ctx.Err() == nil {
+		calls.Store(0)
+		must(t, c.write(ctx, cl.ClientURLs()[0], func(ctx context.Context, e *endpoint) error {
+			_, err := e.cl.Put(ctx, c.joinPrefix()+"i-b", "http://b:2380")
+			return err
+		}))
+		if time.Sleep(4 * addDelay); calls.Load() >= 2 {
+			return
+		}
+	}
+	t.Fatal("Watch has never reported a join key twice")
 }
 
 // TestWatchOfWorker checks that a worker's Watch calls onChange when the number of slots changes,
