@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -150,9 +151,11 @@ const maxOverlap = 1000
 
 // ReadLog calls visit for the entries of a range from the index next up to its last mark, until visit
 // returns false. It returns ErrLogDamaged at the first entry that no intact segment has.
+// The data of an entry is valid only until visit returns.
 func (s *Store) ReadLog(ctx context.Context, r LogRange, next uint64, visit func(logentry.Entry) bool) error {
 	var last string // the sum of the entry before next
 	var failure error
+	buffer := bytes.NewBuffer(make([]byte, 0, maxSegment+2<<20)) // only the pages in use need memory
 	passed, wanted := 0, next <= r.Mark.Index
 	_, err := s.walk(ctx, r, r.dir(), next, false, func(g Segment) bool {
 		if passed++; !wanted || g.First > next || g.Last.Index < next {
@@ -161,7 +164,7 @@ func (s *Store) ReadLog(ctx context.Context, r LogRange, next uint64, visit func
 			}
 			return wanted && passed < maxOverlap
 		}
-		entries, previous, err := s.readSegment(ctx, r, g)
+		entries, previous, err := s.readSegment(ctx, r, g, buffer)
 		if err == nil && next > g.First {
 			previous = entries[next-g.First-1].Sum()
 		}

@@ -145,12 +145,12 @@ func (w *LogWriter) Flush(ctx context.Context) error {
 }
 
 // readSegment returns the entries of a segment after it has checked all of them, and the sum of the entry
-// before them.
-func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment) (entries []logentry.Entry, previous string, err error) {
+// before them. Their data is in buffer.
+func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment, buffer *bytes.Buffer) (entries []logentry.Entry, previous string, err error) {
 	damaged := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s %s", ErrLogDamaged, g.file.name, fmt.Sprintf(format, args...))
 	}
-	data, err := s.unpack(ctx, g.file.name)
+	data, err := s.unpack(ctx, g.file.name, buffer)
 	switch {
 	case errors.Is(err, ErrDamaged):
 		return nil, "", damaged("was cut or changed")
@@ -170,7 +170,7 @@ func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment) (entries
 		return nil, "", damaged("belongs to the range %.40q of cluster %s", h.Range, h.Cluster)
 	}
 	var e logentry.Entry
-	for in := bytes.NewReader(rest); in.Len() > 0; entries = append(entries, e) {
+	for in := bytes.NewBuffer(rest); in.Len() > 0; entries = append(entries, e) {
 		if e, err = logentry.Read(in); err != nil || e.Index != g.First+uint64(len(entries)) {
 			return nil, "", damaged("has other entries than its name says")
 		}
@@ -181,8 +181,8 @@ func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment) (entries
 	return entries, h.Previous, nil
 }
 
-// unpack returns the content of a segment without its checksum.
-func (s *Store) unpack(ctx context.Context, name string) ([]byte, error) {
+// unpack returns the content of a segment without its checksum. It overwrites buffer.
+func (s *Store) unpack(ctx context.Context, name string, buffer *bytes.Buffer) ([]byte, error) {
 	f, err := s.files.open(ctx, name)
 	if err != nil {
 		return nil, err
@@ -193,9 +193,9 @@ func (s *Store) unpack(ctx context.Context, name string) ([]byte, error) {
 		return nil, err
 	}
 	defer d.Close()
-	data, err := io.ReadAll(newChecker(io.LimitReader(d, 2*maxSegment+logentry.MaxData)))
-	if err != nil {
+	buffer.Reset()
+	if _, err := buffer.ReadFrom(newChecker(io.LimitReader(d, 2*maxSegment+logentry.MaxData))); err != nil {
 		return nil, err
 	}
-	return data[:len(data)-sha256.Size], nil
+	return buffer.Bytes()[:buffer.Len()-sha256.Size], nil
 }

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -166,7 +167,11 @@ func TestLogStopsAtDoubt(t *testing.T) {
 func (l *logLab) rewrite(change func(*logentry.Entry)) {
 	r := got(l.store.LogAfter(l.ctx, backup.Snapshot{Cluster: l.id, Index: 1, Time: time.Now()}))
 	var all []logentry.Entry
-	l.ok(l.store.ReadLog(l.ctx, r, r.Start.First, func(e logentry.Entry) bool { all = append(all, e); return true }))
+	l.ok(l.store.ReadLog(l.ctx, r, r.Start.First, func(e logentry.Entry) bool {
+		e.Data = bytes.Clone(e.Data)
+		all = append(all, e)
+		return true
+	}))
 	l.ok(os.RemoveAll(filepath.Join(l.dir, "log")))
 	w := got(l.store.AppendLog(r, 1, ""))
 	for _, e := range all {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -84,6 +85,9 @@ type forwarding struct {
 
 // run applies the entries from in, and writes the result to out as JSON.
 func (f Forward) run(ctx context.Context, in io.Reader, out io.Writer) error {
+	// A replay makes much garbage, so with a small database the collector would run all the time. It counts
+	// this slice as live data. Nothing touches its pages, so they need no memory.
+	defer runtime.KeepAlive(make([]byte, 48<<20))
 	c, err := Describe(ctx, f.Base, true)
 	if err != nil {
 		return err

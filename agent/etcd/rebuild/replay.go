@@ -215,6 +215,8 @@ func openDatabase(path, version string) (*database, error) {
 	db.applier = apply.NewUberApplier(apply.ApplierOptions{
 		Logger: log, KV: db.kv, AlarmStore: db.alarms, AuthStore: db.users, Lessor: lessor, Cluster: cluster, RaftStatus: noRaft{},
 		ConsistentIndex: cindex.NewConsistentIndex(be), Backend: be, QuotaBackendBytesCfg: -1,
+		// Without these two, etcd's code formats each request for a warning, and copies its buffer for each transaction.
+		WarningApplyDuration: time.Hour, TxnModeWriteWithSharedBuffer: true,
 	})
 	return db, nil
 }

@@ -3,12 +3,14 @@
 package logentry
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 )
 
@@ -51,7 +53,8 @@ type Reader interface {
 	io.ByteReader
 }
 
-// Read reads what [Entry.Append] has written. It returns io.EOF only between two entries.
+// Read reads what [Entry.Append] has written. It returns io.EOF only between two entries. The
+// data of an entry from a bytes.Buffer is a part of that buffer.
 func Read(r Reader) (Entry, error) {
 	var n [6]uint64
 	for i := range n {
@@ -65,7 +68,12 @@ func Read(r Reader) (Entry, error) {
 	if n[5] > MaxData {
 		return Entry{}, fmt.Errorf("entry %d has the impossible size of %d bytes", n[0], n[5])
 	}
-	e := Entry{Index: n[0], Term: n[1], Type: n[2], Read: time.UnixMilli(int64(n[3])).UTC(), Revision: int64(n[4]), Data: make([]byte, n[5])}
+	e := Entry{Index: n[0], Term: n[1], Type: n[2], Read: time.UnixMilli(int64(n[3])).UTC(), Revision: int64(n[4])}
+	if b, ok := r.(*bytes.Buffer); ok && uint64(b.Len()) >= n[5] {
+		e.Data = slices.Clip(b.Next(int(n[5])))
+		return e, nil
+	}
+	e.Data = make([]byte, n[5])
 	if _, err := io.ReadFull(r, e.Data); errors.Is(err, io.EOF) {
 		return Entry{}, io.ErrUnexpectedEOF
 	} else if err != nil {
