@@ -9,6 +9,7 @@ import (
 	"io"
 	"path"
 	"strings"
+	"sync/atomic"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -99,7 +100,7 @@ type decompressor struct {
 
 func newDecompressor(r io.Reader) (decompressor, error) {
 	file := &watchedReader{r: r}
-	d, err := zstd.NewReader(file, zstd.WithDecoderConcurrency(1))
+	d, err := zstd.NewReader(file, zstd.WithDecoderConcurrency(2)) // decode the next block while the caller hashes this one
 	return decompressor{d, file}, err
 }
 
@@ -107,7 +108,7 @@ func newDecompressor(r io.Reader) (decompressor, error) {
 func (d decompressor) Read(p []byte) (int, error) {
 	n, err := d.Decoder.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = cmp.Or(d.file.failure, fmt.Errorf("%w: zstd: %v", ErrDamaged, err))
+		err = cmp.Or(d.file.failed(), fmt.Errorf("%w: zstd: %v", ErrDamaged, err))
 	}
 	return n, err
 }
@@ -115,13 +116,20 @@ func (d decompressor) Read(p []byte) (int, error) {
 // watchedReader saves the error of r, unless that is the end of the data.
 type watchedReader struct {
 	r       io.Reader
-	failure error
+	failure atomic.Pointer[error] // the decoder reads in its own goroutine
+}
+
+func (w *watchedReader) failed() error {
+	if err := w.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 func (w *watchedReader) Read(p []byte) (int, error) {
 	n, err := w.r.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		w.failure = err
+		w.failure.Store(new(err))
 	}
 	return n, err
 }

@@ -83,7 +83,7 @@ func (r *Restore) plan(ctx context.Context, o Options) error {
 		return err
 	}
 	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
-	r.Job.Snapshot, r.Job.Source, r.Job.NoChecksum = r.snapshot.Path, r.snapshot.ID(), r.snapshot.NoChecksum
+	r.Job.Snapshot, r.Job.Source, r.Job.NoChecksum = r.snapshot.Path, r.snapshot.ID(), r.snapshot.NoChecksum || r.snapshot.Private()
 	if err := r.checkJob(ctx, o); err != nil {
 		return err
 	}

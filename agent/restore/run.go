@@ -152,7 +152,7 @@ func (r *Restore) await(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("the data is restored in %s, but etcd does not serve it yet (%s): %w", r.Job.Dirs.Data, shell.Command("journalctl -u", r.cfg.Etcd.Unit), err)
-		case <-time.After(time.Second):
+		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }

@@ -7,10 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/quorumd/quorumd/agent/etcd"
 )
@@ -26,13 +24,13 @@ func releaseLocks(ctx context.Context, be backend.Backend, report func(string)) 
 	defer tx.Unlock()
 	var revisions [][]byte
 	newest := map[string][]byte{} // the value is empty after a deletion
-	var kv mvccpb.KeyValue
-	err := tx.UnsafeForEach(schema.Key, func(revision, value []byte) error {
-		if err := proto.Unmarshal(value, &kv); err != nil {
-			return fmt.Errorf("%w (the value of the revision %.17x is invalid)", ErrDamaged, revision)
+	err := tx.UnsafeForEach(schema.Key, func(revision, stored []byte) error {
+		key, value, err := decodeRevision(revision, stored)
+		if err != nil {
+			return err
 		}
-		if etcd.IsLockClaim(kv.Key) {
-			revisions, newest[string(kv.Key)] = append(revisions, bytes.Clone(revision)), kv.Value
+		if etcd.IsLockClaim(key) {
+			revisions, newest[string(key)] = append(revisions, bytes.Clone(revision)), bytes.Clone(value)
 		}
 		return context.Cause(ctx)
 	})

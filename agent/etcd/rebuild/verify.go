@@ -10,9 +10,8 @@ import (
 	"os"
 
 	"go.etcd.io/bbolt"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/schema"
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // ErrNoChecksum means that a file has a whole database, but no checksum at its end.
@@ -66,15 +65,37 @@ func checkSum(ctx context.Context, f io.Reader, size int64, progress func(done, 
 func checkBucket(ctx context.Context, name []byte, b *bbolt.Bucket) error {
 	hasRevisions := bytes.Equal(name, schema.Key.Name())
 	var last []byte
-	var revision mvccpb.KeyValue
 	return b.ForEach(func(k, v []byte) error {
 		if last != nil && bytes.Compare(last, k) >= 0 {
 			return fmt.Errorf("%w (the entries of its bucket %.40q are not in order)", ErrDamaged, name)
 		}
 		last = k
-		if hasRevisions && proto.Unmarshal(v, &revision) != nil {
-			return fmt.Errorf("%w (the value of the revision %.17x is invalid)", ErrDamaged, k)
+		if hasRevisions {
+			if _, _, err := decodeRevision(k, v); err != nil {
+				return err
+			}
 		}
 		return context.Cause(ctx)
 	})
+}
+
+// The numbers of two fields in mvccpb.KeyValue.
+const fieldKey, fieldValue = 1, 5
+
+// decodeRevision returns the key and the value in a stored revision, as parts of stored. proto.Unmarshal
+// would copy each value of the database.
+func decodeRevision(revision, stored []byte) (key, value []byte, err error) {
+	for len(stored) > 0 {
+		number, kind, size := protowire.ConsumeField(stored)
+		if size < 0 || !number.IsValid() {
+			return nil, nil, fmt.Errorf("%w (the value of the revision %.17x is invalid)", ErrDamaged, revision)
+		}
+		if _, _, tag := protowire.ConsumeTag(stored); kind == protowire.BytesType && number == fieldKey {
+			key, _ = protowire.ConsumeBytes(stored[tag:])
+		} else if kind == protowire.BytesType && number == fieldValue {
+			value, _ = protowire.ConsumeBytes(stored[tag:])
+		}
+		stored = stored[size:]
+	}
+	return key, value, nil
 }

@@ -68,6 +68,10 @@ func (s *Snapshot) Close() {
 	}
 }
 
+// Private reports whether the file is a temporary copy without a name. Nothing can change it after its
+// check, so a second check of its checksum would only cost time.
+func (s *Snapshot) Private() bool { return s.temporary != nil }
+
 // ID identifies the content. The path does not: that of a temporary copy differs in each process, and
 // the operator can overwrite a file.
 func (s *Snapshot) ID() string {
