@@ -6,7 +6,7 @@
 #   make check           run all tests that need no large system, within 75 minutes, as root
 #   make check-systems   run Terraform, QEMU, containers, real clients and etcd's robustness suite, as root
 #   make sweep           search for new problems with new seeds and fuzzing
-#   make bench           measure speed and cost
+#   make bench           measure speed and cost, as root
 #   make docs            update the tables of keys, metrics and reasons in docs/ from the code
 #   make release         build binaries, packages, checksums and SBOM of the current tag in dist/
 #   make record-release  record what RELEASE offers and stores, so that later changes must keep it
@@ -53,7 +53,7 @@ only    := $(if $(RUN),-run "$$RUN")
 ETCDS   := 3.5 3.6 3.7
 # An older version, which Flatcar starts by default. Only etcd-versions tests it.
 FLATCAR := 3.5.16
-# Flags for the tests of make faults. For example: make faults FLAGS=-core
+# Flags for the tests of make faults and make systems-check. For example: make faults FLAGS=-core
 FLAGS   ?=
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
@@ -156,7 +156,7 @@ systems-check: etcd
 	test/lab/prepare.sh --full
 	@test/iam/prepare.sh || test $$? = 3
 	@test/ignition/build.sh >/dev/null
-	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e
+	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e $(FLAGS)
 
 # Runs real clients with the settings of docs/clients.md. STAGES selects some of the changes of the
 # cluster. For example: make clients STAGES=recovery,reboots

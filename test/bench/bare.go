@@ -56,7 +56,7 @@ func (b *bench) newBare() (*bareCluster, error) {
 // retryInterval is how long the benchmark waits before it repeats a failed request.
 const retryInterval = 20 * time.Millisecond
 
-// replaceBare replaces every member of a cluster without agents, one after the other. seconds has
+// replaceBare replaces the oldest member of a cluster without agents, for each sample. seconds has
 // the duration of each replacement. startups has the time from the start of each new etcd until it
 // serves clients. This takes either 0.1 s or 7 s, because etcd sometimes waits for a timeout first.
 func (b *bench) replaceBare(ctx context.Context, size int) (seconds, startups []float64, err error) {
@@ -75,11 +75,11 @@ func (b *bench) replaceBare(ctx context.Context, size int) (seconds, startups []
 	}
 	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: c.urls, Client: hosts.Client, Pause: writePause, Timeout: writeTimeout})
 	defer w.Stop()
-	if err := sleep(ctx, quietTime); err != nil {
-		return nil, nil, err
-	}
-	for _, old := range slices.Clone(c.alive) {
-		began := time.Now()
+	for range b.samples {
+		if err := sleep(ctx, quietTime); err != nil {
+			return nil, nil, err
+		}
+		old, began := c.alive[0], time.Now()
 		bounded, cancel := context.WithTimeout(ctx, time.Minute)
 		served, err := c.replace(bounded, old)
 		cancel()

@@ -91,10 +91,10 @@ func TestProc(t *testing.T) {
 	if _, err := cpuTime(os.Getpid()); err != nil {
 		t.Error(err)
 	}
-	if kib, err := residentKiB(os.Getpid()); err != nil {
+	if kib, err := peakKiB(os.Getpid()); err != nil {
 		t.Error(err)
 	} else if kib < 1000 {
-		t.Errorf("residentKiB returned %v KiB for this process, want at least 1000", kib)
+		t.Errorf("peakKiB returned %v KiB for this process, want at least 1000", kib)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestReplaceBare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{bin: hosts.Binaries{Etcd: filepath.Join(dir, "etcd")}, progress: t.Output()}
+	b := &bench{options: options{samples: 1}, bin: hosts.Binaries{Etcd: filepath.Join(dir, "etcd")}, progress: t.Output()}
 	seconds, serves, err := b.replaceBare(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)

@@ -25,9 +25,8 @@ import (
 )
 
 const (
-	logRate     = 1000             // writes per second
-	logRun      = 20 * time.Second // two uploads
-	logRuns     = 5
+	logRate     = 1000 // writes per second
+	logTurns    = 50   // of each cluster
 	logKeys     = 2000
 	logCompacts = 5000 // the number of writes between two compactions
 	logWriters  = 20
@@ -63,9 +62,9 @@ func (u *updates) write(ctx context.Context) (revision int64, took time.Duration
 	return r.Header.Revision, took, err
 }
 
-// run makes n writes with several writers, which begin one write in each pause. It returns the median
-// duration in milliseconds.
-func (u *updates) run(ctx context.Context, n, writers int, pause time.Duration) (float64, error) {
+// run makes n writes with several writers, which begin one write in each pause. It returns their
+// durations in milliseconds.
+func (u *updates) run(ctx context.Context, n, writers int, pause time.Duration) ([]float64, error) {
 	took, began := make([]float64, n), time.Now()
 	g, ctx := errgroup.WithContext(ctx)
 	for first := range writers {
@@ -80,8 +79,7 @@ func (u *updates) run(ctx context.Context, n, writers int, pause time.Duration) 
 			return nil
 		})
 	}
-	err := g.Wait()
-	return quantile(took, 0.5), err
+	return took, g.Wait()
 }
 
 // withAndWithoutLog runs f with two equal fleets, of which only the first one uploads its log. Their data
@@ -135,30 +133,41 @@ func awaitLog(ctx context.Context, f *hosts.Fleet) (uploader *hosts.Host, err er
 	return uploader, err
 }
 
-// measureLog writes to a cluster that uploads its log to S3, and to one that does not, in turns, because
-// the speed of the machine drifts.
+// turn writes for three seconds, and returns the median duration in the last two. The uploader reads the
+// log once in a second, so the first second has the work of the turn before.
+func (u *updates) turn(ctx context.Context) (float64, error) {
+	took, err := u.run(ctx, 3*logRate, logWriters, time.Second/logRate)
+	return quantile(took[logRate:], 0.5), err
+}
+
+// measureLog writes to a cluster that uploads its log to S3, and to one that does not. The turns are
+// short, because the speed of the machine drifts. At the end, it writes only to the first cluster.
 func measureLog(ctx context.Context, b *bench) error {
 	s3URL, err := s3proc.Run(ctx, b.progress)
 	if err != nil {
 		return err
 	}
 	return b.withAndWithoutLog(ctx, 3, allFeatures(s3URL), func(f *hosts.Fleet, with, without *updates) error {
-		var usual, more, cpu, rates []float64
-		const writes = logRate * int(logRun/time.Second)
-		for run := range logRuns {
-			h, err := awaitLog(ctx, f)
-			if err != nil {
+		var usual, more []float64
+		for turn := range logTurns {
+			base, errBase := without.turn(ctx)
+			logged, err := with.turn(ctx)
+			if err := errors.Join(errBase, err); err != nil {
 				return err
 			}
-			base, errBase := without.run(ctx, writes, logWriters, time.Second/logRate)
-			end, began, share := cpuShare(h, hosts.AgentUnit), time.Now(), 0.0
-			logged, err := with.run(ctx, writes, logWriters, time.Second/logRate)
-			if err := errors.Join(errBase, err, end(&share)); err != nil {
-				return err
-			}
-			b.say("log: run %d of %d: median write %.3f ms without the log, %.3f ms with it", run+1, logRuns, base, logged)
-			usual, more, cpu = append(usual, base), append(more, 100*(logged/base-1)), append(cpu, share)
-			rates = append(rates, float64(writes)/time.Since(began).Seconds())
+			b.say("log: turn %d of %d: median write %.3f ms without the log, %.3f ms with it", turn+1, logTurns, base, logged)
+			usual, more = append(usual, base), append(more, 100*(logged/base-1))
+		}
+		h, err := awaitLog(ctx, f)
+		if err != nil {
+			return err
+		}
+		const writes = 30 * logRate // three uploads
+		end, began, cpu := cpuShare(h, hosts.AgentUnit), time.Now(), 0.0
+		_, err = with.run(ctx, writes, logWriters, time.Second/logRate)
+		rate := writes / time.Since(began).Seconds()
+		if err := errors.Join(err, end(&cpu)); err != nil {
+			return err
 		}
 		var peaks []float64
 		for _, h := range f.Hosts() {
@@ -168,10 +177,10 @@ func measureLog(ctx context.Context, b *bench) error {
 			}
 			peaks = append(peaks, kib/1024)
 		}
-		b.add("log", "writes in a second", "writes", rates).atLeast(0.95 * logRate)
+		b.add("log", "writes in a second", "writes", []float64{rate}).atLeast(0.95 * logRate)
 		b.add("log", "median write without the log", "ms", usual)
 		b.add("log", "how much longer a write takes with the log", "%", more).atMost(5)
-		b.add("log", "CPU time of the agent that uploads, in percent of one core", "%", cpu)
+		b.add("log", "CPU time of the agent that uploads, in percent of one core", "%", []float64{cpu})
 		b.add("log", "highest resident memory of an agent", "MiB", []float64{slices.Max(peaks)}).atMost(100)
 		return nil
 	})

@@ -2,7 +2,7 @@
 
 // Command bench measures speed and cost of quorumd, and checks them against limits.
 //
-//	go run ./test/bench                      # everything, about half an hour
+//	go run ./test/bench                      # everything, about an hour, as root
 //	go run ./test/bench --parts leave,stall  # some parts
 //	go run ./test/bench --json > bench.json
 //
@@ -14,8 +14,9 @@
 //	         leader's etcd is killed
 //	connected
 //	         how long a client with one connection waits for a write while its member's node leaves
-//	idle     memory, CPU time and AWS calls of idle agents with backups, a DNS name and
-//	         certificates; size of the binary
+//	idle     AWS calls of idle agents with backups, a DNS name and certificates; size of the binary
+//	booted   CPU time and memory of idle agents on systemd hosts, with the settings of quorumd init;
+//	         needs root
 //	replace  how long the replacement of a node takes, compared with a script that replaces an etcd
 //	         process without an agent
 //	lock     the cost of the lock while many nodes wait for it, compared with a lock on one key;
@@ -32,7 +33,7 @@
 //	verify   how much longer a write takes while the data is compared; what that adds to a leave
 //	compress how long a compressed backup takes, compared with etcdctl, zstd and an upload
 //	upload   the memory of an agent that uploads 200 MB and 2 GB to S3; how the time of a backup and
-//	         of a restore grows
+//	         of a restore grows; a restore, compared with a download, zstd and etcdutl
 //	recover  how long the remaining member takes to serve clients again after the loss of two of
 //	         three members, compared with an operator who uses etcd's own tools
 //
@@ -87,7 +88,7 @@ func exitCode(err error) int {
 // options are the flags of a run.
 type options struct {
 	parts   []string      // names of the parts to measure
-	samples int           // number of samples for the parts "leave", "stall" and "connected"
+	samples int           // number of samples for the parts "leave", "replace" and "connected"
 	idle    time.Duration // how long to measure idle agents
 	sizes   []int         // cluster sizes for the parts "replace" and "stuck"
 	waiters []int         // numbers of waiting nodes for the part "lock"
@@ -105,6 +106,7 @@ var parts = []struct {
 	measure func(context.Context, *bench) error
 }{
 	{"idle", measureIdle},
+	{"booted", measureBooted},
 	{"leave", measureLeave},
 	{"stall", measureStall},
 	{"connected", measureConnected},
@@ -151,7 +153,7 @@ func newRoot() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&o.parts, "parts", partNames(), "names of the parts to measure")
-	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave", "stall" and "connected"; the parts "stuck", "defrag", "full" and "recover" take half as many`)
+	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave", "replace" and "connected"; the part "stall" takes twice as many, and the parts "stuck", "defrag", "full" and "recover" take half as many`)
 	f.DurationVar(&o.idle, "idle", 2*time.Minute, "how long to measure idle agents")
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)

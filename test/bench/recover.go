@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"time"
@@ -183,22 +182,10 @@ func (b *bench) restoreByHand(ctx context.Context, h *hosts.Host) (took time.Dur
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
-	began, to := time.Now(), c.newMember()
+	began := time.Now()
 	if err := h.Machine().StopUnit(ctx, hosts.EtcdUnit); err != nil {
 		return 0, err
 	}
-	initial := to.name + "=" + to.peer
-	restore := exec.CommandContext(ctx, filepath.Join(filepath.Dir(c.etcd), "etcdutl"), "snapshot", "restore", filepath.Join(h.DataDir(), "member/snap/db"),
-		"--skip-hash-check", "--bump-revision", "1000000000", "--mark-compacted", "--data-dir", filepath.Join(c.dir, to.name),
-		"--name", to.name, "--initial-cluster", initial, "--initial-advertise-peer-urls", to.peer)
-	if out, err := restore.CombinedOutput(); err != nil {
-		return 0, fmt.Errorf("etcdutl snapshot restore: %w\n%s", err, out)
-	}
-	if err := c.start(to, "existing", []string{initial}); err != nil {
-		return 0, err
-	}
-	if err := awaitHealthy(ctx, to.client); err != nil {
-		return 0, err
-	}
-	return time.Since(began), nil
+	err = c.restore(ctx, filepath.Join(h.DataDir(), "member/snap/db"), "--skip-hash-check")
+	return time.Since(began), err
 }

@@ -33,10 +33,10 @@ func measureReplace(ctx context.Context, b *bench) error {
 		b.add("replace", name("time from the start of a new etcd until it serves clients"), "s", startups)
 		b.add("replace", name("time for a script to replace a member, without agents"), "s", byScript)
 		b.add("replace", name("time from the start of a new etcd until it serves clients, without agents"), "s", bareStartups)
-		// Compare averages, because etcd delays some membership changes by 5 s. Leave out the start
-		// of etcd, because it takes either 0.1 s or 7 s.
+		// Leave out the start of etcd, because it takes either 0.1 s or 7 s. Compare averages, so that
+		// a rare delay of an agent counts.
 		b.add("replace", name("average time that agents add to the script's time, without the start of etcd"), "s",
-			[]float64{mean(byGroup) - mean(startups) - (mean(byScript) - mean(bareStartups))}).atMost(3)
+			[]float64{mean(byGroup) - mean(startups) - (mean(byScript) - mean(bareStartups))}).atMost(2)
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func servedAfter(log string) (float64, error) {
 	return served.Sub(began).Seconds(), nil
 }
 
-// replaceByGroup makes the group replace all nodes, one after the other. seconds has the duration
+// replaceByGroup makes the group replace its oldest node, once for each sample. seconds has the duration
 // of each replacement. startups has the time from the start of each new etcd until it serves
 // clients.
 func (b *bench) replaceByGroup(ctx context.Context, size int) (seconds, startups []float64, err error) {
@@ -88,15 +88,15 @@ func (b *bench) replaceByGroup(ctx context.Context, size int) (seconds, startups
 	defer func() { err = errors.Join(err, f.Close()) }()
 	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: f.Endpoints, Client: hosts.Client, Pause: writePause, Timeout: writeTimeout})
 	defer w.Stop()
-	if err := sleep(ctx, quietTime); err != nil {
-		return nil, nil, err
-	}
 	seen := map[string]bool{}
 	for _, inst := range f.Instances() {
 		seen[inst.ID] = true
 	}
-	for _, inst := range f.Instances() {
-		began := time.Now()
+	for range b.samples {
+		if err := sleep(ctx, quietTime); err != nil {
+			return nil, nil, err
+		}
+		inst, began := f.Instances()[0], time.Now()
 		if err := f.Terminate(inst.ID); err != nil {
 			return nil, nil, err
 		}

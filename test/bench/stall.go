@@ -22,8 +22,11 @@ const (
 	writeTimeout = 500 * time.Millisecond
 )
 
-// measureStall measures how long a client waits for a write after the leader's etcd is killed, and
-// while the leader's node leaves the cluster.
+// kills is how often the part stall kills the leader's etcd.
+const kills = 4
+
+// measureStall measures how long a client waits for a write in an idle cluster, while the leader's node
+// leaves the cluster, and after the leader's etcd is killed.
 func measureStall(ctx context.Context, b *bench) (err error) {
 	f, err := b.launch(ctx, 3)
 	if err != nil {
@@ -32,8 +35,8 @@ func measureStall(ctx context.Context, b *bench) (err error) {
 	defer func() { err = errors.Join(err, f.Close()) }()
 	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: f.Endpoints, Client: hosts.Client, Pause: writePause, Timeout: writeTimeout})
 	defer w.Stop()
-	var idle, killed, left, ratio []float64
-	for i := range b.samples {
+	var idle, killed, left []float64
+	for i := range 2 * b.samples {
 		leader, err := b.scaleToFour(ctx, f, true)
 		if err != nil {
 			return err
@@ -42,30 +45,28 @@ func measureStall(ctx context.Context, b *bench) (err error) {
 		if err != nil {
 			return err
 		}
-		kill, err := longestWait(ctx, w, func() error { return b.killAndBack(ctx, f, leader) })
-		if err != nil {
-			return err
-		}
-		if err := sleep(ctx, quietTime); err != nil {
-			return err
-		}
-		if leader, err = f.Leader(ctx); err != nil {
-			return err
-		}
 		leaving, err := longestWait(ctx, w, func() error { _, err := leaveOnce(ctx, f, leader); return err })
 		if err != nil {
 			return err
 		}
-		b.say("stall: sample %d of %d: longest write %s in the idle cluster, %s while the leader was killed, %s while the leader's node left", i+1, b.samples, nothing, kill, leaving)
-		idle = append(idle, float64(nothing.Microseconds())/1000)
-		killed = append(killed, float64(kill.Microseconds())/1000)
-		left = append(left, float64(leaving.Microseconds())/1000)
-		ratio = append(ratio, kill.Seconds()/leaving.Seconds())
+		b.say("stall: sample %d of %d: longest write %s in the idle cluster, %s while the leader's node left", i+1, 2*b.samples, nothing, leaving)
+		idle, left = append(idle, nothing.Seconds()*1000), append(left, leaving.Seconds()*1000)
+	}
+	for range min(kills, b.samples) {
+		leader, err := f.Leader(ctx)
+		if err != nil {
+			return err
+		}
+		kill, err := longestWait(ctx, w, func() error { return b.killAndBack(ctx, f, leader) })
+		if err != nil {
+			return err
+		}
+		killed = append(killed, kill.Seconds()*1000)
 	}
 	b.add("stall", "longest write in an idle cluster", "ms", idle)
-	b.add("stall", "longest write while the leader's etcd is killed", "ms", killed)
 	b.add("stall", "longest write while the leader's node leaves", "ms", left)
-	b.add("stall", "longest write, leader's etcd killed compared with leader's node leaving", "x", ratio).atLeast(50)
+	b.add("stall", "longest write, leader's node leaving compared with the idle cluster", "x", []float64{quantile(left, 0.5) / quantile(idle, 0.5)}).atMost(2)
+	b.add("stall", "longest write while the leader's etcd is killed", "ms", killed)
 	return b.checkWrites(ctx, f.Endpoints(), w)
 }
 

@@ -55,14 +55,13 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 		if err != nil {
 			return err
 		}
-		restore, err := b.restoreBackup(ctx, f, h, s.Name)
+		b.add("upload", "highest resident memory of an agent that uploads "+sizeName(size), "MiB", []float64{kib / 1024}).atMost(100)
+		b.add("upload", "time of a backup of "+sizeName(size), "s", []float64{upload.Seconds()})
+		took, err := b.compareRestores(ctx, f, s3URL, s, sizeName(size), size == sizes[1])
 		if err != nil {
 			return err
 		}
-		b.add("upload", "highest resident memory of an agent that uploads "+sizeName(size), "MiB", []float64{kib / 1024}).atMost(100)
-		b.add("upload", "time of a backup of "+sizeName(size), "s", []float64{upload.Seconds()})
-		b.add("upload", "time of a restore of "+sizeName(size), "s", []float64{restore.Seconds()})
-		uploads, restores = append(uploads, upload.Seconds()/float64(s.Size)), append(restores, restore.Seconds()/float64(s.Size))
+		uploads, restores = append(uploads, upload.Seconds()/float64(s.Size)), append(restores, took/float64(s.Size))
 	}
 	b.add("upload", "time of a backup with ten times the data", "x", []float64{10 * uploads[1] / uploads[0]}).atMost(12)
 	b.add("upload", "time of a restore with ten times the data", "x", []float64{10 * restores[1] / restores[0]}).atMost(12)
@@ -94,7 +93,7 @@ func (b *bench) restoreBackup(ctx context.Context, f *hosts.Fleet, h *hosts.Host
 		return 0, err
 	}
 	f.AllowNewCluster()
-	cmd := exec.CommandContext(ctx, b.bin.Quorumd, "restore", "--yes", "--config", h.ConfigFile(), name)
+	cmd := exec.CommandContext(ctx, b.bin.Quorumd, "restore", "--yes", "--other-cluster", "--config", h.ConfigFile(), name)
 	cmd.Env = strings.Split(strings.Trim(string(environ), "\x00"), "\x00")
 	messages, err := cmd.StderrPipe()
 	if err != nil {

@@ -1,0 +1,59 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+
+	"github.com/quorumd/quorumd/test/checkout"
+)
+
+// measureBooted measures idle agents on hosts that have booted the user data of quorumd init. The package
+// test/e2e has these hosts, so its test TestIdleHosts takes the samples.
+func measureBooted(ctx context.Context, b *bench) error {
+	if os.Geteuid() != 0 {
+		return errors.New("systemd hosts need root: run the benchmark with sudo, or choose other parts with --parts")
+	}
+	root, err := checkout.Root()
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "quorumd-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	agent, err := filepath.Abs(b.bin.Quorumd)
+	if err != nil {
+		return err
+	}
+	report := filepath.Join(dir, "usage.json")
+	b.say("booted: booting three hosts, and measuring them for %s", b.idle)
+	cmd := exec.CommandContext(ctx, "make", "-C", root, "systems-check", "RUN=^TestIdleHosts$$", fmt.Sprintf("FLAGS=-idle %s -idle-report %s", b.idle, report))
+	cmd.Env = append(os.Environ(), "QUORUMD_E2E_AGENT="+agent)
+	out, err := cmd.CombinedOutput()
+	data, missing := os.ReadFile(report)
+	var hosts []struct{ AgentSeconds, EtcdSeconds, UnreclaimableKiB, ResidentKiB float64 }
+	if err := errors.Join(err, missing, json.Unmarshal(data, &hosts)); err != nil {
+		return fmt.Errorf("%w\n%s", err, out)
+	}
+	var agents, etcds, share, kept, resident []float64
+	for _, h := range hosts {
+		agents, etcds = append(agents, 100*h.AgentSeconds/b.idle.Seconds()), append(etcds, 100*h.EtcdSeconds/b.idle.Seconds())
+		share, kept, resident = append(share, h.AgentSeconds/h.EtcdSeconds), append(kept, h.UnreclaimableKiB/1024), append(resident, h.ResidentKiB/1024)
+	}
+	// The limits apply to each node. A follower has the highest share, because the leader's etcd has more work.
+	b.add("booted", "CPU time of an agent, in percent of one core", "%", agents)
+	b.add("booted", "CPU time of etcd, in percent of one core", "%", etcds)
+	b.add("booted", "CPU time of an agent, compared with the etcd on its node, highest of three nodes", "x", []float64{slices.Max(share)}).atMost(1.0 / 3)
+	b.add("booted", "memory of an agent that the kernel cannot reclaim, highest of three nodes", "MiB", []float64{slices.Max(kept)}).atMost(25)
+	b.add("booted", "resident memory of an agent, highest of three nodes", "MiB", []float64{slices.Max(resident)})
+	return nil
+}
