@@ -74,8 +74,8 @@ func TestLabelsInDocuments(t *testing.T) {
 			}
 		}
 	}
-	if checked < 3 {
-		t.Errorf("found %d places that install the binary, want at least 3", checked)
+	if checked < 2 {
+		t.Errorf("found %d places that install the binary, want at least 2", checked)
 	}
 }
 

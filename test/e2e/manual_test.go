@@ -35,6 +35,26 @@ func (f *Fleet) follow(ctx context.Context, h *lab.Host, dir, page, text string)
 	return out
 }
 
+// guardFile selects the block of docs/install.md that installs the guard.
+const guardFile = "10-quorumd-guard.conf"
+
+// These directories have the drop-ins after each kind of installation.
+const withPackage, byHand = "/usr/share/quorumd", "units"
+
+// installSteps runs blocks of docs/install.md in the directory dir, with the drop-ins of the directory files.
+func installSteps(ctx context.Context, h *lab.Host, dir, files string, texts ...string) error {
+	for _, text := range texts {
+		commands, err := documented("install.md", text)
+		if err != nil {
+			return err
+		}
+		if _, err := h.Exec(ctx, "env", "--chdir="+dir, "bash", "-e", "-c", shellHead+strings.ReplaceAll(commands, withPackage, files)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // addVendorUnit adds a unit that only sleeps. It is enabled with a link below /usr, as locksmithd is
 // on Flatcar.
 func addVendorUnit(ctx context.Context, h *lab.Host, unit string) error {

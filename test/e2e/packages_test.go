@@ -71,8 +71,7 @@ func installedFleet(t *testing.T, install func(context.Context, *lab.Host) error
 // TestPackage follows the manual's steps for the .deb.
 func TestPackage(t *testing.T) {
 	f := installedFleet(t, func(ctx context.Context, h *lab.Host) error {
-		_, err := follow(ctx, h, oldDir, "install.md", "dpkg -i")
-		return err
+		return installSteps(ctx, h, oldDir, withPackage, "dpkg -i", "install -D etcd", guardFile, "enable --now")
 	})
 	replace := fleet.Scenarios[0]
 	f.step(replace.Name, 2*forOneChange, func(ctx context.Context) { f.must(replace.Run(ctx, f.Observer)) })
@@ -135,8 +134,13 @@ func TestExtension(t *testing.T) {
 		if err := errors.Join(addExtensionSupport(ctx, h), addEtcd(ctx, h, "/usr/lib/systemd/system"), addVendorUnit(ctx, h, "locksmithd.service")); err != nil {
 			return err
 		}
-		_, err := follow(ctx, h, oldDir, "install.md", "restart quorumd-extension")
-		return err
+		if err := installSteps(ctx, h, oldDir, withPackage, "install -m 0644 -D quorumd-*.raw", guardFile, "20-quorumd-stop.conf"); err != nil {
+			return err
+		}
+		if _, err := follow(ctx, h, oldDir, "reboots.md", "systemctl mask"); err != nil {
+			return err
+		}
+		return installSteps(ctx, h, oldDir, withPackage, "restart quorumd-extension")
 	})
 	h := f.Host(f.followers(f.Within(time.Minute))[0])
 	f.step("a reboot", forOneChange, func(ctx context.Context) {
@@ -190,8 +194,7 @@ func TestByHand(t *testing.T) {
 		if err := addEtcd(ctx, h, unitDir); err != nil {
 			return err
 		}
-		_, err := follow(ctx, h, oldDir, "install.md", "install -D bin/quorumd")
-		return err
+		return installSteps(ctx, h, oldDir, byHand, "install -D bin/quorumd", guardFile, "enable --now")
 	})
 	h := f.Host(f.followers(f.Within(time.Minute))[0])
 	f.step("an upgrade with a drop-in", forOneChange, func(ctx context.Context) {
@@ -214,7 +217,8 @@ func TestByHand(t *testing.T) {
 		f.must(addVendorUnit(ctx, h, "locksmithd.service"))
 		f.must(h.WriteFile("/etc/flatcar/update.conf", []byte("REBOOT_STRATEGY=off\n"), 0o644))
 		f.keepsEtcd(ctx, h, func() {
-			for _, text := range []string{"install -D bin/quorumd", "systemctl list-units '*etcd*'", "from-locksmith", "config check", "enable --now"} {
+			f.must(installSteps(ctx, h, newDir, byHand, "install -D bin/quorumd"))
+			for _, text := range []string{"systemctl list-units '*etcd*'", "from-locksmith", "config check", "enable --now"} {
 				f.follow(ctx, h, newDir, "take-over.md", text)
 			}
 			f.awaitConflict(ctx, h, "locksmithd.service", true)
@@ -223,7 +227,7 @@ func TestByHand(t *testing.T) {
 			if out := f.follow(ctx, h, newDir, "take-over.md", "sudo /opt/bin/quorumd status --verbose"); !strings.Contains(out, " adopted") {
 				t.Errorf("the agent has not adopted the member:\n%s", out)
 			}
-			f.follow(ctx, h, newDir, "take-over.md", "10-quorumd-guard.conf")
+			f.must(installSteps(ctx, h, newDir, byHand, guardFile))
 		})
 		f.reboot(ctx, h)
 	})

@@ -16,11 +16,12 @@ import (
 func TestStaticNewAddress(t *testing.T) {
 	s := startStatic(t)
 	a, b, c := s.all[0], s.all[1], s.all[2]
-	s.onAll("dpkg -i", "nodes: [etcd-a", "systemctl enable --now quorumd")
+	s.installPackage()
+	s.onAll("nodes: [etcd-a", "systemctl enable --now quorumd")
 	for _, m := range s.all {
 		m.await(s.commands("grep 'member .* adopted'"))
 	}
-	s.onAll("/etc/default/etcd")
+	s.installGuard()
 	s.awaitHealthy()
 
 	t.Log("two members have old peer URLs, and reach only the third")

@@ -26,11 +26,12 @@ func TestStatic(t *testing.T) {
 
 	t.Log("install next to etcd, which keeps running")
 	before := s.etcdRuns()
-	s.onAll("dpkg -i", "nodes: [etcd-a", "systemctl enable --now quorumd")
+	s.installPackage()
+	s.onAll("nodes: [etcd-a", "systemctl enable --now quorumd")
 	for _, m := range s.all {
 		m.await(s.commands("grep 'member .* adopted'"))
 	}
-	s.onAll("/etc/default/etcd")
+	s.installGuard()
 	s.awaitHealthy()
 	s.onAll("sudo quorumd doctor")
 	if after := s.etcdRuns(); after != before {
@@ -182,5 +183,31 @@ func (s *staticCluster) onAll(texts ...string) {
 		for _, m := range s.all {
 			s.follow(m, text)
 		}
+	}
+}
+
+// linked returns a block of a page to which docs/static.md links, as a script for Debian's unit.
+func (s *staticCluster) linked(page, text string) string {
+	s.t.Helper()
+	block, err := documented(page, text)
+	s.must(err)
+	return shellHead + "cd /srv/release\n" + strings.ReplaceAll(block, "etcd-member", "etcd")
+}
+
+// installPackage does the page's first step on all machines.
+func (s *staticCluster) installPackage() {
+	s.t.Helper()
+	for _, m := range s.all {
+		s.said(m.run(s.linked("install.md", "dpkg -i")))
+		s.follow(m, "mkdir -p /etc/quorumd")
+	}
+}
+
+// installGuard installs the guard on all machines, and deletes etcd's settings for the first start.
+func (s *staticCluster) installGuard() {
+	s.t.Helper()
+	for _, m := range s.all {
+		s.said(m.run(s.linked("install.md", guardFile)))
+		s.follow(m, "/etc/default/etcd")
 	}
 }

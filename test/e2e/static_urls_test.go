@@ -29,7 +29,7 @@ func (s *staticCluster) addNetwork() {
 
 // takeOver follows the manual, with another configuration.
 func (s *staticCluster) takeOver(config string) {
-	s.onAll("dpkg -i")
+	s.installPackage()
 	for _, m := range s.all {
 		m.run("cat >/etc/quorumd/quorumd.yaml <<'END'\ncluster: payments\n" + config + "\nEND")
 	}
@@ -97,7 +97,7 @@ func TestStaticOwnURLs(t *testing.T) {
 	t.Log("doctor and rejoin name the obstacle until the operator has followed the manual")
 	c.run("quorumd doctor | grep '^warn *CannotJoin .*could not join again.*ETCD_INITIAL_CLUSTER.*/etc/default/etcd:2'")
 	c.refuses("quorumd rejoin", "delete this setting from /etc/default/etcd")
-	s.onAll("/etc/default/etcd")
+	s.installGuard()
 	for _, m := range s.all {
 		if out := m.run("quorumd doctor"); strings.Contains(out, "CannotJoin") {
 			t.Errorf("%s has an obstacle:\n%s", m.Name(), out)
@@ -147,7 +147,7 @@ func TestStaticListedURLs(t *testing.T) {
 	c.run("ip addr add fd00:78::c/64 dev eth0 nodad")
 	s.takeOver(fmt.Sprintf("platform: {kind: static, nodes: [etcd-a=etcd-a.peers.test client=etcd-a.clients.test, 'etcd-b=[FD00:78:0::B] client=%s', etcd-c=%s local=%s]}\n"+
 		"etcd: {unit: etcd.service, data_dir: /var/lib/etcd/default}", b.Addr(), public, c.Addr()))
-	s.onAll("/etc/default/etcd")
+	s.installGuard()
 	s.awaitHealthy()
 	for _, step := range []struct {
 		m, via *plainMachine
@@ -197,7 +197,7 @@ func TestStaticSRV(t *testing.T) {
 	s.takeOver("platform: {kind: static, srv: srv.test, size: 3}\netcd: {unit: etcd.service, data_dir: /var/lib/etcd/default}")
 	s.awaitHealthy()
 	c.run("quorumd doctor | grep '^warn *CannotJoin .*ETCD_DISCOVERY_SRV.*/etc/default/etcd'")
-	s.onAll("/etc/default/etcd")
+	s.installGuard()
 	old, rest := memberOf(a, "http://etcd-c.srv.test:2380")
 	c.run(loseData)
 	s.awaitSuccessor(a, old, rest)
