@@ -146,7 +146,7 @@ func (o *ownMachines) checkSettings() {
 	o.show(a)
 }
 
-// restore follows docs/static.md. The backup must have each write of a stopped writer.
+// restore follows docs/backups.md. The backup must have each write of a stopped writer.
 func (o *ownMachines) restore(writer *fleet.Writer) {
 	o.t.Log("a backup is restored")
 	a, others := o.all[0], o.all[1:]
@@ -157,8 +157,8 @@ func (o *ownMachines) restore(writer *fleet.Writer) {
 	_, err = client.Put(o.t.Context(), "after-the-backup", "yes")
 	o.must(err)
 	step := func(m *plainMachine, text string) {
-		fill := strings.NewReplacer("stop etcd", "stop etcd-member", "NAME", "--yes "+name, "--join", "--join --yes")
-		o.said(m.run(fill.Replace(o.typed("static.md", text))))
+		fill := strings.NewReplacer("NAME", "--yes "+name, "--join", "--join --yes")
+		o.said(m.run(fill.Replace(o.typed("backups.md", text))))
 	}
 	for _, m := range others {
 		step(m, "rm -f /var/lib/quorumd/etcd-allowed")
