@@ -239,7 +239,7 @@ func TestUpdateOfDirectory(t *testing.T) {
 	c := newCloud()
 	m := newManual(t, c)
 	r.sh(t, strings.Replace(m.command(t, "README.md", "bin/quorumd init"), "bin/quorumd", buildRelease(t, "636d9e95"), 1))
-	r.write(t, "etcd/main.tf", advice(t, "install.md", `resource "aws_autoscaling_group_tag"`)+"output \"mine\" { value = [aws_s3_bucket.etcd.id, aws_route53_zone.etcd.id, var.image] }\n")
+	r.write(t, "etcd/main.tf", advice(t, "groups.md", `resource "aws_autoscaling_group_tag"`)+"output \"mine\" { value = [aws_s3_bucket.etcd.id, aws_route53_zone.etcd.id, var.image] }\n")
 	r.write(t, "etcd/mine_override.tf", "resource \"aws_launch_template\" \"etcd\" { description = \"mine\" }\n")
 	r.sh(t, "terraform -chdir=etcd init\nterraform -chdir=etcd apply")
 	c.writeClusterTag(t, "a1")

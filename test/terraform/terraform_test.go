@@ -129,7 +129,7 @@ func TestApply(t *testing.T) {
 		ssm(t, "PutParameter", parameter{Name: caParameter, Value: "ca", Type: "SecureString"})
 		ssm(t, "PutParameter", parameter{Name: imageParameter, Value: "ami-0123456789abcdef0", Type: "String", DataType: "aws:ec2:image", Overwrite: true})
 		r.write(t, "etcd.tf", generated)
-		r.write(t, "tag.tf", advice(t, "install.md", `resource "aws_autoscaling_group_tag"`))
+		r.write(t, "tag.tf", advice(t, "groups.md", `resource "aws_autoscaling_group_tag"`))
 		r.terraform(t, "apply", "-auto-approve", "-var", "size=5")
 		got := []string{c.memberTag(t, instance), ssm(t, "GetParameter", parameter{Name: imageParameter}), ssm(t, "GetParameter", parameter{Name: caParameter})}
 		if d := cmp.Diff([]string{"member", "ami-0123456789abcdef0", "kms:alias/aws/ssm:ca"}, got); d != "" {
