@@ -31,7 +31,7 @@ func documented(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, found := strings.Cut(string(doc), "\n## Install a package\n")
+	_, section, found := strings.Cut(string(doc), "\n### Build the packages\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	var files []string
 	for _, m := range regexp.MustCompile("(?m)^\\| `(/usr/[^`]+)` \\|").FindAllStringSubmatch(section, -1) {
