@@ -31,7 +31,7 @@ func (c *Conn) Service(ctx context.Context, unit string) (Service, error) {
 	if err != nil {
 		return Service{}, fmt.Errorf("read command of %s: %w", unit, err)
 	}
-	props, err := s.systemd.GetAllPropertiesContext(ctx, unit)
+	props, err := s.properties(ctx, unit)
 	if load, _ := props["LoadState"].(string); isNoSuchUnit(err) || err == nil && load == LoadStateNotFound {
 		err = ErrNoUnit
 	}

@@ -92,7 +92,7 @@ func (c *Conn) State(ctx context.Context, unit string) (UnitState, error) {
 		return UnitState{}, fmt.Errorf("read state of %s: %w", unit, err)
 	}
 	// Read all properties in one call. Several calls could return a combination that never existed.
-	props, err := s.systemd.GetAllPropertiesContext(ctx, unit)
+	props, err := s.properties(ctx, unit)
 	if isNoSuchUnit(err) {
 		return UnitState{Name: unit, LoadState: LoadStateNotFound, ActiveState: ActiveStateInactive, SubState: "dead"}, nil
 	}
@@ -104,6 +104,41 @@ func (c *Conn) State(ctx context.Context, unit string) (UnitState, error) {
 		return UnitState{}, fmt.Errorf("read state of %s: %w", unit, err)
 	}
 	return st, nil
+}
+
+// properties reads all properties of a unit. go-systemd's own function copies each of them by reflection,
+// which takes twice as long.
+func (s *session) properties(ctx context.Context, unit string) (map[string]any, error) {
+	call := s.calls.Object("org.freedesktop.systemd1", unitPath(unit)).CallWithContext(ctx, "org.freedesktop.DBus.Properties.GetAll", 0, "")
+	if call.Err != nil {
+		return nil, call.Err
+	}
+	if len(call.Body) == 1 {
+		if variants, ok := call.Body[0].(map[string]dbus.Variant); ok {
+			props := make(map[string]any, len(variants))
+			for name, v := range variants {
+				props[name] = v.Value()
+			}
+			return props, nil
+		}
+	}
+	return nil, errors.New("systemd's response has no properties")
+}
+
+// StateIfActive is like [Conn.State], but for a unit that is not active, it reads only LoadState,
+// ActiveState and SubState. That is much cheaper.
+func (c *Conn) StateIfActive(ctx context.Context, unit string) (UnitState, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.opts.CallTimeout)
+	defer cancel()
+	s, err := c.session(ctx)
+	if err != nil {
+		return UnitState{}, fmt.Errorf("read state of %s: %w", unit, err)
+	}
+	rows, err := s.systemd.ListUnitsByNamesContext(ctx, []string{unit})
+	if err != nil || len(rows) != 1 || rows[0].ActiveState == ActiveStateActive {
+		return c.State(ctx, unit)
+	}
+	return UnitState{Name: unit, LoadState: rows[0].LoadState, ActiveState: rows[0].ActiveState, SubState: rows[0].SubState}, nil
 }
 
 // MainPID returns the main process of a service, or 0 if there is none. It is much cheaper than

@@ -92,7 +92,7 @@ func isZeroVersion(version string) bool { return strings.Trim(version, "0.") == 
 
 func (c *Conn) updateReboot(ctx context.Context, s UpdateStatus, err error) (model.RebootSignal, error) {
 	if errors.Is(err, ErrNoService) {
-		if st, uerr := c.State(ctx, updateUnit); uerr == nil && st.LoadState == LoadStateNotFound {
+		if st, uerr := c.StateIfActive(ctx, updateUnit); uerr == nil && st.LoadState == LoadStateNotFound {
 			return model.RebootSignal{}, nil
 		}
 	}

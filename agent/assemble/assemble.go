@@ -34,7 +34,7 @@ func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
 		Certs:         n.certs,
 		Machine:       p.conn,
 		RebootSources: n.rebootSources(p),
-		Rebooters:     rebooters{state: p.conn.State, fleetLock: n.cfg.Listen.FleetLock, root: "/"}.find,
+		Rebooters:     rebooters{state: p.conn.StateIfActive, fleetLock: n.cfg.Listen.FleetLock, root: "/"}.find,
 		Scripts: scriptRunner{cfg: n.cfg.Reboot, log: n.log,
 			env: []string{"QUORUMD_INSTANCE=" + string(self.Instance), "QUORUMD_CLUSTER=" + p.cluster}},
 		Notify: n.notify,
