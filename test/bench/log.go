@@ -26,7 +26,7 @@ import (
 
 const (
 	logRate     = 1000 // writes per second
-	logTurns    = 50   // of each cluster
+	logTurns    = 6    // of each cluster in a pair
 	logKeys     = 2000
 	logCompacts = 5000 // the number of writes between two compactions
 	logWriters  = 20
@@ -82,12 +82,16 @@ func (u *updates) run(ctx context.Context, n, writers int, pause time.Duration) 
 	return took, g.Wait()
 }
 
-// withAndWithoutLog runs f with two equal fleets, of which only the first one uploads its log. Their data
-// is in memory, so that the disk hides no difference.
-func (b *bench) withAndWithoutLog(ctx context.Context, size int, change func(*hosts.Config), f func(logged *hosts.Fleet, with, without *updates) error) (err error) {
+// withAndWithoutLog runs f with two equal fleets, of which only the one with the index logged uploads
+// its log. Their data is in memory, so that the disk hides no difference.
+func (b *bench) withAndWithoutLog(ctx context.Context, size, logged int, change func(*hosts.Config), f func(uploading *hosts.Fleet, with, without *updates) error) (err error) {
 	var fleets [2]*hosts.Fleet
 	var writes [2]*updates
-	for i, every := range []string{"10s", "0"} {
+	for i := range fleets {
+		every := "0"
+		if i == logged {
+			every = "10s"
+		}
 		dir, err := os.MkdirTemp("/dev/shm", "quorumd-bench-")
 		if err != nil {
 			return err
@@ -107,10 +111,10 @@ func (b *bench) withAndWithoutLog(ctx context.Context, size int, change func(*ho
 		}
 		defer writes[i].client.Close()
 	}
-	if _, err := awaitLog(ctx, fleets[0]); err != nil {
+	if _, err := awaitLog(ctx, fleets[logged]); err != nil {
 		return err
 	}
-	return f(fleets[0], writes[0], writes[1])
+	return f(fleets[logged], writes[logged], writes[1-logged])
 }
 
 // awaitLog waits until the store has all writes so far, and returns the host that uploads the log.
@@ -141,56 +145,70 @@ func (u *updates) turn(ctx context.Context) (float64, error) {
 }
 
 // measureLog writes to a cluster that uploads its log to S3, and to one that does not. The turns are
-// short, because the speed of the machine drifts. At the end, it writes only to the first cluster.
+// short, because the speed of the machine drifts. Two equal clusters differ, too, so each sample has a new pair.
 func measureLog(ctx context.Context, b *bench) error {
 	s3URL, err := s3proc.Run(ctx, b.progress)
 	if err != nil {
 		return err
 	}
-	return b.withAndWithoutLog(ctx, 3, allFeatures(s3URL), func(f *hosts.Fleet, with, without *updates) error {
-		var usual, more []float64
-		for turn := range logTurns {
-			base, errBase := without.turn(ctx)
-			logged, err := with.turn(ctx)
-			if err := errors.Join(errBase, err); err != nil {
-				return err
+	var usual, more []float64
+	for pair := range b.samples {
+		err := b.withAndWithoutLog(ctx, 3, pair%2, allFeatures(s3URL), func(f *hosts.Fleet, with, without *updates) error {
+			for range logTurns {
+				base, errBase := without.turn(ctx)
+				logged, err := with.turn(ctx)
+				if err := errors.Join(errBase, err); err != nil {
+					return err
+				}
+				b.say("log: pair %d of %d: median write %.3f ms without the log, %.3f ms with it", pair+1, b.samples, base, logged)
+				usual, more = append(usual, base), append(more, 100*(logged/base-1))
 			}
-			b.say("log: turn %d of %d: median write %.3f ms without the log, %.3f ms with it", turn+1, logTurns, base, logged)
-			usual, more = append(usual, base), append(more, 100*(logged/base-1))
-		}
-		h, err := awaitLog(ctx, f)
+			if pair < b.samples-1 {
+				return nil
+			}
+			return b.measureUploader(ctx, f, with)
+		})
 		if err != nil {
 			return err
 		}
-		const writes = 30 * logRate // three uploads
-		end, began, cpu := cpuShare(h, hosts.AgentUnit), time.Now(), 0.0
-		_, err = with.run(ctx, writes, logWriters, time.Second/logRate)
-		rate := writes / time.Since(began).Seconds()
-		if err := errors.Join(err, end(&cpu)); err != nil {
+	}
+	b.add("log", "median write without the log", "ms", usual)
+	b.add("log", "how much longer a write takes with the log", "%", more).atMost(5)
+	return nil
+}
+
+// measureUploader measures the CPU time and the memory of the agents during writes without a pause.
+func (b *bench) measureUploader(ctx context.Context, f *hosts.Fleet, u *updates) error {
+	h, err := awaitLog(ctx, f)
+	if err != nil {
+		return err
+	}
+	const writes = 30 * logRate // three uploads
+	end, began, cpu := cpuShare(h, hosts.AgentUnit), time.Now(), 0.0
+	_, err = u.run(ctx, writes, logWriters, time.Second/logRate)
+	rate := writes / time.Since(began).Seconds()
+	if err := errors.Join(err, end(&cpu)); err != nil {
+		return err
+	}
+	var peaks []float64
+	for _, h := range f.Hosts() {
+		kib, err := peakKiB(h.Machine().UnitPID(hosts.AgentUnit))
+		if err != nil {
 			return err
 		}
-		var peaks []float64
-		for _, h := range f.Hosts() {
-			kib, err := peakKiB(h.Machine().UnitPID(hosts.AgentUnit))
-			if err != nil {
-				return err
-			}
-			peaks = append(peaks, kib/1024)
-		}
-		b.add("log", "writes in a second", "writes", []float64{rate}).atLeast(0.95 * logRate)
-		b.add("log", "median write without the log", "ms", usual)
-		b.add("log", "how much longer a write takes with the log", "%", more).atMost(5)
-		b.add("log", "CPU time of the agent that uploads, in percent of one core", "%", []float64{cpu})
-		b.add("log", "highest resident memory of an agent", "MiB", []float64{slices.Max(peaks)}).atMost(100)
-		return nil
-	})
+		peaks = append(peaks, kib/1024)
+	}
+	b.add("log", "writes in a second", "writes", []float64{rate}).atLeast(0.95 * logRate)
+	b.add("log", "CPU time of the agent that uploads, in percent of one core", "%", []float64{cpu})
+	b.add("log", "highest resident memory of an agent", "MiB", []float64{slices.Max(peaks)}).atMost(100)
+	return nil
 }
 
 // measureReplay compares quorumd backup export with a client that repeats the same writes. That client
 // must keep their order, so it makes one after the other.
 func measureReplay(ctx context.Context, b *bench) error {
 	n := int(b.scaled(20_000))
-	return b.withAndWithoutLog(ctx, 1, func(c *hosts.Config) { c.Backups = true }, func(f *hosts.Fleet, with, without *updates) error {
+	return b.withAndWithoutLog(ctx, 1, 0, func(c *hosts.Config) { c.Backups = true }, func(f *hosts.Fleet, with, without *updates) error {
 		first, _, err := with.write(ctx)
 		for _, writes := range []int{n, 9 * n} {
 			if err == nil {

@@ -88,7 +88,7 @@ func exitCode(err error) int {
 // options are the flags of a run.
 type options struct {
 	parts   []string      // names of the parts to measure
-	samples int           // number of samples for the parts "leave", "replace" and "connected"
+	samples int           // number of samples for the parts "leave", "replace", "log" and "connected"
 	idle    time.Duration // how long to measure idle agents
 	sizes   []int         // cluster sizes for the parts "replace" and "stuck"
 	waiters []int         // numbers of waiting nodes for the part "lock"
@@ -153,7 +153,7 @@ func newRoot() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&o.parts, "parts", partNames(), "names of the parts to measure")
-	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave", "replace" and "connected"; the part "stall" takes twice as many, and the parts "stuck", "defrag", "full" and "recover" take half as many`)
+	f.IntVar(&o.samples, "samples", 8, `number of samples for the parts "leave", "replace", "log" and "connected"; the part "stall" takes twice as many, and the parts "stuck", "defrag", "full" and "recover" take half as many`)
 	f.DurationVar(&o.idle, "idle", 2*time.Minute, "how long to measure idle agents")
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
