@@ -5,8 +5,12 @@ package faults
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -135,6 +139,23 @@ func (t truth) mismatches(reported map[string]peer.Cluster, blind bool) map[stri
 var blocksUpdates = []model.Reason{model.ScriptFailed, model.RebootDidNotHelp, model.RebootStalled, model.ClusterTooSmall,
 	model.RebootsPaused, model.DowngradeEnabled, model.WarnLockHeldLong}
 
+var expiredFile = regexp.MustCompile(`the certificate (\S+) expired`)
+
+// namesExpiredFile reports whether a text says that a certificate has expired, and the file agrees.
+func namesExpiredFile(text string) bool {
+	m := expiredFile.FindStringSubmatch(text)
+	if m == nil {
+		return false
+	}
+	data, _ := os.ReadFile(m[1])
+	block, _ := pem.Decode(data)
+	if block == nil {
+		return false
+	}
+	c, err := x509.ParseCertificate(block.Bytes)
+	return err == nil && c.NotAfter.Before(time.Now())
+}
+
 // mismatch returns what is wrong in the first two lines of `quorumd status`, or "" if both lines
 // are right.
 func (t truth) mismatch(c peer.Cluster) string {
@@ -143,7 +164,7 @@ func (t truth) mismatch(c peer.Cluster) string {
 		return "the state is " + c.State
 	case c.Do == "" && t.state != model.ClusterOK:
 		return "there is no advice"
-	case c.Do != "" && t.state == model.ClusterOK && !slices.Contains(blocksUpdates, model.Reason(c.Reason)):
+	case c.Do != "" && t.state == model.ClusterOK && !slices.Contains(blocksUpdates, model.Reason(c.Reason)) && !namesExpiredFile(c.Text):
 		return fmt.Sprintf("the advice is %q, with the reason %q", c.Do, c.Reason)
 	case c.Advice.Kind == model.StepWait.String() && c.Command != "":
 		return fmt.Sprintf("the advice is to wait, but has the command %q", c.Command)
