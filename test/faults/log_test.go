@@ -184,9 +184,11 @@ func recoverWithLog(w *world) error {
 	w.awaitStoredLog()
 	w.writer.Stop()
 	nodes := w.loseAll()
-	segments := get(filepath.Glob(w.storePath("log/" + old.String() + "/*/*/*/*.zst")))
+	// A segment without a mark can follow the last mark. No recovery needs that one.
 	end := get(w.store().LogAfter(w.ctx, w.newestBackup(old))).Mark
-	must(os.Truncate(segments[len(segments)-1], 10))
+	for _, segment := range get(filepath.Glob(w.storePath(fmt.Sprintf("log/%s/*/*/*/%020d-*.zst", old, end.Index)))) {
+		must(os.Truncate(segment, 10))
+	}
 	w.AllowNewCluster()
 	if out := get(w.runRecover(nodes[0])); !strings.Contains(out, "The stored log adds") {
 		return fmt.Errorf("quorumd recover does not say what the log adds:\n%s", out)
