@@ -163,7 +163,7 @@ func stopDuringDefrag(m *plainMachine) {
 	}
 	m.await("quorumd status")
 	m.run("systemctl daemon-reload; systemd-run /opt/bin/quorumd defrag")
-	m.await("systemctl is-active etcd | grep -x -e inactive -e failed")
+	m.await("systemctl is-active etcd | grep -x -e inactive -e failed || { journalctl -n 40 -o cat -u quorumd -u 'run-*'; false; }")
 	m.run(strings.ReplaceAll(commands, "etcd-member", "etcd"))
 	state := m.run("systemctl is-active quorumd etcd || true; systemctl list-jobs --no-legend")
 	if regexp.MustCompile(`\bactiv|etcd`).MatchString(state) {
