@@ -253,6 +253,8 @@ func (m *machine) obstacle(c *cluster, own *member, since time.Duration) string 
 		return "the desired capacity is 0, so the cluster ends"
 	case c.voters() == 1 && !m.w.successor(c, since-joinWithin):
 		return noSuccessor
+	case c.voters() == 1 && c.refuses(m.version) != "": // its etcd is too old to start, so nothing can add a member
+		return noSuccessor
 	case fault != "":
 		return fault
 	case c.secured:
