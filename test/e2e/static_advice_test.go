@@ -109,7 +109,8 @@ func followSettingsAdvice(m *plainMachine) {
 func findNewerBackup(m, other *plainMachine) {
 	backUp := func(on *plainMachine) string {
 		on.await("etcdctl put key value")
-		return regexp.MustCompile(`snapshots/\S+`).FindString(on.run("quorumd backup now"))
+		on.await("quorumd backup now >/run/backup") // after a restart of etcd, the agent connects again later than etcdctl
+		return regexp.MustCompile(`snapshots/\S+`).FindString(on.run("cat /run/backup"))
 	}
 	older := backUp(m)
 	text := "'" + other.Name() + " has a newer backup than this node (" + backUp(other) + "'"
