@@ -16,7 +16,10 @@ import (
 // TestAdoptedAdvice follows the printed advice on three machines whose etcd ran before the agent.
 func TestAdoptedAdvice(t *testing.T) {
 	t.Parallel()
-	all := startPlainCluster(t)
+	all := startPlainMachines(t, 3)
+	// On a host's overlay, a file can have another device than its directory. The agent would then defragment online.
+	all[1].run("mkdir -p /srv/etcd; mount -t tmpfs -o mode=0755 tmpfs /srv/etcd")
+	startEtcd(all)
 	adopt(all)
 	a, b, c := all[0], all[1], all[2]
 	t.Run("settings", func(t *testing.T) { followSettingsAdvice(a.in(t)) })
