@@ -114,11 +114,13 @@ func TestLateWrites(t *testing.T) {
 	// these attempts got no response, it may still succeed, so the error must have the class
 	// NoResponse.
 	must(t, lt.client(t, "i-b").ReleaseLock(ctx, 0, lockOf(t, a).Holders[0].Revision))
-	count = 0
-	w.lose = func(*pb.TxnRequest) bool {
+	count, lost := 0, false
+	w.lose = func(txn *pb.TxnRequest) bool {
 		count++
 		_, err := lt.admin.Put(ctx, a.keys().slots(), encode(wireSlots{wireVersion, 2 + count%2}))
-		return err == nil && count == 2
+		firstWrite := err == nil && !lost && len(txn.Compare) > 0 // a slow read is repeated, so its number is unknown
+		lost = lost || firstWrite
+		return firstWrite
 	}
 	err = a.AcquireLock(ctx, claim(rebooting, 1, cluster))
 	wantClass(t, "acquire a lock that keeps changing after a lost response", err, NoResponse, errLockBusy.Error())
