@@ -83,8 +83,9 @@ func (u *updates) run(ctx context.Context, n, writers int, pause time.Duration) 
 }
 
 // withAndWithoutLog runs f with two equal fleets, of which only the one with the index logged uploads
-// its log. Their data is in memory, so that the disk hides no difference.
-func (b *bench) withAndWithoutLog(ctx context.Context, size, logged int, change func(*hosts.Config), f func(uploading *hosts.Fleet, with, without *updates) error) (err error) {
+// its log. Their data is in memory, so that the disk hides no difference. Each has one member, as a
+// machine has in production. Three members at this rate would leave two cores no idle time.
+func (b *bench) withAndWithoutLog(ctx context.Context, logged int, change func(*hosts.Config), f func(uploading *hosts.Fleet, with, without *updates) error) (err error) {
 	var fleets [2]*hosts.Fleet
 	var writes [2]*updates
 	for i := range fleets {
@@ -97,7 +98,7 @@ func (b *bench) withAndWithoutLog(ctx context.Context, size, logged int, change 
 			return err
 		}
 		defer os.RemoveAll(dir)
-		fleets[i], err = b.launchAs(ctx, size, func(c *hosts.Config) {
+		fleets[i], err = b.launchAs(ctx, 1, func(c *hosts.Config) {
 			change(c)
 			c.Dir, c.AgentEnv = dir, append(c.AgentEnv, "QUORUMD_BACKUP_EVERY=24h", "QUORUMD_BACKUP_LOG_EVERY="+every)
 			c.EtcdEnv = append(c.EtcdEnv, "ETCD_SNAPSHOT_COUNT=10000")
@@ -153,7 +154,7 @@ func measureLog(ctx context.Context, b *bench) error {
 	}
 	var usual, more []float64
 	for pair := range b.samples {
-		err := b.withAndWithoutLog(ctx, 3, pair%2, allFeatures(s3URL), func(f *hosts.Fleet, with, without *updates) error {
+		err := b.withAndWithoutLog(ctx, pair%2, allFeatures(s3URL), func(f *hosts.Fleet, with, without *updates) error {
 			for range logTurns {
 				base, errBase := without.turn(ctx)
 				logged, err := with.turn(ctx)
@@ -208,7 +209,7 @@ func (b *bench) measureUploader(ctx context.Context, f *hosts.Fleet, u *updates)
 // must keep their order, so it makes one after the other.
 func measureReplay(ctx context.Context, b *bench) error {
 	n := int(b.scaled(20_000))
-	return b.withAndWithoutLog(ctx, 1, 0, func(c *hosts.Config) { c.Backups = true }, func(f *hosts.Fleet, with, without *updates) error {
+	return b.withAndWithoutLog(ctx, 0, func(c *hosts.Config) { c.Backups = true }, func(f *hosts.Fleet, with, without *updates) error {
 		first, _, err := with.write(ctx)
 		for _, writes := range []int{n, 9 * n} {
 			if err == nil {
