@@ -32,7 +32,7 @@ func TestReferenceAssumptions(t *testing.T) {
 
 // headlines are the rows of docs/measurements.md that README.md shows.
 var headlines = []string{
-	"resident memory of an agent, highest of three nodes",
+	"memory of an agent that the kernel cannot reclaim, highest of three nodes",
 	"AWS calls per minute, whole cluster",
 	"scale-in, from the notice in instance metadata to the completed hook",
 	"longest write while the leader's node leaves",
