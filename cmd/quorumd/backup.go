@@ -133,7 +133,7 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 		header, rows := []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "DATA", "FINAL"}, make([][]string, len(list))
 		for i, s := range list {
 			a.ui.warnIfMarked(s)
-			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), string(s.Standing()), yesOrNo(s.Final)}
+			rows[i] = []string{s.Name, s.Time.UTC().Format(time.DateTime), model.Megabytes(s.Size), s.Etcd, strconv.Itoa(len(s.Voters)), string(s.Standing()), yesOrNo(s.Final)}
 		}
 		if slices.ContainsFunc(list, backup.Snapshot.Compressed) { // scripts can expect FINAL to be the last column
 			header = append(header, "COMPRESSED")
@@ -252,9 +252,9 @@ func (u *ui) snapshot(format string, s backup.Snapshot) error {
 	if format == "json" {
 		return u.json(s)
 	}
-	size := megabytes(s.Size)
+	size := model.Megabytes(s.Size)
 	if s.Compressed() {
-		size += ", compressed to " + megabytes(s.CompressedSize)
+		size += ", compressed to " + model.Megabytes(s.CompressedSize)
 	}
 	_, err := fmt.Fprintf(u.out, "%s (%s, etcd %s)\n", clean(s.Name), size, clean(s.Etcd))
 	return err
@@ -277,9 +277,9 @@ func (u *ui) progress() func(what string, done, total int64) {
 			return
 		}
 		if last = time.Now(); total == 0 {
-			u.say("%s %s", what, megabytes(done))
+			u.say("%s %s", what, model.Megabytes(done))
 		} else {
-			u.say("%s %s of about %s", what, megabytes(done), megabytes(total))
+			u.say("%s %s of about %s", what, model.Megabytes(done), model.Megabytes(total))
 		}
 	}
 }
@@ -296,13 +296,11 @@ func (c *counter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func megabytes(n int64) string { return model.Megabytes(n) }
-
 func compressedSize(s backup.Snapshot) string {
 	if !s.Compressed() {
 		return "no"
 	}
-	return megabytes(s.CompressedSize)
+	return model.Megabytes(s.CompressedSize)
 }
 
 func yesOrNo(b bool) string {
