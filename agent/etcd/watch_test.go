@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -57,20 +56,25 @@ func TestWatchReportsJoinAgain(t *testing.T) {
 	t.Parallel()
 	cl := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{})
 	c, ctx := clientOf(t, cl.Member("i-a"), cl.ClientURLs()), testContext(t)
-	var calls atomic.Int32
-	go func() { _ = c.Watch(ctx, func() { calls.Add(1) }) }()
-	// The watch can begin after a write, so repeat the write until one of them has caused two calls.
-	for ctx.Err() == nil {
-		calls.Store(0)
-		must(t, c.write(ctx, cl.ClientURLs()[0], func(ctx context.Context, e *endpoint) error {
-			_, err := e.cl.Put(ctx, c.joinPrefix()+"i-b", "http://b:2380")
-			return err
-		}))
-		if time.Sleep(4 * addDelay); calls.Load() >= 2 {
-			return
+	calls := make(chan struct{}, 100)
+	go func() { _ = c.Watch(ctx, func() { calls <- struct{}{} }) }()
+	// The watch can begin after a write, so repeat the write. Each write causes at most one call at
+	// once, so there are more calls than writes only if Watch reports a write twice.
+	repeat := time.After(0)
+	for writes, seen := 0, 0; seen <= writes; {
+		select {
+		case <-repeat:
+			must(t, c.write(ctx, cl.ClientURLs()[0], func(ctx context.Context, e *endpoint) error {
+				_, err := e.cl.Put(ctx, c.joinPrefix()+"i-b", "http://b:2380")
+				return err
+			}))
+			writes, repeat = writes+1, time.After(4*addDelay)
+		case <-calls:
+			seen++
+		case <-ctx.Done():
+			t.Fatalf("Watch has called onChange %d times for %d writes of a join key, want more calls than writes", seen, writes)
 		}
 	}
-	t.Fatal("Watch has never reported a join key twice")
 }
 
 // TestWatchOfWorker checks that a worker's Watch calls onChange when the number of slots changes,
