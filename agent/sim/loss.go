@@ -251,9 +251,7 @@ func (m *machine) obstacle(c *cluster, own *member, since time.Duration) string 
 	switch fault := m.leaveFault(since); {
 	case c.voters() == 1 && m.w.group.desired == 0:
 		return "the desired capacity is 0, so the cluster ends"
-	case c.voters() == 1 && !m.w.successor(c, since-joinWithin):
-		return noSuccessor
-	case c.voters() == 1 && c.refuses(m.version) != "": // its etcd is too old to start, so nothing can add a member
+	case c.voters() == 1 && !m.successor(c, since-joinWithin):
 		return noSuccessor
 	case fault != "":
 		return fault
@@ -306,17 +304,21 @@ func (c *cluster) soundOthers(own *member, since time.Duration) (others, sound i
 }
 
 // successor reports whether another node could have joined the cluster since a given time, so that
-// the last voter can leave. No node can join while a learner makes no progress, because etcd allows
-// only one learner.
-func (w *world) successor(c *cluster, since time.Duration) bool {
+// the last voter, which runs on m, can leave. No node can join while a learner makes no progress,
+// because etcd allows only one learner.
+func (m *machine) successor(c *cluster, since time.Duration) bool {
+	w := m.w
+	if c.refuses(m.version) != "" {
+		return false // the last voter's etcd is too old to start, so nothing can add a member
+	}
 	if c.electionsSince > since || c.stuckRemovedAt > since || slices.ContainsFunc(c.members, func(e *member) bool { return e.stuck || e.learner && c.host(e.id) == nil }) {
 		return false
 	}
 	if c.corrupt.active || slices.ContainsFunc(c.members, func(e *member) bool { return !e.learner && w.isOutvoted(e.id) }) {
 		return false // etcd accepts no member during the alarm, and no node may copy wrong data
 	}
-	return slices.ContainsFunc(w.notTerminated(), func(m *machine) bool {
-		return m.agentSound(since) && !m.noIMDS && !m.versionFailed() && m.mayJoin(c) && w.awsSound(since)
+	return slices.ContainsFunc(w.notTerminated(), func(o *machine) bool {
+		return o.agentSound(since) && !o.noIMDS && !o.versionFailed() && o.mayJoin(c) && w.awsSound(since)
 	})
 }
 
