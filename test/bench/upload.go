@@ -25,6 +25,9 @@ func withoutRate(c *hosts.Config) {
 	c.EtcdEnv = append(c.EtcdEnv, "ETCD_QUOTA_BACKEND_BYTES=8000000000", "ETCD_SNAPSHOT_COUNT=100", "ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES=50")
 }
 
+// uploadRuns is how many backups of each size the part upload makes.
+const uploadRuns = 3
+
 // measureUpload makes compressed backups of 200 MB and of 2 GB in S3, and restores them. It measures
 // the agent's memory, and how the durations grow. The cluster has one member, because only one agent
 // uploads.
@@ -47,21 +50,26 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 		if err := b.fillObjects(ctx, f, size); err != nil {
 			return err
 		}
-		s, upload, err := b.backupNow(ctx, h)
-		if err != nil {
-			return err
+		var s backup.Snapshot
+		times := make([]float64, uploadRuns)
+		for i := range times {
+			var took time.Duration
+			if s, took, err = b.backupNow(ctx, h); err != nil {
+				return err
+			}
+			times[i] = took.Seconds()
 		}
 		kib, err := peakKiB(h.Machine().UnitPID(hosts.AgentUnit))
 		if err != nil {
 			return err
 		}
 		b.add("upload", "highest resident memory of an agent that uploads "+sizeName(size), "MiB", []float64{kib / 1024}).atMost(100)
-		b.add("upload", "time of a backup of "+sizeName(size), "s", []float64{upload.Seconds()})
+		b.add("upload", "time of a backup of "+sizeName(size), "s", times)
 		took, err := b.compareRestores(ctx, f, s3URL, s, sizeName(size), size == sizes[1])
 		if err != nil {
 			return err
 		}
-		uploads, restores = append(uploads, upload.Seconds()/float64(s.Size)), append(restores, took/float64(s.Size))
+		uploads, restores = append(uploads, quantile(times, 0.5)/float64(s.Size)), append(restores, took/float64(s.Size))
 	}
 	b.add("upload", "time of a backup with ten times the data", "x", []float64{10 * uploads[1] / uploads[0]}).atMost(12)
 	b.add("upload", "time of a restore with ten times the data", "x", []float64{10 * restores[1] / restores[0]}).atMost(12)
