@@ -50,7 +50,8 @@ const (
 	replaceMachine = "If the machine is lost, install a new one with the same name and address, and it joins on its own. " +
 		"To continue without it, run `etcdctl member remove`, and take it from the list (docs/static.md, Replace a machine)."
 	restoreSnapshot = "run `quorumd restore FILE` on one node, then `quorumd restore --join` on each other node. " +
-		"If a member's data is left, give its data directory as FILE, because that is newer than a backup (docs/static.md, Restore)."
+		"If a member's data is left, that is newer than a backup. So run `systemctl stop quorumd; systemctl stop etcd-member` on its node, " +
+		"and give its data directory as FILE there (docs/static.md, Restore)."
 	startEmpty = " If no node has data, and you need no backup, run `quorumd bootstrap --fresh --discard` instead."
 )
 

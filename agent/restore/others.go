@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/internal/oldcluster"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -141,9 +142,13 @@ func names(machines []oldcluster.Machine) string {
 // exit first, because it then starts an etcd that it has stopped, for example for a defragmentation.
 func (r *Restore) stopCommand() string {
 	if r.Managed {
-		return shell.Command("systemctl stop quorumd; systemctl stop", r.cfg.Etcd.Unit)
+		return stopAgentAndEtcd(r.cfg)
 	}
 	return shell.Command("systemctl stop", r.cfg.Etcd.Unit)
+}
+
+func stopAgentAndEtcd(cfg config.Config) string {
+	return shell.Command("systemctl stop quorumd; systemctl stop", cfg.Etcd.Unit)
 }
 
 // disableCommands returns the commands that stop etcd and the agent on another node, and prevent

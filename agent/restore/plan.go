@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +27,9 @@ import (
 func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) (*Restore, error) {
 	snapshot, err := openSource(ctx, cfg, o, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
 		TempDirs: tempDirs(cmp.Or(o.DataDir, cfg.Etcd.DataDir)), Progress: o.Progress})
+	if errors.Is(err, rebuild.ErrInUse) && filepath.Clean(o.Snapshot) == filepath.Clean(cfg.Etcd.DataDir) {
+		return nil, fmt.Errorf("%w. To stop this node's etcd, run: %s", err, stopAgentAndEtcd(cfg))
+	}
 	if err != nil {
 		return nil, err
 	}

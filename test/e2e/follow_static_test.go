@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -228,7 +229,12 @@ func (s staticStep) emptyDisks() {
 	s.awaitAdvice(s.a.Host, model.CmdExplain, lost)
 	s.expect(s.follow(s.b.Host, model.CmdExplain, lost), "restore")
 
-	s.a.run("systemctl stop quorumd; systemctl stop etcd; quorumd restore --yes --others-stopped /srv/etcd/data")
+	s.expect(s.a.run("quorumd restore /srv/etcd/data --others-stopped 2>&1 || true"), "run: systemctl stop quorumd; systemctl stop etcd")
+	steps, err := documented("runbook.md", "--others-stopped")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.a.run(strings.NewReplacer("etcd-member", "etcd", "/var/lib/etcd", "--yes /srv/etcd/data").Replace(steps))
 	s.follow(s.a.Host, model.CmdJoinRestored, "the cluster has 1 of 3 voters")
 	s.c.await("etcdctl get survives | grep yes")
 }
