@@ -13,6 +13,17 @@ type RebootRequest struct {
 	Since time.Time
 }
 
+// RebootUndo shows that the scripts of pre-reboot.d have possibly begun. The node must run those of
+// post-reboot.d or abort-reboot.d before it releases the lock. It saves a RebootUndo only if
+// abort-reboot.d has scripts.
+type RebootUndo struct {
+	// Boot is the boot id in which the scripts of pre-reboot.d began.
+	Boot string
+	// Aborted reports whether the node has given up the reboot, so that the scripts of abort-reboot.d have
+	// possibly begun. The reboot must not continue then.
+	Aborted bool
+}
+
 // RebootSource is something that can require a reboot, named as in reboot.sources of the
 // configuration.
 type RebootSource string

@@ -34,6 +34,8 @@ type Record struct {
 	// LastReboot lists the causes for which this node has already rebooted, such as an update, so that
 	// it does not reboot for them again. It is nil if there are none.
 	LastReboot *LastReboot
+	// Undo is the work of pre-reboot.d that no script has undone yet, or nil if there is none.
+	Undo *RebootUndo
 	// Voters are the last known voters of the cluster.
 	Voters []Voter
 	// Restart is this node's part in the newest restart plan, or nil if there is none.

@@ -44,6 +44,7 @@ func sample() model.Record {
 		Terminating: &model.TerminationNotice{Since: time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC), Target: "Terminated", Voters: 3},
 		Endpoints:   []string{"http://10.0.0.1:2379"},
 		Reboot:      &model.RebootRequest{Boot: "b1", Why: "new kernel", Since: time.Date(2026, 1, 2, 3, 4, 5, 7, time.UTC)},
+		Undo:        &model.RebootUndo{Boot: "b1", Aborted: true},
 		LastReboot:  &model.LastReboot{Boot: "b0", For: []string{"sentinel"}, Earlier: []string{"update-engine/4487.0.0"}},
 		Voters:      []model.Voter{{Member: 0xfedcba9876543210, Instance: "i-0a", PeerURL: "http://10.0.0.1:2380"}},
 		Restart: &model.RestartAttempt{
@@ -63,7 +64,9 @@ func sample() model.Record {
 // TestOldestVersion checks that a record has the lowest version that supports its content, so that
 // older agents can read it.
 func TestOldestVersion(t *testing.T) {
-	v13 := sample()
+	v14 := sample()
+	v13 := v14
+	v13.Undo = nil
 	v12, withoutLog := v13, *v13.Recovery
 	withoutLog.Snapshot.Log = model.LogPoint{}
 	v12.Recovery = &withoutLog
@@ -99,7 +102,7 @@ func TestOldestVersion(t *testing.T) {
 	v2.Voters, v2.Restart = nil, nil
 	v1 := v2
 	v1.Reboot, v1.LastReboot = nil, nil
-	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11, `"version": 12,`: v12, `"version": 13,`: v13} {
+	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11, `"version": 12,`: v12, `"version": 13,`: v13, `"version": 14,`: v14} {
 		b, err := Encode(r)
 		must(t, err)
 		if !strings.Contains(string(b), want) {
@@ -153,7 +156,7 @@ func TestVolumeDeleted(t *testing.T) {
 // TestEveryFieldIsKept fails if model.Record gets a field that is missing in the sample.
 func TestEveryFieldIsKept(t *testing.T) {
 	r := sample()
-	for _, v := range []reflect.Value{reflect.ValueOf(r), reflect.ValueOf(*r.Proposal), reflect.ValueOf(*r.Terminating), reflect.ValueOf(*r.Reboot), reflect.ValueOf(*r.LastReboot),
+	for _, v := range []reflect.Value{reflect.ValueOf(r), reflect.ValueOf(*r.Proposal), reflect.ValueOf(*r.Terminating), reflect.ValueOf(*r.Reboot), reflect.ValueOf(*r.LastReboot), reflect.ValueOf(*r.Undo),
 		reflect.ValueOf(r.Voters[0]), reflect.ValueOf(*r.Restart), reflect.ValueOf(r.Restart.Plan),
 		reflect.ValueOf(*r.Recovery), reflect.ValueOf(r.Recovery.Snapshot), reflect.ValueOf(r.Volume), reflect.ValueOf(*r.WrongStart)} {
 		for i := range v.NumField() {

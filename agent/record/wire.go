@@ -14,7 +14,7 @@ import (
 // version is the newest version of the file format. Increase it for every new field, so that an
 // older quorumd refuses to read the file. Otherwise the older quorumd would save the file again
 // without the new field.
-const version = 13
+const version = 14
 
 // versionOf returns the oldest version of the format that supports everything in the record. So an
 // older agent can read the file if possible. Each version has added fields:
@@ -31,6 +31,7 @@ const version = 13
 //	11 the mounts of etcd's directories, and an etcd that has started as the wrong member
 //	12 a difference between the data of the voters
 //	13 recoveries with the stored log
+//	14 pre-reboot scripts that must be undone
 func versionOf(r model.Record) int {
 	needs := [version + 1]bool{
 		2:  r.Reboot != nil || r.LastReboot != nil,
@@ -45,6 +46,7 @@ func versionOf(r model.Record) int {
 		11: r.Volume.Mounts != "" || r.WrongStart != nil,
 		12: len(r.Findings) > 0,
 		13: r.Recovery != nil && r.Recovery.Snapshot.Log != (model.LogPoint{}),
+		14: r.Undo != nil,
 	}
 	v := version
 	for v > 1 && !needs[v] {
@@ -95,10 +97,12 @@ type fileRecord struct {
 	Recovery *fileRecovery `json:"recovery,omitempty"`
 	// Findings was added in version 12 of the file format.
 	Findings model.Findings `json:"findings,omitempty"`
+	// Undo was added in version 14 of the file format.
+	Undo *fileUndo `json:"reboot_undo,omitempty"`
 }
 
-// fileSoloRestarts, fileReboot, fileLastReboot, fileTermination and fileRecovery must have the same
-// fields as the corresponding types in package model. encode and decode convert between these
+// fileSoloRestarts, fileReboot, fileUndo, fileLastReboot, fileTermination and fileRecovery must have the
+// same fields as the corresponding types in package model. encode and decode convert between these
 // types, so the package does not compile if a field is missing here.
 
 type fileSoloRestarts struct {
@@ -110,6 +114,11 @@ type fileReboot struct {
 	Boot  string    `json:"boot"`
 	Why   string    `json:"why"`
 	Since time.Time `json:"since"`
+}
+
+type fileUndo struct {
+	Boot    string `json:"boot"`
+	Aborted bool   `json:"aborted,omitempty"`
 }
 
 type fileLastReboot struct {
@@ -175,6 +184,7 @@ func Encode(r model.Record) ([]byte, error) {
 		SoloRestarts: (*fileSoloRestarts)(r.SoloRestarts),
 		Recovery:     (*fileRecovery)(r.Recovery),
 		Findings:     r.Findings,
+		Undo:         (*fileUndo)(r.Undo),
 	}
 	if p := r.Proposal; p != nil {
 		f.Proposal = &fileProposal{GroupARN: p.GroupARN, Hash: p.Hash(), Withdrawn: p.Withdrawn, Committed: p.Committed}
@@ -235,6 +245,7 @@ func (f fileRecord) record() (model.Record, error) {
 		SoloRestarts: (*model.SoloRestarts)(f.SoloRestarts),
 		Recovery:     (*model.Recovery)(f.Recovery),
 		Findings:     f.Findings,
+		Undo:         (*model.RebootUndo)(f.Undo),
 	}
 	if p := f.Proposal; p != nil {
 		r.Proposal = &model.Proposal{GroupARN: p.GroupARN, Withdrawn: p.Withdrawn, Committed: p.Committed}
