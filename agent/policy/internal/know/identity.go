@@ -66,11 +66,15 @@ func (p *Pass) identifyByDisk(disk, saved model.Identity) (own model.Identity, p
 }
 
 // onDisk returns the ids in etcd's data directory. It returns no ids if the directory seems to be a
-// copy from another instance, or if a wrong etcd has written it.
+// copy from another instance, if a wrong etcd has written it, or if it has returned too late.
 func (p *Pass) onDisk(saved model.Identity) model.Identity {
 	d := p.View.Data.Value
 	id := model.Identity{Member: d.Member, Cluster: d.Cluster}
 	if p.IsCopy() || d.Empty || p.isWrongData(id) {
+		return model.Identity{}
+	}
+	// No agent starts the unsaved member of a replaced cluster, and no member is left to confirm its removal.
+	if isReplaced := p.HasList && slices.Contains(p.List.Replaced, id.Cluster); isReplaced && id != saved && p.EtcdStopped() {
 		return model.Identity{}
 	}
 	if m, ok := p.List.Find(id.Member); ok && id != saved && !p.EtcdRuns() && p.BelongsElsewhere(m) {
