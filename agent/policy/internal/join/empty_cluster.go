@@ -2,6 +2,7 @@ package join
 
 import (
 	"slices"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
@@ -22,6 +23,9 @@ func forbidsEmptyCluster(p *know.Pass) (model.Verdict, bool) {
 	if allowed, known := witness.FreshStartAllowed(p); !known {
 		return unread, true
 	} else if allowed {
+		if ver, due := giveUpMember(p); due {
+			return ver, true
+		}
 		// The operator has overridden all witnesses, except the nodes of the group.
 		complete = true
 		found = slices.DeleteFunc(found, func(w witness.Witness) bool { return w.Kind != witness.ByNode })
@@ -38,6 +42,31 @@ func forbidsEmptyCluster(p *know.Pass) (model.Verdict, bool) {
 		return fence.WriteTagAgain(p, id, found), true
 	}
 	return explainWitnesses(p, found), true
+}
+
+// permitIsNew is how long a permit counts as the work of an operator. It allows for clocks that differ.
+const permitIsNew = time.Hour
+
+// giveUpMember deletes the saved member of a node without data, after an operator has allowed an empty cluster on
+// another node. Otherwise this node would write the old tag again, and so undo the command.
+//
+// A tool can also write an old permit again. So the permit must be new, and its node must still have no
+// member, which shows that no cluster has started with it.
+func giveUpMember(p *know.Pass) (model.Verdict, bool) {
+	rec, permit := p.Record(), p.View.Group.Value.Permit
+	isFounding := rec.Proposal != nil && !rec.EtcdStarted
+	if rec.Member == 0 || isFounding || !p.HasNoData() {
+		return model.Verdict{}, false
+	}
+	from := p.View.Peers[permit.Instance]
+	isUnused := know.IsFresh(p, model.SourcePeers, from, p.Config.StaleAfter) && from.Value.Member == 0 && !from.Value.HasData
+	if !isUnused || p.Reached(time.Unix(permit.Unix, 0).Add(permitIsNew)) {
+		return model.Verdict{}, false
+	}
+	rec.Join(0, 0, model.Volume{})
+	rec.Proposal, rec.Recovery = nil, nil
+	return model.Verdict{Reason: model.Bootstrapping, Detail: "an operator has allowed an empty cluster on " + string(permit.Instance),
+		Action: model.WriteRecord{Why: "old member deleted", Record: rec}}, true
 }
 
 // explainWitnesses returns the verdict of a node that knows of a cluster, but not whether this
