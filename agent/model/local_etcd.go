@@ -98,6 +98,15 @@ type Voter struct {
 	PeerURL  string
 }
 
+// Machine returns the name with which an operator abandons the voter. That is the id of its instance, or
+// the member's id if the instance is unknown.
+func (v Voter) Machine() InstanceID {
+	if v.Instance == "" {
+		return InstanceID(v.Member.String())
+	}
+	return v.Instance
+}
+
 // VotersOf returns the voters of a list, sorted by id.
 func VotersOf(l MemberList) []Voter {
 	var out []Voter

@@ -16,7 +16,8 @@ type Recovery struct {
 	Lost       ClusterID
 	Terminated []InstanceID
 	// Abandoned are the instances that an operator has abandoned (quorumd recover --abandon). The
-	// recovery treats them as terminated, as long as their agents do not respond.
+	// recovery treats them as terminated, as long as their agents do not respond. A voter on an unknown
+	// instance has its member id here, see [Voter.Machine].
 	Abandoned []InstanceID
 	// Agreed reports whether this node has seen that all survivors take part in the recovery. After
 	// that, the node starts etcd as a member of the lost cluster only if that cluster's quorum

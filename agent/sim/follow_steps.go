@@ -80,7 +80,11 @@ func (m *machine) startByHand(unit string, restart bool) {
 // recoverRequest returns what quorumd recover sends to the agent.
 func (w *world) recoverRequest(m *machine, args []string, s model.Summary) model.Request {
 	if !m.disk.data.empty() {
-		return model.Request{Kind: model.AllowRecovery}
+		r := model.Request{Kind: model.AllowRecovery}
+		if i := slices.Index(args, "--abandon"); i >= 0 { // the advice names only voters that have no machine
+			r.Abandon = args[i+1]
+		}
+		return r
 	}
 	r := model.Request{Kind: model.RestoreSnapshot, Snapshot: s.Backup, Newest: true, OtherCluster: slices.Contains(args, "--other-cluster")}
 	if slices.Contains(args, "--snapshot") || s.Backup.Name == "" {

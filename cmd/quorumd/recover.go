@@ -45,7 +45,8 @@ group and its backups stay as they are.
 If EC2 cannot terminate an instance, for example because its zone has failed, name it with
 --abandon. The agents then continue without it. First make sure that no client reaches this
 instance: if it still runs, it may accept writes, and these are lost. When it returns, its node
-archives the old data and joins the new cluster.`,
+archives the old data and joins the new cluster. For a voter that belongs to no known instance,
+give its member id instead.`,
 		Example: `  quorumd recover
   quorumd recover --yes
   quorumd recover --yes --snapshot snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab

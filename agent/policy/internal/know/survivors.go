@@ -109,7 +109,7 @@ func (p *Pass) MayHaveData(r *model.Recovery) []model.InstanceID {
 		}
 	}
 	for _, v := range p.LastVoters() {
-		if v.Member != p.Own {
+		if v.Member != p.Own && (v.Instance != "" || !p.IsLost(v.Machine())) {
 			ids = append(ids, v.Instance)
 		}
 	}

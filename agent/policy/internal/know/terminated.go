@@ -176,7 +176,8 @@ func (p *Pass) Responds(id model.InstanceID) string {
 		return "certificates prevent requests to the agent of " + string(id) + " (to find the error, run: quorumd doctor)"
 	}
 	for _, m := range p.List.Members {
-		if h := p.View.Health[m.ID]; p.List.Instance(m) == id && IsFresh(p, model.SourceHealth, h, p.Config.StaleAfter) && h.Value.Member == m.ID {
+		on := model.Voter{Member: m.ID, Instance: p.List.Instance(m)}.Machine()
+		if h := p.View.Health[m.ID]; on == id && IsFresh(p, model.SourceHealth, h, p.Config.StaleAfter) && h.Value.Member == m.ID {
 			return "etcd on " + string(id) + " responds"
 		}
 	}

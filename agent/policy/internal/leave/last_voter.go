@@ -129,6 +129,16 @@ func SummarizeZero(p *know.Pass, s *model.Summary) {
 	s.NextStep = model.Decide("To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster", model.Command{})
 }
 
+// StaysFor returns the voter because of which this node does not end with its group, although the quorum is
+// gone and all waits are over. It returns "" if there is none.
+func StaysFor(p *know.Pass) string {
+	if !p.GroupHasEnded() || p.Now.Before(p.QuorumGoneAt()) {
+		return ""
+	}
+	stays, _ := p.StayingVoter()
+	return stays
+}
+
 // rescueTasks returns the task that uploads this node's data before its instance ends, for a node
 // that cannot hand the data to another member. The node must not stop etcd for that. If etcd runs,
 // the upload begins when the instance is about to end.

@@ -27,6 +27,8 @@ func cannotAbandon(p *know.Pass, r model.Request) string {
 			return "the command runs on " + string(id) + ", so this instance is not lost"
 		case witness.OtherGroupOf(p.View, id) != "":
 			return fmt.Sprintf("%s is in group %s of another cluster, so leave it as it is; to continue with a copy of that cluster, run without --abandon: %s", id, witness.OtherGroupOf(p.View, id), model.CopyCommand)
+		case p.Responds(id) != "" && isMemberID(id):
+			return fmt.Sprintf("member %s responds, so it is not lost; to continue without it, first stop its etcd", id)
 		case p.Responds(id) != "":
 			return fmt.Sprintf("%s, so the instance is not lost; to continue without it, terminate it: %s", p.Responds(id), model.TerminateCommand(id))
 		case !known:
@@ -41,9 +43,18 @@ func knowsInstance(p *know.Pass, id model.InstanceID, s model.StoredSnapshot) bo
 	if _, tagged := p.View.Tagged.Value[id]; tagged || slices.Contains(p.MayHaveData(nil), id) {
 		return true
 	}
+	if slices.ContainsFunc(p.LastVoters(), func(v model.Voter) bool { return v.Machine() == id }) {
+		return true
+	}
 	inGroup := slices.Contains(p.View.Group.Value.Fleet(), id)
 	votedInSnapshot := slices.Contains(strings.Split(s.Voters, ","), string(id))
 	return inGroup || votedInSnapshot || hasReserved(p, id)
+}
+
+// isMemberID reports whether an abandoned name stands for a voter on an unknown instance. EC2 knows no such name.
+func isMemberID(name model.InstanceID) bool {
+	_, err := model.ParseID[model.MemberID](string(name))
+	return err == nil
 }
 
 // hasReserved reports whether an instance has reserved the data of a lost cluster in the backup
@@ -66,7 +77,7 @@ func StillAbandoned(p *know.Pass) []model.InstanceID {
 		return nil
 	}
 	var ids []model.InstanceID
-	for _, id := range r.Abandoned {
+	for _, id := range slices.DeleteFunc(slices.Clone(r.Abandoned), isMemberID) {
 		f := p.View.Peers[id]
 		hasReturned := f.Ever() && (f.Value.Cluster == 0 || f.Value.Cluster == p.Record().Cluster)
 		if !p.IsTerminated(id) && witness.OtherGroupOf(p.View, id) == "" && !hasReturned {

@@ -30,7 +30,7 @@ func emptyVoters(p *know.Pass) []model.InstanceID {
 	var ids []model.InstanceID
 	others := p.Survivors()
 	for _, v := range p.LastVoters() {
-		if v.Member != p.Own && !p.IsLost(v.Instance) && !slices.ContainsFunc(others, func(s know.Survivor) bool { return s.ID == v.Instance }) {
+		if v.Member != p.Own && !p.IsLost(v.Machine()) && !slices.ContainsFunc(others, func(s know.Survivor) bool { return s.ID == v.Instance }) {
 			ids = append(ids, v.Instance)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
-	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 )
 
 // capacity returns the newest desired capacity that any agent has read. This agent's own value can
@@ -89,7 +88,7 @@ func (a *adviser) summarizeCluster() model.Summary {
 		s.Reason, s.Cause = leaving.Reason, "the group was scaled to zero, and the final backup is complete"
 		s.NextStep = a.awaitEnd("When the group needs instances again, they continue with this backup", leaving)
 	case s.Healthy == 0 && p.Own != 0 && p.State.ZeroSince != (time.Time{}) && p.Record().Terminating != nil:
-		leave.SummarizeZero(p, &s)
+		a.summarizeZero(&s)
 	case q != nil && s.Voters == 0, isSpecific(q):
 		if s.Healthy > 0 { // these members are of another cluster
 			s = model.Summary{State: model.ClusterUnknown, Desired: s.Desired}

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
@@ -28,7 +30,7 @@ func (a *adviser) recoveryStep(step model.RecoveryStep) model.NextStep {
 	case step.Undecided:
 		return model.Decide("Decide whether to continue with the data that is left. To continue, run on this node", allowRecovery).On(self)
 	case mayNeedTermination(a.Pass):
-		return cmp.Or(startUnknownVoter(a.Pass), model.Decide("Terminate instances that cannot return. The agents then continue with the data that is left", model.Explain(model.QuorumLost)))
+		return cmp.Or(unknownVoterStep(a.Pass), model.Decide("Terminate instances that cannot return. The agents then continue with the data that is left", model.Explain(model.QuorumLost)))
 	}
 	if node, needed := decidingSurvivor(a.Pass); needed && a.lasts("a voter has lost its data", aMoment) {
 		return model.Decide("Decide whether to continue with the data that is left. To continue, run on "+string(node), allowRecovery).On(node)
@@ -102,7 +104,7 @@ func (a *adviser) summarizeDown(s *model.Summary) {
 		}
 	case model.AgentsUnreachable:
 		s.Do = "Check the other machines and the network"
-		s.NextStep = cmp.Or(startUnknownVoter(p), s.NextStep)
+		s.NextStep = cmp.Or(unknownVoterStep(p), s.NextStep)
 		if p.View.Record.Restart.Open() { // a member that restarts cannot report its state
 			s.Reason, s.NextStep = model.RestartingEtcd, a.waitFor(noLeader, "Wait, because the agents restart etcd", a.restartsWithin(), s.NextStep)
 		}
@@ -112,19 +114,39 @@ func (a *adviser) summarizeDown(s *model.Summary) {
 	}
 }
 
-// startUnknownVoter returns the advice for a silent voter that belongs to no known node, or zero if there is none.
-// Nothing can prove that such a voter is lost, and only a quorum can remove it.
-func startUnknownVoter(p *know.Pass) model.NextStep {
+// unknownVoterStep returns the advice for a silent voter that belongs to no known node, or zero if there is none.
+// Nothing can prove that such a voter is lost. So an operator starts it if it completes the quorum, and abandons
+// it if not.
+func unknownVoterStep(p *know.Pass) model.NextStep {
 	all := p.AllReports()
-	i := slices.IndexFunc(all, func(v know.MemberReport) bool { return v.State == know.NoReport && v.Instance == "" })
-	if i < 0 {
+	left := slices.DeleteFunc(slices.Clone(all), func(v know.MemberReport) bool { return p.IsLost(v.Machine()) })
+	var urls, names []string
+	for _, v := range left {
+		if v.State == know.NoReport && v.Instance == "" && v.Member != p.Own {
+			urls, names = append(urls, v.PeerURL), append(names, string(v.Machine()))
+		}
+	}
+	if urls == nil {
 		return model.NextStep{}
 	}
-	unknown := "The voter at " + all[i].PeerURL + " belongs to no known node"
-	if left := slices.DeleteFunc(slices.Clone(all), func(v know.MemberReport) bool { return p.IsLost(v.Instance) }); len(left) < model.Quorum(len(all)) {
-		return model.Decide(unknown+", so no recovery begins. If it has no machine, restore the data of a survivor by hand (docs/recovery.md, A majority is lost)", model.Command{})
+	unknown := "The voter at " + strings.Join(urls, " and at ") + " belongs to no known node"
+	if len(left) < model.Quorum(len(all)) || !p.State.LostSince.IsZero() {
+		return model.Decide(unknown+", so no recovery begins. Make sure that no etcd runs there. To continue without it, run on this node",
+			model.CmdRecover.With("--yes", "--abandon", strings.Join(names, ","))).On(p.View.Self.Instance)
 	}
 	return model.Decide("Check the other machines. "+unknown+": if it was added by hand, start it, with the steps in", model.Explain(model.MemberUnhealthy))
+}
+
+// summarizeZero explains that etcd is down, and that this node ends with its group, or why it stays.
+func (a *adviser) summarizeZero(s *model.Summary) {
+	leave.SummarizeZero(a.Pass, s)
+	stays, self := leave.StaysFor(a.Pass), a.View.Self.Instance
+	if stays == "" || !a.lasts("a voter stays", aMoment) { // EC2 can still show that its instance is terminated
+		return
+	}
+	s.Cause = "the group was scaled to zero while etcd has no quorum, but " + string(self) + " stays, because " + stays + " possibly needs its member"
+	s.NextStep = model.Decide(fmt.Sprintf("To keep the cluster, start that member, or set the desired capacity above 0. If the data on this node is not needed, terminate %s with '%s'",
+		self, model.TerminateCommand(self)), model.Command{}).On(self)
 }
 
 // summarizeHiddenLoss explains that the quorum is lost, but that this node's etcd does not confirm it. It reports
@@ -227,7 +249,7 @@ func nodeWithData(p *know.Pass) model.InstanceID {
 // is not lost. If that instance cannot return, an operator must terminate it.
 func mayNeedTermination(p *know.Pass) bool {
 	return slices.ContainsFunc(p.AllReports(), func(v know.MemberReport) bool {
-		return v.State == know.NoReport && v.Member != p.Own && !p.IsLost(v.Instance)
+		return v.State == know.NoReport && v.Member != p.Own && !p.IsLost(v.Machine())
 	})
 }
 
