@@ -18,6 +18,8 @@ type story struct {
 	before func(w *world) error
 	// play causes the faults. all has the machines, with the leader's machine first. It can be nil.
 	play func(w *world, all []*machine) error
+	// startsOver reports whether the story ends with a second cluster instead.
+	startsOver bool
 	// broken is a policy without the rule. The story must fail with it.
 	broken Variant
 }
@@ -67,8 +69,12 @@ func (s story) run(o Options) (w *world, err error) {
 	for _, v := range w.check.Violations() {
 		err = errors.Join(err, errors.New(v.String()))
 	}
-	if err == nil && (!played || len(w.clusters) != 1 || !w.servesWith(s.voters)) {
-		err = fmt.Errorf("got %d clusters and the problems %q, want one cluster with %d serving voters", len(w.clusters), w.problems(), s.voters)
+	clusters := 1
+	if s.startsOver {
+		clusters = 2
+	}
+	if err == nil && (!played || len(w.clusters) != clusters || !w.servesWith(s.voters)) {
+		err = fmt.Errorf("got %d clusters and the problems %q, want %d, the last with %d serving voters", len(w.clusters), w.problems(), clusters, s.voters)
 	}
 	return w, err
 }
