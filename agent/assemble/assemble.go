@@ -75,13 +75,13 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Un
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
 	next := member.Successor{Dirs: unit.Dirs(), Self: self, Etcd: all.Version, Log: n.log}
 	if b := n.backups.Load(); b != nil {
-		next.Store, b.Dirs = b.Store, unit.Dirs()
+		next.Store = b.Store
 		unit.BeforeStart = b.BeforeStart
 	}
 	all.Successor, all.Comparer = next, p.client
 	all.Offline = member.Defragmenter{Unit: unit, Etcd: member.Changer{Client: p.client, Backups: &n.backups}}
 	unit.Version = all.Version
-	all.Snapshot = member.SnapshotSaver{Client: p.client, View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
+	all.Snapshot = member.SnapshotSaver{Client: p.client, Dirs: unit.Dirs(), View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
 	ports := unit.Ports
 	all.LocalEtcd = member.LocalEtcdReader{Client: p.client, Ports: ports}
 	all.Links = member.LinkReader{Client: p.client, MetricsURL: ports.Metrics}

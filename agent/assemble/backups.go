@@ -33,12 +33,13 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 		return err
 	}
 	options := p.forStore(StoreOptions(c))
-	options.Mounted = mounted
+	dirs := p.unit.Dirs()
+	options.Mounted, options.Reserve = mounted, dirs.Reserve
 	store, err := backup.Open(ctx, c.URL, options)
 	if err != nil {
 		return err
 	}
-	b := &member.Backups{Store: store, Client: p.client, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
+	b := &member.Backups{Store: store, Client: p.client, Dirs: dirs, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
 	b.Findings = n.findings
 	all.Backups, all.ReviewBackups = b, b.Review
 	if c.Log.On() {
@@ -47,6 +48,9 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	}
 	if b.Keep = c.Keep; b.Keep.On() || c.Log.On() {
 		all.PruneBackups = b.Prune
+	}
+	if store.Dir() != "" {
+		all.MakeRoom = (&member.RoomKeeper{Backups: b, CutsLog: c.Log.On()}).MakeRoom
 	}
 	n.backups.Store(b)
 	return nil

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // compressedSuffix ends the name of the file with the data of a compressed snapshot.
@@ -31,12 +33,12 @@ func (s Snapshot) dataFile() string {
 // It also stores a note under the name of an uncompressed snapshot. Agents that cannot read a
 // compressed snapshot ignore a description without that file, so they would restore an older
 // snapshot as the newest one. With the note, they read the description, and refuse its format.
-func (s *Store) writeCompressed(ctx context.Context, name string, r io.Reader) (int64, error) {
+func (s *Store) writeCompressed(ctx context.Context, name string, r io.Reader, use model.DiskUse) (int64, error) {
 	c, err := newCompressor(r)
 	if err != nil {
 		return 0, err
 	}
-	if err := s.files.write(ctx, name+compressedSuffix, c); err != nil {
+	if err := s.writeData(ctx, name+compressedSuffix, c, use); err != nil {
 		return 0, err
 	}
 	note := "This backup is compressed: its data is in " + path.Base(name) + compressedSuffix + "\n" +

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/reserve"
 )
 
 // directory keeps the files of a Store in a directory. It also supports a network file system.
@@ -23,6 +24,8 @@ type directory struct {
 	// calls has one element for each call that runs. If a network file system hangs, each call blocks
 	// a thread, and the agent's unit limits the number of threads.
 	calls chan struct{}
+	// guard limits a write. Only [Store.writeData] sets it, in its own copy of the directory.
+	guard reserve.Guard
 }
 
 // maxCalls is how many calls can run at the same time: parallelReads, and some uploads.
@@ -196,7 +199,7 @@ func (d directory) store(name string, r io.Reader, publish func(from, to string)
 		return err
 	}
 	defer os.Remove(f.Name()) // ignore the error, because after a rename the file does not exist
-	_, err = io.Copy(f, r)
+	_, err = io.Copy(d.guard.Limit(f, d.root), r)
 	if err == nil {
 		err = f.Sync()
 	}

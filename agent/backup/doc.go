@@ -24,6 +24,8 @@
 // never overwrites a snapshot. It replaces a description only if etcd runs again after the final
 // snapshot, or to change its [Mark]. Only [Store.Prune] deletes snapshots, and only in snapshots/.
 //
+// In a directory on etcd's disk, snapshots and segments stop at etcd's reserve (room.go).
+//
 // # S3
 //
 // Each request transfers at most 8 MiB, and is repeated after an error. So a snapshot needs little

@@ -38,7 +38,7 @@ func (s *Store) PruneLog(ctx context.Context, cluster model.ClusterID, keep time
 			if err != nil {
 				return deleted, err
 			}
-			n, err := s.deleteBefore(ctx, r, needed)
+			n, err := s.deleteBefore(ctx, r, needed, func() bool { return false })
 			if deleted, newest = deleted+n, false; err != nil {
 				return deleted, err
 			}
@@ -62,10 +62,11 @@ func (s *Store) firstNeeded(ctx context.Context, r LogRange, from time.Time, cur
 	return index, nil
 }
 
-func (s *Store) deleteBefore(ctx context.Context, r LogRange, index uint64) (deleted int, err error) {
+// deleteBefore deletes the segments that end before an index, the oldest first, until enough returns true.
+func (s *Store) deleteBefore(ctx context.Context, r LogRange, index uint64, enough func() bool) (deleted int, err error) {
 	var failure error
 	_, err = s.walk(ctx, r, r.dir(), 0, false, func(g Segment) bool {
-		if g.Last.Index >= index {
+		if g.Last.Index >= index || enough() {
 			return false
 		}
 		if err := s.files.remove(ctx, g.file.name); err != nil {

@@ -136,7 +136,7 @@ func (w *LogWriter) Flush(ctx context.Context) error {
 	w.out, w.header.Previous = nil, g.Sum
 	_, err := w.encoder.Write(w.sum.Sum(nil))
 	if err = errors.Join(err, w.encoder.Close()); err == nil {
-		err = w.store.files.write(ctx, g.pathIn(w.dir), out)
+		err = w.store.writeData(ctx, g.pathIn(w.dir), out, model.ExtraFile)
 	}
 	if err != nil {
 		return fmt.Errorf("upload the log: %w", err)

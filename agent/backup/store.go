@@ -11,26 +11,31 @@ import (
 	"io"
 	"io/fs"
 	"net/url"
+	"os"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 )
 
-// Options are the settings of a Store. Mounted is for a directory, and those after it are for S3.
+// Options are the settings of a Store. Mounted and Reserve are for a directory, and those after them are for S3.
 type Options struct {
 	// Compress makes the store compress new snapshots with zstd. It reads both kinds in any case.
 	Compress bool
 	// Mounted returns an error if a file system should be mounted at the directory, but is not. It can
 	// be nil.
 	Mounted func(ctx context.Context, dir string) error
+	// Reserve returns the guard of the etcd on this machine, for the snapshots and the log. It can be nil.
+	Reserve func(context.Context) reserve.Guard
 	// KMSKey is the KMS key that encrypts new files. Default: the bucket's own encryption.
 	KMSKey string
 	// AES256 makes each upload request S3's own encryption with a header, which the policy of a
@@ -58,7 +63,9 @@ type Store struct {
 	files storage
 	cache historyCache
 
-	compress  bool // see Options.Compress
+	compress  bool                                // see Options.Compress
+	reserve   func(context.Context) reserve.Guard // see Options.Reserve
+	hold      atomic.Pointer[os.File]             // see Hold
 	described descriptions
 	indexes   sync.Map // see indexOf
 	reviews   reviews
@@ -98,7 +105,7 @@ func Open(ctx context.Context, rawURL string, o Options) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open backup store: %w", err)
 	}
-	s := &Store{url: strings.TrimRight(rawURL, "/"), compress: o.Compress, cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}
+	s := &Store{url: strings.TrimRight(rawURL, "/"), compress: o.Compress, reserve: o.Reserve, cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}
 	switch {
 	case u.Scheme == "s3" && u.Host != "":
 		s.files, err = openBucket(ctx, u.Host, strings.Trim(u.Path, "/"), o)
@@ -153,22 +160,22 @@ func (s *Store) Upload(ctx context.Context, r io.Reader, info Snapshot) (Snapsho
 	if info.Final || info.Term != 0 {
 		return s.UploadLast(ctx, r, info)
 	}
-	return s.upload(ctx, regularDir, r, info)
+	return s.upload(ctx, regularDir, r, info, model.ExtraFile)
 }
 
 // UploadLast is like Upload, for a snapshot that no later one possibly replaces. It stores the
 // snapshot where neither a retention nor a rule of the bucket deletes it.
 func (s *Store) UploadLast(ctx context.Context, r io.Reader, info Snapshot) (Snapshot, error) {
-	return s.upload(ctx, finalDir, r, info)
+	return s.upload(ctx, finalDir, r, info, model.EssentialFile)
 }
 
-func (s *Store) upload(ctx context.Context, dir string, r io.Reader, info Snapshot) (_ Snapshot, err error) {
+func (s *Store) upload(ctx context.Context, dir string, r io.Reader, info Snapshot, use model.DiskUse) (_ Snapshot, err error) {
 	info.Name = fmt.Sprintf("%s%s/%020d-%s", dir, info.Cluster, info.Revision, strings.ToLower(rand.Text()[:8]))
 	c := newChecker(r)
 	if s.compress {
-		info.CompressedSize, err = s.writeCompressed(ctx, info.Name, c)
+		info.CompressedSize, err = s.writeCompressed(ctx, info.Name, c, use)
 	} else {
-		info.CompressedSize, err = 0, s.files.write(ctx, info.Name+dataSuffix, c)
+		info.CompressedSize, err = 0, s.writeData(ctx, info.Name+dataSuffix, c, use)
 	}
 	if err != nil {
 		return Snapshot{}, fmt.Errorf("upload snapshot: %w", err)

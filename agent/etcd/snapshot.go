@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 )
 
 // Snapshots is a directory with the newest snapshots of one member.
@@ -20,6 +20,8 @@ type Snapshots struct {
 	Dir string
 	// Keep is the number of snapshots to keep. Each new snapshot deletes older ones.
 	Keep int
+	// Guard keeps a snapshot from taking the space that etcd needs.
+	Guard reserve.Guard
 }
 
 const (
@@ -30,7 +32,7 @@ const (
 // Snapshot saves the data of the member at a client URL in a new file, and returns the file's path.
 // It works without quorum, but recent writes may be missing. After an error, no incomplete file
 // remains. Snapshot returns an error if the free disk space is less than twice the size of the
-// database.
+// database, or if the snapshot would take etcd's reserve.
 func (c *Client) Snapshot(ctx context.Context, clientURL string, to Snapshots, now time.Time) (string, error) {
 	path, err := c.snapshot(ctx, clientURL, to, now)
 	if err != nil {
@@ -55,8 +57,11 @@ func (c *Client) snapshot(ctx context.Context, clientURL string, to Snapshots, n
 	if err := checkSpace(to.Dir, 2*db.Size); err != nil {
 		return "", err
 	}
+	if err := to.Guard.Check(to.Dir, db.Size); err != nil {
+		return "", fmt.Errorf("%w: %w", err, errRefused)
+	}
 	path = filepath.Join(to.Dir, now.UTC().Format(snapshotTime)+snapshotSuffix)
-	if err := c.ReadSnapshot(ctx, clientURL, func(r io.Reader) error { return writeWhole(path, r) }); err != nil {
+	if err := c.ReadSnapshot(ctx, clientURL, func(r io.Reader) error { return writeWhole(path, r, to.Guard) }); err != nil {
 		return "", err
 	}
 	return path, to.prune()
@@ -126,23 +131,23 @@ func (c *Client) callMember(ctx context.Context, clientURL string, limit time.Du
 
 // checkSpace returns an error if the file system of dir has less free space than need, in bytes.
 func checkSpace(dir string, need int64) error {
-	var s syscall.Statfs_t
-	if err := syscall.Statfs(dir, &s); err != nil {
+	free, err := reserve.Free(dir)
+	if err != nil {
 		return fmt.Errorf("check free space: %w", err)
 	}
-	if free := int64(s.Bavail) * int64(s.Bsize); free < need {
-		return fmt.Errorf("%s has %s left, but a snapshot needs %s: %w", dir, model.Megabytes(int64(free)), model.Megabytes(int64(need)), errRefused)
+	if free < need {
+		return fmt.Errorf("%s has %s left, but a snapshot needs %s: %w", dir, model.Megabytes(free), model.Megabytes(need), errRefused)
 	}
 	return nil
 }
 
 // writeWhole writes a file under a temporary name, and renames it when it is complete on the disk.
-func writeWhole(path string, r io.Reader) error {
+func writeWhole(path string, r io.Reader, guard reserve.Guard) error {
 	f, err := os.OpenFile(path+".part", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, r)
+	_, err = io.Copy(guard.Limit(f, filepath.Dir(path)), r)
 	if err == nil {
 		err = f.Sync()
 	}

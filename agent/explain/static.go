@@ -98,9 +98,11 @@ var staticTexts = map[string]struct{ meaning, do string }{
 	"AwaitMount": {do: "Run `quorumd status --verbose`, which names the mount unit, the path or the volume. Mount it. " +
 		"If the volume is lost, mount an empty one, and the node joins again. If you have moved the data on purpose, check that etcd's directories have the complete and newest data of this member. " +
 		"Only then run `systemctl stop quorumd; quorumd forget volume; systemctl start quorumd` (docs/operate.md, Late mounts)."},
-	"LowDiskSpace": {"The file system of etcd's data directory has less free space than etcd's next two log segments need (128 MB). " +
-		"When the disk is full, etcd stops, and cannot start until there is free space. Its data stays unchanged. A new node does not join.",
-		"Run `quorumd status`, which names the directory. Free some space on its file system, or enlarge it. The agent and systemd then continue by themselves."},
+	"LowDiskSpace": {"The file system of etcd's data directory has less free space than etcd's next two log segments need (128 MB), or the backups on it have reached etcd's reserve. " +
+		"When the disk is full, etcd stops, and cannot start until there is free space. Its data stays unchanged. A new node does not join. " +
+		"If only the reserve is reached, etcd still runs, but its node stores no more backups, and all nodes warn.",
+		"Run `quorumd status`, which names the directory. Free some space on its file system, or enlarge it. If the warning names the backups, you can also set `backup.url` to a store on another disk. " +
+			"The agent and systemd then continue by themselves."},
 	"EtcdTooOld": {"etcd on this node is older than the cluster. The node waits.", "Install the cluster's minor version of etcd on this node."},
 	"EtcdTooNew": {"etcd on this node is too new for the cluster. Either it is more than one minor version ahead, or it is one minor version ahead and has failed in this cluster. The node waits.",
 		"Install the cluster's minor version of etcd on this node, or upgrade the cluster first."},

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"runtime/debug"
@@ -21,7 +22,7 @@ import (
 type Backups struct {
 	Store  *backup.Store
 	Client *etcd.Client
-	Dirs   *Dirs             // etcd's directories, for the final backup
+	Dirs   *Dirs             // etcd's directories, for the final backup and for the reserve
 	View   func() model.View // returns the newest observations
 	Every  time.Duration     // minimum interval between two backups
 	Rate   int64             // maximum speed of a regular backup in bytes per second, or 0
@@ -50,7 +51,7 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (agent.LastBack
 		return lastBackup(b.uploadStopped(ctx, task.Final))
 	case task.Rescue:
 		b.rescued.Store(true)
-		return lastBackup(b.uploadRunning(ctx, true, func(int64, int64) {}))
+		return lastBackup(b.uploadRunning(ctx, lastData, func(int64, int64) {}))
 	}
 	v := b.View()
 	db, err := b.Client.Database(ctx, v.MemberURL())
@@ -179,15 +180,32 @@ func (b *Backups) endUploads(why error) {
 // other data than this node's member.
 func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
 	// A backup that follows a rescue has newer data, and is the last one instead.
-	return b.uploadRunning(ctx, b.rescued.Load() && b.View().Record.Terminating != nil, progress)
+	if b.rescued.Load() && b.View().Record.Terminating != nil {
+		return b.uploadRunning(ctx, lastData, progress)
+	}
+	return b.uploadRunning(ctx, regular, progress)
 }
 
-// uploadRunning is like Upload. If last is true, the instance ends soon, and possibly no other node has
-// the data. The upload then runs at full speed, and the backup never expires.
-func (b *Backups) uploadRunning(ctx context.Context, last bool, progress func(sent, total int64)) (backup.Snapshot, error) {
-	rate, upload := b.Rate, b.Store.Upload
-	if last {
+// uploadPurpose is why the agent uploads a snapshot of the running etcd.
+type uploadPurpose int
+
+const (
+	regular uploadPurpose = iota
+	// lastData means that the instance ends soon, and possibly no other node has the data. The upload runs at
+	// full speed, and the backup never expires.
+	lastData
+	// insteadOfLog means that the snapshot makes room on etcd's disk, see [RoomKeeper].
+	insteadOfLog
+)
+
+// uploadRunning is like Upload, for any purpose.
+func (b *Backups) uploadRunning(ctx context.Context, why uploadPurpose, progress func(sent, total int64)) (backup.Snapshot, error) {
+	rate, upload, last := b.Rate, b.Store.Upload, why == lastData
+	switch why {
+	case lastData:
 		rate, upload = 0, b.Store.UploadLast
+	case insteadOfLog:
+		upload = b.Store.UploadInsteadOfLog
 	}
 	ctx, end := b.beginUpload(ctx)
 	defer end()
@@ -206,6 +224,11 @@ func (b *Backups) uploadRunning(ctx context.Context, last bool, progress func(se
 	found := b.findings()
 	if !last && found.Of(db.Member).State == model.DataWrong {
 		return backup.Snapshot{}, wrongData(v.Members.Value, found)
+	}
+	if why == regular { // the others are worth an attempt, because a compressed snapshot can still fit
+		if err := b.Store.CheckRoom(ctx, db.Size); err != nil {
+			return backup.Snapshot{}, fmt.Errorf("upload snapshot: %w", err)
+		}
 	}
 	_ = b.RecordOwnCluster(ctx, db.Cluster) // a backup without the record is better than none
 	s := backup.Snapshot{Cluster: db.Cluster, Member: db.Member, Revision: db.Revision, Users: users, Index: db.Applied, Time: began, Etcd: db.Version, Voters: model.VotersOf(v.Members.Value)}

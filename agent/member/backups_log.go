@@ -50,6 +50,9 @@ func (l *LogUploader) Run(ctx context.Context, current func(model.ClusterID, tim
 	if err != nil {
 		return err
 	}
+	if err := l.checkRoom(ctx, db); err != nil {
+		return err
+	}
 	r, err := l.newestRange(ctx, db.Cluster)
 	if err != nil {
 		return err
@@ -68,6 +71,17 @@ func (l *LogUploader) Run(ctx context.Context, current func(model.ClusterID, tim
 	l.Log.Warn("beginning a new range of the log", "cause", err)
 	u = &logUpload{LogUploader: l, url: u.url, db: db, current: current}
 	return u.run(ctx, r.Next(db.Cluster, time.Now()))
+}
+
+// checkRoom returns an error unless a snapshot fits next to etcd's reserve. A range can need one, and its
+// segments would otherwise take the last space without making any write restorable.
+func (l *LogUploader) checkRoom(ctx context.Context, db etcd.Database) error {
+	ctx, cancel := context.WithTimeout(ctx, logStoreTimeout)
+	defer cancel()
+	if err := l.Store.CheckRoom(ctx, db.Size); err != nil {
+		return fmt.Errorf("upload the log: %w", err)
+	}
+	return nil
 }
 
 func (l *LogUploader) newestRange(ctx context.Context, cluster model.ClusterID) (backup.LogRange, error) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
@@ -26,6 +27,7 @@ type Dirs struct {
 	assumed    bool   // configured is only the default
 	proc       string // mount point of procfs
 	store      record.Store
+	reserve    atomic.Pointer[knownReserve] // see Reserve
 	systemd    interface {
 		Service(ctx context.Context, unit string) (units.Service, error)
 		State(ctx context.Context, unit string) (units.UnitState, error)

@@ -24,10 +24,12 @@ type SnapshotSaver struct {
 	Client *etcd.Client
 	View   func() model.View // returns the newest observations
 	To     etcd.Snapshots
+	Dirs   *Dirs // for etcd's reserve
 }
 
 // Snapshot saves a snapshot and returns its path.
 func (s SnapshotSaver) Snapshot(ctx context.Context) (string, error) {
 	v := s.View()
+	s.To.Guard = s.Dirs.Reserve(ctx)
 	return s.Client.Snapshot(ctx, v.MemberURL(), s.To, time.Now())
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 )
 
 // Successor builds a new cluster from the data of this node's stopped etcd, or from a snapshot.
@@ -121,6 +122,7 @@ func (s Successor) replay(ctx context.Context, dir string, b backup.Snapshot, to
 		return nil, model.ShortLog{Confirmed: r.Mark, Why: "its end was deleted"}
 	}
 	p := replay.Replayer{Store: s.Store, Temp: func(size int64) (*os.File, error) { return unnamedFile(dir, size) },
+		Guard:  reserve.Guard{Data: dir, Use: model.EssentialFile},
 		Report: func(step string) { s.Log.Info("building new data for etcd", "step", step) }}
 	result, err := p.After(ctx, b, r, to)
 	short := replay.Short{}
@@ -137,7 +139,7 @@ func (s Successor) replay(ctx context.Context, dir string, b backup.Snapshot, to
 
 // unnamedFile returns an empty file that is already deleted, if the disk has space for size and for etcd.
 func unnamedFile(dir string, size int64) (*os.File, error) {
-	if err := datadir.CheckSpace(dir, size+datadir.StartSpace); err != nil {
+	if err := datadir.CheckSpace(dir, model.CopySpace(size)); err != nil {
 		return nil, err
 	}
 	f, err := os.CreateTemp(dir, ".snapshot")

@@ -34,6 +34,8 @@ type View struct {
 	NamedBackup NamedBackup
 	// Log is when this agent last knew that the stored log had all writes, or zero.
 	Log KnownBackup
+	// NoBackupRoom is the directory of the backups if the next one would take etcd's reserve, or empty.
+	NoBackupRoom string
 
 	// Comparison is the result of this agent's last [CompareData], or zero.
 	Comparison Comparison
@@ -264,6 +266,8 @@ type Peer struct {
 	NamedBackup NamedBackup
 	// Log is that agent's part in the uploads of the log.
 	Log LogReport
+	// NoBackupRoom is View.NoBackupRoom of that agent.
+	NoBackupRoom string
 }
 
 // InFlight is the action that runs now.

@@ -18,6 +18,8 @@ type Backups struct {
 	// FoundName and FoundTime are the name of Found, and the time in its description.
 	FoundName string    `json:"found_name,omitempty"`
 	FoundTime time.Time `json:"found_time,omitzero"`
+	// NoRoom is the directory of the backups if the next one would take the disk space that etcd needs.
+	NoRoom string `json:"no_room,omitempty"`
 	// Log is null without backup.log.every.
 	Log *BackupLog `json:"log,omitempty"`
 }
@@ -74,7 +76,7 @@ func fromBackups(v model.View, d model.Decision) *Backups {
 		return nil
 	}
 	return &Backups{Role: d.BackupRole, Newest: fromBackupAge(d.NewestBackup.AgeAt(v.Now)), Found: fromBackupAge(v.Backup.AgeAt(v.Now)),
-		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, Log: fromLog(v, d)}
+		FoundName: v.NamedBackup.Name, FoundTime: v.NamedBackup.Time, NoRoom: limitText(v.NoBackupRoom), Log: fromLog(v, d)}
 }
 
 func fromBackupAge(a model.BackupAge) *BackupAge {
@@ -91,6 +93,14 @@ func (s Status) backups() (model.BackupRole, model.BackupAge) {
 		return "", model.BackupAge{}
 	}
 	return s.Backups.Role, s.backupAge(s.Backups.Found)
+}
+
+// noBackupRoom returns the directory in which another agent has no room for backups, or "".
+func (s Status) noBackupRoom() string {
+	if s.Backups == nil {
+		return ""
+	}
+	return limitText(s.Backups.NoRoom)
 }
 
 func (s Status) backupAge(f *BackupAge) model.BackupAge {

@@ -14,6 +14,7 @@ func TestBackupsOverTheWire(t *testing.T) {
 	v, d := view(), decision()
 	v.Backup = model.KnownBackup{Cluster: 9, Taken: v.Now.Add(-time.Hour), Current: v.Now.Add(-time.Minute)}
 	v.NamedBackup = model.NamedBackup{Cluster: 9, Name: "snapshots/9/1-a", Time: v.Backup.Taken.UTC()}
+	v.NoBackupRoom = "/var/lib/backups"
 	d.BackupRole, d.NewestBackup = model.BackupsStalled, model.KnownBackup{Cluster: 9, Taken: v.Now, Current: v.Now}
 	s := BriefFromPass(v, d, Identity{})
 	s.AgeSeconds = 2
@@ -27,6 +28,9 @@ func TestBackupsOverTheWire(t *testing.T) {
 	}
 	if got := s.Peer().NamedBackup; got != v.NamedBackup {
 		t.Errorf("the other agent reads the backup %+v, want %+v", got, v.NamedBackup)
+	}
+	if got := s.Peer().NoBackupRoom; got != v.NoBackupRoom {
+		t.Errorf("the other agent reads that %q has no room, want %q", got, v.NoBackupRoom)
 	}
 	s.Backups.Found.CurrentSeconds = -1000
 	if got := s.Peer().Backup; got != (model.BackupAge{}) {

@@ -25,7 +25,7 @@ func (s Status) Peer() model.Peer {
 	p.Capacity = s.capacity()
 	p.Writes = s.writes()
 	p.BackupRole, p.Backup = s.backups()
-	p.NamedBackup, p.Log = s.namedBackup(), s.log()
+	p.NamedBackup, p.Log, p.NoBackupRoom = s.namedBackup(), s.log(), s.noBackupRoom()
 	p.ListHash, p.Fence = s.list()
 	p.Readiness = s.Readiness.policy()
 	p.Space = s.Space.report()

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/agent/restore/internal/source"
 )
 
@@ -34,7 +35,12 @@ func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) ([
 
 // Replayer returns what replays the log of a store, with the temporary files of a restore.
 func Replayer(cfg config.Config, store *backup.Store, report func(step string)) replay.Replayer {
-	return source.Replayer(store, tempDirs(cfg.Etcd.DataDir), report)
+	return source.Replayer(store, tempDirs(cfg.Etcd.DataDir), guardOf(cfg), report)
+}
+
+// guardOf returns the guard for the files of a command that runs next to this machine's etcd.
+func guardOf(cfg config.Config) reserve.Guard {
+	return reserve.Guard{Data: cfg.Etcd.DataDir, MaxWALs: cfg.Etcd.Environment["ETCD_MAX_WALS"]}
 }
 
 // ClusterOfLog returns the cluster whose log a command reads: the named one, or else the newest one with
@@ -84,7 +90,8 @@ func Export(ctx context.Context, cfg config.Config, store *backup.Store, m Momen
 	if m.Cluster, err = ClusterOfLog(ctx, cfg, store, m.Cluster, report); err != nil {
 		return Replayed{}, err
 	}
-	s, err := source.OpenMoment(ctx, store, m, source.Options{TempDirs: append(tempDirs(cfg.Etcd.DataDir), filepath.Dir(path)), Progress: func(string, int64, int64) {}}, report)
+	s, err := source.OpenMoment(ctx, store, m, source.Options{TempDirs: append(tempDirs(cfg.Etcd.DataDir), filepath.Dir(path)), Guard: guardOf(cfg),
+		Progress: func(string, int64, int64) {}}, report)
 	if err != nil {
 		return Replayed{}, err
 	}
@@ -94,7 +101,7 @@ func Export(ctx context.Context, cfg config.Config, store *backup.Store, m Momen
 		return Replayed{}, err
 	}
 	defer in.Close() // ignore the error, because the file was only read
-	if _, err = io.Copy(out, in); err == nil {
+	if _, err = io.Copy(guardOf(cfg).Limit(out, filepath.Dir(path)), in); err == nil {
 		err = out.Sync()
 	}
 	if err == nil {

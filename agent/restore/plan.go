@@ -18,6 +18,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/agent/restore/internal/source"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
@@ -25,8 +26,9 @@ import (
 
 // Plan checks whether the snapshot can be restored on this node now.
 func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) (*Restore, error) {
+	dataDir := cmp.Or(o.DataDir, cfg.Etcd.DataDir)
 	snapshot, err := openSource(ctx, cfg, o, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
-		TempDirs: tempDirs(cmp.Or(o.DataDir, cfg.Etcd.DataDir)), Progress: o.Progress})
+		TempDirs: tempDirs(dataDir), Guard: reserve.Guard{Data: dataDir, Use: model.EssentialFile}, Progress: o.Progress})
 	if errors.Is(err, rebuild.ErrInUse) && filepath.Clean(o.Snapshot) == filepath.Clean(cfg.Etcd.DataDir) {
 		return nil, fmt.Errorf("%w. To stop this node's etcd, run: %s", err, stopAgentAndEtcd(cfg))
 	}

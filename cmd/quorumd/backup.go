@@ -231,7 +231,11 @@ func (a *app) backupStore(ctx context.Context, url string) (*backup.Store, error
 	}
 	options := assemble.StoreOptions(configured)
 	options.IPv6Only, options.NoMetadata = !hasIPv4(), a.platform().Static()
-	return backup.Open(ctx, url, options)
+	store, err := backup.Open(ctx, url, options)
+	if err == nil {
+		store.Hold(ctx)
+	}
+	return store, err
 }
 
 // hasIPv4 reports whether this machine can reach other networks over IPv4. A link-local address is

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 )
 
 // NoRecoverySpace returns a message if the file system of a data directory has no room for a
@@ -17,8 +18,8 @@ func NoRecoverySpace(dir string) string {
 	if err != nil {
 		return ""
 	}
-	need := db.Size() + StartSpace
-	if free, err := freeSpace(dir); err != nil || free >= need {
+	need := model.CopySpace(db.Size())
+	if free, err := reserve.Free(dir); err != nil || free >= need {
 		return ""
 	}
 	text := fmt.Sprintf("%s has less than %s left, which a recovery needs", dir, model.Megabytes(roundUp(need)))

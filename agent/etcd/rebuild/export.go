@@ -11,6 +11,7 @@ import (
 	"os"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/model"
 )
 
 // Export passes the whole data of a stopped member to the function use, in the format of a
@@ -44,7 +45,7 @@ func export(ctx context.Context, dirs datadir.Dirs, use func(io.Reader, Contents
 		return err
 	}
 	if c.Applied < end.Index {
-		if err := datadir.CheckSpace(dirs.Data, c.Size+datadir.StartSpace); err != nil {
+		if err := datadir.CheckSpace(dirs.Data, model.CopySpace(c.Size)); err != nil {
 			return err
 		}
 		whole, err := os.CreateTemp(dirs.Data, ".export")

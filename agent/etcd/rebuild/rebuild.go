@@ -328,7 +328,7 @@ func (j Job) CheckSpace() error {
 		}
 		size = info.Size()
 	}
-	if err := datadir.CheckSpace(j.Dirs.Data, size+datadir.StartSpace); err != nil {
+	if err := datadir.CheckSpace(j.Dirs.Data, model.CopySpace(size)); err != nil {
 		return err
 	}
 	if j.Dirs.WAL == "" {

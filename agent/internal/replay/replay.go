@@ -11,12 +11,14 @@ import (
 	"fmt"
 	"iter"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/internal/logentry"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 )
 
 // Replayer replays the log of a store.
@@ -24,6 +26,8 @@ type Replayer struct {
 	Store *backup.Store
 	// Temp returns an empty file without a name, on a disk with space for this many bytes.
 	Temp func(size int64) (*os.File, error)
+	// Guard ends a replay whose files reach etcd's reserve, because the log makes them grow.
+	Guard reserve.Guard
 	// Report is called at the beginning of each long step.
 	Report func(step string)
 }
@@ -143,7 +147,7 @@ func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot
 		return Result{}, err
 	}
 	f.Out = Path(out)
-	done, err := p.forward(ctx, r, b, f)
+	done, err := p.forward(ctx, r, b, f, out)
 	// The entries that cannot be used can change leases or users before the next revision.
 	if endsInRevision := f.Revision != 0 && done.Stopped != "" && !done.Complete; err == nil && endsInRevision {
 		err = Short{done.Confirmed, done.Stopped}
@@ -151,7 +155,7 @@ func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot
 	if err == nil && done.Saved.Index != 0 && done.Later != 0 {
 		// An entry shows only afterwards whether it makes a revision. So the last state of a revision can
 		// need a second replay.
-		done, err = p.forward(ctx, r, b, rebuild.Forward{Out: f.Out, Index: done.Later})
+		done, err = p.forward(ctx, r, b, rebuild.Forward{Out: f.Out, Index: done.Later}, out)
 	}
 	if err == nil && done.Saved.Index == 0 {
 		err = Short{done.Confirmed, cmp.Or(done.Stopped, "the log ends before the target")}
@@ -162,8 +166,8 @@ func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot
 	return Result{out, b, done.Saved}, nil
 }
 
-// forward downloads a snapshot, and runs f with the entries that follow it.
-func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snapshot, f rebuild.Forward) (done rebuild.Forwarded, err error) {
+// forward downloads a snapshot, and runs f with the entries that follow it. out is the file f.Out, or nil.
+func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snapshot, f rebuild.Forward, out *os.File) (done rebuild.Forwarded, err error) {
 	base, c, err := p.download(ctx, b)
 	if err != nil {
 		return done, err
@@ -182,8 +186,15 @@ func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snaps
 	}
 	p.Report("replaying the log")
 	var unread error
+	dirs := []string{filepath.Dir(base.Name())}
+	if out != nil {
+		dirs = append(dirs, filepath.Dir(out.Name()))
+	}
 	f.Base, f.Taken = Path(base), b.Time
-	done, err = f.RunChild(ctx, func(yield func(logentry.Entry) bool) { unread = p.Store.ReadLog(ctx, r, c.Applied+1, yield) })
+	err = p.Guard.Watch(ctx, dirs, func(ctx context.Context) (err error) {
+		done, err = f.RunChild(ctx, func(yield func(logentry.Entry) bool) { unread = p.Store.ReadLog(ctx, r, c.Applied+1, yield) })
+		return err
+	})
 	if errors.Is(unread, backup.ErrLogDamaged) {
 		done.Stopped, unread = cmp.Or(done.Stopped, unread.Error()), nil
 	}
@@ -195,7 +206,7 @@ func (p Replayer) download(ctx context.Context, b backup.Snapshot) (f *os.File, 
 	if f, err = p.Temp(b.Size); err != nil {
 		return nil, c, err
 	}
-	if err = p.Store.Download(ctx, b, f); err == nil {
+	if err = p.Store.Download(ctx, b, p.Guard.Limit(f, filepath.Dir(f.Name()))); err == nil {
 		c, err = rebuild.Describe(ctx, Path(f), true) // Download has checked the checksum
 	}
 	if err != nil {
@@ -219,7 +230,7 @@ func (p Replayer) Deletions(ctx context.Context, cluster model.ClusterID, since 
 		b, failure := p.baseBefore(ctx, s, since)
 		var done rebuild.Forwarded
 		if failure == nil {
-			done, failure = p.forward(ctx, s.log, b, rebuild.Forward{MinDeleted: min})
+			done, failure = p.forward(ctx, s.log, b, rebuild.Forward{MinDeleted: min}, nil)
 		}
 		if failure == nil && done.Stopped != "" {
 			failure = Short{done.Confirmed, done.Stopped}

@@ -45,14 +45,10 @@ func requestIsOpen(p *know.Pass) bool {
 	return slices.Contains(p.View.Lock.Value.Defrags, model.DefragRequest{Instance: p.View.Self.Instance})
 }
 
-// spareSpace is how many bytes must stay free next to the copy of the database. etcd needs them for
-// two segments of its log.
-const spareSpace = 128_000_000
-
 // NoRoom returns why a copy of the database does not fit on the disk. It returns "" if the copy
 // fits, or if the agent does not know the member's disk.
 func NoRoom(p *know.Pass) string {
-	d, need := p.View.Data.Value, p.View.Health[p.Own].Value.DBInUse+spareSpace
+	d, need := p.View.Data.Value, model.CopySpace(p.View.Health[p.Own].Value.DBInUse)
 	if !hasOwnData(p) || d.Free == 0 && d.LowSpace == "" || d.Free >= need {
 		return ""
 	}

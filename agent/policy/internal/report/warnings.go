@@ -66,6 +66,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	WriteWarnings(p, warn)
 	backupWarning(p, warn)
 	logWarning(p, warn)
+	backupRoomWarning(p, warn)
 	v2Warning(p, warn)
 	recovery.RecoveredWarning(p, warn)
 	return out

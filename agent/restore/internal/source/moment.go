@@ -10,6 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 )
 
 // Moment selects data from the snapshots and the log of a store. Without a target, it selects the newest
@@ -30,9 +31,9 @@ type Replayed struct {
 }
 
 // Replayer returns a replayer whose temporary files are in one of the directories.
-func Replayer(store *backup.Store, dirs []string, report func(string)) replay.Replayer {
-	return replay.Replayer{Store: store, Report: report, Temp: func(size int64) (*os.File, error) {
-		t, err := (&scratch{dirs: dirs, free: freeSpace}).create(size)
+func Replayer(store *backup.Store, dirs []string, guard reserve.Guard, report func(string)) replay.Replayer {
+	return replay.Replayer{Store: store, Report: report, Guard: guard, Temp: func(size int64) (*os.File, error) {
+		t, err := (&scratch{dirs: dirs, free: freeFor(guard)}).create(size)
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +43,7 @@ func Replayer(store *backup.Store, dirs []string, report func(string)) replay.Re
 
 // OpenMoment is like [Open], for a moment of a cluster in a store.
 func OpenMoment(ctx context.Context, store *backup.Store, m Moment, o Options, report func(string)) (*Snapshot, error) {
-	p := Replayer(store, o.TempDirs, report)
+	p := Replayer(store, o.TempDirs, o.Guard, report)
 	if m.Target != (replay.Target{}) {
 		result, err := p.To(ctx, m.Cluster, m.Target)
 		if err != nil {
@@ -65,7 +66,7 @@ func OpenMoment(ctx context.Context, store *backup.Store, m Moment, o Options, r
 		return replayed(ctx, store, result, warning)
 	}
 	o.Store = func(context.Context, string) (*backup.Store, error) { return store, nil }
-	only := &opener{Options: o, disk: scratch{dirs: o.TempDirs, free: freeSpace}}
+	only := &opener{Options: o, disk: scratch{dirs: o.TempDirs, free: freeFor(o.Guard)}}
 	s, err := only.fromBackup(ctx, "", newest.Name, newest.Name)
 	if err != nil {
 		only.disk.closeExcept(nil)

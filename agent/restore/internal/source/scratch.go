@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 )
 
 // scratch has the temporary files of one snapshot. They have no names, so that they also disappear if
@@ -21,19 +21,25 @@ type scratch struct {
 	files []*os.File
 }
 
-// reserve is the free space that a temporary file leaves, because etcd possibly runs on the same disk.
-const reserve = datadir.StartSpace
+// spare is the free space that a temporary file leaves on any disk, because a command knows only the
+// configured directory of etcd.
+const spare = model.StartSpace
 
 // checkEvery is after how many bytes a temporary file checks the free space again.
 const checkEvery = 8 << 20
 
-func freeSpace(dir string) (int64, error) {
-	if err := unix.Access(dir, unix.W_OK); err != nil {
-		return 0, &os.PathError{Op: "write to", Path: dir, Err: err}
+// freeFor returns a function that returns the free space of a directory. On etcd's disk, it leaves out the
+// part of the reserve that is beyond spare.
+func freeFor(guard reserve.Guard) func(dir string) (int64, error) {
+	return func(dir string) (int64, error) {
+		if err := unix.Access(dir, unix.W_OK); err != nil {
+			return 0, &os.PathError{Op: "write to", Path: dir, Err: err}
+		}
+		if disk, shared, _ := guard.DiskOf(dir); shared {
+			return max(0, disk.Free-disk.Keeps(guard.Use)+spare), nil
+		}
+		return reserve.Free(dir)
 	}
-	var s unix.Statfs_t
-	err := unix.Statfs(dir, &s)
-	return int64(s.Bavail) * int64(s.Bsize), err
 }
 
 // create returns an empty file in the directory with the most free space. size is the least that the
@@ -95,9 +101,9 @@ var errNoSpace = errors.New("set TMPDIR to a directory with more space, or enlar
 // checkSpace returns an error if the file cannot grow by this many bytes.
 func (t *tempFile) checkSpace(more int64) error {
 	free, err := t.free(t.dir)
-	if err == nil && free < more+reserve {
+	if err == nil && free < more+spare {
 		err = fmt.Errorf("the unpacked data needs at least %s, but %s has only %s for it: %w",
-			model.Megabytes(t.written+more), t.dir, model.Megabytes(max(0, t.written+free-reserve)), errNoSpace)
+			model.Megabytes(t.written+more), t.dir, model.Megabytes(max(0, t.written+free-spare)), errNoSpace)
 	}
 	return err
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/agent/restore/internal/unpack"
 	"github.com/quorumd/quorumd/agent/shell"
 )
@@ -35,6 +36,8 @@ type Options struct {
 	// TempDirs are the possible directories for a temporary copy. Open takes the one with the most free
 	// space.
 	TempDirs []string
+	// Guard keeps the temporary files from taking the space that etcd needs.
+	Guard reserve.Guard
 	// Progress is called often, with a verb such as "unpacked" and a number of bytes. total can be 0.
 	Progress func(verb string, done, total int64)
 }
@@ -86,7 +89,7 @@ func (s *Snapshot) ID() string {
 // Open copies and unpacks the snapshot if that is necessary, and checks all of it. It returns soon after
 // ctx ends, even if a pipe or a network file system does not respond.
 func Open(ctx context.Context, argument string, o Options) (*Snapshot, error) {
-	return (&opener{Options: o, disk: scratch{dirs: o.TempDirs, free: freeSpace}}).open(ctx, argument)
+	return (&opener{Options: o, disk: scratch{dirs: o.TempDirs, free: freeFor(o.Guard)}}).open(ctx, argument)
 }
 
 // opener has the state of one call of Open.

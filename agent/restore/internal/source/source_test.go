@@ -20,6 +20,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/test/checkout"
 	"github.com/quorumd/quorumd/test/etcdproc"
 	"github.com/quorumd/quorumd/test/s3proc"
@@ -103,7 +104,7 @@ func (f fixture) run(t *testing.T, script string) {
 func open(t *testing.T, argument string, change func(*opener)) (s *Snapshot, content []byte, err error) {
 	t.Helper()
 	dir := t.TempDir()
-	o := &opener{disk: scratch{dirs: []string{dir}, free: freeSpace}, Options: Options{Progress: func(string, int64, int64) {},
+	o := &opener{disk: scratch{dirs: []string{dir}, free: freeFor(reserve.Guard{})}, Options: Options{Progress: func(string, int64, int64) {},
 		Store: func(ctx context.Context, url string) (*backup.Store, error) {
 			return backup.Open(ctx, url, backup.Options{})
 		}}}
@@ -259,7 +260,7 @@ func (f fixture) testFullDisk(t *testing.T) {
 					}
 					written = info.Size()
 				}
-				return reserve + room - written, nil
+				return spare + room - written, nil
 			}
 		}
 	}

@@ -1,0 +1,87 @@
+package model
+
+// This file has the one rule for what quorumd may write to a file system that etcd uses. Package reserve
+// applies it to real disks, and the simulator to its own.
+
+const (
+	// WALSegment is the size of a file of etcd's write-ahead log. etcd allocates each file before it needs it.
+	WALSegment = 64_000_000
+	// StartSpace is the free space that etcd needs to start: the file that it writes, and the next one.
+	StartSpace = 2 * WALSegment
+	// DefaultMaxWALs is the default of etcd's option max-wals.
+	DefaultMaxWALs = 5
+	// maxGrowth limits the part of the reserve that depends on the size of the file system.
+	maxGrowth = 1_000_000_000
+)
+
+// FullWAL returns the size that etcd's write-ahead log usually reaches. Besides the files that it keeps, etcd
+// has the next one, and one that it has not deleted yet.
+func FullWAL(maxWALs int) int64 { return int64(maxWALs+2) * WALSegment }
+
+// Disk is a file system with etcd's database, its write-ahead log, or both. All numbers are bytes.
+type Disk struct {
+	Size, Free int64
+	// Database is the size of etcd's database, or 0 if it is on another file system.
+	Database int64
+	// WALGrowth is what the write-ahead log lacks of [FullWAL], or 0 if it is on another file system.
+	WALGrowth int64
+}
+
+// DiskUse is the purpose of a file that quorumd writes to etcd's disk.
+type DiskUse int
+
+const (
+	// ExtraFile is a file without which etcd works, such as a backup or a temporary file. It leaves the
+	// whole reserve.
+	ExtraFile DiskUse = iota
+	// EssentialFile is a file for which the reserve exists: a new database for etcd, the last copy of
+	// its data, or a snapshot that frees more space than it takes. It leaves only StartSpace.
+	EssentialFile
+)
+
+// Reserve returns the free space that belongs to etcd. Its log grows to the full size, and it stores a
+// second database when it receives a snapshot or is defragmented. A tenth of the disk is for the growth of
+// the database, and of a log with large entries, because neither has a useful limit.
+func (d Disk) Reserve() int64 {
+	return max(StartSpace, d.WALGrowth) + d.Database + min(d.Size/10, maxGrowth)
+}
+
+// Keeps returns the free space that a file must leave.
+func (d Disk) Keeps(use DiskUse) int64 {
+	if use == EssentialFile {
+		return StartSpace
+	}
+	return d.Reserve()
+}
+
+// Needs returns the free space that is necessary to write a file of this size.
+func (d Disk) Needs(size int64, use DiskUse) int64 { return size + d.Keeps(use) }
+
+// Fits reports whether quorumd may write a file of this size.
+func (d Disk) Fits(size int64, use DiskUse) bool { return d.Free >= d.Needs(size, use) }
+
+// FitsBackup reports whether the next snapshot fits. Its size after a compression is not known before.
+func (d Disk) FitsBackup() bool { return d.Fits(d.Database, ExtraFile) }
+
+// Near reports whether the disk is near the reserve, so that the agent deletes old backups. The next
+// snapshot then still fits after etcd has allocated another file, so the uploads need not stop.
+func (d Disk) Near() bool { return !d.Fits(d.Database+WALSegment, ExtraFile) }
+
+// ReplacesLog reports whether a new snapshot is the way to make room, because it makes this many bytes of the
+// stored log needless. A minimum gain keeps a cluster with few writes from making snapshots all the time.
+// It is lower if the uploads have stopped.
+func (d Disk) ReplacesLog(stored int64) bool {
+	gain := int64(WALSegment / 4)
+	if !d.FitsBackup() {
+		gain = 1_000_000
+	}
+	return d.Near() && stored >= d.Database+gain && d.Fits(d.Database, EssentialFile)
+}
+
+// CopySpace returns the free space that a defragmentation or a recovery needs for a copy of the database.
+func CopySpace(database int64) int64 { return Disk{}.Needs(database, EssentialFile) }
+
+// NewMemberSpace returns the free space that a new member needs next to the archive of the old one. An
+// archive frees nothing, so the database and the first files of the log take new space. After that, the
+// member must still be able to receive a snapshot and to start.
+func NewMemberSpace(database int64) int64 { return database + StartSpace + CopySpace(database) }
