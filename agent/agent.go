@@ -69,6 +69,7 @@ type Agent struct {
 
 	ended   chan endedAction // receives the outcome of the running action; capacity 1
 	tasks   tasks
+	scripts chan struct{} // full while scripts run; capacity 1
 	review  review
 	ports   portHistory                           // only the observer of the local etcd uses it
 	waiting map[string]chan<- model.AnswerRequest // where to send the answer, by request id; guarded by facts.mu
@@ -103,6 +104,7 @@ func New(opts Options, deps Deps) *Agent {
 		metrics: newMetrics(opts.Metrics, opts.Policy.LockGroup, opts.Self),
 		rounds:  newRounds(cmp.Or(opts.Origin, time.Now())),
 		ended:   make(chan endedAction, 1),
+		scripts: make(chan struct{}, 1),
 		waiting: make(map[string]chan<- model.AnswerRequest),
 		tasks:   tasks{running: make(map[model.Task]context.CancelCauseFunc)},
 		review:  review{due: newSignal(), backupDue: newSignal()},

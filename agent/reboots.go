@@ -48,10 +48,19 @@ func (a *Agent) watchLogin(ctx context.Context) {
 // the lock. At the next reboot, the lock has another revision, so the agent runs the scripts again.
 // If the scripts are canceled, runScripts records no outcome.
 func (a *Agent) runScripts(ctx context.Context, task model.RunScripts) {
+	// A canceled script must have ended before the script that undoes it begins.
+	a.scripts <- struct{}{}
+	defer func() { <-a.scripts }()
 	began := a.now()
+	if a.deps.Scripts != nil && task.AwaitsUndo(a.deps.Scripts.Any) {
+		a.facts.change(func(*model.View) {
+			a.facts.RecordOutcome(model.UndoNeededKey, began, began, model.ScriptsRan{Revision: task.Revision}, nil)
+		})
+		return
+	}
 	a.log.Info("running scripts", "when", string(task.When))
 	var err error
-	if a.deps.Scripts != nil {
+	if a.deps.Scripts != nil && ctx.Err() == nil {
 		err = a.deps.Scripts.Run(ctx, task.When)
 	}
 	if ctx.Err() != nil {

@@ -17,6 +17,7 @@ type system struct {
 	login   model.Login
 	signals chan model.RebootSignal         // what the reboot source reports next
 	scripts func(ctx context.Context) error // nil if there are no scripts
+	aborts  bool                            // abort-reboot.d has scripts, too
 }
 
 // withSystem returns a world in which the test can require a reboot.
@@ -29,7 +30,9 @@ func withSystem(w *world) *system {
 	return s
 }
 
-func (s *system) Any(model.ScriptsWhen) bool { return s.scripts != nil }
+func (s *system) Any(when model.ScriptsWhen) bool {
+	return s.scripts != nil && (when != model.ScriptsAbort || s.aborts)
+}
 
 func (s *system) watch(ctx context.Context, report func(model.RebootSignal, error)) error {
 	report(model.RebootSignal{}, nil)
@@ -119,6 +122,35 @@ func TestTerminationCancelsScripts(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		if got := s.actions(); !ended || !slices.Contains(got, "remove-member") {
 			t.Errorf("scripts ended: %t, actions: %v; want the termination to end the scripts and remove the member", ended, got)
+		}
+	})
+}
+
+// TestAbortAwaitsCanceledScript checks that the undo is saved before the first script begins, and that a
+// canceled script has ended before those of abort-reboot.d begin.
+func TestAbortAwaitsCanceledScript(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := withSystem(newWorld())
+		var a *Agent
+		s.aborts, s.scripts = true, func(ctx context.Context) error {
+			if a.facts.snapshot().Record.Undo == nil {
+				t.Error("a script runs, but the record has no undo")
+			}
+			if !slices.Contains(s.actions(), "abort-reboot") {
+				<-ctx.Done()
+				time.Sleep(time.Second)
+				return s.note("killed")
+			}
+			return nil
+		}
+		a, _ = s.run(t, nil)
+		s.signals <- model.RebootSignal{Required: true}
+		time.Sleep(time.Minute)
+		s.signals <- model.RebootSignal{}
+		time.Sleep(time.Minute)
+		s.wantActions(t, "acquire-lock", "pre-reboot", "killed", "abort-reboot", "release-lock")
+		if u := a.Published().View.Record.Undo; u != nil {
+			t.Errorf("the record still has the undo %+v", u)
 		}
 	})
 }

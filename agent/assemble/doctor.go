@@ -103,7 +103,8 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	f := doctor.Facts{Platform: n.cfg.Platform, Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
 	f.AgentWarnings, f.Accepted = n.agentWarnings(ctx), n.cfg.AcceptedWarnings
 	f.FleetLock = n.fleetLockFacts()
-	f.Scripts = scriptRunner{cfg: n.cfg.Reboot}.check()
+	scripts := scriptRunner{cfg: n.cfg.Reboot}
+	f.Scripts, f.MissingAbort = scripts.check(), scripts.missingAbort()
 	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
 	if !n.cfg.Worker() {
 		f.Unhealthy = !isHealthyVoter(ctx, p.client, view)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -67,7 +68,7 @@ type scriptRunner struct {
 	log *slog.Logger
 }
 
-// Run runs the operator's scripts in pre-reboot.d or in post-reboot.d.
+// Run runs the operator's scripts in pre-reboot.d, post-reboot.d or abort-reboot.d.
 func (s scriptRunner) Run(ctx context.Context, when model.ScriptsWhen) error {
 	return s.in(when).Run(ctx)
 }
@@ -77,7 +78,15 @@ func (s scriptRunner) Any(when model.ScriptsWhen) bool { return s.in(when).Any()
 
 // check returns why Run would refuse scripts.
 func (s scriptRunner) check() []error {
-	return append(s.in(model.ScriptsBefore).Check(), s.in(model.ScriptsAfter).Check()...)
+	return slices.Concat(s.in(model.ScriptsBefore).Check(), s.in(model.ScriptsAfter).Check(), s.in(model.ScriptsAbort).Check())
+}
+
+// missingAbort returns the path of abort-reboot.d if it has no scripts, although pre-reboot.d has some.
+func (s scriptRunner) missingAbort() string {
+	if s.Any(model.ScriptsBefore) && !s.Any(model.ScriptsAbort) {
+		return s.in(model.ScriptsAbort).Dir
+	}
+	return ""
 }
 
 func (s scriptRunner) in(when model.ScriptsWhen) host.Scripts {

@@ -42,7 +42,7 @@ type Reboot struct {
 	// ScheduledEventLead is for reboots that EC2 has scheduled (source scheduled-events). In this time
 	// before the scheduled reboot, the agent warns about it.
 	ScheduledEventLead time.Duration
-	// ScriptsDir contains the directories pre-reboot.d and post-reboot.d with the operator's
+	// ScriptsDir contains the directories pre-reboot.d, post-reboot.d and abort-reboot.d with the operator's
 	// scripts. ScriptTimeout is the time limit of each script.
 	ScriptsDir    string
 	ScriptTimeout time.Duration

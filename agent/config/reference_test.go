@@ -150,7 +150,7 @@ var meanings = map[string]string{
 	"reboot.sentinel_command":     "For the source `sentinel`: a program with its arguments. The exit code 0 requires a reboot.",
 	"reboot.sentinel_interval":    "How often the agent runs `sentinel_command`.",
 	"reboot.scheduled_event_lead": "For the source `scheduled-events`: how long before a reboot that EC2 has scheduled the agent warns about it.",
-	"reboot.scripts_dir":          "The directory that contains `pre-reboot.d` and `post-reboot.d` with your [scripts](reboots.md#scripts).",
+	"reboot.scripts_dir":          "The directory that contains `pre-reboot.d`, `post-reboot.d` and `abort-reboot.d` with your [scripts](reboots.md#scripts).",
 	"reboot.script_timeout":       "The time limit of each script. All scripts of a directory together may take three times as long.",
 
 	"defrag.free_percent": "The percentage of the database file that must be free before the agent [defragments](operate.md#defragment-etcd) it. With 0, the agent does so only on request.",

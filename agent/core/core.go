@@ -137,6 +137,9 @@ func (c *Core) EndAction(end time.Time, result model.Result, err error, lock mod
 		// needs reports from the other agents that are newer than the record.
 		now |= model.SetOf(model.SourcePeers)
 		if err == nil {
+			if v.Record.Undo != nil && w.Record.Undo == nil {
+				c.forgetUndone()
+			}
 			v.Record = w.Record
 		}
 	}

@@ -65,6 +65,8 @@ type Facts struct {
 	FleetLock FleetLock
 	// Scripts has an error for each reboot script that the agent would refuse to start.
 	Scripts []error
+	// MissingAbort is the path of abort-reboot.d if only pre-reboot.d has scripts. Otherwise it is empty.
+	MissingAbort string
 	// Address and Zone are this machine's address and availability zone. Hosts are the other instances
 	// of the group, with the ports that do not respond.
 	Address, Zone string
@@ -113,6 +115,7 @@ func Examine(f Facts) []Finding {
 	}
 	addClosedPorts(adviceFor(f.Platform), f.Address, f.Hosts, add)
 	out = append(out, f.FleetLock.findings()...)
+	out = append(out, abortFindings(f.MissingAbort)...)
 	for _, err := range f.Scripts {
 		add(string(model.ScriptFailed), false, "the next reboot would stop at %v", err)
 	}

@@ -155,6 +155,7 @@ const (
 	VotersMissing           Reason = "VotersMissing"
 	ClusterTooSmall         Reason = "ClusterTooSmall"
 	PreRebootScripts        Reason = "PreRebootScripts"
+	AbortRebootScripts      Reason = "AbortRebootScripts"
 	ScriptFailed            Reason = "ScriptFailed"
 	Rebooting               Reason = "Rebooting"
 	RebootStalled           Reason = "RebootStalled"

@@ -126,6 +126,10 @@ type State struct {
 	// ScriptsFor is the revision that this node's slot of the lock had when the agent last started
 	// reboot scripts.
 	ScriptsFor int64
+	// Aborting reports whether this node has given up the reboot of Record.Undo, even if it could not save
+	// that. AwaitsAbort is the id of the last request that has waited for the scripts of abort-reboot.d.
+	Aborting    bool
+	AwaitsAbort string
 	// HealthySince is when this node became healthy after its reboot. UnhealthySince is when this
 	// node became unhealthy, or when its health became unknown.
 	HealthySince, UnhealthySince time.Time

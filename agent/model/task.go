@@ -51,19 +51,35 @@ var (
 // would delay all other actions until the scripts end. Its [Result] is a [ScriptsRan].
 type RunScripts struct {
 	When ScriptsWhen
-	// Revision is the revision of the lock's slot that this node holds while the scripts run.
+	// Revision is the revision of the lock's slot that this node holds while the scripts run. It is 0
+	// for [ScriptsAbort], which can run without a slot.
 	Revision int64
+	// UndoSaved reports whether the record has a [RebootUndo] for these scripts of pre-reboot.d. Without
+	// one, the task starts no script if abort-reboot.d has scripts, too. It leaves its result under
+	// [UndoNeededKey] instead.
+	UndoSaved bool
+}
+
+// UndoNeededKey is the key in View.Outcomes of a [RunScripts] that waits for a [RebootUndo].
+const UndoNeededKey = "scripts/undo-needed"
+
+// AwaitsUndo reports whether the task must start no script. The function has reports whether a directory
+// has scripts.
+func (r RunScripts) AwaitsUndo(has func(ScriptsWhen) bool) bool {
+	needsUndo := r.When == ScriptsBefore && !r.UndoSaved
+	return needsUndo && has(ScriptsBefore) && has(ScriptsAbort)
 }
 
 func (RunScripts) task() {}
 
-// ScriptsWhen tells whether scripts run before or after a reboot.
+// ScriptsWhen tells whether scripts run before a reboot, after it, or after it was given up.
 type ScriptsWhen string
 
 // Each value is also the name of the directory with the operator's scripts.
 const (
 	ScriptsBefore ScriptsWhen = "pre-reboot"
 	ScriptsAfter  ScriptsWhen = "post-reboot"
+	ScriptsAbort  ScriptsWhen = "abort-reboot"
 )
 
 // ScriptsKey returns the key in View.Outcomes for the scripts before or after a reboot.

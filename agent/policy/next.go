@@ -48,6 +48,11 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		}
 		blocked = append(blocked, ver.Blocks...)
 		ver, retry := passGate(p, ver)
+		if d.Action == nil {
+			if undo, first := reboot.UndoBeforeRelease(p, ver); first {
+				ver, retry = passGate(p, undo)
+			}
+		}
 		d.Recheck = model.FirstOf(d.Recheck, retry)
 		for _, task := range ver.Tasks {
 			if !slices.Contains(d.Tasks, task) {

@@ -27,7 +27,7 @@ func rebootSuites() []suite {
 			{name: "a rebooting machine stays off until it is switched on", within: 3 * time.Minute, run: holderOff(holderBack)},
 			{name: "a rebooting machine stays off until it is terminated", within: 3 * time.Minute, run: holderOff(holderTerminated)},
 		}},
-		pauseSuite,
+		pauseSuite, drainSuite,
 	}
 }
 
@@ -141,7 +141,7 @@ func rebootDuringLeave(w *world) error {
 	return nil
 }
 
-// script writes a script into a host's pre-reboot.d or post-reboot.d. The returned function removes
+// script writes a script into a host's directory, such as pre-reboot.d. The returned function removes
 // the script.
 func script(h *hosts.Host, when, text string) (remove func() error, err error) {
 	dir := filepath.Join(h.Dir, "scripts", when)

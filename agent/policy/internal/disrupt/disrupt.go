@@ -188,7 +188,7 @@ func ScriptsBegun(p *know.Pass, h model.Holder) []model.Task {
 	if p.State.ScriptsFor != h.Revision || PreRebootScriptsRan(p, h) {
 		return nil
 	}
-	return []model.Task{model.RunScripts{When: model.ScriptsBefore, Revision: h.Revision}}
+	return []model.Task{model.RunScripts{When: model.ScriptsBefore, Revision: h.Revision, UndoSaved: UndoSaved(p)}}
 }
 
 // ScriptsSucceeded reports whether the scripts have succeeded for the slot h.

@@ -227,7 +227,7 @@ func (l *leaver) leaveAsVoter() model.Verdict {
 	if ver, wait := l.awaitReplacement(); wait {
 		if h, ok := l.OwnLock(); ok && l.LockIsFresh() {
 			// This node must wait for its replacement, so let other nodes use the lock until then.
-			return model.Verdict{Reason: model.ReleasingLock, Detail: ver.Detail, Action: h.Release()}
+			return model.Verdict{Reason: model.ReleasingLock, Detail: ver.Detail, Action: h.Release(), Recheck: ver.Recheck}
 		}
 		return ver
 	}

@@ -252,6 +252,13 @@ func (l *leaver) releaseThenComplete(reason model.Reason) model.Verdict {
 		if l.deadlinePassed && l.View.Outcomes[h.Release().Key()].Failures >= know.FailureLimit {
 			return l.completeHook(model.DeadlineExceeded)
 		}
+		// The same holds for the undo of a reboot. If it has failed, the end of the machine replaces it.
+		if disrupt.AwaitsAbort(l.Pass) && l.deadlinePassed {
+			return l.completeHook(model.DeadlineExceeded)
+		}
+		if disrupt.AbortOutcome(l.Pass).Failures > 0 {
+			return l.completeHook(reason)
+		}
 		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}
 	}
 	return l.completeHook(reason)

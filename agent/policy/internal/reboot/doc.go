@@ -11,6 +11,9 @@
 //   - If the rules no longer allow the reboot, the node releases the lock. An earlier request to
 //     reboot can still take effect. So the node first waits until that request is a minute old, and
 //     until logind reports that no shutdown is in progress.
+//   - If abort-reboot.d has scripts, the node saves an undo before it starts those of pre-reboot.d
+//     (undo.go). It then releases no slot until the scripts of post-reboot.d or abort-reboot.d have
+//     succeeded. An abort that has begun is completed, even if the reboot could continue.
 //   - A release of the lock that timed out can still take effect later. So before the reboot, the
 //     node marks the lock again, which gives the lock a new revision. The late release then fails,
 //     because it is valid only for the old revision.

@@ -36,6 +36,7 @@ func withOperatorLock(p *know.Pass, h model.Holder) model.Verdict {
 		if r != nil && r.Boot == p.View.Self.Boot {
 			held.Detail += "; an earlier reboot request waits for the release: to reboot now, repeat the request"
 		}
+		return abortForOperator(p, held)
 	case r.Boot == p.View.Self.Boot:
 		return rebootForOperator(p, h)
 	default:
@@ -58,14 +59,13 @@ func rebootForOperator(p *know.Pass, h model.Holder) model.Verdict {
 	}
 	switch {
 	case blocked && !disrupt.IsTransient(ver):
-		return ver
+		return abortForOperator(p, ver)
 	case blocked:
 		ver.Tasks = append(ver.Tasks, disrupt.ScriptsBegun(p, h)...)
 	case h.Boot != p.View.Self.Boot || disrupt.ReleasePending(p, h):
 		ver = model.Verdict{Reason: model.Rebooting, Detail: h.Why, Action: model.MarkInProgress{Revision: h.Revision}}
 	case !disrupt.PreRebootScriptsRan(p, h):
-		p.State.ScriptsFor = h.Revision
-		ver = model.Verdict{Reason: model.PreRebootScripts, Tasks: disrupt.ScriptsBegun(p, h)}
+		ver = runPreReboot(p, h)
 	default:
 		ver = rebootNow(p, h)
 	}

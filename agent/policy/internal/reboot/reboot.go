@@ -34,6 +34,9 @@ func TrackLock(p *know.Pass) {
 // Decide returns the next step of a reboot, a defragmentation, or an operator's work on the
 // machine. The node needs the lock for each of these, and keeps the lock until it is healthy again.
 func Decide(p *know.Pass) model.Verdict {
+	if ver, ok := continueUndo(p); ok {
+		return ver
+	}
 	if ver, ok := updateReboots(p); ok {
 		return ver
 	}
@@ -69,6 +72,7 @@ func Decide(p *know.Pass) model.Verdict {
 // It also records since when a reboot has waited for logged-in users, and since when this node has
 // been healthy after a reboot.
 func Track(p *know.Pass) {
+	trackUndo(p)
 	n := &p.State
 	h, held := p.OwnLock()
 	if a := n.Pending; a != nil && a.IsResolved(p.Now, h) {

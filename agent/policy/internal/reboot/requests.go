@@ -74,6 +74,11 @@ func RequestLock(p *know.Pass, r model.Request, a *model.PendingClaim) model.Ver
 	if why, inUse := otherUser(p, *a); inUse {
 		return know.Refuse(r, why.Reason, why.Detail)
 	}
+	if _, repeated := operatorSlot(p); !repeated { // otherUser has refused all but the operator
+		if why, aborts := abortBlocker(p); aborts {
+			return know.Refuse(r, why.Reason, why.Detail)
+		}
+	}
 	if a.Reason != model.LockForOperator || r.Waits {
 		p.State.Pending = a
 	} else if old := p.State.Pending; old != nil && old.Reason == model.LockForOperator {
@@ -183,8 +188,9 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disru
 	}
 	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
 		if a.Scripts && !disrupt.PreRebootScriptsRan(p, h) {
-			p.State.ScriptsFor = h.Revision
-			return model.Verdict{Reason: model.PreRebootScripts, Detail: "for " + clientName(a.Reason, a.Client), Tasks: disrupt.ScriptsBegun(p, h)}, true
+			ver := runPreReboot(p, h)
+			ver.Detail = "for " + clientName(a.Reason, a.Client)
+			return ver, true
 		}
 		return disrupt.NoOtherLeader(p)
 	}

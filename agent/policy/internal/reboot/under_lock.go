@@ -63,7 +63,7 @@ func keepReserved(p *know.Pass, h model.Holder) model.Verdict {
 	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
 		ver := model.Verdict{Reason: model.LockReserved, Detail: "for " + clientName(h.Reason, h.Client), Recheck: until, Tasks: run}
 		if len(run) > 0 {
-			ver.Reason = model.PreRebootScripts
+			ver.Reason, ver.Action = model.PreRebootScripts, runPreReboot(p, h).Action
 		}
 		return ver, true
 	}
@@ -86,8 +86,7 @@ func rebootSelf(p *know.Pass) disrupt.Disruption {
 		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, maxAge) },
 		Prepare: func(h model.Holder) (model.Verdict, bool) {
 			if !disrupt.PreRebootScriptsRan(p, h) {
-				p.State.ScriptsFor = h.Revision
-				return model.Verdict{Reason: model.PreRebootScripts, Tasks: disrupt.ScriptsBegun(p, h)}, true
+				return runPreReboot(p, h), true
 			}
 			if note, ok := saveCauses(p, w); ok {
 				return model.Verdict{Reason: model.Rebooting, Detail: w.why, Action: note}, true
