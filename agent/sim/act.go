@@ -38,6 +38,8 @@ type call struct {
 	result model.Result
 	err    error
 	lock   model.Lock
+	// drained reports whether the machine was drained when the call began.
+	drained bool
 }
 
 // begin starts the action of a decision. The action's effect on the world and its result for the

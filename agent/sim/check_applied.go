@@ -46,6 +46,7 @@ func (e Applied) check(c *Checker, at time.Duration) {
 		c.corruptAlarmEnded(at, e)
 	case model.ReleaseLock:
 		c.released(at, e, a)
+		c.releasedDrained(at, e, a)
 	case model.ArchiveData:
 		if m, ok := c.memberOn(e); ok {
 			c.fail(at, DataKept, "%s archived the data of its member %s", e.Instance, m.ID)

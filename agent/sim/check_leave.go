@@ -182,7 +182,8 @@ func (c *Checker) hasReleased(at time.Duration, e Applied) {
 		for _, h := range s.Holders {
 			// A request for the lock can take effect long after its timeout. Ignore a lock that was
 			// acquired so late, because the coordinator removes it.
-			if h.Instance == e.Instance && s.heldThroughout(c.fresh(at, e), h) {
+			// UndoneBeforeRelease forbids the release after a failed undo.
+			if h.Instance == e.Instance && s.heldThroughout(c.fresh(at, e), h) && !e.UndoFailed {
 				c.fail(at, HookAfterRelease, "%s completes its hook while it still holds the lock (%s)", e.Instance, h.Phase)
 			}
 		}

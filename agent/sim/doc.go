@@ -27,6 +27,8 @@
 //
 // Operators pause and resume reboots, and reboot a node whose lock they hold (pause.go).
 //
+// On half of the seeds, the scripts before a reboot drain the machine, until other scripts undo that (drain.go).
+//
 // With Options.Recover, the members that remain after a loss of the quorum recover the cluster
 // (recovery.go). Such runs lose the quorum in one of two ways: EC2 terminates most instances at
 // once, or the group replaces all members except one, while that one is cut off from the others.

@@ -74,6 +74,9 @@ type Applied struct {
 	Uncompared bool
 	// RejoinRequested reports whether an operator has run quorumd rejoin for the member in Data.
 	RejoinRequested bool
+	// Drained reports whether the machine was drained when the agent began the action. UndoFailed
+	// reports whether its scripts have failed to end that drain.
+	Drained, UndoFailed bool
 }
 
 // ClusterIs reports the true state of a cluster after a change.

@@ -168,6 +168,7 @@ func (w *world) scenario() {
 	w.scheduleTags()
 	w.scheduleOutages()
 	w.schedulePauses()
+	w.scheduleDrains()
 	w.scheduleFullDatabases()
 	w.scheduleDataFaults()
 	w.at(w.opt.Length, w.heal)

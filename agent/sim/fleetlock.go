@@ -113,7 +113,7 @@ func (m *machine) checkRefused(since, ableSince time.Duration) {
 		case !held:
 			m.sys.refusedAt = 0
 			return
-		case m.sys.unresponsive || m.sys.shuttingDown || c.leader == 0 || c.refusesWrites():
+		case m.sys.unresponsive || m.sys.shuttingDown || c.leader == 0 || c.refusesWrites(), m.undoes():
 			ableSince = m.w.now
 		}
 		if ableSince = max(ableSince, m.lastFault); m.w.now > ableSince+idleLimit {
@@ -131,7 +131,7 @@ func (c *client) request(kind model.RequestKind, then func(ok bool)) {
 		return
 	}
 	c.m.agent.submit(model.Request{Kind: kind, Client: "zincati-" + string(c.m.id), Group: "default",
-		Scripts: kind == model.PreReboot && c.m.w.plan.scripts}, 30*time.Second, func(a model.AnswerRequest, ok bool) {
+		Scripts: kind == model.PreReboot && (c.m.w.plan.scripts || c.m.w.drains)}, 30*time.Second, func(a model.AnswerRequest, ok bool) {
 		if kind == model.PreReboot && !(ok && a.OK) {
 			c.notAllowed(ok)
 		}

@@ -89,6 +89,8 @@ type disk struct {
 	files          nodeFiles
 	// evidence has the differences that an agent has had the time to save.
 	evidence evidence
+	// drained is the instance that its scripts have drained, or empty.
+	drained model.InstanceID
 }
 
 // data is etcd's data directory.

@@ -28,6 +28,11 @@ const (
 	forData                             // comparisons, and the times at which data goes wrong
 )
 
+// These purposes have fixed numbers, so that a new purpose above does not change their streams.
+const (
+	forDrains purpose = 100 // whether scripts drain the machines, and the times of drainFaults
+)
+
 // newStream returns a seed's stream with the number n for a purpose.
 func newStream(seed uint64, p purpose, n uint64) stream {
 	mixer := rand.NewPCG(seed, uint64(p))

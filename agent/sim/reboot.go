@@ -37,6 +37,8 @@ type system struct {
 	unresponsive  bool          // logind does not respond
 	dead          bool          // the machine does not boot after its next reboot
 	scriptsFail   bool          // the scripts before and after a reboot fail
+	undoFailed    bool          // the last run of abort-reboot.d has failed
+	onDrain       func()        // the fault that strikes during the next drain, or nil
 	client        *client
 }
 
@@ -370,9 +372,14 @@ func (w *world) healSystem(m *machine) {
 // cause of the reboot is an update or the request of an operator.
 func (w *world) missingReboots() []string {
 	var out []string
+	for _, m := range w.notTerminated() {
+		if m.isDrained() {
+			out = append(out, fmt.Sprintf("%s is still drained", m.id))
+		}
+	}
 	c := w.current()
 	if c.voters() <= 2 && !w.cfg.Reboot.SmallClusters {
-		return nil
+		return out
 	}
 	for _, m := range w.notTerminated() {
 		in := m.group.find(m.id) != nil

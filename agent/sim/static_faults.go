@@ -73,6 +73,7 @@ func (w *world) staticScenario() {
 	}
 	w.scheduleHiding()
 	w.schedulePauses()
+	w.scheduleDrains()
 	w.scheduleDataFaults()
 	w.at(time.Hour, w.operate)
 	w.at(w.opt.Length, w.healStatic)

@@ -124,7 +124,7 @@ func (w *world) restoreOn(m *machine) {
 	f = f.Replacing(f.Cluster, m.disk.record.Cluster)
 	f.Cluster = next.id
 	m.setFence(f)
-	m.disk.record = model.Record{Instance: m.id, Member: m.disk.data.member, Cluster: next.id, EtcdStarted: true,
+	m.disk.record = model.Record{Instance: m.id, Member: m.disk.data.member, Cluster: next.id, EtcdStarted: true, Undo: m.disk.record.Undo,
 		Adopted: m.disk.record.Adopted, Volume: m.dataDir().Volume}
 	m.node.disabled, m.sys.servedNeeds = false, nil
 	m.startAgent()

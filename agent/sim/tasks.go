@@ -98,6 +98,14 @@ func (a *agent) keepQueued(d model.KeepQueued, runs func() bool) {
 
 func (a *agent) runScripts(d model.RunScripts, runs func() bool) {
 	began := a.m.clock()
+	if d.AwaitsUndo(func(model.ScriptsWhen) bool { return a.w.drains }) {
+		a.w.after(0, func() {
+			a.RecordOutcome(model.UndoNeededKey, began, began, model.ScriptsRan{Revision: d.Revision}, nil)
+			a.schedulePass()
+		})
+		return
+	}
+	a.m.scriptsBegin(d.When)
 	took := a.m.delays.between(50*time.Millisecond, 2*time.Second)
 	if a.m.delays.chance(a.w.faultRate(0.1)) {
 		took = a.m.delays.between(time.Minute, 10*time.Minute)
@@ -106,11 +114,7 @@ func (a *agent) runScripts(d model.RunScripts, runs func() bool) {
 		if !runs() {
 			return
 		}
-		var err error
-		if a.m.sys.scriptsFail {
-			err = errScript
-		}
-		a.RecordOutcome(model.ScriptsKey(d.When), began, a.m.clock(), model.ScriptsRan{Revision: d.Revision}, err)
+		a.RecordOutcome(model.ScriptsKey(d.When), began, a.m.clock(), model.ScriptsRan{Revision: d.Revision}, a.m.scriptsEnd(d.When))
 		a.schedulePass()
 	})
 }

@@ -22,6 +22,7 @@ func (a *agent) newCall(act model.Action) *call {
 		}
 	}
 	c := &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
+	c.drained = a.m.isDrained()
 	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince
 	if in := a.w.cluster(v.Members.Value.Cluster); in != nil {
 		c.leader = in.leader
@@ -48,6 +49,7 @@ func (a *agent) applied(c *call) Applied {
 		ClockAdvanced: m.skew - m.lowestSkew,
 	}
 	e.Known, e.Uncompared, e.RejoinRequested = c.known, c.uncompared, a.w.data.rejoins[d.member] > 0
+	e.Drained, e.UndoFailed = c.drained, c.drained && m.sys.undoFailed
 	e.PausedFor = a.pausedFor(c)
 	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
 	if i := m.group.find(m.id); i != nil {

@@ -148,6 +148,10 @@ type world struct {
 	// slowCalls has the start and the end of each slow call of a leaving node.
 	slowCalls [][2]time.Duration
 
+	// drains reports whether scripts drain each machine before its reboot (drain.go), and drainFails
+	// whether they then fail.
+	drains, drainFails bool
+
 	reuse   bool // new instances sometimes get the addresses of terminated instances
 	late    bool // some requests take effect up to an hour late
 	reboots int  // orderly reboots
