@@ -113,9 +113,9 @@ func TestLogOnFullDisk(t *testing.T) {
 	l := newRoomLab(t)
 	l.overwrite(8)
 	l.u.start().sync()
-	l.leave(25 * mb)
+	l.leave(38 * mb)
 	before := l.now()
-	l.overwrite(30)
+	l.overwrite(42)
 	written := time.Now()
 	if err := l.u.failure(); !errors.As(err, new(reserve.Error)) || l.u.current.Load().After(written) {
 		t.Fatalf("got the error %v, and all writes saved until %s; want that of the reserve before %s", err, l.u.current.Load(), written)

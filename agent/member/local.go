@@ -24,12 +24,14 @@ type SnapshotSaver struct {
 	Client *etcd.Client
 	View   func() model.View // returns the newest observations
 	To     etcd.Snapshots
-	Dirs   *Dirs // for etcd's reserve
+	Dirs   *Dirs // for etcd's reserve; without it, To.Guard applies
 }
 
 // Snapshot saves a snapshot and returns its path.
 func (s SnapshotSaver) Snapshot(ctx context.Context) (string, error) {
 	v := s.View()
-	s.To.Guard = s.Dirs.Reserve(ctx)
+	if s.Dirs != nil {
+		s.To.Guard = s.Dirs.Reserve(ctx)
+	}
 	return s.Client.Snapshot(ctx, v.MemberURL(), s.To, time.Now())
 }
