@@ -179,8 +179,9 @@ func (f Facts) warnings() []model.Warning {
 	return append(own, writes...)
 }
 
-// lastingWarnings appear only after a fault has lasted for longer than an examination takes.
-var lastingWarnings = []string{model.WarnEtcdFailing, model.WarnPeerURLWrong, string(model.VotersDisconnected)}
+// lastingWarnings appear only after a fault has lasted for longer than an examination takes. That includes
+// backups that have no room, because only the running agent tries to make some.
+var lastingWarnings = []string{model.WarnLowDiskSpace, model.WarnEtcdFailing, model.WarnPeerURLWrong, string(model.VotersDisconnected)}
 
 // crowdedZone returns the availability zone that has so many members that the cluster loses its
 // quorum if this zone fails. It returns "" if there is no such zone, or if the cluster has fewer

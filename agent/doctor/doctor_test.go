@@ -42,6 +42,7 @@ func TestExamine(t *testing.T) {
 		{"certificate has expired", expires(now.Add(-time.Hour)), map[string]bool{model.WarnCertificateExpiring: fail}},
 		{"only the agent has seen lasting faults of the links", Facts{AgentWarnings: []model.Warning{{Name: model.WarnPeerURLWrong}, {Name: string(model.VotersDisconnected)}}},
 			map[string]bool{model.WarnPeerURLWrong: warn, string(model.VotersDisconnected): warn}},
+		{"only the agent knows that its backups have no room", Facts{AgentWarnings: []model.Warning{{Name: model.WarnLowDiskSpace}}}, map[string]bool{model.WarnLowDiskSpace: fail}},
 		{"missing permission", Facts{Denied: []string{"ec2:DescribeInstances"}}, map[string]bool{WarnMissingPermission: fail}},
 		{"wrong clock", Facts{ClockOffset: -time.Minute}, map[string]bool{WarnClockWrong: warn}},
 		{"slow disk", Facts{Disk: time.Second}, map[string]bool{WarnDiskSlow: warn}},
