@@ -16,7 +16,7 @@ func backupRoomWarning(p *know.Pass, warn func(name, format string, args ...any)
 		full = append(full, dir+" on "+string(p.View.Self.Instance))
 	}
 	for id, f := range p.View.Peers {
-		if dir := f.Value.NoBackupRoom; dir != "" && f.Value.ClusterName == p.View.Self.ClusterName && !p.AgentUnresponsive(id) {
+		if dir := f.Value.NoBackupRoom; dir != "" && p.List.HasInstance(id) && !p.AgentUnresponsive(id) {
 			full = append(full, dir+" on "+string(id))
 		}
 	}
