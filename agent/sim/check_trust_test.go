@@ -30,13 +30,26 @@ func TestChecksTrustOnlyTheWorld(t *testing.T) {
 	const liar = `package sim
 import "github.com/quorumd/quorumd/agent/model"
 func (c *Checker) believes(a model.RemoveMember) bool { return a.Why == "" || helps() }
-func helps() bool { return model.Quorum(3) == 2 }`
+func helps() bool { return model.Quorum(3) == 2 }
+func excuses(m *machine) bool { return m.agent.View.Members.Known() }`
 	// The test adds one bad check, to show that it can fail.
 	want := []string{"liar.go:3: believes reads Why", "liar.go:4: helps calls Quorum"}
-	if diff := cmp.Diff(want, parsePackage(t, liar).trustsPolicy()); diff != "" {
+	s := parsePackage(t, liar)
+	if diff := cmp.Diff(want, s.trustsPolicy()); diff != "" {
 		t.Errorf("uses of the policy (-want +got):\n%s", diff)
 	}
+	want = []string{"liar.go:5: excuses reads View"}
+	if diff := cmp.Diff(want, s.asksAgents(append(lossJudges, "excuses"))); diff != "" {
+		t.Errorf("uses of an agent's knowledge for %s (-want +got):\n%s", LossUnavoidable, diff)
+	}
 }
+
+// lossJudges are the functions that decide whether the agents could have avoided a loss of the quorum. They run in
+// the world, and give the checker only their result.
+var lossJudges = []string{"watchRemoval", "obstacle", "noteRemoval", "checkQuorum"}
+
+// agentKnowledge are the fields that have what an agent has observed, saved or decided.
+var agentKnowledge = []string{"core.View", "core.State", "sim.record", "sim.summary", "model.Reason"}
 
 // source is the parsed source of this package, with its types.
 type source struct {
@@ -96,6 +109,19 @@ func (s *source) uses(fn *ast.FuncDecl, f func(*ast.Ident, types.Object)) {
 
 // checks returns the functions that name the type Checker, and all functions that these call.
 func (s *source) checks() map[*ast.FuncDecl]bool {
+	var roots []*ast.FuncDecl
+	for _, fn := range s.funcs {
+		s.uses(fn, func(id *ast.Ident, _ types.Object) {
+			if id.Name == "Checker" {
+				roots = append(roots, fn)
+			}
+		})
+	}
+	return s.reachedFrom(roots)
+}
+
+// reachedFrom returns these functions, and all functions that they call.
+func (s *source) reachedFrom(roots []*ast.FuncDecl) map[*ast.FuncDecl]bool {
 	found := map[*ast.FuncDecl]bool{}
 	var add func(*ast.FuncDecl)
 	add = func(fn *ast.FuncDecl) {
@@ -109,14 +135,33 @@ func (s *source) checks() map[*ast.FuncDecl]bool {
 			}
 		})
 	}
+	for _, fn := range roots {
+		add(fn)
+	}
+	return found
+}
+
+// asksAgents lists where the functions with these names, or those that they call, read an agent's knowledge.
+func (s *source) asksAgents(names []string) (out []string) {
+	var roots []*ast.FuncDecl
 	for _, fn := range s.funcs {
-		s.uses(fn, func(id *ast.Ident, _ types.Object) {
-			if id.Name == "Checker" {
-				add(fn)
+		if slices.Contains(names, fn.Name.Name) {
+			roots = append(roots, fn)
+		}
+	}
+	if len(roots) != len(names) {
+		return []string{fmt.Sprintf("found %d functions for the names %v", len(roots), names)}
+	}
+	for fn := range s.reachedFrom(roots) {
+		s.uses(fn, func(id *ast.Ident, o types.Object) {
+			if v, ok := o.(*types.Var); ok && v.IsField() && slices.Contains(agentKnowledge, v.Pkg().Name()+"."+v.Name()) {
+				at := s.files.Position(id.Pos())
+				out = append(out, fmt.Sprintf("%s:%d: %s reads %s", at.Filename, at.Line, fn.Name, id.Name))
 			}
 		})
 	}
-	return found
+	slices.Sort(out)
+	return out
 }
 
 // trustsPolicy lists the forbidden uses of the packages policy and model.

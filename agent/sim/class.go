@@ -14,7 +14,7 @@ const (
 // Class returns the invariant's class. An invariant that is not listed here is a safety invariant.
 func (i Invariant) Class() Class {
 	switch i {
-	case AdviceRepairs, CommandHelps, WaitEnds, AlarmEnded, BackupsContinue, Converges, CorruptAlarmEnded, DeadLearnerRemoved, FewActions, FreeLockAcquired, HookInTime, LogContinues, LossUnavoidable,
+	case AdviceRepairs, CommandHelps, WaitEnds, AlarmEnded, BackupsContinue, Converges, CorruptAlarmEnded, DeadLearnerRemoved, FewActions, FreeLockAcquired, HookInTime, LogContinues,
 		QuietAfterLoss, Recovers, RefusedReleasesSlot, ReplacedStopped, StartedAgain, WrongVoterRepaired:
 		return Progress
 	}

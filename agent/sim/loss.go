@@ -60,15 +60,19 @@ func (m *machine) end(early time.Duration) {
 	m.terminate()
 }
 
-// watchRemoval checks every ten seconds whether the agents have had enough time to remove the voter
+// watchEvery is how often watchRemoval looks at a terminating instance.
+const watchEvery = 10 * time.Second
+
+// watchRemoval checks regularly whether the agents have had enough time to remove the voter
 // of a terminating or terminated instance. After that, a later obstacle does not matter.
 func (m *machine) watchRemoval() {
 	notice := m.terminatingSince
-	m.w.after(10*time.Second, func() {
+	m.w.after(watchEvery, func() {
 		c, e := m.voter()
 		if m.terminatingSince != notice || e == nil || e.removable {
 			return
 		}
+		m.noteObstacle(c, e)
 		switch since := m.w.now - leaveWithin; {
 		case m.terminatedAt > 0:
 			limit := removeDeadWithin
@@ -126,12 +130,12 @@ func (m *machine) keepsCopy(c *cluster) bool {
 }
 
 // lockIsHeld reports whether another node holds the lock, marked as in progress, and will not
-// release it soon.
+// release it soon. A terminating node without a fault releases it soon, because it leaves.
 func (m *machine) lockIsHeld(c *cluster) bool {
 	return slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool {
 		o := m.w.machine(h.Instance)
 		return o != m && h.Phase == model.InProgress &&
-			(h.Reason != model.LockForLeave || o.agent == nil || o.slow || o.noIMDS || !o.sound(m.w.now))
+			(o.terminatingSince == 0 || o.agent == nil || o.slow || o.noIMDS || !o.sound(m.w.now))
 	})
 }
 
@@ -158,10 +162,8 @@ func (m *machine) replacementDue(waited time.Duration) bool {
 // although the group does not show it yet. The other agent reports its termination, but agents read
 // only the reports of nodes that have a member. A node can remove its member between two such reads.
 func (m *machine) knowsTerminating(o *machine) bool {
-	if _, e := o.voter(); e == nil {
-		return m.agent != nil && m.agent.View.Peers[o.id].Value.Terminating
-	}
-	return o.terminatingSince != 0 && (o.agent != nil || o.agentEnded > m.agentStarted)
+	_, e := o.voter()
+	return e != nil && o.terminatingSince != 0 && (o.agent != nil || o.agentEnded > m.agentStarted)
 }
 
 // DeadLearnerKept reports that the agents have not removed the learner of a terminated instance.
@@ -245,112 +247,15 @@ func (m *machine) voter() (*cluster, *member) {
 	return nil, nil
 }
 
-// obstacle returns which fault has prevented this node from leaving since a given time, or "". It
-// is not a fault if the node's own agent has stopped etcd.
-func (m *machine) obstacle(c *cluster, own *member, since time.Duration) string {
-	switch fault := m.leaveFault(since); {
-	case c.voters() == 1 && m.w.group.desired == 0:
-		return "the desired capacity is 0, so the cluster ends"
-	case c.voters() == 1 && !m.successor(c, since-joinWithin):
-		return noSuccessor
-	case fault != "":
-		return fault
-	case c.secured:
-		return "the agents have no password for etcd"
-	case c.wedged || c.electionsSince > since:
-		return "no leader could be elected"
-	}
-	if others, sound := c.soundOthers(own, since); others > 0 && 2*sound <= others {
-		return fmt.Sprintf("only %d of the %d other voters had no fault", sound, others)
-	}
-	return ""
-}
-
-// leaveFault returns which fault of this machine has prevented the node from leaving since a given
-// time, or "". It ignores the state of the cluster.
-func (m *machine) leaveFault(since time.Duration) string {
-	switch delayed := m.w.delayed(since); {
-	case m.terminatingSince == 0 || m.terminatingSince >= since:
-		return "its termination was announced too late"
-	case m.agent == nil || m.agentStarted > since:
-		return "its agent did not run"
-	case delayed > leaveWithin-callsWithin:
-		return fmt.Sprintf("slow calls took %s", delayed)
-	case m.slow || m.noIMDS || !m.sound(since):
-		return "the machine had a fault"
-	}
-	return ""
-}
-
-// soundOthers counts the other voters, and how many of them have had no fault since a given time.
-// The first number includes faulty voters that were removed since then.
-func (c *cluster) soundOthers(own *member, since time.Duration) (others, sound int) {
-	for _, at := range c.unsound {
-		if at > since {
-			others++
-		}
-	}
-	for _, e := range c.members {
-		if e == own || e.learner || e.removable {
-			continue
-		}
-		others++
-		// If the member's volume is on another instance, no agent starts the member.
-		if h := c.keeper(e); h != nil && h.id == e.instance && h.sound(since) {
-			sound++
-		}
-	}
-	return others, sound
-}
-
-// successor reports whether another node could have joined the cluster since a given time, so that
-// the last voter, which runs on m, can leave. No node can join while a learner makes no progress,
-// because etcd allows only one learner.
-func (m *machine) successor(c *cluster, since time.Duration) bool {
-	w := m.w
-	if c.refuses(m.version) != "" {
-		return false // the last voter's etcd is too old to start, so nothing can add a member
-	}
-	if c.electionsSince > since || c.stuckRemovedAt > since || slices.ContainsFunc(c.members, func(e *member) bool { return e.stuck || e.learner && c.host(e.id) == nil }) {
-		return false
-	}
-	if c.corrupt.active || slices.ContainsFunc(c.members, func(e *member) bool { return !e.learner && w.isOutvoted(e.id) }) {
-		return false // etcd accepts no member during the alarm, and no node may copy wrong data
-	}
-	return slices.ContainsFunc(w.notTerminated(), func(o *machine) bool {
-		return o.agentSound(since) && !o.noIMDS && !o.versionFailed() && o.mayJoin(c) && w.awsSound(since)
-	})
-}
-
-// mayJoin reports whether an instance is in service and could become a voter of a cluster.
-func (m *machine) mayJoin(c *cluster) bool {
-	i, e := m.group.find(m.id), c.byURL(m.peerURL())
-	return i != nil && !i.state.Terminating() && i.state != model.StateStandby &&
-		(e == nil || e.learner) && c.refuses(m.version)+c.panicCause(m.version) == ""
-}
-
-// versionFailed reports whether the machine failed to join the cluster in the last hour because of
-// its etcd version.
-func (m *machine) versionFailed() bool {
-	return m.agent.View.Now.Sub(m.agent.State.FailedVersion.Since) < time.Hour
-}
-
-// agentSound reports whether etcd and the agent on this machine have worked without a fault since a
-// given time, and the machine does not terminate.
-func (m *machine) agentSound(since time.Duration) bool {
-	return m.sound(since) && m.agent != nil && m.agentStarted <= since && !m.slow && m.terminatingSince == 0
-}
-
-// sound reports whether etcd on this machine has been able to serve without a fault since a given
-// time.
-func (m *machine) sound(since time.Duration) bool {
-	return m.on && m.suspendedUntil <= m.w.now && !m.unmounted && m.lastFault <= since && m.bootedAt <= since && m.side == 0 && len(m.cut) == 0 &&
-		!m.etcd.paused && !m.etcd.broken && m.wrong == (wrongEtcd{})
-}
-
 // noteRemoval records when a faulty voter is removed. Until its removal, other nodes possibly could
-// not leave, because there were too few healthy voters.
+// not leave, because there were too few healthy voters. It also records a failed learner, see versionFailed.
 func (c *cluster) noteRemoval(e *member) {
+	for _, m := range c.w.notTerminated() {
+		mayBeCause := c.w.etcds.secret || m.version.Minor != c.minVersion.Minor
+		if failed := e.learner && e.url == m.peerURL() && !m.sound(e.addedAt); failed && mayBeCause {
+			m.versionFailedAt = c.w.now
+		}
+	}
 	if h := c.keeper(e); !e.learner && !e.removable && (h == nil || !h.sound(c.w.now-leaveWithin)) {
 		c.unsound = append(c.unsound, c.w.now)
 	}

@@ -55,3 +55,31 @@ func TestAvoidableLoss(t *testing.T) {
 		})
 	}
 }
+
+// TestObstacleEndsTooLate ends an obstacle a few seconds before the instance ends. No agent can remove a voter in
+// that time, so the loss does not count as avoidable.
+func TestObstacleEndsTooLate(t *testing.T) {
+	for name, s := range map[string]scene{
+		"the agent stops its hung etcd for the last backup": {2, withBackups, func(w *world, all []*machine) {
+			w.forgetLock(all[1]) // the lock and the alarm keep the agents from restarting etcd
+			w.wait(time.Minute)
+			w.current().raiseAlarm()
+			w.wait(time.Minute)
+			w.pauseEtcd(all[1])
+			w.group.resize(0)
+		}},
+		"the successor of the last voter is promoted": {1, nil, func(w *world, all []*machine) {
+			w.groupTerminates(all[0])
+			w.when(func() bool { return len(w.machines) > 1 && w.machines[1].agent != nil }, func() { w.machines[1].restartAgent(70 * time.Second) })
+			w.when(func() bool { return w.current().voters() == 2 }, func() { all[0].end(0); all[0].powerOff() })
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := s.run(Options{})
+			defer w.checkInvariants(t, 0)
+			if !w.clusters[0].lost {
+				t.Error("the quorum was not lost")
+			}
+		})
+	}
+}

@@ -54,6 +54,8 @@ type machine struct {
 	suspendedUntil   time.Duration // when the suspension of the machine ends
 	terminatingSince time.Duration // when the termination began; 0 if the machine is not terminating
 	lastObstacle     time.Duration // when the terminating node last had a reason to wait
+	versionFailedAt  time.Duration // when its learner was last removed after a failure that its version can explain
+	blockedUntil     obstacles     // see noteObstacle
 	agentStarted     time.Duration // when the agent last started
 	agentEnded       time.Duration // when the agent last ended
 	// installedAt is when the operator installs the agent; 0 if the agent is part of the image.
