@@ -118,6 +118,7 @@ func (p *Pass) RetryAt(a model.Action) time.Time {
 //   - 1 s for changes of the member list, because etcd usually refuses a second change for only
 //     some seconds. If a voter is unhealthy, etcd refuses a new learner for longer, so AddLearner
 //     then has the usual maximum.
+//   - 2 s for the lock of a terminating node, because other nodes that must leave wait behind it.
 //   - 10 minutes for the tag of this instance, because a missing permission usually stays missing. But
 //     without a quorum, a recovery waits for the tag.
 func (p *Pass) backoff(a model.Action, n int) time.Duration {
@@ -129,6 +130,10 @@ func (p *Pass) backoff(a model.Action, n int) time.Duration {
 		}
 	case model.RemoveMember:
 		longest = time.Second
+	case model.AcquireLock, model.MarkInProgress, model.ReleaseLock:
+		if _, terminating := p.InstanceTerminating(); terminating {
+			longest = 2 * time.Second
+		}
 	case model.TagInstance:
 		if p.State.LostSince.IsZero() {
 			longest = 10 * time.Minute
