@@ -28,7 +28,7 @@ func newClusterMetrics(r prometheus.Registerer, self model.Self) clusterMetrics 
 		recovered: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_recovered_timestamp_seconds",
 			Help: "Unix time at which this node recovered a lost cluster, with its own data or with a backup. Exists for a week."}, nil),
 		missing: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_recovery_missing_entries",
-			Help: "Minimum number of log entries that are missing since the recovery. Exists for a week on the node whose data was used."}, nil),
+			Help: "Minimum number of log entries that are missing since the recovery. 0 does not prove that none is missing, because the node knows only what the lost members had reported to it. Exists for a week on the node whose data was used."}, nil),
 	}
 	// Prometheus itself adds the labels cluster and instance, so these labels need other names.
 	info := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "quorumd_node_info", Help: "Always 1. The labels show the name of the cluster and the instance."},

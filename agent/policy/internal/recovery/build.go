@@ -12,14 +12,14 @@ import (
 func buildAction(p *know.Pass, r *model.Recovery, next *model.Proposal, why string) model.BuildSuccessor {
 	return model.BuildSuccessor{
 		Token: next.Token(), PeerURL: next.Members[0].PeerURL, Why: why + r.Lost.String(), End: r.End, Snapshot: r.Snapshot,
-		Above: max(p.View.Store.Value.HighestRevision(), p.View.Lock.Value.Revision), KeepLocks: hasLastLocks(r),
+		Above: max(p.View.Store.Value.HighestRevision(), p.View.Lock.Value.Revision), KeepLocks: mayHaveLastLocks(r),
 	}
 }
 
-// hasLastLocks reports whether the new cluster's data shows which nodes hold the locks now. A holder can then
-// be in the middle of a reboot, so its slot must stay. In data that lacks writes, a slot can have been
-// released long ago, and that of an operator would block all reboots.
-func hasLastLocks(r *model.Recovery) bool {
+// mayHaveLastLocks reports whether the new cluster's data possibly shows which nodes hold the locks now. A holder
+// can then be in the middle of a reboot, so its slot must stay. In data that is known to lack writes, a slot can have
+// been released long ago, and that of an operator would block all reboots.
+func mayHaveLastLocks(r *model.Recovery) bool {
 	if r.Snapshot.Name != "" {
 		return r.Snapshot.Final
 	}
