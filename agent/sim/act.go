@@ -62,7 +62,7 @@ func (a *agent) begin(d model.Decision) {
 		return
 	}
 	effect, result, err := a.drawDelays(act)
-	if d.Concern == model.ConcernLeave && result > time.Second {
+	if a.m.terminatingSince != 0 && result > time.Second {
 		w.slowCalls = append(w.slowCalls, [2]time.Duration{w.now, w.now + result})
 	}
 	c := a.newCall(act)

@@ -116,7 +116,7 @@ func (m *machine) mayWait(c *cluster) bool {
 	if m.keepsCopy(c) {
 		return true
 	}
-	cfg, waited := m.w.cfg, m.w.now-m.terminatingSince
+	cfg, waited := m.w.cfg, m.w.now-m.blockedUntil.notice
 	holderNeeded := c.voters()-2 < majority(c.voters()-1)
 	return (waited < cfg.ReplacementWait+cfg.LockWait || holderNeeded) && m.lockIsHeld(c) ||
 		waited < cfg.ReplacementWait && (m.replacementDue(waited) || m.noAWS || !m.w.awsSound(m.w.now))

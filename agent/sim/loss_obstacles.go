@@ -15,17 +15,26 @@ import (
 type obstacles struct {
 	leave time.Duration // any obstacle
 	join  time.Duration // no other node could join its member, which was the only voter
+	// notice is until when its agent could not read the notice, or when the machine's clock was set. A notice has
+	// no time, so the node's waits begin only then.
+	notice time.Duration
+	skew   time.Duration // the skew of the clock at the last look
 }
 
 // noteObstacle records an obstacle that exists now, because many leave no trace in the world. For example, a hang
 // ends with its process, and a promotion gives the last voter a successor. It can last until the next look.
 func (m *machine) noteObstacle(c *cluster, own *member) {
-	now := m.w.now
+	now, b := m.w.now, &m.blockedUntil
+	lastLook := now - watchEvery
+	couldRead := m.agent != nil && m.agentStarted <= lastLook && !m.noIMDS && max(m.lastFault, m.suspendedUntil) <= lastLook
+	if isUnread := b.notice >= lastLook; isUnread && !couldRead || b.skew != m.skew {
+		b.notice, b.skew = now, m.skew
+	}
 	if c.voters() == 1 && !m.successor(c, now) {
-		m.blockedUntil.join = now + watchEvery
+		b.join = now + watchEvery
 	}
 	if m.tracedObstacle(c, own, now) != "" {
-		m.blockedUntil.leave = now + watchEvery
+		b.leave = now + watchEvery
 	}
 }
 
@@ -119,6 +128,9 @@ func (m *machine) successor(c *cluster, since time.Duration) bool {
 	w := m.w
 	if c.refuses(m.version) != "" {
 		return false // the last voter's etcd is too old to start, so nothing can add a member
+	}
+	if tag := w.group.tag; tag != "" && tag != c.id.String() {
+		return false // the tag keeps new nodes from joining, and a recovered member from starting
 	}
 	if c.electionsSince > since || c.stuckRemovedAt > since || slices.ContainsFunc(c.members, func(e *member) bool { return e.stuck || e.learner && c.host(e.id) == nil }) {
 		return false

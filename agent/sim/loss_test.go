@@ -56,9 +56,8 @@ func TestAvoidableLoss(t *testing.T) {
 	}
 }
 
-// TestObstacleEndsTooLate ends an obstacle a few seconds before the instance ends. No agent can remove a voter in
-// that time, so the loss does not count as avoidable.
-func TestObstacleEndsTooLate(t *testing.T) {
+// TestUnavoidableLoss has losses of the quorum that no agent could prevent, although the node works when it ends.
+func TestUnavoidableLoss(t *testing.T) {
 	for name, s := range map[string]scene{
 		"the agent stops its hung etcd for the last backup": {2, withBackups, func(w *world, all []*machine) {
 			w.forgetLock(all[1]) // the lock and the alarm keep the agents from restarting etcd
@@ -67,6 +66,22 @@ func TestObstacleEndsTooLate(t *testing.T) {
 			w.wait(time.Minute)
 			w.pauseEtcd(all[1])
 			w.group.resize(0)
+		}},
+		"the agent reads the notice late, and its wait for a replacement is not over": {2, nil, func(w *world, all []*machine) {
+			w.setTerminateHook(time.Hour)
+			all[1].restartAgent(9 * time.Minute)
+			all[0].restartAgent(9 * time.Minute)
+			w.etcds.template.Minor-- // the replacement cannot join
+			w.groupTerminates(all[1])
+			w.wait(13 * time.Minute)
+			lose(all[1])
+		}},
+		"the tag keeps a successor from joining": {1, nil, func(w *world, all []*machine) {
+			w.group.setTag(tagValue{id: "abcdef"})
+			w.wait(time.Minute)
+			w.groupTerminates(all[0])
+			w.wait(15 * time.Minute)
+			lose(all[0])
 		}},
 		"the successor of the last voter is promoted": {1, nil, func(w *world, all []*machine) {
 			w.groupTerminates(all[0])

@@ -232,6 +232,7 @@ func (m *machine) setTerminating(on bool) {
 		}
 	case m.terminatingSince == 0:
 		m.terminatingSince, m.lowestSkew = m.w.now, m.skew
+		m.blockedUntil = obstacles{notice: m.w.now, skew: m.skew}
 		m.watchRemoval()
 	}
 	m.reportDeadline()
