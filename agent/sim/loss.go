@@ -110,15 +110,17 @@ const noSuccessor = "no other node could have joined"
 // the remaining voters would have no quorum without the holder of the lock. If the node's agent does
 // not run, the other agents wait while the lock is held.
 func (m *machine) mayWait(c *cluster) bool {
+	inProgress, reserved := m.keptSlots(c)
 	if m.abandoned() {
-		return m.lockIsHeld(c)
+		return inProgress
 	}
 	if m.keepsCopy(c) {
 		return true
 	}
 	cfg, waited := m.w.cfg, m.w.now-m.blockedUntil.notice
 	holderNeeded := c.voters()-2 < majority(c.voters()-1)
-	return (waited < cfg.ReplacementWait+cfg.LockWait || holderNeeded) && m.lockIsHeld(c) ||
+	waitsForLock := (inProgress || reserved) && waited < cfg.ReplacementWait+cfg.LockWait
+	return waitsForLock || inProgress && holderNeeded ||
 		waited < cfg.ReplacementWait && (m.replacementDue(waited) || m.noAWS || !m.w.awsSound(m.w.now))
 }
 
@@ -129,14 +131,18 @@ func (m *machine) keepsCopy(c *cluster) bool {
 	return c.votersDiffer() && !m.knownWrong() || slices.ContainsFunc(m.w.machines, hangs)
 }
 
-// lockIsHeld reports whether another node holds the lock, marked as in progress, and will not
-// release it soon. A terminating node without a fault releases it soon, because it leaves.
-func (m *machine) lockIsHeld(c *cluster) bool {
-	return slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool {
+// keptSlots returns the slots of the lock that other nodes cannot release soon. A node without a fault releases its
+// slot soon if it leaves, or if it has not begun its disruption. But first it must undo its drain.
+func (m *machine) keptSlots(c *cluster) (inProgress, reserved bool) {
+	for _, h := range c.lock.holders {
 		o := m.w.machine(h.Instance)
-		return o != m && h.Phase == model.InProgress &&
-			(o.terminatingSince == 0 || o.agent == nil || o.slow || o.noIMDS || !o.sound(m.w.now))
-	})
+		hasFault := o.agent == nil || o.slow || o.noIMDS || !o.sound(m.w.now)
+		disrupts := h.Phase == model.InProgress && o.terminatingSince == 0
+		if kept := hasFault || disrupts || o.isDrained(); kept && o != m {
+			inProgress, reserved = inProgress || h.Phase == model.InProgress, reserved || h.Phase != model.InProgress
+		}
+	}
+	return inProgress, reserved
 }
 
 // replacementDue reports whether the node can expect a replacement. The group must lack voters. If

@@ -132,7 +132,11 @@ func (m *machine) successor(c *cluster, since time.Duration) bool {
 	if tag := w.group.tag; tag != "" && tag != c.id.String() {
 		return false // the tag keeps new nodes from joining, and a recovered member from starting
 	}
-	if c.electionsSince > since || c.stuckRemovedAt > since || slices.ContainsFunc(c.members, func(e *member) bool { return e.stuck || e.learner && c.host(e.id) == nil }) {
+	stalls := func(e *member) bool {
+		_, linked := c.linkedSince(e)
+		return e.stuck || e.learner && !linked
+	}
+	if c.electionsSince > since || c.stuckRemovedAt > since || slices.ContainsFunc(c.members, stalls) {
 		return false
 	}
 	if c.corrupt.active || slices.ContainsFunc(c.members, func(e *member) bool { return !e.learner && w.isOutvoted(e.id) }) {

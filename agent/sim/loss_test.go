@@ -76,6 +76,24 @@ func TestUnavoidableLoss(t *testing.T) {
 			w.wait(13 * time.Minute)
 			lose(all[1])
 		}},
+		"the holder of the lock cannot undo its drain": {2, smallWithDrains, func(w *world, all []*machine) {
+			all[1].sys.scriptsFail = true
+			waitsBehind(w, all, func() {})
+		}},
+		"the agent that has reserved the lock is down": {2, smallWithDrains, func(w *world, all []*machine) {
+			waitsBehind(w, all, func() { all[1].crashAgent(); all[1].disk.drained = "" })
+		}},
+		"the only learner hangs": {1, nil, func(w *world, all []*machine) {
+			w.group.resize(3)
+			runs := func(m *machine) bool { return m != all[0] && m.etcd.running }
+			w.when(func() bool { return slices.ContainsFunc(w.machines, runs) }, func() {
+				w.pauseEtcd(w.machines[slices.IndexFunc(w.machines, runs)])
+			})
+			w.wait(time.Minute)
+			w.groupTerminates(all[0])
+			w.wait(7 * time.Minute)
+			all[0].end(0)
+		}},
 		"the tag keeps a successor from joining": {1, nil, func(w *world, all []*machine) {
 			w.group.setTag(tagValue{id: "abcdef"})
 			w.wait(time.Minute)
@@ -97,4 +115,20 @@ func TestUnavoidableLoss(t *testing.T) {
 			}
 		})
 	}
+}
+
+func smallWithDrains(w *world) {
+	withDrains(w)
+	w.cfg.Reboot.SmallClusters = true
+	w.check.cfg = w.cfg
+}
+
+// waitsBehind lets the follower reserve the lock for a reboot, and causes a fault. The leader then waits for the
+// lock to leave, until its instance is lost.
+func waitsBehind(w *world, all []*machine, fault func()) {
+	w.installUpdate(all[1])
+	w.when(all[1].isDrained, fault)
+	w.shrink(all[0])
+	w.wait(3 * time.Minute)
+	lose(all[0])
 }
