@@ -8,21 +8,47 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/smallfile"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
-// JoinObstacles implements [agent.JoinChecker]. It changes nothing. It fails only if the unit cannot be read,
+// JoinObstacles implements [agent.JoinChecker]. It leaves nothing behind. It fails only if the unit cannot be read,
 // and [Unit.Start] then also fails. What the agent cannot see in a unit is no obstacle.
 func (u *Unit) JoinObstacles(ctx context.Context) ([]string, error) {
 	unit, err := u.withoutDropIns(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return u.obstaclesOf(ctx, unit), nil
+	return append(u.obstaclesOf(ctx, unit), u.writeObstacles(ctx)...), nil
+}
+
+// writeObstacles returns where the agent cannot write, although it must archive the member's data and save its
+// record before the node can join again. It skips etcd's directories if they have no data.
+func (u *Unit) writeObstacles(ctx context.Context) (found []string) {
+	paths := []string{u.Store.Dir}
+	if dirs, err := u.Dirs().Find(ctx); err == nil { // the observer of the data reports this error
+		if data, _ := datadir.Inspect(dirs); !data.Empty { // damaged files need an archive, too
+			paths = append(paths, dirs.Data, dirs.WAL)
+		}
+	}
+	for _, dir := range paths {
+		if dir == "" {
+			continue
+		}
+		if err := datadir.CheckWrite(dir); err != nil {
+			if errno, ok := errors.AsType[syscall.Errno](err); ok {
+				err = errno // without the temporary name, so that the text stays the same
+			}
+			found = append(found, durable.ExplainReadOnly(fmt.Errorf("the agent cannot write to %s (%w): repair or replace that disk", dir, err), dir).Error())
+		}
+	}
+	return found
 }
 
 // obstaclesOf returns why a unit without the agent's drop-ins would not start a new member.

@@ -58,6 +58,7 @@ func (d *Storage) Data() (model.Data, error) {
 	data.Dir, data.LowSpace, data.Volume = dirs.Data, datadir.LowSpace(dirs.Data), volume
 	data.Free = datadir.Free(dirs.Data)
 	if !data.Empty {
+		data.Database = datadir.Database(dirs.Data)
 		data.NoRecoverySpace = datadir.NoRecoverySpace(dirs.Data)
 	}
 	if data.Empty {

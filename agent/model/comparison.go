@@ -13,6 +13,10 @@ type CompareData struct {
 	Round int
 	// AfterWrite makes the agent first change a key of its own, so that the revision is a new one.
 	AfterWrite bool
+	// Routine allows the hashes that etcd has stored during its last compaction, if the revision of that
+	// compaction is higher than Compacted.
+	Routine   bool
+	Compacted int64
 }
 
 func (CompareData) task() {}
@@ -27,6 +31,9 @@ type Comparison struct {
 	Revision int64
 	// Hashes has one entry for each voter, sorted by id.
 	Hashes []MemberHash
+	// Stored reports whether the hashes are those of the compaction at Revision. They are all equal then,
+	// and show nothing about what has happened to the data since that compaction.
+	Stored bool
 }
 
 // MemberHash is what one voter has reported in a [Comparison].
@@ -73,16 +80,31 @@ func (c Comparison) Voters() (ids []MemberID) {
 	return ids
 }
 
+// Compacted returns the revision of the last compaction that a voter has reported.
+func (c Comparison) Compacted() (revision int64) {
+	if c.Stored {
+		return c.Revision
+	}
+	for _, h := range c.Hashes {
+		revision = max(revision, h.Compacted)
+	}
+	return revision
+}
+
 // ComparisonReport describes a comparison whose result is final. A comparison that shows a new
 // difference is final only after a second one.
 type ComparisonReport struct {
 	Cluster      ClusterID
 	Began, Ended time.Time
-	Revision     int64
+	// Revision is the highest revision of a backup that the comparison can confirm.
+	Revision int64
+	// Stored and Compacted are those of the [Comparison].
+	Stored    bool
+	Compacted int64
 	// Voters are all voters at that time. Compared are those that were equal to another voter, or
 	// differed from one. Equal are those that had the data of a majority. All three are sorted.
 	Voters, Compared, Equal []MemberID
-	// Err is why a voter was not compared, or why a difference does not count yet. It can be empty.
+	// Err is why a voter was not compared, or why a difference or a majority does not count. It can be empty.
 	Err string
 }
 
@@ -121,6 +143,18 @@ type VerifyReport struct {
 	// Released is the revision of this node's slot of the lock, if only a CORRUPT alarm keeps the agent from
 	// releasing it. Otherwise it is 0.
 	Released int64
+	// Repaired reports whether this node has recently replaced a member because of its data.
+	Repaired bool
+	// Refusal is why this agent does not replace its wrong member, or zero.
+	Refusal RepairRefusal
+}
+
+// RepairRefusal is why an agent does not replace its member, whose data is wrong.
+type RepairRefusal struct {
+	// Obstacle is why the node could not join again, even for an operator. It can be empty.
+	Obstacle string
+	// Repeated reports whether the node has needed a repair a short time ago.
+	Repeated bool
 }
 
 // VerifyTracking is what an agent remembers about the comparisons. Only a difference is also saved to
@@ -146,6 +180,18 @@ type VerifyTracking struct {
 	MismatchSince time.Time
 	// AlarmSince is since when this agent has seen a CORRUPT alarm, or zero.
 	AlarmSince time.Time
+	// OwnRound is the round of the task whose result is in Own. AlarmRound and SlotRound are the last rounds that
+	// had begun before the last CORRUPT alarm, and before this node got the slot of the lock with the revision Slot.
+	OwnRound, AlarmRound, SlotRound int
+	Slot                            int64
+	// BusySince is since when any agent has been comparing, or zero.
+	BusySince time.Time
+	// Database is the file of this node's member, and DatabaseSince is when this agent first saw that file.
+	Database      DatabaseID
+	DatabaseSince time.Time
+	// UncomparedSince is since when that file has waited for its first comparison, or zero. FirstCompared is
+	// when this agent last began such a comparison.
+	UncomparedSince, FirstCompared time.Time
 	// Rejoin is an operator's request to replace this node's member, or zero.
 	Rejoin RejoinRequest
 }

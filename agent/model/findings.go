@@ -34,6 +34,17 @@ type Finding struct {
 	// Order is higher for a later finding. It is at least the raft index of the comparison, so the
 	// agents agree on it without a clock.
 	Order uint64 `json:"order"`
+	// Copied is set in a dispute in which most voters had equal data, but possibly as copies of one database.
+	Copied bool `json:"copied,omitempty"`
+}
+
+// rank orders two findings of the same age.
+func (f Finding) rank() int {
+	n := 2 * slices.Index(DataStates(), f.State)
+	if f.Copied {
+		n++
+	}
+	return n
 }
 
 // Findings has at most one finding for each member, sorted by member id. Its methods never change it.
@@ -64,6 +75,11 @@ func (all Findings) AnyDiffers() bool {
 	return slices.ContainsFunc(all, func(f Finding) bool { return f.State.Differs() })
 }
 
+// AnyCopied reports whether a finding has [Finding.Copied].
+func (all Findings) AnyCopied() bool {
+	return slices.ContainsFunc(all, func(f Finding) bool { return f.Copied })
+}
+
 // Differing returns the findings about those of the given voters whose data differs. A dispute ends when
 // only one of its members is left.
 func (all Findings) Differing(voters []MemberID) Findings {
@@ -85,7 +101,7 @@ func (all Findings) Confirms(id MemberID) bool {
 func (all Findings) Merge(others Findings) Findings {
 	for _, f := range others {
 		old := all.Of(f.Member)
-		if cmp.Or(cmp.Compare(f.Order, old.Order), slices.Index(DataStates(), f.State)-slices.Index(DataStates(), old.State)) <= 0 {
+		if cmp.Or(cmp.Compare(f.Order, old.Order), f.rank()-old.rank()) <= 0 {
 			continue
 		}
 		all = append(all.Only(func(o Finding) bool { return o.Member != f.Member }), f)

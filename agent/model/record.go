@@ -51,6 +51,8 @@ type Record struct {
 	// Findings are the results of the comparisons while the data of a voter differs. Otherwise they are
 	// nil. A recovery needs them, and cannot repeat the comparison without a quorum.
 	Findings Findings
+	// Data is the history of this node's data.
+	Data DataHistory
 }
 
 // Join records this node's new member. The member has the given id in the cluster c, and its data

@@ -178,6 +178,8 @@ type Data struct {
 	// Member and Cluster are the ids in the directory's write-ahead log, or 0 if they cannot be read.
 	Member  MemberID
 	Cluster ClusterID
+	// Database identifies the file of the member's database.
+	Database DatabaseID
 	// LowSpace names the file system if it has too little free space to start etcd.
 	LowSpace string
 	// Free is the free space on that file system in bytes, rounded down to MiB. It is 0 if it is
@@ -254,6 +256,8 @@ type Peer struct {
 	Space SpaceReport
 	// Verify is what that agent knows about the voters' data.
 	Verify VerifyReport
+	// Origin is where the data of that node's member comes from.
+	Origin Origin
 	// Writes are that agent's recent attempts of each [Write].
 	Writes []WriteReport
 	// BackupRole is that agent's part in the backups, and Backup the newest one that it has found.

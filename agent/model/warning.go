@@ -31,6 +31,7 @@ const (
 	WarnNearQuota           = "NearQuota"
 	WarnNoRecoverySpace     = "NoRecoverySpace"
 	WarnCorruptAlarm        = "CorruptAlarm"
+	WarnDataRepaired        = "DataRepaired"
 	WarnCertificateInvalid  = "CertificateInvalid"
 	WarnCertificateRejected = "CertificateRejected"
 	WarnEtcdOutdated        = "EtcdOutdated"

@@ -29,7 +29,7 @@ func (s Status) Peer() model.Peer {
 	p.ListHash, p.Fence = s.list()
 	p.Readiness = s.Readiness.policy()
 	p.Space = s.Space.report()
-	p.Verify = s.verify()
+	p.Verify, p.Origin = s.verify(), s.origin()
 	p.Opinion, p.Fault = s.opinion(), s.fault()
 	r := s.Record
 	if r.Instance != s.Instance {

@@ -1,6 +1,7 @@
 // Package record saves this node's state in state_dir:
 //
 //	record.json      identity, proposal, termination notice, last known endpoints, reboots
+//	data.json        the database on which all voters last agreed, and the last repair
 //	etcd-allowed     permit: etcd can start at boot without the agent, on this machine
 //	                 and with this node's data (see [Store.EtcdAllowed])
 //	etcd-forbidden   the last permit after the agent has withdrawn it

@@ -33,7 +33,7 @@ func sample() model.Record {
 		EtcdStarted: true,
 		Adopted:     true,
 		Volume:      model.Volume{ID: "vol-0a", Shared: true, Mounts: model.MountsOf("/var/lib/etcd", "/wal")},
-		Findings:    model.Findings{{Member: 7, State: model.DataWrong, Order: 40}},
+		Findings:    model.Findings{{Member: 7, State: model.DataDisputed, Order: 40, Copied: true}},
 		WrongStart:  &model.WrongStart{Member: 0xfedcba9876543211, Cluster: 0xc, Stopped: true},
 		Proposal: &model.Proposal{
 			GroupARN:  "arn:aws:autoscaling:g",
@@ -64,7 +64,9 @@ func sample() model.Record {
 // TestOldestVersion checks that a record has the lowest version that supports its content, so that
 // older agents can read it.
 func TestOldestVersion(t *testing.T) {
-	v14 := sample()
+	v15 := sample()
+	v14 := v15
+	v14.Findings = model.Findings{{Member: 7, State: model.DataWrong, Order: 40}}
 	v13 := v14
 	v13.Undo = nil
 	v12, withoutLog := v13, *v13.Recovery
@@ -102,7 +104,7 @@ func TestOldestVersion(t *testing.T) {
 	v2.Voters, v2.Restart = nil, nil
 	v1 := v2
 	v1.Reboot, v1.LastReboot = nil, nil
-	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11, `"version": 12,`: v12, `"version": 13,`: v13, `"version": 14,`: v14} {
+	for want, r := range map[string]model.Record{`"version": 1,`: v1, `"version": 2,`: v2, `"version": 3,`: v3, `"version": 4,`: v4, `"version": 5,`: v5, `"version": 6,`: v6, `"version": 7,`: v7, `"version": 8,`: v8, `"version": 9,`: v9, `"version": 10,`: v10, `"version": 11,`: v11, `"version": 12,`: v12, `"version": 13,`: v13, `"version": 14,`: v14, `"version": 15,`: v15} {
 		b, err := Encode(r)
 		must(t, err)
 		if !strings.Contains(string(b), want) {
@@ -118,7 +120,7 @@ func TestOldestVersion(t *testing.T) {
 
 func TestSaveLoad(t *testing.T) {
 	s := Store{Dir: t.TempDir()}
-	for _, want := range []model.Record{{}, sample(), {Instance: "i-0a"}, {Proposal: &model.Proposal{}}} {
+	for _, want := range []model.Record{{}, sample(), withHistory(), {Instance: "i-0a"}, {Proposal: &model.Proposal{}}} {
 		must(t, s.Save(want))
 		got, err := s.Load()
 		must(t, err)
@@ -155,10 +157,11 @@ func TestVolumeDeleted(t *testing.T) {
 
 // TestEveryFieldIsKept fails if model.Record gets a field that is missing in the sample.
 func TestEveryFieldIsKept(t *testing.T) {
-	r := sample()
+	r := withHistory()
 	for _, v := range []reflect.Value{reflect.ValueOf(r), reflect.ValueOf(*r.Proposal), reflect.ValueOf(*r.Terminating), reflect.ValueOf(*r.Reboot), reflect.ValueOf(*r.LastReboot), reflect.ValueOf(*r.Undo),
 		reflect.ValueOf(r.Voters[0]), reflect.ValueOf(*r.Restart), reflect.ValueOf(r.Restart.Plan),
-		reflect.ValueOf(*r.Recovery), reflect.ValueOf(r.Recovery.Snapshot), reflect.ValueOf(r.Volume), reflect.ValueOf(*r.WrongStart)} {
+		reflect.ValueOf(*r.Recovery), reflect.ValueOf(r.Recovery.Snapshot), reflect.ValueOf(r.Volume), reflect.ValueOf(*r.WrongStart),
+		reflect.ValueOf(r.Findings[0]), reflect.ValueOf(r.Data), reflect.ValueOf(r.Data.Repair)} {
 		for i := range v.NumField() {
 			if v.Field(i).IsZero() {
 				t.Errorf("%s.%s is zero in the sample record, so no test checks that it is saved", v.Type(), v.Type().Field(i).Name)

@@ -46,6 +46,7 @@ func (s Store) Load() (model.Record, error) {
 			"If this node's member is no longer in the cluster (etcdctl member list), move this file and etcd's data directory "+
 			"away. Then the node joins again", path, err)
 	}
+	r.Data = s.loadHistory(r.Instance)
 	return r, nil
 }
 
@@ -64,7 +65,7 @@ func (s Store) Save(r model.Record) error {
 	if err := durable.WriteFile(s.path(recordFile), data, 0o600); err != nil {
 		return fmt.Errorf("write record: %w", err)
 	}
-	return nil
+	return s.saveHistory(r)
 }
 
 func (s Store) path(name string) string { return filepath.Join(s.Dir, name) }

@@ -14,7 +14,7 @@ import (
 // version is the newest version of the file format. Increase it for every new field, so that an
 // older quorumd refuses to read the file. Otherwise the older quorumd would save the file again
 // without the new field.
-const version = 14
+const version = 15
 
 // versionOf returns the oldest version of the format that supports everything in the record. So an
 // older agent can read the file if possible. Each version has added fields:
@@ -32,6 +32,7 @@ const version = 14
 //	12 a difference between the data of the voters
 //	13 recoveries with the stored log
 //	14 pre-reboot scripts that must be undone
+//	15 a dispute in which the equal data can be copies of one database
 func versionOf(r model.Record) int {
 	needs := [version + 1]bool{
 		2:  r.Reboot != nil || r.LastReboot != nil,
@@ -47,6 +48,7 @@ func versionOf(r model.Record) int {
 		12: len(r.Findings) > 0,
 		13: r.Recovery != nil && r.Recovery.Snapshot.Log != (model.LogPoint{}),
 		14: r.Undo != nil,
+		15: r.Findings.AnyCopied(),
 	}
 	v := version
 	for v > 1 && !needs[v] {
@@ -95,7 +97,7 @@ type fileRecord struct {
 	Adopted bool `json:"adopted,omitempty"`
 	// Recovery was added in version 6 of the file format.
 	Recovery *fileRecovery `json:"recovery,omitempty"`
-	// Findings was added in version 12 of the file format.
+	// Findings was added in version 12 of the file format, and their field Copied in version 15.
 	Findings model.Findings `json:"findings,omitempty"`
 	// Undo was added in version 14 of the file format.
 	Undo *fileUndo `json:"reboot_undo,omitempty"`

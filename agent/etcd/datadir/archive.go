@@ -89,7 +89,7 @@ func entriesToMove(dir, logEntry string) ([]string, error) {
 	var names []string
 	for _, e := range entries {
 		switch e.Name() {
-		case insideName, WorkName, "lost+found": // lost+found belongs to the file system
+		case insideName, WorkName, checkName, "lost+found": // lost+found belongs to the file system
 		case "member":
 			names = slices.Insert(names, 0, e.Name())
 		case logEntry: // Archive moves the log separately, because its directory can contain new data

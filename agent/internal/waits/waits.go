@@ -89,6 +89,8 @@ const (
 	StoreWait = 30 * time.Second / speedUp
 	// CompareAgain is the pause between two comparisons while something needs a result soon.
 	CompareAgain = 30 * time.Second / speedUp
+	// RepairAgain is how long a node warns after the repair of its data, and leaves another one to an operator.
+	RepairAgain = 7 * 24 * time.Hour / speedUp
 )
 
 // The waits before warnings and advice.

@@ -1,0 +1,44 @@
+package record
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// withHistory returns the sample together with the part that has its own file.
+func withHistory() model.Record {
+	r := sample()
+	r.Data = model.DataHistory{Agreed: "12-34.5", Repair: model.Repair{Member: 0xfedcba9876543212, At: time.Date(2026, 1, 2, 3, 4, 5, 14, time.UTC)}}
+	return r
+}
+
+// TestHistoryKeepsVersion checks that an older agent can still read the record of a node with a history.
+func TestHistoryKeepsVersion(t *testing.T) {
+	s := Store{Dir: t.TempDir()}
+	must(t, s.Save(model.Record{Instance: "i-0a", Data: withHistory().Data}))
+	if text, err := os.ReadFile(s.path(recordFile)); err != nil || !strings.Contains(string(text), `"version": 1,`) {
+		t.Errorf("got the record %s and the error %v, want version 1", text, err)
+	}
+}
+
+func TestHistoryFile(t *testing.T) {
+	const first = `{"version": 1, "instance": "i-0a", "agreed_database": "12-34.5", "repair": {"member": "fedcba9876543212", "at": "2026-01-02T03:04:05.000000014Z"}}`
+	for content, want := range map[string]model.DataHistory{
+		first:                                  withHistory().Data,
+		first[:40]:                             {},
+		"":                                     {},
+		strings.Replace(first, "0a", "0b", 1):  {},
+		strings.Replace(first, "1,", "99,", 1): {},
+	} {
+		s := Store{Dir: t.TempDir()}
+		must(t, s.Save(sample()))
+		must(t, os.WriteFile(s.path(historyFile), []byte(content), 0o600))
+		if got, err := s.Load(); err != nil || got.Data != want {
+			t.Errorf("with %q: got the history %+v and the error %v, want %+v", content, got.Data, err, want)
+		}
+	}
+}
