@@ -56,6 +56,8 @@ type timing struct {
 	share time.Duration
 	retry time.Duration // pause after a failed attempt to enter the queue
 	leave time.Duration // timeout for leaving the queue after the caller's context has ended
+	// hashPause is how long a comparison may block a member.
+	hashPause time.Duration
 }
 
 func defaultTiming() timing {
@@ -71,6 +73,8 @@ func defaultTiming() timing {
 		share:  500 * time.Millisecond,
 		retry:  time.Second,
 		leave:  5 * time.Second,
+		// A client renews a lease after a third of its time, so a lease of five seconds survives this pause.
+		hashPause: 2 * time.Second,
 	}
 }
 

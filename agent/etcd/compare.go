@@ -18,8 +18,7 @@ import (
 const (
 	// compareAttempts limits how often Compare begins again because of a compaction.
 	compareAttempts = 3
-	// slowHash is the speed in bytes per second at which a member still counts as hashing its data. It is
-	// that of a slow disk, because the file need not be in memory.
+	// slowHash is the speed in bytes per second at which a member still counts as hashing its data.
 	slowHash = 20_000_000
 )
 
@@ -36,6 +35,12 @@ func (c *Client) Compare(ctx context.Context, list model.MemberList, task model.
 	var result model.Comparison
 	for range compareAttempts {
 		all := c.newHashers(list)
+		all.atOnce(func(h *hasher) { h.prepare(ctx) })
+		if task.Routine {
+			if result = all.compareStored(ctx, task.Compacted); result.Stored {
+				break
+			}
+		}
 		if result = all.compare(ctx); !all.compactedMeanwhile() {
 			break
 		}
@@ -70,7 +75,7 @@ func (c *Client) newHashers(list model.MemberList) (all hashers) {
 }
 
 func (all hashers) compare(ctx context.Context) (result model.Comparison) {
-	all.atOnce(func(h *hasher) { h.begin(ctx) })
+	all.atOnce(func(h *hasher) { h.First, h.err = h.revision(ctx) })
 	result.Revision = all.commonRevision()
 	for _, h := range all {
 		if h.err == nil {
@@ -124,13 +129,14 @@ func (all hashers) compactedMeanwhile() bool {
 	})
 }
 
-func (h *hasher) begin(ctx context.Context) {
+// prepare reads the member's status, and makes sure that a hash blocks the member only briefly.
+func (h *hasher) prepare(ctx context.Context) {
 	h.err = h.client.callMember(ctx, h.url, h.client.timing.call, func(ctx context.Context, e *endpoint) (err error) {
 		h.status, err = e.maint.Status(ctx, e.url)
 		return err
 	})
 	if h.err == nil {
-		h.First, h.err = h.revision(ctx)
+		h.err = h.load(ctx)
 	}
 }
 

@@ -2,12 +2,19 @@ package etcd
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"os"
+	"path"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/damage"
@@ -60,10 +67,7 @@ func (c comparing) compare(task model.CompareData) (result model.Comparison, dif
 func TestCompareAfterCompaction(t *testing.T) {
 	t.Parallel()
 	c := startComparing(t)
-	revision := c.put("other", "the last write")
-	for _, m := range c.Members() { // only the first call compacts, and each waits for its member
-		_, _ = admin(t, m).Compact(testContext(t), revision, clientv3.WithCompactPhysical())
-	}
+	revision := c.compact()
 	if result, differs := c.compare(model.CompareData{}); differs || result.Revision != revision || !result.Hashes[0].Equal(result.Hashes[2]) {
 		t.Fatalf("before the change: got %+v, want equal hashes at the revision %d", result, revision)
 	}
@@ -122,5 +126,84 @@ func TestAvoid(t *testing.T) {
 	c.Avoid([]string{"http://b/"})
 	if got, want := c.order(), []string{"http://c", "http://a", "http://b"}; !slices.Equal(got, want) {
 		t.Errorf("got the order %q, want %q", got, want)
+	}
+}
+
+// compact compacts at the newest revision, and waits until each member has stored its hash.
+func (c comparing) compact() int64 {
+	revision := c.put("other", "the last write before a compaction at "+time.Now().String())
+	for _, m := range c.Members() {
+		_, _ = admin(c.t, m).Compact(testContext(c.t), revision, clientv3.WithCompactPhysical()) // only the first call compacts
+	}
+	return revision
+}
+
+// TestCompareStoredHashes checks when a routine comparison is content with the hashes of the last compaction.
+func TestCompareStoredHashes(t *testing.T) {
+	t.Parallel()
+	c := startComparing(t)
+	check := func(when string, after int64, wantStored, wantDiffers bool) model.Comparison {
+		t.Helper()
+		result, differs := c.compare(model.CompareData{Routine: true, Compacted: after})
+		if result.Stored != wantStored || differs != wantDiffers {
+			t.Fatalf("%s: got %+v, want stored hashes: %t, and a difference: %t", when, result, wantStored, wantDiffers)
+		}
+		return result
+	}
+	check("before any compaction", 0, false, false)
+	first := c.compact()
+	if result := check("after a compaction", 0, true, false); result.Compacted() != first {
+		t.Errorf("got the compaction at %d, want %d", result.Compacted(), first)
+	}
+	c.odd.Stop()
+	c.odd.StartExisting(c.Members()...)
+	eventually(t, "the member serves again", func() bool {
+		h, _ := c.client.Probe(t.Context(), c.odd.ClientURL)
+		return h.Serves
+	})
+	check("after a restart", 0, false, false)
+	second := c.compact()
+	must(t, damage.ChangeValue(c.odd.PID(), c.odd.Dir, "the right value", "the wrong value"))
+	check("with a fault after the compaction", first, true, false)
+	check("without a new compaction", second, false, true)
+	c.compact()
+	check("with a fault before the compaction", second, false, true)
+}
+
+// TestCompareLoadsFirst checks that no member gets a request that blocks it while its database is not in memory.
+func TestCompareLoadsFirst(t *testing.T) {
+	t.Parallel()
+	m := etcdproc.Start(t, []string{"i-a"}, etcdproc.Options{}).Member("i-a")
+	var calls []string
+	var slow atomic.Int32 // how many reads of the database take too long
+	const pause = time.Second
+	c := clientOf(t, m, []string{m.ClientURL}, func(cfg *Config) {
+		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			if name := path.Base(method); strings.HasPrefix(name, "Hash") {
+				if calls = append(calls, name); name == "Hash" && slow.Add(-1) >= 0 {
+					<-time.After(pause + time.Millisecond) // the disk
+				}
+			}
+			return invoke(ctx, method, req, reply, cc, opts...)
+		}))
+	})
+	c.timing.hashPause = pause
+	for n := range 4 {
+		_, err := admin(t, m).Put(testContext(t), fmt.Sprint("large", n), strings.Repeat("x", 1_000_000))
+		must(t, err)
+	}
+	eventually(t, "the database has grown", func() bool {
+		h, _ := c.Probe(t.Context(), m.ClientURL)
+		return h.DBSize > 4_000_000
+	})
+	list, err := c.Members(testContext(t))
+	must(t, err)
+	for slowReads, want := range []string{"Hash HashKV", "Hash Hash HashKV", "Hash Hash"} {
+		calls = nil
+		slow.Store(int32(slowReads))
+		h := c.Compare(testContext(t), list, model.CompareData{}).Hashes[0]
+		if got := strings.Join(calls, " "); got != want || h.Hashed != (slowReads < 2) || h.Hashed == strings.Contains(h.Err, "more memory") {
+			t.Errorf("with %d slow reads: got the requests %q and %+v, want %q", slowReads, got, h, want)
+		}
 	}
 }

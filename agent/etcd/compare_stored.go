@@ -1,0 +1,42 @@
+package etcd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// compareStored compares the hashes that the voters have stored during their last compaction. That blocks no
+// write. It returns zero unless that compaction is later than the revision after, and all voters have stored
+// the same hash. So only a full hash ever shows a difference.
+func (all hashers) compareStored(ctx context.Context, after int64) (result model.Comparison) {
+	if slices.ContainsFunc(all, func(h *hasher) bool { return h.err != nil || len(h.status.Errors) > 0 }) {
+		return model.Comparison{}
+	}
+	compaction := all[0].lastCompaction(ctx)
+	if compaction <= max(after, 1) {
+		return model.Comparison{}
+	}
+	for _, h := range all {
+		probe := *h // the full hash must not see a failure of this attempt
+		probe.hashAt(ctx, compaction)
+		// A stored hash names the compaction before its own. A member that has restarted since then, or
+		// is still compacting, has made a full hash instead.
+		if !probe.Hashed || probe.Compacted >= compaction || result.Hashes != nil && !probe.Equal(result.Hashes[0]) {
+			return model.Comparison{}
+		}
+		result.Hashes = append(result.Hashes, probe.MemberHash)
+	}
+	result.Revision, result.Stored = compaction, true
+	return result
+}
+
+// lastCompaction returns the revision of the member's last compaction, 1 if there was none, or 0 after an error.
+func (h *hasher) lastCompaction(ctx context.Context) (revision int64) {
+	_ = h.client.callMember(ctx, h.url, h.client.timing.call, func(ctx context.Context, e *endpoint) error {
+		revision = h.client.compacted(ctx, e, health(h.status))
+		return nil
+	})
+	return revision
+}
