@@ -25,7 +25,7 @@ func (a *Agent) compareData(ctx context.Context, task model.CompareData) {
 		return
 	}
 	c.Began, c.Ended = began, a.now()
-	a.log.Debug("compared data", "revision", c.Revision, "repeated", task.AfterWrite, "hashes", c.Hashes, "seconds", c.Ended.Sub(began).Seconds())
+	a.log.Debug("compared data", "revision", c.Revision, "repeated", task.AfterWrite, "stored", c.Stored, "hashes", c.Hashes, "seconds", c.Ended.Sub(began).Seconds())
 	a.facts.change(func(v *model.View) { v.Comparison = c })
 }
 
@@ -43,17 +43,22 @@ func (a *Agent) avoidWrongMembers(p *Pass) {
 	a.deps.Comparer.Avoid(urls)
 }
 
-// verifyMetrics show when the voters last had the same data.
-type verifyMetrics struct{ agreed prometheus.Gauge }
+// verifyMetrics show when the voters last had the same data, and when this node's data was last replaced.
+type verifyMetrics struct{ agreed, repaired prometheus.Gauge }
 
 func newVerifyMetrics(r prometheus.Registerer) verifyMetrics {
 	m := verifyMetrics{prometheus.NewGauge(prometheus.GaugeOpts{Name: "quorumd_data_agreed_timestamp_seconds",
-		Help: "Unix time of the last comparison in which all voters had the same data; 0 if this agent knows none."})}
-	r.MustRegister(m.agreed)
+		Help: "Unix time of the last comparison in which all voters had the same data; 0 if this agent knows none."}),
+		prometheus.NewGauge(prometheus.GaugeOpts{Name: "quorumd_data_repaired_timestamp_seconds",
+			Help: "Unix time at which this node last replaced its member because of wrong data; 0 if it never has."})}
+	r.MustRegister(m.agreed, m.repaired)
 	return m
 }
 
 func (m verifyMetrics) update(d model.Decision) {
+	if !d.Repaired.IsZero() {
+		m.repaired.Set(float64(d.Repaired.Unix()))
+	}
 	if d.Compared.Agreed() {
 		m.agreed.Set(float64(d.Compared.Began.Unix()))
 	}

@@ -71,8 +71,14 @@ func (s Snapshot) Suspected(found model.Findings, alarm bool) Snapshot {
 	if alarm && !found.Confirms(s.Member) {
 		s = s.markedAs(MarkAlarm)
 	}
-	if slices.ContainsFunc(found.In(model.DataDisputed), s.canBeOf) {
-		s = s.markedAs(MarkDisputed)
+	for _, f := range found {
+		switch {
+		case f.State != model.DataDisputed || !s.canBeOf(f.Member):
+		case f.Copied: // the single copy can be the only right one, so the mark waits for the operator's choice
+			s.Final = false
+		default:
+			s = s.markedAs(MarkDisputed)
+		}
 	}
 	if slices.ContainsFunc(found.In(model.DataWrong), s.canBeOf) {
 		s = s.markedAs(MarkWrong)

@@ -156,7 +156,7 @@ var meanings = map[string]string{
 	"defrag.free_percent": "The percentage of the database file that must be free before the agent [defragments](operate.md#defragment-etcd) it. With 0, the agent does so only on request.",
 	"defrag.min_free_mib": "How many MiB of the database file must also be free.",
 	"defrag.online":       "With `true`, the agent never stops etcd for a defragmentation. The member's clients then wait until it has ended.",
-	"verify.every":        "How often the agents [compare the voters' data](data.md). With 0, they also do not compare before a node joins or leaves.",
+	"verify.every":        "How often the agents [compare the voters' data](data.md). With 0, they also do not compare before a node joins, reboots or leaves, or after it has got a new database.",
 	"verify.repair":       "With `automatic`, the agent [replaces its own member](data.md#repair-a-member) if its data differs from that of the majority. With `ask`, it waits for `quorumd rejoin`.",
 	"defrag.windows":      "The [windows](reboots.md#windows) in which a defragmentation may begin. Default: always.",
 

@@ -72,7 +72,7 @@ func TestDefrag(t *testing.T) {
 		}, model.AwaitHealthy, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v, st, cfg := halfEmpty(), model.State{}, model.DefaultConfig()
+			v, st, cfg := halfEmpty(), model.State{}, withoutComparisons()
 			cfg.Defrag = c.cfg
 			if c.change != nil {
 				c.change(&v, &st)

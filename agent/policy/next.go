@@ -69,6 +69,8 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		ver.Detail = strings.TrimSuffix(ver.Detail, ": ") // some details end with an error, which can be empty
 		d.Verdicts[c.name] = ver
 	}
+	var comparison []model.Task
+	d.Verdicts[model.ConcernVerify], comparison = verify.Conclude(p, d.Verdicts[model.ConcernVerify])
 	d.BackupRole, d.NewestBackup = maintain.BackupRole(p), p.State.Backups.Newest
 	d.Evidence = maintain.Evidence(p, d.BackupRole)
 	if d.BackupRole.Makes() && !slices.Contains(d.Tasks, model.Task(model.Backup{Final: true})) {
@@ -86,10 +88,10 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)
 	d.Warnings, d.QuietWarnings = report.SplitQuiet(p.Config, d.Warnings)
 	d.Space, d.Spaces = p.State.Space.Report, p.Spaces
-	d.Verify, d.Compared = verify.Report(p), p.State.Verify.Newest
+	d.Verify, d.Compared, d.Repaired = verify.Report(p), p.State.Verify.Newest, verify.LastRepair(p)
 	summary, lookups := report.Summarize(p, d.Verdicts)
 	d.Summary = summary
-	for _, task := range append(lookups, p.WatchTasks()...) {
+	for _, task := range slices.Concat(comparison, lookups, p.WatchTasks()) {
 		if !slices.Contains(d.Tasks, task) {
 			d.Tasks = append(d.Tasks, task)
 		}

@@ -58,7 +58,7 @@ func TestPauseVerdicts(t *testing.T) {
 		v.Lock.Value.Pause = incident
 		v.Outcomes[model.AcquireLock{}.Key()] = model.Outcome{Ended: t0.Add(-time.Hour), Succeeded: t0.Add(-time.Hour)}
 		c.change(&v)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if got := d.Verdicts[model.ConcernReboot]; got.Reason != c.reason || d.Action != c.action {
 			t.Errorf("%s: got %s (%s) and the action %+v, want %s and %+v", name, got.Reason, got.Detail, d.Action, c.reason, c.action)
 		}
@@ -66,7 +66,7 @@ func TestPauseVerdicts(t *testing.T) {
 }
 
 func TestExcludedDate(t *testing.T) {
-	cfg, end := model.DefaultConfig(), t0.Add(time.Hour)
+	cfg, end := withoutComparisons(), t0.Add(time.Hour)
 	cfg.Reboot.Exclusions = model.Exclusions{{From: t0, Until: end}}
 	v := updated()
 	if _, d := Next(cfg, model.State{}, v); d.Verdicts[model.ConcernReboot].Reason != model.DateExcluded || !d.Verdicts[model.ConcernReboot].Recheck.Equal(end) {
@@ -108,7 +108,7 @@ func TestPauseRequests(t *testing.T) {
 		v := updated()
 		v.Requests = []model.Request{c.request}
 		c.change(&v)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if diff := cmp.Diff(c.want, d.Action); diff != "" {
 			t.Errorf("%s: action (-want +got):\n%s", name, diff)
 		}
@@ -137,7 +137,7 @@ func TestPauseWarnings(t *testing.T) {
 		v := steady()
 		v.Lock.Value.Pause = incident
 		c.change(&v)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		var got []string
 		for _, w := range d.Warnings {
 			got = append(got, w.Name)

@@ -49,18 +49,18 @@ func TestSourceFailsDuringScripts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			v := updated()
 			v.Lock.Value.Holders = rebooting(model.Reserved, "b")
-			s, d := Next(model.DefaultConfig(), model.State{}, v)
+			s, d := Next(withoutComparisons(), model.State{}, v)
 			if !runsScripts(d, model.ScriptsBefore) {
 				t.Fatalf("the scripts did not start: %+v", d.Verdicts[model.ConcernReboot])
 			}
 			advance(&v, time.Second)
 			fails(&v, "timeout")
-			if s, d = Next(model.DefaultConfig(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
+			if s, d = Next(withoutComparisons(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
 				t.Errorf("after %s has failed for a moment: got %+v and action %v, want the scripts to continue", name, d.Verdicts[model.ConcernReboot], d.Action)
 			}
 			advance(&v, waits.BlockedLimit)
 			fails(&v, "timeout")
-			if _, d = Next(model.DefaultConfig(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
+			if _, d = Next(withoutComparisons(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
 				t.Errorf("after %s has failed for 3 minutes: got %+v and action %v, want the lock to be released", name, d.Verdicts[model.ConcernReboot], d.Action)
 			}
 		})
@@ -69,13 +69,13 @@ func TestSourceFailsDuringScripts(t *testing.T) {
 		v := updated()
 		v.RebootSignals = nil
 		v.Lock.Value.Holders = rebooting(model.InProgress, "a")
-		s, d := Next(model.DefaultConfig(), model.State{}, v)
+		s, d := Next(withoutComparisons(), model.State{}, v)
 		if !runsScripts(d, model.ScriptsAfter) {
 			t.Fatalf("the scripts did not start: %+v", d.Verdicts[model.ConcernReboot])
 		}
 		advance(&v, time.Second)
 		v.Members.Err = "timeout"
-		if _, d = Next(model.DefaultConfig(), s, v); !runsScripts(d, model.ScriptsAfter) {
+		if _, d = Next(withoutComparisons(), s, v); !runsScripts(d, model.ScriptsAfter) {
 			t.Errorf("after the member list could not be read for a moment: got %+v, want the scripts to continue", d.Verdicts[model.ConcernReboot])
 		}
 	})
@@ -85,7 +85,7 @@ func TestSourceFailsDuringScripts(t *testing.T) {
 // the lock. A single failed probe of the node's member must not restart the pause. After the member
 // has been down for a minute, the pause must start again.
 func TestPauseAfterFailedProbe(t *testing.T) {
-	cfg := model.DefaultConfig()
+	cfg := withoutComparisons()
 	cfg.Reboot.PauseBetween = 10 * time.Minute
 	for name, c := range map[string]struct {
 		down time.Duration
@@ -122,17 +122,17 @@ func TestRequestsKeepSlot(t *testing.T) {
 	for range 5 {
 		v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "z", Scripts: true}}
 		var d model.Decision
-		if s, d = Next(model.DefaultConfig(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
+		if s, d = Next(withoutComparisons(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
 			t.Fatalf("for a request after %s: got %+v and action %v, want the scripts to run", v.Now.Sub(t0), d.Verdicts[model.ConcernRequest], d.Action)
 		}
 		v.Requests = nil
 		advance(&v, 5*time.Minute)
-		if s, d = Next(model.DefaultConfig(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
+		if s, d = Next(withoutComparisons(), s, v); !runsScripts(d, model.ScriptsBefore) || d.Action != nil {
 			t.Fatalf("after %s: got %+v and action %v, want the slot to stay reserved", v.Now.Sub(t0), d.Verdicts[model.ConcernReboot], d.Action)
 		}
 	}
 	advance(&v, waits.ReservedKept)
-	if _, d := Next(model.DefaultConfig(), s, v); d.Verdicts[model.ConcernReboot].Reason != model.ReleasingLock {
+	if _, d := Next(withoutComparisons(), s, v); d.Verdicts[model.ConcernReboot].Reason != model.ReleasingLock {
 		t.Errorf("without further requests: got %+v, want the slot to be released", d.Verdicts[model.ConcernReboot])
 	}
 }
@@ -154,10 +154,10 @@ func TestSlotNotKeptWhileSourceFails(t *testing.T) {
 			advance(&v, time.Minute)
 			fails(&v)
 			v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "z"}}
-			s, _ = Next(model.DefaultConfig(), s, v)
+			s, _ = Next(withoutComparisons(), s, v)
 			v.Requests = nil
 			var d model.Decision
-			if s, d = Next(model.DefaultConfig(), s, v); d.Action == (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
+			if s, d = Next(withoutComparisons(), s, v); d.Action == (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
 				break
 			}
 			held += time.Minute
@@ -180,7 +180,7 @@ func TestNoSlotWithoutOtherLeader(t *testing.T) {
 		h.Value.Leader = 0
 		v.Health[id] = h
 	}
-	if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Verdicts[model.ConcernReboot].Reason != model.AwaitLeader || d.Action != nil {
+	if _, d := Next(withoutComparisons(), model.State{}, v); d.Verdicts[model.ConcernReboot].Reason != model.AwaitLeader || d.Action != nil {
 		t.Errorf("got %+v and action %v, want AwaitLeader and no action", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
@@ -194,10 +194,10 @@ func TestReleasedLockIsNotAcquiredAgain(t *testing.T) {
 	s := model.State{Pending: &model.PendingClaim{Reason: model.LockForOperator, Why: "disk", RequestedAt: t0.Add(-time.Minute)}}
 	v.Lock.Value.Holders = rebooting(model.InProgress, "b")
 	v.Lock.Value.Holders[0].Reason = model.LockForOperator
-	s, _ = Next(model.DefaultConfig(), s, v)
+	s, _ = Next(withoutComparisons(), s, v)
 	v.Lock.Value.Holders = nil
 	advance(&v, time.Second)
-	if _, d := Next(model.DefaultConfig(), s, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.Idle {
+	if _, d := Next(withoutComparisons(), s, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.Idle {
 		t.Errorf("after the release: got %+v and action %v, want Idle and no action", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
@@ -206,7 +206,7 @@ func TestReleasedLockIsNotAcquiredAgain(t *testing.T) {
 // must not queue for the client, because that would block the nodes behind this one. An operator
 // must still be able to acquire the lock for the same node.
 func TestClientOutsideItsWindow(t *testing.T) {
-	cfg := model.DefaultConfig()
+	cfg := withoutComparisons()
 	cfg.Reboot.Windows = model.Windows{{Days: []time.Weekday{0, 1, 2, 3, 4, 5, 6}, Start: 23 * time.Hour, Length: time.Hour}} // t0 is noon
 	v := updated()
 	v.RebootSignals = nil
@@ -228,7 +228,7 @@ func TestPositionKeptDuringReboot(t *testing.T) {
 	v := updated()
 	v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Boot: "b", Member: 3, Cluster: 9, Reason: model.LockForReboot, Phase: model.InProgress, Revision: 5}}
 	v.Health[3] = model.Fact[model.Health]{Err: "refused"}
-	_, d := Next(model.DefaultConfig(), model.State{}, v)
+	_, d := Next(withoutComparisons(), model.State{}, v)
 	if got := d.Verdicts[model.ConcernReboot]; got.Reason != model.VotersUnhealthy || !slices.Contains(d.Tasks, model.Task(model.KeepQueued{Reason: model.LockForReboot})) {
 		t.Errorf("got %+v and tasks %v, want VotersUnhealthy and KeepQueued", got, d.Tasks)
 	}

@@ -35,7 +35,7 @@ func TestLockReleasedAfterRefusal(t *testing.T) {
 		"the group cannot be read":     {nil, func(v *model.View) { v.Group.Err = "throttled" }, model.GroupUnavailable}, // the refusal comes when the request times out
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg, v := model.DefaultConfig(), clientRepeatsRequest()
+			cfg, v := withoutComparisons(), clientRepeatsRequest()
 			cfg.Reboot.Windows = c.windows
 			c.change(&v)
 			s, d := Next(cfg, model.State{}, v)
@@ -81,7 +81,7 @@ func TestRefusedAfterUnknownWrite(t *testing.T) {
 			v := clientRepeatsRequest()
 			inProgress := v.Lock.Value.Holders[0]
 			v.Lock.Value.Holders[0].Phase = model.Reserved
-			s, d := Next(model.DefaultConfig(), model.State{}, v)
+			s, d := Next(withoutComparisons(), model.State{}, v)
 			mark, ok := d.Action.(model.MarkInProgress)
 			if !ok {
 				t.Fatalf("first request: got %+v and action %+v, want MarkInProgress", d.Verdicts[model.ConcernRequest], d.Action)
@@ -93,13 +93,13 @@ func TestRefusedAfterUnknownWrite(t *testing.T) {
 				v.Requests = nil
 			}
 			v.Health[3] = model.Fact[model.Health]{Err: "refused"}
-			s, d = Next(model.DefaultConfig(), s, v)
+			s, d = Next(withoutComparisons(), s, v)
 			if a, refused := d.Action.(model.AnswerRequest); refused != (c.err != nil) || a.OK {
 				t.Fatalf("after a voter has failed: got refused %t (%+v, action %+v), want %t", refused, d.Verdicts[model.ConcernRequest], d.Action, c.err != nil)
 			}
 			v.Requests, v.Lock.Value.Holders = nil, []model.Holder{inProgress}
 			advance(&v, waits.RefusedWait)
-			if _, d = Next(model.DefaultConfig(), s, v); d.Action != c.want {
+			if _, d = Next(withoutComparisons(), s, v); d.Action != c.want {
 				t.Errorf("30 seconds later: got %+v and action %+v, want action %+v", d.Verdicts[model.ConcernReboot], d.Action, c.want)
 			}
 		})
@@ -112,15 +112,15 @@ func TestHealthyDuringRefusal(t *testing.T) {
 	v := clientRepeatsRequest()
 	healthy := v.Health[3]
 	v.Health[3] = model.Fact[model.Health]{Err: "refused"}
-	s, d := Next(model.DefaultConfig(), model.State{}, v)
+	s, d := Next(withoutComparisons(), model.State{}, v)
 	if a, ok := d.Action.(model.AnswerRequest); !ok || a.OK {
 		t.Fatalf("got %+v and action %+v, want the request to be refused", d.Verdicts[model.ConcernRequest], d.Action)
 	}
 	v.InFlight, v.Health[3] = &model.InFlight{Action: d.Action, Started: v.Now}, healthy
-	s, _ = Next(model.DefaultConfig(), s, v)
+	s, _ = Next(withoutComparisons(), s, v)
 	v.InFlight, v.Requests = nil, nil
 	advance(&v, waits.RefusedWait)
-	if _, d = Next(model.DefaultConfig(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
+	if _, d = Next(withoutComparisons(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
 		t.Errorf("30 seconds later: got %+v and action %+v, want the slot to be released", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
@@ -129,13 +129,13 @@ func TestHealthyDuringRefusal(t *testing.T) {
 // request must be accepted, and the client must keep the lock, however long its reboot takes.
 func TestClientRequestsHeldLock(t *testing.T) {
 	v := clientRepeatsRequest()
-	s, d := Next(model.DefaultConfig(), model.State{}, v)
+	s, d := Next(withoutComparisons(), model.State{}, v)
 	if a, ok := d.Action.(model.AnswerRequest); !ok || !a.OK {
 		t.Fatalf("got %+v and action %+v, want the request to be accepted", d.Verdicts[model.ConcernRequest], d.Action)
 	}
 	v.Requests = nil
 	advance(&v, 24*time.Hour)
-	if _, d = Next(model.DefaultConfig(), s, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.LockHeldByClient {
+	if _, d = Next(withoutComparisons(), s, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.LockHeldByClient {
 		t.Errorf("a day after the request: got %+v and action %+v, want LockHeldByClient and no action", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
@@ -148,13 +148,13 @@ func TestClientAndInhibitor(t *testing.T) {
 	v.Login.Value.Blocks = []string{"backup: running (pid 7)"}
 	v.RebootSignals = nil
 	v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "z", Group: "g"}}
-	s, d := Next(model.DefaultConfig(), model.State{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}, v)
+	s, d := Next(withoutComparisons(), model.State{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}, v)
 	if got := d.Verdicts[model.ConcernRequest].Reason; got != model.Inhibited {
 		t.Errorf("got %s, action %+v; want Inhibited", got, d.Action)
 	}
 	v.Requests = nil
 	advance(&v, time.Minute)
-	if _, d = Next(model.DefaultConfig(), s, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.Inhibited {
+	if _, d = Next(withoutComparisons(), s, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.Inhibited {
 		t.Errorf("a minute after the request: got %+v and action %+v, want Inhibited and no action", d.Verdicts[model.ConcernReboot], d.Action)
 	}
 }
@@ -168,20 +168,20 @@ func TestRefusedOperatorAcquiresNothing(t *testing.T) {
 		v.RebootSignals = nil
 		v.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Boot: "b", Member: 3, Cluster: 9, Reason: model.LockForOperator, Phase: model.InProgress, Revision: 5}}
 		v.Requests = []model.Request{{ID: "1", Kind: model.LockAcquire, Why: "disk", Waits: waits}}
-		s, d := Next(model.DefaultConfig(), model.State{}, v)
+		s, d := Next(withoutComparisons(), model.State{}, v)
 		if a, ok := d.Action.(model.AnswerRequest); !ok || a.OK || a.Reason != model.AwaitLock {
 			t.Fatalf("with --wait=%t, while another node holds the lock: got action %+v, want a refusal", waits, d.Action)
 		}
 		v.Requests, v.Lock.Value.Holders = nil, nil
 		advance(&v, 2*time.Second)
-		s, d = Next(model.DefaultConfig(), s, v)
+		s, d = Next(withoutComparisons(), s, v)
 		if _, acquires := d.Action.(model.AcquireLock); acquires != waits {
 			t.Errorf("with --wait=%t, when the lock is free: got %+v and action %+v, want AcquireLock only with --wait", waits, d.Verdicts[model.ConcernReboot], d.Action)
 		}
 		// The command was killed, so the agent releases the slot within seconds.
 		v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: "b", Member: 1, Cluster: 9, Reason: model.LockForOperator, Phase: model.Reserved, Revision: 7}}
 		advance(&v, model.OperatorPositionKept)
-		if _, d = Next(model.DefaultConfig(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
+		if _, d = Next(withoutComparisons(), s, v); d.Action != (model.ReleaseLock{Instance: "i-1", Revision: 7}) {
 			t.Errorf("with --wait=%t, after the command was killed: got %+v and action %+v, want the slot to be released", waits, d.Verdicts[model.ConcernReboot], d.Action)
 		}
 	}
@@ -194,7 +194,7 @@ func TestReleaseOfChangedLock(t *testing.T) {
 	for revision, want := range map[int64]model.Reason{7: model.ReleasingLock, 6: model.LockChanged, 0: model.LockChanged} {
 		v := clientRepeatsRequest()
 		v.Requests = []model.Request{{ID: "1", Kind: model.LockRelease, Instance: "i-1", Revision: revision}}
-		if _, d := Next(model.DefaultConfig(), model.State{}, v); d.Verdicts[model.ConcernRequest].Reason != want {
+		if _, d := Next(withoutComparisons(), model.State{}, v); d.Verdicts[model.ConcernRequest].Reason != want {
 			t.Errorf("for a request with revision %d while the lock has revision 7: got %+v, want %s", revision, d.Verdicts[model.ConcernRequest], want)
 		}
 	}

@@ -32,7 +32,7 @@ func (n *clientNode) request(kind model.RequestKind, client string) model.Reason
 	defer func() { n.v.Requests = nil }()
 	for range 100 {
 		var d model.Decision
-		n.s, d = Next(model.DefaultConfig(), n.s, n.v)
+		n.s, d = Next(withoutComparisons(), n.s, n.v)
 		answers, err := "", error(nil)
 		switch a := d.Action.(type) {
 		case nil:

@@ -14,7 +14,7 @@ import (
 // record to the view.
 func run(s model.State, v *model.View) (model.State, model.Decision) {
 	for {
-		next, d := Next(model.DefaultConfig(), s, *v)
+		next, d := Next(withoutComparisons(), s, *v)
 		w, ok := d.Action.(model.WriteRecord)
 		if !ok {
 			return next, d
@@ -149,20 +149,20 @@ func TestSentinelAlwaysRequiresReboot(t *testing.T) {
 	v := updated()
 	v.Record.LastReboot = &model.LastReboot{Boot: "a", For: []string{"sentinel"}}
 	v.RebootSignals = map[model.RebootSource]model.Fact[model.RebootSignal]{model.RebootSourceSentinel: model.Observed(model.RebootSignal{Required: true, Why: "/opt/bin/needs-reboot"}, t0)}
-	s, _ := Next(model.DefaultConfig(), model.State{}, v)
+	s, _ := Next(withoutComparisons(), model.State{}, v)
 	advance(&v, 30*24*time.Hour)
-	if _, d := Next(model.DefaultConfig(), s, v); !didNotHelp(d) {
+	if _, d := Next(withoutComparisons(), s, v); !didNotHelp(d) {
 		t.Errorf("after a month: got %+v and warnings %v, want RebootDidNotHelp", d.Verdicts[model.ConcernReboot], d.Warnings)
 	}
 	// Another source and an operator can still cause a reboot.
 	other := v
 	other.RebootSignals = map[model.RebootSource]model.Fact[model.RebootSignal]{model.RebootSourceSentinel: v.RebootSignals[model.RebootSourceSentinel]}
 	setSignal(&other, model.RebootSourceRequiredFile, model.RebootSignal{Required: true})
-	if _, d := Next(model.DefaultConfig(), s, other); d.Verdicts[model.ConcernReboot].Reason != model.AcquiringLock {
+	if _, d := Next(withoutComparisons(), s, other); d.Verdicts[model.ConcernReboot].Reason != model.AcquiringLock {
 		t.Errorf("when /run/reboot-required also requires a reboot: got %+v, want AcquiringLock", d.Verdicts[model.ConcernReboot])
 	}
 	v.Record.Reboot = &model.RebootRequest{Boot: "b"}
-	if _, d := Next(model.DefaultConfig(), s, v); d.Verdicts[model.ConcernReboot].Reason != model.AcquiringLock {
+	if _, d := Next(withoutComparisons(), s, v); d.Verdicts[model.ConcernReboot].Reason != model.AcquiringLock {
 		t.Errorf("when an operator requests a reboot: got %+v, want AcquiringLock", d.Verdicts[model.ConcernReboot])
 	}
 }

@@ -211,7 +211,7 @@ func TestRebootVerdicts(t *testing.T) {
 		}, model.RebootDone, model.WriteRecord{Why: "last reboot", Record: model.Record{Instance: "i-1", Member: 1, Cluster: 9, EtcdStarted: true}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg, v := model.DefaultConfig(), updated()
+			cfg, v := withoutComparisons(), updated()
 			cfg.Reboot.UserGrace = 0
 			if c.cfg != nil {
 				c.cfg(&cfg)
@@ -290,7 +290,7 @@ func TestLockMovesLeader(t *testing.T) {
 				}
 			}
 			v.Lock.Value.Holders = c.held
-			p := newPass(model.DefaultConfig(), model.State{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}, &v)
+			p := newPass(withoutComparisons(), model.State{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}, &v)
 			ver := handleRequests(p)
 			if d := cmp.Diff(c.action, ver.Action); ver.Reason != c.reason || d != "" {
 				t.Errorf("got reason %s (%s), want %s; action (-want +got):\n%s", ver.Reason, ver.Detail, c.reason, d)
@@ -315,7 +315,7 @@ func TestScriptsBeforeClientReboots(t *testing.T) {
 	step := func(what string, c model.Concern, reason model.Reason, action model.Action, task model.Task) {
 		t.Helper()
 		var d model.Decision
-		s, d = Next(model.DefaultConfig(), s, v)
+		s, d = Next(withoutComparisons(), s, v)
 		if diff := cmp.Diff(action, d.Action); d.Verdicts[c].Reason != reason || diff != "" {
 			t.Fatalf("%s: got reason %s (%s), want %s; action (-want +got):\n%s", what, d.Verdicts[c].Reason, d.Verdicts[c].Detail, reason, diff)
 		}
@@ -358,7 +358,7 @@ func TestSteadyStateWhileLeaving(t *testing.T) {
 	v.Lock.Value.Holders = rebooting(model.InProgress, "b")
 	v.Lock.Value.Holders[0].Reason, v.Lock.Value.Holders[0].Client = model.LockForLeave, "z"
 	v.Requests = []model.Request{{ID: "1", Kind: model.SteadyState, Client: "y", Group: "g"}}
-	cfg := model.DefaultConfig()
+	cfg := withoutComparisons()
 	if _, d := Next(cfg, model.State{}, v); d.Verdicts[model.ConcernRequest].Reason != model.RequestAccepted {
 		t.Errorf("for the request of another client: got reason %s, want RequestAccepted", d.Verdicts[model.ConcernRequest].Reason)
 	}
@@ -381,7 +381,7 @@ func TestSteadyStateWhileLeaving(t *testing.T) {
 // have no coordinator, so the first node in the queue must remove the locks of terminated
 // instances.
 func TestWorker(t *testing.T) {
-	cfg := model.DefaultConfig()
+	cfg := withoutComparisons()
 	cfg.Role, cfg.LockGroup = model.RoleWorker, "web"
 	worker := func() model.View {
 		v := updated()
@@ -477,7 +477,7 @@ func TestLeaveKeepsTheLock(t *testing.T) {
 	for _, phase := range []model.LockPhase{model.Reserved, model.InProgress} {
 		v := terminatingNode()
 		v.Lock.Value.Holders = rebooting(phase, "b")
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		want := model.AcquireLock{Claim: model.LockClaim{Reason: model.LockForLeave, Phase: phase, Member: 1, Cluster: 9, Why: "update-engine: 2.0", Revision: 7}}
 		if diff := cmp.Diff(model.Action(want), d.Action); diff != "" {
 			t.Errorf("for a slot that is %s: action (-want +got):\n%s", phase, diff)
@@ -492,7 +492,7 @@ func TestStaleLockOfReboot(t *testing.T) {
 		v := steady()
 		v.Lock.Value.Holders = []model.Holder{{Instance: "i-9", Member: 5, Cluster: 9, Reason: model.LockForReboot, Phase: model.InProgress, Revision: 7, Since: t0.Add(-48 * time.Hour)}}
 		v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-9": {State: state}}, t0)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if got := d.Verdicts[model.ConcernCluster].Reason; got != want {
 			t.Errorf("if the holder's instance is %s: got reason %s, want %s", state, got, want)
 		}
@@ -510,7 +510,7 @@ func TestLockOfRejoiningNode(t *testing.T) {
 		}
 		v.Lock.Value.Holders = []model.Holder{{Instance: "i-9", Member: 5, Cluster: 8, Reason: model.LockForReboot, Phase: model.InProgress, Revision: 7}}
 		v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-9": {State: model.InstanceRunning}}, t0)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if _, got := d.Action.(model.ReleaseLock); got != want {
 			t.Errorf("the holder has a learner: %t; got action %+v, want a release: %t", learner, d.Action, want)
 		}
@@ -529,7 +529,7 @@ func TestStaleHolderOfOldCluster(t *testing.T) {
 		v := steady()
 		v.Lock.Value.Holders = []model.Holder{old}
 		v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-gone": {State: state}}, t0)
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if diff := cmp.Diff(want, d.Action); diff != "" {
 			t.Errorf("if the holder's instance is %s: got reason %s; action (-want +got):\n%s", state, d.Verdicts[model.ConcernCluster].Reason, diff)
 		}
@@ -546,7 +546,7 @@ func TestRefusalHasPurpose(t *testing.T) {
 		v := updated()
 		v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: "b", Member: 1, Cluster: 9, Reason: use, Client: "a", Phase: model.InProgress, Revision: 7}}
 		v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "b"}}
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if ans, _ := d.Action.(model.AnswerRequest); ans.OK || ans.Reason != want {
 			t.Errorf("while the node holds the lock for %s: got action %+v, want a refusal with reason %s", use, d.Action, want)
 		}
@@ -565,7 +565,7 @@ func TestPositionKeptAfterRestart(t *testing.T) {
 	none := v
 	v.Lock.Value.Queue = []model.Waiter{position, {Instance: "i-3"}}
 	v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "b"}}
-	st, d := Next(model.DefaultConfig(), model.State{}, v)
+	st, d := Next(withoutComparisons(), model.State{}, v)
 	if !slices.Contains(d.Tasks, model.Task(model.KeepQueued{Reason: model.LockForFleetLock, Client: "a"})) {
 		t.Errorf("got tasks %v, want KeepQueued for client a among them", d.Tasks)
 	}
@@ -578,13 +578,13 @@ func TestPositionKeptAfterRestart(t *testing.T) {
 		t.Errorf("after %s without a request: got tasks %v, want no KeepQueued", model.PositionKept, d.Tasks)
 	}
 
-	st, _ = Next(model.DefaultConfig(), model.State{}, none)
+	st, _ = Next(withoutComparisons(), model.State{}, none)
 	v.Now = t0
-	if _, d := Next(model.DefaultConfig(), st, v); hasTask[model.KeepQueued](d) {
+	if _, d := Next(withoutComparisons(), st, v); hasTask[model.KeepQueued](d) {
 		t.Errorf("for an entry that appeared after the first read: got tasks %v, want no KeepQueued", d.Tasks)
 	}
 	v.Lock.Value.Queue[0].Boot = "before"
-	if _, d := Next(model.DefaultConfig(), model.State{}, v); hasTask[model.KeepQueued](d) {
+	if _, d := Next(withoutComparisons(), model.State{}, v); hasTask[model.KeepQueued](d) {
 		t.Errorf("for an entry from an earlier boot: got tasks %v, want no KeepQueued", d.Tasks)
 	}
 }

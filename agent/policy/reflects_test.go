@@ -77,7 +77,7 @@ func TestLockReadAgainAfterAction(t *testing.T) {
 			v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: "b", Member: 1, Cluster: 9, Reason: model.LockForFleetLock, Phase: c.phase, Client: "c", Revision: 7}}
 		}
 		v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "c"}}
-		_, d := Next(model.DefaultConfig(), model.State{}, v)
+		_, d := Next(withoutComparisons(), model.State{}, v)
 		if got := d.Verdicts[model.ConcernRequest].Reason; got != c.want {
 			t.Errorf("%s: the client's request has reason %s (%s), want %s", name, got, d.Verdicts[model.ConcernRequest].Detail, c.want)
 		}

@@ -18,7 +18,18 @@ type verifying struct {
 	revision int64
 }
 
+// newVerifying returns an agent in a cluster whose voters have all kept their databases since they last agreed.
 func newVerifying(v model.View) *verifying {
+	if !v.Data.Value.Empty {
+		v.Data.Value.Database, v.Record.Data.Agreed = "first", "first"
+	}
+	for _, m := range v.Members.Value.Members {
+		if id := v.Members.Value.Instance(m); id != v.Self.Instance {
+			o := v.Peers[id].Value
+			o.Instance, o.Member, o.Origin = id, m.ID, model.Origin{Known: true, Witness: true}
+			v.Peers[id] = model.Observed(o, v.Now)
+		}
+	}
 	return &verifying{cfg: model.DefaultConfig(), view: v, revision: 10}
 }
 
@@ -139,8 +150,8 @@ func TestWrongMember(t *testing.T) {
 		t.Errorf("with verify.repair automatic: got %+v and the summary %+v, want the lock, and no command", d.Verdicts[model.ConcernVerify], d.Summary)
 	}
 	a.view.Data.Value.Free = 1 << 20
-	if d = a.decide(); d.Action != nil || d.Summary.Command != model.RejoinCommand {
-		t.Errorf("without room for new data: got the action %v and the summary %+v, want none, and the command that says why", d.Action, d.Summary)
+	if d = a.decide(); d.Action != nil || d.Summary.Command == model.RejoinCommand || !strings.Contains(d.Summary.Do, "enlarge the volume") {
+		t.Errorf("without room for new data: got the action %v and the summary %+v, want none, and the cause instead of the command", d.Action, d.Summary)
 	}
 }
 

@@ -25,7 +25,9 @@ hash their data one after the other. Each applies no writes in that time. The ag
 do this on their own, see verify.every in the configuration.
 
 A difference counts only if a second comparison shows it, too. A majority of all voters
-then decides whose data is wrong. To check a backup, use 'quorumd backup verify'.
+then decides whose data is wrong. A voter that has got another database since all voters
+last agreed does not count for that majority, because its data can be a copy of a wrong
+one. To check a backup, use 'quorumd backup verify'.
 
 Exit codes:
   0  all voters have the same data
@@ -77,7 +79,7 @@ type verifyResult struct {
 	Revision int64         `json:"revision"`
 	Agreed   bool          `json:"agreed"`
 	Voters   []voterResult `json:"voters"`
-	// Error is why a voter was not compared.
+	// Error is why a voter was not compared, or why the voters with equal data do not decide.
 	Error string `json:"error,omitempty"`
 }
 
@@ -170,6 +172,9 @@ func (u *ui) newestComparison(s peer.Status) {
 	result := fmt.Sprintf("%d of %d voters had the same data", len(c.Equal), len(c.Voters))
 	if len(c.Equal) == 0 {
 		result = "no majority is known to have the same data"
+	}
+	if c.Stored {
+		result += " at etcd's last compaction"
 	}
 	if c.Err != "" {
 		result += " (" + c.Err + ")"

@@ -10,6 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
 // Disruption returns the disruption that defragments this node's member. During the
@@ -19,9 +20,19 @@ func Disruption(p *know.Pass) disrupt.Disruption {
 		LockReason: model.LockForDefrag, Text: "defragmentation", StartReason: model.Defragmenting,
 		OwnBlocker:    func() (model.Verdict, bool) { return defragNotNeeded(p) },
 		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return disrupt.Blocker(p, maxAge) },
-		Prepare:       func(model.Holder) (model.Verdict, bool) { return disrupt.NoOtherLeader(p) },
+		Prepare:       func(model.Holder) (model.Verdict, bool) { return prepare(p) },
 		Do:            func(h model.Holder) model.Verdict { return defragNow(p, h) },
 	}
+}
+
+// prepare returns what to do before the defragmentation begins. It returns false if nothing is left.
+func prepare(p *know.Pass) (model.Verdict, bool) {
+	if whyOnline(p) == "" {
+		if ver, due := verify.BeforeStop(p); due {
+			return ver, true
+		}
+	}
+	return disrupt.NoOtherLeader(p)
 }
 
 // Request answers an operator's request to defragment this node's member (quorumd defrag).

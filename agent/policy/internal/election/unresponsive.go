@@ -8,6 +8,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
@@ -125,6 +126,8 @@ func restartBlocker(p *know.Pass, lastRestart model.Outcome, counted bool) (mode
 		ver = model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the restart cannot be saved to disk: " + write.LastErr, Recheck: retry}
 	case p.Now.Before(due):
 		return model.Verdict{Reason: model.EtcdUnresponsive, Recheck: due}, true
+	case verify.MayBeHashing(p, p.State.Leader.UnresponsiveSince):
+		return model.Verdict{Reason: model.EtcdUnresponsive, Detail: "the member possibly hashes its data for a comparison"}, true
 	default:
 		return model.Verdict{}, false
 	}

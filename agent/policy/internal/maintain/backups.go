@@ -66,11 +66,17 @@ func Evidence(p *know.Pass, role model.BackupRole) model.Evidence {
 	if e.Cluster == 0 {
 		e.Cluster = p.View.Record.Cluster
 	}
+	isVoter := func(id model.MemberID) bool {
+		return slices.ContainsFunc(p.VotersNow(), func(v model.Voter) bool { return v.Member == id })
+	}
 	if t.Findings.AnyDiffers() && p.DisputedVoters() == nil {
-		voters := p.VotersNow()
-		e.Findings = t.Findings.Only(func(f model.Finding) bool {
-			return f.State != model.DataDisputed || !slices.ContainsFunc(voters, func(v model.Voter) bool { return v.Member == f.Member })
-		})
+		e.Findings = t.Findings.Only(func(f model.Finding) bool { return f.State != model.DataDisputed || !isVoter(f.Member) })
+	}
+	if e.Findings.AnyCopied() { // the backups of a member that was given up get their mark
+		e.Findings = slices.Clone(e.Findings)
+		for n, f := range e.Findings {
+			e.Findings[n].Copied = f.Copied && isVoter(f.Member)
+		}
 	}
 	return e
 }

@@ -64,13 +64,22 @@ func rebootForOperator(p *know.Pass, h model.Holder) model.Verdict {
 		ver.Tasks = append(ver.Tasks, disrupt.ScriptsBegun(p, h)...)
 	case h.Boot != p.View.Self.Boot || disrupt.ReleasePending(p, h):
 		ver = model.Verdict{Reason: model.Rebooting, Detail: h.Why, Action: model.MarkInProgress{Revision: h.Revision}}
-	case !disrupt.PreRebootScriptsRan(p, h):
-		ver = runPreReboot(p, h)
 	default:
-		ver = rebootNow(p, h)
+		ver = prepareAndReboot(p, h)
 	}
 	ver.Tasks = append(ver.Tasks, disrupt.Watch()...)
 	return ver
+}
+
+// prepareAndReboot compares the data, runs the pre-reboot scripts, and then reboots under an operator's slot h.
+func prepareAndReboot(p *know.Pass, h model.Holder) model.Verdict {
+	if ver, due := compareFirst(p, h); due {
+		return ver
+	}
+	if !disrupt.PreRebootScriptsRan(p, h) {
+		return runPreReboot(p, h)
+	}
+	return rebootNow(p, h)
 }
 
 // rebootBegun reports whether it is too late to cancel an operator's reboot request.

@@ -112,7 +112,7 @@ func AnswerClaim(p *know.Pass, r model.Request, ver model.Verdict) model.Verdict
 		return ver
 	case ver.Action != nil || ver.Reason == model.LockUnavailable || ver.Reason == model.PreRebootScripts:
 		return ver
-	case disrupt.IsTransient(ver):
+	case disrupt.IsTransient(ver), ver.Reason == model.ComparingData:
 		ver.Tasks = append(ver.Tasks, model.PollFast{})
 		return ver
 	case ver.Reason == model.AwaitLock:
@@ -187,6 +187,11 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disru
 		return ver, blocked
 	}
 	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
+		if granted := h.Phase == model.InProgress && h.Boot == p.View.Self.Boot; !granted {
+			if ver, due := compareFirst(p, h); due {
+				return ver, true
+			}
+		}
 		if a.Scripts && !disrupt.PreRebootScriptsRan(p, h) {
 			ver := runPreReboot(p, h)
 			ver.Detail = "for " + clientName(a.Reason, a.Client)

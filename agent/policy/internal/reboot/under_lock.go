@@ -85,6 +85,9 @@ func rebootSelf(p *know.Pass) disrupt.Disruption {
 		OwnBlocker:    func() (model.Verdict, bool) { return notReady(p) },
 		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return rebootBlocker(p, maxAge) },
 		Prepare: func(h model.Holder) (model.Verdict, bool) {
+			if ver, due := compareFirst(p, h); due {
+				return ver, true
+			}
 			if !disrupt.PreRebootScriptsRan(p, h) {
 				return runPreReboot(p, h), true
 			}

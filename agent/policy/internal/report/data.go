@@ -25,6 +25,9 @@ func (a *adviser) summarizeDifference(s *model.Summary, unhealthy []know.MemberR
 		s.State = model.ClusterDegraded
 	}
 	s.Reason, s.Cause = model.DataDiffers, p.Difference()
+	if p.State.Verify.Findings.AnyCopied() && p.DisputedVoters() != nil && p.State.Verify.Newest.Err != "" {
+		s.Cause += " (" + p.State.Verify.Newest.Err + ")"
+	}
 	s.NextStep = a.repairStep()
 	// Neither a repair nor a majority is possible without the other voters. A wrong voter needs only its agent.
 	canBeRepaired := func(v know.MemberReport) bool {
@@ -68,7 +71,43 @@ func (a *adviser) repairStep() model.NextStep {
 		}
 		return a.wait("Wait, because the agent on "+name+" archives its data, and joins again", waits.JoinsWithin+aRestart, stalled(name+" does not join again", wrong[i].Instance))
 	}
+	if step, refused := refusalStep(p, wrong[0]); refused {
+		return step
+	}
 	return model.Run("Archive the wrong data, and get that of the majority. Run on "+know.VoterNames(wrong[:1]), model.CmdRejoin.With()).On(wrong[0].Instance)
+}
+
+// refusalStep returns the advice for a wrong voter that quorumd rejoin would not cure.
+func refusalStep(p *know.Pass, v model.Voter) (model.NextStep, bool) {
+	name, r := know.VoterNames([]model.Voter{v}), verify.Refusal(p)
+	if v.Member != p.Own {
+		r = freshReport(p, v).Refusal
+	}
+	const again = " has had wrong data twice in a week, so a repair would not last. "
+	switch {
+	case r.Repeated && p.Config.Platform.Hooks:
+		return model.Decide(name+again+"Replace its disk together with the instance", model.CmdReplaceInstance.With(string(v.Instance))).On(v.Instance), true
+	case r.Repeated:
+		return model.Decide(name+again+"Replace its disk, with the steps in", model.Explain(model.WarnDataRepaired)).On(v.Instance), true
+	case r.Obstacle != "":
+		return model.Decide(name+" could not join again, because "+r.Obstacle+". Correct that. To see the next step, run", model.CmdStatus.With()).On(v.Instance), true
+	}
+	return model.NextStep{}, false
+}
+
+// freshReport returns what the agent of another voter has recently reported about the data, or zero.
+func freshReport(p *know.Pass, v model.Voter) model.VerifyReport {
+	if f := p.View.Peers[v.Instance]; f.Fresh(p.Now, p.Config.StaleAfter) {
+		return f.Value.Verify
+	}
+	return model.VerifyReport{}
+}
+
+// isHashing reports whether a voter has stopped responding during a comparison.
+func isHashing(p *know.Pass, v know.MemberReport) bool {
+	port := v.Report.Client
+	silent := v.Report.Active && port.Answer == model.PortUnresponsive
+	return v.State != know.NoReport && silent && verify.MayBeHashing(p, v.At.Add(-port.For))
 }
 
 // releaseForRepair returns the advice for an operator's slot that delays a repair.
@@ -100,8 +139,7 @@ func rejoins(p *know.Pass, v model.Voter) bool {
 	if v.Member == p.Own {
 		return verify.Rejoins(p)
 	}
-	f := p.View.Peers[v.Instance]
-	return f.Fresh(p.Now, p.Config.StaleAfter) && f.Value.Verify.Rejoins
+	return freshReport(p, v).Rejoins
 }
 
 // summarizeCorruptAlarm explains what a CORRUPT alarm waits for. It never says which member the alarm names,
@@ -154,6 +192,24 @@ func dataWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	if p.CorruptAlarm() {
 		warn(model.WarnCorruptAlarm, "etcd has raised a CORRUPT alarm, and refuses writes; the alarm can name a member whose data is right"+advice)
 	}
+	if names := repairedNodes(p); names != "" {
+		warn(model.WarnDataRepaired, "the data of %s was wrong, and was replaced within the last week; check the disk and the memory there", names)
+	}
+}
+
+// repairedNodes returns the nodes that have recently replaced a member because of its data, or "".
+func repairedNodes(p *know.Pass) string {
+	var nodes []model.Voter
+	if verify.WasRepaired(p) {
+		nodes = append(nodes, model.Voter{Instance: p.View.Self.Instance})
+	}
+	for _, m := range p.List.Members {
+		// The last report counts, so that the warning does not end while that node reboots.
+		if id := p.List.Instance(m); p.View.Peers[id].Value.Verify.Repaired {
+			nodes = append(nodes, model.Voter{Instance: id})
+		}
+	}
+	return know.VoterNames(nodes)
 }
 
 // hasSpareVoter reports whether this node has data of a voter that the other voters could remove.

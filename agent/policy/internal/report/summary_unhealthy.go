@@ -112,6 +112,9 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 	wait := func(do string, next model.NextStep) model.NextStep {
 		return a.waitFor(name+" is unhealthy", do, aRestart, next)
 	}
+	if isHashing(a.Pass, v) {
+		return "hashes its data for a comparison", wait("Wait until the comparison has ended", look("Check the disk and the memory of "+name))
+	}
 	switch v.State {
 	case know.NoReport:
 		return a.explainNoReport(v)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
@@ -72,6 +73,16 @@ func BeforeLeave(p *know.Pass, since time.Time) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	return awaitRecent(p, model.FirstOf(since, p.Now))
+}
+
+// BeforeStop returns a verdict until the data was compared under this node's slot of the lock. A member that
+// was down can get the leader's database, which must not spread a fault or overwrite the last right copy. The
+// comparison stays valid as long as a slot is kept, because a FleetLock client repeats its request only after minutes.
+func BeforeStop(p *know.Pass) (model.Verdict, bool) {
+	if p.Config.Verify.Every == 0 || p.Config.Role == model.RoleWorker {
+		return model.Verdict{}, false
+	}
+	return awaitValid(p, validity{after: p.State.Verify.SlotRound, goodFor: waits.ReservedKept})
 }
 
 // KeepsCopy returns why the cluster still needs the data of this node's voter, whose instance is

@@ -70,7 +70,7 @@ func requested(p *know.Pass) bool { return p.Own != 0 && p.State.Verify.Rejoin.M
 
 // repairsItself reports whether the configuration lets this agent replace its member without an operator.
 func repairsItself(p *know.Pass) bool {
-	return p.Config.Verify.Repair && p.IsWrong(p.Own) && p.DisputedVoters() == nil
+	return p.Config.Verify.Repair && isOutvoted(p) && !WasRepaired(p)
 }
 
 // Rejoins reports whether this agent replaces its member without a further command. A terminating node does
@@ -201,6 +201,13 @@ func removeOwn(p *know.Pass, me model.Member) model.Verdict {
 	}
 	if why, blocked := lastLook(p); blocked {
 		return why
+	}
+	// This check includes a write to each directory. Without its member, the node could not go back.
+	if why, waits := p.AwaitJoinCheck(p.Config.StaleAfter); waits {
+		return why
+	}
+	if ver, due := saveRepair(p); due {
+		return ver
 	}
 	if ver, moves := disrupt.MoveLeaderFirst(p, me.ID); moves {
 		return ver

@@ -19,6 +19,10 @@ const (
 	// mismatchFor is how long the polls must show different revisions. That is more than one poll,
 	// because a member does not read its revision and its index at the same moment.
 	mismatchFor = 6 * time.Second
+	// restFactor is how many times as long as a failed comparison the pause after it is at least.
+	restFactor = 20
+	// longestHash is how long a comparison can keep the agents from restarting a member that does not respond.
+	longestHash = 2 * time.Minute
 )
 
 // zeroTime stands for the time of a report, see [model.VerifyReport].
@@ -26,41 +30,84 @@ var zeroTime time.Time
 
 var comparing = model.Verdict{Reason: model.ComparingData}
 
-// start begins a comparison, unless one runs. Decide keeps its task running.
-func start(p *know.Pass) {
-	if t := &p.State.Verify; !t.Running {
-		t.Running = true
-		t.Task = model.CompareData{Round: t.Task.Round + 1, AfterWrite: t.Unconfirmed.Findings != nil && !p.RefusesWrites()}
+// hashKind is which hashes a comparison can use.
+type hashKind int
+
+const (
+	fullHash   hashKind = iota // each member hashes its data now
+	storedHash                 // the hashes of the last compaction are enough, if no comparison has seen it yet
+)
+
+// start begins a comparison, unless one runs. Conclude keeps its task running.
+func start(p *know.Pass, kind hashKind) {
+	t := &p.State.Verify
+	if t.Running {
+		return
+	}
+	t.Running = true
+	t.Task = model.CompareData{Round: t.Task.Round + 1, AfterWrite: t.Unconfirmed.Findings != nil && !p.RefusesWrites()}
+	if kind == storedHash {
+		t.Task.Routine, t.Task.Compacted = true, t.Newest.Compacted
 	}
 }
 
 // startInTurn begins a comparison, unless another agent compares now. A member applies no writes while
 // it hashes its data, so two comparisons at once could stall a majority.
-func startInTurn(p *know.Pass) {
+func startInTurn(p *know.Pass, kind hashKind) {
+	if !otherCompares(p) {
+		start(p, kind)
+	}
+}
+
+func otherCompares(p *know.Pass) bool {
 	for _, f := range p.View.Peers {
 		if f.Value.Verify.Comparing && know.IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) {
-			return
+			return true
 		}
 	}
-	start(p)
+	return false
+}
+
+// MayBeHashing reports whether a comparison explains why a member has not responded since the given time.
+// The other agents learn of a comparison a little late, and one that does not end explains nothing.
+func MayBeHashing(p *know.Pass, silentSince time.Time) bool {
+	busy := p.State.Verify.BusySince
+	return !busy.IsZero() && busy.Before(silentSince.Add(know.EvidenceAge)) && !p.Reached(busy.Add(longestHash))
 }
 
 // canCompare reports whether the cluster has voters to compare.
 func canCompare(p *know.Pass) bool { return p.HasList && len(p.List.Voters()) > 1 }
 
-// awaitRecent returns a verdict until this agent has compared the current voters, recently and after the
-// given time. A comparison that has failed also counts, because its cause can last.
+// isFullSince reports whether the members have hashed their data for a comparison at the given time or later.
+func isFullSince(r model.ComparisonReport, since time.Time) bool {
+	return !r.Stored && !r.Began.Before(since)
+}
+
+// validity is which comparisons of this agent are good enough for a step.
+type validity struct {
+	since   time.Time     // the earliest beginning
+	after   int           // the last round that does not count
+	goodFor time.Duration // the highest age
+}
+
+// awaitRecent returns a verdict until this agent has compared the current voters after the given time, and recently.
 func awaitRecent(p *know.Pass, since time.Time) (model.Verdict, bool) {
-	t := p.State.Verify
-	goodFor := recentFor
+	return awaitValid(p, validity{since: since, goodFor: recentFor})
+}
+
+// awaitValid returns a verdict until this agent has a valid comparison of the current voters. An alarm ends
+// the validity of earlier ones. A comparison that has failed also counts, because its cause can last.
+func awaitValid(p *know.Pass, v validity) (model.Verdict, bool) {
+	t := &p.State.Verify
 	if t.Unconfirmed.Lasting {
-		goodFor = waits.CompareAgain
+		v.goodFor = waits.CompareAgain
 	}
-	recent := t.Own.Covers(p.List) && !t.Own.Began.Before(since) && !p.Reached(t.Own.Ended.Add(goodFor))
+	isLater := isFullSince(t.Own, v.since) && t.OwnRound > max(v.after, t.AlarmRound)
+	recent := t.Own.Covers(p.List) && isLater && !p.Reached(t.Own.Ended.Add(v.goodFor))
 	if !canCompare(p) || recent && t.Repeats == 0 {
 		return model.Verdict{}, false
 	}
-	startInTurn(p)
+	startInTurn(p, fullHash)
 	ver := comparing
 	ver.Tasks = []model.Task{model.PollFast{}}
 	return ver, true
@@ -78,11 +125,23 @@ func compareIfDue(p *know.Pass) {
 	rank := slices.Index(healthy, p.Own)
 	at, needed := nextDue(p, healthy)
 	takesPart := canCompare(p) && rank >= 0 && len(healthy) > 1
+	compareNewDatabase(p, takesPart && len(healthy) == len(p.List.Members))
 	due := needed && takesPart && peersRead(p) && p.Reached(at)
 	t := &p.State.Verify
 	if t.DueSince = know.TrackSince(t.DueSince, p.Now, due && !t.Running); due && !t.Running && p.Reached(t.DueSince.Add(time.Duration(rank)*stagger)) {
-		startInTurn(p)
+		startInTurn(p, enoughHash(p))
 	}
+}
+
+// enoughHash returns which hashes a comparison needs that is due. The stored ones are enough while nothing is in doubt.
+func enoughHash(p *know.Pass) hashKind {
+	t := p.State.Verify
+	suspected := p.CorruptAlarm() || t.Unconfirmed.Findings != nil || !t.MismatchSince.IsZero()
+	settled := t.Newest.Agreed() && t.Newest.Covers(p.List) && p.Difference() == ""
+	if suspected || !settled || slices.ContainsFunc(p.List.Voters(), func(id model.MemberID) bool { return hasNewDatabase(p, id) }) {
+		return fullHash
+	}
+	return storedHash
 }
 
 // nextDue returns when the next comparison is due. It returns false if none is needed.
@@ -103,8 +162,9 @@ func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool
 		return model.LastOf(t.MismatchSince.Add(mismatchFor), after(waits.CompareAgain)), true
 	case every == 0:
 		return after(recentFor), differs
-	case missed:
-		return after(min(every, recentFor)), true
+	case missed, differs && last.Err != "":
+		// A database that is too large for the memory takes minutes to read, and is missed each time.
+		return after(min(every, max(recentFor, restFactor*last.Ended.Sub(last.Began)))), true
 	}
 	return after(every), true
 }
@@ -114,7 +174,7 @@ func coversAlarm(p *know.Pass) bool {
 	t := p.State.Verify
 	// etcd can raise the alarm again before a poll has shown that it has ended.
 	since := model.LastOf(t.AlarmSince, p.View.Outcomes[model.EndCorruptAlarm{}.Key()].Succeeded)
-	return t.Newest.Covers(p.List) && !t.Newest.Began.Before(since)
+	return t.Newest.Covers(p.List) && isFullSince(t.Newest, since)
 }
 
 // peersRead reports whether this agent has tried to read the agents of the other voters, which can know
@@ -176,7 +236,7 @@ func Request(p *know.Pass, r model.Request) model.Verdict {
 	}
 	t := &p.State.Verify
 	if t.RequestID != r.ID && !t.Running {
-		if startInTurn(p); t.Running {
+		if startInTurn(p, fullHash); t.Running {
 			t.RequestID = r.ID
 		}
 	}

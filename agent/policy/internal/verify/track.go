@@ -26,13 +26,23 @@ func Track(p *know.Pass) {
 		t.Findings = t.Findings.Merge(relevant(p, f.Value.Verify.Findings))
 		addReport(p, f.Value.Verify.Own.Rebased(zeroTime, f.At))
 	}
+	trackDatabase(p)
 	if c := p.View.Comparison; !c.Ended.Equal(t.Judged) {
-		t.Judged, t.Running = c.Ended, false
-		addComparison(p, c)
+		if witnesses, complete := witnessesOf(p, c); complete {
+			t.Judged, t.Running = c.Ended, false
+			addComparison(p, c, witnesses)
+		}
 	}
 	addReport(p, t.Own)
 	forgetRemoved(p)
+	if p.CorruptAlarm() && t.AlarmSince.IsZero() {
+		t.AlarmRound = t.Task.Round
+	}
+	if h, _ := p.OwnLock(); h.Revision != t.Slot {
+		t.Slot, t.SlotRound = h.Revision, t.Task.Round
+	}
 	t.AlarmSince = know.TrackSince(t.AlarmSince, p.Now, p.CorruptAlarm())
+	t.BusySince = know.TrackSince(t.BusySince, p.Now, t.Running || otherCompares(p))
 	t.MismatchSince = know.TrackSince(t.MismatchSince, p.Now, revisionsMismatch(p))
 	trackRejoin(p)
 }
@@ -49,18 +59,23 @@ const maxRepeats = 3
 
 // addComparison adds the result of this agent's own comparison. If it shows a difference for the first
 // time, addComparison starts the next one instead.
-func addComparison(p *know.Pass, c model.Comparison) {
+func addComparison(p *know.Pass, c model.Comparison, witnesses []model.MemberID) {
 	t := &p.State.Verify
-	found := judge(c, t.Findings)
-	seen := model.Sighting{Findings: found, Revision: c.Revision, Lasting: t.Unconfirmed.Lasting}
-	for _, h := range c.Hashes {
-		seen.Compacted = max(seen.Compacted, h.Compacted)
+	t.OwnRound = t.Task.Round
+	if c.Stored { // these hashes can be older than a finding
+		t.Own = describeStored(c)
+		return
 	}
+	found, alike := judge(c, t.Findings, witnesses)
+	seen := model.Sighting{Findings: found, Revision: c.Revision, Compacted: c.Compacted(), Lasting: t.Unconfirmed.Lasting}
 	isNew := func(f model.Finding) bool {
 		return f.State.Differs() && t.Findings.Of(f.Member).State != f.State && !confirms(p, seen, f)
 	}
 	if !slices.ContainsFunc(found, isNew) {
 		t.Findings, t.Own, t.Repeats = t.Findings.Merge(found), describe(c, found), 0
+		if alike != nil && found.AnyDiffers() {
+			t.Own.Err = whyNoMajority(p, alike, witnesses)
+		}
 		if t.Own.Complete() || found.AnyDiffers() {
 			t.Unconfirmed = model.Sighting{}
 		}
@@ -68,7 +83,7 @@ func addComparison(p *know.Pass, c model.Comparison) {
 	}
 	t.Unconfirmed = seen
 	if t.Repeats++; t.Repeats < maxRepeats {
-		start(p)
+		start(p, fullHash)
 		return
 	}
 	t.Own, t.Repeats, t.Unconfirmed.Lasting = describe(c, nil), 0, true
@@ -119,7 +134,10 @@ func saveFindings(p *know.Pass) (model.Verdict, bool) {
 	if p.Difference() == "" && !p.IsWrong(p.View.Data.Value.Member) {
 		want = nil
 	}
-	sameState := func(a, b model.Finding) bool { return a.Member == b.Member && a.State == b.State }
+	sameState := func(a, b model.Finding) bool {
+		a.Order = b.Order
+		return a == b
+	}
 	if p.View.Record.Instance != p.View.Self.Instance || want == nil && !p.HasList || slices.EqualFunc(want, rec.Findings, sameState) {
 		return model.Verdict{}, false
 	}
@@ -132,5 +150,6 @@ func saveFindings(p *know.Pass) (model.Verdict, bool) {
 // Report returns what this agent publishes for the other agents.
 func Report(p *know.Pass) model.VerifyReport {
 	t := p.State.Verify
-	return model.VerifyReport{Findings: t.Findings, Own: t.Own.Rebased(p.Now, zeroTime), Comparing: t.Running, Rejoins: Rejoins(p), Released: disrupt.RefusedRelease(p)}
+	return model.VerifyReport{Findings: t.Findings, Own: t.Own.Rebased(p.Now, zeroTime), Comparing: t.Running, Rejoins: Rejoins(p), Released: disrupt.RefusedRelease(p),
+		Repaired: WasRepaired(p), Refusal: Refusal(p)}
 }

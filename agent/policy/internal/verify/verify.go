@@ -15,21 +15,34 @@ func Decide(p *know.Pass) model.Verdict {
 	}
 	compareIfDue(p)
 	ver := nextStep(p)
-	if t := p.State.Verify; t.Running {
-		ver.Tasks = append(ver.Tasks, t.Task)
-	}
+	ver.Tasks = append(ver.Tasks, watchObstacles(p)...)
 	return ver
 }
 
+// Conclude returns the verdict of [Decide] together with a comparison that runs, and the tasks for that. Call it
+// after all concerns, because any of them can begin a comparison.
+func Conclude(p *know.Pass, ver model.Verdict) (model.Verdict, []model.Task) {
+	t := p.State.Verify
+	if !t.Running {
+		return ver, nil
+	}
+	tasks := []model.Task{t.Task}
+	if t.Repeats > 0 { // see witnessesOf
+		tasks = append(tasks, model.PollFast{})
+	}
+	if ver.Reason == model.Idle {
+		ver.Reason = model.ComparingData
+	}
+	return ver, tasks
+}
+
 func nextStep(p *know.Pass) model.Verdict {
-	for _, step := range [...]func(*know.Pass) (model.Verdict, bool){saveFindings, moveWrongLeader, rejoin, endAlarm} {
+	for _, step := range [...]func(*know.Pass) (model.Verdict, bool){saveFindings, moveWrongLeader, rejoin, endAlarm, saveAgreement} {
 		if ver, due := step(p); due {
 			return ver
 		}
 	}
 	switch why := p.Difference(); {
-	case p.State.Verify.Running:
-		return comparing
 	case why != "":
 		return model.Verdict{Reason: model.DataDiffers, Detail: why}
 	case p.CorruptAlarm():

@@ -1,0 +1,16 @@
+package reboot
+
+import (
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
+)
+
+// compareFirst returns a verdict until the voters' data was compared under the slot h. That comes before the
+// pre-reboot scripts, so that a difference drains no node. Scripts that take long continue during a second comparison.
+func compareFirst(p *know.Pass, h model.Holder) (model.Verdict, bool) {
+	ver, due := verify.BeforeStop(p)
+	ver.Tasks = append(ver.Tasks, disrupt.ScriptsBegun(p, h)...)
+	return ver, due
+}
