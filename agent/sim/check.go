@@ -156,7 +156,7 @@ type instanceSeen struct {
 func NewChecker(cfg model.Config) *Checker {
 	return &Checker{
 		cfg:         cfg,
-		data:        dataSeen{differed: make(map[model.MemberID]bool)},
+		data:        dataSeen{differed: make(map[model.MemberID]bool), repairs: make(map[diskOf]repair)},
 		clusters:    make(map[model.ClusterID]*clusterSeen),
 		instances:   make(map[model.InstanceID]*instanceSeen),
 		replaced:    make(map[model.ClusterID]bool),

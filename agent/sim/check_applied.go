@@ -15,6 +15,7 @@ func (e Applied) check(c *Checker, at time.Duration) {
 	if c.allowsDisruption(e) {
 		c.decided(at, e)
 		c.checkPause(at, e)
+		c.comparedBeforeStop(at, e)
 		if e.Answers != model.LockAcquire {
 			c.instance(e.Instance).reboot.locked = true
 		}
@@ -40,6 +41,9 @@ func (e Applied) check(c *Checker, at time.Duration) {
 	case model.Defragment:
 		c.defragmented(at, e)
 		c.defragmentedOffline(at, e, a)
+		if a.Offline {
+			c.comparedBeforeStop(at, e)
+		}
 	case model.EndNoSpace:
 		c.alarmEnded(at, e)
 	case model.EndCorruptAlarm:

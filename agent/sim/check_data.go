@@ -14,7 +14,8 @@ const (
 	// differs. It also forbids a backup or a recovery from data that a majority is known to have outvoted.
 	WrongCopyUnused Invariant = "WrongCopyUnused"
 	// RepairJustified requires that a node that is not terminating removes its voter only for an operator,
-	// or if the repair is automatic and a majority of all voters had other data in a comparison.
+	// or if the repair is automatic and a majority of all voters had other data in a comparison. A voter that
+	// has received the leader's database since all voters last agreed counts for no majority.
 	RepairJustified Invariant = "RepairJustified"
 	// RightCopyKept requires that a node with time left does not remove its healthy voter if a voter that
 	// it knows to be wrong would then leave the right data without a majority.
@@ -44,13 +45,16 @@ type dataSeen struct {
 	differed map[model.MemberID]bool
 	// repaired is the last instance that has removed its voter for a repair.
 	repaired model.InstanceID
+	// repairs has the last repair of a wrong member on each disk.
+	repairs map[diskOf]repair
 }
 
 // Compared reports that an agent has received the result of a comparison of this many voters. Copies has
-// the true data of those that have responded.
+// the true data of those that have responded. Received has those of them whose data is not independent.
 type Compared struct {
-	Voters int
-	Copies map[model.MemberID]Copy
+	Voters   int
+	Copies   map[model.MemberID]Copy
+	Received map[model.MemberID]bool
 }
 
 // Accused reports that an agent begins to publish that a member's data is wrong, or else disputed.
@@ -69,14 +73,16 @@ type DataUsed struct {
 }
 
 func (e Compared) check(c *Checker, _ time.Duration) {
-	count := map[Copy]int{}
-	for _, is := range e.Copies {
-		count[is]++
+	independent := map[Copy]int{}
+	for id, is := range e.Copies {
+		if !e.Received[id] {
+			independent[is]++
+		}
 	}
 	for id, own := range e.Copies {
-		for other, n := range count {
+		for _, other := range e.Copies {
 			if other != own {
-				c.data.differed[id] = c.data.differed[id] || n >= majority(e.Voters)
+				c.data.differed[id] = c.data.differed[id] || independent[other] >= majority(e.Voters)
 			}
 		}
 	}
@@ -135,6 +141,7 @@ func (c *Checker) corruptAlarmEnded(at time.Duration, e Applied) {
 
 // repaired checks the removal of a voter by its own node, which is not terminating and has its data.
 func (c *Checker) repaired(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
+	c.repairedSafely(at, e, s, m)
 	if !e.RejoinRequested && !(c.cfg.Verify.Repair && c.data.differed[m.ID]) {
 		c.fail(at, RepairJustified, "%s removes its voter %s without an operator; automatic repair: %t, a majority has had other data: %t", e.Instance, m.ID, c.cfg.Verify.Repair, c.data.differed[m.ID])
 	}

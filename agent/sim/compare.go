@@ -28,6 +28,11 @@ type hashFaults struct {
 	falseNext bool
 	// wasFalse reports whether the member has had that fault. Two false hashes would confirm each other.
 	wasFalse bool
+	// isBad reports whether the disk changes a value of each new member, until an operator replaces it.
+	isBad bool
+	// comparedAt is when an agent of this machine began its last full comparison with a result. reservedAt is
+	// when one last began to reserve a slot of the lock.
+	comparedAt, reservedAt time.Duration
 }
 
 // disturbed reports whether one of the faults has lasted beyond a given time.
@@ -45,7 +50,9 @@ type comparison struct {
 	attempts int
 	began    time.Duration
 	// copies has the true data of each voter that has responded, at the time of its hash.
-	copies       map[model.MemberID]Copy
+	copies map[model.MemberID]Copy
+	// received has those of them that had got the leader's database since all voters last agreed.
+	received     map[model.MemberID]bool
 	hasFalseHash bool
 }
 
@@ -64,7 +71,11 @@ func (a *agent) compare(list model.MemberList, task model.CompareData, runs func
 	if in := a.w.cluster(list.Cluster); task.AfterWrite && in != nil && in.leaderReachable(a.m) && !in.refusesWrites() && !in.secured {
 		in.index++
 	}
-	c.after(0, c.begin)
+	c.after(0, func() {
+		if !task.Routine || !c.useStored(task.Compacted) {
+			c.begin()
+		}
+	})
 }
 
 // after runs the next step when a call has returned.
@@ -99,7 +110,7 @@ func (c *comparison) read(h *model.MemberHash) (host *machine, revision int64, w
 // begin reads the revisions of all voters, and chooses the highest one that a majority has.
 func (c *comparison) begin() {
 	c.attempts++
-	c.Hashes, c.Revision, c.copies = nil, 0, map[model.MemberID]Copy{}
+	c.Hashes, c.Revision, c.copies, c.received = nil, 0, map[model.MemberID]Copy{}, map[model.MemberID]bool{}
 	var revisions []int64
 	var longest time.Duration
 	for _, id := range c.list.Voters() {
@@ -107,7 +118,7 @@ func (c *comparison) begin() {
 		host, revision, wait := c.read(&h)
 		if longest = max(longest, wait); host != nil {
 			h.First, h.Err, revisions = revision, "", append(revisions, revision)
-			c.copies[id] = host.copy()
+			c.noteCopy(host)
 			c.Index = host.cluster().committed(c.a.w.now)
 		}
 		c.Hashes = append(c.Hashes, h)
@@ -140,7 +151,8 @@ func (c *comparison) hash(h *model.MemberHash) time.Duration {
 		h.Err = errNoConnection.Error()
 		return wait
 	case revision < c.Revision:
-		h.Behind, c.copies[h.Member] = true, host.copy()
+		h.Behind = true
+		c.noteCopy(host)
 		return 0
 	case w.now < host.hashes.failsUntil || w.data.rng.chance(w.faultRate(0.01)):
 		h.Err = errRefused.Error()
@@ -155,7 +167,7 @@ func (c *comparison) hash(h *model.MemberHash) time.Duration {
 		host.logf("reports a false hash")
 		host.hashes.falseNext, c.hasFalseHash, h.Hash = false, true, w.data.rng.Uint32()
 	}
-	c.copies[h.Member] = host.copy()
+	c.noteCopy(host)
 	if w.now >= host.hashes.slowUntil {
 		return w.data.rng.between(0, w.data.hashTime)
 	}
@@ -180,7 +192,12 @@ func (c *comparison) end() {
 		c.after(longest, c.begin)
 		return
 	}
-	c.after(max(longest, c.a.m.hashes.hangsUntil-c.a.w.now), func() {
+	c.deliver(longest)
+}
+
+// deliver gives the result to the agent when the last call has returned.
+func (c *comparison) deliver(after time.Duration) {
+	c.after(max(after, c.a.m.hashes.hangsUntil-c.a.w.now), func() {
 		c.Ended = c.a.m.clock()
 		c.a.noteResult(c)
 		c.done(c)
@@ -193,7 +210,7 @@ func (a *agent) publishVerify(r model.VerifyReport, now time.Time) {
 	was := a.verify
 	a.verify = r
 	a.reportFindings(was.Findings, r.Findings)
-	otherState := was.Comparing != r.Comparing || was.Rejoins != r.Rejoins || was.Released != r.Released
+	otherState := was.Comparing != r.Comparing || was.Rejoins != r.Rejoins || was.Released != r.Released || was.Repaired != r.Repaired || was.Refusal != r.Refusal
 	if otherState || !was.Own.Ended.Equal(r.Own.Ended) || !slices.Equal(was.Findings, r.Findings) {
 		a.w.touch(model.SourcePeers)
 	}

@@ -48,7 +48,8 @@ func (m *machine) underAlarm() bool {
 
 // setCopy changes the data of a member.
 func (c *cluster) setCopy(id model.MemberID, is Copy) {
-	c.copies[id] = is
+	l := c.w.lineageOf(id)
+	l.before, l.changedAt, c.copies[id] = c.copies[id], c.w.now, is
 	c.report()
 	c.w.touch(model.SourceHealth)
 }
@@ -65,16 +66,23 @@ const keptEntries = 5000
 // receiveSnapshot gives a member that connects the leader's data, if the leader no longer has the entries
 // that the member lacks. A new member always gets it.
 func (c *cluster) receiveSnapshot(m *machine, me *member) {
-	from := c.copies[c.leader]
-	if from == c.copies[me.id] {
+	isNew, lags := me.learner && me.client == "", m.disk.data.index+keptEntries < c.committed(c.w.now)
+	if receives := isNew || lags && c.w.data.sendsSnapshot(); !receives || me.id == c.leader {
 		return
 	}
-	isNew, lags := me.learner && me.client == "", m.disk.data.index+keptEntries < c.committed(c.w.now)
-	if isNew || lags && c.w.data.rng.chance(0.5) {
+	m.replaceDatabase()
+	c.w.lineageOf(me.id).receivedAt = c.w.now
+	if isNew && m.hashes.isBad {
+		m.damageLater()
+	}
+	if from := c.copies[c.leader]; from != c.copies[me.id] {
 		m.logf("gets the leader's data %+v", from)
 		c.setCopy(me.id, from)
 	}
 }
+
+// sendsSnapshot decides whether the leader has deleted the entries that a member lacks.
+func (d *dataWorld) sendsSnapshot() bool { return d.busy || d.rng.chance(0.5) }
 
 // revisionOf returns the revision that a member reports. No client raises it during an alarm.
 func (c *cluster) revisionOf(id model.MemberID, applied uint64) int64 {

@@ -25,6 +25,10 @@ type dataWorld struct {
 	equalAt map[model.MemberID]time.Duration
 	// rejoins has the members for which an agent has received quorumd rejoin, and has not refused it.
 	rejoins map[model.MemberID]int
+	// lineages has the history of each member's data.
+	lineages map[model.MemberID]*lineage
+	// busy reports whether the clients write so much that each member that lags needs a snapshot.
+	busy bool
 	// watched reports whether watchData runs.
 	watched bool
 }
@@ -32,7 +36,7 @@ type dataWorld struct {
 // planData chooses the size of the data, and lets the agents repair a member on half of the seeds.
 func (w *world) planData() {
 	w.data = dataWorld{rng: newStream(w.opt.Seed, forData, 0), hashTime: 50 * time.Millisecond,
-		outvoted: map[Copy]bool{}, rejoins: map[model.MemberID]int{},
+		outvoted: map[Copy]bool{}, rejoins: map[model.MemberID]int{}, lineages: map[model.MemberID]*lineage{},
 		outvotedAt: map[model.MemberID]time.Duration{}, equalAt: map[model.MemberID]time.Duration{}}
 	if w.opt.plan != nil {
 		return
@@ -63,6 +67,14 @@ var dataFaults = []fault{
 		w.soon(w.causeFault)
 		w.soon(w.causeFault)
 	}},
+	{"a value goes wrong on the leader, another node goes down", 6, false, func(w *world, m *machine) {
+		w.leaderMachine().damage(0)
+		w.soon(pick(w, func() { w.installUpdate(m) }, func() { m.reboot(w.between(time.Minute, 10*time.Minute)) }))
+	}},
+	{"a disk changes a value of each member", 4, false, func(_ *world, m *machine) {
+		m.hashes.isBad = true
+		m.damage(0)
+	}},
 	{"false alarm CORRUPT, another fault", 2, false, func(w *world, m *machine) {
 		if c, e := m.voter(); e != nil && c.leader != 0 && !c.corrupt.active && c.voters() > 1 {
 			c.raiseCorruptAlarm(pick(w, 0, e.id))
@@ -86,14 +98,21 @@ var dataFaults = []fault{
 	}},
 }
 
+// denseData is how many times as often the data goes wrong with Options.DenseData.
+const denseData = 5
+
 // scheduleDataFaults causes one of dataFaults about every four hours, on half of the seeds. On such a seed,
 // an operator follows the advice about the data.
 func (w *world) scheduleDataFaults() {
 	rng := newStream(w.opt.Seed, forData, 1)
-	if w.opt.plan != nil || rng.chance(0.5) {
+	if w.opt.plan != nil || rng.chance(0.5) && !w.opt.DenseData {
 		return
 	}
-	for t := rng.between(10*time.Minute, 2*time.Hour); t < w.opt.Length; t += rng.between(0, 8*time.Hour) {
+	pause := 8 * time.Hour
+	if w.opt.DenseData {
+		pause /= denseData
+	}
+	for t := rng.between(10*time.Minute, pause/4); t < w.opt.Length; t += rng.between(0, pause) {
 		w.at(t, func() { w.causeOneOf(dataFaults) })
 	}
 	w.at(rng.between(0, 10*time.Minute), w.followDataAdvice)
@@ -126,6 +145,15 @@ func (m *machine) damage(lacks int64) {
 	m.logf("the data of member %s changes to %+v", m.disk.data.member, is)
 	m.cluster().setCopy(m.disk.data.member, is)
 	m.w.watchData()
+}
+
+// damageLater changes a value some minutes after a new member has started on a bad disk.
+func (m *machine) damageLater() {
+	m.w.after(m.w.data.rng.between(time.Minute, 20*time.Minute), func() {
+		if m.hashes.isBad && !m.w.calm {
+			m.damage(0)
+		}
+	})
 }
 
 // disturb begins one of the faults in hashFaults. The parameter until is its field.
@@ -214,5 +242,18 @@ func (c *cluster) canRepair() bool {
 	locked := slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool { return h.Instance != m.id || h.Reason != model.LockForRejoin })
 	// No node may change the members while another agent has another list.
 	listsDiffer := slices.ContainsFunc(w.notTerminated(), func(o *machine) bool { return o.agent != nil && !slices.Equal(o.node.list, m.node.list) })
-	return !locked && !listsDiffer && m.name == "" && m.target == model.TargetInService && !m.noAWS && m.node.wrong == nil
+	needsOperator := w.check.repairedRecently(w.now, m.id, m.disk.volume) || !c.hasWitnesses(wrong[0].id)
+	return !needsOperator && !locked && !listsDiffer && m.name == "" && m.target == model.TargetInService && !m.noAWS && m.node.wrong == nil
+}
+
+// hasWitnesses reports whether a majority of the voters has kept its databases since all voters last agreed,
+// and has saved that. The given member does not count.
+func (c *cluster) hasWitnesses(except model.MemberID) bool {
+	n := 0
+	for _, e := range c.members {
+		if h := c.host(e.id); e.id != except && h != nil && h.disk.record.Data.Agreed == h.disk.data.database() {
+			n++
+		}
+	}
+	return n >= majority(c.voters())
 }

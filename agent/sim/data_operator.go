@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -38,7 +39,24 @@ func (w *world) followDataAdvice() {
 		}
 	case "quorumd explain " + string(model.DataDiffers):
 		w.chooseCopy(c, m.agent.verify.Findings)
+	default:
+		w.replaceBadDisk(s)
 	}
+}
+
+// replaceBadDisk follows the advice for a node whose data has gone wrong twice. It returns false for other advice.
+func (w *world) replaceBadDisk(s model.Summary) bool {
+	m := w.machine(s.Node)
+	switch {
+	case m == nil || !strings.Contains(s.Do, "Replace its disk"):
+		return false
+	case w.static == nil:
+		w.groupTerminates(m)
+	default: // the simulated disk becomes good, and the node gets new data
+		m.hashes.isBad = false
+		m.requestRejoin(nil)
+	}
+	return true
 }
 
 // chooseCopy does the steps for a difference that no majority decides. The operator keeps the oldest copy,

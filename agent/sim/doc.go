@@ -62,7 +62,9 @@
 // take time, miss members, and meet compactions and false hashes (compare.go). The repair is automatic on
 // half of the seeds, and an operator follows the advice of quorumd status (data_operator.go). The checks
 // (check_data.go) use the true copies, and the results and reports that each agent has received
-// (evidence.go).
+// (evidence.go). The world also knows which member has received the leader's database since all voters last
+// agreed (origins.go), so check_repair.go sees the loss of the last right copy whatever the agents knew.
+// With Options.DenseData, the data goes wrong on each seed, and five times as often.
 //
 // In half of the worlds with backups, the agents also upload the log (stored_log.go). A member that takes
 // over can lack the next entry, and some segments are damaged.

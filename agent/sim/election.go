@@ -76,6 +76,7 @@ func samePeer(a, b model.Peer) bool {
 	a.Etcd.Age, b.Etcd.Age, a.Backup, a.Log.Uploaded = 0, 0, b.Backup, b.Log.Uploaded
 	a.Etcd.LocalEtcd, b.Etcd.LocalEtcd = withoutIndices(a.Etcd.LocalEtcd), withoutIndices(b.Etcd.LocalEtcd)
 	a.Verify.Own = a.Verify.Own.Rebased(a.Verify.Own.Began, b.Verify.Own.Began)
+	a.Origin.Age = b.Origin.Age
 	a.Links, b.Links = withoutAge(a.Links), withoutAge(b.Links)
 	return reflect.DeepEqual(a, b)
 }

@@ -72,6 +72,11 @@ type Applied struct {
 	// Uncompared reports whether the instance was terminating then, and the agent had received no comparison
 	// that began during the termination.
 	Uncompared bool
+	// SlotUncompared reports whether the node had received no comparison of several voters that began after it
+	// reserved its slot of the lock.
+	SlotUncompared bool
+	// Volume is the disk of the instance.
+	Volume string
 	// RejoinRequested reports whether an operator has run quorumd rejoin for the member in Data.
 	RejoinRequested bool
 	// Drained reports whether the machine was drained when the agent began the action. UndoFailed

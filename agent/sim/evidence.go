@@ -53,12 +53,16 @@ type informed struct {
 	lastRevision int64
 	// comparedAt is when the last comparison began whose result has arrived.
 	comparedAt time.Duration
+	// unread is the result that has arrived last, until the agent has the reports that it needs for it.
+	unread *comparison
+	// origin is what the agent has last published about its member's database.
+	origin model.Origin
 }
 
 // shown returns the differences in a comparison, and the members that had the data of a majority. A copy
 // that a majority has outvoted before has no say. Neither has its member, until it is equal to a majority: it can
-// have received another wrong copy from the leader, and would then outvote the right one.
-func (c *comparison) shown() (found evidence, equal []model.MemberID) {
+// have received another wrong copy from the leader, and would then outvote the right one. Only witnesses form a majority.
+func (c *comparison) shown(isWitness func(model.MemberID) bool) (found evidence, equal []model.MemberID) {
 	w := c.a.w
 	hasSay := func(id model.MemberID) bool { return !w.data.outvoted[c.copies[id]] && !w.isOutvoted(id) }
 	for _, h := range c.Hashes {
@@ -70,12 +74,13 @@ func (c *comparison) shown() (found evidence, equal []model.MemberID) {
 			switch comparable := h.Behind && o.Hashed || h.Hashed && o.Hashed && h.Compacted == o.Compacted; {
 			case !comparable:
 			case theirs == own:
-				if same++; !w.isOutvoted(o.Member) {
+				if same++; !w.isOutvoted(o.Member) && isWitness(o.Member) {
 					votes++
 				}
 			case hasSay(o.Member):
-				others[theirs]++
-				d.Other = o.Member
+				if d.Other = o.Member; isWitness(o.Member) {
+					others[theirs]++
+				}
 			}
 		}
 		switch need := majority(len(c.Hashes)); {
@@ -90,16 +95,42 @@ func (c *comparison) shown() (found evidence, equal []model.MemberID) {
 	return found, equal
 }
 
-// noteResult records the result of a comparison that an agent receives. A difference counts if the
-// comparison before it has shown the same, at a lower revision or during an alarm.
+// noteResult records the result of a comparison that an agent receives.
 func (a *agent) noteResult(c *comparison) {
-	w, in := a.w, &a.informed
-	in.comparedAt = c.began
-	if w.data.flaws == 0 {
+	if c.Stored {
 		return
 	}
-	w.report(Compared{Voters: len(c.Hashes), Copies: c.copies})
-	found, equal := c.shown()
+	w := a.w
+	a.informed.comparedAt, a.m.hashes.comparedAt = c.began, c.began
+	c.noteAgreement()
+	if w.data.flaws > 0 {
+		w.report(Compared{Voters: len(c.Hashes), Copies: c.copies, Received: c.received})
+		a.informed.unread = c
+	}
+}
+
+// reportedWitness reports whether the agent has read that a voter was a witness at the given time or later.
+func reportedWitness(v *model.View, id model.MemberID, since time.Time) bool {
+	if v.Record.Member == id {
+		return v.Origin(v.Now).Witness && !v.Data.At.Before(since)
+	}
+	for _, f := range v.Peers {
+		if o := f.Value.Origin; f.Known() && f.Value.Member == id {
+			return o.Witness && !f.At.Add(-o.Age).Before(since)
+		}
+	}
+	return false
+}
+
+// noteShown records what a comparison has shown to an agent with this view. A difference counts if the
+// comparison before it has shown the same, at a lower revision or during an alarm.
+func (a *agent) noteShown(c *comparison, v *model.View) {
+	w, in := a.w, &a.informed
+	var since time.Time
+	if in.last != nil && c.differs() {
+		since = c.Ended
+	}
+	found, equal := c.shown(func(id model.MemberID) bool { return reportedWitness(v, id, since) })
 	for _, id := range equal {
 		w.data.equalAt[id] = w.now
 	}
@@ -148,8 +179,16 @@ const savesWithin = time.Minute
 
 // noteDecision records that the agent decides with all evidence that has arrived. If the agent still runs
 // after savesWithin, the next agent with that disk has the evidence, too.
-func (a *agent) noteDecision() {
+func (a *agent) noteDecision(v *model.View) {
 	in := &a.informed
+	if c := in.unread; c != nil && a.State.Verify.Judged.Equal(c.Ended) {
+		in.unread = nil
+		a.noteShown(c, v)
+	}
+	if is := v.Origin(v.Now); is.Known != in.origin.Known || is.Witness != in.origin.Witness {
+		in.origin = is
+		a.w.touch(model.SourcePeers)
+	}
 	if slices.Equal(in.decided, in.received) {
 		return
 	}

@@ -174,6 +174,9 @@ func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 // decideAbout does what a person does with the words of the advice, and with the steps of quorumd explain. The
 // person sees the world only where the advice points. It returns false if only the advised command is left.
 func (w *world) decideAbout(m *machine, s model.Summary) bool {
+	if w.replaceBadDisk(s) {
+		return true
+	}
 	if s.Node != "" && m != nil && w.attend(m) || w.terminateUseless(s) {
 		return true
 	}

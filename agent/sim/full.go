@@ -81,6 +81,7 @@ func (c *cluster) compact(live int64) {
 // shrink removes the free space from the machine's database file.
 func (m *machine) shrink() {
 	m.disk.data.halfFree = false
+	m.replaceDatabase()
 	if c := m.cluster(); c != nil && m.disk.data.grown > 0 {
 		m.disk.data.grown = c.contents.size
 		c.report()

@@ -171,8 +171,8 @@ func (a *agent) pass() {
 	if a.w.opt.Variant != nil && a.w.opt.Variant.View != nil {
 		a.w.opt.Variant.View(a.w.cfg, &v)
 	}
-	a.noteDecision()
 	w := a.Pass(v)
+	a.noteDecision(&v)
 	if a.w.decided != nil {
 		a.w.decided(v, w)
 	}

@@ -111,6 +111,8 @@ type data struct {
 	// restored reports whether the data is from a snapshot. Such data lacks entries that the member
 	// has acknowledged.
 	restored bool
+	// replaced counts how often the database has got another file.
+	replaced int
 	// halfFree reports whether half of the database file is free space.
 	halfFree bool
 	// grown is the size of the file in bytes if it has been full, otherwise 0.

@@ -24,6 +24,7 @@ var (
 	// TestRestore.
 	recovery = flag.Bool("recovery", false, "run the seed with losses of the quorum")
 	restore  = flag.Bool("restore", false, "run the seed with the loss of all instances")
+	dense    = flag.Bool("dense", false, "let the data go wrong on each seed, and five times as often")
 )
 
 // TestMain collects garbage less often than Go does by default. The simulator keeps little memory
@@ -43,14 +44,15 @@ func report(t *testing.T, r Result) {
 		for _, l := range r.Transcript {
 			t.Log(l)
 		}
-		t.Logf("replay: go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -follow=%t -v", r.Options.Seed, r.Options.Recover, r.Options.Restore, r.Options.Static, r.Options.Follow)
+		t.Logf("replay: go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -follow=%t -dense=%t -v",
+			r.Options.Seed, r.Options.Recover, r.Options.Restore, r.Options.Static, r.Options.Follow, r.Options.DenseData)
 	}
 }
 
 // TestSeeds runs the real policy on many seeds, for one virtual day on each seed.
 func TestSeeds(t *testing.T) {
 	if *oneSeed >= 0 {
-		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Follow: *follow})
+		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Follow: *follow, DenseData: *dense})
 		if len(r.Violations) == 0 {
 			for _, l := range r.Transcript {
 				t.Log(l)
@@ -117,7 +119,7 @@ func runSeeds(t *testing.T, o Options) totals {
 		wg.Go(func() {
 			for i := next.Add(1); i <= int64(n); i = next.Add(1) {
 				o := o
-				o.Seed = *from + uint64(i-1)
+				o.Seed, o.DenseData = *from+uint64(i-1), *dense
 				r := Run(o)
 				mu.Lock()
 				sum.add(r)
@@ -136,7 +138,7 @@ func runSeeds(t *testing.T, o Options) totals {
 	t.Logf("%d decisions, %d actions; %d seeds formed a cluster, %d of them a second one; %d lost the quorum permanently",
 		sum.passes, sum.actions, sum.formed, sum.renewed, sum.lost)
 	if err := sum.verdict(); err != nil {
-		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -static=%t -follow=%t -v -seed N", err, o.Recover, o.Restore, o.Static, o.Follow)
+		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -static=%t -follow=%t -dense=%t -v -seed N", err, o.Recover, o.Restore, o.Static, o.Follow, *dense)
 	}
 	return sum
 }

@@ -24,6 +24,11 @@ func (a *agent) newCall(act model.Action) *call {
 	c := &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
 	c.drained = a.m.isDrained()
 	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince
+	h := &a.m.hashes
+	if lock, acquires := act.(model.AcquireLock); acquires && lock.Claim.Phase == model.Reserved {
+		h.reservedAt = a.w.now
+	}
+	c.slotUncompared = h.comparedAt < h.reservedAt && len(v.Members.Value.Voters()) > 1
 	if in := a.w.cluster(v.Members.Value.Cluster); in != nil {
 		c.leader = in.leader
 	}
@@ -50,6 +55,7 @@ func (a *agent) applied(c *call) Applied {
 	}
 	e.Known, e.Uncompared, e.RejoinRequested = c.known, c.uncompared, a.w.data.rejoins[d.member] > 0
 	e.Drained, e.UndoFailed = c.drained, c.drained && m.sys.undoFailed
+	e.SlotUncompared, e.Volume = c.slotUncompared, m.disk.volume
 	e.PausedFor = a.pausedFor(c)
 	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
 	if i := m.group.find(m.id); i != nil {

@@ -21,6 +21,9 @@ func dataVariants() []Variant {
 		{Name: "alarm ended although the data differs", Invariant: AlarmEndsWhenEqual, Decide: endAlarmAtOnce},
 		{Name: "voter leaves without a comparison", Invariant: ComparedBeforeLeave, Config: func(cfg *model.Config) { cfg.Verify.Every = 0 }},
 		{Name: "repair while voters are missing", Invariant: OneRepair, View: enoughVoters},
+		{Name: "copy of the leader's data counts as a witness", Invariant: LastRightCopyKept, View: allAreWitnesses, Decide: publishNoFindings},
+		{Name: "reboot without a comparison", Invariant: ComparedBeforeStop, Config: func(cfg *model.Config) { cfg.Verify.Every = 0 }},
+		{Name: "repairs without a limit", Invariant: RepairsLimited, View: forgetRepair},
 		{Name: "never repairs", Invariant: WrongVoterRepaired, Config: func(cfg *model.Config) { cfg.Verify.Repair = false }},
 		{Name: "alarm never ended", Invariant: CorruptAlarmEnded, Decide: keepAlarm},
 	}
@@ -97,5 +100,24 @@ func enoughVoters(_ model.Config, v *model.View) {
 func keepAlarm(_ model.Config, _ model.View, d *model.Decision) {
 	if _, ends := d.Action.(model.EndCorruptAlarm); ends {
 		d.Action, d.Concern = nil, ""
+	}
+}
+
+// allAreWitnesses hides that a member has got another database.
+func allAreWitnesses(_ model.Config, v *model.View) {
+	v.Record.Data.Agreed, v.Peers = v.Data.Value.Database, maps.Clone(v.Peers)
+	for id, f := range v.Peers {
+		f.Value.Origin.Witness = true
+		v.Peers[id] = f
+	}
+}
+
+// publishNoFindings keeps the findings from the other agents, so that the first visible mistake is the removal.
+func publishNoFindings(_ model.Config, _ model.View, d *model.Decision) { d.Verify.Findings = nil }
+
+// forgetRepair hides the repair of an earlier member.
+func forgetRepair(_ model.Config, v *model.View) {
+	if v.Record.Data.Repair.Member != v.Record.Member {
+		v.Record.Data.Repair = model.Repair{}
 	}
 }

@@ -25,6 +25,8 @@ type Options struct {
 	Static bool
 	// Follow leaves the cluster to an operator who only follows the advice, once the faults have stopped.
 	Follow bool
+	// DenseData lets the data go wrong on each seed, and five times as often.
+	DenseData bool
 	// Variant is a broken policy, or nil for the real policy.
 	Variant *Variant
 	// Full keeps the whole transcript, not only its last lines.

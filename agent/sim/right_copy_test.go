@@ -1,0 +1,130 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// asInit has the settings of quorumd init, and clients that write much.
+func asInit(w *world) {
+	withReboots(w)
+	withRepair(w)
+	w.data.busy = true
+}
+
+// spreadWrongData lets a value go wrong on the leader while a follower is off, which then gets that database.
+func (w *world) spreadWrongData(all []*machine) {
+	all[1].reboot(10 * time.Minute)
+	w.wait(9 * time.Minute)
+	all[0].damage(0)
+	w.wait(10 * time.Minute)
+}
+
+var (
+	wrongLeaderSendsSnapshot = scene{3, asInit, func(w *world, all []*machine) {
+		w.spreadWrongData(all)
+		all[2].requestVerify()
+	}}
+	diskStaysBad = scene{3, asInit, func(w *world, all []*machine) {
+		all[1].hashes.isBad = true
+		w.find(all[1])
+		w.wait(3 * time.Hour)
+	}}
+)
+
+// rightCopies returns how many members of the current cluster have the right data.
+func (w *world) rightCopies() (n int) {
+	c := w.current()
+	for _, e := range c.members {
+		if c.copies[e.id] == (Copy{}) {
+			n++
+		}
+	}
+	return n
+}
+
+// followAndCheck lets an operator follow the advice. All three voters must then have the right data.
+func (w *world) followAndCheck() error {
+	w.followDataAdvice()
+	return w.within(2*time.Hour, "three voters have the right data", func() bool { return w.rightCopies() == 3 && w.servesWith(3) })
+}
+
+// checkAdvice returns an error unless the status of each machine contains a text.
+func checkAdvice(all []*machine, text string) error {
+	for _, m := range all {
+		if s := m.agent.summary; !strings.Contains(s.Cause+s.Do, text) {
+			return fmt.Errorf("%s says %q and %q, want %q", m.id, s.Cause, s.Do, text)
+		}
+	}
+	return nil
+}
+
+func variantNamed(name string) Variant {
+	all := Variants()
+	return all[slices.IndexFunc(all, func(v Variant) bool { return v.Name == name })]
+}
+
+func setUp(f func(*world)) func(*world) error { return func(w *world) error { f(w); return nil } }
+
+// TestRightCopy checks that no step of the agents spreads wrong data, or loses the right data.
+func TestRightCopy(t *testing.T) {
+	uncompared := variantNamed("reboot without a comparison")
+	// repairedFirst lets a value go wrong on the leader, just before a follower would stop its etcd.
+	repairedFirst := func(cause func(*world, *machine), stopped func(*machine) bool) func(*world, []*machine) error {
+		return func(w *world, all []*machine) error {
+			all[1].requestVerify() // an agreement from before the fault must not count
+			w.wait(10 * time.Second)
+			all[0].damage(0)
+			cause(w, all[1])
+			if err := w.within(time.Hour, "the follower stops", func() bool { return stopped(all[1]) }); err != nil || w.rightCopies() == 3 {
+				return err
+			}
+			return errors.New("the follower stops while the leader has wrong data")
+		}
+	}
+	checkStories(t, []story{
+		{name: "a reboot waits for the repair of the leader", voters: 3, before: setUp(asInit), broken: uncompared,
+			play: repairedFirst((*world).installUpdate, func(m *machine) bool { return !m.on })},
+		{name: "a defragmentation waits for the repair of the leader", voters: 3, before: setUp(asInit), broken: uncompared,
+			play: repairedFirst(func(_ *world, m *machine) {
+				m.agent.submit(model.Request{Kind: model.RequestDefrag}, requestTimeout, nil)
+			},
+				func(m *machine) bool { return m.offline.stops > 0 || m.disk.data.replaced > 0 })},
+		{name: "an operator decides between the right copy and two wrong ones", voters: 3, before: setUp(asInit),
+			broken: variantNamed("copy of the leader's data counts as a witness"),
+			play: func(w *world, all []*machine) error {
+				w.spreadWrongData(all)
+				w.wait(3 * time.Hour)
+				if w.rightCopies() != 1 || w.current().voters() != 3 {
+					return fmt.Errorf("%d of %d voters have the right data, want 1 of 3", w.rightCopies(), w.current().voters())
+				}
+				return errors.Join(checkAdvice(all, string(all[1].id)+" can have received it"), w.followAndCheck())
+			}},
+		{name: "a bad disk is repaired only once", voters: 3, before: setUp(asInit), broken: variantNamed("repairs without a limit"),
+			play: func(w *world, all []*machine) error {
+				diskStaysBad.play(w, all)
+				return errors.Join(checkAdvice(all, "Replace its disk"), w.followAndCheck())
+			}},
+	})
+}
+
+// TestNewMemberBecomesWitness checks that the agents repair a voter on their own after the other two were replaced.
+func TestNewMemberBecomesWitness(t *testing.T) {
+	var first []model.MemberID
+	w := scene{3, asInit, func(w *world, all []*machine) {
+		first = w.current().list.Voters()
+		for _, m := range all[:2] {
+			w.groupTerminates(m)
+			w.wait(10 * time.Minute)
+		}
+		w.find(all[2])
+	}}.run(Options{})
+	report(t, w.result())
+	w.checkRightData(t, first, 3)
+}
