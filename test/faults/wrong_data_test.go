@@ -29,8 +29,9 @@ func wrongDataSuites() []suite {
 	return []suite{
 		{name: "wrong data, automatic repair", core: true, waits: true, cfg: copiesFile("QUORUMD_VERIFY_EVERY=5s", "QUORUMD_VERIFY_REPAIR=automatic"), scenarios: []scenario{
 			{name: "a wrong value on the leader", within: within, smooth: true, run: func(w *world) error { return w.repairsAlone(get(w.Leader(w.ctx))) }},
-			{name: "a wrong value on a follower", within: within, smooth: true, run: func(w *world) error { return w.repairsAlone(w.aFollower().ID) }},
+			{name: "a wrong value on a follower", within: within, smooth: true, run: func(w *world) error { return w.repairsAlone(w.intactFollower().ID) }},
 		}},
+		rightCopySuite, badDiskSuite, coldDatabaseSuite,
 		{name: "wrong data, repair on request", waits: true, cfg: copiesFile(), scenarios: []scenario{
 			{name: "a wrong value on the leader, and both followers replaced", within: 2 * within, run: wrongLeaderStays},
 			{name: "three different copies", within: within, run: noMajority},
@@ -93,7 +94,31 @@ func (w *world) aFollower() *hosts.Host {
 	return w.Host(ids[0])
 }
 
-// writePrecious writes the right value, and waits until each member has it in its database file. Further
+// intactFollower returns a follower that has not been repaired yet.
+func (w *world) intactFollower() *hosts.Host {
+	ids, _ := w.followers()
+	return w.Host(ids[slices.IndexFunc(ids, func(id string) bool { return len(archivesOf(w.Host(id))) == 0 })])
+}
+
+func archivesOf(h *hosts.Host) []string {
+	return get(filepath.Glob(h.DataDir() + ".archive/*/member/snap/db"))
+}
+
+// awaitWitnesses compares the data until the voters have agreed on the present database of each.
+func (w *world) awaitWitnesses() {
+	for _, h := range w.Hosts() {
+		must(w.await(h.ID+" to be a witness", func() error {
+			s, err := w.Status(w.ctx, h.ID)
+			if err == nil && (s.Verify == nil || s.Verify.Origin == nil || !s.Verify.Origin.Witness) {
+				_, err = w.command(h, "verify")
+				err = errors.Join(err, errors.New("it has a new database"))
+			}
+			return err
+		}))
+	}
+}
+
+// writePrecious writes the right value, and waits until each member has it in its database file, and is a witness. Further
 // writes make etcd drop the value from its log, and fill its page, so that etcd no longer copies that page.
 func (w *world) writePrecious() {
 	client := get(w.Client(w.Endpoints()...))
@@ -111,6 +136,7 @@ func (w *world) writePrecious() {
 			return nil
 		}))
 	}
+	w.awaitWitnesses()
 }
 
 // changeValue changes the value in the database of a running member.
@@ -143,7 +169,7 @@ func (w *world) awaitRepair(repaired ...*hosts.Host) error {
 	must(w.await("the right value on all members", func() error { return w.hasValue(rightValue, w.Hosts()...) }))
 	get(w.Settle(w.ctx))
 	for _, h := range repaired {
-		if archives, _ := filepath.Glob(h.DataDir() + ".archive/*/member/snap/db"); len(archives) == 0 {
+		if len(archivesOf(h)) == 0 {
 			return fmt.Errorf("%s has not archived its data", h.ID)
 		}
 	}
@@ -241,7 +267,11 @@ func noMajority(w *world) error {
 	for _, h := range w.Hosts() {
 		must(w.awaitAdvice(h, `no majority.*\n.*Remove no member`))
 	}
-	// The first node cannot join while two copies are left, so both commands run at the same time.
+	return w.rejoinBoth(wrong...)
+}
+
+// rejoinBoth gives up two copies. The first node cannot join while the second one is left, so both commands run at the same time.
+func (w *world) rejoinBoth(wrong ...*hosts.Host) error {
 	ended := make(chan error, len(wrong))
 	for _, h := range wrong {
 		w.ExpectNewMember(h.ID)
