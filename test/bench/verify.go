@@ -21,10 +21,15 @@ func measureVerify(ctx context.Context, b *bench) error {
 	return errors.Join(b.writesDuringVerify(ctx), b.verifyBeforeLeave(ctx))
 }
 
-// writesDuringVerify compares the writes during a comparison of 1 GB with those before and after it. Writes
-// wait while the leader hashes, and a client that waits makes few of them. So it also measures the longest.
+// routineEvery is the time between two routine comparisons. It leaves room for a compaction.
+const routineEvery = 30 * time.Second
+
+// writesDuringVerify measures the longest write during comparisons of 1 GB. Writes wait while a member hashes,
+// and a client that waits makes few of them, so a median would hide that.
 func (b *bench) writesDuringVerify(ctx context.Context) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(*hosts.Config) {})
+	f, remove, err := b.launchLarge(ctx, func(c *hosts.Config) {
+		c.AgentEnv = append(c.AgentEnv, fmt.Sprint("QUORUMD_VERIFY_EVERY=", routineEvery))
+	})
 	if err != nil {
 		return err
 	}
@@ -33,28 +38,67 @@ func (b *bench) writesDuringVerify(ctx context.Context) (err error) {
 	if err := errors.Join(b.fillObjects(ctx, f, size), settle(ctx, f)); err != nil {
 		return err
 	}
-	var took, longest []float64
-	writes, err := b.writesAround(ctx, f, "comparison", func(ctx context.Context) error {
-		w := fleet.StartWriter(fleet.WriterConfig{Endpoints: f.Endpoints, Client: f.Client, Timeout: time.Minute})
-		defer w.Stop()
+	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: f.Endpoints, Client: f.Client, Pause: writePause, Timeout: time.Minute})
+	defer w.Stop()
+	longest := func(from time.Time, d time.Duration) float64 { return w.Stall(from, from.Add(d)).Seconds() * 1000 }
+	var took, full, routine, idle []float64
+	for i := range b.samples {
 		began := time.Now()
 		cmd := exec.CommandContext(ctx, b.bin.Quorumd, "verify")
 		cmd.Env = append(os.Environ(), f.Hosts()[0].AgentEnv()...)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("quorumd verify: %w: %s", err, out)
 		}
-		took, longest = append(took, time.Since(began).Seconds()), append(longest, w.LongestStall().Seconds()*1000)
-		return nil
-	})
-	if err != nil {
-		return err
+		took, full = append(took, time.Since(began).Seconds()), append(full, longest(began, time.Since(began)))
+		began, lasted, err := routineAfterCompaction(ctx, f)
+		if err != nil {
+			return err
+		}
+		// The period without a comparison is as long, and ends a second before it.
+		routine, idle = append(routine, longest(began, lasted)), append(idle, longest(began.Add(-lasted-time.Second), lasted))
+		b.say("verify: sample %d of %d: longest write %.1f ms in %s of a routine comparison, %.1f ms before it", i+1, b.samples, routine[i], lasted.Round(time.Millisecond), idle[i])
 	}
+	b.add("verify", "longest write without a comparison, with "+sizeName(size), "ms", idle)
+	b.add("verify", "longest write during the routine comparison", "ms", routine)
+	b.add("verify", "longest write, routine comparison compared with none", "x", []float64{quantile(routine, 0.5) / quantile(idle, 0.5)}).atMost(2)
 	b.add("verify", "quorumd verify with "+sizeName(size), "s", took)
-	b.add("verify", "median write before and after the comparison", "ms", writes.usual)
-	b.add("verify", "how much longer the median write takes during the comparison", "%", writes.more).atMost(10)
-	b.add("verify", "longest wait for a write during the comparison", "ms", longest)
+	b.add("verify", "longest write during quorumd verify", "ms", full)
 	return nil
 }
+
+// routineAfterCompaction compacts, and returns the period of the routine comparison that follows.
+func routineAfterCompaction(ctx context.Context, f *hosts.Fleet) (began time.Time, lasted time.Duration, err error) {
+	client, err := f.Client(f.Endpoints()...)
+	if err != nil {
+		return began, 0, err
+	}
+	defer client.Close()
+	last, err := client.Put(ctx, "compacted", "")
+	if err != nil {
+		return began, 0, err
+	}
+	if _, err := client.Compact(ctx, last.Header.Revision); err != nil {
+		return began, 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*routineEvery)
+	defer cancel()
+	err = fleet.Until(ctx, time.Second, "a comparison of the stored hashes", func(ctx context.Context) error {
+		for _, h := range f.Hosts() {
+			s, err := f.Status(ctx, h.ID)
+			if err != nil || s.Verify == nil {
+				continue
+			}
+			if c := s.Verify.Own; c != nil && c.Stored && c.Compacted == last.Header.Revision {
+				began, lasted = s.Decision.Time.Add(-seconds(c.AgeSeconds)), seconds(c.Seconds)
+				return nil
+			}
+		}
+		return errors.New("no agent reports one")
+	})
+	return began, lasted, err
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 // verifyBeforeLeave measures how long a leaving node waits for its comparison of 10 MB.
 func (b *bench) verifyBeforeLeave(ctx context.Context) (err error) {
