@@ -68,6 +68,10 @@ func TestOffers(t *testing.T) {
 		c.await(holder, "backup", "now")
 		c.await(waiter, "backup", "now")
 	}
+	if present["command verify"] { // the same holds for a comparison
+		c.await(holder, "verify")
+		c.await(waiter, "verify")
+	}
 	ctx, cancel := context.WithTimeoutCause(c.ctx, time.Minute, result.NotWithin(time.Minute))
 	defer cancel()
 	err := fleet.Until(ctx, time.Second, "all offers", func(context.Context) error {

@@ -51,12 +51,27 @@ func recordRelease(t *testing.T) {
 	}
 	b := buildCommit(t, *toRecord)
 	r := recording{"quorumd.yaml": []byte(must(b.run(t, "config", "--output", "yaml"))(t))}
-	r.addFullRecord(t, b)
-	r.addFleet(t, b)
-	if b.hasKey(t, "certificates.ca") {
-		c := launch(t, b, 1, hosts.Config{Security: hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Hour}})
-		r["stored/test-ca.pem"] = []byte(c.Cloud.Parameter(hosts.CAParameter))
+	r.addByTest(t, b, "full", "agent/record", saveSample)
+	if b.hasKey(t, "backup.log.every") { // the first release with this key also has the other formats
+		r.addByTest(t, b, "static", "agent/static", saveStatic)
+		r.addByTest(t, b, "srv", "agent/static", saveSRV)
+		r.addByTest(t, b, "init-aws", "cmd/quorumd/internal/deployment", saveDeployment)
+		r.addMachines(t, b)
+		t.Run("log", func(t *testing.T) { r.addLog(t, b) })
 	}
+	var keys []storedKey
+	if b.hasKey(t, "certificates.ca") {
+		t.Run("certificates", func(t *testing.T) {
+			c := launch(t, b, 1, hosts.Config{Security: hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Hour}})
+			r["stored/test-ca.pem"] = []byte(c.Cloud.Parameter(hosts.CAParameter))
+			c.await(c.Hosts()[0], "certificate", "billing")
+			keys = c.keys("certificates/")
+		})
+	}
+	if t.Failed() {
+		return
+	}
+	r.addFleet(t, b, keys)
 	for name, data := range r {
 		check(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
 		check(t, os.WriteFile(filepath.Join(dir, name), data, 0o644))
@@ -64,7 +79,7 @@ func recordRelease(t *testing.T) {
 }
 
 // saveSample is a test for the release's package record. The function sample of that package's own
-// tests sets every field.
+// tests sets every field. No single node ever writes all of them.
 const saveSample = `package record
 
 import ("os"; "testing")
@@ -76,16 +91,8 @@ func TestSaveForLaterReleases(t *testing.T) {
 }
 `
 
-// addFullRecord adds a record with every field. No single node ever writes all of them.
-func (r recording) addFullRecord(t *testing.T, b build) {
-	dir := t.TempDir()
-	check(t, os.WriteFile(filepath.Join(b.source, "agent/record/later_releases_test.go"), []byte(saveSample), 0o644))
-	must(output(t.Context(), b.source, []string{"SAMPLE_DIR=" + dir}, "go", "test", "-count=1", "-run", "TestSaveForLaterReleases", "./agent/record"))(t)
-	r["stored/full/record.json"] = must(os.ReadFile(filepath.Join(dir, "record.json")))(t)
-}
-
-// addFleet runs a cluster, and adds what its agents offer and store.
-func (r recording) addFleet(t *testing.T, b build) {
+// addFleet runs a cluster, and adds what its agents offer and store. keys are those of other clusters.
+func (r recording) addFleet(t *testing.T, b build, keys []storedKey) {
 	o, recovers := b.declared(t), b.hasKey(t, "recover.survivors")
 	cfg := hosts.Config{Backups: b.hasKey(t, "backup.url")}
 	if b.hasKey(t, "lifecycle.zero_wait") {
@@ -95,6 +102,9 @@ func (r recording) addFleet(t *testing.T, b build) {
 	holder, waiter := c.holdAndQueue()
 	if cfg.Backups {
 		c.await(holder, "backup", "now")
+	}
+	if o["command verify"] {
+		c.await(holder, "verify")
 	}
 	maps.Copy(o, c.alwaysServed(b, holder))
 	r["offers.txt"] = []byte(strings.Join(slices.Sorted(maps.Keys(o)), "\n") + "\n")
@@ -106,7 +116,13 @@ func (r recording) addFleet(t *testing.T, b build) {
 	if o["flag defrag --all"] {
 		c.requestDefrags(holder)
 	}
-	keys := c.keys("")
+	if o["command pause-reboots"] {
+		c.await(holder, "pause-reboots", "--reason", "a sale", "--for", "4h")
+		keys = append(keys, c.keys("")...)
+		c.await(holder, "resume-reboots")
+	} else {
+		keys = append(keys, c.keys("")...)
+	}
 	c.await(holder, "lock", "release")
 	check(t, c.Scale(4))
 	c.settle()

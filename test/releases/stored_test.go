@@ -40,6 +40,12 @@ var readers = map[string]func(t *testing.T, path string){
 	"tag":         opensTag,
 	"backups.zip": opensBackups,
 	"test-ca.pem": opensCA,
+
+	"static":        opensStatic,
+	"srv":           opensSRV,
+	"init-aws":      opensDeployment,
+	"init-machines": opensDeployment,
+	"log.zip":       opensLog,
 }
 
 // TestStored checks that this checkout opens everything that a release has stored, and loses nothing.
@@ -140,6 +146,12 @@ func shows(t *testing.T, k storedKey, locks []model.Lock, members model.MemberLi
 		return members.Instances[must(model.ParseID[model.MemberID](parts[1]))(t)] == model.InstanceID(k.Value)
 	case "recovered":
 		return slices.Contains(members.Replaced, must(model.ParseID[model.ClusterID](parts[1]))(t))
+	case "certificates":
+		var want model.ClientCertificate
+		check(t, json.Unmarshal([]byte(k.Value), &want))
+		return slices.ContainsFunc(members.Certificates, func(c model.ClientCertificate) bool {
+			return c.Name == parts[1] && c.Warn.Equal(want.Warn) && c.Expires.Equal(want.Expires)
+		})
 	case "lock":
 		i := slices.IndexFunc(locks, func(l model.Lock) bool { return l.Group == parts[1] })
 		return i >= 0 && lockShows(t, locks[i], parts[2:], k)
@@ -150,6 +162,11 @@ func shows(t *testing.T, k storedKey, locks []model.Lock, members model.MemberLi
 func lockShows(t *testing.T, l model.Lock, name []string, k storedKey) bool {
 	if name[0] == "defrag" {
 		return slices.ContainsFunc(l.Defrags, func(d model.DefragRequest) bool { return string(d.Instance) == name[1] })
+	}
+	if name[0] == "pause" {
+		var want model.Pause
+		check(t, json.Unmarshal([]byte(k.Value), &want))
+		return l.Pause.Why == want.Why && l.Pause.Instance == want.Instance && l.Pause.Until.Equal(want.Until)
 	}
 	var v struct {
 		model.Holder
