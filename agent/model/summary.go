@@ -25,6 +25,11 @@ func ClusterStates() []ClusterState {
 	return []ClusterState{ClusterOK, ClusterDegraded, ClusterAtRisk, ClusterDown, ClusterUnknown}
 }
 
+// Serves reports whether a cluster in this state has a quorum.
+func (s ClusterState) Serves() bool {
+	return s == ClusterOK || s == ClusterDegraded || s == ClusterAtRisk
+}
+
 // StateOf returns the state of a cluster. A voter is healthy if a linearizable read through it
 // succeeds, so one healthy voter proves that the cluster has a quorum. The parameter desired is how
 // many voters the cluster should have, or 0 if that is unknown. The result mayFail is how many more

@@ -67,7 +67,7 @@ func (s Status) checkedStep(do, command string, a Advice) model.NextStep {
 
 func (s Status) opinion() model.Opinion {
 	if s.Cluster.Do == "" {
-		return model.Opinion{}
+		return model.Opinion{State: model.ClusterState(s.Cluster.State)}
 	}
 	return model.Opinion{State: model.ClusterState(s.Cluster.State), Text: s.Cluster.Text, Step: s.Step()}
 }

@@ -73,6 +73,7 @@ func (r *Restore) identifyInstance(ctx context.Context, rec model.Record) error 
 	for _, i := range instances {
 		if i.Address != "" {
 			r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(i.Address))
+			r.agentHosts = append(r.agentHosts, i.Address)
 		}
 	}
 	r.memberURLs = append(r.memberURLs, rec.Endpoints...)

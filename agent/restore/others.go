@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/internal/oldcluster"
@@ -16,13 +15,25 @@ import (
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
-// checkOthers returns an error if other machines can start the old cluster again. The package oldcluster
-// has the rule.
+// checkOthers returns an error if the old cluster runs on other machines, or if they can start it again.
+// The package oldcluster has the rule.
 func (r *Restore) checkOthers(ctx context.Context, o Options) error {
-	if o.OthersStopped {
-		return nil // make no request, because the flag must also work during an outage of EC2
+	reports, err := r.readAgents(ctx)
+	if err != nil {
+		return err
 	}
-	e, err := r.evidence(ctx)
+	if err := r.checkNoLeader(reports); err != nil {
+		return err
+	}
+	if o.OthersStopped {
+		return nil // make no request to AWS, because the flag must also work during an outage of EC2
+	}
+	return r.checkCannotReturn(ctx, reports)
+}
+
+// checkCannotReturn returns an error if other machines can start the old cluster again.
+func (r *Restore) checkCannotReturn(ctx context.Context, reports map[model.InstanceID]model.Peer) error {
+	e, err := r.evidence(ctx, reports)
 	if err != nil {
 		return err
 	}
@@ -33,7 +44,7 @@ func (r *Restore) checkOthers(ctx context.Context, o Options) error {
 }
 
 // evidence returns what this node knows about the other machines of the old cluster.
-func (r *Restore) evidence(ctx context.Context) (oldcluster.Evidence, error) {
+func (r *Restore) evidence(ctx context.Context, reports map[model.InstanceID]model.Peer) (oldcluster.Evidence, error) {
 	if !r.Managed {
 		return oldcluster.WithoutAgent(r.otherMembers()), nil
 	}
@@ -43,7 +54,7 @@ func (r *Restore) evidence(ctx context.Context) (oldcluster.Evidence, error) {
 	}
 	node := oldcluster.Node{Name: r.self.Instance, Record: rec, Group: r.group}
 	if r.onStatic() {
-		return node.OnStatic(r.nodeList.reports), nil
+		return node.OnStatic(reports), nil
 	}
 	instances, err := r.oldInstances(ctx, rec)
 	if err != nil {
@@ -54,8 +65,8 @@ func (r *Restore) evidence(ctx context.Context) (oldcluster.Evidence, error) {
 		return oldcluster.Evidence{}, err
 	}
 	agents := peer.Reader{Client: peer.NewClient(certs.Peer), URL: r.cfg.AgentURL}
-	reportsNoData := func(id model.InstanceID) bool { return !mayHaveData(ctx, agents, id, instances[id].Address) }
-	return node.OnAWS(instances, r.inFinalBackup(ctx), reportsNoData), nil
+	reportOf := func(id model.InstanceID) (model.Peer, bool) { return ownReport(ctx, agents, id, instances[id].Address) }
+	return node.OnAWS(instances, r.inFinalBackup(ctx), reportOf), nil
 }
 
 // inSnapshot returns the possible instances of the snapshot's members. An adopted member has another name
@@ -161,14 +172,13 @@ func (r *Restore) disableCommands() string {
 	return shell.Command("systemctl disable --now quorumd; systemctl stop", r.cfg.Etcd.Unit) + "; " + shell.Command("rm", filepath.Join(r.cfg.StateDir, "etcd-allowed"))
 }
 
-// mayHaveData reports whether an instance may have etcd data. The result is false only if its own
-// agent responds and reports that there is no data. address is empty if EC2 has not shown it.
-func mayHaveData(ctx context.Context, agents peer.Reader, id model.InstanceID, address string) bool {
+// ownReport returns the report of an instance's own agent. address is empty if EC2 has not shown it.
+func ownReport(ctx context.Context, agents peer.Reader, id model.InstanceID, address string) (_ model.Peer, responds bool) {
 	if address == "" {
-		return true
+		return model.Peer{}, false
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
 	p, err := agents.Peer(ctx, address)
-	return err != nil || p.Instance != id || p.HasData
+	return p, err == nil && p.Instance == id
 }

@@ -130,8 +130,8 @@ func TestOnlyOwnAgentDeniesData(t *testing.T) {
 		address string
 		want    bool
 	}{{"i-1", "127.0.0.1", false}, {"i-2", "127.0.0.1", true}, {"i-2", "", true}} {
-		if got := mayHaveData(t.Context(), agents, c.id, c.address); got != c.want {
-			t.Errorf("mayHaveData(%s, %q) = %t, want %t", c.id, c.address, got, c.want)
+		if report, responds := ownReport(t.Context(), agents, c.id, c.address); (!responds || report.HasData) != c.want {
+			t.Errorf("%s at %q: responds is %t and HasData is %t, want that it may have data: %t", c.id, c.address, responds, report.HasData, c.want)
 		}
 	}
 }

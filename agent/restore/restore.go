@@ -31,7 +31,8 @@ type Options struct {
 	OtherCluster bool   // allow a snapshot from another cluster
 	// Moment replaces Snapshot with data from the configured store. It can be nil.
 	Moment *Moment
-	// OthersStopped skips the check whether other instances can start the old cluster again.
+	// OthersStopped skips the check whether other instances can start the old cluster again. A member
+	// that serves, or an agent that reports a leader, still prevents the restore.
 	OthersStopped bool
 	// Name and PeerURL describe the member. If they are empty, they come from instance metadata or
 	// from etcd's unit.
@@ -99,6 +100,8 @@ type Restore struct {
 	// memberURLs are the client URLs of the group's instances and of the members in the saved record.
 	// Without the agent, they are the URLs of the members in the snapshot.
 	memberURLs []string
+	// agentHosts are the addresses of the group's nodes.
+	agentHosts []string
 }
 
 // Close ends the connections, and frees the disk space of an unpacked snapshot.

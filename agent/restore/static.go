@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
@@ -47,10 +46,11 @@ func (r *Restore) identifyStatic(ctx context.Context, p *static.Platform, rec mo
 	r.nodeList = &nodeList{nodes: nodes, reports: map[model.InstanceID]model.Peer{}}
 	for id, n := range nodes {
 		r.memberURLs = append(r.memberURLs, r.cfg.Etcd.ClientURL(cmp.Or(n.ClientHost, n.Address)))
+		r.agentHosts = append(r.agentHosts, n.Address)
 		if id == r.self.Instance {
 			continue
 		}
-		once, cancel := context.WithTimeout(ctx, 3*time.Second)
+		once, cancel := context.WithTimeout(ctx, agentTimeout)
 		if report, err := agents.Peer(once, n.Address); err == nil {
 			r.nodeList.reports[id] = report
 			r.memberURLs = append(r.memberURLs, report.ClientURL)

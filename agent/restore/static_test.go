@@ -45,6 +45,10 @@ func TestOthersOnStatic(t *testing.T) {
 	three := model.Record{Member: 1, Cluster: 9, Voters: []model.Voter{{Member: 1, Instance: "a"}, {Member: 2, Instance: "b"}, {Member: 3, Instance: "c"}}}
 	unlisted := model.Record{Member: 1, Cluster: 9, Voters: []model.Voter{{Member: 1}, {Member: 2, Instance: "x"}, {Member: 3}}}
 	b, c := model.Peer{Instance: "b"}, model.Peer{Instance: "c"}
+	leaderless := func(id model.InstanceID, runsFor time.Duration) model.Peer {
+		return model.Peer{Instance: id, HasData: true, Etcd: model.EtcdReport{Known: true, Running: true,
+			LocalEtcd: model.LocalEtcd{Leader: model.LeaderSeenNone, Metrics: model.Port{Answer: model.PortAnswers, For: runsFor}}}}
+	}
 	for name, test := range map[string]struct {
 		rec     model.Record
 		reports []model.Peer
@@ -52,7 +56,11 @@ func TestOthersOnStatic(t *testing.T) {
 	}{
 		"two do not respond":           {three, nil, "b, c may have the old data"},
 		"one has data, and one is off": {three, []model.Peer{{Instance: "b", HasData: true}}, "b, c may have"},
-		"one has no data":              {three, []model.Peer{b}, "<nil>"},
+		"none has data":                {three, []model.Peer{b, c}, "<nil>"},
+		"one does not respond":         {three, []model.Peer{b}, "c may have"},
+		"the last one has no leader":   {three, []model.Peer{b, leaderless("c", time.Minute)}, "<nil>"},
+		"the last one has just begun":  {three, []model.Peer{b, leaderless("c", time.Second)}, "c may have"},
+		"two have no leader":           {three, []model.Peer{leaderless("b", time.Minute), leaderless("c", time.Minute)}, "b, c may have"},
 		"a new node knows no voters":   {model.Record{}, []model.Peer{b}, "c may have"},
 		"voters outside the list":      {unlisted, []model.Peer{b, c}, "member 3, x may have"},
 	} {
@@ -61,7 +69,7 @@ func TestOthersOnStatic(t *testing.T) {
 		if err := r.store.Save(test.rec); err != nil {
 			t.Fatal(err)
 		}
-		wantError(t, name, r.checkOthers(t.Context(), Options{}), test.want)
+		wantError(t, name, r.checkCannotReturn(t.Context(), r.nodeList.reports), test.want)
 	}
 	wantError(t, "another list", onListA(t, model.Fence{}, model.Peer{Instance: "b", ListHash: "abd"}).checkSameList(), "another list")
 }

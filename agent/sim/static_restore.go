@@ -25,9 +25,6 @@ func (e RestoreAllowed) check(c *Checker, at time.Duration) {
 // before adding --others-stopped.
 func (w *world) tryRestore(m *machine) {
 	old := w.current()
-	if len(m.disk.record.Voters) > old.voters() {
-		return // the command cannot know that the cluster has shrunk since this node saved its voters
-	}
 	node := oldcluster.Node{Name: m.id, Record: m.disk.record}
 	for _, n := range w.static.list {
 		node.Group.Instances = append(node.Group.Instances, model.GroupInstance{ID: n.name})
@@ -35,7 +32,7 @@ func (w *world) tryRestore(m *machine) {
 	reports := map[model.InstanceID]model.Peer{}
 	for _, o := range w.notTerminated() {
 		if o.agent != nil && m.reaches(o) && w.static.list.has(o) {
-			reports[o.id] = model.Peer{HasData: o.unmounted || !o.disk.data.empty()}
+			reports[o.id] = o.publish()
 		}
 	}
 	if !oldcluster.Decide(node.OnStatic(reports)).MayBegin {

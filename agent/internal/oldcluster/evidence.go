@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -20,9 +21,9 @@ type Node struct {
 
 // OnAWS returns the evidence of a node in an Auto Scaling group. The parameter instances has EC2's response
 // for each instance that has possibly had a member. inFinalBackup is empty unless the snapshot is final, see
-// [IsFinal]. reportsNoData makes a request to an agent, so OnAWS calls it only if the result matters.
-func (n Node) OnAWS(instances map[model.InstanceID]model.Instance, inFinalBackup []model.InstanceID, reportsNoData func(model.InstanceID) bool) Evidence {
-	e := Evidence{Voters: len(n.Record.Voters), GivesUpNewerData: true}
+// [IsFinal]. reportOf makes a request to an agent, so OnAWS calls it only if the result matters.
+func (n Node) OnAWS(instances map[model.InstanceID]model.Instance, inFinalBackup []model.InstanceID, reportOf func(model.InstanceID) (model.Peer, bool)) Evidence {
+	e := Evidence{GivesUpNewerData: true}
 	for _, id := range slices.Sorted(maps.Keys(instances)) {
 		if id == n.Name {
 			continue
@@ -32,7 +33,9 @@ func (n Node) OnAWS(instances map[model.InstanceID]model.Instance, inFinalBackup
 		m := Machine{Name: id, State: i.State, InGroup: slices.Contains(n.Group.Fleet(), id), InOtherCluster: !attached && n.Group.IsOther(i.Group)}
 		m.Terminated = !m.InGroup && n.hasSavedTermination(id)
 		m.InFinalBackup = slices.Contains(inFinalBackup, id)
-		m.ReportsNoData = m.Fate() != Gone && reportsNoData(id)
+		if m.Fate() != Gone {
+			m = m.with(reportOf(id))
+		}
 		e.Others = append(e.Others, m)
 	}
 	for range n.votersWithoutInstance() {
@@ -58,14 +61,32 @@ func (n Node) OnStatic(reports map[model.InstanceID]model.Peer) Evidence {
 		names = append(names, model.InstanceID("member "+id.String()))
 	}
 	slices.Sort(names)
-	e := Evidence{Voters: len(n.Record.Voters), GivesUpNewerData: true}
+	e := Evidence{GivesUpNewerData: true}
 	for _, name := range slices.Compact(names) {
 		if name != "" && name != n.Name {
 			report, responds := reports[name]
-			e.Others = append(e.Others, Machine{Name: name, ReportsNoData: responds && !report.HasData})
+			e.Others = append(e.Others, Machine{Name: name}.with(report, responds))
 		}
 	}
 	return e
+}
+
+// electsAloneWithin is how long the only voter of a cluster can be without a leader after its ports
+// respond. It is the longest election timeout that etcd's documentation advises.
+const electsAloneWithin = 5 * time.Second
+
+// with returns the machine with what its own agent reports.
+func (m Machine) with(report model.Peer, responds bool) Machine {
+	if !responds {
+		return m
+	}
+	etcd := report.Etcd
+	hadTime := slices.ContainsFunc([]model.Port{etcd.Client, etcd.PeerPort, etcd.Metrics}, func(p model.Port) bool {
+		return p.Answer == model.PortAnswers && p.For >= electsAloneWithin
+	})
+	m.ReportsNoData = !report.HasData
+	m.Leaderless = etcd.Running && etcd.Leader == model.LeaderSeenNone && hadTime
+	return m
 }
 
 // votersWithoutInstance returns the other voters for which no agent has found the machine.
@@ -81,7 +102,7 @@ func (n Node) votersWithoutInstance() (ids []model.MemberID) {
 // WithoutAgent returns the evidence of a machine without the agent. It knows only the other members in
 // the snapshot.
 func WithoutAgent(others []model.Member) Evidence {
-	e := Evidence{Voters: len(others) + 1, GivesUpNewerData: true}
+	e := Evidence{GivesUpNewerData: true}
 	for _, m := range others {
 		e.Others = append(e.Others, Machine{Name: model.InstanceID(cmp.Or(m.Name, m.ID.String()))})
 	}

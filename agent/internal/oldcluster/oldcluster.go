@@ -4,8 +4,9 @@
 //
 // A restore may begin if both of these are true:
 //
-//  1. No member of the old cluster responds. Each caller checks that with a request to etcd.
-//  2. Too few other machines can still have its data, see [Decide] and [Machine.Fate]. With quorumd
+//  1. No member of the old cluster responds. Each caller checks that with a request to etcd. The command
+//     quorumd restore also refuses while an agent reports a leader.
+//  2. No other machines can start it again, see [Decide] and [Machine.Fate]. With quorumd
 //     restore --others-stopped, the operator confirms this, and the command does not check it.
 //
 // The agent has more conditions, because it must also keep the newest data. Each other agent of the group
@@ -19,9 +20,6 @@ import "github.com/quorumd/quorumd/agent/model"
 type Evidence struct {
 	// Others are the machines that have possibly had a member, without the node that restores.
 	Others []Machine
-	// Voters is how many voters the old cluster had, or 0 if that is unknown. It includes a voter on the node
-	// that restores. That voter cannot return, because the restore archives its data.
-	Voters int
 	// GivesUpNewerData is set for quorumd restore, where the operator confirms that all writes after the
 	// snapshot are lost. The agent does not set it, also not for quorumd recover.
 	GivesUpNewerData bool
@@ -34,9 +32,10 @@ type Answer struct {
 	Left []Machine
 }
 
-// Decide returns whether a restore may begin. A majority of the old voters can start the old cluster
-// again, so it always prevents a restore. A single machine prevents it if the size of the majority is
-// unknown, or if its data can be newer and no operator has given that data up.
+// Decide returns whether a restore may begin. Each machine that can have the old data prevents it. Decide
+// counts no majority, because every saved list of voters can be older than a removal: two machines of
+// five can be the whole cluster by now. The only exception is a last machine that shows that it cannot
+// elect a leader alone, if an operator has given up its data.
 func Decide(e Evidence) Answer {
 	var left []Machine
 	for _, m := range e.Others {
@@ -44,11 +43,8 @@ func Decide(e Evidence) Answer {
 			left = append(left, m)
 		}
 	}
-	tooMany := 1
-	if e.GivesUpNewerData && e.Voters > 0 {
-		tooMany = model.Quorum(e.Voters)
-	}
-	return Answer{MayBegin: len(left) < tooMany, Left: left}
+	isHarmless := len(left) == 1 && left[0].Leaderless && e.GivesUpNewerData
+	return Answer{MayBegin: len(left) == 0 || isHarmless, Left: left}
 }
 
 // Machine is what a node knows about another machine. The zero value proves nothing.
@@ -71,6 +67,8 @@ type Machine struct {
 	InOtherCluster bool
 	// ReportsNoData is set if the machine's own agent responds, and reports that there is no data.
 	ReportsNoData bool
+	// Leaderless is set if that agent reports that its etcd runs, and finds no leader.
+	Leaderless bool
 	// InFinalBackup is set if the snapshot names the machine, and is final, see [IsFinal].
 	InFinalBackup bool
 }

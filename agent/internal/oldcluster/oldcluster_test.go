@@ -40,18 +40,38 @@ func TestFate(t *testing.T) {
 	}
 }
 
-// TestDecide checks each cluster of up to five voters, with up to five other machines.
+// TestDecide checks each list of up to five other machines.
 func TestDecide(t *testing.T) {
-	gone := Machine{State: model.InstanceTerminated}
-	for others := range lists([]Machine{gone, {State: model.InstanceNotFound}, {State: model.InstanceStopped}, {}}, 5) {
+	gone, leaderless := Machine{State: model.InstanceTerminated}, Machine{Leaderless: true}
+	for others := range lists([]Machine{gone, leaderless, {State: model.InstanceNotFound}, {State: model.InstanceStopped}, {}}, 5) {
 		left := slices.DeleteFunc(slices.Clone(others), func(m Machine) bool { return m == gone })
-		for voters := range 6 {
-			for givesUp, want := range map[bool]bool{false: len(left) == 0, true: 2*len(left) <= voters} {
-				e := Evidence{Others: others, Voters: voters, GivesUpNewerData: givesUp}
-				if got := Decide(e); got.MayBegin != want || !slices.Equal(got.Left, left) {
-					t.Fatalf("%+v: got %+v, want MayBegin %t and the machines %+v", e, got, want, left)
-				}
+		for givesUp, want := range map[bool]bool{false: len(left) == 0, true: len(left) == 0 || slices.Equal(left, []Machine{leaderless})} {
+			e := Evidence{Others: others, GivesUpNewerData: givesUp}
+			if got := Decide(e); got.MayBegin != want || !slices.Equal(got.Left, left) {
+				t.Fatalf("%+v: got %+v, want MayBegin %t and the machines %+v", e, got, want, left)
 			}
+		}
+	}
+}
+
+// TestSavedVotersAreNoMajority restores on a node that has saved five voters. The cluster has shrunk
+// since then, so the silent machines b and c can be its majority.
+func TestSavedVotersAreNoMajority(t *testing.T) {
+	n, instances := Node{Name: "a", Record: model.Record{Member: 1}}, map[model.InstanceID]model.Instance{}
+	for i, id := range []model.InstanceID{"a", "b", "c", "d", "e"} {
+		n.Record.Voters = append(n.Record.Voters, model.Voter{Member: model.MemberID(i + 1), Instance: id})
+		instances[id] = model.Instance{State: model.InstanceRunning}
+	}
+	reports := map[model.InstanceID]model.Peer{"d": {}, "e": {}}
+	reportOf := func(id model.InstanceID) (model.Peer, bool) {
+		report, responds := reports[id]
+		return report, responds
+	}
+	for mode, e := range map[string]Evidence{
+		"static": n.OnStatic(reports), "AWS": n.OnAWS(instances, nil, reportOf), "no agent": WithoutAgent([]model.Member{{Name: "b"}}),
+	} {
+		if got := Decide(e); got.MayBegin {
+			t.Errorf("%s: the restore begins next to %+v", mode, got.Left)
 		}
 	}
 }
