@@ -113,6 +113,8 @@ func (a *adviser) summarizeCluster() model.Summary {
 		a.summarizeCorruptAlarm(&s, unhealthy)
 	case full != "" && (s.Healthy > 0 || p.Spaces != nil): // without a quorum, no agent can end the alarm
 		a.summarizeFull(&s, full, unhealthy)
+	case s.Healthy == 0 && a.seenServingBy() != "":
+		a.summarizeCutOff(&s)
 	case s.Healthy == 0:
 		a.summarizeDown(&s)
 	case len(unhealthy) > 0 && cannotCheck(p, unhealthy):
