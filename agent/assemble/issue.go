@@ -22,13 +22,39 @@ import (
 // certificates. A node that is not a member yet waits here for its first certificates, because it
 // cannot connect to other nodes without them.
 func (n *node) issuer(ctx context.Context, on platform, image etcdImage) (*issuer.Issuer, error) {
-	c := n.cfg.Certificates
-	if c.CA == "" {
+	if n.cfg.Certificates.CA == "" {
 		return nil, nil
 	}
-	group, err := etcdGroup(ctx)
+	cfg, err := n.issuerConfig(ctx, on)
 	if err != nil {
 		return nil, err
+	}
+	if aws := on.aws; aws != nil {
+		wait := imageWait{image: image, heartbeat: aws.Heartbeat, hook: n.cfg.Lifecycle.LaunchHook, end: n.started.Add(n.cfg.Lifecycle.LaunchTimeout)}
+		cfg.NoCluster = func(ctx context.Context) error {
+			g, err := n.noCluster(ctx, aws)
+			if err != nil {
+				return err
+			}
+			return wait.check(ctx, g, time.Now())
+		}
+	}
+	i := issuer.New(cfg)
+	if n.hasMember() {
+		return i, nil
+	}
+	_, err = await(ctx, n, "its first certificates", func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, i.Renew(ctx, time.Now())
+	})
+	return i, err
+}
+
+// issuerConfig returns the files, the names and the CA of this node's certificates.
+func (n *node) issuerConfig(ctx context.Context, on platform) (issuer.Config, error) {
+	c := n.cfg.Certificates
+	group, err := etcdGroup(ctx)
+	if err != nil {
+		return issuer.Config{}, err
 	}
 	names := c.Names
 	if n.cfg.Endpoint.Name != "" {
@@ -39,25 +65,10 @@ func (n *node) issuer(ctx context.Context, on platform, image etcdImage) (*issue
 		Member: n.hasMember, Log: n.log}
 	if aws := on.aws; aws != nil {
 		cfg.Store, cfg.ClockOffset = aws.Parameter(c.CA, c.KMSKey), aws.ClockOffset
-		wait := imageWait{image: image, heartbeat: aws.Heartbeat, hook: n.cfg.Lifecycle.LaunchHook, end: n.started.Add(n.cfg.Lifecycle.LaunchTimeout)}
-		cfg.NoCluster = func(ctx context.Context) error {
-			g, err := n.noCluster(ctx, aws)
-			if err != nil {
-				return err
-			}
-			return wait.check(ctx, g, time.Now())
-		}
 	} else {
 		cfg.Store, cfg.Hosts = issuer.File(c.CA), on.static.Self().Hosts()
 	}
-	i := issuer.New(cfg)
-	if n.hasMember() {
-		return i, nil
-	}
-	_, err = await(ctx, n, "its first certificates", func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, i.Renew(ctx, time.Now())
-	})
-	return i, err
+	return cfg, nil
 }
 
 // noCluster returns the group, or an error if this node or its group already has a cluster. The agent

@@ -157,8 +157,12 @@ func (i *Issuer) targets() []target {
 // Renew issues the certificates that must be replaced, for example because they expire soon. It
 // reads the CA from the store only if a file must be written, and once after the agent has started.
 func (i *Issuer) Renew(ctx context.Context, now time.Time) error {
+	return i.renew(ctx, now, i.dueFiles(now))
+}
+
+// renew is like Renew. due has the files to replace, with the reason for each file.
+func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string) error {
 	current, _ := smallfile.Read(i.cfg.CAFile, smallfile.MaxText) // ignore the error, because a file that cannot be read is written again
-	due := i.dueFiles(now)
 	if len(due) == 0 && len(i.acceptedCAs) > 0 && bytes.Equal(current, i.acceptedCAs) {
 		return nil
 	}

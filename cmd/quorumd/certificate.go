@@ -22,7 +22,7 @@ type certificateFlags struct {
 
 func (a *app) certificateCommand() *cobra.Command {
 	var f certificateFlags
-	var forget bool
+	var forget, node bool
 	cmd := &cobra.Command{
 		Use:   "certificate NAME",
 		Short: "Issue a certificate for an application that connects to etcd",
@@ -36,14 +36,27 @@ application must also trust the CAs that --write-ca writes.
 
 quorumd cannot renew or revoke this certificate. On a member, the command saves its date in
 etcd, and 'quorumd status' warns before that date. The warning ends with a new certificate for
-NAME, or with --forget.`,
+NAME, or with --forget.
+
+With --node instead of NAME, the command replaces the certificates of this node's etcd with
+ones that last as long as the CA, or for --lifetime. Run it when you uninstall the agent,
+because nothing renews the certificates after that. The agent must be stopped.`,
 		Example: `  quorumd certificate billing --write-ca ca.pem > billing.pem
   quorumd certificate billing --lifetime 720h > billing.pem
   quorumd certificate billing --parameter /quorumd/etcd/ca --region eu-central-1 > billing.pem
   quorumd certificate billing --ca etcd/ca.pem > billing.pem
   quorumd certificate patroni --gateway > patroni.pem
+  quorumd certificate --node
   etcdctl --cacert ca.pem --cert billing.pem --key billing.pem get key`,
-		Args: cobra.ExactArgs(1),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if node && len(args) > 0 {
+				return mistake("--node issues the certificates of this node: omit the name %q", args[0])
+			}
+			if node {
+				return nil
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
 	}
 	flags := cmd.Flags()
 	flags.DurationVar(&f.app.Life, "lifetime", 365*24*time.Hour, "how long the certificate is valid")
@@ -53,8 +66,12 @@ NAME, or with --forget.`,
 	flags.StringVar(&f.region, "region", "", "region of --parameter (default: from AWS_REGION or your AWS profile)")
 	flags.StringVar(&f.caFile, "ca", "", "the file with the CA and its key, on a machine that is not a member")
 	flags.BoolVar(&forget, "forget", false, "issue nothing, and stop warning about the certificate of NAME")
+	flags.BoolVar(&node, "node", false, "give etcd on this node long-lived certificates, when you uninstall the agent")
 	socketFlag(cmd, &f.socket)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if node {
+			return a.certifyNode(cmd.Context(), flags, f.app.Life)
+		}
 		f.app.Name = args[0]
 		if !forget {
 			return a.printCertificate(cmd.Context(), f)
@@ -88,8 +105,7 @@ func (a *app) printCertificate(ctx context.Context, f certificateFlags) error {
 	if _, err := a.ui.out.Write(issued.Pair); err != nil {
 		return err
 	}
-	const format = "2006-01-02 15:04 MST"
-	a.ui.say("The certificate expires on %s.", issued.Expires.UTC().Format(format))
+	a.ui.say("The certificate expires on %s.", issued.Expires.UTC().Format(expiryFormat))
 	if f.parameter != "" || f.caFile != "" {
 		a.ui.say("quorumd will not warn before that date, because it knows only the certificates that are issued on a member without --parameter or --ca.")
 		return nil
@@ -100,9 +116,11 @@ func (a *app) printCertificate(ctx context.Context, f certificateFlags) error {
 		a.ui.say("quorumd will not warn before that date: %s", clean(err.Error()))
 		return nil
 	}
-	a.ui.say("'quorumd status' warns from %s on.", warn.UTC().Format(format))
+	a.ui.say("'quorumd status' warns from %s on.", warn.UTC().Format(expiryFormat))
 	return nil
 }
+
+const expiryFormat = "2006-01-02 15:04 MST"
 
 // warnBeforeExpiry is how long the agents warn before the certificate of an application expires. For
 // a short lifetime, they warn during its last third.
