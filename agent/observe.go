@@ -64,6 +64,9 @@ func (a *Agent) createObservers() {
 	if a.deps.Rebooters != nil {
 		add(observeWith(a, model.SourceRebooters, "units that reboot", a.deps.Rebooters, &v.Rebooters))
 	}
+	if a.deps.KeepState != nil {
+		add(observeWith(a, model.SourceLostState, "saved state", a.deps.KeepState, &v.LostState))
+	}
 	if a.deps.Certs != nil {
 		add(model.SourceCertificates, a.observeCertificates)
 	}

@@ -42,6 +42,8 @@ type Deps struct {
 	Notify        Notifier
 	// Rebooters returns the other units that can reboot this machine without the lock. It can be nil.
 	Rebooters func(context.Context) ([]model.Rebooter, error)
+	// KeepState is nil for an agent that only observes.
+	KeepState StateKeeper
 	// PortTaken reports whether a process possibly listens on this node's client port. If PortTaken is
 	// nil, the port counts as free.
 	PortTaken func(context.Context) bool
@@ -247,6 +249,9 @@ type Storage interface {
 	Archive(why string) (to string, err error)
 	Save(r model.Record) error
 }
+
+// StateKeeper writes the lost files of the saved state again. problem says why it cannot, or is empty.
+type StateKeeper func(ctx context.Context) (problem string, err error)
 
 // SuccessorBuilder creates a new cluster from the data on this node, or from a backup, after the
 // old cluster is lost. etcd on this node must be stopped.

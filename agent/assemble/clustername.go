@@ -11,6 +11,7 @@ import (
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/smallfile"
 	"github.com/quorumd/quorumd/lifecycle"
 )
@@ -18,7 +19,7 @@ import (
 // nameFile is the file in which the agent saves the cluster's name, so that the next start needs no
 // request to AWS. The file also has the id of this instance. If another instance finds the file on
 // a copied disk, its agent ignores the file.
-const nameFile = "cluster-name"
+const nameFile = record.NameFile
 
 // clusterName returns the cluster's name from the configuration, else from the group's tag
 // quorumd:cluster, else the name of the group. If the name comes from AWS, clusterName saves it to

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/restore"
 	"github.com/quorumd/quorumd/agent/static"
 	"github.com/quorumd/quorumd/lifecycle"
@@ -25,7 +26,8 @@ type platform struct {
 
 // platformOptions say how openPlatform connects. The zero value works.
 type platformOptions struct {
-	record   model.Record // this node's saved state
+	record   model.Record   // this node's saved state
+	memory   *record.Memory // nil in a command
 	metadata lifecycle.MetadataConfig
 	client   lifecycle.ClientConfig // without the fields that follow from the instance's identity
 	// retry repeats a step until it succeeds. Only the agent sets it. A command tries each step once.

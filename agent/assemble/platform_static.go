@@ -16,7 +16,7 @@ import (
 func openStatic(ctx context.Context, cfg config.Config, o platformOptions) (p platform, err error) {
 	c := cfg.Platform
 	list := static.Config{Cluster: cfg.Cluster, Nodes: c.Nodes, SRV: c.SRV, Size: c.Size, Self: model.InstanceID(c.Self),
-		Store: record.Store{Dir: cfg.StateDir}, SaveList: o.retry != nil, Log: o.log}
+		Store: record.Store{Dir: cfg.StateDir, Memory: o.memory}, SaveList: o.retry != nil, Log: o.log}
 	err = o.try(ctx, "the list of nodes", func(ctx context.Context) (err error) {
 		if !cfg.Worker() {
 			p.static, err = static.Open(ctx, list)

@@ -37,7 +37,7 @@ type Build struct {
 // Run runs the agent until ctx ends.
 func Run(ctx context.Context, cfg config.Config, b Build, log *slog.Logger) error {
 	limitRuntime()
-	n := &node{cfg: cfg, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir}}
+	n := &node{cfg: cfg, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir, Memory: &record.Memory{}}}
 	err := n.run(ctx)
 	if err != nil && ctx.Err() == nil {
 		n.log.Error("agent stopped", "error", err)
@@ -55,6 +55,7 @@ type node struct {
 	log      *slog.Logger
 	registry *prometheus.Registry
 	store    record.Store
+	lock     *record.Lock
 	notify   units.Notifier
 	// awsRequests counts the requests to AWS.
 	awsRequests *prometheus.CounterVec
@@ -76,6 +77,7 @@ func (n *node) run(ctx context.Context) error {
 		return err
 	}
 	defer lock.Close()
+	n.lock = lock
 	rec, err := n.store.Load()
 	if err != nil {
 		return err
@@ -103,7 +105,7 @@ func (n *node) run(ctx context.Context) error {
 
 // waitAndRun reads the instance's identity and the cluster's name, then runs the loop.
 func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
-	on, err := openPlatform(ctx, n.cfg, platformOptions{record: rec, log: n.log,
+	on, err := openPlatform(ctx, n.cfg, platformOptions{record: rec, memory: n.store.Memory, log: n.log,
 		metadata: lifecycle.MetadataConfig{Observe: n.observeAWS}, client: n.clientConfig(rec, n.observeAWS),
 		retry: func(ctx context.Context, what string, step func(context.Context) error) error {
 			_, err := await(ctx, n, what, func(ctx context.Context) (struct{}, error) { return struct{}{}, step(ctx) })
@@ -163,6 +165,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	all := n.commonDeps(self, p)
+	all.KeepState = n.stateKeeper()
 	if p.issuer != nil {
 		g.Go(func() error { return p.issuer.Run(ctx) })
 	}
@@ -320,7 +323,7 @@ func (n *node) self(id lifecycle.Identity, cluster string) (model.Self, error) {
 func (n *node) connect(ctx context.Context, self model.Self, p *parts) (_ model.Self, err error) {
 	if !n.cfg.Worker() {
 		p.unit = member.NewUnit(ctx, p.conn, n.cfg, p.node(), self, n.log)
-		self = p.unit.Self
+		self, p.unit.Store = p.unit.Self, n.store
 	}
 	p.client, err = etcd.New(etcd.Config{Cluster: p.cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.Client, PeerTLS: n.certs.Peer,
 		Username: n.cfg.Etcd.Username, PasswordFile: n.cfg.Etcd.PasswordFile, DialContext: p.unit.Routes().Dial, Log: n.log})

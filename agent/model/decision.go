@@ -145,11 +145,12 @@ const (
 	SourceRegion
 	SourceRebooters // for warnings only
 	SourceLinks
+	SourceLostState // for warnings only
 	// NumSources is the number of sources.
 	NumSources
 )
 
-var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links"}
+var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links", "lost-state"}
 
 // String returns the source's name.
 func (s Source) String() string { return sourceNames[s] }

@@ -49,6 +49,8 @@ func (v *View) Observed(s Source) Observation {
 		return &v.Certificates
 	case SourceRebooters:
 		return &v.Rebooters
+	case SourceLostState:
+		return &v.LostState
 	case SourceLinks:
 		return &v.Links
 	case SourceTagged:

@@ -77,6 +77,8 @@ type View struct {
 	InactiveUnits Fact[[]string]
 	// Rebooters are the other units that can reboot this machine, for warnings only.
 	Rebooters Fact[[]Rebooter]
+	// LostState is why the agent cannot write its lost state again, or empty. It is for warnings only.
+	LostState Fact[string]
 	// Certificates are this node's certificate files and those that its etcd presents, for warnings only.
 	Certificates Fact[[]Certificate]
 

@@ -42,6 +42,7 @@ const (
 	WarnPeerURLWrong        = "PeerURLWrong"
 	WarnLowDiskSpace        = "LowDiskSpace"
 	WarnActionFailing       = "ActionFailing"
+	WarnStateLost           = "StateLost"
 	WarnCertificateExpiring = "CertificateExpiring"
 	WarnClientCertificate   = "ClientCertificateExpiring"
 	WarnCertificateRenewal  = "CertificateRenewal"

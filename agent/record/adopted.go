@@ -3,9 +3,7 @@ package record
 import (
 	"fmt"
 
-	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // adoptedFile has the name of a node whose adopted member no longer exists. The node's later members
@@ -19,7 +17,7 @@ func (s Store) rememberAdoption(next model.Record) error {
 	if !old.Adopted || next.Adopted {
 		return nil
 	}
-	if _, err := durable.Update(s.path(adoptedFile), []byte(old.Instance+"\n"), 0o600); err != nil {
+	if err := s.WriteFile(adoptedFile, []byte(old.Instance+"\n")); err != nil {
 		return fmt.Errorf("write %s: %w", adoptedFile, err)
 	}
 	return nil
@@ -27,6 +25,6 @@ func (s Store) rememberAdoption(next model.Record) error {
 
 // WasAdopted reports whether a node has given up an adopted member. The disk can be a copy from another one.
 func (s Store) WasAdopted(node model.InstanceID) bool {
-	data, err := smallfile.Read(s.path(adoptedFile), smallfile.MaxState)
+	data, err := s.read(adoptedFile)
 	return err == nil && string(data) == string(node)+"\n"
 }

@@ -7,9 +7,7 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // backupsFile has the newest backup that each other node has reported. It is a file, because all agents
@@ -28,7 +26,7 @@ type OtherBackups map[model.InstanceID]model.NamedBackup
 // LoadOtherBackups reads what SaveOtherBackups has saved. The result is empty if there is no file.
 func (s Store) LoadOtherBackups() (OtherBackups, error) {
 	var saved map[model.InstanceID]savedBackup
-	data, err := smallfile.Read(s.path(backupsFile), smallfile.MaxState)
+	data, err := s.read(backupsFile)
 	if err == nil {
 		err = json.Unmarshal(data, &saved)
 	}
@@ -50,7 +48,7 @@ func (s Store) SaveOtherBackups(all OtherBackups) error {
 	}
 	data, err := json.MarshalIndent(saved, "", "  ")
 	if err == nil {
-		err = durable.WriteFile(s.path(backupsFile), append(data, '\n'), 0o600)
+		err = s.WriteFile(backupsFile, append(data, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", s.path(backupsFile), err)

@@ -13,6 +13,8 @@
 // empty record. With an empty record, an agent could lose its proposal or its termination notice,
 // and break the cluster.
 //
+// If files are lost while the agent runs, it writes them again, see [Store.WriteLost].
+//
 // The file has a version and contains only fields of that version. If an older quorumd loaded the
 // file of a later one, it would save the file again without the fields that it does not know. So
 // [Store.Load] returns an error for such a file.

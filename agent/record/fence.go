@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
@@ -37,7 +36,7 @@ func (s Store) LoadFence(node model.InstanceID) (model.Fence, error) {
 
 func (s Store) readFence() (f savedFence, err error) {
 	path := s.path(fenceFile)
-	data, err := smallfile.Read(path, smallfile.MaxState)
+	data, err := s.read(fenceFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return f, nil
 	}
@@ -60,7 +59,7 @@ func (s Store) SaveFence(node model.InstanceID, f model.Fence) error {
 		err = smallfile.TooLargeError{Path: s.path(fenceFile), Limit: smallfile.MaxState}
 	}
 	if err == nil {
-		err = durable.WriteFile(s.path(fenceFile), append(data, '\n'), 0o600)
+		err = s.WriteFile(fenceFile, append(data, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("write fence: %w", err)

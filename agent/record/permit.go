@@ -13,7 +13,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // MachineID identifies the machine for which a permit is valid. If another machine starts with a
@@ -54,7 +53,7 @@ func (s Store) AllowEtcd(here MachineID, boot string, dirs EtcdDirs) error {
 	if err != nil {
 		return fmt.Errorf("allow etcd to start: %w", err)
 	}
-	if _, err := durable.Update(s.path(permitFile), append(data, '\n'), 0o644); err != nil {
+	if err := s.WriteFile(permitFile, append(data, '\n')); err != nil {
 		return fmt.Errorf("allow etcd to start: %w", err)
 	}
 	return nil
@@ -63,10 +62,16 @@ func (s Store) AllowEtcd(here MachineID, boot string, dirs EtcdDirs) error {
 // ForbidEtcd withdraws the permit, so that etcd does not start at boot. It does not stop a running
 // etcd. It only renames the file, because the agent possibly still needs the directories in it.
 func (s Store) ForbidEtcd() error {
-	err := os.Rename(s.path(permitFile), s.path(withdrawnFile))
-	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		err = durable.Remove(s.path(permitFile)) // makes the change survive a power failure
-	}
+	err := s.change(func(files map[string][]byte) error {
+		if data, ok := files[permitFile]; ok { // even if the rename fails, this permit must never return
+			files[withdrawnFile] = data
+			delete(files, permitFile)
+		}
+		if err := os.Rename(s.path(permitFile), s.path(withdrawnFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return durable.Remove(s.path(permitFile)) // makes the change survive a power failure
+	})
 	if err != nil {
 		return fmt.Errorf("forbid etcd to start: %w", err)
 	}
@@ -131,7 +136,7 @@ func (s Store) lastPermit() (permit, error) {
 // readPermit reads a permit. It returns an error if there is none, or if it is invalid.
 func (s Store) readPermit(file string) (permit, error) {
 	var p permit
-	data, err := smallfile.Read(s.path(file), smallfile.MaxState)
+	data, err := s.read(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, errors.New("the agent has not given permission yet")
 	}

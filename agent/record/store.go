@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
@@ -23,13 +22,15 @@ const (
 type Store struct {
 	// Dir must exist. [Store.Lock] creates it.
 	Dir string
+	// Memory is set only in the running agent, which writes lost files again.
+	Memory *Memory
 }
 
 // Load reads the record. If there is no file, it returns an empty record. A damaged file, or a file
 // of a later version, is an error.
 func (s Store) Load() (model.Record, error) {
 	path := s.path(recordFile)
-	data, err := smallfile.Read(path, smallfile.MaxState)
+	data, err := s.read(recordFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return model.Record{}, nil
 	}
@@ -62,7 +63,7 @@ func (s Store) Save(r model.Record) error {
 	if err := s.rememberAdoption(r); err != nil {
 		return err
 	}
-	if err := durable.WriteFile(s.path(recordFile), data, 0o600); err != nil {
+	if err := s.WriteFile(recordFile, data); err != nil {
 		return fmt.Errorf("write record: %w", err)
 	}
 	return s.saveHistory(r)

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"path/filepath"
 
-	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
@@ -20,7 +20,7 @@ type savedList struct {
 	Hosts map[string][]netip.Addr `json:"hosts,omitempty"`
 }
 
-func (c Config) savedPath() string { return filepath.Join(c.Store.Dir, "nodes.json") }
+func (c Config) savedPath() string { return filepath.Join(c.Store.Dir, record.NodesFile) }
 
 func (c Config) save(l list, known addressBook) error {
 	s := savedList{Version: 1, SRV: c.SRV, Hosts: known.addresses()}
@@ -31,7 +31,7 @@ func (c Config) save(l list, known addressBook) error {
 	}
 	data, err := json.MarshalIndent(s, "", "  ")
 	if err == nil {
-		_, err = durable.Update(c.savedPath(), append(data, '\n'), 0o600)
+		err = c.Store.WriteFile(record.NodesFile, append(data, '\n'))
 	}
 	return err
 }

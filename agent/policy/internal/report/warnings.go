@@ -60,6 +60,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	reboot.ScheduledWarning(p, warn)
 	reboot.RebooterWarnings(p, warn)
 	machineWarnings(p, warn)
+	lostStateWarning(p, warn)
 	recoverySpaceWarning(p, warn)
 	out = append(out, certificateWarnings(p)...)
 	clientCertificateWarnings(p, warn)
