@@ -216,6 +216,7 @@ func (b *builder) anyEtcd() {
 	if b.config.Worker() {
 		return
 	}
+	b.file(units.NeedrestartFile, 0o644, units.NeedrestartExclusion(b.config.Etcd.Unit)+"\n")
 	b.file(sysusers, 0o644, b.readUnit("sysusers-etcd.conf"))
 	b.machine.commands = append(b.machine.commands, []string{"systemd-sysusers", sysusers})
 	etcd := unit{name: b.config.Etcd.Unit, content: b.readUnit("etcd-member.service"), enabled: true, dropIns: []dropIn{b.guard()}}

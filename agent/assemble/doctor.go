@@ -112,6 +112,9 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 			f.Refused = view.LocalHealth.Err
 		}
 		unit.ExamineSettings(ctx, n.cfg, view, &f)
+		if name := n.cfg.Etcd.Unit; doctor.NeedrestartRestarts(os.DirFS("/"), name) {
+			f.Needrestart = doctor.Needrestart{Unit: name, Line: units.NeedrestartExclusion(name), File: units.NeedrestartFile}
+		}
 		f.MissingBackup = MissingBackup(ctx, n.cfg)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, all.Group, p.address, view)

@@ -63,6 +63,8 @@ type Facts struct {
 	ClockOffset time.Duration
 	// FleetLock describes the users of the FleetLock server.
 	FleetLock FleetLock
+	// Needrestart is zero on a worker.
+	Needrestart Needrestart
 	// Scripts has an error for each reboot script that the agent would refuse to start.
 	Scripts []error
 	// MissingAbort is the path of abort-reboot.d if only pre-reboot.d has scripts. Otherwise it is empty.
@@ -116,6 +118,7 @@ func Examine(f Facts) []Finding {
 	addClosedPorts(adviceFor(f.Platform), f.Address, f.Hosts, add)
 	out = append(out, f.FleetLock.findings()...)
 	out = append(out, abortFindings(f.MissingAbort)...)
+	out = append(out, f.Needrestart.findings()...)
 	for _, err := range f.Scripts {
 		add(string(model.ScriptFailed), false, "the next reboot would stop at %v", err)
 	}
@@ -181,7 +184,7 @@ func (f Facts) warnings() []model.Warning {
 
 // lastingWarnings appear only after a fault has lasted for longer than an examination takes. That includes
 // backups that have no room, because only the running agent tries to make some.
-var lastingWarnings = []string{model.WarnLowDiskSpace, model.WarnEtcdFailing, model.WarnPeerURLWrong, string(model.VotersDisconnected)}
+var lastingWarnings = []string{model.WarnLowDiskSpace, model.WarnEtcdFailing, model.WarnPeerURLWrong, string(model.VotersDisconnected), model.WarnStateLost}
 
 // crowdedZone returns the availability zone that has so many members that the cluster loses its
 // quorum if this zone fails. It returns "" if there is no such zone, or if the cluster has fewer

@@ -29,7 +29,7 @@ func words(t *testing.T) []string {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("find the source files of package model: %v, error %v", files, err)
 	}
-	files = append(files, "../doctor/doctor.go", "../doctor/fleetlock.go", "../doctor/scripts.go")
+	files = append(files, "../doctor/doctor.go", "../doctor/fleetlock.go", "../doctor/scripts.go", "../doctor/needrestart.go")
 	var out []string
 	for _, name := range files {
 		f, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)

@@ -5,6 +5,11 @@ write_files:
     permissions: "0644"
     content: |
       # All defaults apply. 'quorumd config' shows them.
+  - path: /etc/needrestart/conf.d/quorumd-unit.conf
+    owner: root:root
+    permissions: "0644"
+    content: |
+      push @{$nrconf{blacklist_rc}}, qr(^etcd-member\.service$);
   - path: /etc/sysusers.d/etcd.conf
     owner: root:root
     permissions: "0644"

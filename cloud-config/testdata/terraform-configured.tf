@@ -437,6 +437,11 @@ write_files:
       endpoint: {name: etcd.payments.example.com, zone: Z0123456789ABCDEFGHIJ}
       image: {parameter: /payments/image}
       certificates: {ca: /payments/ca, kms_key: 'arn:aws:kms:eu-central-1:123456789012:key/1234abcd'}
+  - path: /etc/needrestart/conf.d/quorumd-unit.conf
+    owner: root:root
+    permissions: "0644"
+    content: |
+      push @{$nrconf{blacklist_rc}}, qr(^etcd-member\.service$);
   - path: /etc/sysusers.d/etcd.conf
     owner: root:root
     permissions: "0644"

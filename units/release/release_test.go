@@ -34,7 +34,7 @@ func documented(t *testing.T) []string {
 	_, section, found := strings.Cut(string(doc), "\n### Build the packages\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	var files []string
-	for _, m := range regexp.MustCompile("(?m)^\\| `(/usr/[^`]+)` \\|").FindAllStringSubmatch(section, -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| `(/(?:usr|etc)/[^`]+)` \\|").FindAllStringSubmatch(section, -1) {
 		files = append(files, m[1])
 	}
 	slices.Sort(files)
@@ -70,6 +70,11 @@ func staged(t *testing.T) []string {
 			files = append(files, m[1])
 		}
 	}
+	settings, err := os.ReadFile("nfpm.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files = append(files, regexp.MustCompile(`/etc/[^,]+`).FindAllString(string(settings), -1)...)
 	slices.Sort(files)
 	return files
 }
