@@ -43,6 +43,9 @@
 //	               hosts with only IPv6 addresses
 //	TestRestore    a cluster that has lost its quorum, and the steps of docs/backups.md to restore
 //	               a snapshot
+//	TestRestoreAfterShrink
+//	               quorumd restore on a node that has missed a removal, and reaches no voter
+//	TestLostState  a state_dir that is deleted while the agent runs
 //	TestRestoreWithoutAgent
 //	               quorumd restore on machines outside AWS, with a unit like Debian's
 //
@@ -68,7 +71,8 @@
 // The tests with the build tag packages (make package-check) install the agent without user-data.
 // They read their commands from the manual. TestStatic follows docs/static.md with Debian's unit for
 // etcd, and without the emulated AWS. In TestStaticOwnURLs, TestStaticListedURLs and TestStaticSRV,
-// nodes with host names, two networks, NAT, TLS and SRV records lose their data.
+// nodes with host names, two networks, NAT, TLS and SRV records lose their data. TestStaticUninstall
+// checks that etcd still serves when the certificates of the removed agents would have expired.
 //
 // When a test fails, the journals of all hosts and the group's event log are in .cache/e2e/<test>.
 package e2e

@@ -108,6 +108,7 @@ func TestPackage(t *testing.T) {
 	f.step("a boot without the agent", forOneChange, func(ctx context.Context) { f.bootWithoutAgent(ctx, h) })
 	ctx := f.Within(forOneChange)
 	f.uninstall(ctx, h, "sudo dpkg -r quorumd", "rm /etc/zincati")
+	f.exec(ctx, h, "grep", "blacklist_rc", "/etc/needrestart/conf.d/quorumd.conf")
 
 	t.Log("the package is removed without the steps of the manual")
 	h = f.Host(f.Leader(ctx))
@@ -212,8 +213,8 @@ func TestByHand(t *testing.T) {
 		}
 	})
 	f.step("the agent takes over from locksmith", forOneChange, func(ctx context.Context) {
-		f.uninstall(ctx, h)
-		f.exec(ctx, h, "sh", "-c", "rm -r /var/lib/quorumd /opt/bin/quorumd "+unitDir+"/quorumd*.service")
+		f.uninstall(ctx, h, "rm -f /opt/bin/quorumd")
+		f.exec(ctx, h, "rm", "-r", "/var/lib/quorumd")
 		f.must(addVendorUnit(ctx, h, "locksmithd.service"))
 		f.must(h.WriteFile("/etc/flatcar/update.conf", []byte("REBOOT_STRATEGY=off\n"), 0o644))
 		f.keepsEtcd(ctx, h, func() {
@@ -252,10 +253,10 @@ func (f *Fleet) uninstall(ctx context.Context, h *lab.Host, more ...string) {
 	f.t.Helper()
 	f.keepsEtcd(ctx, h, func() {
 		// The manual tells operators to ignore this error.
-		if _, err := follow(ctx, h, "/", "install.md", "disable --now"); err != nil && !strings.Contains(err.Error(), "quorumd-doctor.service does not exist") {
+		if _, err := follow(ctx, h, "/", "install.md", "disable --now"); err != nil && !strings.Contains(err.Error(), "quorumd-install.service does not exist") && !strings.Contains(err.Error(), "quorumd-doctor.service does not exist") {
 			f.must(err)
 		}
-		for _, text := range append([]string{"rm /etc/systemd"}, more...) {
+		for _, text := range append([]string{"certificate --node", "rm /etc/systemd"}, more...) {
 			f.follow(ctx, h, "/", "install.md", text)
 		}
 	})
