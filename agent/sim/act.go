@@ -270,6 +270,7 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 		if m.delays.chance(m.w.faultRate(0.2)) {
 			return errRefused
 		}
+		return m.saveElectionSnapshot()
 	case model.StartEtcd:
 		applied()
 		m.w.backups.withdrawFinal(m.disk.data.cluster)
@@ -302,11 +303,11 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 			return errRunning
 		}
 		if c := m.cluster(); c != nil && c.predecessor != nil { // a new cluster that has never started
-			m.disk.data = data{}
+			m.archive()
 			m.w.deleteCluster(c)
 		}
 		applied()
-		m.disk.data = data{}
+		m.archive()
 		m.touchLocal()
 		m.w.touch(model.SourcePeers)
 	case model.Reboot:

@@ -45,6 +45,9 @@ func (a *agent) backUpRegularly(d model.Backup, runs func() bool) {
 		case uploadsFail:
 			err = errUpload
 		default:
+			if err = m.storeSnapshot(model.ExtraFile); err != nil {
+				break
+			}
 			a.reportUse("a backup")
 			store.add(c, c.committed(a.w.now), m.copy(), false, now)
 			a.View.Backup, err = model.KnownBackup{Cluster: c.id, Taken: now, Current: now}, nil

@@ -14,17 +14,9 @@ const DefragFits Invariant = "DefragFits"
 
 // offlineDefrag is a machine's state for the defragmentation of its stopped etcd.
 type offlineDefrag struct {
-	smallDisk bool          // a copy of the database does not fit on the disk
-	copyTime  time.Duration // how long a copy takes; 0 for a random time
-	call      *call         // the action whose copy runs now, or nil
-	stops     int           // how often an agent has stopped etcd for a defragmentation
-}
-
-func (m *machine) freeSpace() int64 {
-	if m.offline.smallDisk {
-		return 256 << 20
-	}
-	return 64 << 30
+	copyTime time.Duration // how long a copy takes; 0 for a random time
+	call     *call         // the action whose copy runs now, or nil
+	stops    int           // how often an agent has stopped etcd for a defragmentation
 }
 
 // offlineStep runs the next step of a defragmentation after a delay, unless the agent has crashed.

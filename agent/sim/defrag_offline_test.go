@@ -26,7 +26,7 @@ func inDefrag(fault func(w *world, stopped, other *machine)) scene {
 var (
 	voterFailsInDefrag = inDefrag(func(_ *world, _, other *machine) { stopEtcd(other) })
 	diskIsSmall        = scene{3, nil, func(w *world, all []*machine) {
-		all[1].offline.smallDisk = true
+		all[1].disk.space.size = all[1].disk.data.bytes() + 256<<20
 		all[1].touchLocal()
 		w.wait(time.Minute)
 		w.current().requestDefrags()
@@ -66,12 +66,12 @@ func TestFaultsInDefrag(t *testing.T) {
 func TestDefragWithoutRoom(t *testing.T) {
 	w := diskIsSmall.run(Options{Seed: 1})
 	left := w.current().lock.defrags
-	if len(left) != 1 || left[0].Err == "" || !w.machine(left[0].Instance).offline.smallDisk {
+	if len(left) != 1 || left[0].Err == "" || w.machine(left[0].Instance).diskSize() == largeDisk {
 		t.Errorf("the remaining requests are %v, want only the failed one of the small disk", left)
 	}
 	for _, m := range w.machines {
-		if stopped := m.offline.stops > 0; stopped == m.offline.smallDisk {
-			t.Errorf("%s (small disk: %t) stopped etcd %d times", m.id, m.offline.smallDisk, m.offline.stops)
+		if stopped := m.offline.stops > 0; stopped != (m.diskSize() == largeDisk) {
+			t.Errorf("%s (disk of %d bytes) stopped etcd %d times", m.id, m.diskSize(), m.offline.stops)
 		}
 	}
 	if r := w.result(); len(r.Violations) > 0 {

@@ -33,7 +33,7 @@ func (m *machine) dataDir() model.Data {
 		return model.Data{Empty: true, Mount: "var-lib-etcd.mount", Volume: model.Volume{ID: "root of " + string(m.id), Shared: true}}
 	}
 	d := m.disk.data
-	return model.Data{Empty: d.empty(), Member: d.member, Cluster: d.cluster, Database: d.database(), Free: m.freeSpace(), Volume: model.Volume{ID: m.disk.volume, Mounts: mountPoint}}
+	return m.withSpace(model.Data{Empty: d.empty(), Member: d.member, Cluster: d.cluster, Database: d.database(), Volume: model.Volume{ID: m.disk.volume, Mounts: mountPoint}})
 }
 
 // guarded reports whether the guard in etcd's unit prevents etcd from starting at boot.

@@ -57,6 +57,10 @@
 // Databases fill up with history or with live data. Operators then compact, delete keys or raise the
 // quota, and leave the rest to the agents (full.go).
 //
+// Each disk has a size. etcd's data and its archives take space, and etcd ends when none is left (space.go). On
+// some seeds, the disks are small, backups and the log are on them, and another program fills them. The agents
+// then write and delete by the real rule for etcd's reserve (space_agent.go).
+//
 // On half of the seeds, the data of members goes wrong (data_faults.go). New members, backups and
 // recoveries inherit the copy of their source, and etcd raises its alarm CORRUPT (copies.go). Comparisons
 // take time, miss members, and meet compactions and false hashes (compare.go). The repair is automatic on

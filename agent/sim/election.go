@@ -192,6 +192,7 @@ func (w *world) hidePeerStatus(m *machine) {
 // endFaults ends the remaining faults from the list electionFaults.
 func (w *world) endFaults() {
 	w.repairUnits()
+	w.enlargeDisks()
 	for _, c := range w.clusters {
 		c.unwedge()
 	}

@@ -171,6 +171,7 @@ func (w *world) scenario() {
 	w.scheduleDrains()
 	w.scheduleFullDatabases()
 	w.scheduleDataFaults()
+	w.scheduleSpace()
 	w.at(w.opt.Length, w.heal)
 }
 

@@ -191,8 +191,8 @@ func (c *cluster) watchAlarm(raisedAt int64) {
 	check()
 }
 
-// alarmCanEnd reports whether the data fits into all quotas, and nothing has hindered the agents
-// since a given time.
+// alarmCanEnd reports whether the data fits into all quotas, each full member has the disk space for a
+// defragmentation, and nothing has hindered the agents since a given time.
 func (c *cluster) alarmCanEnd(since time.Duration) bool {
 	mayDefragment := c.w.cfg.Defrag.FreePercent > 0 || c.contents.requested
 	return c.leader != 0 && !c.secured && len(c.lock.holders) == 0 && !slices.ContainsFunc(c.members, func(e *member) bool {
@@ -200,7 +200,7 @@ func (c *cluster) alarmCanEnd(since time.Duration) bool {
 		if e.learner || h == nil || !c.serves(h) || !h.agentSound(since) || len(h.unreadablePeers) > 0 {
 			return true
 		}
-		return h.fills(h.disk.data.grown, 88) && (!mayDefragment || h.fills(c.contents.size, 88))
+		return h.fills(h.disk.data.grown, 88) && (!mayDefragment || h.fills(c.contents.size, 88) || !h.fitsSecondDatabase())
 	})
 }
 

@@ -170,5 +170,5 @@ func (m *machine) agentSound(since time.Duration) bool {
 // time.
 func (m *machine) sound(since time.Duration) bool {
 	return m.on && m.suspendedUntil <= m.w.now && !m.unmounted && m.lastFault <= since && m.bootedAt <= since && m.side == 0 && len(m.cut) == 0 &&
-		!m.etcd.paused && !m.etcd.broken && m.wrong == (wrongEtcd{})
+		!m.etcd.paused && !m.etcd.broken && (m.etcd.running || !m.noSpaceToRun()) && m.wrong == (wrongEtcd{})
 }

@@ -93,6 +93,7 @@ type disk struct {
 	evidence evidence
 	// drained is the instance that its scripts have drained, or empty.
 	drained model.InstanceID
+	space   space
 }
 
 // data is etcd's data directory.
@@ -117,6 +118,8 @@ type data struct {
 	halfFree bool
 	// grown is the size of the file in bytes if it has been full, otherwise 0.
 	grown int64
+	// moreWALFiles is how many files the log has gained since the first start. It grows only on small disks.
+	moreWALFiles int64
 }
 
 func (d data) empty() bool { return !d.started }

@@ -385,7 +385,7 @@ func (m *machine) publish() model.Peer {
 		Instance: m.id, Boot: m.agent.View.Self.Boot, PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space,
 		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()), Verify: m.agent.verifyReport(), Origin: m.agent.origin(),
-		Opinion: m.agent.opinion, Fault: m.agent.summary.Fault,
+		NoBackupRoom: m.agent.View.NoBackupRoom, Opinion: m.agent.opinion, Fault: m.agent.summary.Fault,
 		Links: m.agent.linkReport(), Readiness: m.agent.readiness, Log: model.LogReportOf(&m.agent.View, m.agent.logRole, m.clock()),
 	}
 	if r := m.disk.record; r.Instance == m.id {

@@ -153,6 +153,10 @@ func (m *machine) runEtcd() {
 		m.exit("its volume is not mounted yet")
 		return
 	}
+	if m.noSpaceToRun() {
+		m.exitWithoutSpace()
+		return
+	}
 	if m.disk.data.empty() && !m.firstStart() {
 		return
 	}

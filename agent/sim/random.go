@@ -26,6 +26,7 @@ const (
 	forFullDatabases                    // the times at which the databases fill up
 	forStatic                           // the settings of the platform static
 	forData                             // comparisons, and the times at which data goes wrong
+	forSpace                            // the sizes of the disks, and the times at which they fill up
 )
 
 // These purposes have fixed numbers, so that a new purpose above does not change their streams.

@@ -10,8 +10,6 @@ var unreached = map[model.Reason]string{
 	model.UnitNotFound:             "every machine has etcd's unit",
 	model.CannotJoin:               "no unit has settings that the agent can read",
 	model.PeerURLInUse:             "an old member is removed before a new instance with its address joins",
-	model.LowDiskSpace:             "disks are never full",
-	model.NoRoomToDefragment:       "only TestDefragWithoutRoom has a small disk",
 	model.AwaitEtcdImage:           "no machine downloads an image",
 	model.WeightedCapacity:         "no group gives weights to its instance types",
 	model.Worker:                   "every node runs a member",
@@ -33,5 +31,7 @@ var unreached = map[model.Reason]string{
 	model.LockChanged:        "occurs only if a lock changes after an operator has read it and before the operator releases it",
 	model.DataDirUnavailable: "occurs only before the agent has read the data directory, because disks are always readable",
 	model.SystemdUnavailable: "occurs only before the agent has read etcd's unit, because systemd's bus never fails",
+	model.LowDiskSpace:       "occurs only if a node without a member has a full disk",
+	model.NoRoomToDefragment: "occurs only if a defragmentation is due on a disk that is nearly full",
 	model.FinalBackup:        "occurs only if a group is scaled to zero, which is common only in TestRestore",
 }

@@ -48,6 +48,9 @@ func (a *agent) effectRecovery(act model.Action) (model.Result, error) {
 		}
 		return model.LogEnd{Term: 1, Index: m.disk.data.index}, nil
 	case model.BuildSuccessor:
+		if err := m.prepareDatabase(); err != nil {
+			return nil, err
+		}
 		err := m.buildSuccessor(act)
 		if short := (model.ShortLog{}); errors.As(err, &short) {
 			return short, err
@@ -110,6 +113,7 @@ func (m *machine) formSuccessor(old *cluster, index uint64, revision int64, from
 	me.client, me.instance = m.clientURL(), m.id
 	next.copies[me.id] = Copy{Flaw: from.Flaw} // the new cluster has revisions of its own
 	next.changed()
+	m.archive()
 	m.disk.data = data{member: me.id, cluster: next.id, index: next.index, started: true}
 	m.w.logf(m.id, "has the data of cluster %s, up to %d of %d", next.id, next.index, old.index)
 	m.touchLocal()

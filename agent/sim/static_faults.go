@@ -75,6 +75,7 @@ func (w *world) staticScenario() {
 	w.schedulePauses()
 	w.scheduleDrains()
 	w.scheduleDataFaults()
+	w.scheduleSpace()
 	w.at(time.Hour, w.operate)
 	w.at(w.opt.Length, w.healStatic)
 }

@@ -114,7 +114,7 @@ func (w *world) restoreOn(m *machine) {
 		}
 	}
 	w.static.restores++
-	m.disk.data = data{}
+	m.archive()
 	next := m.formSuccessor(old, old.committed(w.now), max(old.rev, old.revisionAt(old.committed(w.now))), Copy{}, model.BuildSuccessor{PeerURL: m.peerURL(), Token: fmt.Sprint("restore-", w.static.restores)})
 	next.predecessor = nil
 	m.logf("an operator restores a snapshot of %s", old.id)

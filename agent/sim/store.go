@@ -103,6 +103,8 @@ func (a *agent) endLastBackup(d model.Backup, began time.Time, runs func() bool)
 		err = errAWS
 	case m.etcd.running == stopped || c == nil:
 		err = errRunning
+	case m.storeSnapshot(model.EssentialFile) != nil:
+		err = errReserve
 	default:
 		if d.Final {
 			a.reportUse("the final backup")

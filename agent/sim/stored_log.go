@@ -183,6 +183,13 @@ func (a *agent) storeSegment(c *cluster, takesOver bool) error {
 			r = nil
 		}
 	}
+	if r == nil {
+		if err := m.storeSnapshot(model.ExtraFile); err != nil {
+			return err
+		}
+	} else if err := m.storeLog(takesOver); err != nil {
+		return err
+	}
 	a.reportUse("the log")
 	if r == nil {
 		a.logf("begins a range of the log of cluster %s at %d", c.id, index)

@@ -14,14 +14,15 @@ import (
 type Variant struct {
 	Name         string
 	Invariant    Invariant
-	Recover      bool // the agents recover a lost quorum in the runs of this policy
-	Restore      bool // operators restore snapshots in the runs of this policy
-	Overwrite    bool // the backup store accepts a second successor of a lost cluster
-	MarksInPause bool // etcd does not compare the pause when it marks a slot as in progress
-	Static       bool // the runs of this policy are on the platform static
-	Follow       bool // an operator follows the advice in the runs of this policy
-	AnyName      bool // the agent starts under a changed name, and on a changed machine
-	FixedBump    bool // a new cluster begins one billion above its data, whatever else is known
+	Recover      bool                // the agents recover a lost quorum in the runs of this policy
+	Restore      bool                // operators restore snapshots in the runs of this policy
+	Overwrite    bool                // the backup store accepts a second successor of a lost cluster
+	MarksInPause bool                // etcd does not compare the pause when it marks a slot as in progress
+	Static       bool                // the runs of this policy are on the platform static
+	Follow       bool                // an operator follows the advice in the runs of this policy
+	AnyName      bool                // the agent starts under a changed name, and on a changed machine
+	FixedBump    bool                // a new cluster begins one billion above its data, whatever else is known
+	Disk         func(d *model.Disk) // changes what the rule for etcd's reserve gets
 	Config       func(cfg *model.Config)
 	View         func(cfg model.Config, v *model.View)
 	Decide       func(cfg model.Config, v model.View, d *model.Decision)
@@ -29,7 +30,7 @@ type Variant struct {
 
 // Variants lists the broken policies.
 func Variants() []Variant {
-	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), revisionVariants(), tagVariants(), lastDataVariants(), backupVariants(), logVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), drainVariants(), offlineVariants(), fullVariants(), dataVariants(), staticVariants(), adviceVariants()), []Variant{
+	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), revisionVariants(), tagVariants(), lastDataVariants(), backupVariants(), logVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), drainVariants(), offlineVariants(), fullVariants(), spaceVariants(), dataVariants(), staticVariants(), adviceVariants()), []Variant{
 		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
 		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock, Decide: removeUnmarked},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},

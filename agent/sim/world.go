@@ -138,6 +138,7 @@ type world struct {
 	zoneOutages [zones][]window      // all outages of each zone
 
 	quotas   quotas
+	space    spaceWorld
 	backups  backupStore
 	log      storedLog
 	tags     tagFaults
