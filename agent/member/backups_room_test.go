@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -242,4 +243,23 @@ func TestStoreOnOtherDisk(t *testing.T) {
 	if !l.makeRoom() || len(l.backups()) != 4 {
 		t.Errorf("got no room, or the backups %q; want room, and all four", l.backups())
 	}
+}
+
+// TestReplayAtReserve checks that a replay whose snapshot fits still ends when the log makes its files grow.
+func TestReplayAtReserve(t *testing.T) {
+	l := newRoomLab(t)
+	l.u.start().sync()
+	value := string(make([]byte, mb)) // the stored log stays small
+	var last int64
+	for i := range 40 {
+		last = got(l.c.Put(l.ctx, fmt.Sprint("key", i), value)).Header.Revision
+	}
+	l.u.sync().stop()
+	l.leave(5 * mb)
+	p := replay.Replayer{Store: l.store, Guard: l.u.Dirs.Reserve(l.ctx), Report: func(string) {},
+		Temp: func(int64) (*os.File, error) { return unnamedFile(l.disk, 0) }}
+	if _, err := p.To(l.ctx, l.id, replay.Target{Revision: last}); !errors.As(err, new(reserve.Error)) {
+		t.Errorf("got the error %v, want that of the reserve", err)
+	}
+	l.wantReserve(l.now().Reserve())
 }

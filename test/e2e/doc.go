@@ -31,6 +31,8 @@
 //	               a full disk of a running member
 //	TestDefrag     a defragmentation in the agent's sandbox and for etcd's user; next to a unit that
 //	               needs etcd; on a disk without room
+//	TestLogLeavesReserve, TestSnapshotsLeaveReserve
+//	               backups on etcd's disk that need more space than it has
 //	TestGuard      a start of etcd without the agent: after a reboot, on a wiped disk, on a copied
 //	               disk
 //	TestLateBindMount
