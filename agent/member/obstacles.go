@@ -29,15 +29,16 @@ func (u *Unit) JoinObstacles(ctx context.Context) ([]string, error) {
 }
 
 // writeObstacles returns where the agent cannot write, although it must archive the member's data and save its
-// record before the node can join again. It skips etcd's directories if they have no data.
+// record before the node can join again. A node without data has no member that it could lose.
 func (u *Unit) writeObstacles(ctx context.Context) (found []string) {
-	paths := []string{u.Store.Dir}
-	if dirs, err := u.Dirs().Find(ctx); err == nil { // the observer of the data reports this error
-		if data, _ := datadir.Inspect(dirs); !data.Empty { // damaged files need an archive, too
-			paths = append(paths, dirs.Data, dirs.WAL)
-		}
+	dirs, err := u.Dirs().Find(ctx)
+	if err != nil { // the observer of the data reports this error
+		return nil
 	}
-	for _, dir := range paths {
+	if data, _ := datadir.Inspect(dirs); data.Empty { // damaged files need an archive, too
+		return nil
+	}
+	for _, dir := range []string{dirs.Data, dirs.WAL, u.Store.Dir} {
 		if dir == "" {
 			continue
 		}

@@ -16,13 +16,14 @@ import (
 
 // TestDisks checks that an agent reports disk errors, leaves no partial files, and continues after
 // the fault. While the initial cluster forms, two nodes have a full disk, and one node has a
-// read-only /etc/systemd/system. Later, the disk of a running member becomes full.
+// read-only /etc/systemd/system. Later, the disk of a running member becomes full, and then read-only.
 func TestDisks(t *testing.T) {
 	t.Parallel()
 	bad := &badDisks{}
 	f := New(t, Config{Hook: 3 * time.Minute, Booted: bad.breakDisk})
 	f.formWithBadDisks(f.Within(forBootstrap), bad)
 	f.step("the data directory of a running member becomes full", forOneChange, func(ctx context.Context) { f.fillMemberDisk(ctx, bad.hosts[2]) })
+	f.step("quorumd rejoin on a read-only disk", forOneChange, func(ctx context.Context) { f.rejoinReadOnly(ctx, bad.hosts[2]) })
 }
 
 const unitDir = "/etc/systemd/system"
@@ -159,6 +160,21 @@ func (f *Fleet) fillMemberDisk(ctx context.Context, h *lab.Host) {
 	if left := f.exec(ctx, h, "ls", "-A", "/var/lib/etcd"); left != "member" {
 		f.t.Errorf("the data directory contains %q, want only the directory member", left)
 	}
+}
+
+// rejoinReadOnly checks that a node keeps its member if it could not archive the data. Only the agent sees a
+// read-only directory, because the kernel refuses that change for a file system that etcd has open.
+func (f *Fleet) rejoinReadOnly(ctx context.Context, h *lab.Host) {
+	remount := func(mode string) {
+		f.exec(ctx, h, "sh", "-ec", "nsenter -m -t $(systemctl show -P MainPID quorumd) mount -o remount,bind,"+mode+" /var/lib/etcd")
+	}
+	remount("ro")
+	const cause = "the agent cannot write to /var/lib/etcd (read-only file system)"
+	if out := f.exec(ctx, h, "sh", "-c", "timeout 30 /opt/bin/quorumd rejoin 2>&1; echo exit code $?"); !strings.Contains(out, cause) || !strings.HasSuffix(out, "exit code 4") {
+		f.t.Errorf("quorumd rejoin printed %q, want a refusal because %s", out, cause)
+	}
+	remount("rw")
+	f.Settle(ctx) // this fails if the node has another member
 }
 
 // checkUntagged checks that the group has no cluster tag.
