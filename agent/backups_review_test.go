@@ -49,6 +49,15 @@ func (s *reviewedStore) review(_ context.Context, e model.Evidence) (complete bo
 	return true, err
 }
 
+// witnesses are the other agents, whose members have kept their databases.
+type witnesses struct{}
+
+func (witnesses) Peer(ctx context.Context, host string) (model.Peer, error) {
+	p, err := otherAgents{}.Peer(ctx, host)
+	p.Member, p.Origin = map[model.InstanceID]model.MemberID{"i-b": 2, "i-c": 3}[p.Instance], model.Origin{Known: true, Witness: true}
+	return p, err
+}
+
 // TestReviewBackups checks that the agent reviews the backups after each comparison and not in between,
 // retries and warns after a failure, and looks at once whether a backup is due after a difference.
 func TestReviewBackups(t *testing.T) {
@@ -56,7 +65,8 @@ func TestReviewBackups(t *testing.T) {
 		w := newWorld()
 		s := &reviewedStore{world: w}
 		w.leader, w.cfg.BackupEvery, w.cfg.Verify.Every = 2, 24*time.Hour, 10*time.Minute
-		w.more = func(p *Deps) { p.Backups, p.ReviewBackups, p.Comparer, p.Peers = s, s.review, s, otherAgents{} }
+		w.more = func(p *Deps) { p.Backups, p.ReviewBackups, p.Comparer, p.Peers = s, s.review, s, witnesses{} }
+		w.data.Database = "first"
 		a, stop := w.run(t, nil)
 		defer stop()
 		during := func(d time.Duration) (reviews []model.Evidence, backups int, warns bool) {
