@@ -32,7 +32,9 @@ type Options struct {
 	Watchdog time.Duration
 	// Record is the saved state, read from disk at start.
 	Record model.Record
-	Log    *slog.Logger
+	// Crashes is the saved count of etcd's crashes. The agent publishes it until it has read etcd's unit.
+	Crashes int
+	Log     *slog.Logger
 	// Metrics registers the agent's metrics. Default: a new registry.
 	Metrics prometheus.Registerer
 	// Origin aligns the regular polls: each one begins a multiple of its interval after this time.
@@ -117,6 +119,7 @@ func New(opts Options, deps Deps) *Agent {
 		a.registerLoss(opts.Metrics)
 	}
 	a.facts = newFactStore(core.New(opts.Policy, opts.Poll, opts.Self, opts.Record, opts.Now()), opts.Now, opts.Log)
+	a.facts.View.Unit.Value.Crashes = opts.Crashes
 	for s := range deps.RebootSources {
 		// Add each configured reboot source before its first observation. Otherwise the agent would
 		// treat the source as removed from the configuration, and forget that it has already

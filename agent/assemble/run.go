@@ -178,9 +178,13 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 		all.Group = names
 		g.Go(func() error { return names.wait(ctx) })
 	}
+	crashes := 0
+	if p.unit != nil {
+		crashes = p.unit.KeepCrashes()
+	}
 	loop := agent.New(agent.Options{
 		Self: self, Policy: n.cfg.Policy(), Poll: n.cfg.Lifecycle.PollInterval, Endpoints: n.cfg.Etcd.Endpoints,
-		ClientURL: n.cfg.Etcd.ClientURL, Watchdog: watchdog, Record: rec, Log: n.log, Metrics: n.registry, Origin: n.started,
+		ClientURL: n.cfg.Etcd.ClientURL, Watchdog: watchdog, Record: rec, Crashes: crashes, Log: n.log, Metrics: n.registry, Origin: n.started,
 	}, all)
 	n.loop.Store(loop)
 	if mayHaveOwnStore(n.cfg) {

@@ -54,6 +54,7 @@ type Unit struct {
 	// BeforeStart must succeed before etcd starts. It is nil without backups.
 	BeforeStart func(context.Context) error
 	failures    unitFailures
+	crashes     unitCrashes
 	// DirChosen is set if an operator has named Config.DataDir, even if it equals the default.
 	DirChosen bool
 
@@ -99,7 +100,7 @@ func (u *Unit) unitState(s units.UnitState, err error) model.Unit {
 		return model.Unit{}
 	}
 	return model.Unit{Load: s.LoadState, Active: s.ActiveState, Sub: s.SubState, MainPID: s.MainPID, Job: s.JobID != 0,
-		Failure: u.failures.observe(s, time.Now())}
+		Failure: u.failures.observe(s, time.Now()), Crashes: u.crashes.observe(s, time.Now())}
 }
 
 // Allow permits systemd to start etcd without the agent, for example at boot. Stop withdraws this
@@ -279,6 +280,7 @@ func (u *Unit) Stop(ctx context.Context, how model.StopEtcd) error {
 			return err
 		}
 	}
+	u.crashes.stops(!how.Pause)
 	if err := u.Conn.Stop(ctx, u.Config.Unit); err != nil {
 		return err
 	}

@@ -153,6 +153,7 @@ const (
 	LogindUnavailable       Reason = "LogindUnavailable"
 	Inhibited               Reason = "Inhibited"
 	VotersMissing           Reason = "VotersMissing"
+	MemberUnstable          Reason = "MemberUnstable"
 	ClusterTooSmall         Reason = "ClusterTooSmall"
 	PreRebootScripts        Reason = "PreRebootScripts"
 	AbortRebootScripts      Reason = "AbortRebootScripts"

@@ -13,7 +13,13 @@ type Unit struct {
 	// warnings and the summary use it.
 	Failure  string
 	Download Download
+	// Crashes is how often etcd has crashed since it last ran for some minutes, see [UnstableCrashes].
+	Crashes int
 }
+
+// UnstableCrashes is the value of Unit.Crashes from which a voter is unstable. It then does not count as
+// healthy for the voluntary steps of other nodes, such as a reboot.
+const UnstableCrashes = 3
 
 // Stopped reports whether no process of the unit runs, and none is about to start.
 func (u Unit) Stopped() bool {

@@ -241,6 +241,8 @@ type Peer struct {
 	Terminating bool
 	// Etcd is the state of that node's etcd.
 	Etcd EtcdReport
+	// Crashes is Unit.Crashes of that node. An earlier release does not publish it.
+	Crashes int
 	// Links are the connections of that node's member, or nil if its agent reports none.
 	Links *LinkReport
 	// WrongPeerURL is set if that agent has found that its member's peer URL does not lead to its node.

@@ -141,6 +141,8 @@ type Etcd struct {
 	DataDir string `json:"data_dir,omitempty"`
 	// LocalEtcd is null if it was not read.
 	LocalEtcd *LocalEtcd `json:"pulse,omitempty"`
+	// Crashes is how often etcd has crashed since it last ran for five minutes.
+	Crashes int `json:"crashes,omitempty"`
 	// Links is missing if the agent cannot read them, or is of an older release.
 	Links *Links `json:"links,omitempty"`
 	// WrongPeerURL is set only if the member's peer URL does not lead to this node.

@@ -408,6 +408,9 @@ func TestLeaveWithoutLock(t *testing.T) {
 		return func(v *model.View) {
 			busy("i-2", 2)(v)
 			v.Started, v.Record.Terminating.Since = t0.Add(-time.Second), t0.Add(-notice)
+			for _, m := range v.Members.Value.Members[3:] { // a new agent first asks all others about crashes
+				v.Peers[model.InstanceID(m.Name)] = model.Observed(model.Peer{Member: m.ID}, t0)
+			}
 		}
 	}
 	waited := model.State{QueuedSince: t0.Add(-time.Hour)}

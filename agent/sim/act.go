@@ -292,6 +292,9 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 		if m.wrong.runs {
 			m.wrong.stops++
 		}
+		if !act.Pause {
+			m.setCrashes(0)
+		}
 		m.disk.allowed = false
 		m.stopUnit()
 		// On the platform static, a node whose member was removed can wait for an operator for days.

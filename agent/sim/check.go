@@ -150,6 +150,7 @@ type instanceSeen struct {
 	ran         model.MemberID // the member that last ran on the instance
 	inProgress  model.Action   // the action that has begun but not ended
 	reboot      rebootSeen
+	crashLoop   history[bool]
 }
 
 // NewChecker returns a checker for agents with this configuration.

@@ -12,6 +12,7 @@ func (e Applied) check(c *Checker, at time.Duration) {
 	if c.static != nil {
 		c.checkStatic(at, e)
 	}
+	c.checkCrashLoops(at, e)
 	if c.allowsDisruption(e) {
 		c.decided(at, e)
 		c.checkPause(at, e)

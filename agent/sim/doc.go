@@ -28,6 +28,7 @@
 // Operators pause and resume reboots, and reboot a node whose lock they hold (pause.go).
 //
 // On half of the seeds, the scripts before a reboot drain the machine, until other scripts undo that (drain.go).
+// On half of them, an etcd sometimes crashes again and again (crashes.go).
 //
 // With Options.Recover, the members that remain after a loss of the quorum recover the cluster
 // (recovery.go). Such runs lose the quorum in one of two ways: EC2 terminates most instances at

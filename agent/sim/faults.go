@@ -169,6 +169,7 @@ func (w *world) scenario() {
 	w.scheduleOutages()
 	w.schedulePauses()
 	w.scheduleDrains()
+	w.scheduleCrashLoops()
 	w.scheduleFullDatabases()
 	w.scheduleDataFaults()
 	w.scheduleSpace()

@@ -94,6 +94,8 @@ type disk struct {
 	// drained is the instance that its scripts have drained, or empty.
 	drained model.InstanceID
 	space   space
+	// crashes counts the crashes of etcd since it last ran for some minutes (crashes.go).
+	crashes int
 }
 
 // data is etcd's data directory.

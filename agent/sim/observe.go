@@ -57,7 +57,10 @@ func (a *agent) observe(s model.Source) func() bool {
 		}
 		return func() bool { return store(&a.View.Spot, n, began) }
 	case model.SourceUnit:
-		u := a.m.etcd.unit
+		u := a.m.unit()
+		if u.Crashes != a.View.Unit.Value.Crashes {
+			a.w.touch(model.SourcePeers)
+		}
 		return func() bool { return store(&a.View.Unit, u, began) }
 	case model.SourceData:
 		is := a.m.dataDir()
@@ -385,7 +388,7 @@ func (m *machine) publish() model.Peer {
 		Instance: m.id, Boot: m.agent.View.Self.Boot, PeerURL: m.peerURL(), ClientURL: m.clientURL(),
 		HasData: m.unmounted || !m.disk.data.empty(), DataCluster: m.dataDir().Cluster, Space: m.agent.space,
 		BackupRole: m.agent.backupRole, Backup: m.agent.View.Backup.AgeAt(m.clock()), Verify: m.agent.verifyReport(), Origin: m.agent.origin(),
-		NoBackupRoom: m.agent.View.NoBackupRoom, Opinion: m.agent.opinion, Fault: m.agent.summary.Fault,
+		NoBackupRoom: m.agent.View.NoBackupRoom, Crashes: m.disk.crashes, Opinion: m.agent.opinion, Fault: m.agent.summary.Fault,
 		Links: m.agent.linkReport(), Readiness: m.agent.readiness, Log: model.LogReportOf(&m.agent.View, m.agent.logRole, m.clock()),
 	}
 	if r := m.disk.record; r.Instance == m.id {

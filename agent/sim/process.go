@@ -85,6 +85,7 @@ func (m *machine) exit(why string) {
 		m.w.logf(m.id, "etcd exits: %s", why)
 	}
 	m.etcd.why = why
+	m.countExit(why)
 	m.etcd.gen++
 	gen := m.etcd.gen
 	m.endProcess(model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart"})
@@ -185,6 +186,7 @@ func (m *machine) runEtcd() {
 	}
 	m.etcd.fresh = false
 	m.setUnit("active", "running")
+	m.awaitCalmRun()
 	m.w.logf(m.id, "etcd runs as %s of %s", m.disk.data.member, c.id)
 	m.w.touchEtcd()
 	c.settle()

@@ -74,6 +74,7 @@ func (w *world) staticScenario() {
 	w.scheduleHiding()
 	w.schedulePauses()
 	w.scheduleDrains()
+	w.scheduleCrashLoops()
 	w.scheduleDataFaults()
 	w.scheduleSpace()
 	w.at(time.Hour, w.operate)

@@ -310,6 +310,9 @@ func (r report) node(id, state string, m peer.Member, isMember bool) []string {
 		return row
 	}
 	row[2], row[3], row[5] = "voter "+m.ID.String(), health(m, r.localEtcd(id)), r.age(m)
+	if s := r.status(id); s != nil && s.Etcd.Crashes >= model.UnstableCrashes && row[3] == "healthy" {
+		row[3] = "keeps crashing"
+	}
 	if m.Learner {
 		row[2] = "learner " + m.ID.String()
 	}

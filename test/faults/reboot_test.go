@@ -27,7 +27,7 @@ func rebootSuites() []suite {
 			{name: "a rebooting machine stays off until it is switched on", within: 3 * time.Minute, run: holderOff(holderBack)},
 			{name: "a rebooting machine stays off until it is terminated", within: 3 * time.Minute, run: holderOff(holderTerminated)},
 		}},
-		pauseSuite, drainSuite,
+		pauseSuite, drainSuite, crashLoopSuite,
 	}
 }
 

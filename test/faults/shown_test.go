@@ -192,6 +192,7 @@ type watcher struct {
 	voters   []*etcdserverpb.Member      // from the last member list
 	instance map[uint64]string           // instance id of each member
 	joined   map[string]bool             // groups that have had a voter, by name
+	restarts restartCounts
 
 	mu    sync.Mutex
 	blind bool
@@ -200,7 +201,7 @@ type watcher struct {
 
 func watchStates(f *hosts.Fleet) *watcher {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &watcher{fleet: f, cancel: cancel, done: make(chan struct{}), clients: map[string]*clientv3.Client{}, instance: map[uint64]string{}, joined: map[string]bool{}}
+	s := &watcher{fleet: f, cancel: cancel, done: make(chan struct{}), clients: map[string]*clientv3.Client{}, instance: map[uint64]string{}, joined: map[string]bool{}, restarts: restartCounts{}}
 	go s.run(ctx)
 	return s
 }
@@ -324,6 +325,9 @@ func (s *watcher) observe(ctx context.Context) truth {
 		}
 	}
 	t := s.state(ctx, serves)
+	if s.restarts.betweenCrashes(nodes) && t.state != model.ClusterDown {
+		return truth{} // no probe shows that such a member is unhealthy, so its scenario checks the status
+	}
 	if len(values) > 1 && t.state != model.ClusterDown {
 		return truth{} // the agents find a difference only when they compare, so its scenario checks the status
 	}

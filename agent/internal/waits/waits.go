@@ -54,6 +54,8 @@ const (
 	// BlockedLimit is how long a node keeps the lock while it cannot continue, for example because AWS
 	// does not respond.
 	BlockedLimit = 3 * time.Minute / speedUp
+	// Stable is how long an etcd must run without a break until its earlier crashes no longer count.
+	Stable = 5 * time.Minute / speedUp
 	// RefusedWait is the shortest time for which the agent keeps a FleetLock client's slot after it has
 	// refused the client. If the client has already begun a reboot, logind reports the reboot within
 	// this time.

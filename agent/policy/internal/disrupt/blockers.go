@@ -25,6 +25,10 @@ func Blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 		if ver, blocked = unhealthyVoters(p, maxAge); ver.Reason == model.HealthUnknown {
 			ver.Tasks = []model.Task{model.PollFast{}}
 		}
+		// An unstable voter comes first, so that the reason does not change with each crash.
+		if why, unstable := unstableBlocks(p, nil); unstable && (!blocked || why.Reason == model.MemberUnstable) {
+			ver, blocked = why, true
+		}
 	}
 	if !blocked {
 		ver, blocked = p.LinksForbidStop(p.Own)

@@ -234,6 +234,12 @@ func (l *leaver) leaveAsVoter() model.Verdict {
 	if why, blocked := verify.KeepsCopy(l.Pass, l.member); blocked {
 		return l.stayWithoutLock(why)
 	}
+	if why, blocked := disrupt.UnstableBlocksRemoval(l.Pass); blocked && !l.spotTakesQuorum() {
+		if disrupt.IsTransient(why) {
+			return why
+		}
+		return l.stayWithoutLock(why)
+	}
 	return l.underLock()
 }
 

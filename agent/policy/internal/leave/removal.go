@@ -193,10 +193,12 @@ func (l *leaver) earlierNode() (model.Verdict, bool) {
 	return ver, true
 }
 
-// isNeeded reports whether another terminating voter stays, because the cluster needs its data or its links.
+// isNeeded reports whether another terminating voter stays, because the cluster needs its data or its links,
+// or because this node's member keeps crashing.
 func (l *leaver) isNeeded(m model.Member) bool {
 	_, connects := l.LinksForbidRemoval(m.ID)
-	return connects || verify.OtherKeepsCopy(l.Pass, m)
+	awaitsThis := disrupt.IsUnstable(l.Pass, l.member) && !disrupt.IsUnstable(l.Pass, m)
+	return connects || awaitsThis || verify.OtherKeepsCopy(l.Pass, m)
 }
 
 // mayRemoveItself reports whether another healthy voter terminates, and its agent can remove it.

@@ -37,6 +37,7 @@ func capacity(p *know.Pass) model.Capacity {
 func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Summary, []model.Task) {
 	a := &adviser{Pass: p, verdicts: verdicts}
 	s := a.summarizeCluster()
+	unstable := a.summarizeUnstable(&s)
 	s.Fault = a.ownFault(s)
 	a.blameObstacle(&s)
 	if !a.putFaultFirst(&s) {
@@ -47,6 +48,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Su
 		s.Backup = *verdicts[model.ConcernJoin].Backup
 	}
 	tasks := a.findNewNodes(s)
+	s.Healthy -= min(unstable, s.Healthy)
 	p.State.Cluster.State, p.State.Cluster.Since = s.State, s.Since
 	a.saveSpans()
 	return s, tasks

@@ -54,6 +54,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 		quotaWarning(p, warn)
 	}
 	linkWarnings(p, warn)
+	unstableWarning(p, warn)
 	dataWarnings(p, warn)
 	reboot.PauseWarnings(p, warn)
 	reboot.RepeatedWarnings(p, warn)

@@ -239,6 +239,10 @@ func blocker(p *know.Pass, me model.Member) (model.Verdict, bool) {
 	if ver, blocked := othersFirst(p, me, p.Config.StaleAfter); blocked {
 		return ver, true
 	}
+	// During an alarm, etcd refuses writes until the repair is done.
+	if ver, blocked := disrupt.UnstableBlocksRemoval(p); blocked && !p.CorruptAlarm() {
+		return ver, true
+	}
 	if ver, blocked := p.LinksForbidRemoval(me.ID); blocked {
 		return ver, true
 	}

@@ -1,0 +1,111 @@
+package member
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/units"
+)
+
+// unitCrashes counts how often etcd has crashed since it last ran for waits.Stable. A crash is the
+// unplanned end of a run in which the unit was active. A start that fails is none, because such a member
+// never looks healthy, see unitFailures. The zero value is ready.
+type unitCrashes struct {
+	mu sync.Mutex
+	record.Crashes
+	// save is nil unless this process is the agent. saved is what it has last written.
+	save  func(record.Crashes) error
+	saved record.Crashes
+
+	seen        bool      // whether observe has been called
+	earlier     string    // the run before Run
+	stopped     bool      // whether the end of Run is planned
+	activeSince time.Time // zero while the unit is not active
+}
+
+// observe takes a state of the unit, and returns the number of crashes.
+func (c *unitCrashes) observe(s units.UnitState, now time.Time) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.InvocationID == "" || s.InvocationID == c.earlier { // two reads can overtake each other
+		return c.Count
+	}
+	if s.InvocationID != c.Run {
+		c.beginRun(s)
+	}
+	restarts := strings.Contains(s.SubState, units.SubStateAutoRestart)
+	switch {
+	case c.Failed:
+	case s.ActiveState == units.ActiveStateActive:
+		c.runs(s, now)
+	case s.JobID != 0 && c.Ready && !restarts:
+		c.stopped = true
+	case restarts, s.Failed() && !c.stopped:
+		if c.Failed = true; c.Ready || !c.seen {
+			c.Count++
+		}
+	}
+	c.seen = true
+	c.write()
+	return c.Count
+}
+
+// beginRun continues with the run of s. systemd's count of restarts shows the crashes between two
+// observations, and while no agent ran.
+func (c *unitCrashes) beginRun(s units.UnitState) {
+	missed := s.NRestarts
+	if missed >= c.Restarts { // otherwise a manual start or a reboot has reset the count
+		missed -= c.Restarts
+	}
+	if c.Failed {
+		missed--
+	}
+	if startsFail := c.seen && !c.Ready; startsFail {
+		missed = 0
+	}
+	c.earlier, c.stopped, c.activeSince = c.Run, false, time.Time{}
+	c.Crashes = record.Crashes{Count: c.Count + max(0, missed), Run: s.InvocationID, Restarts: s.NRestarts}
+}
+
+// runs takes the state of an active unit.
+func (c *unitCrashes) runs(s units.UnitState, now time.Time) {
+	if c.Ready = true; c.activeSince.IsZero() {
+		c.activeSince = now
+		// Only a new process uses systemd's time, because the clock can be set at any moment.
+		if began := s.StateChange; !c.seen && !began.IsZero() && began.Before(now) {
+			c.activeSince = now.Add(began.Sub(now))
+		}
+	}
+	if now.Sub(c.activeSince) >= waits.Stable {
+		c.Count = 0
+	}
+}
+
+// stops records that the agent is about to stop etcd. If the member ends, its crashes no longer count.
+func (c *unitCrashes) stops(memberEnds bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stopped = true; memberEnds {
+		c.Count = 0
+		c.write()
+	}
+}
+
+// write saves a change. After an error, the next observation tries again.
+func (c *unitCrashes) write() {
+	if c.save != nil && c.Crashes != c.saved && c.save(c.Crashes) == nil {
+		c.saved = c.Crashes
+	}
+}
+
+// KeepCrashes makes the unit save its count of crashes from now on, and returns that count. Only the
+// agent calls it, because other commands write nothing to its state directory.
+func (u *Unit) KeepCrashes() int {
+	u.crashes.mu.Lock()
+	defer u.crashes.mu.Unlock()
+	u.crashes.save = u.Store.SaveCrashes
+	return u.crashes.Count
+}

@@ -1,0 +1,62 @@
+package member
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/units"
+)
+
+// TestUnitCrashes observes the unit once a minute. A word of events is a state, the run and systemd's
+// count of restarts, such as "up:a0". The other words are "agent" for a restart of the agent, and
+// "pause" and "end" for its two kinds of stops.
+func TestUnitCrashes(t *testing.T) {
+	states := map[string]units.UnitState{
+		"start":    {ActiveState: "activating", SubState: "start", JobID: 1},
+		"up":       {ActiveState: "active", SubState: "running"},
+		"killed":   {ActiveState: "activating", SubState: "auto-restart"},
+		"stopping": {ActiveState: "deactivating", SubState: "stop-sigterm", JobID: 1},
+		"cleanup":  {ActiveState: "deactivating", SubState: "stop-post"},
+		"failed":   {ActiveState: "failed", SubState: "failed"},
+	}
+	for _, tt := range []struct{ name, events, want string }{
+		{"a crash loop", "up:a0 killed:a0 killed:a0 start:b1 up:b1 cleanup:b1 killed:b1 up:c2 killed:c2 up:d3", "0111112233"},
+		{"the count ends after five minutes", "up:a0 killed:a0 up:b1 up:b1 up:b1 up:b1 up:b1 up:b1", "01111110"},
+		{"the count stays while etcd is down", "up:a0 failed:a0 failed:a0 failed:a0 failed:a0 failed:a0 failed:a0 up:b0", "01111111"},
+		{"crashes between two polls", "up:a0 up:b1 up:d3", "013"},
+		{"a late read", "up:a1 up:b2 up:a1 up:b2", "0111"},
+		{"the agent starts etcd again", "up:a0 failed:a0 up:b0 failed:b0", "0112"},
+		{"starts that fail", "start:a0 killed:a0 killed:b1 start:c2 start:e4 up:f5", "000000"},
+		{"a stop that ends with an error", "up:a0 stopping:a0 failed:a0 up:b0 pause failed:b0 up:c0", "000000"},
+		{"a defragmentation keeps the count", "up:a0 up:c2 pause up:d0", "022"},
+		{"a new member", "up:a0 up:c2 end up:d0", "020"},
+		{"the agent restarts", "up:a0 up:b1 killed:b1 agent killed:b1 agent up:c2", "01222"},
+		{"crashes without an agent", "up:a0 agent up:d3", "03"},
+		{"the machine reboots", "up:a0 up:d3 agent start:e0 up:e0", "0333"},
+		{"restarts of long ago", "up:a7 killed:a7", "01"},
+		{"the first agent begins in a crash loop", "killed:d3 up:e4", "44"},
+	} {
+		store, now := record.Store{Dir: t.TempDir()}, time.Now()
+		c, got := &unitCrashes{save: store.SaveCrashes}, ""
+		changed := map[string]time.Time{"a": now.Add(-time.Hour)}
+		for _, event := range strings.Fields(tt.events) {
+			switch state, run, _ := strings.Cut(event, ":"); state {
+			case "agent":
+				c = &unitCrashes{Crashes: store.LoadCrashes(), save: store.SaveCrashes}
+			case "pause", "end":
+				c.stops(state == "end")
+			default:
+				now = now.Add(time.Minute)
+				s := states[state]
+				s.InvocationID, s.NRestarts, s.StateChange = run[:1], int(run[1]-'0'), changed[run[:1]]
+				got += fmt.Sprint(c.observe(s, now))
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%s: got the counts %s, want %s", tt.name, got, tt.want)
+		}
+	}
+}
