@@ -71,7 +71,7 @@ func TestRestoreAfterShrink(t *testing.T) {
 		}
 	}
 	const stop, restore = "systemctl stop quorumd; systemctl stop etcd", "quorumd restore --yes /srv/etcd/data"
-	a.await("grep -F " + d.url(2380) + " /var/lib/quorumd/record.json")
+	a.await(`for node in etcd1 etcd2 etcd3; do grep "\"$node\"" /var/lib/quorumd/record.json; done`)
 	a.run(stop)
 	for _, m := range []*plainMachine{b, c} {
 		m.run("sed -i 's/, etcd3=[0-9.]*//' /etc/quorumd/quorumd.yaml; systemctl restart quorumd")
