@@ -31,6 +31,7 @@ func (c *unitCrashes) observe(s units.UnitState, now time.Time) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.InvocationID == "" || s.InvocationID == c.earlier { // two reads can overtake each other
+		c.seen = true
 		return c.Count
 	}
 	if s.InvocationID != c.Run {
@@ -96,7 +97,11 @@ func (c *unitCrashes) stops(memberEnds bool) {
 
 // write saves a change. After an error, the next observation tries again.
 func (c *unitCrashes) write() {
-	if c.save != nil && c.Crashes != c.saved && c.save(c.Crashes) == nil {
+	neverRan := c.saved == record.Crashes{} && c.Crashes == record.Crashes{Run: c.Run} // the guard has refused the start
+	if c.save == nil || neverRan {
+		return
+	}
+	if c.Crashes != c.saved && c.save(c.Crashes) == nil {
 		c.saved = c.Crashes
 	}
 }

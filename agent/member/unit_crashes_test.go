@@ -60,3 +60,9 @@ func TestUnitCrashes(t *testing.T) {
 		}
 	}
 }
+
+// TestNoCrashesBeforeFirstRun checks that a unit that has never run leaves no file in the state directory.
+func TestNoCrashesBeforeFirstRun(t *testing.T) {
+	c := &unitCrashes{save: func(saved record.Crashes) error { t.Errorf("saved %+v, want nothing", saved); return nil }}
+	c.observe(units.UnitState{ActiveState: "inactive", SubState: "dead", Result: "exec-condition", InvocationID: "a"}, time.Now())
+}
