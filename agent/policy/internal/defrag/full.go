@@ -48,6 +48,7 @@ func RequestAll(p *know.Pass, r model.Request) model.Verdict {
 		return know.Refuse(r, model.HealthUnknown, "this node sees no NOSPACE alarm; run the command again, on a node with a member")
 	}
 	p.State.Space.Report.Requested, p.State.Space.Report.NeedsRequest = true, false
+	p.Spaces = memberSpaces(p) // the later concerns must see the request, too
 	return know.Accept(r, "the agents defragment the full members, one after the other")
 }
 
