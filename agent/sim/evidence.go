@@ -126,16 +126,15 @@ func reportedWitness(v *model.View, id model.MemberID, since time.Time) bool {
 // comparison before it has shown the same, at a lower revision or during an alarm.
 func (a *agent) noteShown(c *comparison, v *model.View) {
 	w, in := a.w, &a.informed
-	var since time.Time
-	if in.last != nil && c.differs() {
-		since = c.Ended
-	}
-	found, equal := c.shown(func(id model.MemberID) bool { return reportedWitness(v, id, since) })
+	found, equal := c.shown(func(id model.MemberID) bool { return reportedWitness(v, id, time.Time{}) })
+	// A result that depends on a report from before the hashes confirms nothing.
+	certain, _ := c.shown(func(id model.MemberID) bool { return reportedWitness(v, id, c.Ended) })
 	for _, id := range equal {
 		w.data.equalAt[id] = w.now
 	}
 	alarm := w.cluster(c.Cluster) != nil && w.cluster(c.Cluster).corrupt.active && a.m.hidden.until < w.now
-	confirmed := slices.Equal(found, in.last) && (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
+	repeated := slices.Equal(found, in.last) && slices.Equal(found, certain)
+	confirmed := repeated && (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
 	in.last, in.lastRevision = slices.Clone(found), c.Revision
 	if c.hasFalseHash {
 		in.last = nil

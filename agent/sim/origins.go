@@ -57,11 +57,6 @@ func (c *comparison) noteCopy(host *machine) {
 	c.copies[id], c.received[id] = host.copy(), l.receivedAt > l.agreedAt
 }
 
-// differs reports whether the comparison shows any difference.
-func (c *comparison) differs() bool {
-	return slices.ContainsFunc(c.Hashes, func(h model.MemberHash) bool { return slices.ContainsFunc(c.Hashes, h.Differs) })
-}
-
 // noteAgreement records a comparison in which all voters had the same hash.
 func (c *comparison) noteAgreement() {
 	if slices.ContainsFunc(c.Hashes, func(h model.MemberHash) bool { return !h.Equal(c.Hashes[0]) }) {
