@@ -107,3 +107,17 @@ func TestDeadlineEndsAbort(t *testing.T) {
 		}
 	}
 }
+
+// TestUndoSavedBeforeSecondGrant lets a client ask for another reboot under the slot of the last one. The new
+// agent must save the undo, and must not mark the slot instead, which would answer the client before the drain.
+func TestUndoSavedBeforeSecondGrant(t *testing.T) {
+	v := updated()
+	v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: "before", Reason: model.LockForFleetLock, Client: "zincati", Phase: model.InProgress, Since: t0, Revision: 7}}
+	v.Outcomes = map[string]model.Outcome{model.UndoNeededKey: {Ended: t0, Succeeded: t0, Result: model.ScriptsRan{Revision: 7}}}
+	v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "zincati", Scripts: true}}
+	v.RebootSignals = nil
+	_, d := Next(withoutComparisons(), model.State{}, v)
+	if save, saves := d.Action.(model.WriteRecord); !saves || save.Record.Undo == nil {
+		t.Errorf("got the action %#v and %+v, want to save the undo", d.Action, d.Verdicts[model.ConcernRequest])
+	}
+}

@@ -69,7 +69,7 @@ func continueDisruption(p *know.Pass, d Disruption, h model.Holder, why model.Ve
 	if h.Phase == model.InProgress {
 		ver := d.Do(h)
 		switch ver.Action.(type) {
-		case nil, model.ReleaseLock, model.AcquireLock, model.MoveLeader: // these are safe even if the lock was released
+		case nil, model.ReleaseLock, model.AcquireLock, model.MoveLeader, model.WriteRecord: // these are safe even if the lock was released
 			return ver
 		}
 		if ReleasePending(p, h) {
