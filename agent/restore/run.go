@@ -92,7 +92,7 @@ func (r *Restore) prepareAgent(ctx context.Context, report func(string)) error {
 	}
 	// If the member is adopted, etcd's unit still has its own settings, which the agent must keep.
 	return r.store.Save(model.Record{Instance: r.self.Instance, Member: member, Cluster: cluster, EtcdStarted: true, Adopted: rec.Adopted,
-		Volume: datadir.Volume(r.Job.Dirs, r.store.Dir), Undo: rec.Undo})
+		Volume: datadir.Volume(r.Job.Dirs, r.store.Dir), Undo: rec.Undo, Data: rec.Data})
 }
 
 // tagCluster writes the restored cluster to the tags, and to the backup store.
