@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
 // historyFile has model.Record.Data. Each member saves such a history, so in record.json it would keep older
@@ -33,7 +31,7 @@ type fileRepair struct {
 // empty. That is no reason to refuse a start, because the member is then only no witness until the next agreement.
 func (s Store) loadHistory(of model.InstanceID) model.DataHistory {
 	var f fileHistory
-	data, err := smallfile.Read(s.path(historyFile), smallfile.MaxState)
+	data, err := s.read(historyFile)
 	if err != nil || json.Unmarshal(data, &f) != nil || f.Version != historyVersion || f.Instance != of {
 		return model.DataHistory{}
 	}
@@ -48,7 +46,7 @@ func (s Store) saveHistory(r model.Record) error {
 	}
 	data, err := json.MarshalIndent(fileHistory{historyVersion, r.Instance, r.Data.Agreed, fileRepair(r.Data.Repair)}, "", "  ")
 	if err == nil {
-		err = durable.WriteFile(s.path(historyFile), append(data, '\n'), 0o600)
+		err = s.WriteFile(historyFile, append(data, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", historyFile, err)
