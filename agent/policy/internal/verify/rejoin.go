@@ -86,14 +86,11 @@ func Rejoins(p *know.Pass) bool {
 	return !cannot
 }
 
-// spareSpace is how many bytes a new member needs for its log, next to its database.
-const spareSpace = 128_000_000
-
 // cannotRejoin returns why this node could not join again after the removal of its member. It returns
 // false if nothing is known to prevent that.
 func cannotRejoin(p *know.Pass) (model.Verdict, bool) {
 	me, listed := p.List.Find(p.Own)
-	rec, d, size := p.Record(), p.View.Data.Value, largestDatabase(p)
+	rec, d, need := p.Record(), p.View.Data.Value, model.NewMemberSpace(largestDatabase(p))
 	refuse := func(why model.Reason, format string, args ...any) model.Verdict {
 		return model.Verdict{Reason: why, Detail: fmt.Sprintf(format, args...)}
 	}
@@ -112,9 +109,9 @@ func cannotRejoin(p *know.Pass) (model.Verdict, bool) {
 	case listed && rec.Adopted && !slices.Contains(me.PeerURLs, p.View.Self.PeerURL):
 		return refuse(model.RequestRefused, "the new member would get the peer URL %s, but this one has %s, so etcd's unit may refuse it; to see the steps, run: quorumd explain %s",
 			p.View.Self.PeerURL, me.PeerURLs[0], model.Rejoining), true
-	case d.LowSpace != "" || d.Free != 0 && d.Free < size+spareSpace:
+	case d.LowSpace != "" || d.Free != 0 && d.Free < need:
 		return refuse(model.LowDiskSpace, "%s has %s left, but the new member needs %s next to the archive: enlarge the volume, or move old archives away",
-			d.Dir, model.Megabytes(d.Free), model.Megabytes(size+spareSpace)), true
+			d.Dir, model.Megabytes(d.Free), model.Megabytes(need)), true
 	}
 	return needsOwnCopy(p)
 }
