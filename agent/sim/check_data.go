@@ -151,7 +151,7 @@ func (c *Checker) repaired(at time.Duration, e Applied, s *clusterSeen, m Member
 		return
 	}
 	// No node can join during an alarm, or while no majority decides.
-	cannotJoin := s.wasCorrupt(w) || e.RejoinRequested && !s.was(w, c.hasMajority)
+	cannotJoin := s.wasCorrupt(w) || e.RejoinRequested && (e.Undecided || !s.was(w, c.hasMajority))
 	complete := s.was(w, func(is ClusterIs) bool {
 		_, back := is.voterOn(last)
 		return back || c.desired.sometime(e.window(at, groupAge), func(p period[int]) bool { return len(is.voters()) >= p.is })

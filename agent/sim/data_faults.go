@@ -242,18 +242,6 @@ func (c *cluster) canRepair() bool {
 	locked := slices.ContainsFunc(c.lock.holders, func(h model.Holder) bool { return h.Instance != m.id || h.Reason != model.LockForRejoin })
 	// No node may change the members while another agent has another list.
 	listsDiffer := slices.ContainsFunc(w.notTerminated(), func(o *machine) bool { return o.agent != nil && !slices.Equal(o.node.list, m.node.list) })
-	needsOperator := w.check.repairedRecently(w.now, m.id, m.disk.volume) || !c.hasWitnesses(wrong[0].id)
+	needsOperator := w.check.repairedRecently(w.now, m.id, m.disk.volume) || !c.witnessesDecide()
 	return !needsOperator && !locked && !listsDiffer && m.name == "" && m.target == model.TargetInService && !m.noAWS && m.node.wrong == nil
-}
-
-// hasWitnesses reports whether a majority of the voters has kept its databases since all voters last agreed,
-// and has saved that. The given member does not count.
-func (c *cluster) hasWitnesses(except model.MemberID) bool {
-	n := 0
-	for _, e := range c.members {
-		if h := c.host(e.id); e.id != except && h != nil && h.disk.record.Data.Agreed == h.disk.data.database() {
-			n++
-		}
-	}
-	return n >= majority(c.voters())
 }

@@ -114,7 +114,7 @@ func (m *machine) mayWait(c *cluster) bool {
 	if m.abandoned() {
 		return inProgress
 	}
-	if m.keepsCopy(c) {
+	if m.keepsCopy(c) || c.hasCrashLoop(m) {
 		return true
 	}
 	cfg, waited := m.w.cfg, m.w.now-m.blockedUntil.notice
@@ -129,6 +129,15 @@ func (m *machine) mayWait(c *cluster) bool {
 func (m *machine) keepsCopy(c *cluster) bool {
 	hangs := func(o *machine) bool { return o.hashes.hangsUntil > m.w.now }
 	return c.votersDiffer() && !m.knownWrong() || slices.ContainsFunc(m.w.machines, hangs)
+}
+
+// hasCrashLoop reports whether a voter on another machine keeps crashing. A terminating node then stays until its
+// deadline, because the next crash could take the quorum of the rest.
+func (c *cluster) hasCrashLoop(except *machine) bool {
+	return slices.ContainsFunc(c.members, func(e *member) bool {
+		h := c.keeper(e)
+		return !e.learner && h != nil && h != except && h.disk.crashes >= manyCrashes
+	})
 }
 
 // keptSlots returns the slots of the lock that other nodes cannot release soon. A node without a fault releases its

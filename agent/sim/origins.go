@@ -96,3 +96,15 @@ func (c *comparison) useStored(after int64) bool {
 	c.deliver(0)
 	return true
 }
+
+// witnessesDecide reports whether a majority of the voters has the same data, in the databases that they had when
+// all voters last agreed.
+func (c *cluster) witnessesDecide() bool {
+	count := map[Copy]int{}
+	return slices.ContainsFunc(c.members, func(e *member) bool {
+		if h := c.host(e.id); h != nil && !e.learner && h.disk.record.Data.Agreed == h.disk.data.database() {
+			count[c.copies[e.id]]++
+		}
+		return count[c.copies[e.id]] >= majority(c.voters())
+	})
+}

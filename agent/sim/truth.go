@@ -56,6 +56,9 @@ func (a *agent) applied(c *call) Applied {
 	e.Known, e.Uncompared, e.RejoinRequested = c.known, c.uncompared, a.w.data.rejoins[d.member] > 0
 	e.Drained, e.UndoFailed = c.drained, c.drained && m.sys.undoFailed
 	e.SlotUncompared, e.Volume = c.slotUncompared, m.disk.volume
+	if in := m.cluster(); in != nil && a.w.data.flaws > 0 {
+		e.Undecided = in.votersDiffer() && !in.witnessesDecide()
+	}
 	e.PausedFor = a.pausedFor(c)
 	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
 	if i := m.group.find(m.id); i != nil {
