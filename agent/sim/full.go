@@ -92,6 +92,7 @@ func (c *cluster) spaceChanged() {
 	c.contents.fitsSince = c.w.now
 	c.report()
 	c.w.touch(model.SourceHealth)
+	c.w.touch(model.SourceData)
 }
 
 // addSpace adds the sizes to the result of a probe. The size in use does not show a compaction, as
