@@ -53,7 +53,7 @@ only    := $(if $(RUN),-run "$$RUN")
 ETCDS   := 3.5 3.6 3.7
 # An older version, which Flatcar starts by default. Only etcd-versions tests it.
 FLATCAR := 3.5.16
-# Flags for the tests of make faults and make systems-check. For example: make faults FLAGS=-core
+# Flags for the tests of make faults, make sim and make systems-check. For example: make faults FLAGS=-core
 FLAGS   ?=
 # The file to which make faults writes its results.
 REPORT  ?= bin/faults.md
@@ -115,7 +115,7 @@ lock-histories: etcd
 # a loss of the quorum, with such losses, and with the loss of all instances. It also simulates the
 # platform static. make test simulates only a few seeds.
 sim:
-	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static|Advice)$$") -count=1 -timeout 90m -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS)
+	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static|Advice)$$") -count=1 -timeout 90m -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS) $(FLAGS)
 
 # Runs the tests with the race detector. The skipped tests have no concurrent code, or would take
 # ten times longer. The simulator uses one goroutine for each run, except in TestRealAgents.
