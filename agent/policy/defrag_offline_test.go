@@ -30,7 +30,7 @@ func TestDefragStopsEtcd(t *testing.T) {
 		"defrag.online is true": func(cfg *model.Config, _ *model.View) { cfg.Defrag.Online = true },
 		"the cluster has no quorum without this member":                    smallCluster,
 		"systemd does not report that etcd's unit runs":                    func(_ *model.Config, v *model.View) { v.Unit = model.Fact[model.Unit]{Err: "no bus"} },
-		"the member's data directory is unknown, and so is its free space": func(_ *model.Config, v *model.View) { v.Data.Err = "denied" },
+		"the member's data directory is unknown, and so is its free space": func(_ *model.Config, v *model.View) { v.Data.Value = model.Data{Empty: true} },
 	} {
 		cfg, v := model.DefaultConfig(), aboutToDefragment()
 		change(&cfg, &v)

@@ -88,3 +88,12 @@ func TestDefrag(t *testing.T) {
 		})
 	}
 }
+
+// TestDefragNeedsKnownSpace checks that a disk that cannot be read does not count as one with room.
+func TestDefragNeedsKnownSpace(t *testing.T) {
+	v := halfEmpty()
+	v.Data.Err = "input/output error"
+	if _, d := Next(withoutComparisons(), model.State{DefragRequestedAt: t0}, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.NoRoomToDefragment {
+		t.Errorf("got the action %v and %+v, want to wait", d.Action, d.Verdicts[model.ConcernReboot])
+	}
+}

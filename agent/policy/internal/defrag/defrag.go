@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -57,9 +58,12 @@ func requestIsOpen(p *know.Pass) bool {
 }
 
 // NoRoom returns why a copy of the database does not fit on the disk. It returns "" if the copy
-// fits, or if the agent does not know the member's disk.
+// fits, or if the member has its data in a directory that the agent does not observe.
 func NoRoom(p *know.Pass) string {
 	d, need := p.View.Data.Value, model.CopySpace(p.View.Health[p.Own].Value.DBInUse)
+	if !p.View.Data.Known() {
+		return strings.TrimSuffix("the free space for a defragmentation is unknown: "+p.View.Data.Err, ": ")
+	}
 	if !hasOwnData(p) || d.Free == 0 && d.LowSpace == "" || d.Free >= need {
 		return ""
 	}
