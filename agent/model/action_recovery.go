@@ -86,3 +86,6 @@ func (FindBackup) Kind() string            { return "find-backup" }
 func (a FindBackup) Key() string           { return a.Kind() + "/" + a.Cluster.String() }
 func (FindBackup) ChangedSources() Sources { return 0 }
 func (FindBackup) VoteCost() VoteCost      { return LeavesVotes }
+
+// AlarmInData is the error of a [BuildSuccessor] that fails in the same way until a majority confirms the data.
+const AlarmInData = "etcd has raised a CORRUPT alarm for the data of this node"

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -32,6 +33,21 @@ func TestBuildOfSurvivor(t *testing.T) {
 		_, d := Next(cfg, st, v)
 		if build, ok := d.Action.(model.BuildSuccessor); !ok || build.KeepLocks != c.keepLocks || build.Above != 4711 {
 			t.Errorf("%s: got action %+v, want a build above revision 4711 with KeepLocks %t", c.name, d.Action, c.keepLocks)
+		}
+	}
+}
+
+// TestRefusedBuildEnds checks that a survivor stops copying data that it can never use, but repeats other failures.
+func TestRefusedBuildEnds(t *testing.T) {
+	for cause, repeats := range map[string]bool{model.AlarmInData: false, "no space left on device": true} {
+		cfg, st, v := lostView()
+		v.Record.Recovery = &model.Recovery{Lost: 9, Agreed: true, End: model.LogEnd{Term: 5, Index: 100}, Committed: 100}
+		v.Unit.Value, v.LocalEtcd = model.Unit{Load: "loaded", Active: "inactive", Sub: "dead"}, model.Fact[model.LocalEtcd]{}
+		_, d := Next(cfg, st, v)
+		v.Outcomes[d.Action.Key()] = model.Outcome{Ended: t0.Add(-time.Hour), Failures: 3, LastErr: cause}
+		_, d = Next(cfg, st, v)
+		if _, builds := d.Action.(model.BuildSuccessor); builds != repeats || !strings.Contains(d.Summary.Cause, cause) {
+			t.Errorf("after three times %q: got the action %v and the summary %+v, want another attempt: %t, and the cause", cause, d.Action, d.Summary, repeats)
 		}
 	}
 }

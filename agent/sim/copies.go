@@ -8,7 +8,10 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-var errCorrupt = errors.New("etcdserver: corrupt cluster")
+var (
+	errCorrupt     = errors.New("etcdserver: corrupt cluster")
+	errAlarmInData = errors.New(model.AlarmInData)
+)
 
 // Copy identifies the data of a member. The zero value is the data that the clients have written.
 type Copy struct {

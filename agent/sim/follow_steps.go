@@ -144,7 +144,7 @@ func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 		w.follower.rolesCorrected, w.awsFaultAt = true, w.now
 		return true
 	}
-	if strings.Contains(text, errCorrupt.Error()) && m.state == model.InstanceRunning && !m.disk.data.empty() {
+	if strings.Contains(text, model.AlarmInData) && m.state == model.InstanceRunning && !m.disk.data.empty() {
 		m.logf("an operator terminates it, as the error says")
 		m.terminate()
 		return true

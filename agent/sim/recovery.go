@@ -84,7 +84,7 @@ func (m *machine) buildSuccessor(act model.BuildSuccessor) error {
 	case !m.w.etcds.secret && m.cluster().refuses(m.version) != "":
 		return errOlderEtcd
 	case !act.Confirmed && m.underAlarm():
-		return errCorrupt
+		return errAlarmInData
 	}
 	m.agent.reportUse("a new cluster")
 	if m.disk.data.cluster == m.disk.record.Cluster { // otherwise the action is repeated

@@ -257,7 +257,7 @@ func (j Job) finishDatabase(ctx context.Context, path string, report func(string
 }
 
 // ErrCorrupt means that etcd has raised a CORRUPT alarm for the data of this node.
-var ErrCorrupt = errors.New("etcd has raised a CORRUPT alarm for the data of this node, so the data can be wrong. " +
+var ErrCorrupt = errors.New(model.AlarmInData + ", so the data can be wrong. " +
 	"If another instance has the data, terminate this one. If not, restore a backup on this node: quorumd restore FILE")
 
 // source returns an empty database, the snapshot, or else the data in Dirs. It returns an error if the

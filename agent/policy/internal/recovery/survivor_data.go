@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
@@ -71,7 +72,13 @@ func buildData(p *know.Pass, rec model.Record, next *model.Proposal) model.Verdi
 	if p.View.Data.Value.Empty && failures >= know.SaveAttempts {
 		return lostInRecovery(p)
 	}
-	return p.Step(build, "building the data of cluster "+next.ClusterID().String())
+	ver := p.Step(build, "building the data of cluster "+next.ClusterID().String())
+	// Each attempt copies the database, and only an operator can end this refusal.
+	refused := failures >= know.FailureLimit && strings.Contains(p.View.Outcomes[build.Key()].LastErr, model.AlarmInData)
+	if refused && !build.Confirmed {
+		ver.Action = nil
+	}
+	return ver
 }
 
 // compareBackup returns the next step to find out whether the newest backup or its log has writes that
