@@ -209,6 +209,8 @@ type RejoinRequest struct {
 	ID     string
 	Member MemberID
 	At     time.Time
+	// InDispute reports whether the member's data was disputed then, so that the operator has chosen another copy.
+	InDispute bool
 }
 
 // VerifyConfig configures the comparisons of the voters' data.

@@ -206,3 +206,22 @@ func TestRepairNeedsWriteCheck(t *testing.T) {
 		}
 	}
 }
+
+// TestRejoinOvertaken checks that a request ends when a later comparison shows what the operator did not know.
+func TestRejoinOvertaken(t *testing.T) {
+	for _, c := range []struct {
+		before, after string
+		continues     bool
+	}{{"AAA", "AAA", true}, {"AAA", "BAA", true}, {"ABX", "ABX", true}, {"AAA", "AAB", false}, {"AAA", "ABX", false}} {
+		a := newVerifying(steady())
+		a.changeHealth(func(h *model.Health) { h.Leader = 2 })
+		a.confirm(c.before)
+		a.view.Requests = []model.Request{{ID: "1", Kind: model.RequestRejoin}}
+		a.decide()
+		a.view.Requests = nil
+		a.confirm(c.after)
+		if got := a.state.Verify.Rejoin.Member == 1; got != c.continues {
+			t.Errorf("with %s before the request, and %s after it: the request continues: %t, want %t", c.before, c.after, got, c.continues)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -22,12 +23,13 @@ func originOf(p *know.Pass, id model.MemberID) (o model.Origin, checked time.Tim
 	if id == p.Own {
 		return p.View.Origin(p.Now), p.View.Data.At
 	}
-	m, _ := p.List.Find(id)
-	f := p.View.Peers[p.List.Instance(m)]
-	if !f.Known() || f.Value.Member != id {
-		return model.Origin{}, time.Time{}
+	// The member list is no help here, because a voter can have left it since the comparison began.
+	for _, instance := range slices.Sorted(maps.Keys(p.View.Peers)) {
+		if f := p.View.Peers[instance]; f.Known() && f.Value.Member == id {
+			return f.Value.Origin, f.At.Add(-f.Value.Origin.Age)
+		}
 	}
-	return f.Value.Origin, f.At.Add(-f.Value.Origin.Age)
+	return model.Origin{}, time.Time{}
 }
 
 // witnesses returns the voters that are known to have kept their databases since all voters last agreed. It

@@ -39,7 +39,7 @@ func RequestRejoin(p *know.Pass, r model.Request) model.Verdict {
 	if _, listed := p.List.Find(p.Own); listed && !p.MayRemove(p.Own) {
 		return know.Refuse(r, model.WouldLoseQuorum, p.QuorumDetail()+"; to see what to do, run: quorumd status")
 	}
-	p.State.Verify.Rejoin = model.RejoinRequest{ID: r.ID, Member: p.Own, At: p.Now}
+	p.State.Verify.Rejoin = model.RejoinRequest{ID: r.ID, Member: p.Own, At: p.Now, InDispute: isDisputed(p)}
 	if terminating {
 		return know.Accept(r, "this instance is terminating, so the node gives up its data, and leaves the cluster")
 	}
@@ -61,9 +61,25 @@ func trackRejoin(p *know.Pass) {
 	last, answered := model.Answer(p.View.Last.Action)
 	refused := answered && last.ID == r.ID && !last.OK
 	replaced := r.Member != p.Own && p.MemberUnclear == ""
-	if r.Member != 0 && (refused || replaced || p.Reached(r.At.Add(p.Config.LockWait))) {
+	ended := refused || replaced
+	if r.Member != 0 && (ended || isOvertaken(p) || p.Reached(r.At.Add(p.Config.LockWait))) {
 		*r = model.RejoinRequest{}
 	}
+}
+
+// isOvertaken reports whether a comparison has shown since the request that this node's copy is needed, or can
+// be the right one. The operator did not know that, and must decide again.
+func isOvertaken(p *know.Pass) bool {
+	_, needed := needsOwnCopy(p)
+	me, _ := p.List.Find(p.Own)
+	newDispute := isDisputed(p) && !p.State.Verify.Rejoin.InDispute
+	return needed || newDispute && p.IsHealthy(me, p.Config.StaleAfter)
+}
+
+// isDisputed reports whether the data of this node's member differs, and no majority decides.
+func isDisputed(p *know.Pass) bool {
+	differing, _ := suspects(p)
+	return differing.Of(p.Own).State == model.DataDisputed
 }
 
 func requested(p *know.Pass) bool { return p.Own != 0 && p.State.Verify.Rejoin.Member == p.Own }
