@@ -35,7 +35,7 @@ func (c *Client) Compare(ctx context.Context, list model.MemberList, task model.
 	var result model.Comparison
 	for range compareAttempts {
 		all := c.newHashers(list)
-		all.atOnce(func(h *hasher) { h.prepare(ctx) })
+		all.atOnce(func(h *hasher) { h.readStatus(ctx) })
 		if task.Routine {
 			if result = all.compareStored(ctx, task.Compacted); result.Stored {
 				break
@@ -57,6 +57,8 @@ type hasher struct {
 	url     string
 	status  *clientv3.StatusResponse
 	err     error
+	// loaded reports whether the member has read its database for this comparison.
+	loaded bool
 }
 
 type hashers []*hasher
@@ -75,6 +77,7 @@ func (c *Client) newHashers(list model.MemberList) (all hashers) {
 }
 
 func (all hashers) compare(ctx context.Context) (result model.Comparison) {
+	all.atOnce(func(h *hasher) { h.load(ctx) })
 	all.atOnce(func(h *hasher) { h.First, h.err = h.revision(ctx) })
 	result.Revision = all.commonRevision()
 	for _, h := range all {
@@ -129,15 +132,11 @@ func (all hashers) compactedMeanwhile() bool {
 	})
 }
 
-// prepare reads the member's status, and makes sure that a hash blocks the member only briefly.
-func (h *hasher) prepare(ctx context.Context) {
+func (h *hasher) readStatus(ctx context.Context) {
 	h.err = h.client.callMember(ctx, h.url, h.client.timing.call, func(ctx context.Context, e *endpoint) (err error) {
 		h.status, err = e.maint.Status(ctx, e.url)
 		return err
 	})
-	if h.err == nil {
-		h.err = h.load(ctx)
-	}
 }
 
 // revision returns the member's revision after a linearizable read.

@@ -19,10 +19,15 @@ func (all hashers) compareStored(ctx context.Context, after int64) (result model
 		return model.Comparison{}
 	}
 	for _, h := range all {
+		// No request shows whether a member has stored that hash, and one without it makes a full hash.
+		// The members load one after the other, so that a quorum is never busy with that.
+		if h.load(ctx); h.err != nil {
+			return model.Comparison{}
+		}
 		probe := *h // the full hash must not see a failure of this attempt
 		probe.hashAt(ctx, compaction)
-		// A stored hash names the compaction before its own. A member that has restarted since then, or
-		// is still compacting, has made a full hash instead.
+		// A stored hash names the compaction before its own. The full hash of a member that has restarted
+		// since then, or is still compacting, names that compaction itself.
 		if !probe.Hashed || probe.Compacted >= compaction || result.Hashes != nil && !probe.Equal(result.Hashes[0]) {
 			return model.Comparison{}
 		}
