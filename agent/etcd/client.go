@@ -100,6 +100,7 @@ type Client struct {
 	last       string // URL of the endpoint that responded last
 	leaderURL  string // URL of the endpoint that was the leader at its last probe, or empty
 	compaction knownCompaction
+	storedHash storedHash
 }
 
 // New creates a client. It does not connect yet.

@@ -37,7 +37,7 @@ func (c *Client) Compare(ctx context.Context, list model.MemberList, task model.
 		all := c.newHashers(list)
 		all.atOnce(func(h *hasher) { h.readStatus(ctx) })
 		if task.Routine {
-			if result = all.compareStored(ctx, task.Compacted); result.Stored {
+			if result = all.compareStored(ctx, task); result.Stored {
 				break
 			}
 		}

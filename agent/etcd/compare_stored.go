@@ -8,20 +8,23 @@ import (
 )
 
 // compareStored compares the hashes that the voters have stored during their last compaction. That blocks no
-// write. It returns zero unless that compaction is later than the revision after, and all voters have stored
+// write. It returns zero unless that compaction is later than task.Compacted, and all voters have stored
 // the same hash. So only a full hash ever shows a difference.
-func (all hashers) compareStored(ctx context.Context, after int64) (result model.Comparison) {
+func (all hashers) compareStored(ctx context.Context, task model.CompareData) (result model.Comparison) {
 	if slices.ContainsFunc(all, func(h *hasher) bool { return h.err != nil || len(h.status.Errors) > 0 }) {
 		return model.Comparison{}
 	}
 	compaction := all[0].lastCompaction(ctx)
-	if compaction <= max(after, 1) {
+	if compaction <= max(task.Compacted, 1) {
 		return model.Comparison{}
 	}
 	for _, h := range all {
-		// No request shows whether a member has stored that hash, and one without it makes a full hash.
-		// The members load one after the other, so that a quorum is never busy with that.
-		if h.load(ctx); h.err != nil {
+		// A member without that hash makes a full one. So unless its agent has seen it being stored, the
+		// member must load its database. They do that one after the other, so that a quorum is never busy.
+		if compaction != task.StoredHash {
+			h.load(ctx)
+		}
+		if h.err != nil {
 			return model.Comparison{}
 		}
 		probe := *h // the full hash must not see a failure of this attempt

@@ -151,7 +151,13 @@ func TestCompareStoredHashes(t *testing.T) {
 		return result
 	}
 	check("before any compaction", 0, false, false)
+	proven := func() int64 {
+		links, _ := c.client.Links(t.Context(), Ports{Metrics: c.odd.MetricsURL, Client: c.odd.ClientURL})
+		return links.StoredHash
+	}
+	proven()
 	first := c.compact()
+	eventually(t, "the metrics prove that the hash is stored", func() bool { return proven() == first })
 	if result := check("after a compaction", 0, true, false); result.Compacted() != first {
 		t.Errorf("got the compaction at %d, want %d", result.Compacted(), first)
 	}
@@ -162,6 +168,9 @@ func TestCompareStoredHashes(t *testing.T) {
 		return h.Serves
 	})
 	check("after a restart", 0, false, false)
+	if got := proven(); got != 0 {
+		t.Errorf("after a restart: the metrics prove a stored hash for the revision %d, want none", got)
+	}
 	second := c.compact()
 	must(t, damage.ChangeValue(c.odd.PID(), c.odd.Dir, "the right value", "the wrong value"))
 	check("with a fault after the compaction", first, true, false)
@@ -204,6 +213,17 @@ func TestCompareLoadsFirst(t *testing.T) {
 		h := c.Compare(testContext(t), list, model.CompareData{}).Hashes[0]
 		if got := strings.Join(calls, " "); got != want || h.Hashed != (slowReads < 2) || h.Hashed == strings.Contains(h.Err, "more memory") {
 			t.Errorf("with %d slow reads: got the requests %q and %+v, want %q", slowReads, got, h, want)
+		}
+	}
+	last, err := admin(t, m).Put(testContext(t), "last", "")
+	must(t, err)
+	_, err = admin(t, m).Compact(testContext(t), last.Header.Revision, clientv3.WithCompactPhysical())
+	must(t, err)
+	for proven, want := range map[int64]string{0: "Hash HashKV", last.Header.Revision: "HashKV"} {
+		calls = nil
+		result := c.Compare(testContext(t), list, model.CompareData{Routine: true, StoredHash: proven})
+		if got := strings.Join(calls, " "); got != want || !result.Stored {
+			t.Errorf("with a proof for the revision %d: got the requests %q and %+v, want %q", proven, got, result, want)
 		}
 	}
 }

@@ -41,36 +41,43 @@ func (c *Client) requestLinks(ctx context.Context, baseURL string) (model.Links,
 	if resp.StatusCode != http.StatusOK {
 		return model.Links{}, errors.New(resp.Status)
 	}
-	return readLinks(io.LimitReader(resp.Body, maxMetrics))
+	links, state, err := readLinks(io.LimitReader(resp.Body, maxMetrics))
+	if err != nil {
+		return model.Links{}, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	links.StoredHash = c.storedHash.observe(state)
+	return links, nil
 }
 
-// readLinks returns the links in a member's metrics. If the metrics have no series of activePeers,
+// readLinks returns the links and the compactions in a member's metrics. If the metrics have no series of activePeers,
 // the links are unknown, because a later etcd can have another name for the metric.
-func readLinks(r io.Reader) (model.Links, error) {
-	var links model.Links
+func readLinks(r io.Reader) (links model.Links, state compactions, _ error) {
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
 		if !bytes.HasPrefix(lines.Bytes(), []byte(activePeers+"{")) {
+			state.read(lines.Bytes())
 			continue
 		}
 		labels, value, _ := strings.Cut(lines.Text()[len(activePeers)+1:], "} ")
 		local, remote := memberLabel(labels, "Local"), memberLabel(labels, "Remote")
 		n, err := strconv.ParseFloat(value, 64)
 		if err != nil || local == 0 || remote == 0 {
-			return model.Links{}, fmt.Errorf("invalid series %.120q: must have a number and the labels Local and Remote", lines.Text())
+			return model.Links{}, state, fmt.Errorf("invalid series %.120q: must have a number and the labels Local and Remote", lines.Text())
 		}
 		if links.Member = local; n > 0 {
 			links.Reaches = append(links.Reaches, remote)
 		}
 	}
 	if err := lines.Err(); err != nil {
-		return model.Links{}, err
+		return model.Links{}, state, err
 	}
 	if links.Member == 0 {
-		return model.Links{}, errors.New("the metrics lack " + activePeers)
+		return model.Links{}, state, errors.New("the metrics lack " + activePeers)
 	}
 	slices.Sort(links.Reaches)
-	return links, nil
+	return links, state, nil
 }
 
 // memberLabel returns the member id in a label, or 0 if the label is missing or invalid.

@@ -57,7 +57,7 @@ func TestUnknownLinks(t *testing.T) {
 		`etcd_network_active_peers{local="a1",remote="b2"} 0`,
 		`etcd_network_active_peers{Local="a1",Remote="b`,
 	} {
-		if links, err := readLinks(strings.NewReader(metrics)); err == nil {
+		if links, _, err := readLinks(strings.NewReader(metrics)); err == nil {
 			t.Errorf("the metrics %q give %+v, want an error", metrics, links)
 		}
 	}

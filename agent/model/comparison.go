@@ -17,6 +17,8 @@ type CompareData struct {
 	// compaction is higher than Compacted.
 	Routine   bool
 	Compacted int64
+	// StoredHash is the revision of a compaction whose hash each voter is known to have, or 0.
+	StoredHash int64
 }
 
 func (CompareData) task() {}

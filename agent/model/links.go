@@ -7,6 +7,9 @@ type Links struct {
 	Member MemberID
 	// Reaches are the members to which etcd has an active connection, sorted by id.
 	Reaches []MemberID
+	// StoredHash is the revision of the member's last compaction, if the same metrics prove that etcd has stored
+	// its hash. Otherwise it is 0.
+	StoredHash int64
 }
 
 // LinkReport is another agent's report about the links of its member.

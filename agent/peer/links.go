@@ -8,6 +8,7 @@ type Links struct {
 	AgeSeconds float64          `json:"age_seconds"`
 	Member     model.MemberID   `json:"member"`
 	Reaches    []model.MemberID `json:"reaches,omitempty"`
+	StoredHash int64            `json:"stored_hash,omitempty"`
 }
 
 // WrongPeerURL is the peer URL in the member list, and the one that leads to the node.
@@ -22,7 +23,7 @@ func fromLinks(v model.View) *Links {
 	if !f.Known() {
 		return nil
 	}
-	return &Links{AgeSeconds: max(0, v.Now.Sub(f.At).Seconds()), Member: f.Value.Member, Reaches: f.Value.Reaches}
+	return &Links{AgeSeconds: max(0, v.Now.Sub(f.At).Seconds()), Member: f.Value.Member, Reaches: f.Value.Reaches, StoredHash: f.Value.StoredHash}
 }
 
 // links returns nil if the other agent reports no valid links.
@@ -31,5 +32,5 @@ func (s Status) links() *model.LinkReport {
 	if l == nil || !validSeconds(l.AgeSeconds) {
 		return nil
 	}
-	return &model.LinkReport{Links: model.Links{Member: l.Member, Reaches: l.Reaches}, Age: span(s.AgeSeconds + l.AgeSeconds)}
+	return &model.LinkReport{Links: model.Links{Member: l.Member, Reaches: l.Reaches, StoredHash: l.StoredHash}, Age: span(s.AgeSeconds + l.AgeSeconds)}
 }

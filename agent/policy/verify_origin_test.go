@@ -225,3 +225,18 @@ func TestRejoinOvertaken(t *testing.T) {
 		}
 	}
 }
+
+// TestProofOfStoredHash checks that the members skip the read of their databases only if each has the hash.
+func TestProofOfStoredHash(t *testing.T) {
+	for want, third := range map[int64]*model.LinkReport{8: {Links: model.Links{StoredHash: 8}}, 0: {Links: model.Links{StoredHash: 8}, Age: time.Minute}} {
+		a := follower()
+		a.compare("AAA")
+		a.pass(time.Hour + time.Second)
+		a.view.Links = model.Observed(model.Links{StoredHash: 8}, a.view.Now)
+		changePeer(&a.view, "i-2", func(o *model.Peer) { o.Links = &model.LinkReport{Links: model.Links{StoredHash: 8}} })
+		changePeer(&a.view, "i-3", func(o *model.Peer) { o.Links = third })
+		if a.decide(); !a.task().Routine || a.task().StoredHash != want {
+			t.Errorf("with the report %+v: got the task %+v, want a proof for the revision %d", third, a.task(), want)
+		}
+	}
+}

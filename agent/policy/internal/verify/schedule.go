@@ -47,8 +47,24 @@ func start(p *know.Pass, kind hashKind) {
 	t.Running = true
 	t.Task = model.CompareData{Round: t.Task.Round + 1, AfterWrite: t.Unconfirmed.Findings != nil && !p.RefusesWrites()}
 	if kind == storedHash {
-		t.Task.Routine, t.Task.Compacted = true, t.Newest.Compacted
+		t.Task.Routine, t.Task.Compacted, t.Task.StoredHash = true, t.Newest.Compacted, commonStoredHash(p)
 	}
+}
+
+// commonStoredHash returns the revision of the compaction whose hash each voter has recently shown to have, or 0.
+func commonStoredHash(p *know.Pass) int64 {
+	if !p.View.Links.Fresh(p.Now, p.Config.StaleAfter) {
+		return 0
+	}
+	revision := p.View.Links.Value.StoredHash
+	for _, m := range p.List.Members {
+		f := p.View.Peers[p.List.Instance(m)]
+		reports := f.Value.Links != nil && f.Fresh(p.Now, p.Config.StaleAfter-f.Value.Links.Age)
+		if hasIt := reports && f.Value.Links.StoredHash == revision; !hasIt && m.ID != p.Own {
+			return 0
+		}
+	}
+	return revision
 }
 
 // startInTurn begins a comparison, unless another agent compares now. A member applies no writes while
