@@ -34,8 +34,8 @@ func wrongDataSuites() []suite {
 		rightCopySuite, badDiskSuite, coldDatabaseSuite,
 		{name: "wrong data, repair on request", waits: true, cfg: copiesFile(), scenarios: []scenario{
 			{name: "a wrong value on the leader, and both followers replaced", within: 2 * within, run: wrongLeaderStays},
-			{name: "three different copies", within: within, run: noMajority},
 			{name: "a wrong value, and the group scaled in", within: within, run: scaleInKeepsCopy},
+			{name: "three different copies", within: within, run: noMajority},
 		}},
 		{name: "damaged files", waits: true, scenarios: []scenario{
 			{name: "a member has lost writes", within: within, run: lostWrites},
@@ -289,7 +289,8 @@ func (w *world) rejoinBoth(wrong ...*hosts.Host) error {
 func scaleInKeepsCopy(w *world) error {
 	w.writePrecious()
 	followers, _ := w.followers()
-	leaving, wrong := w.Host(followers[0]), w.Host(followers[1])
+	wrong := w.intactFollower()
+	leaving := w.Host(followers[1-slices.Index(followers, wrong.ID)])
 	w.changeValue(wrong, wrongValue)
 	must(w.Shrink(leaving.ID))
 	must(w.await(leaving.ID+" to keep its copy", func() error {
