@@ -255,6 +255,8 @@ func TestReplayAtReserve(t *testing.T) {
 		last = got(l.c.Put(l.ctx, fmt.Sprint("key", i), value)).Header.Revision
 	}
 	l.u.sync().stop()
+	// A compaction makes etcd commit the last values. Otherwise its database would grow after the disk is filled.
+	got(l.c.Compact(l.ctx, 1, clientv3.WithCompactPhysical()))
 	l.leave(5 * mb)
 	p := replay.Replayer{Store: l.store, Guard: l.u.Dirs.Reserve(l.ctx), Report: func(string) {},
 		Temp: func(int64) (*os.File, error) { return unnamedFile(l.disk, 0) }}
