@@ -45,7 +45,7 @@ func (a *adviser) repairStep() model.NextStep {
 	p, explain := a.Pass, model.Explain(model.DataDiffers)
 	wrong := p.WrongVoters()
 	for _, v := range p.DisputedVoters() { // an operator has possibly chosen another copy already
-		if h, blocks := blockingOperator(p, v); blocks && rejoins(p, v) {
+		if h, blocks := blockingOperator(p, v); blocks && verify.ReportOf(p, v).Rejoins {
 			return releaseForRepair(p, h)
 		}
 	}
@@ -61,7 +61,7 @@ func (a *adviser) repairStep() model.NextStep {
 	if h, blocks := blockingOperator(p, wrong[0]); blocks {
 		return releaseForRepair(p, h)
 	}
-	if i := slices.IndexFunc(wrong, func(v model.Voter) bool { return rejoins(p, v) }); i >= 0 {
+	if i := slices.IndexFunc(wrong, func(v model.Voter) bool { return verify.ReportOf(p, v).Rejoins }); i >= 0 {
 		name := know.VoterNames(wrong[i : i+1])
 		if c := capacity(p); len(p.VotersNow()) < c.Desired && !p.CorruptAlarm() {
 			missing := model.Summary{Voters: len(p.VotersNow()), Desired: c.Desired}
@@ -79,10 +79,7 @@ func (a *adviser) repairStep() model.NextStep {
 
 // refusalStep returns the advice for a wrong voter that quorumd rejoin would not cure.
 func refusalStep(p *know.Pass, v model.Voter) (model.NextStep, bool) {
-	name, r := know.VoterNames([]model.Voter{v}), verify.Refusal(p)
-	if v.Member != p.Own {
-		r = freshReport(p, v).Refusal
-	}
+	name, r := know.VoterNames([]model.Voter{v}), verify.ReportOf(p, v).Refusal
 	const again = " has had wrong data twice in a week, so a repair would not last. "
 	switch {
 	case r.Repeated && p.Config.Platform.Hooks:
@@ -93,21 +90,6 @@ func refusalStep(p *know.Pass, v model.Voter) (model.NextStep, bool) {
 		return model.Decide(name+" could not join again, because "+r.Obstacle+". Correct that. To see the next step, run", model.CmdStatus.With()).On(v.Instance), true
 	}
 	return model.NextStep{}, false
-}
-
-// freshReport returns what the agent of another voter has recently reported about the data, or zero.
-func freshReport(p *know.Pass, v model.Voter) model.VerifyReport {
-	if f := p.View.Peers[v.Instance]; f.Fresh(p.Now, p.Config.StaleAfter) {
-		return f.Value.Verify
-	}
-	return model.VerifyReport{}
-}
-
-// isHashing reports whether a voter has stopped responding during a comparison.
-func isHashing(p *know.Pass, v know.MemberReport) bool {
-	port := v.Report.Client
-	silent := v.Report.Active && port.Answer == model.PortUnresponsive
-	return v.State != know.NoReport && silent && verify.MayBeHashing(p, v.At.Add(-port.For))
 }
 
 // releaseForRepair returns the advice for an operator's slot that delays a repair.
@@ -132,14 +114,6 @@ func blockingOperator(p *know.Pass, wrong model.Voter) (model.Holder, bool) {
 		}
 	}
 	return model.Holder{}, false
-}
-
-// rejoins reports whether a voter's agent replaces that voter without a further command.
-func rejoins(p *know.Pass, v model.Voter) bool {
-	if v.Member == p.Own {
-		return verify.Rejoins(p)
-	}
-	return freshReport(p, v).Rejoins
 }
 
 // summarizeCorruptAlarm explains what a CORRUPT alarm waits for. It never says which member the alarm names,
@@ -192,24 +166,9 @@ func dataWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	if p.CorruptAlarm() {
 		warn(model.WarnCorruptAlarm, "etcd has raised a CORRUPT alarm, and refuses writes; the alarm can name a member whose data is right"+advice)
 	}
-	if names := repairedNodes(p); names != "" {
+	if names := verify.RepairedNodes(p); names != "" {
 		warn(model.WarnDataRepaired, "the data of %s was wrong, and was replaced within the last week; check the disk and the memory there", names)
 	}
-}
-
-// repairedNodes returns the nodes that have recently replaced a member because of its data, or "".
-func repairedNodes(p *know.Pass) string {
-	var nodes []model.Voter
-	if verify.WasRepaired(p) {
-		nodes = append(nodes, model.Voter{Instance: p.View.Self.Instance})
-	}
-	for _, m := range p.List.Members {
-		// The last report counts, so that the warning does not end while that node reboots.
-		if id := p.List.Instance(m); p.View.Peers[id].Value.Verify.Repaired {
-			nodes = append(nodes, model.Voter{Instance: id})
-		}
-	}
-	return know.VoterNames(nodes)
 }
 
 // hasSpareVoter reports whether this node has data of a voter that the other voters could remove.

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
 // This file has the summary of a cluster in which some voters are healthy, and others are not.
@@ -112,7 +113,7 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 	wait := func(do string, next model.NextStep) model.NextStep {
 		return a.waitFor(name+" is unhealthy", do, aRestart, next)
 	}
-	if isHashing(a.Pass, v) {
+	if verify.IsHashing(a.Pass, v) {
 		return "hashes its data for a comparison", wait("Wait until the comparison has ended", look("Check the disk and the memory of "+name))
 	}
 	switch v.State {

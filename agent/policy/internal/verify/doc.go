@@ -14,5 +14,6 @@
 //   - rejoin.go removes this node's member under the lock. Package join then archives the data, and adds
 //     a new member.
 //   - repair_limit.go: A node saves each repair, and leaves a second one within a week to an operator.
+//   - reports.go has what the agents tell each other about all of this.
 //   - verify.go takes the leadership from a wrong member, and ends a CORRUPT alarm when the data agrees.
 package verify

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
@@ -145,11 +144,4 @@ func saveFindings(p *know.Pass) (model.Verdict, bool) {
 	save := model.WriteRecord{Why: "data compared", Record: rec}
 	// A disk that refuses the record must not delay the repair.
 	return model.Verdict{Reason: model.ComparingData, Detail: "saving the result", Action: save}, p.Reached(p.RetryAt(save))
-}
-
-// Report returns what this agent publishes for the other agents.
-func Report(p *know.Pass) model.VerifyReport {
-	t := p.State.Verify
-	return model.VerifyReport{Findings: t.Findings, Own: t.Own.Rebased(p.Now, zeroTime), Comparing: t.Running, Rejoins: Rejoins(p), Released: disrupt.RefusedRelease(p),
-		Repaired: WasRepaired(p), Refusal: Refusal(p)}
 }
