@@ -53,6 +53,8 @@ var spared = map[point]string{
 	{"write-record", "quorum returned"}:               "the simulator ends agents at this action",
 	{"write-record", "wrong etcd"}:                    "TestWrongStartSteps of agent/policy restarts the agent between the steps",
 	{"write-record", "wrong etcd stopped"}:            "TestWrongStartSteps of agent/policy restarts the agent between the steps",
+	{"write-record", "data agreed"}:                   "a restarted agent compares its database again",
+	{"write-record", "undo of a reboot"}:              "killedInDrain kills an agent between this action and the undo",
 	{"write-record", "etcd corrected"}:                "the agent repeats this action until it succeeds",
 	// Only the platform static has the following actions.
 	{"write-record", "cluster proposed"}: onlyOnList,
@@ -74,6 +76,7 @@ var spared = map[point]string{
 	{"remove-member", "(DowngradeEnabled)"}:                "this removal needs a downgrade that begins between the addition of a learner and its start",
 	{"remove-member", "rejoining"}:                         needsWrongData,
 	{"write-record", "data compared"}:                      needsWrongData,
+	{"write-record", "repair"}:                             needsWrongData,
 	{"end-corrupt-alarm", ""}:                              needsWrongData,
 	{"remove-member", "(r)"}:                               "this removal needs a learner with an incompatible version of etcd",
 }
