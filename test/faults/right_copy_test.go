@@ -71,14 +71,14 @@ func rebootComparesFirst(w *world) error {
 	return w.awaitRepair(leader)
 }
 
-// secondRepair changes a value on the node that the scenario before it has repaired.
+// secondRepair lets a value go wrong on one node twice.
 func secondRepair(w *world) error {
-	var bad *hosts.Host
-	for _, h := range w.Hosts() {
-		if len(archivesOf(h)) > 0 {
-			bad = h
-		}
-	}
+	bad := w.intactFollower()
+	w.writePrecious()
+	w.ExpectNewMember(bad.ID)
+	w.changeValue(bad, wrongValue)
+	w.exits(5, bad, "verify")
+	must(w.awaitRepair(bad))
 	for _, h := range w.Hosts() {
 		if out, _ := w.command(h, "status"); !regexp.MustCompile(model.WarnDataRepaired + `.*` + bad.ID).MatchString(out) {
 			return fmt.Errorf("%s does not warn about the repair:\n%s", h.ID, out)
