@@ -132,6 +132,11 @@ func (a *agent) noteShown(c *comparison, v *model.View) {
 	for _, id := range equal {
 		w.data.equalAt[id] = w.now
 	}
+	for id := range c.copies {
+		if w.isOutvoted(id) && !in.received.outvoted(id) && len(equal) == 0 && c.differs() {
+			w.lineageOf(id).reopenedAt = w.now
+		}
+	}
 	alarm := w.cluster(c.Cluster) != nil && w.cluster(c.Cluster).corrupt.active && a.m.hidden.until < w.now
 	repeated := slices.Equal(found, in.last) && slices.Equal(found, certain)
 	confirmed := repeated && (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
@@ -207,6 +212,9 @@ func (a *agent) known() evidence {
 	return slices.DeleteFunc(slices.Clone(a.informed.decided), func(d Difference) bool {
 		c := a.w.cluster(d.Cluster)
 		if c == nil || c.copies[d.Member] != d.Copy || a.w.data.equalAt[d.Member] >= d.At {
+			return true
+		}
+		if d.Other == 0 && a.w.lineageOf(d.Member).reopenedAt >= d.At {
 			return true
 		}
 		return d.Other != 0 && (c.find(d.Other) == nil || c.copies[d.Other] == d.Copy || a.w.data.outvoted[c.copies[d.Other]])

@@ -16,6 +16,10 @@ type lineage struct {
 	receivedAt time.Duration
 	// agreedAt is when the last comparison began in which all voters had the same hash.
 	agreedAt time.Duration
+	// reopenedAt is when a comparison last found no majority, for an agent that had never been shown that this
+	// member was outvoted. That later result counts, because the others cannot know whether all voters have
+	// agreed in between, and a stale verdict could remove the last right copy.
+	reopenedAt time.Duration
 	// before is the member's data until changedAt.
 	before    Copy
 	changedAt time.Duration
@@ -55,6 +59,11 @@ func (c *comparison) noteCopy(host *machine) {
 	id := host.disk.data.member
 	l := c.a.w.lineageOf(id)
 	c.copies[id], c.received[id] = host.copy(), l.receivedAt > l.agreedAt
+}
+
+// differs reports whether the comparison shows any difference.
+func (c *comparison) differs() bool {
+	return slices.ContainsFunc(c.Hashes, func(h model.MemberHash) bool { return slices.ContainsFunc(c.Hashes, h.Differs) })
 }
 
 // noteAgreement records a comparison in which all voters had the same hash.
@@ -98,11 +107,12 @@ func (c *comparison) useStored(after int64) bool {
 }
 
 // witnessesDecide reports whether a majority of the voters has the same data, in the databases that they had when
-// all voters last agreed.
+// all voters last agreed. Only a running agent can show that.
 func (c *cluster) witnessesDecide() bool {
 	count := map[Copy]int{}
 	return slices.ContainsFunc(c.members, func(e *member) bool {
-		if h := c.host(e.id); h != nil && !e.learner && h.disk.record.Data.Agreed == h.disk.data.database() {
+		h := c.host(e.id)
+		if reports := h != nil && h.agent != nil; reports && !e.learner && h.disk.record.Data.Agreed == h.disk.data.database() {
 			count[c.copies[e.id]]++
 		}
 		return count[c.copies[e.id]] >= majority(c.voters())
