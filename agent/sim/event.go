@@ -75,7 +75,8 @@ type Applied struct {
 	// SlotUncompared reports whether the node had received no comparison of several voters that began after it
 	// reserved its slot of the lock.
 	SlotUncompared bool
-	// Undecided reports whether the voters' data differs, and no majority of witnesses shows which is right.
+	// Undecided reports whether the voters' data differs, no majority of witnesses shows which is right,
+	// and the agent has been shown that.
 	Undecided bool
 	// Volume is the disk of the instance.
 	Volume string

@@ -40,6 +40,11 @@ func (e evidence) outvoted(id model.MemberID) bool {
 	return slices.ContainsFunc(e, func(d Difference) bool { return d.Member == id && d.Other == 0 })
 }
 
+// hasDispute reports whether any difference is without a majority.
+func (e evidence) hasDispute() bool {
+	return slices.ContainsFunc(e, func(d Difference) bool { return d.Other != 0 })
+}
+
 func (e evidence) has(id model.MemberID) bool {
 	return slices.ContainsFunc(e, func(d Difference) bool { return d.Member == id })
 }
@@ -51,6 +56,8 @@ type informed struct {
 	// last is what the last comparison has shown, at the revision lastRevision.
 	last         evidence
 	lastRevision int64
+	// lastUndecided reports whether the last comparison has shown a difference, and no majority.
+	lastUndecided bool
 	// comparedAt is when the last comparison began whose result has arrived.
 	comparedAt time.Duration
 	// unread is the result that has arrived last, until the agent has the reports that it needs for it.
@@ -132,15 +139,14 @@ func (a *agent) noteShown(c *comparison, v *model.View) {
 	for _, id := range equal {
 		w.data.equalAt[id] = w.now
 	}
-	for id := range c.copies {
-		if w.isOutvoted(id) && !in.received.outvoted(id) && len(equal) == 0 && c.differs() {
-			w.lineageOf(id).reopenedAt = w.now
-		}
-	}
 	alarm := w.cluster(c.Cluster) != nil && w.cluster(c.Cluster).corrupt.active && a.m.hidden.until < w.now
 	repeated := slices.Equal(found, in.last) && slices.Equal(found, certain)
-	confirmed := repeated && (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
-	in.last, in.lastRevision = slices.Clone(found), c.Revision
+	counts := (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
+	confirmed, undecided := repeated && counts, len(equal) == 0 && c.differs() && !c.hasFalseHash
+	if undecided && in.lastUndecided && counts {
+		in.received = in.received.with(c.reopened())
+	}
+	in.last, in.lastRevision, in.lastUndecided = slices.Clone(found), c.Revision, undecided
 	if c.hasFalseHash {
 		in.last = nil
 	}
@@ -154,6 +160,20 @@ func (a *agent) noteShown(c *comparison, v *model.View) {
 		}
 	}
 	in.received = in.received.with(found)
+}
+
+// reopened returns a dispute for each member that was outvoted without the knowledge of this comparison's agent.
+// The dispute replaces that verdict in each agent that receives it. Such an agent cannot know whether all voters
+// have agreed in between, and a stale verdict could remove the last right copy.
+func (c *comparison) reopened() (disputes evidence) {
+	a := c.a
+	for _, h := range c.Hashes {
+		other := slices.IndexFunc(c.Hashes, h.Differs)
+		if other >= 0 && a.w.isOutvoted(h.Member) && !a.informed.received.outvoted(h.Member) {
+			disputes = append(disputes, Difference{Cluster: c.Cluster, Member: h.Member, Copy: c.copies[h.Member], Other: c.Hashes[other].Member, At: a.w.now})
+		}
+	}
+	return disputes
 }
 
 // readEvidence returns a function to call when the agent has stored the result of a poll. The agent then
@@ -212,9 +232,6 @@ func (a *agent) known() evidence {
 	return slices.DeleteFunc(slices.Clone(a.informed.decided), func(d Difference) bool {
 		c := a.w.cluster(d.Cluster)
 		if c == nil || c.copies[d.Member] != d.Copy || a.w.data.equalAt[d.Member] >= d.At {
-			return true
-		}
-		if d.Other == 0 && a.w.lineageOf(d.Member).reopenedAt >= d.At {
 			return true
 		}
 		return d.Other != 0 && (c.find(d.Other) == nil || c.copies[d.Other] == d.Copy || a.w.data.outvoted[c.copies[d.Other]])

@@ -114,7 +114,7 @@ func (m *machine) mayWait(c *cluster) bool {
 	if m.abandoned() {
 		return inProgress
 	}
-	if m.keepsCopy(c) || c.hasCrashLoop(m) {
+	if m.keepsCopy(c) || c.hasCrashLoop(m) && !m.spotTakesQuorum(c) {
 		return true
 	}
 	cfg, waited := m.w.cfg, m.w.now-m.blockedUntil.notice
@@ -138,6 +138,17 @@ func (c *cluster) hasCrashLoop(except *machine) bool {
 		h := c.keeper(e)
 		return !e.learner && h != nil && h != except && h.disk.crashes >= manyCrashes
 	})
+}
+
+// spotTakesQuorum reports whether this Spot instance ends together with so many others that no quorum would remain.
+func (m *machine) spotTakesQuorum(c *cluster) bool {
+	staying := 0
+	for _, e := range c.members {
+		if h := c.keeper(e); !e.learner && h != nil && h.terminatingSince == 0 {
+			staying++
+		}
+	}
+	return !m.spot.IsZero() && staying < majority(c.voters())
 }
 
 // keptSlots returns the slots of the lock that other nodes cannot release soon. A node without a fault releases its

@@ -16,10 +16,6 @@ type lineage struct {
 	receivedAt time.Duration
 	// agreedAt is when the last comparison began in which all voters had the same hash.
 	agreedAt time.Duration
-	// reopenedAt is when a comparison last found no majority, for an agent that had never been shown that this
-	// member was outvoted. That later result counts, because the others cannot know whether all voters have
-	// agreed in between, and a stale verdict could remove the last right copy.
-	reopenedAt time.Duration
 	// before is the member's data until changedAt.
 	before    Copy
 	changedAt time.Duration

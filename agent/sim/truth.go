@@ -57,7 +57,7 @@ func (a *agent) applied(c *call) Applied {
 	e.Drained, e.UndoFailed = c.drained, c.drained && m.sys.undoFailed
 	e.SlotUncompared, e.Volume = c.slotUncompared, m.disk.volume
 	if in := m.cluster(); in != nil && a.w.data.flaws > 0 {
-		e.Undecided = in.votersDiffer() && !in.witnessesDecide()
+		e.Undecided = in.votersDiffer() && !in.witnessesDecide() && a.informed.decided.hasDispute()
 	}
 	e.PausedFor = a.pausedFor(c)
 	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
