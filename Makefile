@@ -99,7 +99,7 @@ test: etcd
 VERSIONS ?= $(filter-out 3.6,$(ETCDS)) $(FLATCAR)
 etcd-versions:
 	@for v in $(VERSIONS); do \
-		[ $$v != $(FLATCAR) ] || test/download.sh test/etcd/$$v || { [ $$? = 3 ] && continue; exit 1; }; \
+		[ $$v != $(FLATCAR) ] || test/tools/download.sh test/etcd/$$v || { [ $$? = 3 ] && continue; exit 1; }; \
 		test/etcd/build.sh $$v || exit 1; \
 		echo "etcd $$v:"; $(TEST) -count=1 -short $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; \
 		$(TEST) -count=1 ./agent/member -run TestSettingsWithEtcd -etcd-upgrade $$v,3.6 || exit 1; \
@@ -131,10 +131,10 @@ race: etcd
 	$(if $(PACKAGES)$(RUN),,CGO_ENABLED=1 $(TEST) -race -run TestRealAgents ./agent/sim)
 
 # -parallel can be high, because a test starts its hosts only when the processors are free
-# (test/start).
+# (test/kit/freecpu).
 e2e: build etcd
 	@test "$$(id -u)" = 0 || { echo 'make e2e needs root: it boots real systemd hosts in network namespaces (try: sudo make e2e)'; exit 1; }
-	$(TEST) $(TAGS),e2e -count=1 -p 3 -parallel 64 -timeout 90m -v $(only) $(or $(PACKAGES),./test/lab ./test/e2e ./cloud-config)
+	$(TEST) $(TAGS),e2e -count=1 -p 3 -parallel 64 -timeout 90m -v $(only) $(or $(PACKAGES),./test/world/systemdlab ./test/e2e ./cloud-config)
 
 # Runs the manual's commands for the .deb, the system extension, an installation by hand and the
 # platform static. It builds the packages only for this machine's architecture.
@@ -153,8 +153,8 @@ e2e-repeat: build etcd
 # first run builds a second file system for the hosts, with 750 MB of Debian's packages.
 .PHONY: systems-check
 systems-check: etcd
-	test/lab/prepare.sh --full
-	@test/iam/prepare.sh || test $$? = 3
+	test/world/systemdlab/prepare.sh --full
+	@test/world/iam/prepare.sh || test $$? = 3
 	@test/ignition/build.sh >/dev/null
 	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e $(FLAGS)
 
@@ -163,7 +163,7 @@ systems-check: etcd
 # prepare.sh exits with 3 if micromamba is not installed. The check is then skipped.
 .PHONY: clients
 clients: etcd
-	@test/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
+	@test/world/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
 	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 40m -v -run '^TestClients$$' ./test/e2e -stages '$(STAGES)'
 
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
@@ -179,7 +179,7 @@ power: etcd
 # Lets etcd's own robustness suite judge fleets while they change, with each supported etcd.
 .PHONY: robustness
 robustness: etcds
-	$(TEST) $(TAGS),robustness -count=1 -parallel 2 -timeout 30m -v $(only) ./test/judged
+	$(TEST) $(TAGS),robustness -count=1 -parallel 2 -timeout 30m -v $(only) ./test/robustness
 
 # Builds each release in test/releases/testdata, and upgrades a fleet from it, one node at a time.
 upgrade: etcd
@@ -198,15 +198,15 @@ fuzz:
 # Butane, Terraform and cloud-init. prepare.sh exits with 3 if this machine cannot run cloud-init.
 # The check then skips cloud-init. It skips the other parsers if the module proxy refuses them.
 cloud-config-check:
-	@test/cloudinit/prepare.sh || test $$? = 3
+	@test/tools/cloudinit/prepare.sh || test $$? = 3
 	test/ignition/check.sh
 
 # Tests the emulated AWS with the SDK for Go, with boto3 and with the aws command. Compares it with
 # moto, and with Amazon's own mock of instance metadata. Tests quorumd's own requests against moto.
 # Installs moto with micromamba. If one of these programs is not installed, the tests skip it.
 emulator-check:
-	@test/moto/prepare.sh >/dev/null || test $$? = 3
-	$(TEST) -count=1 $(or $(only),-run 'TestSuite|TestMoto') -v ./test/fakeaws ./test/moto
+	@test/world/moto/prepare.sh >/dev/null || test $$? = 3
+	$(TEST) -count=1 $(or $(only),-run 'TestSuite|TestMoto') -v ./test/world/fakeaws ./test/world/moto
 	test/imdsmock/check.sh
 
 # Deploys what init and cloud-config write. Installs Terraform, its AWS provider, the AWS CLI, moto
@@ -217,7 +217,7 @@ terraform-check: build
 # Writes the generated parts of the pages in docs, and the constants of the reasons. make test fails
 # if one of them is out of date.
 docs:
-	$(GO) test -count=1 -vet=off ./agent/config ./agent/assemble ./agent/explain ./test/reference -run '^TestReference' -update-docs
+	$(GO) test -count=1 -vet=off ./agent/config ./agent/assemble ./agent/explain ./test/kit/reference -run '^TestReference' -update-docs
 
 bench: build etcd
 	$(GO) run ./test/bench
@@ -231,7 +231,7 @@ fmt:
 
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
 # modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.
-MODULES = test/imdsmock test/robustness test/s3 $$(test/download.sh test/ignition; test $$? = 3 || echo test/ignition)
+MODULES = test/imdsmock test/robustness/judge test/world/s3server $$(test/tools/download.sh test/ignition; test $$? = 3 || echo test/ignition)
 vet:
 	$(GO) vet ./...
 	$(GO) vet $(ALL_TAGS) ./...
@@ -243,17 +243,17 @@ staticcheck:
 	tool=$$($(GO) tool -n staticcheck) && for m in $(MODULES); do (cd $$m && "$$tool" ./...) || exit 1; done
 
 size: build
-	$(GO) run ./test/size bin/quorumd $(SIZE)
+	$(GO) run ./test/tools/size bin/quorumd $(SIZE)
 
-# The four runs (test/ci). ONLY selects some parts. For example: make check ONLY=faults,e2e
-runner = $(GO) run ./test/ci -run $@ -only '$(ONLY)'
+# The four runs (test/tools/ci). ONLY selects some parts. For example: make check ONLY=faults,e2e
+runner = $(GO) run ./test/tools/ci -run $@ -only '$(ONLY)'
 ci:
 	@$(runner) -n
-	@programs=$$(test/programs.sh gate) && PATH=$$programs:$$PATH $(runner)
+	@programs=$$(test/tools/programs.sh gate) && PATH=$$programs:$$PATH $(runner)
 
 check:
 	@$(runner) -n
-	@programs=$$(test/programs.sh) && PATH=$$programs:$$PATH $(runner)
+	@programs=$$(test/tools/programs.sh) && PATH=$$programs:$$PATH $(runner)
 
 # Each of these parts installs its own programs.
 check-systems:

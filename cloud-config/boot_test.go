@@ -19,10 +19,10 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // leaverVar is an environment variable that makes the test binary act as the agent of a leaving
@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	os.Exit(lab.Main(m.Run))
+	os.Exit(systemdlab.Main(m.Run))
 }
 
 // runLeaver acts as the agent of a leaving node until SIGTERM, see leaverVar.
@@ -91,9 +91,9 @@ func within(t *testing.T, d time.Duration) context.Context {
 }
 
 // newHost creates a host but does not start it. The host is a container without internet access.
-func newHost(t *testing.T) *lab.Host {
+func newHost(t *testing.T) *systemdlab.Host {
 	t.Helper()
-	l, err := lab.New(within(t, 10*time.Minute), lab.Options{Logf: t.Logf})
+	l, err := systemdlab.New(within(t, 10*time.Minute), systemdlab.Options{Logf: t.Logf})
 	if err != nil {
 		result.Fatal(t, err)
 	}
@@ -102,7 +102,7 @@ func newHost(t *testing.T) *lab.Host {
 			t.Error(err)
 		}
 	})
-	h, err := l.AddHost(lab.HostSpec{Name: "h1", Hostname: "i-0000000000000000a", Addr: netip.MustParseAddr("10.77.0.11")})
+	h, err := l.AddHost(systemdlab.HostSpec{Name: "h1", Hostname: "i-0000000000000000a", Addr: netip.MustParseAddr("10.77.0.11")})
 	if err != nil {
 		result.Fatal(t, err)
 	}
@@ -110,7 +110,7 @@ func newHost(t *testing.T) *lab.Host {
 }
 
 // startHost starts a host that has the agent's binary in /srv.
-func startHost(t *testing.T) *lab.Host {
+func startHost(t *testing.T) *systemdlab.Host {
 	t.Helper()
 	h := newHost(t)
 	agent, err := checkout.Build(within(t, 10*time.Minute), "./cmd/quorumd", os.Stderr)
@@ -131,7 +131,7 @@ func startHost(t *testing.T) *lab.Host {
 }
 
 // provision applies user data to a host.
-func provision(t *testing.T, h *lab.Host, userData string) {
+func provision(t *testing.T, h *systemdlab.Host, userData string) {
 	t.Helper()
 	if err := h.Apply(within(t, time.Minute), []byte(userData)); err != nil {
 		result.Fatal(t, err)
@@ -144,7 +144,7 @@ func bootUserData(t *testing.T) string {
 }
 
 // show returns one property of a unit.
-func show(t *testing.T, h *lab.Host, unit, property string) string {
+func show(t *testing.T, h *systemdlab.Host, unit, property string) string {
 	t.Helper()
 	out, err := h.Exec(within(t, 10*time.Second), "systemctl", "show", "--value", "--property="+property, unit)
 	if err != nil {
@@ -154,9 +154,9 @@ func show(t *testing.T, h *lab.Host, unit, property string) string {
 }
 
 // awaitActive waits until a unit is active.
-func awaitActive(t *testing.T, h *lab.Host, unit string) {
+func awaitActive(t *testing.T, h *systemdlab.Host, unit string) {
 	t.Helper()
-	err := fleet.Until(within(t, 30*time.Second), 50*time.Millisecond, unit, func(context.Context) error {
+	err := fleetcheck.Until(within(t, 30*time.Second), 50*time.Millisecond, unit, func(context.Context) error {
 		if s := show(t, h, unit, "ActiveState"); s != "active" {
 			return fmt.Errorf("the unit is %s, want active", s)
 		}

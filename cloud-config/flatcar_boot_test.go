@@ -12,12 +12,12 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // shell runs a script on a host, and returns its output.
-func shell(t *testing.T, h *lab.Host, script string) string {
+func shell(t *testing.T, h *systemdlab.Host, script string) string {
 	t.Helper()
 	out, err := h.Exec(within(t, time.Minute), "sh", "-ec", script)
 	if err != nil {
@@ -27,7 +27,7 @@ func shell(t *testing.T, h *lab.Host, script string) string {
 }
 
 // applyClassic does what coreos-cloudinit does at each boot, for user data with a configuration.
-func applyClassic(t *testing.T, h *lab.Host, configuration string) {
+func applyClassic(t *testing.T, h *systemdlab.Host, configuration string) {
 	t.Helper()
 	_, doc := fromClassic(t, render(t, cloudconfig.CloudConfig,
 		cloudconfig.Options{Binary: cloudconfig.Download{URL: "file:///srv/quorumd"}, Config: []byte(configuration)}))

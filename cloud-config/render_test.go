@@ -380,7 +380,7 @@ func TestUnitsValid(t *testing.T) {
 }
 
 // TestCloudInitSchema checks the output against cloud-init's own schema. cloud-init must be
-// installed, or unpacked by test/cloudinit/prepare.sh.
+// installed, or unpacked by test/tools/cloudinit/prepare.sh.
 func TestCloudInitSchema(t *testing.T) {
 	cloudInit, err := exec.LookPath("cloud-init")
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/test/fakeaws"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
 // members writes the tag quorumd:member on all instances of a group, and returns their ids and

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/test/fakeaws"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
 // TestParameter checks that Create does not overwrite a parameter that another instance has

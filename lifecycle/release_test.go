@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/test/fakeaws"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
 // TestWriteImage checks that WriteImage selects the image of this node's release only if the

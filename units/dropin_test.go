@@ -12,8 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/test/fakesystemd"
-	"github.com/quorumd/quorumd/test/readonly"
+	"github.com/quorumd/quorumd/test/kit/readonly"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
 

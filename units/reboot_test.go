@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakesystemd"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/fakesystemd"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/reference"
+	"github.com/quorumd/quorumd/test/kit/reference"
 )
 
 // metric is the description of a metric that the agent exports.

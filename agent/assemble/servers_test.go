@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/test/ports"
+	"github.com/quorumd/quorumd/test/kit/ports"
 )
 
 // startServers starts the servers of an agent that has no status yet. FleetLock allows only another user.

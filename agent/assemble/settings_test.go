@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/issuer"
-	"github.com/quorumd/quorumd/test/fakesystemd"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/wording"
+	"github.com/quorumd/quorumd/test/kit/awswords"
 )
 
 // TestNoMetadata opens a store that has no region, with and without credentials. The SDK's default
@@ -35,7 +35,7 @@ func TestNoMetadata(t *testing.T) {
 		if err == nil {
 			_, err = store.History(t.Context())
 		}
-		if text := fmt.Sprint(err); !strings.Contains(text, want) || wording.AboutAWS(text) != "" {
+		if text := fmt.Sprint(err); !strings.Contains(text, want) || awswords.AboutAWS(text) != "" {
 			t.Errorf("with the key %q: got %v, want %q, and no word about AWS", key, err, want)
 		}
 	}

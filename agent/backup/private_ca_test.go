@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/testca"
-	"github.com/quorumd/quorumd/test/wording"
+	"github.com/quorumd/quorumd/test/kit/awswords"
+	"github.com/quorumd/quorumd/test/kit/testca"
 )
 
 // TestPrivateCA checks that AWS_CA_BUNDLE makes a store trust its server, and that each error names it.
@@ -52,7 +52,7 @@ func TestPrivateCA(t *testing.T) {
 		if err == nil {
 			_, err = store.History(t.Context())
 		}
-		if text := fmt.Sprint(err); !strings.Contains(text, want) || wording.AboutAWS(text) != "" {
+		if text := fmt.Sprint(err); !strings.Contains(text, want) || awswords.AboutAWS(text) != "" {
 			t.Errorf("with the file %q: got %v, want %q, and no word about AWS", file, err, want)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // memory is a storage whose files have the times of the test's virtual clock.

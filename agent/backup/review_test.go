@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // of makes a snapshot that of a member of a cluster with the voters 1, 2 and 3.

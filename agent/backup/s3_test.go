@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // inS3 returns a store in a real S3 server. The store repeats failed requests without a pause.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/testca"
+	"github.com/quorumd/quorumd/test/kit/testca"
 )
 
 // node is one side of a connection. It has its own certificate files and its own log.

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/wording"
+	"github.com/quorumd/quorumd/test/kit/awswords"
 )
 
 const staticMember = "cluster: payments\nplatform:\n  kind: static\n  nodes: [etcd-a=10.0.0.1, 'etcd-b = [fd00::0:2]']\n"
@@ -75,7 +75,7 @@ func TestStaticPlatformErrors(t *testing.T) {
 		_, _, err := Parse("q.yaml", []byte(file), nil)
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.HasPrefix(err.Error(), "q.yaml:") || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s\ngot %v, want one error with a line and %q", file, err, want)
-		} else if word := wording.AboutAWS(err.(Errors)[0].Problem); word != "" {
+		} else if word := awswords.AboutAWS(err.(Errors)[0].Problem); word != "" {
 			t.Errorf("the error %q has the word %q", err, word)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/reference"
+	"github.com/quorumd/quorumd/test/kit/reference"
 )
 
 // TestReference compares the tables of docs/configuration.md with the keys, their defaults and

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/test/wording"
+	"github.com/quorumd/quorumd/test/kit/awswords"
 )
 
 // TestStaticHasNoWordAboutAWS causes each finding that has advice for a platform.
@@ -18,7 +18,7 @@ func TestStaticHasNoWordAboutAWS(t *testing.T) {
 		t.Errorf("got the findings %+v, want two about ports, one about the disk, and five of the checklist", found)
 	}
 	for _, f := range append(found, Finding{Detail: Checks(c.Platform)}) {
-		if word := wording.AboutAWS(f.Detail); word != "" || f.Detail == "" {
+		if word := awswords.AboutAWS(f.Detail); word != "" || f.Detail == "" {
 			t.Errorf("%s: the text %q is empty, or has the word %q", f.Word, f.Detail, word)
 		}
 	}

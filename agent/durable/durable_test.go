@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/readonly"
+	"github.com/quorumd/quorumd/test/kit/readonly"
 )
 
 func TestWriteFileReplacesContentAndMode(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 func withPassword(t *testing.T, user, pw string) func(*Config) {

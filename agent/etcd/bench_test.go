@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // BenchmarkIdle measures the CPU time of an idle agent. In each round, the agent probes three

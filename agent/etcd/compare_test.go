@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/damage"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/kit/damage"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // comparing is a cluster of three members with the key "precious".

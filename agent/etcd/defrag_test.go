@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestRequestDefrags checks that Defragment deletes the instance's request after a success, and

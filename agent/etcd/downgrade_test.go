@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestDowngrade checks that a probe shows an enabled downgrade, that etcd then refuses a new member,

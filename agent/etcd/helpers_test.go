@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // testTimeout limits how long tests wait for a condition. It is long, so that a test does not fail

@@ -23,9 +23,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/seeds"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/kit/seeds"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 var histories = flag.Int("histories", 20, "number of lock histories to record and check")

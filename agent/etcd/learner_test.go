@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestExtendLog checks that a learner's agent can add an entry to the log, and that its reads add none.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 func portsOf(m *etcdproc.Member) Ports {

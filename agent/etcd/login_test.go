@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestLoginAfterTimeout gives the client a token with an index that etcd has not reached, as after a

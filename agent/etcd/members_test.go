@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestProposalComputesIDs checks that quorumd computes the same cluster id and member ids as etcd.

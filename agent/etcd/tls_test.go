@@ -12,8 +12,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/testca"
+	"github.com/quorumd/quorumd/test/kit/testca"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 func withTLS(t *testing.T, f certs.Files) func(*Config) {

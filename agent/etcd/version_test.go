@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/certs"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestClusterVersion checks that ClusterVersion also succeeds if only one member responds.

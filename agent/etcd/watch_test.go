@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestWatch checks that Watch calls onChange when the lock changes, and returns when its context

@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/test/reference"
+	"github.com/quorumd/quorumd/test/kit/reference"
 )
 
 // words returns all names that need a description:

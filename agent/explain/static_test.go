@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/wording"
+	"github.com/quorumd/quorumd/test/kit/awswords"
 )
 
 // TestStaticHasNoWordAboutAWS checks all that a node on the platform static can show, including the
@@ -14,7 +14,7 @@ import (
 func TestStaticHasNoWordAboutAWS(t *testing.T) {
 	for _, e := range Static() {
 		text := e.Meaning + " " + e.Do
-		if word := wording.AboutAWS(text); word != "" || strings.Contains(text, "quorumd recover") {
+		if word := awswords.AboutAWS(text); word != "" || strings.Contains(text, "quorumd recover") {
 			t.Errorf("%s: the text is about AWS (%q): add the name to staticTexts, or to awsOnly: %s", e.Name, word, text)
 		}
 	}
@@ -34,7 +34,7 @@ func TestCatalogHasBothPlatforms(t *testing.T) {
 	for id, aboutAWS := range map[string]bool{MessageID("Idle"): true, StaticMessageID("Idle"): false, StaticMessageID("Busy"): false} {
 		_, text, found := strings.Cut(b.String(), "-- "+id)
 		text, _, _ = strings.Cut(text, "\n-- ")
-		if !found || (wording.AboutAWS(text) != "") != aboutAWS {
+		if !found || (awswords.AboutAWS(text) != "") != aboutAWS {
 			t.Errorf("the catalog has this text for %s, want one that is about AWS = %t:%s", id, aboutAWS, text)
 		}
 	}

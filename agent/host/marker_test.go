@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/host"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
 )
 
 // report is one result that a Marker's Watch has reported.

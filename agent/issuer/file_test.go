@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/wording"
+	"github.com/quorumd/quorumd/test/kit/awswords"
 )
 
 func newCAText(t *testing.T) string {
@@ -97,7 +97,7 @@ func TestFileProblems(t *testing.T) {
 		if file.set(t, c.content); c.content == "missing" {
 			os.Remove(string(file))
 		}
-		if err := n.renew(c.now); err == nil || !strings.Contains(err.Error(), c.want) || wording.AboutAWS(err.Error()) != "" {
+		if err := n.renew(c.now); err == nil || !strings.Contains(err.Error(), c.want) || awswords.AboutAWS(err.Error()) != "" {
 			t.Errorf("got %v, want %q, and no word about AWS", err, c.want)
 		}
 		if n.content() != before {

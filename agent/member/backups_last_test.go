@@ -7,7 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // TestLastDataStays uploads a group's last data in each possible way. A group at zero makes no further

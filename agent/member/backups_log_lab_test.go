@@ -24,7 +24,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // logLab is a real cluster, and a store for its log.

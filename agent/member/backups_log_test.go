@@ -19,7 +19,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/logentry"
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // mixed makes each kind of write at once, and returns the last revision.

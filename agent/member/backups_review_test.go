@@ -16,8 +16,8 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // judgedMaker makes the backups of a real member, about whose data a test sets the findings.

@@ -20,8 +20,8 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/reserve"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/smalldisk"
+	"github.com/quorumd/quorumd/test/kit/smalldisk"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 const mb = 1_000_000

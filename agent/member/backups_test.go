@@ -18,8 +18,8 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // TestBackups uploads snapshots of a real etcd to a real S3 server. Without new data, Backup must

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // TestUsersCauseBackup changes only etcd's users. Each change must cause exactly one backup, which is

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/config"
-	"github.com/quorumd/quorumd/test/fakesystemd"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )

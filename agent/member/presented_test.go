@@ -12,8 +12,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/testca"
+	"github.com/quorumd/quorumd/test/kit/testca"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestPresented runs an etcd with certificates that the agent's configuration does not name. Its peer

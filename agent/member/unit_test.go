@@ -15,7 +15,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
-	"github.com/quorumd/quorumd/test/fakesystemd"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )

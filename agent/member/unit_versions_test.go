@@ -17,10 +17,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/fakesystemd"
-	"github.com/quorumd/quorumd/test/ports"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/ports"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
 )
 
 var upgradePath = flag.String("etcd-upgrade", "3.6", "versions of etcd, such as 3.5,3.6,3.7; TestSettingsWithEtcd upgrades from the oldest to the newest")

@@ -18,7 +18,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/static"
-	"github.com/quorumd/quorumd/test/testca"
+	"github.com/quorumd/quorumd/test/kit/testca"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )

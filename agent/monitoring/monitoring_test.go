@@ -13,11 +13,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/quorumd/quorumd/test/checkout"
+	"github.com/quorumd/quorumd/test/kit/checkout"
 )
 
 // findPromtool returns the path of promtool. If promtool is not installed on this machine,
-// findPromtool uses the file that test/promtool/prepare.sh has downloaded.
+// findPromtool uses the file that test/tools/promtool/prepare.sh has downloaded.
 func findPromtool(t *testing.T) string {
 	t.Helper()
 	if path, err := exec.LookPath("promtool"); err == nil {
@@ -29,7 +29,7 @@ func findPromtool(t *testing.T) string {
 	}
 	path := filepath.Join(root, ".cache/promtool/promtool")
 	if _, err := os.Stat(path); err != nil {
-		t.Skip("promtool is missing; test/promtool/prepare.sh downloads it")
+		t.Skip("promtool is missing; test/tools/promtool/prepare.sh downloads it")
 	}
 	return path
 }

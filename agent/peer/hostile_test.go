@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/test/testca"
+	"github.com/quorumd/quorumd/test/kit/testca"
 )
 
 // hostile contains servers that do not respond like a healthy agent, each with the error that Fetch

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/certs"
-	"github.com/quorumd/quorumd/test/testca"
+	"github.com/quorumd/quorumd/test/kit/testca"
 )
 
 // agentOf serves a status like an agent. It returns the URL and the number of accepted connections.

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/wording"
+	"github.com/quorumd/quorumd/test/kit/awswords"
 )
 
 func staticConfig() model.Config {
@@ -114,7 +114,7 @@ func decideStatic(t *testing.T, st model.State, v model.View) (model.State, mode
 		texts = append(texts, w.Detail)
 	}
 	for _, text := range texts {
-		if word := wording.AboutAWS(text); word != "" || strings.Contains(text, "quorumd recover") {
+		if word := awswords.AboutAWS(text); word != "" || strings.Contains(text, "quorumd recover") {
 			t.Errorf("a text is about AWS (%q): %s", word, text)
 		}
 	}
@@ -128,7 +128,7 @@ func warnsOf(d model.Decision, name model.Reason) bool {
 // TestStaticAdvice checks that the table is complete, and has no word about AWS.
 func TestStaticAdvice(t *testing.T) {
 	table := fmt.Sprintf("%#v", *model.Static().Advice)
-	if word := wording.AboutAWS(table + model.RestoreInstead); word != "" || strings.Contains(table, `:""`) {
+	if word := awswords.AboutAWS(table + model.RestoreInstead); word != "" || strings.Contains(table, `:""`) {
 		t.Errorf("a text is empty, or has the word %q: %s", word, table)
 	}
 }

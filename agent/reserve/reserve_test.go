@@ -10,7 +10,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/reserve"
-	"github.com/quorumd/quorumd/test/smalldisk"
+	"github.com/quorumd/quorumd/test/kit/smalldisk"
 )
 
 const mb = 1_000_000

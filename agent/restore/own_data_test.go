@@ -7,7 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestNewerOwnData checks that a survivor's operator learns that a backup is older than the node's data.

@@ -13,7 +13,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/agent/restore/internal/source"
-	"github.com/quorumd/quorumd/test/wording"
+	"github.com/quorumd/quorumd/test/kit/awswords"
 )
 
 func fenceOf(c model.ClusterID, replaced ...model.ClusterID) model.Fence {
@@ -36,7 +36,7 @@ func onListA(t *testing.T, own model.Fence, reports ...model.Peer) *Restore {
 
 func wantError(t *testing.T, name string, err error, want string) {
 	t.Helper()
-	if text := fmt.Sprint(err); !strings.Contains(text, want) || wording.AboutAWS(text) != "" {
+	if text := fmt.Sprint(err); !strings.Contains(text, want) || awswords.AboutAWS(text) != "" {
 		t.Errorf("%s: got %v, want %q, and no word about AWS", name, err, want)
 	}
 }

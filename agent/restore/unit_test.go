@@ -9,7 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakesystemd"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // pageAddress is the address of the status page. If the port is in use, the page uses another port.
@@ -18,7 +18,7 @@ const pageAddress = "127.0.0.1:9382"
 
 // servePage serves the status page of the cluster. Its address does not change when nodes are
 // replaced.
-func servePage(f *hosts.Fleet) (address string, stop func() error, err error) {
+func servePage(f *processhosts.Fleet) (address string, stop func() error, err error) {
 	ln, err := net.Listen("tcp", pageAddress)
 	if err != nil {
 		ln, err = net.Listen("tcp", "127.0.0.1:0")
@@ -46,7 +46,7 @@ func servePage(f *hosts.Fleet) (address string, stop func() error, err error) {
 
 // anyAgent sends a request to the first agent that responds. It tries nodes in service first,
 // because the other nodes have not joined the cluster yet, or have left it.
-type anyAgent struct{ fleet *hosts.Fleet }
+type anyAgent struct{ fleet *processhosts.Fleet }
 
 // RoundTrip implements [http.RoundTripper].
 func (a anyAgent) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -55,7 +55,7 @@ func (a anyAgent) RoundTrip(r *http.Request) (*http.Response, error) {
 		serving[inst.ID] = inst.Lifecycle == fakeaws.LifecycleInService
 	}
 	all := a.fleet.Hosts()
-	slices.SortStableFunc(all, func(x, y *hosts.Host) int {
+	slices.SortStableFunc(all, func(x, y *processhosts.Host) int {
 		switch {
 		case serving[x.ID] == serving[y.ID]:
 			return 0

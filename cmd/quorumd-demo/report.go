@@ -8,7 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // report prints a table of all steps, and the number of lost writes.
@@ -59,7 +59,7 @@ func (d *demo) printCommands(out io.Writer) {
 	fmt.Fprintf(out, "  %s --endpoints %s member list -w table\n", f.Binaries().Etcdctl, strings.Join(f.Endpoints(), ","))
 	fmt.Fprintln(out, "\n  # the group: show its events, scale it, terminate an instance")
 	fmt.Fprintf(out, "  curl %s/_fake/timeline\n", f.AWS())
-	fmt.Fprintf(out, "  curl -d '{\"desired\":5}' %s/_fake/groups/%s/desired\n", f.AWS(), hosts.Group)
+	fmt.Fprintf(out, "  curl -d '{\"desired\":5}' %s/_fake/groups/%s/desired\n", f.AWS(), processhosts.Group)
 	if all := f.Hosts(); len(all) > 0 {
 		fmt.Fprintf(out, "  curl -d '{}' %s/_fake/instances/%s/terminate\n", f.AWS(), all[0].ID)
 	}

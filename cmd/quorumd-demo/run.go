@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 type runOptions struct {
@@ -76,8 +76,8 @@ Exit codes: 0 success, 1 failure, 2 wrong usage, 130 interrupted.`,
 
 // demo is one run of the demo.
 type demo struct {
-	fleet  *hosts.Fleet
-	writer *fleet.Writer
+	fleet  *processhosts.Fleet
+	writer *fleetcheck.Writer
 	screen *screen
 	steps  []step
 	lost   int // number of acknowledged writes that could not be read, or -1 before the check
@@ -88,7 +88,7 @@ func runDemo(ctx context.Context, o runOptions, out, progress io.Writer) error {
 	if err != nil {
 		return usageError{fmt.Errorf("parse --replace: %w", err)}
 	}
-	bin, err := hosts.Build(ctx, o.etcd, o.quorumd, progress)
+	bin, err := processhosts.Build(ctx, o.etcd, o.quorumd, progress)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -100,7 +100,7 @@ func runDemo(ctx context.Context, o runOptions, out, progress io.Writer) error {
 			return err
 		}
 	}
-	f, err := hosts.New(hosts.Config{Binaries: bin, Logs: o.logs, ReplaceWhen: replace,
+	f, err := processhosts.New(processhosts.Config{Binaries: bin, Logs: o.logs, ReplaceWhen: replace,
 		Backups: true, AgentEnv: []string{"QUORUMD_BACKUP_EVERY=1m", "QUORUMD_BACKUP_KEEP=10"}})
 	if err != nil {
 		return err
@@ -108,7 +108,7 @@ func runDemo(ctx context.Context, o runOptions, out, progress io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	d := &demo{fleet: f, screen: newScreen(out, o.plain, cancel), lost: -1}
-	d.writer = fleet.StartWriter(fleet.WriterConfig{Endpoints: f.Endpoints, Client: hosts.Client})
+	d.writer = fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: f.Endpoints, Client: processhosts.Client})
 	url, closePage, err := servePage(f)
 	if err != nil {
 		return errors.Join(err, f.Close())
@@ -170,13 +170,13 @@ func (d *demo) play(ctx context.Context, o runOptions) error {
 // readBack stops the writer and checks that every acknowledged write can be read.
 func (d *demo) readBack(ctx context.Context) error {
 	d.writer.Stop()
-	client, err := hosts.Client(d.fleet.Endpoints()...)
+	client, err := processhosts.Client(d.fleet.Endpoints()...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	err = d.writer.Check(ctx, client)
-	var lost *fleet.LostError
+	var lost *fleetcheck.LostError
 	if errors.As(err, &lost) {
 		d.lost = len(lost.Writes)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/shell"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // The scripts in the fleet's directory, for a user who explores the running cluster.
@@ -48,7 +48,7 @@ func (d *demo) keepScripts(ctx context.Context) error {
 
 // scripts returns the content of each script. nodeScript sets the addresses of the emulated AWS and
 // of the node's systemd, so that no command reaches the real ones.
-func scripts(f *hosts.Fleet) map[string]string {
+func scripts(f *processhosts.Fleet) map[string]string {
 	run, lose := "", ""
 	for _, h := range f.Hosts() {
 		m := h.Machine()

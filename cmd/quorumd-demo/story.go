@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // step has the measurements of one chapter of the demo, for the report.
@@ -104,7 +104,7 @@ func (d *demo) killLeaving(ctx context.Context) error {
 		return err
 	}
 	left := false
-	if err := fleet.Until(ctx, 5*time.Millisecond, id+" to hold the lock and begin to leave", func(ctx context.Context) error {
+	if err := fleetcheck.Until(ctx, 5*time.Millisecond, id+" to hold the lock and begin to leave", func(ctx context.Context) error {
 		left = slices.ContainsFunc(f.Cloud.Events(), func(e fakeaws.Event) bool {
 			return e.Instance == id && e.Kind == fakeaws.HookCompleted && e.Transition == fakeaws.Terminating
 		})
@@ -123,7 +123,7 @@ func (d *demo) killLeaving(ctx context.Context) error {
 		d.screen.say("", "%s left before its agent could be killed", id)
 		return nil
 	}
-	pid := f.Host(id).Machine().UnitPID(hosts.AgentUnit)
+	pid := f.Host(id).Machine().UnitPID(processhosts.AgentUnit)
 	if err := f.KillAgent(id); err != nil {
 		return err
 	}

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // watch shows the events of the group, etcd and the agents on the screen, until the returned
@@ -38,7 +38,7 @@ type picture struct {
 	*demo
 
 	mu      sync.Mutex
-	members fleet.Members
+	members fleetcheck.Members
 	leader  string
 	reasons map[string]map[string]string // why each agent acts or waits, by instance id and concern (such as "join" or "leave")
 	failing map[string]bool              // whether an action failed at the last attempt, by instance id and action
@@ -74,21 +74,21 @@ func (p *picture) groupEvent(e fakeaws.Event) {
 
 // agentLine adds an agent's actions and failures to the timeline, and its reasons to the live
 // block.
-func (p *picture) agentLine(l hosts.Line) {
+func (p *picture) agentLine(l processhosts.Line) {
 	switch l.Msg {
-	case hosts.Decided:
+	case processhosts.Decided:
 		p.mu.Lock()
 		if p.reasons[l.Host.ID] == nil {
 			p.reasons[l.Host.ID] = map[string]string{}
 		}
 		p.reasons[l.Host.ID][l.Concern] = l.Reason
 		p.mu.Unlock()
-	case hosts.Acted:
+	case processhosts.Acted:
 		p.recordResult(l, false)
 		if l.Action != "write-record" { // do not show that the agent saves its own state
 			p.screen.sayAt(l.At, l.Host.Name, "%s: %s (%s, %.0f ms)", topic(l), l.Action, l.Reason, l.Seconds*1000)
 		}
-	case hosts.Failed:
+	case processhosts.Failed:
 		if p.recordResult(l, true) {
 			p.screen.sayAt(l.At, l.Host.Name, "%s: %s failed, will retry (%s): %s", topic(l), l.Action, l.Reason, gist(l.Error))
 		}
@@ -97,7 +97,7 @@ func (p *picture) agentLine(l hosts.Line) {
 
 // topic returns the word in front of an action. The concern reboot handles each use of the lock, so
 // its name is right only for the reboot itself.
-func topic(l hosts.Line) string {
+func topic(l processhosts.Line) string {
 	switch {
 	case l.Concern != "reboot" || l.Action == "reboot":
 		return l.Concern
@@ -109,7 +109,7 @@ func topic(l hosts.Line) string {
 
 // recordResult records whether an action failed, and reports whether this is the first failure in a
 // row. The agent retries every second, but the screen shows the failure only once.
-func (p *picture) recordResult(l hosts.Line, failed bool) (first bool) {
+func (p *picture) recordResult(l processhosts.Line, failed bool) (first bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	key := l.Host.ID + " " + l.Action
@@ -151,7 +151,7 @@ func (p *picture) followEtcd(ctx context.Context) {
 }
 
 // showChanges adds the changes of the member list and the leader to the timeline.
-func (p *picture) showChanges(members fleet.Members, leader string) {
+func (p *picture) showChanges(members fleetcheck.Members, leader string) {
 	p.mu.Lock()
 	before, oldLeader := p.members, p.leader
 	p.members = members
@@ -181,7 +181,7 @@ func (p *picture) showChanges(members fleet.Members, leader string) {
 func (p *picture) block() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	g, _ := p.fleet.Cloud.Group(hosts.Group)
+	g, _ := p.fleet.Cloud.Group(processhosts.Group)
 	lines := []string{fmt.Sprintf("desired %d   voters %d   writes acknowledged %d   longest stall %.2fs",
 		g.Desired, p.members.Voters(), p.writer.Acked(), p.writer.LongestStall().Seconds()), "",
 		fmt.Sprintf("%-5s%-16s%-21s%-9s%s", "NODE", "ADDRESS", "GROUP", "ETCD", "AGENT")}
@@ -207,7 +207,7 @@ func (p *picture) agent(id string) string {
 	if h == nil || h.Machine() == nil {
 		return "off"
 	}
-	if s := h.Machine().UnitState(hosts.AgentUnit); !s.Running() {
+	if s := h.Machine().UnitState(processhosts.AgentUnit); !s.Running() {
 		return "is not running (" + s.SubState + ")"
 	}
 	var words []string

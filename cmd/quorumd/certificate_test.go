@@ -15,7 +15,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/issuer"
-	"github.com/quorumd/quorumd/test/fakeaws"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
 // certificate fails as the script specifies, or writes how long the agents would warn to the file

@@ -10,7 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // backupRuns is how many backups the benchmark makes.
@@ -23,7 +23,7 @@ const backupBaseline = 6 * time.Second
 // takes during a backup with the writes before and after it, because the speed of the machine drifts.
 // With a limited rate, a larger database only makes each backup longer.
 func measureBackup(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *hosts.Config) {
+	f, remove, err := b.launchLarge(ctx, func(c *processhosts.Config) {
 		c.Backups, c.AgentEnv = true, append(c.AgentEnv, "QUORUMD_BACKUP_COMPRESS=true", "QUORUMD_BACKUP_EVERY=24h")
 	})
 	if err != nil {
@@ -41,7 +41,7 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 	var agent, etcd []float64
 	writes, err := b.writesAround(ctx, f, "backup", func(ctx context.Context) error {
 		h := f.Host(followers[0])
-		agentEnd, etcdEnd := cpuShare(h, hosts.AgentUnit), cpuShare(h, hosts.EtcdUnit)
+		agentEnd, etcdEnd := cpuShare(h, processhosts.AgentUnit), cpuShare(h, processhosts.EtcdUnit)
 		_, _, err := b.backupNow(ctx, h)
 		agent, etcd = append(agent, 0), append(etcd, 0)
 		return errors.Join(err, agentEnd(&agent[len(agent)-1]), etcdEnd(&etcd[len(etcd)-1]))
@@ -62,8 +62,8 @@ func measureBackup(ctx context.Context, b *bench) (err error) {
 type writeSamples struct{ usual, during, more []float64 }
 
 // writesAround runs the work several times, and writes to etcd before, during and after each run.
-func (b *bench) writesAround(ctx context.Context, f *hosts.Fleet, what string, work func(context.Context) error) (s writeSamples, err error) {
-	client, err := hosts.Client(f.Endpoints()...)
+func (b *bench) writesAround(ctx context.Context, f *processhosts.Fleet, what string, work func(context.Context) error) (s writeSamples, err error) {
+	client, err := processhosts.Client(f.Endpoints()...)
 	if err != nil {
 		return s, err
 	}
@@ -102,7 +102,7 @@ func (b *bench) writesAround(ctx context.Context, f *hosts.Fleet, what string, w
 
 // cpuShare begins to measure the CPU time of a unit. The result ends that, and sets percent to the
 // unit's share of one core.
-func cpuShare(h *hosts.Host, unit string) (end func(percent *float64) error) {
+func cpuShare(h *processhosts.Host, unit string) (end func(percent *float64) error) {
 	pid, began := h.Machine().UnitPID(unit), time.Now()
 	before, failure := cpuTime(pid)
 	return func(percent *float64) error {

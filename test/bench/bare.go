@@ -18,9 +18,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/ports"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/ports"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // bareCluster is a cluster of etcd processes without quorumd agents.
@@ -73,7 +73,7 @@ func (b *bench) replaceBare(ctx context.Context, size int) (seconds, startups []
 	if err := c.bootstrap(ctx, size); err != nil {
 		return nil, nil, err
 	}
-	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: c.urls, Client: hosts.Client, Pause: writePause, Timeout: writeTimeout})
+	w := fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: c.urls, Client: processhosts.Client, Pause: writePause, Timeout: writeTimeout})
 	defer w.Stop()
 	for range b.samples {
 		if err := sleep(ctx, quietTime); err != nil {
@@ -106,14 +106,14 @@ func (c *bareCluster) urls() (urls []string) {
 // untilServes waits for the first successful linearizable read through a member. It returns the
 // time since the start of this member.
 func (c *bareCluster) untilServes(ctx context.Context, m *bareMember) time.Duration {
-	client, err := hosts.Client(m.client)
+	client, err := processhosts.Client(m.client)
 	if err != nil {
 		return 0
 	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	_ = fleet.Until(ctx, retryInterval, "a member to serve", func(ctx context.Context) error {
+	_ = fleetcheck.Until(ctx, retryInterval, "a member to serve", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		_, err := client.Get(ctx, "serves")
@@ -181,7 +181,7 @@ func (c *bareCluster) replace(ctx context.Context, old *bareMember) (time.Durati
 // remove removes the old member from the cluster and stops its process. If the old member is the
 // leader, remove first transfers leadership to the member with the id newLeader.
 func (c *bareCluster) remove(ctx context.Context, old *bareMember, newLeader uint64) error {
-	client, err := hosts.Client(old.client)
+	client, err := processhosts.Client(old.client)
 	if err != nil {
 		return err
 	}
@@ -211,12 +211,12 @@ func (c *bareCluster) retry(ctx context.Context, what string, f func(context.Con
 	urls := c.urls()
 	// Leave out the newest member. It can be a learner, which refuses most requests.
 	urls = urls[:max(1, len(urls)-1)]
-	client, err := hosts.Client(urls...)
+	client, err := processhosts.Client(urls...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return fleet.Until(ctx, retryInterval, what, func(ctx context.Context) error {
+	return fleetcheck.Until(ctx, retryInterval, what, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		return f(ctx, client)

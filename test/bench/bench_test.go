@@ -14,8 +14,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 func TestQuantile(t *testing.T) {
@@ -76,11 +76,11 @@ func TestUsage(t *testing.T) {
 
 func TestActionTime(t *testing.T) {
 	at := func(ms int) time.Time { return time.UnixMilli(int64(ms)) }
-	lines := []hosts.Line{
-		{Msg: hosts.Acting, At: at(0)}, {Msg: hosts.Acted, At: at(150)}, // only 50 ms count, because the measurement starts at 100 ms
-		{Msg: hosts.Decided, At: at(160)},
-		{Msg: hosts.Acting, At: at(200)}, {Msg: hosts.Failed, At: at(210)},
-		{Msg: hosts.Acting, At: at(290)}, // no end in the log, so the action counts until 300 ms
+	lines := []processhosts.Line{
+		{Msg: processhosts.Acting, At: at(0)}, {Msg: processhosts.Acted, At: at(150)}, // only 50 ms count, because the measurement starts at 100 ms
+		{Msg: processhosts.Decided, At: at(160)},
+		{Msg: processhosts.Acting, At: at(200)}, {Msg: processhosts.Failed, At: at(210)},
+		{Msg: processhosts.Acting, At: at(290)}, // no end in the log, so the action counts until 300 ms
 	}
 	if got := actionTime(lines, at(100), at(300)); got != 70*time.Millisecond {
 		t.Errorf("time spent in actions: got %s, want 70ms", got)
@@ -107,7 +107,7 @@ func TestReplaceBare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{options: options{samples: 1}, bin: hosts.Binaries{Etcd: filepath.Join(dir, "etcd")}, progress: t.Output()}
+	b := &bench{options: options{samples: 1}, bin: processhosts.Binaries{Etcd: filepath.Join(dir, "etcd")}, progress: t.Output()}
 	seconds, serves, err := b.replaceBare(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/quorumd/quorumd/test/checkout"
+	"github.com/quorumd/quorumd/test/kit/checkout"
 )
 
 // measureBooted measures idle agents on hosts that have booted the user data of quorumd init. The package

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/processhosts"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // compressRuns is how often the part compress makes a backup in each way.
@@ -27,7 +27,7 @@ func measureCompress(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	f, err := b.launchAs(ctx, 1, func(c *hosts.Config) {
+	f, err := b.launchAs(ctx, 1, func(c *processhosts.Config) {
 		c.Backups, c.BackupURL = true, "s3://"+s3proc.Bucket+"/agent"
 		c.AgentEnv = append(c.AgentEnv, "AWS_ENDPOINT_URL_S3="+s3URL)
 		withoutRate(c)
@@ -63,7 +63,7 @@ func measureCompress(ctx context.Context, b *bench) (err error) {
 
 // backupByScript saves a snapshot, compresses it with zstd's default level, and uploads it with one
 // request. It returns the compressed size.
-func (b *bench) backupByScript(ctx context.Context, h *hosts.Host, s3URL string) (size int, took time.Duration, err error) {
+func (b *bench) backupByScript(ctx context.Context, h *processhosts.Host, s3URL string) (size int, took time.Duration, err error) {
 	file := filepath.Join(h.Dir, "script.db")
 	defer os.Remove(file)
 	defer os.Remove(file + ".zst")

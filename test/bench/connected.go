@@ -15,14 +15,14 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // startConnectedWriter starts a writer that knows only one DNS name of the cluster, as kube-apiserver
 // does. It has one connection, at first to the member on host h. When that connection ends, the
 // writer tries the addresses of all members in random order, including that of h.
-func startConnectedWriter(ctx context.Context, f *hosts.Fleet, h *hosts.Host, prefix string, timeout time.Duration) (*fleet.Writer, error) {
+func startConnectedWriter(ctx context.Context, f *processhosts.Fleet, h *processhosts.Host, prefix string, timeout time.Duration) (*fleetcheck.Writer, error) {
 	all := f.Endpoints()
 	var connected atomic.Bool
 	dial := func(ctx context.Context, _ string) (conn net.Conn, err error) {
@@ -38,12 +38,12 @@ func startConnectedWriter(ctx context.Context, f *hosts.Fleet, h *hosts.Host, pr
 		}
 		return conn, err
 	}
-	w := fleet.StartWriter(fleet.WriterConfig{Prefix: prefix, Pause: writePause, Timeout: timeout,
+	w := fleetcheck.StartWriter(fleetcheck.WriterConfig{Prefix: prefix, Pause: writePause, Timeout: timeout,
 		Endpoints: func() []string { return []string{"http://etcd.invalid:2379"} },
 		Client: func(name ...string) (*clientv3.Client, error) {
 			return clientv3.New(clientv3.Config{Endpoints: name, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)}})
 		}})
-	err := fleet.Until(ctx, writePause, "the first write through "+h.ID, func(context.Context) error {
+	err := fleetcheck.Until(ctx, writePause, "the first write through "+h.ID, func(context.Context) error {
 		if w.Acked() == 0 {
 			return errors.New("no write is acknowledged")
 		}

@@ -17,8 +17,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // The benchmark fills the database with 1024 values of 1 MiB.
@@ -30,7 +30,7 @@ const (
 // measureDefrag defragments one member in each run, first with etcdctl, and then with its agent. One
 // client is connected to that member, and another one writes to the other members.
 func measureDefrag(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *hosts.Config) {
+	f, remove, err := b.launchLarge(ctx, func(c *processhosts.Config) {
 		// With so few entries for a member that returns, the leader would send its whole database.
 		c.EtcdEnv = slices.DeleteFunc(c.EtcdEnv, func(v string) bool { return strings.Contains(v, "CATCHUP_ENTRIES") })
 	})
@@ -70,12 +70,12 @@ func measureDefrag(ctx context.Context, b *bench) (err error) {
 // launchLarge launches three members for a database of 1 GiB. On EC2, each member has its own disk.
 // Here all members would share one, and the work of one member would delay the writes of the others.
 // So launchLarge keeps the data in memory. The caller must call remove.
-func (b *bench) launchLarge(ctx context.Context, change func(*hosts.Config)) (f *hosts.Fleet, remove func() error, err error) {
+func (b *bench) launchLarge(ctx context.Context, change func(*processhosts.Config)) (f *processhosts.Fleet, remove func() error, err error) {
 	dir, err := os.MkdirTemp("/dev/shm", "quorumd-bench-")
 	if err != nil {
 		return nil, nil, err
 	}
-	f, err = b.launchAs(ctx, 3, func(c *hosts.Config) {
+	f, err = b.launchAs(ctx, 3, func(c *processhosts.Config) {
 		c.Dir = dir
 		// The large values must not stay in etcd's log, or the log would be as large as the database.
 		c.EtcdEnv = append(c.EtcdEnv, fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d", 4*max(values, b.mib)*valueSize),
@@ -89,7 +89,7 @@ func (b *bench) launchLarge(ctx context.Context, change func(*hosts.Config)) (f 
 }
 
 // fill writes n values to etcd. A second call replaces the values of the first call.
-func fill(ctx context.Context, f *hosts.Fleet, n int) error {
+func fill(ctx context.Context, f *processhosts.Fleet, n int) error {
 	client, err := f.Client(f.Endpoints()...)
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func fill(ctx context.Context, f *hosts.Fleet, n int) error {
 	g.SetLimit(4)
 	for i := range n {
 		g.Go(func() error { // repeat a write that times out because the machine is busy
-			return fleet.Until(ctx, time.Second, "a write", func(ctx context.Context) error {
+			return fleetcheck.Until(ctx, time.Second, "a write", func(ctx context.Context) error {
 				_, err := client.Put(ctx, fmt.Sprint("filling/", i), string(value))
 				return err
 			})
@@ -119,13 +119,13 @@ type defragmentation struct {
 
 // defragOne defragments the member on a host with the function run, and measures that. The parameter
 // name must differ in each call, because the clients use it in their keys.
-func (b *bench) defragOne(ctx context.Context, f *hosts.Fleet, h *hosts.Host, name string, run func(context.Context, *hosts.Host) error) (d defragmentation, err error) {
+func (b *bench) defragOne(ctx context.Context, f *processhosts.Fleet, h *processhosts.Host, name string, run func(context.Context, *processhosts.Host) error) (d defragmentation, err error) {
 	const timeout = 10 * time.Second
 	if err := settle(ctx, f); err != nil {
 		return d, err
 	}
 	urls := slices.DeleteFunc(f.Endpoints(), func(url string) bool { return url == h.ClientURL() })
-	others := fleet.StartWriter(fleet.WriterConfig{Endpoints: func() []string { return urls }, Client: hosts.Client,
+	others := fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: func() []string { return urls }, Client: processhosts.Client,
 		Prefix: name + "/others/", Pause: writePause, Timeout: timeout})
 	defer others.Stop()
 	connected, err := startConnectedWriter(ctx, f, h, name+"/connected/", timeout)
@@ -145,7 +145,7 @@ func (b *bench) defragOne(ctx context.Context, f *hosts.Fleet, h *hosts.Host, na
 	return d, errors.Join(b.checkWrites(ctx, urls, connected), b.checkWrites(ctx, urls, others))
 }
 
-func (b *bench) defragByHand(ctx context.Context, h *hosts.Host) error {
+func (b *bench) defragByHand(ctx context.Context, h *processhosts.Host) error {
 	out, err := exec.CommandContext(ctx, b.bin.Etcdctl, "defrag", "--endpoints", h.ClientURL(), "--command-timeout", "10m").CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("etcdctl defrag: %w: %s", err, out)
@@ -154,7 +154,7 @@ func (b *bench) defragByHand(ctx context.Context, h *hosts.Host) error {
 }
 
 // defragByAgent requests a defragmentation as an operator does, and waits until the action has ended.
-func defragByAgent(ctx context.Context, h *hosts.Host) error {
+func defragByAgent(ctx context.Context, h *processhosts.Host) error {
 	before, err := defragLines(h)
 	if err != nil {
 		return err
@@ -162,24 +162,24 @@ func defragByAgent(ctx context.Context, h *hosts.Host) error {
 	if _, err := control.NewClient(h.ControlSocket()).Submit(ctx, control.Request{Kind: string(model.RequestDefrag)}); err != nil {
 		return err
 	}
-	var done []hosts.Line
-	err = fleet.Until(ctx, 100*time.Millisecond, "the defragmentation", func(context.Context) (err error) {
+	var done []processhosts.Line
+	err = fleetcheck.Until(ctx, 100*time.Millisecond, "the defragmentation", func(context.Context) (err error) {
 		if done, err = defragLines(h); err == nil && len(done) == len(before) {
 			err = errors.New("the defragmentation has not ended")
 		}
 		return err
 	})
-	if err == nil && done[len(done)-1].Msg == hosts.Failed {
+	if err == nil && done[len(done)-1].Msg == processhosts.Failed {
 		err = errors.New(done[len(done)-1].Raw)
 	}
 	return err
 }
 
 // defragLines returns the log line of each completed or failed defragmentation on a host.
-func defragLines(h *hosts.Host) (out []hosts.Line, err error) {
+func defragLines(h *processhosts.Host) (out []processhosts.Line, err error) {
 	all, err := h.Journal()
 	for _, l := range all {
-		if l.Action == (model.Defragment{}).Kind() && (l.Msg == hosts.Acted || l.Msg == hosts.Failed) {
+		if l.Action == (model.Defragment{}).Kind() && (l.Msg == processhosts.Acted || l.Msg == processhosts.Failed) {
 			out = append(out, l)
 		}
 	}

@@ -18,19 +18,19 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 const dnsName = "etcd.example.com"
 
 // allFeatures turns on compressed backups to the S3 server at s3URL, the DNS name, and certificates that the
 // agents issue. The agents log as much as by default, and not as much as in tests.
-func allFeatures(s3URL string) func(*hosts.Config) {
-	return func(c *hosts.Config) {
+func allFeatures(s3URL string) func(*processhosts.Config) {
+	return func(c *processhosts.Config) {
 		defaults := config.Default()
-		c.Security = hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: defaults.Certificates.Lifetime}
+		c.Security = processhosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: defaults.Certificates.Lifetime}
 		c.Backups, c.BackupURL = true, "s3://"+s3proc.Bucket+"/"+rand.Text()
 		c.AgentEnv = append(c.AgentEnv, "AWS_ENDPOINT_URL_S3="+s3URL, "QUORUMD_ENDPOINT_NAME="+dnsName, "QUORUMD_ENDPOINT_ZONE=Z0123",
 			"QUORUMD_BACKUP_COMPRESS=true", "QUORUMD_LOG_LEVEL="+defaults.Log.Level)
@@ -39,10 +39,10 @@ func allFeatures(s3URL string) func(*hosts.Config) {
 
 // awaitFeatures waits until the agents have written the DNS record and a backup. Otherwise the
 // benchmark could measure agents whose features do not work.
-func awaitFeatures(ctx context.Context, f *hosts.Fleet) error {
+func awaitFeatures(ctx context.Context, f *processhosts.Fleet) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	return fleet.Until(ctx, time.Second, "the DNS record and the first backup", func(ctx context.Context) error {
+	return fleetcheck.Until(ctx, time.Second, "the DNS record and the first backup", func(ctx context.Context) error {
 		if is := f.Cloud.AddressRecord(dnsName); len(is) != len(f.Hosts()) {
 			return fmt.Errorf("the DNS name has the addresses %v", is)
 		}

@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // The quota is 100 MiB, and 60 values of 1 MiB stay after a compaction.
@@ -24,7 +24,7 @@ const (
 
 // measureFull measures how long a full cluster refuses writes after a compaction.
 func measureFull(ctx context.Context, b *bench) (err error) {
-	f, err := b.launchAs(ctx, 3, func(c *hosts.Config) {
+	f, err := b.launchAs(ctx, 3, func(c *processhosts.Config) {
 		c.EtcdEnv = append(c.EtcdEnv, fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d", fullQuota))
 		c.AgentEnv = append(c.AgentEnv, "QUORUMD_DEFRAG_FREE_PERCENT=50")
 	})
@@ -46,7 +46,7 @@ func measureFull(ctx context.Context, b *bench) (err error) {
 }
 
 // fillAndCompact raises the alarm, and compacts when quorumd status advises that.
-func fillAndCompact(ctx context.Context, f *hosts.Fleet) (time.Duration, error) {
+func fillAndCompact(ctx context.Context, f *processhosts.Fleet) (time.Duration, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, errors.New("timed out after 3 minutes"))
 	defer cancel()
 	client, err := f.Client(f.Endpoints()...)
@@ -62,7 +62,7 @@ func fillAndCompact(ctx context.Context, f *hosts.Fleet) (time.Duration, error) 
 		return 0, fmt.Errorf("fill the database: %w", err)
 	}
 	var revision int64
-	err = fleet.Until(ctx, 100*time.Millisecond, "the advice to compact", func(ctx context.Context) error {
+	err = fleetcheck.Until(ctx, 100*time.Millisecond, "the advice to compact", func(ctx context.Context) error {
 		// The first defragmentation can free enough space without a compaction, so keep writing.
 		if _, err := client.Put(ctx, "filling/0", value); !errors.Is(err, rpctypes.ErrNoSpace) {
 			return errors.Join(err, errors.New("the database is not full"))
@@ -80,7 +80,7 @@ func fillAndCompact(ctx context.Context, f *hosts.Fleet) (time.Duration, error) 
 	if _, err := client.Compact(ctx, revision); err != nil {
 		return 0, fmt.Errorf("compact up to revision %d: %w", revision, err)
 	}
-	err = fleet.Until(ctx, 100*time.Millisecond, "a write", func(ctx context.Context) error {
+	err = fleetcheck.Until(ctx, 100*time.Millisecond, "a write", func(ctx context.Context) error {
 		_, err := client.Put(ctx, "filling/last", "")
 		return err
 	})

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // departure describes how long a node took to leave.
@@ -58,7 +58,7 @@ func measureLeave(ctx context.Context, b *bench) (err error) {
 // scaleToFour scales a fleet from three to four nodes and waits until the cluster is idle. If
 // wantLeader is true, it returns the leader's instance. Otherwise it returns the instance of a
 // follower.
-func (b *bench) scaleToFour(ctx context.Context, f *hosts.Fleet, wantLeader bool) (id string, err error) {
+func (b *bench) scaleToFour(ctx context.Context, f *processhosts.Fleet, wantLeader bool) (id string, err error) {
 	if err := f.Scale(4); err != nil {
 		return "", err
 	}
@@ -81,7 +81,7 @@ func (b *bench) scaleToFour(ctx context.Context, f *hosts.Fleet, wantLeader bool
 }
 
 // leaveOnce makes a node leave the group, and measures the duration.
-func leaveOnce(ctx context.Context, f *hosts.Fleet, id string) (departure, error) {
+func leaveOnce(ctx context.Context, f *processhosts.Fleet, id string) (departure, error) {
 	if err := f.Shrink(id); err != nil {
 		return departure{}, err
 	}
@@ -117,13 +117,13 @@ func leaveOnce(ctx context.Context, f *hosts.Fleet, id string) (departure, error
 }
 
 // actionTime returns how long an agent executed actions in a period, according to its log.
-func actionTime(lines []hosts.Line, from, to time.Time) (sum time.Duration) {
+func actionTime(lines []processhosts.Line, from, to time.Time) (sum time.Duration) {
 	var began time.Time
 	for _, l := range lines {
 		switch l.Msg {
-		case hosts.Acting:
+		case processhosts.Acting:
 			began = l.At
-		case hosts.Acted, hosts.Failed:
+		case processhosts.Acted, processhosts.Failed:
 			if !began.IsZero() {
 				sum += within(began, l.At, from, to)
 			}

@@ -23,8 +23,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // queueCost is the cost of the lock while many nodes wait in its queue. One after another, each
@@ -306,7 +306,7 @@ func enqueue(ctx context.Context, nodes []*node) error {
 		n.queue(ctx)
 		wg.Go(func() {
 			defer func() { <-slots }()
-			_ = fleet.Until(ctx, time.Millisecond, "a queue entry", func(context.Context) error {
+			_ = fleetcheck.Until(ctx, time.Millisecond, "a queue entry", func(context.Context) error {
 				if !n.isQueued() {
 					return errors.New("the node is not in the queue yet")
 				}
@@ -340,7 +340,7 @@ func (c *bareCluster) cpu() (used time.Duration) {
 }
 
 func clusterOf(ctx context.Context, c *bareCluster) (model.ClusterID, error) {
-	client, err := hosts.Client(c.urls()...)
+	client, err := processhosts.Client(c.urls()...)
 	if err != nil {
 		return 0, err
 	}

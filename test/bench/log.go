@@ -19,9 +19,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 const (
@@ -39,7 +39,7 @@ type updates struct {
 	next   atomic.Int64
 }
 
-func newUpdates(f *hosts.Fleet) (*updates, error) {
+func newUpdates(f *processhosts.Fleet) (*updates, error) {
 	client, err := f.Client(f.Endpoints()...)
 	u, o := &updates{client: client, values: make([]string, logKeys+1)}, newObjects(1)
 	for i := range u.values {
@@ -85,8 +85,8 @@ func (u *updates) run(ctx context.Context, n, writers int, pause time.Duration) 
 // withAndWithoutLog runs f with two equal fleets, of which only the one with the index logged uploads
 // its log. Their data is in memory, so that the disk hides no difference. Each has one member, as a
 // machine has in production. Three members at this rate would leave two cores no idle time.
-func (b *bench) withAndWithoutLog(ctx context.Context, logged int, change func(*hosts.Config), f func(uploading *hosts.Fleet, with, without *updates) error) (err error) {
-	var fleets [2]*hosts.Fleet
+func (b *bench) withAndWithoutLog(ctx context.Context, logged int, change func(*processhosts.Config), f func(uploading *processhosts.Fleet, with, without *updates) error) (err error) {
+	var fleets [2]*processhosts.Fleet
 	var writes [2]*updates
 	for i := range fleets {
 		every := "0"
@@ -98,7 +98,7 @@ func (b *bench) withAndWithoutLog(ctx context.Context, logged int, change func(*
 			return err
 		}
 		defer os.RemoveAll(dir)
-		fleets[i], err = b.launchAs(ctx, 1, func(c *hosts.Config) {
+		fleets[i], err = b.launchAs(ctx, 1, func(c *processhosts.Config) {
 			change(c)
 			c.Dir, c.AgentEnv = dir, append(c.AgentEnv, "QUORUMD_BACKUP_EVERY=24h", "QUORUMD_BACKUP_LOG_EVERY="+every)
 			c.EtcdEnv = append(c.EtcdEnv, "ETCD_SNAPSHOT_COUNT=10000")
@@ -119,11 +119,11 @@ func (b *bench) withAndWithoutLog(ctx context.Context, logged int, change func(*
 }
 
 // awaitLog waits until the store has all writes so far, and returns the host that uploads the log.
-func awaitLog(ctx context.Context, f *hosts.Fleet) (uploader *hosts.Host, err error) {
+func awaitLog(ctx context.Context, f *processhosts.Fleet) (uploader *processhosts.Host, err error) {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	err = fleet.Until(ctx, time.Second, "the upload of the log", func(ctx context.Context) error {
+	err = fleetcheck.Until(ctx, time.Second, "the upload of the log", func(ctx context.Context) error {
 		for _, uploader = range f.Hosts() {
 			s, err := f.Status(ctx, uploader.ID)
 			if err != nil || s.Backups == nil || s.Backups.Log == nil {
@@ -154,7 +154,7 @@ func measureLog(ctx context.Context, b *bench) error {
 	}
 	var usual, more []float64
 	for pair := range b.samples {
-		err := b.withAndWithoutLog(ctx, pair%2, allFeatures(s3URL), func(f *hosts.Fleet, with, without *updates) error {
+		err := b.withAndWithoutLog(ctx, pair%2, allFeatures(s3URL), func(f *processhosts.Fleet, with, without *updates) error {
 			for range logTurns {
 				base, errBase := without.turn(ctx)
 				logged, err := with.turn(ctx)
@@ -179,13 +179,13 @@ func measureLog(ctx context.Context, b *bench) error {
 }
 
 // measureUploader measures the CPU time and the memory of the agents during writes without a pause.
-func (b *bench) measureUploader(ctx context.Context, f *hosts.Fleet, u *updates) error {
+func (b *bench) measureUploader(ctx context.Context, f *processhosts.Fleet, u *updates) error {
 	h, err := awaitLog(ctx, f)
 	if err != nil {
 		return err
 	}
 	const writes = 30 * logRate // three uploads
-	end, began, cpu := cpuShare(h, hosts.AgentUnit), time.Now(), 0.0
+	end, began, cpu := cpuShare(h, processhosts.AgentUnit), time.Now(), 0.0
 	_, err = u.run(ctx, writes, logWriters, time.Second/logRate)
 	rate := writes / time.Since(began).Seconds()
 	if err := errors.Join(err, end(&cpu)); err != nil {
@@ -193,7 +193,7 @@ func (b *bench) measureUploader(ctx context.Context, f *hosts.Fleet, u *updates)
 	}
 	var peaks []float64
 	for _, h := range f.Hosts() {
-		kib, err := peakKiB(h.Machine().UnitPID(hosts.AgentUnit))
+		kib, err := peakKiB(h.Machine().UnitPID(processhosts.AgentUnit))
 		if err != nil {
 			return err
 		}
@@ -209,7 +209,7 @@ func (b *bench) measureUploader(ctx context.Context, f *hosts.Fleet, u *updates)
 // must keep their order, so it makes one after the other.
 func measureReplay(ctx context.Context, b *bench) error {
 	n := int(b.scaled(20_000))
-	return b.withAndWithoutLog(ctx, 0, func(c *hosts.Config) { c.Backups = true }, func(f *hosts.Fleet, with, without *updates) error {
+	return b.withAndWithoutLog(ctx, 0, func(c *processhosts.Config) { c.Backups = true }, func(f *processhosts.Fleet, with, without *updates) error {
 		first, _, err := with.write(ctx)
 		for _, writes := range []int{n, 9 * n} {
 			if err == nil {
@@ -243,7 +243,7 @@ func measureReplay(ctx context.Context, b *bench) error {
 }
 
 // export returns the seconds that the export of a revision takes, and the memory of its larger process.
-func (b *bench) export(ctx context.Context, f *hosts.Fleet, revision int64) (seconds, mib float64, err error) {
+func (b *bench) export(ctx context.Context, f *processhosts.Fleet, revision int64) (seconds, mib float64, err error) {
 	file, began := filepath.Join(f.Dir(), "export.db"), time.Now()
 	cmd := exec.CommandContext(ctx, b.bin.Quorumd, "backup", "export", "--url", f.BackupURL(), "--revision", strconv.FormatInt(revision, 10), file)
 	cmd.Env = append(f.Hosts()[0].AgentEnv(), "TMPDIR="+f.Dir())

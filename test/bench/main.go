@@ -58,7 +58,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 func main() {
@@ -170,7 +170,7 @@ func newRoot() *cobra.Command {
 // bench is one run of the benchmark.
 type bench struct {
 	options
-	bin      hosts.Binaries
+	bin      processhosts.Binaries
 	fleets   int // number of fleets (test clusters) launched so far
 	progress io.Writer
 	results  []result
@@ -185,7 +185,7 @@ func run(ctx context.Context, o options, out, progress io.Writer) error {
 	if o.samples < 1 {
 		return usageError{errors.New("--samples must be at least 1")}
 	}
-	bin, err := hosts.Build(ctx, o.etcd, o.quorumd, progress)
+	bin, err := processhosts.Build(ctx, o.etcd, o.quorumd, progress)
 	if err != nil {
 		return errors.Join(ctx.Err(), err)
 	}
@@ -213,20 +213,20 @@ func (b *bench) say(format string, args ...any) { fmt.Fprintf(b.progress, format
 
 // launch starts a fleet with the given number of nodes, and waits until all members are healthy
 // voters. The caller must close the fleet.
-func (b *bench) launch(ctx context.Context, size int) (*hosts.Fleet, error) {
-	return b.launchAs(ctx, size, func(*hosts.Config) {})
+func (b *bench) launch(ctx context.Context, size int) (*processhosts.Fleet, error) {
+	return b.launchAs(ctx, size, func(*processhosts.Config) {})
 }
 
 // launchAs is like launch, but the function change can modify the configuration of the fleet first.
-func (b *bench) launchAs(ctx context.Context, size int, change func(*hosts.Config)) (*hosts.Fleet, error) {
+func (b *bench) launchAs(ctx context.Context, size int, change func(*processhosts.Config)) (*processhosts.Fleet, error) {
 	b.fleets++
 	logs := b.logs
 	if logs != "" { // all fleets use the same instance ids, so each fleet needs its own directory
 		logs = filepath.Join(logs, strconv.Itoa(b.fleets))
 	}
-	cfg := hosts.Config{Binaries: b.bin, Logs: logs}
+	cfg := processhosts.Config{Binaries: b.bin, Logs: logs}
 	change(&cfg)
-	f, err := hosts.New(cfg)
+	f, err := processhosts.New(cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -240,7 +240,7 @@ func (b *bench) launchAs(ctx context.Context, size int, change func(*hosts.Confi
 	return f, nil
 }
 
-func settle(ctx context.Context, f *hosts.Fleet) error {
+func settle(ctx context.Context, f *processhosts.Fleet) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, errors.New("timed out after 2 minutes"))
 	defer cancel()
 	_, err := f.Settle(ctx)

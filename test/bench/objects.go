@@ -14,8 +14,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // objects makes keys and values like those of Kubernetes: mostly the same field names, with ids,
@@ -86,7 +86,7 @@ const objectsPerWrite = 100
 var batches atomic.Uint64
 
 // fillObjects writes objects until the database has at least this size.
-func (b *bench) fillObjects(ctx context.Context, f *hosts.Fleet, bytes int64) error {
+func (b *bench) fillObjects(ctx context.Context, f *processhosts.Fleet, bytes int64) error {
 	b.say("filling the database to %s", sizeName(bytes))
 	endpoint := f.Endpoints()[0]
 	client, err := f.Client(endpoint)
@@ -106,7 +106,7 @@ func (b *bench) fillObjects(ctx context.Context, f *hosts.Fleet, bytes int64) er
 					puts[i] = clientv3.OpPut(o.next())
 				}
 				// Repeat a write that times out because the machine is busy.
-				if err := fleet.Until(ctx, time.Second, "a write", func(ctx context.Context) error {
+				if err := fleetcheck.Until(ctx, time.Second, "a write", func(ctx context.Context) error {
 					_, err := client.Txn(ctx).Then(puts...).Commit()
 					return err
 				}); err != nil {

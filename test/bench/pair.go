@@ -15,8 +15,8 @@ import (
 	"github.com/quorumd/quorumd/agent/fleetlock"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -62,7 +62,7 @@ func (b *bench) measureFleetLockWithAgents(ctx context.Context) (err error) {
 	// to transfer leadership first.
 	first, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	err = fleet.Until(first, 100*time.Millisecond, "the first client to acquire the lock", func(ctx context.Context) error { return sendFleetLock(ctx, h.FleetLockURL(), preReboot) })
+	err = fleetcheck.Until(first, 100*time.Millisecond, "the first client to acquire the lock", func(ctx context.Context) error { return sendFleetLock(ctx, h.FleetLockURL(), preReboot) })
 	if err == nil {
 		err = sendFleetLock(ctx, h.FleetLockURL(), steadyState)
 	}
@@ -96,7 +96,7 @@ const releaseRuns = 30
 // toNextClient measures how soon a waiting FleetLock client acquires the lock after the holder has
 // released it. The agents first refuse the waiting client. It then repeats its request without a
 // pause, so that only the agents cause a delay.
-func toNextClient(ctx context.Context, nodes []*hosts.Host) (times []float64, err error) {
+func toNextClient(ctx context.Context, nodes []*processhosts.Host) (times []float64, err error) {
 	at := func(i int) string { return nodes[i%len(nodes)].FleetLockURL() }
 	if err := sendFleetLock(ctx, at(0), preReboot); err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func toNextClient(ctx context.Context, nodes []*hosts.Host) (times []float64, er
 		if err := sendFleetLock(ctx, at(i), steadyState); err != nil {
 			return nil, err
 		}
-		err := fleet.Until(ctx, time.Millisecond, "the next client to acquire the lock", func(ctx context.Context) error { return sendFleetLock(ctx, at(i+1), preReboot) })
+		err := fleetcheck.Until(ctx, time.Millisecond, "the next client to acquire the lock", func(ctx context.Context) error { return sendFleetLock(ctx, at(i+1), preReboot) })
 		if err != nil {
 			return nil, err
 		}
@@ -124,20 +124,20 @@ const rebootRuns = 6
 
 // toReboot measures the time from the release of the lock until the next node requests its reboot.
 // This time includes the agent's checks, its scripts and the transfer of leadership.
-func toReboot(ctx context.Context, f *hosts.Fleet) (times []float64, err error) {
+func toReboot(ctx context.Context, f *processhosts.Fleet) (times []float64, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 5*time.Minute, errors.New("timed out after 5 minutes"))
 	defer cancel()
 	nodes := f.Hosts()
 	for i := range rebootRuns {
 		holder, next := nodes[i%len(nodes)], nodes[(i+1)%len(nodes)]
-		err := fleet.Until(ctx, 10*time.Millisecond, "a client to acquire the lock", func(ctx context.Context) error { return sendFleetLock(ctx, holder.FleetLockURL(), preReboot) })
+		err := fleetcheck.Until(ctx, 10*time.Millisecond, "a client to acquire the lock", func(ctx context.Context) error { return sendFleetLock(ctx, holder.FleetLockURL(), preReboot) })
 		if err != nil {
 			return nil, err
 		}
 		m := next.Machine()
 		// A node reboots only once for each version, so each update needs a new version.
 		m.SetUpdate(units.UpdateStatus{Operation: units.UpdateNeedReboot, NewVersion: fmt.Sprintf("%d.0", 2+i)})
-		if err := fleet.Until(ctx, 10*time.Millisecond, next.ID+" to wait for the lock", func(ctx context.Context) error { return checkWaiting(ctx, next) }); err != nil {
+		if err := fleetcheck.Until(ctx, 10*time.Millisecond, next.ID+" to wait for the lock", func(ctx context.Context) error { return checkWaiting(ctx, next) }); err != nil {
 			return nil, err
 		}
 		began := time.Now()
@@ -150,7 +150,7 @@ func toReboot(ctx context.Context, f *hosts.Fleet) (times []float64, err error) 
 		case <-ctx.Done():
 			return nil, fmt.Errorf("%s did not reboot: %w", next.ID, context.Cause(ctx))
 		}
-		if err := fleet.Until(ctx, 20*time.Millisecond, next.ID+" to boot", func(context.Context) error {
+		if err := fleetcheck.Until(ctx, 20*time.Millisecond, next.ID+" to boot", func(context.Context) error {
 			if now := next.Machine(); now == nil || now == m {
 				return errors.New("the machine has not booted yet")
 			}
@@ -166,7 +166,7 @@ func toReboot(ctx context.Context, f *hosts.Fleet) (times []float64, err error) 
 }
 
 // checkWaiting returns an error if a node's agent does not yet wait for the lock.
-func checkWaiting(ctx context.Context, h *hosts.Host) error {
+func checkWaiting(ctx context.Context, h *processhosts.Host) error {
 	data, err := h.Get(ctx, h.StatusURL())
 	if err != nil {
 		return err
@@ -215,7 +215,7 @@ func sendFleetLock(ctx context.Context, url, path string) error {
 // timePairs alternates between two pairs of requests: FleetLock's two requests, and a put and a
 // delete in etcd. It returns how many milliseconds each pair took.
 func timePairs(ctx context.Context, url, member string) (pair, bare []float64, err error) {
-	client, err := hosts.Client(member)
+	client, err := processhosts.Client(member)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // pollSizes are the cluster sizes for measurePoll.
@@ -70,18 +70,18 @@ func (b *bench) pollOf(ctx context.Context, size int) (err error) {
 
 // pollRate returns how many status requests each idle agent sends per second, and its CPU usage in
 // percent of one core. It measures for a quarter of the duration in the flag --idle.
-func (b *bench) pollRate(ctx context.Context, f *hosts.Fleet) (rate, cpu []float64, err error) {
+func (b *bench) pollRate(ctx context.Context, f *processhosts.Fleet) (rate, cpu []float64, err error) {
 	type state struct {
 		polls float64
 		cpu   time.Duration
 	}
-	read := func(h *hosts.Host) (s state, err error) {
-		if s.cpu, err = cpuTime(h.Machine().UnitPID(hosts.AgentUnit)); err == nil {
+	read := func(h *processhosts.Host) (s state, err error) {
+		if s.cpu, err = cpuTime(h.Machine().UnitPID(processhosts.AgentUnit)); err == nil {
 			s.polls, err = pollsOf(ctx, h)
 		}
 		return s, err
 	}
-	before := map[*hosts.Host]state{}
+	before := map[*processhosts.Host]state{}
 	began := time.Now()
 	for _, h := range f.Hosts() {
 		if before[h], err = read(h); err != nil {
@@ -104,7 +104,7 @@ func (b *bench) pollRate(ctx context.Context, f *hosts.Fleet) (rate, cpu []float
 }
 
 // pollsOf returns how many status requests an agent has sent, according to the agent's metrics.
-func pollsOf(ctx context.Context, h *hosts.Host) (float64, error) {
+func pollsOf(ctx context.Context, h *processhosts.Host) (float64, error) {
 	text, err := h.Get(ctx, h.MetricsURL())
 	if err != nil {
 		return 0, err
@@ -137,7 +137,7 @@ func (c countingConn) Write(b []byte) (int, error) {
 
 // onePoll returns the average cost of one status request to an agent. The size is in bytes, for
 // request and response. The CPU time is for client and server together.
-func onePoll(ctx context.Context, h *hosts.Host) (size float64, cpu time.Duration, err error) {
+func onePoll(ctx context.Context, h *processhosts.Host) (size float64, cpu time.Duration, err error) {
 	var carried atomic.Int64
 	client := peer.NewClient(nil)
 	t, ok := client.Transport.(*http.Transport)
@@ -154,7 +154,7 @@ func onePoll(ctx context.Context, h *hosts.Host) (size float64, cpu time.Duratio
 	if err != nil {
 		return 0, 0, err
 	}
-	pid := h.Machine().UnitPID(hosts.AgentUnit)
+	pid := h.Machine().UnitPID(processhosts.AgentUnit)
 	before, err := cpuTime(pid)
 	if err != nil {
 		return 0, 0, err

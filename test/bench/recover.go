@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // smallMiB is the size of the small database in the part recover.
@@ -35,7 +35,7 @@ type recovery struct {
 // measureRecover measures the recovery after the loss of two of three instances, first with a small
 // database, then with a large one.
 func measureRecover(ctx context.Context, b *bench) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *hosts.Config) {
+	f, remove, err := b.launchLarge(ctx, func(c *processhosts.Config) {
 		// Let the group detect terminated instances only after a minute. The start of their
 		// replacements would slow down the recovery on this machine.
 		c.Timing.HealthCheck = time.Minute
@@ -77,7 +77,7 @@ func measureRecover(ctx context.Context, b *bench) (err error) {
 // recoverOnce powers off two of three machines. First it measures how long an operator takes to
 // restore the remaining data. Then EC2 terminates the two instances, and recoverOnce measures how
 // long the remaining agent takes.
-func (b *bench) recoverOnce(ctx context.Context, f *hosts.Fleet) (r recovery, err error) {
+func (b *bench) recoverOnce(ctx context.Context, f *processhosts.Fleet) (r recovery, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 15*time.Minute, errors.New("timed out after 15 minutes"))
 	defer cancel()
 	// Do not use the function settle. It allows only 2 minutes, but two new members need more time
@@ -102,13 +102,13 @@ func (b *bench) recoverOnce(ctx context.Context, f *hosts.Fleet) (r recovery, er
 		return r, err
 	}
 	m := left.Machine()
-	if err := m.StopUnit(ctx, hosts.AgentUnit); err != nil {
+	if err := m.StopUnit(ctx, processhosts.AgentUnit); err != nil {
 		return r, err
 	}
 	if r.byHand, err = b.restoreByHand(ctx, left); err != nil {
 		return r, err
 	}
-	for _, unit := range []string{hosts.EtcdUnit, hosts.AgentUnit} {
+	for _, unit := range []string{processhosts.EtcdUnit, processhosts.AgentUnit} {
 		if err := m.StartUnit(unit); err != nil {
 			return r, err
 		}
@@ -142,7 +142,7 @@ func (b *bench) recoverOnce(ctx context.Context, f *hosts.Fleet) (r recovery, er
 		return r, err
 	}
 	for _, l := range lines {
-		if l.Msg == hosts.Acting && l.Action == (model.StopEtcd{}).Kind() && l.At.After(terminated) {
+		if l.Msg == processhosts.Acting && l.Action == (model.StopEtcd{}).Kind() && l.At.After(terminated) {
 			r.total, r.sinceStop = served.Sub(terminated)-proofWait, served.Sub(l.At)
 			return r, nil
 		}
@@ -154,7 +154,7 @@ func (b *bench) recoverOnce(ctx context.Context, f *hosts.Fleet) (r recovery, er
 // to reconnect to a restarted etcd.
 func awaitHealthy(ctx context.Context, url string) error {
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 5 * time.Second}
-	return fleet.Until(ctx, retryInterval, "etcd to serve clients", func(ctx context.Context) error {
+	return fleetcheck.Until(ctx, retryInterval, "etcd to serve clients", func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/health", nil)
 		if err != nil {
 			return err
@@ -173,7 +173,7 @@ func awaitHealthy(ctx context.Context, url string) error {
 
 // restoreByHand stops etcd, restores the database into a new cluster with etcdutl, and returns how
 // long this took. The old data does not change.
-func (b *bench) restoreByHand(ctx context.Context, h *hosts.Host) (took time.Duration, err error) {
+func (b *bench) restoreByHand(ctx context.Context, h *processhosts.Host) (took time.Duration, err error) {
 	// Linux kills etcd when the thread that started etcd ends (Pdeathsig), so keep this thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -183,7 +183,7 @@ func (b *bench) restoreByHand(ctx context.Context, h *hosts.Host) (took time.Dur
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
 	began := time.Now()
-	if err := h.Machine().StopUnit(ctx, hosts.EtcdUnit); err != nil {
+	if err := h.Machine().StopUnit(ctx, processhosts.EtcdUnit); err != nil {
 		return 0, err
 	}
 	err = c.restore(ctx, filepath.Join(h.DataDir(), "member/snap/db"), "--skip-hash-check")

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // measureReplace measures how long the replacement of a node takes, with quorumd and with a script
@@ -86,7 +86,7 @@ func (b *bench) replaceByGroup(ctx context.Context, size int) (seconds, startups
 		return nil, nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: f.Endpoints, Client: hosts.Client, Pause: writePause, Timeout: writeTimeout})
+	w := fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: f.Endpoints, Client: processhosts.Client, Pause: writePause, Timeout: writeTimeout})
 	defer w.Stop()
 	seen := map[string]bool{}
 	for _, inst := range f.Instances() {

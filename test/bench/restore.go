@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/processhosts"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // restoreRuns is how often the part upload restores each backup in each way.
@@ -23,7 +23,7 @@ const restoreRuns = 3
 
 // compareRestores restores a backup with quorumd and with etcd's own tools, in turns. It returns the
 // median seconds that quorumd takes.
-func (b *bench) compareRestores(ctx context.Context, f *hosts.Fleet, s3URL string, s backup.Snapshot, size string, limited bool) (float64, error) {
+func (b *bench) compareRestores(ctx context.Context, f *processhosts.Fleet, s3URL string, s backup.Snapshot, size string, limited bool) (float64, error) {
 	var agent, tools, ratio []float64
 	for range restoreRuns {
 		byTools, err := b.restoreByTools(ctx, f, s3URL, s)
@@ -46,7 +46,7 @@ func (b *bench) compareRestores(ctx context.Context, f *hosts.Fleet, s3URL strin
 }
 
 // restoreByTools returns the time from the download of a backup until a new etcd serves its data.
-func (b *bench) restoreByTools(ctx context.Context, f *hosts.Fleet, s3URL string, s backup.Snapshot) (took time.Duration, err error) {
+func (b *bench) restoreByTools(ctx context.Context, f *processhosts.Fleet, s3URL string, s backup.Snapshot) (took time.Duration, err error) {
 	// Linux kills etcd when the thread that started etcd ends (Pdeathsig), so keep this thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // recoveryTime is enough time to elect a new leader, which takes one or two seconds.
@@ -33,7 +33,7 @@ func measureStall(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: f.Endpoints, Client: hosts.Client, Pause: writePause, Timeout: writeTimeout})
+	w := fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: f.Endpoints, Client: processhosts.Client, Pause: writePause, Timeout: writeTimeout})
 	defer w.Stop()
 	var idle, killed, left []float64
 	for i := range 2 * b.samples {
@@ -72,7 +72,7 @@ func measureStall(ctx context.Context, b *bench) (err error) {
 
 // longestWait calls the function disrupt. It returns the longest time that a client waited for a
 // write during this call and shortly after it.
-func longestWait(ctx context.Context, w *fleet.Writer, disrupt func() error) (time.Duration, error) {
+func longestWait(ctx context.Context, w *fleetcheck.Writer, disrupt func() error) (time.Duration, error) {
 	from := time.Now()
 	if err := disrupt(); err != nil {
 		return 0, err
@@ -85,9 +85,9 @@ func longestWait(ctx context.Context, w *fleet.Writer, disrupt func() error) (ti
 
 // killAndBack simulates a machine that fails and returns. It stops the agent, kills etcd, and
 // starts both again after 5 s.
-func (b *bench) killAndBack(ctx context.Context, f *hosts.Fleet, id string) error {
+func (b *bench) killAndBack(ctx context.Context, f *processhosts.Fleet, id string) error {
 	m := f.Host(id).Machine()
-	if err := m.StopUnit(ctx, hosts.AgentUnit); err != nil {
+	if err := m.StopUnit(ctx, processhosts.AgentUnit); err != nil {
 		return err
 	}
 	if err := f.KillEtcd(id); err != nil {
@@ -96,7 +96,7 @@ func (b *bench) killAndBack(ctx context.Context, f *hosts.Fleet, id string) erro
 	if err := sleep(ctx, recoveryTime); err != nil {
 		return err
 	}
-	for _, unit := range []string{hosts.EtcdUnit, hosts.AgentUnit} {
+	for _, unit := range []string{processhosts.EtcdUnit, processhosts.AgentUnit} {
 		if err := m.StartUnit(unit); err != nil {
 			return err
 		}
@@ -105,9 +105,9 @@ func (b *bench) killAndBack(ctx context.Context, f *hosts.Fleet, id string) erro
 }
 
 // checkWrites checks that no acknowledged write was lost during the measurement.
-func (b *bench) checkWrites(ctx context.Context, endpoints []string, w *fleet.Writer) error {
+func (b *bench) checkWrites(ctx context.Context, endpoints []string, w *fleetcheck.Writer) error {
 	w.Stop()
-	client, err := hosts.Client(endpoints...)
+	client, err := processhosts.Client(endpoints...)
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // stuckAfter is how long agents wait for a leader before they force an election. It is the lowest
@@ -63,8 +63,8 @@ func measureStuck(ctx context.Context, b *bench) error {
 
 // stuckFleet returns a healthy fleet whose agents force an election after 10 s without a leader
 // (stuckAfter).
-func (b *bench) stuckFleet(ctx context.Context, size int, links hosts.Links) (*hosts.Fleet, error) {
-	return b.launchAs(ctx, size, func(c *hosts.Config) {
+func (b *bench) stuckFleet(ctx context.Context, size int, links processhosts.Links) (*processhosts.Fleet, error) {
+	return b.launchAs(ctx, size, func(c *processhosts.Config) {
 		c.AgentEnv = append(c.AgentEnv, "QUORUMD_FORCE_ELECTION_AFTER="+stuckAfter.String())
 		c.Links = links
 	})
@@ -75,7 +75,7 @@ func (b *bench) stuckFleet(ctx context.Context, size int, links hosts.Links) (*h
 // the agents wait for a leader (stuckAfter). Then an operator restarts the members (byHand).
 // stopping is how long the operator waits until all members have stopped.
 func (b *bench) pausedOnce(ctx context.Context, size int) (byAgents, byHand, stopping time.Duration, err error) {
-	f, err := b.stuckFleet(ctx, size, hosts.Links{})
+	f, err := b.stuckFleet(ctx, size, processhosts.Links{})
 	if err != nil {
 		return 0, 0, 0, err
 	}
@@ -93,7 +93,7 @@ func (b *bench) pausedOnce(ctx context.Context, size int) (byAgents, byHand, sto
 		return 0, 0, 0, err
 	}
 	for _, h := range f.Hosts() {
-		if err := h.Machine().StopUnit(ctx, hosts.AgentUnit); err != nil {
+		if err := h.Machine().StopUnit(ctx, processhosts.AgentUnit); err != nil {
 			return 0, 0, 0, err
 		}
 	}
@@ -112,7 +112,7 @@ func (b *bench) pausedOnce(ctx context.Context, size int) (byAgents, byHand, sto
 
 // pauseMajority pauses the etcd of a majority of the nodes, including the leader. It returns the
 // raft term, because the next leader has a higher term.
-func pauseMajority(ctx context.Context, f *hosts.Fleet) (term uint64, err error) {
+func pauseMajority(ctx context.Context, f *processhosts.Fleet) (term uint64, err error) {
 	leader, err := f.Leader(ctx)
 	if err != nil {
 		return 0, err
@@ -127,7 +127,7 @@ func pauseMajority(ctx context.Context, f *hosts.Fleet) (term uint64, err error)
 		}
 	}
 	for _, id := range ids[:model.Quorum(len(ids))] {
-		if err := f.Host(id).Machine().KillUnit(hosts.EtcdUnit, syscall.SIGSTOP); err != nil {
+		if err := f.Host(id).Machine().KillUnit(processhosts.EtcdUnit, syscall.SIGSTOP); err != nil {
 			return 0, err
 		}
 	}
@@ -136,13 +136,13 @@ func pauseMajority(ctx context.Context, f *hosts.Fleet) (term uint64, err error)
 
 // restartByHand restarts all members at the same time, as an operator would. It returns how long
 // the members took to stop.
-func restartByHand(ctx context.Context, f *hosts.Fleet) (stopping time.Duration, err error) {
+func restartByHand(ctx context.Context, f *processhosts.Fleet) (stopping time.Duration, err error) {
 	began := time.Now()
 	all := f.Hosts()
 	errs := make([]error, len(all))
 	var stops sync.WaitGroup
 	for i, h := range all {
-		stops.Go(func() { errs[i] = h.Machine().StopUnit(ctx, hosts.EtcdUnit) })
+		stops.Go(func() { errs[i] = h.Machine().StopUnit(ctx, processhosts.EtcdUnit) })
 	}
 	stops.Wait()
 	stopping = time.Since(began)
@@ -150,7 +150,7 @@ func restartByHand(ctx context.Context, f *hosts.Fleet) (stopping time.Duration,
 		return 0, err
 	}
 	for _, h := range all {
-		if err := h.Machine().StartUnit(hosts.EtcdUnit); err != nil {
+		if err := h.Machine().StartUnit(processhosts.EtcdUnit); err != nil {
 			return 0, err
 		}
 	}
@@ -162,7 +162,7 @@ func restartByHand(ctx context.Context, f *hosts.Fleet) (stopping time.Duration,
 // members at the same time (round 2). It returns the time from the proposal of round 2 until there
 // is a leader.
 func (b *bench) cutOnce(ctx context.Context, size int) (took time.Duration, err error) {
-	f, err := b.stuckFleet(ctx, size, hosts.Links{Delay: time.Millisecond})
+	f, err := b.stuckFleet(ctx, size, processhosts.Links{Delay: time.Millisecond})
 	if err != nil {
 		return 0, err
 	}
@@ -178,11 +178,11 @@ func (b *bench) cutOnce(ctx context.Context, size int) (took time.Duration, err 
 	ctx, cancel := context.WithTimeoutCause(ctx, 5*time.Minute, errors.New("round 2 of the restart plan elected no leader within 5 minutes"))
 	defer cancel()
 	// proposed reports whether an agent proposes round 2 in this log line.
-	proposed := func(l hosts.Line) bool {
-		return l.Msg == hosts.Decided && l.Reason == string(model.ProposingRestart) && strings.Contains(l.Detail, "round 2")
+	proposed := func(l processhosts.Line) bool {
+		return l.Msg == processhosts.Decided && l.Reason == string(model.ProposingRestart) && strings.Contains(l.Detail, "round 2")
 	}
 	began := make(chan time.Time, 1)
-	defer f.Follow(func(l hosts.Line) {
+	defer f.Follow(func(l processhosts.Line) {
 		if proposed(l) {
 			select {
 			case began <- time.Now():
@@ -200,7 +200,7 @@ func (b *bench) cutOnce(ctx context.Context, size int) (took time.Duration, err 
 	for running := true; running; {
 		running = false
 		for _, h := range f.Hosts() {
-			running = running || h.Machine().UnitPID(hosts.EtcdUnit) != 0
+			running = running || h.Machine().UnitPID(processhosts.EtcdUnit) != 0
 		}
 		if err := sleep(ctx, 5*time.Millisecond); err != nil {
 			return 0, context.Cause(ctx)
@@ -214,7 +214,7 @@ func (b *bench) cutOnce(ctx context.Context, size int) (took time.Duration, err 
 }
 
 // termOf returns the raft term of an instance's member.
-func termOf(ctx context.Context, f *hosts.Fleet, id string) (uint64, error) {
+func termOf(ctx context.Context, f *processhosts.Fleet, id string) (uint64, error) {
 	inst, _ := f.Cloud.Instance(id)
 	term, _, err := readTerm(ctx, f, inst)
 	return term, err
@@ -222,7 +222,7 @@ func termOf(ctx context.Context, f *hosts.Fleet, id string) (uint64, error) {
 
 // readTerm returns the term of one member. isLeader reports whether this member is the leader and
 // has no errors. The timeout is short, because a paused member does not respond.
-func readTerm(ctx context.Context, f *hosts.Fleet, inst fakeaws.Instance) (term uint64, isLeader bool, err error) {
+func readTerm(ctx context.Context, f *processhosts.Fleet, inst fakeaws.Instance) (term uint64, isLeader bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
 	url := f.ClientURL(inst)
@@ -240,7 +240,7 @@ func readTerm(ctx context.Context, f *hosts.Fleet, inst fakeaws.Instance) (term 
 
 // awaitLeader waits for a leader whose term is higher than lastTerm. It sends requests to all
 // members in parallel, so that a paused member causes no delay.
-func awaitLeader(ctx context.Context, f *hosts.Fleet, lastTerm uint64) error {
+func awaitLeader(ctx context.Context, f *processhosts.Fleet, lastTerm uint64) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 3*time.Minute, errors.New("no leader within 3 minutes"))
 	defer cancel()
 	found := make(chan struct{}, 1)

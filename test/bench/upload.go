@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/processhosts"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // withoutRate makes the agents compress their backups, and upload them as fast as they can. They make
 // only one backup on their own.
-func withoutRate(c *hosts.Config) {
+func withoutRate(c *processhosts.Config) {
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_BACKUP_COMPRESS=true", "QUORUMD_BACKUP_RATE=0", "QUORUMD_BACKUP_EVERY=24h")
 	c.EtcdEnv = append(c.EtcdEnv, "ETCD_QUOTA_BACKEND_BYTES=8000000000", "ETCD_SNAPSHOT_COUNT=100", "ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES=50")
 }
@@ -36,7 +36,7 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	f, err := b.launchAs(ctx, 1, func(c *hosts.Config) { allFeatures(s3URL)(c); withoutRate(c) })
+	f, err := b.launchAs(ctx, 1, func(c *processhosts.Config) { allFeatures(s3URL)(c); withoutRate(c) })
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 			}
 			times[i] = took.Seconds()
 		}
-		kib, err := peakKiB(h.Machine().UnitPID(hosts.AgentUnit))
+		kib, err := peakKiB(h.Machine().UnitPID(processhosts.AgentUnit))
 		if err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func measureUpload(ctx context.Context, b *bench) (err error) {
 }
 
 // backupNow runs quorumd backup now, and returns the backup and how long the command took.
-func (b *bench) backupNow(ctx context.Context, h *hosts.Host) (s backup.Snapshot, took time.Duration, err error) {
+func (b *bench) backupNow(ctx context.Context, h *processhosts.Host) (s backup.Snapshot, took time.Duration, err error) {
 	began := time.Now()
 	cmd := exec.CommandContext(ctx, b.bin.Quorumd, "backup", "now", "--output", "json", "--socket", h.ControlSocket())
 	cmd.Stderr = b.progress
@@ -94,10 +94,10 @@ func (b *bench) backupNow(ctx context.Context, h *hosts.Host) (s backup.Snapshot
 
 // restoreBackup stops the only member, and restores a backup by its name. It returns the time until
 // etcd serves. That omits the check that the old cluster is lost, which takes 10 s for each size.
-func (b *bench) restoreBackup(ctx context.Context, f *hosts.Fleet, h *hosts.Host, name string) (took time.Duration, err error) {
+func (b *bench) restoreBackup(ctx context.Context, f *processhosts.Fleet, h *processhosts.Host, name string) (took time.Duration, err error) {
 	m := h.Machine()
-	environ, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", m.UnitPID(hosts.AgentUnit)))
-	if err := errors.Join(err, m.StopUnit(ctx, hosts.AgentUnit), m.StopUnit(ctx, hosts.EtcdUnit)); err != nil {
+	environ, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", m.UnitPID(processhosts.AgentUnit)))
+	if err := errors.Join(err, m.StopUnit(ctx, processhosts.AgentUnit), m.StopUnit(ctx, processhosts.EtcdUnit)); err != nil {
 		return 0, err
 	}
 	f.AllowNewCluster()

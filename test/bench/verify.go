@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // measureVerify measures what a comparison of the voters' data costs a client, and a leaving node.
@@ -27,7 +27,7 @@ const routineEvery = 30 * time.Second
 // writesDuringVerify measures the longest write during comparisons of 1 GB. Writes wait while a member hashes,
 // and a client that waits makes few of them, so a median would hide that.
 func (b *bench) writesDuringVerify(ctx context.Context) (err error) {
-	f, remove, err := b.launchLarge(ctx, func(c *hosts.Config) {
+	f, remove, err := b.launchLarge(ctx, func(c *processhosts.Config) {
 		c.AgentEnv = append(c.AgentEnv, fmt.Sprint("QUORUMD_VERIFY_EVERY=", routineEvery))
 	})
 	if err != nil {
@@ -38,7 +38,7 @@ func (b *bench) writesDuringVerify(ctx context.Context) (err error) {
 	if err := errors.Join(b.fillObjects(ctx, f, size), settle(ctx, f)); err != nil {
 		return err
 	}
-	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: f.Endpoints, Client: f.Client, Pause: writePause, Timeout: time.Minute})
+	w := fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: f.Endpoints, Client: f.Client, Pause: writePause, Timeout: time.Minute})
 	defer w.Stop()
 	longest := func(from time.Time, d time.Duration) float64 { return w.Stall(from, from.Add(d)).Seconds() * 1000 }
 	var took, full, routine, idle []float64
@@ -67,7 +67,7 @@ func (b *bench) writesDuringVerify(ctx context.Context) (err error) {
 }
 
 // routineAfterCompaction compacts, and returns the period of the routine comparison that follows.
-func routineAfterCompaction(ctx context.Context, f *hosts.Fleet) (began time.Time, lasted time.Duration, err error) {
+func routineAfterCompaction(ctx context.Context, f *processhosts.Fleet) (began time.Time, lasted time.Duration, err error) {
 	client, err := f.Client(f.Endpoints()...)
 	if err != nil {
 		return began, 0, err
@@ -82,7 +82,7 @@ func routineAfterCompaction(ctx context.Context, f *hosts.Fleet) (began time.Tim
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*routineEvery)
 	defer cancel()
-	err = fleet.Until(ctx, time.Second, "a comparison of the stored hashes", func(ctx context.Context) error {
+	err = fleetcheck.Until(ctx, time.Second, "a comparison of the stored hashes", func(ctx context.Context) error {
 		for _, h := range f.Hosts() {
 			s, err := f.Status(ctx, h.ID)
 			if err != nil || s.Verify == nil {
@@ -130,11 +130,11 @@ func (b *bench) verifyBeforeLeave(ctx context.Context) (err error) {
 }
 
 // comparingTime returns how long a leaving node has waited for comparisons, according to its log.
-func comparingTime(lines []hosts.Line) (sum time.Duration) {
+func comparingTime(lines []processhosts.Line) (sum time.Duration) {
 	var began time.Time
 	for _, l := range lines {
 		var line struct{ Concern model.Concern }
-		if l.Msg != hosts.Decided || json.Unmarshal([]byte(l.Raw), &line) != nil || line.Concern != model.ConcernLeave {
+		if l.Msg != processhosts.Decided || json.Unmarshal([]byte(l.Raw), &line) != nil || line.Concern != model.ConcernLeave {
 			continue
 		}
 		if !began.IsZero() {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -27,7 +27,7 @@ func TestBootstrapOnStatic(t *testing.T) {
 	all := startPlainMachines(t, 3)
 	ctx, cancel := context.WithTimeoutCause(t.Context(), 4*forOneChange, result.NotWithin(4*forOneChange))
 	defer cancel()
-	host := func(node string) *lab.Host {
+	host := func(node string) *systemdlab.Host {
 		return all[slices.IndexFunc(all, func(m *plainMachine) bool { return m.Name() == node })].Host
 	}
 	s := &foundings{staticStep: staticStep{operator: operator{t: t, ctx: ctx, host: host}, a: all[0], b: all[1], c: all[2]}}

@@ -12,16 +12,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
 // Settle waits until all instances are in service and all their members are healthy voters. It
 // returns the members. It also fails the test for errors since the start of the fleet: a lost
 // write, a second cluster, a wrong member list, or a lifecycle hook that was not completed in time.
-func (f *Fleet) Settle(ctx context.Context) fleet.Members {
+func (f *Fleet) Settle(ctx context.Context) fleetcheck.Members {
 	f.t.Helper()
 	begin := time.Now()
 	members, err := f.Observer.Settle(ctx)
@@ -40,7 +40,7 @@ func (f *Fleet) checkWrites(ctx context.Context) {
 	f.t.Helper()
 	// Wait for a new acknowledged write, which shows that the cluster accepts writes again.
 	before := f.Writer.Acked()
-	if err := fleet.Until(ctx, 50*time.Millisecond, "another acknowledged write", func(context.Context) error {
+	if err := fleetcheck.Until(ctx, 50*time.Millisecond, "another acknowledged write", func(context.Context) error {
 		if n := f.Writer.Acked(); n == before {
 			return fmt.Errorf("no new write after %d acknowledged writes", n)
 		}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/clients"
+	"github.com/quorumd/quorumd/test/world/clients"
 )
 
 // firstLifetime is the lifetime of the certificates with which the clients start. They expire during

@@ -16,10 +16,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/clients"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/clients"
 )
 
 // applications is a fleet with real clients.
@@ -60,7 +60,7 @@ var denied = regexp.MustCompile(`.*etcdserver: permission denied`)
 // await is like until, but polls less often, because its checks start processes.
 func (a *applications) await(ctx context.Context, what string, ok func(context.Context) error) {
 	a.t.Helper()
-	a.must(fleet.Until(ctx, 500*time.Millisecond, what, ok))
+	a.must(fleetcheck.Until(ctx, 500*time.Millisecond, what, ok))
 }
 
 func (a *applications) boot(ctx context.Context) {

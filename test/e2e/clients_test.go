@@ -13,9 +13,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/test/clients"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/clients"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
 var stages = flag.String("stages", "", "the stages of TestClients to run, separated by commas (default: all)")
@@ -110,7 +110,7 @@ func (a *applications) enableAuth(ctx context.Context) {
 		a.must(err)
 		_, err = client.UserGrantRole(ctx, "application", "root")
 		a.must(err)
-		a.must(fleet.EnableAuth(ctx, client, "quorumd", "unused"))
+		a.must(fleetcheck.EnableAuth(ctx, client, "quorumd", "unused"))
 	})
 	a.onMember(ctx, "echo "+clients.Password+" > password\n"+a.page.Etcdctl+a.page.Users)
 }
@@ -150,7 +150,7 @@ func (a *applications) defragAll(ctx context.Context) {
 func (a *applications) recoverFromLoss(ctx context.Context) {
 	old := a.Cluster()
 	a.lose(a.followers(ctx)...)
-	a.must(fleet.StaysTrue(ctx, 5*time.Second, func() error {
+	a.must(fleetcheck.StaysTrue(ctx, 5*time.Second, func() error {
 		if err := a.machine.Alive(ctx); err != nil {
 			return fmt.Errorf("the liveness probe of kube-apiserver fails while etcd is down: %w", err)
 		}

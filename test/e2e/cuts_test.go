@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // noElectionWait is how long a test waits to be sure that the agents do not force an election. It
@@ -35,7 +35,7 @@ func TestCuts(t *testing.T) {
 	}{{"mutual TLS", "3.6", true}, {"3.5", "3.5", false}, {"3.7", "3.7", false}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			cfg := Config{Etcd: c.etcd, Agent: "force_election: {after: 10s}\n", Provision: func(h *lab.Host) error {
+			cfg := Config{Etcd: c.etcd, Agent: "force_election: {after: 10s}\n", Provision: func(h *systemdlab.Host) error {
 				return h.AddDisk("/var/lib/etcd", 512<<20)
 			}}
 			if c.secure {

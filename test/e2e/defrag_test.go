@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestDefrag checks the parts of a defragmentation that need systemd, users, or a small disk.
 func TestDefrag(t *testing.T) {
 	t.Parallel()
-	f := New(t, Config{Booted: func(ctx context.Context, h *lab.Host) error {
+	f := New(t, Config{Booted: func(ctx context.Context, h *systemdlab.Host) error {
 		_, err := h.Exec(ctx, "sh", "-ec", "mkdir -p /var/lib/etcd; mount -t tmpfs -o size=400m,mode=0700 tmpfs /var/lib/etcd")
 		return err
 	}})
@@ -63,7 +63,7 @@ func TestDefrag(t *testing.T) {
 }
 
 // leaveFree fills the volume of etcd's data with one file, until this number of bytes is free.
-func (f *Fleet) leaveFree(ctx context.Context, h *lab.Host, bytes int) {
+func (f *Fleet) leaveFree(ctx context.Context, h *systemdlab.Host, bytes int) {
 	f.exec(ctx, h, "sh", "-ec", fmt.Sprintf("cd /var/lib/etcd; rm -f fill; fallocate -l $(($(df -B1 --output=avail . | tail -1) - %d)) fill", bytes))
 }
 

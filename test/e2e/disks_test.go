@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestDisks checks that an agent reports disk errors, leaves no partial files, and continues after
@@ -34,7 +34,7 @@ type badDisks struct {
 	// hosts contains the hosts in the order of their boot. On the first, the agent's state_dir is
 	// full. On the second, /etc/systemd/system becomes read-only. On the third, etcd's data
 	// directory is full.
-	hosts []*lab.Host
+	hosts []*systemdlab.Host
 }
 
 // smallDisk returns a shell command that mounts a file system of 256 kB at dir.
@@ -49,7 +49,7 @@ func fillDisk(dir string) string {
 }
 
 // breakDisk breaks a disk of a host that has just booted.
-func (b *badDisks) breakDisk(ctx context.Context, h *lab.Host) error {
+func (b *badDisks) breakDisk(ctx context.Context, h *systemdlab.Host) error {
 	b.mu.Lock()
 	n := len(b.hosts)
 	b.hosts = append(b.hosts, h)
@@ -110,7 +110,7 @@ func (f *Fleet) formWithBadDisks(ctx context.Context, bad *badDisks) {
 	f.awaitReason(ctx, noData.Spec.Hostname, model.ConcernJoin, model.LowDiskSpace)
 	f.must(f.AwaitWarning(ctx, noData.Spec.Hostname, "LowDiskSpace", room+": etcd stops when its disk is full"))
 	f.awaitLog(ctx, noData, agentUnit, room)
-	for _, h := range []*lab.Host{full, readOnly} {
+	for _, h := range []*systemdlab.Host{full, readOnly} {
 		f.awaitReason(ctx, h.Spec.Hostname, model.ConcernJoin, model.AwaitAgreement)
 	}
 	for _, h := range bad.hosts {
@@ -140,7 +140,7 @@ func (f *Fleet) formWithBadDisks(ctx context.Context, bad *badDisks) {
 
 // fillMemberDisk fills the disk of a running member, so that etcd stops. The agent must report the
 // full disk and keep the data. When the test has freed space, etcd must start as the same member.
-func (f *Fleet) fillMemberDisk(ctx context.Context, h *lab.Host) {
+func (f *Fleet) fillMemberDisk(ctx context.Context, h *systemdlab.Host) {
 	f.exec(ctx, h, "sh", "-ec", fillDisk("/var/lib/etcd"))
 	f.must(f.AwaitWarning(ctx, h.Spec.Hostname, "LowDiskSpace", "/var/lib/etcd has less than 128.0 MB left"))
 	client, err := f.Client(f.Endpoints()...)
@@ -164,7 +164,7 @@ func (f *Fleet) fillMemberDisk(ctx context.Context, h *lab.Host) {
 
 // rejoinReadOnly checks that a node keeps its member if it could not archive the data. Only the agent sees a
 // read-only directory, because the kernel refuses that change for a file system that etcd has open.
-func (f *Fleet) rejoinReadOnly(ctx context.Context, h *lab.Host) {
+func (f *Fleet) rejoinReadOnly(ctx context.Context, h *systemdlab.Host) {
 	remount := func(mode string) {
 		f.exec(ctx, h, "sh", "-ec", "nsenter -m -t $(systemctl show -P MainPID quorumd) mount -o remount,bind,"+mode+" /var/lib/etcd")
 	}

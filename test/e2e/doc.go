@@ -1,5 +1,5 @@
 // Package e2e tests the real agent, the released units and real etcd on real systemd hosts (package
-// lab). An emulated Auto Scaling group (package fakeaws) launches and terminates the hosts.
+// systemdlab). An emulated Auto Scaling group (package fakeaws) launches and terminates the hosts.
 //
 //	sudo make e2e       or: sudo go test -tags e2e ./test/e2e -v
 //
@@ -8,11 +8,11 @@
 // in the firmware data and the boot id come from the lab.
 //
 // A [Fleet] is one group with its etcd cluster. An application writes to etcd all the time
-// ([fleet.Writer]). [Fleet.Settle] waits until all instances are healthy members, and checks that
+// ([fleetcheck.Writer]). [Fleet.Settle] waits until all instances are healthy members, and checks that
 // every acknowledged write still exists.
 //
-// Several tests run at the same time if enough processors are free (package start). Each fleet has
-// a separate network. make check runs all tests, and test/ci/plan.go lists those of the gate.
+// Several tests run at the same time if enough processors are free (package freecpu). Each fleet has
+// a separate network. make check runs all tests, and test/tools/ci/plan.go lists those of the gate.
 //
 // # Tests
 //
@@ -52,7 +52,7 @@
 //	               quorumd restore on machines outside AWS, with a unit like Debian's
 //
 // These tests run each command that quorumd status can advise, as it is printed and on the node that it
-// names. TestRefusals and TestWrongEtcd also do that. Package followed fails if a command has no test.
+// names. TestRefusals and TestWrongEtcd also do that. Package advicecoverage fails if a command has no test.
 //
 //	TestAdviceOnStatic
 //	               an etcd that hangs, fails, is full or has wrong data; a wrong peer URL; a failing
@@ -66,7 +66,7 @@
 //	               the advice of quorumd doctor and of warnings for adopted members
 //
 // The tests with the build tag systems (make systems-check) boot hosts that resemble the supported
-// operating systems, see package systems.
+// operating systems, see package distros.
 //
 // TestClients (make clients) also has this tag. It runs real clients of etcd, see package clients.
 //

@@ -20,12 +20,12 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/start"
-	"github.com/quorumd/quorumd/test/systems"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/freecpu"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/distros"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // Config configures a fleet. The zero value is a group of three instances.
@@ -40,16 +40,16 @@ type Config struct {
 	NewAddresses bool
 	// System is the operating system of the hosts. It reads UserData from instance metadata. Without
 	// a system, the hosts are small, and the test applies the user-data.
-	System *systems.System
+	System *distros.System
 	// UserData returns the user-data for System. It is called once, and can upload files to
 	// Fleet.Internet.
 	UserData func(*Fleet) []byte
 	// Provision changes a new host's disk. Booted is called after the boot, before the host gets
 	// its user-data.
-	Provision func(*lab.Host) error
-	Booted    func(context.Context, *lab.Host) error
+	Provision func(*systemdlab.Host) error
+	Booted    func(context.Context, *systemdlab.Host) error
 	// Install sets up a booted host, instead of user-data.
-	Install func(context.Context, *lab.Host) error
+	Install func(context.Context, *systemdlab.Host) error
 	// TLS configures the test's etcd clients. PeerTLS configures the test's clients that read the
 	// status of an agent. nil disables TLS.
 	TLS, PeerTLS *tls.Config
@@ -76,9 +76,9 @@ const (
 // address returns the address in the lab's network whose last byte is number. The emulated AWS has
 // the number 2, Fleet.Internet has 3, and the hosts have the numbers from 11 to 250.
 func (c *Config) address(number byte) netip.Addr {
-	subnet := lab.Subnet
+	subnet := systemdlab.Subnet
 	if c.IPv6 {
-		subnet = lab.Subnet6
+		subnet = systemdlab.Subnet6
 	}
 	a := subnet.Addr().AsSlice()
 	a[len(a)-1] = number
@@ -93,18 +93,18 @@ func (c *Config) awsAddress() netip.AddrPort { return netip.AddrPortFrom(c.addre
 // Fleet contains a lab and an emulated AWS. Each instance of the emulated AWS is a host of the lab.
 // The fleet ends with the test.
 type Fleet struct {
-	*fleet.Observer
-	Lab    *lab.Lab
-	Writer *fleet.Writer
+	*fleetcheck.Observer
+	Lab    *systemdlab.Lab
+	Writer *fleetcheck.Writer
 	// Internet has the servers that the hosts know by name. It is nil without Config.System.
-	Internet *systems.Internet
+	Internet *distros.Internet
 
 	t   *testing.T
 	cfg Config
 	bin binaries
 
 	mu    sync.Mutex
-	hosts map[string]*lab.Host // by instance id, including hosts of terminated instances
+	hosts map[string]*systemdlab.Host // by instance id, including hosts of terminated instances
 	// abrupt reports whether the test has ended, so that machines lose their power without a
 	// shutdown.
 	abrupt bool
@@ -114,18 +114,18 @@ type Fleet struct {
 func New(t *testing.T, cfg Config) *Fleet {
 	t.Helper()
 	cfg.setDefaults()
-	done, err := start.Await(t.Context())
+	done, err := freecpu.Await(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(done)
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // the first run builds etcd and the file system of the hosts
 	defer cancel()
-	f := &Fleet{t: t, cfg: cfg, hosts: map[string]*lab.Host{}}
+	f := &Fleet{t: t, cfg: cfg, hosts: map[string]*systemdlab.Host{}}
 	if f.bin, err = build(ctx, cfg.Etcd); err != nil {
 		result.Fatal(t, err)
 	}
-	if f.Lab, err = lab.New(ctx, lab.Options{Logf: t.Logf, Full: cfg.System != nil}); err != nil {
+	if f.Lab, err = systemdlab.New(ctx, systemdlab.Options{Logf: t.Logf, Full: cfg.System != nil}); err != nil {
 		result.Fatal(t, err)
 	}
 	t.Cleanup(func() {
@@ -136,7 +136,7 @@ func New(t *testing.T, cfg Config) *Fleet {
 	f.startCloud()
 	var userData []byte
 	if cfg.System != nil {
-		if f.Internet, err = systems.NewInternet(ctx, f.Lab, cfg.address(3), f.Cloud, filepath.Dir(f.bin.etcd)); err != nil {
+		if f.Internet, err = distros.NewInternet(ctx, f.Lab, cfg.address(3), f.Cloud, filepath.Dir(f.bin.etcd)); err != nil {
 			result.Fatal(t, err)
 		}
 		userData = cfg.UserData(f)
@@ -160,7 +160,7 @@ func New(t *testing.T, cfg Config) *Fleet {
 }
 
 func (f *Fleet) startWriter() {
-	f.Writer = fleet.StartWriter(fleet.WriterConfig{Endpoints: f.Endpoints, Client: f.Client})
+	f.Writer = fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: f.Endpoints, Client: f.Client})
 }
 
 func (f *Fleet) startCloud() {
@@ -174,7 +174,7 @@ func (f *Fleet) startCloud() {
 	if err != nil {
 		result.Fatal(f.t, err)
 	}
-	f.Observer = &fleet.Observer{Machines: f, Cloud: cloud, ClusterName: group}
+	f.Observer = &fleetcheck.Observer{Machines: f, Cloud: cloud, ClusterName: group}
 	f.t.Cleanup(func() {
 		f.mu.Lock()
 		f.abrupt = true // a shutdown takes time, and nothing checks it any more
@@ -204,7 +204,7 @@ type driver struct{ f *Fleet }
 func (d driver) Start(ctx context.Context, inst fakeaws.Instance) error {
 	f := d.f
 	number := inst.PrivateIP.AsSlice()
-	h, err := f.Lab.AddHost(lab.HostSpec{
+	h, err := f.Lab.AddHost(systemdlab.HostSpec{
 		Name: fmt.Sprintf("h%d", number[len(number)-1]), Hostname: inst.ID, Addr: inst.PrivateIP,
 	})
 	if err != nil {
@@ -298,7 +298,7 @@ func (d driver) PowerOn(ctx context.Context, inst fakeaws.Instance) error {
 }
 
 // Host returns the host of an instance, even after the instance has terminated.
-func (f *Fleet) Host(id string) *lab.Host {
+func (f *Fleet) Host(id string) *systemdlab.Host {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	h := f.hosts[id]
@@ -309,7 +309,7 @@ func (f *Fleet) Host(id string) *lab.Host {
 }
 
 // hostNow returns the host of an instance, or nil if the host was not created yet.
-func (f *Fleet) hostNow(id string) *lab.Host {
+func (f *Fleet) hostNow(id string) *systemdlab.Host {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.hosts[id]

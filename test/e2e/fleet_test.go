@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
-func TestMain(m *testing.M) { os.Exit(lab.Main(m.Run)) }
+func TestMain(m *testing.M) { os.Exit(systemdlab.Main(m.Run)) }
 
 // These limits are high, so that a correct agent meets them even on a loaded machine with two
 // cores.
@@ -44,7 +44,7 @@ func TestFleet(t *testing.T) {
 		t.Errorf("the journal does not explain the reason %s:\n%s", model.Joining, out)
 	}
 	began := time.Now()
-	for _, s := range fleet.Scenarios {
+	for _, s := range fleetcheck.Scenarios {
 		f.step(s.Name, 2*forOneChange, func(ctx context.Context) { f.must(s.Run(ctx, f.Observer)) })
 	}
 	f.step("an operator reboots the leader's machine", forOneChange, f.rebootByHand)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestAdviceForLostMachines follows the advice after the loss of two machines, and then of one. It takes
@@ -122,7 +122,7 @@ func TestAdviceForOneNode(t *testing.T) {
 	t.Parallel()
 	const store = "/var/lib/backups"
 	f := New(t, Config{Size: 1, Hook: 5 * time.Minute, Agent: "etcd: {quota: 16MiB}\ndefrag: {free_percent: 50}\nbackup: {url: " + store + "}\n",
-		Provision: func(h *lab.Host) error { return h.WriteFile(store, nil, 0o644) }})
+		Provision: func(h *systemdlab.Host) error { return h.WriteFile(store, nil, 0o644) }})
 	ctx := f.Within(forBootstrap)
 	h := f.awaitNewHost(ctx, 0)
 	mendStore := func() { f.exec(ctx, h, "sh", "-ec", "rm "+store+"; mkdir "+store) }
@@ -167,7 +167,7 @@ func TestAdviceForOneNode(t *testing.T) {
 }
 
 // awaitNewHost returns the host of the first instance that runs after this number of events.
-func (f *Fleet) awaitNewHost(ctx context.Context, seen int) *lab.Host {
+func (f *Fleet) awaitNewHost(ctx context.Context, seen int) *systemdlab.Host {
 	f.t.Helper()
 	e, err := f.AwaitEvent(ctx, seen, fakeaws.BecameRunning, "")
 	f.must(err)

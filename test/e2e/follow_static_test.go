@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestAdviceOnStatic breaks a cluster on the platform static in one way after the other, and repairs it
@@ -47,7 +47,7 @@ func TestAdviceOnStatic(t *testing.T) {
 		ok := t.Run(step.name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeoutCause(t.Context(), 2*forOneChange, result.NotWithin(2*forOneChange))
 			defer cancel()
-			host := func(node string) *lab.Host {
+			host := func(node string) *systemdlab.Host {
 				return machines[slices.IndexFunc(machines, func(m *plainMachine) bool { return m.Name() == node })].Host
 			}
 			s := staticStep{operator{t: t, ctx: ctx, host: host}, all[0].in(t), all[1].in(t), all[2].in(t), worker.in(t)}

@@ -16,9 +16,9 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // operator knows only the first two lines of quorumd status, and does what they say.
@@ -26,7 +26,7 @@ type operator struct {
 	t   *testing.T
 	ctx context.Context
 	// host returns the host of a node.
-	host func(node string) *lab.Host
+	host func(node string) *systemdlab.Host
 	// env has the assignments with which a command finds the emulated AWS instead of the real one.
 	env string
 	// aws runs a command line of the AWS CLI. It is nil without the emulated AWS.
@@ -40,8 +40,8 @@ const readEvery = 500 * time.Millisecond
 // command of this kind. It runs that command as printed, on the node that the advice names, and returns
 // the output. The functions in repairs do what the advice demands before the command.
 //
-// TestEachCommandIsFollowed in test/followed finds the calls by this name, and reads their second argument.
-func (o operator) follow(reader *lab.Host, kind model.CommandKind, pattern string, repairs ...func()) string {
+// TestEachCommandIsFollowed in test/advicecoverage finds the calls by this name, and reads their second argument.
+func (o operator) follow(reader *systemdlab.Host, kind model.CommandKind, pattern string, repairs ...func()) string {
 	o.t.Helper()
 	command, node := o.awaitAdvice(reader, kind, pattern)
 	for _, repair := range repairs {
@@ -65,7 +65,7 @@ func (o operator) follow(reader *lab.Host, kind model.CommandKind, pattern strin
 }
 
 // paste runs a line in a shell that has no variables of etcdctl, and confirms if the command asks.
-func (o operator) paste(h *lab.Host, line string) ([]byte, error) {
+func (o operator) paste(h *systemdlab.Host, line string) ([]byte, error) {
 	return h.Exec(o.ctx, "sh", "-c", `echo yes | `+o.env+` sh -c "$0" 2>&1`, line)
 }
 
@@ -78,7 +78,7 @@ func reportsProblem(kind model.CommandKind, err error) bool {
 
 // awaitAdvice is like follow, but only returns the printed command and its node. The status can change
 // between its text and its JSON, so awaitAdvice reads both again until they agree.
-func (o operator) awaitAdvice(reader *lab.Host, kind model.CommandKind, pattern string) (command, node string) {
+func (o operator) awaitAdvice(reader *systemdlab.Host, kind model.CommandKind, pattern string) (command, node string) {
 	o.t.Helper()
 	printed := regexp.MustCompile(`\ndo: (.*): ((?:ETCDCTL_\w+=\S+ )*` + regexp.QuoteMeta(kind.String()) + `(?: .*)?)$`)
 	o.awaitHeadline(reader, pattern, func(head string) error {
@@ -105,11 +105,11 @@ func (o operator) awaitAdvice(reader *lab.Host, kind model.CommandKind, pattern 
 
 // awaitHeadline waits until the first two lines of quorumd status on a host match a pattern, and the
 // function ok accepts them. It logs each new advice.
-func (o operator) awaitHeadline(reader *lab.Host, pattern string, ok func(head string) error) {
+func (o operator) awaitHeadline(reader *systemdlab.Host, pattern string, ok func(head string) error) {
 	o.t.Helper()
 	wanted, name := regexp.MustCompile("(?s)"+pattern), reader.Spec.Hostname
 	var logged string
-	err := fleet.Until(o.ctx, readEvery, "the advice of "+name, func(ctx context.Context) error {
+	err := fleetcheck.Until(o.ctx, readEvery, "the advice of "+name, func(ctx context.Context) error {
 		out, err := reader.Exec(ctx, "sh", "-c", "quorumd status 2>&1 | head -n 2")
 		if err != nil {
 			return err
@@ -130,7 +130,7 @@ func (o operator) awaitHeadline(reader *lab.Host, pattern string, ok func(head s
 }
 
 // awaitText waits until the first two lines of quorumd status on a host match a pattern.
-func (o operator) awaitText(reader *lab.Host, pattern string) {
+func (o operator) awaitText(reader *systemdlab.Host, pattern string) {
 	o.t.Helper()
 	o.awaitHeadline(reader, pattern, func(string) error { return nil })
 }
@@ -138,7 +138,7 @@ func (o operator) awaitText(reader *lab.Host, pattern string) {
 // digits matches numbers and durations, whose change makes no new advice.
 var digits = regexp.MustCompile(`\d[\d.:hms]*`)
 
-func (o operator) readJSON(reader *lab.Host) (peer.Cluster, error) {
+func (o operator) readJSON(reader *systemdlab.Host) (peer.Cluster, error) {
 	var status struct{ Cluster peer.Cluster }
 	out, failed := reader.Exec(o.ctx, "quorumd", "status", "--output", "json") // fails unless the cluster is ok
 	if err := json.Unmarshal(out, &status); err != nil {
@@ -148,7 +148,7 @@ func (o operator) readJSON(reader *lab.Host) (peer.Cluster, error) {
 }
 
 // awaitOK waits until each host shows a healthy cluster, and advises nothing.
-func (o operator) awaitOK(hosts ...*lab.Host) {
+func (o operator) awaitOK(hosts ...*systemdlab.Host) {
 	o.t.Helper()
 	for _, h := range hosts {
 		o.awaitText(h, `^etcd OK: .*\ndo: nothing$`)
@@ -178,7 +178,7 @@ func (f *Fleet) runCLI(ctx context.Context, line string) ([]byte, error) {
 }
 
 // allHosts returns the hosts of the group's instances.
-func (f *Fleet) allHosts() (all []*lab.Host) {
+func (f *Fleet) allHosts() (all []*systemdlab.Host) {
 	for _, inst := range f.Instances() {
 		all = append(all, f.Host(inst.ID))
 	}

@@ -7,16 +7,16 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestGuard checks that etcd can start at boot without the agent, but only if the disk has the data
 // of this node. etcd must not start on a wiped volume, or on a copy of another node's disk.
 func TestGuard(t *testing.T) {
 	t.Parallel()
-	var original atomic.Pointer[lab.Host] // if set, each new host gets a copy of this host's disk
-	f := New(t, Config{Provision: func(h *lab.Host) error {
+	var original atomic.Pointer[systemdlab.Host] // if set, each new host gets a copy of this host's disk
+	f := New(t, Config{Provision: func(h *systemdlab.Host) error {
 		from := original.Load()
 		if from == nil {
 			return nil

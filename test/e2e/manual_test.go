@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // shellHead replaces two programs that the hosts lack. Commands already run as root, and the manual
@@ -18,7 +18,7 @@ import (
 const shellHead = "sudo() { \"$@\"; }\nrestorecon() { :; }\n"
 
 // follow runs the commands that [documented] returns, in a directory of a host.
-func follow(ctx context.Context, h *lab.Host, dir, page, text string) (string, error) {
+func follow(ctx context.Context, h *systemdlab.Host, dir, page, text string) (string, error) {
 	commands, err := documented(page, text)
 	if err != nil {
 		return "", err
@@ -28,7 +28,7 @@ func follow(ctx context.Context, h *lab.Host, dir, page, text string) (string, e
 }
 
 // follow is like the function follow, but fails the test if a command fails.
-func (f *Fleet) follow(ctx context.Context, h *lab.Host, dir, page, text string) string {
+func (f *Fleet) follow(ctx context.Context, h *systemdlab.Host, dir, page, text string) string {
 	f.t.Helper()
 	out, err := follow(ctx, h, dir, page, text)
 	f.must(err)
@@ -42,7 +42,7 @@ const guardFile = "10-quorumd-guard.conf"
 const withPackage, byHand = "/usr/share/quorumd", "units"
 
 // installSteps runs blocks of docs/install.md in the directory dir, with the drop-ins of the directory files.
-func installSteps(ctx context.Context, h *lab.Host, dir, files string, texts ...string) error {
+func installSteps(ctx context.Context, h *systemdlab.Host, dir, files string, texts ...string) error {
 	for _, text := range texts {
 		commands, err := documented("install.md", text)
 		if err != nil {
@@ -57,7 +57,7 @@ func installSteps(ctx context.Context, h *lab.Host, dir, files string, texts ...
 
 // addVendorUnit adds a unit that only sleeps. It is enabled with a link below /usr, as locksmithd is
 // on Flatcar.
-func addVendorUnit(ctx context.Context, h *lab.Host, unit string) error {
+func addVendorUnit(ctx context.Context, h *systemdlab.Host, unit string) error {
 	const dir = "/usr/lib/systemd/system/"
 	if err := h.WriteFile(dir+unit, []byte("[Service]\nExecStart=/bin/sleep infinity\n"), 0o644); err != nil {
 		return err
@@ -67,13 +67,13 @@ func addVendorUnit(ctx context.Context, h *lab.Host, unit string) error {
 }
 
 // property returns one property of a unit.
-func (f *Fleet) property(ctx context.Context, h *lab.Host, unit, name string) string {
+func (f *Fleet) property(ctx context.Context, h *systemdlab.Host, unit, name string) string {
 	f.t.Helper()
 	return f.exec(ctx, h, "systemctl", "show", "--value", "--property="+name, unit)
 }
 
 // keepsEtcd checks that the function change does not restart etcd.
-func (f *Fleet) keepsEtcd(ctx context.Context, h *lab.Host, change func()) {
+func (f *Fleet) keepsEtcd(ctx context.Context, h *systemdlab.Host, change func()) {
 	f.t.Helper()
 	before := f.property(ctx, h, etcdUnit, "InvocationID")
 	change()
@@ -83,7 +83,7 @@ func (f *Fleet) keepsEtcd(ctx context.Context, h *lab.Host, change func()) {
 }
 
 // awaitVersion waits until the running agent of a host has the given version.
-func (f *Fleet) awaitVersion(ctx context.Context, h *lab.Host, version string) {
+func (f *Fleet) awaitVersion(ctx context.Context, h *systemdlab.Host, version string) {
 	f.t.Helper()
 	f.awaitState(ctx, h, agentUnit, "ActiveState", "active")
 	if got := f.exec(ctx, h, "/proc/"+f.property(ctx, h, agentUnit, "MainPID")+"/exe", "--version"); !strings.Contains(got, " "+version+" ") {
@@ -92,7 +92,7 @@ func (f *Fleet) awaitVersion(ctx context.Context, h *lab.Host, version string) {
 }
 
 // awaitConflict waits until both status and doctor warn about a unit, or until neither does.
-func (f *Fleet) awaitConflict(ctx context.Context, h *lab.Host, unit string, want bool) {
+func (f *Fleet) awaitConflict(ctx context.Context, h *systemdlab.Host, unit string, want bool) {
 	f.t.Helper()
 	env := append([]string{"env"}, strings.Fields(f.property(ctx, h, agentUnit, "Environment"))...)
 	for _, command := range []string{"status", "doctor"} {

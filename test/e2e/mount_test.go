@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 const bindData = "mount --bind /data/etcd /var/lib/etcd"
@@ -18,7 +18,7 @@ const bindData = "mount --bind /data/etcd /var/lib/etcd"
 // start. Settle fails if the node gets a new member.
 func TestLateBindMount(t *testing.T) {
 	t.Parallel()
-	f := New(t, Config{Booted: func(ctx context.Context, h *lab.Host) error {
+	f := New(t, Config{Booted: func(ctx context.Context, h *systemdlab.Host) error {
 		_, err := h.Exec(ctx, "sh", "-ec", "mkdir -p /data/etcd /var/lib/etcd; "+bindData)
 		return err
 	}})

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // Each host has the files of two releases, in these directories.
@@ -41,19 +41,19 @@ var buildReleases = sync.OnceValues(func() (string, error) {
 
 // installedFleet returns a fleet whose hosts get no user data, but are set up by the function
 // install. Each release's directory also has the files etcd, quorumd, bin/quorumd and units.
-func installedFleet(t *testing.T, install func(context.Context, *lab.Host) error) *Fleet {
+func installedFleet(t *testing.T, install func(context.Context, *systemdlab.Host) error) *Fleet {
 	t.Helper()
 	root, err := buildReleases()
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := New(t, Config{
-		Provision: func(h *lab.Host) error {
+		Provision: func(h *systemdlab.Host) error {
 			h.Bind(filepath.Join(root, ".cache/dist"), "/srv/dist")
 			h.Bind(filepath.Join(root, "units"), "/srv/units")
 			return nil
 		},
-		Install: func(ctx context.Context, h *lab.Host) error {
+		Install: func(ctx context.Context, h *systemdlab.Host) error {
 			const link = "mkdir -p $0/bin; ln -s /srv/dist/$1/* /srv/etcd /srv/units $0; ln -s $0/quorumd-$1-linux-* $0/quorumd; ln -s $0/quorumd $0/bin"
 			_, errOld := h.Exec(ctx, "sh", "-ec", link, oldDir, oldVersion)
 			_, errNew := h.Exec(ctx, "sh", "-ec", link, newDir, newVersion)
@@ -70,10 +70,10 @@ func installedFleet(t *testing.T, install func(context.Context, *lab.Host) error
 
 // TestPackage follows the manual's steps for the .deb.
 func TestPackage(t *testing.T) {
-	f := installedFleet(t, func(ctx context.Context, h *lab.Host) error {
+	f := installedFleet(t, func(ctx context.Context, h *systemdlab.Host) error {
 		return installSteps(ctx, h, oldDir, withPackage, "dpkg -i", "install -D etcd", guardFile, "enable --now")
 	})
-	replace := fleet.Scenarios[0]
+	replace := fleetcheck.Scenarios[0]
 	f.step(replace.Name, 2*forOneChange, func(ctx context.Context) { f.must(replace.Run(ctx, f.Observer)) })
 	id := f.followers(f.Within(time.Minute))[0]
 	h := f.Host(id)
@@ -118,7 +118,7 @@ func TestPackage(t *testing.T) {
 
 // TestPackageInImage applies user data to hosts that already have the package.
 func TestPackageInImage(t *testing.T) {
-	installedFleet(t, func(ctx context.Context, h *lab.Host) error {
+	installedFleet(t, func(ctx context.Context, h *systemdlab.Host) error {
 		data, err := h.Exec(ctx, "env", "--chdir="+oldDir, "sh", "-ec",
 			"dpkg -i quorumd_*.deb >&2; install -D etcd /opt/bin/etcd; quorumd cloud-config --format cloud-init --binary-present --etcd-present")
 		if err != nil {
@@ -131,7 +131,7 @@ func TestPackageInImage(t *testing.T) {
 // TestExtension follows the manual's steps for the system extension, on hosts that have a unit for
 // etcd and for locksmithd, as Flatcar does.
 func TestExtension(t *testing.T) {
-	f := installedFleet(t, func(ctx context.Context, h *lab.Host) error {
+	f := installedFleet(t, func(ctx context.Context, h *systemdlab.Host) error {
 		if err := errors.Join(addExtensionSupport(ctx, h), addEtcd(ctx, h, "/usr/lib/systemd/system"), addVendorUnit(ctx, h, "locksmithd.service")); err != nil {
 			return err
 		}
@@ -171,7 +171,7 @@ func TestExtension(t *testing.T) {
 
 // addExtensionSupport gives a host the loop devices with which systemd mounts an extension. As on
 // Flatcar, systemd reads the units again at boot, after it has merged the extensions.
-func addExtensionSupport(ctx context.Context, h *lab.Host) error {
+func addExtensionSupport(ctx context.Context, h *systemdlab.Host) error {
 	const devices = "test -e /dev/loop-control || { mknod /dev/loop-control c 10 237; seq 0 127 | xargs -I N mknod /dev/loopN b 7 N; }"
 	err := h.WriteFile(unitDir+"/systemd-sysext.service.d/50-lab.conf",
 		[]byte("[Service]\nExecStartPre=/bin/sh -c '"+devices+"'\nExecStartPost=/bin/systemctl daemon-reload\n"), 0o644)
@@ -182,7 +182,7 @@ func addExtensionSupport(ctx context.Context, h *lab.Host) error {
 }
 
 // addEtcd installs etcd with its user, and copies its unit to a directory.
-func addEtcd(ctx context.Context, h *lab.Host, dir string) error {
+func addEtcd(ctx context.Context, h *systemdlab.Host, dir string) error {
 	_, err := h.Exec(ctx, "sh", "-ec", `install -D /srv/etcd /opt/bin/etcd; install -m 0644 /srv/units/etcd-member.service $0
 		install -m 0644 -D /srv/units/sysusers-etcd.conf /etc/sysusers.d/etcd.conf; systemd-sysusers`, dir)
 	return err
@@ -191,7 +191,7 @@ func addEtcd(ctx context.Context, h *lab.Host, dir string) error {
 // TestByHand follows the manual's steps without a package: it installs, upgrades and uninstalls the
 // agent, and then takes over the etcd that still runs.
 func TestByHand(t *testing.T) {
-	f := installedFleet(t, func(ctx context.Context, h *lab.Host) error {
+	f := installedFleet(t, func(ctx context.Context, h *systemdlab.Host) error {
 		if err := addEtcd(ctx, h, unitDir); err != nil {
 			return err
 		}
@@ -236,7 +236,7 @@ func TestByHand(t *testing.T) {
 }
 
 // bootWithoutAgent checks that a disabled agent stays stopped at boot, and that etcd starts.
-func (f *Fleet) bootWithoutAgent(ctx context.Context, h *lab.Host) {
+func (f *Fleet) bootWithoutAgent(ctx context.Context, h *systemdlab.Host) {
 	f.exec(ctx, h, "systemctl", "disable", "--now", agentUnit)
 	f.reboot(ctx, h)
 	f.awaitState(ctx, h, etcdUnit, "ActiveState", "active")
@@ -249,7 +249,7 @@ func (f *Fleet) bootWithoutAgent(ctx context.Context, h *lab.Host) {
 
 // uninstall follows the steps that all installations share, and then those with the given texts.
 // etcd must keep running, and must start without the agent at the next boot.
-func (f *Fleet) uninstall(ctx context.Context, h *lab.Host, more ...string) {
+func (f *Fleet) uninstall(ctx context.Context, h *systemdlab.Host, more ...string) {
 	f.t.Helper()
 	f.keepsEtcd(ctx, h, func() {
 		// The manual tells operators to ignore this error.

@@ -12,9 +12,9 @@ import (
 	"sync"
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // binaries are the paths of the programs that every host of a fleet gets.
@@ -73,7 +73,7 @@ func sum(path string) (string, error) {
 
 // bootSystem boots a new host with Config.System. The group would silently replace a host that
 // fails, so bootSystem also fails the test.
-func (f *Fleet) bootSystem(ctx context.Context, h *lab.Host) error {
+func (f *Fleet) bootSystem(ctx context.Context, h *systemdlab.Host) error {
 	err := f.cfg.System.Boot(ctx, h, f.Internet)
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		result.Error(f.t, err)
@@ -101,7 +101,7 @@ func (f *Fleet) labVariables() string {
 
 // prepareDisk writes to a new host's disk what a machine on EC2 gets from its image. It also writes
 // the address of the emulated AWS. Everything else comes from user-data.
-func (f *Fleet) prepareDisk(h *lab.Host) error {
+func (f *Fleet) prepareDisk(h *systemdlab.Host) error {
 	if f.cfg.System == nil {
 		h.Bind(f.bin.quorumd, "/srv/quorumd")
 		h.Bind(f.bin.etcd, "/srv/etcd")

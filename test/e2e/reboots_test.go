@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/systems"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/distros"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestReboots reboots machines for a FleetLock client and for updates. On each machine, the program
@@ -47,7 +47,7 @@ var buildUpdateEngine = sync.OnceValues(func() (string, error) {
 
 // addUpdateService makes a host resemble Flatcar, with an update service and noexec on /etc. It also
 // installs reboot scripts that log when they run.
-func addUpdateService(h *lab.Host) error {
+func addUpdateService(h *systemdlab.Host) error {
 	engine, err := buildUpdateEngine()
 	if err != nil {
 		return err
@@ -72,12 +72,12 @@ func addUpdateService(h *lab.Host) error {
 		h.WriteFile(unitDir+"/drain.service", []byte("[Service]\nType=oneshot\nExecStart=/bin/sh /etc/lab/drain\n"), 0o644),
 		h.WriteFile("/etc/quorumd/pre-reboot.d/10-lab", []byte(drain), 0o755),
 		h.WriteFile("/etc/quorumd/post-reboot.d/10-lab", []byte(script("after", waitAfter)), 0o755))
-	return errors.Join(err, h.Enable(unit), systems.MountEtcNoexec(h))
+	return errors.Join(err, h.Enable(unit), distros.MountEtcNoexec(h))
 }
 
 // Update installs an update on an instance's machine, which then requires a reboot.
 func (f *Fleet) Update(ctx context.Context, id string) error {
-	return fleet.Until(ctx, 50*time.Millisecond, "the update service of "+id, func(ctx context.Context) error {
+	return fleetcheck.Until(ctx, 50*time.Millisecond, "the update service of "+id, func(ctx context.Context) error {
 		_, err := f.Host(id).Exec(ctx, "busctl", "call", "com.coreos.update1", "/com/coreos/update1", "com.coreos.update1.Manager", "AttemptUpdate")
 		return err
 	})
@@ -85,18 +85,18 @@ func (f *Fleet) Update(ctx context.Context, id string) error {
 
 // keepScriptRunning makes a host's script run until finishScript is called. The path must be
 // waitBefore or waitAfter.
-func (f *Fleet) keepScriptRunning(h *lab.Host, path string) {
+func (f *Fleet) keepScriptRunning(h *systemdlab.Host, path string) {
 	f.t.Helper()
 	f.must(h.WriteFile(path, nil, 0o644))
 }
 
-func (f *Fleet) finishScript(ctx context.Context, h *lab.Host, path string) {
+func (f *Fleet) finishScript(ctx context.Context, h *systemdlab.Host, path string) {
 	f.t.Helper()
 	f.exec(ctx, h, "rm", path)
 }
 
 // notRebooted returns an error if host h no longer has the given boot id.
-func notRebooted(h *lab.Host, boot string) error {
+func notRebooted(h *systemdlab.Host, boot string) error {
 	if now := h.BootID(); now != boot {
 		return fmt.Errorf("%s rebooted: boot id %q, then %q", h.Spec.Hostname, boot, now)
 	}
@@ -147,7 +147,7 @@ func (f *Fleet) clientReboots(ctx context.Context) {
 
 // fleetLock repeats a FleetLock request to a host's agent until the agent refuses the request for
 // the given reason. If the reason is empty, it repeats the request until the request succeeds.
-func (f *Fleet) fleetLock(ctx context.Context, h *lab.Host, request, reason string) {
+func (f *Fleet) fleetLock(ctx context.Context, h *systemdlab.Host, request, reason string) {
 	f.t.Helper()
 	want := "to succeed"
 	if reason != "" {

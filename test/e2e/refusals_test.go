@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestRefusals causes two states that only an operator ends, and follows the advice.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
-	f := New(t, Config{Provision: func(h *lab.Host) error {
+	f := New(t, Config{Provision: func(h *systemdlab.Host) error {
 		return h.WriteFile("/usr/lib/os-release", []byte("ID=fedora\nPRETTY_NAME=\"Fedora CoreOS 42.20250803.3.0\"\n"), 0o644)
 	}})
 	f.Settle(f.Within(forBootstrap))

@@ -14,7 +14,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // sharedDisk has etcd's data and the backups of each host.
@@ -27,7 +27,7 @@ func newSharedDisks(t *testing.T, backup string) (*Fleet, *clientv3.Client) {
 	f := New(t, Config{
 		Agent: "backup: {url: 'file://" + sharedDisk + "/backups', compress: true, keep: 39" + backup + "}\n" +
 			"etcd.environment: {ETCD_MAX_WALS: '1', ETCD_SNAPSHOT_COUNT: '10'}\n",
-		Booted: func(ctx context.Context, h *lab.Host) error {
+		Booted: func(ctx context.Context, h *systemdlab.Host) error {
 			_, err := h.Exec(ctx, "sh", "-ec", "mkdir -p $0 /var/lib/etcd; mount -t tmpfs -o size=600m,mode=0755 tmpfs $0; "+
 				"mkdir -m 0700 $0/etcd $0/backups; mount --bind $0/etcd /var/lib/etcd", sharedDisk)
 			return err

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/start"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/freecpu"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // distributionUnit is a unit for etcd like the one in Debian's package. systemd does not create
@@ -106,7 +106,7 @@ func TestRestoreWithoutAgent(t *testing.T) {
 
 // plainMachine is a machine on which an operator has installed etcd without quorumd's agent.
 type plainMachine struct {
-	*lab.Host
+	*systemdlab.Host
 	t   *testing.T
 	env string // variables for etcdctl
 }
@@ -126,7 +126,7 @@ func startPlainMachines(t *testing.T, count byte) (all []*plainMachine) {
 			result.Fatal(t, err)
 		}
 	}
-	done, err := start.Await(t.Context())
+	done, err := freecpu.Await(t.Context())
 	must(err)
 	t.Cleanup(done)
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // the first run builds etcd and the file system of the hosts
@@ -135,11 +135,11 @@ func startPlainMachines(t *testing.T, count byte) (all []*plainMachine) {
 	cfg.setDefaults()
 	bin, err := build(ctx, cfg.Etcd)
 	must(err)
-	l, err := lab.New(ctx, lab.Options{Logf: t.Logf})
+	l, err := systemdlab.New(ctx, systemdlab.Options{Logf: t.Logf})
 	must(err)
 	t.Cleanup(func() { must(l.Close()) })
 	for n := range count {
-		h, err := l.AddHost(lab.HostSpec{Name: fmt.Sprintf("etcd%d", n), Addr: cfg.address(11 + n)})
+		h, err := l.AddHost(systemdlab.HostSpec{Name: fmt.Sprintf("etcd%d", n), Addr: cfg.address(11 + n)})
 		must(err)
 		h.Bind(bin.quorumd, "/opt/bin/quorumd")
 		h.Bind(bin.etcd, "/opt/bin/etcd")
@@ -201,7 +201,7 @@ func (m *plainMachine) await(script string) {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(m.t.Context(), forOneChange)
 	defer cancel()
-	err := fleet.Until(ctx, 200*time.Millisecond, script+" to succeed", func(ctx context.Context) error {
+	err := fleetcheck.Until(ctx, 200*time.Millisecond, script+" to succeed", func(ctx context.Context) error {
 		_, err := m.try(ctx, script)
 		return err
 	})

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestEtcdSettings checks what an operator sees when a setting of etcd changes, and when etcd cannot
@@ -18,7 +18,9 @@ import (
 func TestEtcdSettings(t *testing.T) {
 	t.Parallel()
 	f := New(t, Config{Agent: "etcd: {compaction: 1h, corruption_checks: true, quota: 1GiB}\n",
-		Provision: func(h *lab.Host) error { return h.WriteFile(operatorDropIn, []byte("[Service]\nUser=absent\n"), 0o644) }})
+		Provision: func(h *systemdlab.Host) error {
+			return h.WriteFile(operatorDropIn, []byte("[Service]\nUser=absent\n"), 0o644)
+		}})
 	f.formWithoutUser(f.Within(forBootstrap))
 	f.Settle(f.Within(forBootstrap))
 	id := f.followers(f.Within(time.Minute))[0]
@@ -65,7 +67,7 @@ func TestEtcdSettings(t *testing.T) {
 
 // awaitOutput repeats a command of quorumd on a host until its output contains all texts, and
 // returns that output.
-func (f *Fleet) awaitOutput(ctx context.Context, h *lab.Host, command string, texts ...string) (output string) {
+func (f *Fleet) awaitOutput(ctx context.Context, h *systemdlab.Host, command string, texts ...string) (output string) {
 	f.t.Helper()
 	f.until(ctx, fmt.Sprintf("quorumd %s to print %q", command, texts), func(ctx context.Context) error {
 		out, err := h.Exec(ctx, "sh", "-c", "AWS_ENDPOINT_URL=http://"+f.cfg.awsAddress().String()+" /opt/bin/quorumd "+command+" 2>&1 || true")

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestStaticNewAddress follows the manual's steps for a new address. Two adopted members move before
@@ -62,7 +62,7 @@ func (s *staticCluster) move(m *plainMachine, from, to string) {
 	s.t.Helper()
 	addresses := strings.NewReplacer("10.77.0.122", to, "10.77.0.12", from) // the manual's, after s.commands
 	s.follow(m, "sudo systemctl stop quorumd\n       sudo systemctl stop etcd")
-	m.run(fmt.Sprintf("ip addr del %s/%d dev eth0; ip addr add %s/%[2]d dev eth0", from, lab.Subnet.Bits(), to))
+	m.run(fmt.Sprintf("ip addr del %s/%d dev eth0; ip addr add %s/%[2]d dev eth0", from, systemdlab.Subnet.Bits(), to))
 	m.run(addresses.Replace(s.commands("/g' /etc/default/etcd")))
 	for _, o := range s.all {
 		o.run(addresses.Replace(s.commands("/g' /etc/quorumd/quorumd.yaml")))

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -72,7 +72,7 @@ func startAgent(m *plainMachine, config string) {
 
 // shareBootID copies the host's boot id to a file before each start of the agent, because in the
 // agent's sandbox, /proc shows the boot id of the real machine.
-func shareBootID(h *lab.Host) (err error) {
+func shareBootID(h *systemdlab.Host) (err error) {
 	for path, text := range map[string]string{
 		"quorumd.service.d/50-lab.conf": "[Unit]\nRequires=lab-boot-id.service\nAfter=lab-boot-id.service\n[Service]\nEnvironment=QUORUMD_SYSTEMD_BOOT_ID_FILE=/run/boot-id\n",
 		"lab-boot-id.service":           "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/cp /proc/sys/kernel/random/boot_id /run/boot-id\n",

@@ -19,15 +19,15 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/wording"
+	"github.com/quorumd/quorumd/test/kit/awswords"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // staticCluster has the machines of a cluster on the platform static, with no emulated AWS.
 type staticCluster struct {
 	t    *testing.T
-	lab  *lab.Lab
+	lab  *systemdlab.Lab
 	all  []*plainMachine
 	unit string      // of etcd
 	tls  *tls.Config // for clients; nil without TLS
@@ -62,7 +62,7 @@ func (s *staticCluster) close() {
 }
 
 // forbidMetadata listens at the address of instance metadata, in the host's own network namespace.
-func (s *staticCluster) forbidMetadata(h *lab.Host) {
+func (s *staticCluster) forbidMetadata(h *systemdlab.Host) {
 	ln, err := s.lab.Listen(h, h.MetadataAddr().String())
 	s.must(err)
 	var listener sync.WaitGroup
@@ -79,7 +79,7 @@ func (s *staticCluster) forbidMetadata(h *lab.Host) {
 func (s *staticCluster) said(output string) {
 	s.t.Helper()
 	for line := range strings.Lines(output) {
-		if word := wording.AboutAWS(line); word != "" {
+		if word := awswords.AboutAWS(line); word != "" {
 			s.t.Errorf("an output has the word %q: %s", word, line)
 		}
 	}
@@ -118,7 +118,7 @@ func (s *staticCluster) awaitHealthy() {
 func (s *staticCluster) awaitReboots(boots map[*plainMachine]string) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 3*forOneChange)
 	defer cancel()
-	s.must(fleet.Until(ctx, 20*time.Millisecond, "all machines to reboot", func(context.Context) (err error) {
+	s.must(fleetcheck.Until(ctx, 20*time.Millisecond, "all machines to reboot", func(context.Context) (err error) {
 		var down []string
 		for m, old := range boots {
 			if m.Kill(s.unit, 0) == 0 {
@@ -154,14 +154,14 @@ func (s *staticCluster) endpoints() (urls []string) {
 	return urls
 }
 
-func (s *staticCluster) startWriter(prefix string) *fleet.Writer {
-	w := fleet.StartWriter(fleet.WriterConfig{Endpoints: s.endpoints, Client: s.client, Prefix: prefix})
+func (s *staticCluster) startWriter(prefix string) *fleetcheck.Writer {
+	w := fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: s.endpoints, Client: s.client, Prefix: prefix})
 	s.t.Cleanup(w.Stop)
 	return w
 }
 
 // check reads each write that etcd has acknowledged.
-func (s *staticCluster) check(writers ...*fleet.Writer) {
+func (s *staticCluster) check(writers ...*fleetcheck.Writer) {
 	s.t.Helper()
 	client, err := s.client(s.endpoints()...)
 	s.must(err)

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestStatic follows docs/static.md on three hosts with Debian's unit for etcd. There is no emulated
@@ -131,11 +131,11 @@ func startStatic(t *testing.T) *staticCluster {
 	release, err := buildStaticRelease()
 	s.must(err)
 	unit := s.debianUnit()
-	s.lab, err = lab.New(ctx, lab.Options{Logf: t.Logf})
+	s.lab, err = systemdlab.New(ctx, systemdlab.Options{Logf: t.Logf})
 	s.must(err)
 	t.Cleanup(s.close)
 	for n, name := range []string{"etcd-a", "etcd-b", "etcd-c"} {
-		h, err := s.lab.AddHost(lab.HostSpec{Name: name, Addr: cfg.address(11 + byte(n))})
+		h, err := s.lab.AddHost(systemdlab.HostSpec{Name: name, Addr: cfg.address(11 + byte(n))})
 		s.must(err)
 		h.Bind(release, "/srv/release")
 		h.Bind(filepath.Join(etcd, "etcd"), "/usr/bin/etcd")

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/doctor"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -65,12 +65,12 @@ func installByScript(t *testing.T, setting string) *staticCluster {
 	cfg.setDefaults()
 	bin, err := build(t.Context(), cfg.Etcd)
 	s.must(err)
-	s.lab, err = lab.New(t.Context(), lab.Options{Logf: t.Logf})
+	s.lab, err = systemdlab.New(t.Context(), systemdlab.Options{Logf: t.Logf})
 	s.must(err)
 	t.Cleanup(s.close)
 	var nodes []string
 	for n := range byte(3) {
-		h, err := s.lab.AddHost(lab.HostSpec{Name: fmt.Sprintf("etcd%d", n), Addr: cfg.address(11 + n)})
+		h, err := s.lab.AddHost(systemdlab.HostSpec{Name: fmt.Sprintf("etcd%d", n), Addr: cfg.address(11 + n)})
 		s.must(err)
 		h.Bind(bin.quorumd, "/srv/quorumd")
 		h.Bind(bin.etcd, "/srv/etcd")

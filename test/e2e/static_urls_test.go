@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/quorumd/quorumd/test/testca"
+	"github.com/quorumd/quorumd/test/kit/testca"
 )
 
 // Each machine of these tests has a second network. The machine etcd-a has 10.78.0.1 in it, and so on.

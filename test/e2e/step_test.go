@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // step runs one step of a test. The fleet must settle before and after each step. All steps of a
@@ -40,7 +40,7 @@ func (f *Fleet) must(err error) {
 // until calls the function ok until it returns nil. Use until only if no event reports the change.
 func (f *Fleet) until(ctx context.Context, what string, ok func(context.Context) error) {
 	f.t.Helper()
-	f.must(fleet.Until(ctx, 50*time.Millisecond, what, ok))
+	f.must(fleetcheck.Until(ctx, 50*time.Millisecond, what, ok))
 }
 
 // awaitReason waits until the status of an instance's agent shows the given reason for the given
@@ -53,7 +53,7 @@ func (f *Fleet) awaitReason(ctx context.Context, id string, concern model.Concer
 // staysTrue checks for the duration d that the function ok returns nil.
 func (f *Fleet) staysTrue(ctx context.Context, d time.Duration, ok func() error) {
 	f.t.Helper()
-	f.must(fleet.StaysTrue(ctx, d, ok))
+	f.must(fleetcheck.StaysTrue(ctx, d, ok))
 }
 
 // followers returns the ids of all instances except the leader's, the oldest first.
@@ -64,7 +64,7 @@ func (f *Fleet) followers(ctx context.Context) []string {
 	return ids
 }
 
-func (f *Fleet) watchReboots(ctx context.Context) *fleet.Reboots {
+func (f *Fleet) watchReboots(ctx context.Context) *fleetcheck.Reboots {
 	f.t.Helper()
 	w, err := f.WatchReboots(ctx)
 	f.must(err)
@@ -72,7 +72,7 @@ func (f *Fleet) watchReboots(ctx context.Context) *fleet.Reboots {
 }
 
 // exec runs a command on a host, and fails the test if the command fails.
-func (f *Fleet) exec(ctx context.Context, h *lab.Host, argv ...string) string {
+func (f *Fleet) exec(ctx context.Context, h *systemdlab.Host, argv ...string) string {
 	f.t.Helper()
 	out, err := h.Exec(ctx, argv...)
 	f.must(err)
@@ -80,7 +80,7 @@ func (f *Fleet) exec(ctx context.Context, h *lab.Host, argv ...string) string {
 }
 
 // awaitState waits until a unit's property has the given value.
-func (f *Fleet) awaitState(ctx context.Context, h *lab.Host, unit, property, want string) {
+func (f *Fleet) awaitState(ctx context.Context, h *systemdlab.Host, unit, property, want string) {
 	f.t.Helper()
 	f.until(ctx, fmt.Sprintf("%s of %s on %s to be %q", property, unit, h.Spec.Hostname, want), func(ctx context.Context) error {
 		out, err := h.Exec(ctx, "systemctl", "show", "--value", "--property="+property, unit)
@@ -92,7 +92,7 @@ func (f *Fleet) awaitState(ctx context.Context, h *lab.Host, unit, property, wan
 }
 
 // awaitLog waits until a unit of a host has logged a text, during any boot.
-func (f *Fleet) awaitLog(ctx context.Context, h *lab.Host, unit, text string) {
+func (f *Fleet) awaitLog(ctx context.Context, h *systemdlab.Host, unit, text string) {
 	f.t.Helper()
 	f.until(ctx, fmt.Sprintf("%s on %s to log %q", unit, h.Spec.Hostname, text), func(ctx context.Context) error {
 		log, err := h.Journal(ctx, unit)
@@ -103,7 +103,7 @@ func (f *Fleet) awaitLog(ctx context.Context, h *lab.Host, unit, text string) {
 	})
 }
 
-func (f *Fleet) reboot(ctx context.Context, h *lab.Host) {
+func (f *Fleet) reboot(ctx context.Context, h *systemdlab.Host) {
 	f.t.Helper()
 	boot := h.BootID()
 	f.exec(ctx, h, "systemctl", "reboot")

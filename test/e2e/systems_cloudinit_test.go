@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/systems"
+	"github.com/quorumd/quorumd/test/world/distros"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestSystemsCloudInit boots one host with the real cloud-init. The certificates are below
@@ -15,7 +15,7 @@ import (
 func TestSystemsCloudInit(t *testing.T) {
 	var bin binaries
 	f := newIssued(t, Config{
-		System: systems.CloudInit, Size: 1,
+		System: distros.CloudInit, Size: 1,
 		Agent: "certificates: {ca: " + caParameter + ", dir: /etc/etcd/tls}\n",
 		UserData: func(f *Fleet) []byte {
 			bin = f.bin
@@ -23,7 +23,7 @@ func TestSystemsCloudInit(t *testing.T) {
 			f.must(err)
 			return data
 		},
-		Provision: func(h *lab.Host) error {
+		Provision: func(h *systemdlab.Host) error {
 			h.Bind(bin.quorumd, "/srv/quorumd")
 			h.Bind(bin.etcd, "/srv/etcd")
 			return nil

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/iam"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/systems"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/distros"
+	"github.com/quorumd/quorumd/test/world/iam"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestSystemsDrill follows the drill of docs/production.md on the user data of quorumd init. An evaluator
@@ -24,7 +24,7 @@ func TestSystemsDrill(t *testing.T) {
 	if _, err := exec.LookPath("aws"); err != nil {
 		t.Skip("the aws command is not installed")
 	}
-	f := newIssued(t, Config{System: systems.Flatcar, UserData: func(f *Fleet) []byte { return f.initUserData("") }})
+	f := newIssued(t, Config{System: distros.Flatcar, UserData: func(f *Fleet) []byte { return f.initUserData("") }})
 	d := newDrill(f)
 	f.Settle(f.Within(forBootstrap))
 	f.step("replace a node", 2*forOneChange, func(ctx context.Context) {
@@ -106,7 +106,7 @@ func (d *drill) next(beginning string) string {
 }
 
 // run runs the next command on a host, or with the AWS CLI if h is nil. ids replace the instances.
-func (d *drill) run(ctx context.Context, h *lab.Host, ids ...string) {
+func (d *drill) run(ctx context.Context, h *systemdlab.Host, ids ...string) {
 	d.f.t.Helper()
 	line := d.next(" ")
 	if strings.Count(line, "i-...") != len(ids) {
@@ -131,10 +131,10 @@ func (d *drill) run(ctx context.Context, h *lab.Host, ids ...string) {
 }
 
 // expect waits until quorumd status on a host has the texts of the next step.
-func (d *drill) expect(ctx context.Context, h *lab.Host) {
+func (d *drill) expect(ctx context.Context, h *systemdlab.Host) {
 	d.f.t.Helper()
 	texts := regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(d.next("must show `"), -1)
-	d.f.must(fleet.Until(ctx, readEvery, "the status of the drill", func(ctx context.Context) error {
+	d.f.must(fleetcheck.Until(ctx, readEvery, "the status of the drill", func(ctx context.Context) error {
 		out, _ := d.f.quorumd(ctx, h, "status") // the exit code is not 0 while the cluster is down
 		for _, text := range texts {
 			if !strings.Contains(out, text[1]) {

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/systems"
+	"github.com/quorumd/quorumd/test/world/distros"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 var (
@@ -34,7 +34,7 @@ const usageScript = `agent=$(systemctl show --value --property=MainPID quorumd);
 for p in $agent $etcd; do awk '{print ($14+$15+$16+$17)/100}' /proc/$p/stat; done
 awk '/^(RssAnon|RssShmem|VmPTE):/ {kept += $2} /^VmRSS:/ {all = $2} END {print kept, all}' /proc/$agent/status`
 
-func (f *Fleet) usageOf(ctx context.Context, h *lab.Host) (u hostUsage) {
+func (f *Fleet) usageOf(ctx context.Context, h *systemdlab.Host) (u hostUsage) {
 	_, err := fmt.Sscan(f.exec(ctx, h, "sh", "-ec", usageScript), &u.agentPID, &u.etcdPID, &u.AgentSeconds, &u.EtcdSeconds, &u.UnreclaimableKiB, &u.ResidentKiB)
 	f.must(err)
 	return u
@@ -42,7 +42,7 @@ func (f *Fleet) usageOf(ctx context.Context, h *lab.Host) (u hostUsage) {
 
 // TestIdleHosts boots the user data of quorumd init, and measures the idle agents for test/bench.
 func TestIdleHosts(t *testing.T) {
-	f := newIssued(t, Config{System: systems.Flatcar, UserData: func(f *Fleet) []byte { return f.initUserData("") }})
+	f := newIssued(t, Config{System: distros.Flatcar, UserData: func(f *Fleet) []byte { return f.initUserData("") }})
 	f.Settle(f.Within(forBootstrap))
 	ctx, all := f.Within(*idleFor+2*forOneChange), f.allHosts()
 	f.Writer.Stop()

@@ -14,15 +14,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/systems"
+	"github.com/quorumd/quorumd/test/world/distros"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // ownMachines is a lab for docs/machines.md. The page's address 10.0.0.N is the lab's 10.77.0.1N.
 type ownMachines struct {
 	*staticCluster
-	system   *systems.System
-	internet *systems.Internet
+	system   *distros.System
+	internet *distros.Internet
 	bin      binaries
 	// computer is the operator's own machine. Its directory /root has the directory of quorumd init.
 	computer *plainMachine
@@ -32,21 +32,21 @@ type ownMachines struct {
 
 const machinesPage = "machines.md"
 
-func newOwnMachines(t *testing.T, system *systems.System) *ownMachines {
+func newOwnMachines(t *testing.T, system *distros.System) *ownMachines {
 	o := &ownMachines{staticCluster: &staticCluster{t: t, unit: etcdUnit}, system: system}
 	var cfg Config
 	cfg.setDefaults()
 	var err error
 	o.bin, err = build(t.Context(), cfg.Etcd)
 	o.must(err)
-	o.lab, err = lab.New(t.Context(), lab.Options{Logf: t.Logf, Full: true})
+	o.lab, err = systemdlab.New(t.Context(), systemdlab.Options{Logf: t.Logf, Full: true})
 	o.must(err)
 	t.Cleanup(o.close)
-	o.internet, err = systems.NewInternet(t.Context(), o.lab, cfg.address(3), nil, filepath.Dir(o.bin.etcd))
+	o.internet, err = distros.NewInternet(t.Context(), o.lab, cfg.address(3), nil, filepath.Dir(o.bin.etcd))
 	o.must(err)
 	o.computer = o.addHost("computer", 9)
 	o.computer.Bind(o.bin.quorumd, "/usr/local/bin/quorumd")
-	o.must(systems.Debian.Boot(t.Context(), o.computer.Host, o.internet))
+	o.must(distros.Debian.Boot(t.Context(), o.computer.Host, o.internet))
 	o.computer.run(`ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519; printf 'User core\nStrictHostKeyChecking accept-new\nLogLevel error\n' >~/.ssh/config`)
 	return o
 }
@@ -54,7 +54,7 @@ func newOwnMachines(t *testing.T, system *systems.System) *ownMachines {
 // addHost adds a machine that is off. It knows the names etcd-a.example.com to etcd-e.example.com.
 func (o *ownMachines) addHost(name string, number byte) *plainMachine {
 	var cfg Config
-	h, err := o.lab.AddHost(lab.HostSpec{Name: name, Addr: cfg.address(10 + number)})
+	h, err := o.lab.AddHost(systemdlab.HostSpec{Name: name, Addr: cfg.address(10 + number)})
 	o.must(err)
 	o.must(shareBootID(h))
 	o.forbidMetadata(h)
@@ -71,14 +71,14 @@ func (o *ownMachines) addHost(name string, number byte) *plainMachine {
 // from the operator's directory.
 func (o *ownMachines) addMachine(number byte) *plainMachine {
 	m := o.addHost(fmt.Sprintf("etcd-%c", 'a'+number-1), number)
-	from, to := "/root/etcd/"+o.system.Name+".ign", systems.IgnitionFile
-	if o.system == systems.Debian {
+	from, to := "/root/etcd/"+o.system.Name+".ign", distros.IgnitionFile
+	if o.system == distros.Debian {
 		from, to = "/root/.ssh/id_ed25519.pub", "/home/core/.ssh/authorized_keys"
 	}
 	data, err := o.computer.ReadFile(from)
 	o.must(err)
 	o.must(m.WriteFile(to, data, 0o644))
-	if o.system == systems.FedoraCoreOS {
+	if o.system == distros.FedoraCoreOS {
 		o.must(raiseOOMScore(m.Host))
 	}
 	o.must(o.system.Boot(o.t.Context(), m.Host, o.internet))
@@ -97,7 +97,7 @@ func (o *ownMachines) offerEtcd() (flags string) {
 	dir, hash := "https://github.com/etcd-io/etcd/releases/download/"+release+"/", sha256.Sum256(archive)
 	o.internet.Offer(dir+name+".tar.gz", archive)
 	o.internet.Offer(dir+"SHA256SUMS", fmt.Appendf(nil, "%064d  etcd-%s-darwin-arm64.zip\n%x  %s.tar.gz\n", 0, release, hash, name))
-	mirror := "https://" + systems.Downloads + "/etcd.tar.gz"
+	mirror := "https://" + distros.Downloads + "/etcd.tar.gz"
 	o.internet.Offer(mirror, archive)
 	return fmt.Sprintf("--etcd-url %s --etcd-sha256 %x", mirror, hash)
 }
@@ -106,7 +106,7 @@ func (o *ownMachines) offerEtcd() (flags string) {
 func (o *ownMachines) offerAgent() (flags string) {
 	binary, err := os.ReadFile(o.bin.quorumd)
 	o.must(err)
-	url := "https://" + systems.Downloads + "/quorumd"
+	url := "https://" + distros.Downloads + "/quorumd"
 	o.internet.Offer(url, binary)
 	return fmt.Sprintf("--binary-url %s --binary-sha256 %x", url, sha256.Sum256(binary))
 }

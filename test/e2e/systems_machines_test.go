@@ -8,34 +8,34 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/systems"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/distros"
 )
 
 // TestSystemsMachines types the commands of docs/machines.md on empty hosts. There is no emulated AWS,
 // and each connection to the address of instance metadata fails the test.
 func TestSystemsMachines(t *testing.T) {
 	t.Run("script", func(t *testing.T) {
-		o := newOwnMachines(t, systems.Debian)
+		o := newOwnMachines(t, distros.Debian)
 		o.offerEtcd()
 		o.create()
 		o.useCluster()
 	})
 	t.Run("flatcar", func(t *testing.T) {
-		o := newOwnMachines(t, systems.Flatcar)
+		o := newOwnMachines(t, distros.Flatcar)
 		o.edits = []string{"sudo quorumd", "sudo /opt/bin/quorumd"}
 		o.create()
 		o.useCluster()
 	})
 	t.Run("fcos with host names", func(t *testing.T) {
-		o := newOwnMachines(t, systems.FedoraCoreOS)
+		o := newOwnMachines(t, distros.FedoraCoreOS)
 		o.edits = []string{"/etc/ssl/certs/etcd", "/etc/etcd/tls", "--ssh-key", o.offerAgent() + " --ssh-key",
 			"=10.0.0.1", "=etcd-a.example.com", "=10.0.0.2", "=etcd-b.example.com", "=10.0.0.3", "=etcd-c.example.com"}
 		o.create()
 		o.useCluster()
 	})
 	t.Run("mistakes and changes", func(t *testing.T) {
-		o := newOwnMachines(t, systems.Debian)
+		o := newOwnMachines(t, distros.Debian)
 		o.edits = []string{"--ssh-key", o.offerEtcd() + " --ssh-key"}
 		o.addEmptyMachines()
 		o.refuseOtherEtcd(o.all[0])
@@ -70,7 +70,7 @@ func (o *ownMachines) create() {
 
 // start follows the steps from the installation to the certificate of a client.
 func (o *ownMachines) start() {
-	if o.system == systems.Debian {
+	if o.system == distros.Debian {
 		o.types(installAll)
 	}
 	o.all[0].await("quorumd status | grep '" + startFresh + "'")
@@ -147,7 +147,7 @@ func (o *ownMachines) checkSettings() {
 }
 
 // restore follows docs/backups.md. The backup must have each write of a stopped writer.
-func (o *ownMachines) restore(writer *fleet.Writer) {
+func (o *ownMachines) restore(writer *fleetcheck.Writer) {
 	o.t.Log("a backup is restored")
 	a, others := o.all[0], o.all[1:]
 	name := regexp.MustCompile(`snapshots/\S+`).FindString(a.run("quorumd backup now"))
@@ -244,7 +244,7 @@ func (o *ownMachines) usePrivateS3() {
 	o.t.Log("an S3 server has a private CA")
 	o.must(o.internet.S3.AddBucket(o.t.Context(), "backups"))
 	for _, m := range o.all {
-		o.must(m.WriteFile("/etc/quorumd/s3.env", []byte("AWS_ACCESS_KEY_ID=key\nAWS_SECRET_ACCESS_KEY=secret\nAWS_ENDPOINT_URL_S3=https://"+systems.PrivateS3+"\n"), 0o600))
+		o.must(m.WriteFile("/etc/quorumd/s3.env", []byte("AWS_ACCESS_KEY_ID=key\nAWS_SECRET_ACCESS_KEY=secret\nAWS_ENDPOINT_URL_S3=https://"+distros.PrivateS3+"\n"), 0o600))
 		o.must(m.WriteFile(unitDir+"/quorumd.service.d/s3.conf", []byte("[Service]\nEnvironmentFile=/etc/quorumd/s3.env\n"), 0o644))
 		o.must(m.WriteFile("/etc/quorumd/s3-ca.pem", o.internet.PrivateCA.PEM, 0o644))
 	}

@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/systems"
+	"github.com/quorumd/quorumd/test/world/distros"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // runManual runs the commands of the manual that need sshd or a container.
@@ -24,7 +24,7 @@ func (f *Fleet) runManual(ctx context.Context) {
 			f.t.Errorf("%s does not show three healthy members:\n%s", command, out)
 		}
 	}
-	if f.cfg.System != systems.FedoraCoreOS {
+	if f.cfg.System != distros.FedoraCoreOS {
 		return
 	}
 	for _, command := range f.documented(`sudo podman exec etcd-member etcdctl`) {
@@ -56,7 +56,7 @@ func (f *Fleet) documented(pattern string) (commands []string) {
 
 // allowLogin lets root of one host log in to another host as core. On EC2, the system installs the
 // key of the instance's key pair in this way.
-func (f *Fleet) allowLogin(ctx context.Context, from, to *lab.Host) {
+func (f *Fleet) allowLogin(ctx context.Context, from, to *systemdlab.Host) {
 	f.t.Helper()
 	key := f.exec(ctx, from, "sh", "-ec", "ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519; cat /root/.ssh/id_ed25519.pub")
 	f.must(to.WriteFile("/home/core/.ssh/authorized_keys", []byte(key+"\n"), 0o644))

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/systems"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/distros"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
 // forConsole is longer than the five minutes after which quorumd-doctor.service writes its findings.
@@ -27,7 +27,7 @@ func TestSystemsRegistry(t *testing.T) {
 			var image string
 			f := newIssued(t, Config{System: s, Size: 1, UserData: func(f *Fleet) []byte {
 				r := f.Internet.Registry
-				image = systems.Mirror + "/etcd:v" + r.Version + "@" + r.Digest
+				image = distros.Mirror + "/etcd:v" + r.Version + "@" + r.Digest
 				return f.initUserData(image)
 			}})
 			f.Settle(f.Within(forBootstrap))
@@ -42,7 +42,7 @@ func TestSystemsRegistry(t *testing.T) {
 			})
 			f.step("a new node waits for the registry", forConsole+forOneChange, f.joinWithoutRegistry)
 			for _, inst := range f.Instances() {
-				f.checkImage(f.Within(time.Minute), f.Host(inst.ID), systems.Mirror+"/etcd", f.Internet.Registry.Digest)
+				f.checkImage(f.Within(time.Minute), f.Host(inst.ID), distros.Mirror+"/etcd", f.Internet.Registry.Digest)
 			}
 		})
 	}
@@ -91,7 +91,7 @@ func (f *Fleet) joinWithoutRegistry(ctx context.Context) {
 func (f *Fleet) awaitOutage(ctx context.Context, what, finding string, read func() (string, error)) {
 	f.t.Helper()
 	const cause = "503 Service Unavailable"
-	f.must(fleet.Until(ctx, time.Second, what+" to show the outage", func(ctx context.Context) error {
+	f.must(fleetcheck.Until(ctx, time.Second, what+" to show the outage", func(ctx context.Context) error {
 		members, err := f.Members(ctx)
 		if err != nil {
 			return err
@@ -111,7 +111,7 @@ func (f *Fleet) awaitOutage(ctx context.Context, what, finding string, read func
 // TestSystemsFirstImage starts a new cluster while the registry is down. The first instance must leave
 // nothing behind, so that its replacement starts the cluster without an operator.
 func TestSystemsFirstImage(t *testing.T) {
-	f := newIssued(t, Config{System: systems.Flatcar, Size: 1, UserData: func(f *Fleet) []byte {
+	f := newIssued(t, Config{System: distros.Flatcar, Size: 1, UserData: func(f *Fleet) []byte {
 		f.Internet.Registry.SetDown(true)
 		return f.initUserData("", "lifecycle: {launch_timeout: 30s}")
 	}})
@@ -120,7 +120,7 @@ func TestSystemsFirstImage(t *testing.T) {
 	f.Excuse(first.Spec.Hostname) // no member list exists when this instance ends
 	for command, text := range map[string]string{"status": "download of etcd's image", "doctor": "503 Service Unavailable"} {
 		f.until(ctx, "quorumd "+command+" to show the cause", func(ctx context.Context) error {
-			if out, _ := first.Exec(ctx, "sh", "-c", systems.Flatcar.Quorumd+" "+command+" 2>&1"); !strings.Contains(string(out), text) {
+			if out, _ := first.Exec(ctx, "sh", "-c", distros.Flatcar.Quorumd+" "+command+" 2>&1"); !strings.Contains(string(out), text) {
 				return fmt.Errorf("want %q, got:\n%s", text, out)
 			}
 			return nil

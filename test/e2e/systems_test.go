@@ -18,10 +18,10 @@ import (
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/model"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/systems"
-	"github.com/quorumd/quorumd/test/testca"
+	"github.com/quorumd/quorumd/test/kit/testca"
+	"github.com/quorumd/quorumd/test/world/distros"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 	dnsName     = "etcd.quorumd.internal"
 )
 
-var containerSystems = []*systems.System{systems.Flatcar, systems.FedoraCoreOS}
+var containerSystems = []*distros.System{distros.Flatcar, distros.FedoraCoreOS}
 
 // TestSystems boots the user data of quorumd init with Ignition, and runs etcd in containers. The
 // fleets run one after the other, because their hosts need much processor time.
@@ -37,7 +37,7 @@ func TestSystems(t *testing.T) {
 	for _, s := range containerSystems {
 		t.Run(s.Name, func(t *testing.T) {
 			cfg := Config{System: s, Provision: raiseOOMScore, UserData: func(f *Fleet) []byte { return f.initUserData("") }}
-			if s == systems.Flatcar {
+			if s == distros.Flatcar {
 				cfg.Provision = addUpdateService
 			}
 			f := newIssued(t, cfg)
@@ -104,13 +104,13 @@ func (f *Fleet) initUserData(image string, settings ...string) []byte {
 }
 
 // quorumd runs a command of quorumd on a host.
-func (f *Fleet) quorumd(ctx context.Context, h *lab.Host, args ...string) (string, error) {
+func (f *Fleet) quorumd(ctx context.Context, h *systemdlab.Host, args ...string) (string, error) {
 	out, err := h.Exec(ctx, append([]string{f.cfg.System.Quorumd}, args...)...)
 	return string(out), err
 }
 
 // awaitQuorumd repeats a command of quorumd until it succeeds and prints a text.
-func (f *Fleet) awaitQuorumd(ctx context.Context, h *lab.Host, text string, args ...string) {
+func (f *Fleet) awaitQuorumd(ctx context.Context, h *systemdlab.Host, text string, args ...string) {
 	f.t.Helper()
 	f.until(ctx, fmt.Sprintf("quorumd %s to print %q", args, text), func(ctx context.Context) error {
 		out, err := f.quorumd(ctx, h, args...)
@@ -124,7 +124,7 @@ func (f *Fleet) awaitQuorumd(ctx context.Context, h *lab.Host, text string, args
 
 // raiseOOMScore overrides the quadlet's OOMScoreAdjust=-900, because a host of the lab can only raise
 // the score.
-func raiseOOMScore(h *lab.Host) error {
+func raiseOOMScore(h *systemdlab.Host) error {
 	return h.WriteFile(unitDir+"/"+etcdUnit+".d/60-lab.conf", []byte("[Service]\nOOMScoreAdjust=500\n"), 0o644)
 }
 
@@ -138,7 +138,7 @@ func (f *Fleet) checkNodes(ctx context.Context) {
 		if failed := f.exec(ctx, h, "systemctl", "--failed", "--no-legend"); failed != "" {
 			f.t.Errorf("units have failed on %s:\n%s", inst.ID, failed)
 		}
-		if f.cfg.System == systems.Flatcar {
+		if f.cfg.System == distros.Flatcar {
 			f.awaitState(ctx, h, "locksmithd.service", "ActiveState", "inactive")
 		} else if score := f.exec(ctx, h, "sh", "-c", "cat /proc/$(pgrep -x etcd)/oom_score_adj"); score != "500" {
 			f.t.Errorf("etcd on %s has the oom_score_adj %s, want its unit's 500", inst.ID, score)
@@ -161,7 +161,7 @@ func (f *Fleet) checkNodes(ctx context.Context) {
 }
 
 // checkImage checks that etcd's container runs, and how the name of its image begins and ends.
-func (f *Fleet) checkImage(ctx context.Context, h *lab.Host, repository, end string) {
+func (f *Fleet) checkImage(ctx context.Context, h *systemdlab.Host, repository, end string) {
 	f.t.Helper()
 	got := f.exec(ctx, h, f.cfg.System.Engine, "inspect", "--format={{.State.Running}} {{.Config.Image}}", "etcd-member")
 	if !strings.HasPrefix(got, "true "+repository) || !strings.HasSuffix(got, end) {
@@ -170,7 +170,7 @@ func (f *Fleet) checkImage(ctx context.Context, h *lab.Host, repository, end str
 }
 
 // checkDoctor checks that quorumd doctor finds nothing. The disk of a busy test machine can be slow.
-func (f *Fleet) checkDoctor(ctx context.Context, h *lab.Host) {
+func (f *Fleet) checkDoctor(ctx context.Context, h *systemdlab.Host) {
 	f.t.Helper()
 	out, err := f.quorumd(ctx, h, "doctor")
 	if err != nil || strings.Count(out, "warn  ") != strings.Count(out, "warn  "+doctor.WarnDiskSlow) {
@@ -212,7 +212,7 @@ func (f *Fleet) refusesStranger(ctx context.Context, addr string) error {
 func (f *Fleet) rebootForUpdate(ctx context.Context) {
 	w, id := f.watchReboots(ctx), f.Leader(ctx)
 	h := f.Host(id)
-	if f.cfg.System == systems.Flatcar {
+	if f.cfg.System == distros.Flatcar {
 		f.must(f.Update(ctx, id))
 	} else {
 		f.askAsZincati(ctx, h, "pre-reboot")
@@ -223,7 +223,7 @@ func (f *Fleet) rebootForUpdate(ctx context.Context) {
 }
 
 // askAsZincati repeats a FleetLock request until it succeeds.
-func (f *Fleet) askAsZincati(ctx context.Context, h *lab.Host, request string) {
+func (f *Fleet) askAsZincati(ctx context.Context, h *systemdlab.Host, request string) {
 	f.t.Helper()
 	config := f.exec(ctx, h, "cat", "/etc/zincati/config.d/55-quorumd.toml")
 	base := regexp.MustCompile(`(?m)^base_url = "(.*)"$`).FindStringSubmatch(config)

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/seeds"
+	"github.com/quorumd/quorumd/test/kit/seeds"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -16,7 +16,7 @@ import (
 // systemd than TestUnitReader has.
 func TestSystemsUnitReader(t *testing.T) {
 	t.Parallel()
-	h := startReaderHost(t, lab.Options{Full: true})
+	h := startReaderHost(t, systemdlab.Options{Full: true})
 	g := unitGenerator{seeds.Rand(t.Name())}
 	h.compare("systemd", 200, g.systemd)
 	h.run(`mkdir -p /srv/image/bin /srv/one/etcd /srv/two/etcd; cp /srv/etcd /srv/image/bin

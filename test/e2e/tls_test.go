@@ -9,9 +9,9 @@ import (
 	"net"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/testca"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/kit/testca"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -54,13 +54,13 @@ func mutualTLS(t *testing.T, cfg Config) Config {
 	peers, cfg.PeerTLS = config("peers")
 	cfg.Agent += tlsConfig
 	more := cfg.Provision
-	cfg.Provision = func(h *lab.Host) error { return errors.Join(more(h), certify(h, clients, peers)) }
+	cfg.Provision = func(h *systemdlab.Host) error { return errors.Join(more(h), certify(h, clients, peers)) }
 	return cfg
 }
 
 // certify writes certificates to a host, with keys that the user etcd can read. So it also writes
 // the configuration file that makes systemd create this user at boot.
-func certify(h *lab.Host, clients, peers *testca.CA) error {
+func certify(h *systemdlab.Host, clients, peers *testca.CA) error {
 	user, err := units.File("sysusers-etcd.conf")
 	if err != nil {
 		return err

@@ -16,18 +16,18 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/lab"
-	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/seeds"
-	"github.com/quorumd/quorumd/test/start"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/freecpu"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/kit/seeds"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 // TestUnitReader compares package launch with the real systemd and the real shells. systemd runs
 // generated units, in which a program in place of etcd prints its arguments and variables.
 func TestUnitReader(t *testing.T) {
 	t.Parallel()
-	h := startReaderHost(t, lab.Options{})
+	h := startReaderHost(t, systemdlab.Options{})
 	g := unitGenerator{seeds.Rand(t.Name())}
 	h.compare("systemd", 300, g.systemd)
 	h.compare("shell", 100, g.shell)
@@ -101,14 +101,14 @@ func (g unitGenerator) shell() generatedUnit {
 // readerHost is a machine with the program unitreader as /srv/unitreader and as /srv/etcd.
 type readerHost struct{ *plainMachine }
 
-func startReaderHost(t *testing.T, o lab.Options) readerHost {
+func startReaderHost(t *testing.T, o systemdlab.Options) readerHost {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			result.Fatal(t, err)
 		}
 	}
-	done, err := start.Await(t.Context())
+	done, err := freecpu.Await(t.Context())
 	must(err)
 	t.Cleanup(done)
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // the first run builds the file system of the hosts
@@ -116,10 +116,10 @@ func startReaderHost(t *testing.T, o lab.Options) readerHost {
 	program, err := checkout.Build(ctx, "./test/e2e/unitreader", os.Stderr)
 	must(err)
 	o.Logf = t.Logf
-	l, err := lab.New(ctx, o)
+	l, err := systemdlab.New(ctx, o)
 	must(err)
 	t.Cleanup(func() { must(l.Close()) })
-	h, err := l.AddHost(lab.HostSpec{Name: "reader", Addr: new(Config).address(11)})
+	h, err := l.AddHost(systemdlab.HostSpec{Name: "reader", Addr: new(Config).address(11)})
 	must(err)
 	h.Bind(program, "/srv/unitreader")
 	h.Bind(program, "/srv/etcd")

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/lab"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
 const operatorDropIn = unitDir + "/" + etcdUnit + ".d/99-operator.conf"
@@ -71,7 +71,7 @@ func TestWrongEtcd(t *testing.T) {
 }
 
 // awaitHeadline waits until the first two lines of `quorumd status` on a host contain a text.
-func (f *Fleet) awaitHeadline(ctx context.Context, h *lab.Host, text string) {
+func (f *Fleet) awaitHeadline(ctx context.Context, h *systemdlab.Host, text string) {
 	f.t.Helper()
 	f.until(ctx, fmt.Sprintf("quorumd status to begin with %q", text), func(ctx context.Context) error {
 		head, err := h.Exec(ctx, "sh", "-c", "/opt/bin/quorumd status | head -n 2")

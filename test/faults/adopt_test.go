@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -42,10 +42,10 @@ func installedNextToEtcd(w *world) error {
 
 // adoptAll installs etcd by hand on all machines, and then lets the agents adopt the members. If
 // log is not empty, etcd keeps its write-ahead log in this subdirectory of the data directory.
-func (w *world) adoptAll(log string) []*hosts.Host {
+func (w *world) adoptAll(log string) []*processhosts.Host {
 	all := w.Hosts()
 	for _, h := range all {
-		must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
+		must(h.Machine().StopUnit(w.ctx, processhosts.AgentUnit))
 	}
 	for i, h := range all {
 		data, wal := filepath.Join(h.Dir, "etcd2"), ""
@@ -54,14 +54,14 @@ func (w *world) adoptAll(log string) []*hosts.Host {
 		}
 		must(w.installByHand(h, fmt.Sprintf("etcd%d", i), data, wal))
 	}
-	pids := w.processes(hosts.EtcdUnit)
+	pids := w.processes(processhosts.EtcdUnit)
 	for _, h := range all {
-		must(h.Machine().StartUnit(hosts.AgentUnit))
+		must(h.Machine().StartUnit(processhosts.AgentUnit))
 	}
 	for _, h := range all {
 		must(w.await("the member of "+h.ID+" to be adopted", func() error { return w.checkAdopted(h) }))
 	}
-	must(sameProcesses(pids, w.processes(hosts.EtcdUnit)))
+	must(sameProcesses(pids, w.processes(processhosts.EtcdUnit)))
 	return all
 }
 
@@ -87,10 +87,10 @@ func adoptedLosesQuorum(w *world) error {
 // installByHand restarts the etcd of a host as if an operator had installed it without quorumd. It
 // changes the member's name and data directory, and deletes all files and etcd keys of quorumd. If
 // wal is not empty, etcd keeps its write-ahead log in the directory wal.
-func (w *world) installByHand(h *hosts.Host, name, data, wal string) error {
+func (w *world) installByHand(h *processhosts.Host, name, data, wal string) error {
 	m := h.Machine()
-	must(m.StopUnit(w.ctx, hosts.EtcdUnit))
-	agentDropIn := units.DropIn{Unit: hosts.EtcdUnit, Name: "90-quorumd.conf"}
+	must(m.StopUnit(w.ctx, processhosts.EtcdUnit))
+	agentDropIn := units.DropIn{Unit: processhosts.EtcdUnit, Name: "90-quorumd.conf"}
 	text := get(os.ReadFile(m.Dirs().Path(agentDropIn)))
 	operatorText := strings.NewReplacer("ETCD_NAME="+h.ID, "ETCD_NAME="+name, "ETCD_DATA_DIR="+h.DataDir(), "ETCD_DATA_DIR="+data,
 		h.ID+"=", name+"=", "STATE=existing", "STATE=new").Replace(string(text))
@@ -99,12 +99,12 @@ func (w *world) installByHand(h *hosts.Host, name, data, wal string) error {
 		operatorText += fmt.Sprintf("Environment=%q\n", "ETCD_WAL_DIR="+wal)
 		must(os.Rename(filepath.Join(data, "member", "wal"), wal))
 	}
-	_, err := m.Dirs().WriteDropIn(units.DropIn{Unit: hosts.EtcdUnit, Name: "40-operators.conf", Content: []byte(operatorText)})
+	_, err := m.Dirs().WriteDropIn(units.DropIn{Unit: processhosts.EtcdUnit, Name: "40-operators.conf", Content: []byte(operatorText)})
 	for _, name := range []string{agentDropIn.Name, "10-quorumd-guard.conf"} {
-		_, removeErr := m.Dirs().RemoveDropIn(units.DropIn{Unit: hosts.EtcdUnit, Name: name})
+		_, removeErr := m.Dirs().RemoveDropIn(units.DropIn{Unit: processhosts.EtcdUnit, Name: name})
 		err = errors.Join(err, removeErr)
 	}
-	must(errors.Join(err, empty(h.StateDir()), m.Reload(), m.StartUnit(hosts.EtcdUnit)))
+	must(errors.Join(err, empty(h.StateDir()), m.Reload(), m.StartUnit(processhosts.EtcdUnit)))
 	return w.await("etcd on "+h.ID+" to serve", func() error {
 		client, err := w.Client(h.ClientURL())
 		if err != nil {
@@ -119,7 +119,7 @@ func (w *world) installByHand(h *hosts.Host, name, data, wal string) error {
 // checkAdopted returns nil if the agent of host h has adopted the member on this host, and has
 // saved the host's instance id in etcd. Without the instance id, other agents cannot remove the
 // member after the machine is lost.
-func (w *world) checkAdopted(h *hosts.Host) error {
+func (w *world) checkAdopted(h *processhosts.Host) error {
 	s, err := w.Status(w.ctx, h.ID)
 	if err != nil {
 		return err

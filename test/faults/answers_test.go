@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/seeds"
+	"github.com/quorumd/quorumd/test/kit/seeds"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // isChange reports whether an agent's call changes something in AWS or etcd. The names of etcd's
@@ -24,10 +24,10 @@ func isChange(call string) bool {
 
 // loseFirst drops the response when an agent calls an API method for the first time, if this method
 // changes something. The agent then does not know whether its call has succeeded.
-func loseFirst(c *hosts.Config) {
+func loseFirst(c *processhosts.Config) {
 	var mu sync.Mutex
 	lost := map[string]bool{}
-	c.Answered = func(a hosts.Answer) (forward bool) {
+	c.Answered = func(a processhosts.Answer) (forward bool) {
 		if !isChange(a.Call) {
 			return true
 		}
@@ -47,7 +47,7 @@ func loseFirst(c *hosts.Config) {
 }
 
 // loseSome drops a random quarter of the responses to calls that change something.
-func loseSome(c *hosts.Config) {
+func loseSome(c *processhosts.Config) {
 	random := seeds.Rand("lost responses")
-	c.Answered = func(a hosts.Answer) (forward bool) { return !isChange(a.Call) || random.IntN(4) != 0 }
+	c.Answered = func(a processhosts.Answer) (forward bool) { return !isChange(a.Call) || random.IntN(4) != 0 }
 }

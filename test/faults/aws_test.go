@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // awsSuites returns fleets in which AWS fails, or does not answer for some instances.
@@ -71,7 +71,7 @@ func replacedInOutage(w *world) error {
 }
 
 // abandon runs quorumd recover --abandon on a host, until the agent has noticed the loss and accepts.
-func (w *world) abandon(h *hosts.Host, ids ...string) {
+func (w *world) abandon(h *processhosts.Host, ids ...string) {
 	w.AllowNewCluster()
 	must(w.await("the agent to accept the request", func() error {
 		_, err := w.command(h, "recover", "--yes", "--abandon", strings.Join(ids, ","))
@@ -81,13 +81,13 @@ func (w *world) abandon(h *hosts.Host, ids ...string) {
 
 // restoredInOutage restores a backup on a new node while EC2 does not answer for the only old one.
 func restoredInOutage(w *world) error {
-	old := w.onlyHost(hosts.Group)
+	old := w.onlyHost(processhosts.Group)
 	saved := w.writtenKeys()
 	get(w.command(old, "backup", "now"))
 	w.writer.Stop() // later writes are lost
 	end := w.loseZones(old.ID)
 	must(w.Cloud.TerminateInstance(old.ID))
-	var heir *hosts.Host
+	var heir *processhosts.Host
 	must(w.await("a new machine", func() error {
 		on := w.Hosts()
 		if len(on) != 1 || on[0] == old {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // badStoreSuites returns fleets whose backup store cannot show which data is the newest. A new node
@@ -32,7 +32,7 @@ func badStoreSuites() []suite {
 func newGroupWithoutStore(w *world) error {
 	show := w.hideStore()
 	must(w.Launch(1))
-	h := w.onlyHost(hosts.Group)
+	h := w.onlyHost(processhosts.Group)
 	must(w.awaitOperatorNeeded(h, namesDoctor+"|"+namesRemedy))
 	must(w.discard(h))
 	get(w.Settle(w.ctx))
@@ -60,7 +60,7 @@ func damagedSuccessor(w *world) error {
 
 // circularChain makes two clusters the successors of each other. Both have a final backup.
 func circularChain(w *world) error {
-	h := w.onlyHost(hosts.Group)
+	h := w.onlyHost(processhosts.Group)
 	first := w.zeroAndBack()
 	must(w.awaitWrites(w.writer.Acked() + 5))
 	second := w.scaleToZero()

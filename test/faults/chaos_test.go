@@ -8,14 +8,14 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/seeds"
+	"github.com/quorumd/quorumd/test/kit/seeds"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // chaosSuite returns a fleet with random faults. Each round causes 15 faults. The flag -more adds
 // rounds.
-func chaosSuite(name string, cfg func(*hosts.Config)) suite {
+func chaosSuite(name string, cfg func(*processhosts.Config)) suite {
 	s := suite{name: name, cfg: cfg}
 	for round := range 1 + *more {
 		seed := seeds.Of(fmt.Sprint(name, round))
@@ -107,16 +107,16 @@ func (c *chaos) canLoseMachine() bool {
 }
 
 // pauseBriefly pauses the etcd of a host for 3 s.
-func (c *chaos) pauseBriefly(h *hosts.Host) error {
+func (c *chaos) pauseBriefly(h *processhosts.Host) error {
 	m := h.Machine()
 	if m == nil {
 		return nil
 	}
-	if err := m.KillUnit(hosts.EtcdUnit, syscall.SIGSTOP); err != nil {
+	if err := m.KillUnit(processhosts.EtcdUnit, syscall.SIGSTOP); err != nil {
 		return err
 	}
 	if err := c.wait(3 * time.Second); err != nil {
 		return err
 	}
-	return m.KillUnit(hosts.EtcdUnit, syscall.SIGCONT)
+	return m.KillUnit(processhosts.EtcdUnit, syscall.SIGCONT)
 }

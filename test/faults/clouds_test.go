@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakeaws"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
 // deadlineWithoutLock terminates a node that cannot acquire the lock in time. Another node holds

@@ -13,8 +13,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
-	"github.com/quorumd/quorumd/test/damage"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/damage"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var coldDatabaseSuite = suite{name: "a database that is not in memory", waits: true, realWaits: true, cfg: onDisk, scenarios: []scenario{
@@ -22,7 +22,7 @@ var coldDatabaseSuite = suite{name: "a database that is not in memory", waits: t
 }}
 
 // onDisk keeps the files out of the temporary directory, which can be in memory. Only the scenario compares.
-func onDisk(c *hosts.Config) {
+func onDisk(c *processhosts.Config) {
 	c.Dir = get(os.MkdirTemp("/var/tmp", "quorumd-"))
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_VERIFY_EVERY=0")
 }

@@ -15,8 +15,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // copySuites returns fleets with a second group, staging, that uses the backup store of the first
@@ -43,14 +43,14 @@ const staging = "staging"
 // change, and no message may suggest a command that would harm it.
 func stagingCopy(tagged, isolated bool) func(*world) error {
 	return func(w *world) error {
-		production, members := w.onlyHost(hosts.Group), get(w.Members(w.ctx))
-		must(w.awaitTag(hosts.Group))
+		production, members := w.onlyHost(processhosts.Group), get(w.Members(w.ctx))
+		must(w.awaitTag(processhosts.Group))
 		saved := w.writtenKeys()
 		get(w.command(production, "backup", "now"))
 		files := w.storedFiles()
-		g := hosts.SeparateGroup{Name: staging, Isolated: isolated}
+		g := processhosts.SeparateGroup{Name: staging, Isolated: isolated}
 		if tagged {
-			g.Tags = []fakeaws.Tag{{Key: lifecycle.ClusterTag, Value: w.clusterTag(hosts.Group)}}
+			g.Tags = []fakeaws.Tag{{Key: lifecycle.ClusterTag, Value: w.clusterTag(processhosts.Group)}}
 		}
 		must(w.AddSeparateGroup(g))
 		h := w.onlyHost(staging)
@@ -68,7 +68,7 @@ func stagingCopy(tagged, isolated bool) func(*world) error {
 		if now := get(w.Members(w.ctx)); len(now) != 1 || members.Kept(now) != 1 {
 			return fmt.Errorf("production has the members %s, want %s", now, members)
 		}
-		if tag := w.clusterTag(hosts.Group); tag != w.clusterID().String() {
+		if tag := w.clusterTag(processhosts.Group); tag != w.clusterID().String() {
 			return fmt.Errorf("production has the cluster tag %q, want %s", tag, w.clusterID())
 		}
 		if text, err := w.readStored(successorFile(w.clusterID())); !errors.Is(err, fs.ErrNotExist) {
@@ -82,7 +82,7 @@ func stagingCopy(tagged, isolated bool) func(*world) error {
 
 // checkAdviceOfCopy runs the commands that an operator tries first on a node of staging. None of them
 // may change anything, or suggest harm to production.
-func (w *world) checkAdviceOfCopy(h, production *hosts.Host) error {
+func (w *world) checkAdviceOfCopy(h, production *processhosts.Host) error {
 	file := filepath.Join(w.Dir(), "production.db")
 	must(w.saveSnapshot(file))
 	var all strings.Builder
@@ -104,7 +104,7 @@ var harmfulCommand = regexp.MustCompile(`terminate-instance|--abandon|attach-ins
 
 // harmless returns an error if a line of the text suggests terminating, abandoning or attaching the
 // instance of a host.
-func harmless(text string, h *hosts.Host) error {
+func harmless(text string, h *processhosts.Host) error {
 	for line := range strings.Lines(text) {
 		if harmfulCommand.MatchString(line) && strings.Contains(line, h.ID) {
 			return fmt.Errorf("a message of staging suggests harm to %s, which serves production: %s", h.ID, line)
@@ -114,7 +114,7 @@ func harmless(text string, h *hosts.Host) error {
 }
 
 // checkCopy checks that a host serves its own cluster, with the keys that production has saved.
-func (w *world) checkCopy(h *hosts.Host, saved map[string]int64) error {
+func (w *world) checkCopy(h *processhosts.Host, saved map[string]int64) error {
 	client := get(w.Client(h.ClientURL()))
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(w.ctx, 10*time.Second)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -45,23 +45,23 @@ func crashLoop(w *world) error {
 			}
 			return staysShown()
 		}))
-		must(fleet.StaysTrue(w.ctx, 3*time.Second, staysShown))
+		must(fleetcheck.StaysTrue(w.ctx, 3*time.Second, staysShown))
 		must(w.KillEtcd(sick.ID))
-		must(fleet.StaysTrue(w.ctx, 7*time.Second, staysShown))
+		must(fleetcheck.StaysTrue(w.ctx, 7*time.Second, staysShown))
 	}
 	return w.awaitReboots(old, other.ID)
 }
 
 // crashOnce kills the etcd of a host, and waits until the next one is ready, and its agent has seen that.
-func (w *world) crashOnce(h *hosts.Host) error {
-	run := h.Machine().UnitState(hosts.EtcdUnit).InvocationID
+func (w *world) crashOnce(h *processhosts.Host) error {
+	run := h.Machine().UnitState(processhosts.EtcdUnit).InvocationID
 	if err := w.KillEtcd(h.ID); err != nil {
 		return err
 	}
-	_, err := h.Machine().WaitUnit(w.ctx, hosts.EtcdUnit, func(s units.UnitState) bool {
+	_, err := h.Machine().WaitUnit(w.ctx, processhosts.EtcdUnit, func(s units.UnitState) bool {
 		return s.InvocationID != run && s.ActiveState == units.ActiveStateActive
 	})
-	return errors.Join(err, fleet.Until(w.ctx, 100*time.Millisecond, "the agent to see the new etcd", func(ctx context.Context) error {
+	return errors.Join(err, fleetcheck.Until(w.ctx, 100*time.Millisecond, "the agent to see the new etcd", func(ctx context.Context) error {
 		s, err := w.Status(ctx, h.ID)
 		if err == nil && (s.Etcd.Unit == nil || s.Etcd.Unit.Active != units.ActiveStateActive) {
 			err = fmt.Errorf("the unit is %+v", s.Etcd.Unit)
@@ -72,7 +72,7 @@ func (w *world) crashOnce(h *hosts.Host) error {
 
 // showsCrashLoop returns an error if the host other no longer has its boot id, or if the status or the
 // metrics of a node do not show that the etcd of sick keeps crashing.
-func (w *world) showsCrashLoop(sick *hosts.Host, boot string, other *hosts.Host) error {
+func (w *world) showsCrashLoop(sick *processhosts.Host, boot string, other *processhosts.Host) error {
 	if w.BootID(other.ID) != boot {
 		return fmt.Errorf("%s has rebooted while the etcd of %s keeps crashing", other.ID, sick.ID)
 	}
@@ -99,13 +99,13 @@ type restartCounts map[string]struct{ last, sum int }
 
 // betweenCrashes counts the new restarts. It reports whether an etcd is ready, but has been restarted three
 // times, and has not run for five minutes.
-func (r restartCounts) betweenCrashes(all []*hosts.Host) (found bool) {
+func (r restartCounts) betweenCrashes(all []*processhosts.Host) (found bool) {
 	for _, h := range all {
 		m := h.Machine()
 		if m == nil {
 			continue
 		}
-		s, n := m.UnitState(hosts.EtcdUnit), r[h.ID]
+		s, n := m.UnitState(processhosts.EtcdUnit), r[h.ID]
 		n.last, n.sum = s.NRestarts, n.sum+max(0, s.NRestarts-n.last)
 		ready := s.ActiveState == units.ActiveStateActive
 		if ready && time.Since(s.StateChange) > 5*time.Minute {

@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -54,9 +54,9 @@ func defragmentAll(w *world) error {
 }
 
 // defragsOf returns how each defragmentation on a host has ended: with its detail, or with its error.
-func defragsOf(h *hosts.Host) (out []string) {
+func defragsOf(h *processhosts.Host) (out []string) {
 	for _, l := range get(h.Journal()) {
-		if l.Action == (model.Defragment{}).Kind() && (l.Msg == hosts.Acted || l.Msg == hosts.Failed) {
+		if l.Action == (model.Defragment{}).Kind() && (l.Msg == processhosts.Acted || l.Msg == processhosts.Failed) {
 			out = append(out, cmp.Or(l.Error, l.Detail))
 		}
 	}
@@ -67,16 +67,16 @@ func defragsOf(h *hosts.Host) (out []string) {
 func defragSuite() suite {
 	const terminating = "defragment: interrupted, because this instance is terminating"
 	return suite{name: "interrupted defragmentations", waits: true, scenarios: []scenario{
-		{name: "the agent killed while etcd stops", smooth: true, within: 2 * time.Minute, run: defragInterrupted(model.DefragOffline, func(w *world, h *hosts.Host) error {
+		{name: "the agent killed while etcd stops", smooth: true, within: 2 * time.Minute, run: defragInterrupted(model.DefragOffline, func(w *world, h *processhosts.Host) error {
 			return w.KillAgent(h.ID) // the next agent process starts etcd, and repeats the work
 		})},
-		{name: "the agent stopped while etcd stops", smooth: true, run: defragInterrupted(model.DefragOffline, func(w *world, h *hosts.Host) error {
-			old := h.Machine().UnitPID(hosts.EtcdUnit)
-			must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
-			get(h.Machine().WaitUnit(w.ctx, hosts.EtcdUnit, func(s units.UnitState) bool { return s.Running() && s.MainPID != old }))
-			return h.Machine().StartUnit(hosts.AgentUnit)
+		{name: "the agent stopped while etcd stops", smooth: true, run: defragInterrupted(model.DefragOffline, func(w *world, h *processhosts.Host) error {
+			old := h.Machine().UnitPID(processhosts.EtcdUnit)
+			must(h.Machine().StopUnit(w.ctx, processhosts.AgentUnit))
+			get(h.Machine().WaitUnit(w.ctx, processhosts.EtcdUnit, func(s units.UnitState) bool { return s.Running() && s.MainPID != old }))
+			return h.Machine().StartUnit(processhosts.AgentUnit)
 		})},
-		{name: "the instance terminated while etcd stops", smooth: true, within: 2 * time.Minute, run: defragInterrupted(terminating, func(w *world, h *hosts.Host) error {
+		{name: "the instance terminated while etcd stops", smooth: true, within: 2 * time.Minute, run: defragInterrupted(terminating, func(w *world, h *processhosts.Host) error {
 			return w.Terminate(h.ID)
 		})},
 		{name: "the database has a second hard link", run: defragLinkedFile},
@@ -87,7 +87,7 @@ func defragSuite() suite {
 // defragInterrupted requests the defragmentation of a follower, and causes a fault while etcd stops.
 // The stop takes 7 s, because etcd waits that long for the end of a watch. A defragmentation must
 // then end with the given result.
-func defragInterrupted(result string, fault func(*world, *hosts.Host) error) func(*world) error {
+func defragInterrupted(result string, fault func(*world, *processhosts.Host) error) func(*world) error {
 	return func(w *world) error {
 		ids, _ := w.followers()
 		h := w.Host(ids[0])
@@ -96,7 +96,7 @@ func defragInterrupted(result string, fault func(*world, *hosts.Host) error) fun
 		<-client.Watch(w.ctx, "unused", clientv3.WithCreatedNotify())
 		before := len(defragsOf(h))
 		must(w.requestDefrag(h))
-		get(h.Machine().WaitUnit(w.ctx, hosts.EtcdUnit, func(s units.UnitState) bool { return !s.Running() }))
+		get(h.Machine().WaitUnit(w.ctx, processhosts.EtcdUnit, func(s units.UnitState) bool { return !s.Running() }))
 		must(fault(w, h))
 		return w.awaitDefrag(h, before, result)
 	}
@@ -105,13 +105,13 @@ func defragInterrupted(result string, fault func(*world, *hosts.Host) error) fun
 // defragLinkedFile checks that etcd keeps running if the agent cannot replace its database.
 func defragLinkedFile(w *world) error {
 	h := w.threeHosts()[0]
-	link, pid := filepath.Join(h.Dir, "link"), h.Machine().UnitPID(hosts.EtcdUnit)
+	link, pid := filepath.Join(h.Dir, "link"), h.Machine().UnitPID(processhosts.EtcdUnit)
 	db := filepath.Join(h.DataDir(), "member", "snap", "db")
 	must(os.Link(db, link))
 	before := len(defragsOf(h))
 	must(w.requestDefrag(h))
 	must(w.awaitDefrag(h, before, model.DefragOnline(db+" has a second hard link")))
-	if now := h.Machine().UnitPID(hosts.EtcdUnit); now != pid {
+	if now := h.Machine().UnitPID(processhosts.EtcdUnit); now != pid {
 		return fmt.Errorf("etcd on %s has the process id %d, want still %d", h.ID, now, pid)
 	}
 	return os.Remove(link)
@@ -134,7 +134,7 @@ func defragAllWithLoss(w *world) error {
 	return nil
 }
 
-func (w *world) requestDefrag(h *hosts.Host) error {
+func (w *world) requestDefrag(h *processhosts.Host) error {
 	if out, err := exec.CommandContext(w.ctx, w.Binaries().Quorumd, "defrag", "--socket", h.ControlSocket()).CombinedOutput(); err != nil {
 		return fmt.Errorf("quorumd defrag: %w\n%s", err, out)
 	}
@@ -143,7 +143,7 @@ func (w *world) requestDefrag(h *hosts.Host) error {
 
 // awaitDefrag waits until a defragmentation on a host has ended with this result. It ignores the
 // given number of earlier ones.
-func (w *world) awaitDefrag(h *hosts.Host, before int, want string) error {
+func (w *world) awaitDefrag(h *processhosts.Host, before int, want string) error {
 	return w.await(fmt.Sprintf("a defragmentation on %s that ends with %q", h.ID, want), func() error {
 		if all := defragsOf(h)[before:]; !slices.Contains(all, want) {
 			return fmt.Errorf("the results are %q", all)
@@ -154,7 +154,7 @@ func (w *world) awaitDefrag(h *hosts.Host, before int, want string) error {
 
 // compactionSuite returns a fleet whose etcd deletes only 50 revisions in a second.
 func compactionSuite() suite {
-	slow := func(c *hosts.Config) {
+	slow := func(c *processhosts.Config) {
 		c.EtcdEnv = append(c.EtcdEnv, "ETCD_COMPACTION_BATCH_LIMIT=10", "ETCD_COMPACTION_SLEEP_INTERVAL=200ms")
 	}
 	return suite{name: "slow compactions", cfg: slow, waits: true, scenarios: []scenario{

@@ -1,5 +1,5 @@
 // Package faults tests real agents and real etcd while machines, processes, disks, the network and
-// AWS fail. The machines are groups of processes on one computer (package hosts).
+// AWS fail. The machines are groups of processes on one computer (package processhosts).
 //
 //	make faults   # prints the table, and writes it to bin/faults.md
 //	go test -tags faults -count=1 -v ./test/faults -run TestFaults/matrix/leaving/paused

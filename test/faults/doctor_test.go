@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/doctor"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // healthyDoctor runs `quorumd doctor` on every node of a healthy fleet. The command must report no
@@ -57,7 +57,7 @@ func deniedDoctor(w *world) error {
 }
 
 // doctor returns what `quorumd doctor` finds on a host.
-func (w *world) doctor(h *hosts.Host) ([]doctor.Finding, error) {
+func (w *world) doctor(h *processhosts.Host) ([]doctor.Finding, error) {
 	cmd := exec.CommandContext(w.ctx, w.Binaries().Quorumd, "doctor", "--output", "json")
 	cmd.Env = append(append(os.Environ(), h.AgentEnv()...), "DBUS_SYSTEM_BUS_ADDRESS="+h.Machine().Address(), "QUORUMD_LISTEN_FLEETLOCK_USERS=root,zincati")
 	out, err := cmd.Output() // the command fails if it finds a problem

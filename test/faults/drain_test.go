@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var drainSuite = suite{name: "drains", waits: true, scenarios: []scenario{
@@ -25,7 +25,7 @@ var drainSuite = suite{name: "drains", waits: true, scenarios: []scenario{
 type cordons string
 
 // install writes the scripts of a host. The drain runs the command rest after the cordon.
-func (c cordons) install(h *hosts.Host, rest string) {
+func (c cordons) install(h *processhosts.Host, rest string) {
 	get(script(h, "pre-reboot.d", fmt.Sprintf("echo cordon %s >>%s\n%s", h.ID, c, rest)))
 	for _, dir := range []string{"post-reboot.d", "abort-reboot.d"} {
 		get(script(h, dir, fmt.Sprintf("echo uncordon %s >>%s", h.ID, c)))
@@ -92,7 +92,7 @@ func killedInDrain(w *world) error {
 	must(w.KillAgent(h.ID)) // a running agent waits before it repeats a script that has failed
 	must(os.WriteFile(h.RebootRequiredFile(), nil, 0o600))
 	must(w.awaitCordons(c, map[string]bool{h.ID: true}))
-	must(h.Machine().KillUnit(hosts.AgentUnit, syscall.SIGSTOP))
+	must(h.Machine().KillUnit(processhosts.AgentUnit, syscall.SIGSTOP))
 	get(w.command(other, "pause-reboots", "--reason", "incident", "--for", "1h"))
 	must(w.KillAgent(h.ID))
 	must(w.AwaitReason(w.ctx, h.ID, string(model.ConcernReboot), string(model.RebootsPaused)))

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // planSuites returns fleets whose members cannot reach each other, so etcd cannot elect a leader.
@@ -29,7 +29,7 @@ func planSuites() []suite {
 		killed.scenarios = append(killed.scenarios, scenario{name: fmt.Sprintf("agents killed in all phases of a restart plan, part %d of 3", k+1),
 			within: 3 * time.Minute, run: ofThree(killedInPlan(k))})
 	}
-	full := suite{name: "members cannot reach each other, and their databases are full", waits: true, fresh: true, cfg: func(c *hosts.Config) {
+	full := suite{name: "members cannot reach each other, and their databases are full", waits: true, fresh: true, cfg: func(c *processhosts.Config) {
 		s.cfg(c)
 		smallQuota(c)
 	}, scenarios: []scenario{{name: "agents do not restart etcd", within: 2 * time.Minute, run: ofThree(fullAndStuck)}}}
@@ -37,7 +37,7 @@ func planSuites() []suite {
 	// The fleets above run both rounds with the default version of etcd.
 	rounds := []scenario{{name: "both rounds of a restart plan", within: 3 * time.Minute, run: ofThree(bothRounds)}}
 	for _, version := range []string{"3.5", "3.7"} {
-		older := suite{name: s.name + ", etcd " + version, waits: true, fresh: true, scenarios: rounds, cfg: func(c *hosts.Config) {
+		older := suite{name: s.name + ", etcd " + version, waits: true, fresh: true, scenarios: rounds, cfg: func(c *processhosts.Config) {
 			s.cfg(c)
 			ofEtcd(version)(c)
 		}}
@@ -60,8 +60,8 @@ var (
 )
 
 // inSecondRound reports whether a log line shows that the agent has entered the second round.
-func inSecondRound(l hosts.Line) bool {
-	return l.Msg == hosts.Decided && l.Reason == string(model.ProposingRestart) && strings.Contains(l.Detail, fmt.Sprintf("round %d", model.AllAtOnce))
+func inSecondRound(l processhosts.Line) bool {
+	return l.Msg == processhosts.Decided && l.Reason == string(model.ProposingRestart) && strings.Contains(l.Detail, fmt.Sprintf("round %d", model.AllAtOnce))
 }
 
 // cutUntil cuts the links between the members until done returns nil. Then it restores the links,
@@ -81,7 +81,7 @@ func (w *world) cutUntil(what string, done func() error) error {
 		}
 		n := map[string]int{}
 		for _, l := range lines {
-			if l.Msg == hosts.Acting && l.Concern == string(model.ConcernElection) {
+			if l.Msg == processhosts.Acting && l.Concern == string(model.ConcernElection) {
 				n[l.Action]++
 			}
 		}
@@ -94,7 +94,7 @@ func (w *world) cutUntil(what string, done func() error) error {
 
 func (w *world) allDown() error {
 	for _, h := range w.Hosts() {
-		if m := h.Machine(); m != nil && m.UnitState(hosts.EtcdUnit).MainPID != 0 {
+		if m := h.Machine(); m != nil && m.UnitState(processhosts.EtcdUnit).MainPID != 0 {
 			return errors.New("etcd of " + h.ID + " runs")
 		}
 	}
@@ -124,11 +124,11 @@ func allKilledInPlan(w *world) error {
 		}
 		killed <- err
 	}
-	defer w.Follow(func(l hosts.Line) {
+	defer w.Follow(func(l processhosts.Line) {
 		switch {
-		case l.Msg == hosts.Acting && l.Action == "restart-etcd":
+		case l.Msg == processhosts.Acting && l.Action == "restart-etcd":
 			go restarts.Do(all)
-		case l.Msg == hosts.Acted && l.Action == "stop-etcd":
+		case l.Msg == processhosts.Acted && l.Action == "stop-etcd":
 			go stops.Do(all)
 		}
 	})()
@@ -145,7 +145,7 @@ func allKilledInPlan(w *world) error {
 			return fmt.Errorf("the agents were killed %d times, want 2", rounds)
 		}
 		for _, h := range w.Hosts() {
-			if m := h.Machine(); m != nil && m.UnitState(hosts.EtcdUnit).MainPID == 0 {
+			if m := h.Machine(); m != nil && m.UnitState(processhosts.EtcdUnit).MainPID == 0 {
 				return errors.New("etcd of " + h.ID + " is stopped")
 			}
 		}
@@ -165,7 +165,7 @@ func killedInPlan(k int) func(*world) error {
 			s.planned = append(s.planned, &plannedKill{point: firstRound[n%len(firstRound)], moment: moment((k + i) % 3), host: h.ID})
 			second[h.ID] = &plannedKill{point: secondRound[n%len(secondRound)], moment: moment((k + i) % 3), host: h.ID}
 		}
-		defer w.Follow(func(l hosts.Line) {
+		defer w.Follow(func(l processhosts.Line) {
 			if inSecondRound(l) {
 				s.mu.Lock()
 				if one := second[l.Host.ID]; one != nil {
@@ -193,11 +193,11 @@ func killedInPlan(k int) func(*world) error {
 
 // noRestart checks that every agent reports the given reason, and that no etcd restarts.
 func (w *world) noRestart(reason model.Reason) error {
-	before := w.processes(hosts.EtcdUnit)
+	before := w.processes(processhosts.EtcdUnit)
 	for _, h := range w.Hosts() {
 		must(w.awaitReason(h.ID, string(reason)))
 	}
-	return fleet.StaysTrue(w.ctx, 2*stuckAfter, func() error { return sameProcesses(before, w.processes(hosts.EtcdUnit)) })
+	return fleetcheck.StaysTrue(w.ctx, 2*stuckAfter, func() error { return sameProcesses(before, w.processes(processhosts.EtcdUnit)) })
 }
 
 // fullAndStuck fills etcd's databases, and then cuts the links between the members. The agents must
@@ -222,7 +222,7 @@ func fullAndStuck(w *world) error {
 
 // withLinks connects the members through proxies, so that cutUntil can cut the links. The agents
 // force an election after 10 s without a leader.
-func withLinks(c *hosts.Config) {
+func withLinks(c *processhosts.Config) {
 	forceElectionsSoon(c)
-	c.Links = hosts.Links{Delay: time.Millisecond}
+	c.Links = processhosts.Links{Delay: time.Millisecond}
 }

@@ -14,37 +14,37 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // stuckAfter is how long the agents in these tests wait for a leader before they force an election.
 const stuckAfter = 10 * time.Second
 
 // forceElectionsSoon makes the agents force an election after 10 s without a leader.
-func forceElectionsSoon(c *hosts.Config) {
+func forceElectionsSoon(c *processhosts.Config) {
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_FORCE_ELECTION_AFTER="+stuckAfter.String())
 }
 
 // electionSuites returns fleets whose etcd has no leader, or seems to have none. Each scenario
 // starts a new fleet, because agents force another election only after ten minutes.
 func electionSuites() []suite {
-	with := func(name string, s hosts.Security, scenarios ...scenario) suite {
-		return suite{name: name, waits: true, fresh: true, scenarios: scenarios, cfg: func(c *hosts.Config) {
+	with := func(name string, s processhosts.Security, scenarios ...scenario) suite {
+		return suite{name: name, waits: true, fresh: true, scenarios: scenarios, cfg: func(c *processhosts.Config) {
 			forceElectionsSoon(c)
 			c.Security = s
 		}}
 	}
 	return slices.Concat(planSuites(), []suite{
-		with("etcd without a leader", hosts.Security{},
+		with("etcd without a leader", processhosts.Security{},
 			scenario{name: "all members paused", within: 2 * time.Minute, run: ofThree(pauseMembers(3, 3))},
 			scenario{name: "one member paused while the others have a leader", within: 2 * time.Minute, run: ofThree(onePaused)},
 			scenario{name: "an agent reports false data", within: 2 * time.Minute, run: ofThree(falseStatus)},
 			scenario{name: "a majority of the members paused, and one agent sends invalid data", within: 2 * time.Minute, run: ofThree(garbage)}),
-		with("etcd without a leader, mutual TLS", hosts.Security{Clients: true, ClientCerts: true, Peers: true},
+		with("etcd without a leader, mutual TLS", processhosts.Security{Clients: true, ClientCerts: true, Peers: true},
 			scenario{name: "a majority of the members paused", within: 2 * time.Minute, run: ofThree(pauseMembers(2, 2))},
 			scenario{name: "agents with expired client certificates do not restart etcd", within: 2 * time.Minute, blind: true, run: ofThree(allExpired)}),
-		with("etcd without a leader, authentication", hosts.Security{User: "quorumd", Password: "first"},
+		with("etcd without a leader, authentication", processhosts.Security{User: "quorumd", Password: "first"},
 			scenario{name: "a majority of the members paused", within: 2 * time.Minute, run: ofThree(func(w *world) error {
 				must(errors.Join(w.EnableAuth(w.ctx), w.awaitServing()))
 				return pauseMembers(2, 2)(w)
@@ -66,7 +66,7 @@ func ofThree(run func(*world) error) func(*world) error {
 // pauseEtcd pauses the etcd of some hosts. A paused etcd responds again only after a restart.
 func (w *world) pauseEtcd(ids ...string) error {
 	for _, id := range ids {
-		if err := w.Host(id).Machine().KillUnit(hosts.EtcdUnit, syscall.SIGSTOP); err != nil {
+		if err := w.Host(id).Machine().KillUnit(processhosts.EtcdUnit, syscall.SIGSTOP); err != nil {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func (w *world) electionActions() (map[string]int, error) {
 			return nil, err
 		}
 		for _, l := range lines {
-			if l.Msg == hosts.Acting && l.Concern == string(model.ConcernElection) && (l.Action == "restart-etcd" || l.Action == "stop-etcd") {
+			if l.Msg == processhosts.Acting && l.Concern == string(model.ConcernElection) && (l.Action == "restart-etcd" || l.Action == "stop-etcd") {
 				n[l.Action+" "+l.Reason]++
 			}
 		}
@@ -157,10 +157,10 @@ func pauseMembers(n, maxRestarts int) func(*world) error {
 // paused member.
 func onePaused(w *world) error {
 	ids, _ := w.followers()
-	others := w.processes(hosts.EtcdUnit)
-	delete(others, ids[0]+" "+hosts.EtcdUnit)
+	others := w.processes(processhosts.EtcdUnit)
+	delete(others, ids[0]+" "+processhosts.EtcdUnit)
 	return w.limitRestarts(restartAlone, 1, 1, func() error {
-		return errors.Join(w.pauseEtcd(ids[0]), w.awaitServing(), sameProcesses(others, w.processes(hosts.EtcdUnit)))
+		return errors.Join(w.pauseEtcd(ids[0]), w.awaitServing(), sameProcesses(others, w.processes(processhosts.EtcdUnit)))
 	})
 }
 
@@ -171,18 +171,18 @@ func falseStatus(w *world) error {
 	ids, _ := w.followers()
 	h := w.Host(ids[0])
 	status := get(w.Status(w.ctx, h.ID))
-	must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
-	answer := get(fleet.FalseStatus(status))
+	must(h.Machine().StopUnit(w.ctx, processhosts.AgentUnit))
+	answer := get(fleetcheck.FalseStatus(status))
 	stop := get(inPlaceOf(h, answer))
-	before := w.processes(hosts.EtcdUnit)
+	before := w.processes(processhosts.EtcdUnit)
 	err := w.limitRestarts(restartInPlan, 0, 0, func() error {
-		return fleet.StaysTrue(w.ctx, 2*stuckAfter, func() error { return sameProcesses(before, w.processes(hosts.EtcdUnit)) })
+		return fleetcheck.StaysTrue(w.ctx, 2*stuckAfter, func() error { return sameProcesses(before, w.processes(processhosts.EtcdUnit)) })
 	})
-	return errors.Join(err, stop(), h.Machine().StartUnit(hosts.AgentUnit))
+	return errors.Join(err, stop(), h.Machine().StartUnit(processhosts.AgentUnit))
 }
 
 // inPlaceOf serves HTTP requests in place of a host's agent. The caller must stop the agent first.
-func inPlaceOf(h *hosts.Host, answer http.HandlerFunc) (stop func() error, err error) {
+func inPlaceOf(h *processhosts.Host, answer http.HandlerFunc) (stop func() error, err error) {
 	u, err := url.Parse(h.StatusURL())
 	if err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func inPlaceOf(h *hosts.Host, answer http.HandlerFunc) (stop func() error, err e
 	if err != nil {
 		return nil, err
 	}
-	return fleet.Serve(ln, answer), nil
+	return fleetcheck.Serve(ln, answer), nil
 }
 
 // garbage pauses the etcd of two nodes, and replaces the agent of the third node with a server that
@@ -200,10 +200,10 @@ func inPlaceOf(h *hosts.Host, answer http.HandlerFunc) (stop func() error, err e
 func garbage(w *world) error {
 	ids, leader := w.followers()
 	h := w.Host(ids[0])
-	must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
+	must(h.Machine().StopUnit(w.ctx, processhosts.AgentUnit))
 	var asked atomic.Int32
-	stop := get(inPlaceOf(h, fleet.InvalidStatus(&asked)))
-	agents := w.processes(hosts.AgentUnit)
+	stop := get(inPlaceOf(h, fleetcheck.InvalidStatus(&asked)))
+	agents := w.processes(processhosts.AgentUnit)
 	err := w.pauseEtcd(leader, ids[1])
 	if err == nil {
 		err = w.await("a leader while one of three agents sends invalid data", func() error {
@@ -217,7 +217,7 @@ func garbage(w *world) error {
 			return err
 		})
 	}
-	err = errors.Join(err, sameProcesses(agents, w.processes(hosts.AgentUnit)), stop(), h.Machine().StartUnit(hosts.AgentUnit))
+	err = errors.Join(err, sameProcesses(agents, w.processes(processhosts.AgentUnit)), stop(), h.Machine().StartUnit(processhosts.AgentUnit))
 	if n := asked.Load(); n < 3 {
 		err = errors.Join(err, fmt.Errorf("the server with invalid data got only %d requests, want at least 3", n))
 	}
@@ -233,11 +233,11 @@ func garbage(w *world) error {
 // agents must not restart etcd, because it may be healthy.
 func allExpired(w *world) error {
 	for _, h := range w.Hosts() {
-		must(errors.Join(h.CertifyAs(hosts.ClientPair, time.Now().Add(-time.Hour)), w.KillAgent(h.ID)))
+		must(errors.Join(h.CertifyAs(processhosts.ClientPair, time.Now().Add(-time.Hour)), w.KillAgent(h.ID)))
 	}
 	err := w.noRestart(model.LeaderUnknown)
 	for _, h := range w.Hosts() {
-		err = errors.Join(err, h.CertifyAs(hosts.ClientPair, time.Time{}))
+		err = errors.Join(err, h.CertifyAs(processhosts.ClientPair, time.Time{}))
 	}
 	return err
 }

@@ -14,17 +14,17 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // dnsName is a DNS name for the client ports of all members. When members change, the agents update
 // the addresses in DNS.
 const dnsName = "etcd.example.com"
 
-func withName(c *hosts.Config) {
+func withName(c *processhosts.Config) {
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_ENDPOINT_NAME="+dnsName, "QUORUMD_ENDPOINT_ZONE=Z0123", "QUORUMD_ENDPOINT_TTL=1s")
 }
 
@@ -49,7 +49,7 @@ func replaceAllBehindName(w *world) error {
 	}))
 	_, port, _ := net.SplitHostPort(strings.TrimPrefix(w.Endpoints()[0], "http://"))
 	url := "http://" + net.JoinHostPort(dnsName, port)
-	named := fleet.StartWriter(fleet.WriterConfig{Prefix: "named/", Endpoints: func() []string { return []string{url} },
+	named := fleetcheck.StartWriter(fleetcheck.WriterConfig{Prefix: "named/", Endpoints: func() []string { return []string{url} },
 		Client: func(urls ...string) (*clientv3.Client, error) {
 			return clientv3.New(clientv3.Config{Endpoints: urls, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(w.dialByName)}})
 		}})

@@ -17,7 +17,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 func exactSuites() []suite {
@@ -40,9 +40,9 @@ func restoreTwice(w *world) error {
 	get(w.quorumd(holder, "lock", "acquire", "--reason", "new disk", "--wait", "1m"))
 	name := regexp.MustCompile(`snapshots/\S+`).FindString(get(w.quorumd(holder, "backup", "now")))
 	get(w.quorumd(holder, "lock", "release"))
-	for _, restore := range []func(*hosts.Host) (string, error){
-		func(h *hosts.Host) (string, error) { return w.restore(h, name) },
-		func(h *hosts.Host) (string, error) {
+	for _, restore := range []func(*processhosts.Host) (string, error){
+		func(h *processhosts.Host) (string, error) { return w.restore(h, name) },
+		func(h *processhosts.Host) (string, error) {
 			return w.command(h, "recover", "--yes", "--other-cluster", "--snapshot", name)
 		},
 	} {

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/start"
+	"github.com/quorumd/quorumd/test/kit/freecpu"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var (
@@ -38,10 +38,10 @@ type scenario struct {
 const plannedGap = 10 * time.Second
 
 // suite is a fleet with scenarios that run one after the other. Several fleets run at the same time
-// if enough processors are free (package start).
+// if enough processors are free (package freecpu).
 type suite struct {
 	name string
-	cfg  func(*hosts.Config) // changes the configuration of the fleet; nil for no changes
+	cfg  func(*processhosts.Config) // changes the configuration of the fleet; nil for no changes
 	// fresh reports whether each scenario gets a new fleet without instances. Otherwise, all
 	// scenarios use the same cluster, one after the other.
 	fresh bool
@@ -56,7 +56,7 @@ type suite struct {
 	scenarios       []scenario
 }
 
-// TestMain allows all fleets to run in parallel, because start.Await already limits the number of
+// TestMain allows all fleets to run in parallel, because freecpu.Await already limits the number of
 // running fleets. The limit must be higher than the number of fleets, because a fleet counts while it
 // waits for the one before it.
 func TestMain(m *testing.M) {
@@ -98,7 +98,7 @@ func play(t *testing.T, jobs []job) {
 
 // awaitStart waits until the processors are free for one more fleet. Call done after the fleet has ended.
 func awaitStart(t *testing.T) (done func()) {
-	done, err := start.Await(t.Context())
+	done, err := freecpu.Await(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func awaitStart(t *testing.T) (done func()) {
 
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	bin, err := hosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
+	bin, err := processhosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
 	if err != nil {
 		result.Fatal(t, err)
 	}
@@ -164,7 +164,7 @@ func (s suite) totalTimeout() (sum time.Duration) {
 	return sum
 }
 
-func (s suite) play(t *testing.T, bin hosts.Binaries, results *table) {
+func (s suite) play(t *testing.T, bin processhosts.Binaries, results *table) {
 	var w *world
 	for _, sc := range s.scenarios {
 		t.Run(sc.name, func(t *testing.T) {

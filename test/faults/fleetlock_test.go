@@ -19,7 +19,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // answer is the response to a FleetLock client.
@@ -35,11 +35,11 @@ func (a answer) granted() bool { return a.status == http.StatusOK }
 // ignore this group.
 const anyGroup = "default"
 
-func clientOf(h *hosts.Host) string { return "client-of-" + h.ID }
+func clientOf(h *processhosts.Host) string { return "client-of-" + h.ID }
 
 // fleetLock sends a FleetLock request in the same way as Zincati. The verb pre-reboot requests the
 // lock, and steady-state releases it.
-func fleetLock(ctx context.Context, h *hosts.Host, verb, id, group string) (answer, error) {
+func fleetLock(ctx context.Context, h *processhosts.Host, verb, id, group string) (answer, error) {
 	body, err := json.Marshal(map[string]any{"client_params": map[string]string{"id": id, "group": group}})
 	if err != nil {
 		return answer{}, err
@@ -104,7 +104,7 @@ func raceForSlot(w *world) error {
 }
 
 // requestAtOnce makes the clients of all nodes request the lock at the same time.
-func requestAtOnce(ctx context.Context, all []*hosts.Host) ([]answer, error) {
+func requestAtOnce(ctx context.Context, all []*processhosts.Host) ([]answer, error) {
 	answers := make([]answer, len(all))
 	var g errgroup.Group
 	for i, h := range all {
@@ -119,7 +119,7 @@ func requestAtOnce(ctx context.Context, all []*hosts.Host) ([]answer, error) {
 // keepAndRelease requests the lock again while a client holds it. The agents must grant the
 // holder's request. They must refuse every other client, even another client on the holder's node.
 // Then keepAndRelease releases the lock.
-func keepAndRelease(w *world, all []*hosts.Host, holder int) error {
+func keepAndRelease(w *world, all []*processhosts.Host, holder int) error {
 	id := clientOf(all[holder])
 	again, err := fleetLock(w.ctx, all[holder], "pre-reboot", id, anyGroup)
 	if err == nil && !again.granted() {
@@ -159,18 +159,18 @@ func positionKept(w *world) error {
 	}
 	holder, early, late := all[0], all[1], all[2]
 	must(w.acquireLock(holder))
-	for _, h := range []*hosts.Host{early, late} {
+	for _, h := range []*processhosts.Host{early, late} {
 		must(w.awaitRefusal(h, model.AwaitLock))
 		must(w.await(h.ID+" to wait", func() error { return w.waitsForLock(h) }))
 	}
 	for _, how := range []func() error{
 		func() error { return w.KillAgent(early.ID) },
-		func() error { return early.Machine().RestartUnit(hosts.AgentUnit) },
+		func() error { return early.Machine().RestartUnit(processhosts.AgentUnit) },
 	} {
-		before := early.Machine().UnitPID(hosts.AgentUnit)
+		before := early.Machine().UnitPID(processhosts.AgentUnit)
 		must(how())
 		must(w.await("a new process of the agent", func() error {
-			if now := early.Machine().UnitPID(hosts.AgentUnit); now == 0 || now == before {
+			if now := early.Machine().UnitPID(processhosts.AgentUnit); now == 0 || now == before {
 				return errors.New("there is no new process")
 			}
 			// Check the queue before the client repeats its request, because the request would add
@@ -181,7 +181,7 @@ func positionKept(w *world) error {
 	must(w.releaseLock(holder))
 	// The later client must still wait, because the earlier client is ahead in the queue.
 	must(w.awaitRefusal(late, model.AwaitLock))
-	for _, h := range []*hosts.Host{early, late} {
+	for _, h := range []*processhosts.Host{early, late} {
 		must(w.acquireLock(h))
 		must(w.releaseLock(h))
 	}
@@ -189,20 +189,20 @@ func positionKept(w *world) error {
 }
 
 // acquireLock repeats the request for the lock until the node's client gets the lock.
-func (w *world) acquireLock(h *hosts.Host) error { return w.awaitAnswer(h, "pre-reboot", "") }
+func (w *world) acquireLock(h *processhosts.Host) error { return w.awaitAnswer(h, "pre-reboot", "") }
 
 // releaseLock repeats the request to release the lock until the node's client has released the
 // lock.
-func (w *world) releaseLock(h *hosts.Host) error { return w.awaitAnswer(h, "steady-state", "") }
+func (w *world) releaseLock(h *processhosts.Host) error { return w.awaitAnswer(h, "steady-state", "") }
 
 // awaitRefusal repeats the request for the lock until the agent refuses it with the given reason.
-func (w *world) awaitRefusal(h *hosts.Host, why model.Reason) error {
+func (w *world) awaitRefusal(h *processhosts.Host, why model.Reason) error {
 	return w.awaitAnswer(h, "pre-reboot", why)
 }
 
 // awaitAnswer repeats a request of the node's client until the agent refuses it with the given
 // reason. If the reason is "", the request must succeed instead.
-func (w *world) awaitAnswer(h *hosts.Host, verb string, reason model.Reason) error {
+func (w *world) awaitAnswer(h *processhosts.Host, verb string, reason model.Reason) error {
 	want := "to succeed"
 	if reason != "" {
 		want = "to be refused with the reason " + string(reason)
@@ -218,7 +218,7 @@ func (w *world) awaitAnswer(h *hosts.Host, verb string, reason model.Reason) err
 
 // waitsForLock returns nil if a node's agent waits for the lock, and the queue in etcd contains the
 // node. A restarted agent finds its position only in this queue.
-func (w *world) waitsForLock(h *hosts.Host) error {
+func (w *world) waitsForLock(h *processhosts.Host) error {
 	s, err := w.Status(w.ctx, h.ID)
 	if err != nil {
 		return err

@@ -14,17 +14,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // atStep calls the function begin. When an agent then reaches the given action, atStep calls the
 // function do with the agent's host. The parameter msg selects the moment: before the action
-// (hosts.Acting) or after it (hosts.Acted).
-func (w *world) atStep(msg string, step point, begin func() error, do func(*hosts.Host) error) error {
-	seen := make(chan *hosts.Host, 1)
-	defer w.Follow(func(l hosts.Line) {
+// (processhosts.Acting) or after it (processhosts.Acted).
+func (w *world) atStep(msg string, step point, begin func() error, do func(*processhosts.Host) error) error {
+	seen := make(chan *processhosts.Host, 1)
+	defer w.Follow(func(l processhosts.Line) {
 		if l.Msg == msg && step.is(l) {
 			select {
 			case seen <- l.Host:
@@ -47,7 +47,7 @@ func (w *world) atStep(msg string, step point, begin func() error, do func(*host
 // about to save the given part of its state, for example its proposal for the initial cluster.
 func resizeAt(record string, desired int) func(*world) error {
 	return func(w *world) error {
-		return w.atStep(hosts.Acting, point{"write-record", record}, func() error { return w.Launch(3) }, func(*hosts.Host) error {
+		return w.atStep(processhosts.Acting, point{"write-record", record}, func() error { return w.Launch(3) }, func(*processhosts.Host) error {
 			if err := w.Scale(desired); err != nil {
 				return err
 			}
@@ -66,7 +66,7 @@ func resizeAt(record string, desired int) func(*world) error {
 // this agent's instance.
 func terminateAtRecord(record string) func(*world) error {
 	return func(w *world) error {
-		return w.atStep(hosts.Acting, point{"write-record", record}, func() error { return w.Launch(3) }, func(h *hosts.Host) error {
+		return w.atStep(processhosts.Acting, point{"write-record", record}, func() error { return w.Launch(3) }, func(h *processhosts.Host) error {
 			w.Excuse(h.ID)
 			w.hookMayTimeOut[h.ID] = true // the launch hook of a terminating instance is allowed to time out
 			return w.Terminate(h.ID)
@@ -102,7 +102,7 @@ func wipe(withState bool) func(*world) error {
 
 // whileOff switches a machine off, calls the function do to change the machine's disk, and switches
 // the machine on again.
-func (w *world) whileOff(h *hosts.Host, do func() error) error {
+func (w *world) whileOff(h *processhosts.Host, do func() error) error {
 	if err := w.PowerOff(h.ID); err != nil {
 		return err
 	}
@@ -122,7 +122,7 @@ func empty(dir string) error {
 
 // staleInitialCluster adds a member that does not exist to ETCD_INITIAL_CLUSTER in the drop-in of a
 // host's etcd.
-func staleInitialCluster(h *hosts.Host) error {
+func staleInitialCluster(h *processhosts.Host) error {
 	path := dropIn(h)
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -139,8 +139,8 @@ func staleInitialCluster(h *hosts.Host) error {
 const stranger = "i-stranger"
 
 // dropIn returns the path of the drop-in where the agent saves etcd's start parameters.
-func dropIn(h *hosts.Host) string {
-	return filepath.Join(h.Dir, "system", hosts.EtcdUnit+".d", "90-quorumd.conf")
+func dropIn(h *processhosts.Host) string {
+	return filepath.Join(h.Dir, "system", processhosts.EtcdUnit+".d", "90-quorumd.conf")
 }
 
 // diskOfAnother replaces the disk of a machine with a copy of another node's disk. The agent must
@@ -190,7 +190,7 @@ func toZero(w *world) error {
 	}))
 	// The reason ScalingToZero does not identify the last voter. Another node reports it, too, if the
 	// last voter stops etcd before that node has read the lock again.
-	last := slices.DeleteFunc(all, func(h *hosts.Host) bool { return w.reasonGiven(h.ID, "FinalBackup") != nil })
+	last := slices.DeleteFunc(all, func(h *processhosts.Host) bool { return w.reasonGiven(h.ID, "FinalBackup") != nil })
 	if len(last) != 1 {
 		return fmt.Errorf("%d nodes made a last backup, want only the last voter", len(last))
 	}
@@ -211,9 +211,9 @@ func toZero(w *world) error {
 func allLost(w *world) error {
 	get(w.quorumd(w.Hosts()[0], "backup", "now"))
 	nodes := w.loseAll()
-	must(fleet.StaysTrue(w.ctx, 5*time.Second, func() error {
+	must(fleetcheck.StaysTrue(w.ctx, 5*time.Second, func() error {
 		for _, h := range nodes {
-			if m := h.Machine(); m == nil || m.UnitPID(hosts.EtcdUnit) != 0 {
+			if m := h.Machine(); m == nil || m.UnitPID(processhosts.EtcdUnit) != 0 {
 				return fmt.Errorf("%s is off or has started etcd", h.ID)
 			}
 		}
@@ -231,14 +231,14 @@ func allLost(w *world) error {
 
 // requestFresh requests a new cluster from a host's agent, as an operator does after the permanent
 // loss of the old cluster.
-func (w *world) requestFresh(h *hosts.Host) error {
+func (w *world) requestFresh(h *processhosts.Host) error {
 	_, err := w.quorumd(h, "bootstrap", "--fresh", "--yes")
 	return err
 }
 
 // quorumd runs a quorumd command on a host, as an operator does. It first waits until the host's
 // agent accepts commands.
-func (w *world) quorumd(h *hosts.Host, args ...string) (string, error) {
+func (w *world) quorumd(h *processhosts.Host, args ...string) (string, error) {
 	must(w.await("the control socket of "+h.ID, func() error {
 		_, err := os.Stat(h.ControlSocket())
 		return err

@@ -14,9 +14,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // quota is the maximum size of etcd's database in bytes. It is small, so that a test can quickly
@@ -112,7 +112,7 @@ func fullOnRequest(w *world) error {
 	return w.endAlarmOnRequest(h, client)
 }
 
-func (w *world) endAlarmOnRequest(h *hosts.Host, client *clientv3.Client) error {
+func (w *world) endAlarmOnRequest(h *processhosts.Host, client *clientv3.Client) error {
 	if alarms := get(client.AlarmList(w.ctx)); len(alarms.Alarms) == 0 {
 		return errors.New("the NOSPACE alarm ended before the operator's request")
 	}
@@ -140,7 +140,7 @@ func fullDatabase(w *world) error {
 		}
 		return err
 	}))
-	if slices.ContainsFunc(get(w.Host(leader).Journal()), func(l hosts.Line) bool { return l.Action == "acquire-lock" }) {
+	if slices.ContainsFunc(get(w.Host(leader).Journal()), func(l processhosts.Line) bool { return l.Action == "acquire-lock" }) {
 		return errors.New("the agent tried to acquire the lock, although etcd refuses all writes during the alarm")
 	}
 	h := w.threeHosts()[0]
@@ -183,7 +183,7 @@ func fullOfLiveData(w *world) error {
 	for _, h := range all {
 		config := strings.Replace(string(get(os.ReadFile(h.ConfigFile()))), quotaKey, "\n  quota: 1GiB\n", 1)
 		must(os.WriteFile(h.ConfigFile(), []byte(config), 0o600))
-		for _, unit := range []string{hosts.AgentUnit, hosts.EtcdUnit} {
+		for _, unit := range []string{processhosts.AgentUnit, processhosts.EtcdUnit} {
 			must(errors.Join(h.Machine().StopUnit(w.ctx, unit), h.Machine().StartUnit(unit)))
 			w.awaitSummary(h.ID, "")
 		}
@@ -193,7 +193,7 @@ func fullOfLiveData(w *world) error {
 }
 
 // awaitReads waits until the member on a host serves reads.
-func (w *world) awaitReads(h *hosts.Host) {
+func (w *world) awaitReads(h *processhosts.Host) {
 	one := get(w.Client(h.ClientURL()))
 	defer one.Close()
 	must(w.await(h.ID+" to serve", func() error {
@@ -206,9 +206,9 @@ func (w *world) awaitReads(h *hosts.Host) {
 var quotaKey = fmt.Sprintf("\n  quota: %d\n", quota)
 
 // smallQuotaDefrag sets the quota in quorumd.yaml, and turns the automatic defragmentation on.
-func smallQuotaDefrag(c *hosts.Config) {
+func smallQuotaDefrag(c *processhosts.Config) {
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_DEFRAG_FREE_PERCENT=50")
-	c.Provision = func(h *hosts.Host, _ string) error {
+	c.Provision = func(h *processhosts.Host, _ string) error {
 		config, err := os.ReadFile(h.ConfigFile())
 		if err != nil {
 			return err
@@ -218,7 +218,7 @@ func smallQuotaDefrag(c *hosts.Config) {
 }
 
 // makeRoom frees space in the databases with etcd's own requests, as an operator can still do.
-func (w *world) makeRoom(members fleet.Members) error {
+func (w *world) makeRoom(members fleetcheck.Members) error {
 	var urls []string
 	for _, m := range members {
 		urls = append(urls, m.ClientURLs...)
@@ -226,5 +226,5 @@ func (w *world) makeRoom(members fleet.Members) error {
 	client := get(w.Client(urls...))
 	defer client.Close()
 	resp := get(client.Delete(w.ctx, filling, clientv3.WithPrefix()))
-	return fleet.FreeSpace(w.ctx, client, urls, resp.Header.Revision, quota)
+	return fleetcheck.FreeSpace(w.ctx, client, urls, resp.Header.Revision, quota)
 }

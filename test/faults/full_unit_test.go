@@ -9,13 +9,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // unitQuotaSuite returns a fleet whose quota is not in quorumd.yaml, so the agents must ask etcd for it.
 // The operator of this fleet does not read quorumd status.
 func unitQuotaSuite() suite {
-	return suite{name: "full database, quota in etcd's unit", cfg: func(c *hosts.Config) {
+	return suite{name: "full database, quota in etcd's unit", cfg: func(c *processhosts.Config) {
 		smallQuota(c)
 		c.AgentEnv = append(c.AgentEnv, "QUORUMD_DEFRAG_FREE_PERCENT=50")
 	}, scenarios: []scenario{
@@ -36,7 +36,7 @@ func fullThenCompacted(live int, late bool) func(*world) error {
 		must(w.fillDatabase(client, live))
 		if late {
 			must(w.await("a defragmentation", func() error {
-				if !slices.ContainsFunc(all, func(h *hosts.Host) bool { return len(defragsOf(h)) > 0 }) {
+				if !slices.ContainsFunc(all, func(h *processhosts.Host) bool { return len(defragsOf(h)) > 0 }) {
 					return errors.New("no agent has defragmented its member")
 				}
 				return nil
@@ -53,10 +53,10 @@ func fullThenLargerUnit(w *world) error {
 	defer client.Close()
 	must(w.fillDatabase(client, 400))
 	for _, h := range w.threeHosts() {
-		dropIn := filepath.Join(h.Dir, "system", hosts.EtcdUnit+".d", "99-quota.conf")
+		dropIn := filepath.Join(h.Dir, "system", processhosts.EtcdUnit+".d", "99-quota.conf")
 		must(os.WriteFile(dropIn, []byte("[Service]\nEnvironment=ETCD_QUOTA_BACKEND_BYTES=1073741824\n"), 0o644))
 		m := h.Machine()
-		must(errors.Join(m.Reload(), m.StopUnit(w.ctx, hosts.EtcdUnit), m.StartUnit(hosts.EtcdUnit)))
+		must(errors.Join(m.Reload(), m.StopUnit(w.ctx, processhosts.EtcdUnit), m.StartUnit(processhosts.EtcdUnit)))
 		w.awaitReads(h)
 	}
 	return w.awaitAlarmEnd(client)

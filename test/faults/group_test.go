@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // groupSuites returns fleets that test operations of an Auto Scaling group, such as standby, detach
@@ -22,7 +22,7 @@ func groupSuites() []suite {
 			{name: "the last voter on a detached instance", within: 2 * time.Minute, run: lastVoterDetached},
 			{name: "an instance set unhealthy", run: setUnhealthy},
 			{name: "warm pool of running instances", within: 2 * time.Minute, run: func(w *world) error {
-				return fleet.WarmPool(w.ctx, w.Observer, fakeaws.PoolRunning)
+				return fleetcheck.WarmPool(w.ctx, w.Observer, fakeaws.PoolRunning)
 			}},
 		}},
 		{name: "all instances replaced", scenarios: []scenario{
@@ -34,7 +34,7 @@ func groupSuites() []suite {
 // staysMember checks for the duration d that an instance's member stays a voter, and that the
 // instance's agent does not begin to leave.
 func (w *world) staysMember(id string, d time.Duration) error {
-	return fleet.StaysTrue(w.ctx, d, func() error {
+	return fleetcheck.StaysTrue(w.ctx, d, func() error {
 		members, err := w.Members(w.ctx)
 		if err != nil {
 			return err
@@ -54,22 +54,22 @@ func (w *world) staysMember(id string, d time.Duration) error {
 // so the leader's member must stay a voter, even while the group replaces another instance.
 func standbyAndBack(w *world) error {
 	ids, leader := w.followers()
-	must(w.Cloud.EnterStandby(hosts.Group, []string{leader}, true))
+	must(w.Cloud.EnterStandby(processhosts.Group, []string{leader}, true))
 	must(w.staysMember(leader, 4*time.Second))
 	must(w.Terminate(ids[0]))
 	get(w.awaitEvent(fakeaws.LeftGroup, ids[0]))
 	get(w.awaitEvent(fakeaws.InService, ""))
 	must(w.staysMember(leader, time.Second))
-	return w.Cloud.ExitStandby(hosts.Group, []string{leader})
+	return w.Cloud.ExitStandby(processhosts.Group, []string{leader})
 }
 
 // detachedAndBack detaches an instance from the group and attaches the instance again. The
 // instance's member must stay a voter.
 func detachedAndBack(w *world) error {
 	ids, _ := w.followers()
-	must(w.Cloud.DetachInstances(hosts.Group, ids[:1], true))
+	must(w.Cloud.DetachInstances(processhosts.Group, ids[:1], true))
 	must(w.staysMember(ids[0], 6*time.Second))
-	return w.Cloud.AttachInstances(hosts.Group, ids[:1])
+	return w.Cloud.AttachInstances(processhosts.Group, ids[:1])
 }
 
 // lastVoterDetached detaches the leader's instance from the group, and scales the group to zero.
@@ -77,7 +77,7 @@ func detachedAndBack(w *world) error {
 // must find this voter through the cluster tag.
 func lastVoterDetached(w *world) error {
 	_, leader := w.followers()
-	must(w.Cloud.DetachInstances(hosts.Group, []string{leader}, true))
+	must(w.Cloud.DetachInstances(processhosts.Group, []string{leader}, true))
 	for _, step := range []struct {
 		desired int
 		each    fakeaws.EventKind
@@ -89,7 +89,7 @@ func lastVoterDetached(w *world) error {
 			seen = e.Seq
 		}
 	}
-	return w.Cloud.AttachInstances(hosts.Group, []string{leader})
+	return w.Cloud.AttachInstances(processhosts.Group, []string{leader})
 }
 
 func setUnhealthy(w *world) error {
@@ -102,7 +102,7 @@ func setUnhealthy(w *world) error {
 // refreshInstances replaces all three instances with an instance refresh that launches first.
 func refreshInstances(w *world) error {
 	old := w.Instances()
-	get(w.Cloud.StartRefresh(hosts.Group, fakeaws.RefreshConfig{MinHealthy: new(100), MaxHealthy: new(110)}))
+	get(w.Cloud.StartRefresh(processhosts.Group, fakeaws.RefreshConfig{MinHealthy: new(100), MaxHealthy: new(110)}))
 	end := get(w.awaitEvent(fakeaws.RefreshEnded, ""))
 	if !strings.HasSuffix(end.Note, fakeaws.RefreshSuccessful) {
 		return fmt.Errorf("the instance refresh ended with %s", end.Note)

@@ -13,9 +13,9 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // severalGroupsSuites returns fleets with several Auto Scaling groups that share one etcd cluster.
@@ -36,7 +36,7 @@ func severalGroupsSuites() []suite {
 
 // sharedTag is the tag quorumd:cluster. Groups with the same value of this tag share one etcd
 // cluster.
-var sharedTag = fakeaws.Tag{Key: lifecycle.NameTag, Value: hosts.Group}
+var sharedTag = fakeaws.Tag{Key: lifecycle.NameTag, Value: processhosts.Group}
 
 // groupReplaced replaces a group in the same way as Terraform with create_before_destroy. It
 // creates the second group, scales the first group to zero, and deletes the first group. If
@@ -74,7 +74,7 @@ func (w *world) awaitTag(group string) error {
 func tagForgotten(w *world) error {
 	must(w.Launch(3))
 	get(w.Settle(w.ctx))
-	must(errors.Join(w.awaitTag(hosts.Group), w.AddGroup("second", 2)))
+	must(errors.Join(w.awaitTag(processhosts.Group), w.AddGroup("second", 2)))
 	why := fmt.Sprintf("group etcd holds cluster %x, and this node's group seems to belong to the same cluster. "+
 		"To join that cluster, set the tag quorumd:cluster=etcd on both groups, second and etcd. "+
 		"Set that tag. Or, to start a new, empty cluster, run: quorumd bootstrap --fresh", w.Cluster())
@@ -94,12 +94,12 @@ func tagForgotten(w *world) error {
 		}
 		return nil
 	}
-	must(errors.Join(w.await("the second group to report the missing tag", tagReported), fleet.StaysTrue(w.ctx, 4*time.Second, tagReported)))
-	for _, name := range []string{hosts.Group, "second"} {
+	must(errors.Join(w.await("the second group to report the missing tag", tagReported), fleetcheck.StaysTrue(w.ctx, 4*time.Second, tagReported)))
+	for _, name := range []string{processhosts.Group, "second"} {
 		must(w.Cloud.SetTag(name, sharedTag.Key, sharedTag.Value))
 	}
 	get(w.Settle(w.ctx))
-	return errors.Join(w.Cloud.DeleteGroup(hosts.Group, false), w.awaitTag("second"))
+	return errors.Join(w.Cloud.DeleteGroup(processhosts.Group, false), w.awaitTag("second"))
 }
 
 // groupForEachMember creates three groups, each for one instance. While the instance of the first
@@ -107,7 +107,7 @@ func tagForgotten(w *world) error {
 // instance of the second group.
 func groupForEachMember(w *world) error {
 	first := func() error { return w.AddGroup("a", 1, sharedTag) }
-	must(w.atStep(hosts.Acting, point{"write-record", "proposal"}, first, func(*hosts.Host) error {
+	must(w.atStep(processhosts.Acting, point{"write-record", "proposal"}, first, func(*processhosts.Host) error {
 		return w.AddGroup("b", 1, sharedTag)
 	}))
 	get(w.awaitEvent(fakeaws.InService, ""))
@@ -140,7 +140,7 @@ func twoLocks(w *world) error {
 	get(w.Settle(w.ctx))
 	ids, _ := w.followers()
 	wiped := w.Host(ids[0])
-	must(errors.Join(w.Cloud.SetTag(hosts.Group, sharedTag.Key, "payments"),
+	must(errors.Join(w.Cloud.SetTag(processhosts.Group, sharedTag.Key, "payments"),
 		w.whileOff(wiped, func() error { return empty(wiped.StateDir()) })))
 	nodes := w.Hosts()
 	for _, h := range nodes {

@@ -13,17 +13,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var issued = flag.Duration("issued", 0, "how long TestIssued repeats its scenarios (default: each scenario once)")
 
-var minuteCerts = hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Minute}
+var minuteCerts = processhosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Minute}
 
 // expiryOf returns when a certificate on a host's disk expires.
-func expiryOf(h *hosts.Host, pair string) (time.Time, error) {
+func expiryOf(h *processhosts.Host, pair string) (time.Time, error) {
 	data, err := os.ReadFile(filepath.Join(h.CertDir(), pair+".pem"))
 	if err != nil {
 		return time.Time{}, err
@@ -37,9 +37,9 @@ func expiryOf(h *hosts.Host, pair string) (time.Time, error) {
 
 // awaitExpiry waits until the certificates of a host have expired, and returns when they expired.
 // The host must be off, because a running agent renews its certificates.
-func (w *world) awaitExpiry(h *hosts.Host) (end time.Time) {
+func (w *world) awaitExpiry(h *processhosts.Host) (end time.Time) {
 	must(w.await("the certificates to expire", func() error {
-		end = get(expiryOf(h, hosts.PeerPair))
+		end = get(expiryOf(h, processhosts.PeerPair))
 		if left := time.Until(end); left > 0 {
 			return fmt.Errorf("the certificates are still valid for %s", left.Round(time.Second))
 		}
@@ -54,21 +54,21 @@ func (w *world) awaitExpiry(h *hosts.Host) (end time.Time) {
 func offUntilExpired(w *world) error {
 	ids, _ := w.followers()
 	on, off := w.Host(ids[0]), w.Host(ids[1])
-	before := w.processes(hosts.AgentUnit, hosts.EtcdUnit)
+	before := w.processes(processhosts.AgentUnit, processhosts.EtcdUnit)
 	must(w.PowerOff(off.ID))
 	end := w.awaitExpiry(off)
 	must(w.PowerOn(off.ID))
 	get(w.Settle(w.ctx))
-	if now := get(expiryOf(off, hosts.PeerPair)); !now.After(end) {
+	if now := get(expiryOf(off, processhosts.PeerPair)); !now.After(end) {
 		return fmt.Errorf("the certificate of %s still expires at %s", off.ID, now)
 	}
-	must(errors.Join(w.awaitCertificate(on, on.ClientURL(), hosts.ServerPair), w.awaitCertificate(on, on.StatusURL(), hosts.PeerPair)))
+	must(errors.Join(w.awaitCertificate(on, on.ClientURL(), processhosts.ServerPair), w.awaitCertificate(on, on.StatusURL(), processhosts.PeerPair)))
 	for name := range before {
 		if !strings.HasPrefix(name, on.ID) {
 			delete(before, name)
 		}
 	}
-	must(sameProcesses(before, w.processes(hosts.AgentUnit, hosts.EtcdUnit)))
+	must(sameProcesses(before, w.processes(processhosts.AgentUnit, processhosts.EtcdUnit)))
 	return replaceLeader(w)
 }
 
@@ -77,12 +77,12 @@ func offUntilExpired(w *world) error {
 // not restart.
 func withoutCA(w *world) error {
 	h := w.threeHosts()[0]
-	from, before := len(get(h.Journal())), w.processes(hosts.AgentUnit, hosts.EtcdUnit)
+	from, before := len(get(h.Journal())), w.processes(processhosts.AgentUnit, processhosts.EtcdUnit)
 	fault := get(w.Cloud.AddFault(fakeaws.Fault{Kind: fakeaws.AccessDenied, Service: "ssm"}))
 	must(w.awaitLog(h, from, "cannot renew certificates", "missing permission ssm:GetParameter"))
 	w.Cloud.RemoveFault(fault)
 	must(w.awaitLog(h, from, "certificates can be renewed again"))
-	return sameProcesses(before, w.processes(hosts.AgentUnit, hosts.EtcdUnit))
+	return sameProcesses(before, w.processes(processhosts.AgentUnit, processhosts.EtcdUnit))
 }
 
 // TestIssued runs scenarios on a fleet whose certificates are valid for a minute. While the
@@ -92,7 +92,7 @@ func withoutCA(w *world) error {
 //	go test -tags faults ./test/faults -run TestIssued -issued 1h -timeout 2h -v
 func TestIssued(t *testing.T) {
 	t.Parallel()
-	bin, err := hosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
+	bin, err := processhosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
 	if err == nil {
 		bin, err = bin.WithClock(t.Context(), *etcd, t.TempDir())
 	}
@@ -131,10 +131,10 @@ func wrongClock(ahead time.Duration) func(*world) error {
 	return func(w *world) error {
 		ids, _ := w.followers()
 		h, before := w.Host(ids[0]), get(w.Members(w.ctx))
-		end := get(expiryOf(h, hosts.PeerPair))
+		end := get(expiryOf(h, processhosts.PeerPair))
 		must(h.SetClock(ahead))
 		must(w.await("new certificates", func() error {
-			if now := get(expiryOf(h, hosts.PeerPair)); !now.After(end) {
+			if now := get(expiryOf(h, processhosts.PeerPair)); !now.After(end) {
 				return fmt.Errorf("the certificate expires at %s", now)
 			}
 			return nil

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/seeds"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/kit/seeds"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // Each list contains the actions at which a scenario kills agents, in the order of the actions.
@@ -65,18 +65,18 @@ const killsWithin = 2 * time.Minute
 // proxies, so that the test can kill an agent after the effect of a call and before the response.
 type killSuite struct {
 	name    string
-	bin     hosts.Binaries
+	bin     processhosts.Binaries
 	results *table
 	forms   bool                             // every round forms the initial cluster of a new fleet
 	waits   bool                             // the rounds spend most of their time waiting
 	core    bool                             // the gate includes this fleet
 	points  []point                          // actions at which agents are killed
 	round   func(*killer, *world, int) error // runs one round
-	cfg     func(*hosts.Config)              // changes the configuration of the fleet; nil for no changes
+	cfg     func(*processhosts.Config)       // changes the configuration of the fleet; nil for no changes
 	within  time.Duration                    // timeout of a round; default killsWithin
 }
 
-func killSuites(bin hosts.Binaries, results *table) []killSuite {
+func killSuites(bin processhosts.Binaries, results *table) []killSuite {
 	all := []killSuite{
 		{name: "agents killed while the initial cluster forms", core: true, forms: true, points: slices.Concat(tagging, forming), round: (*killer).form},
 		{name: "agents killed while the group is scaled before its cluster has formed", forms: true, points: withdrawing, round: (*killer).withdraw},
@@ -141,7 +141,7 @@ func (s killSuite) play(t *testing.T) {
 
 // newWorld starts a fleet, and passes the log lines and the calls of its agents to the killer k.
 func (s killSuite) newWorld(t *testing.T, k *killer) *world {
-	w := newWorld(t, s.bin, func(c *hosts.Config) {
+	w := newWorld(t, s.bin, func(c *processhosts.Config) {
 		if c.Answered = k.handleAnswer; s.cfg != nil {
 			s.cfg(c)
 		}

@@ -17,8 +17,8 @@ import (
 	_ "google.golang.org/grpc/encoding/proto" // registers the codec "proto"
 	"google.golang.org/grpc/mem"
 
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -40,7 +40,7 @@ type point struct{ action, why string }
 func (p point) String() string { return strings.TrimSuffix(p.action+" "+p.why, " ") }
 
 // is reports whether a log line is about this action.
-func (p point) is(l hosts.Line) bool {
+func (p point) is(l processhosts.Line) bool {
 	return p.action == l.Action && (p.why == "" || l.What == p.why)
 }
 
@@ -53,8 +53,8 @@ type plannedKill struct {
 	excluded map[string]bool // ids of instances whose agents are not killed if host is ""
 	power    bool            // whether the test also cuts the machine's power for a moment
 
-	acting   map[*hosts.Host]bool // hosts whose agents are taking the action now
-	happened bool                 // whether the agent was killed as planned
+	acting   map[*processhosts.Host]bool // hosts whose agents are taking the action now
+	happened bool                        // whether the agent was killed as planned
 	// died reports whether another plannedKill has killed the agent during this action. After its
 	// restart, the agent possibly does not repeat the action. Then this plannedKill can no longer
 	// happen.
@@ -69,7 +69,7 @@ func (s *plannedKill) String() string {
 }
 
 // canKill reports whether the agent of host h can still be killed as planned.
-func (s *plannedKill) canKill(h *hosts.Host) bool {
+func (s *plannedKill) canKill(h *processhosts.Host) bool {
 	return h != nil && !s.happened && (s.host == h.ID || s.host == "" && !s.excluded[h.ID])
 }
 
@@ -197,7 +197,7 @@ func (k *killer) markHappenedLocked(s *plannedKill) {
 
 // killAgent kills the agent of host h, and returns true. If the planned kill s has already
 // happened, killAgent returns false.
-func (k *killer) killAgent(s *plannedKill, h *hosts.Host) bool {
+func (k *killer) killAgent(s *plannedKill, h *processhosts.Host) bool {
 	k.mu.Lock()
 	ok := !s.happened
 	k.markHappenedLocked(s)
@@ -210,7 +210,7 @@ func (k *killer) killAgent(s *plannedKill, h *hosts.Host) bool {
 	}
 	k.mu.Unlock()
 	if m := h.Machine(); ok && m != nil {
-		_ = m.KillUnit(hosts.AgentUnit, syscall.SIGKILL) // the agent may already have ended
+		_ = m.KillUnit(processhosts.AgentUnit, syscall.SIGKILL) // the agent may already have ended
 		if s.power {
 			k.tasks.Go(func() {
 				if err := h.Cycle(); err != nil {
@@ -238,21 +238,21 @@ func (k *killer) firstPlanned(match func(*plannedKill) bool) *plannedKill {
 }
 
 // handleLine kills an agent if the agent's new log line l shows a planned action.
-func (k *killer) handleLine(l hosts.Line) {
-	if l.Msg == hosts.Acting {
+func (k *killer) handleLine(l processhosts.Line) {
+	if l.Msg == processhosts.Acting {
 		k.mu.Lock()
 		k.lockRemoved = k.lockRemoved || l.Reason == "RemovingStaleLock"
 		k.committed = k.committed || point{"write-record", "commitment"}.is(l)
 		k.mu.Unlock()
 	}
 	switch l.Msg {
-	case hosts.Acting:
+	case processhosts.Acting:
 		s := k.firstPlanned(func(s *plannedKill) bool {
 			if !s.is(l) || !s.canKill(l.Host) {
 				return false
 			}
 			if s.acting == nil {
-				s.acting = map[*hosts.Host]bool{}
+				s.acting = map[*processhosts.Host]bool{}
 			}
 			s.acting[l.Host] = true
 			return true
@@ -264,10 +264,10 @@ func (k *killer) handleLine(l hosts.Line) {
 		case s.moment == between:
 			k.killAtEffect(s, l.Host)
 		}
-	case hosts.Acted, hosts.Failed:
+	case processhosts.Acted, processhosts.Failed:
 		s := k.firstPlanned(func(s *plannedKill) bool {
 			planned := s.acting[l.Host] && s.action == l.Action
-			return planned && l.Msg == hosts.Acted && (s.moment == after || effect(s, l.Host) != nil)
+			return planned && l.Msg == processhosts.Acted && (s.moment == after || effect(s, l.Host) != nil)
 		})
 		k.actionEnded(l)
 		if s != nil { // the moment is "after", or the action ended before the test saw its effect
@@ -276,7 +276,7 @@ func (k *killer) handleLine(l hosts.Line) {
 	}
 }
 
-func (k *killer) actionEnded(l hosts.Line) {
+func (k *killer) actionEnded(l processhosts.Line) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, s := range k.planned {
@@ -288,7 +288,7 @@ func (k *killer) actionEnded(l hosts.Line) {
 
 // killAtEffect waits until the effect of an agent's action appears on the host, and then kills the
 // agent. For calls to AWS and etcd, it does nothing, because handleAnswer kills the agent.
-func (k *killer) killAtEffect(s *plannedKill, h *hosts.Host) {
+func (k *killer) killAtEffect(s *plannedKill, h *processhosts.Host) {
 	if done := effect(s, h); done != nil {
 		k.tasks.Go(func() {
 			if done() {
@@ -300,7 +300,7 @@ func (k *killer) killAtEffect(s *plannedKill, h *hosts.Host) {
 
 // effect returns a function that waits until an action's effect appears on the host. For calls to
 // AWS and etcd, it returns nil, because handleAnswer handles such calls.
-func effect(s *plannedKill, h *hosts.Host) func() bool {
+func effect(s *plannedKill, h *processhosts.Host) func() bool {
 	m := h.Machine()
 	if m == nil {
 		return nil
@@ -309,7 +309,7 @@ func effect(s *plannedKill, h *hosts.Host) func() bool {
 		return func() bool {
 			ctx, cancel := effectTimeout()
 			defer cancel()
-			_, err := m.WaitUnit(ctx, hosts.EtcdUnit, cond)
+			_, err := m.WaitUnit(ctx, processhosts.EtcdUnit, cond)
 			return err == nil
 		}
 	}
@@ -355,7 +355,7 @@ func effect(s *plannedKill, h *hosts.Host) func() bool {
 			})
 		}
 	case "start-etcd", "restart-etcd":
-		pid := m.UnitPID(hosts.EtcdUnit)
+		pid := m.UnitPID(processhosts.EtcdUnit)
 		return unit(func(u units.UnitState) bool { return u.MainPID != 0 && u.MainPID != pid })
 	case "stop-etcd":
 		return unit(func(u units.UnitState) bool { return u.MainPID == 0 })
@@ -366,8 +366,8 @@ func effect(s *plannedKill, h *hosts.Host) func() bool {
 // handleAnswer is called after each successful call to AWS or etcd, before the agent gets the
 // response. If the test must kill the agent at this moment, handleAnswer kills the agent and drops
 // the response.
-func (k *killer) handleAnswer(a hosts.Answer) (forward bool) {
-	var caller *hosts.Host
+func (k *killer) handleAnswer(a processhosts.Answer) (forward bool) {
+	var caller *processhosts.Host
 	s := k.firstPlanned(func(s *plannedKill) bool {
 		if s.moment != between || !s.isCallOf(a) {
 			return false
@@ -390,7 +390,7 @@ func (k *killer) handleAnswer(a hosts.Answer) (forward bool) {
 }
 
 // isCallOf reports whether an agent has made the call a to execute the planned action.
-func (s *plannedKill) isCallOf(a hosts.Answer) bool {
+func (s *plannedKill) isCallOf(a processhosts.Answer) bool {
 	const holders, joins = "/lock/members/holders/", "/join/"
 	if s.action == "remove-member" {
 		return a.Call == "/etcdserverpb.Cluster/MemberRemove"
@@ -431,7 +431,7 @@ func (s *plannedKill) isCallOf(a hosts.Answer) bool {
 
 // changesOf returns how a transaction changes the key whose name contains the given word: the new
 // value of the key, and whether the transaction deletes the key.
-func changesOf(a hosts.Answer, word string) (put []byte, deleted bool) {
+func changesOf(a processhosts.Answer, word string) (put []byte, deleted bool) {
 	if a.Call != "/etcdserverpb.KV/Txn" {
 		return nil, false
 	}

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // lastDataSuites returns fleets in which a single disk has the newest writes. These writes must
@@ -30,14 +30,14 @@ func lastDataSuites() []suite {
 	}
 }
 
-func askAndZeroSoon(c *hosts.Config) {
+func askAndZeroSoon(c *processhosts.Config) {
 	zeroSoon(c)
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_RECOVER_SURVIVORS=ask")
 }
 
 // loseFollowers loses both followers. It returns the leader's host, which has all acknowledged
 // writes, when its agent asks for an operator.
-func (w *world) loseFollowers() *hosts.Host {
+func (w *world) loseFollowers() *processhosts.Host {
 	ids, leader := w.followers()
 	must(errors.Join(w.PowerOff(ids[0]), w.PowerOff(ids[1])))
 	must(errors.Join(w.Cloud.TerminateInstance(ids[0]), w.Cloud.TerminateInstance(ids[1])))
@@ -71,7 +71,7 @@ func zeroWithoutQuorum(w *world) error {
 		return nil
 	}, func() error {
 		err := w.advises(survivor, "(?i)capacity")
-		if m := survivor.Machine(); m != nil && m.UnitPID(hosts.AgentUnit) != 0 {
+		if m := survivor.Machine(); m != nil && m.UnitPID(processhosts.AgentUnit) != 0 {
 			advice = err
 		}
 		return err
@@ -87,7 +87,7 @@ func zeroWithoutQuorum(w *world) error {
 
 // checkUploadedInTime checks that the store got a backup after a host's termination notice, and
 // before its agent completed the terminate hook.
-func (w *world) checkUploadedInTime(h *hosts.Host, backup string) error {
+func (w *world) checkUploadedInTime(h *processhosts.Host, backup string) error {
 	stored := get(os.Stat(w.storePath(backup + ".json"))).ModTime()
 	notice := get(w.awaitEvent(fakeaws.Notice, h.ID))
 	completed := get(w.AwaitEvent(w.ctx, notice.Seq, fakeaws.HookCompleted, h.ID))
@@ -122,7 +122,7 @@ func onlyVolumeLeft(w *world) error {
 
 // loseWithVolume loses several machines at the same time. It returns the new host that has got the
 // volume of the first one. After that, another cluster is allowed.
-func (w *world) loseWithVolume(owner string, others ...string) (heir *hosts.Host) {
+func (w *world) loseWithVolume(owner string, others ...string) (heir *processhosts.Host) {
 	lost, old := append(others, owner), w.Hosts()
 	for _, id := range lost {
 		must(w.PowerOff(id))
@@ -145,10 +145,10 @@ func (w *world) loseWithVolume(owner string, others ...string) (heir *hosts.Host
 
 // awaitRecoveryOnRequest waits until a new cluster serves, and checks its keys. If the status of one
 // of the nodes asks for quorumd recover --yes, it runs this command there.
-func (w *world) awaitRecoveryOnRequest(nodes ...*hosts.Host) error {
+func (w *world) awaitRecoveryOnRequest(nodes ...*processhosts.Host) error {
 	var refusal error
 	allowed := false
-	must(fleet.Until(w.ctx, time.Second, "a new cluster", func(ctx context.Context) error {
+	must(fleetcheck.Until(w.ctx, time.Second, "a new cluster", func(ctx context.Context) error {
 		for _, h := range nodes {
 			if !allowed && w.advises(h, "quorumd recover --yes") == nil {
 				_, refusal = w.command(h, "recover", "--yes")

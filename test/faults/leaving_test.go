@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // powerOffThenReplaced switches a machine off. The agents must keep the machine's member until EC2
@@ -24,7 +24,7 @@ func powerOffThenReplaced(w *world) error {
 	dead := w.Host(ids[0])
 	before := get(w.Members(w.ctx))
 	must(w.PowerOff(dead.ID))
-	must(fleet.StaysTrue(w.ctx, 8*time.Second, func() error {
+	must(fleetcheck.StaysTrue(w.ctx, 8*time.Second, func() error {
 		now, err := w.Members(w.ctx)
 		if err == nil && !now.Votes(dead.ID) {
 			err = fmt.Errorf("%s was removed before EC2 reported its termination: the members are %s", dead.ID, now)
@@ -32,9 +32,9 @@ func powerOffThenReplaced(w *world) error {
 		return err
 	}))
 	// Delay the launch until the old address is free, so that the replacement gets this address.
-	must(errors.Join(w.Cloud.Suspend(hosts.Group, fakeaws.ProcessLaunch), w.Cloud.TerminateInstance(dead.ID)))
+	must(errors.Join(w.Cloud.Suspend(processhosts.Group, fakeaws.ProcessLaunch), w.Cloud.TerminateInstance(dead.ID)))
 	get(w.awaitEvent(fakeaws.BecameTerminated, dead.ID))
-	must(w.Cloud.Resume(hosts.Group))
+	must(w.Cloud.Resume(processhosts.Group))
 	after := get(w.Settle(w.ctx))
 	for _, inst := range w.Instances() {
 		if inst.PrivateIP == dead.Addr {
@@ -59,7 +59,7 @@ func twoAtOnce(w *world) error {
 // healthyAndPaused terminates two nodes at the same time. The etcd of one of these nodes is paused.
 func healthyAndPaused(w *world) error {
 	ids, _ := w.followers()
-	must(w.Host(ids[0]).Machine().KillUnit(hosts.EtcdUnit, syscall.SIGSTOP))
+	must(w.Host(ids[0]).Machine().KillUnit(processhosts.EtcdUnit, syscall.SIGSTOP))
 	return errors.Join(w.Terminate(ids[0]), w.Terminate(ids[1]))
 }
 
@@ -69,7 +69,7 @@ func healthyAndCrashing(w *world) error {
 	ids, _ := w.followers()
 	must(errors.Join(w.KillEtcd(ids[0]), w.Terminate(ids[0]), w.Terminate(ids[1])))
 	left := func(e fakeaws.Event) bool { return e.Kind == fakeaws.HookCompleted && e.Instance == ids[0] }
-	return fleet.Until(w.ctx, 500*time.Millisecond, "the node with the crashing etcd to leave", func(context.Context) error {
+	return fleetcheck.Until(w.ctx, 500*time.Millisecond, "the node with the crashing etcd to leave", func(context.Context) error {
 		_ = w.KillEtcd(ids[0]) // etcd or the machine may already have stopped
 		if slices.ContainsFunc(w.Cloud.Events()[w.events:], left) {
 			return nil
@@ -103,7 +103,7 @@ func terminateBeforeJoin(w *world) error {
 	w.hookMayTimeOut[fresh.Instance] = true // the launch hook of a terminating instance is allowed to time out
 	must(w.Shrink(fresh.Instance))
 	get(w.awaitEvent(fakeaws.LeftGroup, fresh.Instance))
-	did, err := actions(w.Host(fresh.Instance), hosts.Acting)
+	did, err := actions(w.Host(fresh.Instance), processhosts.Acting)
 	if err == nil && slices.ContainsFunc(did, func(s string) bool { return strings.HasPrefix(s, "start-etcd") || strings.HasPrefix(s, "add-learner") }) {
 		err = fmt.Errorf("%s joined although it was terminating: %q", fresh.Instance, did)
 	}
@@ -115,7 +115,7 @@ func terminateBeforeJoin(w *world) error {
 func terminateWhileJoining(w *world) error {
 	for _, step := range []point{{"write-record", "first record"}, {"add-learner", ""}, {"write-record", "member added"}, {"start-etcd", ""}, {"complete-hook", ""}} {
 		grow := func() error { return w.Scale(4) }
-		must(w.atStep(hosts.Acted, step, grow, func(h *hosts.Host) error {
+		must(w.atStep(processhosts.Acted, step, grow, func(h *processhosts.Host) error {
 			w.hookMayTimeOut[h.ID] = true // the launch hook of a terminating instance is allowed to time out
 			return w.Shrink(h.ID)
 		}))

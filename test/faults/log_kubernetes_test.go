@@ -20,7 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var apiserver = flag.String("apiserver", "", `path of kube-apiserver, which adds the fleet "the log of Kubernetes"`)
@@ -29,7 +29,7 @@ func kubernetesSuites() []suite {
 	if *apiserver == "" {
 		return nil
 	}
-	cfg := func(c *hosts.Config) {
+	cfg := func(c *processhosts.Config) {
 		backupsInS3(c)
 		c.AgentEnv = append(c.AgentEnv, "QUORUMD_BACKUP_LOG_EVERY=10s")
 	}

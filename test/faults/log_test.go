@@ -19,7 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 func logSuites() []suite {
@@ -36,12 +36,12 @@ func logSuites() []suite {
 	}...)
 }
 
-func withLog(c *hosts.Config) {
+func withLog(c *processhosts.Config) {
 	c.Backups, c.AgentEnv = true, append(c.AgentEnv, "QUORUMD_BACKUP_LOG_EVERY=1s", "QUORUMD_BACKUP_EVERY=24h")
 }
 
 // awaitStoredLog waits until an agent reports that the store has all writes so far, and returns its host.
-func (w *world) awaitStoredLog() (uploader *hosts.Host) {
+func (w *world) awaitStoredLog() (uploader *processhosts.Host) {
 	began := time.Now()
 	must(w.await("the upload of the log", func() error {
 		for _, uploader = range w.Hosts() {

@@ -16,8 +16,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -28,7 +28,7 @@ const ownHostsFile = "TEST_OWN_HOSTS_FILE"
 // no IP addresses. The test runs itself again in a mount namespace, in which it replaces /etc/hosts.
 func TestHostNames(t *testing.T) {
 	t.Parallel()
-	bin, err := hosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
+	bin, err := processhosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
 	if err != nil {
 		result.Fatal(t, err)
 	}
@@ -43,8 +43,8 @@ func TestHostNames(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	suite{name: "host names", waits: true, cfg: func(c *hosts.Config) {
-		c.Security = hosts.Security{Clients: true, ClientCerts: true, Peers: true}
+	suite{name: "host names", waits: true, cfg: func(c *processhosts.Config) {
+		c.Security = processhosts.Security{Clients: true, ClientCerts: true, Peers: true}
 		longHooks(c)
 	}, scenarios: []scenario{
 		{name: "agents installed, one next to a wrong certificate", within: 2 * time.Minute, blind: true, run: adoptByName},
@@ -68,7 +68,7 @@ func runInMountNamespace(t *testing.T, flags ...string) {
 	}
 }
 
-func hostName(h *hosts.Host) string { return h.Name + ".etcd.test" }
+func hostName(h *processhosts.Host) string { return h.Name + ".etcd.test" }
 
 // adoptByName gives each member a host name and certificates for only this name, and then installs the
 // agents. At first, one member presents the certificate of another one to its clients.
@@ -77,23 +77,23 @@ func adoptByName(w *world) error {
 	names := "127.0.0.1 localhost\n"
 	for _, h := range all {
 		names += fmt.Sprintf("%s %s\n", h.Addr, hostName(h))
-		must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
+		must(h.Machine().StopUnit(w.ctx, processhosts.AgentUnit))
 	}
 	must(os.WriteFile("/etc/hosts", []byte(names), 0o644))
 	for _, h := range all {
 		w.advertiseName(h)
 		must(w.installByHand(h, h.ID, filepath.Join(h.Dir, "etcd2"), ""))
 	}
-	pids := w.processes(hosts.EtcdUnit)
+	pids := w.processes(processhosts.EtcdUnit)
 
 	first := all[0]
-	must(errors.Join(first.CertifyName(hosts.ServerPair, hostName(all[1])), first.Machine().StartUnit(hosts.AgentUnit)))
+	must(errors.Join(first.CertifyName(processhosts.ServerPair, hostName(all[1])), first.Machine().StartUnit(processhosts.AgentUnit)))
 	wrong := fmt.Sprintf("the certificate of %s is valid for localhost, %s, but not for this host", first.Addr, hostName(all[1]))
 	must(w.awaitRejection(first, wrong))
-	must(first.CertifyName(hosts.ServerPair, hostName(first)))
+	must(first.CertifyName(processhosts.ServerPair, hostName(first)))
 
 	for _, h := range all[1:] {
-		must(h.Machine().StartUnit(hosts.AgentUnit))
+		must(h.Machine().StartUnit(processhosts.AgentUnit))
 	}
 	for _, h := range all {
 		must(w.await("the member of "+h.ID+" to be adopted", func() error { return w.checkAdopted(h) }))
@@ -110,21 +110,21 @@ func adoptByName(w *world) error {
 			return fmt.Errorf("quorumd doctor on %s reports %+v", h.ID, found)
 		}
 	}
-	return sameProcesses(pids, w.processes(hosts.EtcdUnit))
+	return sameProcesses(pids, w.processes(processhosts.EtcdUnit))
 }
 
 // advertiseName changes the URLs and the certificates of a member to its host name. etcd uses the new
 // client URL after its next start.
-func (w *world) advertiseName(h *hosts.Host) {
+func (w *world) advertiseName(h *processhosts.Host) {
 	named := func(text string) string { return strings.Replace(text, h.Addr.String(), hostName(h), 1) }
 	member := get(w.Members(w.ctx))[h.ID]
 	client := get(w.Client(w.Endpoints()...))
 	defer client.Close()
 	get(client.MemberUpdate(w.ctx, member.ID, []string{named(member.PeerURLs[0])}))
-	for _, pair := range []string{hosts.ServerPair, hosts.ClientPair, hosts.PeerPair} {
+	for _, pair := range []string{processhosts.ServerPair, processhosts.ClientPair, processhosts.PeerPair} {
 		must(h.CertifyName(pair, hostName(h)))
 	}
-	path := h.Machine().Dirs().Path(units.DropIn{Unit: hosts.EtcdUnit, Name: "90-quorumd.conf"})
+	path := h.Machine().Dirs().Path(units.DropIn{Unit: processhosts.EtcdUnit, Name: "90-quorumd.conf"})
 	var text strings.Builder
 	for line := range strings.Lines(string(get(os.ReadFile(path)))) {
 		if strings.Contains(line, "ADVERTISE") {
@@ -137,7 +137,7 @@ func (w *world) advertiseName(h *hosts.Host) {
 
 // awaitRejection waits until the first line of `quorumd status` contains a text about a certificate.
 // `quorumd doctor` must then fail with the same text.
-func (w *world) awaitRejection(h *hosts.Host, text string) error {
+func (w *world) awaitRejection(h *processhosts.Host, text string) error {
 	must(w.await("the status of "+h.ID+" to name the certificate", func() error {
 		out, _ := w.command(h, "status") // the command fails, because the state is unknown
 		if line, _, _ := strings.Cut(out, "\n"); !strings.Contains(line, text) {
@@ -164,10 +164,10 @@ func replaceNamedMember(w *world) error {
 		names = append(names, hostName(h))
 	}
 	must(w.Terminate(old[0].ID))
-	var added *hosts.Host
+	var added *processhosts.Host
 	must(w.await("a new host", func() error {
 		for _, h := range w.Hosts() {
-			if m := h.Machine(); !slices.Contains(old, h) && m != nil && m.UnitPID(hosts.AgentUnit) != 0 {
+			if m := h.Machine(); !slices.Contains(old, h) && m != nil && m.UnitPID(processhosts.AgentUnit) != 0 {
 				added = h
 				return nil
 			}

@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // command runs a quorumd command on a host, with the host's configuration and its emulated AWS. It
 // returns the standard output, followed by the standard error.
-func (w *world) command(h *hosts.Host, args ...string) (string, error) {
+func (w *world) command(h *processhosts.Host, args ...string) (string, error) {
 	cmd := exec.CommandContext(w.ctx, w.Binaries().Quorumd, args...)
 	cmd.Env = append(os.Environ(), h.AgentEnv()...)
 	var stderr bytes.Buffer
@@ -35,7 +35,7 @@ func (w *world) command(h *hosts.Host, args ...string) (string, error) {
 
 // advises returns an error unless the first two lines of `quorumd status` on a host match the
 // pattern.
-func (w *world) advises(h *hosts.Host, pattern string) error {
+func (w *world) advises(h *processhosts.Host, pattern string) error {
 	out, _ := w.command(h, "status") // fails whenever the cluster is not ok
 	lines := strings.SplitN(out, "\n", 3)
 	headline := strings.Join(lines[:min(len(lines), 2)], "\n")
@@ -57,7 +57,7 @@ const (
 // often than await does.
 func (w *world) awaitWhile(what string, safe, done func() error) error {
 	var broken error
-	err := fleet.Until(w.ctx, 500*time.Millisecond, what, func(context.Context) error {
+	err := fleetcheck.Until(w.ctx, 500*time.Millisecond, what, func(context.Context) error {
 		if broken = safe(); broken != nil {
 			return nil
 		}
@@ -67,7 +67,7 @@ func (w *world) awaitWhile(what string, safe, done func() error) error {
 }
 
 // awaitAdvice waits until the first two lines of `quorumd status` on a host match the pattern.
-func (w *world) awaitAdvice(h *hosts.Host, pattern string) error {
+func (w *world) awaitAdvice(h *processhosts.Host, pattern string) error {
 	return w.awaitWhile("the advice of "+h.ID, func() error { return nil }, func() error { return w.advises(h, pattern) })
 }
 
@@ -77,12 +77,12 @@ const stillWaits = 20 * time.Second
 
 // awaitOperatorNeeded waits until `quorumd status` on a new node matches the pattern. The node must
 // start nothing until then, and for stillWaits after that.
-func (w *world) awaitOperatorNeeded(h *hosts.Host, pattern string) error {
+func (w *world) awaitOperatorNeeded(h *processhosts.Host, pattern string) error {
 	idle := func() error { return startsNothing(h) }
 	if err := w.awaitWhile(h.ID+" to ask for an operator", idle, func() error { return w.advises(h, pattern) }); err != nil {
 		return err
 	}
-	if err := fleet.StaysTrue(w.ctx, stillWaits, idle); err != nil {
+	if err := fleetcheck.StaysTrue(w.ctx, stillWaits, idle); err != nil {
 		return err
 	}
 	return w.advises(h, pattern)
@@ -90,7 +90,7 @@ func (w *world) awaitOperatorNeeded(h *hosts.Host, pattern string) error {
 
 // startsNothing returns an error if a new node has etcd data, or if its agent has tried to start
 // etcd or to add a learner. The node must also keep its launch hook open.
-func startsNothing(h *hosts.Host) error {
+func startsNothing(h *processhosts.Host) error {
 	if h.Machine() == nil {
 		return fmt.Errorf("the agent of %s must wait, but its instance has ended", h.ID)
 	}
@@ -99,7 +99,7 @@ func startsNothing(h *hosts.Host) error {
 		return err
 	}
 	for _, l := range lines {
-		if l.Msg == hosts.Acting && (l.Action == "start-etcd" || l.Action == "add-learner") {
+		if l.Msg == processhosts.Acting && (l.Action == "start-etcd" || l.Action == "add-learner") {
 			return fmt.Errorf("the agent of %s must wait, but has begun the action %s: %s", h.ID, l.Action, l.Raw)
 		}
 	}
@@ -111,7 +111,7 @@ func startsNothing(h *hosts.Host) error {
 }
 
 // onlyHost waits until a group has exactly one instance, and its machine is on.
-func (w *world) onlyHost(group string) (h *hosts.Host) {
+func (w *world) onlyHost(group string) (h *processhosts.Host) {
 	must(w.await("the machine of group "+group, func() error {
 		g, _ := w.Cloud.Group(group)
 		if len(g.Instances) != 1 {
@@ -146,9 +146,9 @@ func (w *world) awaitZero() model.ClusterID {
 }
 
 // scaleToOne launches an instance in the empty group, and returns its host.
-func (w *world) scaleToOne() *hosts.Host {
+func (w *world) scaleToOne() *processhosts.Host {
 	must(w.Scale(1))
-	return w.onlyHost(hosts.Group)
+	return w.onlyHost(processhosts.Group)
 }
 
 // awaitAllKeys waits until the fleet has settled. The cluster must have all acknowledged writes.

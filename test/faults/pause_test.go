@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // pausedReboots runs the commands of docs/reboots.md. During a pause, only the operator who holds the
@@ -17,7 +17,7 @@ import (
 func pausedReboots(w *world) error {
 	all := w.Hosts()
 	waiting, own := all[0], all[1]
-	run := func(h *hosts.Host, want string, args ...string) {
+	run := func(h *processhosts.Host, want string, args ...string) {
 		out, err := w.command(h, args...)
 		if must(err); !strings.Contains(out, want) {
 			must(fmt.Errorf("quorumd %s has printed %q, want %q", args, out, want))

@@ -8,16 +8,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // withShortWaits replaces the agent by one whose rules wait a third as long (agent/internal/waits). It
 // keeps an agent that the flag -quorumd names.
 //
 // It also gives each process one thread and more memory. That saves a quarter of the processor time.
-func withShortWaits(t *testing.T, bin hosts.Binaries) hosts.Binaries {
+func withShortWaits(t *testing.T, bin processhosts.Binaries) processhosts.Binaries {
 	bin.Runtime = []string{"GOMAXPROCS=1", "GOGC=400"}
 	if *quorumd != "" {
 		return bin
@@ -32,12 +32,12 @@ func withShortWaits(t *testing.T, bin hosts.Binaries) hosts.Binaries {
 // TestPrograms builds the programs of all fleets, so that no compiler slows down a fleet later. It checks
 // that only the agent for tests has the short waits.
 func TestPrograms(t *testing.T) {
-	bin, err := hosts.Build(t.Context(), *etcd, "", os.Stderr)
+	bin, err := processhosts.Build(t.Context(), *etcd, "", os.Stderr)
 	if err == nil {
 		_, err = bin.WithClock(t.Context(), *etcd, t.TempDir())
 	}
 	if err == nil {
-		_, err = checkout.Build(t.Context(), "./test/s3", os.Stderr)
+		_, err = checkout.Build(t.Context(), "./test/world/s3server", os.Stderr)
 	}
 	if err != nil {
 		result.Fatal(t, err)

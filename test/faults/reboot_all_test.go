@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -27,7 +27,7 @@ type reboot struct {
 
 // rebootOnce waits until a host has rebooted once, and its agent has reported the end of the
 // reboot.
-func rebootOnce(ctx context.Context, w *world, h *hosts.Host) (reboot, error) {
+func rebootOnce(ctx context.Context, w *world, h *processhosts.Host) (reboot, error) {
 	m := h.Machine()
 	before, err := units.BootID(m.BootIDFile())
 	if err != nil {
@@ -57,8 +57,8 @@ func rebootOnce(ctx context.Context, w *world, h *hosts.Host) (reboot, error) {
 		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(lines, func(l hosts.Line) bool {
-			return l.Msg == hosts.Acting && l.Action == "release-lock" && l.Reason == string(model.RebootDone) && l.At.After(r.requested)
+		i := slices.IndexFunc(lines, func(l processhosts.Line) bool {
+			return l.Msg == processhosts.Acting && l.Action == "release-lock" && l.Reason == string(model.RebootDone) && l.At.After(r.requested)
 		})
 		if i < 0 {
 			return errors.New("the agent has not reported the end of the reboot")
@@ -104,7 +104,7 @@ func allRequireReboot(w *world) error {
 		return err
 	}
 	// No node requires a reboot any more, so the nodes must not reboot again.
-	return fleet.StaysTrue(w.ctx, 5*time.Second, func() error {
+	return fleetcheck.StaysTrue(w.ctx, 5*time.Second, func() error {
 		for _, h := range all {
 			select {
 			case <-h.Machine().RebootRequested():

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -90,7 +90,7 @@ func (w *world) lockFree() error {
 // given action. If the scenario ends first, the channel gets an error.
 func (w *world) lineOf(id, msg, action string) <-chan error {
 	out, seen := make(chan error, 1), make(chan struct{}, 1)
-	cancel := w.Follow(func(l hosts.Line) {
+	cancel := w.Follow(func(l processhosts.Line) {
 		if l.Host.ID == id && l.Msg == msg && l.Action == action {
 			select {
 			case seen <- struct{}{}:
@@ -117,7 +117,7 @@ func leaderDuringReboot(w *world) error {
 	reboots := get(w.WatchReboots(w.ctx))
 	held := filepath.Join(w.Host(ids[0]).Dir, "held")
 	remove := get(script(w.Host(ids[0]), "post-reboot.d", "while test -e "+held+"; do sleep 0.1; done"))
-	wait := w.lineOf(ids[0], hosts.Acted, "mark-in-progress")
+	wait := w.lineOf(ids[0], processhosts.Acted, "mark-in-progress")
 	must(errors.Join(os.WriteFile(held, nil, 0o600), w.Update(w.ctx, ids[0]), <-wait))
 	must(errors.Join(w.Terminate(leader), w.awaitReason(leader, "AwaitLock")))
 	if now := get(w.Members(w.ctx)); !now.Votes(leader) {
@@ -131,7 +131,7 @@ func leaderDuringReboot(w *world) error {
 func rebootDuringLeave(w *world) error {
 	ids, leader := w.followers()
 	old := get(w.bootIDs())
-	wait := w.lineOf(leader, hosts.Acting, "acquire-lock")
+	wait := w.lineOf(leader, processhosts.Acting, "acquire-lock")
 	must(w.Terminate(leader))
 	must(<-wait)
 	must(errors.Join(w.Update(w.ctx, ids[0]), w.awaitReboots(old, ids[0])))
@@ -143,7 +143,7 @@ func rebootDuringLeave(w *world) error {
 
 // script writes a script into a host's directory, such as pre-reboot.d. The returned function removes
 // the script.
-func script(h *hosts.Host, when, text string) (remove func() error, err error) {
+func script(h *processhosts.Host, when, text string) (remove func() error, err error) {
 	dir := filepath.Join(h.Dir, "scripts", when)
 	path := filepath.Join(dir, "10-test")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -184,7 +184,7 @@ func failingScript(w *world) error {
 		return errors.New("the node rebooted although its script failed")
 	}
 	// Restart the agent, because a running agent waits before it runs a failed script again.
-	must(errors.Join(remove(), w.Host(ids[0]).Machine().KillUnit(hosts.AgentUnit, syscall.SIGKILL)))
+	must(errors.Join(remove(), w.Host(ids[0]).Machine().KillUnit(processhosts.AgentUnit, syscall.SIGKILL)))
 	return w.awaitReboots(old, ids[0])
 }
 
@@ -214,7 +214,7 @@ func holderOff(solve func(w *world, off, next string) error) func(*world) error 
 // the instance that must hold the lock during this time, or "" if the lock must be free.
 func (w *world) doesNotReboot(d time.Duration, id, holder string) error {
 	boot := w.BootID(id)
-	return fleet.StaysTrue(w.ctx, d, func() error {
+	return fleetcheck.StaysTrue(w.ctx, d, func() error {
 		if now := w.BootID(id); now != boot {
 			return fmt.Errorf("%s has rebooted, although another machine is off", id)
 		}

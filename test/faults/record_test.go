@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
-	"github.com/quorumd/quorumd/test/start"
+	"github.com/quorumd/quorumd/test/kit/freecpu"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var record = flag.String("record", "", "write the metrics of real faults to this file, as a test for promtool")
@@ -44,7 +44,7 @@ type recordedFault struct {
 }
 
 func recordedFaults() []recordedFault {
-	noLaunch := func(w *world) error { return w.Cloud.Suspend(hosts.Group, fakeaws.ProcessLaunch) }
+	noLaunch := func(w *world) error { return w.Cloud.Suspend(processhosts.Group, fakeaws.ProcessLaunch) }
 	lost := func(w *world) error {
 		ids, _ := w.followers()
 		return errors.Join(noLaunch(w), w.Lose(ids[0]))
@@ -62,12 +62,12 @@ func recordedFaults() []recordedFault {
 		}, map[time.Duration][]string{90 * time.Second: {"EtcdDown"}, 15 * time.Minute: {"EtcdDown", "QuorumdDown", "QuorumdWarning"}}},
 		{"an agent hangs", 3, func(w *world) error {
 			ids, _ := w.followers()
-			return w.Host(ids[0]).Machine().KillUnit(hosts.AgentUnit, syscall.SIGSTOP)
+			return w.Host(ids[0]).Machine().KillUnit(processhosts.AgentUnit, syscall.SIGSTOP)
 		}, map[time.Duration][]string{2 * time.Minute: nil, 15 * time.Minute: {"QuorumdDown"}}},
 		{"the terminate hook is deleted", 3, func(w *world) error {
 			ids, _ := w.followers()
 			// Restart an agent, because a running agent reads the hooks only every ten minutes.
-			return errors.Join(w.Cloud.DeleteHook(hosts.Group, hosts.TerminateHook), w.KillAgent(ids[0]))
+			return errors.Join(w.Cloud.DeleteHook(processhosts.Group, processhosts.TerminateHook), w.KillAgent(ids[0]))
 		}, map[time.Duration][]string{time.Minute: nil, 15 * time.Minute: {"QuorumdWarning"}}},
 	}
 }
@@ -87,7 +87,7 @@ func TestRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := regexp.MustCompile(`\bquorumd_\w+`).FindAllString(string(rules), -1)
-	bin, err := hosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
+	bin, err := processhosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
 	if err != nil {
 		result.Fatal(t, err)
 	}
@@ -97,7 +97,7 @@ func TestRecord(t *testing.T) {
 		for i, r := range all {
 			t.Run(r.name, func(t *testing.T) {
 				t.Parallel()
-				done, err := start.Await(t.Context())
+				done, err := freecpu.Await(t.Context())
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -116,8 +116,8 @@ func TestRecord(t *testing.T) {
 }
 
 // play causes the fault, records the metrics, and returns them as a test for promtool.
-func (r recordedFault) play(t *testing.T, bin hosts.Binaries, used []string) string {
-	w := newWorld(t, bin, func(c *hosts.Config) { c.Hook = 10 * time.Minute }, time.Second)
+func (r recordedFault) play(t *testing.T, bin processhosts.Binaries, used []string) string {
+	w := newWorld(t, bin, func(c *processhosts.Config) { c.Hook = 10 * time.Minute }, time.Second)
 	defer w.close(t)
 	w.form(t, r.size)
 	w.ctx = t.Context()

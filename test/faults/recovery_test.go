@@ -17,15 +17,15 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // recoverySuites returns fleets that lose a majority of their machines at the same time. The
 // remaining agents must continue with the remaining data, without an operator. If all machines are
 // lost, an operator must request the restore of a backup.
 func recoverySuites() []suite {
-	withAuth := secured(hosts.Security{Clients: true, ClientCerts: true, Peers: true, User: "quorumd", Password: "first"})
+	withAuth := secured(processhosts.Security{Clients: true, ClientCerts: true, Peers: true, User: "quorumd", Password: "first"})
 	all := []suite{
 		{name: "a majority of the machines terminated at the same time", core: true, cfg: delayedLinks, scenarios: []scenario{
 			{name: "two of three machines, the leader remains", within: 3 * time.Minute, run: func(w *world) error {
@@ -63,11 +63,11 @@ func recoverySuites() []suite {
 }
 
 // delayedLinks makes the followers lag a little behind the leader.
-func delayedLinks(c *hosts.Config) { c.Links = hosts.Links{Delay: time.Millisecond} }
+func delayedLinks(c *processhosts.Config) { c.Links = processhosts.Links{Delay: time.Millisecond} }
 
 // both returns a function that makes two changes of a fleet's configuration.
-func both(first, second func(*hosts.Config)) func(*hosts.Config) {
-	return func(c *hosts.Config) {
+func both(first, second func(*processhosts.Config)) func(*processhosts.Config) {
+	return func(c *processhosts.Config) {
 		first(c)
 		second(c)
 	}
@@ -145,7 +145,7 @@ func followerSurvives(w *world) error {
 // the recovery, call the returned function to check that these writes still exist. The returned
 // function also starts a new writer, because the old writer expects writes that the recovered
 // cluster may lack.
-func (w *world) writesOf(h *hosts.Host) (checkKept func() error) {
+func (w *world) writesOf(h *processhosts.Host) (checkKept func() error) {
 	read := func(url string, how clientv3.OpOption) *clientv3.GetResponse {
 		client := get(w.Client(url))
 		defer client.Close()
@@ -218,8 +218,8 @@ func successorLost(w *world) error {
 	ids, leader := w.followers()
 	lost, left := ids[:3], []string{ids[3], leader}
 	builds := make(chan string, len(left))
-	defer w.Follow(func(l hosts.Line) {
-		if l.Msg == hosts.Acting && l.Action == "build-successor" {
+	defer w.Follow(func(l processhosts.Line) {
+		if l.Msg == processhosts.Acting && l.Action == "build-successor" {
 			builds <- l.Host.ID
 		}
 	})()
@@ -263,7 +263,7 @@ func oldDisksReturn(w *world) error {
 	before := slices.Collect(maps.Keys(get(w.Settle(w.ctx))))
 	must(w.Scale(5))
 	get(w.Settle(w.ctx))
-	var fresh []*hosts.Host
+	var fresh []*processhosts.Host
 	for _, h := range w.Hosts() {
 		if !slices.Contains(before, h.ID) {
 			fresh = append(fresh, h)
@@ -280,9 +280,9 @@ func oldDisksReturn(w *world) error {
 	for _, h := range fresh {
 		must(w.AwaitReason(w.ctx, h.ID, string(model.ConcernJoin), string(model.MemberUnclear)))
 	}
-	must(fleet.StaysTrue(w.ctx, 5*time.Second, func() error {
+	must(fleetcheck.StaysTrue(w.ctx, 5*time.Second, func() error {
 		for _, h := range fresh {
-			if pid := h.Machine().UnitPID(hosts.EtcdUnit); pid != 0 {
+			if pid := h.Machine().UnitPID(processhosts.EtcdUnit); pid != 0 {
 				if out, err := h.Get(w.ctx, h.ClientURL()+"/version"); err == nil {
 					return fmt.Errorf("etcd serves with the old data of %s: %s", h.ID, out)
 				}

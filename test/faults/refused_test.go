@@ -10,9 +10,9 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 const instanceType = "m7g.medium"
@@ -21,7 +21,7 @@ const instanceType = "m7g.medium"
 // The agents must form a cluster only after every type has the weight 1.
 func refusedSuite() suite {
 	return suite{name: "instance types with different weights", fresh: true, waits: true,
-		cfg: func(c *hosts.Config) {
+		cfg: func(c *processhosts.Config) {
 			c.Overrides = []fakeaws.Override{{Type: instanceType, Weight: 1}, {Type: "m7g.large", Weight: 2}}
 			c.Hook = 4 * time.Second
 		},
@@ -37,23 +37,23 @@ func refusesWeights(w *world) error {
 	for _, h := range nodes {
 		must(w.awaitReason(h.ID, string(model.WeightedCapacity)))
 	}
-	must(fleet.StaysTrue(w.ctx, 6*time.Second, func() error {
+	must(fleetcheck.StaysTrue(w.ctx, 6*time.Second, func() error {
 		for _, h := range nodes {
-			if err := w.takesNoPart(h, model.WeightedCapacity, "group "+hosts.Group+": instance type m7g.large has the weight 2, but every instance must have the weight 1"); err != nil {
+			if err := w.takesNoPart(h, model.WeightedCapacity, "group "+processhosts.Group+": instance type m7g.large has the weight 2, but every instance must have the weight 1"); err != nil {
 				return fmt.Errorf("%s: %w", h.ID, err)
 			}
 		}
 		return w.checkUntagged()
 	}))
-	return w.Cloud.UpdateGroup(hosts.Group, fakeaws.Update{Overrides: []fakeaws.Override{{Type: instanceType, Weight: 1}}})
+	return w.Cloud.UpdateGroup(processhosts.Group, fakeaws.Update{Overrides: []fakeaws.Override{{Type: instanceType, Weight: 1}}})
 }
 
 // takesNoPart checks that a node is not part of any cluster. Its agent must report the given reason
 // and detail for the concern join, and must have saved only the instance id. etcd must not run, and
 // must have no data.
-func (w *world) takesNoPart(h *hosts.Host, why model.Reason, detail string) error {
+func (w *world) takesNoPart(h *processhosts.Host, why model.Reason, detail string) error {
 	m := h.Machine()
-	if m == nil || m.UnitPID(hosts.EtcdUnit) != 0 {
+	if m == nil || m.UnitPID(processhosts.EtcdUnit) != 0 {
 		return errors.New("the machine is off, or runs etcd")
 	}
 	left, err := os.ReadDir(h.DataDir())
@@ -80,7 +80,7 @@ func (w *world) takesNoPart(h *hosts.Host, why model.Reason, detail string) erro
 
 // checkUntagged checks that the group has no cluster tag.
 func (w *world) checkUntagged() error {
-	if g, _ := w.Cloud.Group(hosts.Group); len(g.Tags) > 0 {
+	if g, _ := w.Cloud.Group(processhosts.Group); len(g.Tags) > 0 {
 		return fmt.Errorf("the group has the tags %v, want none", g.Tags)
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // restoreSnapshot deletes the data of two of three nodes. Then it restores a snapshot with the
@@ -24,7 +24,7 @@ func restoreSnapshot(w *world) error {
 	nodes := w.threeHosts()
 	file := filepath.Join(w.Dir(), "snapshot.db")
 	must(w.saveSnapshot(file))
-	refused := func(h *hosts.Host, why string, args ...string) {
+	refused := func(h *processhosts.Host, why string, args ...string) {
 		out, err := w.restore(h, args...)
 		if err == nil {
 			must(fmt.Errorf("quorumd restore %s succeeded, want an error with %q:\n%s", args, why, out))
@@ -83,7 +83,7 @@ func restoreOnNewNode(w *world) error {
 
 // loseAll loses all three machines, and returns the new ones. Their nodes wait for an operator,
 // because they have no data.
-func (w *world) loseAll() []*hosts.Host {
+func (w *world) loseAll() []*processhosts.Host {
 	for _, h := range w.threeHosts() {
 		must(w.Lose(h.ID))
 	}
@@ -116,11 +116,11 @@ func (w *world) saveSnapshot(path string) error {
 }
 
 // restore runs quorumd restore on a host, with the environment of the host's agent.
-func (w *world) restore(h *hosts.Host, args ...string) (string, error) {
+func (w *world) restore(h *processhosts.Host, args ...string) (string, error) {
 	var environ []byte
 	err := w.await("the agent to run", func() (err error) {
 		if m := h.Machine(); m != nil {
-			environ, err = os.ReadFile(fmt.Sprintf("/proc/%d/environ", m.UnitPID(hosts.AgentUnit)))
+			environ, err = os.ReadFile(fmt.Sprintf("/proc/%d/environ", m.UnitPID(processhosts.AgentUnit)))
 		}
 		if len(environ) == 0 {
 			err = errors.Join(errors.New("the agent does not run"), err)

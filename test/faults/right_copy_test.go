@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // asInit repairs a wrong voter without an operator, and compares only every hour, as quorumd init does.
@@ -88,9 +88,9 @@ func secondRepair(w *world) error {
 		return errors.New("the metrics lack the time of the repair")
 	}
 	w.writePrecious()
-	must(bad.Machine().StopUnit(w.ctx, hosts.AgentUnit)) // the limit must survive this
+	must(bad.Machine().StopUnit(w.ctx, processhosts.AgentUnit)) // the limit must survive this
 	w.changeValue(bad, wrongValue)
-	must(bad.Machine().StartUnit(hosts.AgentUnit))
+	must(bad.Machine().StartUnit(processhosts.AgentUnit))
 	must(w.awaitAdvice(bad, `etcd`))
 	w.exits(5, bad, "verify")
 	for _, h := range w.Hosts() {

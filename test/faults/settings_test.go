@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -32,14 +32,14 @@ func settingsSuite() suite {
 func unusualMembers(w *world) error {
 	older := w.Hosts()
 	for _, h := range older {
-		must(h.Machine().StopUnit(w.ctx, hosts.AgentUnit))
+		must(h.Machine().StopUnit(w.ctx, processhosts.AgentUnit))
 	}
 	for i, h := range older {
 		must(w.installByHand(h, fmt.Sprintf("my etcd %d", i), unusualDataDir(h), unusualWALDir(h)))
 	}
-	must(older[2].Machine().StopUnit(w.ctx, hosts.EtcdUnit))
+	must(older[2].Machine().StopUnit(w.ctx, processhosts.EtcdUnit))
 	for _, h := range older {
-		must(h.Machine().StartUnit(hosts.AgentUnit))
+		must(h.Machine().StartUnit(processhosts.AgentUnit))
 	}
 	for _, h := range older {
 		must(w.await("the member of "+h.ID+" to be adopted", func() error {
@@ -77,8 +77,8 @@ func unusualMembers(w *world) error {
 	return w.Terminate(wiped.ID) // a settled fleet has only members with the names of instances
 }
 
-func unusualDataDir(h *hosts.Host) string { return filepath.Join(h.Dir, "etcd data") }
-func unusualWALDir(h *hosts.Host) string  { return filepath.Join(h.Dir, "log of etcd") }
+func unusualDataDir(h *processhosts.Host) string { return filepath.Join(h.Dir, "etcd data") }
+func unusualWALDir(h *processhosts.Host) string  { return filepath.Join(h.Dir, "log of etcd") }
 
 // forgottenForce sets force-new-cluster in the etcd unit of one member, and kills this etcd. With
 // this setting, a new etcd process would form a separate cluster of one member. So quorumd must
@@ -86,16 +86,16 @@ func unusualWALDir(h *hosts.Host) string  { return filepath.Join(h.Dir, "log of 
 func forgottenForce(w *world) error {
 	ids, _ := w.followers()
 	m := w.Host(ids[0]).Machine()
-	forced := units.DropIn{Unit: hosts.EtcdUnit, Name: "99-force.conf", Content: []byte("[Service]\nEnvironment=ETCD_FORCE_NEW_CLUSTER=true\n")}
+	forced := units.DropIn{Unit: processhosts.EtcdUnit, Name: "99-force.conf", Content: []byte("[Service]\nEnvironment=ETCD_FORCE_NEW_CLUSTER=true\n")}
 	_, err := m.Dirs().WriteDropIn(forced)
 	must(errors.Join(err, m.Reload(), w.KillEtcd(ids[0])))
 	stopped := func() error {
-		if s := m.UnitState(hosts.EtcdUnit); s.Running() {
+		if s := m.UnitState(processhosts.EtcdUnit); s.Running() {
 			return fmt.Errorf("etcd is %s", s.ActiveState)
 		}
 		return nil
 	}
-	must(errors.Join(w.await("etcd to stop", stopped), fleet.StaysTrue(w.ctx, 15*time.Second, stopped)))
+	must(errors.Join(w.await("etcd to stop", stopped), fleetcheck.StaysTrue(w.ctx, 15*time.Second, stopped)))
 	_, err = m.Dirs().RemoveDropIn(forced)
 	return errors.Join(err, m.Reload())
 }

@@ -23,9 +23,9 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 const (
@@ -183,7 +183,7 @@ func (t truth) mismatch(c peer.Cluster) string {
 
 // watcher compares `quorumd status` with the real state of the cluster until close is called.
 type watcher struct {
-	fleet  *hosts.Fleet
+	fleet  *processhosts.Fleet
 	cancel context.CancelFunc
 	done   chan struct{}
 
@@ -199,7 +199,7 @@ type watcher struct {
 	judge judge
 }
 
-func watchStates(f *hosts.Fleet) *watcher {
+func watchStates(f *processhosts.Fleet) *watcher {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &watcher{fleet: f, cancel: cancel, done: make(chan struct{}), clients: map[string]*clientv3.Client{}, instance: map[uint64]string{}, joined: map[string]bool{}, restarts: restartCounts{}}
 	go s.run(ctx)
@@ -256,7 +256,7 @@ func (s *watcher) reportedStates(ctx context.Context) map[string]peer.Cluster {
 	reported := map[string]peer.Cluster{}
 	var all sync.WaitGroup
 	for _, h := range s.fleet.Hosts() {
-		if m := h.Machine(); m == nil || m.UnitPID(hosts.AgentUnit) == 0 {
+		if m := h.Machine(); m == nil || m.UnitPID(processhosts.AgentUnit) == 0 {
 			continue // a test can serve false data at the address of a stopped agent (see inPlaceOf)
 		}
 		all.Go(func() {
@@ -319,7 +319,7 @@ func (s *watcher) observe(ctx context.Context) truth {
 		}
 	}
 	for id, client := range s.clients { // close the clients of machines that have ended
-		if !slices.ContainsFunc(nodes, func(h *hosts.Host) bool { return h.ID == id }) {
+		if !slices.ContainsFunc(nodes, func(h *processhosts.Host) bool { return h.ID == id }) {
 			client.Close()
 			delete(s.clients, id)
 		}

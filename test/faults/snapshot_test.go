@@ -15,17 +15,17 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/processhosts"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // withBackups makes the agents write backups to a directory.
-func withBackups(c *hosts.Config) { c.Backups = true }
+func withBackups(c *processhosts.Config) { c.Backups = true }
 
 // s3Server starts the S3 server that all fleets share, and returns its URL.
 var s3Server = sync.OnceValues(func() (string, error) { return s3proc.Run(context.Background(), os.Stderr) })
 
-func backupsInS3(c *hosts.Config) {
+func backupsInS3(c *processhosts.Config) {
 	url, err := s3Server()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err) // the scenario fails later, because the agents cannot write backups
@@ -48,7 +48,7 @@ func allFromBackup(w *world) error {
 	var output string
 	restore := func() (err error) { output, err = w.runRecover(nodes[1]); return err }
 	other := nodes[2]
-	must(w.atStep(hosts.Acted, point{"add-learner", ""}, restore, func(h *hosts.Host) error {
+	must(w.atStep(processhosts.Acted, point{"add-learner", ""}, restore, func(h *processhosts.Host) error {
 		if h == other {
 			other = nodes[0]
 		}
@@ -126,7 +126,7 @@ func (w *world) writtenKeys() map[string]int64 {
 
 // runRecover runs quorumd recover on a host, as an operator does to continue with the newest
 // backup.
-func (w *world) runRecover(h *hosts.Host) (string, error) {
+func (w *world) runRecover(h *processhosts.Host) (string, error) {
 	cmd := exec.CommandContext(w.ctx, w.Binaries().Quorumd, "recover", "--yes", "--socket", h.ControlSocket())
 	cmd.Env = append(os.Environ(), h.AgentEnv()...)
 	out, err := cmd.CombinedOutput()

@@ -16,14 +16,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var soak = flag.Duration("soak", 2*time.Minute, `how long the fleet "no false difference" runs`)
 
 // soakFleet compares as often as possible. Small batches make each compaction last, so that kills and hashes
 // meet compactions that have not ended.
-func soakFleet(c *hosts.Config) {
+func soakFleet(c *processhosts.Config) {
 	ofEtcd("3.5")(c)
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_VERIFY_EVERY=5s", "QUORUMD_VERIFY_REPAIR=automatic")
 	c.EtcdEnv = append(c.EtcdEnv, "ETCD_EXPERIMENTAL_COMPACTION_BATCH_LIMIT=5", "ETCD_SNAPSHOT_COUNT=1000")
@@ -38,7 +38,7 @@ func noFalseDifference(w *world) error {
 	defer stop()
 	var agreed, secondLooks atomic.Int64
 	var reported atomic.Pointer[string]
-	defer w.Follow(func(l hosts.Line) {
+	defer w.Follow(func(l processhosts.Line) {
 		switch {
 		case strings.Contains(l.Raw, string(model.DataDiffers)):
 			reported.CompareAndSwap(nil, &l.Raw)

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // policyFiles are the patterns of the files that define the actions, or return them.
@@ -89,7 +89,7 @@ const needsWrongData = "this needs a member with wrong data, which no fleet with
 // at the actions in spared.
 func TestKillsAtEachAction(t *testing.T) {
 	killed := map[point]bool{}
-	for _, s := range killSuites(hosts.Binaries{}, nil) {
+	for _, s := range killSuites(processhosts.Binaries{}, nil) {
 		for _, p := range s.points {
 			killed[p] = true
 		}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/world/processhosts"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // storePath returns the path of a file in the backup store, which must be a directory.
@@ -98,8 +98,8 @@ func (w *world) awaitSuccessor(old model.ClusterID) error {
 
 // writeSuccessor makes the backup store name the successor of a cluster, and the host that has
 // started this successor.
-func (w *world) writeSuccessor(old, next model.ClusterID, h *hosts.Host) {
-	g, _ := w.Cloud.Group(hosts.Group)
+func (w *world) writeSuccessor(old, next model.ClusterID, h *processhosts.Host) {
+	g, _ := w.Cloud.Group(processhosts.Group)
 	w.writeStored(successorFile(old), model.Successor{Cluster: next, Instance: model.InstanceID(h.ID), Group: g.ARN}.String())
 }
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // form launches a group of three instances. While the nodes form the initial cluster, it kills the
@@ -22,7 +22,7 @@ func (k *killer) form(w *world, round int) error {
 	// agent logs its first line, which is before its first action. The three agents are killed at
 	// different moments of the same action.
 	seen := map[string]bool{}
-	cancel := w.Follow(func(l hosts.Line) {
+	cancel := w.Follow(func(l processhosts.Line) {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if !seen[l.Host.ID] {
@@ -76,7 +76,7 @@ func (k *killer) rejoin(w *world, round int) error {
 func (k *killer) withdraw(w *world, round int) error {
 	k.setPlan(planKills(withdrawing, round, "", nil)...)
 	launch := func() error { return w.Launch(3) }
-	return w.atStep(hosts.Acting, point{"write-record", "proposal"}, launch, func(first *hosts.Host) error {
+	return w.atStep(processhosts.Acting, point{"write-record", "proposal"}, launch, func(first *processhosts.Host) error {
 		off := w.Hosts()[0]
 		if off == first {
 			off = w.Hosts()[1]
@@ -100,7 +100,7 @@ func (k *killer) withdraw(w *world, round int) error {
 			return err
 		}
 		for _, h := range w.Hosts() { // all four nodes must have formed the initial cluster together
-			did, err := actions(h, hosts.Acting)
+			did, err := actions(h, processhosts.Acting)
 			if err == nil && !slices.Contains(did, "start-etcd "+string(model.Bootstrapping)) {
 				err = fmt.Errorf("%s did not form the initial cluster: %q", h.ID, did)
 			}
@@ -134,7 +134,7 @@ func (k *killer) lose(w *world, round int) error {
 // termination that AWS cancels. The agent is killed when it saves the cancellation.
 func (k *killer) pool(w *world, round int) error {
 	reuse := fakeaws.WarmPool{MaxPrepared: 3, State: fakeaws.PoolRunning, Reuse: true}
-	must(errors.Join(w.Cloud.PutWarmPool(hosts.Group, reuse), w.Scale(2)))
+	must(errors.Join(w.Cloud.PutWarmPool(processhosts.Group, reuse), w.Scale(2)))
 	back := get(w.awaitEvent(fakeaws.EnteredPool, ""))
 	k.setPlan(planKills(cancelingLeave, round, back.Instance, nil)...)
 	return w.Scale(3)

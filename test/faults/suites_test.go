@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // suites returns all fleets of the test, except those that killSuites returns.
@@ -84,7 +84,7 @@ func suites() []suite {
 
 // sharedScenarios returns the scenarios that package e2e also runs on systemd hosts.
 func sharedScenarios() (all []scenario) {
-	for _, s := range fleet.Scenarios {
+	for _, s := range fleetcheck.Scenarios {
 		all = append(all, scenario{name: s.Name, within: 3 * time.Minute, smooth: true, run: func(w *world) error { return s.Run(w.ctx, w.Observer) }})
 	}
 	return all
@@ -92,27 +92,29 @@ func sharedScenarios() (all []scenario) {
 
 // longHooks sets a heartbeat timeout of two minutes, so that lifecycle hooks stay open during a
 // fault that lasts a minute.
-func longHooks(c *hosts.Config) {
+func longHooks(c *processhosts.Config) {
 	c.Hook = 2 * time.Minute
 }
 
 // slowLinks makes the connections between members slow and lossy. The connections of agents and
 // writers stay fast.
-func slowLinks(c *hosts.Config) { c.Links = hosts.Links{Delay: 50 * time.Millisecond, Loss: 0.05} }
+func slowLinks(c *processhosts.Config) {
+	c.Links = processhosts.Links{Delay: 50 * time.Millisecond, Loss: 0.05}
+}
 
 // smallQuota limits the size of etcd's database, so that the writes of one second fill it.
-func smallQuota(c *hosts.Config) {
+func smallQuota(c *processhosts.Config) {
 	c.EtcdEnv = append(c.EtcdEnv, fmt.Sprintf("ETCD_QUOTA_BACKEND_BYTES=%d", quota))
 }
 
 // zeroSoon makes the last voter leave when the group's desired capacity has been zero for 5 s. It
 // also turns on backups, because the last voter writes a final backup.
-func zeroSoon(c *hosts.Config) {
+func zeroSoon(c *processhosts.Config) {
 	c.Backups = true
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_LIFECYCLE_ZERO_WAIT="+zeroWait.String())
 }
 
-func compressAndZeroSoon(c *hosts.Config) {
+func compressAndZeroSoon(c *processhosts.Config) {
 	zeroSoon(c)
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_BACKUP_COMPRESS=true")
 }
@@ -121,7 +123,7 @@ const zeroWait = 5 * time.Second
 
 const shortHook = 6 * time.Second
 
-func shortTimes(c *hosts.Config) {
+func shortTimes(c *processhosts.Config) {
 	c.Hook = shortHook
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_LIFECYCLE_DEADLINE_MARGIN=3s")
 }

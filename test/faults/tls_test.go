@@ -15,22 +15,22 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 func tlsSuites() []suite {
 	return []suite{
-		{name: "mutual TLS for clients, peers and agents", cfg: secured(hosts.Security{Clients: true, ClientCerts: true, Peers: true}), scenarios: []scenario{
+		{name: "mutual TLS for clients, peers and agents", cfg: secured(processhosts.Security{Clients: true, ClientCerts: true, Peers: true}), scenarios: []scenario{
 			{name: "all certificates replaced, then a node replaced", run: newCertificates},
 			{name: "the CA replaced, then a node replaced", within: 2 * time.Minute, run: newAuthority},
 			{name: "one agent's client certificate expired", run: expiredClient},
 			{name: "one agent's peer certificate invalid", run: brokenPeer},
 		}},
-		{name: "TLS only on etcd's client port", cfg: secured(hosts.Security{Clients: true}), scenarios: []scenario{
+		{name: "TLS only on etcd's client port", cfg: secured(processhosts.Security{Clients: true}), scenarios: []scenario{
 			{name: "the leader replaced", run: replaceLeader},
 		}},
-		{name: "authentication", cfg: secured(hosts.Security{User: "quorumd", Password: "first"}), scenarios: []scenario{
+		{name: "authentication", cfg: secured(processhosts.Security{User: "quorumd", Password: "first"}), scenarios: []scenario{
 			{name: "authentication turned on, then two nodes terminated at the same time", run: authOn},
 			{name: "agents' tokens invalid after restarts of etcd", run: tokensLost},
 			{name: "two of three machines lost while no client writes, then an old token used", within: 3 * time.Minute, run: oldToken},
@@ -38,7 +38,9 @@ func tlsSuites() []suite {
 	}
 }
 
-func secured(s hosts.Security) func(*hosts.Config) { return func(c *hosts.Config) { c.Security = s } }
+func secured(s processhosts.Security) func(*processhosts.Config) {
+	return func(c *processhosts.Config) { c.Security = s }
+}
 
 // processes returns the process ids of the given units on all hosts.
 func (w *world) processes(units ...string) map[string]int {
@@ -66,19 +68,19 @@ func sameProcesses(was, is map[string]int) error {
 // newCertificates replaces all certificates. The agents and etcd must use the new certificates
 // without a restart. At the end, the leader's node is replaced.
 func newCertificates(w *world) error {
-	before := w.processes(hosts.AgentUnit, hosts.EtcdUnit)
+	before := w.processes(processhosts.AgentUnit, processhosts.EtcdUnit)
 	for _, h := range w.Hosts() {
 		must(h.Certify())
 	}
 	for _, h := range w.Hosts() {
-		must(errors.Join(w.awaitCertificate(h, h.ClientURL(), hosts.ServerPair), w.awaitCertificate(h, h.StatusURL(), hosts.PeerPair)))
+		must(errors.Join(w.awaitCertificate(h, h.ClientURL(), processhosts.ServerPair), w.awaitCertificate(h, h.StatusURL(), processhosts.PeerPair)))
 	}
-	must(sameProcesses(before, w.processes(hosts.AgentUnit, hosts.EtcdUnit)))
+	must(sameProcesses(before, w.processes(processhosts.AgentUnit, processhosts.EtcdUnit)))
 	return replaceLeader(w)
 }
 
 // awaitCertificate waits until a server presents the certificate from the host's disk.
-func (w *world) awaitCertificate(h *hosts.Host, serverURL, pair string) error {
+func (w *world) awaitCertificate(h *processhosts.Host, serverURL, pair string) error {
 	u := get(url.Parse(serverURL))
 	text := get(os.ReadFile(filepath.Join(h.CertDir(), pair+".pem")))
 	block, _ := pem.Decode(text)
@@ -104,7 +106,7 @@ func (w *world) awaitCertificate(h *hosts.Host, serverURL, pair string) error {
 // restarts each etcd once, because etcd reads the CA files only at its start.
 func newAuthority(w *world) error {
 	must(w.AddAuthority())
-	agents := w.processes(hosts.AgentUnit)
+	agents := w.processes(processhosts.AgentUnit)
 	for _, h := range w.Hosts() {
 		must(h.Certify())
 		must(w.KillEtcd(h.ID))
@@ -115,13 +117,13 @@ func newAuthority(w *world) error {
 		must(h.Certify())
 	}
 	w.ForgetAuthorities()
-	must(sameProcesses(agents, w.processes(hosts.AgentUnit)))
+	must(sameProcesses(agents, w.processes(processhosts.AgentUnit)))
 	return replaceLeader(w)
 }
 
 // awaitLog waits until the agent of host h has logged a line that contains all the given words. It
 // reads only the part of the log after line number skip.
-func (w *world) awaitLog(h *hosts.Host, skip int, words ...string) error {
+func (w *world) awaitLog(h *processhosts.Host, skip int, words ...string) error {
 	return w.await(h.ID+" to log "+strings.Join(words, " ... "), func() error {
 		lines, err := h.Journal()
 		if err != nil {
@@ -142,10 +144,10 @@ func (w *world) awaitLog(h *hosts.Host, skip int, words ...string) error {
 
 // takesNoAction checks for 8 s that the agent of host h takes no action, and that no member is
 // replaced or restarted. It reads only the part of the agent's log after line number skip.
-func (w *world) takesNoAction(h *hosts.Host, skip int, members fleet.Members) error {
-	etcds := w.processes(hosts.EtcdUnit)
-	return fleet.StaysTrue(w.ctx, 8*time.Second, func() error {
-		if err := sameProcesses(etcds, w.processes(hosts.EtcdUnit)); err != nil {
+func (w *world) takesNoAction(h *processhosts.Host, skip int, members fleetcheck.Members) error {
+	etcds := w.processes(processhosts.EtcdUnit)
+	return fleetcheck.StaysTrue(w.ctx, 8*time.Second, func() error {
+		if err := sameProcesses(etcds, w.processes(processhosts.EtcdUnit)); err != nil {
 			return err
 		}
 		now, err := w.Members(w.ctx)
@@ -162,7 +164,7 @@ func (w *world) takesNoAction(h *hosts.Host, skip int, members fleet.Members) er
 			return err
 		}
 		for _, l := range lines[min(skip, len(lines)):] {
-			if l.Msg == hosts.Acting {
+			if l.Msg == processhosts.Acting {
 				return fmt.Errorf("the agent has taken an action: %s", l.Raw)
 			}
 		}
@@ -179,15 +181,15 @@ func expiredClient(w *world) error {
 	members := get(w.Members(w.ctx))
 	lines := get(h.Journal())
 	skip := len(lines)
-	must(errors.Join(h.CertifyAs(hosts.ClientPair, time.Now().Add(-time.Hour)), w.KillAgent(h.ID)))
-	path := filepath.Join(h.CertDir(), hosts.ClientPair+".pem")
+	must(errors.Join(h.CertifyAs(processhosts.ClientPair, time.Now().Add(-time.Hour)), w.KillAgent(h.ID)))
+	path := filepath.Join(h.CertDir(), processhosts.ClientPair+".pem")
 	must(w.awaitLog(h, skip, `"cannot observe"`, `"fact":"members"`, path+" expired on "+time.Now().UTC().Format("2006-")))
 	must(w.awaitLog(h, skip, "CertificateExpiring", path))
 	must(w.takesNoAction(h, skip, members))
-	agents := w.processes(hosts.AgentUnit)
-	must(h.CertifyAs(hosts.ClientPair, time.Time{}))
+	agents := w.processes(processhosts.AgentUnit)
+	must(h.CertifyAs(processhosts.ClientPair, time.Time{}))
 	must(w.awaitLog(h, skip, `"observed again"`, `"fact":"members"`))
-	return sameProcesses(agents, w.processes(hosts.AgentUnit))
+	return sameProcesses(agents, w.processes(processhosts.AgentUnit))
 }
 
 // brokenPeer replaces an agent's peer key with a key that does not belong to the certificate. The
@@ -198,9 +200,9 @@ func brokenPeer(w *world) error {
 	members := get(w.Members(w.ctx))
 	lines := get(h.Journal())
 	skip := len(lines)
-	path := filepath.Join(h.CertDir(), hosts.PeerPair)
+	path := filepath.Join(h.CertDir(), processhosts.PeerPair)
 	good := get(os.ReadFile(path + ".key"))
-	other := get(os.ReadFile(filepath.Join(h.CertDir(), hosts.ClientPair+".key")))
+	other := get(os.ReadFile(filepath.Join(h.CertDir(), processhosts.ClientPair+".key")))
 	must(os.WriteFile(path+".key", other, 0o600))
 	must(w.awaitLog(h, skip, "the old content stays in use", path+".pem"))
 	must(w.takesNoAction(h, skip, members))
@@ -220,11 +222,11 @@ func authOn(w *world) error {
 // tokensLost restarts one etcd after the other. The restarts make the agents' authentication tokens
 // invalid, and the agents must get new tokens.
 func tokensLost(w *world) error {
-	agents := w.processes(hosts.AgentUnit)
+	agents := w.processes(processhosts.AgentUnit)
 	for _, h := range w.Hosts() {
 		must(w.KillEtcd(h.ID))
 		get(w.Settle(w.ctx))
 	}
-	must(sameProcesses(agents, w.processes(hosts.AgentUnit)))
+	must(sameProcesses(agents, w.processes(processhosts.AgentUnit)))
 	return replaceLeader(w)
 }

@@ -9,8 +9,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/quorumd/quorumd/test/authtoken"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/authtoken"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // oldToken loses the quorum after a client has logged in. New nodes must join the new cluster although
@@ -33,7 +33,7 @@ func oldToken(w *world) error {
 	get(w.Settle(w.ctx))
 	must(w.checkWrites())
 	for _, h := range w.threeHosts() {
-		client := get(hosts.Client(h.ClientURL()))
+		client := get(processhosts.Client(h.ClientURL()))
 		defer client.Close()
 		if err := authtoken.Read(client, token, 10*time.Second); !errors.Is(err, rpctypes.ErrInvalidAuthToken) {
 			return fmt.Errorf("a request to %s with the old token %s returned %v, want %q", h.ID, token, err, rpctypes.ErrInvalidAuthToken)

@@ -14,10 +14,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // versionSuites returns fleets with every supported version of etcd, with upgrades, and with new
@@ -43,8 +43,8 @@ func versionSuites() []suite {
 }
 
 // ofEtcd sets the minor version of etcd with which a fleet starts.
-func ofEtcd(version string) func(*hosts.Config) {
-	return func(c *hosts.Config) {
+func ofEtcd(version string) func(*processhosts.Config) {
+	return func(c *processhosts.Config) {
 		program, err := etcdProgram(context.Background(), version)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err) // the scenario fails later, because the fleet has no etcd
@@ -122,7 +122,7 @@ func (w *world) versionsOf(inst fakeaws.Instance) (server, cluster string, err e
 }
 
 // newHost calls launch, and returns the host of the instance that the group then launches.
-func (w *world) newHost(launch func() error) (*hosts.Host, error) {
+func (w *world) newHost(launch func() error) (*processhosts.Host, error) {
 	known := map[string]bool{}
 	for _, inst := range w.Instances() {
 		known[inst.ID] = true
@@ -130,7 +130,7 @@ func (w *world) newHost(launch func() error) (*hosts.Host, error) {
 	if err := launch(); err != nil {
 		return nil, err
 	}
-	var h *hosts.Host
+	var h *processhosts.Host
 	err := w.await("a new host", func() error {
 		for _, inst := range w.Instances() {
 			if h = w.Host(inst.ID); !known[inst.ID] && h != nil {
@@ -156,7 +156,7 @@ func incompatibleEtcd(version, reason, compatible string) func(*world) error {
 		hidden := get(w.newHost(func() error { return w.Scale(5) }))
 		must(w.leavesAgain(hidden, before))
 		must(w.waitOutside(before, known, hidden))
-		if did := get(actions(known, hosts.Acting)); len(did) > 0 {
+		if did := get(actions(known, processhosts.Acting)); len(did) > 0 {
 			return fmt.Errorf("the agent that knows the version took the actions %q, want none", did)
 		}
 		must(joinedOnce(hidden))
@@ -168,8 +168,8 @@ func incompatibleEtcd(version, reason, compatible string) func(*world) error {
 
 // waitOutside checks that nodes do not join the cluster, and that their agents keep the launch hooks
 // open for longer than the timeout of the hook.
-func (w *world) waitOutside(members fleet.Members, nodes ...*hosts.Host) error {
-	return fleet.StaysTrue(w.ctx, 40*time.Second, func() error {
+func (w *world) waitOutside(members fleetcheck.Members, nodes ...*processhosts.Host) error {
+	return fleetcheck.StaysTrue(w.ctx, 40*time.Second, func() error {
 		now, err := w.Members(w.ctx)
 		if err != nil {
 			return err
@@ -186,9 +186,9 @@ func (w *world) waitOutside(members fleet.Members, nodes ...*hosts.Host) error {
 	})
 }
 
-// actions returns the actions that a host's agent has begun (if msg is hosts.Acting) or completed
-// (if msg is hosts.Acted). It omits the actions that only save the agent's state.
-func actions(h *hosts.Host, msg string) (did []string, err error) {
+// actions returns the actions that a host's agent has begun (if msg is processhosts.Acting) or completed
+// (if msg is processhosts.Acted). It omits the actions that only save the agent's state.
+func actions(h *processhosts.Host, msg string) (did []string, err error) {
 	lines, err := h.Journal()
 	for _, l := range lines {
 		if l.Msg == msg && l.Action != "write-record" {
@@ -200,7 +200,7 @@ func actions(h *hosts.Host, msg string) (did []string, err error) {
 
 // replaceBy sets a compatible version of etcd in the launch template, and makes the group replace
 // the host h.
-func (w *world) replaceBy(h *hosts.Host, compatible string) error {
+func (w *world) replaceBy(h *processhosts.Host, compatible string) error {
 	if err := w.setEtcdVersion(compatible); err != nil {
 		return err
 	}
@@ -237,9 +237,9 @@ func (w *world) hideEtcdVersion(version string) error {
 
 // leavesAgain waits until a node whose incompatible version is hidden has removed its learner. Its agent
 // adds this learner before etcd fails.
-func (w *world) leavesAgain(h *hosts.Host, before fleet.Members) error {
+func (w *world) leavesAgain(h *processhosts.Host, before fleetcheck.Members) error {
 	must(w.await(h.ID+" to remove its learner", func() error {
-		did, err := actions(h, hosts.Acted)
+		did, err := actions(h, processhosts.Acted)
 		if err == nil && !slices.ContainsFunc(did, func(s string) bool { return strings.HasPrefix(s, "remove-member Etcd") }) {
 			err = fmt.Errorf("the agent has completed only %q", did)
 		}
@@ -255,8 +255,8 @@ func (w *world) leavesAgain(h *hosts.Host, before fleet.Members) error {
 }
 
 // joinedOnce checks that a host's agent has not added its member again after the removal.
-func joinedOnce(h *hosts.Host) error {
-	did := get(actions(h, hosts.Acted))
+func joinedOnce(h *processhosts.Host) error {
+	did := get(actions(h, processhosts.Acted))
 	n := map[string]int{}
 	for _, s := range did {
 		kind, _, _ := strings.Cut(s, " ")

@@ -12,8 +12,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // witnessSuites returns fleets whose group loses its cluster tag, or gets an older one. New nodes
@@ -49,18 +49,20 @@ func witnessSuites() []suite {
 }
 
 // onlyCA makes the agents issue certificates, and make no backups.
-func onlyCA(c *hosts.Config) {
+func onlyCA(c *processhosts.Config) {
 	longHooks(c) // an agent without certificates sends no heartbeats
-	c.Security = hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Hour}
+	c.Security = processhosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Hour}
 	c.AgentEnv = append(c.AgentEnv, "QUORUMD_LIFECYCLE_ZERO_WAIT="+zeroWait.String())
 }
 
-func namedCluster(c *hosts.Config) { c.AgentEnv = append(c.AgentEnv, "QUORUMD_CLUSTER=payments") }
+func namedCluster(c *processhosts.Config) {
+	c.AgentEnv = append(c.AgentEnv, "QUORUMD_CLUSTER=payments")
+}
 
 // loseTags deletes the cluster tag of the empty group, as `terraform apply` can. It also makes EC2
 // forget the terminated instances with their tags, as EC2 does after an hour.
 func (w *world) loseTags() {
-	must(w.Cloud.DeleteTag(hosts.Group, lifecycle.ClusterTag))
+	must(w.Cloud.DeleteTag(processhosts.Group, lifecycle.ClusterTag))
 	w.Cloud.ForgetTerminated()
 }
 
@@ -81,7 +83,7 @@ func tagDeleted(w *world) error {
 	w.loseTags()
 	w.scaleToOne()
 	must(w.awaitAllKeys())
-	return errors.Join(w.awaitSuccessor(old), w.awaitTag(hosts.Group))
+	return errors.Join(w.awaitSuccessor(old), w.awaitTag(processhosts.Group))
 }
 
 // tagReset sets the tag to the id of the previous cluster, which also has a final backup. The new
@@ -90,10 +92,10 @@ func tagReset(w *world) error {
 	first := w.zeroAndBack()
 	must(w.awaitWrites(w.writer.Acked() + 5))
 	second := w.scaleToZero()
-	must(w.Cloud.SetTag(hosts.Group, lifecycle.ClusterTag, first.String()))
+	must(w.Cloud.SetTag(processhosts.Group, lifecycle.ClusterTag, first.String()))
 	w.scaleToOne()
 	must(w.awaitAllKeys())
-	return errors.Join(w.awaitSuccessor(second), w.awaitTag(hosts.Group))
+	return errors.Join(w.awaitSuccessor(second), w.awaitTag(processhosts.Group))
 }
 
 // tagDeletedUnnamedStore deletes the tag at zero. The store does not say to which cluster name its
@@ -128,33 +130,33 @@ func tagDeletedWithoutKeys(w *world) error {
 // member's agent is stopped, so only the instance's own tag shows that the cluster exists. The new
 // node may wait or join, but must not start a second cluster.
 func tagDeletedDetached(w *world) error {
-	member, cluster := w.onlyHost(hosts.Group), w.clusterID()
+	member, cluster := w.onlyHost(processhosts.Group), w.clusterID()
 	must(w.await("the tag of the member's instance", func() error {
 		if inst, _ := w.Cloud.Instance(member.ID); inst.Tags[lifecycle.MemberTag] == "" {
 			return fmt.Errorf("the tags are %v", inst.Tags)
 		}
 		return nil
 	}))
-	must(member.Machine().StopUnit(w.ctx, hosts.AgentUnit))
-	must(w.Cloud.DetachInstances(hosts.Group, []string{member.ID}, true))
-	must(w.Cloud.DeleteTag(hosts.Group, lifecycle.ClusterTag))
+	must(member.Machine().StopUnit(w.ctx, processhosts.AgentUnit))
+	must(w.Cloud.DetachInstances(processhosts.Group, []string{member.ID}, true))
+	must(w.Cloud.DeleteTag(processhosts.Group, lifecycle.ClusterTag))
 	h := w.scaleToOne()
 	// A node writes the id of a new cluster to the tag before it starts this cluster.
 	noOther := func() error {
-		if tag := w.clusterTag(hosts.Group); tag != "" && !strings.HasPrefix(tag, cluster.String()) {
+		if tag := w.clusterTag(processhosts.Group); tag != "" && !strings.HasPrefix(tag, cluster.String()) {
 			return fmt.Errorf("the group's tag names cluster %s, while cluster %s serves on %s", tag, cluster, member.ID)
 		}
 		return nil
 	}
 	must(w.awaitWhile(h.ID+" to find the cluster", noOther, func() error {
-		if w.clusterTag(hosts.Group) != "" {
+		if w.clusterTag(processhosts.Group) != "" {
 			return nil
 		}
 		return w.advises(h, member.ID+"|"+cluster.String())
 	}))
-	must(fleet.StaysTrue(w.ctx, 5*time.Second, noOther))
-	must(member.Machine().StartUnit(hosts.AgentUnit))
-	return w.Cloud.AttachInstances(hosts.Group, []string{member.ID})
+	must(fleetcheck.StaysTrue(w.ctx, 5*time.Second, noOther))
+	must(member.Machine().StartUnit(processhosts.AgentUnit))
+	return w.Cloud.AttachInstances(processhosts.Group, []string{member.ID})
 }
 
 // tagDeletedWithCA deletes the tag of a cluster without backups. The CA's parameter shows that a
@@ -168,7 +170,7 @@ func tagDeletedWithCA(w *world) error {
 }
 
 // discard requests an empty cluster, and starts a writer that does not expect the old writes.
-func (w *world) discard(h *hosts.Host) error {
+func (w *world) discard(h *processhosts.Host) error {
 	w.startWriter()
 	_, err := w.command(h, "bootstrap", "--fresh", "--discard", "--yes")
 	return err
@@ -179,9 +181,9 @@ var advisesTagDeletion = regexp.MustCompile(`(?im)^.*((delete|remove) the (group
 // caDeleted deletes the CA's parameter at zero. The new node cannot get certificates. No message may
 // advise deleting the tag, because the tag is then the only witness.
 func caDeleted(w *world) error {
-	ca := w.Cloud.Parameter(hosts.CAParameter)
+	ca := w.Cloud.Parameter(processhosts.CAParameter)
 	w.scaleToZero()
-	w.Cloud.SetParameter(hosts.CAParameter, "")
+	w.Cloud.SetParameter(processhosts.CAParameter, "")
 	h := w.scaleToOne()
 	must(w.awaitAdvice(h, "(?i)parameter"))
 	status, _ := w.command(h, "status", "--verbose") // fails, because there is no cluster
@@ -189,7 +191,7 @@ func caDeleted(w *world) error {
 		return fmt.Errorf("a message advises deleting the tag: %s", line)
 	}
 	must(startsNothing(h))
-	w.Cloud.SetParameter(hosts.CAParameter, ca)
+	w.Cloud.SetParameter(processhosts.CAParameter, ca)
 	must(w.awaitWhile(h.ID+" to ask for an operator", func() error { return startsNothing(h) }, func() error { return w.advises(h, namesRemedy) }))
 	return w.discard(h)
 }
@@ -197,12 +199,12 @@ func caDeleted(w *world) error {
 // sameClusterName adds a group whose agents have the same cluster name in their configuration. No
 // tag and no launch template connects the groups, so only the agents of the first group know that.
 func sameClusterName(w *world) error {
-	must(w.awaitTag(hosts.Group))
-	must(w.AddSeparateGroup(hosts.SeparateGroup{Name: "second"}))
+	must(w.awaitTag(processhosts.Group))
+	must(w.AddSeparateGroup(processhosts.SeparateGroup{Name: "second"}))
 	h := w.onlyHost("second")
 	idle := func() error { return startsNothing(h) }
 	must(w.awaitWhile(h.ID+" to report the first group", idle, func() error { return w.reasonGiven(h.ID, string(model.SecondGroup)) }))
-	must(fleet.StaysTrue(w.ctx, 5*time.Second, idle))
+	must(fleetcheck.StaysTrue(w.ctx, 5*time.Second, idle))
 	if tag := w.clusterTag("second"); tag != "" {
 		return fmt.Errorf("the tag of the second group names cluster %s, want no tag", tag)
 	}

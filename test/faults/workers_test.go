@@ -14,11 +14,11 @@ import (
 
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/ports"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/ports"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 const webGroup = "web"
@@ -26,19 +26,19 @@ const webGroup = "web"
 // workers tests machines without etcd. Their agents use a lock in another machine's etcd. The slots
 // of this lock limit how many machines reboot at the same time. After its reboot, a machine keeps
 // its slot until the required units are active and the configured pause is over.
-func workers(t *testing.T, bin hosts.Binaries) {
+func workers(t *testing.T, bin processhosts.Binaries) {
 	ctx, cancel := context.WithTimeoutCause(t.Context(), 3*time.Minute, result.NotWithin(3*time.Minute))
 	defer cancel()
-	cfg := hosts.Config{Binaries: bin, AgentRestart: 200 * time.Millisecond, AgentEnv: []string{
+	cfg := processhosts.Config{Binaries: bin, AgentRestart: 200 * time.Millisecond, AgentEnv: []string{
 		"QUORUMD_ROLE=worker", "QUORUMD_CLUSTER=etcd-elsewhere", "QUORUMD_ETCD_ENDPOINTS=" + startEtcd(t, bin.Etcd),
 		"QUORUMD_REBOOT_GROUP=" + webGroup, "QUORUMD_LIFECYCLE_POLL_INTERVAL=500ms",
 		// During this pause, the agents' observations become too old. So the test also checks that
 		// the agents observe the lock and the units again before they release the lock.
-		"QUORUMD_REBOOT_REQUIRED_UNITS=" + hosts.AgentUnit, "QUORUMD_REBOOT_PAUSE_BETWEEN=15s"}}
+		"QUORUMD_REBOOT_REQUIRED_UNITS=" + processhosts.AgentUnit, "QUORUMD_REBOOT_PAUSE_BETWEEN=15s"}}
 	if *logs != "" {
 		cfg.Logs = filepath.Join(*logs, "workers")
 	}
-	f, err := hosts.New(cfg)
+	f, err := processhosts.New(cfg)
 	if err != nil {
 		result.Fatal(t, err)
 	}
@@ -104,7 +104,7 @@ func startEtcd(t *testing.T, program string) string {
 
 // awaitInService waits until the group has exactly n instances, and all of them are in service.
 func (w *world) awaitInService(n int) error {
-	return fleet.Until(w.ctx, 20*time.Millisecond, "workers in service", func(context.Context) error {
+	return fleetcheck.Until(w.ctx, 20*time.Millisecond, "workers in service", func(context.Context) error {
 		all, in := w.Instances(), 0
 		for _, i := range all {
 			if i.Lifecycle == fakeaws.LifecycleInService {
@@ -119,7 +119,7 @@ func (w *world) awaitInService(n int) error {
 }
 
 // checkRefused requests the lock once. The agent must refuse the request for the given reason.
-func (w *world) checkRefused(h *hosts.Host, group string, why model.Reason) error {
+func (w *world) checkRefused(h *processhosts.Host, group string, why model.Reason) error {
 	a, err := fleetLock(w.ctx, h, "pre-reboot", clientOf(h), group)
 	if err == nil && (a.status != http.StatusConflict || a.kind != string(why)) {
 		err = fmt.Errorf("the response is %+v, want a refusal with the reason %s", a, why)
@@ -131,7 +131,7 @@ func (w *world) checkRefused(h *hosts.Host, group string, why model.Reason) erro
 // a slot, and the other clients must wait. Then all clients release the lock.
 func (w *world) checkSlots(slots int) error {
 	all := w.Hosts()
-	granted := map[*hosts.Host]bool{}
+	granted := map[*processhosts.Host]bool{}
 	if err := w.await(fmt.Sprintf("clients to acquire %d slots", slots), func() error {
 		for _, h := range all {
 			a, err := fleetLock(w.ctx, h, "pre-reboot", clientOf(h), webGroup)
@@ -171,7 +171,7 @@ func (w *world) checkSlots(slots int) error {
 	})
 }
 
-func held(granted map[*hosts.Host]bool) (n int) {
+func held(granted map[*processhosts.Host]bool) (n int) {
 	for _, ok := range granted {
 		if ok {
 			n++
@@ -181,7 +181,7 @@ func held(granted map[*hosts.Host]bool) (n int) {
 }
 
 // sendRequest sends an operator's request to a host's agent.
-func (w *world) sendRequest(h *hosts.Host, r control.Request) error {
+func (w *world) sendRequest(h *processhosts.Host, r control.Request) error {
 	_, err := control.NewClient(h.ControlSocket()).Submit(w.ctx, r)
 	return err
 }

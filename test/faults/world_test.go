@@ -13,20 +13,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // world is a fleet with an application that writes to etcd all the time.
 type world struct {
-	*hosts.Fleet
-	writer        *fleet.Writer // the application
-	states        *watcher      // checks `quorumd status`
-	pause         time.Duration // time between two writes
-	checked       int           // how many writes of the current writer were read back
-	checkedBefore int           // how many writes of the earlier writers were read back
+	*processhosts.Fleet
+	writer        *fleetcheck.Writer // the application
+	states        *watcher           // checks `quorumd status`
+	pause         time.Duration      // time between two writes
+	checked       int                // how many writes of the current writer were read back
+	checkedBefore int                // how many writes of the earlier writers were read back
 
 	// The following fields belong to the current scenario.
 	ctx            context.Context
@@ -34,9 +34,9 @@ type world struct {
 	hookMayTimeOut map[string]bool // instances whose lifecycle hooks are allowed to time out
 }
 
-func newWorld(t *testing.T, bin hosts.Binaries, change func(*hosts.Config), pause time.Duration) *world {
+func newWorld(t *testing.T, bin processhosts.Binaries, change func(*processhosts.Config), pause time.Duration) *world {
 	t.Helper()
-	cfg := hosts.Config{
+	cfg := processhosts.Config{
 		Binaries: bin, AgentRestart: 200 * time.Millisecond, EtcdRestart: time.Second,
 		AgentEnv: []string{"QUORUMD_LIFECYCLE_REPLACEMENT_TIMEOUT=20s", "QUORUMD_LIFECYCLE_POLL_INTERVAL=500ms"},
 	}
@@ -47,7 +47,7 @@ func newWorld(t *testing.T, bin hosts.Binaries, change func(*hosts.Config), paus
 		change(&cfg)
 	}
 	t.Logf("the fleet runs %s with the security settings %+v and the backup URL %q", cfg.Binaries.Etcd, cfg.Security, cfg.BackupURL)
-	f, err := hosts.New(cfg)
+	f, err := processhosts.New(cfg)
 	if err != nil {
 		result.Fatal(t, err)
 	}
@@ -61,7 +61,7 @@ func (w *world) startWriter() {
 		w.writer.Stop()
 		w.checkedBefore, w.checked = w.checkedBefore+w.checked, 0
 	}
-	w.writer = fleet.StartWriter(fleet.WriterConfig{Endpoints: w.Endpoints, Client: w.Client, Timeout: time.Second, Pause: w.pause})
+	w.writer = fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: w.Endpoints, Client: w.Client, Timeout: time.Second, Pause: w.pause})
 }
 
 // close closes the fleet. It returns the number of acknowledged writes that were read back.
@@ -181,7 +181,7 @@ func (w *world) describe() string {
 
 // await calls a function until it returns nil. Use await only for conditions that no event reports.
 func (w *world) await(what string, ok func() error) error {
-	return fleet.Until(w.ctx, 20*time.Millisecond, what, func(context.Context) error { return ok() })
+	return fleetcheck.Until(w.ctx, 20*time.Millisecond, what, func(context.Context) error { return ok() })
 }
 
 // awaitReason waits until the agent of a host has reported this reason. The agent may also have
@@ -196,7 +196,7 @@ func (w *world) awaitReason(id, reason string) error {
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(lines, func(l hosts.Line) bool { return l.Msg == hosts.Decided && l.Reason == reason }) {
+		if slices.ContainsFunc(lines, func(l processhosts.Line) bool { return l.Msg == processhosts.Decided && l.Reason == reason }) {
 			return nil
 		}
 		return errors.New("the agent has not reported this reason")
@@ -249,7 +249,7 @@ func (w *world) followers() (ids []string, leader string) {
 }
 
 // threeHosts waits until three machines are on, and returns their hosts.
-func (w *world) threeHosts() (on []*hosts.Host) {
+func (w *world) threeHosts() (on []*processhosts.Host) {
 	must(w.await("three machines", func() error {
 		if on = w.Hosts(); len(on) != 3 || len(w.Instances()) != 3 {
 			return fmt.Errorf("%d machines are on, and the group has %d instances", len(on), len(w.Instances()))

@@ -12,7 +12,7 @@ import (
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/fakeaws"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
 var deniedByAWS = regexp.MustCompile(`RequestID: [\w-]+, .*AccessDenied`)

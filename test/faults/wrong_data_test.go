@@ -18,9 +18,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/damage"
-	"github.com/quorumd/quorumd/test/fakeaws"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/damage"
+	"github.com/quorumd/quorumd/test/world/fakeaws"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // wrongDataSuites returns the fleets in which the data of a member goes wrong.
@@ -59,8 +59,8 @@ func wrongDataSuites() []suite {
 }
 
 // copiesFile makes a new member get the leader's database instead of the log, as in any older cluster.
-func copiesFile(agentEnv ...string) func(*hosts.Config) {
-	return func(c *hosts.Config) {
+func copiesFile(agentEnv ...string) func(*processhosts.Config) {
+	return func(c *processhosts.Config) {
 		c.Backups, c.Hook = true, 2*time.Minute
 		c.AgentEnv = append(c.AgentEnv, agentEnv...)
 		c.EtcdEnv = append(c.EtcdEnv, "ETCD_SNAPSHOT_COUNT=10", "ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES=5")
@@ -68,7 +68,7 @@ func copiesFile(agentEnv ...string) func(*hosts.Config) {
 }
 
 // etcdChecks lets etcd find a difference before the agents do.
-func etcdChecks(c *hosts.Config) {
+func etcdChecks(c *processhosts.Config) {
 	copiesFile()(c)
 	c.EtcdEnv = append(c.EtcdEnv, "ETCD_EXPERIMENTAL_CORRUPT_CHECK_TIME=2s")
 }
@@ -89,18 +89,18 @@ func precious(ctx context.Context, member *clientv3.Client) (string, error) {
 	return string(resp.Kvs[0].Value), nil
 }
 
-func (w *world) aFollower() *hosts.Host {
+func (w *world) aFollower() *processhosts.Host {
 	ids, _ := w.followers()
 	return w.Host(ids[0])
 }
 
 // intactFollower returns a follower that has not been repaired yet.
-func (w *world) intactFollower() *hosts.Host {
+func (w *world) intactFollower() *processhosts.Host {
 	ids, _ := w.followers()
 	return w.Host(ids[slices.IndexFunc(ids, func(id string) bool { return len(archivesOf(w.Host(id))) == 0 })])
 }
 
-func archivesOf(h *hosts.Host) []string {
+func archivesOf(h *processhosts.Host) []string {
 	return get(filepath.Glob(h.DataDir() + ".archive/*/member/snap/db"))
 }
 
@@ -140,13 +140,13 @@ func (w *world) writePrecious() {
 }
 
 // changeValue changes the value in the database of a running member.
-func (w *world) changeValue(h *hosts.Host, to string) {
-	must(damage.ChangeValue(h.Machine().UnitPID(hosts.EtcdUnit), h.DataDir(), rightValue, to))
+func (w *world) changeValue(h *processhosts.Host, to string) {
+	must(damage.ChangeValue(h.Machine().UnitPID(processhosts.EtcdUnit), h.DataDir(), rightValue, to))
 	must(w.await("a wrong value on "+h.ID, func() error { return w.hasValue(to, h) }))
 }
 
 // hasValue returns an error unless the members on the hosts have this value.
-func (w *world) hasValue(want string, on ...*hosts.Host) error {
+func (w *world) hasValue(want string, on ...*processhosts.Host) error {
 	for _, h := range on {
 		member, err := w.Client(h.ClientURL())
 		if err != nil {
@@ -165,7 +165,7 @@ func (w *world) hasValue(want string, on ...*hosts.Host) error {
 
 // awaitRepair waits until all members have the right value, and the agents confirm that. Settle fails if a
 // node has a new member that the scenario has not announced, so the right members must have stayed.
-func (w *world) awaitRepair(repaired ...*hosts.Host) error {
+func (w *world) awaitRepair(repaired ...*processhosts.Host) error {
 	must(w.await("the right value on all members", func() error { return w.hasValue(rightValue, w.Hosts()...) }))
 	get(w.Settle(w.ctx))
 	for _, h := range repaired {
@@ -181,7 +181,7 @@ func (w *world) awaitRepair(repaired ...*hosts.Host) error {
 }
 
 // exits runs a command, and returns its output if it has this exit code.
-func (w *world) exits(code int, h *hosts.Host, args ...string) string {
+func (w *world) exits(code int, h *processhosts.Host, args ...string) string {
 	out, err := w.command(h, args...)
 	if exit := new(*exec.ExitError); !errors.As(err, exit) || (*exit).ExitCode() != code {
 		must(fmt.Errorf("quorumd %s on %s: got %v, want the exit code %d\n%s", args, h.ID, err, code, out))
@@ -190,7 +190,7 @@ func (w *world) exits(code int, h *hosts.Host, args ...string) string {
 }
 
 // rejoinAsAdvised waits until each node advises to run quorumd rejoin on one host, and does that.
-func (w *world) rejoinAsAdvised(h *hosts.Host) error {
+func (w *world) rejoinAsAdvised(h *processhosts.Host) error {
 	for _, other := range w.Hosts() {
 		must(w.awaitAdvice(other, `the data of `+h.ID+` differs from that of the majority\n.*Run on `+h.ID+`: quorumd rejoin`))
 	}
@@ -218,7 +218,7 @@ func wrongLeaderStays(w *world) error {
 		get(w.awaitEvent(fakeaws.HookCompleted, id))
 		get(w.Settle(w.ctx))
 	}
-	others := slices.DeleteFunc(w.Hosts(), func(h *hosts.Host) bool { return h == leader })
+	others := slices.DeleteFunc(w.Hosts(), func(h *processhosts.Host) bool { return h == leader })
 	must(errors.Join(w.hasValue(rightValue, others...), w.hasValue(wrongValue, leader)))
 	if out := w.exits(4, others[0], "rejoin"); !strings.Contains(out, "the cluster needs this node's copy") {
 		return fmt.Errorf("quorumd rejoin on a node with the right data does not say why it refuses:\n%s", out)
@@ -227,12 +227,12 @@ func wrongLeaderStays(w *world) error {
 }
 
 // whileStopped changes the files of a member while its node is off.
-func (w *world) whileStopped(h *hosts.Host, change func() error) {
-	for _, unit := range []string{hosts.AgentUnit, hosts.EtcdUnit} {
+func (w *world) whileStopped(h *processhosts.Host, change func() error) {
+	for _, unit := range []string{processhosts.AgentUnit, processhosts.EtcdUnit} {
 		must(h.Machine().StopUnit(w.ctx, unit))
 	}
 	must(change())
-	must(h.Machine().StartUnit(hosts.AgentUnit))
+	must(h.Machine().StartUnit(processhosts.AgentUnit))
 }
 
 // lostWrites lets the polls find the difference, long before the next regular comparison.
@@ -250,7 +250,7 @@ func lostWrites(w *world) error {
 func noMajority(w *world) error {
 	w.writePrecious()
 	followers, id := w.followers()
-	keep, wrong := w.Host(followers[0]), []*hosts.Host{w.Host(followers[1]), w.Host(id)}
+	keep, wrong := w.Host(followers[0]), []*processhosts.Host{w.Host(followers[1]), w.Host(id)}
 	w.changeValue(wrong[0], wrongValue)
 	w.changeValue(wrong[1], otherValue)
 	saves := regexp.MustCompile(`(?m)^  (etcdctl .*)$`).FindAllStringSubmatch(w.exits(5, keep, "verify"), -1)
@@ -271,7 +271,7 @@ func noMajority(w *world) error {
 }
 
 // rejoinBoth gives up two copies. The first node cannot join while the second one is left, so both commands run at the same time.
-func (w *world) rejoinBoth(wrong ...*hosts.Host) error {
+func (w *world) rejoinBoth(wrong ...*processhosts.Host) error {
 	ended := make(chan error, len(wrong))
 	for _, h := range wrong {
 		w.ExpectNewMember(h.ID)

@@ -6,7 +6,7 @@
 #   FUZZTIME=60s test/fuzz/run.sh            # all targets
 #   FUZZTIME=600s test/fuzz/run.sh agent/peer # targets below a directory
 #
-# The targets of test/fakesystemd only get a tenth of the time.
+# The targets of test/world/fakesystemd only get a tenth of the time.
 #
 # When Go finds an interesting input, it first tries to make this input shorter, for up to a minute.
 # The script allows only one second for this (-fuzzminimizetime), so that Go tries more inputs.

@@ -23,7 +23,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestMain also runs the only process of the guest, which boots the binary of this test.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumd/quorumd/test/checkout"
+	"github.com/quorumd/quorumd/test/kit/checkout"
 )
 
 var against = flag.String("against", "", "check this commit instead of the checkout")

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // TestUpgradeCompressedBackup gives a new node of 375d826c a store with two backups. That release has
@@ -19,7 +19,7 @@ import (
 // neither. After its upgrade, it must restore the final one.
 func TestUpgradeCompressedBackup(t *testing.T) {
 	old, next := buildCommit(t, "375d826c"), candidate(t)
-	c := launch(t, old, 1, hosts.Config{Backups: true, AgentEnv: []string{"QUORUMD_LIFECYCLE_ZERO_WAIT=5s", "QUORUMD_RECOVER_SNAPSHOT=newest"}})
+	c := launch(t, old, 1, processhosts.Config{Backups: true, AgentEnv: []string{"QUORUMD_LIFECYCLE_ZERO_WAIT=5s", "QUORUMD_RECOVER_SNAPSHOT=newest"}})
 	h := c.Hosts()[0]
 	older := strings.Fields(c.await(h, "backup", "now"))[0]
 	config := append(must(os.ReadFile(h.ConfigFile()))(t), "\nbackup: {compress: true}\n"...)
@@ -41,9 +41,9 @@ func TestUpgradeCompressedBackup(t *testing.T) {
 		t.Fatalf("the old quorumd recover printed %q and returned %v, want an error with %q", out, err, refusal)
 	}
 	m := h.Machine()
-	check(t, m.StopUnit(c.ctx, hosts.AgentUnit))
+	check(t, m.StopUnit(c.ctx, processhosts.AgentUnit))
 	c.AllowNewCluster()
-	check(t, errors.Join(os.Remove(h.Quorumd), os.Symlink(next.binary, h.Quorumd), m.StartUnit(hosts.AgentUnit)))
+	check(t, errors.Join(os.Remove(h.Quorumd), os.Symlink(next.binary, h.Quorumd), m.StartUnit(processhosts.AgentUnit)))
 	c.settle()
 	restored := must(c.Client(c.Endpoints()...))(t)
 	defer restored.Close()

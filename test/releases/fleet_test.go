@@ -16,9 +16,9 @@ import (
 
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var logs = flag.String("logs", "", "keep the logs of the hosts in this directory")
@@ -33,7 +33,7 @@ func check(t *testing.T, err error) {
 
 // cluster is a fleet in which each host has its own binary of quorumd.
 type cluster struct {
-	*hosts.Fleet
+	*processhosts.Fleet
 	t   *testing.T
 	ctx context.Context
 
@@ -48,18 +48,18 @@ type launchTemplate struct {
 }
 
 // launch starts a cluster of the given size, and waits until it has settled.
-func launch(t *testing.T, b build, size int, cfg hosts.Config) *cluster {
+func launch(t *testing.T, b build, size int, cfg processhosts.Config) *cluster {
 	t.Helper()
 	const limit = 6 * time.Minute
 	ctx, cancel := context.WithTimeoutCause(t.Context(), limit, result.NotWithin(limit))
 	t.Cleanup(cancel)
 	c := &cluster{t: t, ctx: ctx}
 	c.useForNewHosts(b)
-	cfg.Binaries, cfg.Provision = must(hosts.Build(ctx, "3.6", b.binary, os.Stderr))(t), c.provision
+	cfg.Binaries, cfg.Provision = must(processhosts.Build(ctx, "3.6", b.binary, os.Stderr))(t), c.provision
 	if *logs != "" {
 		cfg.Logs = filepath.Join(*logs, t.Name())
 	}
-	c.Fleet = must(hosts.New(cfg))(t)
+	c.Fleet = must(processhosts.New(cfg))(t)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {
 			t.Error(err)
@@ -83,7 +83,7 @@ func (c *cluster) useForNewHosts(b build) {
 
 // provision installs the binary of the launch template. Hosts outside the first group are workers,
 // which find the members by the exact value of the group's tag.
-func (c *cluster) provision(h *hosts.Host, group string) error {
+func (c *cluster) provision(h *processhosts.Host, group string) error {
 	c.mu.Lock()
 	template := c.template
 	c.mu.Unlock()
@@ -92,7 +92,7 @@ func (c *cluster) provision(h *hosts.Host, group string) error {
 		return err
 	}
 	text := string(data)
-	if group != hosts.Group {
+	if group != processhosts.Group {
 		tag := fmt.Sprintf("\netcd:\n  discovery_tag: %s=%x\n", lifecycle.ClusterTag, c.Cluster())
 		text = "role: worker\n" + strings.Replace(text, "\netcd:\n", tag, 1)
 	}
@@ -105,7 +105,7 @@ func (c *cluster) until(what string, ok func(context.Context) error) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeoutCause(c.ctx, 2*time.Minute, result.NotWithin(2*time.Minute))
 	defer cancel()
-	check(c.t, fleet.Until(ctx, 200*time.Millisecond, what, ok))
+	check(c.t, fleetcheck.Until(ctx, 200*time.Millisecond, what, ok))
 }
 
 func (c *cluster) settle() {
@@ -114,12 +114,12 @@ func (c *cluster) settle() {
 }
 
 // command runs a command with the binary of a host.
-func (c *cluster) command(h *hosts.Host, args ...string) (string, error) {
+func (c *cluster) command(h *processhosts.Host, args ...string) (string, error) {
 	return output(c.ctx, "", h.AgentEnv(), h.Quorumd, args...)
 }
 
 // await repeats a command until it succeeds, because an agent refuses requests while it starts.
-func (c *cluster) await(h *hosts.Host, args ...string) (out string) {
+func (c *cluster) await(h *processhosts.Host, args ...string) (out string) {
 	c.t.Helper()
 	c.until("quorumd "+strings.Join(args, " ")+" on "+h.ID, func(context.Context) (err error) {
 		out, err = c.command(h, args...)
@@ -129,7 +129,7 @@ func (c *cluster) await(h *hosts.Host, args ...string) (out string) {
 }
 
 // awaitStatus waits until ok accepts the status of a host's agent.
-func (c *cluster) awaitStatus(h *hosts.Host, what string, ok func(peer.Status) bool) {
+func (c *cluster) awaitStatus(h *processhosts.Host, what string, ok func(peer.Status) bool) {
 	c.t.Helper()
 	c.until(what+" on "+h.ID, func(ctx context.Context) error {
 		s, err := c.Status(ctx, h.ID)
@@ -141,9 +141,9 @@ func (c *cluster) awaitStatus(h *hosts.Host, what string, ok func(peer.Status) b
 }
 
 // addWorker launches a group with one worker.
-func (c *cluster) addWorker(group string) (h *hosts.Host) {
+func (c *cluster) addWorker(group string) (h *processhosts.Host) {
 	c.t.Helper()
-	check(c.t, c.AddSeparateGroup(hosts.SeparateGroup{Name: group}))
+	check(c.t, c.AddSeparateGroup(processhosts.SeparateGroup{Name: group}))
 	c.until("the worker in "+group, func(context.Context) error {
 		if g, _ := c.Cloud.Group(group); len(g.Instances) > 0 {
 			h = c.Host(g.Instances[0].ID)
@@ -157,7 +157,7 @@ func (c *cluster) addWorker(group string) (h *hosts.Host) {
 }
 
 // holdAndQueue makes an operator acquire the lock on one member, and another member wait for it.
-func (c *cluster) holdAndQueue() (holder, waiter *hosts.Host) {
+func (c *cluster) holdAndQueue() (holder, waiter *processhosts.Host) {
 	c.t.Helper()
 	followers, _, err := c.Followers(c.ctx)
 	check(c.t, err)
@@ -169,7 +169,7 @@ func (c *cluster) holdAndQueue() (holder, waiter *hosts.Host) {
 }
 
 // awaitLock waits until the agent of h shows the lock of holdAndQueue.
-func (c *cluster) awaitLock(h, holder, waiter *hosts.Host) {
+func (c *cluster) awaitLock(h, holder, waiter *processhosts.Host) {
 	c.t.Helper()
 	c.awaitStatus(h, "the holder and the queue", func(s peer.Status) bool {
 		l := s.Lock
@@ -179,7 +179,7 @@ func (c *cluster) awaitLock(h, holder, waiter *hosts.Host) {
 
 // tag returns the value of the group's tag quorumd:cluster-id.
 func (c *cluster) tag() string {
-	g, _ := c.Cloud.Group(hosts.Group)
+	g, _ := c.Cloud.Group(processhosts.Group)
 	for _, tag := range g.Tags {
 		if tag.Key == lifecycle.ClusterTag {
 			return tag.Value

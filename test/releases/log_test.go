@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // TestUpgradeStoredLog loses the only node, which has uploaded its log. The new node has release 636d9e95.
 // It must ignore the log, and restore the newest snapshot.
 func TestUpgradeStoredLog(t *testing.T) {
 	old, next := buildCommit(t, "636d9e95"), candidate(t)
-	c := launch(t, old, 1, hosts.Config{Backups: true, AgentEnv: []string{"QUORUMD_RECOVER_SNAPSHOT=newest"}})
+	c := launch(t, old, 1, processhosts.Config{Backups: true, AgentEnv: []string{"QUORUMD_RECOVER_SNAPSHOT=newest"}})
 	h := c.Hosts()[0]
 	config := append(must(os.ReadFile(h.ConfigFile()))(t), "\nbackup: {log: {every: 1s}}\n"...)
 	check(t, os.WriteFile(h.ConfigFile(), config, 0o600))

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
-	"github.com/quorumd/quorumd/test/result"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // offers is a set of lines of offers.txt. The first word of a line is its kind.
@@ -62,7 +62,7 @@ func TestOffers(t *testing.T) {
 
 	// Some metrics and fields appear only after some seconds.
 	backups := b.hasKey(t, "backup.url")
-	c := launch(t, b, 3, hosts.Config{Backups: backups})
+	c := launch(t, b, 3, processhosts.Config{Backups: backups})
 	holder, waiter := c.holdAndQueue()
 	if backups { // only a node that has made a backup has all fields, and status shows this node and others
 		c.await(holder, "backup", "now")
@@ -74,7 +74,7 @@ func TestOffers(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeoutCause(c.ctx, time.Minute, result.NotWithin(time.Minute))
 	defer cancel()
-	err := fleet.Until(ctx, time.Second, "all offers", func(context.Context) error {
+	err := fleetcheck.Until(ctx, time.Second, "all offers", func(context.Context) error {
 		served := c.served(b, holder)
 		if lines = slices.DeleteFunc(lines, func(line string) bool { return served[line] }); len(lines) > 0 {
 			return fmt.Errorf("%d offers are missing", len(lines))

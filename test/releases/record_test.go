@@ -21,7 +21,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var toRecord = flag.String("record", "", "record this commit or tag as a release")
@@ -62,8 +62,8 @@ func recordRelease(t *testing.T) {
 	var keys []storedKey
 	if b.hasKey(t, "certificates.ca") {
 		t.Run("certificates", func(t *testing.T) {
-			c := launch(t, b, 1, hosts.Config{Security: hosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Hour}})
-			r["stored/test-ca.pem"] = []byte(c.Cloud.Parameter(hosts.CAParameter))
+			c := launch(t, b, 1, processhosts.Config{Security: processhosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Hour}})
+			r["stored/test-ca.pem"] = []byte(c.Cloud.Parameter(processhosts.CAParameter))
 			c.await(c.Hosts()[0], "certificate", "billing")
 			keys = c.keys("certificates/")
 		})
@@ -94,7 +94,7 @@ func TestSaveForLaterReleases(t *testing.T) {
 // addFleet runs a cluster, and adds what its agents offer and store. keys are those of other clusters.
 func (r recording) addFleet(t *testing.T, b build, keys []storedKey) {
 	o, recovers := b.declared(t), b.hasKey(t, "recover.survivors")
-	cfg := hosts.Config{Backups: b.hasKey(t, "backup.url")}
+	cfg := processhosts.Config{Backups: b.hasKey(t, "backup.url")}
 	if b.hasKey(t, "lifecycle.zero_wait") {
 		cfg.AgentEnv = []string{"QUORUMD_LIFECYCLE_ZERO_WAIT=1s"}
 	}
@@ -143,7 +143,7 @@ func (r recording) addFleet(t *testing.T, b build, keys []storedKey) {
 }
 
 // alwaysServed returns the offers that an agent serves in each of several seconds.
-func (c *cluster) alwaysServed(b build, h *hosts.Host) offers {
+func (c *cluster) alwaysServed(b build, h *processhosts.Host) offers {
 	always := c.served(b, h)
 	for range 5 {
 		time.Sleep(time.Second)
@@ -154,7 +154,7 @@ func (c *cluster) alwaysServed(b build, h *hosts.Host) offers {
 }
 
 // addState adds the files in a host's state_dir.
-func (r recording) addState(t *testing.T, name string, h *hosts.Host) {
+func (r recording) addState(t *testing.T, name string, h *processhosts.Host) {
 	for _, file := range []string{"record.json", "etcd-allowed"} {
 		r["stored/"+name+"/"+file] = must(os.ReadFile(filepath.Join(h.StateDir(), file)))(t)
 	}
@@ -166,7 +166,7 @@ type storedKey struct {
 	Leased     bool
 }
 
-const keyPrefix = "/quorumd/" + hosts.Group + "/"
+const keyPrefix = "/quorumd/" + processhosts.Group + "/"
 
 // keys returns the keys with a prefix, the oldest first.
 func (c *cluster) keys(prefix string) (keys []storedKey) {
@@ -204,14 +204,14 @@ func main() {
 `
 
 // link runs linkProgram for the member of a host.
-func (c *cluster) link(b build, h *hosts.Host) {
-	program := fmt.Sprintf(linkProgram, hosts.Group, h.ID, h.ClientURL(), must(c.Members(c.ctx))(c.t)[h.ID].ID)
+func (c *cluster) link(b build, h *processhosts.Host) {
+	program := fmt.Sprintf(linkProgram, processhosts.Group, h.ID, h.ClientURL(), must(c.Members(c.ctx))(c.t)[h.ID].ID)
 	check(c.t, os.WriteFile(filepath.Join(b.source, "link.go"), []byte(program), 0o644))
 	must(output(c.ctx, b.source, nil, "go", "run", "link.go"))(c.t)
 }
 
 // requestDefrags requests the defragmentation of all members, and does not wait for it.
-func (c *cluster) requestDefrags(h *hosts.Host) {
+func (c *cluster) requestDefrags(h *processhosts.Host) {
 	ctx, stop := context.WithCancel(c.ctx)
 	ended := make(chan struct{})
 	defer func() { stop(); <-ended }()
@@ -223,13 +223,13 @@ func (c *cluster) requestDefrags(h *hosts.Host) {
 }
 
 // loseQuorum terminates all members but one, and waits until that member has recovered the cluster.
-func (c *cluster) loseQuorum(survivor *hosts.Host) {
+func (c *cluster) loseQuorum(survivor *processhosts.Host) {
 	c.awaitStatus(survivor, "a free lock", func(s peer.Status) bool {
 		return s.Lock != nil && len(s.Lock.Holders)+len(s.Lock.Queue)+len(s.Lock.Defrags) == 0
 	})
 	c.StopChecks()
 	c.AllowNewCluster()
-	check(c.t, c.Cloud.Suspend(hosts.Group, "Launch"))
+	check(c.t, c.Cloud.Suspend(processhosts.Group, "Launch"))
 	for _, h := range c.Hosts() {
 		if h != survivor {
 			check(c.t, c.Lose(h.ID))
@@ -248,7 +248,7 @@ func (c *cluster) finalBackups() []byte {
 		}
 		return nil
 	})
-	check(c.t, errors.Join(c.Cloud.Resume(hosts.Group, "Launch"), c.Scale(1)))
+	check(c.t, errors.Join(c.Cloud.Resume(processhosts.Group, "Launch"), c.Scale(1)))
 	c.until("the restored cluster", func(ctx context.Context) error {
 		_, err := c.Leader(ctx)
 		return err

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // This file records the formats that the fleet of record_test.go does not write.
@@ -101,7 +101,7 @@ const keyInLog = "only in the log"
 
 // addLog adds a store with compressed and confirmed backups, and with a log.
 func (r recording) addLog(t *testing.T, b build) {
-	c := launch(t, b, 3, hosts.Config{Backups: true, AgentEnv: []string{"QUORUMD_BACKUP_LOG_EVERY=1s", "QUORUMD_BACKUP_COMPRESS=true"}})
+	c := launch(t, b, 3, processhosts.Config{Backups: true, AgentEnv: []string{"QUORUMD_BACKUP_LOG_EVERY=1s", "QUORUMD_BACKUP_COMPRESS=true"}})
 	h, client := c.Hosts()[0], must(c.Client(c.Endpoints()...))(t)
 	defer client.Close()
 	store := os.DirFS(strings.TrimPrefix(c.BackupURL(), "file://"))

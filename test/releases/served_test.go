@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 var (
@@ -25,7 +25,7 @@ var (
 )
 
 // served returns the offers of a running agent: its routes, its metrics, and the fields of its JSON.
-func (c *cluster) served(b build, h *hosts.Host) offers {
+func (c *cluster) served(b build, h *processhosts.Host) offers {
 	c.t.Helper()
 	o := offers{}
 	socket := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {

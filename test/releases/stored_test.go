@@ -26,8 +26,8 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // readers contains the check for each name in a release's directory stored.
@@ -115,7 +115,7 @@ func opensKeys(t *testing.T, file string) {
 	var keys []storedKey
 	check(t, json.Unmarshal(must(os.ReadFile(file))(t), &keys))
 	urls, ctx := etcdproc.Start(t, []string{"m"}, etcdproc.Options{}).ClientURLs(), t.Context()
-	raw := must(hosts.Client(urls...))(t)
+	raw := must(processhosts.Client(urls...))(t)
 	defer raw.Close()
 	lease := must(raw.Grant(ctx, 3600))(t).ID
 	for _, k := range keys {
@@ -125,7 +125,7 @@ func opensKeys(t *testing.T, file string) {
 		}
 		must(raw.Put(ctx, keyPrefix+k.Key, k.Value, options...))(t)
 	}
-	client := must(etcd.New(etcd.Config{Cluster: hosts.Group, Self: model.Self{Instance: "i-reader"}}))(t)
+	client := must(etcd.New(etcd.Config{Cluster: processhosts.Group, Self: model.Self{Instance: "i-reader"}}))(t)
 	defer client.Close()
 	client.SetEndpoints(urls)
 	locks, members := must(client.Locks(ctx))(t), must(client.Members(ctx))(t)

@@ -14,8 +14,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/test/fleet"
-	"github.com/quorumd/quorumd/test/hosts"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
 // TestUpgrade upgrades a fleet from each release, one node at a time, while an operator holds the
@@ -29,8 +29,8 @@ func TestUpgrade(t *testing.T) {
 }
 
 func upgrade(t *testing.T, old, next build) {
-	c := launch(t, old, 3, hosts.Config{})
-	writer := fleet.StartWriter(fleet.WriterConfig{Endpoints: c.Endpoints, Client: c.Client})
+	c := launch(t, old, 3, processhosts.Config{})
+	writer := fleetcheck.StartWriter(fleetcheck.WriterConfig{Endpoints: c.Endpoints, Client: c.Client})
 	defer writer.Stop()
 
 	t.Log("the coordinator is new, and the group launches the old binary")
@@ -42,7 +42,7 @@ func upgrade(t *testing.T, old, next build) {
 	})
 	c.until("a tag that all agents can read", func(context.Context) error { return c.noConflict() })
 	// The coordinator lists an instance without its own tag after at most 20 seconds.
-	check(t, fleet.StaysTrue(c.ctx, 25*time.Second, c.noConflict))
+	check(t, fleetcheck.StaysTrue(c.ctx, 25*time.Second, c.noConflict))
 	c.replaceFollower()
 	check(t, c.noConflict())
 	oldWorker := c.addWorker("old-workers")
@@ -95,17 +95,17 @@ func upgrade(t *testing.T, old, next build) {
 }
 
 // upgrade replaces the binary of a host and restarts its agent. etcd must keep running.
-func (c *cluster) upgrade(h *hosts.Host, to build) {
+func (c *cluster) upgrade(h *processhosts.Host, to build) {
 	c.t.Helper()
 	m, began := h.Machine(), time.Now()
-	etcd := m.UnitPID(hosts.EtcdUnit)
-	check(c.t, m.StopUnit(c.ctx, hosts.AgentUnit))
-	check(c.t, errors.Join(os.Remove(h.Quorumd), os.Symlink(to.binary, h.Quorumd), m.StartUnit(hosts.AgentUnit)))
+	etcd := m.UnitPID(processhosts.EtcdUnit)
+	check(c.t, m.StopUnit(c.ctx, processhosts.AgentUnit))
+	check(c.t, errors.Join(os.Remove(h.Quorumd), os.Symlink(to.binary, h.Quorumd), m.StartUnit(processhosts.AgentUnit)))
 	version := strings.Fields(must(to.run(c.t, "version"))(c.t))[1]
 	c.awaitStatus(h, "the new agent", func(s peer.Status) bool {
 		return s.Quorumd == version && !s.Peer().ReadsOnlyID && s.Decision.Time.After(began) && s.Lock != nil
 	})
-	if now := m.UnitPID(hosts.EtcdUnit); now != etcd {
+	if now := m.UnitPID(processhosts.EtcdUnit); now != etcd {
 		c.t.Fatalf("etcd on %s is process %d after the upgrade, want %d", h.ID, now, etcd)
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/test/iam"
+	"github.com/quorumd/quorumd/test/world/iam"
 )
 
 // printPolicies prints the policies of the only role.

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
-	"github.com/quorumd/quorumd/test/iam"
+	"github.com/quorumd/quorumd/test/world/iam"
 )
 
 var trivy = flag.String("trivy", "", "the binary of trivy")

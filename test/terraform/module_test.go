@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
-	"github.com/quorumd/quorumd/test/checkout"
+	"github.com/quorumd/quorumd/test/kit/checkout"
 )
 
 const rules = "docs/terraform.md"

@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	tools   = flag.String("tools", "", "the directory that test/moto/prepare.sh prints")
+	tools   = flag.String("tools", "", "the directory that test/world/moto/prepare.sh prints")
 	quorumd = flag.String("quorumd", "", "the binary that make build writes")
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/test/readonly"
+	"github.com/quorumd/quorumd/test/kit/readonly"
 )
 
 func TestDatabase(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestLogElsewhere starts an etcd whose log has a separate directory. ProcessDirs must find this

@@ -13,7 +13,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestLocks checks a cluster in which members and workers hold their locks and wait for them. These

@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/authtoken"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/kit/authtoken"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestOldTokens checks that each new cluster refuses the newest token of the cluster before it. With

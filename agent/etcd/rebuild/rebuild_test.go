@@ -26,7 +26,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 func client(t *testing.T, m *etcdproc.Member) *clientv3.Client {

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
-	"github.com/quorumd/quorumd/test/etcdproc"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
 // TestKnownApplier fails when the applier gets a version that refusal.go does not describe.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/reserve"
-	"github.com/quorumd/quorumd/test/smalldisk"
+	"github.com/quorumd/quorumd/test/kit/smalldisk"
 )
 
 // TestScratchLeavesReserve checks that only a restore may use etcd's reserve for a temporary file, and that

@@ -21,9 +21,9 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/reserve"
-	"github.com/quorumd/quorumd/test/checkout"
-	"github.com/quorumd/quorumd/test/etcdproc"
-	"github.com/quorumd/quorumd/test/s3proc"
+	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/world/etcdproc"
+	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
 // TestMain lets this test binary run as the child process of [rebuild.RunChild].

@@ -1,0 +1,164 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// The runs. Each has the name of its target in the Makefile.
+const (
+	gate    = "ci"
+	check   = "check"
+	systems = "check-systems"
+	sweep   = "sweep"
+)
+
+// part is a call of make.
+type part struct {
+	name   string
+	target string   // default: name
+	vars   []string // variables for make
+}
+
+func (p part) goal() string { return cmp.Or(p.target, p.name) }
+
+// plan describes one run.
+type plan struct {
+	name string
+	// args are the variables with which make repeats this run.
+	args []string
+	// selected are the names in ONLY, or nil for all parts.
+	selected []string
+	// builds run first, one after the other, so that no compiler slows down a fleet.
+	builds []part
+	// phases run in their order. All parts of a phase run at the same time. The next phase begins
+	// when the last part has ended.
+	phases [][]part
+	// background has the parts that do not fail if they are slow, such as vet. They run beside the
+	// phases at the lowest priority, one after the other.
+	background []part
+	// onDisk keeps the temporary files out of memory, because they are too large.
+	onDisk bool
+}
+
+// sweepSeeds is the default number of seeds of a sweep in each mode.
+const sweepSeeds = 2000
+
+// histories is the part that checks the lock.
+var histories = part{name: "lock-histories", vars: []string{"HISTORIES=60"}}
+
+// gatePlan returns the run that each change must pass. The part test includes the simulator's named
+// scenarios and broken policies. The parts test and race include the saved inputs of the fuzz tests.
+func gatePlan() plan {
+	return plan{
+		name:   gate,
+		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}},
+		phases: [][]part{
+			{{name: "race", vars: []string{"PACKAGES=$(CONCURRENT)"}}},
+			{{name: "test", vars: []string{"PACKAGES=$(OTHERS)"}}},
+			{{name: "etcd-versions", vars: []string{"VERSIONS=3.5"}}, {name: "demo"}, histories},
+			{
+				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|KillsAtEachAction)$$", "FLAGS=-core"}},
+				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", "RUN=^Test(Fleet|Reboots|Guard|RestoreWithoutAgent)$$"}},
+				{name: "lab", target: "e2e", vars: []string{"PACKAGES=./test/world/systemdlab ./cloud-config"}},
+				{name: "emulator-check"},
+			},
+		},
+		background: []part{{name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, simulate(0, 100, 4)},
+	}
+}
+
+// checkPlan returns the run that proves a commit. It contains each test of the gate.
+func checkPlan() plan {
+	return plan{
+		name:   check,
+		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "fleet-programs"}},
+		phases: [][]part{
+			{{name: "etcd-versions"}, histories},
+			// Linux shares the processors among sessions. All fleets of faults are one session, but each
+			// service on a host of e2e has its own. So busy hosts would starve these fleets.
+			{{name: "faults"}, {name: "upgrade"}},
+			{{name: "e2e"}, {name: "demo"}, {name: "emulator-check"}},
+			{{name: "test"}},
+			{{name: "race"}},
+		},
+		background: []part{{name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, simulate(0, 200, 40)},
+	}
+}
+
+// systemsPlan returns the run with the large programs of other projects. Each part needs both processors.
+func systemsPlan() plan {
+	p := plan{name: systems, builds: []part{{name: "build"}, {name: "etcds"}}, onDisk: true}
+	for _, name := range []string{"robustness", "package-check", "systems-check", "clients", "terraform-check", "power"} {
+		p.phases = append(p.phases, []part{{name: name}})
+	}
+	return p
+}
+
+// sweepPlan returns the run that searches for new problems. It simulates n seeds in each mode,
+// beginning with the seed from. That number also selects the random faults of real fleets.
+func sweepPlan(from int64, n int) plan {
+	seed := fmt.Sprintf("SEED=%d", from)
+	return plan{
+		name:   sweep,
+		args:   []string{fmt.Sprintf("FROM=%d", from), fmt.Sprintf("SEEDS=%d", n)},
+		builds: []part{{name: "compile"}},
+		phases: [][]part{
+			{{name: "fuzz"}},
+			{{name: "lock-histories", vars: []string{seed}}},
+			{{name: "faults", vars: []string{seed, "RUN=TestFaults/matrix/^(random_faults|agents_killed)", "FLAGS=-more 3"}}},
+			{simulate(from, n, n)},
+		},
+	}
+}
+
+// simulate returns the part that simulates n seeds in each of the three modes of AWS, and static seeds
+// on the platform static.
+func simulate(from int64, n, static int) part {
+	return part{name: "sim", vars: []string{fmt.Sprintf("FROM=%d", from), fmt.Sprintf("SEEDS=%d", n), fmt.Sprintf("STATIC_SEEDS=%d", static)}}
+}
+
+// parts returns all parts of the plan.
+func (p plan) parts() []part {
+	return slices.Concat(p.builds, slices.Concat(p.phases...), p.background)
+}
+
+// only returns the plan with only the named parts.
+func (p plan) only(names []string) (plan, error) {
+	var valid []string
+	for _, part := range p.parts() {
+		valid = append(valid, part.name)
+	}
+	for _, name := range names {
+		if !slices.Contains(valid, name) {
+			return plan{}, fmt.Errorf("make %s has no part %q: must be one of %s", p.name, name, strings.Join(valid, ", "))
+		}
+	}
+	keep := func(parts []part) []part {
+		return slices.DeleteFunc(slices.Clone(parts), func(p part) bool { return !slices.Contains(names, p.name) })
+	}
+	phases := make([][]part, len(p.phases))
+	for i, phase := range p.phases {
+		phases[i] = keep(phase)
+	}
+	p.builds, p.phases, p.background = keep(p.builds), phases, keep(p.background)
+	p.selected = names
+	return p, nil
+}
+
+// logs returns the directory with the complete output of each part.
+func (p plan) logs() string { return filepath.Join(".cache", p.name) }
+
+// String returns the command that begins the run.
+func (p plan) String() string {
+	words := append([]string{"make", p.name}, p.args...)
+	if p.selected != nil {
+		words = append(words, "ONLY="+strings.Join(p.selected, ","))
+	}
+	return strings.Join(words, " ")
+}

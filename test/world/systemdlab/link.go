@@ -1,0 +1,70 @@
+//go:build linux
+
+package systemdlab
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"strings"
+)
+
+// Deaf drops every packet that this host receives from another host, until the returned function is
+// called. The other host still receives the packets of this host.
+func (n *Net) Deaf(to netip.Addr) (stop func() error, err error) {
+	return n.drop("deaf", "input", "ip saddr "+to.String())
+}
+
+// CutPeers drops every packet between this host and the given addresses until the returned function
+// is called. To separate two groups of hosts, call CutPeers on each host of one group with the
+// addresses of the other group.
+func (n *Net) CutPeers(peers ...netip.Addr) (stop func() error, err error) {
+	var set []string
+	for _, p := range peers {
+		set = append(set, p.String())
+	}
+	all := "{ " + strings.Join(set, ", ") + " }"
+	in, err := n.drop("cutin", "input", "ip saddr "+all)
+	if err != nil {
+		return nil, err
+	}
+	out, err := n.drop("cutout", "output", "ip daddr "+all)
+	return func() error { return errors.Join(in(), out()) }, err
+}
+
+// ClosePort drops every packet that another host sends to a TCP port of this host, until the returned
+// function is called.
+func (n *Net) ClosePort(port uint16) (stop func() error, err error) {
+	return n.drop("closed", "input", fmt.Sprintf(`iifname != "lo" tcp dport %d`, port))
+}
+
+// Translate sends this host's packets for a public IPv4 address to a private one, as a router with NAT would.
+func (n *Net) Translate(public, private netip.Addr) error {
+	return n.nft(fmt.Sprintf("table ip translate {\n chain out {\n type nat hook output priority -100;\n ip daddr %s dnat to %s\n }\n}", public, private))
+}
+
+// drop drops all packets that match, either incoming packets (hook "input") or outgoing packets
+// (hook "output"). The rules end when the returned function is called or the namespace is deleted.
+func (n *Net) drop(table, hook, match string) (stop func() error, err error) {
+	err = n.nft(fmt.Sprintf("table inet %s {\n chain drops {\n type filter hook %s priority 0;\n %s drop\n }\n}", table, hook, match))
+	return func() error {
+		if _, gone := os.Stat(n.path()); gone != nil {
+			return nil
+		}
+		return n.nft("delete table inet " + table)
+	}, err
+}
+
+func (n *Net) nft(rules string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), netTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "ip", "netns", "exec", n.namespace(), "nft", "-f", "-")
+	cmd.Stdin = strings.NewReader(rules)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("nft in %s: %w: %s", n.name, err, out)
+	}
+	return nil
+}
