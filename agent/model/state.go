@@ -4,7 +4,27 @@ import "time"
 
 // State is what policy.Next must remember for its next call. The agent keeps it only in memory. After a
 // restart without this state, the agent only waits longer.
+//
+// Each part belongs to the package of rules that its tag names. All rules can read a part, but only its
+// owner writes it.
 type State struct {
+	KnowState     `owner:"know"`
+	WitnessState  `owner:"witness"`
+	FenceState    `owner:"fence"`
+	DisruptState  `owner:"disrupt"`
+	VerifyState   `owner:"verify"`
+	DefragState   `owner:"defrag"`
+	RebootState   `owner:"reboot"`
+	MaintainState `owner:"maintain"`
+	RecoveryState `owner:"recovery"`
+	ElectionState `owner:"election"`
+	JoinState     `owner:"join"`
+	LeaveState    `owner:"leave"`
+	ReportState   `owner:"report"`
+}
+
+// KnowState is what package know remembers about the instances, the group, the learners and this node's etcd.
+type KnowState struct {
 	// Learners is the raft progress of each learner.
 	Learners map[MemberID]Progress
 	// NotFoundSince has the time when EC2 first reported an instance as unknown. The time is zero if
@@ -12,61 +32,24 @@ type State struct {
 	NotFoundSince map[InstanceID]time.Time
 	// Terminated are the instances that EC2 has reported as terminated.
 	Terminated map[InstanceID]bool
-	// TerminatingSince is when the group first showed each instance as terminating.
-	TerminatingSince map[InstanceID]time.Time
-	// ReplacedSince is since when each voter has failed while the group replaces its instance.
-	ReplacedSince map[MemberID]time.Time
 	// InRegion are the instances that the group has listed. They run in no other region or account.
 	InRegion map[InstanceID]bool
 	// KeepsVolume are the instances whose EBS volumes remain after their termination. EC2 shows this
 	// only until the termination.
 	KeepsVolume map[InstanceID]bool
-	// VoterDownSince is when each voter stopped serving. It is only tracked for the clients' DNS name.
-	VoterDownSince map[MemberID]time.Time
+	// ZeroSince is when the group's desired capacity became zero, or its deletion began. It is zero if
+	// the group should have instances.
+	ZeroSince time.Time
 	// CoordinatorSince is when this agent became the coordinator, or zero if it is not the
 	// coordinator.
 	CoordinatorSince time.Time
 	// DownSince is when the last process of etcd's unit on this node ended, or zero while a process
 	// runs.
 	DownSince time.Time
-	// Start is the check of the etcd that the agent has started last.
-	Start StartCheck
-	// LaunchingSince is when this node began to join. It is zero if the node is a voter, or should not
-	// be in service.
-	LaunchingSince time.Time
-	// ReturnedSince is when the termination of this node's instance was last canceled. The group can
-	// open a launch hook again after that, even if the agent completed the hook earlier.
-	ReturnedSince time.Time
-	// LaunchAbandoned reports whether this node has stopped trying to join, so that the group replaces
-	// its instance.
-	LaunchAbandoned bool
-	// FailingSince is when etcd first failed to run as this node's learner. It is reset when the
-	// learner makes progress.
-	FailingSince time.Time
-	// FailedVersion is the etcd version of the learner that this node last removed, because that
-	// version does not work in the cluster.
-	FailedVersion FailedVersion
-	// UnsavedNotice is the termination notice that is not saved to disk yet, or nil if there is none.
-	UnsavedNotice *TerminationNotice
-	// NotServingSince is when the member of this terminating node stopped serving. ServingSince is
-	// when the member last began to serve. A member that crashes repeatedly serves only for moments,
-	// which do not reset NotServingSince.
-	NotServingSince, ServingSince time.Time
-	// CapacitySince is when the number of voters began to differ from the desired capacity, or zero if
-	// it does not differ.
-	CapacitySince time.Time
-	// LostSince is when the cluster permanently lost its quorum. It is zero if enough voters are left.
-	LostSince time.Time
-	// SurvivorsSince is when this node first saw that all other survivors take part in the recovery.
-	// It is zero if a survivor does not take part, or if there is no other survivor.
-	SurvivorsSince time.Time
-	// NoVotersSince is when EC2 first showed that the group's cluster has no voters outside the group.
-	// It is zero if such voters may exist, or if a member responds. An operator can restore a snapshot
-	// 15 seconds after this time or later, because the tag of a new voter can appear late.
-	NoVotersSince time.Time
-	// NoMembersSince is when this node, which has no data, first saw that no other instance of the
-	// group can have a member of the lost cluster. It is zero if an instance may have one.
-	NoMembersSince time.Time
+}
+
+// WitnessState is what package witness remembers about the group's tag.
+type WitnessState struct {
 	// NoTagSince is when the agent first read that the group has no tag quorumd:cluster-id, or zero if
 	// the group has the tag.
 	NoTagSince time.Time
@@ -74,23 +57,44 @@ type State struct {
 	// value than before. Until then, TagChanged is zero.
 	Tag        string
 	TagChanged time.Time
-	// StoppedForBackup reports whether this node has stopped its etcd to save its data, because the
-	// group was scaled to zero while etcd had no quorum.
-	StoppedForBackup bool
+}
+
+// FenceState is what package fence remembers about this instance's tag.
+type FenceState struct {
 	// UntaggedSince is when the agent first saw that this instance lacks the tag quorumd:member. The
 	// instance needs this tag before its member votes. UntaggedSince is zero if the instance has the
 	// tag, or does not need it yet.
 	UntaggedSince time.Time
-	// ZeroSince is when the group's desired capacity became zero, or its deletion began. It is zero if
-	// the group should have instances.
-	ZeroSince time.Time
-	// SpotSince is when this node first saw a Spot interruption.
-	SpotSince time.Time
-	// StayedAt is the last time at which instance metadata showed that this instance is not
-	// terminating.
-	StayedAt time.Time
-	// QueuedSince is when this node first needed the lock in order to leave the cluster.
-	QueuedSince time.Time
+}
+
+// DisruptState is what package disrupt remembers about the wait for the lock.
+type DisruptState struct {
+	// WaitingSince is when this node began to wait for the lock.
+	WaitingSince time.Time
+	// BlockedSince is when this node became unable to acquire or use the lock, for example because
+	// another voter is unhealthy. After a time limit, the node releases its slot or leaves the queue.
+	BlockedSince time.Time
+}
+
+// VerifyState is what package verify remembers about the voters' data.
+type VerifyState struct {
+	// Verify has what the comparisons have shown about the voters' data.
+	Verify VerifyTracking
+}
+
+// DefragState is what package defrag remembers about defragmentations and a full database.
+type DefragState struct {
+	// DefragRequestedAt is when an operator last requested a defragmentation.
+	DefragRequestedAt time.Time
+	// FullSize is the size in bytes that the largest database has had during the current NOSPACE
+	// alarm. It is 0 if there is no alarm.
+	FullSize int64
+	// Space is this node's part in ending the alarm.
+	Space SpaceTracking
+}
+
+// RebootState is what package reboot remembers about the lock, its clients and the steps of a reboot.
+type RebootState struct {
 	// ClearSince is when this node first saw that no other node holds the lock, or zero if another
 	// node holds it.
 	ClearSince time.Time
@@ -112,17 +116,12 @@ type State struct {
 	// Repeated is the last request of a FleetLock client that was refused because its previous reboot
 	// has not helped, or nil.
 	Repeated *PendingClaim
-	// WaitingSince is when this node began to wait for the lock.
-	WaitingSince time.Time
 	// UsersSince is when logged-in users became the only reason to delay a reboot.
 	UsersSince time.Time
 	// ReservedRevision is the last known revision of this node's slot of the lock. ReservedSince is
 	// when this node first saw the slot with this revision.
 	ReservedRevision int64
 	ReservedSince    time.Time
-	// BlockedSince is when this node became unable to acquire or use the lock, for example because
-	// another voter is unhealthy. After a time limit, the node releases its slot or leaves the queue.
-	BlockedSince time.Time
 	// ScriptsFor is the revision that this node's slot of the lock had when the agent last started
 	// reboot scripts.
 	ScriptsFor int64
@@ -133,31 +132,100 @@ type State struct {
 	// HealthySince is when this node became healthy after its reboot. UnhealthySince is when this
 	// node became unhealthy, or when its health became unknown.
 	HealthySince, UnhealthySince time.Time
-	// DefragRequestedAt is when an operator last requested a defragmentation.
-	DefragRequestedAt time.Time
+}
+
+// MaintainState is what package maintain remembers about the other voters and the backups.
+type MaintainState struct {
+	// TerminatingSince is when the group first showed each instance as terminating.
+	TerminatingSince map[InstanceID]time.Time
+	// ReplacedSince is since when each voter has failed while the group replaces its instance.
+	ReplacedSince map[MemberID]time.Time
+	// VoterDownSince is when each voter stopped serving. It is only tracked for the clients' DNS name.
+	VoterDownSince map[MemberID]time.Time
 	// Release is the release of the operating system that all voters run, and since when all of them
 	// have run it.
 	Release Release
-	// FullSize is the size in bytes that the largest database has had during the current NOSPACE
-	// alarm. It is 0 if there is no alarm.
-	FullSize int64
-	// Space is this node's part in ending the alarm.
-	Space SpaceTracking
+	// Backups has the newest backup of the cluster, and since when this agent makes the backups.
+	Backups BackupTracking
+	// Log is the same for the uploads of the log. It stays zero without backup.log.
+	Log BackupTracking
+}
+
+// RecoveryState is what package recovery remembers about a lost quorum.
+type RecoveryState struct {
+	// LostSince is when the cluster permanently lost its quorum. It is zero if enough voters are left.
+	LostSince time.Time
+	// SurvivorsSince is when this node first saw that all other survivors take part in the recovery.
+	// It is zero if a survivor does not take part, or if there is no other survivor.
+	SurvivorsSince time.Time
+	// NoVotersSince is when EC2 first showed that the group's cluster has no voters outside the group.
+	// It is zero if such voters may exist, or if a member responds. An operator can restore a snapshot
+	// 15 seconds after this time or later, because the tag of a new voter can appear late.
+	NoVotersSince time.Time
+	// NoMembersSince is when this node, which has no data, first saw that no other instance of the
+	// group can have a member of the lost cluster. It is zero if an instance may have one.
+	NoMembersSince time.Time
+}
+
+// ElectionState is what package election remembers about etcd's leader.
+type ElectionState struct {
 	// Leader tracks since when etcd has had no leader, and the progress of the restart plan.
 	Leader LeaderTracking
+}
+
+// JoinState is what package join remembers about the launch of this node and the start of its etcd.
+type JoinState struct {
+	// Start is the check of the etcd that the agent has started last.
+	Start StartCheck
+	// LaunchingSince is when this node began to join. It is zero if the node is a voter, or should not
+	// be in service.
+	LaunchingSince time.Time
+	// LaunchAbandoned reports whether this node has stopped trying to join, so that the group replaces
+	// its instance.
+	LaunchAbandoned bool
+	// FailingSince is when etcd first failed to run as this node's learner. It is reset when the
+	// learner makes progress.
+	FailingSince time.Time
+	// FailedVersion is the etcd version of the learner that this node last removed, because that
+	// version does not work in the cluster.
+	FailedVersion FailedVersion
+}
+
+// LeaveState is what package leave remembers about the termination of this node's instance.
+type LeaveState struct {
+	// UnsavedNotice is the termination notice that is not saved to disk yet, or nil if there is none.
+	UnsavedNotice *TerminationNotice
+	// SpotSince is when this node first saw a Spot interruption.
+	SpotSince time.Time
+	// StayedAt is the last time at which instance metadata showed that this instance is not
+	// terminating.
+	StayedAt time.Time
+	// ReturnedSince is when the termination of this node's instance was last canceled. The group can
+	// open a launch hook again after that, even if the agent completed the hook earlier.
+	ReturnedSince time.Time
+	// QueuedSince is when this node first needed the lock in order to leave the cluster.
+	QueuedSince time.Time
+	// NotServingSince is when the member of this terminating node stopped serving. ServingSince is
+	// when the member last began to serve. A member that crashes repeatedly serves only for moments,
+	// which do not reset NotServingSince.
+	NotServingSince, ServingSince time.Time
+	// StoppedForBackup reports whether this node has stopped its etcd to save its data, because the
+	// group was scaled to zero while etcd had no quorum.
+	StoppedForBackup bool
+}
+
+// ReportState is what package report remembers for the summary and the warnings.
+type ReportState struct {
 	// Cluster is the cluster's state in the summary, and since when it has had this state.
 	Cluster ClusterTracking
+	// CapacitySince is when the number of voters began to differ from the desired capacity, or zero if
+	// it does not differ.
+	CapacitySince time.Time
 	// Links has the faults between the members, and since when they exist.
 	Links LinkTracking
 	// Writes has the newest attempt of each [Write] on any node. For MemberTagWrite, it has this
 	// node's own attempt.
 	Writes [NumWrites]WriteAttempt
-	// Backups has the newest backup of the cluster, and since when this agent makes the backups.
-	Backups BackupTracking
-	// Log is the same for the uploads of the log. It stays zero without backup.log.
-	Log BackupTracking
-	// Verify has what the comparisons have shown about the voters' data.
-	Verify VerifyTracking
 }
 
 // Release is a release of the operating system. OS is its name, or empty if the voters run

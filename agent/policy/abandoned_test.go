@@ -47,7 +47,7 @@ func TestRemoveAbandoned(t *testing.T) {
 		for _, change := range c.changes {
 			change(&v)
 		}
-		_, d := Next(model.DefaultConfig(), model.State{TerminatingSince: map[model.InstanceID]time.Time{"i-3": t0.Add(-time.Hour)}}, v)
+		_, d := Next(model.DefaultConfig(), model.State{MaintainState: model.MaintainState{TerminatingSince: map[model.InstanceID]time.Time{"i-3": t0.Add(-time.Hour)}}}, v)
 		if ver := d.Verdicts[model.ConcernCluster]; ver.Reason != c.reason || d.Action != c.action {
 			t.Errorf("case %q: got reason %s (%s) and action %+v, want %s and %+v", c.name, ver.Reason, ver.Detail, d.Action, c.reason, c.action)
 		}

@@ -93,7 +93,7 @@ func TestDefrag(t *testing.T) {
 func TestDefragNeedsKnownSpace(t *testing.T) {
 	v := halfEmpty()
 	v.Data.Err = "input/output error"
-	if _, d := Next(withoutComparisons(), model.State{DefragRequestedAt: t0}, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.NoRoomToDefragment {
+	if _, d := Next(withoutComparisons(), model.State{DefragState: model.DefragState{DefragRequestedAt: t0}}, v); d.Action != nil || d.Verdicts[model.ConcernReboot].Reason != model.NoRoomToDefragment {
 		t.Errorf("got the action %v and %+v, want to wait", d.Action, d.Verdicts[model.ConcernReboot])
 	}
 }

@@ -26,7 +26,7 @@ func TestNoJoinDuringDowngrade(t *testing.T) {
 		v := newNode(version)
 		v.ClusterVersion.Value = "3.5.0"
 		enableDowngrade(&v, 2)
-		s, d := Next(withoutComparisons(), model.State{LaunchingSince: t0.Add(-time.Hour)}, v)
+		s, d := Next(withoutComparisons(), model.State{JoinState: model.JoinState{LaunchingSince: t0.Add(-time.Hour)}}, v)
 		got := d.Verdicts[model.ConcernJoin]
 		if got.Reason != model.DowngradeEnabled || !strings.Contains(got.Detail, model.CancelDowngradeCommand) || d.Action != nil || !warnsOfDowngrade(d) {
 			t.Errorf("etcd %s: got %+v, action %v and warnings %v; want DowngradeEnabled with its command, and no action", version, got, d.Action, d.Warnings)

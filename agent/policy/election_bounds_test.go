@@ -100,7 +100,7 @@ func TestSecondRoundNeedsFirst(t *testing.T) {
 				v.Peers[id] = p
 			}
 		}
-		_, d := Next(model.DefaultConfig(), model.State{Leader: model.LeaderTracking{NoLeaderSince: t0.Add(-time.Hour)}}, v)
+		_, d := Next(model.DefaultConfig(), model.State{ElectionState: model.ElectionState{Leader: model.LeaderTracking{NoLeaderSince: t0.Add(-time.Hour)}}}, v)
 		w, _ := d.Action.(model.WriteRecord)
 		joins := w.Record.Restart != nil && w.Record.Restart.Plan.ID() == c.plan.Plan.ID()
 		if joins && w.Record.Restart.Attempts != 1 {
@@ -150,7 +150,7 @@ func TestUnfinishedAttemptCounted(t *testing.T) {
 		long := t0.Add(-time.Hour)
 		plan := model.RestartPlan{Cluster: 9, Attempt: 2, Round: round, Proposer: 1, At: long, Order: []model.MemberID{1, 2, 3}}
 		v.Record.Restart = &model.RestartAttempt{Plan: plan, Step: model.StepAgreed, By: v.Started, Since: long, Attempts: 2}
-		_, d := Next(model.DefaultConfig(), model.State{Leader: model.LeaderTracking{NoLeaderSince: long, RestartProgress: model.RestartProgress{Plan: plan.ID(), Since: long}}}, v)
+		_, d := Next(model.DefaultConfig(), model.State{ElectionState: model.ElectionState{Leader: model.LeaderTracking{NoLeaderSince: long, RestartProgress: model.RestartProgress{Plan: plan.ID(), Since: long}}}}, v)
 		w, _ := d.Action.(model.WriteRecord)
 		if e := w.Record.Restart; e == nil || e.Step != model.StepClosed || e.Attempts != want {
 			t.Errorf("round %d: got action %+v with the attempt %+v, want a closed plan and %d attempts", round, d.Action, e, want)

@@ -55,7 +55,7 @@ func TestInterruptedStopStartsEtcd(t *testing.T) {
 func TestPlanEndsWhileEtcdStops(t *testing.T) {
 	v := inPlan(model.AllAtOnce, model.StepInProgress, false, know.Unresponsive, know.Leaderless, know.Leaderless)
 	v.Unit.Value.Active = "deactivating"
-	st := model.State{Leader: model.LeaderTracking{RestartProgress: model.RestartProgress{Plan: v.Record.Restart.Plan.ID(), Since: t0.Add(-time.Hour)}}}
+	st := model.State{ElectionState: model.ElectionState{Leader: model.LeaderTracking{RestartProgress: model.RestartProgress{Plan: v.Record.Restart.Plan.ID(), Since: t0.Add(-time.Hour)}}}}
 	if _, d := Next(model.DefaultConfig(), st, v); d.Concern != model.ConcernElection || d.Action == nil || d.Action.Kind() != (model.StartEtcd{}).Kind() {
 		t.Errorf("the concern %v returned %v (%s), want a start of etcd", d.Concern, d.Action, d.Verdicts[model.ConcernElection].Reason)
 	}
@@ -107,7 +107,7 @@ func TestUnresponsiveMarksLockAgain(t *testing.T) {
 		if failures > 0 {
 			v.Outcomes[h.Release().Key()] = model.Outcome{Failures: failures, Ended: t0.Add(-time.Hour)}
 		}
-		_, d := Next(model.DefaultConfig(), model.State{Leader: model.LeaderTracking{UnresponsiveSince: t0.Add(-time.Hour)}}, v)
+		_, d := Next(model.DefaultConfig(), model.State{ElectionState: model.ElectionState{Leader: model.LeaderTracking{UnresponsiveSince: t0.Add(-time.Hour)}}}, v)
 		want := model.RestartEtcd{}.Kind()
 		if failures > 0 {
 			want = model.MarkInProgress{}.Kind()
@@ -129,7 +129,7 @@ func TestUnresponsiveWithFullDatabase(t *testing.T) {
 			v.Health[id] = model.Observed(model.Health{Cluster: 9, Member: id, Serves: true, Leader: 2, ReadOnly: full}, t0)
 		}
 		v.Lock = model.Observed(model.Lock{Slots: 1}, t0)
-		_, d := Next(model.DefaultConfig(), model.State{Leader: model.LeaderTracking{UnresponsiveSince: t0.Add(-time.Hour)}}, v)
+		_, d := Next(model.DefaultConfig(), model.State{ElectionState: model.ElectionState{Leader: model.LeaderTracking{UnresponsiveSince: t0.Add(-time.Hour)}}}, v)
 		ver := d.Verdicts[model.ConcernElection]
 		_, acquires := ver.Action.(model.AcquireLock)
 		queues := slices.Contains(ver.Tasks, model.Task(model.KeepQueued{Reason: model.LockForRestart}))
@@ -189,7 +189,7 @@ func TestRestartsDoNotResetWait(t *testing.T) {
 		{"a majority publishes the plan, but the member knows a leader", know.KnowsLeader, []model.InstanceID{"i-2", "i-3"}, false},
 		{"a majority publishes the plan, but the member serves", know.Serving, []model.InstanceID{"i-2", "i-3"}, false},
 	} {
-		st := model.State{Leader: model.LeaderTracking{NoLeaderSince: t0.Add(time.Second - model.DefaultConfig().Force.After)}}
+		st := model.State{ElectionState: model.ElectionState{Leader: model.LeaderTracking{NoLeaderSince: t0.Add(time.Second - model.DefaultConfig().Force.After)}}}
 		st, d := nextAt(t0, st, published(stuckView(know.Leaderless, know.Leaderless, c.third), c.by...))
 		if d.Concern == model.ConcernElection {
 			t.Errorf("case %q: got action %s during the restart, want none", c.name, d.Action.Key())
@@ -225,7 +225,7 @@ func TestUnresponsiveAfterReboot(t *testing.T) {
 		v.Lock = model.Observed(model.Lock{Slots: 1, Holders: []model.Holder{h}}, t0.Add(-c.lockAge))
 		v.Record.SoloRestarts = &model.SoloRestarts{Restarts: 1, Last: t0.Add(-time.Second)}
 		v.Outcomes = map[string]model.Outcome{h.Release().Key(): {Failures: c.failures}}
-		_, d := Next(model.DefaultConfig(), model.State{Leader: model.LeaderTracking{UnresponsiveSince: t0.Add(-time.Hour)}}, v)
+		_, d := Next(model.DefaultConfig(), model.State{ElectionState: model.ElectionState{Leader: model.LeaderTracking{UnresponsiveSince: t0.Add(-time.Hour)}}}, v)
 		ver := d.Verdicts[model.ConcernElection]
 		if _, restarts := d.Action.(model.RestartEtcd); restarts != c.restarts || !restarts && d.Concern == model.ConcernElection && d.Action != nil {
 			t.Errorf("%s: got the action %v (%s), want a restart: %t, and no other action", name, d.Action, ver.Detail, c.restarts)

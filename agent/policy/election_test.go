@@ -312,7 +312,7 @@ func TestNoRestartDuringReboot(t *testing.T) {
 	if got, after := firstReason(v); got != model.AwaitReboot || after < due {
 		t.Errorf("got reason %s after %s, want AwaitReboot after at least %s", got, after, due)
 	}
-	st := model.State{Leader: model.LeaderTracking{NoLeaderSince: t0}}
+	st := model.State{ElectionState: model.ElectionState{Leader: model.LeaderTracking{NoLeaderSince: t0}}}
 	if _, d := nextAt(t0.Add(know.RebootWithin+time.Second), st, v); d.Verdicts[model.ConcernElection].Reason != model.ProposingRestart {
 		t.Errorf("after %s: got reason %s, want ProposingRestart", know.RebootWithin, d.Verdicts[model.ConcernElection].Reason)
 	}

@@ -55,7 +55,7 @@ func TestEndpointName(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg, v := withEndpoint()
-			st := model.State{CoordinatorSince: t0.Add(-time.Minute)}
+			st := model.State{KnowState: model.KnowState{CoordinatorSince: t0.Add(-time.Minute)}}
 			if c.change != nil {
 				c.change(&v, &st)
 			}

@@ -232,7 +232,7 @@ func TestClusterOnDetachedInstance(t *testing.T) {
 	if _, d = Next(model.DefaultConfig(), model.State{}, v); d.Verdicts[model.ConcernRequest].Reason != model.RequestRefused {
 		t.Errorf("while the agent on the detached instance does not respond: got reason %s and action %v, want RequestRefused", d.Verdicts[model.ConcernRequest].Reason, d.Action)
 	}
-	_, d = Next(model.DefaultConfig(), model.State{Terminated: map[model.InstanceID]bool{"i-7": true}}, v)
+	_, d = Next(model.DefaultConfig(), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-7": true}}}, v)
 	if d.Verdicts[model.ConcernRequest].Reason != model.RequestAccepted {
 		t.Errorf("after the detached instance was terminated: got reason %s and action %v, want RequestAccepted", d.Verdicts[model.ConcernRequest].Reason, d.Action)
 	}

@@ -39,7 +39,7 @@ func TestNewImage(t *testing.T) {
 		"this node is not the coordinator": {func(_ *model.Config, _ *model.State, v *model.View) { setLeader(v, 2) }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg, st, v := model.DefaultConfig(), model.State{Release: model.Release{OS: os, Since: t0.Add(-day)}}, steady()
+			cfg, st, v := model.DefaultConfig(), model.State{MaintainState: model.MaintainState{Release: model.Release{OS: os, Since: t0.Add(-day)}}}, steady()
 			cfg.ImageAfter = day
 			v.Self.OS = os
 			reports(&v, "i-2", os)

@@ -40,7 +40,7 @@ func atZero(since time.Duration, others int, state model.LifecycleState) (model.
 			g.Instances = append(g.Instances, model.GroupInstance{ID: id, State: state})
 		}
 	}
-	return model.State{ZeroSince: t0.Add(-since)}, v
+	return model.State{KnowState: model.KnowState{ZeroSince: t0.Add(-since)}}, v
 }
 
 // TestZeroLeavesOneByOne checks a group that is scaled to zero. Its nodes must acquire the lock and
@@ -390,7 +390,7 @@ func TestVoterWithoutClientsLeaves(t *testing.T) {
 		v.Health[1] = model.Fact[model.Health]{Err: "certificate has expired"}
 		v.LocalEtcd = model.Observed(model.LocalEtcd{Leader: c.leader, Client: model.Port{Answer: model.PortInconclusive}}, t0)
 		v.Lock.Value.Holders = []model.Holder{{Instance: "i-2", Member: 2, Cluster: 9, Reason: c.holder, Phase: model.InProgress}}
-		if r, a := leaveDecision(model.State{NotServingSince: t0.Add(-time.Minute)}, v); r != c.want {
+		if r, a := leaveDecision(model.State{LeaveState: model.LeaveState{NotServingSince: t0.Add(-time.Minute)}}, v); r != c.want {
 			t.Errorf("with LeaderSeen %q, while another node holds the lock for %s: got reason %s and action %#v, want %s", c.leader, c.holder, r, a, c.want)
 		}
 	}
@@ -413,7 +413,7 @@ func TestLeaveWithoutLock(t *testing.T) {
 			}
 		}
 	}
-	waited := model.State{QueuedSince: t0.Add(-time.Hour)}
+	waited := model.State{LeaveState: model.LeaveState{QueuedSince: t0.Add(-time.Hour)}}
 	for name, c := range map[string]struct {
 		state  model.State
 		voters int
@@ -495,7 +495,7 @@ func TestLeaveInTurnNextToHolder(t *testing.T) {
 		alsoEnds(other, 0)(&v)
 		v.Members.Value.Members[1].Name = string(other)
 		v.Lock.Value.Holders = []model.Holder{{Instance: "i-4", Member: 4, Cluster: 9, Reason: model.LockForReboot, Phase: model.InProgress}}
-		if r, a := leaveDecision(model.State{QueuedSince: t0.Add(-time.Hour)}, v); r != want {
+		if r, a := leaveDecision(model.State{LeaveState: model.LeaveState{QueuedSince: t0.Add(-time.Hour)}}, v); r != want {
 			t.Errorf("%s terminates, too: got reason %s and action %#v, want reason %s", other, r, a, want)
 		}
 	}
@@ -683,7 +683,7 @@ func TestHookOpenedBeforeNotice(t *testing.T) {
 			v.Group.Value.Hooks[i].Timeout, v.Group.Value.Hooks[i].Global = 5*time.Minute, time.Hour
 		}
 		v.Group.Err = c.aws
-		p := &know.Pass{Config: withoutComparisons(), View: &v, Now: t0, List: v.Members.Value, State: model.State{StayedAt: v.Record.Terminating.Since.Add(-c.stayed)}}
+		p := &know.Pass{Config: withoutComparisons(), View: &v, Now: t0, List: v.Members.Value, State: model.State{LeaveState: model.LeaveState{StayedAt: v.Record.Terminating.Since.Add(-c.stayed)}}}
 		if got := leave.DeadlinePassed(p, v.Record.Terminating); got != c.tooLate {
 			t.Errorf("if the metadata showed InService until %s before the notice, and AWS returns the error %q: got deadlinePassed %t, want %t", c.stayed, c.aws, got, c.tooLate)
 		}

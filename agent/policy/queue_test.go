@@ -42,7 +42,7 @@ func TestBlockedNodeLeavesQueue(t *testing.T) {
 		}, 5 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v, s := c.view, model.State{ClearSince: t0.Add(-time.Minute), LockAcquired: c.view.Lock.Value.LastAcquired}
+			v, s := c.view, model.State{RebootState: model.RebootState{ClearSince: t0.Add(-time.Minute), LockAcquired: c.view.Lock.Value.LastAcquired}}
 			for at := time.Duration(0); at < time.Hour; at += time.Second {
 				v.Requests = nil
 				if len(v.Lock.Value.Queue) > 0 && at%(5*time.Minute) == 0 { // Zincati also repeats its request after some minutes
@@ -73,7 +73,7 @@ func TestPositionKeptUntilLockAcquired(t *testing.T) {
 	}
 	v.Lock = model.Observed(model.Lock{Slots: 1, Queue: []model.Waiter{{Instance: "i-1", Reason: model.LockForRestart, Revision: 1}, {Instance: "i-2", Reason: model.LockForReboot, Revision: 2}}}, t0)
 	v.Outcomes = map[string]model.Outcome{}
-	s := model.State{Leader: model.LeaderTracking{UnresponsiveSince: t0.Add(-time.Minute)}}
+	s := model.State{ElectionState: model.ElectionState{Leader: model.LeaderTracking{UnresponsiveSince: t0.Add(-time.Minute)}}}
 	for _, step := range []struct {
 		name   string
 		change func()

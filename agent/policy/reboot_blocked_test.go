@@ -191,7 +191,7 @@ func TestNoSlotWithoutOtherLeader(t *testing.T) {
 func TestReleasedLockIsNotAcquiredAgain(t *testing.T) {
 	v := updated()
 	v.RebootSignals = nil
-	s := model.State{Pending: &model.PendingClaim{Reason: model.LockForOperator, Why: "disk", RequestedAt: t0.Add(-time.Minute)}}
+	s := model.State{RebootState: model.RebootState{Pending: &model.PendingClaim{Reason: model.LockForOperator, Why: "disk", RequestedAt: t0.Add(-time.Minute)}}}
 	v.Lock.Value.Holders = rebooting(model.InProgress, "b")
 	v.Lock.Value.Holders[0].Reason = model.LockForOperator
 	s, _ = Next(withoutComparisons(), s, v)
@@ -210,7 +210,7 @@ func TestClientOutsideItsWindow(t *testing.T) {
 	cfg.Reboot.Windows = model.Windows{{Days: []time.Weekday{0, 1, 2, 3, 4, 5, 6}, Start: 23 * time.Hour, Length: time.Hour}} // t0 is noon
 	v := updated()
 	v.RebootSignals = nil
-	s := model.State{Pending: &model.PendingClaim{Reason: model.LockForFleetLock, Client: "z", RequestedAt: t0}, ClearSince: t0.Add(-time.Minute), LockAcquired: 3}
+	s := model.State{RebootState: model.RebootState{Pending: &model.PendingClaim{Reason: model.LockForFleetLock, Client: "z", RequestedAt: t0}, ClearSince: t0.Add(-time.Minute), LockAcquired: 3}}
 	next, d := Next(cfg, s, v)
 	queued := slices.ContainsFunc(d.Tasks, func(d model.Task) bool { _, ok := d.(model.KeepQueued); return ok })
 	if got := d.Verdicts[model.ConcernReboot].Reason; queued || got != model.AwaitWindow || next.Pending == nil {

@@ -148,7 +148,7 @@ func TestClientAndInhibitor(t *testing.T) {
 	v.Login.Value.Blocks = []string{"backup: running (pid 7)"}
 	v.RebootSignals = nil
 	v.Requests = []model.Request{{ID: "1", Kind: model.PreReboot, Client: "z", Group: "g"}}
-	s, d := Next(withoutComparisons(), model.State{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}, v)
+	s, d := Next(withoutComparisons(), model.State{RebootState: model.RebootState{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}}, v)
 	if got := d.Verdicts[model.ConcernRequest].Reason; got != model.Inhibited {
 		t.Errorf("got %s, action %+v; want Inhibited", got, d.Action)
 	}

@@ -290,7 +290,7 @@ func TestLockMovesLeader(t *testing.T) {
 				}
 			}
 			v.Lock.Value.Holders = c.held
-			p := newPass(withoutComparisons(), model.State{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}, &v)
+			p := newPass(withoutComparisons(), model.State{RebootState: model.RebootState{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}}, &v)
 			ver := handleRequests(p)
 			if d := cmp.Diff(c.action, ver.Action); ver.Reason != c.reason || d != "" {
 				t.Errorf("got reason %s (%s), want %s; action (-want +got):\n%s", ver.Reason, ver.Detail, c.reason, d)
@@ -310,7 +310,7 @@ func TestScriptsBeforeClientReboots(t *testing.T) {
 		v.Health[id] = h
 	}
 	request := []model.Request{{ID: "1", Kind: model.PreReboot, Client: "z", Group: "g", Scripts: true}}
-	s := model.State{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}
+	s := model.State{RebootState: model.RebootState{ClearSince: t0.Add(-time.Minute), LockAcquired: 3}}
 	run := func(rev int64) model.Task { return model.RunScripts{When: model.ScriptsBefore, Revision: rev} }
 	step := func(what string, c model.Concern, reason model.Reason, action model.Action, task model.Task) {
 		t.Helper()

@@ -22,7 +22,7 @@ func lostView() (model.Config, model.State, model.View) {
 	v.Group.At = t0
 	v.Instances = model.Observed(map[model.InstanceID]model.Instance{"i-2": {State: model.InstanceTerminated}, "i-3": {State: model.InstanceTerminated}}, t0)
 	v.Tagged = model.Observed(map[model.InstanceID]model.TaggedInstance{"i-1": {State: model.InstanceRunning, Cluster: v.Record.Cluster}}, t0)
-	return cfg, model.State{LostSince: t0.Add(-know.GroupFresh)}, v
+	return cfg, model.State{RecoveryState: model.RecoveryState{LostSince: t0.Add(-know.GroupFresh)}}, v
 }
 
 // TestProofOfLoss checks that a recovery begins only if AWS shows that all other voters are

@@ -31,7 +31,7 @@ func allLostView() (model.Config, model.State, model.View) {
 		"i-1": {State: model.InstanceRunning}, "i-7": {State: model.InstanceTerminated, Cluster: 9}, "i-8": {State: model.InstanceTerminated, Cluster: 9},
 	}, t0)
 	v.Requests = []model.Request{{ID: "1", Kind: model.RestoreSnapshot, Snapshot: stored}}
-	return cfg, model.State{NoVotersSince: t0.Add(-know.GroupFresh), NoMembersSince: t0.Add(-know.GroupFresh)}, v
+	return cfg, model.State{RecoveryState: model.RecoveryState{NoVotersSince: t0.Add(-know.GroupFresh), NoMembersSince: t0.Add(-know.GroupFresh)}}, v
 }
 
 // forgetVoters gives the requested snapshot two voters that EC2 does not know.

@@ -74,7 +74,7 @@ func TestSummary(t *testing.T) {
 			v.LocalEtcd = model.Observed(reportFor[know.Inconclusive].LocalEtcd, t0)
 		}), model.State{}, model.Summary{State: model.ClusterUnknown, Voters: 3, Healthy: 2, Reason: model.VotersUnhealthy, Cause: "this node cannot check the members of etcd",
 			NextStep: model.Decide("Check the certificates and the network of this node", model.CmdDoctor.With()).On("i-1")}},
-		{"a machine is terminated", changed(unresponsiveVoter), model.State{Terminated: map[model.InstanceID]bool{"i-3": true}}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2,
+		{"a machine is terminated", changed(unresponsiveVoter), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-3": true}}}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2,
 			Reason: model.VotersUnhealthy, Cause: "i-3 is terminated", NextStep: model.Wait("Wait. The agents remove the dead member, and the group replaces the instance", t0.Add(waits.JoinsWithin))}},
 		{"a machine reboots", changed(func(v *model.View) {
 			unresponsiveVoter(v)
@@ -111,13 +111,13 @@ func TestSummary(t *testing.T) {
 			fillDatabases(v, 100, 100, 100)
 		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Healthy: 3, Reason: model.Reason(model.WarnNoSpaceAlarm),
 			Cause: "the database of i-2 is full", NextStep: model.Decide("Compact etcd's history (ETCDCTL_ENDPOINTS=https://1:2379 etcdctl compaction 50), unless that has just happened. Then defragment the members", model.CmdDefragAll.With())}},
-		{"two machines are terminated", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}},
+		{"two machines are terminated", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}}},
 			model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.QuorumLost, Cause: "2 of 3 voters are terminated or have no data; not terminated: i-4",
 				NextStep: model.Wait(waitForRecovery, t0.Add(3*time.Minute))}},
 		{"all voters are terminated, and this node has a learner", changed(func(v *model.View) {
 			*v = stuckView(know.Leaderless, know.NoReport)
 			v.Members.Value.Members[0].Learner, v.LocalEtcd.Value.Learner = true, true
-		}), model.State{Terminated: map[model.InstanceID]bool{"i-2": true}}, model.Summary{State: model.ClusterDown, Voters: 1, Reason: model.QuorumLost,
+		}), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-2": true}}}, model.Summary{State: model.ClusterDown, Voters: 1, Reason: model.QuorumLost,
 			Cause:    "all voters are terminated, and the learner on this node can lack most of the data",
 			NextStep: model.Decide("If /var/lib/etcd.archive or /var/lib/etcd/.archive on any node has newer data than your backup, restore it on that node. If not, terminate this instance, then restore the backup on another node", model.Command{}).On("i-1")}},
 		{"two machines do not respond", stuckView(know.Leaderless, know.NoReport, know.NoReport), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Reason: model.AgentsUnreachable,
@@ -177,7 +177,7 @@ func TestSummaryOfRecovery(t *testing.T) {
 	} {
 		cfg := model.DefaultConfig()
 		cfg.Recover = !c.off
-		_, d := Next(cfg, model.State{Terminated: c.terminated}, stuckView(c.voters...))
+		_, d := Next(cfg, model.State{KnowState: model.KnowState{Terminated: c.terminated}}, stuckView(c.voters...))
 		if d.Summary.Reason != model.QuorumLost || d.Summary.Do != c.want {
 			t.Errorf("%s: the summary has the reason %s and the advice %q, want %s and %q", c.name, d.Summary.Reason, d.Summary.Do, model.QuorumLost, c.want)
 		}
@@ -188,7 +188,7 @@ func TestSummaryOfRecovery(t *testing.T) {
 // describe the loss to operators, and not the action.
 func TestSummaryWhileRecovering(t *testing.T) {
 	v := stuckView(know.Leaderless, know.NoReport, know.NoReport)
-	p := newPass(model.DefaultConfig(), model.State{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}}, &v)
+	p := newPass(model.DefaultConfig(), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-2": true, "i-3": true}}}, &v)
 	busy := model.Verdict{Reason: model.Busy, Detail: "Recovering, stop-etcd: stopping etcd"}
 	s, _ := report.Summarize(p, map[model.Concern]model.Verdict{model.ConcernElection: busy})
 	if want := "2 of 3 voters are terminated or have no data"; s.Reason != model.QuorumLost || s.Cause != want {

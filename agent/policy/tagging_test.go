@@ -34,7 +34,7 @@ func TestJoinWithoutTag(t *testing.T) {
 	} {
 		v := newNode("3.6.16")
 		v.Tagged, v.Outcomes = c.tagged, c.results
-		st, d := Next(withoutComparisons(), model.State{UntaggedSince: t0.Add(-c.since)}, v)
+		st, d := Next(withoutComparisons(), model.State{FenceState: model.FenceState{UntaggedSince: t0.Add(-c.since)}}, v)
 		got := ""
 		if d.Action != nil {
 			got = d.Action.Kind()
@@ -74,7 +74,7 @@ func TestUntaggedMemberListed(t *testing.T) {
 		v.Members.Value.Members = append(v.Members.Value.Members, model.Member{ID: 4, Name: "i-4", Learner: true, ClientURLs: []string{"https://4:2379"}})
 		v.Health[4] = model.Observed(model.Health{Cluster: 9, Member: 4, Learner: true, Applied: 100, Version: "3.6.16"}, t0)
 		v.Tagged = c.tagged
-		if _, d := Next(withoutComparisons(), model.State{UntaggedSince: t0.Add(-fence.TagTimeout)}, v); d.Action != c.want {
+		if _, d := Next(withoutComparisons(), model.State{FenceState: model.FenceState{UntaggedSince: t0.Add(-fence.TagTimeout)}}, v); d.Action != c.want {
 			t.Errorf("%s: got action %#v, want %#v", c.name, d.Action, c.want)
 		}
 	}

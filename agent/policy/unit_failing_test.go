@@ -59,7 +59,7 @@ func TestDownloadAndFailures(t *testing.T) {
 		{"a stopped member", stopped, 0, result{model.StartingEtcd, model.StartEtcd{}.Kind(), ""}},
 		{"etcd keeps failing", crashing, 0, result{model.Healthy, "", model.WarnEtcdFailing}},
 	} {
-		_, d := Next(withoutComparisons(), model.State{LaunchingSince: tt.view.Now.Add(-tt.launched)}, tt.view)
+		_, d := Next(withoutComparisons(), model.State{JoinState: model.JoinState{LaunchingSince: tt.view.Now.Add(-tt.launched)}}, tt.view)
 		got := result{Join: d.Verdicts[model.ConcernJoin].Reason}
 		if d.Action != nil {
 			got.Action = d.Action.Kind()

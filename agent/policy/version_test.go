@@ -92,7 +92,7 @@ func TestJoinByVersion(t *testing.T) {
 	remove := func(r model.Reason) model.Action {
 		return model.RemoveMember{Member: 4, Cluster: 9, Instance: "i-4", Learner: true, Why: string(r)}
 	}
-	failed := model.State{FailingSince: t0.Add(-2 * time.Minute), Learners: map[model.MemberID]model.Progress{4: {Since: t0.Add(-3 * time.Minute)}}}
+	failed := model.State{JoinState: model.JoinState{FailingSince: t0.Add(-2 * time.Minute)}, KnowState: model.KnowState{Learners: map[model.MemberID]model.Progress{4: {Since: t0.Add(-3 * time.Minute)}}}}
 	for _, c := range []struct {
 		name   string
 		etcd   string
@@ -123,15 +123,15 @@ func TestJoinByVersion(t *testing.T) {
 		{"etcd's version on this node cannot be read", "", func(v *model.View) { v.EtcdVersion = model.Fact[string]{Err: "a wrapper script hides the version"} }, model.State{}, model.Joining, add},
 		{"etcd's version on this node could be read earlier", "3.5.1", func(v *model.View) { v.EtcdVersion.Err = "D-Bus does not respond" }, model.State{}, model.EtcdTooOld, nil},
 		{"etcd has failed to run in this cluster", "3.7.3", nil,
-			model.State{FailedVersion: model.FailedVersion{Declared: "3.7.3", Cluster: "3.6.0", Since: t0.Add(-time.Minute)}}, model.EtcdTooNew, nil},
+			model.State{JoinState: model.JoinState{FailedVersion: model.FailedVersion{Declared: "3.7.3", Cluster: "3.6.0", Since: t0.Add(-time.Minute)}}}, model.EtcdTooNew, nil},
 		{"etcd failed to run in this cluster an hour ago", "3.7.3", nil,
-			model.State{FailedVersion: model.FailedVersion{Declared: "3.7.3", Cluster: "3.6.0", Since: t0.Add(-time.Hour)}}, model.Joining, add},
+			model.State{JoinState: model.JoinState{FailedVersion: model.FailedVersion{Declared: "3.7.3", Cluster: "3.6.0", Since: t0.Add(-time.Hour)}}}, model.Joining, add},
 		{"etcd failed to run before the cluster was upgraded", "3.7.3", func(v *model.View) { setVersions(v, "3.7.3"); v.ClusterVersion.Value = "3.7.0" },
-			model.State{FailedVersion: model.FailedVersion{Declared: "3.7.3", Cluster: "3.6.0", Since: t0.Add(-time.Minute)}}, model.Joining, add},
+			model.State{JoinState: model.JoinState{FailedVersion: model.FailedVersion{Declared: "3.7.3", Cluster: "3.6.0", Since: t0.Add(-time.Minute)}}}, model.Joining, add},
 		{"another etcd was installed", "3.7.4", nil,
-			model.State{FailedVersion: model.FailedVersion{Declared: "3.7.3", Cluster: "3.6.0", Since: t0.Add(-time.Minute)}}, model.Joining, add},
+			model.State{JoinState: model.JoinState{FailedVersion: model.FailedVersion{Declared: "3.7.3", Cluster: "3.6.0", Since: t0.Add(-time.Minute)}}}, model.Joining, add},
 		{"etcd reported a version that differs from the one in its unit", "3.6.16", nil,
-			model.State{FailedVersion: model.FailedVersion{Declared: "3.6.16", Cluster: "3.6.0", Seen: "3.8.1", Since: t0.Add(-5 * time.Hour)}}, model.EtcdTooNew, nil},
+			model.State{JoinState: model.JoinState{FailedVersion: model.FailedVersion{Declared: "3.6.16", Cluster: "3.6.0", Seen: "3.8.1", Since: t0.Add(-5 * time.Hour)}}}, model.EtcdTooNew, nil},
 		{"a learner of an unknown version does not run", "", func(v *model.View) {
 			v.EtcdVersion = model.Fact[string]{Err: "a wrapper script hides the version"}
 			startLearner(v, "auto-restart")
@@ -169,7 +169,7 @@ func TestJoinByVersion(t *testing.T) {
 // launch timeout must begin only when the version fits.
 func TestUnfitVersionDoesNotAbandonLaunch(t *testing.T) {
 	v := newNode("3.8.0")
-	st := model.State{LaunchingSince: t0.Add(-time.Hour), LaunchAbandoned: true}
+	st := model.State{JoinState: model.JoinState{LaunchingSince: t0.Add(-time.Hour), LaunchAbandoned: true}}
 	st, d := Next(withoutComparisons(), st, v)
 	if !st.LaunchingSince.IsZero() || st.LaunchAbandoned || d.Action != nil {
 		t.Errorf("got LaunchingSince %s, LaunchAbandoned %t and action %v; want the zero time, false and no action", st.LaunchingSince, st.LaunchAbandoned, d.Action)

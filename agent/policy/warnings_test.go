@@ -178,7 +178,7 @@ func TestClusterWarnings(t *testing.T) {
 		{"no leader for 21 seconds", leaderless, 21 * time.Second, model.HealthUnknown, []model.Warning{{Name: model.WarnNoLeader, Detail: "this node has known no leader since 2026-11-22 11:59:39: AgentsUnreachable: no report from i-2, i-3"}}},
 	} {
 		since := t0.Add(-c.since)
-		_, d := Next(model.DefaultConfig(), model.State{CapacitySince: since, Leader: model.LeaderTracking{LeaderlessSince: since}}, c.view)
+		_, d := Next(model.DefaultConfig(), model.State{ReportState: model.ReportState{CapacitySince: since}, ElectionState: model.ElectionState{Leader: model.LeaderTracking{LeaderlessSince: since}}}, c.view)
 		if got := d.Verdicts[model.ConcernCluster].Reason; got != c.cluster {
 			t.Errorf("%s: the concern cluster has reason %s, want %s", c.name, got, c.cluster)
 		}
