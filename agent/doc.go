@@ -9,4 +9,96 @@
 //
 // Package policy makes all decisions. [Deps] has the interfaces through which the agent reaches
 // etcd, AWS and systemd.
+//
+// # A map of all packages
+//
+// The paths begin at the top of the repository. test/doc.go has the map of the tests. To follow one
+// decision, read agent/model, agent/policy and agent/core, in this order.
+//
+// The loop and its wiring:
+//
+//	agent                            observes, asks the rules, and runs one action at a time
+//	agent/core                       the state of the loop, shared with the simulator
+//	agent/config                     the keys of quorumd.yaml: defaults, limits and variables
+//	agent/assemble                   builds the agent from the configuration and the adapters
+//
+// The rules, which use no I/O, clock or randomness (docs/design.md shows which can call which):
+//
+//	agent/model                      the vocabulary: facts, state, actions, reasons and warnings
+//	agent/policy                     asks the concerns in order; the gate that checks each action
+//	agent/policy/internal/know       what follows from the facts
+//	agent/policy/internal/witness    whether a cluster exists, and whose it is
+//	agent/policy/internal/fence      the tags that keep two clusters from serving
+//	agent/policy/internal/disrupt    the steps of the lock
+//	agent/policy/internal/join       gives this node a member, and keeps its etcd running
+//	agent/policy/internal/leave      removes the member before its instance ends
+//	agent/policy/internal/maintain   the work that one node does for the whole cluster
+//	agent/policy/internal/reboot     when this machine reboots; requests for the lock
+//	agent/policy/internal/defrag     when the member is defragmented; a full database
+//	agent/policy/internal/verify     whose data is wrong, and its repair
+//	agent/policy/internal/election   restarts an etcd that is stuck
+//	agent/policy/internal/recovery   continues after the quorum is permanently lost
+//	agent/policy/internal/report     the situations and warnings that quorumd status shows
+//	agent/internal/oldcluster        whether a restore may begin
+//	agent/internal/waits             how long the rules wait before they act or warn
+//
+// etcd and its data:
+//
+//	agent/member                     operates the etcd member on this node
+//	agent/etcd                       the etcd client: members, health and the lock
+//	agent/etcd/datadir               inspects and archives the data directory
+//	agent/etcd/defrag                defragments the database of a stopped etcd
+//	agent/etcd/rebuild               builds the data of a new cluster with one member
+//	agent/etcd/internal/child        runs such work in a child process
+//
+// Backups and restores:
+//
+//	agent/backup                     stores snapshots and the log in S3 or in a directory
+//	agent/reserve                    keeps quorumd's files from taking the space that etcd needs
+//	agent/internal/logentry          the entries of the stored log
+//	agent/internal/replay            turns a snapshot and the log into a later snapshot
+//	agent/restore                    quorumd restore, which needs no agent
+//	agent/restore/internal/source    turns its argument into a checked snapshot
+//	agent/restore/internal/unpack    finds the snapshot in a compressed file or an archive
+//
+// The machine and its platform:
+//
+//	lifecycle                        the platform aws: instance metadata and the APIs of AWS
+//	agent/static                     the platform static: a list of machines
+//	units                            talks to systemd; contains the released units
+//	units/launch                     predicts the settings with which a unit starts etcd
+//	agent/host                       whether the machine must reboot; the scripts around a reboot
+//	agent/record                     saves this node's state in state_dir
+//	agent/certs                      reads this node's certificate files
+//	agent/issuer                     issues and renews certificates
+//
+// What the agent serves, and what operators read:
+//
+//	agent/peer                       the status that agents read from each other
+//	agent/control                    the socket for the commands of operators
+//	agent/fleetlock                  the FleetLock protocol, for Zincati and other clients
+//	agent/page                       the status page
+//	agent/explain                    the text of each reason, warning and alert
+//	agent/doctor                     the checks of quorumd doctor
+//	agent/monitoring                 alerts for Prometheus, and a dashboard
+//
+// Commands, installation and the simulator:
+//
+//	cmd/quorumd                      the command line
+//	cmd/quorumd/internal/deployment  quorumd init
+//	cloud-config                     user data, templates and the IAM policy
+//	agent/config/locksmith           converts the settings of locksmithd
+//	units/release                    builds and tests the files of a release
+//	cmd/quorumd-demo                 a cluster in an emulated Auto Scaling group
+//	agent/sim                        runs the rules of a whole group in virtual time, with faults
+//
+// Small helpers:
+//
+//	agent/awssdk                     configures the AWS SDK
+//	agent/durable                    writes small files that survive a power cut
+//	agent/smallfile                  reads files that must fit into memory
+//	agent/shell                      quotes the commands that quorumd suggests
+//	agent/nearest                    finds the word that a typo probably meant
+//	agent/sleep                      the pause of a loop that polls or retries
+//	agent/internal/connlimit         limits the connections of an HTTP server
 package agent

@@ -1,0 +1,61 @@
+// Package test contains only this map of the tests. Unit tests are next to their code, and the
+// simulator is in agent/sim. docs/testing.md says how to run each suite.
+//
+// The suites:
+//
+//	test/faults                 real agents and etcd as processes, while faults occur
+//	test/e2e                    real agents and etcd on real systemd hosts
+//	test/e2e/unitreader         a program for these hosts that shows what etcd gets from a unit
+//	test/e2e/updateengine       a program for these hosts that imitates Flatcar's update_engine
+//	test/advicecoverage         test/e2e runs each command that quorumd status can advise
+//	test/releases               what a release has offered or stored keeps working
+//	test/robustness             etcd's robustness suite judges fleets while they change
+//	test/robustness/judge       the program that contains that suite
+//	test/power                  power cuts in QEMU
+//	test/terraform              Terraform and the AWS CLI deploy the output of quorumd init
+//	test/ignition               the parsers of Ignition, Butane and Terraform read the user data
+//	test/imdsmock               compares the emulated instance metadata with Amazon's mock
+//	test/imports                the structure of the code: imports, pure rules and these maps
+//	test/fuzz                   runs all fuzz tests
+//	test/bench                  measures speed and cost
+//
+// The world in which the tests run quorumd:
+//
+//	test/world/processhosts     a group whose hosts are processes; needs no root
+//	test/world/systemdlab       real systemd hosts in containers; needs root
+//	test/world/distros          makes these hosts resemble Flatcar, Fedora CoreOS or Debian
+//	test/world/distros/wrapper  imitates Flatcar's etcd-wrapper
+//	test/world/clients          Kubernetes, Patroni and a Go program as clients of etcd
+//	test/world/fakeaws          emulates Auto Scaling, EC2 and instance metadata
+//	test/world/fakesystemd      emulates systemd
+//	test/world/etcdproc         runs real etcd processes
+//	test/world/s3proc           runs an S3 server behind a proxy that injects faults
+//	test/world/s3server         that server
+//	test/world/moto             runs moto, another project's emulator of AWS
+//	test/world/iam              runs another project's evaluator of IAM policies
+//
+// The kit of helpers:
+//
+//	test/kit/fleetcheck         the scenarios and checks for a whole group, on both kinds of hosts
+//	test/kit/result             the kinds of failures, which the runner treats differently
+//	test/kit/seeds              fixes the random choices of a test
+//	test/kit/freecpu            delays the start of a fleet until the processors are free
+//	test/kit/checkout           finds the checkout, and builds its programs
+//	test/kit/reference          keeps the generated parts of the manual equal to the code
+//	test/kit/awswords           finds words about AWS, which the platform static must not show
+//	test/kit/ports              reserves addresses and ports
+//	test/kit/testca             creates certificates
+//	test/kit/authtoken          sends requests to etcd with a given token
+//	test/kit/damage             damages etcd's files
+//	test/kit/readonly           a directory in which even root cannot write
+//	test/kit/smalldisk          a file system of a certain size
+//
+// The tools that the Makefile calls:
+//
+//	test/tools                  scripts that install the programs and modules that the tests need
+//	test/tools/ci               the runner of the gate, the two checks and the sweep
+//	test/tools/size             limits the size of the binary
+//	test/tools/cloudinit        unpacks cloud-init
+//	test/tools/promtool         unpacks promtool
+//	test/etcd                   builds each supported version of etcd
+package test
