@@ -65,7 +65,7 @@ func joinPlan(p *know.Pass, pl model.RestartPlan) model.Verdict {
 func checkSupport(p *know.Pass, e *model.RestartAttempt) (agreed, restartHelps bool) {
 	stuck, opposed, own := 0, false, false
 	for _, v := range p.AllReports() {
-		restarts := v.State == know.Starting && publishesPlan(p, v, &e.Plan) && (v.Plan.Step == model.StepInProgress || v.Plan.Step == model.StepStopped)
+		restarts := v.State == know.Starting && publishesPlan(p, v, &e.Plan) && isRestarting(v.Plan)
 		switch {
 		case v.StopsPlans():
 			opposed = true
@@ -74,7 +74,9 @@ func checkSupport(p *know.Pass, e *model.RestartAttempt) (agreed, restartHelps b
 		}
 		own = own || v.Member == p.Own && v.IsStuck()
 	}
-	return MajorityPublishes(p, &e.Plan), stuck >= neededFor(p, &e.Plan) && !opposed && !p.ReadRecently() && own
+	agreed = MajorityPublishes(p, &e.Plan)
+	reportsShowNoLeader := stuck >= neededFor(p, &e.Plan) && !opposed
+	return agreed, reportsShowNoLeader && !p.ReadRecently() && own
 }
 
 // planToJoin returns the restart plan of another node that this node should join now, or nil if
@@ -130,13 +132,21 @@ func neededFor(p *know.Pass, pl *model.RestartPlan) int {
 // publishesPlan reports whether a voter publishes a plan. This node's own plan counts even if there
 // is no recent report about its etcd.
 func publishesPlan(p *know.Pass, v know.MemberReport, pl *model.RestartPlan) bool {
-	return v.Plan.Open() && (v.State != know.NoReport || v.Member == p.Own) && v.Plan.Plan.ID() == pl.ID()
+	planIsKnown := v.State != know.NoReport || v.Member == p.Own
+	return planIsKnown && takesPart(v, pl.ID())
+}
+
+// takesPart reports whether a voter's report shows that it still takes part in the plan with this id.
+func takesPart(v know.MemberReport, planID string) bool {
+	return v.Plan.Open() && v.Plan.Plan.ID() == planID
 }
 
 // canJoin reports whether this node can join another node's plan. The plan must be for the voters
 // of this cluster, and this node itself must have waited long enough for a leader.
 func canJoin(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) bool {
-	if pl.Cluster != p.View.Record.Cluster || pl.Round != model.OneByOne && pl.Round != model.AllAtOnce || !knowsVoters(p, pl.Order) || !canFollow(p, e, pl) {
+	knownRound := pl.Round == model.OneByOne || pl.Round == model.AllAtOnce
+	valid := pl.Cluster == p.View.Record.Cluster && knownRound && knowsVoters(p, pl.Order)
+	if !valid || !canFollow(p, e, pl) {
 		return false
 	}
 	if e.Open() {
@@ -155,15 +165,16 @@ func waitedEnough(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) 
 	if e != nil && (p.Now.Before(e.Ended.Add(gap)) || pl.ID() == e.Plan.ID()) {
 		return false
 	}
-	return (p.Config.Force.Enabled || pl.Forced) && e.AttemptCount() < maxAttempts(p, pl.Forced) &&
-		!p.Now.Before(p.State.Leader.NoLeaderSince.Add(after))
+	permitted := p.Config.Force.Enabled || pl.Forced
+	return permitted && e.AttemptCount() < maxAttempts(p, pl.Forced) && !p.Now.Before(p.State.Leader.NoLeaderSince.Add(after))
 }
 
 // canReplace reports whether this node can leave its current plan e for the better plan pl. The
 // node can do that before it begins to restart etcd for the plan e. After it has finished the first
 // round, it can only continue with the second round of the same attempt.
 func canReplace(p *know.Pass, pl *model.RestartPlan, e *model.RestartAttempt) bool {
-	free := e.Step == model.StepAgreed || e.Step == model.StepDone && pl.Attempt == e.Plan.Attempt && pl.Round == model.AllAtOnce
+	isSecondRound := pl.Attempt == e.Plan.Attempt && pl.Round == model.AllAtOnce
+	free := e.Step == model.StepAgreed || e.Step == model.StepDone && isSecondRound
 	return free && e.Attempts <= maxAttempts(p, pl.Forced) && isBetter(p, pl, &e.Plan)
 }
 
@@ -172,8 +183,9 @@ func canReplace(p *know.Pass, pl *model.RestartPlan, e *model.RestartAttempt) bo
 // first round, or if a majority publishes the plan for the second round. Otherwise one faulty agent
 // could stop all members.
 func canFollow(p *know.Pass, e *model.RestartAttempt, pl *model.RestartPlan) bool {
-	first := e.Open() && pl.Attempt == e.Plan.Attempt && (e.Step == model.StepDone || p.State.Leader.Turn > e.Plan.Index(p.Own))
-	return pl.Round == model.OneByOne || first || MajorityPublishes(p, pl)
+	sameAttempt := e.Open() && pl.Attempt == e.Plan.Attempt
+	hadItsTurn := sameAttempt && (e.Step == model.StepDone || p.State.Leader.Turn > e.Plan.Index(p.Own))
+	return pl.Round == model.OneByOne || hadItsTurn || MajorityPublishes(p, pl)
 }
 
 // maxAttempts returns the maximum number of attempts. For plans that operators request (forced),

@@ -18,7 +18,8 @@ const forcedAfter = 5 * time.Second
 // terminated, or the voter's agent reports that the node has no data and runs no etcd.
 func lostVoters(p *know.Pass) (n int) {
 	for _, v := range p.AllReports() {
-		if p.IsTerminated(v.Instance) || v.State != know.NoReport && !v.Report.Disk && !v.Report.Running {
+		reportsNoData := v.State != know.NoReport && !v.Report.Disk && !v.Report.Running
+		if p.IsTerminated(v.Instance) || reportsNoData {
 			n++
 		}
 	}
@@ -109,8 +110,10 @@ func staleLeader(p *know.Pass, v know.MemberReport) bool {
 	case w.LeaderID == v.Member:
 		return w.Term != 0 && w.Term < term
 	}
-	return w.LeaderID == 0 && w.Leads && leader != 0 && leader != v.Member &&
-		w.Client.Answer == model.PortUnresponsive && w.Client.For >= know.EvidenceAge
+	leadsByMetrics := w.LeaderID == 0 && w.Leads
+	anotherLeads := leader != 0 && leader != v.Member
+	hangs := w.Client.Answer == model.PortUnresponsive && w.Client.For >= know.EvidenceAge
+	return leadsByMetrics && anotherLeads && hangs
 }
 
 // leaderOfServing returns the leader of the newest term, as reported by the voters that serve.

@@ -32,7 +32,7 @@ func Decide(p *know.Pass) model.Verdict {
 	case e.Open():
 		ver.Tasks = append(ver.Tasks, model.PollFastest{})
 		ver.Blocks = append(ver.Blocks, model.ConcernReboot)
-		if e.Plan.Round == model.AllAtOnce && (e.Step == model.StepInProgress || e.Step == model.StepStopped) && e.By.Equal(p.View.Started) {
+		if needsEtcdStopped(e) && e.By.Equal(p.View.Started) {
 			ver.Blocks = append(ver.Blocks, model.ConcernJoin) // ConcernJoin would start etcd, but etcd must stay stopped for the plan
 		}
 	case f.Reason != model.NotVoter && !f.HasLeader:
@@ -129,7 +129,9 @@ func considerRestart(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) mo
 // last known state.
 func awayForReboot(p *know.Pass) (name string, until time.Time) {
 	for _, h := range p.View.Lock.Value.Holders {
-		if h.Phase != model.InProgress || h.Reason == model.LockForLeave || h.Cluster != p.View.Record.Cluster || h.Instance == p.View.Self.Instance {
+		reboots := h.Phase == model.InProgress && h.Reason != model.LockForLeave
+		otherNodeOfCluster := h.Cluster == p.View.Record.Cluster && h.Instance != p.View.Self.Instance
+		if !reboots || !otherNodeOfCluster {
 			continue
 		}
 		for _, v := range p.AllReports() {

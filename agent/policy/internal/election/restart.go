@@ -22,8 +22,18 @@ func endInterrupted(p *know.Pass, e *model.RestartAttempt) model.Verdict {
 // must then start etcd again, because ConcernJoin does not start it on a terminating node.
 func StoppedForPlan(p *know.Pass, e *model.RestartAttempt) bool {
 	u := p.View.Unit
-	return e.Open() && e.Plan.Round == model.AllAtOnce && (e.Step == model.StepInProgress || e.Step == model.StepStopped) &&
-		(!u.Known() || u.Value.Stopped() || u.Value.Active == "deactivating")
+	possiblyStopped := !u.Known() || u.Value.Stopped() || u.Value.Active == "deactivating"
+	return e.Open() && needsEtcdStopped(e) && possiblyStopped
+}
+
+// isRestarting reports whether a node has begun its part in the plan e, and has not finished it.
+func isRestarting(e *model.RestartAttempt) bool {
+	return e.Step == model.StepInProgress || e.Step == model.StepStopped
+}
+
+// needsEtcdStopped reports whether a node is at the steps of the plan e in which all members stop together.
+func needsEtcdStopped(e *model.RestartAttempt) bool {
+	return e.Plan.Round == model.AllAtOnce && isRestarting(e)
 }
 
 // resumeEtcd starts this node's etcd, which was stopped for the plan e.
@@ -135,8 +145,12 @@ func snapshotTried(p *know.Pass, id string) bool {
 // nothing if the node is about to leave the plan, for example because there is a leader again.
 func trackPlan(p *know.Pass) {
 	e, st := OwnAttempt(p), &p.State.Leader
-	interrupted := e.Open() && !e.By.Equal(p.View.Started) && e.Step != model.StepDone
-	if !e.Open() || interrupted || p.Diagnosis.HasLeader || StoppedForPlan(p, e) && p.View.Record.Terminating != nil {
+	if !e.Open() {
+		return
+	}
+	interrupted := !e.By.Equal(p.View.Started) && e.Step != model.StepDone
+	mustStartToLeave := StoppedForPlan(p, e) && p.View.Record.Terminating != nil
+	if interrupted || p.Diagnosis.HasLeader || mustStartToLeave {
 		return
 	}
 	if id := e.Plan.ID(); st.Plan != id {
@@ -178,7 +192,8 @@ func trackStopped(p *know.Pass, e *model.RestartAttempt) {
 	st.StoppedSince = know.TrackSince(st.StoppedSince, p.Now, true)
 	all := true
 	for _, v := range p.AllReports() {
-		if v.Member != p.Own && v.Plan.Open() && v.Plan.Plan.ID() == id && (v.Plan.Step == model.StepAgreed || v.Plan.Step == model.StepInProgress) {
+		hasYetToStop := takesPart(v, id) && (v.Plan.Step == model.StepAgreed || v.Plan.Step == model.StepInProgress)
+		if v.Member != p.Own && hasYetToStop {
 			all = false
 		}
 	}
@@ -192,16 +207,28 @@ func trackStopped(p *know.Pass, e *model.RestartAttempt) {
 // (see canJoin).
 func hasRestarted(p *know.Pass, e *model.RestartAttempt, id model.MemberID) bool {
 	for _, v := range p.AllReports() {
-		if v.Member != id || v.State == know.NoReport || v.State == know.Unresponsive || v.State == know.Starting {
+		if v.Member != id || possiblyHangs(v) || v.State == know.Starting {
 			continue
 		}
 		if id == p.Own {
 			return e.Step == model.StepDone
 		}
-		return v.Plan != nil && v.Plan.Plan.Cluster == e.Plan.Cluster && v.Plan.Plan.Attempt == e.Plan.Attempt && v.Plan.Plan.Round == e.Plan.Round &&
-			(v.Plan.Step == model.StepDone || v.Plan.Step == model.StepClosed)
+		if v.Plan == nil || !sameRound(&v.Plan.Plan, &e.Plan) {
+			return false
+		}
+		return v.Plan.Step == model.StepDone || v.Plan.Step == model.StepClosed
 	}
 	return false
+}
+
+// sameRound reports whether two plans are for the same round of the same attempt.
+func sameRound(a, b *model.RestartPlan) bool {
+	return a.Cluster == b.Cluster && a.Attempt == b.Attempt && a.Round == b.Round
+}
+
+// possiblyHangs reports whether a voter does not respond, or has no report that shows otherwise.
+func possiblyHangs(v know.MemberReport) bool {
+	return v.State == know.NoReport || v.State == know.Unresponsive
 }
 
 // allAtOnce returns this node's next step in the second round, in which all members stop and start

@@ -65,7 +65,8 @@ func restartUnresponsive(p *know.Pass, f know.Diagnosis) model.Verdict {
 func SlotAfterReboot(p *know.Pass) (model.Holder, bool) {
 	h, held := p.OwnLock()
 	awaitsMember := h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock || h.Reason == model.LockForDefrag
-	return h, held && awaitsMember && h.Phase == model.InProgress && h.Boot != p.View.Self.Boot
+	rebooted := h.Phase == model.InProgress && h.Boot != p.View.Self.Boot
+	return h, held && awaitsMember && rebooted
 }
 
 // restartAfterReboot returns the next step of a restart under the slot h (see [SlotAfterReboot]).
@@ -157,18 +158,20 @@ func othersNeedMember(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) 
 // serves again. It returns false if the node does not hold the lock for this reason.
 func releaseAfterRestart(p *know.Pass) (model.Verdict, bool) {
 	h, held := p.OwnLock()
-	if !held || h.Reason != model.LockForRestart || p.View.Record.Terminating != nil || !p.LockIsFresh() {
+	heldForRestart := held && h.Reason == model.LockForRestart
+	if !heldForRestart || p.View.Record.Terminating != nil || !p.LockIsFresh() {
 		return model.Verdict{}, false
 	}
 	me, ok := p.List.Find(p.Own)
-	if h.Phase == model.Reserved && p.State.Leader.UnresponsiveSince.IsZero() || ok && p.IsHealthy(me, p.Config.FreshWithin) {
+	needsNoRestart := h.Phase == model.Reserved && p.State.Leader.UnresponsiveSince.IsZero()
+	if needsNoRestart || ok && p.IsHealthy(me, p.Config.FreshWithin) {
 		return model.Verdict{Reason: model.ReleasingLock, Action: h.Release()}, true
 	}
 	ver := model.Verdict{Reason: model.EtcdUnresponsive, Detail: "this node releases the lock when its member serves", Tasks: []model.Task{model.PollFast{}}}
 	// If the member stops responding once more, the node keeps the lock, and restartUnresponsive
 	// restarts the member again.
-	state := p.CountReports().Own.State
-	if a := p.Record().SoloRestarts; a != nil && h.Phase == model.InProgress && state != know.Unresponsive && state != know.NoReport {
+	own := p.CountReports().Own
+	if a := p.Record().SoloRestarts; a != nil && h.Phase == model.InProgress && !possiblyHangs(own) {
 		if until := a.Last.Add(p.Config.Force.Cooldown); p.Now.Before(until) {
 			ver.Recheck = until
 		} else { // another node possibly needs the lock to restart its own member
