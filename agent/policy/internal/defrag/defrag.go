@@ -64,7 +64,8 @@ func NoRoom(p *know.Pass) string {
 	if !p.View.Data.Known() {
 		return strings.TrimSuffix("the free space for a defragmentation is unknown: "+p.View.Data.Err, ": ")
 	}
-	if !hasOwnData(p) || d.Free == 0 && d.LowSpace == "" || d.Free >= need {
+	unmeasured := d.Free == 0 && d.LowSpace == ""
+	if !hasOwnData(p) || unmeasured || d.Free >= need {
 		return ""
 	}
 	return fmt.Sprintf("%s has %s left, but a defragmentation needs %s: enlarge the volume, or move old archives away",
@@ -84,8 +85,12 @@ func defragNotNeeded(p *know.Pass) (model.Verdict, bool) {
 	size, free := own.Value.DBSize, own.Value.DBSize-own.Value.DBInUse
 	requested := p.State.DefragRequestedAt.After(last.Ended) || requestIsOpen(p)
 	again := last.Ended.Add(waits.DefragAgain)
-	switch limit := int64(p.Config.Defrag.FreePercent); {
-	case p.Config.Role == model.RoleWorker || !own.Known() || !requested && (limit == 0 || free < p.Config.Defrag.MinFree || free*100 < size*limit):
+	limit := int64(p.Config.Defrag.FreePercent)
+	fragmented := limit != 0 && free >= p.Config.Defrag.MinFree && free*100 >= size*limit
+	switch {
+	case p.Config.Role == model.RoleWorker || !own.Known():
+		return model.Verdict{Reason: model.Idle}, true
+	case !requested && !fragmented:
 		return model.Verdict{Reason: model.Idle}, true
 	case !requested && p.Now.Before(again):
 		return model.Verdict{Reason: model.Idle, Recheck: again}, true
@@ -151,7 +156,8 @@ func defragNow(p *know.Pass, h model.Holder) model.Verdict {
 	}
 	// Without this step, the open request would cause the next defragmentation. While the database is
 	// full, etcd does not accept the text of an error.
-	if tried && requestIsOpen(p) && (last.Done() || !p.NoSpace()) {
+	canStoreResult := last.Done() || !p.NoSpace()
+	if tried && requestIsOpen(p) && canStoreResult {
 		ver.Action = model.EndDefragRequest{Err: last.LastErr}
 		return ver
 	}

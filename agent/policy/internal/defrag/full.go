@@ -108,7 +108,12 @@ func compacted(h model.Health) int64 { return max(h.Compacted, 1) }
 func needsDefrag(p *know.Pass) bool {
 	me, ok := p.List.Find(p.Own)
 	own, r := p.View.Health[p.Own].Value, p.State.Space.Report
-	return ok && !me.Learner && own.ReadOnly && !hasRoom(p, own) && !r.NeedsRequest && (r.Defragmented < compacted(own) || requestedHere(p))
+	isVoter := ok && !me.Learner
+	isFull := own.ReadOnly && !hasRoom(p, own)
+	if !isVoter || !isFull || r.NeedsRequest {
+		return false
+	}
+	return r.Defragmented < compacted(own) || requestedHere(p)
 }
 
 // memberSpaces returns the state of each member's database. It omits a learner that does not respond,

@@ -35,7 +35,8 @@ func MakeRoom(p *know.Pass) model.Verdict {
 func trackTurn(p *know.Pass) {
 	s := &p.State.Space
 	was := s.Report.Turn
-	s.Report.Turn = was && mayStillDefragment(p) || needsDefrag(p) && cannotTakeTurn(p) == ""
+	keepsTurn := was && mayStillDefragment(p)
+	s.Report.Turn = keepsTurn || needsDefrag(p) && cannotTakeTurn(p) == ""
 	switch {
 	case !s.Report.Turn || !was:
 		s.TurnPublished = time.Time{}
@@ -60,7 +61,8 @@ func mayStillDefragment(p *know.Pass) bool {
 // waits for a successor, possibly for hours. If the instance ends soon, its last backup comes first.
 func StaysAlone(p *know.Pass) bool {
 	endsSoon := p.View.Group.Value.Ends() || !p.View.Spot.Value.Time.IsZero()
-	return p.HasList && len(p.List.Members) == 1 && p.View.Group.Ever() && !endsSoon
+	oneMember := p.HasList && len(p.List.Members) == 1
+	return oneMember && p.View.Group.Ever() && !endsSoon
 }
 
 // cannotTakeTurn returns why this node must leave the turn to others, or "" if it can take it.
@@ -123,12 +125,13 @@ func TurnBlocker(p *know.Pass) string {
 			continue
 		}
 		f, h := p.View.Peers[p.List.Instance(m)], p.View.Health[m.ID]
+		needsReport := m.ID != p.Own && (f.Known() || !hasRoom(p, h.Value))
 		switch {
 		case m.ID != p.Own && f.Known() && f.Value.Space.Turn:
 			return "waiting for the defragmentation of " + nameOf(p, m)
 		case !p.IsHealthy(m, p.Config.FreshWithin) || !know.ReadSince(p, model.SourceHealth, h, published):
 			return "checking " + nameOf(p, m) + " again"
-		case m.ID != p.Own && (f.Known() || !hasRoom(p, h.Value)) && !know.ReadSince(p, model.SourcePeers, f, published):
+		case needsReport && !know.ReadSince(p, model.SourcePeers, f, published):
 			return "reading the report of " + nameOf(p, m) + " again"
 		}
 	}
