@@ -38,7 +38,8 @@ func uploadsLog(p *know.Pass) bool {
 	able := func(m model.Member) bool {
 		id := p.List.Instance(m)
 		role := p.View.Peers[id].Value.Log.Role
-		return role != "" && role != model.BackupsStalled && !differs(m.ID) && !p.AgentUnresponsive(id)
+		canUpload := role != "" && role != model.BackupsStalled
+		return canUpload && !differs(m.ID) && !p.AgentUnresponsive(id)
 	}
 	if !slices.ContainsFunc(before, able) {
 		return true

@@ -107,7 +107,8 @@ func makesBackups(p *know.Pass) bool {
 
 // candidatesBefore returns the candidates that come before this node's member, if that is one.
 func candidatesBefore(p *know.Pass) (before []model.Member, isCandidate bool) {
-	if !p.HasList || p.Own == 0 || p.MemberUnclear != "" || verify.InDoubt(p) {
+	knowsOwnMember := p.Own != 0 && p.MemberUnclear == ""
+	if !p.HasList || !knowsOwnMember || verify.InDoubt(p) {
 		return nil, false
 	}
 	all := backupCandidates(p)

@@ -50,7 +50,7 @@ func removeDeadMembers(p *know.Pass) (model.Verdict, bool) {
 	for _, m := range p.List.Members {
 		id := p.List.Instance(m)
 		if !p.IsTerminated(id) {
-			if !m.Learner && m.ID != p.Own && !p.IsHealthy(m, p.Config.StaleAfter) {
+			if isOtherVoter(p, m) && !p.IsHealthy(m, p.Config.StaleAfter) {
 				waiting, found = model.Verdict{Reason: model.MemberUnhealthy, Detail: fmt.Sprintf("%s (%s)", m.ID, id)}, true
 				if id == "" { // no agent has linked the member to an instance
 					waiting.Detail = fmt.Sprintf("%s (%s): the instance of this member is unknown; if its machine no longer exists, run %s", m.ID, m.Name, model.RemoveMemberCommand(m.ID))
@@ -78,7 +78,8 @@ func removeStaleLocks(p *know.Pass) (model.Verdict, bool) {
 		_, member := p.List.Find(h.Member)
 		// Release the slot of a terminated instance. But if that node was leaving, keep its slot until
 		// its member is removed. Until then, the other nodes must not leave.
-		if !(member && h.Reason == model.LockForLeave) && p.IsTerminated(h.Instance) && p.LockIsFresh() {
+		awaitsRemoval := member && h.Reason == model.LockForLeave
+		if !awaitsRemoval && p.IsTerminated(h.Instance) && p.LockIsFresh() {
 			return model.Verdict{Reason: model.RemovingStaleLock, Detail: fmt.Sprintf("%s (%s, %s): instance terminated", h.Instance, h.Reason, h.Phase),
 				Action: h.Release()}, true
 		}
@@ -105,9 +106,12 @@ func removeStaleLocks(p *know.Pass) (model.Verdict, bool) {
 // leftBehind reports whether a holder of the lock belongs to a cluster that this cluster has
 // replaced, and has not joined this cluster. That happens if an operator has abandoned its instance.
 func leftBehind(p *know.Pass, h model.Holder) bool {
-	return slices.Contains(p.List.Replaced, h.Cluster) && h.Instance != p.View.Self.Instance && !p.List.HasInstance(h.Instance) &&
-		!know.IsFresh(p, model.SourcePeers, p.View.Peers[h.Instance], p.Config.StaleAfter)
+	belongsHere := h.Instance == p.View.Self.Instance || p.List.HasInstance(h.Instance)
+	return slices.Contains(p.List.Replaced, h.Cluster) && !belongsHere && !p.AgentResponds(h.Instance)
 }
+
+// isOtherVoter reports whether m is a voter, and not this node's member.
+func isOtherVoter(p *know.Pass, m model.Member) bool { return !m.Learner && m.ID != p.Own }
 
 // removeAbandoned removes the voter of a terminating instance whose agent does not respond. Without
 // the agent, this voter does not leave, but fails when EC2 stops the instance. If another node left
@@ -115,7 +119,7 @@ func leftBehind(p *know.Pass, h model.Holder) bool {
 func removeAbandoned(p *know.Pass) (model.Verdict, bool) {
 	for _, m := range p.List.Members {
 		id := p.List.Instance(m)
-		if m.Learner || m.ID == p.Own || p.IsTerminated(id) || !p.IsAbandoned(id) {
+		if !isOtherVoter(p, m) || p.IsTerminated(id) || !p.IsAbandoned(id) {
 			continue
 		}
 		ver := model.Verdict{Reason: model.MemberTerminating, Detail: fmt.Sprintf("%s (%s): its agent does not respond", m.ID, id)}
@@ -169,7 +173,7 @@ func HookExpiresSoon(p *know.Pass, id model.InstanceID) bool {
 // not respond.
 func agentDown(p *know.Pass, m model.Member) bool {
 	id := p.List.Instance(m)
-	return !m.Learner && m.ID != p.Own && id != "" && p.UnresponsiveFor(id, p.Config.StaleAfter)
+	return isOtherVoter(p, m) && id != "" && p.UnresponsiveFor(id, p.Config.StaleAfter)
 }
 
 // whyReplaced returns why the group no longer counts on an instance, or "" if it does. In each of
@@ -193,7 +197,8 @@ func whyReplaced(p *know.Pass, id model.InstanceID) string {
 func TrackReplaced(p *know.Pass) {
 	var next map[model.MemberID]time.Time
 	for _, m := range p.List.Members {
-		if !p.HasList || m.Learner || m.ID == p.Own || whyReplaced(p, p.List.Instance(m)) == "" || !p.IsFailing(m) {
+		beingReplaced := p.HasList && isOtherVoter(p, m) && whyReplaced(p, p.List.Instance(m)) != ""
+		if !beingReplaced || !p.IsFailing(m) {
 			continue
 		}
 		if next == nil {

@@ -58,8 +58,9 @@ func clientAddresses(p *know.Pass) []string {
 		}
 		since, down := p.State.VoterDownSince[m.ID]
 		until := since.Add(waits.DropVoterAfter)
+		downTooLong := down && !p.Now.Before(until)
 		switch address := clientAddress(m); {
-		case !address.IsValid() || p.TerminatingInstance(p.List.Instance(m)) || down && !p.Now.Before(until):
+		case !address.IsValid() || p.TerminatingInstance(p.List.Instance(m)) || downTooLong:
 		case address.Is4():
 			ipv4 = append(ipv4, address.String())
 		default:

@@ -64,8 +64,9 @@ func leaderHealth(p *know.Pass) model.Fact[model.Health] {
 // caughtUp reports whether a learner has nearly all entries that the leader has committed.
 func caughtUp(p *know.Pass, m model.Member, lead model.Health) bool {
 	h := p.View.Health[m.ID]
-	return m.Name != "" && know.IsFresh(p, model.SourceHealth, h, p.Config.FreshWithin) && h.Value.Member == m.ID && h.Value.Cluster == p.List.Cluster &&
-		h.Value.Learner && h.Value.Applied+p.Config.PromoteGap >= lead.Committed
+	responds := m.Name != "" && know.IsFresh(p, model.SourceHealth, h, p.Config.FreshWithin)
+	isThisLearner := h.Value.Member == m.ID && h.Value.Cluster == p.List.Cluster && h.Value.Learner
+	return responds && isThisLearner && h.Value.Applied+p.Config.PromoteGap >= lead.Committed
 }
 
 // promote returns the verdict that promotes a learner. The voters must be healthy, and the etcd

@@ -16,7 +16,8 @@ import (
 // this group must write it.
 func coordinatorElsewhere(p *know.Pass) bool {
 	me, ok := p.List.Find(p.Own)
-	if !p.Config.Platform.SharedFence || !p.HasList || !ok || !p.IsHealthy(me, p.Config.StaleAfter) {
+	listed := p.HasList && ok
+	if !p.Config.Platform.SharedFence || !listed || !p.IsHealthy(me, p.Config.StaleAfter) {
 		return false
 	}
 	leader, ok := p.List.Find(p.View.Health[me.ID].Value.Leader)
