@@ -57,12 +57,15 @@ func healthRead(p *know.Pass) bool {
 // long as a leaving node does (Config.LockWait), so that it cannot surprise an operator days later.
 func trackRejoin(p *know.Pass) {
 	r := &p.State.Verify.Rejoin
+	if r.Member == 0 {
+		return
+	}
 	// A decision can accept a request while an earlier decision's refusal is on its way to the operator.
 	last, answered := model.Answer(p.View.Last.Action)
 	refused := answered && last.ID == r.ID && !last.OK
 	replaced := r.Member != p.Own && p.MemberUnclear == ""
 	ended := refused || replaced
-	if r.Member != 0 && (ended || isOvertaken(p) || p.Reached(r.At.Add(p.Config.LockWait))) {
+	if ended || isOvertaken(p) || p.Reached(r.At.Add(p.Config.LockWait)) {
 		*r = model.RejoinRequest{}
 	}
 }
@@ -149,12 +152,14 @@ func rejoin(p *know.Pass) (model.Verdict, bool) {
 	h, held := p.OwnLock()
 	held = held && h.Reason == model.LockForRejoin
 	me, listed := p.List.Find(p.Own)
-	wanted := listed && !p.RemovedHere(p.Own) && (requested(p) || repairsItself(p))
+	stillMember := listed && !p.RemovedHere(p.Own)
+	wanted := stillMember && (requested(p) || repairsItself(p))
 	if _, terminating := p.InstanceTerminating(); terminating && (listed || !held) {
 		return model.Verdict{}, false // package leave removes the member, and uses the slot for that
 	}
+	needsSlot := wanted && h.Member == p.Own
 	switch {
-	case held && (!wanted || h.Member != p.Own) && !p.CorruptAlarm():
+	case held && !needsSlot && !p.CorruptAlarm():
 		return release(p, h, model.Verdict{Reason: model.Rejoining, Detail: "the lock is no longer needed"}), true
 	case GivesUpFiles(p):
 		return archiveUnreadable(p), true

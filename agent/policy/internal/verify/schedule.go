@@ -142,9 +142,11 @@ func compareIfDue(p *know.Pass) {
 	at, needed := nextDue(p, healthy)
 	takesPart := canCompare(p) && rank >= 0 && len(healthy) > 1
 	compareNewDatabase(p, takesPart && len(healthy) == len(p.List.Members))
-	due := needed && takesPart && peersRead(p) && p.Reached(at)
 	t := &p.State.Verify
-	if t.DueSince = know.TrackSince(t.DueSince, p.Now, due && !t.Running); due && !t.Running && p.Reached(t.DueSince.Add(time.Duration(rank)*stagger)) {
+	mayBegin := needed && takesPart && peersRead(p)
+	due := mayBegin && p.Reached(at) && !t.Running
+	t.DueSince = know.TrackSince(t.DueSince, p.Now, due)
+	if due && p.Reached(t.DueSince.Add(time.Duration(rank)*stagger)) {
 		startInTurn(p, enoughHash(p))
 	}
 }
@@ -167,10 +169,11 @@ func nextDue(p *know.Pass, healthy []model.MemberID) (due time.Time, needed bool
 	after := last.Ended.Add
 	missed := slices.ContainsFunc(healthy, func(id model.MemberID) bool { return !slices.Contains(last.Compared, id) })
 	differs := p.Difference() != ""
+	differenceIsSettled := differs && !missed && t.Unconfirmed.Findings == nil
 	switch {
 	case p.CorruptAlarm() && !coversAlarm(p):
 		return p.Now, true
-	case p.CorruptAlarm() && differs && !missed && t.Unconfirmed.Findings == nil:
+	case p.CorruptAlarm() && differenceIsSettled:
 		return after(recentFor), true // the alarm has its explanation, and can wait hours for an operator
 	case p.CorruptAlarm(), t.Unconfirmed.Findings != nil, differs && (missed || !last.Covers(p.List)):
 		return after(waits.CompareAgain), true
@@ -231,10 +234,17 @@ func revisionsMismatch(p *know.Pass) bool {
 func InDoubt(p *know.Pass) bool {
 	t := p.State.Verify
 	first := p.Config.Verify.Every != 0 && t.Newest.Cluster == 0
-	mismatch := !t.MismatchSince.IsZero() && t.Newest.Began.Before(t.MismatchSince) && (t.Newest.Cluster == 0 || p.Reached(t.MismatchSince.Add(mismatchFor)))
+	newMismatch := !t.MismatchSince.IsZero() && t.Newest.Began.Before(t.MismatchSince)
+	mismatch := newMismatch && (t.Newest.Cluster == 0 || p.Reached(t.MismatchSince.Add(mismatchFor)))
 	_, healthy := p.CountVoters(p.Config.StaleAfter, nil)
 	beginsSoon := func() bool { return healthy > 1 || !p.Reached(p.View.Started.Add(p.Config.StaleAfter)) }
-	return canCompare(p) && (t.Repeats > 0 || (first || mismatch) && beginsSoon())
+	switch {
+	case !canCompare(p):
+		return false
+	case t.Repeats > 0:
+		return true
+	}
+	return (first || mismatch) && beginsSoon()
 }
 
 // Request answers an operator's request to compare the data (quorumd verify). A comparison that runs

@@ -137,7 +137,8 @@ func saveFindings(p *know.Pass) (model.Verdict, bool) {
 		a.Order = b.Order
 		return a == b
 	}
-	if p.View.Record.Instance != p.View.Self.Instance || want == nil && !p.HasList || slices.EqualFunc(want, rec.Findings, sameState) {
+	deletesWithoutList := want == nil && !p.HasList
+	if p.View.Record.Instance != p.View.Self.Instance || deletesWithoutList || slices.EqualFunc(want, rec.Findings, sameState) {
 		return model.Verdict{}, false
 	}
 	rec.Findings = want
