@@ -128,7 +128,10 @@ func Readiness(p *know.Pass) model.Readiness {
 		return model.Readiness{}
 	}
 	v := p.View
-	if !v.Data.Ever() && v.Data.Err == "" || !v.Unit.Ever() && v.Unit.Err == "" || v.Record.Instance == "" && p.DirIsEmpty() {
+	dataUnread := !v.Data.Ever() && v.Data.Err == ""
+	unitUnread := !v.Unit.Ever() && v.Unit.Err == ""
+	awaitsFirstRecord := v.Record.Instance == "" && p.DirIsEmpty()
+	if dataUnread || unitUnread || awaitsFirstRecord {
 		return model.Readiness{Cause: "the agent of this node has just started"}
 	}
 	if why := machineObstacle(p); why != "" {

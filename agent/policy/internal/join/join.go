@@ -95,7 +95,9 @@ func joinTasks(p *know.Pass, ver model.Verdict) []model.Task {
 		tasks = append(tasks, model.PollFast{})
 	}
 	_, hasObstacle := p.JoinObstacle() // only another check shows that an operator has removed it
-	if m, in := p.List.Find(p.Own); p.Own == 0 || in && m.Learner || hasObstacle {
+	m, in := p.List.Find(p.Own)
+	isLearner := in && m.Learner
+	if p.Own == 0 || isLearner || hasObstacle {
 		tasks = append(tasks, model.WatchVersions{})
 	}
 	return tasks

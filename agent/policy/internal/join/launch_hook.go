@@ -115,7 +115,8 @@ func trackFailing(p *know.Pass, me model.Member) {
 func cannotJoin(p *know.Pass) bool {
 	_, unclear := whyUnclear(p)
 	hasOwnRecord := p.View.Record.Instance == p.View.Self.Instance
-	return p.Config.Role == model.RoleWorker || groupHasWeights(p) || !hasOwnRecord || unclear
+	excludedBySettings := p.Config.Role == model.RoleWorker || groupHasWeights(p)
+	return excludedBySettings || !hasOwnRecord || unclear
 }
 
 // completeLaunch returns the next step of a node whose member is a healthy voter. The node first
@@ -222,6 +223,7 @@ func atFault(p *know.Pass, learner model.Member) bool {
 	etcdFails := unitFails || p.WrongStart() != nil || p.View.Outcomes[model.StartEtcd{}.Key()].Failures > 0
 	diskFails := p.View.Data.Value.LowSpace != "" || p.NotMounted() != ""
 	_, hasObstacle := p.JoinObstacle()
-	getsNoLearner := learner.ID == 0 && (imageFails || hasObstacle || p.View.Outcomes[model.AddLearner{}.Key()].Failures > 0)
+	cannotAddLearner := imageFails || hasObstacle || p.View.Outcomes[model.AddLearner{}.Key()].Failures > 0
+	getsNoLearner := learner.ID == 0 && cannotAddLearner
 	return etcdFails || diskFails || getsNoLearner
 }

@@ -119,7 +119,8 @@ func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
 // The other agents could not tell that from the name, and would not promote it.
 func linkLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 	self := p.View.Self
-	due := self.OwnSettings && m.Learner && p.List.Instances[m.ID] != self.Instance && !p.NoSpace()
+	unlinkedLearner := m.Learner && p.List.Instances[m.ID] != self.Instance
+	due := self.OwnSettings && unlinkedLearner && !p.NoSpace()
 	return model.Verdict{Reason: model.Joining, Detail: m.ID.String(), Action: model.LinkInstance{Member: m.ID, Instance: self.Instance}}, due
 }
 
