@@ -56,9 +56,9 @@ func detachedVoters(p *know.Pass) []model.InstanceID {
 		}
 		// The group does not list terminated instances either. So the instance counts as detached only if
 		// EC2 has shown it as running after the group was read.
-		runs := ec2.Value[v.Instance].State == model.InstanceRunning && ec2.At.After(g.At) ||
-			v.Instance == p.View.Self.Instance && p.View.Lifecycle.Value == model.TargetDetached
-		if runs || slices.Contains(g.Value.OwnGroup().Detached, v.Instance) {
+		runs := ec2.Value[v.Instance].State == model.InstanceRunning && ec2.At.After(g.At)
+		selfDetached := v.Instance == p.View.Self.Instance && p.View.Lifecycle.Value == model.TargetDetached
+		if runs || selfDetached || slices.Contains(g.Value.OwnGroup().Detached, v.Instance) {
 			ids = append(ids, v.Instance)
 		}
 	}

@@ -128,7 +128,10 @@ func RestoreSnapshot(p *know.Pass, r model.Request) model.Verdict {
 // restoresAlready reports whether this node has begun to restore what a request asks for. An operator who
 // names a snapshot gets only that snapshot, because the log can have the mistake that it must undo.
 func restoresAlready(r *model.Recovery, request model.Request) bool {
-	if !r.UnderWay() || !r.WithoutSurvivor() || r.Snapshot.Log.Index != 0 && !request.Newest {
+	if !r.UnderWay() || !r.WithoutSurvivor() {
+		return false
+	}
+	if replaysLog := r.Snapshot.Log.Index != 0; replaysLog && !request.Newest {
 		return false
 	}
 	s := request.Snapshot
