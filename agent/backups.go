@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -82,14 +83,9 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 	}
 }
 
-// known returns the backup that an attempt has made or found. Its times are relative to the end of the
-// attempt, so that a later step of the wall clock does not change its age.
+// known returns the backup that an attempt has made or found.
 func (b LastBackup) known(began, end time.Time) model.KnownBackup {
-	taken := end.Add(-max(0, end.Sub(b.At)))
-	if b.Unchanged {
-		return model.KnownBackup{Cluster: b.Cluster, Taken: taken, Current: began}
-	}
-	return model.KnownBackup{Cluster: b.Cluster, Taken: taken, Current: taken}
+	return backuprules.Known(b.Cluster, b.At, b.Unchanged, began, end)
 }
 
 func (b LastBackup) named() model.NamedBackup {

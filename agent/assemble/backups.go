@@ -5,19 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"time"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/shell"
 	"github.com/quorumd/quorumd/units"
 )
-
-// gapWait is the time in which each other node notices that an upload of the log fails, and takes over.
-const gapWait = 15 * time.Second
 
 // addBackups sets all.Backups if the configuration has a URL for backups.
 func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self, p parts) error {
@@ -44,7 +41,7 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	all.Backups, all.ReviewBackups = b, b.Review
 	if c.Log.On() {
 		b.KeepLog = c.Log.Keep
-		all.UploadLog = (&member.LogUploader{Backups: b, Every: c.Log.Every, GapWait: gapWait}).Run
+		all.UploadLog = (&member.LogUploader{Backups: b, Every: c.Log.Every, GapWait: backuprules.GapWait}).Run
 	}
 	if b.Keep = c.Keep; b.Keep.On() || c.Log.On() {
 		all.PruneBackups = b.Prune

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -34,7 +35,7 @@ func (s *Store) PruneLog(ctx context.Context, cluster model.ClusterID, keep time
 			}
 			// The clocks of this node, of the uploader and of the store must all show that a file is old.
 			before := model.FirstOf(model.FirstOf(now, end.Last.Time), end.file.changed).Add(-keep)
-			needed, err := s.firstNeeded(ctx, r, before, newest || r.covers(h[id].Backup.Taken))
+			needed, err := s.firstNeeded(ctx, r, before, newest || r.ForRules().Covers(h[id].Backup.Taken))
 			if err != nil {
 				return deleted, err
 			}
@@ -90,7 +91,10 @@ func (s *Store) keepBases(ctx context.Context, cluster model.ClusterID, backups 
 		var day time.Time
 		for _, e := range backups {
 			next := e.taken.Truncate(24 * time.Hour)
-			if next.Equal(day) || e.apart || e.marked || !r.isBase(Snapshot{Time: e.taken, Index: s.indexOf(ctx, e.Name)}) {
+			if next.Equal(day) || e.apart || e.marked {
+				continue
+			}
+			if !r.ForRules().IsBase(backuprules.Backup{Time: e.taken, Index: s.indexOf(ctx, e.Name)}) {
 				continue
 			}
 			if day = next; !slices.Contains(e.Keep, KeepLog) {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/internal/logentry"
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -44,17 +45,9 @@ func (r LogRange) Next(cluster model.ClusterID, now time.Time) LogRange {
 	return LogRange{Cluster: cluster, Name: fmt.Sprintf("%06d-%s", r.number+1, now.Format(logTime)), Began: now, number: r.number + 1}
 }
 
-// covers reports whether a snapshot of this time is from the range's history. Its index cannot show
-// that, because a cluster that is created again by hand can have the same id.
-func (r LogRange) covers(taken time.Time) bool {
-	return !taken.Before(r.Began) && (r.replaced.IsZero() || taken.Before(r.replaced) || !taken.After(r.End.Last.Time))
-}
-
-// isBase reports whether a replay can begin with a snapshot. That of a stopped member can have entries
-// that were never committed.
-func (r LogRange) isBase(b Snapshot) bool {
-	stopped := b.Final || b.Term != 0
-	return r.covers(b.Time) && b.Index != 0 && b.Index+1 >= r.Start.First && !stopped && !b.Marked()
+// ForRules returns what decides whether a range is continued, and which snapshots belong to it.
+func (r LogRange) ForRules() backuprules.Range {
+	return backuprules.Range{Began: r.Began, Replaced: r.replaced, First: r.Start.First, End: r.End.Last, Mark: r.Mark}
 }
 
 // LogClusters returns the clusters of which the store has a log.
@@ -215,7 +208,8 @@ func (s *Store) Bases(ctx context.Context, r LogRange, upTo int64, backward bool
 				continue
 			}
 			b, err := s.listed(ctx, name, confirmed)
-			if errors.Is(err, fs.ErrNotExist) || errors.As(err, new(invalidError)) || err == nil && !r.isBase(b) {
+			unusable := errors.Is(err, fs.ErrNotExist) || errors.As(err, new(invalidError))
+			if unusable || err == nil && !r.ForRules().IsBase(b.ForRules()) {
 				continue
 			}
 			if !yield(b, err) || err != nil {
@@ -240,17 +234,12 @@ func (s *Store) LogAfter(ctx context.Context, b Snapshot) (best LogRange, err er
 		if err != nil {
 			return LogRange{}, err
 		}
-		// The clock of the snapshot's node can have been behind. The replay then begins with another one.
-		within := r.covers(b.Time) || r.replaced.IsZero() && b.Index >= r.Start.First
-		if b.Lacks(r.Mark) && within && r.Mark.Index > best.Mark.Index {
+		if r.ForRules().Extends(b.ForRules(), best.ForRules()) {
 			best = r
 		}
 	}
 	return best, nil
 }
 
-// Lacks reports whether an entry of the log is later than the description of the snapshot. Like raft, it
-// takes the higher term first, because a stopped member can end with entries that were never committed.
-func (s Snapshot) Lacks(p model.LogPoint) bool {
-	return s.Index != 0 && !s.Final && (p.Index > s.Index || s.Term != 0 && p.Term > s.Term)
-}
+// Lacks reports whether an entry of the log is later than the description of the snapshot.
+func (s Snapshot) Lacks(p model.LogPoint) bool { return s.ForRules().Lacks(p) }

@@ -122,7 +122,7 @@ func (s *Store) CutLog(ctx context.Context, cluster model.ClusterID, now time.Ti
 		}
 		for i, r := range slices.Backward(ranges) {
 			// The newest snapshot has the writes of a range only if it is later than the range.
-			current := i == 0 || r.covers(h[id].Backup.Taken) || !r.End.Last.Time.Before(h[id].Backup.Taken)
+			current := i == 0 || r.ForRules().Covers(h[id].Backup.Taken) || !r.End.Last.Time.Before(h[id].Backup.Taken)
 			// A burst of writes can end far after the last mark. The uploads need only the last segment to continue.
 			r.Mark = r.End.Last
 			needed, err := s.firstNeeded(ctx, r, now, current)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -61,6 +62,11 @@ func (s Snapshot) Stored() model.StoredSnapshot {
 		voters = append(voters, string(v.Instance))
 	}
 	return model.StoredSnapshot{Name: s.Name, SHA256: s.SHA256, Taken: s.Time.UTC(), Etcd: s.Etcd, Voters: strings.Join(voters, ","), Final: s.Final}
+}
+
+// ForRules returns what decides when the next backup is due, and whether the log can follow this one.
+func (s Snapshot) ForRules() backuprules.Backup {
+	return backuprules.Backup{Time: s.Time, Revision: s.Revision, Users: s.Users, Index: s.Index, Term: s.Term, Final: s.Final, Marked: s.Marked()}
 }
 
 func (s Snapshot) logEnd() model.LogEnd { return model.LogEnd{Term: s.Term, Index: s.Index} }

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/sleep"
 )
@@ -51,7 +52,7 @@ func (b *Backups) Backup(ctx context.Context, task model.Backup) (agent.LastBack
 		return lastBackup(b.uploadStopped(ctx, task.Final))
 	case task.Rescue:
 		b.rescued.Store(true)
-		return lastBackup(b.uploadRunning(ctx, lastData, func(int64, int64) {}))
+		return lastBackup(b.uploadRunning(ctx, backuprules.LastData, func(int64, int64) {}))
 	}
 	v := b.View()
 	db, err := b.Client.Database(ctx, v.MemberURL())
@@ -79,27 +80,19 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.Last
 		}
 	}
 	next := backup.Snapshot{Member: db.Member}.Suspected(found, db.CorruptAlarm)
-	if previous := predecessor(latest, next); previous.Name != "" {
-		unchanged := previous.Revision == db.Revision && previous.Users.Same(b.users(ctx))
-		if !isDue(previous.Time, unchanged, time.Now(), b.Every) {
+	if previous := backuprules.Predecessor(latest.Good, latest.Marked, next.Marked()); previous.Name != "" {
+		var users model.Users
+		if previous.Revision == db.Revision { // otherwise the request cannot change the result
+			users = b.users(ctx)
+		}
+		unchanged := previous.ForRules().Unchanged(db.Revision, users)
+		if !backuprules.IsDue(previous.Time, unchanged, time.Now(), b.Every) {
 			last, _ := lastBackup(previous, nil)
 			last.Unchanged = unchanged
 			return last, nil
 		}
 	}
 	return lastBackup(b.Upload(ctx, func(int64, int64) {}))
-}
-
-// predecessor returns the backup that decides when the next one is due, or zero if it is due at once. A
-// marked backup is replaced at once, unless the next one would also be marked.
-func predecessor(l backup.Latest, next backup.Snapshot) backup.Snapshot {
-	switch {
-	case len(l.Marked) == 0:
-		return l.Good
-	case next.Marked():
-		return l.Marked[0]
-	}
-	return backup.Snapshot{}
 }
 
 // users returns the state of etcd's users. After an error, the state is unknown, and counts as changed.
@@ -114,11 +107,10 @@ func (b *Backups) users(ctx context.Context) model.Users {
 }
 
 // uploadDespite uploads a snapshot although the newest backup cannot be read, for example because
-// backup.kms_key has changed. Otherwise this one file would prevent all later backups. It returns
-// listErr if the last such upload was less than one interval ago. It also returns an
+// backup.kms_key has changed. It returns listErr if no such upload is due. It also returns an
 // error if the new backup cannot be found, because no node could restore it.
 func (b *Backups) uploadDespite(ctx context.Context, listErr error) (backup.Snapshot, error) {
-	if last := b.uploadedDespite.Load(); last != nil && time.Since(*last) < b.Every {
+	if !backuprules.IsDueUnread(b.uploadedDespite.Load(), time.Now(), b.Every) {
 		return backup.Snapshot{}, listErr
 	}
 	s, err := b.Upload(ctx, func(int64, int64) {})
@@ -149,17 +141,6 @@ func lastBackup(s backup.Snapshot, err error) (agent.LastBackup, error) {
 	return agent.LastBackup{Cluster: s.Cluster, Name: s.Name, At: s.Time, Bytes: s.Size}, err
 }
 
-// refreshAfter is the age at which a new backup is due even if etcd's data has not changed.
-// Otherwise a lifecycle rule that deletes old objects from the bucket could delete the last backup.
-const refreshAfter = 24 * time.Hour
-
-// isDue reports whether to make a new backup. If the newest backup has a time in the future, a
-// clock was wrong, so isDue returns true.
-func isDue(newest time.Time, unchanged bool, now time.Time, every time.Duration) bool {
-	age := now.Sub(newest)
-	return age < 0 || age >= refreshAfter || age >= every && !unchanged
-}
-
 // beginUpload returns a context that [Backups.endUploads] cancels. The caller must call end
 // after the upload.
 func (b *Backups) beginUpload(ctx context.Context) (_ context.Context, end func()) {
@@ -179,32 +160,16 @@ func (b *Backups) endUploads(why error) {
 // and with the approximate size of the whole snapshot. It returns a [WrongDataError] if a majority has
 // other data than this node's member.
 func (b *Backups) Upload(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
-	// A backup that follows a rescue has newer data, and is the last one instead.
-	if b.rescued.Load() && b.View().Record.Terminating != nil {
-		return b.uploadRunning(ctx, lastData, progress)
-	}
-	return b.uploadRunning(ctx, regular, progress)
+	return b.uploadRunning(ctx, backuprules.NextPurpose(b.rescued.Load(), b.View().Record.Terminating != nil), progress)
 }
 
-// uploadPurpose is why the agent uploads a snapshot of the running etcd.
-type uploadPurpose int
-
-const (
-	regular uploadPurpose = iota
-	// lastData means that the instance ends soon, and possibly no other node has the data. The upload runs at
-	// full speed, and the backup never expires.
-	lastData
-	// insteadOfLog means that the snapshot makes room on etcd's disk, see [RoomKeeper].
-	insteadOfLog
-)
-
 // uploadRunning is like Upload, for any purpose.
-func (b *Backups) uploadRunning(ctx context.Context, why uploadPurpose, progress func(sent, total int64)) (backup.Snapshot, error) {
-	rate, upload, last := b.Rate, b.Store.Upload, why == lastData
+func (b *Backups) uploadRunning(ctx context.Context, why backuprules.Purpose, progress func(sent, total int64)) (backup.Snapshot, error) {
+	rate, upload, last := b.Rate, b.Store.Upload, why == backuprules.LastData
 	switch why {
-	case lastData:
+	case backuprules.LastData:
 		rate, upload = 0, b.Store.UploadLast
-	case insteadOfLog:
+	case backuprules.InsteadOfLog:
 		upload = b.Store.UploadInsteadOfLog
 	}
 	ctx, end := b.beginUpload(ctx)
@@ -222,10 +187,10 @@ func (b *Backups) uploadRunning(ctx context.Context, why uploadPurpose, progress
 		return backup.Snapshot{}, err
 	}
 	found := b.findings()
-	if !last && found.Of(db.Member).State == model.DataWrong {
+	if why.Refuses(found.Of(db.Member).State) {
 		return backup.Snapshot{}, wrongData(v.Members.Value, found)
 	}
-	if why == regular { // the others are worth an attempt, because a compressed snapshot can still fit
+	if why.DiskUse() == model.ExtraFile { // the others are worth an attempt, because a compressed snapshot can still fit
 		if err := b.Store.CheckRoom(ctx, db.Size); err != nil {
 			return backup.Snapshot{}, fmt.Errorf("upload snapshot: %w", err)
 		}

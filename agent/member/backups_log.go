@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/internal/logentry"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/sleep"
@@ -25,8 +27,7 @@ const (
 	logStoreTimeout = 30 * time.Second
 )
 
-// errOtherHistory means that the cluster was created again by hand, and has got the same id.
-var errOtherHistory = errors.New("the store has the log of another cluster with the same id")
+var errOtherHistory = errors.New(string(backuprules.OtherHistory))
 
 // LogUploader uploads the raft log of this node's member. It saves nothing on the node. Segments can
 // overlap, so several nodes can upload at once.
@@ -38,9 +39,7 @@ type LogUploader struct {
 	// this node begins a new range.
 	GapWait time.Duration
 
-	// gap is the end of the stored log that this node cannot continue, and gapSince when it first tried.
-	gap      backup.Segment
-	gapSince time.Time
+	gap backuprules.Gap
 }
 
 // Run implements agent.LogUploader. It continues where the stored log ends.
@@ -57,20 +56,32 @@ func (l *LogUploader) Run(ctx context.Context, current func(model.ClusterID, tim
 	if err != nil {
 		return err
 	}
-	u := &logUpload{LogUploader: l, url: v.MemberURL(), db: db, current: current}
-	switch {
-	case r.Name == "":
-		return u.run(ctx, r.Next(db.Cluster, time.Now()))
-	case r.Began.After(time.Now()):
-		err = errors.New("the stored log begins in the future, so a clock is or was wrong")
-	default:
-		if err = u.run(ctx, r); !errors.Is(err, errOtherHistory) && !l.gapLasts(err, r.End) {
-			return err
-		}
+	upload := func(r backup.LogRange) error {
+		return (&logUpload{LogUploader: l, url: v.MemberURL(), db: db, current: current}).run(ctx, r)
 	}
-	l.Log.Warn("beginning a new range of the log", "cause", err)
-	u = &logUpload{LogUploader: l, url: u.url, db: db, current: current}
-	return u.run(ctx, r.Next(db.Cluster, time.Now()))
+	cause := backuprules.AtStart(r.ForRules(), time.Now())
+	if cause == backuprules.NoCause {
+		err = upload(r)
+		l.gap, cause = l.gap.AfterFailure(failureOf(err), r.End.Sum, time.Now(), l.GapWait)
+	}
+	if cause == backuprules.NoCause {
+		return err
+	}
+	if cause != backuprules.NoRange {
+		l.Log.Warn("beginning a new range of the log", "cause", cmp.Or(err, errors.New(string(cause))))
+	}
+	return upload(r.Next(db.Cluster, time.Now()))
+}
+
+// failureOf returns what an error of an upload says about its range.
+func failureOf(err error) backuprules.Failure {
+	switch {
+	case errors.Is(err, errOtherHistory):
+		return backuprules.EntryDiffers
+	case errors.Is(err, rebuild.ErrGap):
+		return backuprules.EntryMissing
+	}
+	return backuprules.Temporary
 }
 
 // checkRoom returns an error unless a snapshot fits next to etcd's reserve. A range can need one, and its
@@ -93,18 +104,6 @@ func (l *LogUploader) newestRange(ctx context.Context, cluster model.ClusterID) 
 	return backup.LogRange{}, nil
 }
 
-// gapLasts reports whether err is a gap, and no node has continued the log from this end for GapWait.
-func (l *LogUploader) gapLasts(err error, end backup.Segment) bool {
-	if !errors.Is(err, rebuild.ErrGap) {
-		return false
-	}
-	if end.Sum != l.gap.Sum {
-		l.gap, l.gapSince = end, time.Now()
-		return false
-	}
-	return time.Since(l.gapSince) >= l.GapWait
-}
-
 // logUpload is the state of the uploads to one range, up to the first error.
 type logUpload struct {
 	*LogUploader
@@ -116,8 +115,7 @@ type logUpload struct {
 	writer   *backup.LogWriter
 	// stored is the segment whose last entry the member must have, too. It is zero after the comparison.
 	stored backup.Segment
-	// unmarked reports whether the store lacks a mark after the last write.
-	unmarked bool
+	tail   backuprules.Tail
 }
 
 // run uploads to a range until an error. It also uploads a snapshot if the range has none.
@@ -127,7 +125,8 @@ func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
 		return err
 	}
 	next := r.End.Last.Index
-	if u.stored, u.unmarked = r.End, r.End.Last.Revision == 0; next == 0 {
+	u.stored, u.tail = r.End, backuprules.TailAt(r.End.Last)
+	if next == 0 {
 		next, r.Start.First = u.db.Applied, u.db.Applied
 	}
 	if u.follower, err = rebuild.Follow(dirs, next); err != nil {
@@ -202,8 +201,7 @@ func (u *logUpload) uploadWrites(ctx context.Context) error {
 	if err := u.poll(ctx); err != nil {
 		return err
 	}
-	// Files that end before the applied entry could look like a cluster without writes.
-	if u.unmarked || u.follower.HoldsWrite() || u.follower.End() < db.Applied {
+	if u.tail.NeedsMark(u.follower.HoldsWrite(), u.follower.End(), db.Applied) {
 		return u.mark(ctx)
 	}
 	return u.checkData()
@@ -217,7 +215,7 @@ func (u *logUpload) mark(ctx context.Context) error {
 	}
 	key, revision, err := u.Client.Mark(ctx, u.url)
 	if err != nil {
-		if failure := u.poll(ctx); failure != nil || !u.unmarked {
+		if failure := u.poll(ctx); failure != nil || !u.tail.Unmarked {
 			return errors.Join(err, failure)
 		}
 		return errors.Join(err, u.flush(ctx))
@@ -253,12 +251,16 @@ func (u *logUpload) poll(ctx context.Context) error {
 			u.stored = backup.Segment{}
 			return nil
 		}
-		u.unmarked = u.unmarked || rebuild.Writes(e)
 		full, err := u.writer.Add(e)
-		if marked := e.Revision != 0; err == nil && (full || marked && u.unmarked) {
-			u.unmarked, err = u.unmarked && !marked, u.flush(ctx)
+		if err != nil {
+			return err
 		}
-		return err
+		var upload bool
+		u.tail, upload = u.tail.Add(backuprules.Entry{Writes: rebuild.Writes(e), IsMark: e.Revision != 0, Fills: full})
+		if !upload {
+			return nil
+		}
+		return u.flush(ctx)
 	})
 }
 
@@ -271,9 +273,9 @@ func (u *logUpload) flush(ctx context.Context) error {
 	return u.writer.Flush(ctx)
 }
 
-// checkData returns an error if the member's data differs, because its marks can then be wrong.
+// checkData returns an error if the member's data differs.
 func (u *logUpload) checkData() error {
-	if u.findings().Of(u.db.Member).State.Differs() {
+	if !backuprules.UploadsLog(u.findings().Of(u.db.Member).State) {
 		return errors.New("the data of this node's member differs from that of another member, so it uploads no log")
 	}
 	return nil

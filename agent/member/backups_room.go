@@ -7,18 +7,12 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-const (
-	// roomTimeout limits the deletions of one call of MakeRoom. The next call continues.
-	roomTimeout = time.Minute
-	// roomRetry is the pause after MakeRoom has done all that it can, unless the disk fills further. Each
-	// attempt lists the store.
-	roomRetry = time.Minute
-	// roomStep is by how many bytes the free space must shrink to end that pause.
-	roomStep = 4 << 20
-)
+// roomTimeout limits the deletions of one call of MakeRoom. The next call continues.
+const roomTimeout = time.Minute
 
 // RoomKeeper gives etcd the space back that a store on its disk has taken. It runs on each node, because
 // etcd also grows next to the old backups of a node that no longer uploads.
@@ -30,17 +24,13 @@ type RoomKeeper struct {
 	// exhausted is when the last attempt has left the disk near the reserve, with this much free space.
 	exhausted     time.Time
 	exhaustedFree int64
-	// replaceAfter is the earliest time for the next snapshot that replaces the log.
-	replaceAfter time.Time
-	// noGain reports whether such a snapshot has freed nothing, for example because a clock is wrong. More of
-	// them would fill the reserve, so none follows while the disk stays near it.
-	noGain bool
+	replacement   backuprules.Replacement
 }
 
 // MakeRoom implements agent.RoomKeeper.
 func (k *RoomKeeper) MakeRoom(ctx context.Context) (noRoom string, err error) {
 	if !k.Dirs.Reserve(ctx).Near() { // usually, the store is not even touched
-		k.exhausted, k.noGain = time.Time{}, false
+		k.exhausted, k.replacement = time.Time{}, k.replacement.Relieved()
 		return "", nil
 	}
 	disk, shared, err := k.Store.Disk(ctx)
@@ -63,14 +53,12 @@ func (k *RoomKeeper) MakeRoom(ctx context.Context) (noRoom string, err error) {
 	return k.Store.Dir(), err
 }
 
-// due reports whether to delete now. A command or a recovery takes space only for a while, and can need the
-// oldest backups. So these stay, unless etcd could not even start.
+// due reports whether to delete now.
 func (k *RoomKeeper) due(disk model.Disk) bool {
-	if time.Since(k.exhausted) < roomRetry && disk.Free > k.exhaustedFree-roomStep {
+	if backuprules.RoomPauses(disk, k.exhausted, k.exhaustedFree, time.Now()) {
 		return false
 	}
-	inUse := k.View().Record.Recovery.Open() || k.Store.Held()
-	return disk.Near() && (!inUse || !disk.Fits(0, model.EssentialFile))
+	return backuprules.MakesRoom(disk, k.View().Record.Recovery.Open() || k.Store.Held())
 }
 
 // free takes one step after the other until the disk is no longer near the reserve. A snapshot replaces the
@@ -126,7 +114,7 @@ func (k *RoomKeeper) thin(ctx context.Context, cluster model.ClusterID, goal fun
 // Deleting it without a snapshot would lose writes that the agents have reported as saved.
 func (k *RoomKeeper) replaceLog(ctx context.Context, cluster model.ClusterID) error {
 	disk, _, err := k.Store.Disk(ctx)
-	if err != nil || !disk.Near() || k.noGain || time.Now().Before(k.replaceAfter) {
+	if err != nil || !k.replacement.Allowed(disk, time.Now()) {
 		return err
 	}
 	before, err := k.Store.NeedlessAfterSnapshot(ctx, cluster)
@@ -135,12 +123,12 @@ func (k *RoomKeeper) replaceLog(ctx context.Context, cluster model.ClusterID) er
 	}
 	err = k.thin(ctx, cluster, model.Disk.FitsBackup) // the snapshot uses the reserve only as a last resort
 	if failure := k.uploadInsteadOfLog(ctx, cluster); failure != nil {
-		k.replaceAfter = time.Now().Add(roomRetry)
+		k.replacement = k.replacement.Failed(time.Now())
 		return errors.Join(err, fmt.Errorf("replace the stored log with a snapshot: %w", failure))
 	}
 	deleted, failure := k.Store.CutLog(ctx, cluster, time.Now(), func() bool { return false })
 	k.Log.Info("made room for etcd", "deleted", deleted, "of", "segments of the log", "directory", k.Store.Dir())
-	k.noGain = deleted == 0
+	k.replacement = k.replacement.Stored(deleted > 0)
 	return errors.Join(err, failure)
 }
 
@@ -153,6 +141,6 @@ func (k *RoomKeeper) uploadInsteadOfLog(ctx context.Context, cluster model.Clust
 	if next := (backup.Snapshot{Member: db.Member}).Suspected(k.findings(), db.CorruptAlarm); next.Marked() || db.Cluster != cluster {
 		return errors.New("the data of this node's member can be wrong")
 	}
-	_, err = k.uploadRunning(ctx, insteadOfLog, func(int64, int64) {})
+	_, err = k.uploadRunning(ctx, backuprules.InsteadOfLog, func(int64, int64) {})
 	return err
 }
