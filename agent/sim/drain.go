@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -100,7 +101,39 @@ func (c *Checker) releasedDrained(at time.Duration, e Applied, a model.ReleaseLo
 	}
 }
 
-// drainVariants are the broken policies for the undo of a reboot.
+// DrainsLimited requires that an agent whose scripts in pre-reboot.d have failed six times in a row runs
+// them at most once a day.
+const DrainsLimited Invariant = "DrainsLimited"
+
+// drainHistory has the failures of pre-reboot.d since its last success, in one process of the agent.
+type drainHistory struct {
+	failures int
+	failedAt time.Time
+}
+
+func (h *drainHistory) ended(at time.Time, err error) {
+	if err == nil {
+		*h = drainHistory{}
+		return
+	}
+	h.failures, h.failedAt = h.failures+1, at
+}
+
+// DrainBegun reports that an agent has started the scripts of pre-reboot.d.
+type DrainBegun struct {
+	Instance model.InstanceID
+	// Failures is how often they have failed in a row, and Pause is the time since the last failure.
+	Failures int
+	Pause    time.Duration
+}
+
+func (e DrainBegun) check(c *Checker, at time.Duration) {
+	if e.Failures >= 6 && e.Pause < 24*time.Hour {
+		c.fail(at, DrainsLimited, "%s runs pre-reboot.d again, %s after the last of %d failures in a row", e.Instance, e.Pause, e.Failures)
+	}
+}
+
+// drainVariants are the broken policies for the scripts of a reboot.
 func drainVariants() []Variant {
 	return []Variant{
 		{Name: "drain not undone", Invariant: UndoneBeforeRelease, Decide: drainWithoutUndo},
@@ -110,6 +143,7 @@ func drainVariants() []Variant {
 			}
 		}},
 		{Name: "failed undo ignored", Invariant: UndoneBeforeRelease, View: ignoreFailedUndo},
+		{Name: "failing drain repeated without a limit", Invariant: DrainsLimited, View: forgetFailedDrains},
 	}
 }
 
@@ -121,6 +155,15 @@ func drainWithoutUndo(_ model.Config, _ model.View, d *model.Decision) {
 			run.UndoSaved = true
 			d.Tasks[i] = run
 		}
+	}
+}
+
+// forgetFailedDrains lets each failure of pre-reboot.d look like the first.
+func forgetFailedDrains(_ model.Config, v *model.View) {
+	key := model.ScriptsKey(model.ScriptsBefore)
+	if r := v.Outcomes[key]; r.Failures > 1 {
+		r.Failures, v.Outcomes = 1, maps.Clone(v.Outcomes)
+		v.Outcomes[key] = r
 	}
 }
 

@@ -21,6 +21,12 @@ var (
 		w.drainFails = true
 		w.installUpdates(nil)
 	}}
+	drainKeepsFailing = scene{3, withDrains, func(w *world, all []*machine) {
+		w.drainFails = true
+		w.installUpdate(all[1])
+		w.wait(2 * time.Hour)
+		all[1].sys.update = false
+	}}
 	agentRestartsInDrain = scene{3, withDrains, func(w *world, all []*machine) {
 		w.installUpdate(all[1])
 		w.when(all[1].isDrained, func() {
@@ -164,6 +170,41 @@ func TestUndoFails(t *testing.T) {
 					t.Fatalf("got the holders %+v and the summary %+v, want the lock and the advice for %s", w.holders(), s, all[1].id)
 				}
 				if err := end(w, all[1]); err != nil {
+					t.Error(err)
+				}
+			}}.run(Options{Seed: 1})
+			report(t, w.result())
+		})
+	}
+}
+
+// TestDrainKeepsFailing checks that a node stops to repeat a failing drain, says so, and how it continues.
+func TestDrainKeepsFailing(t *testing.T) {
+	for name, c := range map[string]struct {
+		fleetLock, restart bool
+		within             time.Duration
+	}{
+		"the agent restarts":             {restart: true, within: 10 * time.Minute},
+		"the agent of a client restarts": {fleetLock: true, restart: true, within: 20 * time.Minute},
+		"a day passes":                   {within: 24 * time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := scene{3, func(w *world) { withDrains(w); w.plan.fleetlock = c.fleetLock }, func(w *world, all []*machine) {
+				m := all[1]
+				w.drainFails = true
+				w.installUpdate(m)
+				w.wait(4 * time.Hour)
+				if n := m.agent.drains.failures; n != 6 || m.isDrained() || m.holdsLock() {
+					t.Errorf("got %d failed drains, drained: %t, and the holders %+v; want 6, and neither a drain nor a slot", n, m.isDrained(), w.holders())
+				}
+				if s := all[0].agent.summary; s.Reason != model.ScriptFailed || s.Node != m.id {
+					t.Errorf("got the summary %+v, want ScriptFailed for %s", s, m.id)
+				}
+				if w.drainFails = false; c.restart {
+					m.restartAgent(time.Second)
+				}
+				if err := w.within(c.within, "the node reboots", func() bool { return w.reboots == 1 }); err != nil {
 					t.Error(err)
 				}
 			}}.run(Options{Seed: 1})

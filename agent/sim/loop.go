@@ -10,6 +10,7 @@ import (
 // agent is the simulated agent of one machine. Its main loop is quorumd's real code (package core).
 // The simulator replaces the code that observes, acts and runs tasks.
 type agent struct {
+	drains drainHistory
 	// taggedFor is the cluster whose instances the agent reads from EC2.
 	taggedFor model.ClusterID
 	// via is the cluster that has received the last change of this agent.

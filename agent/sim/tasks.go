@@ -106,6 +106,9 @@ func (a *agent) runScripts(d model.RunScripts, runs func() bool) {
 		return
 	}
 	a.m.scriptsBegin(d.When)
+	if d.When == model.ScriptsBefore {
+		a.w.report(DrainBegun{Instance: a.m.id, Failures: a.drains.failures, Pause: began.Sub(a.drains.failedAt)})
+	}
 	took := a.m.delays.between(50*time.Millisecond, 2*time.Second)
 	if a.m.delays.chance(a.w.faultRate(0.1)) {
 		took = a.m.delays.between(time.Minute, 10*time.Minute)
@@ -114,7 +117,11 @@ func (a *agent) runScripts(d model.RunScripts, runs func() bool) {
 		if !runs() {
 			return
 		}
-		a.RecordOutcome(model.ScriptsKey(d.When), began, a.m.clock(), model.ScriptsRan{Revision: d.Revision}, a.m.scriptsEnd(d.When))
+		err := a.m.scriptsEnd(d.When)
+		if d.When == model.ScriptsBefore {
+			a.drains.ended(a.m.clock(), err)
+		}
+		a.RecordOutcome(model.ScriptsKey(d.When), began, a.m.clock(), model.ScriptsRan{Revision: d.Revision}, err)
 		a.schedulePass()
 	})
 }

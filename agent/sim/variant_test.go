@@ -41,6 +41,7 @@ var caughtIn = map[string]scene{
 	"repair next to a crash loop":                            nextToCrashLoop(wrongDataWaits),
 	"drain not undone":                                       drainFailsEverywhere,
 	"drain forgotten when the agent restarts":                agentRestartsInDrain,
+	"failing drain repeated without a limit":                 drainKeepsFailing,
 	"failed undo ignored":                                    undoFails,
 	"etcd left stopped":                                      electionsFail,
 	"etcd not checked after a restart":                       voterIgnoresSettings,

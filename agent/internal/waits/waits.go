@@ -64,6 +64,8 @@ const (
 	ReservedKept = 10 * time.Minute / speedUp
 	// ScriptsAgain is how long the agent waits before it repeats a reboot script that failed.
 	ScriptsAgain = 10 * time.Minute / speedUp
+	// DrainAgain replaces ScriptsAgain for the scripts of pre-reboot.d, after they have failed too often in a row.
+	DrainAgain = 24 * time.Hour / speedUp
 	// SteadyWithin is how long the agent waits for a FleetLock client to release the lock
 	// (steady-state) after the machine has rebooted and is healthy. After that time, the agent
 	// releases the lock itself.

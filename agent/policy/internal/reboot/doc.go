@@ -14,6 +14,7 @@
 //   - If abort-reboot.d has scripts, the node saves an undo before it starts those of pre-reboot.d
 //     (undo.go). It then releases no slot until the scripts of post-reboot.d or abort-reboot.d have
 //     succeeded. An abort that has begun is completed, even if the reboot could continue.
+//   - If pre-reboot.d fails six times in a row, the node tries only once a day, until its agent restarts.
 //   - A release of the lock that timed out can still take effect later. So before the reboot, the
 //     node marks the lock again, which gives the lock a new revision. The late release then fails,
 //     because it is valid only for the old revision.

@@ -1,6 +1,7 @@
 package reboot
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -150,15 +151,23 @@ func localBlocker(p *know.Pass, w rebootCause) (model.Verdict, bool) {
 	return scriptFailed(p)
 }
 
-// scriptFailed returns a verdict if a pre-reboot script has failed within the last 10 minutes
-// (waits.ScriptsAgain). Otherwise it returns false.
+// drainAttempts is how often the scripts of pre-reboot.d may fail in a row until the node tries only once
+// a day. Each attempt can evict the node's workload, and holds the lock.
+const drainAttempts = 6
+
+// scriptFailed returns a verdict while the node pauses after a failure of pre-reboot.d. Otherwise it
+// returns false.
 func scriptFailed(p *know.Pass) (model.Verdict, bool) {
-	if r := p.View.Outcomes[model.ScriptsKey(model.ScriptsBefore)]; r.Failures > 0 {
-		if again := r.Ended.Add(waits.ScriptsAgain); p.Now.Before(again) {
-			return model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: again}, true
-		}
+	r := p.View.Outcomes[model.ScriptsKey(model.ScriptsBefore)]
+	ver := model.Verdict{Reason: model.ScriptFailed, Detail: r.LastErr, Recheck: r.Ended.Add(waits.ScriptsAgain)}
+	if r.Failures >= drainAttempts {
+		ver.Recheck = r.Ended.Add(waits.DrainAgain)
+		ver.Detail += fmt.Sprintf("; after %d failures in a row, this node tries only once a day, and after: systemctl restart quorumd", r.Failures)
 	}
-	return model.Verdict{}, false
+	if r.Failures == 0 || !p.Now.Before(ver.Recheck) {
+		return model.Verdict{}, false
+	}
+	return ver, true
 }
 
 // loginBlocker returns why logind might refuse to reboot the machine now, for example because a
