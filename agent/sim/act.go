@@ -27,9 +27,9 @@ type call struct {
 	clock     time.Time // the machine's clock when the action began
 	// leader is the leader of the agent's cluster when the action began.
 	leader model.MemberID
-	// known, uncompared and slotUncompared are for the fields of [Applied] with these names.
-	known                      evidence
-	uncompared, slotUncompared bool
+	// known, uncompared, slotUncompared and rejoinRequested are for the fields of [Applied] with these names.
+	known                                       evidence
+	uncompared, slotUncompared, rejoinRequested bool
 	// number is the value of agent.action when this action began. A crash changes agent.action, and
 	// the result is then ignored.
 	number int

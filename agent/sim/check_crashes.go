@@ -8,7 +8,7 @@ import (
 )
 
 // CrashLoopRespected requires that no node takes a voluntary step while another voter is in a crash loop,
-// and the agent of that voter responds. The steps are a reboot, a lock for a client or an operator, a
+// unless that voter's agent has failed to respond. The steps are a reboot, a lock for a client or an operator, a
 // defragmentation, and the removal of the node's own serving voter. A step is not voluntary near a deadline,
 // or if it ends an alarm. A node that is in a crash loop itself can leave, and can go down if the other
 // voters without a crash loop are a majority.
@@ -41,7 +41,7 @@ func (c *Checker) checkCrashLoops(at time.Duration, e Applied) {
 	var crashing []model.InstanceID
 	for _, m := range s.voters() {
 		throughout := !c.instance(m.Instance).crashLoop.sometime(reported, isFalse) && !s.wasLearner(reported, m.ID)
-		if m.ID != own.ID && throughout && slices.Contains(e.Responded.Agents, m.Instance) {
+		if m.ID != own.ID && throughout && !slices.Contains(e.Responded.Silent, m.Instance) {
 			crashing = append(crashing, m.Instance)
 		}
 	}

@@ -187,7 +187,9 @@ func (c *Checker) removedOwnCopy(at time.Duration, e Applied, s *clusterSeen, m 
 	}
 	keepsMajority := s.was(w, func(is ClusterIs) bool {
 		rest := slices.DeleteFunc(is.voters(), func(o MemberIs) bool { return o.ID == m.ID })
-		right := slices.DeleteFunc(slices.Clone(rest), func(o MemberIs) bool { return e.Known.outvoted(o.ID) })
+		right := slices.DeleteFunc(slices.Clone(rest), func(o MemberIs) bool {
+			return e.Known.outvoted(o.ID) || e.Known.has(o.ID) && o.Copy != m.Copy
+		})
 		return len(right) >= majority(len(rest))
 	})
 	if outvoted := c.data.differed[m.ID]; !keepsMajority && !outvoted && m.Copy == (Copy{}) {

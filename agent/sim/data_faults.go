@@ -23,7 +23,7 @@ type dataWorld struct {
 	outvotedAt map[model.MemberID]time.Duration
 	// equalAt is when a comparison last showed that a member had the data of a majority.
 	equalAt map[model.MemberID]time.Duration
-	// rejoins has the members for which an agent has received quorumd rejoin, and has not refused it.
+	// rejoins has the members for which an agent has recently received quorumd rejoin, and has not refused it.
 	rejoins map[model.MemberID]int
 	// lineages has the history of each member's data.
 	lineages map[model.MemberID]*lineage

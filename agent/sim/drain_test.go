@@ -44,10 +44,6 @@ func (m *machine) operatorAsks(kind model.RequestKind) {
 	m.agent.submit(model.Request{Kind: kind, Why: "maintenance"}, requestTimeout, nil)
 }
 
-func (m *machine) holdsLock() bool {
-	return slices.ContainsFunc(m.w.holders(), func(h model.Holder) bool { return h.Instance == m.id })
-}
-
 // drainBegins lets time pass until the first script of pre-reboot.d has begun on the machine.
 func (m *machine) drainBegins() error {
 	if m.w.when(m.isDrained, func() {}); !m.isDrained() {

@@ -20,6 +20,9 @@ type Difference struct {
 	Other model.MemberID
 	// At is when the second result was delivered.
 	At time.Duration
+	// Reopened reports whether this is a dispute about a member that a majority has outvoted before. It lasts
+	// whatever becomes of Other.
+	Reopened bool
 }
 
 // evidence has the newest difference of each member. It is shared, so nothing may change it.
@@ -61,7 +64,8 @@ type informed struct {
 	// comparedAt is when the last comparison began whose result has arrived.
 	comparedAt time.Duration
 	// unread is the result that has arrived last, until the agent has the reports that it needs for it.
-	unread *comparison
+	unread    *comparison
+	arrivedAt time.Duration
 	// origin is what the agent has last published about its member's database.
 	origin model.Origin
 }
@@ -112,7 +116,7 @@ func (a *agent) noteResult(c *comparison) {
 	c.noteAgreement()
 	if w.data.flaws > 0 {
 		w.report(Compared{Voters: len(c.Hashes), Copies: c.copies, Received: c.received})
-		a.informed.unread = c
+		a.informed.unread, a.informed.arrivedAt = c, w.now
 	}
 }
 
@@ -170,7 +174,7 @@ func (c *comparison) reopened() (disputes evidence) {
 	for _, h := range c.Hashes {
 		other := slices.IndexFunc(c.Hashes, h.Differs)
 		if other >= 0 && a.w.isOutvoted(h.Member) && !a.informed.received.outvoted(h.Member) {
-			disputes = append(disputes, Difference{Cluster: c.Cluster, Member: h.Member, Copy: c.copies[h.Member], Other: c.Hashes[other].Member, At: a.w.now})
+			disputes = append(disputes, Difference{Cluster: c.Cluster, Member: h.Member, Copy: c.copies[h.Member], Other: c.Hashes[other].Member, At: a.w.now, Reopened: true})
 		}
 	}
 	return disputes
@@ -201,11 +205,15 @@ func (a *agent) readEvidence(s model.Source) func() {
 // savesWithin is the longest time that an agent needs to save a difference to disk.
 const savesWithin = time.Minute
 
+// judgesWithin is how long an agent can wait for the reports that it needs to judge a comparison. After that, it
+// has been shown the result, even if it ignores it.
+const judgesWithin = time.Minute
+
 // noteDecision records that the agent decides with all evidence that has arrived. If the agent still runs
 // after savesWithin, the next agent with that disk has the evidence, too.
 func (a *agent) noteDecision(v *model.View) {
 	in := &a.informed
-	if c := in.unread; c != nil && a.State.Verify.Judged.Equal(c.Ended) {
+	if c := in.unread; c != nil && (a.State.Verify.Judged.Equal(c.Ended) || a.w.now-in.arrivedAt > judgesWithin) {
 		in.unread = nil
 		a.noteShown(c, v)
 	}
@@ -234,7 +242,10 @@ func (a *agent) known() evidence {
 		if c == nil || c.copies[d.Member] != d.Copy || a.w.data.equalAt[d.Member] >= d.At {
 			return true
 		}
-		return d.Other != 0 && (c.find(d.Other) == nil || c.copies[d.Other] == d.Copy || a.w.data.outvoted[c.copies[d.Other]])
+		if d.Other == 0 || d.Reopened {
+			return false
+		}
+		return c.find(d.Other) == nil || c.copies[d.Other] == d.Copy || a.w.data.outvoted[c.copies[d.Other]]
 	})
 }
 

@@ -249,3 +249,7 @@ func (c *cluster) release(revision int64, applied func()) error {
 	c.lockChanged()
 	return nil
 }
+
+func (m *machine) holdsLock() bool {
+	return slices.ContainsFunc(m.w.holders(), func(h model.Holder) bool { return h.Instance == m.id })
+}

@@ -10,7 +10,6 @@ import (
 // agent is the simulated agent of one machine. Its main loop is quorumd's real code (package core).
 // The simulator replaces the code that observes, acts and runs tasks.
 type agent struct {
-	drains drainHistory
 	// taggedFor is the cluster whose instances the agent reads from EC2.
 	taggedFor model.ClusterID
 	// via is the cluster that has received the last change of this agent.
@@ -63,6 +62,7 @@ type agent struct {
 	// opinion is what other agents read of the summary.
 	opinion  model.Opinion
 	informed informed
+	drains   drainHistory
 	// readiness is published, too. bootstraps are the runs of quorumd bootstrap --fresh on the platform static.
 	readiness  model.Readiness
 	bootstraps []*bootstrapRequest

@@ -17,18 +17,22 @@ func (a *agent) newCall(act model.Action) *call {
 		Heartbeat: a.m.terminatingSince != 0 && a.heartbeatAt >= a.m.terminatingSince && v.Group.Ever(),
 	}
 	for id, f := range v.Peers {
-		if f.Err == "" && !f.At.IsZero() {
+		switch {
+		case f.Err != "":
+			r.Silent = append(r.Silent, id)
+		case !f.At.IsZero():
 			r.Agents = append(r.Agents, id)
 		}
 	}
 	c := &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
-	c.drained = a.m.isDrained()
+	c.drained, c.rejoinRequested = a.m.isDrained(), a.w.data.rejoins[a.m.disk.data.member] > 0
 	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince
 	h := &a.m.hashes
-	if lock, acquires := act.(model.AcquireLock); acquires && lock.Claim.Phase == model.Reserved {
+	if lock, acquires := act.(model.AcquireLock); acquires && (lock.Claim.Phase == model.Reserved || !a.m.holdsLock()) {
 		h.reservedAt = a.w.now
 	}
-	c.slotUncompared = h.comparedAt < h.reservedAt && len(v.Members.Value.Voters()) > 1
+	own := a.m.cluster()
+	c.slotUncompared = h.comparedAt < h.reservedAt && own != nil && own.voters() > 1
 	if in := a.w.cluster(v.Members.Value.Cluster); in != nil {
 		c.leader = in.leader
 	}
@@ -53,11 +57,11 @@ func (a *agent) applied(c *call) Applied {
 		Etcd: m.version, Secret: a.w.etcds.secret, Restarts: m.etcd.restarts, WrongEtcd: m.wrong.runs,
 		ClockAdvanced: m.skew - m.lowestSkew,
 	}
-	e.Known, e.Uncompared, e.RejoinRequested = c.known, c.uncompared, a.w.data.rejoins[d.member] > 0
+	e.Known, e.Uncompared, e.RejoinRequested = c.known, c.uncompared, c.rejoinRequested
 	e.Drained, e.UndoFailed = c.drained, c.drained && m.sys.undoFailed
 	e.SlotUncompared, e.Volume = c.slotUncompared, m.disk.volume
 	if in := m.cluster(); in != nil && a.w.data.flaws > 0 {
-		e.Undecided = in.votersDiffer() && !in.witnessesDecide() && a.informed.decided.hasDispute()
+		e.Undecided = in.votersDiffer() && !in.witnessesDecide() && c.known.hasDispute()
 	}
 	e.PausedFor = a.pausedFor(c)
 	e.Fence, e.Via, e.StillListed = m.disk.files.fence, a.via, m.isListed()
@@ -115,6 +119,8 @@ type Responded struct {
 	Heartbeat bool
 	// Agents are the other agents that had answered the last request for their status.
 	Agents []model.InstanceID
+	// Silent are those for which that request had failed. An agent that was never asked is in neither list.
+	Silent []model.InstanceID
 	// Unlinked are the pairs of members in which the first one has reported that it does not reach the second.
 	Unlinked [][2]model.MemberID
 }
