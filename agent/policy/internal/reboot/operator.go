@@ -89,5 +89,10 @@ func rebootBegun(p *know.Pass) bool {
 		return underWay
 	}
 	h, held := p.OwnLock()
-	return held && h.Reason == model.LockForReboot && h.Phase == model.InProgress && h.Boot == p.View.Self.Boot
+	return held && h.Reason == model.LockForReboot && inProgressInThisBoot(p, h)
+}
+
+// inProgressInThisBoot reports whether the node may go down under the slot h, and has not rebooted yet.
+func inProgressInThisBoot(p *know.Pass, h model.Holder) bool {
+	return h.Phase == model.InProgress && h.Boot == p.View.Self.Boot
 }

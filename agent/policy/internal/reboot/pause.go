@@ -44,10 +44,11 @@ func scheduleBlocker(p *know.Pass, w rebootCause) (model.Verdict, bool) {
 // been deleted. Only the holders in the later read can still reboot.
 func Pause(p *know.Pass, r model.Request) model.Verdict {
 	have, write := p.View.Lock.Value.Pause, model.WritePause{Why: r.Why, Until: r.Until, Request: r.ID}
+	showsRequest := have.Active(p.Now) && have.Why == r.Why && have.Until.Equal(r.Until)
 	switch {
 	case !r.Until.IsZero() && !p.Now.Before(r.Until):
 		return know.Refuse(r, model.RequestRefused, "the end of the pause, "+r.Until.UTC().Format(time.DateTime)+" UTC, has passed already")
-	case p.View.Last.Action == write && have.Active(p.Now) && have.Why == r.Why && have.Until.Equal(r.Until):
+	case p.View.Last.Action == write && showsRequest:
 		lines := []string{fmt.Sprintf("reboots of group %s are paused %s", p.Config.LockGroup, have)}
 		return know.Accept(r, strings.Join(append(lines, notStopped(p)...), "; "))
 	case p.NoSpace():

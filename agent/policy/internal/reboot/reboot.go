@@ -121,7 +121,8 @@ func RestoreQueue(p *know.Pass) {
 	}
 	p.State.QueueRestored = true
 	for _, w := range p.View.Lock.Value.Queue {
-		if p.State.Pending == nil && w.Instance == p.View.Self.Instance && w.Boot == p.View.Self.Boot && w.Client != "" {
+		queuedInThisBoot := w.Instance == p.View.Self.Instance && w.Boot == p.View.Self.Boot
+		if p.State.Pending == nil && queuedInThisBoot && w.Client != "" {
 			p.State.Pending = &model.PendingClaim{Reason: model.LockForFleetLock, Client: w.Client, RequestedAt: p.View.Started}
 		}
 	}
@@ -131,8 +132,9 @@ func RestoreQueue(p *know.Pass) {
 // operator as the claim a.
 func requestWaits(p *know.Pass, a *model.PendingClaim) bool {
 	return slices.ContainsFunc(p.View.Requests, func(r model.Request) bool {
-		return a.Reason == model.LockForFleetLock && r.Kind == model.PreReboot && r.Client == a.Client ||
-			a.Reason == model.LockForOperator && r.Kind == model.LockAcquire
+		fromClient := a.Reason == model.LockForFleetLock && r.Kind == model.PreReboot && r.Client == a.Client
+		fromOperator := a.Reason == model.LockForOperator && r.Kind == model.LockAcquire
+		return fromClient || fromOperator
 	})
 }
 

@@ -132,6 +132,11 @@ func positionText(r model.Request) string {
 	return "this node is not in the queue: to wait for the lock, use --wait with enough time"
 }
 
+// isClaimOf reports whether the claim a exists, and has this reason and this client.
+func isClaimOf(a *model.PendingClaim, reason model.LockReason, client string) bool {
+	return a != nil && a.Reason == reason && a.Client == client
+}
+
 // otherUser returns why this node cannot acquire the lock for the claim a. For example, the node
 // already holds the lock for a reboot, or another client of this node waits for the lock. It
 // returns false if nothing of this kind prevents the claim. An operator need not wait for a
@@ -144,7 +149,7 @@ func otherUser(p *know.Pass, a model.PendingClaim) (model.Verdict, bool) {
 	case held:
 		why, detail := heldFor(h)
 		return model.Verdict{Reason: why, Detail: detail}, true
-	case old != nil && (old.Reason != a.Reason || old.Client != a.Client) && a.Reason != model.LockForOperator:
+	case old != nil && !isClaimOf(old, a.Reason, a.Client) && a.Reason != model.LockForOperator:
 		return model.Verdict{Reason: model.LockHeldByClient, Detail: clientName(old.Reason, old.Client) + " waits for the lock at this node"}, true
 	}
 	return model.Verdict{}, false
@@ -187,7 +192,7 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disru
 		return ver, blocked
 	}
 	d.Prepare = func(h model.Holder) (model.Verdict, bool) {
-		if granted := h.Phase == model.InProgress && h.Boot == p.View.Self.Boot; !granted {
+		if !inProgressInThisBoot(p, h) {
 			if ver, due := compareFirst(p, h); due {
 				return ver, true
 			}
@@ -220,11 +225,12 @@ func disruptForClient(p *know.Pass, a model.PendingClaim, r model.Request) disru
 // releases the lock. It accepts the request even if the client does not hold the lock.
 func SteadyState(p *know.Pass, r model.Request) model.Verdict {
 	h, held := p.OwnLock()
-	if a := p.State.Pending; a != nil && a.Reason == model.LockForFleetLock && a.Client == r.Client {
+	if isClaimOf(p.State.Pending, model.LockForFleetLock, r.Client) {
 		p.State.Pending = nil // the client no longer needs the lock
 	}
+	namesClient := h.Client != "" && h.Client == r.Client
 	switch {
-	case held && h.Reason == model.LockForLeave && h.Client != "" && h.Client == r.Client:
+	case held && h.Reason == model.LockForLeave && namesClient:
 		// The client acquired this slot before the instance began to terminate, and now releases it.
 		// Remove the client from the slot, because the node still needs the slot to leave. If AWS then
 		// cancels the termination, the slot must not return to the client.
@@ -255,7 +261,8 @@ func clientReleases(p *know.Pass, r model.Request, h model.Holder) model.Verdict
 	}
 	// Keep the request open if the next step takes only moments. If it takes longer, refuse the
 	// request.
-	if ver.Action != nil || ver.Reason == model.PostRebootScripts || ver.Reason == model.AwaitHealthy && wasHealthy(p) {
+	releaseIsUnderWay := ver.Action != nil || ver.Reason == model.PostRebootScripts
+	if releaseIsUnderWay || ver.Reason == model.AwaitHealthy && wasHealthy(p) {
 		return ver
 	}
 	out := know.Refuse(r, ver.Reason, ver.Detail)

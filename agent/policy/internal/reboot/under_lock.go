@@ -50,7 +50,7 @@ func keepReserved(p *know.Pass, h model.Holder) model.Verdict {
 	} else if h.Reason == model.LockForOperator && !requestWaits(p, &model.PendingClaim{Reason: model.LockForOperator}) {
 		return model.Verdict{Reason: model.ReleasingLock, Detail: "the command that requested the lock has ended", Action: h.Release()}
 	}
-	if a := p.State.Pending; a != nil && a.Reason == h.Reason && a.Client == h.Client && p.State.ScriptsFor == h.Revision {
+	if a := p.State.Pending; isClaimOf(a, h.Reason, h.Client) && p.State.ScriptsFor == h.Revision {
 		until = model.LastOf(until, a.RequestedAt.Add(waits.ReservedKept))
 	}
 	if !p.Now.Before(until) {

@@ -40,7 +40,8 @@ func trackUndo(p *know.Pass) {
 		return
 	}
 	_, held := p.OwnLock()
-	if u.Aborted || p.View.Lock.Known() && !held && !goesDown(p) {
+	lostSlot := p.View.Lock.Known() && !held
+	if u.Aborted || lostSlot && !goesDown(p) {
 		beginAbort(p)
 	}
 }
