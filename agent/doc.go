@@ -40,6 +40,7 @@
 //	agent/policy/internal/recovery   continues after the quorum is permanently lost
 //	agent/policy/internal/report     the situations and warnings that quorumd status shows
 //	agent/internal/oldcluster        whether a restore may begin
+//	agent/internal/backuprules       when a backup is due, and when the log begins a new range
 //	agent/internal/waits             how long the rules wait before they act or warn
 //
 // etcd and its data:
