@@ -38,7 +38,9 @@
 //	agent/policy/internal/verify     whose data is wrong, and its repair
 //	agent/policy/internal/election   restarts an etcd that is stuck
 //	agent/policy/internal/recovery   continues after the quorum is permanently lost
-//	agent/policy/internal/report     the situations and warnings that quorumd status shows
+//	agent/policy/internal/advice     waits with an end; the faults of this node and of the links
+//	agent/policy/internal/status     the table of situations: the first two lines of quorumd status
+//	agent/policy/internal/report     the warnings
 //	agent/internal/oldcluster        whether a restore may begin
 //	agent/internal/backuprules       when a backup is due, and when the log begins a new range
 //	agent/internal/waits             how long the rules wait before they act or warn

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/election"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
@@ -14,6 +15,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
 	"github.com/quorumd/quorumd/agent/policy/internal/report"
+	"github.com/quorumd/quorumd/agent/policy/internal/status"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
@@ -89,7 +91,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.Warnings, d.QuietWarnings = report.SplitQuiet(p.Config, d.Warnings)
 	d.Space, d.Spaces = p.State.Space.Report, p.Spaces
 	d.Verify, d.Compared, d.Repaired = verify.Report(p), p.State.Verify.Newest, verify.LastRepair(p)
-	summary, lookups := report.Summarize(p, d.Verdicts)
+	summary, _, lookups := status.Summarize(p, d.Verdicts)
 	d.Summary = summary
 	for _, task := range slices.Concat(comparison, lookups, p.WatchTasks()) {
 		if !slices.Contains(d.Tasks, task) {
@@ -148,7 +150,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	join.TrackJoining(p)
 	reboot.Track(p)
 	report.TrackCapacity(p)
-	report.TrackLinks(p)
+	advice.TrackLinks(p)
 	maintain.TrackBackups(p)
 	return p
 }

@@ -119,16 +119,6 @@ func (l *leaver) hookIsOver() bool {
 	return l.hookCompleted() || state == model.StateTerminatingProceed
 }
 
-// SummarizeZero explains that etcd is down, and that this node's data ends with its instance.
-func SummarizeZero(p *know.Pass, s *model.Summary) {
-	s.Reason = model.ScalingToZero
-	s.Cause = "the group was scaled to zero while etcd has no quorum, so this node's data is about to be lost"
-	if p.Config.Backups() {
-		s.Cause = "the group was scaled to zero while etcd has no quorum, so this node uploads its data as a backup that may lack writes, and then ends"
-	}
-	s.NextStep = model.Decide("To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster", model.Command{})
-}
-
 // StaysFor returns the voter because of which this node does not end with its group, although the quorum is
 // gone and all waits are over. It returns "" if there is none.
 func StaysFor(p *know.Pass) string {

@@ -16,7 +16,7 @@ const backupLateAfter = 3
 // is expected.
 func backupWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 	t, every := p.State.Backups, p.Config.BackupEvery
-	if every == 0 || !p.HasList || p.Own == 0 || p.Now.Sub(t.Unconfirmed()) <= backupLateAfter*every {
+	if every == 0 || !isMemberWithQuorum(p) || p.Now.Sub(t.Unconfirmed()) <= backupLateAfter*every {
 		return
 	}
 	const advice = "; to see why, run: quorumd backup now"
@@ -27,13 +27,15 @@ func backupWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 	warn(model.WarnBackupLate, "the newest backup is %d min old, and possibly lacks later writes"+advice, p.Now.Sub(t.Newest.Taken)/time.Minute)
 }
 
+func isMemberWithQuorum(p *know.Pass) bool { return p.HasList && p.Own != 0 }
+
 // logLateAfter is added to three intervals of the log. Each healthy voter's node has tried by then.
 const logLateAfter = time.Minute
 
 // logWarning is like backupWarning, for the log.
 func logWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 	late := p.Now.Sub(p.State.Log.Unconfirmed())
-	if p.Config.LogEvery == 0 || !p.HasList || p.Own == 0 || late <= backupLateAfter*p.Config.LogEvery+logLateAfter {
+	if p.Config.LogEvery == 0 || !isMemberWithQuorum(p) || late <= backupLateAfter*p.Config.LogEvery+logLateAfter {
 		return
 	}
 	why := "no agent reports an error"

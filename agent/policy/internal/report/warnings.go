@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
@@ -43,7 +44,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 		warn(model.WarnNoLeader, "this node has known no leader since %s: %s: %s", since.UTC().Format(time.DateTime), p.Diagnosis.Reason, p.Diagnosis.Detail)
 	}
 	for _, h := range p.View.Lock.Value.Holders {
-		if age, long := heldLong(p, h); long {
+		if age, long := advice.HeldLong(p, h); long {
 			warn(model.WarnLockHeldLong, "%s has held the lock for %s (%s, %s)", h.Instance, age.Round(time.Minute), h.Reason, h.Phase)
 		}
 	}
@@ -53,8 +54,8 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 		alarmWarnings(p, warn)
 		quotaWarning(p, warn)
 	}
-	linkWarnings(p, warn)
-	unstableWarning(p, warn)
+	advice.LinkWarnings(p, warn)
+	advice.UnstableWarning(p, warn)
 	dataWarnings(p, warn)
 	reboot.PauseWarnings(p, warn)
 	reboot.RepeatedWarnings(p, warn)
@@ -125,15 +126,18 @@ func machineWarnings(p *know.Pass, warn func(name, format string, args ...any)) 
 	if d := p.View.Data.Value; d.Configured != "" {
 		warn(model.WarnDataDir, "etcd's data is in %s, but etcd.data_dir is %s: set etcd.data_dir to %s", d.Dir, d.Configured, d.Dir)
 	}
-	hasMoved := p.View.WrongPeerURL != model.WrongPeerURL{} // linkWarnings has the advice for that
-	if m, ok := p.List.Find(p.Own); ok && p.Own == p.Record().Member && !p.Record().Adopted && !p.View.Self.OwnSettings && !hasMoved && !slices.Contains(m.PeerURLs, p.View.Self.PeerURL) {
+	hasMoved := p.View.WrongPeerURL != model.WrongPeerURL{} // advice.LinkWarnings has the advice for that
+	m, listed := p.List.Find(p.Own)
+	hasOtherURL := listed && !slices.Contains(m.PeerURLs, p.View.Self.PeerURL)
+	getsAgentsSettings := p.Own == p.Record().Member && !p.Record().Adopted && !p.View.Self.OwnSettings
+	if hasOtherURL && getsAgentsSettings && !hasMoved {
 		warn(model.WarnPeerURL, "this node's member has the peer URL %s, but quorumd.yaml gives %s, so etcd keeps its old settings: correct the settings in quorumd.yaml, then run: systemctl restart quorumd",
 			strings.Join(m.PeerURLs, ","), p.View.Self.PeerURL)
 	}
 	if at := p.View.Data.Value.LowSpace; at != "" {
 		warn(model.WarnLowDiskSpace, "%s: etcd stops when its disk is full, and cannot start until there is free space; free some space or enlarge the disk, and etcd starts again", at)
 	}
-	if f := unitFault(p); f.Urgency != model.NoFault {
+	if f := advice.UnitFault(p); f.Urgency != model.NoFault {
 		warn(string(f.Reason), "%s", f.Cause)
 	}
 	for _, act := range []model.Action{model.WriteRecord{}, model.StartEtcd{}, model.StopEtcd{}, model.ArchiveData{}} {
@@ -145,7 +149,7 @@ func machineWarnings(p *know.Pass, warn func(name, format string, args ...any)) 
 
 // certificateWarnings warns about certificates that cannot be used or renewed, or that expire soon.
 func certificateWarnings(p *know.Pass) (out []model.Warning) {
-	if why, _ := rejectedCertificate(p); why != "" {
+	if why, _ := advice.RejectedCertificate(p); why != "" {
 		out = append(out, model.Warning{Name: model.WarnCertificateRejected, Detail: why})
 	}
 	for _, c := range p.View.Certificates.Value {
@@ -211,12 +215,19 @@ func templateWarnings(p *know.Pass, warn func(name, format string, args ...any))
 func retainedWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	hook, _ := p.Hook(model.TransitionTerminating)
 	for _, i := range p.View.Group.Value.Instances {
-		if i.State.Retained() && (p.HasList && !p.List.HasInstance(i.ID) || !p.HasList && p.IsSpare(i)) {
+		if i.State.Retained() && hasNoMember(p, i) {
 			warn(model.WarnRetained, "instance %s has no member, but its terminate hook has expired, so AWS keeps the instance and charges for it; terminate the instance: "+
 				"%s; if its agent does not run, then complete its hook: %s",
 				i.ID, model.ReplaceCommand(i.ID), model.CompleteHookCommand(i.ID, p.View.Group.Value.GroupOf(i.ID), cmp.Or(hook.Name, "HOOK")))
 		}
 	}
+}
+
+func hasNoMember(p *know.Pass, i model.GroupInstance) bool {
+	if p.HasList {
+		return !p.List.HasInstance(i.ID)
+	}
+	return p.IsSpare(i)
 }
 
 // detachedWarnings warns if neither the group nor its tag lists an instance with a voter. New nodes

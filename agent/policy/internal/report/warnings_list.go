@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
@@ -13,7 +14,7 @@ func listWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	if !p.HasOwnFence() {
 		return
 	}
-	if ver, disagree := listsDisagree(p); disagree && ver.Detail != "" {
+	if ver, disagree := advice.ListsDisagree(p); disagree && ver.Detail != "" {
 		warn(string(ver.Reason), "%s", ver.Detail)
 	}
 	if !p.HasList || !p.View.Group.Ever() {
@@ -33,10 +34,4 @@ func listWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 func isOnList(p *know.Pass, id model.InstanceID) bool {
 	_, listed := p.View.Group.Value.Find(id)
 	return listed
-}
-
-// listsDisagree returns a problem with the lists or the fences that more time does not solve.
-func listsDisagree(p *know.Pass) (model.Verdict, bool) {
-	why, found := p.ListProblem()
-	return why, found && why.Reason != model.HealthUnknown
 }

@@ -33,7 +33,8 @@ func ownAttempts(p *know.Pass, tasks []model.Task) (all [model.NumWrites]model.W
 		kind, _, _ := strings.Cut(key, "/")
 		for w, a := range all {
 			// Comparing the errors makes the result independent of the map's order.
-			if slices.Contains(model.WriteDescriptions[w].Kinds, kind) && (r.Ended.After(a.Ended) || r.Ended.Equal(a.Ended) && r.LastErr > a.Err) {
+			isNewer := r.Ended.After(a.Ended) || r.Ended.Equal(a.Ended) && r.LastErr > a.Err
+			if isNewer && slices.Contains(model.WriteDescriptions[w].Kinds, kind) {
 				all[w] = model.WriteAttempt{By: p.View.Self.Instance, Ended: r.Ended, Err: r.LastErr, Since: r.Ended, Needed: r.Ended}
 			}
 		}

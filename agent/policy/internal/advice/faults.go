@@ -1,10 +1,8 @@
-package report
+package advice
 
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,70 +15,10 @@ import (
 	"github.com/quorumd/quorumd/agent/shell"
 )
 
-// This file finds the fault of this node that only an operator can end, and chooses among the faults of all
-// nodes. Without these reports, the other agents would see only that a voter is missing, and advise to wait.
+// This file finds the fault of this node that only an operator can end.
 
-// putFaultFirst replaces the advice of a summary if a node has a fault that is more urgent. All nodes
-// choose the same fault: the most urgent one, then one with its own command, and then that of the first node by
-// name. It reports whether there was one.
-func (a *adviser) putFaultFirst(s *model.Summary) bool {
-	self := a.View.Self.Instance
-	faults := map[model.InstanceID]model.Fault{}
-	if s.Fault.Urgency != model.NoFault {
-		faults[self] = s.Fault
-	}
-	for id, f := range a.View.Peers {
-		if f.Value.Fault.Urgency != model.NoFault && a.isColleague(f) {
-			faults[id] = f.Value.Fault
-		}
-	}
-	if len(faults) == 0 {
-		return false
-	}
-	nodes := slices.SortedFunc(maps.Keys(faults), func(x, y model.InstanceID) int {
-		return cmp.Or(cmp.Compare(faults[y].Urgency, faults[x].Urgency), onlyExplains(faults[x])-onlyExplains(faults[y]), cmp.Compare(x, y))
-	})
-	node := nodes[0]
-	f := faults[node]
-	needsAgent := s.Command == model.CmdStartUnit.With("quorumd").String() && f.Urgency < model.BlocksData && onlyExplains(f) == 1
-	if f.Urgency < urgencyToReplace(*s) || needsAgent { // the fault can be a consequence of the silent agent
-		return false
-	}
-	if node != self {
-		f.Cause, f.Step = string(node)+" reports: "+model.Naming(node, f.Cause), f.Step.From(node)
-	}
-	if len(nodes) > 1 {
-		f.Cause += fmt.Sprintf(" (an operator is also needed on %s)", strings.ReplaceAll(model.JoinIDs(nodes[1:]), " ", ", "))
-	}
-	if s.Cause != "" && s.Cause != faults[self].Cause {
-		f.Cause += "; " + s.Cause
-	}
-	s.Reason, s.Cause, s.NextStep, s.Local = f.Reason, f.Cause, f.Step, node == self
-	return true
-}
-
-// isColleague reports whether a report is recent, and not from an agent with another cluster's name.
-func (a *adviser) isColleague(f model.Fact[model.Peer]) bool {
-	return f.Fresh(a.Now, a.Config.StaleAfter) && (f.Value.ClusterName == "" || f.Value.ClusterName == a.View.Self.ClusterName)
-}
-
-// urgencyToReplace returns how urgent a fault must be to replace the advice of a summary.
-func urgencyToReplace(s model.Summary) model.Urgency {
-	switch s.Reason {
-	case "", model.WarnLockHeldLong: // the holder's fault is the cause of the long wait
-		return model.BlocksUpdates
-	case model.QuorumLost:
-		return model.BlocksData
-	case model.CorruptAlarm, model.WarnNoSpaceAlarm:
-		if s.Command != showWaits.String() { // otherwise the alarm's end can be waiting for that node
-			return model.BlocksData
-		}
-	}
-	return model.BlocksMember
-}
-
-// ownFault returns the most urgent fault of this node, or zero. The parameter s describes the cluster.
-func (a *adviser) ownFault(s model.Summary) model.Fault {
+// OwnFault returns the most urgent fault of this node, or zero. The parameter s describes the cluster.
+func (a *Adviser) OwnFault(s model.Summary) model.Fault {
 	f := cmp.Or(a.dataFault(s), a.memberFault(s), a.updateFault(s))
 	if f.Urgency != model.NoFault {
 		f.Step = f.Step.On(a.View.Self.Instance)
@@ -89,13 +27,13 @@ func (a *adviser) ownFault(s model.Summary) model.Fault {
 }
 
 // dataFault returns what keeps this node's etcd from its data.
-func (a *adviser) dataFault(s model.Summary) model.Fault {
-	if s.Healthy == 0 && a.lasts("no voter is healthy", aRestart) {
+func (a *Adviser) dataFault(s model.Summary) model.Fault {
+	if s.Healthy == 0 && a.Lasts("no voter is healthy", ARestart) {
 		if why, copied := fence.CopiedTag(a.Pass, a.View.Data.Value.Cluster); copied {
 			return explained(model.BlocksData, "no recovery begins", why)
 		}
 	}
-	f, recovery := model.Fault{Urgency: model.BlocksData}, a.verdicts[model.ConcernElection].Recovery
+	f, recovery := model.Fault{Urgency: model.BlocksData}, a.Election().Recovery
 	switch start := a.View.Outcomes[model.StartEtcd{}.Key()]; {
 	case a.WrongStart() != nil:
 		f.Reason, f.Cause = model.WrongEtcd, a.WrongStartText()+", so the agent keeps it stopped"
@@ -105,17 +43,17 @@ func (a *adviser) dataFault(s model.Summary) model.Fault {
 		f.Reason, f.Cause = model.AwaitMount, "etcd's data on this node is behind "+mount+", which is not mounted"
 		f.Step = model.Decide("Mount "+mount+" on this node. If you have moved etcd's data on purpose, follow the steps in", model.Explain(f.Reason))
 	case recovery.Fails && a.CanRecover():
-		f.Reason, f.Cause, f.Step = model.QuorumLost, recovery.Text, a.recoveryStep(recovery)
-	case a.IsWrong(a.Own) && s.Healthy > 0 && a.View.Lifecycle.Ever() && a.View.Lifecycle.Value != model.TargetInService && a.Record().Terminating == nil:
+		f.Reason, f.Cause, f.Step = model.QuorumLost, recovery.Text, a.RecoveryStep()
+	case a.IsWrong(a.Own) && s.Healthy > 0 && staysOutOfService(a.Pass):
 		f.Reason, f.Cause = model.DataDiffers, "the data of this node is wrong, and this node would not join again, because its target state is "+string(a.View.Lifecycle.Value)
 		f.Step = model.Decide("Put this instance back in service in its group, or terminate this instance", model.Command{})
-	case s.Healthy == 0 && whyNoRestart(a.Pass) != "" && a.OwnEtcdHangs() && a.lasts("etcd hangs", aRestart):
+	case s.Healthy == 0 && a.hangsWithoutRestart():
 		f.Reason, f.Cause = model.EtcdUnresponsive, "etcd on this node does not respond, and the agent does not restart it "+whyNoRestart(a.Pass)
 		f.Step = model.Run("Run on this node", model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
-	case s.Healthy == 0 && withholdsData(a.Pass) && a.lasts("the data is withheld", aMoment):
+	case s.Healthy == 0 && withholdsData(a.Pass) && a.Lasts("the data is withheld", AMoment):
 		f.Reason, f.Cause = model.QuorumLost, "this node has the data of another instance's member, and no node has a member with data"
-		f.Step = a.recoveryStep(recovery)
-	case unitFault(a.Pass).Urgency != model.NoFault: // its log says more than the next two cases
+		f.Step = a.RecoveryStep()
+	case UnitFault(a.Pass).Urgency != model.NoFault: // its log says more than the next two cases
 		return model.Fault{}
 	case filesUnreadable(a.Pass):
 		f.Reason, f.Cause = model.DataDirUnavailable, "the agent cannot read etcd's data on this node ("+a.View.Data.Err+")"
@@ -130,6 +68,17 @@ func (a *adviser) dataFault(s model.Summary) model.Fault {
 		return model.Fault{}
 	}
 	return f
+}
+
+// staysOutOfService reports whether this node is neither in service nor leaving, for example in standby.
+func staysOutOfService(p *know.Pass) bool {
+	target := p.View.Lifecycle
+	return target.Ever() && target.Value != model.TargetInService && p.Record().Terminating == nil
+}
+
+// hangsWithoutRestart reports whether this node's etcd has hung for long, and the agent leaves it alone.
+func (a *Adviser) hangsWithoutRestart() bool {
+	return whyNoRestart(a.Pass) != "" && a.OwnEtcdHangs() && a.Lasts("etcd hangs", ARestart)
 }
 
 // whyNoRestart returns why the agent leaves a hung etcd alone while no voter is healthy, or "" if it does not.
@@ -149,7 +98,8 @@ func whyNoRestart(p *know.Pass) string {
 // withholdsData reports whether a returned volume on this node possibly has the last data of the cluster, but takes
 // part in no recovery, because recover.survivors is off.
 func withholdsData(p *know.Pass) bool {
-	if p.CanRecover() || !p.Config.Platform.SharedFence || p.HasList || !recovery.HasReturnedData(p) {
+	staysOutOfRecovery := !p.CanRecover() && p.Config.Platform.SharedFence
+	if !staysOutOfRecovery || p.HasList || !recovery.HasReturnedData(p) {
 		return false
 	}
 	for range witness.Nodes(p, func(o model.Peer) bool { return o.HasData && o.Member != 0 }) {
@@ -159,6 +109,20 @@ func withholdsData(p *know.Pass) bool {
 	return ended || !p.IsCopy()
 }
 
+// hasSpareVoter reports whether this node has data of a voter that the other voters could remove.
+func hasSpareVoter(p *know.Pass) bool {
+	me, listed := p.List.Find(p.Own)
+	votes := p.HasList && listed && !me.Learner
+	return votes && !p.HasNoData() && !p.IsHealthy(me, p.Config.StaleAfter)
+}
+
+// filesUnreadable reports whether etcd on this node is down, and the agent cannot read its data directory.
+func filesUnreadable(p *know.Pass) bool {
+	hasNoQuorum := !p.HasList && p.View.Members.Err != "" && p.View.Record.Member != 0
+	downWithError := p.View.Data.Err != "" && p.View.Unit.Known() && p.View.Unit.Value.Stopped()
+	return downWithError && (hasSpareVoter(p) || hasNoQuorum)
+}
+
 // startFails reports whether the agent keeps failing to start etcd, for example because etcd's unit
 // would ignore quorumd's settings.
 func startFails(p *know.Pass, start model.Outcome) bool {
@@ -166,45 +130,52 @@ func startFails(p *know.Pass, start model.Outcome) bool {
 }
 
 // memberFault returns what keeps this node from being a healthy voter.
-func (a *adviser) memberFault(s model.Summary) model.Fault {
-	question := a.verdicts[model.ConcernJoin].Question
-	if f := cmp.Or(unitFault(a.Pass), certificateFault(a.Pass, s, question)); f.Urgency != model.NoFault {
+func (a *Adviser) memberFault(s model.Summary) model.Fault {
+	question := a.Joining().Question
+	if f := cmp.Or(UnitFault(a.Pass), a.certificateFault(s)); f.Urgency != model.NoFault {
 		return f
 	}
 	if question != nil && question.Local {
 		return model.Fault{Urgency: model.BlocksMember, Reason: question.Reason, Cause: question.Cause, Step: question.NextStep}
 	}
-	if why, disagree := listsDisagree(a.Pass); disagree && a.lasts(string(why.Reason), aMoment) {
+	if why, disagree := ListsDisagree(a.Pass); disagree && a.Lasts(string(why.Reason), AMoment) {
 		return explained(model.BlocksMember, "this node changes no member", why)
 	}
-	switch ver := a.verdicts[model.ConcernCluster]; ver.Reason {
+	switch ver := a.Verdicts[model.ConcernCluster]; ver.Reason {
 	case model.TagConflict:
-		if a.lasts("cluster: "+string(ver.Reason), aMoment) { // AWS shows a corrected tag sooner
+		if a.Lasts("cluster: "+string(ver.Reason), AMoment) { // AWS shows a corrected tag sooner
 			return explained(model.BlocksMember, "members cannot be replaced", ver)
 		}
 	case model.LeaderTooOld, model.TerminatedMemberResponds:
-		if a.lasts("cluster: "+string(ver.Reason), waits.JoinsWithin) {
+		if a.Lasts("cluster: "+string(ver.Reason), waits.JoinsWithin) {
 			return explained(model.BlocksMember, "members cannot be replaced", ver)
 		}
 	}
 	return cmp.Or(a.leaveFault(s), a.joinFault(s))
 }
 
+// ListsDisagree returns a problem with the lists or the fences that more time does not solve.
+func ListsDisagree(p *know.Pass) (model.Verdict, bool) {
+	why, found := p.ListProblem()
+	return why, found && why.Reason != model.HealthUnknown
+}
+
 // leaveFault returns the fault of a terminating node that keeps its hook open, because it has data of another
 // cluster than the one that serves. Nothing can confirm that its member is removed.
-func (a *adviser) leaveFault(s model.Summary) model.Fault {
-	ver := a.verdicts[model.ConcernLeave]
+func (a *Adviser) leaveFault(s model.Summary) model.Fault {
+	ver := a.Leaving()
 	hasOtherData := a.HasList && a.ID.Cluster != 0 && a.ID.Cluster != a.List.Cluster
-	if ver.Reason != model.MembersUnavailable || !hasOtherData || s.Healthy == 0 || !a.lasts("this node does not leave", waits.JoinsWithin) {
+	isStuck := ver.Reason == model.MembersUnavailable && hasOtherData && s.Healthy > 0
+	if !isStuck || !a.Lasts("this node does not leave", waits.JoinsWithin) {
 		return model.Fault{}
 	}
 	return model.Fault{Urgency: model.BlocksMember, Reason: ver.Reason, Cause: "this node does not leave, because it has data of the other cluster " + a.ID.Cluster.String(),
 		Step: model.Decide("If that cluster no longer exists, and nobody needs its data, terminate this instance in EC2", model.Command{})}
 }
 
-// unitFault returns the fault of a unit that keeps this node's etcd down. A failing download comes
+// UnitFault returns the fault of a unit that keeps this node's etcd down. A failing download comes
 // first, because etcd's unit then fails, too.
-func unitFault(p *know.Pass) model.Fault {
+func UnitFault(p *know.Pass) model.Fault {
 	switch u := p.View.Unit; {
 	case !u.Known():
 	case u.Value.Download.Failing && p.View.Data.Value.Empty:
@@ -218,7 +189,7 @@ func unitFault(p *know.Pass) model.Fault {
 			do += giveUpFiles(p) + ". "
 		}
 		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdFailing, Cause: "etcd's unit keeps failing on this node (" + u.Value.Failure + ")",
-			Step: model.Decide(do+"To read etcd's log, run on this node", etcdJournal(p))}
+			Step: model.Decide(do+"To read etcd's log, run on this node", EtcdJournal(p))}
 	}
 	return model.Fault{}
 }
@@ -235,8 +206,8 @@ func giveUpFiles(p *know.Pass) string {
 
 // joinFault returns why this node does not join a cluster whose voters are all healthy. Some reasons never
 // end without an operator. Any other reason is a fault if it lasts, unless the node waits for another one.
-func (a *adviser) joinFault(s model.Summary) model.Fault {
-	ver := a.verdicts[model.ConcernJoin]
+func (a *Adviser) joinFault(s model.Summary) model.Fault {
+	ver := a.Joining()
 	switch ver.Reason {
 	case model.EtcdTooOld, model.EtcdTooNew, model.CannotJoin, model.UnitNotFound, model.LowDiskSpace:
 		if ver.Question != nil { // no cluster runs, and another node can be able to restore it
@@ -258,16 +229,17 @@ func (a *adviser) joinFault(s model.Summary) model.Fault {
 
 // failsToJoin reports whether this node has waited for one reason for longer than a join takes, although all
 // voters are healthy.
-func (a *adviser) failsToJoin(s model.Summary, ver model.Verdict) bool {
+func (a *Adviser) failsToJoin(s model.Summary, ver model.Verdict) bool {
 	_, terminating := a.IsTerminating()
-	couldJoin := !terminating && s.Voters > 0 && s.Healthy == s.Voters && !a.HasVoter(a.View.Self.Instance)
-	return couldJoin && a.lasts("join: "+string(ver.Reason), waits.JoinsWithin)
+	allServe := s.Voters > 0 && s.Healthy == s.Voters
+	couldJoin := !terminating && allServe && !a.HasVoter(a.View.Self.Instance)
+	return couldJoin && a.Lasts("join: "+string(ver.Reason), waits.JoinsWithin)
 }
 
 // updateFault returns what keeps this node from rebooting, or from releasing the lock after its reboot. Some
 // reasons never end without an operator. Any other one is a fault if it lasts although the cluster is healthy.
-func (a *adviser) updateFault(s model.Summary) model.Fault {
-	ver := a.verdicts[model.ConcernReboot]
+func (a *Adviser) updateFault(s model.Summary) model.Fault {
+	ver := a.Verdicts[model.ConcernReboot]
 	switch ver.Reason {
 	case model.ScriptFailed, model.RebootDidNotHelp, model.RebootStalled, model.ClusterTooSmall:
 	case model.RebootsPaused:
@@ -280,7 +252,7 @@ func (a *adviser) updateFault(s model.Summary) model.Fault {
 		model.RebootsDisabled, model.DateExcluded, model.AwaitWindow, model.UsersLoggedIn, model.PauseAfterReboot, model.LockHeldByOperator: // an operator wants this
 		return model.Fault{}
 	default:
-		if s.State != model.ClusterOK || !a.lasts("reboot: "+string(ver.Reason), waits.LockHeldLongAfter) {
+		if s.State != model.ClusterOK || !a.Lasts("reboot: "+string(ver.Reason), waits.LockHeldLongAfter) {
 			return model.Fault{}
 		}
 	}
@@ -291,12 +263,4 @@ func (a *adviser) updateFault(s model.Summary) model.Fault {
 func explained(u model.Urgency, effect string, why model.Verdict) model.Fault {
 	return model.Fault{Urgency: u, Reason: why.Reason, Cause: fmt.Sprintf("%s (%s)", effect, strings.TrimSuffix(string(why.Reason)+": "+why.Detail, ": ")),
 		Step: cmp.Or(why.Remedy, model.Decide("Correct this, with the steps in", model.Explain(why.Reason)))}
-}
-
-// onlyExplains returns 1 for a fault whose advice is only to read quorumd explain, and 0 for any other.
-func onlyExplains(f model.Fault) int {
-	if f.Step.Command == model.Explain(f.Reason).String() {
-		return 1
-	}
-	return 0
 }

@@ -1,4 +1,4 @@
-package report
+package advice
 
 import (
 	"slices"
@@ -8,12 +8,13 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// rejectedCertificate describes the first certificate that prevents connections, or returns "". The
+// RejectedCertificate describes the first certificate that prevents connections, or returns "". The
 // result own reports whether it is a file of this node that lacks the node's address.
-func rejectedCertificate(p *know.Pass) (why string, own bool) {
+func RejectedCertificate(p *know.Pass) (why string, own bool) {
 	rec := p.Record()
+	isNew := p.DirIsEmpty() && !p.EtcdRuns()
 	// An adopted member keeps the host names in its URLs, so it needs no certificate for its address.
-	joins := !rec.Adopted && (rec.Member != 0 || p.View.Data.Known() && p.View.Data.Value.Empty && !p.EtcdRuns())
+	joins := !rec.Adopted && (rec.Member != 0 || isNew)
 	serves := p.View.LocalHealth.Known() && p.View.LocalHealth.Value.Serves
 	for _, c := range p.View.Certificates.Value {
 		switch {
@@ -28,8 +29,9 @@ func rejectedCertificate(p *know.Pass) (why string, own bool) {
 
 // certificateFault returns the fault of certificates that keep this node out of the cluster, or hide the
 // cluster's state from it. Otherwise it returns zero.
-func certificateFault(p *know.Pass, s model.Summary, question *model.Summary) model.Fault {
-	why, own := rejectedCertificate(p)
+func (a *Adviser) certificateFault(s model.Summary) model.Fault {
+	p := a.Pass
+	why, own := RejectedCertificate(p)
 	blind := s.State == model.ClusterUnknown || s.Healthy == 0 && s.Reason == model.VotersUnhealthy
 	otherCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.OtherCA })
 	switch {
@@ -38,7 +40,7 @@ func certificateFault(p *know.Pass, s model.Summary, question *model.Summary) mo
 	case otherCA >= 0 && (blind || p.Record().Member == 0):
 		return certificateStep(model.WarnCertificateRejected, p.View.Certificates.Value[otherCA].Rejected,
 			"Give all nodes the same file, and restart the agent where you have replaced it. If a cluster exists, use the file of its members")
-	case !blind || isSpecific(question):
+	case !blind || a.JoinNeedsOperator():
 		return model.Fault{}
 	case why != "":
 		return certificateStep(model.WarnCertificateRejected, why, "Replace that certificate. If it has the name that its member advertises, add this name to etcd.member_names")

@@ -1,4 +1,4 @@
-package report
+package advice
 
 import (
 	"fmt"
@@ -48,7 +48,8 @@ func wrongPeerURL(p *know.Pass, m model.Member) (model.WrongPeerURL, bool) {
 		}
 	}
 	inUse := func(o model.Member) bool { return slices.Contains(o.PeerURLs, w.Correct) }
-	return w, p.HasList && slices.Contains(m.PeerURLs, w.Listed) && model.IsPeerURL(w.Correct) && !slices.ContainsFunc(p.List.Members, inUse)
+	isCurrent := p.HasList && slices.Contains(m.PeerURLs, w.Listed)
+	return w, isCurrent && model.IsPeerURL(w.Correct) && !slices.ContainsFunc(p.List.Members, inUse)
 }
 
 // lastingCuts returns the pairs of voters that have had no connection for a time.
@@ -72,65 +73,45 @@ func fixOf(p *know.Pass, m model.Member) (urlFix, bool) {
 	return urlFix{fmt.Sprintf("the peer URL %s of %s does not lead to that node", w.Listed, p.MemberName(m.ID)), command}, serves
 }
 
-// linkFault is a lasting fault of the connections between the members. Agents do not end it.
-type linkFault struct {
-	// mayFail is how many of the healthy voters can fail, so that a quorum of the others still reach each other.
-	mayFail int
-	reason  model.Reason
-	cause   string
-	step    model.NextStep
+// LinkFault is a lasting fault of the connections between the members. Agents do not end it.
+type LinkFault struct {
+	// MayFail is how many of the healthy voters can fail, so that a quorum of the others still reach each other.
+	MayFail int
+	Reason  model.Reason
+	Cause   string
+	Step    model.NextStep
 }
 
-// findLinkFault returns false if no wrong peer URL and no cut between healthy voters is known.
-func findLinkFault(p *know.Pass) (linkFault, bool) {
-	var f linkFault
+// FindLinkFault returns zero if no wrong peer URL and no cut between healthy voters is known.
+func FindLinkFault(p *know.Pass) LinkFault {
+	var f LinkFault
 	var causes []string
 	cuts := lastingCuts(p, linkShownAfter)
 	if len(cuts) > 0 {
 		causes = append(causes, p.DescribeCuts(cuts))
 		first, _ := p.List.Find(cuts[0].A)
 		do := fmt.Sprintf("Allow connections to etcd's peer port between %[1]s and %s. To read the error, run on %[1]s", p.MemberName(cuts[0].A), p.MemberName(cuts[0].B))
-		f.reason, f.step = model.VotersDisconnected, model.Decide(do, etcdJournal(p)).On(p.List.Instance(first))
+		f.Reason, f.Step = model.VotersDisconnected, model.Decide(do, EtcdJournal(p)).On(p.List.Instance(first))
 	}
 	for _, m := range p.List.Members {
 		fix, wrong := fixOf(p, m)
 		if !wrong {
 			continue
 		}
-		if causes = append(causes, fix.cause); f.step.Kind != model.StepRun {
-			f.reason, f.step = model.WarnPeerURLWrong, model.Run("Correct the peer URL of "+p.MemberName(m.ID)+". Run as root on this node", fix.command)
+		if causes = append(causes, fix.cause); f.Step.Kind != model.StepRun {
+			f.Reason, f.Step = model.WarnPeerURLWrong, model.Run("Correct the peer URL of "+p.MemberName(m.ID)+". Run as root on this node", fix.command)
 		}
 	}
 	if len(causes) == 0 {
-		return linkFault{}, false
+		return LinkFault{}
 	}
-	f.cause = strings.Join(causes, "; ")
-	f.mayFail = max(0, p.Connected(cuts)-model.Quorum(len(p.List.Voters())))
-	return f, true
+	f.Cause = strings.Join(causes, "; ")
+	f.MayFail = max(0, p.Connected(cuts)-model.Quorum(len(p.List.Voters())))
+	return f
 }
 
-// summarizeLinks adds a fault of the links to the summary of a cluster that accepts writes. It keeps the advice
-// for a voter that is missing or unhealthy, unless that is possibly a result of a wrong peer URL.
-func summarizeLinks(p *know.Pass, s *model.Summary) {
-	if s.State == model.ClusterDown || s.State == model.ClusterUnknown {
-		return
-	}
-	f, found := findLinkFault(p)
-	if !found {
-		return
-	}
-	etcdFails := slices.Contains([]model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing}, s.Reason)
-	if s.State == model.ClusterOK || f.step.Kind == model.StepRun && etcdFails {
-		s.Reason, s.NextStep, s.Local = f.reason, f.step, false
-	}
-	if s.MayFail, s.State = min(s.MayFail, f.mayFail), model.ClusterDegraded; s.MayFail == 0 {
-		s.State = model.ClusterAtRisk
-	}
-	s.Cause = strings.TrimPrefix(s.Cause+"; "+f.cause, "; ")
-}
-
-// linkWarnings warns about lasting cuts, and about a wrong peer URL of this node's member.
-func linkWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+// LinkWarnings warns about lasting cuts, and about a wrong peer URL of this node's member.
+func LinkWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	if cuts := lastingCuts(p, cutWarnsAfter); len(cuts) > 0 {
 		warn(string(model.VotersDisconnected), "%s at etcd's peer port; for the next step, run: quorumd status", p.DescribeCuts(cuts))
 	}

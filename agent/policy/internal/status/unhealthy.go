@@ -1,4 +1,4 @@
-package report
+package status
 
 import (
 	"fmt"
@@ -8,26 +8,91 @@ import (
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
-// This file has the summary of a cluster in which some voters are healthy, and others are not.
+// This file has the situations in which some voters are healthy, and others are not.
 
 // trackMinority records since when the healthy voters have been fewer than a quorum.
-func trackMinority(p *know.Pass, s model.Summary) {
+func trackMinority(p *know.Pass, c cause) {
 	t := &p.State.Cluster
-	t.MinoritySince = know.TrackSince(t.MinoritySince, p.Now, s.Voters > 0 && s.Healthy < model.Quorum(s.Voters))
+	t.MinoritySince = know.TrackSince(t.MinoritySince, p.Now, c.voters > 0 && c.serving < model.Quorum(c.voters))
 }
 
 // quorumUnproven reports whether the healthy voters are fewer than a quorum, and all their successful
 // reads are older than that. Such a read does not prove that the quorum still exists.
-func quorumUnproven(p *know.Pass) bool {
-	since := p.State.Cluster.MinoritySince
-	return !since.IsZero() && !slices.ContainsFunc(summaryVoters(p), func(v know.MemberReport) bool {
-		at, serves := lastServed(p, v)
+func quorumUnproven(a *adviser) bool {
+	since := a.State.Cluster.MinoritySince
+	return !since.IsZero() && !slices.ContainsFunc(advice.Voters(a.Pass), func(v know.MemberReport) bool {
+		at, serves := lastServed(a.Pass, v)
 		return serves && !at.Before(since)
 	})
+}
+
+func unprovenCause(a *adviser) cause {
+	return a.because(model.VotersUnhealthy, "too few voters are healthy, so etcd is probably down: "+unhealthyCause(a).text).unknown()
+}
+
+func awaitProof(a *adviser) model.NextStep {
+	return a.Wait("Wait, and "+a.Config.Platform.Advice.Refrain.With()+": the agent checks the voters again", advice.AMoment, unhealthyStep(a))
+}
+
+// cannotCheck reports whether this agent reaches no voter, although the other agents report no
+// fault. Then the cause is on this node, for example an expired certificate.
+func cannotCheck(a *adviser) bool {
+	reached := func(v know.MemberReport) bool { return probedNow(a.Pass, a.View.Health[v.Member]) }
+	hasFault := func(v know.MemberReport) bool {
+		return !v.VetoesRestart() && v.State != know.Inconclusive && !a.State.Terminated[v.Instance]
+	}
+	return !slices.ContainsFunc(advice.Voters(a.Pass), reached) && !slices.ContainsFunc(a.unhealthy, hasFault)
+}
+
+func cannotCheckCause(a *adviser) cause {
+	return a.because(model.VotersUnhealthy, "this node cannot check the members of etcd").unknown()
+}
+
+func unhealthyCause(a *adviser) cause {
+	text, _ := a.explainVoters(a.unhealthy)
+	return a.because(model.VotersUnhealthy, text)
+}
+
+func unhealthyStep(a *adviser) model.NextStep {
+	_, step := a.explainVoters(a.unhealthy)
+	return step
+}
+
+// explainVoters names unhealthy voters. Its advice is about the first voter that needs an operator.
+func (a *adviser) explainVoters(unhealthy []know.MemberReport) (text string, first model.NextStep) {
+	var causes []string
+	for _, v := range unhealthy {
+		cause, step := a.explainUnhealthy(v)
+		causes = append(causes, v.Name()+" "+cause)
+		if first.Kind == model.StepNothing || first.Kind == model.StepWait && step.Kind != model.StepWait {
+			first = step
+		}
+	}
+	return strings.Join(causes, ", "), first
+}
+
+// explainUnhealthy returns why a voter is unhealthy, and what an operator should do.
+func (a *adviser) explainUnhealthy(v know.MemberReport) (string, model.NextStep) {
+	if a.State.Terminated[v.Instance] {
+		return "is terminated", a.WaitFor(v.Name()+" is terminated", "Wait. The agents remove the dead member, and the group replaces the instance",
+			waits.JoinsWithin, advice.Stalled("the agents do not remove the member of "+v.Name(), ""))
+	}
+	cause, step := a.explainEtcd(v)
+	h, holds := disruptionOf(a.Pass, v)
+	switch {
+	case !holds:
+		return cause, step
+	case h.Reason == model.LockForOperator:
+		return cause + " while an operator holds its lock", a.operatorStep(v, step)
+	case a.Lasts(v.Name()+" holds the lock", downWithin(h)):
+		return fmt.Sprintf("holds the lock (%s), and %s", h.Reason, cause), step
+	}
+	return fmt.Sprintf("holds the lock (%s)", h.Reason), a.WaitFor(v.Name()+" holds the lock", "Wait until "+v.Name()+" has released the lock", downWithin(h), step)
 }
 
 // disruptionOf returns the slot of the lock with which a voter's node can be down now.
@@ -40,52 +105,10 @@ func disruptionOf(p *know.Pass, v know.MemberReport) (model.Holder, bool) {
 	return model.Holder{}, false
 }
 
-// cannotCheck reports whether this agent reaches no voter, although the other agents report no
-// fault. Then the cause is on this node, for example an expired certificate.
-func cannotCheck(p *know.Pass, unhealthy []know.MemberReport) bool {
-	reached := func(v know.MemberReport) bool { return probedNow(p, p.View.Health[v.Member]) }
-	return !slices.ContainsFunc(summaryVoters(p), reached) && !slices.ContainsFunc(unhealthy, func(v know.MemberReport) bool {
-		return !v.VetoesRestart() && v.State != know.Inconclusive && !p.State.Terminated[v.Instance]
-	})
-}
-
-// summarizeUnhealthy names the unhealthy voters. Its advice is about the first voter that needs an operator.
-func (a *adviser) summarizeUnhealthy(s *model.Summary, unhealthy []know.MemberReport) {
-	s.Reason, s.NextStep = model.VotersUnhealthy, model.NextStep{}
-	var causes []string
-	for _, v := range unhealthy {
-		cause, step := a.explainUnhealthy(v)
-		causes = append(causes, v.Name()+" "+cause)
-		if s.Kind == model.StepNothing || s.Kind == model.StepWait && step.Kind != model.StepWait {
-			s.NextStep = step
-		}
-	}
-	s.Cause = strings.Join(causes, ", ")
-}
-
-// explainUnhealthy returns why a voter is unhealthy, and what an operator should do.
-func (a *adviser) explainUnhealthy(v know.MemberReport) (string, model.NextStep) {
-	if a.State.Terminated[v.Instance] {
-		return "is terminated", a.waitFor(v.Name()+" is terminated", "Wait. The agents remove the dead member, and the group replaces the instance",
-			waits.JoinsWithin, stalled("the agents do not remove the member of "+v.Name(), ""))
-	}
-	cause, step := a.explainEtcd(v)
-	h, holds := disruptionOf(a.Pass, v)
-	switch {
-	case !holds:
-		return cause, step
-	case h.Reason == model.LockForOperator:
-		return cause + " while an operator holds its lock", a.operatorStep(v, step)
-	case a.lasts(v.Name()+" holds the lock", downWithin(h)):
-		return fmt.Sprintf("holds the lock (%s), and %s", h.Reason, cause), step
-	}
-	return fmt.Sprintf("holds the lock (%s)", h.Reason), a.waitFor(v.Name()+" holds the lock", "Wait until "+v.Name()+" has released the lock", downWithin(h), step)
-}
-
 // downWithin returns how long the member of a holder of the lock is usually down.
 func downWithin(h model.Holder) time.Duration {
 	if h.Reason == model.LockForDefrag {
-		return aCopy
+		return advice.ACopy
 	}
 	return 2 * know.RebootWithin // a machine with much memory boots slowly
 }
@@ -107,11 +130,11 @@ func (a *adviser) operatorStep(v know.MemberReport, usual model.NextStep) model.
 func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 	name := v.Name()
 	look := func(do string) model.NextStep {
-		return model.Decide(do+". To read etcd's log, run on "+name, etcdJournal(a.Pass)).On(v.Instance)
+		return model.Decide(do+". To read etcd's log, run on "+name, advice.EtcdJournal(a.Pass)).On(v.Instance)
 	}
 	// All waits for a voter share one condition, because an etcd that keeps failing changes its state.
 	wait := func(do string, next model.NextStep) model.NextStep {
-		return a.waitFor(name+" is unhealthy", do, aRestart, next)
+		return a.WaitFor(name+" is unhealthy", do, advice.ARestart, next)
 	}
 	if verify.IsHashing(a.Pass, v) {
 		return "hashes its data for a comparison", wait("Wait until the comparison has ended", look("Check the disk and the memory of "+name))
@@ -123,7 +146,7 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 		const cause = "has an etcd that does not respond"
 		if why := a.whyNoRestart(); why != "" { // an etcd that starts or stops also responds on no port for a moment
 			restart := model.Run("The agent does not restart etcd, because "+why+". Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName()))
-			return cause, a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", aMoment, restart.On(v.Instance))
+			return cause, a.WaitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", advice.AMoment, restart.On(v.Instance))
 		}
 		return cause, wait("Wait, because the agent on "+name+" restarts etcd",
 			model.Decide("Restart etcd. If it hangs again, check the disk and etcd's log. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName())).On(v.Instance))
@@ -132,7 +155,7 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 	case know.Leaderless:
 		return "has an etcd without a leader", look("Check its network to port 2380 of the other members")
 	}
-	return "has an etcd that does not respond to this node", a.waitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", aMoment,
+	return "has an etcd that does not respond to this node", a.WaitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", advice.AMoment,
 		look("Check the network to the client port of "+name))
 }
 
@@ -157,14 +180,14 @@ func (a *adviser) explainNoReport(v know.MemberReport) (string, model.NextStep) 
 		return "has an agent with which no TLS connection is possible",
 			model.Decide("Check the certificates of this node and of "+name+". Run on both", model.CmdDoctor.With()).On(v.Instance)
 	case v.Member == a.Own || a.View.Peers[v.Instance].Fresh(a.Now, a.Config.StaleAfter):
-		return "runs, but its etcd does not respond", a.waitFor(name+" is unhealthy", "Wait, because the agent on "+name+" starts etcd, or joins again", aRestart,
+		return "runs, but its etcd does not respond", a.WaitFor(name+" is unhealthy", "Wait, because the agent on "+name+" starts etcd, or joins again", advice.ARestart,
 			model.Decide("Find out why. Run on "+name, model.CmdDoctor.With()).On(v.Instance))
 	}
 	if m, listed := a.List.Find(v.Member); listed && v.Instance == "" && m.Name == "" {
 		return "has never started", a.machineStep(v)
 	}
 	_, holds := disruptionOf(a.Pass, v) // the release of the lock shows that the machine has just run
-	return "does not respond", a.waitFor(fmt.Sprint(name, " does not respond, holds the lock: ", holds), a.Config.Platform.Advice.MayReboot.With(name), know.RebootWithin, a.machineStep(v))
+	return "does not respond", a.WaitFor(fmt.Sprint(name, " does not respond, holds the lock: ", holds), a.Config.Platform.Advice.MayReboot.With(name), know.RebootWithin, a.machineStep(v))
 }
 
 // machineStep returns the advice for a voter whose machine does not respond.

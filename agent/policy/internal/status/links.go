@@ -1,0 +1,48 @@
+package status
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
+)
+
+// linkFails reports whether a cluster that accepts writes has a fault of its links.
+func linkFails(a *adviser) bool {
+	if a.link == nil && a.withoutLinks().state.Serves() {
+		f := advice.FindLinkFault(a.Pass)
+		a.link = &f
+	}
+	return a.link != nil && a.link.Cause != ""
+}
+
+// wrongURLComesFirst reports whether a wrong peer URL is the only problem, or possibly the cause of a voter's failure.
+func wrongURLComesFirst(a *adviser) bool {
+	if !linkFails(a) || a.link.Reason != model.WarnPeerURLWrong {
+		return false
+	}
+	rest := a.withoutLinks()
+	etcdFails := slices.Contains([]model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing}, rest.reason)
+	return rest.state == model.ClusterOK || etcdFails
+}
+
+// cutComesFirst reports whether no voter is missing or unhealthy, so that only the links make the state worse.
+func cutComesFirst(a *adviser) bool { return linkFails(a) && a.withoutLinks().state == model.ClusterOK }
+
+func linkCause(a *adviser) cause {
+	c := causeBelowAndLink(a)
+	c.reason, c.local = a.link.Reason, false
+	return c
+}
+
+func stepWithoutLinks(a *adviser) model.NextStep { return a.withoutLinks().step }
+func linkStep(a *adviser) model.NextStep         { return a.link.Step }
+
+func causeBelowAndLink(a *adviser) cause {
+	c := a.withoutLinks().cause
+	if c.mayFail, c.state = min(c.mayFail, a.link.MayFail), model.ClusterDegraded; c.mayFail == 0 {
+		c.state = model.ClusterAtRisk
+	}
+	return c.because(c.reason, strings.TrimPrefix(c.text+"; "+a.link.Cause, "; "))
+}

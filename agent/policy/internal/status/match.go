@@ -1,0 +1,153 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// Summarize returns the state of the cluster, its cause, and what an operator should do. It also returns the
+// situation that says so, and the tasks that observe what the advice needs.
+func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Summary, Situation, []model.Task) {
+	a := newAdviser(p, verdicts)
+	own := a.ownView() // also lets the time of its waits run while another row comes first
+	a.fault = a.OwnFault(model.Summary{State: own.state, Voters: own.voters, Healthy: own.serving, Reason: own.reason})
+	a.faults = a.faultsByUrgency()
+	m := a.firstFrom(0)
+	s := model.Summary{
+		State: m.state, Since: stateSince(p, m.state), MayFail: m.mayFail,
+		Voters: m.voters, Healthy: max(0, m.serving-m.crashing), Desired: a.capacity.Desired,
+		Reason: m.reason, Cause: m.text, NextStep: m.step, Local: m.local, Fault: a.fault,
+	}
+	if backup := a.Joining().Backup; backup != nil {
+		s.Backup = *backup
+	}
+	tasks := a.findNewNodes(m.cause)
+	p.State.Cluster.State, p.State.Cluster.Since = s.State, s.Since
+	p.State.Cluster.Spans = a.NextSpans()
+	return s, a.table[m.row], tasks
+}
+
+// adviser finds the situation of one decision. It has what several rows need.
+type adviser struct {
+	advice.Adviser
+
+	table   []Situation
+	matches []*match // for each row, the first match from there on, or nil until it is needed
+
+	count     cause // the state that follows from the numbers of voters alone
+	unhealthy []know.MemberReport
+	unstable  []advice.UnstableVoter
+	capacity  model.Capacity
+	full      string            // see fullMember
+	downgrade *know.Downgrade   // nil unless one is enabled
+	link      *advice.LinkFault // see linkFails
+	fault     model.Fault       // of this node
+	faults    []nodeFault       // of all nodes
+}
+
+func newAdviser(p *know.Pass, verdicts map[model.Concern]model.Verdict) *adviser {
+	a := &adviser{Adviser: advice.Adviser{Pass: p, Verdicts: verdicts}, table: situations, matches: make([]*match, len(situations))}
+	c := &a.count
+	for _, v := range advice.Voters(p) {
+		c.voters++
+		if _, serves := lastServed(p, v); serves {
+			c.serving++
+		} else {
+			a.unhealthy = append(a.unhealthy, v)
+		}
+	}
+	trackMinority(p, *c)
+	a.capacity, a.full, a.unstable = capacity(p), fullMember(p), advice.UnstableVoters(p)
+	c.state, c.mayFail = model.StateOf(c.voters, c.serving, a.capacity.Desired)
+	if d, enabled := p.Downgrade(); enabled {
+		a.downgrade = &d
+	}
+	return a
+}
+
+// cause is the content of the first line.
+type cause struct {
+	state model.ClusterState
+	// A voter that serves between two crashes counts in serving and in crashing, and is not shown as healthy.
+	voters, serving, crashing, mayFail int
+	reason                             model.Reason
+	text                               string
+	local                              bool // see [model.Summary.Local]
+}
+
+// because returns a cause with the state that follows from the numbers of voters.
+func (a *adviser) because(why model.Reason, text string) cause { return a.count.because(why, text) }
+
+func (c cause) because(why model.Reason, text string) cause {
+	c.reason, c.text = why, text
+	return c
+}
+
+// and appends to the text.
+func (c cause) and(text string) cause { return c.because(c.reason, c.text+text) }
+
+// after puts another cause in front of the text, which can be empty.
+func (c cause) after(why model.Reason, text string) cause {
+	return c.because(why, strings.TrimSuffix(text+"; "+c.text, "; "))
+}
+
+func (c cause) down() cause {
+	c.state, c.mayFail = model.ClusterDown, 0
+	return c
+}
+
+func (c cause) unknown() cause {
+	c.state, c.mayFail = model.ClusterUnknown, 0
+	return c
+}
+
+// match is what a row says in this decision.
+type match struct {
+	row int
+	cause
+	step model.NextStep
+}
+
+// firstFrom returns the first match in a row or below it. The last row always matches.
+func (a *adviser) firstFrom(first int) *match {
+	for row := first; a.matches[first] == nil; row++ {
+		switch s := &a.table[row]; {
+		case a.matches[row] != nil:
+			a.matches[first] = a.matches[row]
+		case s.when(a):
+			a.matches[first] = &match{row, s.cause(a), s.step(a)}
+		}
+	}
+	return a.matches[first]
+}
+
+// below returns the first match below the row with this name.
+func (a *adviser) below(name string) match {
+	return *a.firstFrom(1 + slices.IndexFunc(a.table, func(s Situation) bool { return s.Name == name }))
+}
+
+// condition reports whether a situation exists.
+type condition func(*adviser) bool
+
+// both asks the second condition only if the first one is true.
+func both(first, second condition) condition {
+	return func(a *adviser) bool { return first(a) && second(a) }
+}
+
+func always(*adviser) bool              { return true }
+func noCause(a *adviser) cause          { return a.count }
+func doNothing(*adviser) model.NextStep { return model.NextStep{} }
+
+// stateSince returns when the cluster entered a state. If the cluster had another state until now,
+// the result is the current time.
+func stateSince(p *know.Pass, state model.ClusterState) time.Time {
+	if was := p.State.Cluster; was.State == state {
+		return was.Since
+	}
+	return p.Now
+}

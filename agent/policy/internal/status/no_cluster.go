@@ -1,0 +1,114 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// This file has the situations of a node that knows no cluster.
+
+// withoutVoters is the state of a node whose known voters are not those of its cluster.
+var withoutVoters = cause{state: model.ClusterUnknown}
+
+// isFounding reports whether the agents start a new cluster. The saved voters are then of one that is given up.
+func isFounding(a *adviser) bool {
+	_, founding := a.Founding()
+	return noneServes(a) && founding && a.Joining().Reason == model.Bootstrapping
+}
+
+func foundingCause(a *adviser) cause {
+	s := whyNoCluster(a)
+	return withoutVoters.because(s.Reason, s.Cause)
+}
+
+func awaitFounding(a *adviser) model.NextStep {
+	return a.Wait("Wait, because the agents start a new cluster", waits.JoinsWithin, whyNoCluster(a).NextStep)
+}
+
+// whyNoCluster returns what the concern join waits for.
+func whyNoCluster(a *adviser) (s model.Summary) {
+	s.SummarizeMissingCluster(a.Joining())
+	return s
+}
+
+func joinNeedsOperator(a *adviser) bool { return a.JoinNeedsOperator() }
+func noMemberResponds(a *adviser) bool  { return a.Joining().Question != nil && knowsNoVoter(a) }
+
+func questionCause(a *adviser) cause {
+	q := a.Joining().Question
+	if !noneServes(a) { // these members are of another cluster
+		return withoutVoters.because(q.Reason, q.Cause)
+	}
+	return a.because(q.Reason, q.Cause)
+}
+
+func questionStep(a *adviser) model.NextStep { return a.Joining().Question.NextStep }
+
+// askOthersFirst delays the question, because each new node of a healthy cluster has it for a moment.
+func askOthersFirst(a *adviser) model.NextStep {
+	if hasUnaskedNode(a.Pass) {
+		return a.Wait("Wait, because the agent asks the other nodes", advice.AMoment, questionStep(a))
+	}
+	return questionStep(a)
+}
+
+// hasUnaskedNode reports whether the group has another node in service whose agent has neither responded nor failed to.
+func hasUnaskedNode(p *know.Pass) bool {
+	return slices.ContainsFunc(p.View.Group.Value.Instances, func(i model.GroupInstance) bool {
+		f := p.View.Peers[i.ID]
+		wasAsked := f.Ever() || f.Err != ""
+		return i.ID != p.View.Self.Instance && i.State == model.StateInService && !wasAsked
+	})
+}
+
+func hasNoClusterYet(a *adviser) bool {
+	if knowsNoVoter(a) {
+		return true
+	}
+	return noneServes(a) && a.Joining().Question == nil && awaitsNewCluster(a.Pass)
+}
+
+// awaitsNewCluster reports whether an operator has allowed a new cluster, and no node has data that prevents it.
+func awaitsNewCluster(p *know.Pass) bool {
+	return p.View.Group.Value.NewCluster && p.HasNoData() && nodeWithData(p) == ""
+}
+
+func noClusterCause(a *adviser) cause {
+	s := whyNoCluster(a)
+	if cannotLaunchFounder(a) {
+		return a.because(s.Reason, s.Cause+", and "+suspendedText(a))
+	}
+	return a.because(s.Reason, s.Cause)
+}
+
+func cannotLaunchFounder(a *adviser) bool {
+	return a.Joining().Reason == model.AwaitCapacity && a.capacity.Suspended != ""
+}
+
+func awaitCluster(a *adviser) model.NextStep {
+	late := whyNoCluster(a).NextStep
+	if id := leavingFounder(a.Pass); a.Joining().Reason == model.AwaitCapacity && id != "" {
+		late = model.Decide(fmt.Sprintf("No cluster starts before %[1]s has left. If nobody needs its data, terminate %[1]s with '%s'. To see why it stays, run on it",
+			id, model.TerminateCommand(id)), model.CmdStatus.With()).On(id)
+	}
+	wait := a.Wait("Wait, because the agents look for the cluster, or start it", waits.JoinsWithin, late) // its time also runs during a suspension
+	if cannotLaunchFounder(a) {
+		return resumeLaunch(a)
+	}
+	return wait
+}
+
+// leavingFounder returns an instance whose open terminate hook delays the initial cluster, or "".
+func leavingFounder(p *know.Pass) model.InstanceID {
+	for _, i := range p.Founders() {
+		if i.State == model.StateTerminatingWait {
+			return i.ID
+		}
+	}
+	return ""
+}

@@ -1,0 +1,125 @@
+package status
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
+)
+
+// This file has the situations in which no voter serves, although the quorum is not known to be lost.
+
+// downFor returns the condition that no voter serves, for one of these reasons.
+func downFor(reasons ...model.Reason) condition {
+	return func(a *adviser) bool { return noneServes(a) && slices.Contains(reasons, whyDown(a)) }
+}
+
+// whyDown returns why the agents do not restart etcd, or else why it has no leader.
+func whyDown(a *adviser) model.Reason {
+	switch why := a.Election().Reason; why {
+	case model.ForceElectionDisabled, model.ForceElectionCooldown, model.AttemptsExhausted:
+		return why
+	}
+	return a.Diagnosis.Reason
+}
+
+func diagnosedCause(a *adviser) cause     { return a.because(whyDown(a), a.Diagnosis.Detail) }
+func unknownLeaderCause(a *adviser) cause { return diagnosedCause(a).unknown() }
+
+func explainDiagnosis(a *adviser) model.NextStep {
+	return model.Decide("Find the cause", model.Explain(whyDown(a)))
+}
+
+func noResponseCause(a *adviser) cause {
+	c := a.because(model.VotersUnhealthy, "no voter responds to this node")
+	if !allProbed(a.Pass) {
+		return c.unknown()
+	}
+	return c
+}
+
+func awaitNextCheck(a *adviser) model.NextStep {
+	return a.awaitLeader("Wait, and "+a.Config.Platform.Advice.Refrain.With()+": the agents check the members again", advice.ARestart, readEtcdLogs(a))
+}
+
+func awaitElection(a *adviser) model.NextStep {
+	return a.awaitLeader("Wait, because etcd elects a leader", advice.ARestart, readEtcdLogs(a))
+}
+
+func awaitRestarts(a *adviser) model.NextStep {
+	return a.awaitLeader(agentsRestartEtcd, a.restartsWithin(), readEtcdLogs(a))
+}
+
+const agentsRestartEtcd = "Wait, because the agents restart etcd"
+
+// awaitLeader gives all waits for a leader one condition, because the diagnosis changes while the members restart.
+func (a *adviser) awaitLeader(do string, limit time.Duration, next model.NextStep) model.NextStep {
+	return a.WaitFor("no leader", do, limit, next)
+}
+
+func readEtcdLogs(a *adviser) model.NextStep {
+	return model.Decide("Find out why etcd has no leader. Run on each member", advice.EtcdJournal(a.Pass))
+}
+
+// restartsWithin returns how long the agents need to notice that etcd has no leader, and for both rounds of restarts.
+func (a *adviser) restartsWithin() time.Duration {
+	c := a.Config.Force
+	return c.After + c.Pause + 2*advice.ARestart
+}
+
+// restartsEtcd reports whether this agent takes part in a restart. A member that restarts cannot report its state.
+func restartsEtcd(a *adviser) bool { return a.View.Record.Restart.Open() }
+
+func restartCause(a *adviser) cause { return a.because(model.RestartingEtcd, a.Diagnosis.Detail) }
+
+func awaitSilentRestarts(a *adviser) model.NextStep {
+	return a.awaitLeader(agentsRestartEtcd, a.restartsWithin(), checkOtherMachines(a))
+}
+
+// continueWaitForSilentVoters lets the time of that wait run, and schedules its reads, while another step is shown.
+func continueWaitForSilentVoters(a *adviser) {
+	if restartsEtcd(a) {
+		awaitSilentRestarts(a)
+	} else {
+		checkOtherMachines(a)
+	}
+}
+
+func checkOtherMachines(a *adviser) model.NextStep {
+	return cmp.Or(advice.UnknownVoterStep(a.Pass), model.Decide("Check the other machines and the network", model.Explain(model.AgentsUnreachable)))
+}
+
+func forceElection(*adviser) model.NextStep {
+	return model.Run("Let the agents restart etcd", model.CmdForceElection.With())
+}
+
+func servesOtherNode(a *adviser) bool { return a.seenServingBy() != "" }
+
+// seenServingBy returns another node whose agent finds that etcd serves, although this node reaches no
+// member. It returns "" if there is none. Only a report from well after this node's last contact counts,
+// because each agent needs some seconds to notice an outage.
+func (a *adviser) seenServingBy() model.InstanceID {
+	noticed := a.State.Cluster.MinoritySince.Add(a.Config.StaleAfter)
+	for _, id := range slices.Sorted(maps.Keys(a.View.Peers)) {
+		f := a.View.Peers[id]
+		isOtherCluster := f.Value.Cluster != 0 && f.Value.Cluster != a.Record().Cluster
+		seesQuorum := a.isColleague(f) && f.Value.Opinion.State.Serves() && !isOtherCluster
+		if seesQuorum && f.At.After(noticed) && !a.View.Members.Known() {
+			return id
+		}
+	}
+	return ""
+}
+
+// cutOffCause explains that only this node fails to reach etcd. The state down would lead an operator
+// to a restore, and so to a second cluster.
+func cutOffCause(a *adviser) cause {
+	return a.because(model.VotersUnhealthy, "no voter responds to this node, but "+string(a.seenServingBy())+" reports that etcd serves").unknown()
+}
+
+func checkThisNode(a *adviser) model.NextStep {
+	return model.Decide("Check the certificates and the network of this node", model.CmdDoctor.With()).On(a.View.Self.Instance)
+}

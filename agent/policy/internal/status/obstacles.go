@@ -1,0 +1,91 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// This file has what the work of the agents can be waiting for. An obstacle comes first only if the step below it
+// names no remedy, or needs the silent agent.
+
+func namesNoRemedy(s model.NextStep) bool {
+	return s.Kind == model.StepNothing || s.Command == advice.ShowWaits.String() || s.Command == model.Explain(model.VotersMissing).String()
+}
+
+func silentAgentBlocks(a *adviser) bool { return a.silentAgent() != "" }
+
+// silentAgent returns the first node whose agent has not responded for longer than a reboot takes, although its
+// member serves. It returns "" if there is none, or if the step below is better.
+func (a *adviser) silentAgent() (first model.InstanceID) {
+	step := a.withoutObstacles().step
+	for _, m := range a.List.Members { // the time of each silent agent must run
+		node, h := a.List.Instance(m), a.View.Health[m.ID]
+		silent := a.View.Peers[node].Err != "" && probedNow(a.Pass, h) && h.Value.Serves
+		if !silent || !a.Lasts("no agent on "+string(node), know.RebootWithin) {
+			continue
+		}
+		if needsThatAgent := step.Node == node && step.Kind != model.StepWait; needsThatAgent || namesNoRemedy(step) {
+			first = cmp.Or(first, node)
+		}
+	}
+	return first
+}
+
+func silentAgentCause(a *adviser) cause {
+	return a.withoutObstacles().after(model.AgentsUnreachable, "the agent of "+string(a.silentAgent())+" does not respond")
+}
+
+func startSilentAgent(a *adviser) model.NextStep { return startAgent(a.silentAgent()) }
+
+// startAgent returns the advice for a node whose agent does not respond.
+func startAgent(node model.InstanceID) model.NextStep {
+	name := string(node)
+	return model.Decide("Check that "+name+" runs, and that its agent's port is open. If the agent is stopped, run on "+name, model.CmdStartUnit.With("quorumd")).On(node)
+}
+
+// idlesWithQuorum reports whether voters serve, and the step below names no remedy.
+func idlesWithQuorum(a *adviser) bool {
+	rest := a.withoutObstacles()
+	return rest.serving > 0 && namesNoRemedy(rest.step)
+}
+
+func suspensionBlocks(a *adviser) bool { return cannotReplaceMember(a) && idlesWithQuorum(a) }
+func suspensionCause(a *adviser) cause {
+	return a.withoutObstacles().after(model.VotersMissing, suspendedText(a))
+}
+
+func lockBlocks(a *adviser) bool {
+	_, found := a.oldHolder()
+	return found && idlesWithQuorum(a)
+}
+
+// oldHolder returns the first node that has held the lock for long, even after the pause between two reboots.
+func (a *adviser) oldHolder() (model.Holder, bool) {
+	for _, h := range a.View.Lock.Value.Holders {
+		if age, long := advice.HeldLong(a.Pass, h); long && age > a.Config.Reboot.PauseBetween+waits.LockHeldLongAfter {
+			return h, true
+		}
+	}
+	return model.Holder{}, false
+}
+
+func lockCause(a *adviser) cause {
+	h, _ := a.oldHolder()
+	return a.withoutObstacles().after(model.WarnLockHeldLong, fmt.Sprintf("%s has held the lock (%s) since %s UTC, so no other node reboots",
+		h.Instance, h.Reason, h.Since.UTC().Format(time.DateTime)))
+}
+
+func releaseOldLock(a *adviser) model.NextStep {
+	h, _ := a.oldHolder()
+	node := string(h.Instance)
+	if h.Reason == model.LockForOperator && a.HasVoter(h.Instance) {
+		return model.Decide("When the work on "+node+" is done, release the lock. Run on "+node, model.CmdReleaseLock.With()).On(h.Instance)
+	}
+	return model.Decide("Check that "+node+" is not about to go down. Then release its lock", model.CmdReleaseLock.With(node))
+}

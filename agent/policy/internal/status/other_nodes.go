@@ -1,0 +1,145 @@
+package status
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
+)
+
+// This file has the situations that the nodes publish: their faults, and their opinions. Without the faults, the
+// other agents would see only that a voter is missing, and advise to wait.
+
+type nodeFault struct {
+	node model.InstanceID
+	model.Fault
+}
+
+// faultsByUrgency returns the faults of all nodes. All nodes choose the same order: the most urgent fault, then one
+// with its own command, and then that of the first node by name.
+func (a *adviser) faultsByUrgency() (all []nodeFault) {
+	byNode := map[model.InstanceID]model.Fault{}
+	if a.fault.Urgency != model.NoFault {
+		byNode[a.View.Self.Instance] = a.fault
+	}
+	for id, f := range a.View.Peers {
+		if f.Value.Fault.Urgency != model.NoFault && a.isColleague(f) {
+			byNode[id] = f.Value.Fault
+		}
+	}
+	for id, f := range byNode {
+		all = append(all, nodeFault{id, f})
+	}
+	slices.SortFunc(all, func(x, y nodeFault) int {
+		return cmp.Or(cmp.Compare(y.Urgency, x.Urgency), onlyExplains(x.Fault)-onlyExplains(y.Fault), cmp.Compare(x.node, y.node))
+	})
+	return all
+}
+
+// onlyExplains returns 1 for a fault whose advice is only to read quorumd explain, and 0 for any other.
+func onlyExplains(f model.Fault) int {
+	if f.Step.Command == model.Explain(f.Reason).String() {
+		return 1
+	}
+	return 0
+}
+
+// isColleague reports whether a report is recent, and not from an agent with another cluster's name.
+func (a *adviser) isColleague(f model.Fact[model.Peer]) bool {
+	return f.Fresh(a.Now, a.Config.StaleAfter) && (f.Value.ClusterName == "" || f.Value.ClusterName == a.View.Self.ClusterName)
+}
+
+// faultComesFirst returns the condition that the first fault is at least so urgent, and more urgent than this
+// node's own view.
+func faultComesFirst(least model.Urgency) condition {
+	return func(a *adviser) bool {
+		if len(a.faults) == 0 || a.faults[0].Urgency < least {
+			return false
+		}
+		f, own := a.faults[0].Fault, a.ownView()
+		followsSilentAgent := own.step.Command == model.CmdStartUnit.With("quorumd").String() && f.Urgency < model.BlocksData && onlyExplains(f) == 1
+		return f.Urgency >= urgencyToReplace(own) && !followsSilentAgent
+	}
+}
+
+// urgencyToReplace returns how urgent a fault must be to come before a match.
+func urgencyToReplace(m match) model.Urgency {
+	switch m.reason {
+	case "", model.WarnLockHeldLong: // the holder's fault is the cause of the long wait
+		return model.BlocksUpdates
+	case model.QuorumLost:
+		return model.BlocksData
+	case model.CorruptAlarm, model.WarnNoSpaceAlarm:
+		if m.step.Command != advice.ShowWaits.String() { // otherwise the alarm's end can be waiting for that node
+			return model.BlocksData
+		}
+	}
+	return model.BlocksMember
+}
+
+func faultCause(a *adviser) cause {
+	f, own := a.faults[0], a.ownView()
+	c := own.because(f.Reason, f.Cause)
+	if c.local = f.node == a.View.Self.Instance; !c.local {
+		c.text = string(f.node) + " reports: " + model.Naming(f.node, f.Cause)
+	}
+	var others []string
+	for _, o := range a.faults[1:] {
+		others = append(others, string(o.node))
+	}
+	if others != nil {
+		c = c.and(" (an operator is also needed on " + strings.Join(others, ", ") + ")")
+	}
+	if own.text != "" && own.text != a.fault.Cause {
+		return c.and("; " + own.text)
+	}
+	return c
+}
+
+func faultStep(a *adviser) model.NextStep {
+	f := a.faults[0]
+	if f.node != a.View.Self.Instance {
+		return f.Step.From(f.node)
+	}
+	return f.Step
+}
+
+// otherNodeKnowsMore reports whether this node knows no cluster and has no advice of its own, but a node with data
+// has one. Above all, this node must not advise a new cluster while another node has data of the old one.
+func otherNodeKnowsMore(a *adviser) bool {
+	if own := a.ownView(); own.state != model.ClusterUnknown || own.voters > 0 || joinNeedsOperator(a) {
+		return false
+	}
+	from, _ := a.bestOpinion()
+	return from != ""
+}
+
+// bestOpinion returns the first node that knows the state, or else the first one with advice. Only a node that
+// knows more than this one counts, so that no advice goes round in a circle.
+func (a *adviser) bestOpinion() (from model.InstanceID, best model.Opinion) {
+	for _, id := range slices.Sorted(maps.Keys(a.View.Peers)) {
+		f := a.View.Peers[id]
+		o := f.Value.Opinion
+		knowsState := o.State != model.ClusterUnknown
+		knowsMore := f.Value.HasData && (knowsState || a.HasNoData())
+		hasAdvice := a.isColleague(f) && o.Step.Kind != model.StepNothing
+		isBetter := from == "" || knowsState && best.State == model.ClusterUnknown
+		if knowsMore && hasAdvice && isBetter {
+			from, best = id, o
+		}
+	}
+	return from, best
+}
+
+func opinionCause(a *adviser) cause {
+	from, o := a.bestOpinion()
+	return a.ownView().and("; " + string(from) + " reports: " + model.Naming(from, o.Text))
+}
+
+func opinionStep(a *adviser) model.NextStep {
+	from, o := a.bestOpinion()
+	return o.Step.From(from)
+}

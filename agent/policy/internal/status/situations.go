@@ -1,0 +1,124 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Situation is one thing that the first two lines of quorumd status can say.
+type Situation struct {
+	Name  string
+	when  condition
+	cause func(*adviser) cause          // the first line
+	step  func(*adviser) model.NextStep // the second line
+	// Runbook is the anchor of a section in docs/runbook.md.
+	Runbook string
+}
+
+// Situations returns all situations, in the order of their priority.
+func Situations() []Situation { return slices.Clone(situations) }
+
+// situations is ordered: the first match wins. So a condition need not exclude the rows above it.
+var situations = []Situation{
+	// The first four groups can occur together with a situation further down. Such a row asks for the first match below
+	// its group, quotes that cause, and does not match if that step is the better one.
+
+	// Voters cannot reach each other.
+	{"PeerURLWrong", wrongURLComesFirst, linkCause, linkStep, memberDown},
+	{"VotersDisconnected", cutComesFirst, linkCause, linkStep, memberDown},
+	{"LinkAlsoFails", linkFails, causeBelowAndLink, stepWithoutLinks, memberDown},
+
+	// A node publishes its fault, or its opinion.
+	{"NodeCannotUseData", faultComesFirst(model.BlocksData), faultCause, faultStep, memberDown},
+	{"NodeCannotVote", faultComesFirst(model.BlocksMember), faultCause, faultStep, memberDown},
+	{"NodeCannotReboot", faultComesFirst(model.BlocksUpdates), faultCause, faultStep, nothingReboots},
+	{"OtherNodeKnowsMore", otherNodeKnowsMore, opinionCause, opinionStep, stateUnknown},
+
+	// Something keeps the agents from their work.
+	{"AgentSilent", silentAgentBlocks, silentAgentCause, startSilentAgent, stateUnknown},
+	{"ReplacementSuspended", suspensionBlocks, suspensionCause, resumeLaunch, memberDown},
+	{"LockHeldLong", lockBlocks, lockCause, releaseOldLock, nothingReboots},
+
+	// A voter serves only between crashes.
+	{"VoterKeepsCrashing", crashesComeFirst, crashCause, findCrashCause, memberDown},
+	{"VoterAlsoCrashes", voterKeepsCrashing, crashesAndCauseBelow, stepWithoutCrashes, memberDown},
+
+	// The cluster begins or ends, or this node knows none.
+	{"Founding", isFounding, foundingCause, awaitFounding, allLost},
+	{"Recovering", isRecovering, recoveryCause, recoveryStep, majorityLost},
+	{"FinalBackup", makesFinalBackup, finalBackupCause, awaitFinalBackup, allLost},
+	{"FinalBackupComplete", hasFinalBackup, completeBackupCause, awaitTermination, allLost},
+	{"StaysAtZero", both(endsWithoutQuorum, staysForVoter), stayingCause, keepOrTerminate, majorityLost},
+	{"EndsWithoutQuorum", endsWithoutQuorum, zeroCause, raiseCapacity, majorityLost},
+	{"JoinNeedsOperator", joinNeedsOperator, questionCause, questionStep, stateUnknown},
+	{"ClusterMissing", noMemberResponds, questionCause, askOthersFirst, allLost},
+	{"LeavesAfterAllVoters", both(leavesAlone, lastVotersAreLost), allLostCause, allLostStep, allLost},
+	{"LeavesWithoutQuorum", both(leavesAlone, lossIsHidden), hiddenLossCause, recoverIfDown, majorityLost},
+	{"LeavesAlone", leavesAlone, leavingCause, awaitOtherMembers, stateUnknown},
+	{"NoClusterYet", hasNoClusterYet, noClusterCause, awaitCluster, allLost},
+
+	// etcd refuses writes because of an alarm.
+	{"AlarmAndDataDiffers", both(hasCorruptAlarm, dataDiffers), alarmAndDifference, differenceStep, wrongData},
+	{"AlarmDoesNotEnd", both(hasCorruptAlarm, cannotEndAlarm), alarmNotEnded, endAlarmYourself, wrongData},
+	{"AlarmIsOver", both(hasCorruptAlarm, allDataAgrees), alarmCause, awaitEndOfAlarm, wrongData},
+	{"AlarmOnOnlyVoter", both(hasCorruptAlarm, hasOneVoter), alarmCause, restoreOrAccept, wrongData},
+	{"AlarmAndVoterDown", both(hasCorruptAlarm, hasUnhealthyVoter), alarmAndVoterDown, startForComparison, wrongData},
+	{"AlarmNotCompared", both(hasCorruptAlarm, cannotCompare), alarmNotCompared, compareAgain, wrongData},
+	{"CorruptAlarm", hasCorruptAlarm, alarmCause, awaitComparison, wrongData},
+	{"FullWithoutDetails", both(isFull, knowsNoSizes), fullCause, askMember, databaseFull},
+	{"FullDefragFails", fullAnd(model.SpaceFailed), defragFailure, correctDefrag, databaseFull},
+	{"FullSizeUnknown", fullAnd(model.SpaceUnknown), unknownSizeCause, findSize, databaseFull},
+	{"FullNeedsDefrag", fullAnd(model.SpaceNeedsRequest), fullCause, requestDefrag, databaseFull},
+	{"FullAndDataDiffers", both(fullAnd(model.SpacePending), differenceDelaysDefrag), fullAndDifference, repairStep, wrongData},
+	{"FullDefragPending", fullAnd(model.SpacePending), pendingDefragCause, awaitDefrag, databaseFull},
+	{"FullOfHistory", both(fullAnd(model.SpaceStillFull), isNotCompacted), historyCause, compactHistory, databaseFull},
+	{"FullQuotaUnknown", both(fullAnd(model.SpaceStillFull), quotaIsUnknown), unknownQuotaCause, checkQuota, databaseFull},
+	{"FullOfLiveData", fullAnd(model.SpaceStillFull), liveDataCause, deleteKeys, databaseFull},
+	{"NoLongerFull", isFull, oldAlarmCause, awaitEndOfFull, databaseFull},
+
+	// No voter serves this node.
+	{"CutOff", both(noneServes, servesOtherNode), cutOffCause, checkThisNode, stateUnknown},
+	{"AllVotersLost", both(noneServes, allVotersAreLost), allLostCause, allLostStep, allLost},
+	{"LossHidden", both(noneServes, lossIsHidden), hiddenLossCause, recoverIfDown, majorityLost},
+	{"NoVoterResponds", downFor(model.NotVoter, model.HasLeader, model.EtcdUnresponsive, model.LeaderStalled), noResponseCause, awaitNextCheck, noLeader},
+	{"LeaderUnknown", downFor(model.LeaderUnknown), unknownLeaderCause, explainDiagnosis, stateUnknown},
+	{"Electing", downFor(model.Electing), diagnosedCause, awaitElection, noLeader},
+	{"NoLeader", downFor(model.NoLeader), diagnosedCause, awaitRestarts, noLeader},
+	{"NeverHadLeader", both(downFor(model.QuorumLost), neverHadLeader), diagnosedCause, startAgain, majorityLost},
+	{"AwaitsRecovery", both(downFor(model.QuorumLost), agentsMayRecover), lostQuorumCause, recoveryStep, majorityLost},
+	{"QuorumLost", downFor(model.QuorumLost), diagnosedCause, regainQuorum, majorityLost},
+	{"VotersLostData", both(downFor(model.AgentsUnreachable), tooManyAreEmpty), emptyVotersCause, replaceLostData, majorityLost},
+	{"RestartingEtcd", both(downFor(model.AgentsUnreachable), restartsEtcd), restartCause, awaitSilentRestarts, noLeader},
+	{"AgentsUnreachable", downFor(model.AgentsUnreachable), diagnosedCause, checkOtherMachines, noLeader},
+	{"RestartsNotAllowed", downFor(model.ForceElectionDisabled, model.ForceElectionCooldown), diagnosedCause, forceElection, noLeader},
+	{"Down", noneServes, diagnosedCause, explainDiagnosis, noLeader},
+
+	// Some voters serve.
+	{"CannotCheck", both(hasUnhealthyVoter, cannotCheck), cannotCheckCause, checkThisNode, stateUnknown},
+	{"QuorumUnproven", quorumUnproven, unprovenCause, awaitProof, stateUnknown},
+	{"DataDiffers", dataDiffers, differenceCause, differenceStep, wrongData},
+	{"VotersUnhealthy", hasUnhealthyVoter, unhealthyCause, unhealthyStep, memberDown},
+	{"DowngradeEnabled", isDowngrading, downgradeCause, cancelDowngrade, memberDown},
+	{"VotersMissing", lacksVoter, missingCause, missingStep, memberDown},
+	{"Healthy", always, noCause, doNothing, firstSteps},
+}
+
+// These return what the status would say without a group of rows, and without those above it.
+func (a *adviser) withoutLinks() match     { return a.below("LinkAlsoFails") }
+func (a *adviser) ownView() match          { return a.below("OtherNodeKnowsMore") }
+func (a *adviser) withoutObstacles() match { return a.below("LockHeldLong") }
+func (a *adviser) withoutCrashes() match   { return a.below("VoterAlsoCrashes") }
+
+// The sections of the runbook.
+const (
+	firstSteps     = "runbook"
+	noLeader       = "no-leader"
+	majorityLost   = "a-majority-is-lost"
+	allLost        = "all-nodes-are-lost"
+	databaseFull   = "the-database-is-full"
+	wrongData      = "a-member-has-wrong-data"
+	memberDown     = "a-member-is-down"
+	stateUnknown   = "the-state-is-unknown"
+	nothingReboots = "nothing-reboots"
+)

@@ -1,0 +1,48 @@
+package status
+
+import (
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
+)
+
+// voterKeepsCrashing reports whether a cluster that accepts writes has an unstable voter.
+func voterKeepsCrashing(a *adviser) bool {
+	return len(a.unstable) > 0 && a.withoutCrashes().state.Serves()
+}
+
+// crashesComeFirst reports whether nothing else needs an operator. A wait for the next start would never end, and
+// the next crash would change the advice again.
+func crashesComeFirst(a *adviser) bool {
+	if !voterKeepsCrashing(a) {
+		return false
+	}
+	kind := a.withoutCrashes().step.Kind
+	return kind == model.StepNothing || kind == model.StepWait
+}
+
+func crashCause(a *adviser) cause {
+	c := crashesAndCauseBelow(a)
+	return c.because(model.MemberUnstable, c.text)
+}
+
+func crashesAndCauseBelow(a *adviser) cause {
+	c := a.withoutCrashes().cause
+	for _, v := range a.unstable {
+		if _, serves := lastServed(a.Pass, v.MemberReport); serves {
+			c.crashing++
+		}
+	}
+	if c.crashing >= c.serving {
+		c.state, c.mayFail = model.ClusterAtRisk, 0
+	} else if c.crashing > 0 {
+		c.state, c.mayFail = model.StateOf(c.voters, c.serving-c.crashing, a.capacity.Desired)
+	}
+	return c.after(c.reason, advice.CausesOf(a.unstable))
+}
+
+func stepWithoutCrashes(a *adviser) model.NextStep { return a.withoutCrashes().step }
+
+func findCrashCause(a *adviser) model.NextStep {
+	v := a.unstable[0]
+	return model.Decide("Find out why etcd crashes, for example for lack of memory. It "+advice.UntilStable+". To read its log, run on "+v.Name(), advice.EtcdJournal(a.Pass)).On(v.Instance)
+}

@@ -1,0 +1,199 @@
+package policy
+
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+)
+
+// situationCases has a case for each row of the table in internal/status/situations.go, in the same order.
+var situationCases = map[string]struct {
+	first, second string // patterns for the two lines
+	arrange       func(*scene)
+}{
+	"PeerURLWrong": {"^degraded.*peer URL https://3:2380 of i-3 does not lead", "etcdctl member update 3", func(s *scene) {
+		changePeer(&s.view, "i-3", func(o *model.Peer) {
+			o.WrongPeerURL = model.WrongPeerURL{Listed: "https://3:2380", Correct: "https://33:2380"}
+		})
+		s.lasts(time.Minute)
+	}},
+	"VotersDisconnected": {"^at-risk.*i-2 and i-3", "^Allow connections", func(s *scene) { cutOthers(&s.view); s.lasts(time.Minute) }},
+	"LinkAlsoFails": {"^at-risk.*2 voters are missing; .*i-2 and i-3", "^Wait, because the group launches", func(s *scene) {
+		s.view.Group.Value.Desired = 5
+		cutOthers(&s.view)
+		s.lasts(time.Minute)
+	}},
+	"NodeCannotUseData": {"^at-risk.*which is not mounted; i-1 ", "^Mount /var/lib/etcd", func(s *scene) { s.view = unmountedNode() }},
+	"NodeCannotVote":    {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksMember) }},
+	"NodeCannotReboot":  {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksUpdates) }},
+	"OtherNodeKnowsMore": {"^unknown.*; a reports: no quorum$", "^Restore", func(s *scene) {
+		s.emptyNode()
+		changePeer(&s.view, "a", func(o *model.Peer) {
+			o.HasData, o.Opinion = true, model.Opinion{State: model.ClusterDown, Text: "no quorum", Step: model.Decide("Restore", model.Command{})}
+		})
+	}},
+	"AgentSilent": {"^ok.*the agent of i-3 does not respond$", "systemctl start quorumd", func(s *scene) {
+		s.view.Peers["i-3"] = model.Fact[model.Peer]{Err: "refused"}
+		s.lasts(know.RebootWithin)
+	}},
+	"ReplacementSuspended": {"^at-risk.*Launch of group g is suspended; i-3 is terminated", "resume-processes", func(s *scene) {
+		s.thirdIsDown()
+		s.terminated("i-3")
+		changePeer(&s.view, "i-2", func(o *model.Peer) { o.Terminating = true })
+		s.view.Group.Value.Instances, s.view.Group.Value.LaunchSuspended = s.view.Group.Value.Instances[:2], true
+		s.lasts(time.Hour)
+		failProbe(&s.view, 3)
+	}},
+	"LockHeldLong": {"^ok.*i-3 has held the lock", "quorumd lock release", func(s *scene) {
+		s.view.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Reason: model.LockForOperator, Since: t0.Add(-48 * time.Hour)}}
+	}},
+	"VoterKeepsCrashing": {"^at-risk: 2 of 3 .*i-3 keeps crashing", "^Find out why etcd crashes", (*scene).thirdCrashes},
+	"VoterAlsoCrashes": {"^at-risk.*keeps crashing .*; a downgrade", "downgrade cancel", func(s *scene) {
+		s.thirdCrashes()
+		enableDowngrade(&s.view)
+	}},
+
+	"Founding": {"^unknown.*Bootstrapping", "^Wait, because the agents start a new cluster", func(s *scene) {
+		s.emptyNode()
+		requestBootstrap(&s.view, false)
+		s.decide()
+	}},
+	"Recovering": {"^down.*the quorum is lost", "^Wait, because the agents continue", func(s *scene) {
+		s.cfg, s.state, s.view = lostView()
+		s.view.Record.Recovery = &model.Recovery{Lost: 9}
+	}},
+	"FinalBackup": {"^down.*makes its last backup", "To keep the cluster", (*scene).lastVoterStopped},
+	"FinalBackupComplete": {"^down.*the final backup is complete", "they continue with this backup", func(s *scene) {
+		s.lastVoterStopped()
+		s.view.Outcomes[model.BackupKey(true)] = model.Outcome{Started: t0, Succeeded: t0}
+	}},
+	"StaysAtZero": {"^down.*i-1 stays, because i-3 possibly needs", "^To keep the cluster, start that member", func(s *scene) {
+		s.twoSilent()
+		s.scaledToZero()
+		s.view.Group.Value.Instances = s.view.Group.Value.Instances[:2]
+		s.lasts(time.Minute)
+		s.view.Members.At = t0.Add(-time.Hour)
+	}},
+	"EndsWithoutQuorum": {"^down.*about to be lost", "set the desired capacity above 0", func(s *scene) { s.twoSilent(); s.scaledToZero() }},
+	"JoinNeedsOperator": {"^unknown.*denied", "quorumd", func(s *scene) {
+		s.cfg, s.state, s.view = allLostView()
+		s.view.Requests, s.view.Group.Value.ClusterTag, s.view.Region = nil, "", model.Fact[model.Region]{Err: "denied"}
+	}},
+	"ClusterMissing": {"^unknown.*no listed node has data", "quorumd bootstrap --fresh", (*scene).emptyNode},
+	"LeavesAfterAllVoters": {"^unknown: all voters are terminated", "terminate this instance", func(s *scene) {
+		s.twoTerminated()
+		s.view.Record.Voters = model.VotersOf(s.view.Members.Value)[1:]
+		s.neverReadList()
+		s.leaves()
+	}},
+	"LeavesWithoutQuorum": {"^unknown: too few voters are left", "quorumd recover --yes", func(s *scene) {
+		s.hidesLoss()
+		s.view.Record.Voters = model.VotersOf(s.view.Members.Value)
+		s.neverReadList()
+		s.leaves()
+	}},
+	"LeavesAlone": {"^unknown: this node is leaving", "^Wait, because the agent looks for the other members", func(s *scene) {
+		s.twoSilent()
+		s.neverReadList()
+		s.leaves()
+	}},
+	"NoClusterYet": {"^unknown.*not found a cluster yet", "^Wait, because the agents look for the cluster", func(s *scene) {
+		s.view = model.View{Now: t0, Self: model.Self{Instance: "i-9"}}
+	}},
+
+	"AlarmAndDataDiffers": {"^down.*CORRUPT alarm, and .*i-3", "quorumd rejoin", func(s *scene) { s.corruptAlarm(); s.confirm("AAB") }},
+	"AlarmDoesNotEnd": {`^down.*cannot end it \(denied\)`, "etcdctl alarm disarm", func(s *scene) {
+		s.corruptAlarm()
+		s.view.Outcomes[model.EndCorruptAlarm{}.Key()] = model.Outcome{Failures: know.FailureLimit, LastErr: "denied"}
+	}},
+	"AlarmIsOver":       {"^down.*CORRUPT alarm$", "^Wait: the data of all voters agrees", func(s *scene) { s.corruptAlarm(); s.confirm("AAA") }},
+	"AlarmOnOnlyVoter":  {"^down.*CORRUPT alarm$", "^No other voter is left", func(s *scene) { s.keepVoters(1); s.corruptAlarm() }},
+	"AlarmAndVoterDown": {"^down.*i-3 does not serve", "^Start etcd on i-3", func(s *scene) { s.corruptAlarm(); s.thirdIsDown() }},
+	"AlarmNotCompared":  {"^down.*the data cannot be compared", "quorumd verify", func(s *scene) { s.corruptAlarm(); s.compare("A--") }},
+	"CorruptAlarm":      {"^down.*CORRUPT alarm$", "^Wait, and remove no member", (*scene).corruptAlarm},
+	"FullWithoutDetails": {"^down.*i-2 is full$", "run on i-1: quorumd status", func(s *scene) {
+		s.cfg.Role, s.view.Self.Instance, s.view.Record = model.RoleWorker, "i-9", model.Record{}
+		s.full(model.SpaceReport{})
+	}},
+	"FullDefragFails": {"^down.*i-2 cannot be defragmented: no room", "^Correct this error on i-2", func(s *scene) { s.full(model.SpaceReport{Err: "no room"}) }},
+	"FullSizeUnknown": {"^down.*on i-3, etcd does not respond", "^Wait, because i-3 may be rebooting", func(s *scene) {
+		s.full(model.SpaceReport{})
+		s.thirdIsDown()
+	}},
+	"FullNeedsDefrag": {"^down.*i-2 is full$", "quorumd defrag --all", func(s *scene) { s.full(model.SpaceReport{NeedsRequest: true}) }},
+	"FullAndDataDiffers": {"^down.*i-2 is full.*, and .*i-3", "quorumd rejoin", func(s *scene) {
+		s.confirm("AAB")
+		s.full(model.SpaceReport{Turn: true})
+		s.lasts(2 * time.Hour)
+	}},
+	"FullDefragPending": {"^down.*i-2 is full", "^Wait until the agents have defragmented", func(s *scene) { s.full(model.SpaceReport{Turn: true}) }},
+	"FullOfHistory":     {"^down.*i-2 is full$", "etcdctl compaction 50", func(s *scene) { s.full(model.SpaceReport{Defragmented: 1, StillFull: true}) }},
+	"FullQuotaUnknown": {"^down.*its quota cannot be read", "^If the quota is higher", func(s *scene) {
+		s.fullAfterCompaction()
+		changeHealth(&s.view, func(h *model.Health) { h.Quota = 0 }, 2)
+	}},
+	"FullOfLiveData": {"^down.*live data fills the quota", "^Delete keys", (*scene).fullAfterCompaction},
+	"NoLongerFull":   {"^down.*no database is full any more", "^Wait, because the agents end the alarm", func(s *scene) { fillDatabases(&s.view, 50, 50, 50) }},
+
+	"CutOff": {"^unknown.*i-4 reports that etcd serves", "quorumd doctor", func(s *scene) {
+		s.twoSilent()
+		s.view.Peers["i-4"] = model.Observed(model.Peer{Instance: "i-4", Opinion: model.Opinion{State: model.ClusterAtRisk}}, t0)
+		s.lasts(time.Minute)
+	}},
+	"AllVotersLost": {"^down.*all voters are terminated, and the learner", "restore the backup on another node", func(s *scene) {
+		s.stuck(know.Leaderless, know.NoReport)
+		s.terminated("i-2")
+		s.view.Members.Value.Members[0].Learner, s.view.LocalEtcd.Value.Learner = true, true
+	}},
+	"LossHidden": {"too few voters are left", "quorumd recover --yes", func(s *scene) {
+		s.hidesLoss()
+	}},
+	"NoVoterResponds": {"^unknown: no voter responds to this node", "^Wait, and terminate no instance", func(s *scene) { s.stuck(know.KnowsLeader, know.KnowsLeader, know.KnowsLeader) }},
+	"LeaderUnknown":   {"^unknown.*prevent the check for a leader", "explain LeaderUnknown", func(s *scene) { s.stuck(know.Inconclusive, know.NoReport, know.NoReport) }},
+	"Electing":        {"^down", "^Wait, because etcd elects a leader", func(s *scene) { s.stuck(know.Leaderless, know.Starting, know.Starting) }},
+	"NoLeader":        {"^down.*3 of 3 voters know no leader", "^Wait, because the agents restart etcd", func(s *scene) { s.stuck(know.Leaderless, know.Leaderless, know.Leaderless) }},
+	"NeverHadLeader": {"^down", "^This node has never seen a leader", func(s *scene) {
+		s.twoTerminated()
+		s.neverReadList()
+		pr := &model.Proposal{GroupARN: "arn", Committed: true, Members: []model.ProposedMember{
+			{Instance: "i-1", PeerURL: "https://1:2380"}, {Instance: "i-2", PeerURL: "https://2:2380"}, {Instance: "i-3", PeerURL: "https://3:2380"}}}
+		s.view.Record.Member, s.view.Data.Value.Member = pr.MemberID("i-1"), pr.MemberID("i-1")
+		s.view.Record.Proposal, s.view.Record.Cluster, s.view.Data.Value.Cluster = pr, pr.ClusterID(), pr.ClusterID()
+	}},
+	"AwaitsRecovery": {"^down.*2 of 3 voters are terminated", "^Wait, because the agents continue", (*scene).twoTerminated},
+	"QuorumLost":     {"^down.*2 of 3 voters are terminated", "^Bring a lost machine back", func(s *scene) { s.twoTerminated(); s.cfg.Recover = false }},
+	"VotersLostData": {"^down.*the data of i-2, i-3 is lost", "explain QuorumLost", func(s *scene) {
+		s.twoSilent()
+		for id := range s.view.Peers {
+			s.view.Peers[id] = model.Observed(model.Peer{Instance: id}, t0)
+		}
+	}},
+	"RestartingEtcd": {"^down.*no report from i-2, i-3", "^Wait, because the agents restart etcd", func(s *scene) {
+		s.twoSilent()
+		s.view.Record.Restart = &model.RestartAttempt{Plan: model.RestartPlan{Attempt: 1, Round: 1, Order: []model.MemberID{2, 1, 3}}, Since: t0, Attempts: 1}
+	}},
+	"AgentsUnreachable": {"^down.*no report from i-2, i-3", "^Check the other machines", (*scene).twoSilent},
+	"RestartsNotAllowed": {"^down.*know no leader", "quorumd force-election", func(s *scene) {
+		s.stuck(know.Leaderless, know.Leaderless, know.Leaderless)
+		s.cfg.Force.Enabled = false
+		s.lasts(time.Minute)
+	}},
+	"Down": {"^down", "^Find the cause: quorumd explain AttemptsExhausted", func(s *scene) {
+		s.stuck(know.Leaderless, know.Leaderless, know.Leaderless)
+		s.cfg.Force.MaxAttempts = 0
+		s.lasts(time.Minute)
+	}},
+
+	"CannotCheck": {"^unknown: this node cannot check", "quorumd doctor", func(s *scene) { s.stuck(know.Inconclusive, know.Serving, know.Serving) }},
+	"QuorumUnproven": {"^unknown.*probably down", "the agent checks the voters again", func(s *scene) {
+		s.view.Now = t0.Add(time.Second)
+		failProbe(&s.view, 2)
+		failProbe(&s.view, 3)
+	}},
+	"DataDiffers":      {"^at-risk: 2 of 3 .*i-3", "Run on i-3: quorumd rejoin", func(s *scene) { s.confirm("AAB") }},
+	"VotersUnhealthy":  {"^at-risk.*i-3 does not respond$", "^Wait, because i-3 may be rebooting", (*scene).thirdIsDown},
+	"DowngradeEnabled": {"^ok.*a downgrade of etcd is enabled", "downgrade cancel", func(s *scene) { enableDowngrade(&s.view) }},
+	"VotersMissing":    {"^at-risk.*a voter is missing$", "^Wait, because the group launches", func(s *scene) { s.keepVoters(2) }},
+	"Healthy":          {"^ok.*1 can fail without an outage$", "^: $", func(*scene) {}},
+}
