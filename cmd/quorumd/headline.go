@@ -24,43 +24,91 @@ func statusError(c peer.Cluster) error {
 	return stateError{exitUnhealthy}
 }
 
-// cluster returns the state of the cluster as this node's agent reports it. If that agent is
-// stalled or does not know the state, cluster returns the report of another agent, unless this
-// node has a fault that only its own agent knows.
+// commandSituations continues the agents' table of situations (agent/policy/internal/status) at its top, with what
+// only the command can see. The first match gives both lines. Without one, an agent's report gives them.
+var commandSituations = []struct {
+	name    string
+	when    func(report) bool
+	cause   func(report) peer.Cluster
+	step    func(report) model.NextStep
+	runbook string
+}{
+	{"AgentHangs", report.onlyAgentHangs, report.hangCause, report.findHang, "the-state-is-unknown"},
+	{"MachineIsBack", report.wouldTerminateLiveMachine, report.bestReport, report.awaitReturn, "a-member-is-down"},
+}
+
+// cluster returns the first two lines of the status.
 func (r report) cluster() peer.Cluster {
-	known := func(s peer.Status) bool {
-		return s.Cluster.State != "" && s.Cluster.State != string(model.ClusterUnknown)
-	}
-	if r.Warning == "" && (known(r.Self) || r.Self.Cluster.Local) {
-		return r.Self.Cluster
-	}
-	for _, o := range r.Others {
-		if o.Status != nil && o.Error == "" && known(*o.Status) {
-			c := o.Status.Cluster
-			node := model.InstanceID(o.Instance)
-			c.Text, c.Local = model.Naming(node, c.Text)+" (reported by "+o.Instance+")", false
-			c.SetStep(o.Status.Step().From(node))
+	for _, s := range commandSituations {
+		if s.when(r) {
+			c := s.cause(r)
+			c.SetStep(s.step(r))
 			return c
 		}
 	}
+	return r.bestReport()
+}
+
+// bestReport returns the state of the cluster as this node's agent reports it. If that agent is
+// stalled or does not know the state, it returns the report of another agent, unless this
+// node has a fault that only its own agent knows.
+func (r report) bestReport() peer.Cluster {
 	c := r.Self.Cluster
-	if r.Warning != "" {
-		c = peer.Cluster{Text: r.Warning}
-		c.SetStep(model.Decide("Find out why the agent hangs", model.CmdJournal.With("quorumd")).On(model.InstanceID(r.Self.Instance)))
+	if r.Warning == "" && (knowsState(r.Self) || c.Local) {
+		return c
+	}
+	if i := slices.IndexFunc(r.Others, remoteNode.knowsState); i >= 0 {
+		return r.Others[i].reportedCluster()
 	}
 	c.State = string(model.ClusterUnknown)
 	return c
 }
 
-// withoutTermination replaces the advice to terminate an instance whose agent has just responded to
-// this command. The agent that gave the advice has not seen yet that the instance is back.
-func (r report) withoutTermination(c peer.Cluster) peer.Cluster {
+func knowsState(s peer.Status) bool {
+	return s.Cluster.State != "" && s.Cluster.State != string(model.ClusterUnknown)
+}
+
+func (o remoteNode) knowsState() bool {
+	return o.Status != nil && o.Error == "" && knowsState(*o.Status)
+}
+
+// reportedCluster returns the two lines of another agent, as this node must show them.
+func (o remoteNode) reportedCluster() peer.Cluster {
+	c, node := o.Status.Cluster, model.InstanceID(o.Instance)
+	c.Text, c.Local = model.Naming(node, c.Text)+" (reported by "+o.Instance+")", false
+	c.SetStep(o.Status.Step().From(node))
+	return c
+}
+
+// onlyAgentHangs reports whether this node's agent is stalled, and no other agent knows the state.
+func (r report) onlyAgentHangs() bool {
+	return r.Warning != "" && !slices.ContainsFunc(r.Others, remoteNode.knowsState)
+}
+
+func (r report) hangCause() peer.Cluster {
+	return peer.Cluster{State: string(model.ClusterUnknown), Text: r.Warning}
+}
+
+func (r report) findHang() model.NextStep {
+	return model.Decide("Find out why the agent hangs", model.CmdJournal.With("quorumd")).On(model.InstanceID(r.Self.Instance))
+}
+
+func (r report) wouldTerminateLiveMachine() bool { return r.returnedInstance() != "" }
+
+// returnedInstance returns the instance that an agent advises to terminate, if that instance has just responded to
+// this command. The advising agent has not seen yet that it is back.
+func (r report) returnedInstance() string {
+	c := r.bestReport()
 	for _, o := range r.Others {
 		if o.Status != nil && c.Reason == string(model.VotersUnhealthy) && slices.Contains(strings.Fields(c.Command), o.Instance) {
-			c.SetStep(model.Wait("Wait, because "+o.Instance+" responds again", time.Now().Add(seenWithin)))
+			return o.Instance
 		}
 	}
-	return c
+	return ""
+}
+
+func (r report) awaitReturn() model.NextStep {
+	return model.Wait("Wait, because "+r.returnedInstance()+" responds again", time.Now().Add(seenWithin))
 }
 
 // seenWithin is how long an agent needs to notice that another one responds.

@@ -1,21 +1,53 @@
 package main
 
 import (
+	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/peer"
 )
 
-// TestWithoutTermination checks that the command drops the advice to terminate an instance only if
-// the agent of this instance responds.
-func TestWithoutTermination(t *testing.T) {
-	c := peer.Cluster{Reason: "VotersUnhealthy", Do: "replace it", Command: "aws autoscaling terminate-instance-in-auto-scaling-group --instance-id i-c"}
-	r := report{Others: []remoteNode{{Instance: "i-b", Status: &peer.Status{}}, {Instance: "i-c", Error: "timed out"}}}
-	if got := r.withoutTermination(c); got != c {
-		t.Errorf("while i-c does not respond: got %+v, want %+v", got, c)
+// adviseTermination returns the report of an agent that advises to terminate i-c, whose agent has this status.
+func adviseTermination(third *peer.Status) report {
+	c := peer.Cluster{State: "at-risk", Text: "i-c does not respond", Reason: "VotersUnhealthy",
+		Do: "replace it", Command: "aws autoscaling terminate-instance-in-auto-scaling-group --instance-id i-c"}
+	return report{Self: peer.Status{Cluster: c}, Others: []remoteNode{{Instance: "i-b", Status: &peer.Status{}}, {Instance: "i-c", Status: third}}}
+}
+
+// TestCommandSituations checks that each row has its own case, which reaches it, and a section of the runbook.
+func TestCommandSituations(t *testing.T) {
+	cases := map[string]struct {
+		report report
+		want   []string // state, text, advice and command
+	}{
+		"AgentHangs":    {report{Warning: "stalled"}, []string{"unknown", "stalled", "Find out why the agent hangs", "journalctl -u quorumd"}},
+		"MachineIsBack": {adviseTermination(&peer.Status{}), []string{"at-risk", "i-c does not respond", "Wait, because i-c responds again", ""}},
 	}
-	r.Others[1].Status = &peer.Status{}
-	if got := r.withoutTermination(c); got.Command != "" || got.Do != "Wait, because i-c responds again" {
-		t.Errorf("after i-c has responded: got %+v, want the advice to wait", got)
+	page, err := os.ReadFile("../../docs/runbook.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range commandSituations {
+		if !strings.Contains(strings.ToLower(string(page)), "# "+strings.ReplaceAll(row.runbook, "-", " ")+"\n") {
+			t.Errorf("%s refers to docs/runbook.md#%s, which does not exist", row.name, row.runbook)
+		}
+		c, tested := cases[row.name]
+		if !tested {
+			t.Fatalf("%s has no case, or another row has the same name", row.name)
+		}
+		delete(cases, row.name)
+		if got := c.report.cluster(); !row.when(c.report) || !slices.Equal([]string{got.State, got.Text, got.Do, got.Command}, c.want) {
+			t.Errorf("%s: got %+v, want %q", row.name, got, c.want)
+		}
+	}
+}
+
+// TestTerminationOfSilentMachine checks that the command keeps the advice to terminate an instance that does not respond.
+func TestTerminationOfSilentMachine(t *testing.T) {
+	r := adviseTermination(nil)
+	if got := r.cluster(); got != r.Self.Cluster {
+		t.Errorf("got %+v, want %+v", got, r.Self.Cluster)
 	}
 }

@@ -253,7 +253,7 @@ func readReport(ctx context.Context, read statusFunc, client *http.Client) (repo
 	err = g.Wait()
 	r.Group = r.newestGroup()
 	r.Others = slices.DeleteFunc(r.Others, r.hasLeft)
-	r.Cluster = r.withoutTermination(r.cluster())
+	r.Cluster = r.cluster()
 	return r, err
 }
 
