@@ -199,15 +199,19 @@ func (m *plainMachine) run(script string) string {
 // await repeats a script until it succeeds.
 func (m *plainMachine) await(script string) {
 	m.t.Helper()
+	if err := m.retry(script); err != nil {
+		result.Fatal(m.t, err)
+	}
+}
+
+// retry is like await, but returns the error if the script does not succeed in time.
+func (m *plainMachine) retry(script string) error {
 	ctx, cancel := context.WithTimeout(m.t.Context(), forOneChange)
 	defer cancel()
-	err := fleetcheck.Until(ctx, 200*time.Millisecond, script+" to succeed", func(ctx context.Context) error {
+	return fleetcheck.Until(ctx, 200*time.Millisecond, script+" to succeed", func(ctx context.Context) error {
 		_, err := m.try(ctx, script)
 		return err
 	})
-	if err != nil {
-		result.Fatal(m.t, err)
-	}
 }
 
 // refuses runs a script that must fail with the given text in its output.

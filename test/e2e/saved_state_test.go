@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -65,10 +66,12 @@ func TestRestoreAfterShrink(t *testing.T) {
 	startEtcd(all, "LISTEN_METRICS_URLS=http://0.0.0.0:2381")
 	adopt(all)
 	a, b, c, d := all[0], all[1], all[2], all[3]
-	cutOff := func(m *plainMachine) {
-		if _, err := m.CutPeers(b.Addr(), c.Addr()); err != nil {
+	cutOff := func(m *plainMachine) (heal func() error) {
+		heal, err := m.CutPeers(b.Addr(), c.Addr())
+		if err != nil {
 			t.Fatal(err)
 		}
+		return heal
 	}
 	const stop, restore = "systemctl stop quorumd; systemctl stop etcd", "quorumd restore --yes /srv/etcd/data"
 	a.await(`for node in etcd1 etcd2 etcd3; do grep "\"$node\"" /var/lib/quorumd/record.json; done`)
@@ -81,14 +84,22 @@ func TestRestoreAfterShrink(t *testing.T) {
 	d.await("quorumd status --verbose | grep '^etcd .*no data'")
 	cutOff(a)
 	a.run("systemctl start quorumd")
-	a.await("quorumd status --output json | grep 'etcd3 reports that etcd serves'")
-	a.await("quorumd status | grep '^etcd AT RISK.*reported by etcd3'")
+	// A wrong status must not hide what the restore does.
+	if err := a.retry("quorumd status --output json | grep 'etcd3 reports that etcd serves'; quorumd status | grep '^etcd AT RISK.*reported by etcd3'"); err != nil {
+		result.Error(t, err)
+	}
 	a.run(stop)
-	a.refuses(restore+" --others-stopped", "the agent of etcd3 reports that etcd has a leader")
 
 	t.Log("no agent that this node reaches knows of the leader")
-	cutOff(d)
+	heal := cutOff(d)
 	d.await("! quorumd status")
 	a.refuses(restore, "etcd1, etcd2 may have the old data")
+
+	t.Log("the former voter reports the leader")
+	if err := heal(); err != nil {
+		t.Fatal(err)
+	}
+	d.await("quorumd status | grep '^etcd \\(OK\\|AT RISK\\)'")
+	a.refuses(restore+" --others-stopped", "the agent of etcd3 reports that etcd has a leader")
 	b.run("etcdctl put key value")
 }
