@@ -16,7 +16,9 @@ import (
 // TestStaticUninstall installs a cluster with the script of quorumd init, and types the manual's steps that
 // uninstall it. The agents' certificates last one minute, which stands for the default of 30 days.
 func TestStaticUninstall(t *testing.T) {
-	s := installByScript(t, "certificates.lifetime: 1m")
+	s := startEmptyMachines(t)
+	s.installByScript(s.all, "certificates.lifetime: 1m")
+	s.awaitHealthy()
 	a := s.all[0]
 	a.run("quorumd certificate billing --write-ca /root/ca.pem >/root/billing.pem")
 	a.refuses("quorumd certificate --node", "the agent runs")
@@ -58,8 +60,8 @@ func TestStaticUninstall(t *testing.T) {
 	a.await(client + "endpoint health --cluster")
 }
 
-// installByScript starts a cluster of three machines. setting is a further line of its quorumd.yaml.
-func installByScript(t *testing.T, setting string) *staticCluster {
+// startEmptyMachines boots three machines that have the binaries of quorumd and etcd in /srv.
+func startEmptyMachines(t *testing.T) *staticCluster {
 	s := &staticCluster{t: t, unit: etcdUnit}
 	var cfg Config
 	cfg.setDefaults()
@@ -68,7 +70,6 @@ func installByScript(t *testing.T, setting string) *staticCluster {
 	s.lab, err = systemdlab.New(t.Context(), systemdlab.Options{Logf: t.Logf})
 	s.must(err)
 	t.Cleanup(s.close)
-	var nodes []string
 	for n := range byte(3) {
 		h, err := s.lab.AddHost(systemdlab.HostSpec{Name: fmt.Sprintf("etcd%d", n), Addr: cfg.address(11 + n)})
 		s.must(err)
@@ -79,20 +80,26 @@ func installByScript(t *testing.T, setting string) *staticCluster {
 		s.forbidMetadata(h)
 		s.must(h.Start(t.Context()))
 		s.all = append(s.all, &plainMachine{Host: h, t: t, env: "PATH=/usr/local/bin:$PATH"})
-		nodes = append(nodes, h.Name()+"="+h.Addr().String())
 	}
-	a := s.all[0]
+	return s
+}
+
+// installByScript starts a cluster on these machines. Each setting is a further line of its quorumd.yaml.
+func (s *staticCluster) installByScript(all []*plainMachine, settings ...string) {
+	var nodes []string
+	for _, m := range all {
+		nodes = append(nodes, m.Name()+"="+m.Addr().String())
+	}
+	a := all[0]
 	a.run("cd /root; /srv/quorumd init etcd --nodes " + strings.Join(nodes, ",") + " --etcd-url file:///srv/etcd --etcd-sha256 $(sha256sum </srv/etcd | cut -c-64)")
-	a.run("cd /root; echo '" + setting + "' >>etcd/quorumd.yaml; /srv/quorumd init etcd --update")
+	a.run("cd /root; echo '" + strings.Join(settings, "\n") + "' >>etcd/quorumd.yaml; /srv/quorumd init etcd --update")
 	script, err := a.ReadFile("/root/etcd/install.sh")
 	s.must(err)
-	for _, m := range s.all {
+	for _, m := range all {
 		s.must(m.WriteFile("/root/install.sh", script, 0o600))
 		m.run("sh </root/install.sh")
 	}
 	a.await(bootstrap)
-	s.awaitHealthy()
-	return s
 }
 
 // excludeFromNeedrestart checks that the script's file satisfies quorumd doctor, and that the advised
