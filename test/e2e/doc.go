@@ -75,6 +75,8 @@
 // etcd, and without the emulated AWS. In TestStaticOwnURLs, TestStaticListedURLs and TestStaticSRV,
 // nodes with host names, two networks, NAT, TLS and SRV records lose their data. TestStaticUninstall
 // checks that etcd still serves when the certificates of the removed agents would have expired.
+// TestStaticNeedrestart runs Debian's needrestart after each kind of installation. TestStaticDiskSwap
+// replaces the disk of a node whose data has gone wrong twice.
 //
 // When a test fails, the journals of all hosts and the group's event log are in .cache/e2e/<test>.
 package e2e
