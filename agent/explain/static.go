@@ -1,18 +1,13 @@
 package explain
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
-// Static returns the descriptions for a node on the platform static, by topic. It leaves out what
-// cannot happen there.
+// Static returns all descriptions for a node on the platform static, by topic. A word without a text for that
+// platform has its general text.
 func Static() []Entry {
 	var all []Entry
 	for _, e := range entries {
-		if !slices.Contains(awsOnly, e.Name) {
-			all = append(all, e.OnStatic())
-		}
+		all = append(all, e.OnStatic())
 	}
 	return all
 }
@@ -31,18 +26,6 @@ func StaticMessageID(word string) string {
 		return MessageID("static " + word)
 	}
 	return MessageID(word)
-}
-
-// awsOnly has the reasons, warnings and alerts that cannot occur on the platform static.
-var awsOnly = []string{
-	"MetadataUnavailable", "Leaving", "ScalingToZero", "LastVoter", "FinalBackup", "EndsWithoutBackup", "AwaitReplacement",
-	"AwaitNameExpiry", "AwaitHook", "Left", "DeadlineExceeded", "TerminationCanceled", "InstanceTerminating", "MemberTerminating",
-	"WritingName", "WritingImage", "WritingTag", "RemovingDeadMember", "TerminatedMemberResponds",
-	"NotInService", "NotInGroup", "WitnessUnavailable", "StoreConflict", "OtherCluster", "SecondGroup", "AwaitCapacity", "ExistingData",
-	"TaggingInstance", "AbandoningLaunch", "WeightedCapacity", "AwaitEtcdImage", "Recovering",
-	"NoLaunchHook", "NoTerminateHook", "ShortHook", "Retained", "Detached", "ImageGone", "ImageOld", "TemplateOld", "HooksUnavailable",
-	"ScheduledEvent", "Recovered", "Abandoned", "NoMemberTag", "NameFailing", "GroupTagFailing", "ImageFailing",
-	"EtcdImageFailing", "MissingPermission", "ClockWrong", "QuorumInOneZone", "LifecycleHookExpires",
 }
 
 // These steps are part of several descriptions.

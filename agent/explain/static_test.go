@@ -1,26 +1,36 @@
 package explain
 
 import (
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/awswords"
 )
 
-// TestStaticHasNoWordAboutAWS checks all that a node on the platform static can show, including the
-// descriptions of the alerts.
-func TestStaticHasNoWordAboutAWS(t *testing.T) {
-	for _, e := range Static() {
-		text := e.Meaning + " " + e.Do
+// TestStaticTextsHaveNoWordAboutAWS checks each description that has a text for the platform static, including the
+// part that it shares with AWS.
+func TestStaticTextsHaveNoWordAboutAWS(t *testing.T) {
+	for name := range staticTexts {
+		e, found := Find(name)
+		if !found {
+			t.Errorf("static.go has the unknown name %s", name)
+		}
+		text := e.OnStatic().Meaning + " " + e.OnStatic().Do
 		if word := awswords.AboutAWS(text); word != "" || strings.Contains(text, "quorumd recover") {
-			t.Errorf("%s: the text is about AWS (%q): add the name to staticTexts, or to awsOnly: %s", e.Name, word, text)
+			t.Errorf("%s: the text for the platform static is about AWS (%q): %s", name, word, text)
 		}
 	}
-	for _, name := range slices.AppendSeq(slices.Clone(awsOnly), maps.Keys(staticTexts)) {
-		if _, found := Find(name); !found {
-			t.Errorf("static.go has the unknown name %s", name)
+}
+
+// TestStaticDeniesNoWord checks that each word has its general text, unless it has one for the platform static.
+func TestStaticDeniesNoWord(t *testing.T) {
+	all, static := All(), Static()
+	if len(static) != len(all) {
+		t.Fatalf("the platform static has %d descriptions, want %d", len(static), len(all))
+	}
+	for i, e := range all {
+		if _, differs := staticTexts[e.Name]; !differs && static[i] != e {
+			t.Errorf("got %+v, want %+v", static[i], e)
 		}
 	}
 }

@@ -92,9 +92,6 @@ func (a *app) findEntries(words []string) ([]explain.Entry, error) {
 				found = append(found, e)
 			}
 		}
-		if e, known := explain.Find(w); len(found) == n && known {
-			found = append(found, explain.Entry{Name: e.Name, Topic: e.Topic, Meaning: "This does not occur on the platform static."})
-		}
 		if len(found) == n {
 			return nil, unknownReason(w, all)
 		}

@@ -105,7 +105,7 @@ func TestStatic(t *testing.T) {
 	s.check(writer, later)
 	for _, m := range s.all {
 		s.show(m)
-		s.said(m.run("journalctl --catalog --unit quorumd --output short; quorumd explain"))
+		s.said(m.run("journalctl --catalog --unit quorumd --output short; quorumd explain MemberUnhealthy QuorumLost"))
 	}
 }
 
