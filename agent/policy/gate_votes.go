@@ -226,7 +226,10 @@ func stillVotes(p *know.Pass) string {
 // hasNoVote reports whether this node certainly has no vote in a cluster that can serve.
 func hasNoVote(p *know.Pass) bool {
 	hasNoMember := p.Own == 0 // an unknown member is in p.MemberUnclear
-	return hasNoMember || p.WasRemoved(p.ID) || p.NeverFounded() || p.ClusterEnded()
+	if hasNoMember || p.WasRemoved(p.ID) {
+		return true
+	}
+	return p.NeverFounded() || p.ClusterEnded()
 }
 
 // endsWithGroup reports whether this node's voter ends with a group that was scaled to zero or

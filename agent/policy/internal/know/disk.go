@@ -40,7 +40,8 @@ func (p *Pass) ForeignUnmounted() string {
 func (p *Pass) HasDataToSave() bool {
 	d, rec := p.View.Data.Value, p.Record()
 	own := d.Cluster == rec.Cluster || d.Cluster.String() == p.View.Group.Value.ClusterTag || rec.Recovery.UnderWay()
-	return p.Config.Backups() && !d.Empty && own && p.WrongStart() == nil
+	hasOwnData := !d.Empty && own && p.WrongStart() == nil
+	return p.Config.Backups() && hasOwnData
 }
 
 // VolumesRemain reports whether the volumes of the terminated instances might still exist, and the

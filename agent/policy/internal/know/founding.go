@@ -23,7 +23,8 @@ func (p *Pass) Founds() (model.Founding, bool) {
 // HasServed reports whether a member of a cluster responds, or another node has its data. A founder's
 // record can be older than that, for example if the machine was reset to a snapshot.
 func (p *Pass) HasServed(c model.ClusterID) bool {
-	return p.HasList && p.List.Cluster == c || slices.ContainsFunc(p.RecentPeers(), func(o model.Peer) bool { return o.HasData && o.DataCluster == c })
+	hasItsData := func(o model.Peer) bool { return o.HasData && o.DataCluster == c }
+	return p.Serves(c) || slices.ContainsFunc(p.RecentPeers(), hasItsData)
 }
 
 // WithoutFence returns the listed nodes that are not known to have a cluster in their fence. It

@@ -86,7 +86,8 @@ func (p *Pass) TerminatingInstance(id model.InstanceID) bool {
 func (p *Pass) IsAbandoned(id model.InstanceID) bool {
 	g := p.View.Group
 	i, ok := g.Value.Find(id)
-	if !ok || !i.State.Terminates() || i.State.Retained() || !IsFresh(p, model.SourceGroup, g, LifecycleStale) {
+	isEnding := ok && i.State.Terminates() && !i.State.Retained()
+	if !isEnding || !IsFresh(p, model.SourceGroup, g, LifecycleStale) {
 		return false
 	}
 	return p.UnresponsiveFor(id, max(min(p.Config.CoordinatorTimeout, p.TerminateTimeout()/2), p.Config.StaleAfter))
@@ -134,7 +135,8 @@ func (p *Pass) ZeroUntil() time.Time {
 // node's saved member, and a member of that other cluster responds.
 func (p *Pass) GroupHasNewCluster() bool {
 	saved := p.Record().Cluster
-	return saved != 0 && p.HasList && saved != p.List.Cluster && p.View.Group.Value.ClusterTag == p.List.Cluster.String()
+	otherServes := saved != 0 && p.HasList && saved != p.List.Cluster
+	return otherServes && p.View.Group.Value.ClusterTag == p.List.Cluster.String()
 }
 
 // TwoLocks describes a member whose agent uses another cluster name than this agent. It returns
@@ -167,7 +169,8 @@ func (p *Pass) UsesOtherName(id model.InstanceID) bool {
 // ReplacementWaits reports whether the group has a healthy instance that has no voter yet.
 func (p *Pass) ReplacementWaits() bool {
 	return slices.ContainsFunc(p.View.Group.Value.Instances, func(i model.GroupInstance) bool {
-		return (i.State.Pending() || i.State == model.StateInService) && !i.Unhealthy && !p.HasVoter(i.ID)
+		shouldServe := i.State.Pending() || i.State == model.StateInService
+		return shouldServe && !i.Unhealthy && !p.HasVoter(i.ID)
 	})
 }
 
@@ -180,7 +183,8 @@ func (p *Pass) IsSpare(i model.GroupInstance) bool {
 	r, read := p.Region(p.State.NoTagSince)
 	_, tagged := r.Members[i.ID]
 	report := p.View.Peers[i.ID].Value
-	return read && !tagged && !report.HasData && report.Member == 0
+	reportsNoMember := !report.HasData && report.Member == 0
+	return read && !tagged && reportsNoMember
 }
 
 // Founders returns the instances of the group that must agree on the initial cluster.

@@ -50,11 +50,12 @@ func (p *Pass) identifyByPort(runs, disk, saved model.Identity) (own model.Ident
 // etcd does not respond.
 func (p *Pass) identifyByDisk(disk, saved model.Identity) (own model.Identity, problem string) {
 	dir := p.View.Data.Value.Dir
+	runsWithoutIDs := disk.IsZero() && saved.IsZero() && p.EtcdRuns()
 	switch {
-	case disk.IsZero() && saved.IsZero() && p.EtcdRuns() && !p.View.Data.Known():
+	case runsWithoutIDs && !p.View.Data.Known():
 		return model.Identity{}, fmt.Sprintf("etcd runs, but neither its client port %s nor its data directory shows which member it is: %s",
 			p.View.Self.ClientURL, p.View.Data.Err)
-	case disk.IsZero() && saved.IsZero() && p.EtcdRuns():
+	case runsWithoutIDs:
 		return model.Identity{}, fmt.Sprintf("etcd runs, but its data is not in %s: set etcd.data_dir to the directory that etcd uses", dir)
 	case disk.IsZero() || disk == saved:
 		return saved, ""
@@ -77,7 +78,8 @@ func (p *Pass) onDisk(saved model.Identity) model.Identity {
 	if isReplaced := p.HasList && slices.Contains(p.List.Replaced, id.Cluster); isReplaced && id != saved && p.EtcdStopped() {
 		return model.Identity{}
 	}
-	if m, ok := p.List.Find(id.Member); ok && id != saved && !p.EtcdRuns() && p.BelongsElsewhere(m) {
+	m, listed := p.List.Find(id.Member)
+	if isOfOtherNode := listed && p.BelongsElsewhere(m); isOfOtherNode && id != saved && !p.EtcdRuns() {
 		return model.Identity{}
 	}
 	return id
@@ -88,7 +90,8 @@ func (p *Pass) onDisk(saved model.Identity) model.Identity {
 // still belong to this node, because it can be on a separate volume.
 func (p *Pass) IsCopy() bool {
 	r, d := p.View.Record, p.View.Data.Value
-	return r.Instance != "" && r.Instance != p.View.Self.Instance && r.Member == d.Member && r.Cluster == d.Cluster
+	recordIsCopy := r.Instance != "" && r.Instance != p.View.Self.Instance
+	return recordIsCopy && r.Member == d.Member && r.Cluster == d.Cluster
 }
 
 // OnPort returns the member that responds on this node's client port. It ignores a response from
@@ -129,7 +132,8 @@ func (p *Pass) WasRemoved(id model.Identity) bool {
 		return true
 	}
 	_, listed := p.List.Find(id.Member)
-	return !listed && id.Cluster == p.List.Cluster && p.List.Via != 0 && p.List.Via != id.Member && p.ListIsFresh()
+	listIsOfOtherMember := id.Cluster == p.List.Cluster && p.List.Via != 0 && p.List.Via != id.Member
+	return !listed && listIsOfOtherMember && p.ListIsFresh()
 }
 
 // RemovedHere reports whether this agent has removed the member from the cluster. The removal
@@ -139,7 +143,8 @@ func (p *Pass) RemovedHere(id model.MemberID) bool {
 	r := p.View.Outcomes[model.RemoveMember{Member: id}.Key()]
 	_, listed := p.List.Find(id)
 	seen := listed && p.View.Members.At.After(r.Succeeded)
-	return id != 0 && r.Done() && !seen && r.Succeeded.After(p.View.Outcomes[model.StartEtcd{}.Key()].Ended)
+	removedAfterStart := r.Done() && r.Succeeded.After(p.View.Outcomes[model.StartEtcd{}.Key()].Ended)
+	return id != 0 && removedAfterStart && !seen
 }
 
 // ClusterEnded reports whether a new cluster has replaced the cluster of this node's member, and no
@@ -147,8 +152,9 @@ func (p *Pass) RemovedHere(id model.MemberID) bool {
 // that this node's member was removed. The result is false if this node has saved no other voter of
 // the old cluster, because it then does not know which instances had one.
 func (p *Pass) ClusterEnded() bool {
-	return p.ListIsFresh() && p.GroupHasNewCluster() && IsFresh(p, model.SourceGroup, p.View.Group, LifecycleStale) &&
-		slices.ContainsFunc(p.Record().Voters, func(v model.Voter) bool { return v.Member != p.Own }) && p.InOldCluster() == ""
+	isReplaced := p.ListIsFresh() && p.GroupHasNewCluster() && IsFresh(p, model.SourceGroup, p.View.Group, LifecycleStale)
+	knowsOtherVoters := slices.ContainsFunc(p.Record().Voters, func(v model.Voter) bool { return v.Member != p.Own })
+	return isReplaced && knowsOtherVoters && p.InOldCluster() == ""
 }
 
 // InOldCluster returns the other instances that possibly still have a voter of this node's cluster
@@ -230,5 +236,6 @@ func (p *Pass) CannotStartAgain() string {
 // node no longer needs a member. The node can then leave or abandon its launch as if it had no data.
 func (p *Pass) isWrongData(disk model.Identity) bool {
 	w, rec := p.WrongStart(), p.Record()
-	return w != nil && disk == w.Identity() && !rec.EtcdStarted && (rec.Terminating != nil || p.WasRemoved(p.Expected()))
+	isOfWrongFirstStart := w != nil && disk == w.Identity() && !rec.EtcdStarted
+	return isOfWrongFirstStart && (rec.Terminating != nil || p.WasRemoved(p.Expected()))
 }

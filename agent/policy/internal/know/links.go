@@ -21,7 +21,8 @@ type Cuts []model.Link
 func (p *Pass) Cuts() (cuts Cuts) {
 	for i, a := range p.List.Members {
 		for _, b := range p.List.Members[i+1:] {
-			if p.reportsCut(a, b) && p.reportsCut(b, a) && p.IsHealthy(a, p.Config.StaleAfter) && p.IsHealthy(b, p.Config.StaleAfter) {
+			bothReportCut := p.reportsCut(a, b) && p.reportsCut(b, a)
+			if bothReportCut && p.IsHealthy(a, p.Config.StaleAfter) && p.IsHealthy(b, p.Config.StaleAfter) {
 				cuts = append(cuts, model.Link{A: a.ID, B: b.ID})
 			}
 		}
@@ -37,7 +38,8 @@ func (p *Pass) reportsCut(from, to model.Member) bool {
 	}
 	f := p.View.Peers[p.List.Instance(from)]
 	r := f.Value.Links
-	return r != nil && f.Known() && lacks(r.Links) && p.isRecent(model.SourcePeers, f.At, r.Age, p.Config.StaleAfter)
+	hasReport := r != nil && f.Known()
+	return hasReport && lacks(r.Links) && p.isRecent(model.SourcePeers, f.At, r.Age, p.Config.StaleAfter)
 }
 
 // Connected returns the size of the largest set of healthy voters that all reach each other, without

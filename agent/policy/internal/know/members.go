@@ -15,16 +15,19 @@ import (
 // is at most maxAge old. A member whose data is wrong still votes, so it can be healthy, see IsWrong.
 func (p *Pass) IsHealthy(m model.Member, maxAge time.Duration) bool {
 	h := p.View.Health[m.ID]
-	return !m.Learner && IsFresh(p, model.SourceHealth, h, maxAge) && h.Value.Serves && !h.Value.Learner &&
-		h.Value.Member == m.ID && h.Value.Cluster == p.List.Cluster
+	isThisMember := h.Value.Member == m.ID && h.Value.Cluster == p.List.Cluster
+	servesAsVoter := isThisMember && h.Value.Serves && !h.Value.Learner
+	return !m.Learner && IsFresh(p, model.SourceHealth, h, maxAge) && servesAsVoter
 }
 
 // IsFailing reports whether a voter is known not to serve. Either the voter has never started, or
 // its newest probe failed or showed a fault.
 func (p *Pass) IsFailing(m model.Member) bool {
 	h := p.View.Health[m.ID]
-	return len(m.ClientURLs) == 0 || h.Err != "" ||
-		(IsFresh(p, model.SourceHealth, h, p.Config.StaleAfter) && !p.IsHealthy(m, p.Config.StaleAfter))
+	if neverStarted := len(m.ClientURLs) == 0; neverStarted || h.Err != "" {
+		return true
+	}
+	return IsFresh(p, model.SourceHealth, h, p.Config.StaleAfter) && !p.IsHealthy(m, p.Config.StaleAfter)
 }
 
 // NodeHealthy reports whether this node is healthy, according to facts that are at most maxAge old.
@@ -243,7 +246,7 @@ func (p *Pass) TrackLearners() {
 // (Config.CoordinatorTimeout), the agent of the healthy voter with the lowest id takes over.
 func (p *Pass) IsCoordinator() bool {
 	me, ok := p.List.Find(p.Own)
-	if !p.HasList || !ok || me.Learner || !p.IsHealthy(me, p.Config.StaleAfter) {
+	if isListedVoter := p.HasList && ok && !me.Learner; !isListedVoter || !p.IsHealthy(me, p.Config.StaleAfter) {
 		return false
 	}
 	leader := p.View.Health[me.ID].Value.Leader
@@ -255,7 +258,8 @@ func (p *Pass) IsCoordinator() bool {
 		return false
 	}
 	for _, m := range p.List.Members { // sorted by id
-		if m.ID != leader && p.IsHealthy(m, p.Config.StaleAfter) && (m.ID == me.ID || !p.AgentUnresponsive(p.List.Instance(m))) {
+		isHealthyFollower := m.ID != leader && p.IsHealthy(m, p.Config.StaleAfter)
+		if isHealthyFollower && (m.ID == me.ID || !p.AgentUnresponsive(p.List.Instance(m))) {
 			return m.ID == me.ID
 		}
 	}

@@ -63,7 +63,8 @@ func (p *Pass) ListProblem() (model.Verdict, bool) {
 	}
 	for _, i := range g.Value.Instances {
 		f := p.View.Peers[i.ID]
-		if i.ID != p.View.Self.Instance && f.Err == "" && (!IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) || f.Value.ListHash == "") {
+		otherMayRespond := i.ID != p.View.Self.Instance && f.Err == ""
+		if otherMayRespond && (!IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) || f.Value.ListHash == "") {
 			return model.Verdict{Reason: model.HealthUnknown, Detail: "the agent of " + string(i.ID) + " has not reported its list yet"}, true
 		}
 	}

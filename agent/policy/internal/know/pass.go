@@ -61,7 +61,8 @@ func (p *Pass) Record() model.Record {
 	// A member has client URLs only after it has started. So the member list shows that etcd has
 	// started, even if the agent could not save that.
 	m, ok := p.List.Find(r.Member)
-	r.EtcdStarted = r.EtcdStarted || ok && p.List.Cluster == r.Cluster && len(m.ClientURLs) > 0
+	listShowsStart := ok && p.List.Cluster == r.Cluster && len(m.ClientURLs) > 0
+	r.EtcdStarted = r.EtcdStarted || listShowsStart
 	return r
 }
 

@@ -53,7 +53,8 @@ func (v MemberReport) IsStuck() bool { return v.State == Leaderless || v.State =
 // other members must be able to elect another leader.
 func (v MemberReport) VetoesRestart() bool {
 	w := v.Report
-	hangs := (w.Leads || w.LeaderID == v.Member) && w.Client.Answer == model.PortUnresponsive && w.Client.For >= EvidenceAge
+	leads := w.Leads || w.LeaderID == v.Member
+	hangs := leads && w.Client.Answer == model.PortUnresponsive && w.Client.For >= EvidenceAge
 	return v.State == Serving || v.State == KnowsLeader && !hangs
 }
 
@@ -157,7 +158,8 @@ func (p *Pass) AwaitsFirstLeader() bool {
 		return false
 	}
 	r := p.Record()
-	return r.Proposal != nil && r.EtcdStarted && r.Cluster == r.Proposal.ClusterID() && r.Recovery == nil && r.Terminating == nil
+	startedAsProposed := r.Proposal != nil && r.EtcdStarted && r.Cluster == r.Proposal.ClusterID()
+	return startedAsProposed && r.Recovery == nil && r.Terminating == nil
 }
 
 // NeededReports returns how many voters must report that there is no leader before the agents
@@ -179,7 +181,8 @@ func (p *Pass) NeededReports() int {
 func (p *Pass) reportsLearner(m model.Member) bool {
 	_, f := p.agentOf(model.Voter{Member: m.ID, Instance: p.List.Instance(m)})
 	w := f.Value.Etcd
-	return p.ownsMember(f, m.ID) && w.Known && w.Learner && p.isRecent(model.SourcePeers, f.At, w.Age, EvidenceAge)
+	saysLearner := p.ownsMember(f, m.ID) && w.Known && w.Learner
+	return saysLearner && p.isRecent(model.SourcePeers, f.At, w.Age, EvidenceAge)
 }
 
 // ownReport returns the report about this node's etcd that this agent sends to the others.
@@ -311,7 +314,8 @@ func (p *Pass) KnowsNoLeader() bool {
 		return false
 	}
 	state := p.classify(model.SourceLocalEtcd, at, w)
-	return state == Leaderless || state == Starting && w.Active && w.Learner
+	runsAsLearner := state == Starting && w.Active && w.Learner
+	return state == Leaderless || runsAsLearner
 }
 
 // HidesLeader reports whether this node's etcd runs, but does not show whether it knows a leader.

@@ -53,11 +53,13 @@ func (p *Pass) Survivors() []Survivor {
 				continue
 			}
 			// A survivor that knows a leader again takes no part, even if its agent has not saved that yet.
-			if r := f.Value.Recovery; r.Open() && r.Lost == p.View.Record.Cluster && (r.Agreed || f.Value.Etcd.Leader != model.LeaderSeenSome) {
+			r := f.Value.Recovery
+			if recoversThisCluster := r.Open() && r.Lost == p.View.Record.Cluster; recoversThisCluster && (r.Agreed || f.Value.Etcd.Leader != model.LeaderSeenSome) {
 				s.Recovery = r
 			}
 			// An instance that has agreed to the recovery stops its etcd, and a returned volume never starts.
-			s.HasVoter = p.mayVote(f.Value) && !s.Recovery.UnderWay() && (!f.Value.OffersData() || p.KnowsVoterOn(id))
+			hasOnlyVolume := f.Value.OffersData() && !p.KnowsVoterOn(id)
+			s.HasVoter = p.mayVote(f.Value) && !s.Recovery.UnderWay() && !hasOnlyVolume
 		}
 		all = append(all, s)
 	}
@@ -134,9 +136,13 @@ func (p *Pass) mayHaveVolume(i model.GroupInstance) bool {
 	}
 	f, offers := p.View.Peers[i.ID], p.Record().OffersData()
 	o := f.Value
+	mayHaveOurData := o.HasData && (o.DataCluster == 0 || o.DataCluster == p.View.Record.Cluster)
 	// A node with a returned volume knows no member list, so it counts the nodes with members, too.
-	hasVolume := o.HasData && (o.Member == 0 || offers) && (o.DataCluster == 0 || o.DataCluster == p.View.Record.Cluster)
-	return hasVolume || o.OffersData() || !IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) && (offers || p.VolumesRemain())
+	hasVolume := mayHaveOurData && (o.Member == 0 || offers)
+	if hasVolume || o.OffersData() {
+		return true
+	}
+	return !IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) && (offers || p.VolumesRemain())
 }
 
 // isNewInstance reports whether an instance of the group is not in service, and is not known to have
@@ -144,7 +150,8 @@ func (p *Pass) mayHaveVolume(i model.GroupInstance) bool {
 func (p *Pass) isNewInstance(id model.InstanceID) bool {
 	g := p.View.Group.Value
 	i, inGroup := g.Find(id)
-	return inGroup && i.State != model.StateInService && p.View.Tagged.Value[id].Cluster == 0 && !p.KnowsVoterOn(id) && !slices.Contains(g.Detached, id)
+	hadVoter := p.View.Tagged.Value[id].Cluster != 0 || p.KnowsVoterOn(id) || slices.Contains(g.Detached, id)
+	return inGroup && i.State != model.StateInService && !hadVoter
 }
 
 // withoutVote reports whether another node certainly has no data of the lost cluster, and no vote
@@ -152,14 +159,17 @@ func (p *Pass) isNewInstance(id model.InstanceID) bool {
 // has a vote before it first starts.
 func (p *Pass) withoutVote(o model.Peer) bool {
 	m, listed := p.List.Find(o.Member)
-	ran := o.EtcdStarted || listed && len(m.ClientURLs) > 0 || o.Recovery.Open()
-	return !o.HasData && (o.Member == 0 || o.Proposal == nil || ran)
+	listShowsStart := listed && len(m.ClientURLs) > 0
+	ran := o.EtcdStarted || listShowsStart || o.Recovery.Open()
+	isUnstartedFounder := o.Member != 0 && o.Proposal != nil && !ran
+	return !o.HasData && !isUnstartedFounder
 }
 
 // OwnVotes reports whether this node's member is a voter, as far as is known.
 func (p *Pass) OwnVotes() bool {
 	w := p.ownReport()
-	return w.Active && w.Leader != model.LeaderSeenUnknown && !w.Learner || p.IsIn(p.LastVoters()) || p.IsIn(p.Record().Voters)
+	runsAsVoter := w.Active && w.Leader != model.LeaderSeenUnknown && !w.Learner
+	return runsAsVoter || p.IsIn(p.LastVoters()) || p.IsIn(p.Record().Voters)
 }
 
 // TerminatedVoters returns the instances of the last known voters that EC2 has terminated.

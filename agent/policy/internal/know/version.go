@@ -36,7 +36,8 @@ func (p *Pass) healthyVoterRuns(v model.Version) bool {
 		if ok && !m.Learner && model.CheckVersion(v, o) == model.EtcdTooNew {
 			return false
 		}
-		runs = runs || ok && o.SameLine(v) && p.IsHealthy(m, p.Config.StaleAfter)
+		hasSameLine := ok && o.SameLine(v)
+		runs = runs || hasSameLine && p.IsHealthy(m, p.Config.StaleAfter)
 	}
 	return runs
 }
