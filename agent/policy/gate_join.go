@@ -3,6 +3,7 @@ package policy
 import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
 // joinForbids returns why this node must not give up its voter, or add its learner: it possibly could not
@@ -27,7 +28,7 @@ func joinForbids(p *know.Pass, a model.Action) (model.Verdict, bool) {
 	if ver, blocked := p.JoinObstacle(); blocked {
 		return ver, true
 	}
-	if ver, waits := p.AwaitJoinCheck(maxAge); waits {
+	if ver, waits := verify.AwaitJoinCheck(p, maxAge); waits {
 		return ver, true
 	}
 	return wrongVersion(p)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
@@ -46,9 +47,9 @@ func fenceForbidsStart(p *know.Pass) (model.Verdict, bool) {
 func needsFounding(p *know.Pass) string {
 	f, committed := p.Founds()
 	switch {
-	case !committed || !p.GroupIsFresh() || len(p.WithoutFence(f.Cluster())) > 0:
+	case !committed || !p.GroupIsFresh() || len(join.WithoutFence(p, f.Cluster())) > 0:
 		return "not all nodes have saved the id of a new cluster"
-	case p.HasServed(f.Cluster()):
+	case join.HasServed(p, f.Cluster()):
 		return "the cluster has already started"
 	case !p.HasNoData() || !p.EtcdDown():
 		return "this node possibly has etcd data"

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/election"
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
@@ -45,7 +46,7 @@ func protectVoter(p *know.Pass, a model.Action) string {
 	case cost != model.CanCostVote:
 		return "the action does not declare whether it can cost a vote, which is a fault of quorumd"
 	case p.Config.Role == model.RoleWorker:
-		return p.WorkerVotes()
+		return disrupt.WorkerVotes(p)
 	}
 	switch a := a.(type) {
 	case model.StopEtcd:
@@ -156,7 +157,7 @@ func defragForbidden(p *know.Pass, a model.Defragment) string {
 
 // needsLinks returns why too few of the other voters reach each other to do without this node's voter.
 func needsLinks(p *know.Pass) string {
-	why, _ := p.LinksForbidStop(p.Own)
+	why, _ := disrupt.LinksForbidStop(p, p.Own)
 	return why.Detail
 }
 
@@ -229,7 +230,7 @@ func hasNoVote(p *know.Pass) bool {
 	if hasNoMember || p.WasRemoved(p.ID) {
 		return true
 	}
-	return p.NeverFounded() || p.ClusterEnded()
+	return leave.NeverFounded(p) || leave.ClusterEnded(p)
 }
 
 // endsWithGroup reports whether this node's voter ends with a group that was scaled to zero or
@@ -241,19 +242,19 @@ func endsWithGroup(p *know.Pass) bool {
 	if hasLeftStopped(p) {
 		return true
 	}
-	return p.GroupHasEnded() && p.GroupIsFresh()
+	return leave.GroupHasEnded(p) && p.GroupIsFresh()
 }
 
 // noOtherVoterNeedsIt reports whether this node's member is the only voter, or the quorum is gone and
 // all other voters end, too. While there is a quorum, each voter but the last must be removed.
 func noOtherVoterNeedsIt(p *know.Pass) bool {
-	if p.IsOnlyVoter() {
+	if leave.IsOnlyVoter(p) {
 		return true
 	}
-	if p.Now.Before(p.QuorumGoneAt()) {
+	if p.Now.Before(leave.QuorumGoneAt(p)) {
 		return false
 	}
-	stays, _ := p.StayingVoter()
+	stays, _ := leave.StayingVoter(p)
 	return stays == ""
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 )
 
 // reportLinks lets a member report that it reaches only these others. Member 1 is this node's.
@@ -72,7 +73,7 @@ func TestConnectedVoters(t *testing.T) {
 				return slices.Contains(tt.cuts, model.Link{A: min(id, o), B: max(id, o)})
 			})...)
 		}
-		if why, blocked := newPass(withoutComparisons(), model.State{}, &v).LinksForbidStop(1); blocked != tt.blocked {
+		if why, blocked := disrupt.LinksForbidStop(newPass(withoutComparisons(), model.State{}, &v), 1); blocked != tt.blocked {
 			t.Errorf("%s: got %+v, want blocked = %t", name, why, tt.blocked)
 		}
 	}

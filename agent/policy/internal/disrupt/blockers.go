@@ -2,6 +2,7 @@ package disrupt
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +16,7 @@ import (
 // observations that are at most maxAge old.
 func Blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if p.Config.Role == model.RoleWorker { // no quorum depends on a worker
-		if why := p.WorkerVotes(); why != "" {
+		if why := WorkerVotes(p); why != "" {
 			return model.Verdict{Reason: model.MemberUnclear, Detail: why}, true
 		}
 		return model.Verdict{}, false
@@ -31,7 +32,7 @@ func Blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 		}
 	}
 	if !blocked {
-		ver, blocked = p.LinksForbidStop(p.Own)
+		ver, blocked = LinksForbidStop(p, p.Own)
 	}
 	if blocked {
 		ver.Tasks = append(ver.Tasks, model.WatchGroup{Every: rebootWatch})
@@ -200,4 +201,26 @@ func (hs Holders) members() (ids []model.MemberID) {
 // the holders go down.
 func (hs Holders) VotersWithout(p *know.Pass, member model.Member) (total, rest int) {
 	return p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != member.ID && !hs.Has(p.List.Instance(m)) })
+}
+
+// WorkerVotes returns why the setting role: worker is wrong on this node, or "" if it is right. The
+// setting is wrong if a voter of the cluster runs on this instance. A worker reboots and terminates
+// without a check of the quorum, so the cluster could lose this vote.
+func WorkerVotes(p *know.Pass) string {
+	here := func(member string) bool {
+		u, err := url.Parse(member)
+		return err == nil && u.Hostname() != "" && u.Hostname() == p.View.Self.Address
+	}
+	for _, m := range p.List.Members {
+		if !m.Learner && (p.List.Instance(m) == p.View.Self.Instance || slices.ContainsFunc(slices.Concat(m.PeerURLs, m.ClientURLs), here)) {
+			return fmt.Sprintf("member %s of the cluster runs on this instance: set role: member", m.ID)
+		}
+	}
+	return ""
+}
+
+// LinksForbidStop returns a verdict if the other voters need a voter, because too few of them reach
+// each other.
+func LinksForbidStop(p *know.Pass, id model.MemberID) (model.Verdict, bool) {
+	return p.LinksNeed(model.Quorum(len(p.List.Voters())), id)
 }

@@ -126,7 +126,7 @@ func MajorityPublishes(p *know.Pass, pl *model.RestartPlan) bool {
 // any member restarts for that plan. If this node's list of voters differs from the plan's list,
 // the result is a majority of the longer list.
 func neededFor(p *know.Pass, pl *model.RestartPlan) int {
-	return max(p.NeededReports(), model.Quorum(len(pl.Order)))
+	return max(neededReports(p), model.Quorum(len(pl.Order)))
 }
 
 // publishesPlan reports whether a voter publishes a plan. This node's own plan counts even if there
@@ -210,4 +210,27 @@ func knowsVoters(p *know.Pass, order []model.MemberID) bool {
 		}
 	}
 	return slices.Contains(order, p.Own) && both >= model.Quorum(max(len(voters), len(order)))
+}
+
+// neededReports returns how many voters must report that there is no leader before the agents
+// restart etcd. This is a quorum of all voters. A learner might have been promoted since the list
+// was read. So it counts as a voter, unless its agent reports that it is still a learner.
+func neededReports(p *know.Pass) int {
+	n := len(p.Electors())
+	if p.View.Members.Ever() && p.List.Cluster == p.View.Record.Cluster {
+		for _, m := range p.List.Members {
+			if m.Learner && !reportsLearner(p, m) {
+				n++
+			}
+		}
+	}
+	return model.Quorum(n)
+}
+
+// reportsLearner reports whether the agent of a member reports that the member is still a learner.
+func reportsLearner(p *know.Pass, m model.Member) bool {
+	_, f := p.AgentOf(model.Voter{Member: m.ID, Instance: p.List.Instance(m)})
+	w := f.Value.Etcd
+	saysLearner := p.OwnsMember(f, m.ID) && w.Known && w.Learner
+	return saysLearner && p.IsRecent(model.SourcePeers, f.At, w.Age, know.EvidenceAge)
 }

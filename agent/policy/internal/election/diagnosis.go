@@ -60,7 +60,7 @@ func diagnoseWithoutLeader(p *know.Pass, t know.ReportCounts) know.Diagnosis {
 		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: "certificates prevent requests to the agents of " + strings.Join(t.AuthFailed, ", ")}
 	case t.Voters-t.In[know.NoReport] < t.Need:
 		return know.Diagnosis{Reason: model.AgentsUnreachable, Detail: "no report from " + membersIn(p, know.NoReport)}
-	case t.Vetoes > 0 || !t.Own.IsStuck() || t.Stuck < p.NeededReports():
+	case t.Vetoes > 0 || !t.Own.IsStuck() || t.Stuck < neededReports(p):
 		return know.Diagnosis{Reason: model.Electing, Detail: stuckVoters(p, t)}
 	case t.Disks < t.Need:
 		return know.Diagnosis{Reason: model.LeaderUnknown, Detail: "the data of only " + t.OutOf(t.Disks) + " can be read"}
@@ -185,7 +185,7 @@ func restartUnderWay(p *know.Pass) bool {
 			most = max(most, n[id])
 		}
 	}
-	return most >= p.NeededReports()
+	return most >= neededReports(p)
 }
 
 // restartOrder returns the order in which a plan restarts the members. Unresponsive members come

@@ -16,7 +16,7 @@ func foundingStep(p *know.Pass) (model.Verdict, bool) {
 	if !p.HasOwnFence() {
 		return model.Verdict{}, false
 	}
-	if f, committed := p.Founds(); committed && p.HasServed(f.Cluster()) {
+	if f, committed := p.Founds(); committed && HasServed(p, f.Cluster()) {
 		return finishFounding(p) // this node has lost the data that it wrote, and must join again
 	} else if committed {
 		return buildFounded(p, f), true
@@ -75,7 +75,7 @@ func buildFounded(p *know.Pass, f model.Founding) model.Verdict {
 		rec.Proposal = nil
 		return saveFounding(p, model.WriteRecord{Why: "cluster given up", Record: rec}, fmt.Sprintf("cluster %s does not start, because a node belongs to cluster %s", id, other))
 	}
-	if missing := p.WithoutFence(id); len(missing) > 0 {
+	if missing := WithoutFence(p, id); len(missing) > 0 {
 		return model.Verdict{Reason: model.Bootstrapping, Detail: fmt.Sprintf("cluster %s starts when its id is saved on %s", id, names(missing))}
 	}
 	build := model.BuildEmpty{Token: f.Proposal().Token(), PeerURL: f.Founder.PeerURL, Above: f.Above}
@@ -139,4 +139,28 @@ func unadmitted(p *know.Pass, f model.Founding) (model.ClusterID, bool) {
 		}
 	}
 	return 0, false
+}
+
+// HasServed reports whether a member of a cluster responds, or another node has its data. A founder's
+// record can be older than that, for example if the machine was reset to a snapshot.
+func HasServed(p *know.Pass, c model.ClusterID) bool {
+	hasItsData := func(o model.Peer) bool { return o.HasData && o.DataCluster == c }
+	return p.Serves(c) || slices.ContainsFunc(p.RecentPeers(), hasItsData)
+}
+
+// WithoutFence returns the listed nodes that are not known to have a cluster in their fence. It
+// includes a node whose agent has another list.
+func WithoutFence(p *know.Pass, c model.ClusterID) (nodes []model.InstanceID) {
+	g := p.View.Group
+	for _, i := range g.Value.Instances {
+		o := p.View.Peers[i.ID].Value
+		has := g.Known() && g.Value.Fence().Cluster == c
+		if i.ID != p.View.Self.Instance {
+			has = p.AgentResponds(i.ID) && o.ListHash == g.Value.ListHash && o.Fence.Cluster == c
+		}
+		if !has {
+			nodes = append(nodes, i.ID)
+		}
+	}
+	return nodes
 }

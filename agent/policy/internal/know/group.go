@@ -148,7 +148,7 @@ func (p *Pass) TwoLocks() (string, bool) {
 		if p.Own == 0 || m.ID == p.Own {
 			continue
 		}
-		id, peer := p.agentOf(model.Voter{Member: m.ID, Instance: p.List.Instance(m)})
+		id, peer := p.AgentOf(model.Voter{Member: m.ID, Instance: p.List.Instance(m)})
 		if !p.UsesOtherName(id) {
 			continue
 		}

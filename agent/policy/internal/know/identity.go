@@ -147,35 +147,6 @@ func (p *Pass) RemovedHere(id model.MemberID) bool {
 	return id != 0 && removedAfterStart && !seen
 }
 
-// ClusterEnded reports whether a new cluster has replaced the cluster of this node's member, and no
-// other instance can still have a voter of the old cluster. Then no other member is left to confirm
-// that this node's member was removed. The result is false if this node has saved no other voter of
-// the old cluster, because it then does not know which instances had one.
-func (p *Pass) ClusterEnded() bool {
-	isReplaced := p.ListIsFresh() && p.GroupHasNewCluster() && IsFresh(p, model.SourceGroup, p.View.Group, LifecycleStale)
-	knowsOtherVoters := slices.ContainsFunc(p.Record().Voters, func(v model.Voter) bool { return v.Member != p.Own })
-	return isReplaced && knowsOtherVoters && p.InOldCluster() == ""
-}
-
-// InOldCluster returns the other instances that possibly still have a voter of this node's cluster
-// after a new cluster has replaced it, joined by commas.
-func (p *Pass) InOldCluster() string {
-	return SurvivorNames(p.Survivors(), func(s Survivor) bool {
-		f := p.View.Peers[s.ID]
-		return f.Value.Cluster != p.List.Cluster || !IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter)
-	})
-}
-
-// NeverFounded reports whether this node should form a new cluster alone, but has never started
-// etcd. In this case, there is no cluster to leave, and no other member could confirm a removal.
-func (p *Pass) NeverFounded() bool {
-	r := p.View.Record
-	foundsAlone := r.Proposal != nil && r.Proposal.Committed && len(r.Proposal.Members) == 1
-	neverStarted := !r.EtcdStarted && p.View.Outcomes[model.StartEtcd{}.Key()] == model.Outcome{}
-	nothingShowsEtcd := !p.HasList && p.EtcdDown() && p.DirIsEmpty()
-	return foundsAlone && neverStarted && nothingShowsEtcd
-}
-
 // UnclaimedVoter describes a voter that might run on this node, but whose data the agent cannot
 // find. For example, etcd was installed before quorumd, and etcd.data_dir names the wrong
 // directory. The agent suspects every voter that belongs to no known instance and has not responded

@@ -39,7 +39,7 @@ func (p *Pass) reportsCut(from, to model.Member) bool {
 	f := p.View.Peers[p.List.Instance(from)]
 	r := f.Value.Links
 	hasReport := r != nil && f.Known()
-	return hasReport && lacks(r.Links) && p.isRecent(model.SourcePeers, f.At, r.Age, p.Config.StaleAfter)
+	return hasReport && lacks(r.Links) && p.IsRecent(model.SourcePeers, f.At, r.Age, p.Config.StaleAfter)
 }
 
 // Connected returns the size of the largest set of healthy voters that all reach each other, without
@@ -94,22 +94,16 @@ func (p *Pass) MemberName(id model.MemberID) string {
 	return MemberReport{Voter: model.Voter{Member: id, Instance: p.List.Instance(m)}}.Name()
 }
 
-// LinksForbidStop returns a verdict if the other voters need a voter, because too few of them reach
-// each other.
-func (p *Pass) LinksForbidStop(id model.MemberID) (model.Verdict, bool) {
-	return p.linksNeed(model.Quorum(len(p.List.Voters())), id)
-}
-
-// LinksForbidRemoval is like LinksForbidStop for the smaller cluster after a removal. The members in
-// alsoAway can go down at any moment.
+// LinksForbidRemoval returns a verdict if too few voters would reach each other for a quorum after the
+// removal of a voter. The members in alsoAway can go down at any moment.
 func (p *Pass) LinksForbidRemoval(id model.MemberID, alsoAway ...model.MemberID) (model.Verdict, bool) {
-	return p.linksNeed(model.Quorum(len(p.List.Voters())-1), id, alsoAway...)
+	return p.LinksNeed(model.Quorum(len(p.List.Voters())-1), id, alsoAway...)
 }
 
-// linksNeed returns a verdict if fewer voters than the quorum reach each other without a voter. It
+// LinksNeed returns a verdict if fewer voters than the quorum reach each other without a voter. It
 // judges only the links, and other rules count the healthy voters. A voter that does not serve connects
 // no others, so its loss makes nothing worse.
-func (p *Pass) linksNeed(quorum int, id model.MemberID, alsoAway ...model.MemberID) (model.Verdict, bool) {
+func (p *Pass) LinksNeed(quorum int, id model.MemberID, alsoAway ...model.MemberID) (model.Verdict, bool) {
 	away := append([]model.MemberID{id}, alsoAway...)
 	cuts := slices.DeleteFunc(p.Cuts(), func(l model.Link) bool { return slices.Contains(away, l.A) || slices.Contains(away, l.B) })
 	m, _ := p.List.Find(id)

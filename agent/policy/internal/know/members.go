@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/url"
-	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -107,12 +105,6 @@ func (p *Pass) OwnMember() (model.Member, bool) {
 // Serves reports whether a cluster has recently returned its member list, for which it needs a quorum.
 func (p *Pass) Serves(c model.ClusterID) bool { return p.HasList && p.List.Cluster == c }
 
-// IsOnlyVoter reports whether this node's member is the only one of the last known voters.
-func (p *Pass) IsOnlyVoter() bool {
-	voters := p.LastVoters()
-	return len(voters) == 1 && voters[0].Member == p.Own
-}
-
 // HasVoter reports whether an instance has a voter in the member list.
 func (p *Pass) HasVoter(id model.InstanceID) bool {
 	for _, m := range p.List.Members {
@@ -121,22 +113,6 @@ func (p *Pass) HasVoter(id model.InstanceID) bool {
 		}
 	}
 	return false
-}
-
-// WorkerVotes returns why the setting role: worker is wrong on this node, or "" if it is right. The
-// setting is wrong if a voter of the cluster runs on this instance. A worker reboots and terminates
-// without a check of the quorum, so the cluster could lose this vote.
-func (p *Pass) WorkerVotes() string {
-	here := func(member string) bool {
-		u, err := url.Parse(member)
-		return err == nil && u.Hostname() != "" && u.Hostname() == p.View.Self.Address
-	}
-	for _, m := range p.List.Members {
-		if !m.Learner && (p.List.Instance(m) == p.View.Self.Instance || slices.ContainsFunc(slices.Concat(m.PeerURLs, m.ClientURLs), here)) {
-			return fmt.Sprintf("member %s of the cluster runs on this instance: set role: member", m.ID)
-		}
-	}
-	return ""
 }
 
 // NextLeader returns the voter that should become the leader before this node's member stops. It

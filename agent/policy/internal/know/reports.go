@@ -65,9 +65,9 @@ func (v MemberReport) StopsPlans() bool {
 	return v.VetoesRestart() || v.State == Inconclusive || alarm
 }
 
-// isRecent reports whether a report is at most maxAge old. The parameter received is the time when
+// IsRecent reports whether a report is at most maxAge old. The parameter received is the time when
 // this agent received the report, and ageThen is how old the report was at that time.
-func (p *Pass) isRecent(s model.Source, received time.Time, ageThen, maxAge time.Duration) bool {
+func (p *Pass) IsRecent(s model.Source, received time.Time, ageThen, maxAge time.Duration) bool {
 	until := received.Add(maxAge - ageThen)
 	if p.Now.After(until) {
 		p.TooOld[s] = true
@@ -85,17 +85,17 @@ func (p *Pass) AllReports() []MemberReport {
 	for _, voter := range p.Electors() {
 		v := MemberReport{Voter: voter}
 		if voter.Member == p.Own {
-			v.Report = p.ownReport()
+			v.Report = p.OwnReport()
 			v.At = p.View.LocalEtcd.At
 			v.State = p.classify(model.SourceLocalEtcd, v.At, v.Report)
 			v.Plan = p.View.Record.Restart
-		} else if id, f := p.agentOf(voter); !f.Known() {
+		} else if id, f := p.AgentOf(voter); !f.Known() {
 			v.AuthFailed = f.Value.AuthFailed
-		} else if p.ownsMember(f, voter.Member) {
+		} else if p.OwnsMember(f, voter.Member) {
 			v.Instance, v.Report = id, f.Value.Etcd
 			v.At = f.At.Add(-v.Report.Age)
 			v.State = p.classify(model.SourcePeers, f.At, v.Report)
-			if e := f.Value.Restart; e != nil && p.isRecent(model.SourcePeers, f.At, 0, EvidenceAge) {
+			if e := f.Value.Restart; e != nil && p.IsRecent(model.SourcePeers, f.At, 0, EvidenceAge) {
 				v.Plan = e
 			}
 		}
@@ -104,24 +104,24 @@ func (p *Pass) AllReports() []MemberReport {
 	return p.collected
 }
 
-// agentOf returns the instance and the last report of the agent that runs on a voter's node.
-// Usually this is the instance in the voter list. If that instance is unknown, agentOf looks for an
+// AgentOf returns the instance and the last report of the agent that runs on a voter's node.
+// Usually this is the instance in the voter list. If that instance is unknown, AgentOf looks for an
 // agent that reports this voter as its own member.
-func (p *Pass) agentOf(v model.Voter) (model.InstanceID, model.Fact[model.Peer]) {
+func (p *Pass) AgentOf(v model.Voter) (model.InstanceID, model.Fact[model.Peer]) {
 	f := p.View.Peers[v.Instance]
 	if f.Known() {
 		return v.Instance, f
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.View.Peers)) {
-		if f := p.View.Peers[id]; p.ownsMember(f, v.Member) {
+		if f := p.View.Peers[id]; p.OwnsMember(f, v.Member) {
 			return id, f
 		}
 	}
 	return v.Instance, f
 }
 
-// ownsMember reports whether an agent reports a member of this node's cluster as its own.
-func (p *Pass) ownsMember(f model.Fact[model.Peer], id model.MemberID) bool {
+// OwnsMember reports whether an agent reports a member of this node's cluster as its own.
+func (p *Pass) OwnsMember(f model.Fact[model.Peer], id model.MemberID) bool {
 	return f.Known() && f.Value.Member == id && f.Value.Cluster == p.View.Record.Cluster
 }
 
@@ -162,31 +162,8 @@ func (p *Pass) AwaitsFirstLeader() bool {
 	return startedAsProposed && r.Recovery == nil && r.Terminating == nil
 }
 
-// NeededReports returns how many voters must report that there is no leader before the agents
-// restart etcd. This is a quorum of all voters. A learner might have been promoted since the list
-// was read. So it counts as a voter, unless its agent reports that it is still a learner.
-func (p *Pass) NeededReports() int {
-	n := len(p.Electors())
-	if p.View.Members.Ever() && p.List.Cluster == p.View.Record.Cluster {
-		for _, m := range p.List.Members {
-			if m.Learner && !p.reportsLearner(m) {
-				n++
-			}
-		}
-	}
-	return model.Quorum(n)
-}
-
-// reportsLearner reports whether the agent of a member reports that the member is still a learner.
-func (p *Pass) reportsLearner(m model.Member) bool {
-	_, f := p.agentOf(model.Voter{Member: m.ID, Instance: p.List.Instance(m)})
-	w := f.Value.Etcd
-	saysLearner := p.ownsMember(f, m.ID) && w.Known && w.Learner
-	return saysLearner && p.isRecent(model.SourcePeers, f.At, w.Age, EvidenceAge)
-}
-
-// ownReport returns the report about this node's etcd that this agent sends to the others.
-func (p *Pass) ownReport() model.EtcdReport {
+// OwnReport returns the report about this node's etcd that this agent sends to the others.
+func (p *Pass) OwnReport() model.EtcdReport {
 	v := p.View
 	w := model.EtcdReport{Known: v.LocalEtcd.Known() && v.Unit.Known(), LocalEtcd: v.LocalEtcd.Value}
 	w.Active = v.Unit.Known() && v.Unit.Value.Active == "active"
@@ -196,16 +173,21 @@ func (p *Pass) ownReport() model.EtcdReport {
 	return w
 }
 
+// OwnState returns what the report about this node's etcd shows. It needs no member list.
+func (p *Pass) OwnState() MemberState {
+	return p.classify(model.SourceLocalEtcd, p.View.LocalEtcd.At, p.OwnReport())
+}
+
 // OwnEtcdHangs reports whether this node's etcd runs, and responds on none of its ports. It needs no member list.
 func (p *Pass) OwnEtcdHangs() bool {
-	return p.Own != 0 && p.classify(model.SourceLocalEtcd, p.View.LocalEtcd.At, p.ownReport()) == Unresponsive
+	return p.Own != 0 && p.OwnState() == Unresponsive
 }
 
 // classify returns the state of a member according to its report. A report that there is a leader
 // can be 12 seconds old (Config.StaleAfter). All other reports can support a restart of etcd, so
 // they must not be older than 6 seconds (EvidenceAge).
 func (p *Pass) classify(s model.Source, at time.Time, w model.EtcdReport) MemberState {
-	if !w.Known || !p.isRecent(s, at, w.Age, p.Config.StaleAfter) {
+	if !w.Known || !p.IsRecent(s, at, w.Age, p.Config.StaleAfter) {
 		return NoReport
 	}
 	switch {
@@ -215,7 +197,7 @@ func (p *Pass) classify(s model.Source, at time.Time, w model.EtcdReport) Member
 	case w.Leader == model.LeaderSeenSome:
 		return KnowsLeader
 	}
-	if !p.isRecent(s, at, w.Age, EvidenceAge) {
+	if !p.IsRecent(s, at, w.Age, EvidenceAge) {
 		return NoReport
 	}
 	switch {
@@ -300,32 +282,13 @@ type Diagnosis struct {
 	HasLeader    bool // there is a leader, and it commits writes
 }
 
-// KnowsNoLeader reports whether this node's member runs and knows no leader. It also returns true
-// for a learner, which does not vote, but possibly has the newest data. If etcd does not show
-// whether it knows a leader, the result is true only after an operator has allowed the recovery.
-func (p *Pass) KnowsNoLeader() bool {
-	w, at := p.ownReport(), p.View.LocalEtcd.At
-	if p.HidesLeader() {
-		allowed := func(r *model.Recovery) bool { return r.Open() && r.Allowed }
-		return allowed(p.Record().Recovery) || slices.ContainsFunc(p.OthersRecoveries(), allowed) ||
-			slices.ContainsFunc(p.View.Requests, func(r model.Request) bool { return r.Kind == model.AllowRecovery })
-	}
-	if p.Own == 0 || p.ReadRecently() || w.Leader != model.LeaderSeenNone {
-		return false
-	}
-	state := p.classify(model.SourceLocalEtcd, at, w)
-	runsAsLearner := state == Starting && w.Active && w.Learner
-	return state == Leaderless || runsAsLearner
-}
-
 // HidesLeader reports whether this node's etcd runs, but does not show whether it knows a leader.
 // Either etcd hangs, or it has no metrics port and has restarted without a quorum.
 func (p *Pass) HidesLeader() bool {
-	w := p.ownReport()
-	if p.Own == 0 || w.Leader != model.LeaderSeenUnknown || p.ReadRecently() {
+	if p.Own == 0 || p.OwnReport().Leader != model.LeaderSeenUnknown || p.ReadRecently() {
 		return false
 	}
-	state := p.classify(model.SourceLocalEtcd, p.View.LocalEtcd.At, w)
+	state := p.OwnState()
 	return state == Unresponsive || state == Inconclusive
 }
 

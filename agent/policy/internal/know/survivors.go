@@ -167,7 +167,7 @@ func (p *Pass) withoutVote(o model.Peer) bool {
 
 // OwnVotes reports whether this node's member is a voter, as far as is known.
 func (p *Pass) OwnVotes() bool {
-	w := p.ownReport()
+	w := p.OwnReport()
 	runsAsVoter := w.Active && w.Leader != model.LeaderSeenUnknown && !w.Learner
 	return runsAsVoter || p.IsIn(p.LastVoters()) || p.IsIn(p.Record().Voters)
 }

@@ -10,4 +10,5 @@
 //   - deadline.go: The earliest deadline counts. It ends the waits, but never the check of the quorum.
 //   - last_voter.go: The last voter leaves only if the group is scaled to zero or deleted. A node that
 //     can have the newest data uploads it first.
+//   - group_end.go has the facts that let a voter stop although no member can confirm its removal.
 package leave

@@ -43,7 +43,7 @@ func (l *leaver) endCluster() model.Verdict {
 // the last list that etcd returned, because the saved record possibly still has voters that left
 // just before etcd stopped.
 func (l *leaver) isAlone() bool {
-	return l.IsOnlyVoter() && !l.View.Data.Value.Empty && !l.VolumeReplaced()
+	return IsOnlyVoter(l.Pass) && !l.View.Data.Value.Empty && !l.VolumeReplaced()
 }
 
 // isStoppedAlone reports whether this node's member is the only voter of its cluster, and its etcd
@@ -63,7 +63,7 @@ func (l *leaver) stoppedAlone() model.Verdict {
 	case l.hookIsOver():
 	case !know.IsFresh(l.Pass, model.SourceGroup, g, know.GroupFresh):
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}
-	case !l.GroupHasEnded():
+	case !GroupHasEnded(l.Pass):
 		return model.Verdict{Reason: model.StartingEtcd, Detail: l.Own.String() + " starts again, because it is the last voter", Action: model.StartEtcd{Initial: l.InitialMembers()}}
 	}
 	return l.endCluster()
@@ -75,18 +75,18 @@ func (l *leaver) stoppedAlone() model.Verdict {
 // stay if another voter stays, because the quorum can return.
 func (l *leaver) withoutList() model.Verdict {
 	ver := model.Verdict{Reason: model.MembersUnavailable, Detail: l.View.Members.Err, Tasks: l.rescueTasks()}
-	if names := l.InOldCluster(); names != "" && l.GroupHasNewCluster() {
+	if names := inOldCluster(l.Pass); names != "" && l.GroupHasNewCluster() {
 		ver.Detail = fmt.Sprintf("cluster %s has replaced this node's cluster, but these instances may still need this node's member: %s", l.List.Cluster, names)
 	}
 	end := l.ZeroUntil()
 	if end.IsZero() {
 		return ver
 	}
-	if end = model.LastOf(end, l.QuorumGoneAt()); l.Now.Before(end) {
+	if end = model.LastOf(end, QuorumGoneAt(l.Pass)); l.Now.Before(end) {
 		ver.Recheck = end
 		return ver
 	}
-	stays, observe := l.StayingVoter()
+	stays, observe := StayingVoter(l.Pass)
 	if stays != "" {
 		ver.Detail = stays + " stays and possibly needs this member"
 		if observe != "" {
@@ -109,7 +109,7 @@ func (l *leaver) neededAgain() bool {
 	if !l.State.StoppedForBackup || l.hookIsOver() {
 		return false
 	}
-	return know.IsFresh(l.Pass, model.SourceGroup, l.View.Group, know.GroupFresh) && !l.GroupHasEnded()
+	return know.IsFresh(l.Pass, model.SourceGroup, l.View.Group, know.GroupFresh) && !GroupHasEnded(l.Pass)
 }
 
 // hookIsOver reports whether EC2 can end this instance now. If the agent has restarted since it
@@ -122,10 +122,10 @@ func (l *leaver) hookIsOver() bool {
 // StaysFor returns the voter because of which this node does not end with its group, although the quorum is
 // gone and all waits are over. It returns "" if there is none.
 func StaysFor(p *know.Pass) string {
-	if !p.GroupHasEnded() || p.Now.Before(p.QuorumGoneAt()) {
+	if !GroupHasEnded(p) || p.Now.Before(QuorumGoneAt(p)) {
 		return ""
 	}
-	stays, _ := p.StayingVoter()
+	stays, _ := StayingVoter(p)
 	return stays
 }
 

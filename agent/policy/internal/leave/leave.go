@@ -118,7 +118,7 @@ func (l *leaver) findMembership() {
 	if l.MemberUnclear != "" {
 		return
 	}
-	if l.notMember = l.RemovedHere(l.Own) || l.NeverFounded() || l.ClusterEnded(); l.notMember {
+	if l.notMember = l.RemovedHere(l.Own) || NeverFounded(l.Pass) || ClusterEnded(l.Pass); l.notMember {
 		return
 	}
 	neverMember := neverMember(l.Pass)

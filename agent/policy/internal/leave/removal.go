@@ -229,7 +229,7 @@ func (l *leaver) afterRemoval() model.Verdict {
 
 // releaseThenComplete releases the lock, and then completes the terminate hook.
 func (l *leaver) releaseThenComplete(reason model.Reason) model.Verdict {
-	neverVoted := l.Own == 0 || l.NeverFounded()
+	neverVoted := l.Own == 0 || NeverFounded(l.Pass)
 	if _, held := l.OwnLock(); neverVoted && !held {
 		return l.completeHook(model.Left)
 	}

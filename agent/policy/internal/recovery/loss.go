@@ -12,7 +12,7 @@ import (
 // TrackLoss records since when too few voters have been left for a quorum, and since when all
 // survivors have taken part in the recovery.
 func TrackLoss(p *know.Pass) {
-	mayNeedRecovery := p.CanRecover() && p.KnowsNoLeader()
+	mayNeedRecovery := p.CanRecover() && knowsNoLeader(p)
 	lost := mayNeedRecovery && (QuorumLost(p) || newerRecovery(p))
 	p.State.LostSince = know.TrackSince(p.State.LostSince, p.Now, lost)
 	var others []know.Survivor
@@ -89,7 +89,7 @@ func newerRecovery(p *know.Pass) bool {
 // WatchLoss returns the tasks that read the survivors' tags and states from AWS while this node
 // sees no leader. These reads show whether the quorum is permanently lost.
 func WatchLoss(p *know.Pass) []model.Task {
-	if !p.CanRecover() || !p.KnowsNoLeader() && !p.HidesLeader() {
+	if !p.CanRecover() || !knowsNoLeader(p) && !p.HidesLeader() {
 		return nil
 	}
 	if p.State.LostSince.IsZero() {
@@ -231,4 +231,22 @@ func agreeToRecover(p *know.Pass, rec model.Record) model.Verdict {
 	}
 	rec.Recovery, rec.Restart, rec.SoloRestarts = r, nil, nil
 	return model.Verdict{Reason: model.Recovering, Detail: "the quorum is lost" + r.WithoutText(), Action: model.WriteRecord{Why: "recovery", Record: rec}}
+}
+
+// knowsNoLeader reports whether this node's member runs and knows no leader. It also returns true
+// for a learner, which does not vote, but possibly has the newest data. If etcd does not show
+// whether it knows a leader, the result is true only after an operator has allowed the recovery.
+func knowsNoLeader(p *know.Pass) bool {
+	w := p.OwnReport()
+	if p.HidesLeader() {
+		allowed := func(r *model.Recovery) bool { return r.Open() && r.Allowed }
+		return allowed(p.Record().Recovery) || slices.ContainsFunc(p.OthersRecoveries(), allowed) ||
+			slices.ContainsFunc(p.View.Requests, func(r model.Request) bool { return r.Kind == model.AllowRecovery })
+	}
+	if p.Own == 0 || p.ReadRecently() || w.Leader != model.LeaderSeenNone {
+		return false
+	}
+	state := p.OwnState()
+	runsAsLearner := state == know.Starting && w.Active && w.Learner
+	return state == know.Leaderless || runsAsLearner
 }

@@ -95,7 +95,7 @@ func missingSurvivors(others []know.Survivor) string {
 // UnterminatedText returns text that names the instances that might still have a voter. This node
 // recovers the cluster only after these instances are terminated.
 func UnterminatedText(p *know.Pass) string {
-	if !p.CanRecover() || !p.KnowsNoLeader() {
+	if !p.CanRecover() || !knowsNoLeader(p) {
 		return ""
 	}
 	names := know.SurvivorNames(p.Survivors(), func(s know.Survivor) bool { return s.HasVoter })
@@ -108,7 +108,7 @@ func UnterminatedText(p *know.Pass) string {
 // AwaitedText returns text that names the survivors that wait for this node, although its
 // configuration forbids recoveries. It returns "" if there are none.
 func AwaitedText(p *know.Pass) string {
-	if !p.Config.Platform.SharedFence || p.CanRecover() || !p.KnowsNoLeader() {
+	if !p.Config.Platform.SharedFence || p.CanRecover() || !knowsNoLeader(p) {
 		return ""
 	}
 	names := know.SurvivorNames(p.Survivors(), func(s know.Survivor) bool { return s.Recovery != nil })

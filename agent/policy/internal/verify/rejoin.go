@@ -3,6 +3,7 @@ package verify
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -28,7 +29,7 @@ func RequestRejoin(p *know.Pass, r model.Request) model.Verdict {
 	_, terminating := p.InstanceTerminating()
 	why, refused := needsOwnCopy(p)
 	if !terminating {
-		if ver, waits := p.AwaitJoinCheck(p.Config.FreshWithin); waits {
+		if ver, waits := AwaitJoinCheck(p, p.Config.FreshWithin); waits {
 			return ver
 		}
 		why, refused = cannotRejoin(p)
@@ -221,7 +222,7 @@ func removeOwn(p *know.Pass, me model.Member) model.Verdict {
 		return why
 	}
 	// This check includes a write to each directory. Without its member, the node could not go back.
-	if why, waits := p.AwaitJoinCheck(p.Config.StaleAfter); waits {
+	if why, waits := AwaitJoinCheck(p, p.Config.StaleAfter); waits {
 		return why
 	}
 	if ver, due := saveRepair(p); due {
@@ -326,4 +327,14 @@ func archiveUnreadable(p *know.Pass) model.Verdict {
 		ver.Action = model.StopEtcd{}
 	}
 	return ver
+}
+
+// AwaitJoinCheck returns a verdict until the agent has a check that is at most maxAge old. The agent
+// checks only on demand, because a healthy member does not need the result.
+func AwaitJoinCheck(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
+	f := p.View.JoinObstacles
+	if hasNoCheck := !f.Ever() && f.Err == ""; hasNoCheck || know.IsFresh(p, model.SourceVersions, f, maxAge) {
+		return model.Verdict{}, false
+	}
+	return model.Verdict{Reason: model.Refreshing, Detail: strings.TrimSuffix("checking whether this node could join: "+f.Err, ": "), Tasks: []model.Task{model.WatchVersions{}}}, true
 }

@@ -63,6 +63,6 @@ func watchObstacles(p *know.Pass) []model.Task {
 	if !p.IsWrong(p.Own) && !requested(p) {
 		return nil
 	}
-	ver, _ := p.AwaitJoinCheck(waits.CompareAgain)
+	ver, _ := AwaitJoinCheck(p, waits.CompareAgain)
 	return ver.Tasks
 }
