@@ -279,7 +279,7 @@ type Region struct {
 	Groups []Group
 	// Members are the instances with the tag quorumd:member.
 	Members map[InstanceID]RegionMember
-	// MembersErr is why EC2 did not return Members, or empty if it did. See recovery.UseTagsByID.
+	// MembersErr is why EC2 did not return Members, or empty if it did. See recovery.UsableTags.
 	MembersErr string
 }
 

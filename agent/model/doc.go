@@ -6,6 +6,7 @@
 //   - [Config] has the settings that the rules need.
 //   - [View] has all observations. Each one is a [Fact], with its time and its error.
 //   - [State] is what the rules remember between two calls. It is lost when the agent restarts.
+//     Each package of rules owns one part of it.
 //   - [Record] is the part of the view that the agent has saved to disk. Only the action
 //     [WriteRecord] changes it.
 //   - [Decision] has at most one [Action], the tasks that must keep running (see [Task]), and a

@@ -28,7 +28,7 @@ type KnowState struct {
 	// Learners is the raft progress of each learner.
 	Learners map[MemberID]Progress
 	// NotFoundSince has the time when EC2 first reported an instance as unknown. The time is zero if
-	// the instance runs in another region or account, see know.Pass.TrackNotFound.
+	// the instance runs in another region or account, see trackNotFound in package know.
 	NotFoundSince map[InstanceID]time.Time
 	// Terminated are the instances that EC2 has reported as terminated.
 	Terminated map[InstanceID]bool

@@ -8,7 +8,8 @@
 // The rules are in the packages below internal, one for each kind of decision. docs/design.md has a
 // picture of them. This package has only what applies to all of them:
 //
-//   - next.go asks the concerns in a fixed order, and takes the first action.
+//   - next.go lets each package track its own part of [model.State]. Then it asks the concerns in a
+//     fixed order, and takes the first action.
 //   - gate.go checks this action by the facts alone. gate_votes.go allows no action by which
 //     the cluster could lose this node's vote without the lock or the agreement of a majority. The
 //     exceptions are a recovery, an etcd that has started as the wrong member, the last voter of a

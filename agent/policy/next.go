@@ -7,7 +7,9 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/election"
+	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
@@ -106,51 +108,27 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	return p.State, d
 }
 
-// newPass finds out what follows from the facts, before any concern decides. Each step can use the
-// results of the steps before it: first the member list and this node's member, then the data, the
-// instances and the leader, and last the loss of the quorum, which depends on all of these.
+// newPass finds out what follows from the facts, before any concern decides. Each package of rules tracks its
+// own state, after the packages that it calls, so it can use their results.
 func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	if !cfg.Platform.SharedFence { // nothing could choose between two new clusters
 		cfg.Recover, cfg.Restore = false, model.RestoreOff
 	}
-	p := &know.Pass{Config: cfg, View: v, State: st, Now: v.Now}
-	p.EndWaits()
-	p.List = v.Members.Value
-	join.ClaimLearner(p)
-	join.ClaimNamedMembers(p)
-	p.HasList = know.IsFresh(p, model.SourceMembers, v.Members, cfg.StaleAfter)
-	p.ID, p.MemberUnclear = p.Identify()
-	p.Own = p.ID.Member
-	p.Coordinator = p.IsCoordinator()
-	recovery.UseTagsByID(p)
+	p := know.NewPass(cfg, st, v)
+	v.Tagged, v.Region = recovery.UsableTags(p) // v is the copy that Next has made
+	know.Track(p)
+	witness.Track(p)
+	fence.Track(p)
+	disrupt.Track(p)
 	verify.Track(p)
-	p.TrackDown()
-	join.TrackStart(p)
-	reboot.TrackLock(p)
-	reboot.TrackClientLock(p)
-	reboot.RestoreQueue(p)
-	reboot.TrackSources(p)
-	p.TrackTerminated()
-	maintain.TrackTerminating(p)
-	p.TrackNotFound()
-	maintain.TrackReplaced(p)
-	p.TrackZero()
-	witness.TrackTag(p)
-	leave.TrackSpot(p)
-	leave.TrackTarget(p)
-	p.TrackLearners()
-	maintain.TrackNotServing(p)
-	p.Spaces = defrag.TrackFull(p)
-	maintain.TrackRelease(p)
-	p.State.CoordinatorSince = know.TrackSince(p.State.CoordinatorSince, p.Now, p.Coordinator)
-	election.TrackLeader(p)
-	recovery.TrackLoss(p)
-	recovery.TrackNoVoters(p)
-	leave.TrackServing(p)
-	join.TrackJoining(p)
+	defrag.Track(p)
 	reboot.Track(p)
+	maintain.Track(p)
+	recovery.Track(p)
+	election.Track(p)
+	join.Track(p)
+	leave.Track(p)
 	report.TrackCapacity(p)
 	advice.TrackLinks(p)
-	maintain.TrackBackups(p)
 	return p
 }

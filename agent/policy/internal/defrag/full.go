@@ -9,9 +9,12 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// TrackFull updates this agent's report about the NOSPACE alarm, and returns what the database of
+// Track updates [model.DefragState], and sets Pass.Spaces.
+func Track(p *know.Pass) { p.Spaces = trackFull(p) }
+
+// trackFull updates this agent's report about the NOSPACE alarm, and returns what the database of
 // each member needs. The result is nil without the alarm.
-func TrackFull(p *know.Pass) []model.MemberSpace {
+func trackFull(p *know.Pass) []model.MemberSpace {
 	if p.Config.Role == model.RoleWorker {
 		return nil
 	}

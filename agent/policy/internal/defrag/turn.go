@@ -51,7 +51,7 @@ func mayStillDefragment(p *know.Pass) bool {
 		return true
 	}
 	if until := p.State.Space.LateUntil; p.Now.Before(until) {
-		p.Recheck = model.FirstOf(p.Recheck, until)
+		p.DecideAgainAt(until)
 		return true
 	}
 	return false
@@ -117,7 +117,7 @@ func olderAgentsTurn(p *know.Pass) string {
 func TurnBlocker(p *know.Pass) string {
 	published := p.State.Space.TurnPublished
 	if published.IsZero() {
-		p.TooOld[model.SourcePeers] = true
+		p.ReadAgain(model.SourcePeers)
 		return "this node has not published its turn yet"
 	}
 	for _, m := range p.List.Members {

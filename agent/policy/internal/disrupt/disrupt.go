@@ -167,7 +167,7 @@ func KeepDespite(p *know.Pass, ver model.Verdict, limit time.Duration) bool {
 	if !IsTransient(ver) || !p.Now.Before(until) {
 		return false
 	}
-	p.Recheck = model.FirstOf(p.Recheck, until)
+	p.DecideAgainAt(until)
 	return true
 }
 

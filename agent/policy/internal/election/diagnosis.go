@@ -155,8 +155,8 @@ func membersIn(p *know.Pass, e know.MemberState) string {
 	return strings.Join(out, ", ")
 }
 
-// TrackLeader diagnoses etcd, and records when it gained or lost its leader.
-func TrackLeader(p *know.Pass) {
+// Track diagnoses etcd, and records when it gained or lost its leader.
+func Track(p *know.Pass) {
 	p.Diagnosis = diagnose(p)
 	f, st := p.Diagnosis, &p.State.Leader
 	st.NoLeaderSince = know.TrackSince(st.NoLeaderSince, p.Now, f.RestartHelps || !st.NoLeaderSince.IsZero() && restartUnderWay(p))

@@ -25,6 +25,11 @@ func hasTag(p *know.Pass, c model.ClusterID) bool {
 	return t.Ever() && t.Value[p.View.Self.Instance].Cluster == c
 }
 
+// Track ends the wait for this instance's tag. It continues only if this decision calls RequireMemberTag.
+func Track(p *know.Pass) {
+	p.Waited.UntaggedSince, p.State.UntaggedSince = p.State.UntaggedSince, time.Time{}
+}
+
 // RequireMemberTag returns the next step to write this instance's tag quorumd:member. It returns false if
 // AWS already shows the tag. The tag must be there before the node's member can vote. A member that
 // was disconnected from the others for a while has an old member list, and finds the newer voters
@@ -113,7 +118,7 @@ func lacksTag(p *know.Pass, id model.InstanceID) bool {
 			return false
 		}
 		if due := since.Add(TagTimeout); p.Now.Before(due) {
-			p.Recheck = model.FirstOf(p.Recheck, due)
+			p.DecideAgainAt(due)
 			return false
 		}
 	}

@@ -31,7 +31,7 @@ func launchHeartbeat(p *know.Pass, why model.Reason) []model.Task {
 		if !p.Now.Before(end) {
 			return nil
 		}
-		p.Recheck = model.FirstOf(p.Recheck, end)
+		p.DecideAgainAt(end)
 	}
 	return []model.Task{model.Heartbeat{Hook: hook.Name, Every: model.HeartbeatInterval(hook)}}
 }
@@ -69,10 +69,10 @@ func isSurplus(p *know.Pass) bool {
 	return false
 }
 
-// TrackJoining records since when this node has tried to join. This time begins only when the node's
-// etcd version fits the cluster. TrackJoining also records since when etcd has failed to run as a
+// trackJoining records since when this node has tried to join. This time begins only when the node's
+// etcd version fits the cluster. trackJoining also records since when etcd has failed to run as a
 // learner.
-func TrackJoining(p *know.Pass) {
+func trackJoining(p *know.Pass) {
 	n := &p.State
 	if cannotJoin(p) {
 		return

@@ -5,8 +5,8 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// TrackStart checks the etcd that the agent has started last, until that etcd shows its ids.
-func TrackStart(p *know.Pass) {
+// trackStart checks the etcd that the agent has started last, until that etcd shows its ids.
+func trackStart(p *know.Pass) {
 	c, rec := &p.State.Start, p.Record()
 	if p.Config.Role == model.RoleWorker {
 		return
@@ -71,7 +71,7 @@ func MembersChanged(p *know.Pass, a model.StartEtcd) bool {
 // sinceStart reports whether a fact is recent, and was observed after the last start of etcd.
 func sinceStart[T any](p *know.Pass, s model.Source, f model.Fact[T]) bool {
 	if f.Known() && f.At.Before(p.State.Start.At) {
-		p.TooOld[s] = true
+		p.ReadAgain(s)
 		return false
 	}
 	return know.IsFresh(p, s, f, p.Config.StaleAfter)
@@ -147,7 +147,7 @@ func startEnded(p *know.Pass) bool {
 		return false
 	}
 	if d.Known() && d.At.Before(model.LastOf(p.State.Start.At, p.State.DownSince)) {
-		p.TooOld[model.SourceData] = true
+		p.ReadAgain(model.SourceData)
 		return false
 	}
 	return true

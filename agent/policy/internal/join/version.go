@@ -84,7 +84,7 @@ func removeFailedLearner(p *know.Pass, m model.Member) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	if at := p.State.FailingSince.Add(waits.FailsFor); p.Now.Before(at) {
-		p.Recheck = model.FirstOf(p.Recheck, at)
+		p.DecideAgainAt(at)
 		return model.Verdict{}, false
 	}
 	r, detail := failedVersionReason(p)

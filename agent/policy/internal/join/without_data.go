@@ -105,7 +105,7 @@ func listedWithoutData(p *know.Pass, m model.Member) model.Verdict {
 	// etcd might have written its first data after the agent last read the directory. So read the
 	// directory again before the data is considered lost.
 	if ended := model.LastOf(p.State.DownSince, p.View.Outcomes[model.StartEtcd{}.Key()].Ended); known && !p.View.Record.EtcdStarted && p.View.Data.At.Before(ended) {
-		p.TooOld[model.SourceData] = true
+		p.ReadAgain(model.SourceData)
 		return model.Verdict{Reason: model.Refreshing, Detail: "reading the data directory again after etcd has exited"}
 	}
 	if !p.MayRemove(m.ID) {

@@ -15,12 +15,21 @@ func IsFresh[T any](p *Pass, s model.Source, f model.Fact[T], maxAge time.Durati
 	case !f.Known():
 		return false
 	case p.Now.Sub(f.At) > maxAge:
-		p.TooOld[s] = true
+		p.ReadAgain(s)
 		return false
 	}
 	p.Expires[s] = model.FirstOf(p.Expires[s], f.At.Add(maxAge+1))
 	return true
 }
+
+// KeepFresh makes the agent read a known fact again before it is older than maxAge. It has only the effect
+// of IsFresh, for a rule that does not need the answer.
+func KeepFresh[T any](p *Pass, s model.Source, f model.Fact[T], maxAge time.Duration) {
+	_ = IsFresh(p, s, f, maxAge)
+}
+
+// ReadAgain records that the decision needs a newer observation of a source.
+func (p *Pass) ReadAgain(s model.Source) { p.TooOld[s] = true }
 
 // ListIsFresh reports whether the member list is recent enough to act on. Call it only if an action
 // depends on the list, because each call makes the agent read the list more often.
@@ -110,6 +119,9 @@ func (p *Pass) History(since time.Time) (model.History, bool) {
 	}
 	return watched(p, model.SourceStore, p.View.Store, since, storeFresh, time.Minute)
 }
+
+// PrefetchHistory makes the agent read the backup store now, because a later decision will call History.
+func (p *Pass) PrefetchHistory(since time.Time) { _, _ = p.History(since) }
 
 // watched returns the value of a source that the agent reads only while a decision needs it. The
 // result is false unless the value is at most maxAge old, and was read at the time since or later.

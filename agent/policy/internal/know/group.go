@@ -106,10 +106,10 @@ func (p *Pass) TerminateTimeout() time.Duration {
 	return shortest
 }
 
-// TrackZero records when the group was first seen with a desired capacity of zero, or being
+// trackZero records when the group was first seen with a desired capacity of zero, or being
 // deleted. If the agent has not read the group for a while, the time starts again, because the capacity was
 // possibly above zero in between. A node that is not leaving can go for hours without a read.
-func (p *Pass) TrackZero() {
+func (p *Pass) trackZero() {
 	switch g := p.View.Group; {
 	case p.Now.Sub(g.At) > LifecycleStale:
 		p.State.ZeroSince = time.Time{}

@@ -8,14 +8,14 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Identify returns the ids of this node's etcd member. It asks the running etcd first, then reads
+// identify returns the ids of this node's etcd member. It asks the running etcd first, then reads
 // the data directory, and then the agent's saved record. A member's name or URL is no proof,
 // because operators choose both freely.
 //
-// If the sources contradict each other, Identify returns no member. The result problem then tells
+// If the sources contradict each other, identify returns no member. The result problem then tells
 // the operator what is wrong and how to correct it. Until then, the agent leaves this etcd as it
 // is, because it might be a voter.
-func (p *Pass) Identify() (own model.Identity, problem string) {
+func (p *Pass) identify() (own model.Identity, problem string) {
 	saved := p.Expected()
 	if p.Record().OffersData() {
 		saved = model.Identity{}
@@ -160,7 +160,7 @@ func (p *Pass) UnclaimedVoter() string {
 			if !p.View.Health[m.ID].At.Before(p.State.DownSince) {
 				continue
 			}
-			p.TooOld[model.SourceHealth] = true
+			p.ReadAgain(model.SourceHealth)
 		}
 		return fmt.Sprintf("member %[1]s (%[2]s) does not respond, and may be this node's member, although its data is not in %[3]s: "+
 			"set etcd.data_dir to the directory that has its data, or, if the member no longer exists, run: %[4]s", m.ID, m.Name, p.View.Data.Value.Dir, model.RemoveMemberCommand(m.ID))
@@ -168,8 +168,12 @@ func (p *Pass) UnclaimedVoter() string {
 	return ""
 }
 
-// TrackDown records when the last process of etcd's unit ended.
-func (p *Pass) TrackDown() {
+// SuspectUnclaimedVoter makes this node's member unclear if there is an UnclaimedVoter. The later concerns
+// and the gate then see that, too. Call it only while the member is not unclear for another reason.
+func (p *Pass) SuspectUnclaimedVoter() { p.MemberUnclear = p.UnclaimedVoter() }
+
+// trackDown records when the last process of etcd's unit ended.
+func (p *Pass) trackDown() {
 	if u := p.View.Unit; u.Known() {
 		p.State.DownSince = TrackSince(p.State.DownSince, u.At, u.Value.Down())
 	}

@@ -189,8 +189,8 @@ func (p *Pass) InitialMembers() []model.InitialMember {
 	return out
 }
 
-// TrackLearners records when each learner last made progress.
-func (p *Pass) TrackLearners() {
+// trackLearners records when each learner last made progress.
+func (p *Pass) trackLearners() {
 	if !p.HasList {
 		return
 	}
@@ -216,11 +216,11 @@ func (p *Pass) TrackLearners() {
 	}
 }
 
-// IsCoordinator reports whether this agent does the cluster maintenance. Usually, this is the agent
+// isCoordinator reports whether this agent does the cluster maintenance. Usually, this is the agent
 // on the leader's node. The leader must be healthy, because a member whose disk hangs can still
 // consider itself the leader. If the leader's agent has not responded for a minute
 // (Config.CoordinatorTimeout), the agent of the healthy voter with the lowest id takes over.
-func (p *Pass) IsCoordinator() bool {
+func (p *Pass) isCoordinator() bool {
 	me, ok := p.List.Find(p.Own)
 	if isListedVoter := p.HasList && ok && !me.Learner; !isListedVoter || !p.IsHealthy(me, p.Config.StaleAfter) {
 		return false
@@ -258,7 +258,7 @@ func (p *Pass) UnresponsiveFor(id model.InstanceID, d time.Duration) bool {
 		if f := p.View.Peers[id]; f.Known() {
 			p.Expires[model.SourcePeers] = model.FirstOf(p.Expires[model.SourcePeers], timeout)
 		} else {
-			p.Recheck = model.FirstOf(p.Recheck, timeout)
+			p.DecideAgainAt(timeout)
 		}
 		return false
 	}

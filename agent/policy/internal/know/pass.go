@@ -6,19 +6,22 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// Pass has the data of one call of policy.Next, and what follows from it for several concerns. The
-// concerns change only State, and the times at which the agent must decide or observe again. They
-// return all other results in their verdicts.
+// Pass has the data of one call of policy.Next, and what follows from it for several concerns.
+//
+// All rules can read each field, but only its owner writes it. That is the package in the field's tag, or
+// else this package. State has an owner for each of its parts. The other packages change a field of this
+// package only through a method, such as DecideAgainAt. They return all other results in their verdicts.
 type Pass struct {
-	Config model.Config
-	View   *model.View
-	State  model.State // becomes the state for the next decision
+	Config model.Config `owner:"policy"`
+	View   *model.View  `owner:"policy"`
+	State  model.State  // becomes the state for the next decision
 	Now    time.Time
 
 	List    model.MemberList
 	HasList bool // the member list is known and at most StaleAfter old
 	// ID has the ids of this node's member and its cluster, and Own is only the member's id. If the
-	// agent cannot find out which member belongs to this node, MemberUnclear has the reason.
+	// agent cannot find out which member belongs to this node, MemberUnclear has the reason. It can get
+	// one during the pass, see SuspectUnclaimedVoter.
 	ID            model.Identity
 	Own           model.MemberID
 	MemberUnclear string
@@ -29,8 +32,9 @@ type Pass struct {
 	TooOld  [model.NumSources]bool
 
 	// Spaces has the state of each member's database during the NOSPACE alarm. Otherwise it is nil.
-	Spaces []model.MemberSpace
-
+	Spaces []model.MemberSpace `owner:"defrag"`
+	// Diagnosis shows whether etcd has a leader.
+	Diagnosis Diagnosis `owner:"election"`
 	// Waited has the waits of the previous decision.
 	Waited Waits
 
@@ -38,17 +42,35 @@ type Pass struct {
 	watch [model.NumSources]time.Duration
 
 	collected []MemberReport // the result of AllReports, or nil before its first call
-	Diagnosis Diagnosis      // whether etcd has a leader, set by election.TrackLeader
 }
 
-// Waits are the fields of [model.State] that stay set only while each decision sets them again.
-type Waits struct{ BlockedSince, WaitingSince, UntaggedSince time.Time }
+// Waits are the fields of [model.State] that stay set only while each decision sets them again. The
+// function Track of their owner moves them here. A rule that still waits continues its wait in State.
+type Waits struct {
+	BlockedSince, WaitingSince time.Time `owner:"disrupt"`
+	UntaggedSince              time.Time `owner:"fence"`
+}
 
-// EndWaits moves the waits from State to Waited. A rule that still waits continues its wait in State.
-func (p *Pass) EndWaits() {
-	n := &p.State
-	p.Waited = Waits{n.BlockedSince, n.WaitingSince, n.UntaggedSince}
-	n.BlockedSince, n.WaitingSince, n.UntaggedSince = time.Time{}, time.Time{}, time.Time{}
+// NewPass begins a decision. It completes the member list, and finds this node's member in it.
+func NewPass(cfg model.Config, st model.State, v *model.View) *Pass {
+	p := &Pass{Config: cfg, View: v, State: st, Now: v.Now, List: v.Members.Value}
+	claimLearner(p)
+	claimNamedMembers(p)
+	p.HasList = IsFresh(p, model.SourceMembers, v.Members, cfg.StaleAfter)
+	p.ID, p.MemberUnclear = p.identify()
+	p.Own = p.ID.Member
+	p.Coordinator = p.isCoordinator()
+	return p
+}
+
+// Track updates [model.KnowState].
+func Track(p *Pass) {
+	p.trackDown()
+	p.trackTerminated()
+	p.trackNotFound()
+	p.trackZero()
+	p.trackLearners()
+	p.State.CoordinatorSince = TrackSince(p.State.CoordinatorSince, p.Now, p.Coordinator)
 }
 
 // Record returns a copy of this node's saved record. It is empty if the disk has the record of
@@ -183,8 +205,11 @@ func TrackSince(since, now time.Time, current bool) time.Time {
 // Reached reports whether a time has come. If not, the agent decides again at that time.
 func (p *Pass) Reached(t time.Time) bool {
 	if p.Now.Before(t) {
-		p.Recheck = model.FirstOf(p.Recheck, t)
+		p.DecideAgainAt(t)
 		return false
 	}
 	return true
 }
+
+// DecideAgainAt makes the agent decide again at the time t, or earlier.
+func (p *Pass) DecideAgainAt(t time.Time) { p.Recheck = model.FirstOf(p.Recheck, t) }

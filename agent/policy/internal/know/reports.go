@@ -70,7 +70,7 @@ func (v MemberReport) StopsPlans() bool {
 func (p *Pass) IsRecent(s model.Source, received time.Time, ageThen, maxAge time.Duration) bool {
 	until := received.Add(maxAge - ageThen)
 	if p.Now.After(until) {
-		p.TooOld[s] = true
+		p.ReadAgain(s)
 		return false
 	}
 	p.Expires[s] = model.FirstOf(p.Expires[s], until.Add(1))

@@ -30,16 +30,16 @@ func (p *Pass) IsTerminated(id model.InstanceID) bool {
 		return false
 	}
 	if due := since.Add(p.Config.NotFoundAfter); p.Now.Before(due) {
-		p.Recheck = model.FirstOf(p.Recheck, due)
+		p.DecideAgainAt(due)
 		return false
 	}
 	return true
 }
 
-// TrackTerminated records every instance that EC2 has reported as terminated. A terminated instance
-// never comes back, but EC2 lists it for at most about an hour. TrackTerminated also records the
+// trackTerminated records every instance that EC2 has reported as terminated. A terminated instance
+// never comes back, but EC2 lists it for at most about an hour. trackTerminated also records the
 // instances whose volumes remain after a termination.
-func (p *Pass) TrackTerminated() {
+func (p *Pass) trackTerminated() {
 	if !p.Config.Platform.ProvesDeath {
 		return // a machine can return under its old name
 	}
@@ -72,16 +72,16 @@ func addInstance(set *map[model.InstanceID]bool, id model.InstanceID) {
 	*set = all
 }
 
-// TrackNotFound records when EC2 first reported an instance as not found. An hour later
+// trackNotFound records when EC2 first reported an instance as not found. An hour later
 // (Config.NotFoundAfter), the instance counts as terminated, see IsTerminated.
 //
-// Some instances that EC2 does not find run in another region or account. TrackNotFound recognizes
+// Some instances that EC2 does not find run in another region or account. trackNotFound recognizes
 // such an instance if its agent or its etcd responded less than half an hour before that first
-// report, or has responded since then. For such an instance, TrackNotFound records the zero time, so
+// report, or has responded since then. For such an instance, trackNotFound records the zero time, so
 // that it never counts as terminated. Otherwise each region would start its own cluster when the
 // network between the regions fails. EC2 can forget a terminated instance within that half hour. So
 // for an instance that the group has listed, only responses after the first report count.
-func (p *Pass) TrackNotFound() {
+func (p *Pass) trackNotFound() {
 	for _, i := range p.View.Group.Value.Instances {
 		addInstance(&p.State.InRegion, i.ID)
 	}

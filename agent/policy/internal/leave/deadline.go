@@ -60,8 +60,8 @@ const spotNotice = 2 * time.Minute
 // shortHook is the assumed timeout of a terminate hook that cannot be read.
 const shortHook = time.Minute
 
-// TrackSpot records when this node first saw the Spot interruption notice.
-func TrackSpot(p *know.Pass) {
+// trackSpot records when this node first saw the Spot interruption notice.
+func trackSpot(p *know.Pass) {
 	s, saved := p.View.Spot, p.Record().Terminating
 	switch {
 	case !s.Ever() || s.Value.Time.IsZero():
@@ -87,8 +87,8 @@ func spotMayPredateAgent(p *know.Pass, saved *model.TerminationNotice) bool {
 	return justStarted && (wasLeaving || clockIsSlow)
 }
 
-// TrackTarget records when the metadata last showed that this instance is not terminating.
-func TrackTarget(p *know.Pass) {
+// trackTarget records when the metadata last showed that this instance is not terminating.
+func trackTarget(p *know.Pass) {
 	if l := p.View.Lifecycle; l.Known() && !l.Value.Terminates() {
 		p.State.StayedAt = l.At
 	}

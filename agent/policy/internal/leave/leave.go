@@ -137,7 +137,7 @@ func (l *leaver) findMembership() {
 func (l *leaver) findInList(neverMember bool) {
 	l.member, l.isMember = l.OwnMember()
 	if !l.isMember && l.Own == 0 {
-		l.MemberUnclear = l.UnclaimedVoter()
+		l.SuspectUnclaimedVoter()
 	}
 	listProvesAbsence := l.List.Via != 0 && (neverMember || l.List.Via != l.Own)
 	l.notMember = !l.isMember && l.MemberUnclear == "" && listProvesAbsence

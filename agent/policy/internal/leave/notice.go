@@ -15,7 +15,7 @@ import (
 func savedNotice(p *know.Pass, terminating bool) *model.TerminationNotice {
 	notice := p.Record().Terminating
 	if notice != nil && terminating && notice.Since.After(p.Now) {
-		p.Recheck = model.FirstOf(p.Recheck, notice.Since)
+		p.DecideAgainAt(notice.Since)
 		return nil
 	}
 	return notice

@@ -21,11 +21,11 @@ func (l *leaver) voteExpected() bool {
 	return l.GroupIsFresh() && l.View.Group.Value.ClusterTag == r.Proposal.ClusterID().String()
 }
 
-// TrackServing records since when the member of a terminating node has not served. A member that
+// trackServing records since when the member of a terminating node has not served. A member that
 // crashes repeatedly serves for a moment after each start. These moments do not reset the time.
 // Otherwise two leaving nodes could block each other. This node would wait for the lock, and the
 // node that holds the lock would wait until this member is healthy.
-func TrackServing(p *know.Pass) {
+func trackServing(p *know.Pass) {
 	n := &p.State
 	if _, terminating := p.InstanceTerminating(); !terminating {
 		n.QueuedSince, n.NotServingSince, n.ServingSince = time.Time{}, time.Time{}, time.Time{}

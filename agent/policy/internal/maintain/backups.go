@@ -9,9 +9,9 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
-// TrackBackups records the newest backup that this agent or another one has found in the store. An
+// trackBackups records the newest backup that this agent or another one has found in the store. An
 // agent reports only what it has read itself, so an error in an age cannot grow from node to node.
-func TrackBackups(p *know.Pass) {
+func trackBackups(p *know.Pass) {
 	track(p, &p.State.Backups, p.View.Backup, func(o model.Peer) model.BackupAge { return o.Backup })
 	if p.Config.LogEvery != 0 {
 		track(p, &p.State.Log, p.View.Log, func(o model.Peer) model.BackupAge { return o.Log.Uploaded })

@@ -142,8 +142,8 @@ func removeAbandoned(p *know.Pass) (model.Verdict, bool) {
 	return model.Verdict{}, false
 }
 
-// TrackTerminating records when the group first showed each instance as terminating.
-func TrackTerminating(p *know.Pass) {
+// trackTerminating records when the group first showed each instance as terminating.
+func trackTerminating(p *know.Pass) {
 	var next map[model.InstanceID]time.Time
 	for _, i := range p.View.Group.Value.Instances {
 		if !i.State.Terminates() {
@@ -163,7 +163,7 @@ func TrackTerminating(p *know.Pass) {
 func HookExpiresSoon(p *know.Pass, id model.InstanceID) bool {
 	half := p.TerminateTimeout() / 2
 	if at := p.State.TerminatingSince[id].Add(half); p.Now.Before(at) {
-		p.Recheck = model.FirstOf(p.Recheck, at)
+		p.DecideAgainAt(at)
 		return false
 	}
 	return p.UnresponsiveFor(id, half)
@@ -193,8 +193,8 @@ func whyReplaced(p *know.Pass, id model.InstanceID) string {
 	return ""
 }
 
-// TrackReplaced records since when each voter has failed while the group replaces its instance.
-func TrackReplaced(p *know.Pass) {
+// trackReplaced records since when each voter has failed while the group replaces its instance.
+func trackReplaced(p *know.Pass) {
 	var next map[model.MemberID]time.Time
 	for _, m := range p.List.Members {
 		beingReplaced := p.HasList && isOtherVoter(p, m) && whyReplaced(p, p.List.Instance(m)) != ""
@@ -219,7 +219,7 @@ func removeReplaced(p *know.Pass) (model.Verdict, bool) {
 			continue
 		}
 		if due := since.Add(waits.ReplacedAfter); p.Now.Before(due) {
-			p.Recheck = model.FirstOf(p.Recheck, due)
+			p.DecideAgainAt(due)
 			continue
 		}
 		if !p.MayRemove(m.ID) {

@@ -14,7 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-func TrackNotServing(p *know.Pass) {
+func trackNotServing(p *know.Pass) {
 	if p.Config.NameTTL == 0 || !p.HasList {
 		return
 	}
@@ -67,7 +67,7 @@ func clientAddresses(p *know.Pass) []string {
 			ipv6 = append(ipv6, address.String())
 		}
 		if down && p.Now.Before(until) {
-			p.Recheck = model.FirstOf(p.Recheck, until)
+			p.DecideAgainAt(until)
 		}
 	}
 	addresses := ipv4

@@ -7,9 +7,9 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// TrackRelease records since when all voters have run the same release of the operating system. If
-// an agent does not respond, TrackRelease uses that agent's last report.
-func TrackRelease(p *know.Pass) {
+// trackRelease records since when all voters have run the same release of the operating system. If
+// an agent does not respond, trackRelease uses that agent's last report.
+func trackRelease(p *know.Pass) {
 	if p.Config.ImageAfter == 0 || !p.HasList {
 		return
 	}
@@ -36,7 +36,7 @@ func updateImage(p *know.Pass) (model.Verdict, bool) {
 	write := model.WriteImage{OS: r.OS}
 	due := model.LastOf(r.Since.Add(p.Config.ImageAfter), p.View.Outcomes[write.Key()].Succeeded.Add(waits.ImageAgain))
 	if p.Now.Before(due) {
-		p.Recheck = model.FirstOf(p.Recheck, due)
+		p.DecideAgainAt(due)
 		return model.Verdict{}, false
 	}
 	for _, v := range model.VotersOf(p.List) {

@@ -28,10 +28,10 @@ func trackClientRequest(p *know.Pass, revision int64) {
 	}
 }
 
-// TrackClientLock clears the time of the client's request after the agent has acquired the lock for
+// trackClientLock clears the time of the client's request after the agent has acquired the lock for
 // the client. If the write to the lock timed out, the time stays, because the client might have
 // been refused.
-func TrackClientLock(p *know.Pass) {
+func trackClientLock(p *know.Pass) {
 	for _, a := range [...]model.Action{model.AcquireLock{}, model.MarkInProgress{}} {
 		if !p.View.Outcomes[a.Key()].Succeeded.Before(p.State.RequestedAt) {
 			p.State.RequestedAt = time.Time{}
@@ -53,7 +53,7 @@ func clientLock(p *know.Pass, h model.Holder) model.Verdict {
 		held.Recheck = proof
 		return held
 	case !know.IsFresh(p, model.SourceLogin, l, loginStale) || l.At.Before(proof):
-		p.TooOld[model.SourceLogin] = true
+		p.ReadAgain(model.SourceLogin)
 		return model.Verdict{Reason: model.LogindUnavailable, Detail: l.Err, Tasks: []model.Task{model.PollFast{}}}
 	case l.Value.ShuttingDown:
 		return model.Verdict{Reason: model.Rebooting, Detail: "client " + h.Client + " reboots this machine"}

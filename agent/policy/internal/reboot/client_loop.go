@@ -94,7 +94,7 @@ func refusesRepeat(p *know.Pass) bool {
 	if a == nil || !p.Now.Before(a.Expiry()) || !clientRepeats(p, a.Client) {
 		return false
 	}
-	p.Recheck = model.FirstOf(p.Recheck, a.Expiry())
+	p.DecideAgainAt(a.Expiry())
 	return true
 }
 

@@ -151,8 +151,8 @@ func ScheduledWarning(p *know.Pass, warn func(name, format string, args ...any))
 	}
 }
 
-// TrackSources records since when each source has required no reboot.
-func TrackSources(p *know.Pass) {
+// trackSources records since when each source has required no reboot.
+func trackSources(p *know.Pass) {
 	next := make(map[model.RebootSource]time.Time)
 	for s, f := range p.View.RebootSignals {
 		if !f.Known() || f.Value.Required {
@@ -216,7 +216,7 @@ func stillKnown(p *know.Pass, causes []string) []string {
 				continue
 			}
 			if quiet {
-				p.Recheck = model.FirstOf(p.Recheck, until)
+				p.DecideAgainAt(until)
 			}
 		}
 		out = append(out, key)

@@ -18,7 +18,7 @@ func activePause(p *know.Pass) (model.Pause, bool) {
 	if !pause.Active(p.Now) {
 		return model.Pause{}, false
 	}
-	p.Recheck = model.FirstOf(p.Recheck, pause.Until)
+	p.DecideAgainAt(pause.Until)
 	return pause, true
 }
 
@@ -32,7 +32,7 @@ func scheduleBlocker(p *know.Pass, w rebootCause) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	excluded, next := p.Config.Reboot.Exclusions.At(p.Now)
-	p.Recheck = model.FirstOf(p.Recheck, next)
+	p.DecideAgainAt(next)
 	if excluded {
 		return model.Verdict{Reason: model.DateExcluded, Detail: "until " + next.UTC().Format(time.DateTime) + " UTC", Recheck: next}, true
 	}
@@ -54,7 +54,7 @@ func Pause(p *know.Pass, r model.Request) model.Verdict {
 	case p.NoSpace():
 		return know.Refuse(r, model.NoSpaceAlarm, "etcd's database is full, so it cannot store the pause: repeat the command when the alarm has ended")
 	}
-	p.Recheck = model.FirstOf(p.Recheck, r.Until)
+	p.DecideAgainAt(r.Until)
 	return changePause(p, r, write)
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// TrackLock records since when no other node has held the lock. If another node has acquired and
+// trackLock records since when no other node has held the lock. If another node has acquired and
 // released the lock between two reads, the time starts again.
-func TrackLock(p *know.Pass) {
+func trackLock(p *know.Pass) {
 	f := p.View.Lock
 	if !f.Known() {
 		return
@@ -69,10 +69,10 @@ func Decide(p *know.Pass) model.Verdict {
 	return ver
 }
 
-// Track updates the state of the concern reboot. It removes an expired request for the lock.
+// trackSlot follows this node's slot of the lock. It removes an expired request for the lock.
 // It also records since when a reboot has waited for logged-in users, and since when this node has
 // been healthy after a reboot.
-func Track(p *know.Pass) {
+func trackSlot(p *know.Pass) {
 	trackUndo(p)
 	n := &p.State
 	h, held := p.OwnLock()
@@ -113,9 +113,9 @@ func trackHealthAfterReboot(p *know.Pass, h model.Holder) {
 	n.HealthySince = know.TrackSince(n.HealthySince, p.Now, !lapsed && (!n.HealthySince.IsZero() || begins))
 }
 
-// RestoreQueue finds the FleetLock client that was waiting for the lock when this agent restarted.
+// restoreQueue finds the FleetLock client that was waiting for the lock when this agent restarted.
 // The client keeps its position in the queue, and has the usual time to repeat its request.
-func RestoreQueue(p *know.Pass) {
+func restoreQueue(p *know.Pass) {
 	if p.State.QueueRestored || !p.View.Lock.Known() {
 		return
 	}
@@ -193,7 +193,7 @@ const loginStale = 30 * time.Second
 // it need not wait.
 func windowBlocker(p *know.Pass) (model.Verdict, bool) {
 	open, next := p.Config.Reboot.Windows.At(p.Now)
-	p.Recheck = model.FirstOf(p.Recheck, next)
+	p.DecideAgainAt(next)
 	if open {
 		return model.Verdict{}, false
 	}

@@ -171,7 +171,7 @@ func rebootUnderWay(p *know.Pass) (model.Verdict, bool) {
 	}
 	tried := p.View.Outcomes[model.Reboot{}.Key()]
 	if until := tried.Succeeded.Add(know.RebootWithin); tried.Done() && p.Now.Before(until) {
-		p.Recheck = model.FirstOf(p.Recheck, until)
+		p.DecideAgainAt(until)
 		return model.Verdict{Reason: model.Rebooting, Detail: "logind has accepted the reboot", Recheck: until}, true
 	}
 	return model.Verdict{}, false
@@ -189,7 +189,7 @@ func releaseWithoutReboot(p *know.Pass, h model.Holder, blocker model.Verdict) m
 		return blocker
 	}
 	if !know.IsFresh(p, model.SourceLogin, l, loginStale) || l.At.Before(proof) {
-		p.TooOld[model.SourceLogin] = true
+		p.ReadAgain(model.SourceLogin)
 		return model.Verdict{Reason: model.LogindUnavailable, Detail: l.Err}
 	}
 	return disrupt.ReleaseBecause(h, blocker)

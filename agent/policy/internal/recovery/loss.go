@@ -9,9 +9,9 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// TrackLoss records since when too few voters have been left for a quorum, and since when all
+// trackLoss records since when too few voters have been left for a quorum, and since when all
 // survivors have taken part in the recovery.
-func TrackLoss(p *know.Pass) {
+func trackLoss(p *know.Pass) {
 	mayNeedRecovery := p.CanRecover() && knowsNoLeader(p)
 	lost := mayNeedRecovery && (QuorumLost(p) || newerRecovery(p))
 	p.State.LostSince = know.TrackSince(p.State.LostSince, p.Now, lost)
@@ -152,7 +152,7 @@ func continueRecovery(p *know.Pass, rec model.Record) model.Verdict {
 func proveLoss(p *know.Pass, rec model.Record) model.Verdict {
 	ver := model.Verdict{Reason: model.QuorumLost, Detail: "too few voters are left for a quorum; this node recovers the cluster when AWS confirms the loss"}
 	t, g, since := p.View.Tagged, p.View.Group, p.State.LostSince.Add(know.GroupFresh)
-	p.History(p.State.LostSince) // read the backup store during the wait
+	p.PrefetchHistory(p.State.LostSince)
 	switch {
 	case p.Now.Before(since):
 		ver.Recheck = since

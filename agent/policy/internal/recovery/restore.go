@@ -86,10 +86,10 @@ func refuseFor(p *know.Pass, id model.InstanceID, what string) model.Verdict {
 	return refused("%s%s", outsideText(p, id, what), ifOwn(p, id, "; bring it back, or if it cannot return, terminate it: "+model.TerminateCommand(id)))
 }
 
-// TrackNoVoters records since when no instance outside the group can have a voter of the group's
+// trackNoVoters records since when no instance outside the group can have a voter of the group's
 // cluster, as far as EC2 shows. The time begins again when the tag names another cluster, because the
 // node that has just started that cluster may not show in the other facts yet.
-func TrackNoVoters(p *know.Pass) {
+func trackNoVoters(p *know.Pass) {
 	if p.State.NoVotersSince.Before(p.State.TagChanged) {
 		p.State.NoVotersSince = time.Time{}
 	}

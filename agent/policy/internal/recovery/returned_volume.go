@@ -67,7 +67,7 @@ func offerData(p *know.Pass, rec model.Record) (model.Verdict, bool) {
 		return model.Verdict{}, false
 	}
 	if due := p.View.Started.Add(p.Config.StaleAfter); p.Now.Before(due) { // the agent still looks for members
-		p.Recheck = model.FirstOf(p.Recheck, due)
+		p.DecideAgainAt(due)
 		return model.Verdict{}, false
 	}
 	if id := p.View.Data.Value.Cluster; id.String() != p.View.Group.Value.ClusterTag {

@@ -118,44 +118,45 @@ func AwaitedText(p *know.Pass) string {
 	return "the recovery waits for this node, because recover.survivors is off here, but not on " + names
 }
 
-// UseTagsByID handles the outage of a zone, in which EC2 fails every search by tag, and answers only for
+// UsableTags returns the facts about the instances' tags that the rules use. They differ from the observed
+// ones only during the outage of a zone, in which EC2 fails every search by tag, and answers only for
 // the ids of instances in other zones. Without the search, a voter outside the group could be missed.
 // So the tags count as unread, and no recovery begins on its own.
 //
 // An operator who abandons instances accepts that risk. The tags that were read by id then replace
 // the search. An instance of the group for which EC2 does not answer counts as tagged, so it must
 // take part in the recovery, or be abandoned, too.
-//
-// UseTagsByID changes only this pass's copy of the view.
-func UseTagsByID(p *know.Pass) {
-	t, r, ec2 := &p.View.Tagged, &p.View.Region, p.View.Instances
+func UsableTags(p *know.Pass) (model.Fact[map[model.InstanceID]model.TaggedInstance], model.Fact[model.Region]) {
+	t, r, ec2 := p.View.Tagged, p.View.Region, p.View.Instances
 	partial := r.Known() && r.Value.MembersErr != ""
 	if t.Err == "" && !partial {
-		return
+		return t, r
 	}
 	canReadByID := ec2.Known() && p.View.Group.Known()
 	if p.HasList || !canReadByID || len(lostByOperator(p)) == 0 {
 		if partial {
 			r.Err = r.Value.MembersErr
 		}
-		return
+		return t, r
 	}
-	know.IsFresh(p, model.SourceInstances, ec2, p.Config.FreshWithin) // the decision needs a new read of the instances
+	know.KeepFresh(p, model.SourceInstances, ec2, p.Config.FreshWithin)
 	all := tagsByID(p)
 	if partial {
-		r.Value.Members = make(map[model.InstanceID]model.RegionMember, len(all))
+		members := make(map[model.InstanceID]model.RegionMember, len(all))
 		for id, i := range all {
 			if i.Cluster != 0 {
-				r.Value.Members[id] = model.RegionMember{TaggedInstance: i}
+				members[id] = model.RegionMember{TaggedInstance: i}
 			}
 		}
+		r.Value.Members = members
 	}
 	if t.Err != "" {
 		maps.DeleteFunc(all, func(id model.InstanceID, i model.TaggedInstance) bool {
 			return i.Cluster != model.TaggedCluster(p.View) && id != p.View.Self.Instance
 		})
-		*t = model.Observed(all, ec2.At)
+		t = model.Observed(all, ec2.At)
 	}
+	return t, r
 }
 
 // tagsByID returns the last result of the search by tag, updated with the instances that were read

@@ -60,7 +60,8 @@ func witnessesOf(p *know.Pass, c model.Comparison) (ids []model.MemberID, comple
 	if !awaited || p.Reached(c.Ended.Add(p.Config.StaleAfter)) {
 		return ids, true
 	}
-	p.TooOld[model.SourcePeers], p.TooOld[model.SourceData] = true, true
+	p.ReadAgain(model.SourcePeers)
+	p.ReadAgain(model.SourceData)
 	return nil, false
 }
 

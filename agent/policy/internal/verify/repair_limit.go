@@ -13,7 +13,7 @@ func isOutvoted(p *know.Pass) bool { return p.IsWrong(p.Own) && p.DisputedVoters
 
 // LastRepair returns when this node last replaced a member whose data was wrong, or zero.
 func LastRepair(p *know.Pass) time.Time {
-	rec := &p.View.Record
+	rec := p.View.Record
 	if rec.Instance != p.View.Self.Instance || rec.Data.Repair.Member == rec.Member {
 		return time.Time{}
 	}

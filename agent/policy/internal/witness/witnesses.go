@@ -227,8 +227,8 @@ func KnownCluster(v *model.View, found []Witness) model.ClusterID {
 	return first.Cluster
 }
 
-// TrackTag records when the group's tag quorumd:cluster-id has changed, and since when it is missing.
-func TrackTag(p *know.Pass) {
+// Track records when the group's tag quorumd:cluster-id has changed, and since when it is missing.
+func Track(p *know.Pass) {
 	g, s := p.View.Group, &p.State
 	if !g.Known() {
 		return

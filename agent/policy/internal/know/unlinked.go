@@ -1,17 +1,16 @@
-package join
+package know
 
 import (
 	"maps"
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
-	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// ClaimLearner assigns a learner with this node's peer URL to this node, if it has never started and
+// claimLearner assigns a learner with this node's peer URL to this node, if it has never started and
 // has no instance. During the NOSPACE alarm, a node adds its learner without the key that names the
 // instance. The other agents find the instance in the member's name, after its first start.
-func ClaimLearner(p *know.Pass) {
+func claimLearner(p *Pass) {
 	self := p.View.Self
 	add := model.AddLearner{Instance: self.Instance, PeerURL: self.PeerURL}
 	for _, m := range p.List.Members {
@@ -27,11 +26,11 @@ func ClaimLearner(p *know.Pass) {
 	}
 }
 
-// ClaimNamedMembers assigns each member without an instance to the listed node whose name or peer URL
+// claimNamedMembers assigns each member without an instance to the listed node whose name or peer URL
 // it has, if that node's record confirms the member. On the platform static, a name alone proves nothing, and
 // during the NOSPACE alarm, etcd stores neither the join key nor a link. A voter is assigned only
 // during the alarm, so that its node saves the link afterwards.
-func ClaimNamedMembers(p *know.Pass) {
+func claimNamedMembers(p *Pass) {
 	if !p.HasOwnFence() {
 		return
 	}
@@ -55,7 +54,7 @@ func ClaimNamedMembers(p *know.Pass) {
 }
 
 // probableNode returns the node with a member's name, or else the node that advertises its peer URL.
-func probableNode(p *know.Pass, m model.Member) model.InstanceID {
+func probableNode(p *Pass, m model.Member) model.InstanceID {
 	g := p.View.Group.Value
 	if _, listed := g.Find(model.InstanceID(m.Name)); !listed {
 		for _, i := range g.Instances {

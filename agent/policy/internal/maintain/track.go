@@ -1,0 +1,12 @@
+package maintain
+
+import "github.com/quorumd/quorumd/agent/policy/internal/know"
+
+// Track updates [model.MaintainState].
+func Track(p *know.Pass) {
+	trackTerminating(p)
+	trackReplaced(p)
+	trackNotServing(p)
+	trackRelease(p)
+	trackBackups(p)
+}
