@@ -6,7 +6,7 @@ import "time"
 // restart without this state, the agent only waits longer.
 //
 // Each part belongs to the package of rules that its tag names. All rules can read a part, but only its
-// owner writes it.
+// owner writes it. A test in test/imports checks that.
 type State struct {
 	KnowState     `owner:"know"`
 	WitnessState  `owner:"witness"`
@@ -20,7 +20,9 @@ type State struct {
 	ElectionState `owner:"election"`
 	JoinState     `owner:"join"`
 	LeaveState    `owner:"leave"`
+	AdviceState   `owner:"advice"`
 	ReportState   `owner:"report"`
+	StatusState   `owner:"status"`
 }
 
 // KnowState is what package know remembers about the instances, the group, the learners and this node's etcd.
@@ -214,18 +216,26 @@ type LeaveState struct {
 	StoppedForBackup bool
 }
 
-// ReportState is what package report remembers for the summary and the warnings.
+// AdviceState is what package advice remembers about the connections between the members.
+type AdviceState struct {
+	// Links has the faults between the members, and since when they exist.
+	Links LinkTracking
+}
+
+// ReportState is what package report remembers for the warnings.
 type ReportState struct {
-	// Cluster is the cluster's state in the summary, and since when it has had this state.
-	Cluster ClusterTracking
 	// CapacitySince is when the number of voters began to differ from the desired capacity, or zero if
 	// it does not differ.
 	CapacitySince time.Time
-	// Links has the faults between the members, and since when they exist.
-	Links LinkTracking
 	// Writes has the newest attempt of each [Write] on any node. For MemberTagWrite, it has this
 	// node's own attempt.
 	Writes [NumWrites]WriteAttempt
+}
+
+// StatusState is what package status remembers about its last summary.
+type StatusState struct {
+	// Cluster is the cluster's state in the summary, and since when it has had this state.
+	Cluster ClusterTracking
 }
 
 // Release is a release of the operating system. OS is its name, or empty if the voters run

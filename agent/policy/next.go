@@ -88,7 +88,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	}
 	d.Readiness = join.Readiness(p)
 	d.Interrupt = defrag.Interrupt(p)
-	d.Writes = report.TrackWrites(p, d.Tasks)
+	d.Writes = report.RecordWrites(p, d.Tasks)
 	d.Warnings, d.Recovered = report.Warnings(p, d.Verdicts[model.ConcernJoin].Question), recovery.Recovered(p)
 	d.Warnings, d.QuietWarnings = report.SplitQuiet(p.Config, d.Warnings)
 	d.Space, d.Spaces = p.State.Space.Report, p.Spaces
@@ -128,7 +128,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	election.Track(p)
 	join.Track(p)
 	leave.Track(p)
-	report.TrackCapacity(p)
-	advice.TrackLinks(p)
+	advice.Track(p)
+	report.Track(p)
 	return p
 }

@@ -53,7 +53,7 @@ func (c *writers) wait(d time.Duration) {
 			w := c.all[id]
 			p := &know.Pass{View: &w.view, State: w.state, Now: c.now.Add(w.clock)}
 			p.State.UntaggedSince = know.TrackSince(time.Time{}, p.Now, w.untagged)
-			published := model.Peer{Instance: id, ClusterName: w.view.Self.ClusterName, Writes: report.TrackWrites(p, w.tasks)}
+			published := model.Peer{Instance: id, ClusterName: w.view.Self.ClusterName, Writes: report.RecordWrites(p, w.tasks)}
 			w.state, w.warnings = p.State, nil
 			report.WriteWarnings(p, func(name, _ string, _ ...any) { w.warnings = append(w.warnings, model.Warning{Name: name}) })
 			for _, other := range c.all {

@@ -78,7 +78,7 @@ func staysOutOfService(p *know.Pass) bool {
 
 // hangsWithoutRestart reports whether this node's etcd has hung for long, and the agent leaves it alone.
 func (a *Adviser) hangsWithoutRestart() bool {
-	return whyNoRestart(a.Pass) != "" && a.OwnEtcdHangs() && a.Lasts("etcd hangs", ARestart)
+	return whyNoRestart(a.Pass) != "" && ownEtcdHangs(a.Pass) && a.Lasts("etcd hangs", ARestart)
 }
 
 // whyNoRestart returns why the agent leaves a hung etcd alone while no voter is healthy, or "" if it does not.
@@ -263,4 +263,9 @@ func (a *Adviser) updateFault(s model.Summary) model.Fault {
 func explained(u model.Urgency, effect string, why model.Verdict) model.Fault {
 	return model.Fault{Urgency: u, Reason: why.Reason, Cause: fmt.Sprintf("%s (%s)", effect, strings.TrimSuffix(string(why.Reason)+": "+why.Detail, ": ")),
 		Step: cmp.Or(why.Remedy, model.Decide("Correct this, with the steps in", model.Explain(why.Reason)))}
+}
+
+// ownEtcdHangs reports whether this node's etcd runs, and responds on none of its ports. It needs no member list.
+func ownEtcdHangs(p *know.Pass) bool {
+	return p.Own != 0 && p.OwnState() == know.Unresponsive
 }

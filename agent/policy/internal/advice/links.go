@@ -17,8 +17,8 @@ const (
 	cutWarnsAfter  = 30 * time.Second
 )
 
-// TrackLinks records since when voters have not reached each other, and since when peer URLs have been wrong.
-func TrackLinks(p *know.Pass) {
+// Track records since when voters have not reached each other, and since when peer URLs have been wrong.
+func Track(p *know.Pass) {
 	was, next := p.State.Links, model.LinkTracking{}
 	for _, l := range p.Cuts() {
 		if next.CutSince == nil {

@@ -34,7 +34,7 @@ func (a *Adviser) overdue(condition string, limit time.Duration) (time.Time, boo
 	a.spans[condition] = model.Span{Since: s.Since}
 	until := s.Since.Add(limit)
 	if a.Now.Before(until) {
-		a.Recheck = model.FirstOf(a.Recheck, until)
+		a.DecideAgainAt(until)
 		return until, false
 	}
 	return until, true

@@ -178,11 +178,6 @@ func (p *Pass) OwnState() MemberState {
 	return p.classify(model.SourceLocalEtcd, p.View.LocalEtcd.At, p.OwnReport())
 }
 
-// OwnEtcdHangs reports whether this node's etcd runs, and responds on none of its ports. It needs no member list.
-func (p *Pass) OwnEtcdHangs() bool {
-	return p.Own != 0 && p.OwnState() == Unresponsive
-}
-
 // classify returns the state of a member according to its report. A report that there is a leader
 // can be 12 seconds old (Config.StaleAfter). All other reports can support a restart of etcd, so
 // they must not be older than 6 seconds (EvidenceAge).

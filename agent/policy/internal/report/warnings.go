@@ -265,9 +265,9 @@ func capacityWarning(p *know.Pass, warn func(name, format string, args ...any)) 
 	}
 }
 
-// TrackCapacity records since when the number of voters has differed from the desired capacity.
+// Track records since when the number of voters has differed from the desired capacity.
 // Only the coordinator does this, because no other agent reads the group regularly.
-func TrackCapacity(p *know.Pass) {
+func Track(p *know.Pass) {
 	g := p.View.Group
 	p.State.CapacitySince = know.TrackSince(p.State.CapacitySince, p.Now, p.Coordinator && g.Known() && len(p.List.Voters()) != g.Value.Desired)
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
-// TrackWrites records the newest attempt of each write on any node, and returns those of this node
+// RecordWrites records the newest attempt of each write on any node, and returns those of this node
 // for the other agents. Call it after all concerns, with the tasks of the decision.
-func TrackWrites(p *know.Pass, tasks []model.Task) (own []model.WriteReport) {
+func RecordWrites(p *know.Pass, tasks []model.Task) (own []model.WriteReport) {
 	last := &p.State.Writes
 	for _, other := range otherAttempts(p) {
 		if other.write != model.MemberTagWrite {
