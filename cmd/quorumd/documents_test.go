@@ -21,7 +21,7 @@ var afterCommand = regexp.MustCompile(` #|;| && | \| | >`)
 func documents(t *testing.T) map[string]string {
 	t.Helper()
 	texts := map[string]string{}
-	for _, pattern := range []string{"../../README.md", "../../docs/*.md"} {
+	for _, pattern := range []string{"../../README.md", "../../CONTRIBUTING.md", "../../docs/*.md"} {
 		found, err := filepath.Glob(pattern)
 		if err != nil || len(found) == 0 {
 			t.Fatalf("pattern %s: found %d files, error %v", pattern, len(found), err)
