@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -22,7 +23,10 @@ const (
 	uploadsHang
 )
 
-var errUpload = errors.New("the store is not mounted")
+var (
+	errUpload      = errors.New("the store is not mounted")
+	errDataDiffers = errors.New("the data of this node's member differs")
+)
 
 // uploadFault returns the fault of a machine. In half of the worlds that restore no backup, every
 // second machine has one for its whole life.
@@ -33,30 +37,85 @@ func (s *backupStore) uploadFault(m *machine) uploadFault {
 	return s.faults[m.id]
 }
 
+// uploader is the state of package member, which asks the same rules as the simulator. It ends with the agent.
+type uploader struct {
+	// findings are those of the last decision.
+	findings model.Findings
+	// rescued reports whether a task with Rescue has begun for the running etcd.
+	rescued bool
+	gap     backuprules.Gap
+}
+
+// ownData returns what the agent knows about the data of its member.
+func (a *agent) ownData() model.DataState { return a.uploader.findings.Of(a.m.disk.data.member).State }
+
 // backUpRegularly makes one attempt of a regular backup, and schedules the next one.
 func (a *agent) backUpRegularly(d model.Backup, runs func() bool) {
-	store, m := &a.w.backups, a.m
+	m := a.m
 	c, now, err := m.cluster(), m.clock(), errNoServer
+	var newest time.Time
 	if c != nil && m.etcd.running && m.etcd.linked >= 0 {
 		a.recordOwnCluster(c)
-		switch store.uploadFault(m) {
+		switch a.w.backups.uploadFault(m) {
 		case uploadsHang:
 			return
 		case uploadsFail:
 			err = errUpload
 		default:
-			if err = m.storeSnapshot(model.ExtraFile); err != nil {
-				break
+			var unchanged bool
+			if newest, unchanged, err = a.uploadIfDue(c); err == nil {
+				a.View.Backup = backuprules.Known(c.id, newest, unchanged, now, now)
+				a.w.touch(model.SourcePeers)
 			}
-			a.reportUse("a backup")
-			store.add(c, c.committed(a.w.now), m.copy(), false, now)
-			a.View.Backup, err = model.KnownBackup{Cluster: c.id, Taken: now, Current: now}, nil
-			a.w.touch(model.SourcePeers)
 		}
 	}
 	r := a.RecordOutcome(d.Key(), now, now, nil, err)
 	a.schedulePass()
-	a.w.after(core.BackupPause(d, r, now, a.w.cfg.BackupEvery), func() { a.backUp(d, runs) })
+	a.w.after(core.BackupPause(d, r, newest, a.w.cfg.BackupEvery), func() { a.backUp(d, runs) })
+}
+
+// uploadIfDue returns the time of the backup that it has made or found, and whether a found one has all data.
+func (a *agent) uploadIfDue(c *cluster) (newest time.Time, unchanged bool, err error) {
+	w, now := a.w, a.m.clock()
+	if stored := w.backups.newest(c.id); stored.of != nil { // no simulated backup has a mark
+		previous := a.read(stored)
+		unchanged = previous.Unchanged(c.revisionAt(c.committed(w.now)), simulatedUsers)
+		if !backuprules.IsDue(previous.Time, unchanged, now, w.cfg.BackupEvery) {
+			return previous.Time, unchanged, nil
+		}
+	}
+	return now, false, a.uploadSnapshot(c)
+}
+
+// read returns what the agent reads in the description of a backup.
+func (a *agent) read(b storedBackup) backuprules.Backup {
+	seen := b.forRules()
+	if v := a.w.opt.Variant; v != nil && v.Backup != nil {
+		v.Backup(&seen, a.m.clock())
+	}
+	return seen
+}
+
+// uploadSnapshot stores a backup of the running etcd.
+func (a *agent) uploadSnapshot(c *cluster) error {
+	m := a.m
+	why := backuprules.NextPurpose(a.uploader.rescued, a.View.Record.Terminating != nil)
+	if err := a.takeSnapshot(why); err != nil {
+		return err
+	}
+	a.reportUse("a backup")
+	a.recordOwnCluster(c)
+	a.w.backups.add(c, c.committed(a.w.now), m.copy(), false, m.clock())
+	a.w.backups.last().purpose = why
+	return nil
+}
+
+// takeSnapshot takes the space for a snapshot, or returns why the rules allow none.
+func (a *agent) takeSnapshot(why backuprules.Purpose) error {
+	if why.Refuses(a.ownData()) {
+		return errDataDiffers
+	}
+	return a.m.storeSnapshot(why.DiskUse())
 }
 
 // publishBackupRole makes the other agents read a new role.
@@ -101,11 +160,12 @@ func (w *world) checkBackups() {
 	}
 }
 
-// backupVariants are the broken policies with which backups depend on one agent.
+// backupVariants are the broken policies with which the backups stop.
 func backupVariants() []Variant {
 	return []Variant{
 		{Name: "backups left to an agent that is down", Invariant: BackupsContinue, Decide: onlyFirst(model.Backup{})},
 		{Name: "backups left to an agent that hangs", Invariant: BackupsContinue, View: allBackupsWork},
+		{Name: "each backup counts as new", Invariant: BackupsContinue, Backup: func(b *backuprules.Backup, now time.Time) { b.Time = now }},
 	}
 }
 

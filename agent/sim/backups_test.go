@@ -44,12 +44,15 @@ func TestBackupTakeover(t *testing.T) {
 				if v := w.check.Violations(); len(v) > 0 {
 					t.Errorf("seed %d: %v", seed, v)
 				}
-				last := w.now
+				last, lastTaken := w.now, time.Time{}
 				for _, b := range slices.Backward(w.backups.all) {
-					if last-b.at > c.gap {
+					// A node whose clock is behind takes the backup before for newer than it is. Its own backup must
+					// then follow after exactly one interval, by the times in both descriptions.
+					whenDue := lastTaken.Sub(b.Taken) == w.cfg.BackupEvery
+					if last-b.at > c.gap && !whenDue {
 						t.Errorf("seed %d: no backup was made from %s to %s, want a gap of at most %s", seed, b.at, last, c.gap)
 					}
-					last = b.at
+					last, lastTaken = b.at, b.Taken
 				}
 				working := slices.DeleteFunc(w.notTerminated(), func(m *machine) bool { return m.agent == nil || m.agent.backupRole != model.BackupsWorking })
 				if n := len(w.backups.all); len(working) != 1 || n < 8 || n > 16 {

@@ -164,7 +164,7 @@ func (s *source) asksAgents(names []string) (out []string) {
 	return out
 }
 
-// trustsPolicy lists the forbidden uses of the packages policy and model.
+// trustsPolicy lists the forbidden uses of the packages policy, model and backuprules.
 func (s *source) trustsPolicy() (out []string) {
 	checks := s.checks()
 	for _, fn := range s.funcs {
@@ -185,7 +185,7 @@ func (s *source) trustsPolicy() (out []string) {
 }
 
 func ofPolicy(o types.Object) bool {
-	return o.Pkg() != nil && (o.Pkg().Name() == "policy" || o.Pkg().Name() == "model")
+	return o.Pkg() != nil && slices.Contains([]string{"policy", "model", "backuprules"}, o.Pkg().Name())
 }
 
 func describesPolicy(o types.Object) bool {

@@ -71,8 +71,11 @@
 // agreed (origins.go), so check_repair.go sees the loss of the last right copy whatever the agents knew.
 // With Options.DenseData, the data goes wrong on each seed, and five times as often.
 //
-// In half of the worlds with backups, the agents also upload the log (stored_log.go). A member that takes
-// over can lack the next entry, and some segments are damaged.
+// The real rules (package backuprules) decide when a backup is due (backups.go). In half of the worlds with
+// backups, the agents also upload the log, and the same package decides when a range begins and whether it needs a
+// base (stored_log.go). A member that takes over can lack the next entry, and some segments are damaged. The
+// simulated store has no single entries, no marked or unreadable backups, and no two clusters with one id, and no
+// agent pauses between its attempts to make room. Only the tests of backuprules and member reach these rules.
 //
 // With Options.Follow, some faults do not end alone (lasting_faults.go). After the faults, one operator replaces
 // all others, and only follows the advice of quorumd status (follow.go, follow_steps.go).

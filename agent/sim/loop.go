@@ -53,6 +53,8 @@ type agent struct {
 	// backupRole is the role in the last decision. It stays empty in a world without backups.
 	backupRole model.BackupRole
 	logRole    model.BackupRole // the same for the log
+	// uploader is what the agent knows and remembers for its backups and its log.
+	uploader uploader
 	// space is the report that the agent publishes during a NOSPACE alarm.
 	space model.SpaceReport
 	// verify is the report about comparisons in the last decision, with times by the machine's clock.
@@ -191,6 +193,7 @@ func (a *agent) pass() {
 			a.logf("%s: %s (%s)", c, r, d.Verdicts[c].Detail)
 		}
 	}
+	a.uploader.findings = d.Evidence.Findings
 	a.publishBackupRole(d.BackupRole)
 	a.publishLogRole(d.LogRole)
 	a.publishVerify(d.Verify, v.Now)

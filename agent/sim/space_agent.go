@@ -4,11 +4,12 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// The simulator imitates the agent's writers and its RoomKeeper, which have their own tests. They decide by
-// the real rule, model.Disk.
+// The simulator replaces the agent's writers and the deletions of its RoomKeeper, which have their own tests.
+// They decide by the real rules, model.Disk and package backuprules.
 
 var errReserve = errors.New("the file would take the space that must stay free for etcd")
 
@@ -94,16 +95,10 @@ func (m *machine) prepareDatabase() error {
 func (a *agent) keepRoom() {
 	m, noRoom := a.m, ""
 	if a.w.space.localStore && a.w.cfg.BackupEvery != 0 && !m.unmounted {
-		s := &m.disk.space
-		for s.oldLog > 0 && m.seenDisk().Near() {
-			s.oldLog = max(0, s.oldLog-a.w.space.segment)
+		if backuprules.MakesRoom(m.seenDisk(), a.View.Record.Recovery.Open()) {
+			a.makeRoom()
 		}
-		if m.etcd.running && m.seenDisk().ReplacesLog(s.newLog) {
-			if m.thinBackups(model.Disk.FitsBackup); m.storeSnapshot(model.EssentialFile) == nil {
-				s.oldLog = 0
-			}
-		}
-		if m.thinBackups(func(d model.Disk) bool { return !d.Near() }); !m.seenDisk().FitsBackup() {
+		if !m.seenDisk().FitsBackup() {
 			noRoom = "/var/lib/backups/etcd"
 		}
 	}
@@ -113,6 +108,21 @@ func (a *agent) keepRoom() {
 		a.schedulePass()
 		a.w.touch(model.SourcePeers)
 	}
+}
+
+// makeRoom takes one step after the other until the disk is no longer near the reserve.
+func (a *agent) makeRoom() {
+	m, s := a.m, &a.m.disk.space
+	for s.oldLog > 0 && m.seenDisk().Near() {
+		s.oldLog = max(0, s.oldLog-a.w.space.segment)
+	}
+	if m.etcd.running && m.seenDisk().ReplacesLog(s.newLog) {
+		m.thinBackups(model.Disk.FitsBackup)
+		if a.takeSnapshot(backuprules.InsteadOfLog) == nil {
+			s.oldLog = 0
+		}
+	}
+	m.thinBackups(func(d model.Disk) bool { return !d.Near() })
 }
 
 func (m *machine) thinBackups(enough func(model.Disk) bool) {

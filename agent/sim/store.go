@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -35,6 +36,23 @@ type storedBackup struct {
 	at       time.Duration // when the backup was stored
 	revision int64
 	data     Copy
+	purpose  backuprules.Purpose
+	stopped  bool // whether its member was stopped
+}
+
+// simulatedUsers is the state of etcd's users, which never changes.
+var simulatedUsers = model.Users{Revision: 1}
+
+// forRules returns what the description of the backup says.
+func (b storedBackup) forRules() backuprules.Backup {
+	is := backuprules.Backup{Time: b.Taken, Revision: b.revision, Index: b.Index, Final: b.Final}
+	if b.purpose != backuprules.LastData {
+		is.Users = simulatedUsers
+	}
+	if b.stopped {
+		is.Term = storedTerm
+	}
+	return is
 }
 
 // planBackups turns on backups in some of the worlds. It also chooses which backups new nodes
@@ -56,7 +74,7 @@ func (s *backupStore) between(lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(s.rng.Int64N(int64(hi-lo)))
 }
 
-// backUp stores a backup of the machine's member at the interval Config.BackupEvery.
+// backUp runs the task [model.Backup].
 func (a *agent) backUp(d model.Backup, runs func() bool) {
 	store, m := &a.w.backups, a.m
 	if m.suspendedUntil > a.w.now {
@@ -68,6 +86,7 @@ func (a *agent) backUp(d model.Backup, runs func() bool) {
 	}
 	if d.Once() {
 		began := m.clock()
+		a.uploader.rescued = a.uploader.rescued || !d.Final && !d.Stopped
 		a.w.after(store.between(time.Second, time.Minute), func() { a.endLastBackup(d, began, runs) })
 		return
 	}
@@ -103,7 +122,7 @@ func (a *agent) endLastBackup(d model.Backup, began time.Time, runs func() bool)
 		err = errAWS
 	case m.etcd.running == stopped || c == nil:
 		err = errRunning
-	case m.storeSnapshot(model.EssentialFile) != nil:
+	case a.takeSnapshot(backuprules.LastData) != nil:
 		err = errReserve
 	default:
 		if d.Final {
@@ -112,6 +131,7 @@ func (a *agent) endLastBackup(d model.Backup, began time.Time, runs func() bool)
 		}
 		index := m.snapshot().data.index
 		store.add(c, index, m.copy(), d.Final, began)
+		store.last().purpose, store.last().stopped = backuprules.LastData, stopped
 		a.logf("stores a last backup of cluster %s (final: %t), up to %d of %d", c.id, d.Final, index, c.index)
 	}
 	r := a.RecordOutcome(d.Key(), began, m.clock(), nil, err)
@@ -129,6 +149,9 @@ func (s *backupStore) add(c *cluster, index uint64, data Copy, final bool, taken
 	s.w.touch(model.SourceStore)
 	return b.StoredSnapshot
 }
+
+// last returns the backup that was added last.
+func (s *backupStore) last() *storedBackup { return &s.all[len(s.all)-1] }
 
 // withdrawFinal removes the mark "final" from the backups of a cluster whose etcd starts again.
 func (s *backupStore) withdrawFinal(id model.ClusterID) {

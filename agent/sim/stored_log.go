@@ -2,11 +2,13 @@ package sim
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -34,6 +36,9 @@ func (e LogIgnored) check(c *Checker, at time.Duration) {
 // simulatedLogEvery is longer than the usual interval, because each upload is an event.
 const simulatedLogEvery = 2 * time.Minute
 
+// storedTerm is the raft term of all entries in the store.
+const storedTerm = 1
+
 var errLogGap = errors.New("the log of this node's member lacks the next entry")
 
 // storedLog simulates the log in the backup store.
@@ -51,8 +56,10 @@ type logRange struct {
 	of    *cluster
 	first uint64
 	marks []logMark
-	// lacking has the machines whose member lacks the entry after the last mark, and since when they know.
-	lacking map[model.InstanceID]time.Duration
+	// began and replaced are by the clocks of the machines that began this range and the next one.
+	began, replaced time.Time
+	// lacking has the machines whose member lacks the entry after the last mark.
+	lacking map[model.InstanceID]bool
 }
 
 // logMark is the end of a segment.
@@ -63,6 +70,18 @@ type logMark struct {
 }
 
 func (r *logRange) end() logMark { return r.marks[len(r.marks)-1] }
+
+// forRules returns what the names of the range's files say. r can be nil.
+func (r *logRange) forRules() backuprules.Range {
+	if r == nil {
+		return backuprules.Range{}
+	}
+	is := backuprules.Range{Began: r.began, Replaced: r.replaced, First: r.first}
+	if len(r.marks) > 0 {
+		is.End, is.Mark = r.end().LogPoint, r.end().LogPoint
+	}
+	return is
+}
 
 // planLog turns on the log in half of the worlds with backups.
 func (w *world) planLog() {
@@ -82,7 +101,7 @@ func (l *storedLog) newestRange(c *cluster) *logRange {
 	return nil
 }
 
-// after returns the segments that follow a backup.
+// after returns the segments that really follow a backup. The checks use it, so it asks no rule.
 func (l *storedLog) after(b storedBackup) (marks []logMark) {
 	for _, r := range l.ranges {
 		if r.of == b.of && !b.Final && r.first <= b.Index+1 && r.end().Index > b.Index && (marks == nil || r.end().Index > marks[len(marks)-1].Index) {
@@ -94,9 +113,13 @@ func (l *storedLog) after(b storedBackup) (marks []logMark) {
 
 // withLog returns a backup with the end of its log, as the names of the files show it.
 func (l *storedLog) withLog(b storedBackup) model.FoundBackup {
-	if marks := l.after(b); marks != nil {
-		b.Log = marks[len(marks)-1].LogPoint
+	var best backuprules.Range
+	for _, r := range slices.Backward(l.ranges) {
+		if r.of == b.of && r.forRules().Extends(b.forRules(), best) {
+			best = r.forRules()
+		}
 	}
+	b.Log = best.Mark
 	return b.FoundBackup
 }
 
@@ -167,44 +190,82 @@ func (a *agent) uploadLog(first bool, runs func() bool) {
 	w.after(pause, func() { a.uploadLog(err != nil, runs) })
 }
 
-// storeSegment continues the stored log, or begins a new range with a snapshot. A member that takes over
-// lacks the next entry if it has joined later, and sometimes because it has received a snapshot.
-func (a *agent) storeSegment(c *cluster, takesOver bool) error {
+// storeSegment continues the stored log, or begins a new range.
+func (a *agent) storeSegment(c *cluster, takesOver bool) (err error) {
 	w, m, l := a.w, a.m, &a.w.log
-	r, index := l.newestRange(c), c.committed(w.now)
-	if me := c.find(m.disk.data.member); r != nil && takesOver {
-		since, lacks := r.lacking[m.id]
-		if !lacks && (me == nil || me.addedAt > r.end().at || l.rng.IntN(3) == 0) {
-			r.lacking[m.id], since, lacks = w.now, w.now, true
-		}
-		if lacks && w.now-since < 15*time.Second {
-			return errLogGap
-		} else if lacks {
-			r = nil
-		}
+	newest, index := l.newestRange(c), c.committed(w.now)
+	r, cause := newest, backuprules.NoCause
+	if !backuprules.UploadsLog(a.ownData()) {
+		return errDataDiffers
 	}
-	if r == nil {
-		if err := m.storeSnapshot(model.ExtraFile); err != nil {
+	if takesOver = takesOver || newest == nil; takesOver {
+		if cause, err = a.takeOver(newest); err != nil {
 			return err
 		}
-	} else if err := m.storeLog(takesOver); err != nil {
+	}
+	if cause != backuprules.NoCause {
+		r = &logRange{of: c, first: index, began: m.clock(), lacking: map[model.InstanceID]bool{}}
+	}
+	if takesOver && !a.findsBase(r) {
+		err = a.uploadSnapshot(c)
+	} else {
+		err = m.storeLog(takesOver)
+	}
+	if err != nil {
 		return err
 	}
 	a.reportUse("the log")
-	if r == nil {
-		a.logf("begins a range of the log of cluster %s at %d", c.id, index)
-		a.recordOwnCluster(c)
-		r = &logRange{of: c, first: index, lacking: map[model.InstanceID]time.Duration{}}
+	if r != newest {
+		a.logf("begins a range of the log of cluster %s at %d, because %s", c.id, index, cause)
 		l.ranges = append(l.ranges, r)
-		w.backups.add(c, index, m.copy(), false, m.clock())
+		if newest != nil {
+			newest.replaced = r.began
+		}
 	} else if index <= r.end().Index {
 		return nil
 	}
 	clear(r.lacking)
-	point := model.LogPoint{Term: 1, Index: index, Revision: c.revisionAt(index), Time: m.clock()}
+	point := model.LogPoint{Term: storedTerm, Index: index, Revision: c.revisionAt(index), Time: m.clock()}
 	r.marks = append(r.marks, logMark{point, w.now, l.rng.Float64() < l.damages})
 	w.touch(model.SourceStore)
 	return nil
+}
+
+// takeOver returns why the agent begins a new range after r, which can be nil. It returns an error if the agent
+// can neither do that nor continue r.
+func (a *agent) takeOver(r *logRange) (cause backuprules.Cause, _ error) {
+	w := a.w
+	lacks := r != nil && w.log.lacksNext(a.m, r)
+	if cause = backuprules.AtStart(r.forRules(), a.m.clock()); cause != backuprules.NoCause || !lacks {
+		return cause, nil
+	}
+	wait := backuprules.GapWait
+	if v := w.opt.Variant; v != nil && v.GapWait != 0 {
+		wait = v.GapWait
+	}
+	// The real agent measures the wait with the monotonic clock, which has no steps.
+	a.uploader.gap, cause = a.uploader.gap.AfterFailure(backuprules.EntryMissing, fmt.Sprint(r.of.id, r.end().Index), epoch.Add(w.now), wait)
+	if cause == backuprules.NoCause {
+		return cause, errLogGap
+	}
+	return cause, nil
+}
+
+// lacksNext decides whether a member that takes over lacks the entry after the end of a range. It does if it has
+// joined later, and sometimes because it has received a snapshot.
+func (l *storedLog) lacksNext(m *machine, r *logRange) bool {
+	if !r.lacking[m.id] {
+		me := r.of.find(m.disk.data.member)
+		r.lacking[m.id] = me == nil || me.addedAt > r.end().at || l.rng.IntN(3) == 0
+	}
+	return r.lacking[m.id]
+}
+
+// findsBase reports whether the agent finds a base for a range. The store keeps the last data of nodes apart.
+func (a *agent) findsBase(r *logRange) bool {
+	return slices.ContainsFunc(a.w.backups.all, func(b storedBackup) bool {
+		return b.of == r.of && b.purpose != backuprules.LastData && r.forRules().IsBase(a.read(b))
+	})
 }
 
 // publishLogRole makes the other agents read a new role.
@@ -221,6 +282,10 @@ func (w *world) checkLog(c *cluster) {
 	if limit := 4 * w.cfg.LogEvery; limit != 0 && (r == nil || r.end().Index < c.committed(w.now-limit) && w.now-r.end().at > limit) {
 		w.check.fail(w.now, LogContinues, "the store lacks the log of cluster %s of the last %s, although an agent can upload it", c.id, limit)
 	}
+	reaches := func(b storedBackup) bool { return b.of == c && b.Index+1 >= r.first }
+	if r != nil && !slices.ContainsFunc(w.backups.all, reaches) {
+		w.check.fail(w.now, LogContinues, "no backup of cluster %s reaches its stored log, which begins at %d", c.id, r.first)
+	}
 }
 
 // logVariants are the broken policies for the log.
@@ -230,8 +295,13 @@ func logVariants() []Variant {
 		{Name: "survivor not compared with the log", Invariant: LogUsed, Recover: true, View: withoutLog},
 		{Name: "survivor not compared with a damaged log again", Invariant: WriteKept, Recover: true, Decide: keepBackupAfterShortLog},
 		{Name: "log left to the first follower", Invariant: LogContinues, Decide: onlyFirst(model.UploadLog{})},
+		{Name: "a gap never begins a new range", Invariant: LogContinues, GapWait: 1000 * time.Hour},
+		{Name: "each backup counts as a base", Invariant: LogContinues, Backup: reachAnyRange},
 	}
 }
+
+// reachAnyRange makes a backup that exists look like one of a range that begins now.
+func reachAnyRange(b *backuprules.Backup, now time.Time) { b.Time, b.Index = now, 1<<62 }
 
 func withoutLog(_ model.Config, v *model.View) {
 	h := model.History{}

@@ -26,6 +26,14 @@ var (
 		w.wait(time.Hour)
 		w.checkBackups()
 	}}
+	// No member has the entry with which the log continues.
+	logHasGap = scene{3, withStoredLog, func(w *world, all []*machine) {
+		r := w.log.newestRange(w.current())
+		for _, m := range all {
+			m.skew, r.lacking[m.id] = 10*time.Minute, true // no clock is behind the range
+		}
+		logTakesOver.play(w, all)
+	}}
 )
 
 // survivorBehindLog returns a scene in which the only survivor has more than the snapshot, but less than the
@@ -34,7 +42,7 @@ func survivorBehindLog(damaged bool) scene {
 	return scene{3, withStoredLog, func(w *world, all []*machine) {
 		r := w.log.newestRange(w.current())
 		r.marks[len(r.marks)-2].damaged = damaged
-		if all[1].agent.backupRole.Makes() { // the next node would make a snapshot at once
+		if all[1].agent.backupRole.Makes() { // the next node can make a snapshot at once
 			all[1], all[2] = all[2], all[1]
 		}
 		all[1].side = 1

@@ -4,7 +4,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -23,9 +25,12 @@ type Variant struct {
 	AnyName      bool                // the agent starts under a changed name, and on a changed machine
 	FixedBump    bool                // a new cluster begins one billion above its data, whatever else is known
 	Disk         func(d *model.Disk) // changes what the rule for etcd's reserve gets
-	Config       func(cfg *model.Config)
-	View         func(cfg model.Config, v *model.View)
-	Decide       func(cfg model.Config, v model.View, d *model.Decision)
+	// Backup changes what package backuprules gets about a stored backup, and GapWait replaces its wait.
+	Backup  func(b *backuprules.Backup, now time.Time)
+	GapWait time.Duration
+	Config  func(cfg *model.Config)
+	View    func(cfg model.Config, v *model.View)
+	Decide  func(cfg model.Config, v model.View, d *model.Decision)
 }
 
 // Variants lists the broken policies.

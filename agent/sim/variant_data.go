@@ -42,6 +42,7 @@ func joinDespiteDifference(_ model.Config, v model.View, d *model.Decision) {
 func backUpWrongData(_ model.Config, v model.View, d *model.Decision) {
 	if d.Verify.Findings.Of(v.Record.Member).State == model.DataWrong {
 		d.Tasks = append(slices.Clone(d.Tasks), model.Backup{})
+		d.Evidence.Findings = nil // otherwise the rule for the upload refuses, too
 	}
 }
 
