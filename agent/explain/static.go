@@ -53,7 +53,9 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"No node reboots, no agent changes the member list, and no data is archived.",
 		"Run `quorumd status` on each node, and decide which cluster has the right data. Then run `quorumd restore --join` on each node of the other cluster."},
 	"RemovingStaleLock": {meaning: "The agent releases the lock of another node, because that node has left the cluster."},
-	"LeaderTooOld":      {do: "Update etcd to the newest 3.5, one member after another."},
+	"LastVoter": {"`quorumd rejoin` refuses, because no other voter has right data that this node could get.",
+		"Keep this node's data. If it is wrong, too, `quorumd explain DataDiffers` shows how to restore a backup."},
+	"LeaderTooOld": {do: "Update etcd to the newest 3.5, one member after another."},
 	"ClonedDisk": {"The disk has the state that the agent of another node saved on another machine. If the disk also has that node's etcd data, " +
 		"the agent archives the data as soon as a member responds. Then it saves a new state for this node. " +
 		"The data of a voter stays until that voter serves or is removed, because it can be the voter's only data.",

@@ -49,3 +49,14 @@ func TestCatalogHasBothPlatforms(t *testing.T) {
 		}
 	}
 }
+
+// TestStaticExplainsRefusals checks two words that occur on the platform static, although they stand among those of AWS.
+func TestStaticExplainsRefusals(t *testing.T) {
+	for name, want := range map[string]string{"LastVoter": "quorumd rejoin", "EtcdImageFailing": "--etcd-image"} {
+		e, _ := Find(name)
+		text := e.OnStatic().Meaning + " " + e.OnStatic().Do
+		if word := awswords.AboutAWS(text); word != "" || !strings.Contains(text, want) {
+			t.Errorf("%s: got %q with the word %q about AWS, want none, and %q", name, text, word, want)
+		}
+	}
+}
