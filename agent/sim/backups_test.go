@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -28,7 +29,7 @@ func uploadHangs(w *world, m *machine) { w.backups.faults[m.id] = uploadsHang }
 func uploadFails(w *world, m *machine) { w.backups.faults[m.id] = uploadsFail }
 
 // TestBackupTakeover gives both followers a fault, one after the other. The gap between two backups must
-// stay within its limit, and only one agent must work at the end.
+// stay within its limit, plus the difference between the clocks, and only one agent must work at the end.
 func TestBackupTakeover(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault func(*world, *machine)
@@ -39,20 +40,26 @@ func TestBackupTakeover(t *testing.T) {
 		"uploads hang":      {uploadHangs, 25 * time.Minute}, // 1.5 intervals, and the time to upload 1 GiB
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(3) {
-				w := backupScene(2, c.fault).run(Options{Seed: seed})
+			for seed := range uint64(6) {
+				takeover := backupScene(2, c.fault)
+				setUp, sameClocks := takeover.setUp, seed >= 3
+				takeover.setUp = func(w *world) { setUp(w); w.plan.skewed = !sameClocks }
+				w := takeover.run(Options{Seed: seed % 3})
 				if v := w.check.Violations(); len(v) > 0 {
 					t.Errorf("seed %d: %v", seed, v)
 				}
-				last, lastTaken := w.now, time.Time{}
+				// A node whose clock is behind takes the last backup for newer than it is, and waits that much longer.
+				bySkew := func(a, b *machine) int { return cmp.Compare(a.skew, b.skew) }
+				apart := slices.MaxFunc(w.machines, bySkew).skew - slices.MinFunc(w.machines, bySkew).skew
+				if sameClocks != (apart == 0) {
+					t.Fatalf("seed %d: the clocks are %s apart, want the same clocks: %t", seed, apart, sameClocks)
+				}
+				last := w.now
 				for _, b := range slices.Backward(w.backups.all) {
-					// A node whose clock is behind takes the backup before for newer than it is. Its own backup must
-					// then follow after exactly one interval, by the times in both descriptions.
-					whenDue := lastTaken.Sub(b.Taken) == w.cfg.BackupEvery
-					if last-b.at > c.gap && !whenDue {
-						t.Errorf("seed %d: no backup was made from %s to %s, want a gap of at most %s", seed, b.at, last, c.gap)
+					if last-b.at > c.gap+apart {
+						t.Errorf("seed %d: no backup was made from %s to %s, want a gap of at most %s", seed, b.at, last, c.gap+apart)
 					}
-					last, lastTaken = b.at, b.Taken
+					last = b.at
 				}
 				working := slices.DeleteFunc(w.notTerminated(), func(m *machine) bool { return m.agent == nil || m.agent.backupRole != model.BackupsWorking })
 				if n := len(w.backups.all); len(working) != 1 || n < 8 || n > 16 {
