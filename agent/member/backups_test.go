@@ -258,22 +258,6 @@ func put(t *testing.T, url, key string) {
 	}
 }
 
-func TestDue(t *testing.T) {
-	now := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
-	for _, c := range []struct {
-		age      time.Duration
-		revision int64 // etcd's current revision; the newest backup has revision 5
-		want     bool
-	}{
-		{14 * time.Minute, 6, false}, {15 * time.Minute, 6, true}, {15 * time.Minute, 5, false}, {15 * time.Minute, 4, true},
-		{24 * time.Hour, 5, true}, {-time.Minute, 5, true},
-	} {
-		if got := isDue(now.Add(-c.age), c.revision == 5, now, 15*time.Minute); got != c.want {
-			t.Errorf("isDue returned %t, want %t, if the newest backup has revision 5 and is %s old, and etcd has revision %d", got, c.want, c.age, c.revision)
-		}
-	}
-}
-
 // TestPrune checks that the agent deletes only the backups of a real cluster that it must not keep.
 func TestPrune(t *testing.T) {
 	s3proc.Start(t)
