@@ -77,7 +77,7 @@ func TestConditionsStayShort(t *testing.T) {
 		}
 	}
 	fset, total := token.NewFileSet(), 0
-	err := filepath.WalkDir(root+"agent/policy", func(path string, _ fs.DirEntry, err error) error {
+	visit := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
@@ -90,9 +90,11 @@ func TestConditionsStayShort(t *testing.T) {
 		check("condition", path, conditions)
 		check("line", path, lines)
 		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
+	}
+	for _, dir := range []string{"agent/policy", "agent/internal/backuprules", "agent/internal/oldcluster"} {
+		if err := filepath.WalkDir(root+dir, visit); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if total == 0 {
 		t.Fatal("found no condition in agent/policy")
