@@ -80,7 +80,8 @@ type Applied struct {
 	Undecided bool
 	// Volume is the disk of the instance.
 	Volume string
-	// RejoinRequested reports whether an operator has run quorumd rejoin for the member in Data.
+	// RejoinRequested reports whether an operator had recently run quorumd rejoin for the node's member when
+	// the agent began the action.
 	RejoinRequested bool
 	// Drained reports whether the machine was drained when the agent began the action. UndoFailed
 	// reports whether its scripts have failed to end that drain.

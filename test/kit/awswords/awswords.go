@@ -1,5 +1,5 @@
-// Package awswords finds the words that a node on the platform static must never show, because
-// they are about AWS.
+// Package awswords finds the words that are about AWS. The status and the advice of a node on the platform
+// static must have none of them.
 package awswords
 
 import "regexp"

@@ -104,7 +104,8 @@ var situations = []Situation{
 	{"Healthy", always, noCause, doNothing, firstSteps},
 }
 
-// These return what the status would say without a group of rows, and without those above it.
+// These return what the status would say without a group of rows, and without those above it. Each names the last
+// row of its group, so change it here if you add a row after that one.
 func (a *adviser) withoutLinks() match     { return a.below("LinkAlsoFails") }
 func (a *adviser) ownView() match          { return a.below("OtherNodeKnowsMore") }
 func (a *adviser) withoutObstacles() match { return a.below("LockHeldLong") }
