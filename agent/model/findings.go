@@ -81,13 +81,20 @@ func (all Findings) AnyCopied() bool {
 }
 
 // Differing returns the findings about those of the given voters whose data differs. A dispute ends when
-// only one of its members is left.
+// only one of its members is left, unless a later majority has missed that member. The other side of the
+// dispute can belong to this majority.
 func (all Findings) Differing(voters []MemberID) Findings {
-	all = all.Only(func(f Finding) bool { return f.State.Differs() && slices.Contains(voters, f.Member) })
-	if len(all.In(DataDisputed)) == 1 {
-		return all.Only(func(f Finding) bool { return f.State != DataDisputed })
+	differing := all.Only(func(f Finding) bool { return f.State.Differs() && slices.Contains(voters, f.Member) })
+	if disputed := differing.In(DataDisputed); len(disputed) == 1 && !all.decidedWithout(disputed[0]) {
+		return differing.Only(func(f Finding) bool { return f.State != DataDisputed })
 	}
-	return all
+	return differing
+}
+
+// decidedWithout reports whether a majority has agreed since the last finding about a member.
+func (all Findings) decidedWithout(id MemberID) bool {
+	last := all.Of(id).Order
+	return slices.ContainsFunc(all, func(f Finding) bool { return f.State == DataEqual && f.Order > last })
 }
 
 // Confirms reports whether a member belonged to a majority that found the data of another one wrong.

@@ -128,3 +128,25 @@ func TestNewMemberBecomesWitness(t *testing.T) {
 	report(t, w.result())
 	w.checkRightData(t, first, 3)
 }
+
+// TestDisputeOutlastsMissedVoter lets a majority confirm one side of a dispute, in a comparison that misses the
+// other side. That voter leads, so no node may join before it has been compared.
+func TestDisputeOutlastsMissedVoter(t *testing.T) {
+	w := scene{3, asInit, func(w *world, all []*machine) {
+		leader, missed := all[0], all[1]
+		missed.hashes.failsUntil = w.now + time.Hour
+		w.find(leader)
+		missed.hashes.failsUntil, leader.hashes.failsUntil = 0, w.now+15*time.Minute
+		missed.requestVerify()
+		w.wait(time.Minute)
+		if err := checkAdvice(all, "the data of "+string(leader.id)+" differs"); err != nil {
+			t.Error(err)
+		}
+		w.groupTerminates(all[2])
+		replaced := func() bool { return ended(all[2])() && w.rightCopies() == 3 && w.servesWith(3) }
+		if err := w.within(2*time.Hour, "three voters have the right data", replaced); err != nil {
+			t.Error(err)
+		}
+	}}.run(Options{Seed: 1})
+	report(t, w.result())
+}
