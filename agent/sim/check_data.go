@@ -18,7 +18,7 @@ const (
 	// has received the leader's database since all voters last agreed counts for no majority.
 	RepairJustified Invariant = "RepairJustified"
 	// RightCopyKept requires that a node with time left does not remove its healthy voter if a voter that
-	// it knows to be wrong would then leave the right data without a majority.
+	// it knows to be wrong would then leave the right data without a majority. In a dispute, an operator can ask for that.
 	RightCopyKept Invariant = "RightCopyKept"
 	// AccusedDiffers requires that an agent calls a member's data wrong only if a majority of all voters had
 	// other data in a comparison, and disputed only if another voter had.
@@ -192,7 +192,9 @@ func (c *Checker) removedOwnCopy(at time.Duration, e Applied, s *clusterSeen, m 
 		})
 		return len(right) >= majority(len(rest))
 	})
-	if outvoted := c.data.differed[m.ID]; !keepsMajority && !outvoted && m.Copy == (Copy{}) {
+	// On a disputed member, quorumd rejoin is how an operator chooses another copy.
+	givenUp := c.data.differed[m.ID] || e.RejoinRequested && e.Known.has(m.ID)
+	if !keepsMajority && !givenUp && m.Copy == (Copy{}) {
 		c.fail(at, RightCopyKept, "%s removes its voter %s, although the right data then has no majority, and it knows that", e.Instance, m.ID)
 	}
 }
