@@ -278,7 +278,7 @@ func oldDisksReturn(w *world) error {
 		must(w.PowerOn(h.ID))
 	}
 	for _, h := range fresh {
-		must(w.AwaitReason(w.ctx, h.ID, string(model.ConcernJoin), string(model.MemberUnclear)))
+		must(w.AwaitReason(w.ctx, h.ID, string(model.ConcernJoin), string(model.ForeignData)))
 	}
 	must(fleetcheck.StaysTrue(w.ctx, 5*time.Second, func() error {
 		for _, h := range fresh {
