@@ -147,8 +147,8 @@ func (a *agent) noteShown(c *comparison, v *model.View) {
 	repeated := slices.Equal(found, in.last) && slices.Equal(found, certain)
 	counts := (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
 	confirmed, undecided := repeated && counts, len(equal) == 0 && c.differs() && !c.hasFalseHash
-	if undecided && in.lastUndecided && counts {
-		in.received = in.received.with(c.reopened())
+	if undecided {
+		in.received = in.received.with(c.reopened(in.lastUndecided && counts))
 	}
 	in.last, in.lastRevision, in.lastUndecided = slices.Clone(found), c.Revision, undecided
 	if c.hasFalseHash {
@@ -168,12 +168,14 @@ func (a *agent) noteShown(c *comparison, v *model.View) {
 
 // reopened returns a dispute for each member that was outvoted without the knowledge of this comparison's agent.
 // The dispute replaces that verdict in each agent that receives it. Such an agent cannot know whether all voters
-// have agreed in between, and a stale verdict could remove the last right copy.
-func (c *comparison) reopened() (disputes evidence) {
-	a := c.a
+// have agreed in between, and a stale verdict could remove the last right copy. A dispute needs a second comparison,
+// unless the agent knows it already.
+func (c *comparison) reopened(isSecond bool) (disputes evidence) {
+	a, known := c.a, c.a.informed.received
 	for _, h := range c.Hashes {
 		other := slices.IndexFunc(c.Hashes, h.Differs)
-		if other >= 0 && a.w.isOutvoted(h.Member) && !a.informed.received.outvoted(h.Member) {
+		isConfirmed := other >= 0 && (isSecond || known.has(h.Member))
+		if isConfirmed && a.w.isOutvoted(h.Member) && !known.outvoted(h.Member) {
 			disputes = append(disputes, Difference{Cluster: c.Cluster, Member: h.Member, Copy: c.copies[h.Member], Other: c.Hashes[other].Member, At: a.w.now, Reopened: true})
 		}
 	}

@@ -90,6 +90,20 @@ func (a *agent) forgetHidden(s model.Source) {
 	}
 }
 
+// hiddenAgents returns the agents whose reports this machine cannot observe now.
+func (m *machine) hiddenAgents() (ids []model.InstanceID) {
+	h := m.hidden
+	if h.source != model.SourcePeers || h.until <= m.w.now {
+		return nil
+	}
+	for _, o := range m.w.machines {
+		if h.of == nil || h.of == o {
+			ids = append(ids, o.id)
+		}
+	}
+	return ids
+}
+
 // stopUnknown is a broken policy that stops etcd only because a fact is missing.
 func stopUnknown(_ model.Config, v model.View, d *model.Decision) {
 	if v.InFlight == nil && !v.Unit.Ever() && v.Unit.Err == "" && v.Members.Known() {

@@ -24,6 +24,7 @@ func (a *agent) newCall(act model.Action) *call {
 			r.Agents = append(r.Agents, id)
 		}
 	}
+	r.Silent = append(r.Silent, a.m.hiddenAgents()...)
 	c := &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
 	c.drained, c.rejoinRequested = a.m.isDrained(), a.w.data.rejoins[a.m.disk.data.member] > 0
 	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince
@@ -119,7 +120,7 @@ type Responded struct {
 	Heartbeat bool
 	// Agents are the other agents that had answered the last request for their status.
 	Agents []model.InstanceID
-	// Silent are those for which that request had failed. An agent that was never asked is in neither list.
+	// Silent are those for which that request had failed, or whose reports are hidden. An agent that was never asked is in neither list.
 	Silent []model.InstanceID
 	// Unlinked are the pairs of members in which the first one has reported that it does not reach the second.
 	Unlinked [][2]model.MemberID
