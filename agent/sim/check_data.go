@@ -178,7 +178,14 @@ func (c *Checker) hasMajority(e ClusterIs) bool {
 func (c *Checker) removedOwnCopy(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
 	w := c.fresh(at, e)
 	healthy := !s.wasDown(w, m.ID) && !s.hadNoLeader(w) && !s.wasLearner(w, m.ID) && !e.Wiped
-	if m.Instance != e.Instance || !healthy || c.nearDeadline(at, e) {
+	if m.Instance != e.Instance || c.nearDeadline(at, e) {
+		return
+	}
+	disputed := e.Known.has(m.ID) && !e.Known.outvoted(m.ID)
+	if onItsOwn := !e.Wiped && !e.RejoinRequested; onItsOwn && disputed && s.hasOnlyRightCopy(m) {
+		c.fail(at, LastRightCopyKept, "%s has time left, and removes its disputed voter %s, which has the last right copy of the data", e.Instance, m.ID)
+	}
+	if !healthy {
 		return
 	}
 	isRepair := e.RejoinRequested || e.Known.outvoted(m.ID) // it can have begun before the termination

@@ -10,7 +10,8 @@ import (
 // The invariants that keep the agents' own steps from losing the right data.
 const (
 	// LastRightCopyKept requires that no automatic repair removes the only member with the data that the clients
-	// have written, whatever the comparisons have shown.
+	// have written, whatever the comparisons have shown. In a dispute, neither does a terminating node with time left,
+	// even if that member does not serve.
 	LastRightCopyKept Invariant = "LastRightCopyKept"
 	// ComparedBeforeStop requires that a node compares the voters under its slot of the lock, before it reboots,
 	// allows a client or an operator to take it down, or stops etcd for a defragmentation.
@@ -41,11 +42,15 @@ func (c *Checker) repairedRecently(at time.Duration, instance model.InstanceID, 
 	return exists && at-last.at < repairsApart
 }
 
+// hasOnlyRightCopy reports whether m is the only member with the data that the clients have written.
+func (s *clusterSeen) hasOnlyRightCopy(m MemberIs) bool {
+	return m.Copy == Copy{} && !slices.ContainsFunc(s.Members, func(o MemberIs) bool { return o.ID != m.ID && o.Copy == Copy{} })
+}
+
 // repairedSafely checks the removal of the voter m by its own node, which has its data and is not terminating.
 func (c *Checker) repairedSafely(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
 	disk, automatic := diskOf{e.Instance, e.Volume}, !e.RejoinRequested
-	otherIsRight := slices.ContainsFunc(s.Members, func(o MemberIs) bool { return o.ID != m.ID && o.Copy == Copy{} })
-	if automatic && m.Copy == (Copy{}) && !otherIsRight {
+	if automatic && s.hasOnlyRightCopy(m) {
 		c.fail(at, LastRightCopyKept, "%s removes its voter %s on its own, which has the last right copy of the data", e.Instance, m.ID)
 	}
 	last := c.data.repairs[disk]

@@ -108,11 +108,11 @@ const noSuccessor = "no other node could have joined"
 // mayWait reports whether a terminating node is still allowed to wait. For a limited time, a node
 // waits for its replacement, or for another node that keeps the lock. It waits until its deadline if
 // the remaining voters would have no quorum without the holder of the lock. If the node's agent does
-// not run, the other agents wait while the lock is held.
+// not run, the other agents wait while the lock is held, or while its data can be the right one.
 func (m *machine) mayWait(c *cluster) bool {
 	inProgress, reserved := m.keptSlots(c)
 	if m.abandoned() {
-		return inProgress
+		return inProgress || c.votersDiffer() && !m.knownWrong()
 	}
 	if m.keepsCopy(c) || c.hasCrashLoop(m) && !m.spotTakesQuorum(c) {
 		return true

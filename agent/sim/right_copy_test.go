@@ -150,3 +150,31 @@ func TestDisputeOutlastsMissedVoter(t *testing.T) {
 	}}.run(Options{Seed: 1})
 	report(t, w.result())
 }
+
+// TestLastRightCopyOutlastsFault terminates the node with the last right copy, which then has a fault for a minute. Its
+// voter must stay until an operator has chosen a copy.
+func TestLastRightCopyOutlastsFault(t *testing.T) {
+	for name, fault := range map[string]func(*machine){
+		"etcd is down":      func(m *machine) { m.crashEvery(time.Second, m.w.now+time.Minute) },
+		"the agent is down": func(m *machine) { m.restartAgent(time.Minute) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := scene{3, asInit, func(w *world, all []*machine) {
+				wrongLeaderSendsSnapshot.play(w, all)
+				right := all[2]
+				w.wait(time.Minute)
+				w.groupTerminates(right)
+				w.wait(10 * time.Second)
+				fault(right)
+				if w.wait(10 * time.Minute); w.rightCopies() != 1 || ended(right)() {
+					t.Errorf("%d voters have the right data, and its instance has ended: %t; want 1, on a running instance", w.rightCopies(), ended(right)())
+				}
+				if err := w.followAndCheck(); err != nil {
+					t.Error(err)
+				}
+			}}.run(Options{Seed: 1})
+			report(t, w.result())
+		})
+	}
+}

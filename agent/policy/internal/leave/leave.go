@@ -254,6 +254,9 @@ func (l *leaver) unhealthyVoter() model.Verdict {
 	if at := l.State.NotServingSince.Add(l.Config.StaleAfter); l.Now.Before(at) {
 		return model.Verdict{Reason: model.MemberUnhealthy, Detail: l.member.ID.String(), Recheck: at}
 	}
+	if why, keeps := verify.KeepsLastCopy(l.Pass, l.member); keeps {
+		return l.stayWithoutLock(why)
+	}
 	why, blocked := l.cannotRemove()
 	switch l.CountReports().Own.State {
 	case know.NoReport, know.Serving, know.KnowsLeader, know.Inconclusive:

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 )
 
 // suspectInstances returns the instances that are possibly terminated, so that the agent reads
@@ -120,6 +121,9 @@ func removeAbandoned(p *know.Pass) (model.Verdict, bool) {
 	for _, m := range p.List.Members {
 		id := p.List.Instance(m)
 		if !isOtherVoter(p, m) || p.IsTerminated(id) || !p.IsAbandoned(id) {
+			continue
+		}
+		if verify.MayBeLastCopy(p, m.ID) && !HookExpiresSoon(p, id) { // its agent can still return
 			continue
 		}
 		ver := model.Verdict{Reason: model.MemberTerminating, Detail: fmt.Sprintf("%s (%s): its agent does not respond", m.ID, id)}

@@ -95,6 +95,23 @@ func KeepsCopy(p *know.Pass, own model.Member) (model.Verdict, bool) {
 	return model.Verdict{Reason: model.DataDiffers, Detail: why + "; this node keeps its copy until that is repaired, or until the instance ends"}, true
 }
 
+// KeepsLastCopy is like KeepsCopy, for a voter that does not serve. The cluster has no use for its vote, so it
+// stays only if its data is possibly the last right copy.
+func KeepsLastCopy(p *know.Pass, own model.Member) (model.Verdict, bool) {
+	if !MayBeLastCopy(p, own.ID) || p.HasNoData() {
+		return model.Verdict{}, false
+	}
+	return KeepsCopy(p, own)
+}
+
+// MayBeLastCopy reports whether the data differs, and no other voter is known to have the right data.
+func MayBeLastCopy(p *know.Pass, id model.MemberID) bool {
+	differing, _ := suspects(p)
+	state := differing.Of(id).State
+	allOthersDiffer := differing != nil && len(differing) == len(p.List.Voters())-1
+	return state == model.DataDisputed || state != model.DataWrong && allOthersDiffer
+}
+
 // OtherKeepsCopy reports whether another terminating node stays, because the cluster needs its voter's data.
 func OtherKeepsCopy(p *know.Pass, m model.Member) bool {
 	return needsCopy(p, m.ID) && !p.View.Peers[p.List.Instance(m)].Value.Verify.Rejoins
