@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -67,6 +68,15 @@ func (l *roomLab) overwrite(megabytes int) {
 	}
 }
 
+// growDatabase gives the database this many megabytes of free pages. Otherwise it grows during later writes, by an
+// amount that depends on when etcd commits, and the reserve grows with it.
+func (l *roomLab) growDatabase(megabytes int) {
+	for n := range megabytes {
+		got(l.c.Put(l.ctx, "/filler/"+strconv.Itoa(n), string(make([]byte, mb))))
+	}
+	got(l.c.Compact(l.ctx, got(l.c.Delete(l.ctx, "/filler/", clientv3.WithPrefix())).Header.Revision, clientv3.WithCompactPhysical()))
+}
+
 func (l *roomLab) now() model.Disk {
 	d, _, err := l.store.Disk(l.ctx)
 	l.ok(err)
@@ -112,7 +122,7 @@ func (l *roomLab) wantReserve(reserve int64) {
 // writes. The keeper must then make room without losing a write, so that they continue.
 func TestLogOnFullDisk(t *testing.T) {
 	l := newRoomLab(t)
-	l.overwrite(8)
+	l.growDatabase(7)
 	l.u.start().sync()
 	l.leave(38 * mb)
 	before := l.now()
