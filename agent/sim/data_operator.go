@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -93,7 +94,7 @@ func (m *machine) requestRejoin(refused func(model.Reason)) {
 	if m == nil || m.agent == nil {
 		return
 	}
-	id, open := m.disk.data.member, m.w.data.rejoins
+	id, open := cmp.Or(m.disk.data.member, m.disk.record.Member), m.w.data.rejoins // a new learner has no data yet
 	open[id]++
 	m.agent.submit(model.Request{Kind: model.RequestRejoin}, requestTimeout, func(ans model.AnswerRequest, ok bool) {
 		if !ok || ans.OK {
