@@ -48,6 +48,7 @@
 //	test/kit/authtoken          sends requests to etcd with a given token
 //	test/kit/damage             damages etcd's files
 //	test/kit/readonly           a directory in which even root cannot write
+//	test/kit/slowdisk           delays each sync of a process
 //	test/kit/smalldisk          a file system of a certain size
 //
 // The tools that the Makefile calls:
