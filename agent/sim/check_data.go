@@ -181,8 +181,7 @@ func (c *Checker) removedOwnCopy(at time.Duration, e Applied, s *clusterSeen, m 
 	if m.Instance != e.Instance || c.nearDeadline(at, e) {
 		return
 	}
-	disputed := e.Known.has(m.ID) && !e.Known.outvoted(m.ID)
-	if onItsOwn := !e.Wiped && !e.RejoinRequested; onItsOwn && disputed && s.hasOnlyRightCopy(m) {
+	if onItsOwn := !e.Wiped && !e.RejoinRequested; onItsOwn && s.disputesOnlyRightCopy(e.Known, m) {
 		c.fail(at, LastRightCopyKept, "%s has time left, and removes its disputed voter %s, which has the last right copy of the data", e.Instance, m.ID)
 	}
 	if !healthy {

@@ -15,6 +15,7 @@ func (c *Checker) removed(at time.Duration, e Applied, a model.RemoveMember) {
 	}
 	c.removalJustified(at, e, s, m)
 	c.removedOwnCopy(at, e, s, m)
+	c.removedOtherCopy(at, e, s, m)
 	c.removedWithQuorum(at, e, s, m)
 	c.removedWithLinks(at, e, s, m)
 	c.removedUnderLock(at, e, s, m)

@@ -11,7 +11,7 @@ import (
 const (
 	// LastRightCopyKept requires that no automatic repair removes the only member with the data that the clients
 	// have written, whatever the comparisons have shown. In a dispute, neither does a terminating node with time left,
-	// even if that member does not serve.
+	// even if that member does not serve, nor another agent in the place of that node's.
 	LastRightCopyKept Invariant = "LastRightCopyKept"
 	// ComparedBeforeStop requires that a node compares the voters under its slot of the lock, before it reboots,
 	// allows a client or an operator to take it down, or stops etcd for a defragmentation.
@@ -45,6 +45,20 @@ func (c *Checker) repairedRecently(at time.Duration, instance model.InstanceID, 
 // hasOnlyRightCopy reports whether m is the only member with the data that the clients have written.
 func (s *clusterSeen) hasOnlyRightCopy(m MemberIs) bool {
 	return m.Copy == Copy{} && !slices.ContainsFunc(s.Members, func(o MemberIs) bool { return o.ID != m.ID && o.Copy == Copy{} })
+}
+
+// disputesOnlyRightCopy reports whether m has the only right copy, and the evidence has a dispute about it.
+func (s *clusterSeen) disputesOnlyRightCopy(known evidence, m MemberIs) bool {
+	return known.has(m.ID) && !known.outvoted(m.ID) && s.hasOnlyRightCopy(m)
+}
+
+// removedOtherCopy checks that no agent removes the last right copy of another node whose instance has time left.
+func (c *Checker) removedOtherCopy(at time.Duration, e Applied, s *clusterSeen, m MemberIs) {
+	other := c.instance(m.Instance)
+	leaves := m.Instance != e.Instance && other.Terminating && !other.Terminated
+	if leaves && !c.hookHalfOver(at, e, m.Instance) && s.disputesOnlyRightCopy(e.Known, m) {
+		c.fail(at, LastRightCopyKept, "%s removes the disputed voter %s of %s, which has time left and the last right copy of the data", e.Instance, m.ID, m.Instance)
+	}
 }
 
 // repairedSafely checks the removal of the voter m by its own node, which has its data and is not terminating.

@@ -94,7 +94,7 @@ func (m *machine) requestRejoin(refused func(model.Reason)) {
 	if m == nil || m.agent == nil {
 		return
 	}
-	id, open := cmp.Or(m.disk.data.member, m.disk.record.Member), m.w.data.rejoins // a new learner has no data yet
+	id, open := m.memberID(), m.w.data.rejoins
 	open[id]++
 	m.agent.submit(model.Request{Kind: model.RequestRejoin}, requestTimeout, func(ans model.AnswerRequest, ok bool) {
 		if !ok || ans.OK {
@@ -114,3 +114,6 @@ func (m *machine) requestVerify() {
 		m.agent.submit(model.Request{Kind: model.RequestVerify}, requestTimeout, nil)
 	}
 }
+
+// memberID returns the member in the machine's data, or else the saved one, because a new learner has no data yet.
+func (m *machine) memberID() model.MemberID { return cmp.Or(m.disk.data.member, m.disk.record.Member) }

@@ -70,6 +70,13 @@ type informed struct {
 	origin model.Origin
 }
 
+// disputes reports whether the agent has been shown a difference of a member that no majority has decided,
+// even if only once.
+func (in *informed) disputes(id model.MemberID) bool {
+	all := in.received.with(in.last)
+	return all.has(id) && !all.outvoted(id)
+}
+
 // shown returns the differences in a comparison, and the members that had the data of a majority. A copy
 // that a majority has outvoted before has no say. Neither has its member, until it is equal to a majority: it can
 // have received another wrong copy from the leader, and would then outvote the right one. Only witnesses form a majority.
@@ -147,8 +154,8 @@ func (a *agent) noteShown(c *comparison, v *model.View) {
 	repeated := slices.Equal(found, in.last) && slices.Equal(found, certain)
 	counts := (c.Revision > in.lastRevision || alarm) && !c.hasFalseHash
 	confirmed, undecided := repeated && counts, len(equal) == 0 && c.differs() && !c.hasFalseHash
-	if undecided {
-		in.received = in.received.with(c.reopened(in.lastUndecided && counts))
+	if undecided && counts {
+		in.received = in.received.with(c.reopened(in.lastUndecided))
 	}
 	in.last, in.lastRevision, in.lastUndecided = slices.Clone(found), c.Revision, undecided
 	if c.hasFalseHash {

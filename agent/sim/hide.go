@@ -90,14 +90,14 @@ func (a *agent) forgetHidden(s model.Source) {
 	}
 }
 
-// hiddenAgents returns the agents whose reports this machine cannot observe now.
-func (m *machine) hiddenAgents() (ids []model.InstanceID) {
-	h := m.hidden
-	if h.source != model.SourcePeers || h.until <= m.w.now {
+// hiddenAgents returns the agents whose reports this agent cannot observe now, and no longer has.
+func (a *agent) hiddenAgents() (ids []model.InstanceID) {
+	h := a.m.hidden
+	if h.source != model.SourcePeers || h.until <= a.w.now {
 		return nil
 	}
-	for _, o := range m.w.machines {
-		if h.of == nil || h.of == o {
+	for _, o := range a.w.machines {
+		if isHidden := h.of == nil || h.of == o; isHidden && !a.View.Peers[o.id].Ever() {
 			ids = append(ids, o.id)
 		}
 	}

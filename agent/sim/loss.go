@@ -108,11 +108,11 @@ const noSuccessor = "no other node could have joined"
 // mayWait reports whether a terminating node is still allowed to wait. For a limited time, a node
 // waits for its replacement, or for another node that keeps the lock. It waits until its deadline if
 // the remaining voters would have no quorum without the holder of the lock. If the node's agent does
-// not run, the other agents wait while the lock is held, or while its data can be the right one.
+// not run, the other agents wait while the lock is held, or while its data can be the last right copy.
 func (m *machine) mayWait(c *cluster) bool {
 	inProgress, reserved := m.keptSlots(c)
 	if m.abandoned() {
-		return inProgress || c.votersDiffer() && !m.knownWrong()
+		return inProgress || m.mayHaveLastCopy(c)
 	}
 	if m.keepsCopy(c) || c.hasCrashLoop(m) && !m.spotTakesQuorum(c) {
 		return true
@@ -129,6 +129,16 @@ func (m *machine) mayWait(c *cluster) bool {
 func (m *machine) keepsCopy(c *cluster) bool {
 	hangs := func(o *machine) bool { return o.hashes.hangsUntil > m.w.now }
 	return c.votersDiffer() && !m.knownWrong() || slices.ContainsFunc(m.w.machines, hangs)
+}
+
+// mayHaveLastCopy reports whether an agent has been shown a dispute about this machine's voter, or no other
+// voter has its data. That data must not be known to be wrong.
+func (m *machine) mayHaveLastCopy(c *cluster) bool {
+	id := m.disk.data.member
+	knowsDispute := func(o *machine) bool { return o.agent != nil && o.agent.informed.disputes(id) }
+	sharesCopy := func(e *member) bool { return !e.learner && e.id != id && c.copies[e.id] == c.copies[id] }
+	isInDoubt := slices.ContainsFunc(m.w.machines, knowsDispute) || !slices.ContainsFunc(c.members, sharesCopy)
+	return isInDoubt && c.votersDiffer() && !m.knownWrong()
 }
 
 // hasCrashLoop reports whether a voter on another machine keeps crashing. A terminating node then stays until its

@@ -31,6 +31,13 @@ var (
 		w.spreadWrongData(all)
 		all[2].requestVerify()
 	}}
+	rightCopyLosesAgent = scene{3, asInit, func(w *world, all []*machine) {
+		wrongLeaderSendsSnapshot.play(w, all)
+		w.wait(time.Minute)
+		w.groupTerminates(all[2])
+		w.wait(10 * time.Second)
+		all[2].restartAgent(10 * time.Minute)
+	}}
 	diskStaysBad = scene{3, asInit, func(w *world, all []*machine) {
 		all[1].hashes.isBad = true
 		w.find(all[1])

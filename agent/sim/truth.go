@@ -24,9 +24,9 @@ func (a *agent) newCall(act model.Action) *call {
 			r.Agents = append(r.Agents, id)
 		}
 	}
-	r.Silent = append(r.Silent, a.m.hiddenAgents()...)
+	r.Silent = append(r.Silent, a.hiddenAgents()...)
 	c := &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
-	c.drained, c.rejoinRequested = a.m.isDrained(), a.w.data.rejoins[a.m.disk.data.member] > 0
+	c.drained, c.rejoinRequested = a.m.isDrained(), a.w.data.rejoins[a.m.memberID()] > 0
 	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince
 	h := &a.m.hashes
 	if lock, acquires := act.(model.AcquireLock); acquires && (lock.Claim.Phase == model.Reserved || !a.m.holdsLock()) {

@@ -22,6 +22,7 @@ func dataVariants() []Variant {
 		{Name: "voter leaves without a comparison", Invariant: ComparedBeforeLeave, Config: func(cfg *model.Config) { cfg.Verify.Every = 0 }},
 		{Name: "repair while voters are missing", Invariant: OneRepair, View: enoughVoters},
 		{Name: "copy of the leader's data counts as a witness", Invariant: LastRightCopyKept, View: allAreWitnesses, Decide: publishNoFindings},
+		{Name: "disputed voter without an agent removed at once", Invariant: LastRightCopyKept, Decide: removeSilentAtOnce},
 		{Name: "reboot without a comparison", Invariant: ComparedBeforeStop, Config: func(cfg *model.Config) { cfg.Verify.Every = 0 }},
 		{Name: "repairs without a limit", Invariant: RepairsLimited, View: forgetRepair},
 		{Name: "never repairs", Invariant: WrongVoterRepaired, Config: func(cfg *model.Config) { cfg.Verify.Repair = false }},
@@ -72,6 +73,18 @@ func leaveDespiteDifference(_ model.Config, v model.View, d *model.Decision) {
 	compared := v.Record.Terminating != nil && v.Comparison.Began.After(v.Record.Terminating.Since)
 	if v.InFlight == nil && compared && d.Verdicts[model.ConcernLeave].Reason == model.DataDiffers {
 		act(d, ownRemoval(v), model.ConcernLeave, model.Leaving)
+	}
+}
+
+// removeSilentAtOnce removes the voter of a terminating instance whose agent does not respond.
+func removeSilentAtOnce(_ model.Config, v model.View, d *model.Decision) {
+	list := v.Members.Value
+	for _, i := range v.Group.Value.Instances {
+		isAbandoned := i.State == model.StateTerminatingWait && v.Peers[i.ID].Err != ""
+		n := slices.IndexFunc(list.Members, func(m model.Member) bool { return list.Instance(m) == i.ID })
+		if v.InFlight == nil && isAbandoned && n >= 0 {
+			act(d, model.RemoveMember{Member: list.Members[n].ID, Cluster: list.Cluster, Instance: i.ID}, model.ConcernCluster, model.MemberTerminating)
+		}
 	}
 }
 

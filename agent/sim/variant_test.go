@@ -133,6 +133,7 @@ var caughtIn = map[string]scene{
 	"voter leaves without a comparison":                      nodeLeaves,
 	"repair while voters are missing":                        twoOfFiveAreWrong,
 	"copy of the leader's data counts as a witness":          wrongLeaderSendsSnapshot,
+	"disputed voter without an agent removed at once":        rightCopyLosesAgent,
 	"reboot without a comparison":                            updateIsInstalled,
 	"repairs without a limit":                                diskStaysBad,
 	"never repairs":                                          wrongDataWaits,
