@@ -43,6 +43,7 @@
 //	agent/policy/internal/report     the warnings
 //	agent/internal/oldcluster        whether a restore may begin
 //	agent/internal/backuprules       when a backup is due, and when the log begins a new range
+//	agent/internal/vitals            turns samples of a member into its vital signs
 //	agent/internal/waits             how long the rules wait before they act or warn
 //
 // etcd and its data:

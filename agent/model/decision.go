@@ -146,11 +146,12 @@ const (
 	SourceRebooters // for warnings only
 	SourceLinks
 	SourceLostState // for warnings only
+	SourceVitals
 	// NumSources is the number of sources.
 	NumSources
 )
 
-var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links", "lost-state"}
+var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links", "lost-state", "vitals"}
 
 // String returns the source's name.
 func (s Source) String() string { return sourceNames[s] }

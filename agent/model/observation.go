@@ -51,6 +51,8 @@ func (v *View) Observed(s Source) Observation {
 		return &v.Rebooters
 	case SourceLostState:
 		return &v.LostState
+	case SourceVitals:
+		return &v.Vitals
 	case SourceLinks:
 		return &v.Links
 	case SourceTagged:

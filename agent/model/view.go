@@ -63,6 +63,8 @@ type View struct {
 	LocalEtcd Fact[LocalEtcd]
 	// Links are the connections of this node's member to the other members.
 	Links Fact[Links]
+	// Vitals are the vital signs of this node's member. The fact is known even if each sign is unknown.
+	Vitals Fact[Vitals]
 	// WrongPeerURL is set if the peer URL of this node's member does not lead to this node.
 	WrongPeerURL WrongPeerURL
 	// Lock is the lock that a node needs before it disrupts its member or its machine.
@@ -245,6 +247,10 @@ type Peer struct {
 	Crashes int
 	// Links are the connections of that node's member, or nil if its agent reports none.
 	Links *LinkReport
+	// Vitals are the vital signs of that node's member. They are nil for an agent of an earlier release.
+	Vitals *VitalsReport
+	// Clock compares that node's clock with this node's. It is also known for an agent of an earlier release.
+	Clock Sign[ClockOffset]
 	// WrongPeerURL is set if that agent has found that its member's peer URL does not lead to its node.
 	WrongPeerURL WrongPeerURL
 	// Restart is that node's part in the newest restart plan, or nil if there is none.

@@ -14,6 +14,7 @@ const unitInterval = 100 * time.Millisecond
 func (a *agent) pace(every [model.NumSources]time.Duration) {
 	every[model.SourceUnit], every[model.SourceCertificates] = unitInterval, 0
 	every[model.SourceRebooters], every[model.SourceLostState] = 0, 0
+	every[model.SourceVitals] = 0
 	for s, e := range every {
 		a.setPace(model.Source(s), e)
 	}

@@ -89,7 +89,7 @@ var impureCalls = map[string][]string{
 func TestPure(t *testing.T) {
 	all := list(t)
 	pure := []string{module + "/agent/policy", module + "/agent/model", module + "/agent/core", module + "/agent/shell", module + "/agent/internal/waits",
-		module + "/agent/internal/backuprules",
+		module + "/agent/internal/backuprules", module + "/agent/internal/vitals",
 		module + "/agent/internal/oldcluster"}
 	for path := range all {
 		if below(path, rulesDir) {

@@ -1,0 +1,65 @@
+// Package vitals turns raw samples of a member into [model.Vitals]. It uses no I/O and no clock, so the agent
+// and the simulator share it. Samples usually come every 5 seconds.
+package vitals
+
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Sample is what an agent has read at one time. Each zero field means that nothing is known.
+type Sample struct {
+	At     time.Time
+	Member model.MemberID
+	// Planned reports whether etcd starts, stops or is defragmented. It is then expected to be slow.
+	Planned bool
+	Etcd    model.Sign[Counters]
+	// Term is the newest term that the member has reported, and Leads whether it was the leader of that term.
+	Term  uint64
+	Leads bool
+	// Committed is the highest index that any member had committed before Etcd was read.
+	Committed uint64
+
+	Disk model.DiskSigns
+	// OwnSync is the time of a sync by the agent that has ended since the last sample.
+	OwnSync model.Sign[time.Duration]
+	// HungFor is how long the running check of the disk has taken.
+	HungFor time.Duration
+
+	// Crashes and FailedStarts are totals that only grow. LastExit is the newest of these exits.
+	Crashes, FailedStarts int
+	LastExit              model.Exit
+
+	Files   model.Sign[model.OpenFiles]
+	Accepts model.Sign[bool]
+	Process Process
+	// Paths are the connections to the other agents, by address.
+	Paths      map[string]Path
+	LosesLarge []model.InstanceID
+}
+
+// Counters are the values from etcd's metrics.
+type Counters struct {
+	// Process identifies etcd's process. The totals begin at 0 in each process.
+	Process int64
+	// Syncs is the total number of syncs of the log, and SyncTime their total time.
+	Syncs    uint64
+	SyncTime time.Duration
+	// Moves is the total number of requests to this member to transfer the leadership.
+	Moves   uint64
+	Applied uint64
+}
+
+// Process is what the kernel shows about etcd's process. The times are totals.
+type Process struct {
+	Frozen                         bool
+	Throttled, CPUWait, MemoryWait model.Sign[time.Duration]
+	MemoryLimit                    int64
+}
+
+// Path has the totals of all connections to one address, and the newest round trip.
+type Path struct {
+	Sent, Resent uint64
+	RoundTrip    time.Duration
+}

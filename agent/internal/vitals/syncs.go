@@ -1,0 +1,83 @@
+package vitals
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+const (
+	// minSyncSamples keeps one slow sync from being the median.
+	minSyncSamples = 3
+	// idleAfter is how long etcd must have made no sync until the agent's own syncs count. A limit
+	// on etcd's unit does not slow the agent, so etcd's samples are the better ones.
+	idleAfter = 20 * time.Second
+	// fastToEnd is the number of fast samples in a row that end a slow period.
+	fastToEnd = 2
+)
+
+// syncs is the history of the syncs of etcd's log.
+type syncs struct {
+	counters model.Sign[Counters] // the last known ones
+	etcdAt   time.Time            // when etcd last had a sample
+	samples  window[time.Duration]
+	// firstSlow and lastSlow are the ends of the present slow period, or zero. fast counts the samples after it.
+	firstSlow, lastSlow time.Time
+	fast                int
+}
+
+func (h *syncs) add(s Sample) model.SyncSigns {
+	took := h.ofEtcd(s)
+	if took.Known {
+		h.etcdAt = s.At
+	} else if s.At.Sub(h.etcdAt) >= idleAfter {
+		took = s.OwnSync
+	}
+	if took.Known && !s.Planned {
+		h.samples.add(s.At, took.Value)
+		h.notePeriod(s.At, took.Value > model.SlowSync)
+	}
+	if h.samples.keep(s.At, time.Minute); len(h.samples) == 0 {
+		h.firstSlow, h.lastSlow = time.Time{}, time.Time{}
+	}
+	out := model.SyncSigns{Time: h.median(), HungFor: s.HungFor}
+	if out.Time.Value > model.SlowSync {
+		out.SlowFor = h.lastSlow.Sub(h.firstSlow)
+	}
+	return out
+}
+
+// ofEtcd returns the mean of etcd's syncs since its last counters.
+func (h *syncs) ofEtcd(s Sample) model.Sign[time.Duration] {
+	if !s.Etcd.Known {
+		return model.Sign[time.Duration]{}
+	}
+	was, is := h.counters.Value, s.Etcd.Value
+	continues := h.counters.Known && was.Process == is.Process
+	if h.counters = s.Etcd; !continues || is.Syncs <= was.Syncs {
+		return model.Sign[time.Duration]{}
+	}
+	return model.Measured(max(0, is.SyncTime-was.SyncTime) / time.Duration(is.Syncs-was.Syncs))
+}
+
+func (h *syncs) notePeriod(now time.Time, slow bool) {
+	if slow {
+		h.firstSlow, h.lastSlow, h.fast = model.FirstOf(h.firstSlow, now), now, 0
+	} else if h.fast++; h.fast >= fastToEnd {
+		h.firstSlow, h.lastSlow = time.Time{}, time.Time{}
+	}
+}
+
+// median returns the lower one of two middle samples.
+func (h *syncs) median() model.Sign[time.Duration] {
+	if len(h.samples) < minSyncSamples {
+		return model.Sign[time.Duration]{}
+	}
+	sorted := make([]time.Duration, len(h.samples))
+	for i, s := range h.samples {
+		sorted[i] = s.value
+	}
+	slices.Sort(sorted)
+	return model.Measured(sorted[(len(sorted)-1)/2])
+}
