@@ -1,0 +1,123 @@
+package certs
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+)
+
+// verdictWithin is how long a server has to refuse the client's certificate after the handshake.
+const verdictWithin = 500 * time.Millisecond
+
+// Handshake is what a server shows to a new connection. Open connections show nothing, because they
+// keep working with certificates and CAs that are long gone.
+type Handshake struct {
+	// Chain has the certificates that the server presents, with its own one first. They are not verified.
+	Chain []*x509.Certificate
+	// CAs are the subjects of the CAs that the server has loaded, in DER. Two CAs with the same subject
+	// appear twice. The list is empty if the server asks for no certificate.
+	CAs [][]byte
+	// Complete reports whether the server has proved that it has the key of its certificate.
+	Complete bool
+	// Refused reports whether the server has refused the certificate of the Set.
+	Refused bool
+}
+
+// Handshake opens a new connection to an address as a client of the given host, and sends no request.
+// It offers the Set's own certificate, so that the server logs no refusal.
+func (s *Set) Handshake(ctx context.Context, address, host string) (h Handshake, err error) {
+	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host, InsecureSkipVerify: true, // the caller judges the chain
+		VerifyConnection: func(cs tls.ConnectionState) error {
+			h.Chain = cs.PeerCertificates
+			return nil
+		},
+		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			h.CAs = request.AcceptableCAs
+			if s.files.Cert == "" {
+				return &tls.Certificate{}, nil
+			}
+			return s.currentPair()
+		}}
+	conn, err := (&tls.Dialer{Config: cfg}).DialContext(ctx, "tcp", address)
+	if err == nil {
+		defer conn.Close() // ignore the error, because nothing was sent
+		h.Complete = true
+		h.Refused = isAlert(verdict(conn.(*tls.Conn)))
+		return h, nil
+	}
+	if h.Refused = len(h.Chain) > 0 && isAlert(err); h.Refused { // TLS 1.2 refuses during the handshake
+		return h, nil
+	}
+	return Handshake{}, fmt.Errorf("TLS handshake with %s: %w", address, err)
+}
+
+// verdict returns how the server ends a connection without a request. In TLS 1.3, it checks the client's
+// certificate only after the client has finished its handshake.
+func verdict(conn *tls.Conn) error {
+	_ = conn.SetDeadline(time.Now().Add(verdictWithin)) // after an error of these two calls, Read fails, too
+	_ = conn.CloseWrite()
+	_, err := conn.Read(make([]byte, 1))
+	return err
+}
+
+func isAlert(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "remote error"
+}
+
+// Names reports whether the server has loaded a CA with the subject of this one.
+func (h Handshake) Names(ca *x509.Certificate) bool {
+	return slices.ContainsFunc(h.CAs, func(subject []byte) bool { return bytes.Equal(subject, ca.RawSubject) })
+}
+
+// HasOtherCAs reports whether the server at an address has loaded other CAs than the Set's CA file has
+// now. For etcd, this means that the file waits for a restart. The result is false for a nil Set, and for
+// a server that asks for no certificate.
+//
+// A server names only subjects. If a CA was exchanged for one with the same subject, the difference shows
+// when the server refuses a certificate that the file accepts.
+func (s *Set) HasOtherCAs(ctx context.Context, address, host string) (bool, error) {
+	if s == nil {
+		return false, nil
+	}
+	h, err := s.Handshake(ctx, address, host)
+	if err != nil || len(h.CAs) == 0 {
+		return false, err
+	}
+	roots, err := s.currentCAs()
+	if err != nil {
+		return false, err
+	}
+	//lint:ignore SA1019 Subjects is incomplete only for the pool of the system
+	inFile := roots.Subjects()
+	slices.SortFunc(inFile, bytes.Compare)
+	slices.SortFunc(h.CAs, bytes.Compare)
+	if !slices.EqualFunc(inFile, h.CAs, bytes.Equal) {
+		return true, nil
+	}
+	return h.Refused && s.acceptsOwnCertificate(roots), nil
+}
+
+func (s *Set) acceptsOwnCertificate(roots *x509.CertPool) bool {
+	if s.files.Cert == "" {
+		return false
+	}
+	pair, err := s.currentPair()
+	if err != nil {
+		return false
+	}
+	opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	for _, der := range pair.Certificate[1:] {
+		if c, err := x509.ParseCertificate(der); err == nil {
+			opts.Intermediates.AddCert(c)
+		}
+	}
+	_, err = pair.Leaf.Verify(opts)
+	return err == nil
+}
