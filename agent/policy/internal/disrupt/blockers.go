@@ -123,7 +123,7 @@ func NoOtherLeader(p *know.Pass) (model.Verdict, bool) {
 	if p.Config.Role == model.RoleWorker {
 		return model.Verdict{}, false
 	}
-	if to, ok := p.NextLeader(p.Own); ok {
+	if to, ok := NextLeader(p, p.Own); ok {
 		return model.Verdict{Reason: model.MovingLeader, Detail: "to " + to.String(), Action: model.MoveLeader{To: to}}, true
 	}
 	n := len(p.List.Voters())

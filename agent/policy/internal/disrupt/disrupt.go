@@ -136,7 +136,7 @@ func RemovalPendingUntil(p *know.Pass, h model.Holder) time.Time {
 // MoveLeaderFirst returns the verdict that transfers the leadership before this node removes its
 // member. It returns false if the member does not lead, or if the transfer keeps failing.
 func MoveLeaderFirst(p *know.Pass, own model.MemberID) (model.Verdict, bool) {
-	to, ok := p.NextLeader(own)
+	to, ok := NextLeader(p, own)
 	move := model.MoveLeader{To: to}
 	return model.Verdict{Reason: model.MovingLeader, Detail: "to " + to.String(), Action: move}, ok && p.View.Outcomes[move.Key()].Failures < know.FailureLimit
 }

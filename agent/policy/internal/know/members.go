@@ -1,7 +1,6 @@
 package know
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"time"
@@ -113,39 +112,6 @@ func (p *Pass) HasVoter(id model.InstanceID) bool {
 		}
 	}
 	return false
-}
-
-// NextLeader returns the voter that should become the leader before this node's member stops. It
-// prefers voters that are not leaving, and then those that reach the most others, because a voter that
-// does not reach the leader stops serving. Among these, it chooses the one with the highest applied
-// index. It returns false if this node's member is not the leader, or if no other voter is healthy.
-// It never chooses a voter whose data is wrong.
-func (p *Pass) NextLeader(own model.MemberID) (model.MemberID, bool) {
-	if h := p.View.Health[own]; own == 0 || !h.Known() || h.Value.Leader != own {
-		return 0, false
-	}
-	var to, leavingTo model.MemberID
-	cuts := p.Cuts()
-	better := func(id, than model.MemberID) bool {
-		applied := cmp.Compare(p.View.Health[id].Value.Applied, p.View.Health[than].Value.Applied)
-		return than == 0 || cmp.Or(cuts.Of(than)-cuts.Of(id), applied) > 0
-	}
-	for _, m := range p.List.Members {
-		if m.ID == own || !p.IsHealthy(m, p.Config.FreshWithin) || p.IsWrong(m.ID) {
-			continue
-		}
-		if p.TerminatingInstance(p.List.Instance(m)) {
-			if better(m.ID, leavingTo) {
-				leavingTo = m.ID
-			}
-		} else if better(m.ID, to) {
-			to = m.ID
-		}
-	}
-	if to == 0 {
-		to = leavingTo
-	}
-	return to, to != 0
 }
 
 // NoSpace reports whether a NOSPACE alarm is raised. During the alarm, etcd refuses every write,

@@ -120,7 +120,7 @@ func (l *leaver) withoutLock(moveReason, removeReason model.Reason) model.Verdic
 	if blocked && !l.deadlinePassed {
 		return why
 	}
-	if to, ok := l.NextLeader(l.member.ID); ok && l.hasTimeForTransfer(!blocked) {
+	if to, ok := disrupt.NextLeader(l.Pass, l.member.ID); ok && l.hasTimeForTransfer(!blocked) {
 		// If this member cannot be removed, the transfer only avoids an election when the instance ends.
 		// So do not transfer it to another terminating node, because the leadership would soon have to
 		// move again.

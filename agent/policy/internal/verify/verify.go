@@ -52,8 +52,8 @@ func nextStep(p *know.Pass) model.Verdict {
 }
 
 // moveWrongLeader takes the leadership from a voter whose data is wrong, because a member that lags gets
-// the leader's database. Each agent does that, because the leader's own one can be down. They all choose
-// the same voter.
+// the leader's database. Each agent does that, because the leader's own one can be down. From the same
+// facts, they all choose the same voter.
 func moveWrongLeader(p *know.Pass) (model.Verdict, bool) {
 	differing, why := suspects(p)
 	isWrong := func(id model.MemberID) bool { return differing.Of(id).State == model.DataWrong }
@@ -68,14 +68,15 @@ func moveWrongLeader(p *know.Pass) (model.Verdict, bool) {
 		return ver, true
 	}
 	away := disrupt.HoldersInProgress(p)
-	for _, m := range p.List.Members {
-		if p.IsHealthy(m, p.Config.StaleAfter) && !isWrong(m.ID) && !away.Has(p.List.Instance(m)) {
-			move := model.MoveLeader{To: m.ID}
-			ver.Detail, ver.Action = "to "+m.ID.String()+", because "+why, move
-			return ver, p.Reached(p.RetryAt(move)) // a transfer that fails must not delay the repair
-		}
+	best := disrupt.BestLeaders(p, func(m model.Member) bool {
+		return p.IsHealthy(m, p.Config.StaleAfter) && !isWrong(m.ID) && !away.Has(p.List.Instance(m))
+	})
+	if len(best) == 0 {
+		return model.Verdict{}, false
 	}
-	return model.Verdict{}, false
+	move := model.MoveLeader{To: best[0].ID}
+	ver.Detail, ver.Action = "to "+move.To.String()+", because "+why, move
+	return ver, p.Reached(p.RetryAt(move)) // a transfer that fails must not delay the repair
 }
 
 // endAlarm ends the CORRUPT alarm when all voters have the same data. etcd never does that itself, not
