@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,79 +15,6 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 )
-
-// momentFlags select a moment in the log of the backup store.
-type momentFlags struct {
-	cmd           *cobra.Command
-	revision      int64
-	time, cluster string
-	latest        bool
-}
-
-func addMomentFlags(cmd *cobra.Command) *momentFlags {
-	m, f := &momentFlags{cmd: cmd}, cmd.Flags()
-	f.Int64Var(&m.revision, "revision", 0, "use the stored log up to this revision")
-	f.StringVar(&m.time, "time", "", "use the stored log up to this time, such as 2026-12-27T08:43:29Z")
-	f.BoolVar(&m.latest, "latest", false, "use the newest backup, and all of the stored log that is whole")
-	clusterFlag(cmd, &m.cluster)
-	return m
-}
-
-func clusterFlag(cmd *cobra.Command, id *string) {
-	cmd.Flags().StringVar(id, "cluster", "", "id of the cluster whose log is used (default: the newest one with a backup)")
-}
-
-func parseCluster(text string) (model.ClusterID, error) {
-	id, err := model.ParseID[model.ClusterID](text)
-	if err != nil {
-		return 0, usageError{errors.New("--cluster must be a cluster id such as cdf818194e3a8c32")}
-	}
-	return id, nil
-}
-
-// moment returns nil if the flags select none. A flag with an empty value counts, so that an unset
-// variable of a script never selects another moment.
-func (m *momentFlags) moment() (_ *restore.Moment, err error) {
-	set, given := m.cmd.Flags().Changed, 0
-	for _, one := range []bool{set("revision"), set("time"), m.latest} {
-		if one {
-			given++
-		}
-	}
-	var out restore.Moment
-	switch out.Revision = m.revision; {
-	case given == 0 && !set("cluster"):
-		return nil, nil
-	case given != 1:
-		return nil, usageError{errors.New("exactly one of --revision, --time and --latest is required")}
-	case set("revision") && m.revision < 1:
-		return nil, usageError{errors.New("--revision must be at least 1; to find one, run: quorumd backup deletions")}
-	case set("time"):
-		if out.Time, err = parseMoment(m.time); err != nil {
-			return nil, usageError{err}
-		}
-	}
-	out.Cluster, err = parseCluster(m.cluster)
-	return &out, err
-}
-
-// parseMoment reads a time as in RFC 3339, or as quorumd and date print it. It never guesses the zone,
-// because that would restore the data of another hour.
-func parseMoment(text string) (time.Time, error) {
-	s := strings.ToUpper(strings.TrimSpace(text))
-	s = strings.ReplaceAll(strings.Replace(strings.Replace(s, "UTC", "Z", 1), " ", "T", 1), " ", "")
-	for _, clock := range []string{"2006-01-02T15:04:05", "2006-01-02T15:04"} {
-		for _, zone := range []string{"Z07:00", "Z0700", "Z07"} {
-			if t, err := time.Parse(clock+zone, s); err == nil && t.Unix() > 0 {
-				return t, nil
-			}
-		}
-		if _, err := time.Parse(clock, s); err == nil {
-			return time.Time{}, fmt.Errorf("--time %q has no zone: for UTC write %sZ, or add an offset such as +02:00", text, s)
-		}
-	}
-	return time.Time{}, fmt.Errorf("invalid --time %q: must be a date, a time and a zone, such as 2026-12-27T08:43:29Z", text)
-}
 
 func (a *app) backupExportCommand() *cobra.Command {
 	var from string
