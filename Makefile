@@ -217,7 +217,7 @@ terraform-check: build
 # Writes the generated parts of the pages in docs, and the constants of the reasons. make test fails
 # if one of them is out of date.
 docs:
-	$(GO) test -count=1 -vet=off ./agent/config ./agent/assemble ./agent/explain ./test/kit/reference -run '^TestReference' -update-docs
+	$(GO) test -count=1 -vet=off ./agent/config ./agent/assemble ./agent/explain ./agent/policy ./test/kit/reference -run '^TestReference' -update-docs
 
 bench: build etcd
 	$(GO) run ./test/bench

@@ -63,6 +63,9 @@ type Summary struct {
 	// the names of the members. Both are empty if there is nothing to do.
 	Reason Reason
 	Cause  string
+	// Situation is the name of the row in the table of situations that gives the cause and the step.
+	// Runbook is the anchor of its section at [RunbookURL].
+	Situation, Runbook string
 	// NextStep is what the operator should do now.
 	NextStep
 	// Backup is the backup that quorumd recover would restore, or zero if there is none.
@@ -72,6 +75,14 @@ type Summary struct {
 	// Fault is this node's own fault, even if other advice comes first.
 	Fault Fault
 }
+
+// These parts of a text say what the state means. [Shorten] removes them first.
+const (
+	stillQuorum    = "etcd still has a quorum, but only "
+	noOutage       = "more can fail without an outage"
+	stopsWithNext  = "and etcd stops if one more fails"
+	stopsAnyMoment = "so it can stop at any moment"
+)
 
 // Text describes the state in one sentence. The sentence does not repeat the value of State, such
 // as at-risk.
@@ -88,11 +99,11 @@ func (s Summary) Text() string {
 	case s.State == ClusterOK:
 		return healthy + fmt.Sprintf("%d can fail without an outage", s.MayFail)
 	case s.State == ClusterDegraded:
-		return healthy + fmt.Sprintf("%d more can fail without an outage: %s", s.MayFail, s.Cause)
+		return healthy + fmt.Sprintf("%d %s: %s", s.MayFail, noOutage, s.Cause)
 	case s.State == ClusterAtRisk && s.Healthy < Quorum(s.Voters):
-		return "etcd still has a quorum, but only " + healthy + "so it can stop at any moment: " + s.Cause
+		return stillQuorum + healthy + stopsAnyMoment + ": " + s.Cause
 	case s.State == ClusterAtRisk:
-		return healthy + "and etcd stops if one more fails: " + s.Cause
+		return healthy + stopsWithNext + ": " + s.Cause
 	case s.State == ClusterDown:
 		return strings.TrimSuffix("etcd accepts no writes: "+s.Cause, ": ")
 	}

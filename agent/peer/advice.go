@@ -34,6 +34,13 @@ func (c *Cluster) SetStep(s model.NextStep) {
 	c.Do, c.Command, c.Advice = limitTo(s.Do, maxSummary), limitTo(s.Command, maxSummary), fromStep(s)
 }
 
+// SetSituation sets the name of the situation, and the link to the section of the runbook with this anchor.
+func (c *Cluster) SetSituation(name, anchor string) {
+	if c.Situation, c.Runbook = name, ""; anchor != "" {
+		c.Runbook = model.RunbookURL + "#" + anchor
+	}
+}
+
 func fromStep(s model.NextStep) Advice {
 	return Advice{Kind: s.Kind.String(), Node: string(s.Node), Until: s.Until}
 }

@@ -144,6 +144,7 @@ func fromSummary(s model.Summary) Cluster {
 		Text: limitTo(s.Text(), maxSummary), Reason: string(s.Reason), Local: s.Local,
 		Backup: s.Backup.Name, BackupComplete: s.Backup.Final}
 	c.SetStep(s.NextStep)
+	c.SetSituation(s.Situation, s.Runbook)
 	return c
 }
 

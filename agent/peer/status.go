@@ -191,6 +191,10 @@ type Cluster struct {
 	// Text describes the state in one sentence. Reason is a word for `quorumd explain`.
 	Text   string `json:"text,omitempty"`
 	Reason string `json:"reason,omitempty"`
+	// Situation is the name under which the runbook lists Text and Do, and Runbook is the URL of its
+	// section. Both are empty if there is nothing to do, and for an agent of an earlier release.
+	Situation string `json:"situation,omitempty"`
+	Runbook   string `json:"runbook,omitempty"`
 	// Do is what an operator should do, and Command is the command for that. Both can be empty.
 	Do      string `json:"do,omitempty"`
 	Command string `json:"command,omitempty"`

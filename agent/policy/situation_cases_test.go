@@ -27,7 +27,7 @@ var situationCases = map[string]struct {
 	"NodeCannotUseData": {"^at-risk.*which is not mounted; i-1 ", "^Mount /var/lib/etcd", func(s *scene) { s.view = unmountedNode() }},
 	"NodeCannotVote":    {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksMember) }},
 	"NodeCannotReboot":  {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksUpdates) }},
-	"OtherNodeKnowsMore": {"^unknown.*; a reports: no quorum$", "^Restore", func(s *scene) {
+	"OtherNodeKnowsMore": {"^unknown: a reports: no quorum; ", "^Restore", func(s *scene) {
 		s.emptyNode()
 		changePeer(&s.view, "a", func(o *model.Peer) {
 			o.HasData, o.Opinion = true, model.Opinion{State: model.ClusterDown, Text: "no quorum", Step: model.Decide("Restore", model.Command{})}

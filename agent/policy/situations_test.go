@@ -1,9 +1,7 @@
 package policy
 
 import (
-	"os"
 	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -20,6 +18,9 @@ func TestSituations(t *testing.T) {
 			c.arrange(s)
 			_, d := Next(s.cfg, s.state, s.view)
 			_, row, _ := status.Summarize(newPass(s.cfg, s.state, &s.view), d.Verdicts)
+			if named := d.Summary.Situation; named != row.Name && name != "Healthy" {
+				t.Errorf("the summary names the situation %q, want %s", named, row.Name)
+			}
 			first, second := string(d.Summary.State)+": "+d.Summary.Text(), d.Summary.Do+": "+d.Summary.Command
 			if row.Name != name || !regexp.MustCompile(c.first).MatchString(first) || !regexp.MustCompile(c.second).MatchString(second) {
 				t.Errorf("got the situation %s:\n%s\n%s\nwant lines that match %q and %q", row.Name, first, second, c.first, c.second)
@@ -30,13 +31,9 @@ func TestSituations(t *testing.T) {
 
 // TestTableOfSituations checks that each row has its own name, a test case, and a section of the runbook.
 func TestTableOfSituations(t *testing.T) {
-	page, err := os.ReadFile("../../docs/runbook.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	anchors, names := map[string]bool{}, map[string]bool{}
-	for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)`).FindAllStringSubmatch(strings.ToLower(string(page)), -1) {
-		anchors[strings.ReplaceAll(heading[1], " ", "-")] = true
+	for _, title := range runbookTitles(t) {
+		anchors[anchorOf(title)] = true
 	}
 	for _, row := range status.Situations() {
 		if names[row.Name] {
@@ -46,7 +43,7 @@ func TestTableOfSituations(t *testing.T) {
 		if _, tested := situationCases[row.Name]; !tested {
 			t.Errorf("the situation %s has no test: add it to situationCases", row.Name)
 		}
-		if !anchors[row.Runbook] {
+		if !anchors[row.Runbook] || !anchors[row.RunbookOn(staticConfig().Platform)] {
 			t.Errorf("the situation %s refers to docs/runbook.md#%s, which does not exist", row.Name, row.Runbook)
 		}
 	}

@@ -148,7 +148,7 @@ func TestSummary(t *testing.T) {
 			Cause: "this node has not found a cluster yet (NewNode)", NextStep: model.Wait("Wait, because the agents look for the cluster, or start it", t0.Add(waits.JoinsWithin))}},
 	} {
 		_, d := Next(model.DefaultConfig(), c.st, c.view)
-		c.want.Since = t0
+		c.want.Since, c.want.Situation, c.want.Runbook = t0, d.Summary.Situation, d.Summary.Runbook // see TestSituations
 		if c.want.Desired == 0 && c.want.Voters != 0 {
 			c.want.Desired = 3
 		}

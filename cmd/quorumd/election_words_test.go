@@ -37,7 +37,7 @@ func TestMembersWithoutList(t *testing.T) {
 	}
 	b := status("i-b", 2)
 	r := report{Self: status("i-a", 1), Others: []remoteNode{{Instance: "i-b", Status: &b}, {Instance: "i-c", Error: "refused"}}}
-	rows := r.nodes()
+	_, rows := r.nodeTable()
 	for i, want := range []string{"i-a * voter 1 no leader", "i-b voter 2 no leader", "i-c  "} {
 		if got := strings.Join([]string{rows[i][0], rows[i][2], rows[i][3]}, " "); got != want {
 			t.Errorf("the table has the row %q, want %q", got, want)

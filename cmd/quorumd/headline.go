@@ -43,6 +43,7 @@ func (r report) cluster() peer.Cluster {
 		if s.when(r) {
 			c := s.cause(r)
 			c.SetStep(s.step(r))
+			c.SetSituation(s.name, s.runbook)
 			return c
 		}
 	}
@@ -123,8 +124,20 @@ var stateWords = map[string]string{
 	string(model.ClusterUnknown):  "UNKNOWN",
 }
 
-// headline prints the state of the cluster in the first line, and what to do in the second line.
-func (u *ui) headline(c peer.Cluster) {
+// names returns the names of all nodes that the first line can have.
+func (r report) names() (all []model.InstanceID) {
+	for _, n := range r.nodes() {
+		all = append(all, model.InstanceID(n.id))
+	}
+	for _, a := range r.Self.Agents {
+		all = append(all, model.InstanceID(a.Instance))
+	}
+	return all
+}
+
+// headline prints the state of the cluster in the first line, and what to do in the second line. It reports
+// whether the text was too long for the first line.
+func (u *ui) headline(c peer.Cluster, nodes []model.InstanceID) (shortened bool) {
 	word, style := stateWords[c.State], bold
 	if c.State != string(model.ClusterOK) {
 		style = red
@@ -132,7 +145,9 @@ func (u *ui) headline(c peer.Cluster) {
 			word += " for " + ageOf(c.Since)
 		}
 	}
-	fmt.Fprintf(u.out, "%s: %s\n", u.paint(style, "etcd "+word), clean(c.Text))
+	state, whole := "etcd "+word, clean(c.Text)
+	text := model.Shorten(whole, model.FirstLineLength-len(state+": "), nodes)
+	fmt.Fprintf(u.out, "%s: %s\n", u.paint(style, state), text)
 	do := "nothing"
 	if c.Do != "" {
 		do = c.Do
@@ -144,4 +159,5 @@ func (u *ui) headline(c peer.Cluster) {
 		do += " (at most until " + until.UTC().Format(time.TimeOnly) + " UTC, in " + seconds(max(0, time.Until(until)).Seconds()) + ")"
 	}
 	fmt.Fprintf(u.out, "do: %s\n", clean(do))
+	return text != whole
 }

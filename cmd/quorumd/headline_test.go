@@ -5,7 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 )
 
@@ -33,6 +35,9 @@ func TestCommandSituations(t *testing.T) {
 		if !strings.Contains(strings.ToLower(string(page)), "# "+strings.ReplaceAll(row.runbook, "-", " ")+"\n") {
 			t.Errorf("%s refers to docs/runbook.md#%s, which does not exist", row.name, row.runbook)
 		}
+		if !strings.Contains(string(page), "`"+row.name+"`") {
+			t.Errorf("docs/runbook.md does not name the situation %s", row.name)
+		}
 		c, tested := cases[row.name]
 		if !tested {
 			t.Fatalf("%s has no case, or another row has the same name", row.name)
@@ -49,5 +54,23 @@ func TestTerminationOfSilentMachine(t *testing.T) {
 	r := adviseTermination(nil)
 	if got := r.cluster(); got != r.Self.Cluster {
 		t.Errorf("got %+v, want %+v", got, r.Self.Cluster)
+	}
+}
+
+// TestLongCause checks that a long text of any agent fits the first line, and follows below the table.
+func TestLongCause(t *testing.T) {
+	c := peer.Cluster{State: "degraded", Since: time.Now().Add(-47*time.Hour - 59*time.Minute - 50*time.Second), Do: "Correct it",
+		Text: "i-a cannot start etcd (open /" + strings.Repeat("long/", 100) + "db: permission denied)"}
+	c.SetSituation("NodeCannotUseData", "a-member-is-down")
+	var out strings.Builder
+	if err := (&ui{out: &out}).report(report{Cluster: c}, false); err != nil {
+		t.Fatal(err)
+	}
+	first, rest, _ := strings.Cut(out.String(), "\n")
+	if len(first) != model.FirstLineLength || !strings.Contains(first, ": i-a cannot start etcd") || !strings.HasSuffix(first, "permission denied)") {
+		t.Errorf("the first line has %d characters: %s", len(first), first)
+	}
+	if want := "\ndetails: " + c.Text + "\nrunbook: " + model.RunbookURL + "#a-member-is-down (NodeCannotUseData)\n"; !strings.Contains(rest, want) {
+		t.Errorf("got %q, want it to contain %q", rest, want)
 	}
 }

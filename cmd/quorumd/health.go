@@ -53,7 +53,7 @@ code is the state. Nagios, Icinga and Sensu use the same codes:
 			return err
 		}
 		c := r.cluster()
-		a.ui.headline(c)
+		a.ui.headline(c, r.names())
 		return healthError(c)
 	}
 	return cmd

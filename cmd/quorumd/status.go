@@ -47,6 +47,9 @@ func (a *app) statusCommand() *cobra.Command {
   DOWN      etcd accepts no writes
   UNKNOWN   the agent does not know the state
 
+The first line has at most 200 characters. If it is shortened, the line "details:" below the
+table has the whole text. The line "runbook:" links to the steps for this situation.
+
 The table shows the newest observations of all agents. DOING is the reason why a node acts
 or waits. 'quorumd explain' describes each reason. AGE is the time since the member last
 responded. With --verbose the command also shows all decisions, the lock, and the age of

@@ -2,7 +2,6 @@ package advice
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -56,11 +55,11 @@ func UnstableWarning(p *know.Pass, warn func(name, format string, args ...any)) 
 
 // CausesOf says of each of these voters that it keeps crashing.
 func CausesOf(all []UnstableVoter) string {
-	var causes []string
+	var causes []model.Statement
 	for _, v := range all {
-		causes = append(causes, v.cause)
+		causes = append(causes, model.Statement{Node: v.Instance, Text: v.cause})
 	}
-	return strings.Join(causes, ", ")
+	return model.SayOnce(causes, "; ")
 }
 
 // HeldLong returns how long a node has held the lock, and whether that is unusual. The age can be wrong,

@@ -16,21 +16,27 @@ type obstacle struct {
 	text string
 }
 
-type obstacleList []obstacle
+// obstacleList has each obstacle with its node, which is empty for an obstacle of the whole cluster.
+type obstacleList []nodeObstacle
+
+type nodeObstacle struct {
+	node model.InstanceID
+	obstacle
+}
 
 func (l obstacleList) has(kind model.Obstacle) bool {
-	return slices.ContainsFunc(l, func(o obstacle) bool { return o.kind == kind })
+	return slices.ContainsFunc(l, func(o nodeObstacle) bool { return o.kind == kind })
 }
 
 // text describes all obstacles of one kind.
 func (l obstacleList) text(kind model.Obstacle) string {
-	var all []string
+	var all []model.Statement
 	for _, o := range l {
 		if o.kind == kind {
-			all = append(all, o.text)
+			all = append(all, model.Statement{Node: o.node, Text: o.text})
 		}
 	}
-	return strings.Join(all, "; ")
+	return model.SayOnce(all, "; ")
 }
 
 // obstacles decides whether an empty cluster may start on a list, for the command and for the advice.
@@ -38,16 +44,16 @@ func (l obstacleList) text(kind model.Obstacle) string {
 // a cluster. The result has at most one obstacle for each node.
 func obstacles(p *know.Pass) (all obstacleList) {
 	if o := clusterObstacle(p); o.kind != model.NoObstacle {
-		return obstacleList{o}
+		return obstacleList{{obstacle: o}}
 	}
 	for _, i := range p.View.Group.Value.Instances {
 		o := peerObstacle(p, i.ID)
 		if o.kind != model.NoObstacle {
-			all = append(all, o)
+			all = append(all, nodeObstacle{i.ID, o})
 		}
 	}
 	if len(all) == 0 && p.View.Members.Err == "" && !p.View.Members.Ever() {
-		return obstacleList{{model.ObstacleUnread, "this node has not looked for members yet"}}
+		return obstacleList{{obstacle: obstacle{model.ObstacleUnread, "this node has not looked for members yet"}}}
 	}
 	return all
 }

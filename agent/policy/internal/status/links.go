@@ -32,8 +32,8 @@ func cutComesFirst(a *adviser) bool { return linkFails(a) && a.withoutLinks().st
 
 func linkCause(a *adviser) cause {
 	c := causeBelowAndLink(a)
-	c.reason, c.local = a.link.Reason, false
-	return c
+	c.text, c.local = a.withoutLinks().text, false
+	return c.after(a.link.Reason, a.link.Cause)
 }
 
 func stepWithoutLinks(a *adviser) model.NextStep { return a.withoutLinks().step }

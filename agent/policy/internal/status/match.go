@@ -23,13 +23,17 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Su
 		Voters: m.voters, Healthy: max(0, m.serving-m.crashing), Desired: a.capacity.Desired,
 		Reason: m.reason, Cause: m.text, NextStep: m.step, Local: m.local, Fault: a.fault,
 	}
+	row := a.table[m.row]
+	if m.step.Kind != model.StepNothing {
+		s.Situation, s.Runbook = row.Name, row.RunbookOn(p.Config.Platform)
+	}
 	if backup := a.Joining().Backup; backup != nil {
 		s.Backup = *backup
 	}
 	tasks := a.findNewNodes(m.cause)
 	p.State.Cluster.State, p.State.Cluster.Since = s.State, s.Since
 	p.State.Cluster.Spans = a.NextSpans()
-	return s, a.table[m.row], tasks
+	return s, row, tasks
 }
 
 // adviser finds the situation of one decision. It has what several rows need.
@@ -48,6 +52,11 @@ type adviser struct {
 	link      *advice.LinkFault // see linkFails
 	fault     model.Fault       // of this node
 	faults    []nodeFault       // of all nodes
+
+	// The conditions of these rows find what their causes and steps name.
+	silent  model.InstanceID // see silentAgentBlocks
+	opinion nodeOpinion      // see otherNodeKnowsMore
+	holder  model.Holder     // see lockBlocks
 }
 
 func newAdviser(p *know.Pass, verdicts map[model.Concern]model.Verdict) *adviser {
@@ -126,9 +135,16 @@ func (a *adviser) firstFrom(first int) *match {
 	return a.matches[first]
 }
 
-// below returns the first match below the row with this name.
-func (a *adviser) below(name string) match {
-	return *a.firstFrom(1 + slices.IndexFunc(a.table, func(s Situation) bool { return s.Name == name }))
+// below returns the first match below a row.
+func (a *adviser) below(row int) match { return *a.firstFrom(row + 1) }
+
+// rowOf returns the position of the row with this name.
+func rowOf(name string) int {
+	row := slices.IndexFunc(situations, func(s Situation) bool { return s.Name == name })
+	if row < 0 {
+		panic("the table has no situation " + name)
+	}
+	return row
 }
 
 // condition reports whether a situation exists.

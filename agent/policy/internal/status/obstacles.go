@@ -18,7 +18,10 @@ func namesNoRemedy(s model.NextStep) bool {
 	return s.Kind == model.StepNothing || s.Command == advice.ShowWaits.String() || s.Command == model.Explain(model.VotersMissing).String()
 }
 
-func silentAgentBlocks(a *adviser) bool { return a.silentAgent() != "" }
+func silentAgentBlocks(a *adviser) bool {
+	a.silent = a.silentAgent()
+	return a.silent != ""
+}
 
 // silentAgent returns the first node whose agent has not responded for longer than a reboot takes, although its
 // member serves. It returns "" if there is none, or if the step below is better.
@@ -38,10 +41,10 @@ func (a *adviser) silentAgent() (first model.InstanceID) {
 }
 
 func silentAgentCause(a *adviser) cause {
-	return a.withoutObstacles().after(model.AgentsUnreachable, "the agent of "+string(a.silentAgent())+" does not respond")
+	return a.withoutObstacles().after(model.AgentsUnreachable, "the agent of "+string(a.silent)+" does not respond")
 }
 
-func startSilentAgent(a *adviser) model.NextStep { return startAgent(a.silentAgent()) }
+func startSilentAgent(a *adviser) model.NextStep { return startAgent(a.silent) }
 
 // startAgent returns the advice for a node whose agent does not respond.
 func startAgent(node model.InstanceID) model.NextStep {
@@ -60,8 +63,8 @@ func suspensionCause(a *adviser) cause {
 	return a.withoutObstacles().after(model.VotersMissing, suspendedText(a))
 }
 
-func lockBlocks(a *adviser) bool {
-	_, found := a.oldHolder()
+func lockBlocks(a *adviser) (found bool) {
+	a.holder, found = a.oldHolder()
 	return found && idlesWithQuorum(a)
 }
 
@@ -76,13 +79,13 @@ func (a *adviser) oldHolder() (model.Holder, bool) {
 }
 
 func lockCause(a *adviser) cause {
-	h, _ := a.oldHolder()
+	h := a.holder
 	return a.withoutObstacles().after(model.WarnLockHeldLong, fmt.Sprintf("%s has held the lock (%s) since %s UTC, so no other node reboots",
 		h.Instance, h.Reason, h.Since.UTC().Format(time.DateTime)))
 }
 
 func releaseOldLock(a *adviser) model.NextStep {
-	h, _ := a.oldHolder()
+	h := a.holder
 	node := string(h.Instance)
 	if h.Reason == model.LockForOperator && a.HasVoter(h.Instance) {
 		return model.Decide("When the work on "+node+" is done, release the lock. Run on "+node, model.CmdReleaseLock.With()).On(h.Instance)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
@@ -86,12 +85,19 @@ func faultCause(a *adviser) cause {
 	if c.local = f.node == a.View.Self.Instance; !c.local {
 		c.text = string(f.node) + " reports: " + model.Naming(f.node, f.Cause)
 	}
-	var others []string
+	var same, others []model.InstanceID
 	for _, o := range a.faults[1:] {
-		others = append(others, string(o.node))
+		if o.Cause == f.Cause {
+			same = append(same, o.node)
+		} else {
+			others = append(others, o.node)
+		}
+	}
+	if same != nil {
+		c = c.and("; the same is true of " + model.ListOf(same))
 	}
 	if others != nil {
-		c = c.and(" (an operator is also needed on " + strings.Join(others, ", ") + ")")
+		c = c.and("; an operator is also needed on " + model.ListOf(others))
 	}
 	if own.text != "" && own.text != a.fault.Cause {
 		return c.and("; " + own.text)
@@ -113,33 +119,35 @@ func otherNodeKnowsMore(a *adviser) bool {
 	if own := a.ownView(); own.state != model.ClusterUnknown || own.voters > 0 || joinNeedsOperator(a) {
 		return false
 	}
-	from, _ := a.bestOpinion()
-	return from != ""
+	a.opinion = a.bestOpinion()
+	return a.opinion.node != ""
+}
+
+type nodeOpinion struct {
+	node model.InstanceID
+	model.Opinion
 }
 
 // bestOpinion returns the first node that knows the state, or else the first one with advice. Only a node that
 // knows more than this one counts, so that no advice goes round in a circle.
-func (a *adviser) bestOpinion() (from model.InstanceID, best model.Opinion) {
+func (a *adviser) bestOpinion() (best nodeOpinion) {
 	for _, id := range slices.Sorted(maps.Keys(a.View.Peers)) {
 		f := a.View.Peers[id]
 		o := f.Value.Opinion
 		knowsState := o.State != model.ClusterUnknown
 		knowsMore := f.Value.HasData && (knowsState || a.HasNoData())
 		hasAdvice := a.isColleague(f) && o.Step.Kind != model.StepNothing
-		isBetter := from == "" || knowsState && best.State == model.ClusterUnknown
+		isBetter := best.node == "" || knowsState && best.State == model.ClusterUnknown
 		if knowsMore && hasAdvice && isBetter {
-			from, best = id, o
+			best = nodeOpinion{id, o}
 		}
 	}
-	return from, best
+	return best
 }
 
 func opinionCause(a *adviser) cause {
-	from, o := a.bestOpinion()
-	return a.ownView().and("; " + string(from) + " reports: " + model.Naming(from, o.Text))
+	o, own := a.opinion, a.ownView()
+	return own.after(own.reason, string(o.node)+" reports: "+model.Naming(o.node, o.Text))
 }
 
-func opinionStep(a *adviser) model.NextStep {
-	from, o := a.bestOpinion()
-	return o.Step.From(from)
-}
+func opinionStep(a *adviser) model.NextStep { return a.opinion.Step.From(a.opinion.node) }

@@ -16,6 +16,14 @@ type Situation struct {
 	Runbook string
 }
 
+// RunbookOn is like the field Runbook, but prefers a section for this platform.
+func (s Situation) RunbookOn(p model.Platform) string {
+	if s.Runbook == majorityLost && !p.SharedFence {
+		return majorityLost + "-on-static"
+	}
+	return s.Runbook
+}
+
 // Situations returns all situations, in the order of their priority.
 func Situations() []Situation { return slices.Clone(situations) }
 
@@ -104,12 +112,19 @@ var situations = []Situation{
 	{"Healthy", always, noCause, doNothing, firstSteps},
 }
 
-// These return what the status would say without a group of rows, and without those above it. Each names the last
-// row of its group, so change it here if you add a row after that one.
-func (a *adviser) withoutLinks() match     { return a.below("LinkAlsoFails") }
-func (a *adviser) ownView() match          { return a.below("OtherNodeKnowsMore") }
-func (a *adviser) withoutObstacles() match { return a.below("LockHeldLong") }
-func (a *adviser) withoutCrashes() match   { return a.below("VoterAlsoCrashes") }
+// The last row of each of the first groups. Change its name here if you add a row after it.
+var lastLink, lastOpinion, lastObstacle, lastCrash int
+
+func init() { // an initializer would be a cycle, because the table refers to these variables
+	lastLink, lastOpinion = rowOf("LinkAlsoFails"), rowOf("OtherNodeKnowsMore")
+	lastObstacle, lastCrash = rowOf("LockHeldLong"), rowOf("VoterAlsoCrashes")
+}
+
+// These return what the status would say without a group of rows, and without those above it.
+func (a *adviser) withoutLinks() match     { return a.below(lastLink) }
+func (a *adviser) ownView() match          { return a.below(lastOpinion) }
+func (a *adviser) withoutObstacles() match { return a.below(lastObstacle) }
+func (a *adviser) withoutCrashes() match   { return a.below(lastCrash) }
 
 // The sections of the runbook.
 const (

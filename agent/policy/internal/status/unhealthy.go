@@ -3,7 +3,6 @@ package status
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -65,15 +64,15 @@ func unhealthyStep(a *adviser) model.NextStep {
 
 // explainVoters names unhealthy voters. Its advice is about the first voter that needs an operator.
 func (a *adviser) explainVoters(unhealthy []know.MemberReport) (text string, first model.NextStep) {
-	var causes []string
+	var causes []model.Statement
 	for _, v := range unhealthy {
 		cause, step := a.explainUnhealthy(v)
-		causes = append(causes, v.Name()+" "+cause)
+		causes = append(causes, model.Statement{Node: v.Instance, Text: v.Name() + " " + cause})
 		if first.Kind == model.StepNothing || first.Kind == model.StepWait && step.Kind != model.StepWait {
 			first = step
 		}
 	}
-	return strings.Join(causes, ", "), first
+	return model.SayOnce(causes, "; "), first
 }
 
 // explainUnhealthy returns why a voter is unhealthy, and what an operator should do.
