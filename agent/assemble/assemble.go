@@ -50,12 +50,13 @@ func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
 
 // addMemberDeps adds the dependencies that control etcd on this node. It also removes
 // initial-cluster-state=new from etcd's unit, in case an earlier agent process crashed before it
-// removed this setting. Then it writes etcd's own settings for the next start of etcd.
+// removed this setting. It writes the addresses and etcd's own settings for the next start of etcd.
 func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Self, p parts) error {
 	if err := n.addBackups(ctx, all, self, p); err != nil {
 		return err
 	}
 	unit := n.addEtcdDeps(all, self, p)
+	unit.UpdateAddresses(ctx)
 	if err := unit.RemoveNewState(ctx); err != nil {
 		return err
 	}
