@@ -22,17 +22,8 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	if c.URL == "" {
 		return nil
 	}
-	mounted := func(ctx context.Context, dir string) error {
-		unit, err := units.MissingMount(ctx, p.conn.State, dir)
-		if unit != "" {
-			return fmt.Errorf("%s is not mounted: to mount it, run: %s", dir, shell.Command("systemctl start", unit))
-		}
-		return err
-	}
-	options := p.forStore(StoreOptions(c))
 	dirs := p.unit.Dirs()
-	options.Mounted, options.Reserve = mounted, dirs.Reserve
-	store, err := backup.Open(ctx, c.URL, options)
+	store, err := n.openStore(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -51,6 +42,20 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	}
 	n.backups.Store(b)
 	return nil
+}
+
+// openStore returns the backup store as this member reaches it.
+func (n *node) openStore(ctx context.Context, p parts) (*backup.Store, error) {
+	options := p.forStore(StoreOptions(n.cfg.Backup))
+	options.Reserve = p.unit.Dirs().Reserve
+	options.Mounted = func(ctx context.Context, dir string) error {
+		unit, err := units.MissingMount(ctx, p.conn.State, dir)
+		if unit != "" {
+			return fmt.Errorf("%s is not mounted: to mount it, run: %s", dir, shell.Command("systemctl start", unit))
+		}
+		return err
+	}
+	return backup.Open(ctx, n.cfg.Backup.URL, options)
 }
 
 // published returns the agent's newest decision, or nil before the first one.

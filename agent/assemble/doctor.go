@@ -115,7 +115,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		if name := n.cfg.Etcd.Unit; doctor.NeedrestartRestarts(os.DirFS("/"), name) {
 			f.Needrestart = doctor.Needrestart{Unit: name, Line: units.NeedrestartExclusion(name), File: units.NeedrestartFile}
 		}
-		f.MissingBackup = MissingBackup(ctx, n.cfg)
+		f.MissingBackup, f.Store = MissingBackup(ctx, n.cfg), n.tryStore(ctx, p)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, all.Group, p.address, view)
 		// Ignore an error, because SyncTime does not work on some file systems.

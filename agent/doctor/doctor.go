@@ -87,6 +87,8 @@ type Facts struct {
 	JoinObstacles []string
 	// MissingBackup describes a newer backup that only another node has, or is empty.
 	MissingBackup string
+	// Store is why this node cannot use the backup store, or nil.
+	Store error
 }
 
 // Unit is an active systemd unit that prevents etcd from starting.
@@ -160,6 +162,9 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 	}
 	for _, text := range f.Settings {
 		add(WarnEtcdSettings, false, "%s", text)
+	}
+	if f.Store != nil {
+		add(model.WarnBackupFailing, true, "this node cannot use the backup store: %v", f.Store)
 	}
 	if f.MissingBackup != "" {
 		add(WarnProductionChecklist, false, "%s, so a restore on this node can lose more writes; mount one shared file system at the directory of backup.url on all members", f.MissingBackup)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,8 +29,9 @@ func (a *app) doctorCommand() *cobra.Command {
 		Short: "Find out why this node cannot join, serve or leave the cluster",
 		Long: `Check what this node needs: the ports between the members in both directions, the group's
 lifecycle hooks, IAM permissions, availability zones, disk, clock, mounts, certificates,
-the version of etcd, systemd units, reboot scripts, and whether the node could join again
-without its data (rejoin). The command changes nothing, and needs neither etcd nor the agent.
+the version of etcd, systemd units, reboot scripts, the backup store, and whether the node
+could join again without its data (rejoin). The command changes nothing, and needs neither
+etcd nor the agent.
 
 FAIL means that the node stays out of the cluster, or that data can be lost. Everything
 else is a warning. The second column is the name of the finding. 'quorumd explain NAME'
@@ -55,6 +57,9 @@ Exit codes:
 		cfg, _, err := a.load()
 		if err != nil {
 			return err
+		}
+		if strings.HasPrefix(cfg.Backup.URL, "s3:") {
+			_ = assemble.UseAgentSettings(cmd.Context()) // ignore the error, because the examination reports a failure of systemd
 		}
 		found, err := examineFor(cmd.Context(), wait, func(ctx context.Context) ([]doctor.Finding, error) {
 			return assemble.Examine(ctx, cfg, thisBuild())
