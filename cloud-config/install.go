@@ -68,9 +68,16 @@ mkdir -p "$bin"
 work=$(mktemp -d "$bin/.install.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 
-` + installFunctions
+` + installFunctions + `install_one() { # NAME URL SHA256
+	if is_installed "$1" "$3"; then return; fi
+	download "$@"
+	put_all "$1" "$3"
+}
+
+`
 
 // installFunctions download programs to the directory $bin. They need the empty directory $work.
+// download recognizes an archive by the first bytes of gzip, because a signed URL does not end with its name.
 const installFunctions = `fetch() { # URL FILE
 	case $1 in
 	file://*) cp "${1#file://}" "$2" ;;
@@ -85,36 +92,36 @@ const installFunctions = `fetch() { # URL FILE
 }
 
 put() { # FILE NAME
+	if [ -x "$bin/$2" ] && cmp -s "$1" "$bin/$2"; then return; fi
 	chmod 0755 "$1"
 	mv -f "$1" "$bin/$2"
 	if command -v restorecon >/dev/null; then restorecon "$bin" "$bin/$2" || true; fi
 }
 
-install_one() { # NAME URL SHA256
-	stamp=$bin/.$1.sha256
-	if [ -n "$3" ] && [ -x "$bin/$1" ] && [ "$(cat "$stamp" 2>/dev/null)" = "$3" ]; then
-		return
+is_installed() { # NAME SHA256
+	[ -n "$2" ] && [ -x "$bin/$1" ] && [ "$(cat "$bin/.$1.sha256" 2>/dev/null)" = "$2" ]
+}
+
+download() { # NAME URL SHA256
+	fetch "$2" "$work/$1.download" && mkdir "$work/$1.d" || return 1
+	sum=$(sha256sum "$work/$1.download" | cut -d ' ' -f 1)
+	if [ -n "$3" ] && [ "$sum" != "$3" ]; then
+		echo "${2%%\?*} has SHA-256 $sum, not $3: not installed" >&2
+		return 1
 	fi
-	fetch "$2" "$work/$1.download"
-	if [ -n "$3" ]; then
-		sum=$(sha256sum "$work/$1.download" | cut -d ' ' -f 1)
-		if [ "$sum" != "$3" ]; then
-			echo "$2 has SHA-256 $sum, not $3: not installed" >&2
-			exit 1
-		fi
-	fi
-	case $2 in
-	*.tar.gz)
-		mkdir "$work/$1.d"
+	if [ "$(od -An -N2 -tx1 "$work/$1.download")" = " 1f 8b" ]; then
 		tar -xzf "$work/$1.download" -C "$work/$1.d" --strip-components=1 --no-same-owner
-		for tool in etcdctl etcdutl; do
-			if [ -f "$work/$1.d/$tool" ]; then put "$work/$1.d/$tool" "$tool"; fi
-		done
-		put "$work/$1.d/$1" "$1"
-		;;
-	*) put "$work/$1.download" "$1" ;;
-	esac
-	echo "$3" >"$stamp"
+	else
+		mv "$work/$1.download" "$work/$1.d/$1"
+	fi
+}
+
+put_all() { # NAME SHA256
+	for tool in etcdctl etcdutl; do
+		if [ -f "$work/$1.d/$tool" ]; then put "$work/$1.d/$tool" "$tool"; fi
+	done
+	put "$work/$1.d/$1" "$1"
+	echo "$2" >"$bin/.$1.sha256"
 }
 
 `

@@ -108,7 +108,7 @@ func TestInstallOverHTTP(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
-	etcd := cloudconfig.Download{URL: srv.URL + "/etcd.tar.gz", SHA256: sum(release)}
+	etcd := cloudconfig.Download{URL: srv.URL + "/etcd.tar.gz?token=abc", SHA256: sum(release)}
 	run, bin := installer(t, cloudconfig.Download{URL: srv.URL + "/quorumd", SHA256: sum([]byte("the agent"))}, etcd)
 	for range 2 { // the second run is the next boot
 		if out, err := run(); err != nil {

@@ -17,9 +17,10 @@ var scriptTemplate string
 // scriptFunctions, and packed is the compressed binary.
 func (d Deployment) script(setups []string, packed string) []byte {
 	version, _ := d.etcd() // checkMachines has checked it
+	image, _ := d.options(nil).etcdImage()
 	var settings, binary strings.Builder
 	for _, s := range [][2]string{{"cluster", d.Name}, {"binary_url", d.BinaryURL}, {"binary_sum", d.BinarySHA256},
-		{"etcd_version", version.String()}, {"etcd_url", d.Machines.EtcdURL}, {"etcd_sum", d.Machines.EtcdSHA256}} {
+		{"etcd_version", version.String()}, {"etcd_image", image.String()}, {"etcd_url", d.Machines.EtcdURL}, {"etcd_sum", d.Machines.EtcdSHA256}} {
 		fmt.Fprintf(&settings, "%s=%s\n", s[0], shell.Quote(s[1]))
 	}
 	const bytesInLine = 57 // 76 characters, as the program base64 writes them
@@ -27,6 +28,7 @@ func (d Deployment) script(setups []string, packed string) []byte {
 		binary.WriteString(base64.StdEncoding.EncodeToString(line) + "\n")
 	}
 	return []byte(strings.NewReplacer("@SETTINGS@\n", settings.String(), "@DOWNLOADS@\n", installFunctions,
+		"@SUPPORTED@", fmt.Sprintf("3.[%d-%d].*", oldestEtcd, newestEtcd),
 		"@SYSTEMS@\n", strings.Join(setups, ""), "@BINARY@\n", binary.String()).Replace(scriptTemplate))
 }
 
