@@ -71,6 +71,8 @@ type MachineInput struct {
 	CA string
 	// Binary is the agent. It is nil if the machines download it.
 	Binary []byte
+	// Own are the operator's further files for /etc/quorumd, such as [EnvironmentFile]. Their names are relative to it.
+	Own []File
 }
 
 // checkMachines returns all mistakes in the flags of a deployment on machines.
@@ -148,6 +150,7 @@ func (d Deployment) machine(s machineSystem, in MachineInput) (machine, error) {
 		b.anyEtcd()
 		b.agent()
 	}
+	b.ownFiles(in.Own)
 	b.machine.dirs = append(b.machine.dirs, machineBackups)
 	b.machine.sshKeys = slices.Clone(d.Machines.SSHKeys)
 	return b.machine, b.err

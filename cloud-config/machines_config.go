@@ -32,13 +32,34 @@ func (d Deployment) MachinesConfig() []byte {
 func (m Machines) entries() ([]string, error) {
 	list := strings.Join(m.Nodes, ",")
 	if strings.Trim(list, ", ") == "" {
-		return nil, errors.New("--nodes is empty: must be a list such as etcd-a=10.0.0.1,etcd-b=10.0.0.2,etcd-c=10.0.0.3")
+		return nil, errors.New("--nodes is empty: must be a list such as etcd-a=10.0.0.1,etcd-b=10.0.0.2,etcd-c=10.0.0.3, or only host names")
 	}
 	c, _, err := config.Parse("", []byte("cluster: any\nplatform.kind: static"), []string{"QUORUMD_PLATFORM_NODES=" + list})
 	if all := (config.Errors{}); errors.As(err, &all) {
 		err = fmt.Errorf("invalid --nodes: %s", all[0].Problem)
 	}
 	return c.Platform.Nodes, err
+}
+
+// withoutName matches an entry that has only a host, and possibly options.
+const withoutName = pattern(`^\s*([^=\s]+)(\s+(?:client|local)\s*=.*|\s*)$`)
+
+// Named returns a new list in which each entry has a name. A host that is already in m keeps its name, because a
+// member cannot get another one. Any other host is its own name.
+func (m Machines) Named(list []string) (named []string) {
+	names := map[string]model.InstanceID{}
+	for _, e := range m.Entries() {
+		names[e.Host] = e.Name
+	}
+	for _, entry := range list {
+		if parts := withoutName.FindStringSubmatch(entry); parts != nil {
+			host := model.CanonicalHost(parts[1])
+			own := strings.Trim(strings.NewReplacer(":", "-", "/", "").Replace(host), "-") // a name has no colons
+			entry = cmp.Or(string(names[host]), own) + "=" + strings.TrimSpace(entry)
+		}
+		named = append(named, entry)
+	}
+	return named
 }
 
 // Names returns the names of the nodes, or none if the list is invalid.

@@ -20,7 +20,8 @@ that deploy it.
 With --nodes, the cluster runs on your own machines, and init sends no request. The directory has
 a new CA, a script for a running Debian or Ubuntu, and Ignition files for Flatcar and Fedora
 CoreOS. Keep it secret, because these files contain the key of the CA. The cluster has TLS,
-backups, compaction, comparisons of the data and automatic defragmentation.
+backups, compaction, comparisons of the data and automatic defragmentation. Each machine also
+gets agent.env, for the credentials of an S3 server, and what you put below files/.
 
 With --vpc, the cluster runs in AWS. The directory has quorumd.yaml, the agent's binary, and a
 Terraform module or CloudFormation templates.
@@ -47,11 +48,15 @@ func (a *app) initCommand() *cobra.Command {
 		Short: "Write the deployment of a new cluster for production",
 		Long:  initHelp,
 		Example: `  quorumd init etcd --nodes etcd-a=10.0.0.1,etcd-b=10.0.0.2,etcd-c=10.0.0.3
+  quorumd init etcd --nodes db1.example.com,db2.example.com,db3.example.com
   quorumd init etcd --vpc vpc-0123abcd --subnets subnet-0123abcd,subnet-1234abcd,subnet-2345abcd
   quorumd init etcd --vpc ... --subnets ... --format cloudformation --system fcos --key-pair ops
   quorumd init etcd --update --size 5
   quorumd init etcd --update --binary bin/quorumd`,
-		Args: func(_ *cobra.Command, args []string) error {
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 && cmd.Flags().Changed("nodes") {
+				return fmt.Errorf("init has the further argument %q: write the list of --nodes without spaces, or put it in quotes", args[1])
+			}
 			if len(args) != 1 {
 				return errors.New("init needs exactly one argument, which is the cluster's name, for example: quorumd init etcd")
 			}
@@ -80,7 +85,7 @@ func (a *app) initCommand() *cobra.Command {
 	flags.StringVar(&d.BinarySHA256, "binary-sha256", "", "SHA-256 of the file at --binary-url")
 	flags.StringVar(&d.EtcdVersion, "etcd-version", "", "version of etcd (default "+cloudconfig.DefaultEtcdVersion+")")
 	flags.StringVar(&d.EtcdImage, "etcd-image", "", "etcd's image in a mirror, or with a digest")
-	flags.StringArrayVar(&o.Machines.Nodes, "nodes", nil, "`LIST` of all machines of a cluster outside AWS, each as NAME=ADDRESS, with commas between them")
+	flags.StringArrayVar(&o.Machines.Nodes, "nodes", nil, "`LIST` of all machines of a cluster outside AWS, each as HOST or NAME=HOST, with commas between them")
 	flags.StringVar(&o.SSHKeyFile, "ssh-key", "", "with --nodes: file with the public keys that Ignition gives to the user core")
 	flags.StringVar(&o.Machines.EtcdURL, "etcd-url", "", "with --nodes: URL of etcd's archive for the script (default: etcd's release on GitHub)")
 	flags.StringVar(&o.Machines.EtcdSHA256, "etcd-sha256", "", "SHA-256 of the file at --etcd-url")

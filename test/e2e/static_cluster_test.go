@@ -33,6 +33,9 @@ type staticCluster struct {
 	tls  *tls.Config // for clients; nil without TLS
 }
 
+// installedFiles prints a checksum that changes with each file that the script of quorumd init can write.
+const installedFiles = "find /etc /opt /usr/local -type f -printf '%p %T@\\n' -o -print | sort | sha256sum"
+
 func (s *staticCluster) must(err error) {
 	s.t.Helper()
 	if err != nil {

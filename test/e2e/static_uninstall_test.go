@@ -61,7 +61,9 @@ func TestStaticUninstall(t *testing.T) {
 }
 
 // startEmptyMachines boots three machines that have the binaries of quorumd and etcd in /srv.
-func startEmptyMachines(t *testing.T) *staticCluster {
+func startEmptyMachines(t *testing.T) *staticCluster { return startEmptyHosts(t, 3) }
+
+func startEmptyHosts(t *testing.T, count byte) *staticCluster {
 	s := &staticCluster{t: t, unit: etcdUnit}
 	var cfg Config
 	cfg.setDefaults()
@@ -70,7 +72,7 @@ func startEmptyMachines(t *testing.T) *staticCluster {
 	s.lab, err = systemdlab.New(t.Context(), systemdlab.Options{Logf: t.Logf})
 	s.must(err)
 	t.Cleanup(s.close)
-	for n := range byte(3) {
+	for n := range count {
 		h, err := s.lab.AddHost(systemdlab.HostSpec{Name: fmt.Sprintf("etcd%d", n), Addr: cfg.address(11 + n)})
 		s.must(err)
 		h.Bind(bin.quorumd, "/srv/quorumd")

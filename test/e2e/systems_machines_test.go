@@ -34,6 +34,9 @@ func TestSystemsMachines(t *testing.T) {
 		o.create()
 		o.useCluster()
 	})
+	for _, system := range []*distros.System{distros.Flatcar, distros.FedoraCoreOS} {
+		t.Run("image of "+system.Name, func(t *testing.T) { newOwnMachines(t, system).updateImage() })
+	}
 	t.Run("mistakes and changes", func(t *testing.T) {
 		o := newOwnMachines(t, distros.Debian)
 		o.edits = []string{"--ssh-key", o.offerEtcd() + " --ssh-key"}
@@ -178,16 +181,40 @@ func (o *ownMachines) restore(writer *fleetcheck.Writer) {
 // advises, or "".
 func (o *ownMachines) refusesScript(dir string, m *plainMachine, why string) (advice string) {
 	o.t.Helper()
-	const files = "find /etc /opt /usr/local -type f -printf '%p %T@\\n' -o -print | sort | sha256sum"
-	before := m.run(files)
+	before := m.run(installedFiles)
 	out, err := o.computer.try(o.t.Context(), o.script(dir, m))
 	if o.t.Log(out); err == nil || !strings.Contains(out, why) {
 		o.t.Fatalf("the script has ended with %v, want a refusal with %q", err, why)
 	}
-	if m.run(files) != before {
+	if m.run(installedFiles) != before {
 		o.t.Errorf("the script has changed files on %s", m.Name())
 	}
 	return regexp.MustCompile(`(?m)^    sudo .*`).FindString(out)
+}
+
+// updateImage checks on one machine that the script downloads etcd's image before it changes etcd's unit.
+func (o *ownMachines) updateImage() {
+	initialize := "cd /root; quorumd init etcd "
+	o.computer.run(initialize + "--nodes 10.77.0.11 --ssh-key ~/.ssh/id_ed25519.pub " + o.offerAgent())
+	m := o.addMachine(1)
+	m.await(o.system.Quorumd + " bootstrap --fresh --yes")
+	m.await(o.system.Quorumd + " status")
+	run := o.etcdRuns()
+
+	o.computer.run(initialize + "--update --etcd-version 3.6.166")
+	o.refusesScript("etcd", m, "cannot download the image quay.io/coreos/etcd:v3.6.166")
+	o.computer.run(initialize + "--update --etcd-version 3.5.35")
+	o.refusesScript("etcd", m, "all members already run 3.6")
+
+	mirrored := distros.Mirror + "/etcd:v" + o.internet.Registry.Version
+	engine := map[*distros.System]string{distros.Flatcar: "docker", distros.FedoraCoreOS: "podman"}[o.system]
+	o.computer.run(initialize + "--update --etcd-image " + mirrored)
+	m.run("! " + engine + " image inspect " + mirrored)
+	o.computer.run(o.script("etcd", m))
+	m.run(engine + " image inspect " + mirrored)
+	if now := o.etcdRuns(); now != run {
+		o.t.Errorf("the script has restarted etcd: its run was %s, and is %s", run, now)
+	}
 }
 
 // refuseOtherEtcd gives a machine the etcd of Debian's package, with a key of a user.
@@ -243,20 +270,17 @@ func (o *ownMachines) refuseOtherCA(odd *plainMachine) {
 func (o *ownMachines) usePrivateS3() {
 	o.t.Log("an S3 server has a private CA")
 	o.must(o.internet.S3.AddBucket(o.t.Context(), "backups"))
-	for _, m := range o.all {
-		o.must(m.WriteFile("/etc/quorumd/s3.env", []byte("AWS_ACCESS_KEY_ID=key\nAWS_SECRET_ACCESS_KEY=secret\nAWS_ENDPOINT_URL_S3=https://"+distros.PrivateS3+"\n"), 0o600))
-		o.must(m.WriteFile(unitDir+"/quorumd.service.d/s3.conf", []byte("[Service]\nEnvironmentFile=/etc/quorumd/s3.env\n"), 0o644))
-		o.must(m.WriteFile("/etc/quorumd/s3-ca.pem", o.internet.PrivateCA.PEM, 0o644))
-	}
+	o.computer.run("printf '%s\\n' AWS_ACCESS_KEY_ID=key AWS_SECRET_ACCESS_KEY=secret AWS_ENDPOINT_URL_S3=https://" + distros.PrivateS3 + " >>/root/etcd/agent.env")
 	o.computer.run("cd /root; cp etcd/quorumd.yaml local.yaml; sed -i 's,file://.*,s3://backups/etcd,' etcd/quorumd.yaml")
 	o.types("quorumd init etcd --update")
 	o.types(installAll)
 	a := o.all[0]
 	a.await("quorumd backup now 2>&1 | grep 'set AWS_CA_BUNDLE'")
 	a.refuses("quorumd backup list", "set AWS_CA_BUNDLE")
-	for _, m := range o.all {
-		m.run("echo AWS_CA_BUNDLE=/etc/quorumd/s3-ca.pem >>/etc/quorumd/s3.env; systemctl restart quorumd")
-	}
+	o.must(o.computer.WriteFile("/root/etcd/files/s3-ca.pem", o.internet.PrivateCA.PEM, 0o644))
+	o.computer.run("echo AWS_CA_BUNDLE=/etc/quorumd/s3-ca.pem >>/root/etcd/agent.env")
+	o.types("quorumd init etcd --update")
+	o.types(installAll)
 	a.await("quorumd backup now")
 	o.all[1].run("quorumd backup verify")
 	o.computer.run("cp /root/local.yaml /root/etcd/quorumd.yaml")

@@ -116,7 +116,7 @@ func (c Command) update(ctx context.Context, o Options) error {
 	source := filepath.Join(o.Dir, cloudconfig.ConfigFile)
 	c.SayWarningsOf(source, configuration)
 	if d.Machines != nil {
-		err = updateOnMachines(ctx, o.Dir, saved, d, cloudconfig.MachineInput{Config: configuration, Source: source, Binary: b.content}, b)
+		err = c.updateOnMachines(ctx, o.Dir, saved, d, cloudconfig.MachineInput{Config: configuration, Source: source, Binary: b.content}, b)
 	} else {
 		err = c.updateInAWS(ctx, o.Dir, saved, d, configuration, b)
 	}

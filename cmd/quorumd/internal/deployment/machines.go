@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -49,6 +50,8 @@ func (c Command) createOnMachines(o Options) error {
 	}
 	d.PinEtcd()
 	in := cloudconfig.MachineInput{Config: d.MachinesConfig(), Source: cloudconfig.ConfigFile, Binary: b.content}
+	environment := cloudconfig.EmptyEnvironment()
+	in.Own = []cloudconfig.File{environment}
 	if in.CA, err = issuer.NewCA(d.Name, time.Now()); err != nil {
 		return fmt.Errorf("create the CA: %w", err)
 	}
@@ -57,7 +60,7 @@ func (c Command) createOnMachines(o Options) error {
 	if err != nil {
 		return err
 	}
-	files = append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: in.Config},
+	files = append(files, cloudconfig.File{Name: cloudconfig.ConfigFile, Mode: 0o644, Content: in.Config}, environment,
 		cloudconfig.File{Name: cloudconfig.CAFile, Mode: cloudconfig.SecretMode, Content: []byte(in.CA)})
 	if err := createDirectory(o.Dir, 0o700, files); err != nil {
 		return err
@@ -74,8 +77,8 @@ func (c Command) createOnMachines(o Options) error {
 	return err
 }
 
-// updateOnMachines writes the generated files again. It keeps the CA and quorumd.yaml.
-func updateOnMachines(ctx context.Context, dir string, saved, d cloudconfig.Deployment, in cloudconfig.MachineInput, b agentBinary) error {
+// updateOnMachines writes the generated files again. It keeps the CA, quorumd.yaml and the operator's other files.
+func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d cloudconfig.Deployment, in cloudconfig.MachineInput, b agentBinary) error {
 	if err := checkNewList(*saved.Machines, *d.Machines); err != nil {
 		return UsageError{err}
 	}
@@ -83,10 +86,16 @@ func updateOnMachines(ctx context.Context, dir string, saved, d cloudconfig.Depl
 	if in.CA, err = issuer.File(filepath.Join(dir, cloudconfig.CAFile)).Load(ctx, time.Now()); err != nil {
 		return mistake("%w; an update creates no CA, and each member has a copy in /etc/quorumd/ca.pem", err)
 	}
+	if in.Own, err = readOwnFiles(dir); err != nil {
+		return UsageError{err}
+	}
 	generated, err := d.MachineFiles(in)
 	files, err := withOwnFiles(d, b, generated, err)
 	if err != nil {
 		return err
+	}
+	for _, lack := range d.LacksOfNewMachine(in) {
+		c.warn("%s.", lack)
 	}
 	return replaceFiles(dir, files)
 }
@@ -96,6 +105,9 @@ func (c Command) sayMachineUpdate(saved, d cloudconfig.Deployment, dir string) e
 	c.sayMachines(d, dir)
 	if gone := without(saved.Machines.Names(), d.Machines.Names()); len(gone) > 0 {
 		c.Say("The list no longer has %s. First remove each such member from etcd (docs/machines.md, Add, replace or remove a machine).", strings.Join(gone, ", "))
+		if 2*len(gone) >= len(saved.Machines.Nodes) {
+			c.Say("Without these machines, the old members have no quorum. If they are lost, install the new ones, and restore the cluster (docs/static.md, Restore).")
+		}
 	}
 	c.Say("Run this command for each installed machine, also on Flatcar and Fedora CoreOS. Then install each new machine, which joins on its own:")
 	_, err := fmt.Fprintln(c.Out, scriptCommand(dir))
@@ -110,6 +122,27 @@ func (c Command) sayMachines(d cloudconfig.Deployment, dir string) {
 	} else if n%2 == 0 {
 		c.Say("%d members tolerate no more failures than %d. Prefer an odd number.", n, n-1)
 	}
+	c.sayIgnitionSize(dir)
+}
+
+// The sizes above which a file for Ignition does not fit into the user data of each cloud, and into an ISO image of
+// Fedora CoreOS. The second one also stands for QEMU's fw_cfg, whose time grows with the square of the size.
+const (
+	userDataLimit = 16 << 10
+	embeddedLimit = 256 << 10
+)
+
+// sayIgnitionSize names the ways of booting for which the written files are too large.
+func (c Command) sayIgnitionSize(dir string) {
+	const files = cloudconfig.FlatcarFile + " and " + cloudconfig.FCOSFile
+	switch info, err := os.Stat(filepath.Join(dir, cloudconfig.FCOSFile)); {
+	case err != nil: // the file has just been written, and its size is only advice
+	case info.Size() > embeddedLimit:
+		c.Say("%s have %.1f MB each, so give them only to an installer, or serve them at a URL. They are too large for user data, "+
+			"for an ISO image, and for QEMU and libvirt (fw_cfg). To leave the agent out of them, add --binary-url and --binary-sha256.", files, float64(info.Size())/1e6)
+	case info.Size() > userDataLimit:
+		c.Say("%s have about %d KiB each. If your cloud accepts less user data, serve them at a URL.", files, info.Size()>>10+1)
+	}
 }
 
 func scriptCommand(dir string) string {
@@ -120,7 +153,7 @@ func scriptCommand(dir string) string {
 func (o Options) applyToMachines(m cloudconfig.Machines) (_ *cloudconfig.Machines, err error) {
 	if o.has("nodes") {
 		// A list from a file has line breaks, at which a flag of the type StringSlice would silently end.
-		m.Nodes = strings.FieldsFunc(strings.Join(o.Machines.Nodes, ","), func(r rune) bool { return r == ',' || r == '\n' || r == '\r' })
+		m.Nodes = m.Named(strings.FieldsFunc(strings.Join(o.Machines.Nodes, ","), func(r rune) bool { return r == ',' || r == '\n' || r == '\r' }))
 	}
 	if o.has("etcd-url") || o.has("etcd-sha256") {
 		m.EtcdURL, m.EtcdSHA256 = o.Machines.EtcdURL, o.Machines.EtcdSHA256
@@ -134,11 +167,13 @@ func (o Options) applyToMachines(m cloudconfig.Machines) (_ *cloudconfig.Machine
 }
 
 // checkNewList refuses a list with which the old members would have no quorum. Such a list has probably
-// only the machines that the operator wants to add.
+// only the machines that the operator wants to add. It accepts a list that keeps an old machine, and has a
+// successor for each other one, as after the loss of a majority.
 func checkNewList(before, after cloudconfig.Machines) error {
 	old := before.Names()
-	if gone := without(old, after.Names()); 2*len(gone) >= len(old) {
-		return fmt.Errorf("--nodes lacks %s: it must be the whole list, and keep most of the machines of %s",
+	gone := without(old, after.Names())
+	if hasSuccessors := len(gone) < len(old) && len(after.Nodes) >= len(old); 2*len(gone) >= len(old) && !hasSuccessors {
+		return fmt.Errorf("--nodes lacks %s: it must be the whole list, and keep most of the machines of %s; if all machines are lost, give the new ones the old names",
 			strings.Join(gone, ", "), strings.Join(before.Nodes, ","))
 	}
 	return checkNoExchange(before, after)
