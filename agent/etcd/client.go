@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 
 	"github.com/quorumd/quorumd/agent/certs"
@@ -80,6 +81,8 @@ func defaultTiming() timing {
 
 // Client talks to one etcd cluster. Its methods are safe for concurrent use.
 type Client struct {
+	metricsRequests singleflight.Group // by URL
+
 	cfg      Config
 	timing   timing
 	password *password // nil if Config has no user name

@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -57,8 +56,8 @@ func TestUnknownLinks(t *testing.T) {
 		`etcd_network_active_peers{local="a1",remote="b2"} 0`,
 		`etcd_network_active_peers{Local="a1",Remote="b`,
 	} {
-		if links, _, err := readLinks(strings.NewReader(metrics)); err == nil {
-			t.Errorf("the metrics %q give %+v, want an error", metrics, links)
+		if m := parsed(t, metrics); m.hasLinks() == nil {
+			t.Errorf("the metrics %q give %+v, want an error", metrics, m.links)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package etcd
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,8 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"strconv"
-	"strings"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -21,9 +18,6 @@ import (
 
 // Ports are the URLs of a member's ports. The metrics port uses plain HTTP.
 type Ports struct{ Client, Peer, Metrics string }
-
-// maxMetrics limits the size of a member's metrics, which normally have about 200 KiB.
-const maxMetrics = 8 << 20
 
 // LocalEtcd checks all ports of a member in parallel, and returns what they report about the
 // member. It works without quorum. A member that has started without quorum responds only on its
@@ -124,14 +118,18 @@ func (c *Client) checkPort(ctx context.Context, rawURL string, read func(io.Read
 // inconclusive, because etcd itself may be healthy.
 func answerOf(scheme string, err error) model.PortAnswer {
 	var timeout net.Error
-	var op *net.OpError
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), errors.As(err, &timeout) && timeout.Timeout():
 		return model.PortUnresponsive
-	case errors.As(err, &op) && op.Op == "dial", scheme != "https":
+	case isDialError(err), scheme != "https":
 		return model.PortUnresponsive
 	}
 	return model.PortInconclusive
+}
+
+func isDialError(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "dial"
 }
 
 func readVersion(out *model.LocalEtcd) func(io.Reader) error {
@@ -147,39 +145,19 @@ func readVersion(out *model.LocalEtcd) func(io.Reader) error {
 	}
 }
 
-// readMetrics reads the state of raft from a member's metrics. In Prometheus's text format, a
-// sample without labels is a line "name value".
+// readMetrics reads the state of raft from a member's metrics. After an error, it changes nothing.
 func readMetrics(into *model.LocalEtcd, r io.Reader) error {
-	out := *into
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		name, value, ok := strings.Cut(lines.Text(), " ")
-		if !ok {
-			continue
-		}
-		n, err := strconv.ParseFloat(value, 64)
-		if err != nil || !(n >= 0 && n < 1<<63) { // also skips NaN
-			continue
-		}
-		switch name {
-		case "etcd_server_has_leader":
-			out.Leader = model.LeaderSeenSome
-			if n == 0 {
-				out.Leader = model.LeaderSeenNone
-			}
-		case "etcd_server_is_leader":
-			out.Leads = n != 0
-		case "etcd_server_is_learner":
-			out.Learner = n != 0
-		case "etcd_server_proposals_committed_total":
-			out.Committed = uint64(n)
-		case "etcd_server_proposals_applied_total":
-			out.Applied = uint64(n)
-		}
+	m, err := parseMetrics(r)
+	if err != nil {
+		return err
 	}
-	if err := lines.Err(); err != nil {
-		return fmt.Errorf("read metrics: %w", err) // leave *into unchanged, because the metrics are incomplete
+	if n, known := m.hasLeader.count(); n > 0 {
+		into.Leader = model.LeaderSeenSome
+	} else if known {
+		into.Leader = model.LeaderSeenNone
 	}
-	*into = out
+	into.Leads, into.Learner = m.isLeader.Value > 0, m.isLearner.Value > 0
+	into.Committed, _ = m.committed.count()
+	into.Applied, _ = m.applied.count()
 	return nil
 }

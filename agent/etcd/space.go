@@ -1,15 +1,9 @@
 package etcd
 
 import (
-	"bufio"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"math"
-	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -71,31 +65,19 @@ func (c *Client) quotaOf(ctx context.Context, e *endpoint, alarm bool) int64 {
 
 // requestQuota uses the client port, because the metrics port is only open on the member's own node.
 func (c *Client) requestQuota(ctx context.Context, clientURL string) (int64, error) {
-	resp, err := c.httpGet(ctx, clientURL, "/metrics")
+	m, err := c.requestMetrics(ctx, clientURL)
 	if err != nil {
 		return 0, err
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return 0, errors.New(resp.Status)
-	}
-	return readQuota(io.LimitReader(resp.Body, maxMetrics))
+	return m.quotaBytes()
 }
 
-// readQuota returns the quota in a member's metrics.
-func readQuota(r io.Reader) (int64, error) {
-	const name = "etcd_server_quota_backend_bytes"
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		if value, ok := strings.CutPrefix(lines.Text(), name+" "); ok {
-			n, err := strconv.ParseFloat(value, 64)
-			if err != nil || math.IsNaN(n) {
-				return 0, fmt.Errorf("invalid value %.40q of %s: must be a number", value, name)
-			}
-			return int64(max(-1, min(n, 1<<62))), nil
-		}
+// quotaBytes returns -1 for each negative quota.
+func (m memberMetrics) quotaBytes() (int64, error) {
+	if !m.quota.Known {
+		return 0, errors.New("the metrics have no number for " + quotaMetric)
 	}
-	return 0, errors.Join(lines.Err(), errors.New("the metrics lack "+name))
+	return int64(max(-1, min(m.quota.Value, 1<<62))), nil
 }
 
 // compacted returns the oldest revision that a member still has, or 0 if that is unknown. etcd's

@@ -99,12 +99,12 @@ func TestOldestRevision(t *testing.T) {
 
 func TestReadQuota(t *testing.T) {
 	for value, want := range map[string]int64{"2.147483648e+09": 2 << 30, "-5": -1, "+Inf": 1 << 62, "NaN": 0, "much": 0} {
-		got, err := readQuota(strings.NewReader("# TYPE etcd_server_quota_backend_bytes gauge\netcd_server_quota_backend_bytes " + value + "\n"))
+		got, err := parsed(t, "# TYPE etcd_server_quota_backend_bytes gauge\netcd_server_quota_backend_bytes "+value+"\n").quotaBytes()
 		if got != want || (err != nil) != (want == 0) {
-			t.Errorf("readQuota returned %d and %v for the value %s, want %d", got, err, value, want)
+			t.Errorf("quotaBytes returned %d and %v for the value %s, want %d", got, err, value, want)
 		}
 	}
-	if _, err := readQuota(strings.NewReader("up 1\n")); err == nil {
-		t.Error("readQuota returned no error for metrics without a quota")
+	if _, err := parsed(t, "up 1\n").quotaBytes(); err == nil {
+		t.Error("quotaBytes returned no error for metrics without a quota")
 	}
 }

@@ -1,35 +1,11 @@
 package etcd
 
-import (
-	"bytes"
-	"strconv"
-)
-
 // compactions is what a member's metrics show about its compactions. A field is 0 if its metric is missing.
 type compactions struct {
 	// process is when etcd started. The two counters begin at 0 then.
 	process      float64
 	begun, ended float64
 	revision     float64
-}
-
-// read stores the value in a line of the metrics, if it belongs to a field.
-func (c *compactions) read(line []byte) {
-	name, value, _ := bytes.Cut(line, []byte(" "))
-	var field *float64
-	switch string(name) {
-	case "process_start_time_seconds":
-		field = &c.process
-	case "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds_count":
-		field = &c.begun
-	case "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count":
-		field = &c.ended
-	case "etcd_debugging_mvcc_compact_revision":
-		field = &c.revision
-	default:
-		return
-	}
-	*field, _ = strconv.ParseFloat(string(value), 64) // 0 after an error
 }
 
 // storedHash follows the compactions of this node's member. etcd keeps the hash of a compaction in memory, and
