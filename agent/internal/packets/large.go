@@ -1,0 +1,62 @@
+package packets
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// connectWithin also keeps a network with a very long delay from looking like one that loses the packet.
+	connectWithin = time.Second
+	// ackWithin gives the kernel time for at least four attempts.
+	ackWithin = 2 * time.Second
+	// maxPacket is the size of a jumbo frame. Only the loopback device has larger packets.
+	maxPacket = 9000
+)
+
+// LosesLarge reports whether small packets reach a TCP port, but one of the full size does not. It returns
+// false if that is unknown.
+//
+// It sends an HTTP request that fills exactly one packet. A longer one would not do, because virtual devices
+// pass a burst of packets on without a look at its size.
+func LosesLarge(ctx context.Context, address string) bool {
+	dialer := net.Dialer{Timeout: connectWithin}
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	lost := losesRequest(conn.(*net.TCPConn))
+	conn.Close()
+	if !lost {
+		return false
+	}
+	again, err := dialer.DialContext(ctx, "tcp", address) // the machine can have died since the first connection
+	if err == nil {
+		again.Close()
+	}
+	return err == nil
+}
+
+func losesRequest(conn *net.TCPConn) bool {
+	size, err := control(conn, func(fd int) (int, error) { return unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_MAXSEG) })
+	// Without lingering, the kernel stops repeating the packet when the connection is closed.
+	if errors.Join(err, conn.SetLinger(0), conn.SetDeadline(time.Now().Add(ackWithin))) != nil {
+		return false
+	}
+	const head, tail = "GET /version HTTP/1.0\r\nPadding: ", "\r\n\r\n"
+	request := head + strings.Repeat("x", max(0, min(size, maxPacket)-len(head)-len(tail))) + tail
+	if _, err := conn.Write([]byte(request)); err != nil {
+		return false
+	}
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		return false // each response shows that the request has arrived, also a refusal
+	}
+	unacknowledged, err := control(conn, func(fd int) (int, error) { return unix.IoctlGetInt(fd, unix.SIOCOUTQ) })
+	return err == nil && unacknowledged == len(request)
+}
