@@ -19,15 +19,29 @@ const (
 // LastLines returns the last lines of a unit's journal that can explain a failure. They can contain
 // secrets, so only commands on this node may show them. The agent must not publish them.
 func LastLines(ctx context.Context, unit string) ([]string, error) {
+	journal, err := readJournal(ctx, unit)
+	return lastLines(journal), err
+}
+
+// LinesSince returns the last lines that a unit has written since a time, unchanged. They can contain secrets.
+func LinesSince(ctx context.Context, unit string, since time.Time) ([]string, error) {
+	journal, err := readJournal(ctx, unit, fmt.Sprintf("--since=@%d", since.Unix()), "--reverse")
+	lines := strings.Split(journal, "\n")
+	slices.Reverse(lines) // without --reverse, some versions of journalctl return the first lines since that time
+	return lines, err
+}
+
+func readJournal(ctx context.Context, unit string, flags ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "journalctl", "--unit="+unit, "--boot", "--lines="+linesRead, "--output=cat", "--quiet", "--no-pager")
+	flags = append([]string{"--unit=" + unit, "--boot", "--lines=" + linesRead, "--output=cat", "--quiet", "--no-pager"}, flags...)
+	cmd := exec.CommandContext(ctx, "journalctl", flags...)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("run journalctl: %w", err)
+		return "", fmt.Errorf("run journalctl: %w", err)
 	}
-	return lastLines(string(out)), nil
+	return string(out), nil
 }
 
 // lastLines returns the last lines that are not routine. A line that repeats appears only once.

@@ -1,10 +1,12 @@
 package member
 
 import (
+	"errors"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/unblock"
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/units"
@@ -19,6 +21,7 @@ type unitCrashes struct {
 	// save is nil unless this process is the agent. saved is what it has last written.
 	save  func(record.Crashes) error
 	saved record.Crashes
+	exits unitExits
 
 	seen        bool      // whether observe has been called
 	earlier     string    // the run before Run
@@ -35,7 +38,7 @@ func (c *unitCrashes) observe(s units.UnitState, now time.Time) int {
 		return c.Count
 	}
 	if s.InvocationID != c.Run {
-		c.beginRun(s)
+		c.beginRun(s, now)
 	}
 	restarts := strings.Contains(s.SubState, units.SubStateAutoRestart)
 	switch {
@@ -48,6 +51,7 @@ func (c *unitCrashes) observe(s units.UnitState, now time.Time) int {
 		if c.Failed = true; c.Ready || !c.seen {
 			c.Count++
 		}
+		c.exits.add(s, c.Ready, now)
 	}
 	c.seen = true
 	c.write()
@@ -56,7 +60,7 @@ func (c *unitCrashes) observe(s units.UnitState, now time.Time) int {
 
 // beginRun continues with the run of s. systemd's count of restarts shows the crashes between two
 // observations, and while no agent ran.
-func (c *unitCrashes) beginRun(s units.UnitState) {
+func (c *unitCrashes) beginRun(s units.UnitState, now time.Time) {
 	missed := s.NRestarts
 	if missed >= c.Restarts { // otherwise a manual start or a reboot has reset the count
 		missed -= c.Restarts
@@ -66,6 +70,9 @@ func (c *unitCrashes) beginRun(s units.UnitState) {
 	}
 	if startsFail := c.seen && !c.Ready; startsFail {
 		missed = 0
+	}
+	if c.seen {
+		c.exits.addMissed(missed, now)
 	}
 	c.earlier, c.stopped, c.activeSince = c.Run, false, time.Time{}
 	c.Crashes = record.Crashes{Count: c.Count + max(0, missed), Run: s.InvocationID, Restarts: s.NRestarts}
@@ -111,6 +118,26 @@ func (c *unitCrashes) write() {
 func (u *Unit) KeepCrashes() int {
 	u.crashes.mu.Lock()
 	defer u.crashes.mu.Unlock()
-	u.crashes.save = u.Store.SaveCrashes
+	u.crashes.save = withoutHanging(u.Store.SaveCrashes)
 	return u.crashes.Count
+}
+
+// saveWait is how long an observation of etcd's unit waits for the disk of the state directory.
+const saveWait = 200 * time.Millisecond
+
+var errDiskBusy = errors.New("an earlier write has not ended")
+
+// withoutHanging returns a function that fails if save takes long. The late write is then possibly not the
+// newest one, so the caller must try again.
+func withoutHanging(save func(record.Crashes) error) func(record.Crashes) error {
+	var write unblock.Call[error]
+	return func(c record.Crashes) error {
+		write.Result(0)
+		if write.Start(func() error { return save(c) }) {
+			if err, ended := write.Result(saveWait); ended {
+				return err
+			}
+		}
+		return errDiskBusy
+	}
 }
