@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -15,11 +16,14 @@ const briefQuery = "brief=1"
 // FetchPeer is like [Fetch], but returns only what this agent's decisions need. Agents read each
 // other every two seconds, and most of a status is for operators.
 func FetchPeer(ctx context.Context, client *http.Client, baseURL string) (model.Peer, error) {
+	began := time.Now()
 	s, err := fetchAt(ctx, client, baseURL, "?"+briefQuery)
 	if err != nil {
 		return model.Peer{}, err
 	}
-	return s.Peer(), nil
+	p := s.Peer()
+	p.Clock = s.clock(began, time.Now())
+	return p, nil
 }
 
 // BriefFromPass is like [FromPass], but leaves out the large parts that [Status.Peer] does not use.

@@ -96,7 +96,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 	}
 	s.Etcd.Crashes = v.Unit.Value.Crashes // also while systemd does not respond
 	s.Etcd.Health = fromHealth(v.LocalHealth)
-	s.Etcd.LocalEtcd = fromLocalEtcd(v)
+	s.Etcd.LocalEtcd, s.Etcd.Vitals = fromLocalEtcd(v), ownVitals(v)
 	s.Etcd.Links, s.Etcd.WrongPeerURL = fromLinks(v), WrongPeerURL(v.WrongPeerURL)
 	if v.Record.Instance == v.Self.Instance {
 		s.Restart = fromRestart(v.Record.Restart)
@@ -373,6 +373,7 @@ func fromPeers(v model.View, urlOf func(host string) string) []Agent {
 	var out []Agent
 	for _, id := range slices.Sorted(maps.Keys(hosts)) {
 		a := Agent{Instance: string(id), EC2: string(v.Instances.Value[id].State), Answers: v.Peers[id].Known()}
+		a.addSigns(v.Peers[id], v.Now)
 		if hosts[id] != "" && urlOf != nil {
 			a.URL = urlOf(hosts[id])
 		}

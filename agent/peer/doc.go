@@ -30,6 +30,7 @@
 //
 // # Time
 //
-// Agents never compare the clocks of two machines. [Status.AgeSeconds] is the age of the status,
-// measured by the agent that sends it. Absolute times are only for display.
+// No step depends on the clocks of two machines. [Status.AgeSeconds] is the age of the status,
+// measured by the agent that sends it. Absolute times are only for display, and for the warning
+// about clocks that differ.
 package peer

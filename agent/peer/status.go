@@ -145,6 +145,8 @@ type Etcd struct {
 	Crashes int `json:"crashes,omitempty"`
 	// Links is missing if the agent cannot read them, or is of an older release.
 	Links *Links `json:"links,omitempty"`
+	// Vitals is missing on a worker, and for an agent of an older release.
+	Vitals *Vitals `json:"vitals,omitempty"`
 	// WrongPeerURL is set only if the member's peer URL does not lead to this node.
 	WrongPeerURL WrongPeerURL `json:"wrong_peer_url,omitzero"`
 }
@@ -422,6 +424,9 @@ type Agent struct {
 	EC2 string `json:"ec2,omitempty"`
 	// Answers reports whether the newest attempt to read the other agent's status succeeded.
 	Answers bool `json:"answers"`
+	// Vitals and Clock are missing while they are unknown.
+	Vitals *Vitals `json:"vitals,omitempty"`
+	Clock  *Clock  `json:"clock,omitempty"`
 }
 
 // Fact returns the fact with this name.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/internal/packets"
 )
 
 // Limits of each phase of a request. [Timeout] limits the whole request.
@@ -27,14 +28,17 @@ const (
 // NewClient creates the client that reads the status of other agents. With https, both sides must
 // present a certificate, and the server's certificate must be valid for the host in the URL. If set
 // is nil, an https URL is an error.
-func NewClient(set *certs.Set) *http.Client {
-	d := &dialer{net: net.Dialer{Timeout: dialTimeout}, certs: set}
+func NewClient(set *certs.Set) *http.Client { return NewMeteredClient(set, new(packets.Meter)) }
+
+// NewMeteredClient is like [NewClient], and lets a meter count the packets.
+func NewMeteredClient(set *certs.Set, meter *packets.Meter) *http.Client {
+	d := &dialer{net: net.Dialer{Timeout: dialTimeout}, meter: meter, certs: set}
 	http1 := new(http.Protocols)
 	http1.SetHTTP1(true)
 	return &http.Client{
 		Transport: &http.Transport{
 			Proxy:                  nil, // never use a proxy between nodes
-			DialContext:            d.net.DialContext,
+			DialContext:            d.dial,
 			DialTLSContext:         d.dialTLS,
 			Protocols:              http1,
 			DisableCompression:     true, // so that the size limit applies to the response itself
@@ -50,7 +54,12 @@ func NewClient(set *certs.Set) *http.Client {
 // dialer opens the connections of one client.
 type dialer struct {
 	net   net.Dialer
+	meter *packets.Meter
 	certs *certs.Set
+}
+
+func (d *dialer) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	return d.meter.Dial(ctx, &d.net, addr)
 }
 
 func (d *dialer) dialTLS(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -61,7 +70,7 @@ func (d *dialer) dialTLS(ctx context.Context, network, addr string) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	raw, err := d.net.DialContext(ctx, network, addr)
+	raw, err := d.dial(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
