@@ -182,6 +182,7 @@ func (n *node) checkPorts(ctx context.Context, group agent.GroupReader, address 
 		}
 	}
 	doctor.Try(ctx, hosts, []int{n.cfg.Etcd.ClientPort, n.cfg.Etcd.PeerPort, n.cfg.Listen.AgentPort()})
+	doctor.TryLarge(ctx, hosts, n.cfg.Etcd.PeerPort)
 	n.checkInbound(ctx, address, string(v.Self.Instance), hosts)
 	return hosts
 }

@@ -21,6 +21,7 @@ import (
 // The findings of this package's own checks. Package explain describes each one.
 const (
 	WarnPortClosed          = "PortClosed"
+	WarnLargePacketsLost    = "LargePacketsLost"
 	WarnMissingPermission   = "MissingPermission"
 	WarnClockWrong          = "ClockWrong"
 	WarnDiskSlow            = "DiskSlow"

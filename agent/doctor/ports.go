@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/internal/packets"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -34,6 +35,8 @@ type Host struct {
 	// Unreachable is set if the instance's agent cannot connect to this node's agent, although this
 	// node's agent is running.
 	Unreachable bool
+	// LosesLarge is set if small packets reach etcd's peer port, but packets of the full size do not.
+	LosesLarge bool
 }
 
 // Try connects to the ports of each host, and records in Unresponsive which of them do not respond.
@@ -43,6 +46,21 @@ func Try(ctx context.Context, hosts []Host, ports []int) {
 	var all sync.WaitGroup
 	for i := range hosts {
 		all.Go(func() { hosts[i].Tried, hosts[i].Unresponsive = len(ports), unresponsive(ctx, hosts[i], ports) })
+	}
+	all.Wait()
+}
+
+// TryLarge sends one large request to a port of each host, and records in LosesLarge whether it is lost. It
+// repeats a lost request once, because a busy network also loses packets.
+func TryLarge(ctx context.Context, hosts []Host, port int) {
+	var all sync.WaitGroup
+	for i, h := range hosts {
+		lost := func() bool { return packets.LosesLarge(ctx, net.JoinHostPort(h.Address, strconv.Itoa(port))) }
+		all.Go(func() {
+			if lost() {
+				hosts[i].LosesLarge = lost()
+			}
+		})
 	}
 	all.Wait()
 }
@@ -88,6 +106,9 @@ func addClosedPorts(a advice, self string, hosts []Host, add func(word string, f
 			add(WarnPortClosed, false, "%s does not respond on any port; if it has booted, %s", name, remedy)
 		default:
 			add(WarnPortClosed, true, "%s does not respond on %s; %s", name, list(h.Unresponsive), remedy)
+		}
+		if h.LosesLarge {
+			add(WarnLargePacketsLost, true, "%s gets small packets from this node, but no large ones; give both machines and the network between them the same MTU, which this command shows: ip link", name)
 		}
 		if h.Unreachable {
 			add(WarnPortClosed, true, "%s gets no response from this node's agent; %s", name, remedy)
