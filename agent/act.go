@@ -262,6 +262,12 @@ func resultText(v fmt.Stringer, err error) (string, error) {
 // In the opposite order, a crash between the two steps could leave a member that does not start at
 // boot.
 func (a *Agent) save(ctx context.Context, act model.WriteRecord) error {
+	select {
+	case a.saving <- struct{}{}:
+		defer func() { <-a.saving }()
+	case <-ctx.Done():
+		return fmt.Errorf("wait for an earlier write to the state directory: %w", ctx.Err())
+	}
 	if act.AllowEtcd {
 		if err := a.deps.Unit.Allow(ctx); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/internal/vitals"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy"
 )
@@ -74,6 +75,8 @@ type Agent struct {
 	scripts chan struct{} // full while scripts run; capacity 1
 	review  review
 	ports   portHistory                           // only the observer of the local etcd uses it
+	vitals  vitals.History                        // only the observer of the vital signs uses it
+	saving  chan struct{}                         // full while the record is being saved; capacity 1
 	waiting map[string]chan<- model.AnswerRequest // where to send the answer, by request id; guarded by facts.mu
 	status  *throttle                             // sends the status that systemd shows
 	// history has the events that the status page shows.
@@ -107,6 +110,7 @@ func New(opts Options, deps Deps) *Agent {
 		rounds:  newRounds(cmp.Or(opts.Origin, time.Now())),
 		ended:   make(chan endedAction, 1),
 		scripts: make(chan struct{}, 1),
+		saving:  make(chan struct{}, 1),
 		waiting: make(map[string]chan<- model.AnswerRequest),
 		tasks:   tasks{running: make(map[model.Task]context.CancelCauseFunc)},
 		review:  review{due: newSignal(), backupDue: newSignal()},
@@ -114,6 +118,9 @@ func New(opts Options, deps Deps) *Agent {
 	}
 	if deps.Backups != nil {
 		a.metrics.backups = newBackupMetrics(opts.Metrics)
+	}
+	if deps.Vitals != nil {
+		opts.Metrics.MustRegister(vitalsCollector{a.Published})
 	}
 	if deps.UploadLog != nil {
 		a.registerLoss(opts.Metrics)

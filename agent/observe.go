@@ -55,6 +55,9 @@ func (a *Agent) createObservers() {
 	if a.deps.Links != nil {
 		add(model.SourceLinks, a.observeLinks)
 	}
+	if a.deps.Vitals != nil {
+		add(model.SourceVitals, a.observeVitals)
+	}
 	if a.deps.Machine != nil {
 		add(observeWith(a, model.SourceLogin, "logind", a.deps.Machine.Login, &v.Login))
 	}

@@ -33,6 +33,8 @@ type Deps struct {
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
 	Links         LinkReader      // nil if this node has no etcd
 	PeerURLs      PeerURLChecker  // nil if Links is nil
+	Vitals        VitalsSampler   // nil if this node has no etcd
+	Network       NetworkSampler  // nil only if Vitals is nil
 	JoinCheck     JoinChecker     // nil if this node has no etcd
 	Machine       Machine
 	RebootSources map[model.RebootSource]RebootWatcher // the configured sources

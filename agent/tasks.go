@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/core"
+	"github.com/quorumd/quorumd/agent/internal/unblock"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/sleep"
 )
@@ -41,14 +42,34 @@ func (a *Agent) apply(ctx context.Context, w core.Work) {
 		}
 	}
 	a.observe(w.Now)
-	if w.Save == nil {
-		return
+	if w.Save != nil {
+		a.saveChanges(w.Save)
 	}
-	if err := a.deps.Storage.Save(*w.Save); err != nil {
+}
+
+// saveWait is how long the loop waits for the disk of the state directory.
+const saveWait = time.Second
+
+// saveChanges saves a record on which no step depends. If the disk hangs, the loop continues, so that the agent
+// can report that. Later records wait for this one, so it cannot overwrite them.
+func (a *Agent) saveChanges(r *model.Record) {
+	select {
+	case a.saving <- struct{}{}:
+	default:
+		return // a later decision asks again
+	}
+	var write unblock.Call[error]
+	write.Start(func() error {
+		defer func() { <-a.saving }()
+		err := a.deps.Storage.Save(*r)
+		if err == nil {
+			a.facts.change(func(*model.View) { a.facts.Saved(r) })
+		}
+		return err
+	})
+	if err, _ := write.Result(saveWait); err != nil {
 		a.log.Debug("cannot save the record", "error", err)
-		return
 	}
-	a.facts.change(func(*model.View) { a.facts.Saved(w.Save) })
 }
 
 // observe polls the given sources immediately.

@@ -16,6 +16,7 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/packets"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -27,10 +28,12 @@ import (
 
 // commonDeps returns the dependencies that members and workers share.
 func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
+	meter := new(packets.Meter)
 	all := agent.Deps{
 		Platform:     p.deps(n.cfg),
 		MemberReader: p.client, Members: member.Changer{Client: p.client, Backups: &n.backups}, Lock: p.client,
-		Peers:         peer.Reader{Client: peer.NewClient(n.certs.Peer), URL: n.cfg.AgentURL},
+		Peers:         peer.Reader{Client: peer.NewMeteredClient(n.certs.Peer, meter), URL: n.cfg.AgentURL},
+		Network:       &peer.Network{Meter: meter, URL: n.cfg.AgentURL},
 		Certs:         n.certs,
 		Machine:       p.conn,
 		RebootSources: n.rebootSources(p),
@@ -86,6 +89,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Un
 	ports := unit.Ports
 	all.LocalEtcd = member.LocalEtcdReader{Client: p.client, Ports: ports}
 	all.Links = member.LinkReader{Client: p.client, MetricsURL: ports.Metrics}
+	all.Vitals = &member.Sampler{Client: p.client, Unit: unit}
 	all.PeerURLs = member.PeerURLChecker{Self: self, Advertised: unit.AdvertisedPeerURLs, IsLocal: static.IsLocal, Routes: unit.Routes(), Host: p.node().Host}
 	return unit
 }
