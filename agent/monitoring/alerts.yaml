@@ -7,12 +7,18 @@ groups:
     # After the loss of all nodes, the new ones report ClusterMissing, and the state unknown. That is no
     # outage if the cluster has not worked in the last hour, as at its first start, or if another agent
     # still sees it work.
+    # If etcd keeps crashing, the quorum returns between two crashes. The last part holds the alert then. It needs
+    # more than 30 seconds of outages within five minutes, so a single election is not enough.
     expr: >-
       max by (job, cluster) (quorumd_cluster_state{state="down"}) == 1
       or (
         max by (job, cluster) (quorumd_decision_info{reason="ClusterMissing"}) == 1
         and max by (job, cluster) (max_over_time(quorumd_cluster_state{state=~"ok|degraded|at-risk"}[1h])) == 1
         unless max by (job, cluster) (quorumd_cluster_state{state=~"ok|degraded|at-risk"}) == 1
+      )
+      or (
+        max by (job, cluster) (avg_over_time(quorumd_cluster_state{state="down"}[5m])) > 0.1
+        and max by (job, cluster) (quorumd_etcd_recent_exits >= 3 and ignoring (cause) time() - quorumd_etcd_last_exit_timestamp_seconds < 300)
       )
     for: 30s # an election takes a second or two
     labels: {severity: page}
@@ -75,7 +81,14 @@ groups:
       summary: "the loss of all nodes would lose the writes of the last {{ $value | humanizeDuration }}"
       runbook: "quorumd explain BackupLogOverdue"
   - alert: QuorumdWarning
-    expr: max by (job, cluster, name) (quorumd_warning{name!~"BackupLate|LogLate"}) == 1 # these two have their own alerts
+    # BackupLate and LogLate have their own alerts. EtcdFailing ends with each start of etcd, so the second part
+    # holds it until the next crash. A warning in accepted_warnings has no series.
+    expr: >-
+      max by (job, cluster, name) (quorumd_warning{name!~"BackupLate|LogLate"}) == 1
+      or max by (job, cluster, name) (
+        max_over_time(quorumd_warning{name="EtcdFailing"}[3m])
+        and ignoring (name, cause) time() - quorumd_etcd_last_exit_timestamp_seconds < 180
+      )
     for: 5m
     labels: {severity: ticket}
     annotations:

@@ -179,3 +179,36 @@ tests:
   - {eval_time: 1m, alertname: EtcdDown}
   - {eval_time: 4m, alertname: EtcdDown}
   - {eval_time: 8m, alertname: EtcdDown}
+
+- name: etcd is down for 30 seconds of each minute until minute 8; another cluster has only one election
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="loops",instance="a",state="down"}', values: '1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 1 1 0 0 0x40'}
+  - {series: 'quorumd_warning{job="quorumd",cluster="loops",instance="a",name="EtcdFailing"}', values: '1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _ 1 1 stale _'}
+  - {series: 'quorumd_etcd_recent_exits{job="quorumd",cluster="loops",instance="a"}', values: '1x3 2x3 3x3 4x3 5x3 6x3 7x3 8x3 8x40'}
+  - {series: 'quorumd_etcd_last_exit_timestamp_seconds{job="quorumd",cluster="loops",instance="a",cause="no-space"}', values: '0x3 60x3 120x3 180x3 240x3 300x3 360x3 420x3 420x40'}
+  - {series: 'quorumd_cluster_state{job="quorumd",cluster="elects",instance="b",state="down"}', values: '0x20 1 0x50'}
+  - {series: 'quorumd_etcd_recent_exits{job="quorumd",cluster="elects",instance="b"}', values: '5x70'}
+  - {series: 'quorumd_etcd_last_exit_timestamp_seconds{job="quorumd",cluster="elects",instance="b",cause="killed"}', values: '0+15x70'}
+  alert_rule_test:
+  - eval_time: 6m45s
+    alertname: EtcdDown
+    exp_alerts: [{exp_labels: {severity: page, job: quorumd, cluster: loops}, exp_annotations: {summary: "etcd accepts no writes", runbook: "quorumd explain EtcdDown", runbook_url: "https://github.com/quorumd/quorumd/blob/main/docs/runbook.md"}}]
+  - eval_time: 6m45s
+    alertname: QuorumdWarning
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd, cluster: loops, name: EtcdFailing}, exp_annotations: {summary: "an agent warns: EtcdFailing", runbook: "quorumd explain EtcdFailing"}}]
+  - {eval_time: 11m, alertname: QuorumdWarning}
+  - {eval_time: 13m, alertname: EtcdDown}
+
+- name: two clusters have a slow disk, and one of them accepts the warning
+  interval: 15s
+  input_series:
+  - {series: 'quorumd_etcd_sync_seconds{job="quorumd",cluster="accepts",instance="a"}', values: '0.4x40'}
+  - {series: 'quorumd_etcd_sync_seconds{job="quorumd",cluster="warns",instance="b"}', values: '0.4x40'}
+  - {series: 'quorumd_warning{job="quorumd",cluster="warns",instance="b",name="DiskSlow"}', values: '1x40'}
+  alert_rule_test:
+  - eval_time: 6m
+    alertname: QuorumdWarning
+    exp_alerts: [{exp_labels: {severity: ticket, job: quorumd, cluster: warns, name: DiskSlow}, exp_annotations: {summary: "an agent warns: DiskSlow", runbook: "quorumd explain DiskSlow"}}]
+  promql_expr_test:
+  - {expr: 'count(ALERTS{cluster="accepts"})', eval_time: 6m, exp_samples: []}
