@@ -61,7 +61,7 @@ type SyncSigns struct {
 	Time Sign[time.Duration]
 	// SlowFor is how long the samples have been above [SlowSync].
 	SlowFor time.Duration
-	// HungFor is how long the agent's own check of that disk has not returned.
+	// HungFor is how long the agent's own check of that disk, or a call of etcd to the kernel, has not returned.
 	HungFor time.Duration
 }
 
