@@ -39,6 +39,7 @@
 //	agent/policy/internal/election   restarts an etcd that is stuck
 //	agent/policy/internal/recovery   continues after the quorum is permanently lost
 //	agent/policy/internal/advice     waits with an end; the faults of this node and of the links
+//	agent/policy/internal/trouble    the causes that the vital signs show: disks, memory, network, clocks
 //	agent/policy/internal/status     the table of situations: the first two lines of quorumd status
 //	agent/policy/internal/report     the warnings
 //	agent/internal/oldcluster        whether a restore may begin

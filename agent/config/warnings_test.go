@@ -13,10 +13,10 @@ func TestAcceptedWarnings(t *testing.T) {
 		t.Errorf("got %v and error %v, want %v", got, err, want)
 	}
 	for name, want := range map[string]string{
-		"V2Key":     "did you mean V2Keys?",
-		"AwaitLock": `unknown warning "AwaitLock"`, // a reason
-		"EtcdDown":  `unknown warning "EtcdDown"`,  // an alert
-		"DiskSlow":  "only quorumd doctor reports DiskSlow",
+		"V2Key":           "did you mean V2Keys?",
+		"AwaitLock":       `unknown warning "AwaitLock"`, // a reason
+		"EtcdDown":        `unknown warning "EtcdDown"`,  // an alert
+		"QuorumInOneZone": "only quorumd doctor reports QuorumInOneZone",
 	} {
 		_, _, err := Parse("q.yaml", []byte("cluster: a\naccepted_warnings:\n- ImageOld\n- "+name), nil)
 		if got := fmt.Sprint(err); !strings.HasPrefix(got, "q.yaml:") || !strings.Contains(got, "accepted_warnings: entry 2 (line 4)") || !strings.Contains(got, want) {

@@ -23,8 +23,8 @@ const (
 	WarnPortClosed          = "PortClosed"
 	WarnLargePacketsLost    = "LargePacketsLost"
 	WarnMissingPermission   = "MissingPermission"
-	WarnClockWrong          = "ClockWrong"
-	WarnDiskSlow            = "DiskSlow"
+	WarnClockWrong          = model.WarnClockWrong
+	WarnDiskSlow            = model.WarnDiskSlow
 	WarnQuorumInOneZone     = "QuorumInOneZone"
 	WarnUnitConflict        = model.WarnUnitConflict
 	WarnNotHealthy          = "NotHealthy"
@@ -190,7 +190,9 @@ func (f Facts) warnings() []model.Warning {
 
 // lastingWarnings appear only after a fault has lasted for longer than an examination takes. That includes
 // backups that have no room, because only the running agent tries to make some.
-var lastingWarnings = []string{model.WarnLowDiskSpace, model.WarnEtcdFailing, model.WarnPeerURLWrong, string(model.VotersDisconnected), model.WarnStateLost}
+var lastingWarnings = []string{model.WarnLowDiskSpace, model.WarnEtcdFailing, model.WarnPeerURLWrong, string(model.VotersDisconnected), model.WarnStateLost,
+	model.WarnCPUStarved, model.WarnClockWrong, model.WarnDiskFailing, model.WarnDiskSlow, model.WarnLeaderFlapping, model.WarnMemberLagging, model.WarnNetworkSlow,
+	model.WarnNoNewConnections, model.WarnOpenFiles, model.WarnOutOfMemory, model.WarnPacketLoss, model.WarnPortBlocked, model.WarnRepeatedCrashes, model.WarnUserMissing}
 
 // crowdedZone returns the availability zone that has so many members that the cluster loses its
 // quorum if this zone fails. It returns "" if there is no such zone, or if the cluster has fewer

@@ -21,6 +21,7 @@ type State struct {
 	JoinState     `owner:"join"`
 	LeaveState    `owner:"leave"`
 	AdviceState   `owner:"advice"`
+	TroubleState  `owner:"trouble"`
 	ReportState   `owner:"report"`
 	StatusState   `owner:"status"`
 }
@@ -220,6 +221,18 @@ type LeaveState struct {
 type AdviceState struct {
 	// Links has the faults between the members, and since when they exist.
 	Links LinkTracking
+}
+
+// TroubleState is what package trouble remembers about the vital signs.
+type TroubleState struct {
+	// TroubleSince is since when each node has shown the signs of a trouble that must last.
+	TroubleSince map[NodeTrouble]time.Time
+}
+
+// NodeTrouble is one kind of trouble on one node.
+type NodeTrouble struct {
+	Kind string
+	Node InstanceID
 }
 
 // ReportState is what package report remembers for the warnings.

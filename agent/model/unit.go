@@ -11,8 +11,10 @@ type Unit struct {
 	Job bool
 	// Failure is the cause of the last failure while the unit keeps failing, and otherwise empty. Only
 	// warnings and the summary use it.
-	Failure  string
-	Download Download
+	Failure string
+	// NewConfig is set while the unit keeps failing, and quorumd.yaml has valid settings for etcd that the agent has not read.
+	NewConfig bool
+	Download  Download
 	// Crashes is how often etcd has crashed since it last ran for some minutes, see [UnstableCrashes].
 	Crashes int
 }

@@ -245,6 +245,8 @@ type Peer struct {
 	Etcd EtcdReport
 	// Crashes is Unit.Crashes of that node. An earlier release does not publish it.
 	Crashes int
+	// NewConfig is Unit.NewConfig of that node.
+	NewConfig bool
 	// Links are the connections of that node's member, or nil if its agent reports none.
 	Links *LinkReport
 	// Vitals are the vital signs of that node's member. They are nil for an agent of an earlier release.

@@ -61,3 +61,21 @@ const (
 	WarnUnlistedVoter       = "UnlistedVoter"
 	WarnImageFailing        = "ImageFailing"
 )
+
+// The warnings that follow from the vital signs. All nodes raise them.
+const (
+	WarnCPUStarved       = "CPUStarved"
+	WarnClockWrong       = "ClockWrong"
+	WarnDiskFailing      = "DiskFailing"
+	WarnDiskSlow         = "DiskSlow"
+	WarnLeaderFlapping   = "LeaderFlapping"
+	WarnMemberLagging    = "MemberLagging"
+	WarnNetworkSlow      = "NetworkSlow"
+	WarnNoNewConnections = "NoNewConnections"
+	WarnOpenFiles        = "OpenFiles"
+	WarnOutOfMemory      = "OutOfMemory"
+	WarnPacketLoss       = "PacketLoss"
+	WarnPortBlocked      = "PortBlocked"
+	WarnUserMissing      = "UserMissing"
+	WarnRepeatedCrashes  = "RepeatedCrashes"
+)

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
 	"github.com/quorumd/quorumd/agent/policy/internal/report"
 	"github.com/quorumd/quorumd/agent/policy/internal/status"
+	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
@@ -129,6 +130,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	join.Track(p)
 	leave.Track(p)
 	advice.Track(p)
+	trouble.Track(p)
 	report.Track(p)
 	return p
 }

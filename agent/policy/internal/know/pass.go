@@ -35,6 +35,8 @@ type Pass struct {
 	Spaces []model.MemberSpace `owner:"defrag"`
 	// Diagnosis shows whether etcd has a leader.
 	Diagnosis Diagnosis `owner:"election"`
+	// Troubles are the causes that the vital signs of the voters show.
+	Troubles []Trouble `owner:"trouble"`
 	// Waited has the waits of the previous decision.
 	Waited Waits
 

@@ -15,6 +15,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
 
@@ -56,6 +57,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	}
 	advice.LinkWarnings(p, warn)
 	advice.UnstableWarning(p, warn)
+	trouble.Warnings(p, warn)
 	dataWarnings(p, warn)
 	reboot.PauseWarnings(p, warn)
 	reboot.RepeatedWarnings(p, warn)

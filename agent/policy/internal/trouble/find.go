@@ -1,0 +1,200 @@
+package trouble
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
+)
+
+// signsCountFor is how long the last signs of a node count. A node in trouble often responds late.
+const signsCountFor = 30 * time.Second
+
+// node is a voter with all that its agent has published.
+type node struct {
+	model.Vitals
+	id     model.InstanceID
+	name   string
+	member model.Member
+	etcd   model.EtcdReport
+	// reports is false if the agent has not responded recently. All that it publishes is then zero.
+	reports bool
+	serves  bool
+	// works reports whether an agent keeps the member busy or down on purpose.
+	works     bool
+	crashes   int // see [disrupt.Crashes]
+	newConfig bool
+	links     model.Sign[model.Links]
+	// explained reports whether an earlier kind has been found on this node.
+	explained bool
+}
+
+// survey has the voters of one decision.
+type survey struct {
+	*know.Pass
+	nodes []node
+	since map[model.NodeTrouble]time.Time
+}
+
+// Track finds the troubles of this decision, and records since when their signs have lasted.
+func Track(p *know.Pass) {
+	s := survey{Pass: p, nodes: voters(p)}
+	for i := range kinds {
+		if t := s.find(&kinds[i]); t.Nodes != nil {
+			p.Troubles = append(p.Troubles, t)
+		}
+	}
+	p.State.TroubleSince = s.since
+}
+
+// find returns the trouble of one kind. It has no nodes if there is none.
+func (s *survey) find(k *kind) (t know.Trouble) {
+	var causes []model.Statement
+	for i := range s.nodes {
+		n := &s.nodes[i]
+		isExcused := n.works && k.effect != know.Stops
+		if isExcused || k.isSymptom && n.explained {
+			continue
+		}
+		cause := k.cause(s, n)
+		if cause == "" {
+			continue
+		}
+		n.explained = n.explained || k.effect != know.Accompanies
+		if !s.lasts(k, n) {
+			continue
+		}
+		if t.Nodes == nil {
+			t = know.Trouble{Kind: k.name, Effect: k.effect, Reason: k.reason, Warns: k.warns, Local: k.isLocal, Step: k.step(s, n)}
+		}
+		t.Nodes, causes = append(t.Nodes, n.id), append(causes, model.Statement{Node: n.id, Text: cause})
+		if k.unfit != nil && k.unfit(n) {
+			t.Unfit = append(t.Unfit, n.id)
+		}
+	}
+	if t.Nodes != nil {
+		t.Cause = model.SayOnce(causes, "; ")
+	}
+	return t
+}
+
+// lasts records that a node shows the signs of a kind, and reports whether it has done so for long enough.
+func (s *survey) lasts(k *kind, n *node) bool {
+	if k.after == nil {
+		return true
+	}
+	if s.since == nil {
+		s.since = map[model.NodeTrouble]time.Time{}
+	}
+	key := model.NodeTrouble{Kind: k.name, Node: n.id}
+	s.since[key] = know.TrackSince(s.State.TroubleSince[key], s.Now, true)
+	return s.Reached(s.since[key].Add(k.after(s, n)))
+}
+
+// voters returns the voters whose nodes are known, sorted by name, so that all agents choose the same one.
+func voters(p *know.Pass) []node {
+	if p.Config.Role == model.RoleWorker { // it reads no other agent
+		return nil
+	}
+	reports := advice.Voters(p)
+	all := make([]node, 0, len(reports))
+	for _, v := range reports {
+		if v.Instance != "" && !p.State.Terminated[v.Instance] {
+			all = append(all, nodeOf(p, v))
+		}
+	}
+	slices.SortFunc(all, func(a, b node) int { return strings.Compare(a.name, b.name) })
+	return all
+}
+
+func nodeOf(p *know.Pass, v know.MemberReport) node {
+	n := node{id: v.Instance, name: string(v.Instance)}
+	n.member, _ = p.List.Find(v.Member)
+	n.member.ID = v.Member
+	h := p.View.Health[v.Member]
+	n.serves = v.State == know.Serving || h.Fresh(p.Now, p.Config.StaleAfter) && h.Value.Serves
+	n.works, n.crashes = hasPlannedWork(p, v), disrupt.Crashes(p, n.member)
+	var signs model.Vitals
+	if f := p.View.Peers[v.Instance]; v.Member == p.Own {
+		n.reports, n.etcd, n.newConfig = true, p.OwnReport(), p.View.Unit.Value.NewConfig
+		if p.View.Vitals.Fresh(p.Now, signsCountFor) {
+			signs = p.View.Vitals.Value
+		}
+		if p.View.Links.Fresh(p.Now, signsCountFor) {
+			n.links = model.Measured(p.View.Links.Value)
+		}
+	} else if age := p.Now.Sub(f.At); f.Value.Member == v.Member && age <= signsCountFor {
+		n.reports, n.etcd, n.newConfig = true, f.Value.Etcd, f.Value.NewConfig
+		if r := f.Value.Vitals; r != nil && age+r.Age <= signsCountFor {
+			signs = r.Vitals
+		}
+		if r := f.Value.Links; r != nil && age+r.Age <= signsCountFor {
+			n.links = model.Measured(r.Links)
+		}
+	}
+	if signs.Member == v.Member {
+		n.Vitals = signs
+	}
+	return n
+}
+
+// hasPlannedWork reports whether a voter reboots, defragments, hashes its data or leaves.
+func hasPlannedWork(p *know.Pass, v know.MemberReport) bool {
+	holds := slices.ContainsFunc(p.View.Lock.Value.Holders, func(h model.Holder) bool {
+		_, tooLong := advice.HeldLong(p, h)
+		isAgents := h.Instance == v.Instance && h.Reason != model.LockForOperator
+		return isAgents && h.Phase == model.InProgress && !tooLong
+	})
+	hasTurn := p.View.Peers[v.Instance].Value.Space.Turn || v.Member == p.Own && p.State.Space.Report.Turn
+	return holds || hasTurn || verify.IsHashing(p, v)
+}
+
+// others counts the voters besides n for which a function returns true.
+func (s *survey) others(n *node, counts func(*node) bool) (count int) {
+	for i := range s.nodes {
+		if o := &s.nodes[i]; o != n && counts(o) {
+			count++
+		}
+	}
+	return count
+}
+
+func serves(n *node) bool  { return n.serves }
+func reports(n *node) bool { return n.reports }
+
+// decide returns advice about a node that ends with a command. {1} stands for the node.
+func decide(n *node, do model.Phrase, c model.Command) model.NextStep {
+	return model.Decide(do.With(n.name), c).On(n.id)
+}
+
+// readLog returns a step that ends with etcd's log.
+func readLog(do model.Phrase) stepFunc {
+	return func(s *survey, n *node) model.NextStep {
+		return decide(n, do+". To read etcd's log, run on {1}", advice.EtcdJournal(s.Pass))
+	}
+}
+
+// explain returns a step that ends with the description of a warning.
+func explain(do model.Phrase, warning string) stepFunc {
+	return func(_ *survey, n *node) model.NextStep {
+		return decide(n, do+". The steps are in", model.Explain(warning))
+	}
+}
+
+// about rounds to one digit, so that a text changes rarely, and is the same for similar nodes.
+func about(d time.Duration) time.Duration {
+	unit := time.Minute
+	if d < time.Minute {
+		unit = time.Duration(math.Pow10(int(math.Log10(float64(max(d, 1))))))
+	}
+	return d.Round(unit)
+}
+
+// percent rounds a share to 5 %.
+func percent(share float64) int { return int(math.Round(share*20)) * 5 }

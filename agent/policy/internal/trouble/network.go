@@ -1,0 +1,126 @@
+package trouble
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// hasNetworkSigns is false if no other agent responds, because packets to machines that are off are lost, too.
+func hasNetworkSigns(s *survey, n *node) bool { return s.others(n, reports) > 0 }
+
+func losesPackets(s *survey, n *node) string {
+	loss := n.Network.Loss
+	if !loss.Known || loss.Value < model.HighLoss || !hasNetworkSigns(s, n) {
+		return ""
+	}
+	return fmt.Sprintf("the network of %s loses about %d %% of the packets", n.name, percent(loss.Value))
+}
+
+func slowNetwork(s *survey, n *node) string {
+	trip := n.Network.RoundTrip
+	if !trip.Known || trip.Value < model.SlowRoundTrip || !hasNetworkSigns(s, n) {
+		return ""
+	}
+	return fmt.Sprintf("the network of %s is slow (a round trip to the other nodes takes about %s)", n.name, about(trip.Value))
+}
+
+func checkNetwork(s *survey, n *node) model.NextStep {
+	warning := model.WarnNetworkSlow
+	if losesPackets(s, n) != "" {
+		warning = model.WarnPacketLoss
+	}
+	return explain("Check the network interface of {1}, its traffic, and its route to the other nodes", warning)(s, n)
+}
+
+// largeLostWith returns the voters that exchange no large packets with n, in at least one direction.
+func largeLostWith(s *survey, n *node) (others []model.InstanceID) {
+	for i := range s.nodes {
+		if o := &s.nodes[i]; slices.Contains(n.Network.LosesLarge, o.id) || slices.Contains(o.Network.LosesLarge, n.id) {
+			others = append(others, o.id)
+		}
+	}
+	return others
+}
+
+// losesLargePackets names the node that takes part in most of the bad pairs.
+func losesLargePackets(s *survey, n *node) string {
+	others := largeLostWith(s, n)
+	comesFirst := func(o *node) bool {
+		pairs := len(largeLostWith(s, o))
+		return pairs > len(others) || pairs == len(others) && o.name < n.name
+	}
+	if others == nil || s.others(n, comesFirst) > 0 {
+		return ""
+	}
+	to := model.ListOf(others)
+	if len(others) > 1 {
+		to = "each of " + to
+	}
+	return "the network drops large packets between " + n.name + " and " + to + ", as with a wrong MTU"
+}
+
+var compareMTU = explain("Give {1}, the other nodes and the network between them the same MTU", model.WarnPacketLoss)
+
+func reachesNone(n *node) bool {
+	return n.links.Known && n.links.Value.Member == n.member.ID && len(n.links.Value.Reaches) == 0
+}
+
+// noLinks needs other voters that run, and agents that reach each other. The machines are then connected, and only
+// etcd is not.
+func noLinks(s *survey, n *node) string {
+	isAlone := reachesNone(n) && n.etcd.Running && !n.serves
+	if !isAlone || s.others(n, func(o *node) bool { return o.etcd.Active && o.etcd.Metrics.Answer == model.PortAnswers }) == 0 {
+		return ""
+	}
+	return "etcd on " + n.name + " has no connection to the other members at the peer port, although the agents reach each other"
+}
+
+var openPeerPort = readLog("Allow etcd's peer port between {1} and the other members, and check their peer certificates")
+
+func clientPortSilent(s *survey, n *node) string {
+	probe, agent := s.View.Health[n.member.ID], s.View.Peers[n.id]
+	servesThere := agent.Known() && n.etcd.Serves && n.etcd.Running
+	if !servesThere || probe.Err == "" || !probe.TimedOut {
+		return ""
+	}
+	return fmt.Sprintf("etcd on %s serves, but its client port does not respond to %s, although the agents reach each other", n.name, s.View.Self.Instance)
+}
+
+var openClientPort = explain("Allow etcd's client port on {1} in the firewall", model.WarnPortBlocked)
+
+// rejection returns why this node rejects the certificate of another voter's agent, or "".
+func rejection(s *survey, n *node) string {
+	if f := s.View.Peers[n.id]; f.Err == "" || !f.Value.AuthFailed {
+		return ""
+	}
+	for _, v := range s.KnownVoters() {
+		peer, err := url.Parse(v.PeerURL)
+		if v.Instance != n.id || err != nil {
+			continue
+		}
+		for _, c := range s.View.Certificates.Value {
+			if why, ok := strings.CutPrefix(c.Rejected, "the certificate of "+peer.Hostname()+" "); ok {
+				return why
+			}
+		}
+	}
+	return ""
+}
+
+// rejectedPeer needs another agent that this node accepts. Otherwise the fault can be in this node's own files.
+func rejectedPeer(s *survey, n *node) string {
+	why := rejection(s, n)
+	if why == "" || isEarly(why) || s.others(n, reports) < 2 {
+		return ""
+	}
+	why, _, _ = strings.Cut(why, "; ")
+	return "the certificate of " + n.name + " " + why
+}
+
+func replaceCertificate(_ *survey, n *node) model.NextStep {
+	return decide(n, "Renew or replace the certificates of {1}. To see which, run on {1}", model.CmdDoctor.With())
+}
