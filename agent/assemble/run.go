@@ -36,8 +36,14 @@ type Build struct {
 
 // Run runs the agent until ctx ends.
 func Run(ctx context.Context, cfg config.Config, b Build, log *slog.Logger) error {
+	return RunFromFile(ctx, cfg, nil, b, log)
+}
+
+// RunFromFile is like [Run]. The function reload reads the configuration again, so that the agent can say when it
+// needs a restart. It can be nil.
+func RunFromFile(ctx context.Context, cfg config.Config, reload func() (config.Config, error), b Build, log *slog.Logger) error {
 	limitRuntime()
-	n := &node{cfg: cfg, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir, Memory: &record.Memory{}}}
+	n := &node{cfg: cfg, loaded: cfg, reload: reload, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir, Memory: &record.Memory{}}}
 	err := n.run(ctx)
 	if err != nil && ctx.Err() == nil {
 		n.log.Error("agent stopped", "error", err)
@@ -49,7 +55,10 @@ func Run(ctx context.Context, cfg config.Config, b Build, log *slog.Logger) erro
 
 // node is one agent process.
 type node struct {
-	cfg      config.Config
+	cfg config.Config
+	// loaded is the configuration as it was read, and reload reads it again.
+	loaded   config.Config
+	reload   func() (config.Config, error)
 	build    Build
 	started  time.Time
 	log      *slog.Logger
@@ -328,6 +337,7 @@ func (n *node) connect(ctx context.Context, self model.Self, p *parts) (_ model.
 	if !n.cfg.Worker() {
 		p.unit = member.NewUnit(ctx, p.conn, n.cfg, p.node(), self, n.log)
 		self, p.unit.Store = p.unit.Self, n.store
+		p.unit.HasNewConfig = n.newConfigCheck()
 	}
 	p.client, err = etcd.New(etcd.Config{Cluster: p.cluster, Group: n.cfg.LockGroup(), Self: self, TLS: n.certs.Client, PeerTLS: n.certs.Peer,
 		Username: n.cfg.Etcd.Username, PasswordFile: n.cfg.Etcd.PasswordFile, DialContext: p.unit.Routes().Dial, Log: n.log})

@@ -53,8 +53,10 @@ type Unit struct {
 	Log     *slog.Logger
 	// BeforeStart must succeed before etcd starts. It is nil without backups.
 	BeforeStart func(context.Context) error
-	failures    unitFailures
-	crashes     unitCrashes
+	// HasNewConfig reports whether quorumd.yaml has changed etcd's settings since the agent read it. It can be nil.
+	HasNewConfig func() bool
+	failures     unitFailures
+	crashes      unitCrashes
 	// DirChosen is set if an operator has named Config.DataDir, even if it equals the default.
 	DirChosen bool
 
@@ -99,8 +101,10 @@ func (u *Unit) unitState(s units.UnitState, err error) model.Unit {
 	if err != nil {
 		return model.Unit{}
 	}
-	return model.Unit{Load: s.LoadState, Active: s.ActiveState, Sub: s.SubState, MainPID: s.MainPID, Job: s.JobID != 0,
+	state := model.Unit{Load: s.LoadState, Active: s.ActiveState, Sub: s.SubState, MainPID: s.MainPID, Job: s.JobID != 0,
 		Failure: u.failures.observe(s, time.Now()), Crashes: u.crashes.observe(s, time.Now())}
+	state.NewConfig = state.Failure != "" && u.HasNewConfig != nil && u.HasNewConfig()
+	return state
 }
 
 // Allow permits systemd to start etcd without the agent, for example at boot. Stop withdraws this

@@ -94,6 +94,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 		u := v.Unit.Value
 		s.Etcd.Unit = &Unit{Load: u.Load, Active: u.Active, Sub: u.Sub}
 	}
+	s.Etcd.NewConfig = v.Unit.Value.NewConfig
 	s.Etcd.Crashes = v.Unit.Value.Crashes // also while systemd does not respond
 	s.Etcd.Health = fromHealth(v.LocalHealth)
 	s.Etcd.LocalEtcd, s.Etcd.Vitals = fromLocalEtcd(v), ownVitals(v)

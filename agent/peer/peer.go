@@ -18,8 +18,8 @@ func (s Status) Peer() model.Peer {
 	}
 	p.ReadsOnlyID = s.Cluster.State == "" // only the release 59c8699 publishes no state
 	p.IgnoresPause = !s.KnowsPause
-	p.Etcd, p.Crashes = s.etcdReport(), s.Etcd.Crashes
 	p.Vitals = s.vitals()
+	p.Etcd, p.Crashes, p.NewConfig = s.etcdReport(), s.Etcd.Crashes, s.Etcd.NewConfig
 	p.Links, p.WrongPeerURL = s.links(), model.WrongPeerURL(s.Etcd.WrongPeerURL)
 	// An etcd that runs has data, even if its agent does not know the directory.
 	p.HasData = s.HasData == nil || *s.HasData || s.Etcd.Unit == nil || p.Etcd.Running

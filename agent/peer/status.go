@@ -143,6 +143,8 @@ type Etcd struct {
 	LocalEtcd *LocalEtcd `json:"pulse,omitempty"`
 	// Crashes is how often etcd has crashed since it last ran for five minutes.
 	Crashes int `json:"crashes,omitempty"`
+	// NewConfig is set while etcd keeps failing, and the agent has not read its changed settings in quorumd.yaml.
+	NewConfig bool `json:"new_config,omitempty"`
 	// Links is missing if the agent cannot read them, or is of an older release.
 	Links *Links `json:"links,omitempty"`
 	// Vitals is missing on a worker, and for an agent of an older release.

@@ -31,7 +31,11 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 			log := newLog(a.ui.err, r.Config.Log.Format, r.Config.Log.Level, r.Config.Platform)
 			logOldNames(log, r.From)
 			logWarnings(log, r)
-			return assemble.Run(cmd.Context(), r.Config, thisBuild(), log)
+			reload := func() (config.Config, error) {
+				now, err := loadFrom(a.configPath, a.environ)
+				return now.Config, err
+			}
+			return assemble.RunFromFile(cmd.Context(), r.Config, reload, thisBuild(), log)
 		},
 	}
 }
