@@ -126,6 +126,8 @@ func (s *Set) verify(cs tls.ConnectionState, host string) error {
 func (s *Set) rejection(leaf *x509.Certificate, err error) string {
 	var invalid x509.CertificateInvalidError
 	switch {
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && time.Now().Before(invalid.Cert.NotBefore):
+		return "is not valid before " + date(invalid.Cert.NotBefore) + "; a clock is wrong, there or here"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert == leaf:
 		return invalidReason(leaf.NotBefore, leaf.NotAfter, time.Now()) + "; renew it there"
 	case errors.As(err, new(x509.UnknownAuthorityError)):

@@ -24,7 +24,113 @@ var situationCases = map[string]struct {
 		cutOthers(&s.view)
 		s.lasts(time.Minute)
 	}},
-	"NodeCannotUseData": {"^at-risk.*which is not mounted; i-1 ", "^Mount /var/lib/etcd", func(s *scene) { s.view = unmountedNode() }},
+	"DiskReadOnly": {`^at-risk.*: the disk of i-3 is read-only$`, `repair its file system`, func(s *scene) { s.thirdFails(model.ExitReadOnly) }},
+	"DiskErrors": {`^ok.*but the disk of i-3 fails with I/O errors$`, `repair or replace its disk`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Disk.Write = model.WriteIOError })
+	}},
+	"DiskOutOfInodes": {`^ok.*the disk of i-3 has no free inodes`, `^Delete other files`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Disk.Inodes = model.Measured(model.Room{Total: 1000}) })
+	}},
+	"DiskFull": {`^at-risk.*: the disk of i-3 is full$`, `^Free space on etcd's disk on i-3`, func(s *scene) { s.thirdFails(model.ExitNoSpace) }},
+	"DiskHangs": {`^at-risk: 2 of 3 .*: the disk of i-3 hangs`, `explain DiskFailing`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Sync.HungFor = time.Minute })
+	}},
+	"ConfigNotRead": {`^at-risk.*has not read the changed quorumd.yaml$`, `Run on i-3: systemctl restart quorumd`, func(s *scene) {
+		s.thirdFails(model.ExitSetting)
+		changePeer(&s.view, "i-3", func(o *model.Peer) { o.NewConfig = true })
+	}},
+	"OutOfMemory": {`^at-risk.*: etcd on i-3 runs out of memory at its unit's limit of 50.0 MB`, `^Raise MemoryMax=`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Exits.Last.Cause, v.Process.MemoryLimit = model.ExitOutOfMemory, 50e6 })
+		s.thirdCrashes()
+	}},
+	"FilesDamaged":    {`^at-risk.*its files are damaged$`, `Run on i-3: quorumd rejoin`, func(s *scene) { s.thirdFails(model.ExitDamagedFiles) }},
+	"EtcdCannotStart": {`^at-risk.*i-3 cannot start: another program uses one of its ports$`, `^Stop the other program on i-3`, func(s *scene) { s.thirdFails(model.ExitPortTaken) }},
+	"EtcdFrozen": {`^at-risk.*: etcd's process on i-3 is frozen`, `^Wait, because the agent on i-3 restarts etcd`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Process.FrozenFor = time.Minute })
+		s.thirdIs(know.Unresponsive)
+	}},
+	"CertificateNotYetValid": {`^at-risk.*the certificate of i-3 is not valid yet, so the clock`, `correct the wrong clock`, func(s *scene) {
+		s.rejectsThird("is not valid before 2026-11-22 15:00 UTC; a clock is wrong, there or here")
+	}},
+	"UserMissing": {`authentication is on, but the agent's user does not exist`, `'etcdctl user add quorumd --no-password' and 'etcdctl user grant-role quorumd root'`, func(s *scene) {
+		s.stuck(know.Inconclusive, know.Inconclusive, know.Inconclusive)
+		s.view.Members.Err = "list members: etcdserver: permission denied"
+		s.lasts(time.Minute)
+	}},
+	"CertificateOfPeer": {`^at-risk.*: the certificate of i-3 expired on 2026-11-22 11:00 UTC$`, `run on i-3: quorumd doctor`, func(s *scene) {
+		s.rejectsThird("expired on 2026-11-22 11:00 UTC; renew it there")
+		s.lasts(2 * time.Minute)
+		failProbe(&s.view, 3)
+	}},
+	"OpenFiles": {`^at-risk: 2 of 3 .*limit of 1024 open files$`, `^Find the client`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) {
+			v.Files, v.RefusesFor = model.Measured(model.OpenFiles{Open: 890, Limit: 1024}), time.Minute
+		})
+		s.lasts(2 * time.Minute)
+	}},
+	"MemoryShort": {`^ok.*i-3 is short of memory`, `^Raise MemoryMax=`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Process.MemoryWait, v.Process.MemoryLimit = model.Measured(0.6), 50e6 })
+		s.lasts(2 * time.Minute)
+	}},
+	"CPUStarved": {`^ok.*a CPU quota throttles it$`, `CPUQuota=`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Process.Throttled, v.Sync = model.Measured(0.9), slowSyncs })
+		s.lasts(2 * time.Minute)
+	}},
+	"LargePacketsLost": {`^ok.*drops large packets between i-3 and each of i-1 and i-2`, `same MTU`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Network.LosesLarge = []model.InstanceID{"i-1", "i-2"} })
+		s.lasts(2 * time.Minute)
+	}},
+	"DiskSlow": {`^ok.*but the disk of i-3 is slow \(a sync takes about 400ms`, `replace it with a faster one`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Sync = slowSyncs })
+	}},
+	"PacketLoss": {`^ok.*the network of i-3 loses about 30 % `, `explain PacketLoss`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Network.Loss = model.Measured(0.31) })
+		s.lasts(2 * time.Minute)
+	}},
+	"NetworkSlow": {`^ok.*the network of i-3 is slow .* about 300ms`, `explain NetworkSlow`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Network.RoundTrip = model.Measured(310 * time.Millisecond) })
+		s.lasts(2 * time.Minute)
+	}},
+	"PeerPortBlocked": {`^at-risk.*i-3 has no connection to the other members`, `^Allow etcd's peer port`, func(s *scene) {
+		changePeer(&s.view, "i-2", func(o *model.Peer) { o.Etcd.Active, o.Etcd.Metrics.Answer = true, model.PortAnswers })
+		changePeer(&s.view, "i-3", func(o *model.Peer) { o.Links = &model.LinkReport{Links: model.Links{Member: 3}} })
+		s.thirdIs(know.Leaderless)
+		s.lasts(time.Minute)
+	}},
+	"NoNewConnections": {`^at-risk: 2 of 3 .*i-3 accepts no new connections`, `^The cause is unknown`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.RefusesFor = time.Minute })
+	}},
+	"ClientPortBlocked": {`i-3 serves, but its client port does not respond to i-1`, `^Allow etcd's client port on i-3`, func(s *scene) {
+		changePeer(&s.view, "i-3", func(o *model.Peer) { o.Etcd = reportFor[know.Serving] })
+		s.view.Health[3] = model.Fact[model.Health]{Err: "timed out", TimedOut: true}
+		s.lasts(time.Minute)
+	}},
+	"MemberLagging": {`^ok.*i-3 lags about 40s behind the leader$`, `^The cause is unknown`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Lag = model.Measured(model.Lag{Entries: 20, Time: 42 * time.Second}) })
+		s.lasts(2 * time.Minute)
+	}},
+	"DiskNearlyFull": {`^ok.*the disk of i-3 is nearly full`, `before etcd stops`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Disk.Space = model.Measured(model.Room{Free: 90e6, Total: 1e9}) })
+	}},
+	"LeaderFlapping": {`^ok.*the leader keeps changing: i-3 lost 4 elections`, `begin on i-3`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Elections = model.Elections{Lost: 4, LostAgo: time.Minute} })
+	}},
+	"ClockWrong":     {`^ok.*the clock of i-3 is about 10m0s ahead of the others$`, `start its NTP client`, func(s *scene) { s.clocks(0, 10*time.Minute); s.lasts(time.Minute) }},
+	"DataNotMounted": {`^at-risk.*which is not mounted; i-1 `, `^Mount /var/lib/etcd`, func(s *scene) { s.view = unmountedNode() }},
+	"UnitKeepsFailing": {`keeps failing on this node \(exit status 2, last error: discovery failed\)`, `^The cause is unknown to the agent. Correct the error, and etcd starts again. To read`, func(s *scene) {
+		s.view.Unit.Value = model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart", Failure: "exit status 2"}
+		s.view.Vitals = model.Observed(model.Vitals{Member: 1, Exits: model.Exits{FailedStarts: 3, Last: model.Exit{Message: "discovery failed"}}}, t0)
+		failProbe(&s.view, 1)
+	}},
+	"CertificateUnusable": {`the certificate /c.pem expired`, `^Replace this file`, func(s *scene) {
+		s.stuck(know.Inconclusive, know.Serving, know.Serving)
+		s.view.Certificates = model.Observed([]model.Certificate{{File: "/c.pem", NotAfter: t0.Add(-time.Hour)}}, t0)
+	}},
+	"ArchiveFails": {`cannot archive etcd's data on this node \(read-only file system\)`, `^Repair or replace that disk`, func(s *scene) {
+		s.view.Members.Value.Members = s.view.Members.Value.Members[1:]
+		s.view.Outcomes[model.ArchiveData{}.Key()] = model.Outcome{Failures: know.LastingFailures, Ended: t0, LastErr: "read-only file system"}
+	}},
+	"NodeCannotUseData": {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksData) }},
 	"NodeCannotVote":    {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksMember) }},
 	"NodeCannotReboot":  {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksUpdates) }},
 	"OtherNodeKnowsMore": {"^unknown: a reports: no quorum; ", "^Restore", func(s *scene) {
@@ -191,9 +297,15 @@ var situationCases = map[string]struct {
 		failProbe(&s.view, 2)
 		failProbe(&s.view, 3)
 	}},
-	"DataDiffers":      {"^at-risk: 2 of 3 .*i-3", "Run on i-3: quorumd rejoin", func(s *scene) { s.confirm("AAB") }},
-	"VotersUnhealthy":  {"^at-risk.*i-3 does not respond$", "^Wait, because i-3 may be rebooting", (*scene).thirdIsDown},
-	"DowngradeEnabled": {"^ok.*a downgrade of etcd is enabled", "downgrade cancel", func(s *scene) { enableDowngrade(&s.view) }},
-	"VotersMissing":    {"^at-risk.*a voter is missing$", "^Wait, because the group launches", func(s *scene) { s.keepVoters(2) }},
-	"Healthy":          {"^ok.*1 can fail without an outage$", "^: $", func(*scene) {}},
+	"DataDiffers":        {"^at-risk: 2 of 3 .*i-3", "Run on i-3: quorumd rejoin", func(s *scene) { s.confirm("AAB") }},
+	"VoterTerminated":    {`^at-risk.*i-3 is terminated$`, `^Wait. The agents remove`, func(s *scene) { s.thirdIsDown(); s.terminated("i-3") }},
+	"VoterHoldsLock":     {`^at-risk.*i-3 holds the lock \(rebooting\)$`, `^Wait until i-3 has released`, func(s *scene) { s.thirdIsDown(); s.thirdHolds(model.LockForReboot) }},
+	"VoterSilent":        {`^at-risk.*i-3 does not respond$`, `^Wait, because i-3 may be rebooting`, (*scene).thirdIsDown},
+	"VoterHangs":         {`^at-risk.*i-3 has an etcd that does not respond$`, `restarts etcd`, func(s *scene) { s.thirdIs(know.Unresponsive) }},
+	"VoterStarts":        {`^at-risk.*starting or stopped$`, `^Wait until etcd on i-3 has started`, func(s *scene) { s.thirdIs(know.Starting) }},
+	"VoterWithoutLeader": {`^at-risk.*without a leader$`, `^The cause is unknown`, func(s *scene) { s.thirdIs(know.Leaderless) }},
+	"VotersUnhealthy":    {`^at-risk.*does not respond to this node$`, `^The cause is unknown`, func(s *scene) { s.thirdIs(know.KnowsLeader); s.lasts(time.Minute) }},
+	"DowngradeEnabled":   {"^ok.*a downgrade of etcd is enabled", "downgrade cancel", func(s *scene) { enableDowngrade(&s.view) }},
+	"VotersMissing":      {"^at-risk.*a voter is missing$", "^Wait, because the group launches", func(s *scene) { s.keepVoters(2) }},
+	"Healthy":            {"^ok.*1 can fail without an outage$", "^: $", func(*scene) {}},
 }

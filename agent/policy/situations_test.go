@@ -57,6 +57,7 @@ func (s *scene) lasts(d time.Duration) {
 	s.state, _ = Next(s.cfg, s.state, s.view)
 	advance(&s.view, d)
 	s.view.Links.Stamp(s.view.Now)
+	s.view.Vitals.Stamp(s.view.Now)
 }
 
 // stuck replaces the cluster by one that does not serve, with voters in these states.

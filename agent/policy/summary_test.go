@@ -73,7 +73,7 @@ func TestSummary(t *testing.T) {
 			}
 			v.LocalEtcd = model.Observed(reportFor[know.Inconclusive].LocalEtcd, t0)
 		}), model.State{}, model.Summary{State: model.ClusterUnknown, Voters: 3, Healthy: 2, Reason: model.VotersUnhealthy, Cause: "this node cannot check the members of etcd",
-			NextStep: model.Decide("Check the certificates and the network of this node", model.CmdDoctor.With()).On("i-1")}},
+			NextStep: model.Decide("Check the certificates, the clock and the network of this node", model.CmdDoctor.With()).On("i-1")}},
 		{"a machine is terminated", changed(unresponsiveVoter), model.State{KnowState: model.KnowState{Terminated: map[model.InstanceID]bool{"i-3": true}}}, model.Summary{State: model.ClusterAtRisk, Voters: 3, Healthy: 2,
 			Reason: model.VotersUnhealthy, Cause: "i-3 is terminated", NextStep: model.Wait("Wait. The agents remove the dead member, and the group replaces the instance", t0.Add(waits.JoinsWithin))}},
 		{"a machine reboots", changed(func(v *model.View) {

@@ -135,9 +135,10 @@ func (t truth) mismatches(reported map[string]peer.Cluster, blind bool) map[stri
 	return wrong
 }
 
-// blocksUpdates has the reasons for which a healthy cluster needs an operator.
-var blocksUpdates = []model.Reason{model.ScriptFailed, model.RebootDidNotHelp, model.RebootStalled, model.ClusterTooSmall,
-	model.RebootsPaused, model.DowngradeEnabled, model.WarnLockHeldLong}
+// needsOperator has the reasons for which a healthy cluster needs an operator. The scenarios block updates, stop agents,
+// fill disks and stall leaders. They cause no other trouble, so any other reason is a false alarm.
+var needsOperator = []model.Reason{model.ScriptFailed, model.RebootDidNotHelp, model.RebootStalled, model.ClusterTooSmall,
+	model.RebootsPaused, model.DowngradeEnabled, model.WarnLockHeldLong, model.AgentsUnreachable, model.WarnLowDiskSpace, model.WarnLeaderFlapping}
 
 var expiredFile = regexp.MustCompile(`the certificate (\S+) expired`)
 
@@ -164,7 +165,7 @@ func (t truth) mismatch(c peer.Cluster) string {
 		return "the state is " + c.State
 	case c.Do == "" && t.state != model.ClusterOK:
 		return "there is no advice"
-	case c.Do != "" && t.state == model.ClusterOK && !slices.Contains(blocksUpdates, model.Reason(c.Reason)) && !namesExpiredFile(c.Text):
+	case c.Do != "" && t.state == model.ClusterOK && !slices.Contains(needsOperator, model.Reason(c.Reason)) && !namesExpiredFile(c.Text):
 		return fmt.Sprintf("the advice is %q, with the reason %q", c.Do, c.Reason)
 	case c.Advice.Kind == model.StepWait.String() && c.Command != "":
 		return fmt.Sprintf("the advice is to wait, but has the command %q", c.Command)

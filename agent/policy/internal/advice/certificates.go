@@ -2,6 +2,7 @@ package advice
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -42,6 +43,8 @@ func (a *Adviser) certificateFault(s model.Summary) model.Fault {
 			"Give all nodes the same file, and restart the agent where you have replaced it. If a cluster exists, use the file of its members")
 	case !blind || a.JoinNeedsOperator():
 		return model.Fault{}
+	case strings.Contains(why, " is not valid before "):
+		return certificateStep(model.WarnClockWrong, why, "Compare the time of this node with the other nodes, and correct the wrong clock")
 	case why != "":
 		return certificateStep(model.WarnCertificateRejected, why, "Replace that certificate. If it has the name that its member advertises, add this name to etcd.member_names")
 	}

@@ -3,6 +3,7 @@ package advice
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,9 @@ func (a *Adviser) OwnFault(s model.Summary) model.Fault {
 	f := cmp.Or(a.dataFault(s), a.memberFault(s), a.updateFault(s))
 	if f.Urgency != model.NoFault {
 		f.Step = f.Step.On(a.View.Self.Instance)
+	}
+	if seen := localTrouble(a.Pass); f.Urgency <= model.BlocksUpdates {
+		return cmp.Or(seen, f)
 	}
 	return f
 }
@@ -132,7 +136,7 @@ func startFails(p *know.Pass, start model.Outcome) bool {
 // memberFault returns what keeps this node from being a healthy voter.
 func (a *Adviser) memberFault(s model.Summary) model.Fault {
 	question := a.Joining().Question
-	if f := cmp.Or(UnitFault(a.Pass), a.certificateFault(s)); f.Urgency != model.NoFault {
+	if f := cmp.Or(archiveFault(a.Pass), UnitFault(a.Pass), a.certificateFault(s)); f.Urgency != model.NoFault {
 		return f
 	}
 	if question != nil && question.Local {
@@ -182,14 +186,48 @@ func UnitFault(p *know.Pass) model.Fault {
 		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdImageFailing, Cause: "this node cannot download etcd's image",
 			Step: model.Decide("Check the image's name, and that this node reaches the registry. To read the error, run on this node", model.CmdJournal.With("quorumd-etcd-image"))}
 	case u.Value.Failure != "":
-		do := "Correct the error, and etcd starts again. "
-		if hasSpareVoter(p) {
-			do += "If etcd's files are damaged, run " + model.RejoinCommand + " on this node. "
-		} else if !p.HasList && !p.HasNoData() {
-			do += giveUpFiles(p) + ". "
+		why, do := whyUnitFails(p)
+		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdFailing, Cause: "etcd's unit keeps failing on this node (" + why + ")",
+			Step: model.Decide(do+". To read etcd's log, run on this node", EtcdJournal(p))}
+	}
+	return model.Fault{}
+}
+
+// whyUnitFails returns what is known about the failures of etcd's unit, and what to do. It speaks of damaged
+// files only if etcd has said so, or the agent cannot read them.
+func whyUnitFails(p *know.Pass) (why, do string) {
+	exit := p.View.Vitals.Value.Exits.Last
+	exit.Status = p.View.Unit.Value.Failure
+	why, do = ExitText(exit), "Correct the error, and etcd starts again"
+	switch mayBeDamaged := exit.Cause == model.ExitDamagedFiles || p.View.Data.Err != ""; {
+	case mayBeDamaged && hasSpareVoter(p):
+		return why, do + ". If etcd's files are damaged, run " + model.RejoinCommand + " on this node"
+	case mayBeDamaged && !p.HasList && !p.HasNoData():
+		return why, do + ". " + giveUpFiles(p)
+	case p.View.Data.Value.LowSpace != "":
+		return why + ", and " + p.View.Data.Value.LowSpace, "Free space on that disk, but delete none of etcd's files"
+	case exit.Cause == model.ExitUnknown && strings.HasPrefix(exit.Status, "exit status"):
+		return why, "The cause is unknown to the agent. " + do
+	}
+	return why, do
+}
+
+// archiveFault returns the fault of a node that cannot join, because it cannot move its old data away.
+func archiveFault(p *know.Pass) model.Fault {
+	r := p.View.Outcomes[model.ArchiveData{}.Key()]
+	if r.Failures < know.LastingFailures || p.Now.Sub(r.Ended) > time.Minute {
+		return model.Fault{}
+	}
+	return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnActionFailing, Cause: "the agent cannot archive etcd's data on this node (" + r.LastErr + ")",
+		Step: model.Decide("Repair or replace that disk, and this node joins again. To read the agent's log, run on this node", agentJournal)}
+}
+
+// localTrouble returns a trouble of another node that only this node can see, so that the other nodes show it, too.
+func localTrouble(p *know.Pass) model.Fault {
+	for _, t := range p.Troubles {
+		if t.Local && !slices.Contains(p.Config.AcceptedWarnings, string(t.Reason)) {
+			return model.Fault{Urgency: model.BlocksUpdates, Reason: t.Reason, Cause: t.Cause, Step: t.Step}
 		}
-		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdFailing, Cause: "etcd's unit keeps failing on this node (" + u.Value.Failure + ")",
-			Step: model.Decide(do+"To read etcd's log, run on this node", EtcdJournal(p))}
 	}
 	return model.Fault{}
 }

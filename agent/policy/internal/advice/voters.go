@@ -2,6 +2,7 @@ package advice
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -35,10 +36,21 @@ type UnstableVoter struct {
 func UnstableVoters(p *know.Pass) (out []UnstableVoter) {
 	for _, v := range Voters(p) {
 		if m, listed := p.List.Find(v.Member); listed && disrupt.IsUnstable(p, m) {
-			out = append(out, UnstableVoter{v, fmt.Sprintf("etcd on %s keeps crashing (%d times)", v.Name(), disrupt.Crashes(p, m))})
+			out = append(out, UnstableVoter{v, fmt.Sprintf("etcd on %s keeps crashing (%d times%s)", v.Name(), disrupt.Crashes(p, m), lastExit(p, v))})
 		}
 	}
 	return out
+}
+
+// lastExit returns why a voter's etcd has last ended, after a comma, or "" if its agent does not report that.
+func lastExit(p *know.Pass, v know.MemberReport) string {
+	var exit model.Exit
+	if r := p.View.Peers[v.Instance].Value.Vitals; v.Member == p.Own {
+		exit = p.View.Vitals.Value.Exits.Last
+	} else if r != nil {
+		exit = r.Exits.Last
+	}
+	return strings.TrimSuffix(", "+ExitText(exit), ", ")
 }
 
 // UntilStable says when the agents trust an unstable voter again.

@@ -23,7 +23,7 @@ func wrongURLComesFirst(a *adviser) bool {
 		return false
 	}
 	rest := a.withoutLinks()
-	etcdFails := slices.Contains([]model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing}, rest.reason)
+	etcdFails := slices.Contains([]model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing, model.WarnPortBlocked}, rest.reason)
 	return rest.state == model.ClusterOK || etcdFails
 }
 

@@ -121,5 +121,5 @@ func cutOffCause(a *adviser) cause {
 }
 
 func checkThisNode(a *adviser) model.NextStep {
-	return model.Decide("Check the certificates and the network of this node", model.CmdDoctor.With()).On(a.View.Self.Instance)
+	return model.Decide("Check the certificates, the clock and the network of this node", model.CmdDoctor.With()).On(a.View.Self.Instance)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/waits"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/advice"
-	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // This file has what the work of the agents can be waiting for. An obstacle comes first only if the step below it
@@ -23,14 +22,14 @@ func silentAgentBlocks(a *adviser) bool {
 	return a.silent != ""
 }
 
-// silentAgent returns the first node whose agent has not responded for longer than a reboot takes, although its
-// member serves. It returns "" if there is none, or if the step below is better.
+// silentAgent returns the first node whose agent has not responded for a minute, although its member
+// serves. It returns "" if there is none, or if the step below is better.
 func (a *adviser) silentAgent() (first model.InstanceID) {
 	step := a.withoutObstacles().step
 	for _, m := range a.List.Members { // the time of each silent agent must run
 		node, h := a.List.Instance(m), a.View.Health[m.ID]
 		silent := a.View.Peers[node].Err != "" && probedNow(a.Pass, h) && h.Value.Serves
-		if !silent || !a.Lasts("no agent on "+string(node), know.RebootWithin) {
+		if !silent || !a.Lasts("no agent on "+string(node), time.Minute) {
 			continue
 		}
 		if needsThatAgent := step.Node == node && step.Kind != model.StepWait; needsThatAgent || namesNoRemedy(step) {

@@ -64,6 +64,11 @@ func faultComesFirst(least model.Urgency) condition {
 	}
 }
 
+// faultOf is like faultComesFirst, for a fault with one of these reasons.
+func faultOf(reasons ...model.Reason) condition {
+	return both(faultComesFirst(model.BlocksMember), func(a *adviser) bool { return slices.Contains(reasons, a.faults[0].Reason) })
+}
+
 // urgencyToReplace returns how urgent a fault must be to come before a match.
 func urgencyToReplace(m match) model.Urgency {
 	switch m.reason {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 // Situation is one thing that the first two lines of quorumd status can say.
@@ -29,7 +30,7 @@ func Situations() []Situation { return slices.Clone(situations) }
 
 // situations is ordered: the first match wins. So a condition need not exclude the rows above it.
 var situations = []Situation{
-	// The first four groups can occur together with a situation further down. Such a row asks for the first match below
+	// The first five groups can occur together with a situation further down. Such a row asks for the first match below
 	// its group, quotes that cause, and does not match if that step is the better one.
 
 	// Voters cannot reach each other.
@@ -37,7 +38,40 @@ var situations = []Situation{
 	{"VotersDisconnected", cutComesFirst, linkCause, linkStep, memberDown},
 	{"LinkAlsoFails", linkFails, causeBelowAndLink, stepWithoutLinks, memberDown},
 
+	// The vital signs of a voter show the cause.
+	signs("DiskReadOnly", diskFails),
+	signs("DiskErrors", diskFails),
+	signs("DiskOutOfInodes", diskFull),
+	signs("DiskFull", diskFull),
+	signs("DiskHangs", diskFails),
+	signs("ConfigNotRead", noStart),
+	signs("OutOfMemory", starved),
+	signs("FilesDamaged", noStart),
+	signs("EtcdCannotStart", noStart),
+	signs("EtcdFrozen", starved),
+	signs("CertificateNotYetValid", wrongClock),
+	signs("UserMissing", noUser),
+	signs("CertificateOfPeer", badCertificate),
+	signs("OpenFiles", noConnections),
+	signs("MemoryShort", starved),
+	signs("CPUStarved", starved),
+	signs("LargePacketsLost", badNetwork),
+	signs("DiskSlow", diskSlow),
+	signs("PacketLoss", badNetwork),
+	signs("NetworkSlow", badNetwork),
+	signs("PeerPortBlocked", badNetwork),
+	signs("NoNewConnections", noConnections),
+	signs("ClientPortBlocked", badNetwork),
+	signs("MemberLagging", lagging),
+	signs("DiskNearlyFull", diskFull),
+	signs("LeaderFlapping", flapping),
+	signs("ClockWrong", wrongClock),
+
 	// A node publishes its fault, or its opinion.
+	{"DataNotMounted", faultOf(model.AwaitMount), faultCause, faultStep, noStart},
+	{"UnitKeepsFailing", faultOf(model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.StartingEtcd), faultCause, faultStep, noStart},
+	{"CertificateUnusable", faultOf(model.WarnCertificateRejected, model.WarnCertificateInvalid, model.WarnCertificateExpiring), faultCause, faultStep, badCertificate},
+	{"ArchiveFails", faultOf(model.WarnActionFailing), faultCause, faultStep, diskFails},
 	{"NodeCannotUseData", faultComesFirst(model.BlocksData), faultCause, faultStep, memberDown},
 	{"NodeCannotVote", faultComesFirst(model.BlocksMember), faultCause, faultStep, memberDown},
 	{"NodeCannotReboot", faultComesFirst(model.BlocksUpdates), faultCause, faultStep, nothingReboots},
@@ -106,6 +140,12 @@ var situations = []Situation{
 	{"CannotCheck", both(hasUnhealthyVoter, cannotCheck), cannotCheckCause, checkThisNode, stateUnknown},
 	{"QuorumUnproven", quorumUnproven, unprovenCause, awaitProof, stateUnknown},
 	{"DataDiffers", dataDiffers, differenceCause, differenceStep, wrongData},
+	{"VoterTerminated", firstVoter(isTerminated), unhealthyCause, unhealthyStep, memberDown},
+	{"VoterHoldsLock", firstVoter(holdsLock), unhealthyCause, unhealthyStep, memberDown},
+	{"VoterSilent", firstVoter(reportsState(know.NoReport)), unhealthyCause, unhealthyStep, memberDown},
+	{"VoterHangs", firstVoter(reportsState(know.Unresponsive)), unhealthyCause, unhealthyStep, memberDown},
+	{"VoterStarts", firstVoter(reportsState(know.Starting)), unhealthyCause, unhealthyStep, noStart},
+	{"VoterWithoutLeader", firstVoter(reportsState(know.Leaderless)), unhealthyCause, unhealthyStep, memberDown},
 	{"VotersUnhealthy", hasUnhealthyVoter, unhealthyCause, unhealthyStep, memberDown},
 	{"DowngradeEnabled", isDowngrading, downgradeCause, cancelDowngrade, memberDown},
 	{"VotersMissing", lacksVoter, missingCause, missingStep, memberDown},
@@ -113,15 +153,16 @@ var situations = []Situation{
 }
 
 // The last row of each of the first groups. Change its name here if you add a row after it.
-var lastLink, lastOpinion, lastObstacle, lastCrash int
+var lastLink, lastTrouble, lastOpinion, lastObstacle, lastCrash int
 
 func init() { // an initializer would be a cycle, because the table refers to these variables
-	lastLink, lastOpinion = rowOf("LinkAlsoFails"), rowOf("OtherNodeKnowsMore")
+	lastLink, lastTrouble, lastOpinion = rowOf("LinkAlsoFails"), rowOf("ClockWrong"), rowOf("OtherNodeKnowsMore")
 	lastObstacle, lastCrash = rowOf("LockHeldLong"), rowOf("VoterAlsoCrashes")
 }
 
 // These return what the status would say without a group of rows, and without those above it.
 func (a *adviser) withoutLinks() match     { return a.below(lastLink) }
+func (a *adviser) withoutTroubles() match  { return a.below(lastTrouble) }
 func (a *adviser) ownView() match          { return a.below(lastOpinion) }
 func (a *adviser) withoutObstacles() match { return a.below(lastObstacle) }
 func (a *adviser) withoutCrashes() match   { return a.below(lastCrash) }
@@ -135,6 +176,18 @@ const (
 	databaseFull   = "the-database-is-full"
 	wrongData      = "a-member-has-wrong-data"
 	memberDown     = "a-member-is-down"
+	noStart        = "etcd-does-not-start"
+	diskFull       = "a-disk-is-full"
+	diskFails      = "a-disk-fails"
+	diskSlow       = "a-disk-is-slow"
+	starved        = "etcd-lacks-memory-or-processor-time"
+	noConnections  = "no-new-client-can-connect"
+	badNetwork     = "the-network-is-faulty"
+	lagging        = "a-member-lags"
+	flapping       = "the-leader-keeps-changing"
+	wrongClock     = "a-clock-is-wrong"
+	badCertificate = "a-certificate-is-rejected"
+	noUser         = "etcd-refuses-the-agent"
 	stateUnknown   = "the-state-is-unknown"
 	nothingReboots = "nothing-reboots"
 )

@@ -14,6 +14,34 @@ import (
 
 // This file has the situations in which some voters are healthy, and others are not.
 
+// unknownCause is the advice if no sign explains why a voter fails.
+const unknownCause = "The cause is unknown to the agents"
+
+// firstVoter returns the condition that some voters serve, and that the step is about an unhealthy voter in this state.
+func firstVoter(is func(*adviser, know.MemberReport) bool) condition {
+	return func(a *adviser) bool {
+		if !hasUnhealthyVoter(a) {
+			return false
+		}
+		needsOperator := func(v know.MemberReport) bool {
+			_, step := a.explainUnhealthy(v)
+			return step.Kind != model.StepWait
+		}
+		return is(a, a.unhealthy[max(0, slices.IndexFunc(a.unhealthy, needsOperator))])
+	}
+}
+
+func isTerminated(a *adviser, v know.MemberReport) bool { return a.State.Terminated[v.Instance] }
+
+func holdsLock(a *adviser, v know.MemberReport) bool {
+	_, holds := disruptionOf(a.Pass, v)
+	return holds
+}
+
+func reportsState(state know.MemberState) func(*adviser, know.MemberReport) bool {
+	return func(_ *adviser, v know.MemberReport) bool { return v.State == state }
+}
+
 // trackMinority records since when the healthy voters have been fewer than a quorum.
 func trackMinority(p *know.Pass, c cause) {
 	t := &p.State.Cluster
@@ -148,14 +176,14 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 			return cause, a.WaitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", advice.AMoment, restart.On(v.Instance))
 		}
 		return cause, wait("Wait, because the agent on "+name+" restarts etcd",
-			model.Decide("Restart etcd. If it hangs again, check the disk and etcd's log. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName())).On(v.Instance))
+			model.Decide("Restart etcd. If it hangs again, read its log. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName())).On(v.Instance))
 	case know.Starting:
 		return "has an etcd that is starting or stopped", wait("Wait until etcd on "+name+" has started", look("Find out why etcd does not start"))
 	case know.Leaderless:
-		return "has an etcd without a leader", look("Check its network to port 2380 of the other members")
+		return "has an etcd without a leader", look(unknownCause)
 	}
 	return "has an etcd that does not respond to this node", a.WaitFor(name+" is unhealthy", "Wait, because the agent checks "+name+" again", advice.AMoment,
-		look("Check the network to the client port of "+name))
+		look(unknownCause))
 }
 
 // whyNoRestart returns why an agent leaves an etcd alone that does not respond, or "" if it restarts it.
@@ -177,7 +205,7 @@ func (a *adviser) explainNoReport(v know.MemberReport) (string, model.NextStep) 
 	switch {
 	case v.AuthFailed:
 		return "has an agent with which no TLS connection is possible",
-			model.Decide("Check the certificates of this node and of "+name+". Run on both", model.CmdDoctor.With()).On(v.Instance)
+			model.Decide("Check the certificates and the clocks of this node and of "+name+". Run on both", model.CmdDoctor.With()).On(v.Instance)
 	case v.Member == a.Own || a.View.Peers[v.Instance].Fresh(a.Now, a.Config.StaleAfter):
 		return "runs, but its etcd does not respond", a.WaitFor(name+" is unhealthy", "Wait, because the agent on "+name+" starts etcd, or joins again", advice.ARestart,
 			model.Decide("Find out why. Run on "+name, model.CmdDoctor.With()).On(v.Instance))

@@ -32,17 +32,22 @@ func crashesAndCauseBelow(a *adviser) cause {
 			c.crashing++
 		}
 	}
+	return c.withoutCrashing(a.capacity.Desired).after(c.reason, advice.CausesOf(a.unstable))
+}
+
+// withoutCrashing returns the cause with the state that the cluster has without the voters in c.crashing.
+func (c cause) withoutCrashing(desired int) cause {
 	if c.crashing >= c.serving {
 		c.state, c.mayFail = model.ClusterAtRisk, 0
 	} else if c.crashing > 0 {
-		c.state, c.mayFail = model.StateOf(c.voters, c.serving-c.crashing, a.capacity.Desired)
+		c.state, c.mayFail = model.StateOf(c.voters, c.serving-c.crashing, desired)
 	}
-	return c.after(c.reason, advice.CausesOf(a.unstable))
+	return c
 }
 
 func stepWithoutCrashes(a *adviser) model.NextStep { return a.withoutCrashes().step }
 
 func findCrashCause(a *adviser) model.NextStep {
 	v := a.unstable[0]
-	return model.Decide("Find out why etcd crashes, for example for lack of memory. It "+advice.UntilStable+". To read its log, run on "+v.Name(), advice.EtcdJournal(a.Pass)).On(v.Instance)
+	return model.Decide("Find out why etcd crashes. It "+advice.UntilStable+". To read its log, run on "+v.Name(), advice.EtcdJournal(a.Pass)).On(v.Instance)
 }
