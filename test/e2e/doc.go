@@ -29,6 +29,8 @@
 //	               leader whose disk stalls; a minority without links; a paused majority
 //	TestDisks      full disks and a read-only /etc/systemd/system while the initial cluster forms;
 //	               a full disk of a running member
+//	TestTroubles   disks that are slow, hung, read-only or full; a taken port, wrong permissions, closed
+//	               ports, a changed setting and a missing user: all nodes name the cause
 //	TestDefrag     a defragmentation in the agent's sandbox and for etcd's user; next to a unit that
 //	               needs etcd; on a disk without room
 //	TestLogLeavesReserve, TestSnapshotsLeaveReserve

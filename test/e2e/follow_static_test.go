@@ -145,7 +145,7 @@ func (s staticStep) unitFails() {
 	const dropIn = "/etc/systemd/system/etcd.service.d/wrong.conf"
 	s.c.run(`mkdir -p /etc/systemd/system/etcd.service.d; printf '[Service]\nEnvironment=ETCD_HEARTBEAT_INTERVAL=often\n' >` + dropIn)
 	s.c.run("systemctl daemon-reload; systemctl restart etcd || true")
-	s.expect(s.follow(s.a.Host, model.CmdJournal, "unit keeps failing on "+s.c.Name()), "often")
+	s.expect(s.follow(s.a.Host, model.CmdJournal, s.c.Name()+" cannot start: a setting is invalid"), "often")
 	s.c.run("rm " + dropIn + "; systemctl daemon-reload")
 }
 

@@ -118,8 +118,9 @@ func startPlainCluster(t *testing.T) []*plainMachine {
 	return all
 }
 
-// startPlainMachines boots machines that have etcd's unit, but do not start it.
-func startPlainMachines(t *testing.T, count byte) (all []*plainMachine) {
+// startPlainMachines boots machines that have etcd's unit, but do not start it. It calls the functions in prepare
+// for each machine before its boot.
+func startPlainMachines(t *testing.T, count byte, prepare ...func(*systemdlab.Host) error) (all []*plainMachine) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -145,6 +146,9 @@ func startPlainMachines(t *testing.T, count byte) (all []*plainMachine) {
 		h.Bind(bin.etcd, "/opt/bin/etcd")
 		h.Bind(bin.etcdctl, "/opt/bin/etcdctl")
 		must(h.WriteFile("/etc/systemd/system/etcd.service", []byte(distributionUnit), 0o644))
+		for _, p := range prepare {
+			must(p(h))
+		}
 		must(h.Start(ctx))
 		m := &plainMachine{Host: h, t: t}
 		m.env = "ETCDCTL_DIAL_TIMEOUT=30s ETCDCTL_COMMAND_TIMEOUT=30s ETCDCTL_ENDPOINTS=" + m.url(2379)

@@ -53,7 +53,7 @@ func TestEtcdSettings(t *testing.T) {
 		configure(ctx, "quota: 3GiB", "environment: {ETCD_SNAPSHOT_COUNT: plenty}")
 		f.awaitOutput(ctx, h, "doctor", "ETCD_SNAPSHOT_COUNT")
 		f.exec(ctx, h, "systemctl", "restart", "--no-block", etcdUnit)
-		f.awaitHeadline(ctx, h, "etcd's unit keeps failing on this node (exit status 1)")
+		f.awaitHeadline(ctx, h, "cannot start: a setting is invalid")
 		f.awaitOutput(ctx, h, "status", "warning: EtcdFailing", "plenty")
 		f.awaitOutput(ctx, h, "doctor", "FAIL  EtcdFailing", "plenty")
 		status, err := f.Status(ctx, id)

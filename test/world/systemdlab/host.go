@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -269,6 +270,15 @@ func (h *Host) Journal(ctx context.Context, unit string) ([]byte, error) {
 // Kill sends a signal to all processes of a unit, and returns their number. Signal 0 only counts
 // the processes. Kill is much faster than a command inside the host.
 func (h *Host) Kill(unit string, sig syscall.Signal) int {
+	found := h.Processes(unit)
+	for _, pid := range found {
+		_ = syscall.Kill(pid, sig) // ignore the error, because the process may have ended
+	}
+	return len(found)
+}
+
+// Processes returns the processes of a unit, with the ids that they have outside the host.
+func (h *Host) Processes(unit string) []int {
 	h.mu.Lock()
 	group := fmt.Sprintf("%s/%s-%d", h.lab.id, filepath.Base(h.dir), h.state.boots)
 	h.mu.Unlock()
@@ -284,8 +294,5 @@ func (h *Host) Kill(unit string, sig syscall.Signal) int {
 			return nil // a cgroup that no longer exists has no processes
 		})
 	}
-	for pid := range found {
-		_ = syscall.Kill(pid, sig) // ignore the error, because the process may have ended
-	}
-	return len(found)
+	return slices.Sorted(maps.Keys(found))
 }

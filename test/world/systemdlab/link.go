@@ -41,6 +41,11 @@ func (n *Net) ClosePort(port uint16) (stop func() error, err error) {
 	return n.drop("closed", "input", fmt.Sprintf(`iifname != "lo" tcp dport %d`, port))
 }
 
+// CloseBothWays is like ClosePort, but also drops the responses to this host's own connections to that port.
+func (n *Net) CloseBothWays(port uint16) (stop func() error, err error) {
+	return n.drop("closed", "input", fmt.Sprintf("iifname != \"lo\" tcp dport %d drop\n iifname != \"lo\" tcp sport %[1]d", port))
+}
+
 // Translate sends this host's packets for a public IPv4 address to a private one, as a router with NAT would.
 func (n *Net) Translate(public, private netip.Addr) error {
 	return n.nft(fmt.Sprintf("table ip translate {\n chain out {\n type nat hook output priority -100;\n ip daddr %s dnat to %s\n }\n}", public, private))
