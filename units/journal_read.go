@@ -19,11 +19,12 @@ const (
 // LastLines returns the last lines of a unit's journal that can explain a failure. They can contain
 // secrets, so only commands on this node may show them. The agent must not publish them.
 func LastLines(ctx context.Context, unit string) ([]string, error) {
-	journal, err := readJournal(ctx, unit)
+	journal, err := readJournal(ctx, unit, "--boot")
 	return lastLines(journal), err
 }
 
 // LinesSince returns the last lines that a unit has written since a time, unchanged. They can contain secrets.
+// It does not ask for the current boot, because in a container, the agent's sandbox shows the boot id of the host.
 func LinesSince(ctx context.Context, unit string, since time.Time) ([]string, error) {
 	journal, err := readJournal(ctx, unit, fmt.Sprintf("--since=@%d", since.Unix()), "--reverse")
 	lines := strings.Split(journal, "\n")
@@ -34,7 +35,7 @@ func LinesSince(ctx context.Context, unit string, since time.Time) ([]string, er
 func readJournal(ctx context.Context, unit string, flags ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	flags = append([]string{"--unit=" + unit, "--boot", "--lines=" + linesRead, "--output=cat", "--quiet", "--no-pager"}, flags...)
+	flags = append([]string{"--unit=" + unit, "--lines=" + linesRead, "--output=cat", "--quiet", "--no-pager"}, flags...)
 	cmd := exec.CommandContext(ctx, "journalctl", flags...)
 	cmd.WaitDelay = time.Second
 	out, err := cmd.Output()
