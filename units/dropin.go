@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/units/launch"
 )
 
 // DropIn is one file that adds or overrides settings of a unit. systemd reads a unit's drop-ins in
@@ -103,6 +104,35 @@ func RenderEnvironment(vars []EnvVar) ([]byte, error) {
 	b.WriteString("# Written by quorumd, which replaces it when etcd's membership changes.\n" +
 		"# Your edits are lost. To override a value, add a drop-in with a later name.\n" +
 		"[Service]\n")
+	return appendEnvironment(&b, vars)
+}
+
+// RenderStart returns the content of a drop-in that replaces all variables of Environment=. If there are
+// commands, they replace those of ExecStart=.
+func RenderStart(commands []launch.Command, vars []EnvVar) ([]byte, error) {
+	var b bytes.Buffer
+	b.WriteString("# Written by quorumd for one start of etcd.\n[Service]\n")
+	if len(commands) > 0 {
+		b.WriteString("ExecStart=\n")
+	}
+	for _, c := range commands {
+		words := make([]string, len(c.Argv))
+		for i, arg := range c.Argv {
+			if err := validEnvValue(arg); err != nil {
+				return nil, fmt.Errorf("render command: %w", err)
+			}
+			if i == 0 && c.Literal {
+				arg = ":" + arg
+			}
+			words[i] = `"` + quoteEnv.Replace(arg) + `"`
+		}
+		b.WriteString("ExecStart=" + strings.Join(words, " ") + "\n")
+	}
+	b.WriteString("Environment=\n")
+	return appendEnvironment(&b, vars)
+}
+
+func appendEnvironment(b *bytes.Buffer, vars []EnvVar) ([]byte, error) {
 	for _, v := range vars {
 		if !validEnvName(v.Name) {
 			return nil, fmt.Errorf("render environment: invalid variable name %q", v.Name)
