@@ -47,7 +47,7 @@ func (a *Agent) begin(ctx context.Context, d model.Decision) {
 	// whether the action has taken effect.
 	parent, timeout := context.WithoutCancel(ctx), actionTimeout
 	switch act := d.Action.(type) {
-	case model.StartEtcd, model.RestartEtcd, model.StopEtcd, model.ArchiveData, model.BuildEmpty: // systemd and the disk can be slow
+	case model.StartEtcd, model.RestartEtcd, model.ApplyChange, model.FallBack, model.StopEtcd, model.ArchiveData, model.BuildEmpty: // systemd and the disk can be slow
 		timeout = stopTimeout
 	case model.Defragment:
 		timeout = defragTimeout
@@ -149,6 +149,8 @@ func (a *Agent) resultOf(ctx context.Context, act model.Action) (result model.Re
 		return a.startEtcd(ctx, act)
 	case model.RestartEtcd:
 		return a.startEtcd(ctx, model.StartEtcd{Initial: act.Initial})
+	case model.ApplyChange:
+		return a.applyChange(ctx, act)
 	case model.WriteName:
 		return model.NameWritten(act), a.deps.Name.WriteName(ctx, strings.Split(act.Addresses, ","))
 	case model.Defragment:
@@ -217,6 +219,10 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return "", a.deps.Members.SaveReport(ctx, act.Lost, act.Text)
 	case model.MoveLeader:
 		return "", a.deps.Members.MoveLeader(ctx, act.To)
+	case model.FallBack:
+		return act.Cause, a.deps.Changes.FallBack(ctx, act)
+	case model.EndRestartRequest:
+		return cmp.Or(act.Result.Err, string(act.Result.State)), a.deps.Changes.EndRequest(ctx, act.Result)
 	case model.EndDefragRequest:
 		return act.Err, a.deps.Members.EndDefragRequest(ctx, act.Err)
 	case model.EndNoSpace:

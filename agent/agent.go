@@ -79,6 +79,8 @@ type Agent struct {
 	saving  chan struct{}                         // full while the record is being saved; capacity 1
 	waiting map[string]chan<- model.AnswerRequest // where to send the answer, by request id; guarded by facts.mu
 	status  *throttle                             // sends the status that systemd shows
+	// outgrown counts the entries that this process has requested for [model.OutgrowLog].
+	outgrown atomic.Int64
 	// history has the events that the status page shows.
 	history history
 

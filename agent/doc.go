@@ -34,6 +34,7 @@
 //	agent/policy/internal/leave      removes the member before its instance ends
 //	agent/policy/internal/maintain   the work that one node does for the whole cluster
 //	agent/policy/internal/reboot     when this machine reboots; requests for the lock
+//	agent/policy/internal/restart    applies a new version or new settings, and falls back
 //	agent/policy/internal/defrag     when the member is defragmented; a full database
 //	agent/policy/internal/verify     whose data is wrong, and its repair
 //	agent/policy/internal/election   restarts an etcd that is stuck

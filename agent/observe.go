@@ -49,6 +49,10 @@ func (a *Agent) createObservers() {
 	add(model.SourceLock, a.observeLock)
 	add(model.SourcePeers, a.observePeers)
 	add(model.SourceVersions, a.observeVersions)
+	if a.deps.Changes != nil {
+		v.Change.Err = "not read yet" // the zero fact would allow a reboot without a check
+		add(observeWith(a, model.SourceChange, "changes of etcd", a.readChange, &v.Change))
+	}
 	if a.deps.LocalEtcd != nil {
 		add(model.SourceLocalEtcd, a.observeLocalEtcd)
 	}

@@ -19,6 +19,7 @@ type Deps struct {
 	Storage       Storage
 	Successor     SuccessorBuilder    // nil if this node has no etcd
 	Offline       OfflineDefragmenter // nil if this node has no etcd
+	Changes       Changes             // nil if this node has no etcd
 	Comparer      Comparer            // nil if this node has no etcd
 	Peers         PeerReader
 	Certs         CertificateFiles      // nil if there are no certificates to check

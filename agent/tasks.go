@@ -101,6 +101,8 @@ func (a *Agent) startTask(ctx context.Context, task model.Task) {
 			a.uploadLog(ctx)
 		case model.CompareData:
 			a.compareData(ctx, t)
+		case model.OutgrowLog:
+			a.outgrowLog(ctx, t)
 		case model.ExtendLog:
 			a.extendLog(ctx, t)
 		}

@@ -18,6 +18,7 @@ const (
 	peersPlanEvery    = 250 * time.Millisecond // while the agents restart etcd to force an election
 	localEtcdEvery    = time.Second            // until this node's member is healthy
 	unitEvery         = 30 * time.Second       // systemd also signals changes immediately
+	changeEvery       = 10 * time.Second       // for what waits for a restart of etcd
 	certificatesEvery = 10 * time.Second       // for warnings only
 	rebootersEvery    = 30 * time.Second       // for warnings only
 	workerIdleEvery   = time.Minute            // for workers, of which there can be thousands
@@ -28,7 +29,7 @@ const (
 func (c *Core) updateTasks(listed []model.Task, w *Work) {
 	for _, d := range listed {
 		switch d.(type) {
-		case model.Heartbeat, model.KeepQueued, model.RunScripts, model.WatchCompaction, model.Backup, model.CompareData, model.ExtendLog, model.UploadLog:
+		case model.Heartbeat, model.KeepQueued, model.RunScripts, model.WatchCompaction, model.Backup, model.CompareData, model.ExtendLog, model.OutgrowLog, model.UploadLog:
 			if !slices.Contains(c.running, d) && !slices.Contains(c.ending, d) {
 				c.running = append(c.running, d)
 				w.Start = append(w.Start, d)
@@ -133,6 +134,10 @@ func (c *Core) setIntervals(listed []model.Task, w *Work) {
 	if c.cfg.Role == model.RoleWorker && etcd == idleEvery && v.Lock.Known() {
 		etcd = workerIdleEvery
 	}
+	change := changeEvery
+	if r.etcd == fastEvery {
+		change = 2 * fastEvery
+	}
 	w.Every = [model.NumSources]time.Duration{
 		model.SourceTarget: c.poll, model.SourceSpot: idleEvery, model.SourceGroup: r.group, model.SourceInstances: r.ec2,
 		model.SourceMembers: etcd, model.SourceHealth: etcd, model.SourceLock: etcd, model.SourceData: etcd,
@@ -140,7 +145,7 @@ func (c *Core) setIntervals(listed []model.Task, w *Work) {
 		model.SourceUnit: unitEvery, model.SourceUnits: units, model.SourceLogin: idleEvery, model.SourceRebootSignals: idleEvery,
 		model.SourceCertificates: certificatesEvery, model.SourceTagged: r.tagged, model.SourceStore: r.store, model.SourceRegion: r.region,
 		model.SourceRebooters: rebootersEvery, model.SourceLinks: idleEvery,
-		model.SourceLostState: idleEvery, model.SourceVitals: idleEvery,
+		model.SourceLostState: idleEvery, model.SourceChange: change, model.SourceVitals: idleEvery,
 	}
 }
 
@@ -192,7 +197,7 @@ func ObserveNext(s model.Source) model.Sources {
 	case model.SourceInstances: // a new address possibly belongs to another agent
 		return model.SetOf(model.SourcePeers, model.SourceMembers)
 	case model.SourceUnit:
-		return model.SetOf(model.SourceData)
+		return model.SetOf(model.SourceData, model.SourceChange)
 	case model.SourceMembers: // the state of new members is not known yet
 		return model.SetOf(model.SourceHealth, model.SourceVersions)
 	}

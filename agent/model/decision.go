@@ -147,11 +147,12 @@ const (
 	SourceLinks
 	SourceLostState // for warnings only
 	SourceVitals
+	SourceChange
 	// NumSources is the number of sources.
 	NumSources
 )
 
-var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links", "lost-state", "vitals"}
+var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links", "lost-state", "change", "vitals"}
 
 // String returns the source's name.
 func (s Source) String() string { return sourceNames[s] }

@@ -28,6 +28,8 @@ type Lock struct {
 	// Defrags are the open and the failed requests of the command quorumd defrag --all, one for each
 	// member.
 	Defrags []DefragRequest
+	// Restarts are the requests of the last quorumd restart, one for each member.
+	Restarts []RestartRequest
 	// Pause is the operator's pause of reboots. It can have ended, see [Pause.Active].
 	Pause Pause
 }
@@ -75,6 +77,8 @@ const (
 	LockForFleetLock LockReason = "fleetlock"
 	// LockForRestart is for the restart of a member that does not respond.
 	LockForRestart LockReason = "restarting"
+	// LockForChange is for the restart of a member with a new version or new settings (quorumd restart).
+	LockForChange LockReason = "changing"
 	// LockForDefrag is for the defragmentation of this node's member.
 	LockForDefrag LockReason = "defragmenting"
 	// LockForRejoin is for a node that removes its member, in order to join again with new data.

@@ -43,6 +43,8 @@ func (v *View) Observed(s Source) Observation {
 		return &v.InactiveUnits
 	case SourceVersions:
 		return several{&v.EtcdVersion, &v.ClusterVersion, &v.JoinObstacles}
+	case SourceChange:
+		return &v.Change
 	case SourceLocalEtcd:
 		return &v.LocalEtcd
 	case SourceCertificates:

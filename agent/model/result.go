@@ -24,7 +24,7 @@ func (e LogEnd) Text() string { return e.String() }
 // Text implements [Result].
 func (s Successor) Text() string { return s.String() }
 
-// EtcdStart is the result of [StartEtcd] and [RestartEtcd].
+// EtcdStart is the result of [StartEtcd], [RestartEtcd] and [ApplyChange].
 type EtcdStart struct {
 	// PortWasTaken reports whether a process listened on this node's client port before the action. A
 	// response on that port then proves nothing about the started etcd.

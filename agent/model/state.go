@@ -14,6 +14,7 @@ type State struct {
 	DisruptState  `owner:"disrupt"`
 	VerifyState   `owner:"verify"`
 	DefragState   `owner:"defrag"`
+	RestartState  `owner:"restart"`
 	RebootState   `owner:"reboot"`
 	MaintainState `owner:"maintain"`
 	RecoveryState `owner:"recovery"`
@@ -94,6 +95,12 @@ type DefragState struct {
 	FullSize int64
 	// Space is this node's part in ending the alarm.
 	Space SpaceTracking
+}
+
+// RestartState is what package restart remembers about the changes of this node's etcd.
+type RestartState struct {
+	// Change has the progress of a restart, and the fallbacks.
+	Change ChangeTracking
 }
 
 // RebootState is what package reboot remembers about the lock, its clients and the steps of a reboot.

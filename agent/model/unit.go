@@ -9,8 +9,7 @@ type Unit struct {
 	// Job reports whether systemd has a job for the unit, queued or running. The job of a restart
 	// lasts from before the stop until etcd is ready.
 	Job bool
-	// Failure is the cause of the last failure while the unit keeps failing, and otherwise empty. Only
-	// warnings and the summary use it.
+	// Failure is the cause of the last failure while the unit keeps failing, and otherwise empty.
 	Failure string
 	// NewConfig is set while the unit keeps failing, and quorumd.yaml has valid settings for etcd that the agent has not read.
 	NewConfig bool

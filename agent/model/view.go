@@ -59,6 +59,8 @@ type View struct {
 	// JoinObstacles describe why this node could not start a new member. The fact is zero only if the
 	// agent has no such check, as on a worker.
 	JoinObstacles Fact[[]string]
+	// Change is what waits for a restart of etcd. The fact is zero only if this node has no etcd.
+	Change Fact[Change]
 	// LocalEtcd is the state of this node's etcd, as far as it can be read without a quorum.
 	LocalEtcd Fact[LocalEtcd]
 	// Links are the connections of this node's member to the other members.
@@ -255,6 +257,8 @@ type Peer struct {
 	Clock Sign[ClockOffset]
 	// WrongPeerURL is set if that agent has found that its member's peer URL does not lead to its node.
 	WrongPeerURL WrongPeerURL
+	// Change has only the field Pending of that node. It is nil if its agent reports none.
+	Change *Change
 	// Restart is that node's part in the newest restart plan, or nil if there is none.
 	Restart *RestartAttempt
 	// Recovery is that node's part in the newest recovery of a lost quorum, or nil if there is none.

@@ -18,7 +18,7 @@ func listForbids(p *know.Pass, a model.Action) (model.Verdict, bool) {
 	switch a := a.(type) {
 	case model.BuildEmpty:
 		return p.ListProblem()
-	case model.StartEtcd, model.RestartEtcd:
+	case model.StartEtcd, model.RestartEtcd, model.ApplyChange, model.FallBack:
 		return fenceForbidsStart(p)
 	case model.StopEtcd:
 		if a.Pause { // etcd must be able to start again

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 	"github.com/quorumd/quorumd/agent/policy/internal/maintain"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/restart"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 )
@@ -57,6 +58,10 @@ func protectVoter(p *know.Pass, a model.Action) string {
 		return removalForbidden(p, a)
 	case model.RestartEtcd:
 		return needsAgreement(p, a)
+	case model.ApplyChange:
+		return changeForbidden(p)
+	case model.FallBack:
+		return fallBackForbidden(p, a)
 	case model.StartEtcd:
 		return startForbidden(p)
 	case model.Reboot:
@@ -153,6 +158,21 @@ func defragForbidden(p *know.Pass, a model.Defragment) string {
 		return defrag.TurnBlocker(p) // etcd keeps running, and refuses the write of a lock, so the agents take turns
 	}
 	return cmp.Or(needsLock(p, model.LockForDefrag), needsLinks(p))
+}
+
+// changeForbidden returns why etcd must not be restarted for a change now.
+func changeForbidden(p *know.Pass) string {
+	obstacle, _ := restart.Obstacle(p)
+	return cmp.Or(needsLock(p, model.LockForChange), p.CannotStartAgain(), obstacle.Detail, needsLinks(p))
+}
+
+// fallBackForbidden returns why etcd must not be started without its change now. A unit without a process has
+// no vote to lose. An etcd that runs can vote although it does not serve, so it needs the lock.
+func fallBackForbidden(p *know.Pass, a model.FallBack) string {
+	if a.Hangs {
+		return cmp.Or(needsLock(p, model.LockForChange), p.CannotStartAgain(), needsOtherVoters(p))
+	}
+	return cmp.Or(p.CannotStartAgain(), startForbidden(p))
 }
 
 // needsLinks returns why too few of the other voters reach each other to do without this node's voter.

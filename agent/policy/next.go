@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
 	"github.com/quorumd/quorumd/agent/policy/internal/report"
+	"github.com/quorumd/quorumd/agent/policy/internal/restart"
 	"github.com/quorumd/quorumd/agent/policy/internal/status"
 	"github.com/quorumd/quorumd/agent/policy/internal/trouble"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
@@ -96,7 +97,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 	d.Verify, d.Compared, d.Repaired = verify.Report(p), p.State.Verify.Newest, verify.LastRepair(p)
 	summary, _, lookups := status.Summarize(p, d.Verdicts)
 	d.Summary = summary
-	for _, task := range slices.Concat(comparison, lookups, p.WatchTasks()) {
+	for _, task := range slices.Concat(comparison, restart.Tasks(p), lookups, p.WatchTasks()) {
 		if !slices.Contains(d.Tasks, task) {
 			d.Tasks = append(d.Tasks, task)
 		}
@@ -123,6 +124,7 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	disrupt.Track(p)
 	verify.Track(p)
 	defrag.Track(p)
+	restart.Track(p)
 	reboot.Track(p)
 	maintain.Track(p)
 	recovery.Track(p)

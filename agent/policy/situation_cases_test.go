@@ -43,6 +43,11 @@ var situationCases = map[string]struct {
 		s.thirdHas(func(v *model.Vitals) { v.Exits.Last.Cause, v.Process.MemoryLimit = model.ExitOutOfMemory, 50e6 })
 		s.thirdCrashes()
 	}},
+	"FailsWithChange": {`^at-risk.*has never served with etcd 3.7.3; the agent does not start it as before, because it has no copy`, "^If that change is the cause", func(s *scene) {
+		s.view.Unit.Value = model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart", Failure: "exit status 2"}
+		s.view.Change = model.Observed(model.Change{Unproven: []string{"etcd 3.7.3"}, NoFallback: "it has no copy"}, s.view.Now)
+		failProbe(&s.view, 1)
+	}},
 	"FilesDamaged":    {`^at-risk.*its files are damaged$`, `Run on i-3: quorumd rejoin`, func(s *scene) { s.thirdFails(model.ExitDamagedFiles) }},
 	"EtcdCannotStart": {`^at-risk.*i-3 cannot start: another program uses one of its ports$`, `^Stop the other program on i-3`, func(s *scene) { s.thirdFails(model.ExitPortTaken) }},
 	"EtcdFrozen": {`^at-risk.*: etcd's process on i-3 is frozen`, `^Wait, because the agent on i-3 restarts etcd`, func(s *scene) {
@@ -129,6 +134,9 @@ var situationCases = map[string]struct {
 	"ArchiveFails": {`cannot archive etcd's data on this node \(read-only file system\)`, `^Repair or replace that disk`, func(s *scene) {
 		s.view.Members.Value.Members = s.view.Members.Value.Members[1:]
 		s.view.Outcomes[model.ArchiveData{}.Key()] = model.Outcome{Failures: know.LastingFailures, Ended: t0, LastErr: "read-only file system"}
+	}},
+	"ChangeFailed": {`^ok.*etcd has failed with ETCD_LOG_LEVEL on this node \(exit status 1\), and runs as before$`, "^Undo or correct the change", func(s *scene) {
+		s.view.Change = model.Observed(model.Change{Pending: []string{"ETCD_LOG_LEVEL"}, Failure: "exit status 1"}, s.view.Now)
 	}},
 	"NodeCannotUseData": {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksData) }},
 	"NodeCannotVote":    {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksMember) }},

@@ -146,7 +146,7 @@ func (a *agent) takeEffect(c *call) {
 func isLocal(act model.Action) bool {
 	switch act.(type) {
 	case model.WriteRecord, model.StartEtcd, model.StopEtcd, model.ArchiveData, model.AnswerRequest, model.Reboot,
-		model.SaveSnapshot, model.RestartEtcd, model.ReadLogEnd, model.BuildSuccessor, model.WriteFence, model.BuildEmpty:
+		model.SaveSnapshot, model.RestartEtcd, model.ApplyChange, model.FallBack, model.ReadLogEnd, model.BuildSuccessor, model.WriteFence, model.BuildEmpty:
 		return true
 	}
 	return false
@@ -284,6 +284,11 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 		m.disk.allowed = true
 		m.restartUnit()
 		m.wrong.starting = m.ignoresSettings()
+	case model.ApplyChange:
+		applied()
+		m.applyChange(act)
+	case model.FallBack:
+		return m.fallBack(act)
 	case model.StopEtcd:
 		applied()
 		if !act.Pause && m.disk.record.Recovery.Open() {
@@ -405,6 +410,8 @@ func (a *agent) effectEtcd(act model.Action, leader model.MemberID, applied func
 			c.replaced = append(c.replaced, act.Lost)
 			c.changed()
 		}
+	case model.EndRestartRequest:
+		c.endRestartRequest(act.Result)
 	case model.EndDefragRequest:
 		return c.endDefragRequest(a.m.id, act.Err)
 	case model.EndNoSpace:

@@ -16,6 +16,7 @@ func (e Applied) check(c *Checker, at time.Duration) {
 	if c.allowsDisruption(e) {
 		c.decided(at, e)
 		c.checkPause(at, e)
+		c.checkNextStart(at, e)
 		c.comparedBeforeStop(at, e)
 		if e.Answers != model.LockAcquire {
 			c.instance(e.Instance).reboot.locked = true
@@ -28,6 +29,8 @@ func (e Applied) check(c *Checker, at time.Duration) {
 		}
 	case model.RestartEtcd:
 		c.restarted(at, e, a.Plan)
+	case model.ApplyChange:
+		c.changed(at, e)
 	case model.StopEtcd:
 		c.stopped(at, e, a)
 	case model.RemoveMember:

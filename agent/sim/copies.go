@@ -117,7 +117,7 @@ func (c *cluster) endCorruptAlarm() {
 // CORRUPT. A learner needs its join key.
 func changesKey(act model.Action) bool {
 	switch act.(type) {
-	case model.AddLearner, model.LinkInstance, model.SaveReport, model.EndDefragRequest, model.WritePause, model.DeletePause,
+	case model.AddLearner, model.LinkInstance, model.SaveReport, model.EndDefragRequest, model.EndRestartRequest, model.WritePause, model.DeletePause,
 		model.AcquireLock, model.MarkInProgress, model.ReleaseLock:
 		return true
 	}

@@ -96,7 +96,7 @@ func (m *machine) setCrashes(n int) {
 // unit returns what the agent reads about etcd's unit.
 func (m *machine) unit() model.Unit {
 	u := m.etcd.unit
-	u.Crashes = m.disk.crashes
+	u.Crashes, u.Failure = m.disk.crashes, m.keepsFailing()
 	return u
 }
 

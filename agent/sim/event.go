@@ -27,6 +27,8 @@ type Ended struct{ Instance model.InstanceID }
 // Applied reports that an agent's action took effect, perhaps long after the agent's timeout. It
 // comes before the events that describe the effect, such as ClusterIs.
 type Applied struct {
+	// NextFails is why the version that the unit starts next cannot run, or empty.
+	NextFails string
 	// NoRoom reports whether the disk has no room for a copy of the database.
 	NoRoom   bool
 	Instance model.InstanceID

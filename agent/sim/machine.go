@@ -43,6 +43,7 @@ type machine struct {
 	bindMissing bool
 	wrong       wrongEtcd
 	offline     offlineDefrag
+	change      etcdChange
 	etcd        etcd
 	// version is the etcd version that the machine's unit starts.
 	version          model.Version

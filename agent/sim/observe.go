@@ -86,6 +86,8 @@ func (a *agent) observe(s model.Source) func() bool {
 		return a.observeHealth(began)
 	case model.SourceLock:
 		return a.observeLock(began)
+	case model.SourceChange:
+		return a.observeChange(began)
 	case model.SourceVersions:
 		return a.observeVersions(began)
 	case model.SourceTagged:

@@ -15,6 +15,9 @@ func (a *agent) pace(every [model.NumSources]time.Duration) {
 	every[model.SourceUnit], every[model.SourceCertificates] = unitInterval, 0
 	every[model.SourceRebooters], every[model.SourceLostState] = 0, 0
 	every[model.SourceVitals] = 0
+	if !a.w.changes.enabled {
+		every[model.SourceChange] = 0
+	}
 	for s, e := range every {
 		a.setPace(model.Source(s), e)
 	}

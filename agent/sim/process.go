@@ -86,6 +86,7 @@ func (m *machine) exit(why string) {
 	}
 	m.etcd.why = why
 	m.countExit(why)
+	m.change.failures++
 	m.etcd.gen++
 	gen := m.etcd.gen
 	m.endProcess(model.Unit{Load: "loaded", Active: "activating", Sub: "auto-restart"})
@@ -141,6 +142,9 @@ func (m *machine) runEtcd() {
 		})
 		return
 	}
+	if !m.startsWithChange() {
+		return
+	}
 	if m.etcd.broken {
 		m.exit("broken")
 		return
@@ -186,6 +190,7 @@ func (m *machine) runEtcd() {
 	}
 	m.etcd.fresh = false
 	m.setUnit("active", "running")
+	m.change.failures = 0
 	m.awaitCalmRun()
 	m.w.logf(m.id, "etcd runs as %s of %s", m.disk.data.member, c.id)
 	m.w.touchEtcd()

@@ -24,6 +24,8 @@ func (a *agent) apply(w core.Work) {
 			a.runScripts(d, runs)
 		case model.WatchCompaction:
 			a.awaitCompaction(d, runs)
+		case model.OutgrowLog:
+			a.outgrowLog(runs)
 		case model.CompareData:
 			a.compareData(d, runs)
 		case model.UploadLog:

@@ -55,7 +55,7 @@ func (a *agent) applied(c *call) Applied {
 	e := Applied{
 		Instance: m.id, Action: c.act, Began: c.began, Responded: c.responded,
 		Wiped: d.empty() || d.restored, Data: d.member, DataCluster: d.cluster,
-		Etcd: m.version, Secret: a.w.etcds.secret, Restarts: m.etcd.restarts, WrongEtcd: m.wrong.runs,
+		NextFails: m.nextFails(), Etcd: m.version, Secret: a.w.etcds.secret, Restarts: m.etcd.restarts, WrongEtcd: m.wrong.runs,
 		ClockAdvanced: m.skew - m.lowestSkew,
 	}
 	e.Known, e.Uncompared, e.RejoinRequested = c.known, c.uncompared, c.rejoinRequested

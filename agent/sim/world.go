@@ -92,6 +92,8 @@ func (w *world) simulate() Result {
 
 // world is the whole simulation.
 type world struct {
+	changes changes
+
 	opt   Options
 	now   time.Duration // the virtual time
 	queue queue

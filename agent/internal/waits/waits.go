@@ -79,6 +79,8 @@ const (
 	// CompactionLimit is how long a defragmentation waits for a compaction. Other nodes wait for the lock
 	// during that time, and an early defragmentation only frees less space.
 	CompactionLimit = 10 * time.Minute / speedUp
+	// FallBackAgain is the pause after a fallback that has not helped. Its cause, such as a full disk, can end.
+	FallBackAgain = 10 * time.Minute / speedUp
 	// DefragAgain is the pause between two defragmentations of a member. If a defragmentation did not
 	// free enough space, a second one soon after it would not help.
 	DefragAgain = 24 * time.Hour / speedUp

@@ -12,6 +12,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
+	"github.com/quorumd/quorumd/agent/policy/internal/restart"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 	"github.com/quorumd/quorumd/agent/shell"
 )
@@ -20,7 +21,7 @@ import (
 
 // OwnFault returns the most urgent fault of this node, or zero. The parameter s describes the cluster.
 func (a *Adviser) OwnFault(s model.Summary) model.Fault {
-	f := cmp.Or(a.dataFault(s), a.memberFault(s), a.updateFault(s))
+	f := cmp.Or(a.dataFault(s), a.memberFault(s), changeFault(a.Pass), a.updateFault(s))
 	if f.Urgency != model.NoFault {
 		f.Step = f.Step.On(a.View.Self.Instance)
 	}
@@ -185,6 +186,8 @@ func UnitFault(p *know.Pass) model.Fault {
 	case u.Value.Download.Failing && p.View.Data.Value.Empty:
 		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdImageFailing, Cause: "this node cannot download etcd's image",
 			Step: model.Decide("Check the image's name, and that this node reaches the registry. To read the error, run on this node", model.CmdJournal.With("quorumd-etcd-image"))}
+	case u.Value.Failure != "" && restart.IsSuspected(p):
+		return failsWithChange(p)
 	case u.Value.Failure != "":
 		why, do := whyUnitFails(p)
 		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdFailing, Cause: "etcd's unit keeps failing on this node (" + why + ")",

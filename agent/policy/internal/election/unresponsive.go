@@ -2,6 +2,7 @@ package election
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/waits"
@@ -64,7 +65,7 @@ func restartUnresponsive(p *know.Pass, f know.Diagnosis) model.Verdict {
 // A slot of an operator does not count, because the operator possibly works on etcd.
 func SlotAfterReboot(p *know.Pass) (model.Holder, bool) {
 	h, held := p.OwnLock()
-	awaitsMember := h.Reason == model.LockForReboot || h.Reason == model.LockForFleetLock || h.Reason == model.LockForDefrag
+	awaitsMember := slices.Contains([]model.LockReason{model.LockForReboot, model.LockForFleetLock, model.LockForDefrag, model.LockForChange}, h.Reason)
 	rebooted := h.Phase == model.InProgress && h.Boot != p.View.Self.Boot
 	return h, held && awaitsMember && rebooted
 }

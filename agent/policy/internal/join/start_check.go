@@ -51,7 +51,7 @@ func openStartCheck(p *know.Pass) {
 // restartedEtcd reports whether an action that has ended has stopped etcd, and started it again.
 func restartedEtcd(p *know.Pass, a model.Action) bool {
 	switch a.(type) {
-	case model.RestartEtcd:
+	case model.RestartEtcd, model.ApplyChange:
 		return true
 	case model.Defragment:
 		result, _ := p.View.Outcomes[a.Key()].Result.(model.Defragmentation)

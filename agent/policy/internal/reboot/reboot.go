@@ -11,6 +11,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/restart"
 )
 
 // trackLock records since when no other node has held the lock. If another node has acquired and
@@ -32,9 +33,12 @@ func trackLock(p *know.Pass) {
 	p.State.LockAcquired = l.LastAcquired
 }
 
-// Decide returns the next step of a reboot, a defragmentation, or an operator's work on the
-// machine. The node needs the lock for each of these, and keeps the lock until it is healthy again.
+// Decide returns the next step of a reboot, a change of etcd, a defragmentation, or an operator's work
+// on the machine. The node needs the lock for each of these, and keeps the lock until it is healthy again.
 func Decide(p *know.Pass) model.Verdict {
+	if ver, due := restart.FallBack(p); due {
+		return ver
+	}
 	if ver, ok := continueUndo(p); ok {
 		return ver
 	}
@@ -52,6 +56,11 @@ func Decide(p *know.Pass) model.Verdict {
 	}
 	if terminating {
 		return leaves
+	}
+	if p.State.Pending == nil {
+		if ver := restart.Step(p); ver.Reason != model.Idle {
+			return ver
+		}
 	}
 	notReady, blocked := notReady(p)
 	if !blocked {

@@ -163,6 +163,8 @@ func heldFor(h model.Holder) (model.Reason, string) {
 		return model.InstanceTerminating, "this node is leaving the cluster, and holds the lock for that"
 	case model.LockForReboot:
 		return model.Rebooting, "this node holds the lock for a reboot by quorumd: " + h.Why
+	case model.LockForChange:
+		return model.ApplyingChange, "this node's member is being restarted for quorumd restart"
 	case model.LockForDefrag:
 		return model.Defragmenting, "this node's member is being defragmented"
 	case model.LockForRestart:

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/restart"
 )
 
 // withLock returns the next step of a node that holds the slot h of the lock. If the instance is
@@ -27,6 +28,8 @@ func withLock(p *know.Pass, h model.Holder) model.Verdict {
 	switch {
 	case h.Phase == model.Reserved && !same:
 		return model.Verdict{Reason: model.ReleasingLock, Detail: "this node reserved the slot before the machine rebooted", Action: h.Release()}
+	case h.Reason == model.LockForChange:
+		return restart.Step(p)
 	case h.Reason == model.LockForDefrag && same:
 		return disrupt.Step(p, defrag.Disruption(p))
 	case h.Reason == model.LockForReboot && same:
@@ -105,6 +108,9 @@ func rebootSelf(p *know.Pass) disrupt.Disruption {
 // go down, even if it must first transfer the leadership.
 func rebootBlocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	if why, blocked := disrupt.Blocker(p, maxAge); blocked {
+		return why, true
+	}
+	if why, blocked := restart.Blocker(p, maxAge); blocked {
 		return why, true
 	}
 	// Do not check the leader while the pre-reboot scripts run. Otherwise a short election would
@@ -205,6 +211,9 @@ func lastCheck(p *know.Pass, w rebootCause) (model.Verdict, bool) {
 		return ver, true
 	}
 	if ver, blocked := disrupt.Blocker(p, p.Config.FreshWithin); blocked {
+		return ver, true
+	}
+	if ver, blocked := restart.Blocker(p, p.Config.FreshWithin); blocked {
 		return ver, true
 	}
 	return disrupt.NoOtherLeader(p)

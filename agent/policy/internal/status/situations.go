@@ -46,6 +46,7 @@ var situations = []Situation{
 	signs("DiskHangs", diskFails),
 	signs("ConfigNotRead", noStart),
 	signs("OutOfMemory", starved),
+	{"FailsWithChange", faultOf(model.ChangeFailed), faultCause, faultStep, changeFailed}, // a wrong version can look like damage
 	signs("FilesDamaged", noStart),
 	signs("EtcdCannotStart", noStart),
 	signs("EtcdFrozen", starved),
@@ -72,6 +73,7 @@ var situations = []Situation{
 	{"UnitKeepsFailing", faultOf(model.WarnEtcdFailing, model.WarnEtcdImageFailing, model.StartingEtcd), faultCause, faultStep, noStart},
 	{"CertificateUnusable", faultOf(model.WarnCertificateRejected, model.WarnCertificateInvalid, model.WarnCertificateExpiring), faultCause, faultStep, badCertificate},
 	{"ArchiveFails", faultOf(model.WarnActionFailing), faultCause, faultStep, diskFails},
+	{"ChangeFailed", changeComesFirst, faultCause, faultStep, changeFailed},
 	{"NodeCannotUseData", faultComesFirst(model.BlocksData), faultCause, faultStep, memberDown},
 	{"NodeCannotVote", faultComesFirst(model.BlocksMember), faultCause, faultStep, memberDown},
 	{"NodeCannotReboot", faultComesFirst(model.BlocksUpdates), faultCause, faultStep, nothingReboots},
@@ -190,4 +192,5 @@ const (
 	noUser         = "etcd-refuses-the-agent"
 	stateUnknown   = "the-state-is-unknown"
 	nothingReboots = "nothing-reboots"
+	changeFailed   = "a-change-has-failed"
 )

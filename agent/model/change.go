@@ -1,0 +1,137 @@
+package model
+
+import (
+	"strconv"
+	"time"
+)
+
+// Change describes how the next start of etcd on this node differs from the earlier ones. Its texts name
+// versions, variables and files, but no values, because the agent publishes them.
+type Change struct {
+	// Pending has the differences from the etcd that runs, such as "etcd 3.6.16" or "ETCD_SNAPSHOT_COUNT".
+	Pending []string
+	// Version is the version of etcd at its next start, or zero if it is unknown.
+	Version Version
+	// Unusable is why the next start cannot work, for example because the program does not run.
+	Unusable string
+	// OldEntries reports whether the next start would replay entries of etcd 3.5 that Version cannot read.
+	OldEntries bool
+
+	// Unproven has the differences from the etcd that has last served, and Served is its version. NoFallback
+	// is why the agent cannot start that etcd again, or empty if it can.
+	Unproven   []string
+	Served     Version
+	NoFallback string
+	// Failure is how the change has failed. It is set only while etcd runs after a [FallBack], and the unit
+	// still has that change.
+	Failure string
+	// RestartedFor is Holder.Since of the last [ApplyChange] after which systemd has started etcd.
+	RestartedFor time.Time
+}
+
+// CanFallBack reports whether the agent can start etcd without the change.
+func (c Change) CanFallBack() bool { return len(c.Unproven) > 0 && c.NoFallback == "" }
+
+// ProvenAfter is how long etcd must serve until its program and settings count as working.
+const ProvenAfter = 10 * time.Second
+
+// FirstWithoutV2 is the first version of etcd that panics at the entries of 3.5 in its log.
+var FirstWithoutV2 = Version{Major: 3, Minor: 7}
+
+// RestartRequest is the request of quorumd restart for the member of one instance.
+type RestartRequest struct {
+	Instance InstanceID
+	State    RequestState
+	// Always is set if the member must also restart without a pending change.
+	Always bool
+	// Err is why the request has failed.
+	Err string
+	// Revision is etcd's revision when the request last changed.
+	Revision int64
+}
+
+// RequestState is the state of a [RestartRequest].
+type RequestState string
+
+// The states, with the values that are stored in etcd.
+const (
+	RequestOpen      RequestState = "open"
+	RequestRestarted RequestState = "restarted"
+	RequestUnneeded  RequestState = "unneeded"
+	// RequestFailed stops the open requests of all members.
+	RequestFailed RequestState = "failed"
+)
+
+// RestartCommand applies the pending changes of all members.
+const RestartCommand = "quorumd restart --all"
+
+// RequestsLast is the time after which etcd deletes the requests of one quorumd restart. So a forgotten
+// request does not apply a later change.
+const RequestsLast = time.Hour
+
+// ApplyChange restarts etcd with the program and the settings that its unit has now. Its [Result] is an
+// [EtcdStart].
+type ApplyChange struct {
+	// Slot is Holder.Since of this node's slot of the lock.
+	Slot time.Time
+	// Version is the version that the rules have checked. The action fails if the unit has another one.
+	Version Version
+	// Initial are the members for etcd's initial-cluster.
+	Initial []InitialMember
+}
+
+func (ApplyChange) Kind() string { return "apply-change" }
+func (a ApplyChange) Key() string {
+	return a.Kind() + "/" + strconv.FormatInt(a.Slot.UnixMilli(), 10)
+}
+func (ApplyChange) ChangedSources() Sources {
+	return SetOf(SourceUnit, SourceData, SourceLocalEtcd, SourceChange)
+}
+func (ApplyChange) VoteCost() VoteCost { return CanCostVote }
+
+// FallBack starts etcd once with the program and the settings that have last served. The unit keeps its
+// change, so each later start tries it again. The action refuses data that etcd has changed for a newer version.
+type FallBack struct {
+	// Hangs allows the action to stop an etcd that runs. Otherwise the unit must be between two failed starts.
+	Hangs bool
+	// Cause describes the failure for operators.
+	Cause string
+}
+
+func (FallBack) Kind() string  { return "fall-back" }
+func (a FallBack) Key() string { return a.Kind() }
+func (FallBack) ChangedSources() Sources {
+	return SetOf(SourceUnit, SourceData, SourceLocalEtcd, SourceChange)
+}
+func (FallBack) VoteCost() VoteCost { return CanCostVote }
+
+// EndRestartRequest stores the result of this node's [RestartRequest], unless the request has another
+// revision by now.
+type EndRestartRequest struct{ Result RestartRequest }
+
+func (EndRestartRequest) Kind() string            { return "end-restart-request" }
+func (a EndRestartRequest) Key() string           { return a.Kind() }
+func (EndRestartRequest) ChangedSources() Sources { return SetOf(SourceLock) }
+func (EndRestartRequest) VoteCost() VoteCost      { return LeavesVotes }
+
+// OutgrowLog adds entries to the raft log that change no data. etcd 3.6 has no request for a snapshot on
+// disk, but writes one after a number of entries. From then on, a start no longer replays the entries of 3.5.
+// The task has an outcome only when it has reached its limit.
+type OutgrowLog struct{}
+
+func (OutgrowLog) task() {}
+
+// Key returns the key of the task's outcome.
+func (OutgrowLog) Key() string { return "outgrow-log" }
+
+// ChangeTracking is the part of [State] about changes of etcd.
+type ChangeTracking struct {
+	// RestartedSince is since when this node has waited for its member after the restart for a change.
+	// ServingSince is since when that member has served with all its links.
+	RestartedSince, ServingSince time.Time
+	// HealthySince is since when this node's member has been healthy.
+	HealthySince time.Time
+	// FallBacks counts the actions [FallBack] since the member last served. FellBack is when the last one ended.
+	FallBacks int
+	FellBack  time.Time
+}

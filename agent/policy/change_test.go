@@ -1,0 +1,77 @@
+package policy
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// TestRebootChecksNextStart checks which versions keep a node from the lock.
+func TestRebootChecksNextStart(t *testing.T) {
+	for _, c := range []struct {
+		runs, cluster, next string
+		change              model.Change
+		want                model.Reason
+	}{
+		{"3.5.35", "3.5.0", "3.6.16", model.Change{}, model.AcquiringLock},
+		{"3.6.16", "3.5.0", "3.5.35", model.Change{}, model.AcquiringLock},
+		{"3.5.35", "3.5.0", "", model.Change{}, model.AcquiringLock},
+		{"3.5.35", "3.5.0", "", model.Change{Unusable: "no program"}, model.ChangeUnsafe},
+		{"3.5.16", "3.5.0", "3.6.16", model.Change{}, model.ChangeUnsafe},
+		{"3.6.16", "3.5.0", "3.7.3", model.Change{}, model.ChangeUnsafe},
+		{"3.6.16", "3.6.0", "3.5.35", model.Change{}, model.ChangeUnsafe},
+		{"3.6.16", "", "3.7.3", model.Change{}, model.HealthUnknown},
+		{"3.6.16", "3.6.0", "3.7.3", model.Change{OldEntries: true}, model.OldLogEntries},
+	} {
+		v := updated()
+		own := v.Health[1]
+		own.Value.Version = c.runs
+		c.change.Version, _ = model.ParseVersion(c.next)
+		v.Health[1], v.ClusterVersion, v.Change = own, model.Observed(c.cluster, v.Now), model.Observed(c.change, v.Now)
+		if _, d := Next(withoutComparisons(), model.State{}, v); d.Verdicts[model.ConcernReboot].Reason != c.want {
+			t.Errorf("%+v: got %+v", c, d.Verdicts[model.ConcernReboot])
+		}
+		if c.change.OldEntries {
+			v.Outcomes[model.OutgrowLog{}.Key()] = model.Outcome{Failures: 1, LastErr: "no snapshot", Ended: v.Now}
+			_, d := Next(withoutComparisons(), model.State{}, v)
+			if !strings.Contains(d.Summary.Cause, "ETCD_SNAPSHOT_COUNT") || slices.Contains(d.Tasks, model.Task(model.OutgrowLog{})) {
+				t.Errorf("after the limit: got %q and the tasks %v, want advice and no further entries", d.Summary.Cause, d.Tasks)
+			}
+		}
+	}
+}
+
+// TestRestartNeedsLinks checks how a restart ends for a member that serves.
+func TestRestartNeedsLinks(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*model.View)
+		after  time.Duration
+		want   model.RequestState
+	}{
+		"all links":              {func(*model.View) {}, time.Minute, model.RequestRestarted},
+		"all links, too early":   {func(*model.View) {}, time.Second, ""},
+		"a link is missing":      {func(v *model.View) { reportLinks(v, 1, 2) }, time.Minute, ""},
+		"the other end lacks it": {func(v *model.View) { reportLinks(v, 3, 2) }, time.Minute, ""},
+		"the links are unknown":  {func(v *model.View) { v.Links.Forget() }, time.Minute, ""},
+		"a link stays missing":   {func(v *model.View) { reportLinks(v, 1, 2) }, time.Hour, model.RequestFailed},
+		"the change has no effect": {func(v *model.View) { v.Change.Value.Pending = []string{"the CA"} },
+			time.Minute, model.RequestFailed},
+	} {
+		v, since := steady(), t0.Add(-c.after)
+		v.Lock.Value.Holders = []model.Holder{{Instance: "i-1", Boot: "b", Reason: model.LockForChange, Phase: model.InProgress, Since: since, Revision: 7}}
+		v.Lock.Value.Restarts = []model.RestartRequest{{Instance: "i-1", State: model.RequestOpen, Revision: 5}}
+		v.Change = model.Observed(model.Change{RestartedFor: since}, v.Now)
+		reportLinks(&v, 1, 2, 3)
+		c.change(&v)
+		var st model.State
+		st.Change.RestartedSince, st.Change.ServingSince = since, since
+		_, d := Next(withoutComparisons(), st, v)
+		ver := d.Verdicts[model.ConcernReboot]
+		if end, ends := ver.Action.(model.EndRestartRequest); end.Result.State != c.want || !ends && ver.Action != nil {
+			t.Errorf("%s: got %+v, want the result %q", name, ver, c.want)
+		}
+	}
+}

@@ -1,0 +1,29 @@
+package advice
+
+import (
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/restart"
+)
+
+// changeFault returns the fault of a change that has failed on this node, or that would fail at the next start.
+func changeFault(p *know.Pass) model.Fault {
+	if c := p.View.Change.Value; c.Failure != "" {
+		return model.Fault{Urgency: model.BlocksUpdates, Reason: model.ChangeFailed, Cause: restart.FailureText(c),
+			Step: model.Decide("Undo or correct the change on all nodes, and run "+model.RestartCommand+". To read etcd's error, run on this node", EtcdJournal(p))}
+	}
+	if why, _ := restart.Obstacle(p); why.Reason == model.ChangeUnsafe {
+		return explained(model.BlocksUpdates, "this node does not restart etcd, and does not reboot", why)
+	}
+	return model.Fault{}
+}
+
+// failsWithChange returns the fault of an etcd that keeps failing, and has never served with its present unit.
+// It does not suggest that files are damaged.
+func failsWithChange(p *know.Pass) model.Fault {
+	what := restart.Brief(p.View.Change.Value.Unproven)
+	why, _ := whyUnitFails(p)
+	return model.Fault{Urgency: model.BlocksMember, Reason: model.ChangeFailed,
+		Cause: "etcd's unit keeps failing on this node (" + why + "), and has never served with " + what + restart.WhyNoFallback(p),
+		Step:  model.Decide("If that change is the cause, correct it, and etcd starts again. To read etcd's log, run on this node", EtcdJournal(p))}
+}

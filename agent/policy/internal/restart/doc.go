@@ -1,0 +1,9 @@
+// Package restart applies a change of etcd, such as a new version, a setting or a CA, to a running cluster.
+//
+//   - quorumd restart stores one request for each member in etcd. Each agent restarts only its own member,
+//     with the steps and the conditions of package disrupt. The leader is last (restart.go).
+//   - The node keeps the lock until its member has served for some seconds, with all its links (after.go).
+//   - A node stores its failure before it releases the lock. No request is carried out next to a failed one.
+//   - No restart, reboot or lock for an operator begins if the next start of etcd cannot work (unsafe.go).
+//   - If etcd does not start with a change, the agent starts it as it has last served (fallback.go).
+package restart

@@ -1,0 +1,149 @@
+package restart
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/waits"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/disrupt"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/verify"
+)
+
+// Track updates [model.RestartState].
+func Track(p *know.Pass) {
+	trackRestarted(p)
+	trackFallBacks(p)
+}
+
+// Step returns the next step for this node's request, or for the slot that it holds for one. The Reason is
+// Idle if there is neither.
+func Step(p *know.Pass) model.Verdict {
+	if h, restarted := restartedUnder(p); restarted {
+		return afterRestart(p, h)
+	}
+	ver := disrupt.Step(p, disrupt.Disruption{
+		LockReason: model.LockForChange, Text: purpose(p), StartReason: model.ApplyingChange,
+		OwnBlocker:    func() (model.Verdict, bool) { return notDue(p) },
+		OthersBlocker: func(maxAge time.Duration) (model.Verdict, bool) { return blocker(p, maxAge) },
+		Prepare:       func(model.Holder) (model.Verdict, bool) { return prepare(p) },
+		Do:            func(h model.Holder) model.Verdict { return restartNow(p, h) },
+	})
+	// Waiting does not end these two.
+	if r, open := openRequest(p); open && (ver.Reason == model.ChangeUnsafe || ver.Reason == model.ClusterTooSmall) {
+		return end(r, model.RequestFailed, string(ver.Reason)+": "+ver.Detail)
+	}
+	return ver
+}
+
+// purpose returns what a restart would change.
+func purpose(p *know.Pass) string {
+	return cmp.Or(Brief(p.View.Change.Value.Pending), "restart")
+}
+
+// openRequest returns the request for this node's member, if it is open.
+func openRequest(p *know.Pass) (model.RestartRequest, bool) {
+	for _, r := range p.View.Lock.Value.Restarts {
+		if r.Instance == p.View.Self.Instance {
+			return r, r.State == model.RequestOpen
+		}
+	}
+	return model.RestartRequest{}, false
+}
+
+// end returns the verdict that stores the result of a request.
+func end(r model.RestartRequest, state model.RequestState, err string) model.Verdict {
+	r.State, r.Err = state, err
+	return model.Verdict{Reason: model.ApplyingChange, Detail: cmp.Or(err, string(state)), Action: model.EndRestartRequest{Result: r}}
+}
+
+func hasFailed(r model.RestartRequest) bool { return r.State == model.RequestFailed }
+
+// notDue returns why this node does not ask for the lock now. It returns false if it does.
+func notDue(p *know.Pass) (model.Verdict, bool) {
+	r, open := openRequest(p)
+	if !open || slices.ContainsFunc(p.View.Lock.Value.Restarts, hasFailed) {
+		return model.Verdict{Reason: model.Idle}, true
+	}
+	if ver, unknown := p.TargetUnavailable(); unknown {
+		return ver, true
+	}
+	if why := p.CannotStartAgain(); why != "" {
+		return end(r, model.RequestFailed, why), true
+	}
+	if !r.Always && len(p.View.Change.Value.Pending) == 0 {
+		if !know.IsFresh(p, model.SourceChange, p.View.Change, p.Config.FreshWithin) {
+			return readingUnit(p), true
+		}
+		return end(r, model.RequestUnneeded, ""), true
+	}
+	if others := othersFirst(p); others != "" {
+		return model.Verdict{Reason: model.AwaitLock, Detail: "this node's member leads, so it restarts after " + others}, true
+	}
+	return model.Verdict{}, false
+}
+
+// othersFirst names the voters with an open request if this node's member leads. The leadership then moves
+// only once, and to a member that has proven the change.
+func othersFirst(p *know.Pass) string {
+	if _, held := p.OwnLock(); held || p.View.Health[p.Own].Value.Leader != p.Own {
+		return ""
+	}
+	var names []string
+	for _, r := range p.View.Lock.Value.Restarts {
+		isOther := r.Instance != p.View.Self.Instance && p.List.HasInstance(r.Instance)
+		if isOther && r.State == model.RequestOpen {
+			names = append(names, string(r.Instance))
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// blocker returns why this node's member must not restart now. It returns false if it can.
+func blocker(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
+	if ver, blocked := Blocker(p, maxAge); blocked {
+		return ver, true
+	}
+	return disrupt.Blocker(p, maxAge)
+}
+
+// prepare returns what to do before the slot is marked as in progress. It returns false if nothing is left.
+func prepare(p *know.Pass) (model.Verdict, bool) {
+	if ver, due := verify.BeforeStop(p); due {
+		return ver, true
+	}
+	return disrupt.NoOtherLeader(p)
+}
+
+// restartNow checks everything once more, and restarts etcd.
+func restartNow(p *know.Pass, h model.Holder) model.Verdict {
+	ver, blocked := lastCheck(p)
+	if !blocked {
+		return model.Verdict{Reason: model.ApplyingChange, Detail: purpose(p),
+			Action: model.ApplyChange{Slot: h.Since, Version: p.View.Change.Value.Version, Initial: p.InitialMembers()}}
+	}
+	if ver.Action != nil || disrupt.KeepDespite(p, ver, waits.BlockedLimit) {
+		return ver
+	}
+	// An earlier agent process has possibly begun the restart.
+	if u := p.View.Unit; !u.Known() || u.Value.Job {
+		return ver
+	}
+	return disrupt.ReleaseBecause(h, ver)
+}
+
+func lastCheck(p *know.Pass) (model.Verdict, bool) {
+	if u := p.View.Unit.Value; u.Active == "deactivating" || u.Queued() {
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "systemd stops or restarts etcd"}, true
+	}
+	if ver, blocked := notDue(p); blocked {
+		return ver, true
+	}
+	if ver, blocked := blocker(p, p.Config.FreshWithin); blocked {
+		return ver, true
+	}
+	return disrupt.NoOtherLeader(p)
+}
