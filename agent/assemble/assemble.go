@@ -58,7 +58,10 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Se
 	if err := n.addBackups(ctx, all, self, p); err != nil {
 		return err
 	}
-	unit := n.addEtcdDeps(all, self, p)
+	unit, changes := n.addEtcdDeps(all, self, p)
+	if err := changes.Keep(ctx); err != nil {
+		return err
+	}
 	unit.UpdateAddresses(ctx)
 	if err := unit.RemoveNewState(ctx); err != nil {
 		return err
@@ -69,7 +72,7 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Se
 
 // addEtcdDeps adds the dependencies that observe and control etcd on this node. It changes nothing
 // on the node.
-func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Unit {
+func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*member.Unit, *member.Changes) {
 	unit := p.unit
 	unit.Machine = func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }
 	all.Certs = n.certs.CheckMember(all.Certs, n.cfg.Certificates.CA != "", unit)
@@ -91,7 +94,9 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) *member.Un
 	all.Links = member.LinkReader{Client: p.client, MetricsURL: ports.Metrics}
 	all.Vitals = &member.Sampler{Client: p.client, Unit: unit}
 	all.PeerURLs = member.PeerURLChecker{Self: self, Advertised: unit.AdvertisedPeerURLs, IsLocal: static.IsLocal, Routes: unit.Routes(), Host: p.node().Host}
-	return unit
+	changes := member.NewChanges(unit, member.Changer{Client: p.client, Backups: &n.backups})
+	all.Changes = changes
+	return unit, changes
 }
 
 // addWorkerDeps adds the dependencies of a node without etcd. If the configuration has no

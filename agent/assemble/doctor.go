@@ -95,7 +95,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	if n.cfg.Worker() {
 		n.addWorkerDeps(ctx, g, &all, p)
 	} else {
-		unit = n.addEtcdDeps(&all, self, p)
+		unit, _ = n.addEtcdDeps(&all, self, p)
 	}
 	once := agent.New(agent.Options{Self: self, Policy: n.cfg.Policy(), Endpoints: n.cfg.Etcd.Endpoints,
 		ClientURL: n.cfg.Etcd.ClientURL, Record: rec, Log: n.log}, all)

@@ -45,6 +45,7 @@ type Agent struct {
 	Backup  MakeBackup
 	Defrags RequestDefrags
 
+	Restarts    RequestRestarts
 	Certificate NoteCertificate
 	// QuietWarnings returns the warnings that only quorumd doctor shows.
 	QuietWarnings func() []model.Warning
@@ -101,6 +102,7 @@ func NewServer(a Agent) *http.Server {
 	mux.HandleFunc("POST /v1/requests", func(w http.ResponseWriter, r *http.Request) { serveRequest(w, r, a.Submit) })
 	mux.HandleFunc("POST /v1/backups", func(w http.ResponseWriter, r *http.Request) { serveBackup(w, r, a.Backup) })
 	mux.HandleFunc("POST /v1/defrags", func(w http.ResponseWriter, r *http.Request) { serveDefrags(w, r, a.Defrags) })
+	mux.HandleFunc("POST /v1/restarts", func(w http.ResponseWriter, r *http.Request) { serveRestarts(w, r, a.Restarts) })
 	mux.HandleFunc("POST /v1/certificates", func(w http.ResponseWriter, r *http.Request) { serveCertificate(w, r, a.Certificate) })
 	mux.HandleFunc("GET /v1/locks", func(w http.ResponseWriter, r *http.Request) { serveLocks(w, r, a.Locks) })
 	mux.HandleFunc("GET /v1/quiet-warnings", func(w http.ResponseWriter, _ *http.Request) { serveQuietWarnings(w, a.QuietWarnings) })

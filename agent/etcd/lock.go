@@ -75,6 +75,7 @@ type lockView struct {
 	leaving      queueView
 	queue        queueView
 	defrags      []model.DefragRequest
+	restarts     []model.RestartRequest
 	pause        model.Pause
 }
 
@@ -178,7 +179,7 @@ func (v *queueView) waiters() (ws []model.Waiter) {
 func (v *lockView) lock(group string) model.Lock {
 	l := model.Lock{
 		Group: group, Revision: v.rev, Slots: v.slots, LastAcquired: v.lastAcquired,
-		LeaveQueue: v.leaving.waiters(), Queue: v.queue.waiters(), Defrags: v.defrags, Pause: v.pause,
+		LeaveQueue: v.leaving.waiters(), Queue: v.queue.waiters(), Defrags: v.defrags, Restarts: v.restarts, Pause: v.pause,
 	}
 	for _, h := range v.holders {
 		l.Holders = append(l.Holders, h.Holder)
@@ -275,7 +276,7 @@ func (c *Client) readOps(known positions) []clientv3.Op {
 		clientv3.OpGet(k.tails(), clientv3.WithPrefix()),
 	}
 	if c.cfg.Group == model.MembersGroup {
-		ops = append(ops, clientv3.OpGet(k.defragRequests(), clientv3.WithPrefix()))
+		ops = append(ops, clientv3.OpGet(k.defragRequests(), clientv3.WithPrefix()), clientv3.OpGet(k.restartRequests(), clientv3.WithPrefix()))
 	} else {
 		ops = append(ops, clientv3.OpGet(k.slots()))
 	}
@@ -346,6 +347,8 @@ func (v *lockView) addKey(k keys, group string, kv *mvccpb.KeyValue) error {
 		v.lastAcquired = kv.ModRevision
 	case kind == "holders":
 		err = v.addHolder(name, kv)
+	case kind == "restart":
+		v.restarts = append(v.restarts, decodeRestart(name, kv))
 	case kind == "defrag":
 		v.defrags = append(v.defrags, model.DefragRequest{Instance: model.InstanceID(name), Err: string(kv.Value)})
 	case kind == "tail" && (name == string(leavingQueue) || name == string(mainQueue)):

@@ -55,6 +55,8 @@ type Unit struct {
 	BeforeStart func(context.Context) error
 	// HasNewConfig reports whether quorumd.yaml has changed etcd's settings since the agent read it. It can be nil.
 	HasNewConfig func() bool
+	// OtherChanges names what else waits for a restart of the running etcd, such as a CA. It can be nil.
+	OtherChanges func(context.Context) []string
 	failures     unitFailures
 	crashes      unitCrashes
 	// DirChosen is set if an operator has named Config.DataDir, even if it equals the default.

@@ -174,9 +174,8 @@ func (a adoptedUnit) withOwnFeatures(name, value string) string {
 // restart returns the step that restarts etcd. If etcd does not start again, the node keeps the lock,
 // so the same command stops no other member.
 func (a adoptedUnit) restart() string {
-	restart := shell.Command("systemctl restart", a.cfg.Unit)
 	if a.tooSmall {
-		return "restart etcd, which interrupts a cluster of this size: " + restart
+		return "restart etcd, which interrupts a cluster of this size: " + shell.Command("systemctl restart", a.cfg.Unit)
 	}
-	return "restart etcd under the lock: quorumd lock acquire --reason settings --wait 30m && " + restart + " && quorumd lock release"
+	return "restart etcd under the lock: quorumd restart"
 }

@@ -17,7 +17,7 @@ func TestAdviceForAdoptedMember(t *testing.T) {
 	const (
 		withFile   = "a file with variables"
 		withConfig = "a configuration file"
-		locked     = "; then restart etcd under the lock: quorumd lock acquire --reason settings --wait 30m && systemctl restart etcd-member.service && quorumd lock release"
+		locked     = "; then restart etcd under the lock: quorumd restart"
 		allKeys    = "compaction: 1h, corruption_checks: true, quota: 1GiB"
 	)
 	for _, c := range []struct {

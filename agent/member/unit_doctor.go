@@ -78,7 +78,7 @@ func (u *Unit) settingsNotInEffect(ctx context.Context) (out []string) {
 		}
 	}
 	if len(differ) > 0 {
-		out = append(out, "etcd runs without the configured value of "+strings.Join(differ, ", ")+"; to apply it under the lock, run: systemctl restart quorumd; then: quorumd reboot --reason settings")
+		out = append(out, "etcd runs without the configured value of "+strings.Join(differ, ", ")+"; to apply it under the lock, run on each node: systemctl restart quorumd; then on one: "+model.RestartCommand)
 	}
 	return out
 }

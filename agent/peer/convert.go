@@ -98,6 +98,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 	s.Etcd.Crashes = v.Unit.Value.Crashes // also while systemd does not respond
 	s.Etcd.Health = fromHealth(v.LocalHealth)
 	s.Etcd.LocalEtcd, s.Etcd.Vitals = fromLocalEtcd(v), ownVitals(v)
+	s.Etcd.Change = fromChange(v.Change)
 	s.Etcd.Links, s.Etcd.WrongPeerURL = fromLinks(v), WrongPeerURL(v.WrongPeerURL)
 	if v.Record.Instance == v.Self.Instance {
 		s.Restart = fromRestart(v.Record.Restart)
@@ -110,6 +111,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 	}
 	if v.Members.Ever() {
 		s.Members = fromMembers(v.Members.Value, v.Health, d.Verify.Findings)
+		s.addChanges(v)
 	}
 	if v.Lock.Ever() {
 		s.Lock = FromLockAt(v.Lock.Value, v.Now)
@@ -308,7 +310,7 @@ func fromMembers(l model.MemberList, health map[model.MemberID]model.Fact[model.
 
 // FromLock converts a lock for the status.
 func FromLock(l model.Lock) *Lock {
-	out := &Lock{Group: l.Group, Slots: l.Slots, Pause: fromPause(l.Pause)}
+	out := &Lock{Group: l.Group, Slots: l.Slots, Pause: fromPause(l.Pause), Restarts: fromRestartRequests(l.Restarts)}
 	for _, d := range l.Defrags {
 		out.Defrags = append(out.Defrags, Defrag{Instance: string(d.Instance), Error: limitText(d.Err)})
 	}

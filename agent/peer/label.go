@@ -38,7 +38,7 @@ func (s Status) lockTopic(reason model.Reason) string {
 		return "defrag"
 	case purpose == model.LockForRejoin:
 		return "rejoin"
-	case purpose == model.LockForRestart:
+	case purpose == model.LockForRestart, purpose == model.LockForChange, reason == model.ApplyingChange, reason == model.ChangeFailed:
 		return "restart"
 	}
 	return "reboot"

@@ -24,6 +24,7 @@ func (s Status) Peer() model.Peer {
 	// An etcd that runs has data, even if its agent does not know the directory.
 	p.HasData = s.HasData == nil || *s.HasData || s.Etcd.Unit == nil || p.Etcd.Running
 	p.Capacity = s.capacity()
+	p.Change = s.change()
 	p.Writes = s.writes()
 	p.BackupRole, p.Backup = s.backups()
 	p.NamedBackup, p.Log, p.NoBackupRoom = s.namedBackup(), s.log(), s.noBackupRoom()

@@ -149,6 +149,8 @@ type Etcd struct {
 	Links *Links `json:"links,omitempty"`
 	// Vitals is missing on a worker, and for an agent of an older release.
 	Vitals *Vitals `json:"vitals,omitempty"`
+	// Change is missing if the agent cannot read etcd's unit, or is of an older release.
+	Change *Change `json:"change,omitempty"`
 	// WrongPeerURL is set only if the member's peer URL does not lead to this node.
 	WrongPeerURL WrongPeerURL `json:"wrong_peer_url,omitzero"`
 }
@@ -367,6 +369,8 @@ type Member struct {
 	HealthError string  `json:"health_error,omitempty"`
 	// Data is "wrong" or "disputed" if the member's data differs from that of another one. Otherwise it is empty.
 	Data model.DataState `json:"data,omitempty"`
+	// Change is missing unless the member's own agent reports it.
+	Change *Change `json:"change,omitempty"`
 }
 
 // Lock is the lock of one group of nodes. A node holds it while it reboots or leaves. In the status
@@ -380,6 +384,8 @@ type Lock struct {
 	// Defrags contains the members that quorumd defrag --all has not defragmented yet, or could not
 	// defragment.
 	Defrags []Defrag `json:"defrags,omitempty"`
+	// Restarts has the requests of the last quorumd restart.
+	Restarts []RestartRequest `json:"restarts,omitempty"`
 	// Pause is missing unless reboots are paused.
 	Pause *Pause `json:"pause,omitempty"`
 }

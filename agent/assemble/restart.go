@@ -1,0 +1,17 @@
+package assemble
+
+import (
+	"context"
+
+	"github.com/quorumd/quorumd/agent/control"
+)
+
+// requestRestarts implements [control.RequestRestarts].
+func (n *node) requestRestarts(ctx context.Context, all bool) (control.Restarts, error) {
+	client := n.etcd.Load()
+	if client == nil {
+		return control.Restarts{}, errTooEarly
+	}
+	ids, joined, err := client.RequestRestarts(ctx, all)
+	return control.Restarts{Instances: ids, Joined: joined}, err
+}

@@ -1,0 +1,74 @@
+package member
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/world/fakesystemd"
+	"github.com/quorumd/quorumd/units"
+)
+
+type fixedVersion string
+
+func (v fixedVersion) Version(context.Context) (string, error) { return string(v), nil }
+
+// watch returns the observer of a new agent process.
+func (h unitHost) watch() *Changes {
+	h.t.Helper()
+	c := NewChanges(h.Unit, Changer{})
+	if err := c.Keep(h.t.Context()); err != nil {
+		h.t.Fatal(err)
+	}
+	return c
+}
+
+func (h unitHost) wantPending(c *Changes, want ...string) model.Change {
+	h.t.Helper()
+	got, err := c.Observe(h.t.Context(), false)
+	if err != nil || !slices.Equal(got.Pending, want) {
+		h.t.Fatalf("got %+v and the error %v, want the pending changes %q", got, err, want)
+	}
+	return got
+}
+
+// TestFallbackLastsForOneStart also checks that each new agent process knows what runs.
+func TestFallbackLastsForOneStart(t *testing.T) {
+	const quota = "ETCD_QUOTA_BACKEND_BYTES"
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sh", "-c", "printenv " + quota + " && exit 1; exec /bin/sleep 1000"}})
+	h.Version = fixedVersion("3.6.16")
+	h.start()
+	c := h.watch()
+	h.wantPending(c)
+	c.starts.Served = c.starts.Running // as if it had served
+	c.save()
+	h.restartAgent("quota: 3GiB")
+	c = h.watch()
+	if !h.wantPending(c, quota).CanFallBack() {
+		t.Error("a new setting has no fallback")
+	}
+	if err := c.FallBack(t.Context(), model.FallBack{}); err == nil || !strings.Contains(err.Error(), "started etcd again") {
+		t.Errorf("the fallback next to a running etcd: got %v, want a refusal", err)
+	}
+	fails := func() {
+		if err := h.Conn.Restart(t.Context(), h.Config.Unit); err != nil {
+			t.Fatal(err)
+		}
+		h.await(units.UnitState.Failed)
+	}
+	fails()
+	if err := c.FallBack(t.Context(), model.FallBack{Cause: "exit status 1"}); err != nil {
+		t.Fatal(err)
+	}
+	if got := h.wantPending(h.watch(), quota); got.Failure != "exit status 1" {
+		t.Errorf("got the failure %q, want the cause of the fallback", got.Failure)
+	}
+	h.restartAgent("")
+	if got := h.wantPending(h.watch()); got.Failure != "" {
+		t.Errorf("got the failure %q after the undo, want none", got.Failure)
+	}
+	h.restartAgent("quota: 3GiB")
+	fails()
+}

@@ -1,0 +1,65 @@
+package peer
+
+import "github.com/quorumd/quorumd/agent/model"
+
+// Change is what waits for a restart of a node's etcd.
+type Change struct {
+	// Pending names each difference between the etcd that runs and its next start.
+	Pending []string `json:"pending,omitempty"`
+}
+
+// RestartRequest is an operator's request to restart the member of an instance.
+type RestartRequest struct {
+	Instance string `json:"instance"`
+	// State is "open", "restarted", "unneeded" or "failed".
+	State model.RequestState `json:"state"`
+	Error string             `json:"error,omitempty"`
+}
+
+// maxPending limits the differences in a status.
+const maxPending = 12
+
+// fromChange returns nil if the agent does not know what waits for a restart.
+func fromChange(f model.Fact[model.Change]) *Change {
+	if !f.Known() {
+		return nil
+	}
+	return &Change{Pending: limitPending(f.Value.Pending)}
+}
+
+func limitPending(all []string) (out []string) {
+	for i, name := range all {
+		if i == maxPending {
+			return append(out, "…")
+		}
+		out = append(out, limitTo(name, maxText/4))
+	}
+	return out
+}
+
+// change returns nil if the other agent reports none.
+func (s Status) change() *model.Change {
+	if s.Etcd.Change == nil {
+		return nil
+	}
+	return &model.Change{Pending: limitPending(s.Etcd.Change.Pending)}
+}
+
+// addChanges adds to each member what its own agent reports.
+func (s *Status) addChanges(v model.View) {
+	for i := range s.Members.List {
+		m := &s.Members.List[i]
+		if f := v.Peers[model.InstanceID(m.Instance)]; m.Instance == s.Instance {
+			m.Change = s.Etcd.Change
+		} else if f.Known() && f.Value.Change != nil {
+			m.Change = &Change{Pending: f.Value.Change.Pending}
+		}
+	}
+}
+
+func fromRestartRequests(all []model.RestartRequest) (out []RestartRequest) {
+	for _, r := range all {
+		out = append(out, RestartRequest{Instance: string(r.Instance), State: r.State, Error: limitTo(r.Err, maxSummary)})
+	}
+	return out
+}
