@@ -152,7 +152,7 @@ e2e-repeat: build etcd
 # Boots the user data with the real Ignition and cloud-init, and runs etcd with Docker and podman. The
 # first run builds a second file system for the hosts, with 750 MB of Debian's packages.
 .PHONY: systems-check
-systems-check: etcd
+systems-check: etcds
 	test/world/systemdlab/prepare.sh --full
 	@test/world/iam/prepare.sh || test $$? = 3
 	@test/ignition/build.sh >/dev/null

@@ -28,6 +28,7 @@ var nodeColumns = []struct {
 	{"MEMBER", true, report.memberRole},
 	{"HEALTH", true, report.memberHealth},
 	{"LEADER", true, report.leads},
+	{"VERSION", true, report.memberVersion},
 	{"AGE", true, func(r report, n nodeRow) string { return r.age(n.member) }},
 	{"DOING", false, func(r report, n nodeRow) string { return r.activity(n.id) }},
 }

@@ -19,6 +19,7 @@ func (u *ui) report(r report, verbose bool) error {
 		return err
 	}
 	u.printSituation(r.Cluster, shortened)
+	u.printPending(r)
 	u.newestComparison(r.Self)
 	u.newestBackup(r.Self, r.missingBackup)
 	for _, o := range r.Others {

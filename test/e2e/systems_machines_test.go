@@ -104,7 +104,8 @@ func (o *ownMachines) useCluster() {
 		o.t.Errorf("the script has restarted etcd: its runs were %s, and are %s", before, after)
 	}
 	o.all[2].await("journalctl --unit quorumd --priority debug..debug --quiet | grep -m1 .")
-	o.all[2].run(o.typed(machinesPage, "--reason update"))
+	o.types(restartAll)
+	o.all[2].run("quorumd restart")
 	o.awaitHealthy()
 
 	o.t.Log("a node loses its data")

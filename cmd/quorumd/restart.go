@@ -1,0 +1,184 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/sleep"
+)
+
+func (a *app) restartCommand() *cobra.Command {
+	var socket string
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "restart",
+		Short: "Restart etcd under the lock, to apply a new version, a setting or a CA",
+		Long: `Restart etcd on this node, as soon as the node holds the lock and all other voters are healthy.
+
+With --all, the agents restart each member for which 'quorumd status' shows a pending change,
+one after the other, and the leader last. The next member follows when the last one has served
+for ten seconds, with all its links. The first failure stops the change.
+
+The agent refuses a version that cannot run in the cluster. If etcd does not start with a
+change, the agent starts it again as it has last served, where that is possible.
+
+The command waits for the result. If you interrupt it, the agents continue for up to an hour.
+Run it again to see their progress, or to continue after you have corrected a failure.`,
+		Example: `  quorumd restart --all
+  quorumd restart`,
+		Args: cobra.NoArgs,
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "restart all members with a pending change, one after the other")
+	socketFlag(cmd, &socket)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		path := a.controlPath(socket)
+		return explainUnreachable(path, a.restartMembers(cmd.Context(), control.NewClient(path), all))
+	}
+	return cmd
+}
+
+const (
+	// restartEvery is how often restartMembers reads the progress.
+	restartEvery = time.Second
+	// agentsWithin is how long an agent can take to know the others, for example after the script of init has restarted them.
+	agentsWithin = 20 * time.Second
+)
+
+// restartMembers requests the restart of this node's member, or of all members with a pending change, and
+// waits for the results.
+func (a *app) restartMembers(ctx context.Context, agent *control.Client, all bool) error {
+	if err := awaitAgents(ctx, agent, all); err != nil {
+		return err
+	}
+	request, err := agent.RequestRestarts(ctx, all)
+	if err != nil {
+		return err
+	}
+	if request.Joined {
+		a.ui.say("An earlier restart is still under way, so this command joins it.")
+	}
+	a.ui.say("The agents restart one member at a time. They continue if you interrupt this command.")
+	progress := restartProgress{app: a, left: request.Instances, shown: map[model.InstanceID][]string{}}
+	for answered := time.Now(); len(progress.left) > 0; {
+		if !sleep.For(ctx, restartEvery) {
+			return context.Cause(ctx)
+		}
+		locks, err := agent.Locks(ctx)
+		if !errors.Is(err, peer.ErrUnreachable) {
+			answered = time.Now()
+		} else if time.Since(answered) > agentsWithin {
+			return err
+		}
+		status, _ := agent.Status(ctx) // after an error, the members are unknown
+		i := slices.IndexFunc(locks, func(l peer.Lock) bool { return l.Group == model.MembersGroup })
+		if i < 0 { // etcd can be unavailable, for example while its only member restarts
+			progress.showWait(ctx, status, model.InstanceID(status.Instance))
+		} else if err := progress.update(ctx, status, locks[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitAgents returns an error unless each agent that must act can do so. The agent of an earlier release
+// would never end its request.
+func awaitAgents(ctx context.Context, agent *control.Client, all bool) error {
+	for until := time.Now().Add(agentsWithin); ; {
+		s, err := agent.Status(ctx)
+		if errors.Is(err, peer.ErrUnreachable) {
+			return err
+		}
+		if err == nil {
+			err = missingAgents(s, all)
+		}
+		if err == nil || time.Now().After(until) || !sleep.For(ctx, statusPoll) {
+			return err
+		}
+	}
+}
+
+func missingAgents(s peer.Status, all bool) error {
+	if s.Members.Voters() == 0 {
+		return errors.New("this node knows no members; to see why, run: quorumd status")
+	}
+	var missing []string
+	for _, m := range s.Members.List {
+		isNeeded := !m.Learner && (all || m.Instance == s.Instance)
+		if isNeeded && m.Change == nil && m.Instance != "" {
+			missing = append(missing, m.Instance)
+		}
+	}
+	if missing != nil {
+		return fmt.Errorf("nothing was restarted, because the agent of %s does not respond, or is of a release without this command; start or upgrade it, and run the command again",
+			strings.Join(missing, ", "))
+	}
+	return nil
+}
+
+// restartProgress follows the requests of one command.
+type restartProgress struct {
+	*app
+	left []model.InstanceID
+	// shown has the steps that were printed for each instance.
+	shown map[model.InstanceID][]string
+}
+
+// update prints what has happened. It returns an error if the change has stopped.
+func (p *restartProgress) update(ctx context.Context, status peer.Status, lock peer.Lock) error {
+	states := map[model.InstanceID]model.RequestState{}
+	for _, r := range lock.Restarts {
+		if states[model.InstanceID(r.Instance)] = r.State; r.State == model.RequestFailed {
+			return fmt.Errorf("the restart has failed on %s: %s; no further member restarts; to see what to do, run: quorumd status",
+				r.Instance, model.Naming(model.InstanceID(r.Instance), r.Error))
+		}
+	}
+	for _, id := range slices.Clone(p.left) {
+		var result string
+		switch holds := slices.ContainsFunc(lock.Holders, func(h peer.Holder) bool { return h.Instance == string(id) }); {
+		case states[id] == "":
+			return fmt.Errorf("the request for %s has ended without a result, because it is an hour old, etcd's database is full, or another command has replaced it; run the command again", id)
+		case states[id] == model.RequestUnneeded:
+			result = "nothing to apply"
+		case states[id] == model.RequestRestarted && !holds:
+			result = "restarted"
+		case hasLeft(status.Members, id):
+			result = "not needed, because its member has left the cluster"
+		default:
+			if holds || len(lock.Holders) == 0 || lock.Holders[0].Reason != string(model.LockForChange) {
+				p.showWait(ctx, status, id)
+			}
+			continue
+		}
+		fmt.Fprintf(p.ui.out, "%s: %s\n", clean(string(id)), result)
+		p.left = slices.DeleteFunc(p.left, func(o model.InstanceID) bool { return o == id })
+	}
+	return nil
+}
+
+// showWait prints what the agent of an instance does or waits for, if that is new.
+func (p *restartProgress) showWait(ctx context.Context, own peer.Status, id model.InstanceID) {
+	ctx, cancel := context.WithTimeout(ctx, 2*restartEvery)
+	defer cancel()
+	step := "its agent does not respond"
+	if s, err := p.statusOf(ctx, own, string(id)); err == nil {
+		ver := s.Verdict(string(model.ConcernReboot))
+		switch model.Reason(ver.Reason) {
+		case "", model.Idle, model.HealthUnknown, model.LockUnavailable, model.AcquiringLock, model.ReleasingLock, model.Busy, model.Refreshing:
+			return // these last for a moment
+		}
+		step = strings.TrimSuffix(strings.TrimPrefix(ver.Reason+": "+ver.Detail, string(model.ApplyingChange)+": "), ": ")
+	}
+	if !slices.Contains(p.shown[id], step) {
+		p.shown[id] = append(p.shown[id], step)
+		p.ui.say("  %s: %s", clean(string(id)), clean(step))
+	}
+}
