@@ -49,6 +49,8 @@ func (a *Agent) begin(ctx context.Context, d model.Decision) {
 	switch act := d.Action.(type) {
 	case model.StartEtcd, model.RestartEtcd, model.ApplyChange, model.FallBack, model.StopEtcd, model.ArchiveData, model.BuildEmpty: // systemd and the disk can be slow
 		timeout = stopTimeout
+	case model.RelieveLeader: // two calls wait for a slow disk
+		timeout = 2 * actionTimeout
 	case model.Defragment:
 		timeout = defragTimeout
 		if act.Offline { // this action starts etcd again when it is canceled
@@ -101,6 +103,8 @@ func target(act model.Action) string {
 	case model.RemoveMember:
 		return strings.TrimSpace(act.Member.String() + " " + string(act.Instance))
 	case model.MoveLeader:
+		return act.To.String()
+	case model.RelieveLeader:
 		return act.To.String()
 	case model.ReleaseLock:
 		return string(act.Instance)
@@ -223,6 +227,8 @@ func (a *Agent) perform(ctx context.Context, act model.Action) (detail string, e
 		return act.Cause, a.deps.Changes.FallBack(ctx, act)
 	case model.EndRestartRequest:
 		return cmp.Or(act.Result.Err, string(act.Result.State)), a.deps.Changes.EndRequest(ctx, act.Result)
+	case model.RelieveLeader:
+		return "", a.relieveLeader(ctx, act)
 	case model.EndDefragRequest:
 		return act.Err, a.deps.Members.EndDefragRequest(ctx, act.Err)
 	case model.EndNoSpace:
@@ -288,6 +294,14 @@ func (a *Agent) setSlots(ctx context.Context, n int) error {
 		return errors.New("this lock has a fixed number of slots")
 	}
 	return s.SetSlots(ctx, n)
+}
+
+func (a *Agent) relieveLeader(ctx context.Context, move model.RelieveLeader) error {
+	r, ok := a.deps.Lock.(LeaderReliever)
+	if !ok {
+		return errors.New("this lock cannot count moves of the leadership")
+	}
+	return r.RelieveLeader(ctx, move)
 }
 
 // finish records the outcome of an action. Then it immediately polls the sources that the action

@@ -181,6 +181,12 @@ type SlotSetter interface {
 	SetSlots(ctx context.Context, slots int) error
 }
 
+// LeaderReliever moves the leadership away from this node's slow member, and counts that next to the lock.
+// A slow member keeps the leadership unless the agent's Lock also implements LeaderReliever.
+type LeaderReliever interface {
+	RelieveLeader(ctx context.Context, move model.RelieveLeader) error
+}
+
 // Pauser changes the pause of reboots. `quorumd pause-reboots` only works if the agent's Lock also
 // implements Pauser.
 type Pauser interface {

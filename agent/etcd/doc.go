@@ -45,6 +45,8 @@
 //	tail/queue          queue is empty
 //	turn                the node that acquired a slot last
 //	pause               an operator's pause of reboots. It stays after its end
+//	leader-moves        how often the agents have moved the leadership away from a
+//	                    slow member
 //	defrag/<instance>   an operator's request to defragment the member of this
 //	                    instance, or the error of the attempt; plain text
 //

@@ -77,6 +77,7 @@ type lockView struct {
 	defrags      []model.DefragRequest
 	restarts     []model.RestartRequest
 	pause        model.Pause
+	moves        model.LeaderMoves
 }
 
 // holder is the holder of one slot, with the revisions of its key.
@@ -179,7 +180,7 @@ func (v *queueView) waiters() (ws []model.Waiter) {
 func (v *lockView) lock(group string) model.Lock {
 	l := model.Lock{
 		Group: group, Revision: v.rev, Slots: v.slots, LastAcquired: v.lastAcquired,
-		LeaveQueue: v.leaving.waiters(), Queue: v.queue.waiters(), Defrags: v.defrags, Restarts: v.restarts, Pause: v.pause,
+		LeaveQueue: v.leaving.waiters(), Queue: v.queue.waiters(), Defrags: v.defrags, Restarts: v.restarts, Pause: v.pause, Moves: v.moves,
 	}
 	for _, h := range v.holders {
 		l.Holders = append(l.Holders, h.Holder)
@@ -276,7 +277,8 @@ func (c *Client) readOps(known positions) []clientv3.Op {
 		clientv3.OpGet(k.tails(), clientv3.WithPrefix()),
 	}
 	if c.cfg.Group == model.MembersGroup {
-		ops = append(ops, clientv3.OpGet(k.defragRequests(), clientv3.WithPrefix()), clientv3.OpGet(k.restartRequests(), clientv3.WithPrefix()))
+		ops = append(ops, clientv3.OpGet(k.defragRequests(), clientv3.WithPrefix()), clientv3.OpGet(k.restartRequests(), clientv3.WithPrefix()),
+			clientv3.OpGet(k.leaderMoves()))
 	} else {
 		ops = append(ops, clientv3.OpGet(k.slots()))
 	}
@@ -343,6 +345,8 @@ func (v *lockView) addKey(k keys, group string, kv *mvccpb.KeyValue) error {
 		v.slotsMod = kv.ModRevision
 	case key == k.pause():
 		v.pause = decodePause(kv)
+	case key == k.leaderMoves():
+		v.moves = decodeMoves(kv)
 	case kind == "turn":
 		v.lastAcquired = kv.ModRevision
 	case kind == "holders":

@@ -32,6 +32,8 @@ type Lock struct {
 	Restarts []RestartRequest
 	// Pause is the operator's pause of reboots. It can have ended, see [Pause.Active].
 	Pause Pause
+	// Moves counts the moves of the leadership away from a slow member.
+	Moves LeaderMoves
 }
 
 // DefragRequest is a request to defragment the member of an instance (quorumd defrag --all).

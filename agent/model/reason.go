@@ -45,6 +45,8 @@ const (
 // Reasons of the topic "cluster maintenance".
 const (
 	NotCoordinator           Reason = "NotCoordinator"
+	SlowLeader               Reason = "SlowLeader"
+	SlowLeaderKept           Reason = "SlowLeaderKept"
 	WritingName              Reason = "WritingName"
 	WritingImage             Reason = "WritingImage"
 	WritingTag               Reason = "WritingTag"

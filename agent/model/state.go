@@ -159,6 +159,10 @@ type MaintainState struct {
 	Backups BackupTracking
 	// Log is the same for the uploads of the log. It stays zero without backup.log.
 	Log BackupTracking
+	// Moves limits the moves of the leadership away from a slow member.
+	Moves MoveTracking
+	// OutpacedSince is since when a quorum has been clearly faster than this node's member, or zero.
+	OutpacedSince time.Time
 }
 
 // RecoveryState is what package recovery remembers about a lost quorum.

@@ -28,6 +28,7 @@ var spared = map[point]string{
 	{"write-record", "restart of one member"}:         "electionSuites tests the restart of an etcd that does not respond",
 	{"set-slots", ""}:                                 "only the agents of workers take this action",
 	{"write-pause", ""}:                               "an operator repeats the request",
+	{"relieve-leader", ""}:                            "the move is counted before it begins, and the simulator ends agents at this action",
 	{"delete-pause", ""}:                              "an operator repeats the request",
 	{"read-log-end", ""}:                              "the action changes nothing",
 	{"find-backup", ""}:                               "the action changes nothing",

@@ -131,6 +131,10 @@ func (r recording) addFleet(t *testing.T, b build, keys []storedKey) {
 		c.link(b, holder)
 		keys = append(keys, c.keys("members/")...)
 	}
+	if _, err := os.Stat(filepath.Join(b.source, "agent/etcd/leader_moves.go")); err == nil {
+		c.countMove(b)
+		keys = append(keys, c.keys("lock/members/leader-moves")...)
+	}
 	if recovers {
 		c.loseQuorum(holder)
 		keys = append(keys, c.keys("recovered/")...)
@@ -208,6 +212,29 @@ func (c *cluster) link(b build, h *processhosts.Host) {
 	program := fmt.Sprintf(linkProgram, processhosts.Group, h.ID, h.ClientURL(), must(c.Members(c.ctx))(c.t)[h.ID].ID)
 	check(c.t, os.WriteFile(filepath.Join(b.source, "link.go"), []byte(program), 0o644))
 	must(output(c.ctx, b.source, nil, "go", "run", "link.go"))(c.t)
+}
+
+// moveProgram counts a move of the leadership with the release's own code. The leader stays the same.
+const moveProgram = `package main
+
+import ("context"; "github.com/quorumd/quorumd/agent/etcd"; "github.com/quorumd/quorumd/agent/model")
+
+func main() {
+	c, err := etcd.New(etcd.Config{Cluster: %q, Self: model.Self{Instance: %q}})
+	if err == nil {
+		err = c.RelieveLeader(context.Background(), model.RelieveLeader{ClientURL: %q, To: %d, Count: 2, LockRevision: 1 << 62})
+	}
+	if err != nil {
+		panic(err)
+	}
+}
+`
+
+func (c *cluster) countMove(b build) {
+	h := c.Host(must(c.Leader(c.ctx))(c.t))
+	program := fmt.Sprintf(moveProgram, processhosts.Group, h.ID, h.ClientURL(), must(c.Members(c.ctx))(c.t)[h.ID].ID)
+	check(c.t, os.WriteFile(filepath.Join(b.source, "move.go"), []byte(program), 0o644))
+	must(output(c.ctx, b.source, nil, "go", "run", "move.go"))(c.t)
 }
 
 // requestDefrags requests the defragmentation of all members, and does not wait for it.

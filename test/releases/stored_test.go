@@ -163,6 +163,11 @@ func lockShows(t *testing.T, l model.Lock, name []string, k storedKey) bool {
 	if name[0] == "defrag" {
 		return slices.ContainsFunc(l.Defrags, func(d model.DefragRequest) bool { return string(d.Instance) == name[1] })
 	}
+	if name[0] == "leader-moves" {
+		var want model.LeaderMoves
+		check(t, json.Unmarshal([]byte(k.Value), &want))
+		return l.Moves.Count == want.Count
+	}
 	if name[0] == "pause" {
 		var want model.Pause
 		check(t, json.Unmarshal([]byte(k.Value), &want))

@@ -99,6 +99,15 @@ const (
 	RepairAgain = 7 * 24 * time.Hour / speedUp
 )
 
+// The waits of a slow leader.
+const (
+	// MoveAgain is the pause between two moves of the leadership away from a slow member.
+	MoveAgain = 10 * time.Minute / speedUp
+	// MovesHelped is how long the cluster must have no slow leader until earlier moves no longer count. It is
+	// a whole day, so that the load of each day does not cause new moves.
+	MovesHelped = 24 * time.Hour / speedUp
+)
+
 // The waits before warnings and advice.
 const (
 	// JoinsWithin is how long operators are told to wait for a missing voter. A new instance usually

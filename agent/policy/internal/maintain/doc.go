@@ -7,6 +7,7 @@
 //     a terminated instance is released.
 //   - learner.go promotes a learner that has caught up, and removes one that makes no progress.
 //   - alarm.go ends the NOSPACE alarm when all databases are safely below their quotas.
+//   - slow_leader.go moves the leadership away from a slow member, with one limit for the whole cluster.
 //   - endpoint.go keeps the addresses of the serving voters in the DNS record for clients.
 //   - image.go writes the image for new instances.
 //   - backups.go chooses the node that uploads backups. The next node takes over if that agent is

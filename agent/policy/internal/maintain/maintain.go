@@ -27,9 +27,22 @@ func coordinatorElsewhere(p *know.Pass) bool {
 	return ok && selfIn && !leaderIn
 }
 
-// Decide returns the next step of the cluster maintenance, if this agent is the
-// coordinator.
+// Decide returns the next step of the cluster maintenance, or of the move of a slow leader.
 func Decide(p *know.Pass) model.Verdict {
+	ver := coordinate(p)
+	slow, isSlow := relieveLeader(p)
+	if !isSlow {
+		return ver
+	}
+	ver.Tasks = append(ver.Tasks, slow.Tasks...)
+	if slow.Action != nil || slices.Contains([]model.Reason{model.Idle, model.NotCoordinator, model.HealthUnknown}, ver.Reason) {
+		ver.Reason, ver.Detail, ver.Action = slow.Reason, slow.Detail, slow.Action
+	}
+	return ver
+}
+
+// coordinate returns the next step of the cluster maintenance, if this agent is the coordinator.
+func coordinate(p *know.Pass) model.Verdict {
 	steps := []clusterStep{removeDeadMembers, removeAbandoned, removeReplaced, removeStaleLocks, endAlarm,
 		fence.UpdateTag, handleLearner, reportMissingVoters, updateClientName, updateImage}
 	switch {

@@ -9,4 +9,5 @@ func Track(p *know.Pass) {
 	trackNotServing(p)
 	trackRelease(p)
 	trackBackups(p)
+	trackMoves(p)
 }
