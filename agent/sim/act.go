@@ -243,7 +243,7 @@ func (a *agent) effect(c *call) error {
 		if isLocal(act) {
 			return m.effectLocal(act, applied)
 		}
-		return a.effectEtcd(act, c.leader, applied)
+		return a.effectEtcd(c, applied)
 	}
 	return nil
 }
@@ -369,8 +369,9 @@ func (a *agent) effectAWS(act model.Action) {
 	}
 }
 
-// effectEtcd applies a request to etcd. The parameter leader is the leader when the agent sent it.
-func (a *agent) effectEtcd(act model.Action, leader model.MemberID, applied func()) error {
+// effectEtcd applies a request to etcd.
+func (a *agent) effectEtcd(call *call, applied func()) error {
+	act := call.act
 	removed := model.MemberID(0) // the member to remove, which cannot process its own removal
 	if r, ok := act.(model.RemoveMember); ok {
 		removed = r.Member
@@ -425,7 +426,12 @@ func (a *agent) effectEtcd(act model.Action, leader model.MemberID, applied func
 	case model.DeletePause:
 		return c.deletePause(act.Revision)
 	case model.MoveLeader:
-		return a.moveLeader(c, leader, act.To)
+		return a.moveLeader(c, call, call.leader, act.To)
+	case model.RelieveLeader:
+		if err := c.countMove(act); err != nil {
+			return err
+		}
+		return a.moveLeader(c, call, a.m.memberID(), act.To)
 	case model.AcquireLock:
 		return c.acquire(a, act, applied)
 	case model.MarkInProgress:
@@ -438,7 +444,7 @@ func (a *agent) effectEtcd(act model.Action, leader model.MemberID, applied func
 }
 
 // moveLeader transfers the leadership to a member. Any agent can send that request to the leader from.
-func (a *agent) moveLeader(c *cluster, from, id model.MemberID) error {
+func (a *agent) moveLeader(c *cluster, call *call, from, id model.MemberID) error {
 	to := c.find(id)
 	if c.leader == id {
 		return nil
@@ -446,6 +452,8 @@ func (a *agent) moveLeader(c *cluster, from, id model.MemberID) error {
 	if c.leader != from || !c.leaderReachable(a.m) || to == nil || !c.electable(to, c.side) || !c.host(from).linked(c.host(id)) {
 		return errLeader
 	}
+	_, counted := call.act.(model.RelieveLeader)
+	a.w.report(LeaderMoves{Cluster: c.id, From: c.host(from).id, To: c.host(id).id, Began: call.began, Differed: a.w.data.flaws > 0, Counted: counted})
 	c.saveIndex()
 	c.moveTo(id)
 	a.logf("leadership moves to %s", to.name)

@@ -132,7 +132,8 @@ type Checker struct {
 type clusterSeen struct {
 	ClusterIs
 	past    history[ClusterIs]
-	removed []removedSeen // the voters that were up when they were removed
+	removed []removedSeen   // the voters that were up when they were removed
+	moves   []time.Duration // the optional moves of the leadership since the last day without one
 }
 
 type removedSeen struct {
@@ -151,6 +152,7 @@ type instanceSeen struct {
 	inProgress  model.Action   // the action that has begun but not ended
 	reboot      rebootSeen
 	crashLoop   history[bool]
+	slow        history[bool]
 }
 
 // NewChecker returns a checker for agents with this configuration.

@@ -118,7 +118,7 @@ func (c *cluster) endCorruptAlarm() {
 func changesKey(act model.Action) bool {
 	switch act.(type) {
 	case model.AddLearner, model.LinkInstance, model.SaveReport, model.EndDefragRequest, model.EndRestartRequest, model.WritePause, model.DeletePause,
-		model.AcquireLock, model.MarkInProgress, model.ReleaseLock:
+		model.AcquireLock, model.MarkInProgress, model.ReleaseLock, model.RelieveLeader:
 		return true
 	}
 	return false

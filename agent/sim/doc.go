@@ -30,6 +30,10 @@
 // On half of the seeds, the scripts before a reboot drain the machine, until other scripts undo that (drain.go).
 // On half of them, an etcd sometimes crashes again and again (crashes.go).
 //
+// On a third of the seeds, disks are slow: for long, for a moment, in turn, most of them, or that of each leader
+// (slow.go). The agents then publish the times of their syncs through the real package vitals (vitals.go), and
+// check_slow.go judges each move of the leadership that only slowness explains.
+//
 // With Options.Recover, the members that remain after a loss of the quorum recover the cluster
 // (recovery.go). Such runs lose the quorum in one of two ways: EC2 terminates most instances at
 // once, or the group replaces all members except one, while that one is cut off from the others.

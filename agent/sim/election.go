@@ -78,6 +78,9 @@ func samePeer(a, b model.Peer) bool {
 	a.Verify.Own = a.Verify.Own.Rebased(a.Verify.Own.Began, b.Verify.Own.Began)
 	a.Origin.Age = b.Origin.Age
 	a.Links, b.Links = withoutAge(a.Links), withoutAge(b.Links)
+	if sameReport(a.Vitals, b.Vitals) {
+		a.Vitals = b.Vitals
+	}
 	return reflect.DeepEqual(a, b)
 }
 
@@ -193,6 +196,7 @@ func (w *world) hidePeerStatus(m *machine) {
 func (w *world) endFaults() {
 	w.repairUnits()
 	w.enlargeDisks()
+	w.endSlowDisks()
 	for _, c := range w.clusters {
 		c.unwedge()
 	}

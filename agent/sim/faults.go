@@ -170,6 +170,7 @@ func (w *world) scenario() {
 	w.schedulePauses()
 	w.scheduleDrains()
 	w.scheduleCrashLoops()
+	w.scheduleSlowDisks()
 	w.scheduleFullDatabases()
 	w.scheduleDataFaults()
 	w.scheduleSpace()

@@ -54,6 +54,20 @@ func (c *cluster) moveTo(id model.MemberID) {
 	}
 }
 
+// countMove simulates the transaction that comes before a transfer away from a slow member.
+func (c *cluster) countMove(act model.RelieveLeader) error {
+	switch l := c.lock; {
+	case c.noSpace:
+		return errNoSpace
+	case max(l.moves.Revision, l.lastAcquired, l.pause.Revision) > act.LockRevision:
+		return errCompare
+	}
+	c.rev++
+	c.lock.moves = model.LeaderMoves{Count: act.Count, Revision: c.rev}
+	c.lockChanged()
+	return nil
+}
+
 // leaderKnownTo returns the leader that the etcd process on a connected machine reports.
 func (c *cluster) leaderKnownTo(m *machine) model.MemberID {
 	if c.leader != 0 && c.w.now < c.learnedAt[m] {

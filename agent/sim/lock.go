@@ -15,6 +15,7 @@ type lock struct {
 	queue        []queueEntry // the entries of both queues, oldest first
 	lastAcquired int64        // the revision at which a node last acquired a slot
 	pause        pause
+	moves        model.LeaderMoves
 	defrags      []model.DefragRequest  // the requests of quorumd defrag --all
 	restarts     []model.RestartRequest // the requests of quorumd restart
 	// idleSince is when a slot became idle, see watchIdle. It is 0 if no slot is idle.
@@ -92,7 +93,7 @@ func (c *cluster) checkIdle(since, at time.Duration) {
 
 func (c *cluster) readLock() model.Lock {
 	l := model.Lock{Group: model.MembersGroup, Revision: c.rev, Slots: c.lock.slots, Holders: slices.Clone(c.lock.holders), LastAcquired: c.lock.lastAcquired,
-		Pause: c.lock.pause.Pause}
+		Pause: c.lock.pause.Pause, Moves: c.lock.moves}
 	l.Defrags, l.Restarts = slices.Clone(c.lock.defrags), slices.Clone(c.lock.restarts)
 	for _, p := range c.lock.queue {
 		w := model.Waiter{Instance: p.instance, Reason: p.task.Reason, Client: p.task.Client, Boot: p.boot, Revision: p.revision}

@@ -65,6 +65,7 @@ type agent struct {
 	opinion  model.Opinion
 	informed informed
 	drains   drainHistory
+	sampler  sampler
 	// readiness is published, too. bootstraps are the runs of quorumd bootstrap --fresh on the platform static.
 	readiness  model.Readiness
 	bootstraps []*bootstrapRequest

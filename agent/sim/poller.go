@@ -14,7 +14,9 @@ const unitInterval = 100 * time.Millisecond
 func (a *agent) pace(every [model.NumSources]time.Duration) {
 	every[model.SourceUnit], every[model.SourceCertificates] = unitInterval, 0
 	every[model.SourceRebooters], every[model.SourceLostState] = 0, 0
-	every[model.SourceVitals] = 0
+	if !a.w.disks.sampled {
+		every[model.SourceVitals] = 0
+	}
 	if !a.w.changes.enabled {
 		every[model.SourceChange] = 0
 	}
@@ -189,7 +191,7 @@ func (a *agent) poll(s model.Source, gen int) {
 // latency chooses at random how long an observation takes.
 func (a *agent) latency(s model.Source) time.Duration {
 	switch {
-	case s == model.SourceUnit || s == model.SourceData || s == model.SourceLocalEtcd || s == model.SourceLinks:
+	case model.SetOf(model.SourceUnit, model.SourceData, model.SourceLocalEtcd, model.SourceLinks, model.SourceVitals).Has(s):
 		return 0
 	case a.m.slow && !a.w.calm:
 		return a.m.delays.between(10*time.Millisecond, 2*time.Second)
@@ -200,8 +202,11 @@ func (a *agent) latency(s model.Source) time.Duration {
 }
 
 // mayDiffer reports whether the next poll can have another result although nothing has changed.
-// This happens while AWS throttles some of the calls.
+// This happens while AWS throttles some of the calls, and while vital signs follow a change.
 func (a *agent) mayDiffer(s model.Source) bool {
+	if s == model.SourceVitals {
+		return a.vitalsChange()
+	}
 	return a.w.throttled && model.SetOf(model.SourceGroup, model.SourceInstances, model.SourceStore, model.SourceRegion).Has(s)
 }
 

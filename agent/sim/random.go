@@ -31,8 +31,9 @@ const (
 
 // These purposes have fixed numbers, so that a new purpose above does not change their streams.
 const (
-	forDrains  purpose = 100 // whether scripts drain the machines, and the times of drainFaults
-	forCrashes purpose = 101 // the times of crashFaults
+	forDrains    purpose = 100 // whether scripts drain the machines, and the times of drainFaults
+	forCrashes   purpose = 101 // the times of crashFaults
+	forSlowDisks purpose = 165 // the times of slowFaults
 )
 
 // newStream returns a seed's stream with the number n for a purpose.

@@ -75,6 +75,7 @@ func (w *world) staticScenario() {
 	w.schedulePauses()
 	w.scheduleDrains()
 	w.scheduleCrashLoops()
+	w.scheduleSlowDisks()
 	w.scheduleDataFaults()
 	w.scheduleSpace()
 	w.at(time.Hour, w.operate)

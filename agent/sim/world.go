@@ -141,6 +141,7 @@ type world struct {
 
 	quotas   quotas
 	space    spaceWorld
+	disks    diskSpeeds
 	backups  backupStore
 	log      storedLog
 	tags     tagFaults
@@ -344,4 +345,5 @@ func (w *world) touch(sources ...model.Source) {
 // touchEtcd makes all agents read etcd's state again.
 func (w *world) touchEtcd() {
 	w.touch(model.SourceMembers, model.SourceHealth, model.SourceLocalEtcd, model.SourceLinks, model.SourceLock, model.SourceVersions)
+	w.speedsChanged()
 }
