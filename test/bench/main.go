@@ -12,6 +12,8 @@
 //	         the completed hook
 //	stall    how long a client waits for a write while the leader's node leaves, and after the
 //	         leader's etcd is killed
+//	slow     how long a write on the other members takes two minutes after the leader's disk has
+//	         become slow; needs strace
 //	connected
 //	         how long a client with one connection waits for a write while its member's node leaves
 //	idle     AWS calls of idle agents with backups, a DNS name and certificates; size of the binary
@@ -109,6 +111,7 @@ var parts = []struct {
 	{"booted", measureBooted},
 	{"leave", measureLeave},
 	{"stall", measureStall},
+	{"slow", measureSlow},
 	{"connected", measureConnected},
 	{"replace", measureReplace},
 	{"lock", measureLock},

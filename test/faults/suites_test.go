@@ -44,7 +44,7 @@ func suites() []suite {
 			{name: "a node terminated after its proposal", run: terminateAtRecord("proposal")},
 			{name: "a node terminated after the agreement", run: terminateAtRecord("commitment")},
 		}},
-		refusedSuite(),
+		refusedSuite(), slowLeaderSuite,
 		{name: "a name for clients", cfg: withName, waits: true, scenarios: []scenario{
 			{name: "all three nodes replaced, one after the other", within: 4 * time.Minute, run: replaceAllBehindName},
 			{name: "Route 53 refuses the record", within: 3 * time.Minute, run: nameRefused},
