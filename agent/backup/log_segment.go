@@ -50,6 +50,8 @@ type segmentHeader struct {
 	// Member and Etcd name the source of the entries and of the marks.
 	Member model.MemberID `json:"member"`
 	Etcd   string         `json:"etcd"`
+	// Late reports whether the entries up to the first mark are [logentry.Entry.Late].
+	Late bool `json:"late,omitempty"`
 }
 
 // Segment is what the name of a segment says.
@@ -104,13 +106,14 @@ type LogWriter struct {
 func (s *Store) AppendLog(r LogRange, member model.MemberID, etcd string) (*LogWriter, error) {
 	encoder, err := newEncoder(nil)
 	return &LogWriter{store: s, dir: r.dir(), encoder: encoder, sum: sha256.New(),
-		header: segmentHeader{segmentVersion, r.Cluster, r.Name, r.End.Sum, member, etcd}}, err
+		header: segmentHeader{segmentVersion, r.Cluster, r.Name, r.End.Sum, member, etcd, false}}, err
 }
 
 // Add adds the next entry to the open segment, and reports whether the segment is full.
 func (w *LogWriter) Add(e logentry.Entry) (full bool, err error) {
 	b := w.scratch[:0]
 	if w.out == nil {
+		w.header.Late = e.Late
 		line, err := json.Marshal(w.header)
 		if err != nil {
 			return false, err
@@ -174,6 +177,7 @@ func (s *Store) readSegment(ctx context.Context, r LogRange, g Segment, buffer *
 		if e, err = logentry.Read(in); err != nil || e.Index != g.First+uint64(len(entries)) {
 			return nil, "", damaged("has other entries than its name says")
 		}
+		e.Late, h.Late = h.Late, h.Late && e.Revision == 0
 	}
 	if e.Index != g.Last.Index || e.Term != g.Last.Term || e.Revision != g.Last.Revision || !e.Read.Equal(g.Last.Time) || e.Sum() != g.Sum {
 		return nil, "", damaged("has another last entry than its name says")

@@ -23,6 +23,9 @@ import (
 // ErrGap means that a member's log lacks the next entry. Another member can still have it.
 var ErrGap = errors.New("the log of this node's member lacks the next entry")
 
+// lateAfter is well above the usual time between two calls of [Follower.Poll].
+const lateAfter = 5 * time.Second
+
 // Follower reads the committed entries of a running member. It takes no lock, and keeps no file open,
 // so it never delays etcd.
 type Follower struct {
@@ -32,6 +35,7 @@ type Follower struct {
 	next      uint64 // the first index that Poll has not passed on
 	// waiting has the entries from next on. A new leader can still replace them.
 	waiting []logentry.Entry
+	polled  time.Time // when Poll has last reached the end of the log
 
 	markKey      []byte
 	markRevision int64
@@ -85,6 +89,7 @@ func (f *Follower) Poll(visit func(logentry.Entry) error) error {
 		case errors.Is(err, fs.ErrNotExist), err == nil && at < 0:
 			return fmt.Errorf("%w: etcd has purged %s", ErrGap, f.path)
 		case err != nil || at == len(all)-1:
+			f.polled = time.Now()
 			return err
 		case torn != nil:
 			return fmt.Errorf("%w: %w", ErrGap, torn)
@@ -171,6 +176,7 @@ func (f *Follower) addEntry(raw *raftpb.Entry) (committed uint64, err error) {
 		return 0, fmt.Errorf("%w: entry %d follows entry %d", ErrGap, e.Index, f.End())
 	}
 	e.Read = time.Now().UTC().Truncate(time.Millisecond).Add(time.Millisecond)
+	e.Late = time.Since(f.polled) > lateAfter
 	if e.Data, err = withoutSecrets(e); err != nil {
 		return 0, err
 	}
