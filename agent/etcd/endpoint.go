@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/url"
 	"time"
@@ -102,6 +103,7 @@ func (c *Client) dial(rawURL string, ping time.Duration) (*endpoint, error) {
 		DialKeepAliveTimeout: 3 * time.Second,
 		MaxUnaryRetries:      1, // a single attempt, because this package tries other endpoints itself
 		DialOptions:          opts,
+		MaxCallSendMsgSize:   math.MaxInt32, // only etcd knows how large a value may be
 	}
 	if e.cl, err = clientv3.New(cfg); err != nil {
 		return nil, fmt.Errorf("endpoint %s: %w", rawURL, err)
