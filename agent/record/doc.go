@@ -8,6 +8,7 @@
 //	was-adopted      the node's name, after it has given up an adopted member
 //	crashes.json     how often etcd has crashed of late
 //	served.json      the program and the settings with which etcd runs, and has last served
+//	uploaders.json   which nodes have uploaded the log, if each can have its own backups
 //	lock             held by the running agent, so that only one uses the directory
 //
 // The record is saved before the action that depends on it. When [Store.Save] returns, the record
