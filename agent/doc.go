@@ -63,6 +63,9 @@
 //	agent/reserve                    keeps quorumd's files from taking the space that etcd needs
 //	agent/internal/logentry          the entries of the stored log
 //	agent/internal/replay            turns a snapshot and the log into a later snapshot
+//	agent/internal/mistakes          finds the deletions in the log that belong together
+//	agent/internal/keypattern        the patterns with which operators select keys
+//	agent/internal/undelete          writes deleted keys back to a running cluster
 //	agent/restore                    quorumd restore, which needs no agent
 //	agent/restore/internal/source    turns its argument into a checked snapshot
 //	agent/restore/internal/unpack    finds the snapshot in a compressed file or an archive

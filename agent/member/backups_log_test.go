@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -88,8 +89,9 @@ func TestLogIsExact(t *testing.T) {
 	for target, want := range truths {
 		l.wantSame(target.String(), l.at(target), want)
 	}
-	found, err := l.replays.Deletions(l.ctx, l.id, time.Time{}, 10)
-	if err != nil || len(found) != 1 || found[0] != (rebuild.Deletion{Time: found[0].Time, Revision: revision + 1, Keys: deleted.Deleted, User: "app", Key: "/app/"}) {
+	found, unread := l.deletions(replay.Witness{}, revision+1)
+	found = slices.DeleteFunc(found, func(m replay.Mistake) bool { return m.Keys < 10 || m.Requests > 1 })
+	if err := unread.Err(); err != nil || len(found) != 1 || found[0].Deletion != (rebuild.Deletion{Time: found[0].Time, Revision: revision + 1, Keys: deleted.Deleted, User: "app", Key: "/app/"}) {
 		t.Errorf("got the deletions %+v, error %v; want %d keys below /app/ by app at revision %d", found, err, deleted.Deleted, revision+1)
 	}
 	if v, err := l.replays.Verify(l.ctx, got(l.store.Newest(l.ctx, l.id)), true); err != nil || v.To == "" || v.End.Revision != revision+1 {
@@ -97,31 +99,6 @@ func TestLogIsExact(t *testing.T) {
 	}
 	if spans := got(replay.Spans(l.ctx, l.store, 0)); len(spans) != 1 || spans[0].ToRevision != revision+1 {
 		t.Errorf("got the spans %v, want one up to revision %d", spans, revision+1)
-	}
-}
-
-// TestLogDeletions finds the keys that a transaction or a lease has deleted.
-func TestLogDeletions(t *testing.T) {
-	t.Parallel()
-	l := newLogLab(t, 1)
-	c, u := l.client(l.member(0), ""), l.uploader(l.member(0)).start().sync()
-	lease := got(c.Grant(l.ctx, 3600)).ID
-	for i := range 3 {
-		got(c.Put(l.ctx, fmt.Sprint("/leased", i), "", clientv3.WithLease(lease)))
-	}
-	l.puts(c, "/a/", 1)
-	revision := l.puts(c, "/b/", 4)
-	nested := clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpDelete("/b/", clientv3.WithPrefix())}, nil)
-	got(c.Txn(l.ctx).Then(clientv3.OpDelete("/a/0"), nested).Commit())
-	got(c.Revoke(l.ctx, lease))
-	u.sync()
-	found := got(l.replays.Deletions(l.ctx, l.id, time.Time{}, 2))
-	for i := range found {
-		found[i].Time = time.Time{}
-	}
-	want := []rebuild.Deletion{{Revision: revision + 1, Keys: 5, Key: "/b/"}, {Revision: revision + 2, Keys: 3, Lease: fmt.Sprintf("%016x", int64(lease))}}
-	if !reflect.DeepEqual(found, want) {
-		t.Errorf("got the deletions %+v, want %+v", found, want)
 	}
 }
 

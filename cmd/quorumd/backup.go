@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ import (
 func (a *app) backupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "Make, list, check, export and prune backups of etcd",
+		Short: "Make, list, check, export and prune backups of etcd, and undo a delete",
 		Long: `One agent of the cluster uploads snapshots of etcd to backup.url, at the interval that
 backup.every sets. If the data has not changed since the last snapshot, the agent uploads
 the next one only after a day. The agents delete old snapshots only if backup.keep,
@@ -31,17 +32,18 @@ keep_hourly, keep_daily or keep_weekly is set. With backup.log.every, an agent a
 etcd's log, from which 'backup export' and 'quorumd restore' get the data of any moment.
 
 'backup now' sends a request to the agent of this node. The other subcommands read
-backup.url themselves, so they also work on machines without an agent.`,
+backup.url themselves, so they also work on machines without an agent. If the store lacks a
+part of what they were asked for, they name that part, and exit with 6.`,
 		Example: `  quorumd backup now
   quorumd backup list
   quorumd backup verify
   quorumd backup prune --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usageError{errors.New("a subcommand is required: now, list, verify, deletions, export or prune")}
+			return usageError{errors.New("a subcommand is required: now, list, verify, deletions, undelete, export or prune")}
 		},
 	}
-	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupDeletionsCommand(), a.backupExportCommand(), a.backupPruneCommand())
+	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupDeletionsCommand(), a.backupUndeleteCommand(), a.backupExportCommand(), a.backupPruneCommand())
 	return cmd
 }
 
@@ -116,18 +118,16 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 		if err != nil {
 			return err
 		}
-		if cfg := a.runningConfig(); from == "" || from == cfg.Backup.URL {
-			a.warnOfMissingBackup(cmd.Context(), cfg, 0)
-		}
+		unread := a.witness(cmd.Context(), from).unreadEnd(cmd.Context(), store, id)
 		if log {
-			return a.ui.listSpans(cmd.Context(), store, id, output.value)
+			return cmp.Or(a.ui.listSpans(cmd.Context(), store, id, output.value), unread)
 		}
 		list, err := store.List(cmd.Context(), id, limit)
 		if err != nil && len(list) == 0 {
 			return err
 		}
 		if output.value == "json" {
-			return errors.Join(a.ui.json(list), err)
+			return cmp.Or(errors.Join(a.ui.json(list), err), unread)
 		}
 		defer a.ui.saySpans(cmd.Context(), store, id)
 		header, rows := []string{"NAME", "TIME (UTC)", "SIZE", "ETCD", "VOTERS", "DATA", "FINAL"}, make([][]string, len(list))
@@ -141,7 +141,7 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 				rows[i] = append(rows[i], compressedSize(s))
 			}
 		}
-		return errors.Join(table(a.ui.out, header, rows), err)
+		return cmp.Or(errors.Join(table(a.ui.out, header, rows), err), unread)
 	}
 	return cmd
 }
@@ -176,6 +176,10 @@ need temporary files, of three times the snapshot's size.`,
 		if err != nil {
 			return err
 		}
+		var unread error
+		if len(args) == 0 {
+			unread = a.witness(cmd.Context(), from).unreadEnd(cmd.Context(), store, 0)
+		}
 		s, err := chosenSnapshot(cmd.Context(), store, args)
 		if err != nil {
 			return err
@@ -190,7 +194,7 @@ need temporary files, of three times the snapshot's size.`,
 		a.ui.say("The snapshot is complete.")
 		a.ui.sayStanding(s)
 		err = a.verifyLog(cmd.Context(), store, s, len(args) == 0)
-		return errors.Join(a.ui.snapshot(output.value, s), err)
+		return cmp.Or(errors.Join(a.ui.snapshot(output.value, s), err), unread)
 	}
 	return cmd
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/agent/etcd/rebuild"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 )
@@ -26,8 +25,11 @@ ordinary snapshot of etcd, with the keys, revisions, leases and users of that mo
 command changes neither the cluster nor the store. It needs backup.log.every, except with --latest.
 
 With --revision, the command writes exactly that moment, or fails. With --time, it writes what
-an agent had read by then, or fails. With --latest, it uses as much of the log as is whole, and
-warns if that is not all.`,
+an agent had read by then, or fails. With --latest, it uses as much of the log as is whole.
+
+If the file can lack writes of that moment, the command still writes it, names these writes,
+and exits with 6. That happens if the log is damaged, if another node has its end, or if the
+time is only an estimate.`,
 		Example: `  quorumd backup export --revision 1819 before.db
   quorumd backup export --time 2026-12-27T08:43:29Z before.db
   quorumd backup export --url s3://bucket/etcd --latest newest.db`,
@@ -47,17 +49,20 @@ warns if that is not all.`,
 		if err != nil {
 			return err
 		}
+		seen := a.witness(cmd.Context(), from)
+		unread := seen.unreadFor(cmd.Context(), store, *m)
 		r, err := restore.Export(cmd.Context(), a.runningConfig(), store, *m, args[0], a.step)
 		if err != nil {
-			return err
+			return seen.withOtherNodes(err)
 		}
+		unread = errors.Join(r.Unread.Err(), unread)
 		a.ui.sayReplayed(r)
 		result := exportResult{args[0], r.Base.Cluster, r.Base.Name, cmp.Or(r.At.Revision, r.Base.Revision), cmp.Or(r.At.Time, r.Base.Time).UTC(), r.Warning}
 		if output.value == "json" {
-			return a.ui.json(result)
+			return cmp.Or(a.ui.json(result), unread)
 		}
 		_, err = fmt.Fprintf(a.ui.out, "%s (cluster %s, revision %d)\n", clean(result.File), result.Cluster, result.Revision)
-		return err
+		return cmp.Or(err, unread)
 	}
 	return cmd
 }
@@ -74,9 +79,6 @@ type exportResult struct {
 
 // sayReplayed says where the data of a replay ends, and what the log has added.
 func (u *ui) sayReplayed(r restore.Replayed) {
-	if r.Warning != "" {
-		u.say("warning: %s", clean(r.Warning))
-	}
 	if r.At.Index == 0 {
 		u.say("The data is that of %s. The log adds nothing to it.", clean(r.Base.Name))
 		return
@@ -113,72 +115,6 @@ func (a *app) sayLaterLog(ctx context.Context, s backup.Snapshot) {
 	if end := a.logAfter(ctx, s); end.Revision > s.Revision {
 		a.ui.say("The stored log has %s more, up to %s. To get these writes, too, use --latest instead of the name.", gain(s, end), end)
 	}
-}
-
-func (a *app) backupDeletionsCommand() *cobra.Command {
-	var from, cluster string
-	var since time.Duration
-	var least int64
-	cmd := &cobra.Command{
-		Use:   "deletions",
-		Short: "Show when, by which user and at which revision many keys were deleted",
-		Long: `Replay the stored log, and list each request that has deleted many keys. The revision before
-the one in the list is the last one with these keys. KEY is the key or the prefix in the request,
-or the lease with which the keys have ended. USER is empty without etcd's authentication.
-
-The command needs backup.log.every. It changes neither the cluster nor the store.`,
-		Example: `  quorumd backup deletions
-  quorumd backup deletions --since 48h --min-keys 1`,
-		Args: cobra.NoArgs,
-	}
-	output := outputFlag(cmd, "table", "json")
-	urlFlag(cmd, &from)
-	clusterFlag(cmd, &cluster)
-	cmd.Flags().DurationVar(&since, "since", 2*time.Hour, "how far to look back")
-	cmd.Flags().Int64Var(&least, "min-keys", 10, "list only requests that have deleted at least this many keys")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		ctx, cfg := cmd.Context(), a.runningConfig()
-		if since <= 0 || least < 1 {
-			return usageError{errors.New("--since and --min-keys must be positive, for example --since 2h --min-keys 10")}
-		}
-		id, err := parseCluster(cluster)
-		if err != nil {
-			return err
-		}
-		store, err := a.backupStore(ctx, from)
-		if err != nil {
-			return err
-		}
-		if id, err = restore.ClusterOfLog(ctx, cfg, store, id, a.step); err != nil {
-			return err
-		}
-		found, err := restore.Replayer(cfg, store, a.step).Deletions(ctx, id, time.Now().Add(-since), least)
-		switch {
-		case err != nil && len(found) == 0:
-			return err
-		case output.value == "json":
-			return errors.Join(a.ui.json(append([]rebuild.Deletion{}, found...)), err)
-		case len(found) == 0:
-			a.ui.say("The stored log of the last %s has no request that has deleted %d keys or more. To see more, use --since or --min-keys.", since, least)
-			return nil
-		}
-		return errors.Join(a.ui.deletions(found), err)
-	}
-	return cmd
-}
-
-func (u *ui) deletions(found []rebuild.Deletion) error {
-	rows := make([][]string, len(found))
-	for i, d := range found {
-		what := fmt.Sprintf("%.100q", d.Key)
-		if d.Lease != "" {
-			what = "lease " + d.Lease
-		}
-		rows[i] = []string{d.Time.Format(time.RFC3339), strconv.FormatInt(d.Revision, 10), strconv.FormatInt(d.Keys, 10), cmp.Or(d.User, "-"), what}
-	}
-	err := table(u.out, []string{"TIME", "REVISION", "KEYS", "USER", "KEY"}, rows)
-	u.say("To get the data from before the last one, run: quorumd backup export --revision %d before.db", found[len(found)-1].Revision-1)
-	return err
 }
 
 // listSpans prints the parts of the log that can be restored.

@@ -7,6 +7,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/restore"
 )
 
 // Exit codes. The root command's help documents these codes, and scripts depend on them.
@@ -17,6 +18,7 @@ const (
 	exitUnreachable = 3 // the agent cannot be reached
 	exitRefused     = 4 // the agent refused the request
 	exitUnhealthy   = 5 // for 'quorumd status': the cluster is not ok; for 'quorumd verify': the data differs
+	exitIncomplete  = 6 // done, but the backup store lacks a part of what the command was asked for
 )
 
 // usageError is an error in the command line or the configuration.
@@ -40,6 +42,8 @@ func exitCode(err error) int {
 		return exitUnreachable
 	case errors.Is(err, control.ErrRefused):
 		return exitRefused
+	case errors.As(err, new(restore.Unread)), errors.As(err, new(newerBackupError)):
+		return exitIncomplete
 	case errors.As(err, &state):
 		return state.code
 	}

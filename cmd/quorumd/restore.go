@@ -115,11 +115,12 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 		}
 		return a.backupStore(ctx, url)
 	}
+	seen, unread := a.unreadBeforeRestore(ctx, o)
 	a.step("checking the snapshot")
 	r, err := assemble.PlanRestore(ctx, cfg, o)
 	if err != nil {
 		a.warnOfMissingBackup(context.WithoutCancel(ctx), cfg, 0) // the check fails for the name of that backup
-		return err
+		return seen.withOtherNodes(err)
 	}
 	defer r.Close()
 	a.warnOfMissingBackup(ctx, cfg, r.Contents.Revision)
@@ -136,6 +137,7 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 	a.ui.sayRestored(r.Backup, len(r.Contents.Corrupt) > 0)
 	if o.Moment != nil {
 		a.ui.sayReplayed(r.Replayed)
+		a.ui.warnOf(errors.Join(r.Replayed.Unread.Err(), unread))
 	} else {
 		a.sayLaterLog(ctx, r.Backup)
 	}

@@ -67,22 +67,30 @@ type childJob struct {
 	Forward *Forward `json:",omitempty"`
 }
 
+// childOutput is one message of a replay. The last one has the result.
+type childOutput struct {
+	Changes []Change   `json:",omitempty"`
+	Result  *Forwarded `json:",omitempty"`
+}
+
 // RunChild runs the replay in a child process, for the same reasons as the function [RunChild]. It reads
-// entries until the replay needs no more.
+// entries until the replay needs no more. With f.Watch, it calls f.Changed in another goroutine.
 func (f Forward) RunChild(ctx context.Context, entries iter.Seq[logentry.Entry]) (result Forwarded, err error) {
 	job, err := json.Marshal(childJob{Forward: &f})
 	if err != nil {
 		return result, err
 	}
-	cmd, out := childCommand(ctx, "100"), new(bytes.Buffer)
-	cmd.Stdout = out
+	cmd := childCommand(ctx, "100")
+	out, errOut := cmd.StdoutPipe()
 	pipe, err := cmd.StdinPipe()
-	if err == nil {
+	if err = errors.Join(err, errOut); err == nil {
 		err = cmd.Start()
 	}
 	if err != nil {
 		return result, fmt.Errorf("replay the log: %w", err)
 	}
+	read := make(chan error, 1)
+	go func() { read <- errors.Join(f.readOutput(out, &result), out.Close()) }()
 	// A write fails only if the child has ended, and then its result tells why.
 	in := bufio.NewWriterSize(pipe, 64<<10)
 	_, _ = in.Write(job)
@@ -92,13 +100,31 @@ func (f Forward) RunChild(ctx context.Context, entries iter.Seq[logentry.Entry])
 		}
 	}
 	_, _ = in.Flush(), pipe.Close()
+	unread := <-read
 	if err = cmd.Wait(); err == nil {
-		return result, json.Unmarshal(out.Bytes(), &result)
+		return result, unread
 	}
 	if failure := cmd.Failure(); failure != "" {
 		err = childError(failure)
 	}
 	return result, fmt.Errorf("replay the log: %w", cmp.Or(context.Cause(ctx), err))
+}
+
+// readOutput reads the messages of a replay up to its result.
+func (f Forward) readOutput(out io.Reader, result *Forwarded) error {
+	for messages := json.NewDecoder(out); ; {
+		var m childOutput
+		if err := messages.Decode(&m); err != nil {
+			return fmt.Errorf("read the result of the replay: %w", err)
+		}
+		if m.Result != nil {
+			*result = *m.Result
+			return nil
+		}
+		for _, c := range m.Changes {
+			f.Changed(c)
+		}
+	}
 }
 
 // childError is the text of an error in the child process.

@@ -73,13 +73,18 @@ func digestsOf(ctx context.Context, tx *bbolt.Tx) (map[string]digest, error) {
 	return all, nil
 }
 
+// compactedIn returns the revision of the last compaction, even if that has not ended yet, or 0.
+func compactedIn(tx *bbolt.Tx) int64 {
+	if at := tx.Bucket(schema.Meta.Name()).Get(schema.ScheduledCompactKeyName); at != nil {
+		return mvcc.BytesToRev(at).Main
+	}
+	return 0
+}
+
 // digestOfKeys covers each revision that a client can read. It leaves out the others, because a snapshot
 // can be from the middle of a compaction.
 func digestOfKeys(ctx context.Context, tx *bbolt.Tx) (d digest, err error) {
-	var compacted int64
-	if at := tx.Bucket(schema.Meta.Name()).Get(schema.ScheduledCompactKeyName); at != nil {
-		compacted = mvcc.BytesToRev(at).Main
-	}
+	compacted := compactedIn(tx)
 	last := map[string]digest{} // of each key at the compaction
 	var kv mvccpb.KeyValue
 	err = tx.Bucket(schema.Key.Name()).ForEach(func(revision, value []byte) error {

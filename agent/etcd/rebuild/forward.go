@@ -12,9 +12,7 @@ import (
 	"runtime"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/cindex"
-	"go.etcd.io/etcd/server/v3/lease"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/quorumd/quorumd/agent/internal/logentry"
@@ -37,8 +35,9 @@ type Forward struct {
 	Index    uint64
 	Revision int64
 	Time     time.Time
-	// MinDeleted is the number of keys from which on a request is a [Deletion], or 0 for none.
-	MinDeleted int64
+	// Watch makes the replay call Changed for each request up to Forwarded.Confirmed that has changed keys.
+	Watch   bool
+	Changed func(Change) `json:"-"`
 }
 
 // Forwarded is the result of a [Forward].
@@ -55,35 +54,21 @@ type Forwarded struct {
 	Later uint64
 	// Stopped is why the replay could not continue, or empty.
 	Stopped string
-	// Deletions ends at Confirmed.
-	Deletions []Deletion
-}
-
-// Deletion is a request that has deleted keys.
-type Deletion struct {
-	Time time.Time `json:"time"`
-	// Revision is the first revision without the keys.
-	Revision int64 `json:"revision"`
-	Keys     int64 `json:"keys"`
-	// User is empty without authentication, and if a lease has expired.
-	User string `json:"user"`
-	// Key is the key or the beginning of the range in the request. Lease is set instead if the keys have
-	// ended with a lease.
-	Key   string `json:"key,omitempty"`
-	Lease string `json:"lease,omitempty"`
+	// Base is what the snapshot shows about earlier deletions. It is set only with Forward.Watch.
+	Base Past
 }
 
 // forwarding is the state of a replay.
 type forwarding struct {
 	Forward
-	db          *database
-	at, saved   model.LogPoint
-	later       uint64
-	unconfirmed []Deletion
-	result      Forwarded
+	db        *database
+	at, saved model.LogPoint
+	later     uint64
+	watcher   *watcher // nil without Forward.Watch
+	result    Forwarded
 }
 
-// run applies the entries from in, and writes the result to out as JSON.
+// run applies the entries from in, and writes each [childOutput] to out as JSON.
 func (f Forward) run(ctx context.Context, in io.Reader, out io.Writer) error {
 	// A replay makes much garbage, so with a small database the collector would run all the time. It counts
 	// this slice as live data. Nothing touches its pages, so they need no memory.
@@ -95,6 +80,12 @@ func (f Forward) run(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err := checkSupported(c.Version); err != nil {
 		return err
 	}
+	var past Past
+	if f.Watch {
+		if past, err = pastOf(f.Base); err != nil {
+			return err
+		}
+	}
 	if err := os.Truncate(f.Base, c.Size-sha256.Size); err != nil {
 		return err
 	}
@@ -103,14 +94,20 @@ func (f Forward) run(ctx context.Context, in io.Reader, out io.Writer) error {
 		return err
 	}
 	r := &forwarding{Forward: f, db: db, at: model.LogPoint{Term: c.Term, Index: c.Applied, Revision: db.kv.Rev(), Time: f.Taken}}
-	r.result.Confirmed = r.at
-	if err := errors.Join(r.applyAll(ctx, bufio.NewReaderSize(in, 64<<10)), db.close()); err != nil {
+	r.result.Confirmed, r.result.Base = r.at, past
+	if f.Watch {
+		r.watcher, err = watch(ctx, db, out)
+	}
+	if err == nil {
+		err = r.applyAll(ctx, bufio.NewReaderSize(in, 64<<10))
+	}
+	if err := errors.Join(err, db.close()); err != nil {
 		return err
 	}
 	if r.isConfirmed() {
 		r.result.Saved = r.saved
 	}
-	return json.NewEncoder(out).Encode(r.result)
+	return json.NewEncoder(out).Encode(childOutput{Result: &r.result})
 }
 
 func (r *forwarding) isConfirmed() bool {
@@ -147,7 +144,6 @@ func (r *forwarding) apply(e logentry.Entry) error {
 	if e.Index != r.at.Index+1 || e.Term < r.at.Term {
 		return fmt.Errorf("entry %d of term %d cannot follow entry %d of term %d", e.Index, e.Term, r.at.Index, r.at.Term)
 	}
-	d := r.endsWithLease(e)
 	request, result, err := r.db.applyEntry(&raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: new(raftpb.EntryType(e.Type)), Data: e.Data})
 	if err != nil {
 		return err
@@ -158,10 +154,9 @@ func (r *forwarding) apply(e logentry.Entry) error {
 	before := r.at.Revision
 	r.at = model.LogPoint{Term: e.Term, Index: e.Index, Revision: r.db.kv.Rev(), Time: e.Read}
 	switch {
-	case r.at.Revision > before && r.MinDeleted > 0:
-		d.add(request.DeleteRange, request.Txn, result.Resp)
-		if d.Time, d.Revision, d.User = e.Read, r.at.Revision, request.Header.GetUsername(); d.Keys >= r.MinDeleted {
-			r.unconfirmed = append(r.unconfirmed, d)
+	case r.at.Revision > before && r.Watch:
+		if err := r.watcher.add(r.at, request, result.Resp); err != nil {
+			return err
 		}
 	case before == r.Revision && r.at.Revision == before && changesWithoutRevision(e):
 		r.later = e.Index
@@ -173,7 +168,9 @@ func (r *forwarding) apply(e logentry.Entry) error {
 		return fmt.Errorf("the replay has revision %d at entry %d, but etcd had revision %d", r.at.Revision, e.Index, e.Revision)
 	}
 	r.result.Confirmed, r.result.Later = r.at, r.later
-	r.result.Deletions, r.unconfirmed = append(r.result.Deletions, r.unconfirmed...), nil
+	if r.Watch {
+		return r.watcher.confirm()
+	}
 	return nil
 }
 
@@ -184,36 +181,6 @@ func changesWithoutRevision(e logentry.Entry) bool {
 		return false
 	}
 	return Writes(e)
-}
-
-// endsWithLease returns the keys that an entry deletes if it revokes a lease.
-func (r *forwarding) endsWithLease(e logentry.Entry) Deletion {
-	if r.MinDeleted > 0 && kindOf(e) == "lease_revoke" {
-		if l := r.db.lessor.Lookup(lease.LeaseID(decode(e).LeaseRevoke.GetID())); l != nil {
-			return Deletion{Keys: int64(len(l.Keys())), Lease: fmt.Sprintf("%016x", int64(l.ID))}
-		}
-	}
-	return Deletion{}
-}
-
-// add counts the keys that a deletion or a transaction has deleted.
-func (d *Deletion) add(del *pb.DeleteRangeRequest, txn *pb.TxnRequest, response any) {
-	switch r := response.(type) {
-	case *pb.DeleteRangeResponse:
-		if r.GetDeleted() > d.Keys { // name the largest part
-			d.Key = string(del.GetKey())
-		}
-		d.Keys += r.GetDeleted()
-	case *pb.TxnResponse:
-		ops := txn.GetFailure()
-		if r.GetSucceeded() {
-			ops = txn.GetSuccess()
-		}
-		for i, one := range r.GetResponses() {
-			d.add(ops[i].GetRequestDeleteRange(), nil, one.GetResponseDeleteRange())
-			d.add(nil, ops[i].GetRequestTxn(), one.GetResponseTxn())
-		}
-	}
 }
 
 // saveIf writes the current data to the file Out, when the replay first reaches its target.

@@ -30,6 +30,9 @@ type Replayer struct {
 	Guard reserve.Guard
 	// Report is called at the beginning of each long step.
 	Report func(step string)
+
+	// passed is called for each entry before a replay gets it. It can be nil.
+	passed func(logentry.Entry)
 }
 
 // Result is a snapshot with its checksum. The caller must close the file.
@@ -38,6 +41,8 @@ type Result struct {
 	// Base is the snapshot with which the replay began, and At is the last entry in File.
 	Base backup.Snapshot
 	At   model.LogPoint
+	// Unread has the writes that File can lack, because the times around the target are only estimates.
+	Unread Unread
 }
 
 // Short is the error of a replay that has ended before its target, and would end there again.
@@ -147,6 +152,8 @@ func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot
 		return Result{}, err
 	}
 	f.Out = Path(out)
+	late := &lateReads{last: b.Time}
+	p.passed = late.add
 	done, err := p.forward(ctx, r, b, f, out)
 	// The entries that cannot be used can change leases or users before the next revision.
 	if endsInRevision := f.Revision != 0 && done.Stopped != "" && !done.Complete; err == nil && endsInRevision {
@@ -163,7 +170,7 @@ func (p Replayer) from(ctx context.Context, r backup.LogRange, b backup.Snapshot
 	if err != nil {
 		return Result{}, errors.Join(err, out.Close())
 	}
-	return Result{out, b, done.Saved}, nil
+	return Result{File: out, Base: b, At: done.Saved, Unread: late.around(r.Cluster, f.Time, done.Saved)}, nil
 }
 
 // forward downloads a snapshot, and runs f with the entries that follow it. out is the file f.Out, or nil.
@@ -192,7 +199,14 @@ func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snaps
 	}
 	f.Base, f.Taken = Path(base), b.Time
 	err = p.Guard.Watch(ctx, dirs, func(ctx context.Context) (err error) {
-		done, err = f.RunChild(ctx, func(yield func(logentry.Entry) bool) { unread = p.Store.ReadLog(ctx, r, c.Applied+1, yield) })
+		done, err = f.RunChild(ctx, func(yield func(logentry.Entry) bool) {
+			unread = p.Store.ReadLog(ctx, r, c.Applied+1, func(e logentry.Entry) bool {
+				if p.passed != nil {
+					p.passed(e)
+				}
+				return yield(e)
+			})
+		})
 		return err
 	})
 	if errors.Is(unread, backup.ErrLogDamaged) {
@@ -213,44 +227,4 @@ func (p Replayer) download(ctx context.Context, b backup.Snapshot) (f *os.File, 
 		return nil, c, errors.Join(err, f.Close())
 	}
 	return f, c, nil
-}
-
-// Deletions returns the requests of a cluster since a time that have deleted at least min keys, the
-// oldest first. It also returns why a part of the log is missing in the result.
-func (p Replayer) Deletions(ctx context.Context, cluster model.ClusterID, since time.Time, min int64) (found []rebuild.Deletion, err error) {
-	spans, err := Spans(ctx, p.Store, cluster)
-	if err == nil && len(spans) == 0 {
-		err = noLog(cluster)
-	}
-	for _, s := range spans {
-		if s.To.Before(since) {
-			continue
-		}
-		p.Report("the log has " + s.String())
-		b, failure := p.baseBefore(ctx, s, since)
-		var done rebuild.Forwarded
-		if failure == nil {
-			done, failure = p.forward(ctx, s.log, b, rebuild.Forward{MinDeleted: min}, nil)
-		}
-		if failure == nil && done.Stopped != "" {
-			failure = Short{done.Confirmed, done.Stopped}
-		}
-		for _, d := range done.Deletions {
-			if !d.Time.Before(since) {
-				found = append(found, d)
-			}
-		}
-		err = errors.Join(err, failure)
-	}
-	return found, err
-}
-
-// baseBefore returns the newest base from well before a time, or else the oldest one.
-func (p Replayer) baseBefore(ctx context.Context, s Span, t time.Time) (backup.Snapshot, error) {
-	for b, err := range p.bases(ctx, s.log, 0) {
-		if err != nil || b.Time.Add(readDelay).Before(t) {
-			return b, err
-		}
-	}
-	return s.base, nil
 }

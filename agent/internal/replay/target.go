@@ -92,7 +92,7 @@ func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Re
 	}
 	having := slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return !s.has(t) })
 	if len(having) == 0 {
-		return Result{}, p.outside(ctx, cluster, t, spans)
+		return Result{}, NotStored{p.outside(ctx, cluster, t, spans)}
 	}
 	s := having[len(having)-1]
 	// Two agents can have uploaded the same entries to two ranges, but then at the same time.

@@ -85,7 +85,7 @@ func (p Replayer) verifyUpTo(ctx context.Context, r backup.LogRange, newest back
 			}
 			defer f.Close() // ignore the error, because the file was only read
 			if c.Applied <= r.Mark.Index {
-				want = Result{f, b, model.LogPoint{Index: c.Applied}}
+				want = Result{File: f, Base: b, At: model.LogPoint{Index: c.Applied}}
 			}
 		case b.Index < want.Base.Index && b.Time.Before(want.Base.Time):
 			return b.Name, want.Base.Name, p.compare(ctx, r, b, want)

@@ -28,6 +28,8 @@ type Replayed struct {
 	At   model.LogPoint
 	// Warning is why a moment without a target is before the end of the log, or empty.
 	Warning string
+	// Unread has the writes that belong to the moment, or can, but that the data lacks.
+	Unread replay.Unread
 }
 
 // Replayer returns a replayer whose temporary files are in one of the directories.
@@ -72,7 +74,7 @@ func OpenMoment(ctx context.Context, store *backup.Store, m Moment, o Options, r
 		only.disk.closeExcept(nil)
 		return nil, err
 	}
-	s.Replayed = Replayed{Base: s.Backup, Warning: warning}
+	s.Replayed = Replayed{Base: s.Backup, Warning: warning, Unread: unusable(s.Backup.Cluster, model.LogPoint{Revision: s.Backup.Revision, Time: s.Backup.Time}, warning)}
 	return s, nil
 }
 
@@ -82,5 +84,13 @@ func replayed(ctx context.Context, store *backup.Store, r replay.Result, warning
 		return nil, errors.Join(err, r.File.Close())
 	}
 	return &Snapshot{Path: pathOf(r.File), temporary: r.File, Contents: c, Cluster: r.Base.Cluster, Store: store, Backup: r.Base,
-		Replayed: Replayed{r.Base, r.At, warning}}, nil
+		Replayed: Replayed{r.Base, r.At, warning, append(r.Unread, unusable(r.Base.Cluster, r.At, warning)...)}}, nil
+}
+
+// unusable returns the part of the log after the data, if there is a warning about it.
+func unusable(cluster model.ClusterID, end model.LogPoint, warning string) replay.Unread {
+	if warning == "" {
+		return nil
+	}
+	return replay.Unread{{Cluster: cluster, From: end, Why: warning}}
 }

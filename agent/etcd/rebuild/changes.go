@@ -1,0 +1,149 @@
+package rebuild
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"go.etcd.io/bbolt"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+
+	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Deletion describes deleted keys.
+type Deletion struct {
+	Time time.Time `json:"time"`
+	// Revision is the first revision without one of the keys.
+	Revision int64 `json:"revision"`
+	Keys     int64 `json:"keys"`
+	// User is empty without authentication, and if a lease has expired.
+	User string `json:"user"`
+	// Key is the key or the beginning of the range in the request. Lease is set instead if the keys have
+	// ended with a lease.
+	Key   string `json:"key,omitempty"`
+	Lease string `json:"lease,omitempty"`
+}
+
+// Change is what one request has done to the keys of applications. It has no values.
+type Change struct {
+	// Deletion also has the time and the revision of a request that has deleted nothing.
+	Deletion
+	// Index is that of the request's entry in the log.
+	Index uint64
+	// Created and Updated have only keys without a lease.
+	Created, Updated, Deleted [][]byte `json:",omitempty"`
+}
+
+// watcher reports the changes of a replay, as soon as a mark has confirmed them.
+type watcher struct {
+	stream      mvcc.WatchStream
+	out         *json.Encoder
+	unconfirmed []Change
+}
+
+func watch(ctx context.Context, db *database, out io.Writer) (*watcher, error) {
+	w := &watcher{stream: db.kv.NewWatchStream(), out: json.NewEncoder(out)}
+	_, err := w.stream.Watch(ctx, 0, []byte{0}, []byte{}, 0)
+	return w, err
+}
+
+// add notes a request that has just made a revision. etcd's code sends its events before the request ends.
+func (w *watcher) add(at model.LogPoint, request *pb.InternalRaftRequest, response any) error {
+	c := Change{Deletion: Deletion{Time: at.Time, Revision: at.Revision, User: request.Header.GetUsername()}, Index: at.Index}
+	select {
+	case r := <-w.stream.Chan():
+		for _, e := range r.Events {
+			c.addEvent(e)
+		}
+	default:
+		return fmt.Errorf("entry %d has made revision %d without an event", at.Index, at.Revision)
+	}
+	if c.Keys = int64(len(c.Deleted)); request.LeaseRevoke != nil {
+		c.Lease = fmt.Sprintf("%016x", request.LeaseRevoke.GetID())
+	}
+	key, _ := largestDelete(request.DeleteRange, request.Txn, response)
+	if c.Key = string(key); len(c.Created)+len(c.Updated)+len(c.Deleted) > 0 {
+		w.unconfirmed = append(w.unconfirmed, c)
+	}
+	return nil
+}
+
+func (c *Change) addEvent(e *mvccpb.Event) {
+	switch key := e.Kv.Key; {
+	case etcd.IsOwnKey(key):
+	case e.Type == mvccpb.DELETE:
+		c.Deleted = append(c.Deleted, key)
+	case e.Kv.Lease != 0:
+	case e.Kv.Version == 1:
+		c.Created = append(c.Created, key)
+	default:
+		c.Updated = append(c.Updated, key)
+	}
+}
+
+// confirm reports the changes up to a mark.
+func (w *watcher) confirm() error {
+	changes := w.unconfirmed
+	w.unconfirmed = nil
+	return w.out.Encode(childOutput{Changes: changes})
+}
+
+// largestDelete returns the key in the part of a request that has deleted the most keys, and their number.
+func largestDelete(del *pb.DeleteRangeRequest, txn *pb.TxnRequest, response any) (key []byte, keys int64) {
+	keep := func(k []byte, n int64) {
+		if n > keys {
+			key, keys = k, n
+		}
+	}
+	switch r := response.(type) {
+	case *pb.DeleteRangeResponse:
+		keep(del.GetKey(), r.GetDeleted())
+	case *pb.TxnResponse:
+		ops := txn.GetFailure()
+		if r.GetSucceeded() {
+			ops = txn.GetSuccess()
+		}
+		for i, one := range r.GetResponses() {
+			keep(largestDelete(ops[i].GetRequestDeleteRange(), nil, one.GetResponseDeleteRange()))
+			keep(largestDelete(nil, ops[i].GetRequestTxn(), one.GetResponseTxn()))
+		}
+	}
+	return key, keys
+}
+
+// Past is what the old revisions in a snapshot show about deletions.
+type Past struct {
+	// QuietAfter is a revision after which no key of an application was deleted, up to the snapshot.
+	QuietAfter int64
+	// Restored reports whether the cluster began at that revision, with a restore or a recovery.
+	Restored bool
+}
+
+func pastOf(path string) (p Past, err error) {
+	err = viewFile(path, func(_ *os.File, _ int64, tx *bbolt.Tx) error {
+		p.QuietAfter = compactedIn(tx)
+		c := tx.Bucket(schema.Key.Name()).Cursor()
+		for revision, stored := c.Last(); revision != nil; revision, stored = c.Prev() {
+			key, _, err := decodeRevision(revision, stored)
+			main := mvcc.BytesToRev(revision).Main
+			if err != nil || main < p.QuietAfter {
+				return err
+			}
+			deleted := mvcc.IsTombstone(revision) && !etcd.IsOwnKey(key)
+			if restored := len(key) == 0; restored || deleted { // the empty key is from raiseRevision
+				p = Past{main, restored}
+				return nil
+			}
+		}
+		return nil
+	})
+	return p, err
+}

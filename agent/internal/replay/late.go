@@ -1,0 +1,64 @@
+package replay
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/logentry"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// lateRead is a series of entries that were written while no agent read the log.
+type lateRead struct {
+	// after is when the entry before them was read. So each of them was written between after and end.Time.
+	after time.Time
+	first uint64
+	end   model.LogPoint
+}
+
+// lateReads collects the entries of a replay whose times are only estimates. Its methods are safe for concurrent use.
+type lateReads struct {
+	mu   sync.Mutex
+	last time.Time // of the previous entry, or of the snapshot
+	open bool      // whether the last element of all has no mark yet
+	all  []lateRead
+}
+
+func (l *lateReads) add(e logentry.Entry) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if begins := e.Late && !l.open; begins && e.Read.Sub(l.last) > readDelay {
+		l.all, l.open = append(l.all, lateRead{after: l.last, first: e.Index}), true
+	}
+	if l.open {
+		l.all[len(l.all)-1].end = model.LogPoint{Index: e.Index, Revision: e.Revision, Time: e.Read}
+	}
+	l.last, l.open = e.Read, l.open && e.Revision == 0
+}
+
+func (l *lateReads) find(match func(lateRead) bool) (lateRead, bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i := slices.IndexFunc(l.all, match); i >= 0 {
+		return l.all[i], true
+	}
+	return lateRead{}, false
+}
+
+// notBefore returns the earliest possible time of an entry if its time is an estimate, or else zero.
+func (l *lateReads) notBefore(index uint64) time.Time {
+	r, _ := l.find(func(r lateRead) bool { return r.first <= index && index <= r.end.Index })
+	return r.after
+}
+
+// around returns the writes that a replay up to a time has left out, although they can be older.
+func (l *lateReads) around(cluster model.ClusterID, target time.Time, saved model.LogPoint) Unread {
+	r, found := l.find(func(r lateRead) bool { return r.after.Before(target) && target.Before(r.end.Time) })
+	if !found || r.end.Revision <= saved.Revision {
+		return nil
+	}
+	why := fmt.Sprintf("no agent has noted their times, so %s is only an estimate for revision %d; to be exact, use --revision", stamp(target), saved.Revision)
+	return Unread{{Cluster: cluster, From: model.LogPoint{Revision: saved.Revision, Time: r.after}, To: r.end, Why: why}}
+}

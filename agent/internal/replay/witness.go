@@ -1,0 +1,109 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/sleep"
+)
+
+// Witness is what a machine knows about a cluster besides the backup store. The store alone cannot show that
+// its end is missing, because a cluster without writes uploads nothing. The zero value knows nothing.
+type Witness struct {
+	// Cluster is this node's cluster, or 0.
+	Cluster model.ClusterID
+	// Now has etcd's revision at the beginning of the command. It is zero if etcd has not responded.
+	Now model.LogPoint
+	// Every is the interval between two uploads of the log, or 0 if the agents upload none.
+	Every time.Duration
+	// Others are the other nodes, if each node can have its own store.
+	Others []Node
+	// Uploads reports whether this node was uploading the log when its agent last ran.
+	Uploads bool
+}
+
+// Node is another node, as this node's agent last saw it.
+type Node struct {
+	Name model.InstanceID
+	// Uploads reports whether it was uploading the log. At is then when it began. Otherwise At is the time of
+	// its last upload, or zero.
+	Uploads bool
+	At      time.Time
+}
+
+// uploadTime is more than an upload of the log usually takes.
+const uploadTime = 5 * time.Second
+
+// Lag returns by how much a healthy log can be behind its cluster.
+func (w Witness) Lag() time.Duration { return w.Every + uploadTime }
+
+// Elsewhere says which other nodes can have the log after a time, or returns "".
+func (w Witness) Elsewhere(after time.Time) string {
+	var seen, all []string
+	for _, n := range w.Others {
+		if all = append(all, string(n.Name)); n.Uploads || n.At.After(after) {
+			seen = append(seen, string(n.Name))
+		}
+	}
+	switch {
+	case len(seen) > 0:
+		return "another node has uploaded the log to its own directory, so run this command on " + strings.Join(seen, " and on ")
+	case len(all) > 0:
+		return "unless all nodes share the directory of backup.url, run this command on " + strings.Join(all, " and on ") + ", too"
+	}
+	return ""
+}
+
+// handedOver reports whether another node began to upload after a time, and this node has not continued since.
+func (w Witness) handedOver(after time.Time) bool {
+	return !w.Uploads && slices.ContainsFunc(w.Others, func(n Node) bool { return n.At.After(after) })
+}
+
+// overlap is for how long two nodes can upload at once during a takeover.
+const overlap = time.Minute
+
+// End compares the end of a cluster's data in a store with the witness, and returns the writes that the store
+// is known or likely to lack. Those of the last period lag do not count. If the next upload can bring the
+// writes, End waits for it.
+func (w Witness) End(ctx context.Context, store *backup.Store, cluster model.ClusterID, lag time.Duration, report func(string)) (Unread, error) {
+	if cluster != w.Cluster || w.Every == 0 {
+		return nil, nil
+	}
+	for waiting := false; ; waiting = true {
+		end, err := storedEnd(ctx, store, cluster)
+		gap := Gap{Cluster: cluster, From: end, To: w.Now, Why: "the store does not have them", Elsewhere: w.Elsewhere(end.Time)}
+		switch {
+		case err != nil:
+			return nil, err
+		case w.Now.Revision == 0 && w.handedOver(end.Time.Add(-overlap)):
+			return Unread{gap}, nil
+		case end.Revision >= w.Now.Revision, lag > 0 && w.Now.Time.Sub(end.Time) <= lag:
+			return nil, nil
+		case w.handedOver(end.Time), time.Since(w.Now.Time) > w.Lag():
+			return Unread{gap}, nil
+		case !waiting:
+			report("waiting for the next upload of the log")
+		}
+		if !sleep.For(ctx, time.Second/2) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// storedEnd returns the last mark of a cluster's log, or zero.
+func storedEnd(ctx context.Context, store *backup.Store, cluster model.ClusterID) (model.LogPoint, error) {
+	for r, err := range store.LogRanges(ctx, cluster) {
+		if err != nil {
+			return model.LogPoint{}, fmt.Errorf("find the end of the log: %w", err)
+		}
+		if r.Mark.Index != 0 {
+			return r.Mark, nil
+		}
+	}
+	return model.LogPoint{}, nil
+}

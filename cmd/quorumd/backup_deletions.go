@@ -1,0 +1,169 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/restore"
+	"github.com/quorumd/quorumd/agent/shell"
+)
+
+func (a *app) backupDeletionsCommand() *cobra.Command {
+	var from, cluster string
+	var since time.Duration
+	var least int64
+	var leases bool
+	cmd := &cobra.Command{
+		Use:   "deletions",
+		Short: "Show when and by which user many keys were deleted, and how to get them back",
+		Long: `Replay the stored log, and list each group of deletions that has removed many keys. A group is
+one request, or the deletions that one user has made in related directories without a pause
+of ten seconds. Below the list, the command prints the 'quorumd backup undelete' for each of
+the largest groups, with the last revision before that group began.
+
+TIME and REVISION are those of the first deletion. A ~ marks a time that is only an estimate.
+KEY is the key or the prefix in the request, or has patterns for the keys of several requests.
+USER is empty without etcd's authentication.
+
+If the command cannot read the whole period, it lists what it has found, names the missing
+parts, and exits with 6. It needs backup.log.every, and changes neither the cluster nor the store.`,
+		Example: `  quorumd backup deletions
+  quorumd backup deletions --since 48h --min-keys 1`,
+		Args: cobra.NoArgs,
+	}
+	output := outputFlag(cmd, "table", "json")
+	urlFlag(cmd, &from)
+	cmd.Flags().StringVar(&cluster, "cluster", "", "read only the cluster with this id (default: the newest one, and those that it has replaced)")
+	cmd.Flags().DurationVar(&since, "since", 2*time.Hour, "how far to look back")
+	cmd.Flags().Int64Var(&least, "min-keys", 10, "list only groups that have deleted at least this many keys")
+	cmd.Flags().BoolVar(&leases, "leases", false, "also list the keys that have ended with their lease")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		ctx := cmd.Context()
+		if since <= 0 || least < 1 {
+			return usageError{errors.New("--since and --min-keys must be positive, for example --since 2h --min-keys 10")}
+		}
+		id, err := parseCluster(cluster)
+		if err != nil {
+			return err
+		}
+		store, err := a.backupStore(ctx, from)
+		if err != nil {
+			return err
+		}
+		seen := a.witness(ctx, from)
+		all, unread, err := restore.Mistakes(ctx, a.runningConfig(), store, id, time.Now().Add(-since), seen.Witness, a.step)
+		if err != nil {
+			return seen.withOtherNodes(err)
+		}
+		found, hidden := []deletionRow{}, 0
+		for _, m := range all {
+			switch {
+			case m.Keys < least:
+			case m.Lease != "" && !leases:
+				hidden++
+			default:
+				found = append(found, deletionRow{m, undeleteCommand(m, a.configPath, from, seen.Cluster)})
+			}
+		}
+		switch {
+		case output.value == "json":
+			err = a.ui.json(found)
+		case len(found) > 0:
+			err = a.ui.deletions(found)
+		case len(unread) == 0:
+			a.ui.say("In the last %s, no group of deletions has removed %s or more. To see more, use --since or --min-keys.", since, countKeys(int(least)))
+		}
+		if hidden > 0 {
+			a.ui.say("Leases that have ended with that many keys: %d. To list them, add --leases.", hidden)
+		}
+		return cmp.Or(err, unread.Err())
+	}
+	return cmd
+}
+
+// deletionRow is a row of quorumd backup deletions.
+type deletionRow struct {
+	restore.Mistake
+	Undo string `json:"undo"`
+}
+
+// undeleteCommand returns the command that undoes a mistake. config and url are the flags of this command.
+func undeleteCommand(m restore.Mistake, config, url string, running model.ClusterID) string {
+	words := []string{"--revision", strconv.FormatInt(m.Before, 10)}
+	for _, p := range m.Patterns {
+		words = append(words, "--match", p.String())
+	}
+	if m.Lease != "" {
+		words = append(words, "--leases")
+	}
+	if m.Cluster != running {
+		words = append(words, "--cluster", m.Cluster.String())
+	}
+	if url != "" {
+		words = append(words, "--url", url)
+	}
+	if config != "" {
+		words = append(words, "--config", config)
+	}
+	return shell.Command("quorumd backup undelete", words...)
+}
+
+// maxUndos is for how many rows the table gets a command.
+const maxUndos = 5
+
+func (u *ui) deletions(found []deletionRow) error {
+	rows := make([][]string, len(found))
+	for i, d := range found {
+		when := d.Time.Format(time.RFC3339)
+		if !d.NotBefore.IsZero() {
+			when = "~" + when
+		}
+		rows[i] = []string{when, strconv.FormatInt(d.Revision, 10), strconv.FormatInt(d.Keys, 10), cmp.Or(d.User, "-"), deletedKeys(d.Mistake)}
+	}
+	err := table(u.out, []string{"TIME", "REVISION", "KEYS", "USER", "KEY"}, rows)
+	largest := slices.Clone(found)
+	slices.SortStableFunc(largest, func(a, b deletionRow) int { return cmp.Compare(b.Keys, a.Keys) })
+	for _, d := range largest[:min(len(largest), maxUndos)] {
+		u.say("\nTo undo the deletion of %s at revision %d, run:\n  %s", countKeys(int(d.Keys)), d.Revision, d.Undo)
+		if d.Before != d.Revision-1 {
+			u.say("That goes back before an update of these keys at revision %d, because Kubernetes marks an object before it deletes it. To keep such updates, use --revision %d.", d.Before+1, d.Revision-1)
+		}
+		if !d.NotBefore.IsZero() {
+			u.say("The time is only an estimate: the deletion was between %s and %s.", d.NotBefore.UTC().Format(time.RFC3339), d.Time.Format(time.RFC3339))
+		}
+	}
+	if len(found) > maxUndos {
+		u.say("\nTo get the commands for all rows, add --output json.")
+	}
+	return err
+}
+
+// deletedKeys returns the column KEY.
+func deletedKeys(m restore.Mistake) string {
+	switch {
+	case m.Lease != "":
+		return "lease " + m.Lease
+	case m.Requests == 1:
+		return fmt.Sprintf("%.100q", m.Key)
+	}
+	patterns := make([]string, len(m.Patterns))
+	for i, p := range m.Patterns {
+		patterns[i] = shell.Quote(fmt.Sprintf("%.100s", p))
+	}
+	return strings.Join(patterns, " ")
+}
+
+func countKeys(n int) string {
+	if n == 1 {
+		return "1 key"
+	}
+	return fmt.Sprintf("%d keys", n)
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/backup"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/restore"
+)
+
+// Each command that reads the backup store compares it with what this machine knows about its cluster. If a
+// part is missing, the command still prints its result, and then ends with exitIncomplete.
+
+// witness is what this machine knows about the cluster that uploads to a store.
+type witness struct {
+	restore.Witness
+	app *app
+	// own reports whether the store is that of backup.url. The machine knows nothing about any other one.
+	own bool
+}
+
+// witness returns the witness for the value of --url.
+func (a *app) witness(ctx context.Context, url string) witness {
+	cfg := a.runningConfig()
+	if url != "" && url != cfg.Backup.URL {
+		return witness{app: a}
+	}
+	return witness{assemble.Witness(ctx, cfg), a, true}
+}
+
+// newerBackupError means that only another node has the newest snapshot.
+type newerBackupError struct{ described string }
+
+func (e newerBackupError) Error() string {
+	return "the result is incomplete, because " + e.described + "; to use that backup, run this command on that node"
+}
+
+// unreadEnd returns an error if the store lacks the newest data of a cluster, or of this node's cluster for 0.
+func (w witness) unreadEnd(ctx context.Context, store *backup.Store, cluster model.ClusterID) error {
+	if cluster = cmp.Or(cluster, w.Cluster); !w.own || cluster != w.Cluster {
+		return nil
+	}
+	unread, err := w.End(ctx, store, cluster, w.Lag(), w.app.step)
+	provenWhole := w.Every > 0 && w.Now.Revision != 0 && len(unread) == 0
+	if err != nil || provenWhole {
+		return err
+	}
+	if missing := assemble.MissingBackup(ctx, w.app.runningConfig()); missing != "" {
+		err = newerBackupError{missing}
+	}
+	return errors.Join(unread.Err(), err)
+}
+
+// unreadFor is like unreadEnd for --latest. A target is either in the log or refused, so for a target, it only
+// waits for an upload that can have it.
+func (w witness) unreadFor(ctx context.Context, store *backup.Store, m restore.Moment) error {
+	if m.Revision == 0 && m.Time.IsZero() {
+		return w.unreadEnd(ctx, store, m.Cluster)
+	}
+	if m.Revision != 0 {
+		w.Now.Revision = min(w.Now.Revision, m.Revision+1)
+	} else if w.Now.Time.Sub(m.Time) > w.Lag() {
+		return nil
+	}
+	_, _ = w.End(ctx, store, cmp.Or(m.Cluster, w.Cluster), 0, w.app.step) // the replay reports what is missing
+	return nil
+}
+
+// unreadBeforeRestore calls unreadFor if a restore selects a moment.
+func (a *app) unreadBeforeRestore(ctx context.Context, o restore.Options) (witness, error) {
+	if o.Moment == nil {
+		return witness{}, nil
+	}
+	store, err := o.Store(ctx, "")
+	if err != nil {
+		return witness{}, nil // the restore reports this error
+	}
+	w := a.witness(ctx, "")
+	return w, w.unreadFor(ctx, store, *o.Moment)
+}
+
+// withOtherNodes adds the nodes that can have more of the log to an error of the store.
+func (w witness) withOtherNodes(err error) error {
+	if elsewhere := w.Elsewhere(time.Time{}); errors.As(err, new(restore.NotStored)) && elsewhere != "" {
+		return fmt.Errorf("%w; %s", err, elsewhere)
+	}
+	return err
+}
+
+// warnOf prints what is missing before a question, because the exit code would come too late.
+func (u *ui) warnOf(unread error) {
+	if unread == nil {
+		return
+	}
+	for line := range strings.SplitSeq("warning: "+unread.Error(), "\n") {
+		u.say("%s", clean(line))
+	}
+}
