@@ -166,6 +166,13 @@ clients: etcd
 	@test/world/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
 	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 40m -v -run '^TestClients$$' ./test/e2e -stages '$(STAGES)'
 
+# Deletes a namespace of a real Kubernetes, and follows the manual to get it back.
+.PHONY: namespace-check
+namespace-check: build etcd
+	@dir=$$(test/world/clients/prepare.sh) || { test $$? = 3; exit; }; \
+	$(TEST) $(TAGS),faults -count=1 -timeout 20m -v -run 'TestFaults/matrix/a_namespace_of_Kubernetes' ./test/faults \
+		-quorumd $(abspath bin/quorumd) -apiserver "$$dir/kubernetes/bin/kube-apiserver"
+
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
 # action, and inject many other faults.
 faults: build etcds

@@ -7,12 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -245,10 +243,8 @@ func measureReplay(ctx context.Context, b *bench) error {
 // export returns the seconds that the export of a revision takes, and the memory of its larger process.
 func (b *bench) export(ctx context.Context, f *processhosts.Fleet, revision int64) (seconds, mib float64, err error) {
 	file, began := filepath.Join(f.Dir(), "export.db"), time.Now()
-	cmd := exec.CommandContext(ctx, b.bin.Quorumd, "backup", "export", "--url", f.BackupURL(), "--revision", strconv.FormatInt(revision, 10), file)
-	cmd.Env = append(f.Hosts()[0].AgentEnv(), "TMPDIR="+f.Dir())
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return 0, 0, fmt.Errorf("quorumd backup export: %w: %s", err, out)
+	if mib, err = b.backupCommand(ctx, f, "export", "--url", f.BackupURL(), "--revision", strconv.FormatInt(revision, 10), file); err != nil {
+		return 0, 0, err
 	}
-	return time.Since(began).Seconds(), float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024, os.Remove(file)
+	return time.Since(began).Seconds(), mib, os.Remove(file)
 }

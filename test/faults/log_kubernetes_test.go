@@ -23,7 +23,7 @@ import (
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
-var apiserver = flag.String("apiserver", "", `path of kube-apiserver, which adds the fleet "the log of Kubernetes"`)
+var apiserver = flag.String("apiserver", "", `path of kube-apiserver, which adds the fleets with Kubernetes; kubectl and kube-controller-manager must be next to it`)
 
 func kubernetesSuites() []suite {
 	if *apiserver == "" {
@@ -35,6 +35,8 @@ func kubernetesSuites() []suite {
 	}
 	return []suite{{name: "the log of Kubernetes", cfg: cfg, realWaits: true, scenarios: []scenario{
 		{name: "all machines lost while kube-apiserver writes", within: 8 * time.Minute, run: kubernetesLosesAll},
+	}}, {name: "a namespace of Kubernetes", cfg: cfg, realWaits: true, size: 1, waits: true, scenarios: []scenario{
+		{name: "deleted, then written back", within: 8 * time.Minute, run: undeleteNamespace},
 	}}}
 }
 
@@ -48,7 +50,7 @@ type kubernetes struct {
 const configMaps = "/api/v1/namespaces/default/configmaps"
 
 func (w *world) startKubernetes() *kubernetes {
-	dir, addr := get(os.MkdirTemp(w.Dir(), "kubernetes")), w.threeHosts()[0].Addr.String()
+	dir, addr := get(os.MkdirTemp(w.Dir(), "kubernetes")), w.Hosts()[0].Addr.String()
 	key, tokens := filepath.Join(dir, "key"), filepath.Join(dir, "tokens")
 	der := get(x509.MarshalECPrivateKey(get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
 	must(errors.Join(os.WriteFile(key, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600),

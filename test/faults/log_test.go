@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +25,9 @@ func logSuites() []suite {
 		{name: "the log after a loss", cfg: withLog, scenarios: []scenario{
 			{name: "all machines lost, then recover with a damaged log", within: 3 * time.Minute, run: recoverWithLog},
 			{name: "a survivor that is behind the log", within: 3 * time.Minute, run: survivorBehindLog},
+		}},
+		{name: "the log in S3, with TLS and authentication", cfg: logAsFromInit, size: 1, waits: true, scenarios: []scenario{
+			{name: "keys with odd names written back", within: 2 * time.Minute, run: undeleteOddKeys},
 		}},
 		{name: "the log in a directory", cfg: withLog, scenarios: []scenario{
 			{name: "the node that uploads replaced, then lost keys copied back", within: 3 * time.Minute, run: copyKeysBack},
@@ -90,7 +91,7 @@ func (w *world) deleteByMistake(prefix string, exact bool) (before []string, rev
 	deleted := get(c.Delete(w.ctx, prefix, clientv3.WithPrefix())).Header.Revision
 	out := get(w.command(w.awaitStoredLog(), "backup", "deletions"))
 	revision = strconv.FormatInt(deleted-1, 10)
-	if !strings.Contains(out, "backup export --revision "+revision+" ") {
+	if !strings.Contains(out, "backup undelete --revision "+revision+" ") {
 		must(fmt.Errorf("quorumd backup deletions does not advise revision %s:\n%s", revision, out))
 	}
 	return before, revision
@@ -103,11 +104,11 @@ func (w *world) hasAppData(prefix string, exact bool, want []string) error {
 	return nil
 }
 
-// copyKeysBack runs the commands of the manual as they are, except for the revision and the address.
+// copyKeysBack follows the manual after a takeover of the uploads.
 func copyKeysBack(w *world) error {
 	must(w.Lose(w.awaitStoredLog().ID))
 	get(w.Settle(w.ctx))
-	before, revision := w.deleteByMistake("/app/", false)
+	before, _ := w.deleteByMistake("/app/", false)
 	h := w.awaitStoredLog()
 	var spans []json.RawMessage
 	if must(json.Unmarshal([]byte(get(w.command(h, "backup", "list", "--log", "--output", "json"))), &spans)); len(spans) != 1 {
@@ -116,18 +117,7 @@ func copyKeysBack(w *world) error {
 	if out, _ := w.command(h, "status"); !strings.Contains(out, "of writes would be lost") { // the exit code can still show the join
 		return fmt.Errorf("quorumd status does not show the loss:\n%s", out)
 	}
-	_, page, _ := strings.Cut(string(get(os.ReadFile("../../docs/continuous-backups.md"))), "### Copy the lost keys back")
-	page, _, _ = strings.Cut(page, "\n## ")
-	script := strings.Join(regexp.MustCompile(`(?m)^ {7}.*$`).FindAllString(page, -1), "\n")
-	bin := filepath.Join(w.Dir(), "bin")
-	must(errors.Join(os.Mkdir(bin, 0o700), os.Symlink(w.Binaries().Quorumd, filepath.Join(bin, "quorumd"))))
-	cmd := exec.CommandContext(w.ctx, "sh", "-ec", strings.NewReplacer("1819", revision, "127.0.0.1", h.Addr.String()).Replace(script))
-	cmd.Dir, cmd.WaitDelay = bin, time.Second
-	cmd.Env = slices.Concat(os.Environ(), h.AgentEnv(), []string{"ETCDCTL_ENDPOINTS=" + h.ClientURL(),
-		"PATH=" + bin + ":" + filepath.Dir(w.Binaries().Etcdctl) + ":" + os.Getenv("PATH")})
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("the commands of the manual: %w\n%s", err, out)
-	}
+	w.undoByManual(h, " --leases")
 	get(w.command(h, "backup", "now"))
 	must(w.awaitWrites(w.writer.Acked() + 5))
 	if out := get(w.command(w.awaitStoredLog(), "backup", "verify")); !strings.Contains(out, "has the same keys") {
@@ -154,6 +144,10 @@ func restoreBeforeDelete(w *world) error {
 	}
 	w.startWriter()
 	must(w.awaitSuccessor(old))
+	// The mistake is now in the log of an earlier cluster. That log can lack its last second.
+	if out, _ := w.command(w.awaitStoredLog(), "backup", "deletions"); !strings.Contains(out, "--match '/other/*' --cluster "+old.String()) {
+		return fmt.Errorf("after the restore, quorumd backup deletions does not show the mistake:\n%s", out)
+	}
 	return w.hasAppData("/other/", true, before)
 }
 

@@ -1,0 +1,106 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/quorumd/quorumd/test/world/processhosts"
+)
+
+// measureUndelete writes 10,000 and 100,000 keys back to three members. The small run is repeated after the
+// large one, because the speed of the machine drifts.
+func measureUndelete(ctx context.Context, b *bench) error {
+	dir, err := os.MkdirTemp("/dev/shm", "quorumd-bench-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	f, err := b.launchAs(ctx, 3, func(c *processhosts.Config) {
+		c.Dir, c.Backups, c.AgentEnv = dir, true, append(c.AgentEnv, "QUORUMD_BACKUP_EVERY=24h", "QUORUMD_BACKUP_LOG_EVERY=10s")
+	})
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	client, err := f.Client(f.Endpoints()...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if _, err := awaitLog(ctx, f); err != nil {
+		return err
+	}
+	n := int(b.scaled(10_000))
+	var runs [3]undeleteRun
+	for i, keys := range []int{n, 10 * n, n} {
+		if runs[i], err = b.undelete(ctx, f, client, fmt.Sprintf("/run%d/", i), keys); err != nil {
+			return err
+		}
+		b.say("undelete: %d keys: %+v", keys, runs[i])
+	}
+	small, large := []float64{runs[0].seconds, runs[2].seconds}, runs[1]
+	b.add("undelete", fmt.Sprintf("time for %d keys", n), "s", small)
+	b.add("undelete", "time with ten times the keys", "x", []float64{large.seconds / quantile(small, 0.5)}).atMost(12)
+	b.add("undelete", fmt.Sprintf("elections during %d keys", 10*n), "elections", []float64{large.elections}).atMost(0)
+	b.add("undelete", fmt.Sprintf("highest resident memory with %d keys", 10*n), "MiB", []float64{large.mib})
+	return nil
+}
+
+type undeleteRun struct{ seconds, elections, mib float64 }
+
+// undelete writes keys of 500 bytes, makes a snapshot, deletes the keys, and measures the command that writes them back.
+func (b *bench) undelete(ctx context.Context, f *processhosts.Fleet, client *clientv3.Client, prefix string, keys int) (r undeleteRun, err error) {
+	var puts []clientv3.Op
+	for i := range keys {
+		if puts = append(puts, clientv3.OpPut(prefix+strconv.Itoa(i), strings.Repeat("value", 100))); len(puts) == 100 || i == keys-1 {
+			if _, err := client.Txn(ctx).Then(puts...).Commit(); err != nil {
+				return r, err
+			}
+			puts = nil
+		}
+	}
+	if _, err := b.backupCommand(ctx, f, "now"); err != nil { // otherwise each run would replay the one before it
+		return r, err
+	}
+	deleted, err := client.Delete(ctx, prefix, clientv3.WithPrefix())
+	if err == nil {
+		_, err = awaitLog(ctx, f)
+	}
+	if err != nil {
+		return r, err
+	}
+	before, errBefore := client.Get(ctx, prefix)
+	began := time.Now()
+	r.mib, err = b.backupCommand(ctx, f, "undelete", "--yes", "--revision", strconv.FormatInt(deleted.Header.Revision-1, 10), "--match", prefix+"*")
+	r.seconds = time.Since(began).Seconds()
+	after, errAfter := client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
+	if err := errors.Join(errBefore, err, errAfter); err != nil {
+		return r, err
+	}
+	if after.Count != int64(keys) {
+		return r, fmt.Errorf("%d of %d keys are back", after.Count, keys)
+	}
+	r.elections = float64(after.Header.RaftTerm - before.Header.RaftTerm)
+	return r, nil
+}
+
+// backupCommand runs a subcommand of quorumd backup on a host, and returns the memory of its larger process.
+func (b *bench) backupCommand(ctx context.Context, f *processhosts.Fleet, args ...string) (mib float64, err error) {
+	cmd := exec.CommandContext(ctx, b.bin.Quorumd, append([]string{"backup"}, args...)...)
+	cmd.Env = append(f.Hosts()[0].AgentEnv(), "TMPDIR="+f.Dir())
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return 0, fmt.Errorf("quorumd backup %s: %w: %s", args[0], err, out)
+	}
+	return float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024, nil
+}
