@@ -81,6 +81,7 @@ func (w *world) appData(prefix string, exact bool) (lines []string) {
 func (w *world) deleteByMistake(prefix string, exact bool) (before []string, revision string) {
 	c := get(w.Client(w.Endpoints()...))
 	defer c.Close()
+	w.awaitStoredLog() // in a new fleet, the log has not begun yet
 	lease := clientv3.WithLease(get(c.Grant(w.ctx, 3600)).ID)
 	for i, text := range []string{"", "plain", "-dash", "two  spaces ", "line\nbreak\n", "\x00\xff\xfe", `"quoted" \ 'too'`, "%s $HOME `id`", "ü(1) = 2"} {
 		get(c.Put(w.ctx, prefix+text, text))

@@ -140,6 +140,9 @@ func pastOf(path string) (p Past, err error) {
 			deleted := mvcc.IsTombstone(revision) && !etcd.IsOwnKey(key)
 			if restored := len(key) == 0; restored || deleted { // the empty key is from raiseRevision
 				p = Past{main, restored}
+				if older, _ := c.Prev(); restored && older == nil { // the cluster began without data
+					p = Past{}
+				}
 				return nil
 			}
 		}

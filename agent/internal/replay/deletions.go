@@ -138,9 +138,14 @@ func (r *reading) readFrom(ctx context.Context, s Span, b backup.Snapshot) error
 		return err
 	}
 	// The old revisions in a snapshot can prove that nothing was deleted before it.
-	past := done.Base
-	if quiet := past.QuietAfter <= max(1, r.at.Revision) || past.Restored && r.follows; !quiet {
-		r.addGap(model.LogPoint{Revision: past.QuietAfter, Time: b.Time}, "the store does not have them")
+	switch past := done.Base; {
+	case past.QuietAfter <= max(1, r.at.Revision):
+	case !past.Restored:
+		r.addGap(model.LogPoint{Revision: past.QuietAfter, Time: b.Time}, absent)
+	case !r.follows:
+		began := cmp.Or(r.at.Time, b.Time)
+		r.at.Time = time.Time{}
+		r.addGap(model.LogPoint{Revision: past.QuietAfter, Time: began}, "they are of an earlier cluster, whose data this one got by a restore")
 	}
 	if r.stopped = done.Stopped; done.Confirmed.Revision >= known {
 		r.at = done.Confirmed
@@ -159,9 +164,9 @@ func (r *reading) checkEnd() {
 	ended := !end.Time.IsZero() || stored.Backup.Final
 	switch {
 	case end.Revision > r.at.Revision:
-		r.addGap(end, "the store does not have them")
+		r.addGap(end, absent)
 	case r.stopped != "" && !runs, w.Cluster == r.cluster && !runs && w.handedOver(r.at.Time.Add(-overlap)):
-		r.addGap(model.LogPoint{Time: end.Time}, "the store does not have them")
+		r.addGap(model.LogPoint{Time: end.Time}, absent)
 	case !ended && time.Since(r.at.Time) > w.Lag():
 		r.addGap(model.LogPoint{}, "the stored log ends there, and only a node that reaches etcd can tell whether the cluster has written more")
 	}

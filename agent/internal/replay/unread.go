@@ -18,6 +18,9 @@ type Gap struct {
 	Elsewhere string
 }
 
+// absent is the cause of a gap about which nothing more is known.
+const absent = "the store does not have that part"
+
 func (g Gap) String() string {
 	text := "the writes"
 	switch first := g.From.Revision + 1; {

@@ -36,27 +36,30 @@ type Node struct {
 	At      time.Time
 }
 
-// uploadTime is more than an upload of the log usually takes.
-const uploadTime = 5 * time.Second
+// uploadTime is more than an upload of the log takes, also on a busy machine.
+const uploadTime = 15 * time.Second
 
 // Lag returns by how much a healthy log can be behind its cluster.
 func (w Witness) Lag() time.Duration { return w.Every + uploadTime }
 
 // Elsewhere says which other nodes can have the log after a time, or returns "".
 func (w Witness) Elsewhere(after time.Time) string {
-	var seen, all []string
+	var last, earlier, all []string
 	for _, n := range w.Others {
-		if all = append(all, string(n.Name)); n.Uploads || n.At.After(after) {
-			seen = append(seen, string(n.Name))
+		switch all = append(all, string(n.Name)); {
+		case n.Uploads:
+			last = append(last, string(n.Name)+", which has uploaded the log last")
+		case n.At.After(after):
+			earlier = append(earlier, string(n.Name))
 		}
 	}
-	switch {
-	case len(seen) > 0:
-		return "another node has uploaded the log to its own directory, so run this command on " + strings.Join(seen, " and on ")
-	case len(all) > 0:
-		return "unless all nodes share the directory of backup.url, run this command on " + strings.Join(all, " and on ") + ", too"
+	if seen := append(last, earlier...); len(seen) > 0 {
+		all = seen
 	}
-	return ""
+	if len(all) == 0 {
+		return ""
+	}
+	return "unless all nodes share the directory of backup.url, run this command on " + strings.Join(all, ", and on ")
 }
 
 // handedOver reports whether another node began to upload after a time, and this node has not continued since.
@@ -76,7 +79,7 @@ func (w Witness) End(ctx context.Context, store *backup.Store, cluster model.Clu
 	}
 	for waiting := false; ; waiting = true {
 		end, err := storedEnd(ctx, store, cluster)
-		gap := Gap{Cluster: cluster, From: end, To: w.Now, Why: "the store does not have them", Elsewhere: w.Elsewhere(end.Time)}
+		gap := Gap{Cluster: cluster, From: end, To: w.Now, Why: absent, Elsewhere: w.Elsewhere(end.Time)}
 		switch {
 		case err != nil:
 			return nil, err
