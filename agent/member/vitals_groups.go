@@ -1,6 +1,7 @@
 package member
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -22,14 +23,14 @@ type controlGroups struct {
 func findGroups(root, proc string) (g controlGroups) {
 	mounts, memory := filepath.Join(root, "sys/fs/cgroup"), ""
 	own := strings.Split(readText(filepath.Join(root, "proc/self/cgroup")), "\n")
-	lines := strings.Split(strings.TrimSpace(readText(filepath.Join(proc, "cgroup"))), "\n")
-	for _, line := range lines {
+	_, notHybrid := os.Stat(filepath.Join(mounts, "unified"))
+	for line := range strings.SplitSeq(readText(filepath.Join(proc, "cgroup")), "\n") {
 		f := strings.SplitN(line, ":", 3)
 		if len(f) < 3 || slices.Contains(own, line) {
 			continue
 		}
 		switch dir := filepath.Join(mounts, f[1], f[2]); {
-		case f[1] == "" && len(lines) > 1:
+		case f[1] == "" && notHybrid == nil:
 			g.unified = filepath.Join(mounts, "unified", f[2])
 		case f[1] == "":
 			g.unified = dir
