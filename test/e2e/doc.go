@@ -78,7 +78,9 @@
 // nodes with host names, two networks, NAT, TLS and SRV records lose their data. TestStaticUninstall
 // checks that etcd still serves when the certificates of the removed agents would have expired.
 // TestStaticNeedrestart runs Debian's needrestart after each kind of installation. TestStaticDiskSwap
-// replaces the disk of a node whose data has gone wrong twice.
+// replaces the disk of a node whose data has gone wrong twice. TestStaticMachineTroubles, TestStaticWrongClock and
+// TestStaticNetworkTroubles check that the status names everyday troubles, and TestStaticPlannedWork that it
+// takes no planned work for one.
 //
 // When a test fails, the journals of all hosts and the group's event log are in .cache/e2e/<test>.
 package e2e

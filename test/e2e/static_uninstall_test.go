@@ -63,7 +63,8 @@ func TestStaticUninstall(t *testing.T) {
 // startEmptyMachines boots three machines that have the binaries of quorumd and etcd in /srv.
 func startEmptyMachines(t *testing.T) *staticCluster { return startEmptyHosts(t, 3) }
 
-func startEmptyHosts(t *testing.T, count byte) *staticCluster {
+// startEmptyHosts calls the functions in prepare for each host before it boots.
+func startEmptyHosts(t *testing.T, count byte, prepare ...func(*systemdlab.Host) error) *staticCluster {
 	s := &staticCluster{t: t, unit: etcdUnit}
 	var cfg Config
 	cfg.setDefaults()
@@ -80,6 +81,9 @@ func startEmptyHosts(t *testing.T, count byte) *staticCluster {
 		h.Bind(bin.etcdctl, "/opt/bin/etcdctl")
 		s.must(shareBootID(h))
 		s.forbidMetadata(h)
+		for _, change := range prepare {
+			s.must(change(h))
+		}
 		s.must(h.Start(t.Context()))
 		s.all = append(s.all, &plainMachine{Host: h, t: t, env: "PATH=/usr/local/bin:$PATH"})
 	}

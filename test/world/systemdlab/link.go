@@ -46,6 +46,28 @@ func (n *Net) CloseBothWays(port uint16) (stop func() error, err error) {
 	return n.drop("closed", "input", fmt.Sprintf("iifname != \"lo\" tcp dport %d drop\n iifname != \"lo\" tcp sport %[1]d", port))
 }
 
+// Lose drops a random share of the packets from other hosts, until the returned function is called.
+func (n *Net) Lose(percent int) (stop func() error, err error) {
+	return n.drop("lossy", "input", fmt.Sprintf(`iifname != "lo" numgen random mod 100 < %d`, percent))
+}
+
+// LoseLarge drops every packet from another host that has more bytes than a limit, as a link with a small MTU
+// does, until the returned function is called.
+func (n *Net) LoseLarge(limit int) (stop func() error, err error) {
+	return n.drop("small", "input", fmt.Sprintf(`iifname != "lo" meta length > %d`, limit))
+}
+
+// Throttle limits the bits per second that reach this host, until the returned function is called.
+func (n *Net) Throttle(bits int) (stop func() error, err error) {
+	tc := func(verb string, args ...string) error {
+		ctx, cancel := context.WithTimeout(context.Background(), netTimeout)
+		defer cancel()
+		_, err := run(ctx, append([]string{"tc", "-n", n.lab.hub.namespace(), "qdisc", verb, "dev", n.port, "root"}, args...)...)
+		return err
+	}
+	return func() error { return tc("del") }, tc("add", "tbf", "rate", fmt.Sprintf("%dbit", bits), "burst", "16k", "latency", "300ms")
+}
+
 // Translate sends this host's packets for a public IPv4 address to a private one, as a router with NAT would.
 func (n *Net) Translate(public, private netip.Addr) error {
 	return n.nft(fmt.Sprintf("table ip translate {\n chain out {\n type nat hook output priority -100;\n ip daddr %s dnat to %s\n }\n}", public, private))

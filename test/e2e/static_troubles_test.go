@@ -1,0 +1,174 @@
+//go:build e2e && packages && linux
+
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/test/world/systemdlab"
+)
+
+// The tests in this file cause everyday troubles on one node, and read the first two lines of another node's status.
+
+// TestStaticMachineTroubles keeps etcd from running or from serving. Each node has one disk for etcd and the agent's state.
+func TestStaticMachineTroubles(t *testing.T) {
+	c := startTroubled(t, func(h *systemdlab.Host) error { return h.AddDisk("/var/lib", 1<<30) })
+	_, followers := c.leader()
+	m, other := followers[0], followers[1]
+	of := "the disk of " + m.Name()
+
+	t.Log("the disk hangs")
+	agent := m.run("systemctl show --value --property=InvocationID " + agentUnit)
+	c.must(m.StallDisk())
+	c.names(other, of+" hangs")
+	c.names(m, of+" hangs")
+	c.shows(m, "a disk that hangs for longer than the watchdog waits", func(v *peer.Vitals) bool { return v.HungSeconds > 35 })
+	c.must(m.ThawDisk())
+	c.awaitOK()
+	m.run("systemctl show --property=InvocationID " + agentUnit + " | grep " + agent)
+
+	t.Log("no inode is left")
+	m.run("mkdir /var/lib/many; cd /var/lib/many; seq $(df --output=iavail . | tail -1) | xargs touch")
+	c.names(other, of+" has no free inodes")
+	m.run("rm -r /var/lib/many")
+
+	t.Log("the process is frozen")
+	m.Kill(etcdUnit, syscall.SIGSTOP)
+	c.names(other, m.Name(), "frozen")
+	m.Kill(etcdUnit, syscall.SIGCONT)
+	c.awaitOK()
+
+	t.Log("a client leaks connections")
+	other.dropIn("LimitNOFILE=256")
+	c.awaitOK()
+	var leaked []net.Conn
+	for range 200 {
+		conn, err := c.lab.Dial(t.Context(), "tcp", other.Addr().String()+":2379")
+		c.must(err)
+		leaked = append(leaked, conn)
+	}
+	c.shows(other, "a port that accepts no connection", func(v *peer.Vitals) bool { return v.RefusesSeconds > 0 })
+	c.names(m, other.Name(), "open files")
+	for _, conn := range leaked {
+		conn.Close()
+	}
+	c.awaitOK()
+
+	t.Log("etcd is killed again and again")
+	for n := 1; n <= 3; n++ {
+		m.Kill(etcdUnit, syscall.SIGKILL)
+		c.shows(m, "the crash", func(v *peer.Vitals) bool { return v.Exits.Crashes == n && v.Exits.Status == "signal 9" })
+		m.await("systemctl is-active " + etcdUnit)
+	}
+	c.names(other, m.Name(), "crashed 3 times")
+}
+
+// dropIn restarts etcd with a further setting in its unit.
+func (m *plainMachine) dropIn(setting string) {
+	m.run(fmt.Sprintf("printf '[Service]\\n%s\\n' >/etc/systemd/system/%[2]s.d/50-trouble.conf; systemctl daemon-reload; systemctl restart %[2]s", setting, etcdUnit))
+}
+
+// TestStaticNetworkTroubles changes the packets that reach one follower.
+func TestStaticNetworkTroubles(t *testing.T) {
+	c := startTroubled(t)
+	leader, followers := c.leader()
+	m := followers[0]
+
+	t.Log("large packets are lost")
+	undo, err := m.LoseLarge(1200)
+	c.must(err)
+	leader.run("quorumd doctor | grep '" + doctor.WarnLargePacketsLost + ".*" + m.Name() + "'")
+	c.names(leader, m.Name(), "MTU")
+	c.must(undo())
+	c.awaitOK()
+
+	t.Log("the link is slow, so the member lags")
+	undo, err = m.Throttle(600_000)
+	c.must(err)
+	leader.run("for k in $(seq 30); do head -c 500000 /dev/urandom | (" + etcdctlTLS + "put big$k); done")
+	c.shows(m, "a lag", func(v *peer.Vitals) bool { return v.Lag != nil && v.Lag.Seconds >= 30 })
+	c.names(m, "the network of "+m.Name()+" is slow") // the cause comes before the lag
+	c.must(undo())
+	c.awaitOK()
+
+	t.Log("a quarter of the packets is lost")
+	undo, err = m.Lose(25)
+	c.must(err)
+	c.names(leader, "the network of "+m.Name()+" loses")
+	c.must(undo())
+}
+
+// TestStaticPlannedWork checks that work which operators and agents plan is no trouble. Then the leader
+// stalls again and again, which is.
+func TestStaticPlannedWork(t *testing.T) {
+	c := startTroubled(t)
+	signs := []string{model.WarnDiskSlow, model.WarnDiskFailing, model.WarnLowDiskSpace, model.WarnOutOfMemory, model.WarnCPUStarved, model.WarnOpenFiles,
+		model.WarnNoNewConnections, model.WarnPacketLoss, model.WarnNetworkSlow, model.WarnPortBlocked, model.WarnMemberLagging, model.WarnLeaderFlapping,
+		model.WarnRepeatedCrashes, model.WarnClockWrong}
+	// An agent logs each warning, so this also finds one that has ended. The counts must be read before a reboot.
+	checkQuiet := func(after string) {
+		t.Helper()
+		c.awaitOK()
+		for _, m := range c.all {
+			s, err := c.poll(m, "a sample of the syncs", func(s peer.Status) bool { return s.Etcd.Vitals.SyncSeconds != nil })
+			c.must(err)
+			if v := s.Etcd.Vitals; v.LostElections > 0 || v.Exits != (peer.Exits{}) {
+				t.Errorf("after %s, %s reports %s", after, m.Name(), asJSON(v))
+			}
+			journal, err := m.Journal(t.Context(), agentUnit)
+			c.must(err)
+			if i := slices.IndexFunc(signs, func(w string) bool { return bytes.Contains(journal, []byte(w)) }); i >= 0 {
+				t.Errorf("after %s, %s has warned with %s", after, m.Name(), signs[i])
+			}
+		}
+	}
+	first := c.all[0]
+	first.run("systemd-run --unit=load sh -c 'while :; do head -c 20000 /dev/urandom | (" + strings.ReplaceAll(etcdctlTLS, "etcdctl", "/opt/bin/etcdctl") + "put load); sleep 0.3; done'")
+	first.run("quorumd backup now")
+	first.run("quorumd defrag --all")
+	c.awaitOK()
+	leader, _ := c.leader()
+	leader.run("systemctl restart " + etcdUnit)
+	c.awaitOK()
+	leader, followers := c.leader()
+	leader.run(etcdctlTLS + "move-leader $(" + etcdctlTLS + "member list | grep ', " + followers[0].Name() + ",' | cut -d, -f1)")
+	c.shows(leader, "the new terms", func(v *peer.Vitals) bool { return v.Terms >= 2 })
+	checkQuiet("a backup, a defragmentation, a restart and a transfer")
+
+	boots := map[*plainMachine]string{followers[0]: followers[0].BootID()}
+	followers[0].run("touch /run/reboot-required")
+	c.awaitReboots(boots)
+	checkQuiet("the reboot of the leader")
+
+	for range 4 {
+		leader, followers = c.leader()
+		_, err := c.poll(leader, "a sample after the election", afterNextSample())
+		c.must(err)
+		leader.Kill(etcdUnit, syscall.SIGSTOP)
+		_, err = c.poll(followers[0], "a new leader", func(s peer.Status) bool {
+			return s.Etcd.Health != nil && s.Etcd.Health.Serves && s.Cluster.Healthy == 2
+		})
+		leader.Kill(etcdUnit, syscall.SIGCONT)
+		c.must(err)
+		c.awaitOK()
+	}
+	c.names(first, "leader", "elections")
+}
+
+// afterNextSample returns a check that passes when the agent has taken a sample since the check's first call.
+func afterNextSample() func(peer.Status) bool {
+	began := time.Now()
+	return func(s peer.Status) bool {
+		return (s.AgeSeconds + s.Etcd.Vitals.AgeSeconds) < time.Since(began).Seconds()
+	}
+}
