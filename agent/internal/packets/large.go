@@ -14,8 +14,9 @@ import (
 const (
 	// connectWithin also keeps a network with a very long delay from looking like one that loses the packet.
 	connectWithin = time.Second
-	// ackWithin gives the kernel time for at least four attempts.
-	ackWithin = 2 * time.Second
+	// ackWithin gives the kernel time for three or four attempts. It must be less than the 2 seconds after which an
+	// agent closes a connection without a request, because that would look like a response.
+	ackWithin = 1500 * time.Millisecond
 	// maxPacket is the size of a jumbo frame. Only the loopback device has larger packets.
 	maxPacket = 9000
 )
