@@ -4,8 +4,12 @@ package e2e
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -51,12 +55,7 @@ func TestStaticMachineTroubles(t *testing.T) {
 	t.Log("a client leaks connections")
 	other.dropIn("LimitNOFILE=256")
 	c.awaitOK()
-	var leaked []net.Conn
-	for range 200 {
-		conn, err := c.lab.Dial(t.Context(), "tcp", other.Addr().String()+":2379")
-		c.must(err)
-		leaked = append(leaked, conn)
-	}
+	leaked := c.leakConnections(other)
 	c.shows(other, "a port that accepts no connection", func(v *peer.Vitals) bool { return v.RefusesSeconds > 0 })
 	c.names(m, other.Name(), "open files")
 	for _, conn := range leaked {
@@ -71,6 +70,30 @@ func TestStaticMachineTroubles(t *testing.T) {
 		m.await("systemctl is-active " + etcdUnit)
 	}
 	c.names(other, m.Name(), "crashed 3 times")
+}
+
+// leakConnections connects to a member until it accepts no more clients. Each connection makes a request, because
+// etcd closes one that does not.
+func (c troubled) leakConnections(m *plainMachine) (leaked []net.Conn) {
+	pair, err := m.ReadFile("/etc/ssl/certs/etcd/server.pem")
+	c.must(err)
+	cert, err := tls.X509KeyPair(pair, pair)
+	c.must(err)
+	ca, err := m.ReadFile("/etc/ssl/certs/etcd/ca.pem")
+	c.must(err)
+	config := &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: x509.NewCertPool(), ServerName: m.Addr().String()}
+	config.RootCAs.AppendCertsFromPEM(ca)
+	for {
+		raw, err := c.lab.Dial(c.t.Context(), "tcp", m.Addr().String()+":2379")
+		c.must(err)
+		leaked = append(leaked, raw)
+		c.must(raw.SetDeadline(time.Now().Add(10 * time.Second)))
+		_, err = tls.Client(raw, config).Write([]byte("GET /version HTTP/1.1\r\nHost: etcd\r\n\r\n"))
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			return leaked
+		}
+		c.must(err)
+	}
 }
 
 // dropIn restarts etcd with a further setting in its unit.
@@ -97,7 +120,7 @@ func TestStaticNetworkTroubles(t *testing.T) {
 	c.must(err)
 	leader.run("for k in $(seq 30); do head -c 500000 /dev/urandom | (" + etcdctlTLS + "put big$k); done")
 	c.shows(m, "a lag", func(v *peer.Vitals) bool { return v.Lag != nil && v.Lag.Seconds >= 30 })
-	c.names(m, "the network of "+m.Name()+" is slow") // the cause comes before the lag
+	c.names(leader, "the network of "+m.Name()+" is slow") // the cause comes before the lag
 	c.must(undo())
 	c.awaitOK()
 
