@@ -75,10 +75,38 @@ func Shorten(text string, room int, nodes []InstanceID) string {
 		text = shorten()
 	}
 	// The first clause is the cause that the second line is about.
-	for end := lastClause(text); end > 0 && !fits(); end = lastClause(text[:end]) {
-		text = text[:end] + "; ..."
+	clauses := splitClauses(text)
+	if text = clauses[0]; !fits() {
+		return cutMiddle(onlyCause(text), room)
 	}
-	return cutMiddle(text, room)
+	for _, next := range clauses[1:] {
+		left := room - utf8.RuneCountInString(text+"; ")
+		switch {
+		case utf8.RuneCountInString(next) <= left:
+			text += "; " + next
+		case left >= shortClause:
+			return text + "; " + cutMiddle(next, left)
+		default:
+			return text
+		}
+	}
+	return text
+}
+
+// shortClause is the length below which the rest of a clause says nothing.
+const shortClause = 40
+
+// onlyCause removes the number of voters before a cause, and the node that reports it if the cause names that node.
+func onlyCause(text string) string {
+	head, cause, found := strings.Cut(text, ": ")
+	isCount := strings.HasSuffix(head, " voters are healthy") || strings.HasSuffix(head, " voters")
+	if found && (isCount || head == noWrites) {
+		text = cause
+	}
+	if node, cause, found := strings.Cut(text, " reports: "); found && strings.Contains(cause, node) {
+		return cause
+	}
+	return text
 }
 
 // shortName leaves an instance id whole.
@@ -143,9 +171,9 @@ func countLists(text string, nodes []InstanceID) string {
 	return strings.Join(words, " ")
 }
 
-// lastClause returns the position of the last semicolon outside of parentheses, or 0.
-func lastClause(text string) (at int) {
-	depth := 0
+// splitClauses splits a text at the semicolons outside of parentheses.
+func splitClauses(text string) (clauses []string) {
+	depth, begin := 0, 0
 	for i, r := range text {
 		switch {
 		case r == '(':
@@ -153,10 +181,10 @@ func lastClause(text string) (at int) {
 		case r == ')':
 			depth = max(0, depth-1)
 		case depth == 0 && strings.HasPrefix(text[i:], "; "):
-			at = i
+			clauses, begin = append(clauses, text[begin:i]), i+len("; ")
 		}
 	}
-	return at
+	return append(clauses, text[begin:])
 }
 
 // cutMiddle keeps both ends of a text, because an error begins with what has failed, and ends with why.

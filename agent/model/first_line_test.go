@@ -32,8 +32,10 @@ func TestShorten(t *testing.T) {
 		{"no report from n1, n2, n3 and n4: timed out", 40, "no report from n1 and 3 more: timed out"},
 		{"no report from n1, n2, n3, so etcd is down", 41, "no report from n1 and 2 mo...etcd is down"},
 		{"the disk of " + string(long) + " is full", 50, "the disk of etcd-xxxxxxx...rod-7 is full"},
-		{"n1 fails (a; b); n2 is off; n3 is off, too", 35, "n1 fails (a; b); n2 is off; ..."},
-		{"n1 fails (a; b); n2 is off; n3 is off, too", 25, "n1 fails (a; b); ..."},
+		{"n1 fails (a; b); n2 is off; n3 is off, too", 35, "n1 fails (a; b); n2 is off"},
+		{"n1 fails (a; b); n2 is off; n3 is off, too", 25, "n1 fails (a; b)"},
+		{"no member responds; n2 cannot read " + strings.Repeat("x", 99) + ": denied", 63, "no member responds; n2 cannot read xxxxxxxxxxxx...xxxxx: denied"},
+		{atRisk("n2 reports: n2 cannot start its etcd"), 30, "n2 cannot start its etcd"},
 		{"n1 cannot start (open " + strings.Repeat("ä", 300) + ": permission denied)", 66, "n1 cannot start (open " + strings.Repeat("ä", 20) + "...ä: permission denied)"},
 	} {
 		if got := Shorten(c.text, c.room, nodes); got != c.want || utf8.RuneCountInString(got) > c.room {

@@ -78,6 +78,7 @@ type Summary struct {
 
 // These parts of a text say what the state means. [Shorten] removes them first.
 const (
+	noWrites       = "etcd accepts no writes"
 	stillQuorum    = "etcd still has a quorum, but only "
 	noOutage       = "more can fail without an outage"
 	stopsWithNext  = "and etcd stops if one more fails"
@@ -105,7 +106,7 @@ func (s Summary) Text() string {
 	case s.State == ClusterAtRisk:
 		return healthy + stopsWithNext + ": " + s.Cause
 	case s.State == ClusterDown:
-		return strings.TrimSuffix("etcd accepts no writes: "+s.Cause, ": ")
+		return strings.TrimSuffix(noWrites+": "+s.Cause, ": ")
 	}
 	return s.Cause
 }

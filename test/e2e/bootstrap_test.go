@@ -118,7 +118,7 @@ func (s *foundings) crashAfterAgreement() {
 	s.t.Log("all data is lost, but the fences know the cluster")
 	s.lose("/srv/etcd/data")
 	s.expect(s.follow(s.a.Host, model.CmdExplain, "voters have no data"), model.DiscardCommand)
-	s.a.await(bootstrap + " 2>&1 | grep 'refused: .*etcd1 has belonged to cluster'") // until then, an agent can still be starting
+	s.a.await(bootstrap + " 2>&1 | grep 'refused: .*etcd1.* has belonged to cluster'") // until then, an agent can still be starting
 
 	s.t.Log("the founder cannot write etcd's data, and its agent crashes")
 	blocker := "/srv/etcd/data/" + datadir.WorkName

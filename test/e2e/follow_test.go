@@ -110,11 +110,14 @@ func (o operator) awaitHeadline(reader *systemdlab.Host, pattern string, ok func
 	wanted, name := regexp.MustCompile("(?s)"+pattern), reader.Spec.Hostname
 	var logged string
 	err := fleetcheck.Until(o.ctx, readEvery, "the advice of "+name, func(ctx context.Context) error {
-		out, err := reader.Exec(ctx, "sh", "-c", "quorumd status 2>&1 | head -n 2")
+		out, err := reader.Exec(ctx, "sh", "-c", "quorumd status 2>&1 || true")
 		if err != nil {
 			return err
 		}
-		head := strings.TrimSpace(string(out))
+		head, err := fleetcheck.Headline(string(out))
+		if err != nil {
+			return err
+		}
 		if err = fmt.Errorf("the lines do not match %q", pattern); wanted.MatchString(head) {
 			err = ok(head)
 		}

@@ -108,7 +108,7 @@ func TestStaticOwnURLs(t *testing.T) {
 	old, rest := memberOf(a, "m2")
 	c.run("cp /etc/hosts /run/hosts; grep -v etcd-c.peers /run/hosts >/etc/hosts; " + loseData)
 	for _, m := range []*plainMachine{c, a} {
-		m.await("quorumd status | head -n 2 | grep 'CannotJoin.*etcd-c.peers.test:2380 does not resolve'")
+		m.await("quorumd status | grep -E '^(etcd|details:) .*CannotJoin.*etcd-c.peers.test:2380 does not resolve'")
 	}
 	s.show(c)
 	c.refuses("quorumd doctor", "FAIL  CannotJoin")

@@ -21,7 +21,7 @@ import (
 // cause on all nodes, and must stop doing so after the repair.
 func TestTroubles(t *testing.T) {
 	t.Parallel()
-	all := startPlainMachines(t, 3, func(h *systemdlab.Host) error { return h.AddDisk("/srv/etcd", 600<<20) })
+	all := startPlainMachines(t, 3, func(h *systemdlab.Host) error { return h.AddDisk("/srv/etcd", 800<<20) })
 	startEtcd(all, "LISTEN_METRICS_URLS=http://0.0.0.0:2381")
 	adopt(all)
 	all[0].run("systemd-run --setenv=ETCDCTL_ENDPOINTS=" + all[0].url(2379) + " --unit=writer sh -c 'while sleep 2; do /opt/bin/etcdctl put key value; done'")
@@ -34,7 +34,8 @@ func TestTroubles(t *testing.T) {
 		{"taken port", staticStep.takenPort},
 		{"wrong owner", staticStep.wrongOwner},
 		{"masked unit", staticStep.maskedUnit},
-		{"corrected setting", staticStep.correctedSetting},
+		{"damaged log", staticStep.damagedLog},
+		{"corrected setting", staticStep.correctedSetting}, // after the rejoin, because an adopted member gets no settings
 		{"missing user", staticStep.missingUser},
 		{"closed peer port", staticStep.closedPeerPort},
 		{"closed client port", staticStep.closedClientPort},
@@ -114,6 +115,13 @@ func (s staticStep) correctedSetting() {
 	s.allSay(`etcd on etcd2 cannot start: a setting is invalid`)
 	s.c.run("sed -i s/plenty/10000/ /etc/quorumd/quorumd.yaml")
 	s.follow(s.a.Host, model.CmdRestartUnit, "has not read the changed quorumd.yaml")
+}
+
+func (s staticStep) damagedLog() {
+	s.c.run("etcdctl put precious what-the-client-wrote; etcdctl put later yes; sed -i /^ETCD_INITIAL_CLUSTER/d /etc/default/etcd")
+	s.whileStopped("LC_ALL=C sed -i s/what-the-client-wrote/what-a-bad-disk-reads/ /srv/etcd/data/member/wal/*.wal; chown -R etcd /srv/etcd/data")
+	s.allSay(`etcd on etcd2 fails, because its files are damaged`)
+	s.follow(s.a.Host, model.CmdRejoin, "its files are damaged")
 }
 
 func (s staticStep) missingUser() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
@@ -74,8 +75,12 @@ func TestWrongEtcd(t *testing.T) {
 func (f *Fleet) awaitHeadline(ctx context.Context, h *systemdlab.Host, text string) {
 	f.t.Helper()
 	f.until(ctx, fmt.Sprintf("quorumd status to begin with %q", text), func(ctx context.Context) error {
-		head, err := h.Exec(ctx, "sh", "-c", "/opt/bin/quorumd status | head -n 2")
-		if err == nil && !strings.Contains(string(head), text) {
+		out, err := h.Exec(ctx, "sh", "-c", "/opt/bin/quorumd status || true")
+		if err != nil {
+			return err
+		}
+		head, err := fleetcheck.Headline(string(out))
+		if err == nil && !strings.Contains(head, text) {
 			return fmt.Errorf("it begins with %q", head)
 		}
 		return err

@@ -37,8 +37,10 @@ func (w *world) command(h *processhosts.Host, args ...string) (string, error) {
 // pattern.
 func (w *world) advises(h *processhosts.Host, pattern string) error {
 	out, _ := w.command(h, "status") // fails whenever the cluster is not ok
-	lines := strings.SplitN(out, "\n", 3)
-	headline := strings.Join(lines[:min(len(lines), 2)], "\n")
+	headline, err := fleetcheck.Headline(out)
+	if err != nil {
+		return err
+	}
 	if !regexp.MustCompile(pattern).MatchString(headline) {
 		return fmt.Errorf("the first two lines of `quorumd status` on %s do not match %q:\n%s", h.ID, pattern, headline)
 	}

@@ -320,7 +320,11 @@ func damagedLog(text string) func(*world) error {
 			}
 			return damage.Replace(log, right, wrongValue)
 		})
-		must(w.awaitAdvice(h, `\n.*damaged.*quorumd rejoin`))
+		advice := `\n.*damaged.*quorumd rejoin`
+		if text != "" { // only etcd's journal proves this damage, and these hosts have none; see TestTroubles in test/e2e
+			advice += `|\n.*The cause is unknown.*journalctl`
+		}
+		must(w.awaitAdvice(h, advice))
 		w.ExpectNewMember(h.ID)
 		get(w.command(h, "rejoin"))
 		return w.awaitRepair(h)

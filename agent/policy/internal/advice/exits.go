@@ -2,8 +2,11 @@ package advice
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
 )
 
 var exitTexts = map[model.ExitCause]string{
@@ -28,4 +31,13 @@ func ExitText(e model.Exit) string {
 		e.Status += ", last error: " + e.Message
 	}
 	return cmp.Or(exitTexts[e.Cause], e.Status)
+}
+
+// readsDamage reports whether the agent fails to read etcd's files, with an error that can be about their content.
+func readsDamage(p *know.Pass) bool {
+	data := p.View.Data
+	hasOtherCause := slices.ContainsFunc([]string{"find etcd's data directory", "permission denied", "input/output error"}, func(text string) bool {
+		return strings.Contains(data.Err, text)
+	})
+	return data.Err != "" && !data.TimedOut && !hasOtherCause
 }

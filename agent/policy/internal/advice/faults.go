@@ -60,6 +60,12 @@ func (a *Adviser) dataFault(s model.Summary) model.Fault {
 		f.Step = a.RecoveryStep()
 	case UnitFault(a.Pass).Urgency != model.NoFault: // its log says more than the next two cases
 		return model.Fault{}
+	case filesUnreadable(a.Pass) && !readsDamage(a.Pass):
+		if !a.Lasts("the data cannot be read", AMoment) { // a busy systemd responds late
+			return model.Fault{}
+		}
+		f.Reason, f.Cause = model.DataDirUnavailable, "the agent cannot read etcd's data on this node ("+a.View.Data.Err+")"
+		f.Step = model.Decide("Correct this error. To read the agent's log, run on this node", agentJournal)
 	case filesUnreadable(a.Pass):
 		f.Reason, f.Cause = model.DataDirUnavailable, "the agent cannot read etcd's data on this node ("+a.View.Data.Err+")"
 		f.Step = model.Decide("Correct this error. If etcd's files are damaged, archive them and join again. Run on this node", model.CmdRejoin.With())
@@ -202,7 +208,7 @@ func whyUnitFails(p *know.Pass) (why, do string) {
 	exit := p.View.Vitals.Value.Exits.Last
 	exit.Status = p.View.Unit.Value.Failure
 	why, do = ExitText(exit), "Correct the error, and etcd starts again"
-	switch mayBeDamaged := exit.Cause == model.ExitDamagedFiles || p.View.Data.Err != ""; {
+	switch mayBeDamaged := exit.Cause == model.ExitDamagedFiles || readsDamage(p); {
 	case mayBeDamaged && hasSpareVoter(p):
 		return why, do + ". If etcd's files are damaged, run " + model.RejoinCommand + " on this node"
 	case mayBeDamaged && !p.HasList && !p.HasNoData():

@@ -35,7 +35,7 @@ func awaitCluster(p *know.Pass) model.Verdict {
 			"If these machines replace a lost cluster, restore its backup instead (quorumd explain ClusterMissing). To start a new, empty cluster, run on one node", model.CmdBootstrap.With())
 	}
 	cause := "this node has no data, and no member responds; " + cmp.Or(all.text(model.ObstacleNode), all.text(model.ObstacleWitness), all.text(model.ObstacleUnread))
-	do := "Start etcd on the other nodes, or repair the network. If all data is lost, restore a snapshot, with the steps in"
+	do := "Check that the other nodes run etcd, and that this node reaches them. If all data is lost, restore a snapshot, with the steps in"
 	hasBackup := len(p.View.Store.Value) > 0 || slices.ContainsFunc(listedPeers(p), func(o model.Peer) bool { return o.Readiness.Revision > 0 })
 	if len(knownClusters(p)) == 0 && !hasBackup {
 		do = "Correct this. A new cluster needs the agents of all nodes, and no data on any. To start one, or to restore a snapshot, follow the steps in"
