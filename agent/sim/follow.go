@@ -39,6 +39,8 @@ type follower struct {
 	waits map[*agent]model.NextStep
 	// lasting has the faults of each machine that only a person ends, see lastingFaults.
 	lasting map[*machine][]lastingFault
+	// signs has the vital signs of each machine with a trouble, see troubleSigns.
+	signs map[*machine]model.Vitals
 	// rolesCorrected reports whether the operator has given all instances the permission to tag themselves.
 	rolesCorrected bool
 }

@@ -35,7 +35,38 @@ func lasting(name string, isAboutNode bool) func(*world, []*machine) *machine {
 	}
 }
 
+// troubled gives a follower these signs until the operator looks at it. If they have an exit, its etcd keeps failing.
+func troubled(signs model.Vitals) func(*world, []*machine) *machine {
+	return func(w *world, all []*machine) *machine {
+		m := all[1]
+		if signs.Exits.FailedStarts > 0 {
+			lasting("etcd stays broken", true)(w, all)
+		}
+		w.follower.signs = map[*machine]model.Vitals{m: signs}
+		w.touch(model.SourcePeers)
+		w.untilAttended(m, "the trouble", func() {
+			w.follower.signs = nil
+			w.touch(model.SourcePeers)
+		})
+		return m
+	}
+}
+
+func failsWith(cause model.ExitCause) func(*world, []*machine) *machine {
+	return troubled(model.Vitals{Exits: model.Exits{FailedStarts: 3, Last: model.Exit{Cause: cause}}})
+}
+
 var adviceCases = []adviceCase{
+	{name: "a disk is full", cause: failsWith(model.ExitNoSpace), within: 3 * time.Minute, command: "quorumd explain LowDiskSpace", words: "is full"},
+	{name: "a disk is read-only", cause: failsWith(model.ExitReadOnly), within: 3 * time.Minute, command: "quorumd explain DiskFailing", words: "is read-only"},
+	{name: "a port is taken", cause: failsWith(model.ExitPortTaken), within: 3 * time.Minute, command: "journalctl -u", words: "another program"},
+	{name: "memory runs out", cause: failsWith(model.ExitOutOfMemory), within: 3 * time.Minute, command: "quorumd explain OutOfMemory", words: "runs out of memory"},
+	{name: "a disk stays slow", cause: troubled(model.Vitals{Sync: model.SyncSigns{Time: model.Measured(time.Second), SlowFor: time.Hour}}),
+		within: 3 * time.Minute, command: "quorumd explain DiskSlow", words: "is slow"},
+	{name: "packets are lost", cause: troubled(model.Vitals{Network: model.NetworkSigns{Loss: model.Measured(0.3)}}),
+		within: 3 * time.Minute, command: "quorumd explain PacketLoss", words: "30 % of the packets"},
+	{name: "a client leaks connections", cause: troubled(model.Vitals{Files: model.Measured(model.OpenFiles{Open: 890, Limit: 1024})}),
+		within: 3 * time.Minute, command: "quorumd explain OpenFiles", words: "open files"},
 	{name: "the template goes back to 3.5", cause: func(w *world, all []*machine) *machine {
 		lasting("template names an older etcd", false)(w, all)
 		w.wait(2 * time.Minute)

@@ -172,6 +172,9 @@ func (a *agent) pass() {
 	a.advance()
 	v := a.View
 	v.Now = a.m.clock()
+	if signs, set := a.m.troubleSigns(); set {
+		v.Vitals = model.Observed(signs, v.Now)
+	}
 	if a.w.opt.Variant != nil && a.w.opt.Variant.View != nil {
 		a.w.opt.Variant.View(a.w.cfg, &v)
 	}

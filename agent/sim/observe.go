@@ -402,6 +402,9 @@ func (m *machine) publish() model.Peer {
 			p.Replaced = l.Replaced
 		}
 	}
+	if signs, set := m.troubleSigns(); set {
+		p.Vitals = &model.VitalsReport{Vitals: signs}
+	}
 	return p
 }
 
