@@ -96,9 +96,7 @@ var situationCases = map[string]struct {
 		s.thirdHas(func(v *model.Vitals) { v.Network.RoundTrip = model.Measured(310 * time.Millisecond) })
 		s.lasts(2 * time.Minute)
 	}},
-	"PeerPortBlocked": {`^at-risk.*i-3 has no connection to the other members`, `^Allow etcd's peer port`, func(s *scene) {
-		changePeer(&s.view, "i-2", func(o *model.Peer) { o.Etcd.Active, o.Etcd.Metrics.Answer = true, model.PortAnswers })
-		changePeer(&s.view, "i-3", func(o *model.Peer) { o.Links = &model.LinkReport{Links: model.Links{Member: 3}} })
+	"PeerPortBlocked": {`^at-risk.*i-3 gets no messages from the other members`, `^Allow etcd's peer port`, func(s *scene) {
 		s.thirdIs(know.Leaderless)
 		s.lasts(time.Minute)
 	}},

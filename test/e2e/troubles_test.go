@@ -111,7 +111,8 @@ func (s staticStep) maskedUnit() {
 }
 
 func (s staticStep) correctedSetting() {
-	s.whileStopped("sed -i 's/^etcd: {/&environment: {ETCD_SNAPSHOT_COUNT: plenty}, /' /etc/quorumd/quorumd.yaml")
+	// Without served.json, the agent cannot fall back to the earlier settings.
+	s.whileStopped("rm -f /var/lib/quorumd/served.json; sed -i 's/^etcd: {/&environment: {ETCD_SNAPSHOT_COUNT: plenty}, /' /etc/quorumd/quorumd.yaml")
 	s.allSay(`etcd on etcd2 cannot start: a setting is invalid`)
 	s.c.run("sed -i s/plenty/10000/ /etc/quorumd/quorumd.yaml")
 	s.follow(s.a.Host, model.CmdRestartUnit, "has not read the changed quorumd.yaml")
@@ -134,7 +135,7 @@ func (s staticStep) missingUser() {
 func (s staticStep) closedPeerPort() {
 	open, err := s.c.CloseBothWays(2380)
 	s.must(err)
-	s.allSay(`etcd on etcd2 has no connection to the other members at the peer port`)
+	s.allSay(`etcd on etcd2 gets no messages from the other members at the peer port`)
 	s.must(open())
 }
 
@@ -162,14 +163,15 @@ func (s staticStep) fullDisks() {
 	fill := func(m *plainMachine) {
 		m.run("fallocate -l $(($(df -B1 --output=avail /srv/etcd | tail -1) - 1000000)) /srv/etcd/most; " + fillDisk("/srv/etcd"))
 	}
-	const grow = "for i in 1 2 3 4; do yes | head -c 1000000 | etcdctl --command-timeout 2s --dial-timeout 2s put large$i || true; done"
+	// etcd allocates its files in advance, so it fails only after some writes.
+	const writeUntil = "for i in 1 2 3 4; do yes | head -c 1000000 | etcdctl --command-timeout 2s --dial-timeout 2s put large || break; done; quorumd status | grep "
 	fill(s.c)
 	s.allSay(`the disk of etcd2 is full\ndo: Free space`)
-	s.a.run(grow)
+	s.a.await(writeUntil + "'^etcd AT RISK'")
 	s.allSay(`^etcd AT RISK.*: the disk of etcd2 is full\ndo: Free space`)
 	fill(s.a)
 	fill(s.b)
-	s.a.run(grow)
+	s.a.await(writeUntil + "'^etcd DOWN.*is full'")
 	const down = `^etcd DOWN.*: the disk of etcd0, etcd1 and etcd2 is full\ndo: Free space`
 	s.allSay(down)
 	s.must(fleetcheck.StaysTrue(s.ctx, 20*time.Second, func() error {

@@ -66,8 +66,10 @@ func (s *survey) find(k *kind) (t know.Trouble) {
 		if cause == "" {
 			continue
 		}
-		n.explained = n.explained || k.effect != know.Accompanies
-		if !s.lasts(k, n) {
+		// A cause hides its symptoms at once, so that they do not appear while it has not lasted yet.
+		hasLasted := s.lasts(k, n)
+		isCause := k.effect != know.Accompanies && !k.isSymptom
+		if n.explained = n.explained || isCause || hasLasted; !hasLasted {
 			continue
 		}
 		if t.Nodes == nil {

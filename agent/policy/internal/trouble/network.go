@@ -69,14 +69,19 @@ func reachesNone(n *node) bool {
 	return n.links.Known && n.links.Value.Member == n.member.ID && len(n.links.Value.Reaches) == 0
 }
 
-// noLinks needs other voters that run, and agents that reach each other. The machines are then connected, and only
-// etcd is not.
+// noLinks needs agents that reach each other. The machines are then connected, and only etcd is not. If a firewall
+// drops the packets of a connection, etcd lists that link as active for many minutes, but gets no heartbeat.
 func noLinks(s *survey, n *node) string {
-	isAlone := reachesNone(n) && n.etcd.Running && !n.serves
-	if !isAlone || s.others(n, func(o *node) bool { return o.etcd.Active && o.etcd.Metrics.Answer == model.PortAnswers }) == 0 {
+	missesLeader := n.etcd.Leader == model.LeaderSeenNone && s.others(n, func(o *node) bool { return o.reports && o.serves }) > 0
+	isAlone := reachesNone(n) && s.others(n, func(o *node) bool { return o.etcd.Active && o.etcd.Metrics.Answer == model.PortAnswers }) > 0
+	if isCutOff := missesLeader || isAlone; !isCutOff || !n.etcd.Running || n.serves {
 		return ""
 	}
-	return "etcd on " + n.name + " has no connection to the other members at the peer port, although the agents reach each other"
+	cause := "etcd on " + n.name + " gets no messages from the other members at the peer port, although the agents reach each other"
+	if isBehind(n) {
+		cause += "; it falls behind"
+	}
+	return cause
 }
 
 var openPeerPort = readLog("Allow etcd's peer port between {1} and the other members, and check their peer certificates")
