@@ -17,7 +17,7 @@ var (
 		{"RolePath", `/.+/`, "Path of the role. Set it before the first deployment, because a change replaces the role"},
 		{"Policies", `arn:.+`, "ARNs of further policies for the role, separated by commas"},
 		{"SecurityGroups", `sg-[0-9a-f]+(,sg-[0-9a-f]+)*`, "Further security groups of the instances, separated by commas"},
-		{"DiskKmsKey", kmsKeyPattern, "ARN of the KMS key for the disks. Its policy must let the role AWSServiceRoleForAutoScaling use it"},
+		{"DiskKmsKey", kmsKeyPattern, "ARN of the KMS key for the disks. Its policy must let the role AWSServiceRoleForAutoScaling use it, and allow it kms:CreateGrant"},
 		{"ClientCidr", `[0-9.]+/[0-9]+`, "An IPv4 network that can reach etcd's port for clients"},
 		bucketKey,
 	}

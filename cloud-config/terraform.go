@@ -44,7 +44,7 @@ func (g terraformGroup) render(o Options, c config.Config) ([]byte, error) {
 	if strings.Contains(g.userData, userDataEnd) {
 		return nil, Error{fmt.Errorf("the configuration must not contain %s, because that ends the user data in Terraform's file", userDataEnd)}
 	}
-	a := arns{partition: "${data.aws_partition.current.partition}", region: "${data.aws_region.current.id}", account: "${data.aws_caller_identity.current.account_id}", text: plainText}
+	a := arns{partition: "${data.aws_partition.current.partition}", region: "${local.quorumd_region}", account: "${data.aws_caller_identity.current.account_id}", text: plainText}
 	policy, err := rolePolicy(c.Image, a.regionalARN("autoscaling", "autoScalingGroup:*:autoScalingGroupName/${var.name}"), a.regionalARN("ec2", "instance/*"), a.region, optionalRights(o, c, a)...)
 	if err != nil {
 		return nil, err

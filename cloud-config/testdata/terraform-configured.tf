@@ -4,7 +4,7 @@ terraform {
   required_providers {
     aws = {
       source  = "hashicorp/aws"
-      version = ">= 5.31"
+      version = ">= 5.31, < 7.0"
     }
   }
 }
@@ -86,6 +86,11 @@ data "aws_partition" "current" {}
 data "aws_region" "current" {}
 data "aws_caller_identity" "current" {}
 
+locals {
+  # Version 5 of the provider has only id, which version 6 deprecates. Terraform does not check a loop's variable in advance.
+  quorumd_region = one([for r in [data.aws_region.current] : try(r.region, r.id)])
+}
+
 resource "aws_iam_role" "etcd" {
   name_prefix = "quorumd-"
   assume_role_policy = jsonencode({
@@ -118,7 +123,7 @@ resource "aws_iam_role_policy" "etcd" {
         "Resource" : "*",
         "Condition" : {
           "StringEquals" : {
-            "aws:RequestedRegion" : "${data.aws_region.current.id}"
+            "aws:RequestedRegion" : "${local.quorumd_region}"
           }
         }
       },
@@ -129,7 +134,7 @@ resource "aws_iam_role_policy" "etcd" {
           "autoscaling:CompleteLifecycleAction",
           "autoscaling:RecordLifecycleActionHeartbeat"
         ],
-        "Resource" : "arn:${data.aws_partition.current.partition}:autoscaling:${data.aws_region.current.id}:${data.aws_caller_identity.current.account_id}:autoScalingGroup:*:autoScalingGroupName/${var.name}"
+        "Resource" : "arn:${data.aws_partition.current.partition}:autoscaling:${local.quorumd_region}:${data.aws_caller_identity.current.account_id}:autoScalingGroup:*:autoScalingGroupName/${var.name}"
       },
       {
         "Sid" : "OneTagOfThisGroup",
@@ -138,7 +143,7 @@ resource "aws_iam_role_policy" "etcd" {
           "autoscaling:CreateOrUpdateTags",
           "autoscaling:DeleteTags"
         ],
-        "Resource" : "arn:${data.aws_partition.current.partition}:autoscaling:${data.aws_region.current.id}:${data.aws_caller_identity.current.account_id}:autoScalingGroup:*:autoScalingGroupName/${var.name}",
+        "Resource" : "arn:${data.aws_partition.current.partition}:autoscaling:${local.quorumd_region}:${data.aws_caller_identity.current.account_id}:autoScalingGroup:*:autoScalingGroupName/${var.name}",
         "Condition" : {
           "ForAllValues:StringEquals" : {
             "aws:TagKeys" : [
@@ -156,7 +161,7 @@ resource "aws_iam_role_policy" "etcd" {
         "Action" : [
           "ec2:CreateTags"
         ],
-        "Resource" : "arn:${data.aws_partition.current.partition}:ec2:${data.aws_region.current.id}:${data.aws_caller_identity.current.account_id}:instance/*",
+        "Resource" : "arn:${data.aws_partition.current.partition}:ec2:${local.quorumd_region}:${data.aws_caller_identity.current.account_id}:instance/*",
         "Condition" : {
           "ForAllValues:StringEquals" : {
             "aws:TagKeys" : [
@@ -230,19 +235,19 @@ resource "aws_iam_role_policy" "etcd" {
           "ssm:GetParameter",
           "ssm:PutParameter"
         ],
-        "Resource" : "arn:${data.aws_partition.current.partition}:ssm:${data.aws_region.current.id}:${data.aws_caller_identity.current.account_id}:parameter/payments/image"
+        "Resource" : "arn:${data.aws_partition.current.partition}:ssm:${local.quorumd_region}:${data.aws_caller_identity.current.account_id}:parameter/payments/image"
       },
       {
         "Sid" : "ReadCertificateAuthority",
         "Effect" : "Allow",
         "Action" : "ssm:GetParameter",
-        "Resource" : "arn:${data.aws_partition.current.partition}:ssm:${data.aws_region.current.id}:${data.aws_caller_identity.current.account_id}:parameter/payments/ca"
+        "Resource" : "arn:${data.aws_partition.current.partition}:ssm:${local.quorumd_region}:${data.aws_caller_identity.current.account_id}:parameter/payments/ca"
       },
       {
         "Sid" : "CreateCertificateAuthority",
         "Effect" : "Allow",
         "Action" : "ssm:PutParameter",
-        "Resource" : "arn:${data.aws_partition.current.partition}:ssm:${data.aws_region.current.id}:${data.aws_caller_identity.current.account_id}:parameter/payments/ca",
+        "Resource" : "arn:${data.aws_partition.current.partition}:ssm:${local.quorumd_region}:${data.aws_caller_identity.current.account_id}:parameter/payments/ca",
         "Condition" : {
           "StringNotEquals" : {
             "ssm:Overwrite" : "true"
@@ -280,7 +285,7 @@ resource "aws_iam_role_policy" "etcd_session_manager" {
       ]
       }, {
       Effect   = "Allow"
-      Resource = "arn:${data.aws_partition.current.partition}:ec2:${data.aws_region.current.id}:${data.aws_caller_identity.current.account_id}:instance/*"
+      Resource = "arn:${data.aws_partition.current.partition}:ec2:${local.quorumd_region}:${data.aws_caller_identity.current.account_id}:instance/*"
       Action   = "ssm:UpdateInstanceInformation"
     }]
   })

@@ -162,6 +162,54 @@ func TestModule(t *testing.T) {
 	}
 }
 
+// sameApply creates what the module needs in the same apply, so the first plan knows none of these values.
+const sameApply = `
+provider "aws" {}
+resource "aws_s3_bucket" "backups" { bucket_prefix = "backups" }
+resource "aws_eip" "office" {}
+resource "aws_vpc" "own" { cidr_block = "10.9.0.0/16" }
+resource "aws_subnet" "own" {
+  count      = 3
+  vpc_id     = aws_vpc.own.id
+  cidr_block = "10.9.${count.index}.0/24"
+}
+module "etcd" {
+  source          = "./etcd/module"
+  name            = "payments"
+  first_image     = "ami-000000a1"
+  vpc             = aws_vpc.own.id
+  subnets         = aws_subnet.own[*].id
+  bucket          = aws_s3_bucket.backups.id
+  client_cidrs    = ["10.20.0.0/16"]
+  client_networks = { office = "${aws_eip.office.public_ip}/32" }
+}
+`
+
+// TestModuleInSameApply deploys the module together with its bucket, its network, and the address of a client.
+func TestModuleInSameApply(t *testing.T) {
+	r, _ := newRig(t).withMembers(t)
+	r.sh(t, newManual(t, newCloud()).command(t, "README.md", "bin/quorumd init"))
+	r.write(t, "main.tf", sameApply)
+	if out := r.sh(t, "terraform fmt -check -diff -recursive etcd\nterraform init\nterraform apply"); strings.Contains(out, "Warning:") {
+		t.Errorf("Terraform warns:\n%s", out)
+	}
+	s := r.state(t, ".")
+	for _, c := range [][3]string{
+		{"aws_s3_object.binary", "bucket", s.text(t, "aws_s3_bucket.backups", "id")},
+		{`aws_vpc_security_group_ingress_rule.etcd_clients["office"]`, "cidr_ipv4", s.text(t, "aws_eip.office", "public_ip") + "/32"},
+		{`aws_vpc_security_group_ingress_rule.etcd_clients["10.20.0.0/16"]`, "cidr_ipv4", "10.20.0.0/16"},
+	} {
+		if got := s.text(t, "module.etcd."+c[0], c[1]); got != c[2] {
+			t.Errorf("%s.%s is %s, want %s", c[0], c[1], got, c[2])
+		}
+	}
+	if s["module.etcd.aws_s3_bucket.etcd[0]"] != nil {
+		t.Error("the module has created a bucket of its own")
+	}
+	// The provider of the tests is older than the deprecation of this attribute, so it does not warn yet.
+	r.sh(t, "! grep -r --include '*.tf' 'aws_region[.]current[.]' etcd")
+}
+
 // checkNoChanges checks that a plan is empty, except that moto loses the description of a new rule that
 // names a security group.
 func (r rig) checkNoChanges(t *testing.T, plan string) {
