@@ -78,3 +78,38 @@ func (s *staticCluster) updatePeerURL(m *plainMachine, line, address string) {
 	s.t.Log(advice)
 	m.run("unset ETCDCTL_ENDPOINTS; " + regexp.MustCompile(`ETCDCTL_.*`).FindString(advice))
 }
+
+// TestStaticBootWithNewAddress moves two machines of quorumd init --nodes, and starts both units as a boot does.
+// systemd then keeps starting etcd, so the agent never does. The list has one machine by its host name.
+func TestStaticBootWithNewAddress(t *testing.T) {
+	s := startEmptyMachines(t)
+	a, named, numbered := s.all[0], s.all[1], s.all[2]
+	const host = "db.example.com"
+	resolve := func(address string) {
+		for _, m := range s.all {
+			m.run("sed -i /" + host + "/d /etc/hosts; echo " + address + " " + host + " >>/etc/hosts")
+		}
+	}
+	boot := func(m *plainMachine, address string) {
+		m.run("systemctl stop quorumd; systemctl stop " + etcdUnit)
+		m.run(fmt.Sprintf("ip addr del %s/%d dev eth0; ip addr add %s/%[2]d dev eth0", m.Addr(), systemdlab.Subnet.Bits(), address))
+		m.run("systemctl start --no-block " + etcdUnit)
+		m.await("journalctl --unit " + etcdUnit + " | grep -q 'cannot assign requested address'")
+	}
+	resolve(named.Addr().String())
+	list := a.Addr().String() + "," + host + ",c="
+	s.installList(s.all, list+numbered.Addr().String())
+	s.awaitHealthy()
+
+	t.Log("DNS follows the machine")
+	boot(named, "10.77.0.22")
+	resolve("10.77.0.22")
+	named.run("systemctl start quorumd")
+	s.awaitHealthy()
+
+	t.Log("the list follows the machine")
+	boot(numbered, "10.77.0.33")
+	s.updateByScript(s.all, "--nodes "+list+"10.77.0.33")
+	s.updatePeerURL(a, "do:", "10.77.0.33")
+	s.awaitHealthy()
+}

@@ -96,16 +96,27 @@ func (s *staticCluster) installByScript(all []*plainMachine, settings ...string)
 	for _, m := range all {
 		nodes = append(nodes, m.Name()+"="+m.Addr().String())
 	}
+	s.installList(all, strings.Join(nodes, ","), settings...)
+}
+
+// installList is like installByScript, with this value of --nodes.
+func (s *staticCluster) installList(all []*plainMachine, list string, settings ...string) {
 	a := all[0]
-	a.run("cd /root; /srv/quorumd init etcd --nodes " + strings.Join(nodes, ",") + " --etcd-url file:///srv/etcd --etcd-sha256 $(sha256sum </srv/etcd | cut -c-64)")
-	a.run("cd /root; echo '" + strings.Join(settings, "\n") + "' >>etcd/quorumd.yaml; /srv/quorumd init etcd --update")
-	script, err := a.ReadFile("/root/etcd/install.sh")
+	a.run("cd /root; /srv/quorumd init etcd --nodes " + list + " --etcd-url file:///srv/etcd --etcd-sha256 $(sha256sum </srv/etcd | cut -c-64)")
+	a.run("cd /root; echo '" + strings.Join(settings, "\n") + "' >>etcd/quorumd.yaml")
+	s.updateByScript(all, "")
+	a.await(bootstrap)
+}
+
+// updateByScript updates the directory on the first machine with these flags, and runs its script on all.
+func (s *staticCluster) updateByScript(all []*plainMachine, flags string) {
+	all[0].run("cd /root; /srv/quorumd init etcd --update " + flags)
+	script, err := all[0].ReadFile("/root/etcd/install.sh")
 	s.must(err)
 	for _, m := range all {
 		s.must(m.WriteFile("/root/install.sh", script, 0o600))
 		m.run("sh </root/install.sh")
 	}
-	a.await(bootstrap)
 }
 
 // excludeFromNeedrestart checks that the script's file satisfies quorumd doctor, and that the advised
