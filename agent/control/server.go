@@ -198,6 +198,10 @@ func readRequest(body io.Reader) (model.Request, error) {
 		if out.Kind == model.PauseReboots && out.Until.Year() <= 9999 { // JSON cannot encode a later year
 			want.Until = out.Until
 		}
+	case model.RemoveNode:
+		if want.Instance = out.Instance; !out.Instance.ValidName() {
+			return out, errors.New("the name of a node is required")
+		}
 	case model.LockRelease:
 		want.Instance, want.Revision = out.Instance, out.Revision
 	case model.RestoreSnapshot:

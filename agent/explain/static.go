@@ -31,7 +31,7 @@ func StaticMessageID(word string) string {
 // These steps are part of several descriptions.
 const (
 	replaceMachine = "If the machine is lost, install a new one with the same name and address, and it joins on its own. " +
-		"To continue without it, run `etcdctl member remove`, and take it from the list (docs/static.md, Replace a machine)."
+		"To continue without it, take it from the list, and run `quorumd remove` with its name (docs/static.md, Remove a machine)."
 	restoreSnapshot = "run `quorumd restore FILE` on one node, then `quorumd restore --join` on each other node. " +
 		"If a member's data is left, that is newer than a backup. So run `systemctl stop quorumd; systemctl stop etcd-member` on its node, " +
 		"and give its data directory as FILE there (docs/static.md, Restore)."
@@ -61,7 +61,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"The data of a voter stays until that voter serves or is removed, because it can be the voter's only data.",
 		"Make images only of machines that have never run the agent. If the disks of two machines were exchanged, put each disk back. " +
 			"If the other node is lost, check with `quorumd status` on a member that its voter is down. " +
-			"Then run `etcdctl member remove`, and take the node from the list (docs/static.md, Replace a machine)."},
+			"Then take that node from the list, and run `quorumd remove` with its name (docs/static.md, Remove a machine)."},
 	"ForeignData": {meaning: "The data directory has the data of a member that is not in the agent's saved state. If the member belongs to this node, the agent adopts it. " +
 		"If the member belongs to another node, the agent archives the data. The data of a voter stays until that voter serves or is removed. " +
 		"Until another member responds, the agent cannot know whose data it is, so it waits."},
@@ -78,7 +78,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"If this reason stays, run `quorumd status` on the node that it names. That node shows an error, or the nodes whose agents it needs. Start these agents."},
 	"AwaitAgreement": {"The agents do not agree yet on a new cluster, or on a plan to restart an etcd without a leader.",
 		"If this reason stays, run `quorumd status --verbose`, which shows what is missing. Then run `quorumd status` on the nodes that it names."},
-	"PeerURLInUse": {do: "Run `quorumd status --verbose`, which names the member. If this machine replaces that member's machine, run `etcdctl member remove` with its id. " +
+	"PeerURLInUse": {do: "Run `quorumd status --verbose`, which names the member. If this machine replaces that member's machine, take the old name from the list, and run `quorumd remove` with it. " +
 		"Otherwise two nodes have the same address: correct the address of one of them."},
 	"AwaitMount": {do: "Run `quorumd status --verbose`, which names the mount unit, the path or the volume. Mount it. " +
 		"If the volume is lost, mount an empty one, and the node joins again. If you have moved the data on purpose, check that etcd's directories have the complete and newest data of this member. " +
@@ -93,7 +93,7 @@ var staticTexts = map[string]struct{ meaning, do string }{
 		"Install the cluster's minor version of etcd on this node, or upgrade the cluster first."},
 	"Joining": {meaning: "This node joins the cluster. The agent adds the node's member as a learner, and saves the member's id. `quorumd status --verbose` shows the current step."},
 	"Worker":  {meaning: "This node runs no etcd. It only uses the lock."},
-	"MemberUnhealthy": {"This node's member or another voter does not serve clients. The agents never remove the voter of another node, because its machine can return.",
+	"MemberUnhealthy": {"This node's member or another voter does not serve clients. The agents never remove the voter of another node on their own, because its machine can return.",
 		"Run `quorumd status`, which names the voter. Read etcd's journal on its node, and check the disk, the network and etcd's alarms. " + replaceMachine},
 	"VotersUnhealthy": {do: "Repair the members that do not serve. `quorumd status` lists them. The agents then continue by themselves. " + replaceMachine},
 	"QuorumLost": {"There is no leader, and a majority of the members has no data. A restart of etcd cannot help, and the agents start no recovery.",

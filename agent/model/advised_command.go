@@ -39,6 +39,7 @@ const (
 	CmdRecover
 	CmdBootstrap
 	CmdJoinRestored
+	CmdRemove
 	CmdReplaceInstance
 	CmdResumeLaunch
 	CmdSetTag
@@ -68,6 +69,7 @@ var commandWords = [NumCommandKinds]string{
 	CmdRecover:         RecoverCommand,
 	CmdBootstrap:       "quorumd bootstrap --fresh",
 	CmdJoinRestored:    "quorumd restore --join",
+	CmdRemove:          "quorumd remove",
 	CmdReplaceInstance: "aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id",
 	CmdResumeLaunch:    "aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name",
 	CmdSetTag:          "aws autoscaling create-or-update-tags --tags",

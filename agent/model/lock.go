@@ -85,6 +85,8 @@ const (
 	LockForDefrag LockReason = "defragmenting"
 	// LockForRejoin is for a node that removes its member, in order to join again with new data.
 	LockForRejoin LockReason = "rejoining"
+	// LockForRemoval is for a node that removes the member of another node (quorumd remove).
+	LockForRemoval LockReason = "removing"
 	// LockForOperator is for an operator (quorumd lock acquire).
 	LockForOperator LockReason = "operator"
 )

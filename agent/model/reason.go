@@ -194,4 +194,5 @@ const (
 	WritingFence       Reason = "WritingFence"
 	ClusterUnconfirmed Reason = "ClusterUnconfirmed"
 	ClusterReplaced    Reason = "ClusterReplaced"
+	RemovingNode       Reason = "RemovingNode"
 )

@@ -20,7 +20,7 @@ type Request struct {
 	Waits bool
 	// The field Why has the reason that the operator gave.
 	Why string
-	// Instance is the instance whose lock is released, or empty for this node's instance. Revision is
+	// Instance is the node to remove, or the one whose lock is released (empty for this node). Revision is
 	// the revision of the lock when the operator last read it. If Revision is 0, the agent releases
 	// the lock only if an operator holds it.
 	Instance InstanceID
@@ -79,6 +79,9 @@ const (
 	// RequestRejoin replaces this node's member with a new one that gets the leader's data (quorumd
 	// rejoin).
 	RequestRejoin RequestKind = "rejoin"
+	// RemoveNode removes the member of another node that is on no list (quorumd remove). The agent answers
+	// when that is done. Field: Instance.
+	RemoveNode RequestKind = "remove-node"
 	// LockAcquire makes this node acquire the lock on behalf of an operator (quorumd lock acquire).
 	// Fields: Why, Waits.
 	LockAcquire RequestKind = "lock-acquire"

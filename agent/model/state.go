@@ -226,6 +226,14 @@ type LeaveState struct {
 	// StoppedForBackup reports whether this node has stopped its etcd to save its data, because the
 	// group was scaled to zero while etcd had no quorum.
 	StoppedForBackup bool
+	// Removal is the last request of quorumd remove that has found its node.
+	Removal NodeRemoval
+}
+
+// NodeRemoval tells a node that a request has removed from one that never had a member.
+type NodeRemoval struct {
+	Request string
+	Node    InstanceID
 }
 
 // AdviceState is what package advice remembers about the connections between the members.

@@ -38,6 +38,8 @@ func (s Status) lockTopic(reason model.Reason) string {
 		return "defrag"
 	case purpose == model.LockForRejoin:
 		return "rejoin"
+	case purpose == model.LockForRemoval:
+		return "remove"
 	case purpose == model.LockForRestart, purpose == model.LockForChange, reason == model.ApplyingChange, reason == model.ChangeFailed:
 		return "restart"
 	}

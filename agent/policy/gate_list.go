@@ -7,6 +7,7 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 )
 
 // listForbids returns why a node with its own list and its own fence must not run an action now.
@@ -63,7 +64,11 @@ func notInFence(c model.ClusterID) model.Verdict {
 
 // listForbidsChange returns why this node must not change the member list.
 func listForbidsChange(p *know.Pass, a model.Action) (model.Verdict, bool) {
-	if ver, blocked := p.ListProblem(); blocked {
+	problem := p.ListProblem
+	if r, removes := a.(model.RemoveMember); removes && leave.IsRequested(p, r.Member) {
+		problem = p.ProblemOfListedNodes
+	}
+	if ver, blocked := problem(); blocked {
 		return ver, true
 	}
 	g := p.View.Group.Value

@@ -117,7 +117,22 @@ func removalForbidden(p *know.Pass, a model.RemoveMember) string {
 	if why, forbids := p.LinksForbidRemoval(a.Member); forbids && !endsSoon(p, a.Member) {
 		return why.Detail
 	}
-	return ""
+	return needsOperator(p, a.Member)
+}
+
+// needsOperator returns why this node must not remove another node's voter. Where nothing proves that a machine
+// is dead, that needs an operator's request, and the lock.
+func needsOperator(p *know.Pass, id model.MemberID) string {
+	own, _ := p.OwnMember()
+	switch m, _ := p.List.Find(id); {
+	case p.Config.Platform.ProvesDeath || id == own.ID:
+		return ""
+	case !leave.IsRequested(p, id):
+		return fmt.Sprintf("no operator has taken the node of member %s from the list, and waits for its removal", id)
+	case leave.NeedsNoSlot(p, m):
+		return ""
+	}
+	return needsLock(p, model.LockForRemoval)
 }
 
 // endsSoon reports whether EC2 is about to end the instance of a member, so that waiting cannot keep

@@ -6,6 +6,7 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/election"
 	"github.com/quorumd/quorumd/agent/policy/internal/join"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 	"github.com/quorumd/quorumd/agent/policy/internal/reboot"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
 	"github.com/quorumd/quorumd/agent/policy/internal/verify"
@@ -58,6 +59,8 @@ func handleRequest(p *know.Pass, r model.Request) model.Verdict {
 		return verify.Request(p, r)
 	case model.RequestRejoin:
 		return verify.RequestRejoin(p, r)
+	case model.RemoveNode:
+		return leave.RemoveNode(p, r)
 	case model.RequestDefragAll:
 		return defrag.RequestAll(p, r)
 	case model.RequestDefrag:

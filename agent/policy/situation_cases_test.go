@@ -12,6 +12,11 @@ var situationCases = map[string]struct {
 	first, second string // patterns for the two lines
 	arrange       func(*scene)
 }{
+	"UnlistedVoter": {"^at-risk.*the voter c is not on the list; c does not respond$", "Otherwise run on a: quorumd remove c$", func(s *scene) {
+		s.cfg, s.view = staticConfig(), withoutC()
+		switchOff(&s.view, "c", 3)
+	}},
+
 	"PeerURLWrong": {"^degraded.*peer URL https://3:2380 of i-3 does not lead", "etcdctl member update 3", func(s *scene) {
 		changePeer(&s.view, "i-3", func(o *model.Peer) {
 			o.WrongPeerURL = model.WrongPeerURL{Listed: "https://3:2380", Correct: "https://33:2380"}

@@ -301,9 +301,10 @@ func (o *ownMachines) changeMachines() {
 	o.t.Log("a machine is replaced by one with another address")
 	o.all[2].PowerOff()
 	o.all = slices.Delete(o.all, 2, 3)
-	o.all[0].await(o.typed(machinesPage, "etcdctl member remove"))
 	o.addMachine(5)
 	o.types("etcd-e=10.0.0.5")
+	o.all[0].await("quorumd status | grep '^do:.*quorumd remove etcd-c'")
+	o.types("sudo quorumd remove")
 	o.awaitHealthy()
 
 	o.t.Log("a machine is replaced by one with the same address")

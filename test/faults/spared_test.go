@@ -78,6 +78,7 @@ var spared = map[point]string{
 	{"remove-member", "leaving without its agent"}:         "the agent of the leaving instance usually removes this member first",
 	{"remove-member", "replaced by its group"}:             "an agent does this only after a machine has hung for half a minute",
 	{"remove-member", "(DowngradeEnabled)"}:                "this removal needs a downgrade that begins between the addition of a learner and its start",
+	{"remove-member", "removed by an operator"}:            "only the platform static has this removal; TestStaticRemove of agent/sim ends the agent during it",
 	{"remove-member", "rejoining"}:                         needsWrongData,
 	{"write-record", "data compared"}:                      needsWrongData,
 	{"write-record", "repair"}:                             needsWrongData,

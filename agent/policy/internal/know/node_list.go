@@ -40,11 +40,22 @@ const JoinCommand = "quorumd restore --join"
 // agents possibly disagree about their nodes, or about their cluster. It returns false if they
 // agree. An agent that does not respond is no such problem, because its node must remain replaceable.
 func (p *Pass) ListProblem() (model.Verdict, bool) {
+	if !p.HasOwnFence() {
+		return model.Verdict{}, false
+	}
+	return p.listProblem(slices.Sorted(maps.Keys(p.View.Peers)))
+}
+
+// ProblemOfListedNodes is like ListProblem, for the removal of a node that is on no list. It ignores the agents
+// of such nodes, because they keep their old list.
+func (p *Pass) ProblemOfListedNodes() (model.Verdict, bool) {
+	return p.listProblem(p.View.Group.Value.Fleet())
+}
+
+func (p *Pass) listProblem(compared []model.InstanceID) (model.Verdict, bool) {
 	g := p.View.Group
 	_, listed := g.Value.Find(p.View.Self.Instance)
 	switch {
-	case !p.HasOwnFence():
-		return model.Verdict{}, false
 	case !g.Known():
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
 	case g.Value.ListErr != "":
@@ -52,7 +63,7 @@ func (p *Pass) ListProblem() (model.Verdict, bool) {
 	case !listed:
 		return model.Verdict{Reason: model.ListDiffers, Detail: "the list lacks this node"}, true
 	}
-	if why := p.listDiffers(); why != "" {
+	if why := p.listDiffers(compared); why != "" {
 		return model.Verdict{Reason: model.ListDiffers, Detail: why + ": make the key cluster and the list the same on all nodes, and restart the agents that you change"}, true
 	}
 	if why := p.sharedNode(); why != "" {
@@ -72,8 +83,8 @@ func (p *Pass) ListProblem() (model.Verdict, bool) {
 }
 
 // listDiffers describes an agent that has another list or another name for the cluster, or returns "".
-func (p *Pass) listDiffers() string {
-	for _, id := range slices.Sorted(maps.Keys(p.View.Peers)) {
+func (p *Pass) listDiffers(compared []model.InstanceID) string {
+	for _, id := range compared {
 		f := p.View.Peers[id]
 		switch o := f.Value; {
 		case o.AnswersAs != "":

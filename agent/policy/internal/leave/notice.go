@@ -62,6 +62,9 @@ func saveNotice(p *know.Pass, target string) model.Verdict {
 // holds the lock that it acquired for leaving, it releases the lock.
 func notTerminating(p *know.Pass) model.Verdict {
 	p.State.UnsavedNotice = nil
+	if ver, due := unusedRemovalSlot(p); due {
+		return ver
+	}
 	h, held := p.OwnLock()
 	if holdsLockToLeave := held && h.Reason == model.LockForLeave && p.LockIsFresh(); holdsLockToLeave && targetIsFresh(p) {
 		if ver, ok := keepForReboot(p, h); ok {

@@ -169,6 +169,8 @@ func heldFor(h model.Holder) (model.Reason, string) {
 		return model.Defragmenting, "this node's member is being defragmented"
 	case model.LockForRestart:
 		return model.EtcdUnresponsive, "this node's member does not respond and is being restarted"
+	case model.LockForRemoval:
+		return model.RemovingNode, "this node holds the lock for the " + h.Why
 	case model.LockForOperator:
 		return model.LockHeldByOperator, "an operator holds the lock at this node: " + h.Why
 	}

@@ -24,6 +24,9 @@ func withLock(p *know.Pass, h model.Holder) model.Verdict {
 	if h.Reason == model.LockForRejoin {
 		return model.Verdict{Reason: model.Rejoining, Detail: "the lock is held to replace this node's member"} // ConcernVerify releases the lock
 	}
+	if h.Reason == model.LockForRemoval {
+		return model.Verdict{Reason: model.RemovingNode, Detail: "the lock is held for the " + h.Why} // ConcernLeave releases the lock
+	}
 	same := h.Boot == p.View.Self.Boot
 	switch {
 	case h.Phase == model.Reserved && !same:

@@ -26,7 +26,7 @@ func listWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 		case id == "":
 			warn(model.WarnUnlistedVoter, "no agent has adopted the voter %s (%s): start the agent on its machine, and check that the list has it", m.ID, cmp.Or(m.Name, "not started"))
 		case !isOnList(p, id):
-			warn(model.WarnUnlistedVoter, "the voter %s belongs to %s, which is not on the list: add that node to the list, or remove its member", m.ID, id)
+			warn(model.WarnUnlistedVoter, "the voter %s belongs to %s, which is not on the list: add that node to the list, or run: %s", m.ID, id, model.CmdRemove.With(string(id)))
 		}
 	}
 }

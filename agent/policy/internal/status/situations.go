@@ -33,6 +33,9 @@ var situations = []Situation{
 	// The first five groups can occur together with a situation further down. Such a row asks for the first match below
 	// its group, quotes that cause, and does not match if that step is the better one.
 
+	// An operator has taken a node from the list.
+	{"UnlistedVoter", hasUnlistedVoter, unlistedCause, removeUnlisted, memberDown},
+
 	// Voters cannot reach each other.
 	{"PeerURLWrong", wrongURLComesFirst, linkCause, linkStep, memberDown},
 	{"VotersDisconnected", cutComesFirst, linkCause, linkStep, memberDown},

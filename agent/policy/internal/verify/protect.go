@@ -104,6 +104,25 @@ func KeepsLastCopy(p *know.Pass, own model.Member) (model.Verdict, bool) {
 	return KeepsCopy(p, own)
 }
 
+// BeforeRemoval returns a verdict until the data was compared, before an operator removes another node's voter.
+// A voter that does not serve cannot be compared.
+func BeforeRemoval(p *know.Pass, m model.Member) (model.Verdict, bool) {
+	if p.Config.Verify.Every == 0 || p.IsFailing(m) {
+		return model.Verdict{}, false
+	}
+	return awaitRecent(p, zeroTime)
+}
+
+// KeepsCopyOf returns why the cluster still needs the data of another node's voter. It returns false if an operator
+// can remove that voter.
+func KeepsCopyOf(p *know.Pass, m model.Member) (model.Verdict, bool) {
+	if !MayBeLastCopy(p, m.ID) && (p.IsFailing(m) || !needsCopy(p, m.ID)) {
+		return model.Verdict{}, false
+	}
+	_, why := suspects(p)
+	return model.Verdict{Reason: model.DataDiffers, Detail: why + "; the cluster can need the copy of " + p.MemberName(m.ID) + "; to see what to do, run: quorumd explain DataDiffers"}, true
+}
+
 // MayBeLastCopy reports whether the data differs, and no other voter is known to have the right data.
 func MayBeLastCopy(p *know.Pass, id model.MemberID) bool {
 	differing, _ := suspects(p)

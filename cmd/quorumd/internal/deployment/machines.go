@@ -104,9 +104,9 @@ func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d clou
 func (c Command) sayMachineUpdate(saved, d cloudconfig.Deployment, dir string) error {
 	c.sayMachines(d, dir)
 	if gone := without(saved.Machines.Names(), d.Machines.Names()); len(gone) > 0 {
-		c.Say("The list no longer has %s. First remove each such member from etcd (docs/machines.md, Add, replace or remove a machine).", strings.Join(gone, ", "))
+		c.Say("The list no longer has %s. When the other machines have the new list, run 'sudo quorumd remove NAME' on one of them, for each such name.", strings.Join(gone, ", "))
 		if 2*len(gone) >= len(saved.Machines.Nodes) {
-			c.Say("Without these machines, the old members have no quorum. If they are lost, install the new ones, and restore the cluster (docs/static.md, Restore).")
+			c.Say("Without these machines, the old members have no quorum. If they are lost, install the new ones, and restore the cluster instead (docs/static.md, Restore).")
 		}
 	}
 	c.Say("Run this command for each installed machine, also on Flatcar and Fedora CoreOS. Then install each new machine, which joins on its own:")

@@ -1,0 +1,44 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/leave"
+)
+
+// This file has the situation of a voter that an operator has taken from the list. The rows below would wait for
+// its machine, or would blame its old list.
+
+func hasUnlistedVoter(a *adviser) bool { return a.unlistedVoter() != "" && a.stayingVoter() != "" }
+
+// unlistedVoter returns the first node that quorumd remove would accept, or "".
+func (a *adviser) unlistedVoter() model.InstanceID {
+	for _, m := range leave.Removable(a.Pass) {
+		if a.IsFailing(m) || !slices.Contains(a.Config.AcceptedWarnings, model.WarnUnlistedVoter) {
+			return a.List.Instance(m)
+		}
+	}
+	return ""
+}
+
+// stayingVoter returns the first node of the list that can run the command, or "".
+func (a *adviser) stayingVoter() model.InstanceID {
+	for _, node := range a.View.Group.Value.Instances {
+		serves := func(m model.Member) bool { return a.List.Instance(m) == node.ID && a.IsHealthy(m, a.Config.StaleAfter) }
+		hasAgent := node.ID == a.View.Self.Instance || a.AgentResponds(node.ID)
+		if hasAgent && slices.ContainsFunc(a.List.Members, serves) {
+			return node.ID
+		}
+	}
+	return ""
+}
+
+func unlistedCause(a *adviser) cause {
+	return a.ownView().after(model.WarnUnlistedVoter, "the voter "+string(a.unlistedVoter())+" is not on the list")
+}
+
+func removeUnlisted(a *adviser) model.NextStep {
+	node, on := string(a.unlistedVoter()), a.stayingVoter()
+	return model.Decide("If the cluster should keep "+node+", add it to the list again. Otherwise run on "+string(on), model.CmdRemove.With(node)).On(on)
+}

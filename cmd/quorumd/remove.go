@@ -1,0 +1,51 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+func (a *app) removeCommand() *cobra.Command {
+	var socket string
+	cmd := &cobra.Command{
+		Use:   "remove NAME",
+		Short: "Take a machine out of a cluster on the platform static",
+		Long: `Remove the member of a node that you have taken from the list on all other nodes. Run the
+command on a node that stays. The machine can be lost, switched off, or still running. For a
+member that no agent has adopted, NAME is the member's name or id.
+
+The agent acquires the lock, transfers the leadership if necessary, and removes the member.
+If the node holds the lock, the agent then releases it. The machine does not join again
+until you put it back on the list.
+
+The agent refuses if the node is still on the list, if the other voters would have no
+quorum, or if the cluster needs the node's copy of the data. It removes a voter that still
+serves only while all other voters are healthy.
+
+The agent works only while the command runs. After an interruption or a refusal, run the same
+command again. On AWS, terminate the instance in its group instead.`,
+		Example: `  quorumd remove etcd-c`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 || !model.InstanceID(args[0]).ValidName() {
+				return errors.New("remove needs the name of one node, as quorumd status shows it, for example: quorumd remove etcd-c")
+			}
+			return nil
+		},
+	}
+	socketFlag(cmd, &socket)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path := a.controlPath(socket)
+		answer, err := control.NewClient(path).Submit(cmd.Context(), control.Request{Kind: string(model.RemoveNode), Instance: args[0]})
+		if err != nil {
+			return explainUnreachable(path, err)
+		}
+		_, err = fmt.Fprintf(a.ui.out, "%s.\nIf the machine still exists, switch it off, and wipe its disk, because it has etcd's data and keys.\n", clean(answer))
+		return err
+	}
+	return cmd
+}
