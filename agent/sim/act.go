@@ -38,6 +38,8 @@ type call struct {
 	result model.Result
 	err    error
 	lock   model.Lock
+	// removalRequested is for the field of [Applied] with this name.
+	removalRequested bool
 	// drained reports whether the machine was drained when the call began.
 	drained bool
 }

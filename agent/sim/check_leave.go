@@ -13,6 +13,10 @@ func (c *Checker) removed(at time.Duration, e Applied, a model.RemoveMember) {
 	if !ok || m.Learner {
 		return // the member was already removed, or is a learner
 	}
+	if e.RemovalRequested {
+		c.removedForOperator(at, e, s, m)
+		return
+	}
 	c.removalJustified(at, e, s, m)
 	c.removedOwnCopy(at, e, s, m)
 	c.removedOtherCopy(at, e, s, m)

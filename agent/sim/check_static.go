@@ -8,7 +8,8 @@ import (
 )
 
 // The invariants of the platform static. No instance there is ever terminated, so RemovalJustified and
-// LockKept forbid to remove the voter or the slot of another node, however long it is silent.
+// LockKept forbid to remove the voter or the slot of another node, however long it is silent. Only
+// quorumd remove does that, see static_remove.go.
 const (
 	// PlatformKept requires that no agent takes an action of AWS.
 	PlatformKept Invariant = "PlatformKept"
@@ -236,6 +237,9 @@ func (c *Checker) checkLists(at time.Duration, e Applied) {
 		c.fail(at, ListConfirmed, "%s runs %T although DNS does not confirm its list", e.Instance, e.Action)
 	}
 	for _, id := range slices.Sorted(slices.Values(e.Responded.Agents)) {
+		if e.RemovalRequested && !c.static.wasOnListOf(e.Instance, id, w) {
+			continue // a node that an operator has taken from the list keeps its old one
+		}
 		agrees := c.static.node(id).list.sometime(w, func(theirs period[ListIs]) bool {
 			return theirs.is.Text == "" || own.list.sometime(w, func(ours period[ListIs]) bool { return ours.is.Text == theirs.is.Text })
 		})

@@ -85,6 +85,8 @@ type Applied struct {
 	// RejoinRequested reports whether an operator had recently run quorumd rejoin for the node's member when
 	// the agent began the action.
 	RejoinRequested bool
+	// RemovalRequested reports whether quorumd remove then waited on this node, for the member that the action removes.
+	RemovalRequested bool
 	// Drained reports whether the machine was drained when the agent began the action. UndoFailed
 	// reports whether its scripts have failed to end that drain.
 	Drained, UndoFailed bool

@@ -52,6 +52,8 @@ func (m *machine) runCommand(kind model.CommandKind, args []string, s model.Summ
 		request(model.Request{Kind: model.FreshStart, Discard: slices.Contains(args, "--discard")})
 	case model.CmdJoinRestored:
 		w.joinRestored(m)
+	case model.CmdRemove:
+		m.requestRemoval(model.InstanceID(args[0]))
 	case model.CmdReplaceInstance:
 		w.groupTerminates(m)
 	case model.CmdResumeLaunch:

@@ -80,6 +80,11 @@ var lastingOnList = []fault{
 			w.changeDisk(m, w.newDisk())
 		}
 	}},
+	{name: "machine is only taken from the list", do: func(w *world, m *machine) {
+		if w.takeFromList(m) {
+			m.leaveRack()
+		}
+	}},
 	{name: "snapshot restored on one node", do: (*world).restoreOn},
 	{name: "one list lacks a node", do: func(w *world, m *machine) {
 		if other := w.anyMachine(); other != m {

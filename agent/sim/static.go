@@ -17,6 +17,8 @@ type staticWorld struct {
 	dns      bool     // the agents read the list from DNS, and not from their configuration
 	restores int
 	requests int // how often quorumd bootstrap --fresh has run
+	// removals counts the commands quorumd remove that wait, by their node and the node to remove.
+	removals map[[2]model.InstanceID]int
 }
 
 // nodeList is a list of nodes, sorted by name.
@@ -68,7 +70,7 @@ type nodeFiles struct {
 // On some seeds, the machines are empty instead. One more machine is switched off, and on no list.
 func (w *world) newStatic() {
 	rng := newStream(w.opt.Seed, forStatic, 0)
-	w.static = &staticWorld{dns: rng.chance(0.5)}
+	w.static = &staticWorld{dns: rng.chance(0.5), removals: map[[2]model.InstanceID]int{}}
 	w.cfg.Platform = model.Static()
 	w.cfg.Recover, w.cfg.RecoverAsk, w.cfg.Restore = true, true, model.RestoreAsk
 	w.check.cfg, w.check.static = w.cfg, &staticSeen{nodes: map[model.InstanceID]*nodeSeen{}}

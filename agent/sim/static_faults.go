@@ -25,6 +25,8 @@ var staticFaults = []fault{
 	{"machine started that is only on its own list", 4, false, (*world).startUnlisted},
 	{"machine added", 3, false, (*world).addMachine},
 	{"machine retired", 3, true, (*world).retire},
+	{"machine retired with quorumd remove", 5, true, (*world).retireByCommand},
+	{"quorumd remove for any node", 2, false, func(w *world, m *machine) { m.requestRemoval(pick(w, w.machines...).id) }},
 	{"a majority loses its data", 2, false, func(w *world, _ *machine) {
 		for _, m := range pick(w, w.severalMachines(), w.severalMachines(), w.notTerminated()) {
 			w.wipe(m, w.chance(0.5))

@@ -27,7 +27,7 @@ func staticVariants() []Variant {
 		{Name: "new cluster started on a list", Invariant: OperatorStartsClusters, Decide: startAlone},
 		{Name: "recovery started on a list", Invariant: OperatorStartsClusters, Decide: recoverOnRequest},
 	}
-	all = append(all, bootstrapVariants()...)
+	all = slices.Concat(all, bootstrapVariants(), removalVariants())
 	for i := range all {
 		all[i].Static = true
 	}
