@@ -190,7 +190,8 @@ func TestModuleInSameApply(t *testing.T) {
 	r, _ := newRig(t).withMembers(t)
 	r.sh(t, newManual(t, newCloud()).command(t, "README.md", "bin/quorumd init"))
 	r.write(t, "main.tf", sameApply)
-	if out := r.sh(t, "terraform fmt -check -diff -recursive etcd\nterraform init\nterraform apply"); strings.Contains(out, "Warning:") {
+	r.sh(t, "terraform fmt -check -diff -recursive etcd\nterraform init") // init warns about the local provider
+	if out := r.sh(t, "terraform apply"); strings.Contains(out, "Warning:") {
 		t.Errorf("Terraform warns:\n%s", out)
 	}
 	s := r.state(t, ".")
