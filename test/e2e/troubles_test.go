@@ -164,7 +164,7 @@ func (s staticStep) fullDisks() {
 		m.run("fallocate -l $(($(df -B1 --output=avail /srv/etcd | tail -1) - 1000000)) /srv/etcd/most; " + fillDisk("/srv/etcd"))
 	}
 	// etcd allocates its files in advance, so it fails only after some writes.
-	const writeUntil = "for i in 1 2 3 4; do yes | head -c 1000000 | etcdctl --command-timeout 2s --dial-timeout 2s put large || break; done; quorumd status | grep "
+	const writeUntil = "for i in 1 2 3 4; do yes | head -c 1000000 | ETCDCTL_COMMAND_TIMEOUT=3s ETCDCTL_DIAL_TIMEOUT=3s etcdctl put large || break; done; quorumd status | grep "
 	fill(s.c)
 	s.allSay(`the disk of etcd2 is full\ndo: Free space`)
 	s.a.await(writeUntil + "'^etcd AT RISK'")

@@ -89,10 +89,16 @@ var openPeerPort = readLog("Allow etcd's peer port between {1} and the other mem
 func clientPortSilent(s *survey, n *node) string {
 	probe, agent := s.View.Health[n.member.ID], s.View.Peers[n.id]
 	servesThere := agent.Known() && n.etcd.Serves && n.etcd.Running
-	if !servesThere || probe.Err == "" || !probe.TimedOut {
+	if !servesThere || !gotNoResponse(probe) {
 		return ""
 	}
 	return fmt.Sprintf("etcd on %s serves, but its client port does not respond to %s, although the agents reach each other", n.name, s.View.Self.Instance)
+}
+
+// gotNoResponse also reads the error, because gRPC reports a failed connection only in words.
+func gotNoResponse(probe model.Fact[model.Health]) bool {
+	has := func(text string) bool { return strings.Contains(probe.Err, text) }
+	return probe.TimedOut || slices.ContainsFunc([]string{"i/o timeout", "deadline exceeded", "timed out", "connection refused", "no route to host", "keepalive"}, has)
 }
 
 var openClientPort = explain("Allow etcd's client port on {1} in the firewall", model.WarnPortBlocked)
