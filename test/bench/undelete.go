@@ -57,32 +57,40 @@ func measureUndelete(ctx context.Context, b *bench) error {
 	return nil
 }
 
+// keysAtOnce is the size of the requests that prepare a run. One request for all keys can time out.
+const keysAtOnce = 100
+
 type undeleteRun struct{ seconds, elections, mib float64 }
 
 // undelete writes keys of 500 bytes, makes a snapshot, deletes the keys, and measures the command that writes them back.
 func (b *bench) undelete(ctx context.Context, f *processhosts.Fleet, client *clientv3.Client, prefix string, keys int) (r undeleteRun, err error) {
-	var puts []clientv3.Op
-	for i := range keys {
-		if puts = append(puts, clientv3.OpPut(prefix+strconv.Itoa(i), strings.Repeat("value", 100))); len(puts) == 100 || i == keys-1 {
-			if _, err := client.Txn(ctx).Then(puts...).Commit(); err != nil {
-				return r, err
-			}
-			puts = nil
+	var revision int64
+	directory := func(key int) string { return fmt.Sprintf("%s%d/", prefix, key/keysAtOnce) }
+	for first := 0; first < keys; first += keysAtOnce {
+		var puts []clientv3.Op
+		for i := first; i < min(keys, first+keysAtOnce); i++ {
+			puts = append(puts, clientv3.OpPut(directory(i)+strconv.Itoa(i), strings.Repeat("value", 100)))
 		}
+		written, err := client.Txn(ctx).Then(puts...).Commit()
+		if err != nil {
+			return r, err
+		}
+		revision = written.Header.Revision
 	}
 	if _, err := b.backupCommand(ctx, f, "now"); err != nil { // otherwise each run would replay the one before it
 		return r, err
 	}
-	deleted, err := client.Delete(ctx, prefix, clientv3.WithPrefix())
-	if err == nil {
-		_, err = awaitLog(ctx, f)
+	for first := 0; first < keys; first += keysAtOnce {
+		if _, err := client.Delete(ctx, directory(first), clientv3.WithPrefix()); err != nil {
+			return r, err
+		}
 	}
-	if err != nil {
+	if _, err := awaitLog(ctx, f); err != nil {
 		return r, err
 	}
 	before, errBefore := client.Get(ctx, prefix)
 	began := time.Now()
-	r.mib, err = b.backupCommand(ctx, f, "undelete", "--yes", "--revision", strconv.FormatInt(deleted.Header.Revision-1, 10), "--match", prefix+"*")
+	r.mib, err = b.backupCommand(ctx, f, "undelete", "--yes", "--revision", strconv.FormatInt(revision, 10), "--match", prefix+"*")
 	r.seconds = time.Since(began).Seconds()
 	after, errAfter := client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err := errors.Join(errBefore, err, errAfter); err != nil {
