@@ -64,11 +64,11 @@ func notInFence(c model.ClusterID) model.Verdict {
 
 // listForbidsChange returns why this node must not change the member list.
 func listForbidsChange(p *know.Pass, a model.Action) (model.Verdict, bool) {
-	problem := p.ListProblem
+	problem := (*know.Pass).ListProblem
 	if r, removes := a.(model.RemoveMember); removes && leave.IsRequested(p, r.Member) {
-		problem = p.ProblemOfListedNodes
+		problem = leave.ProblemOfListedNodes
 	}
-	if ver, blocked := problem(); blocked {
+	if ver, blocked := problem(p); blocked {
 		return ver, true
 	}
 	g := p.View.Group.Value

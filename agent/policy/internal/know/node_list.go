@@ -43,16 +43,11 @@ func (p *Pass) ListProblem() (model.Verdict, bool) {
 	if !p.HasOwnFence() {
 		return model.Verdict{}, false
 	}
-	return p.listProblem(slices.Sorted(maps.Keys(p.View.Peers)))
+	return p.ListProblemAmong(slices.Sorted(maps.Keys(p.View.Peers)))
 }
 
-// ProblemOfListedNodes is like ListProblem, for the removal of a node that is on no list. It ignores the agents
-// of such nodes, because they keep their old list.
-func (p *Pass) ProblemOfListedNodes() (model.Verdict, bool) {
-	return p.listProblem(p.View.Group.Value.Fleet())
-}
-
-func (p *Pass) listProblem(compared []model.InstanceID) (model.Verdict, bool) {
+// ListProblemAmong is like ListProblem for a node with its own list, but compares only the lists of some nodes.
+func (p *Pass) ListProblemAmong(compared []model.InstanceID) (model.Verdict, bool) {
 	g := p.View.Group
 	_, listed := g.Value.Find(p.View.Self.Instance)
 	switch {

@@ -163,9 +163,15 @@ func removeMember(p *know.Pass, m model.Member) model.Verdict {
 	return ver
 }
 
+// ProblemOfListedNodes is like [know.Pass.ListProblem], for the removal of a node that is on no list. It ignores the
+// agents of such nodes, because they keep their old list.
+func ProblemOfListedNodes(p *know.Pass) (model.Verdict, bool) {
+	return p.ListProblemAmong(p.View.Group.Value.Fleet())
+}
+
 // removalBlocker returns why the cluster still needs a member, according to probes that are at most maxAge old.
 func removalBlocker(p *know.Pass, m model.Member, maxAge time.Duration) (model.Verdict, bool) {
-	if why, blocked := p.ProblemOfListedNodes(); blocked || m.Learner {
+	if why, blocked := ProblemOfListedNodes(p); blocked || m.Learner {
 		return why, blocked
 	}
 	isUnknown := func(o model.Member) bool { return !o.Learner && !p.IsFailing(o) && !p.IsHealthy(o, maxAge) }
