@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
 // The IAM permissions that a store in S3 needs. permitAbort is needed only to remove the parts of a
@@ -38,30 +40,42 @@ func (b *bucket) children(ctx context.Context, dir string) ([]file, error) {
 
 func (b *bucket) listUpTo(ctx context.Context, prefix string, delimiter *string) ([]file, error) {
 	var out []file
-	in := &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: aws.String(b.key(prefix)), Delimiter: delimiter}
+	err := b.pages(ctx, &s3.ListObjectsV2Input{Bucket: &b.name, Prefix: aws.String(b.key(prefix)), Delimiter: delimiter}, func(page []file) bool {
+		out = append(out, page...)
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// pages calls visit for each page of a list, until visit returns false.
+func (b *bucket) pages(ctx context.Context, in *s3.ListObjectsV2Input, visit func([]file) bool) error {
 	for {
 		page, err := send(ctx, b, permitList, *in.Prefix, b.s3.ListObjectsV2, in)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		// The SDK reads an empty body or a proxy's HTML page as an empty list. The agents would then
 		// conclude that no backup exists.
 		if page.Name == nil && page.IsTruncated == nil {
-			return nil, fmt.Errorf("s3://%s: invalid list: the response is not a list of objects", b.name)
+			return fmt.Errorf("s3://%s: invalid list: the response is not a list of objects", b.name)
 		}
+		var files []file
 		for _, o := range page.Contents {
-			out = append(out, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified)})
+			files = append(files, file{name: strings.TrimPrefix(aws.ToString(o.Key), b.key("")), changed: aws.ToTime(o.LastModified)})
 		}
 		for _, dir := range page.CommonPrefixes {
-			out = append(out, file{name: strings.TrimPrefix(aws.ToString(dir.Prefix), b.key(""))})
+			files = append(files, file{name: strings.TrimPrefix(aws.ToString(dir.Prefix), b.key(""))})
 		}
-		if !aws.ToBool(page.IsTruncated) {
-			return out, nil
+		if !visit(files) || !aws.ToBool(page.IsTruncated) {
+			return nil
 		}
 		if next := aws.ToString(page.NextContinuationToken); next == "" || next == aws.ToString(in.ContinuationToken) {
-			return nil, fmt.Errorf("s3://%s: invalid list: S3 reports more objects, but no new continuation token", b.name)
+			return fmt.Errorf("s3://%s: invalid list: S3 reports more objects, but no new continuation token", b.name)
 		}
-		in.ContinuationToken = page.NextContinuationToken
+		in.ContinuationToken, in.StartAfter = page.NextContinuationToken, nil
 	}
 }
 
@@ -142,7 +156,11 @@ func (b *bucket) write(ctx context.Context, name string, r io.Reader) error {
 }
 
 func (b *bucket) create(ctx context.Context, name string, data []byte) error {
-	return b.put(ctx, b.key(name), data, aws.String("*"))
+	err := b.put(ctx, b.key(name), data, aws.String("*"))
+	if response := new(smithyhttp.ResponseError); errors.As(err, &response) && response.HTTPStatusCode() == http.StatusNotImplemented {
+		return fmt.Errorf("%w: %w", ErrUnconditional, err)
+	}
+	return err
 }
 
 // remove names no version. A bucket with versioning or Object Lock then only hides the object, and

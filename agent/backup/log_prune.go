@@ -66,7 +66,7 @@ func (s *Store) firstNeeded(ctx context.Context, r LogRange, from time.Time, cur
 // deleteBefore deletes the segments that end before an index, the oldest first, until enough returns true.
 func (s *Store) deleteBefore(ctx context.Context, r LogRange, index uint64, enough func() bool) (deleted int, err error) {
 	var failure error
-	_, err = s.walk(ctx, r, r.dir(), 0, false, func(g Segment) bool {
+	err = s.walk(ctx, r, r.Start.Last.Index, many, func(g Segment) bool {
 		if g.Last.Index >= index || enough() {
 			return false
 		}

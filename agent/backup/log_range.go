@@ -45,6 +45,9 @@ func (r LogRange) Next(cluster model.ClusterID, now time.Time) LogRange {
 	return LogRange{Cluster: cluster, Name: fmt.Sprintf("%06d-%s", r.number+1, now.Format(logTime)), Began: now, number: r.number + 1}
 }
 
+// Follows reports whether r began after another range of its cluster.
+func (r LogRange) Follows(other LogRange) bool { return r.Name > other.Name }
+
 // ForRules returns what decides whether a range is continued, and which snapshots belong to it.
 func (r LogRange) ForRules() backuprules.Range {
 	return backuprules.Range{Began: r.Began, Replaced: r.replaced, First: r.Start.First, End: r.End.Last, Mark: r.Mark}
@@ -66,18 +69,43 @@ func (s *Store) sortedChildren(ctx context.Context, dir string) ([]file, error) 
 	if err != nil {
 		return nil, fmt.Errorf("list %s/%s: %w", s.url, dir, err)
 	}
-	slices.SortFunc(all, func(a, b file) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(all, byName)
 	return all, nil
 }
 
-// LogRanges returns the ranges of a cluster, the newest first. It lists only their ends, so it does not
-// notice a segment that was deleted in between. After an error, the sequence ends.
+// LogRanges returns the ranges of a cluster, the newest first. It lists only their ends, so only [Store.Holes]
+// notices a segment that was deleted in between. After an error, the sequence ends.
 func (s *Store) LogRanges(ctx context.Context, cluster model.ClusterID) iter.Seq2[LogRange, error] {
 	return func(yield func(LogRange, error) bool) {
-		dirs, err := s.sortedChildren(ctx, logDir+cluster.String()+"/")
-		if err != nil {
-			yield(LogRange{}, err)
+		for r, err := range s.rangeEnds(ctx, cluster) {
+			if err == nil {
+				err = s.walk(ctx, r, 0, few, func(g Segment) bool { r.Start = g; return false })
+			}
+			if err != nil {
+				yield(LogRange{}, err)
+				return
+			}
+			if r.Start.First != 0 && !yield(r, nil) {
+				return
+			}
 		}
+	}
+}
+
+// NewestRange returns the first result of LogRanges without its Start, or zero. To find the start, a server with
+// versioning must pass over all deleted segments.
+func (s *Store) NewestRange(ctx context.Context, cluster model.ClusterID) (LogRange, error) {
+	for r, err := range s.rangeEnds(ctx, cluster) {
+		return r, err
+	}
+	return LogRange{}, nil
+}
+
+// rangeEnds is like LogRanges, but does not set Start.
+func (s *Store) rangeEnds(ctx context.Context, cluster model.ClusterID) iter.Seq2[LogRange, error] {
+	return func(yield func(LogRange, error) bool) {
+		dir := logDir + cluster.String() + "/"
+		dirs, err := s.sortedChildren(ctx, dir)
 		var replaced time.Time
 		for _, d := range slices.Backward(dirs) {
 			digits, when, _ := strings.Cut(path.Base(d.name), "-")
@@ -87,22 +115,32 @@ func (s *Store) LogRanges(ctx context.Context, cluster model.ClusterID) iter.Seq
 			if r.replaced = replaced; r.dir() != d.name {
 				continue
 			}
-			if err := s.findEnds(ctx, &r); err != nil {
-				yield(LogRange{}, err)
-				return
+			if err = s.findEnd(ctx, &r); err != nil {
+				break
 			}
-			if r.End.First == 0 {
+			if r.End.First != 0 {
+				if replaced = r.Began; !yield(r, nil) {
+					return
+				}
 				continue
 			}
-			if replaced = r.Began; !yield(r, nil) {
-				return
+			earlier := false // some servers also list the directories of all earlier ranges that were deleted
+			if err = s.files.sorted(ctx, dir, "", few, func(f file) bool { earlier = f.name < d.name; return false }); !earlier {
+				break
 			}
+		}
+		if err != nil {
+			yield(LogRange{}, err)
 		}
 	}
 }
 
-func (s *Store) findEnds(ctx context.Context, r *LogRange) error {
-	_, err := s.walk(ctx, *r, r.dir(), 0, true, func(g Segment) bool {
+// errEmptied means that a directory is listed, but has no files. Thousands of others can be like it.
+var errEmptied = errors.New("the directory is empty")
+
+// findEnd sets End and Mark. That takes three lists, unless the newest segments were deleted.
+func (s *Store) findEnd(ctx context.Context, r *LogRange) error {
+	_, err := s.walkBack(ctx, *r, r.dir(), func(g Segment) bool {
 		if r.End.First == 0 {
 			r.End = g
 		}
@@ -111,31 +149,69 @@ func (s *Store) findEnds(ctx context.Context, r *LogRange) error {
 		}
 		return r.Mark.Index == 0
 	})
-	if err == nil {
-		_, err = s.walk(ctx, *r, r.dir(), 0, false, func(g Segment) bool { r.Start = g; return false })
+	if !errors.Is(err, errEmptied) {
+		return err
 	}
-	return err
+	return s.walk(ctx, *r, 0, many, func(g Segment) bool {
+		if r.End = g; g.Last.Revision != 0 {
+			r.Mark = g.Last
+		}
+		return true
+	})
 }
 
-// walk calls visit for the segments below dir whose last index is at least from, in the order of this
-// index or backward, until visit returns false. It lists a directory only when it reaches it.
-func (s *Store) walk(ctx context.Context, r LogRange, dir string, from uint64, backward bool, visit func(Segment) bool) (more bool, err error) {
+// walkBack calls visit for the segments below dir, the last one first, until visit returns false.
+func (s *Store) walkBack(ctx context.Context, r LogRange, dir string, visit func(Segment) bool) (more bool, err error) {
 	all, err := s.sortedChildren(ctx, dir)
-	if backward {
-		slices.Reverse(all)
+	if err != nil || len(all) == 0 {
+		return false, cmp.Or(err, errEmptied)
 	}
-	least, more := Segment{Last: model.LogPoint{Index: from}}.pathIn(r.dir()), err == nil
-	for _, f := range all {
-		if g, ok := parseSegment(r.dir(), f); ok && g.Last.Index >= from {
+	more = true
+	for _, f := range slices.Backward(all) {
+		if g, ok := parseSegment(r.dir(), f); ok {
 			more = visit(g)
-		} else if strings.HasSuffix(f.name, "/") && len(f.name) > len(dir) && (f.name > least || strings.HasPrefix(least, f.name)) {
-			more, err = s.walk(ctx, r, f.name, from, backward, visit)
+		} else if strings.HasSuffix(f.name, "/") && len(f.name) > len(dir) {
+			more, err = s.walkBack(ctx, r, f.name, visit)
 		}
 		if !more {
 			break
 		}
 	}
 	return more, err
+}
+
+// walk calls visit for the segments whose last index is at least from, in the order of this index, until visit
+// returns false.
+//
+// Some servers skip the first file of a list that begins after a name that does not exist. So if the list begins
+// after the entry, walk asks for an earlier one. That costs a few requests if the entry is really missing.
+func (s *Store) walk(ctx context.Context, r LogRange, from uint64, expected batch, visit func(Segment) bool) error {
+	for start := from; ; start -= min(start, max(1000, 15*(from-start))) {
+		reaches := start == 0
+		err := s.listFrom(ctx, r, start, expected, func(g Segment) bool {
+			reaches = reaches || g.First <= from
+			return reaches && (g.Last.Index < from || visit(g))
+		})
+		if reaches || err != nil {
+			return err
+		}
+	}
+}
+
+// listFrom is like walk, but trusts the server.
+func (s *Store) listFrom(ctx context.Context, r LogRange, from uint64, expected batch, visit func(Segment) bool) error {
+	after := ""
+	if from != 0 {
+		after = r.dir() + pathOfIndex(from)
+	}
+	err := s.files.sorted(ctx, r.dir(), after, expected, func(f file) bool {
+		g, ok := parseSegment(r.dir(), f)
+		return !ok || visit(g)
+	})
+	if err != nil {
+		return fmt.Errorf("list %s/%s: %w", s.url, r.dir(), err)
+	}
+	return nil
 }
 
 // maxOverlap is how many segments ReadLog examines for one that closes a gap. Two agents can upload the
@@ -150,7 +226,7 @@ func (s *Store) ReadLog(ctx context.Context, r LogRange, next uint64, visit func
 	var failure error
 	buffer := bytes.NewBuffer(make([]byte, 0, maxSegment+2<<20)) // only the pages in use need memory
 	passed, wanted := 0, next <= r.Mark.Index
-	_, err := s.walk(ctx, r, r.dir(), next, false, func(g Segment) bool {
+	err := s.walk(ctx, r, next, many, func(g Segment) bool {
 		if passed++; !wanted || g.First > next || g.Last.Index < next {
 			if g.First > next && failure == nil {
 				failure = fmt.Errorf("%w: no segment has the entries %d to %d", ErrLogDamaged, next, g.First-1)
@@ -189,7 +265,7 @@ func (s *Store) Bases(ctx context.Context, r LogRange, upTo int64, backward bool
 		found, err := s.files.list(ctx, regularDir+r.Cluster.String()+"/")
 		var first int64 // the revision of the first mark
 		if err == nil {
-			_, err = s.walk(ctx, r, r.dir(), 0, false, func(g Segment) bool { first = g.Last.Revision; return first == 0 })
+			err = s.walk(ctx, r, r.Start.Last.Index, few, func(g Segment) bool { first = g.Last.Revision; return first == 0 })
 		}
 		if err != nil {
 			yield(Snapshot{}, fmt.Errorf("list snapshots: %w", err))

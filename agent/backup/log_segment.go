@@ -67,8 +67,13 @@ type Segment struct {
 
 // pathIn returns the name of the segment's file in the directory of a range.
 func (g Segment) pathIn(dir string) string {
-	last := fmt.Sprintf("%020d", g.Last.Index)
-	return fmt.Sprintf("%s%s/%s/%s-%020d-%d-%d-%s-%s.zst", dir, last[:14], last[14:17], last, g.First, g.Last.Term, g.Last.Revision, g.Last.Time.UTC().Format(logTime), g.Sum)
+	return fmt.Sprintf("%s%s-%020d-%d-%d-%s-%s.zst", dir, pathOfIndex(g.Last.Index), g.First, g.Last.Term, g.Last.Revision, g.Last.Time.UTC().Format(logTime), g.Sum)
+}
+
+// pathOfIndex returns how the names of the segments with this last index begin, below the directory of their range.
+func pathOfIndex(index uint64) string {
+	last := fmt.Sprintf("%020d", index)
+	return last[:14] + "/" + last[14:17] + "/" + last
 }
 
 // parseSegment returns false for any file that is no segment of the range in this directory.
@@ -129,13 +134,17 @@ func (w *LogWriter) Add(e logentry.Entry) (full bool, err error) {
 	return w.size >= maxSegment || w.out.Len() >= maxStoredSegment, err
 }
 
+// Last returns the last entry that Add has got.
+func (w *LogWriter) Last() model.LogPoint {
+	return model.LogPoint{Term: w.last.Term, Index: w.last.Index, Revision: w.last.Revision, Time: w.last.Read}
+}
+
 // Flush uploads the open segment, if there is one. After an error, the writer is useless.
 func (w *LogWriter) Flush(ctx context.Context) error {
 	if w.out == nil {
 		return nil
 	}
-	e, out := w.last, w.out
-	g := Segment{First: w.first, Last: model.LogPoint{Term: e.Term, Index: e.Index, Revision: e.Revision, Time: e.Read}, Sum: e.Sum()}
+	g, out := Segment{First: w.first, Last: w.Last(), Sum: w.last.Sum()}, w.out
 	w.out, w.header.Previous = nil, g.Sum
 	_, err := w.encoder.Write(w.sum.Sum(nil))
 	if err = errors.Join(err, w.encoder.Close()); err == nil {

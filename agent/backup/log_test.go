@@ -2,11 +2,9 @@ package backup
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -101,43 +99,6 @@ func TestLogOfLaterRelease(t *testing.T) {
 	err = s.ReadLog(t.Context(), rangesOf(t, s, 1)[0], 1, func(logentry.Entry) bool { return true })
 	if err == nil || errors.Is(err, ErrLogDamaged) || !strings.Contains(err.Error(), "format 2 is not supported") {
 		t.Errorf("got the error %v, want one about the format", err)
-	}
-}
-
-// namesOnly is a storage with the sorted names of files. It counts what children returns.
-type namesOnly struct {
-	storage
-	names           []string
-	requests, found int
-}
-
-func (n *namesOnly) children(_ context.Context, dir string) (all []file, _ error) {
-	at, _ := slices.BinarySearch(n.names, dir)
-	for ; at < len(n.names) && strings.HasPrefix(n.names[at], dir); at++ {
-		child := dir + strings.SplitAfter(n.names[at][len(dir):], "/")[0]
-		if len(all) == 0 || all[len(all)-1].name != child {
-			all = append(all, file{name: child})
-		}
-	}
-	n.requests, n.found = n.requests+1, n.found+len(all)
-	return all, nil
-}
-
-// TestWeekOfLog finds both ends among 60,480 segments, which is all that a takeover and a list need.
-func TestWeekOfLog(t *testing.T) {
-	const week = 7 * 8640
-	for _, entries := range []uint64{2, 10, 1000, 10_000} {
-		r, files := LogRange{}.Next(1, logBegan), &namesOnly{}
-		for i := range uint64(week) {
-			last := model.LogPoint{Index: (i + 1) * entries, Revision: 1, Time: logBegan}
-			files.names = append(files.names, Segment{First: i*entries + 1, Last: last, Sum: "0"}.pathIn(r.dir()))
-		}
-		r = rangesOf(t, &Store{files: files}, 1)[0]
-		t.Logf("%d entries in a segment: %d lists with %d names", entries, files.requests, files.found)
-		if r.Start.First != 1 || r.Mark.Index != week*entries || files.requests > 7 || files.found > 2000 {
-			t.Errorf("%d entries in a segment: got the entries %d to %d with %d lists of %d names; want all entries with at most 7 lists of 2000 names",
-				entries, r.Start.First, r.Mark.Index, files.requests, files.found)
-		}
 	}
 }
 

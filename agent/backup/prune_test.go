@@ -57,6 +57,16 @@ func (m *memory) children(ctx context.Context, dir string) ([]file, error) {
 	return slices.CompactFunc(all, func(a, b file) bool { return a.name == b.name }), err
 }
 
+func (m *memory) sorted(ctx context.Context, dir, after string, _ batch, visit func(file) bool) error {
+	all, err := m.list(ctx, dir)
+	for _, f := range all {
+		if f.name > after && !visit(f) {
+			break
+		}
+	}
+	return err
+}
+
 func (m *memory) open(_ context.Context, name string) (io.ReadCloser, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -73,6 +73,9 @@ func openBucket(ctx context.Context, name, prefix string, o Options) (*bucket, e
 		// S3 returns this code if two nodes create the same object at once, and expects a retry.
 		s.Retryer = retry.AddWithErrorCodes(s.Retryer, "ConditionalRequestConflict")
 		s.UsePathStyle = s.BaseEndpoint != nil && !o.VirtualHosts
+		if s.BaseEndpoint != nil {
+			s.APIOptions = append(s.APIOptions, forOtherServers)
+		}
 		// Many other S3 servers reject the SDK's default checksums. Uploads have Content-MD5 instead,
 		// and each snapshot has a checksum of its own.
 		s.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired

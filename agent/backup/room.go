@@ -154,7 +154,7 @@ func (s *Store) rangesOf(ctx context.Context, cluster model.ClusterID) (all []Lo
 func (s *Store) NeedlessAfterSnapshot(ctx context.Context, cluster model.ClusterID) (bytes int64, err error) {
 	ranges, err := s.rangesOf(ctx, cluster)
 	for i, r := range ranges {
-		_, err := s.walk(ctx, r, r.dir(), 0, false, func(g Segment) bool {
+		err := s.walk(ctx, r, 0, many, func(g Segment) bool {
 			if i == 0 && g.Last.Index >= r.End.Last.Index {
 				return false
 			}

@@ -83,6 +83,9 @@ type storage interface {
 	// children returns the files and directories directly in a directory, in any order. The name of a
 	// directory ends with a slash.
 	children(ctx context.Context, dir string) ([]file, error)
+	// sorted calls visit for the files anywhere below a directory whose name is greater than after, in the order of
+	// their names, until visit returns false.
+	sorted(ctx context.Context, dir, after string, expected batch, visit func(file) bool) error
 	open(ctx context.Context, name string) (io.ReadCloser, error)
 	// write stores a file. If write fails, no file exists, not even an incomplete one.
 	write(ctx context.Context, name string, r io.Reader) error

@@ -106,6 +106,12 @@ func Start(tb testing.TB) *Server {
 		stdin.Close()
 		_ = cmd.Wait() // ignore the error, because the server has no data to save
 	})
+	return inFrontOf(tb, at, secretKey)
+}
+
+// inFrontOf starts the proxy for the server at a URL, and sets the environment variables for both.
+func inFrontOf(tb testing.TB, at, secret string) *Server {
+	tb.Helper()
 	behind, err := url.Parse(at)
 	if err != nil {
 		tb.Fatal(err)
@@ -118,7 +124,7 @@ func Start(tb testing.TB) *Server {
 	for name, value := range map[string]string{
 		"AWS_CA_BUNDLE":       "", // not set on instances, and the SDK behaves differently if it is set
 		"AWS_ENDPOINT_URL_S3": s.URL, "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true",
-		"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": secretKey,
+		"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": secret,
 	} {
 		tb.Setenv(name, value)
 	}
@@ -154,7 +160,8 @@ func (s *Server) proxy(to *url.URL) http.Handler {
 // refuse responds with an error in the format of S3.
 func refuse(w http.ResponseWriter, status int) {
 	code := map[int]string{http.StatusForbidden: "AccessDenied", http.StatusConflict: "ConditionalRequestConflict",
-		http.StatusPreconditionFailed: "PreconditionFailed", http.StatusInternalServerError: "InternalError"}[status]
+		http.StatusPreconditionFailed: "PreconditionFailed", http.StatusInternalServerError: "InternalError",
+		http.StatusNotImplemented: "NotImplemented", http.StatusBadRequest: "InvalidArgument"}[status]
 	w.Header().Set("Content-Type", "application/xml")
 	w.WriteHeader(status)
 	// Ignore the error, because the client may have disconnected.
