@@ -53,6 +53,8 @@ const (
 	// OtherHistory means that the cluster was created again by hand, and has got the same id.
 	OtherHistory Cause = "the store has the log of another cluster with the same id"
 	LastingGap   Cause = "no member has the next entry"
+	// FilesLost means that two checks in a row have missed a base or a segment, see [Watch].
+	FilesLost Cause = "the store has lost a file of the range"
 )
 
 // AtStart returns why an agent that begins to upload does not even try to continue the newest range.

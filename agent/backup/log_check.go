@@ -1,0 +1,128 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/quorumd/quorumd/agent/internal/backuprules"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Holes returns the parts of a range after a point that no segment has. It reads only the names of the files.
+func (s *Store) Holes(ctx context.Context, r LogRange, after model.LogPoint) ([]backuprules.Hole, error) {
+	chain, end := backuprules.Chain{End: after}, r.End.Last
+	if after.Index >= end.Index {
+		return nil, nil
+	}
+	err := s.walk(ctx, r, after.Index+1, many, func(g Segment) bool {
+		chain = chain.Add(g.First, g.Last)
+		return chain.End.Index < end.Index || len(chain.Holes) > 0
+	})
+	if err != nil {
+		return nil, err
+	}
+	return chain.UpTo(end), nil
+}
+
+// Point returns where in the log the description of a snapshot was made.
+func (s Snapshot) Point() model.LogPoint {
+	return model.LogPoint{Index: s.Index, Revision: s.Revision, Time: s.Time}
+}
+
+// LogCheck compares the names in the store with what an agent has uploaded to a range. It remembers where to
+// look, so its requests do not depend on how much the store has, or has had.
+type LogCheck struct {
+	store *Store
+	r     LogRange
+	// after is just before the files of the base that the last check has found, or empty.
+	after string
+	// described has the descriptions that the last check has needed.
+	described map[string]reviewedFile
+	// oldest is the last index of the oldest segment, as far as known. The next older part begins at next.
+	oldest, next uint64
+}
+
+// CheckLog returns a check for a range.
+func (s *Store) CheckLog(r LogRange) *LogCheck { return &LogCheck{store: s, r: r} }
+
+// Newest returns whether the range has a base, and the holes from its newest base up to an entry.
+func (c *LogCheck) Newest(ctx context.Context, end model.LogPoint) (stock backuprules.Stock, err error) {
+	base, err := c.newestBase(ctx)
+	if base.Name == "" && c.after != "" { // an earlier base can be left
+		c.after = ""
+		base, err = c.newestBase(ctx)
+	}
+	if base.Name == "" {
+		return stock, err
+	}
+	// The names of snapshots with the same revision have no order.
+	c.after = fmt.Sprintf("%s%s/%020d", regularDir, c.r.Cluster, base.Revision)
+	r := c.r
+	r.End.Last, stock.HasBase = end, true
+	stock.Newest, err = c.store.Holes(ctx, r, base.Point())
+	return stock, err
+}
+
+// newestBase returns zero if there is none. It returns the error of a description only if it finds no other base.
+func (c *LogCheck) newestBase(ctx context.Context) (_ Snapshot, unread error) {
+	var found []file
+	err := c.store.files.sorted(ctx, regularDir+c.r.Cluster.String()+"/", c.after, many, func(f file) bool {
+		found = append(found, f)
+		return true
+	})
+	if err != nil {
+		return Snapshot{}, fmt.Errorf("list snapshots: %w", err)
+	}
+	confirmed, changed, known := confirmedAmong(found), timesOf(found), c.described
+	c.described = map[string]reviewedFile{}
+	for _, name := range c.store.byWrites(ctx, found) {
+		f, err := known[name], error(nil)
+		if at := changed[name+manifestSuffix]; f.snapshot.Name == "" || !f.changed.Equal(at) {
+			f.changed = at
+			f.snapshot, err = c.store.description(ctx, name)
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist), errors.As(err, new(invalidError)):
+			continue
+		case err != nil:
+			unread = err
+			continue
+		case confirmed[name]:
+			f.snapshot = f.snapshot.confirmed()
+		}
+		if c.described[name] = f; c.r.ForRules().IsBase(f.snapshot.ForRules()) {
+			return f.snapshot, nil
+		}
+	}
+	return Snapshot{}, unread
+}
+
+// Older returns the holes among the next thousand segments. After the end of the range, it begins again with the
+// oldest one. After a hole, the next call reads the same part.
+//
+// Each part begins with the last segment of the part before. So the deletion of the oldest segments shows no hole.
+func (c *LogCheck) Older(ctx context.Context) ([]backuprules.Hole, error) {
+	var chain backuprules.Chain
+	from, read, more := max(c.oldest, c.next), 0, false
+	err := c.store.listFrom(ctx, c.r, from, many, func(g Segment) bool {
+		if read++; read == 1 && c.next == 0 {
+			c.oldest = g.Last.Index
+		}
+		chain = chain.Add(g.First, g.Last)
+		mayClose := len(chain.Holes) > 0 && read < int(many)+maxOverlap
+		more = read >= int(many) && !mayClose
+		return !more
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case len(chain.Holes) > 0:
+	case more:
+		c.next = chain.End.Index
+	default:
+		c.next = 0
+	}
+	return chain.Holes, nil
+}

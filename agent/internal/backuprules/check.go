@@ -1,0 +1,88 @@
+package backuprules
+
+import (
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+const (
+	// CheckEvery is the interval at which the agent that uploads the log compares the store with its uploads.
+	CheckEvery = time.Minute
+	// recheckShare shortens that interval after a check that has missed a file.
+	recheckShare = 6
+)
+
+// Stock is what the names in the store show about a range.
+type Stock struct {
+	HasBase bool
+	// Newest has the holes between the newest base and the last upload. Older has those in the earlier part that
+	// this check has read.
+	Newest, Older []Hole
+}
+
+// Restorable reports whether the store can restore the last upload.
+func (s Stock) Restorable() bool { return s.HasBase && len(s.Newest) == 0 }
+
+// Lacks describes what is missing, or is empty.
+func (s Stock) Lacks() string {
+	switch {
+	case !s.HasBase:
+		return "a snapshot with which a replay of the log can begin"
+	case len(s.Newest) > 0:
+		return s.Newest[0].String()
+	case len(s.Older) > 0:
+		return s.Older[0].String()
+	}
+	return ""
+}
+
+// Watch is what an agent remembers from one check of a range to the next. It begins as zero.
+type Watch struct {
+	// Doubts reports whether the next check must look for the same files again.
+	Doubts bool
+}
+
+// After returns the state after a check, and reports whether the store has lost a file. One check is no proof,
+// because a store can list a new file late, and another agent can delete old ones during a list.
+func (w Watch) After(s Stock) (_ Watch, lost bool) {
+	lacks := s.Lacks() != ""
+	return Watch{Doubts: lacks && !w.Doubts}, lacks && w.Doubts
+}
+
+// Pause returns the time until the next check, if every is the usual one.
+func (w Watch) Pause(every time.Duration) time.Duration {
+	if w.Doubts {
+		return every / recheckShare
+	}
+	return every
+}
+
+// An agent uploads at most MaxRenewals snapshots in RenewalPeriod because a range lacks a base.
+const (
+	MaxRenewals   = 3
+	RenewalPeriod = 6 * time.Hour
+)
+
+// Renewals limits these snapshots. Otherwise a store that keeps losing files would get one after each check, or after
+// each takeover. At the limit, a lost file causes no new range, and the next regular snapshot becomes the base. It
+// begins as zero.
+type Renewals struct {
+	cluster model.ClusterID
+	at      [MaxRenewals]time.Time // the oldest first
+}
+
+// Allow reports whether the agent may upload another one.
+func (r Renewals) Allow(cluster model.ClusterID, now time.Time) bool {
+	return cluster != r.cluster || r.at[0].IsZero() || now.Sub(r.at[0]) >= RenewalPeriod
+}
+
+// Stored returns the state after an upload.
+func (r Renewals) Stored(cluster model.ClusterID, now time.Time) Renewals {
+	next := Renewals{cluster: cluster}
+	if cluster == r.cluster {
+		copy(next.at[:], r.at[1:])
+	}
+	next.at[MaxRenewals-1] = now
+	return next
+}
