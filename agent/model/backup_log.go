@@ -22,6 +22,56 @@ type LogReport struct {
 	Uploaded BackupAge
 	// Err is why the agent's last attempt has failed, if Role is BackupsStalled.
 	Err string
+	// Local and Lost are from the agent's [LogCheck].
+	Local bool
+	Lost  LostAge
+}
+
+// LogCheck is what an agent has learned from its checks of the stored log.
+type LogCheck struct {
+	// Local reports whether the store is on a disk of this machine.
+	Local bool
+	// Lost is the last finding, or zero.
+	Lost LostFiles
+}
+
+// Then returns the state after a later check, which has ended at a time. A finding stays until the next one.
+func (c LogCheck) Then(next LogCheck, at time.Time) LogCheck {
+	if next.Lost.At = at; next.Lost.Cluster == 0 {
+		next.Lost = c.Lost
+	}
+	return next
+}
+
+// LostFiles says that the store lacks something that the agents have uploaded.
+type LostFiles struct {
+	Cluster ClusterID
+	// At is when the agent has last missed it, by this node's clock.
+	At   time.Time
+	What string
+	// Newest reports whether the store could not restore the newest writes then.
+	Newest bool
+}
+
+// LostAge is a [LostFiles] with an age instead of its time, because agents never compare their clocks.
+type LostAge struct {
+	Cluster ClusterID
+	Age     time.Duration
+	What    string
+	Newest  bool
+}
+
+// AgeAt returns the finding with its age at a time. It returns zero for zero.
+func (l LostFiles) AgeAt(now time.Time) LostAge {
+	if l.Cluster == 0 {
+		return LostAge{}
+	}
+	return LostAge{l.Cluster, max(0, now.Sub(l.At)), l.What, l.Newest}
+}
+
+// ReadAt returns the finding whose age was read at a time.
+func (l LostAge) ReadAt(read time.Time) LostFiles {
+	return LostFiles{l.Cluster, read.Add(-l.Age), l.What, l.Newest}
 }
 
 // LogPoint is an entry of the log in the backup store.
@@ -41,7 +91,7 @@ func (p LogPoint) String() string {
 
 // LogReportOf returns what an agent with this role reports to the others.
 func LogReportOf(v *View, role BackupRole, now time.Time) LogReport {
-	r := LogReport{Role: role, Uploaded: v.Log.AgeAt(now)}
+	r := LogReport{Role: role, Uploaded: v.Log.AgeAt(now), Local: v.LogCheck.Local, Lost: v.LogCheck.Lost.AgeAt(now)}
 	if role == BackupsStalled {
 		r.Err = v.Outcomes[LogKey].LastErr
 	}

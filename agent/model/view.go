@@ -34,6 +34,8 @@ type View struct {
 	NamedBackup NamedBackup
 	// Log is when this agent last knew that the stored log had all writes, or zero.
 	Log KnownBackup
+	// LogCheck is what this agent has learned from its checks of the stored log.
+	LogCheck LogCheck
 	// NoBackupRoom is the directory of the backups if the next one would take etcd's reserve, or empty.
 	NoBackupRoom string
 

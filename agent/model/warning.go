@@ -51,6 +51,7 @@ const (
 	WarnBackupFailing       = "BackupFailing"
 	WarnBackupLate          = "BackupLate"
 	WarnLogLate             = "LogLate"
+	WarnBackupsLost         = "BackupsLost"
 	WarnV2Keys              = "V2Keys"
 	WarnPruneFailing        = "PruneFailing"
 	WarnRecovered           = "Recovered"

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -34,6 +35,20 @@ type BackupLog struct {
 	LossSeconds *float64 `json:"loss_seconds,omitempty"`
 	// Uploaded tells how long ago this agent itself knew that the stored log had all writes.
 	Uploaded *BackupAge `json:"uploaded,omitempty"`
+	// EndsWithNodes reports whether any agent uploads to a disk of its own machine, and Local whether this agent's
+	// store is such a disk.
+	EndsWithNodes bool `json:"ends_with_nodes,omitempty"`
+	Local         bool `json:"local,omitempty"`
+	// Lost is what this agent has last missed in the store, or null.
+	Lost *LostFiles `json:"lost,omitempty"`
+}
+
+// LostFiles is a [model.LostAge].
+type LostFiles struct {
+	Cluster    model.ClusterID `json:"cluster"`
+	AgeSeconds float64         `json:"age_seconds"`
+	What       string          `json:"what"`
+	Newest     bool            `json:"newest"`
 }
 
 // maxLogError limits the error of another agent, which becomes part of a warning.
@@ -44,7 +59,10 @@ func fromLog(v model.View, d model.Decision) *BackupLog {
 		return nil
 	}
 	r := model.LogReportOf(&v, d.LogRole, v.Now)
-	out := &BackupLog{Role: r.Role, Error: r.Err, Uploaded: fromBackupAge(r.Uploaded)}
+	out := &BackupLog{Role: r.Role, Error: r.Err, Uploaded: fromBackupAge(r.Uploaded), EndsWithNodes: d.SavedLocally, Local: r.Local}
+	if l := r.Lost; l.Cluster != 0 {
+		out.Lost = &LostFiles{l.Cluster, l.Age.Seconds(), l.What, l.Newest}
+	}
 	if !d.SavedUntil.IsZero() {
 		out.LossSeconds = new(max(0, v.Now.Sub(d.SavedUntil)).Seconds())
 	}
@@ -57,7 +75,22 @@ func (s Status) log() model.LogReport {
 		return model.LogReport{}
 	}
 	l := s.Backups.Log
-	return model.LogReport{Role: l.Role, Uploaded: s.backupAge(l.Uploaded), Err: fmt.Sprintf("%.*s", maxLogError, l.Error)}
+	r := model.LogReport{Role: l.Role, Uploaded: s.backupAge(l.Uploaded), Err: fmt.Sprintf("%.*s", maxLogError, l.Error), Local: l.Local}
+	if f := l.Lost; f != nil && validSeconds(f.AgeSeconds) {
+		r.Lost = model.LostAge{Cluster: f.Cluster, Age: span(s.AgeSeconds + f.AgeSeconds), What: fmt.Sprintf("%.*s", maxLogError, f.What), Newest: f.Newest}
+	}
+	return r
+}
+
+// withoutFormerDuties removes the failures of the uploads that this agent now leaves to another one. It will not repeat
+// them, so they would never end.
+func withoutFormerDuties(all []Outcome, d model.Decision) []Outcome {
+	roles := map[string]model.BackupRole{model.LogKey: d.LogRole, model.BackupKey(false): d.BackupRole, model.PruneKey: d.BackupRole}
+	lastBackup := slices.ContainsFunc(d.Tasks, func(t model.Task) bool { _, is := t.(model.Backup); return is })
+	return slices.DeleteFunc(all, func(o Outcome) bool {
+		continues := o.Key == model.BackupKey(false) && lastBackup
+		return o.Failures > 0 && roles[o.Key] == model.BackupsStandby && !continues
+	})
 }
 
 // maxBackupName is longer than each name that an agent gives a backup.

@@ -37,3 +37,29 @@ func TestBackupsOverTheWire(t *testing.T) {
 		t.Errorf("with a negative age, the other agent reads %+v, want no backup", got)
 	}
 }
+
+func TestLogCheckOverTheWire(t *testing.T) {
+	v, d := view(), decision()
+	v.LogCheck = model.LogCheck{Local: true, Lost: model.LostFiles{Cluster: 9, At: v.Now.Add(-time.Minute), What: "a snapshot", Newest: true}}
+	d.BackupRole, d.LogRole = model.BackupsWorking, model.BackupsWorking
+	data, err := json.Marshal(BriefFromPass(v, d, Identity{}))
+	must(t, err)
+	s, err := Decode(data)
+	must(t, err)
+	if got, want := s.Peer().Log, model.LogReportOf(&v, d.LogRole, v.Now); got != want || !got.Local || got.Lost.Age != time.Minute {
+		t.Errorf("the other agent reads %+v, want %+v", got, want)
+	}
+}
+
+// TestFailuresOfFormerDuties checks that an agent lists a failed upload only while it will repeat it.
+func TestFailuresOfFormerDuties(t *testing.T) {
+	v, d := view(), decision()
+	failed := model.Outcome{Ended: v.Now, Failures: 1}
+	v.Outcomes = map[string]model.Outcome{model.LogKey: failed, model.BackupKey(false): failed, model.PruneKey: failed, "other": failed}
+	for role, want := range map[model.BackupRole]int{model.BackupsStalled: 4, model.BackupsStandby: 1} {
+		d.BackupRole, d.LogRole = role, role
+		if got := FromPass(v, d, Identity{}).Decision.Outcomes; len(got) != want {
+			t.Errorf("with the role %s, the status has the outcomes %+v, want %d", role, got, want)
+		}
+	}
+}

@@ -203,7 +203,7 @@ func fromDecision(v model.View, d model.Decision, sequence uint64) Decision {
 	if f := v.InFlight; f != nil {
 		out.InFlight = &InFlight{Action: f.Action.Kind(), Started: f.Started}
 	}
-	out.Outcomes = fromOutcomes(v.Outcomes, v.Now)
+	out.Outcomes = withoutFormerDuties(fromOutcomes(v.Outcomes, v.Now), d)
 	return out
 }
 

@@ -83,7 +83,7 @@ func Next(cfg model.Config, st model.State, v model.View) (model.State, model.De
 		d.Tasks = append(d.Tasks, model.Backup{})
 	}
 	if d.LogRole = maintain.LogRole(p); d.LogRole != "" {
-		d.SavedUntil = model.LastOf(p.State.Log.Newest.Current, d.NewestBackup.Current)
+		d.SavedUntil, d.SavedLocally = maintain.SavedUntil(p), maintain.SavedLocally(p)
 	}
 	if d.LogRole.Makes() {
 		d.Tasks = append(d.Tasks, model.UploadLog{})

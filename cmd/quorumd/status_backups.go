@@ -30,6 +30,9 @@ func (u *ui) newestBackup(s peer.Status, missing string) {
 	if b != nil && b.Log != nil && b.Log.LossSeconds != nil {
 		parts = append(parts, "with the log, at most the last "+age(*b.Log.LossSeconds)+" of writes would be lost")
 	}
+	if b != nil && b.Log != nil && b.Log.EndsWithNodes {
+		parts = append(parts, "the backups are on the nodes' own disks, and end with these machines")
+	}
 	if missing != "" {
 		parts = append(parts, clean(missing))
 	}

@@ -39,10 +39,14 @@ func logWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 		return
 	}
 	why := "no agent reports an error"
+	if l, found := recentlyLost(p); found && l.Newest {
+		why = "the store lacks " + l.What
+	}
+	uploads := !p.State.Log.MakingSince.IsZero()
 	for _, m := range p.List.Members {
 		id := p.List.Instance(m)
 		err := p.View.Peers[id].Value.Log.Err
-		if last := p.View.Outcomes[model.LogKey]; m.ID == p.Own && last.Failures > 0 {
+		if last := p.View.Outcomes[model.LogKey]; m.ID == p.Own && uploads && last.Failures > 0 {
 			err = last.LastErr
 		}
 		if err != "" {
@@ -50,6 +54,32 @@ func logWarning(p *know.Pass, warn func(name, format string, args ...any)) {
 		}
 	}
 	warn(model.WarnLogLate, "the stored log possibly lacks the writes of the last %d min; %s", late/time.Minute, why)
+}
+
+// lostFilesKeptFor is long enough for an alert, although a new range usually ends the danger within a minute.
+const lostFilesKeptFor = time.Hour
+
+// recentlyLost returns the newest finding of any agent, unless it is too old for a warning.
+func recentlyLost(p *know.Pass) (_ know.LostFiles, found bool) {
+	if all := p.LostFiles(); len(all) > 0 && p.Now.Sub(all[0].At) < lostFilesKeptFor {
+		return all[0], true
+	}
+	return know.LostFiles{}, false
+}
+
+// lostFilesWarning warns if the store has lost files, because no new range brings the earlier moments back.
+func lostFilesWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+	l, found := recentlyLost(p)
+	if !found {
+		return
+	}
+	const what = "%d min ago, the agent of %s found that the backup store lacks %s; "
+	ago := p.Now.Sub(l.At) / time.Minute
+	if l.Newest && !p.State.Log.Newest.Current.After(l.At) {
+		warn(model.WarnBackupsLost, what+"the newest writes cannot be restored until the next snapshot; to make one, run: quorumd backup now", ago, l.By, l.What)
+		return
+	}
+	warn(model.WarnBackupsLost, what+"the newest writes are saved, but earlier moments can be lost; to see what is left, run: quorumd backup verify", ago, l.By, l.What)
 }
 
 // v2Warning warns if a member has keys of the v2 API. All members have the same keys, but possibly only

@@ -71,6 +71,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	WriteWarnings(p, warn)
 	backupWarning(p, warn)
 	logWarning(p, warn)
+	lostFilesWarning(p, warn)
 	backupRoomWarning(p, warn)
 	v2Warning(p, warn)
 	recovery.RecoveredWarning(p, warn)
