@@ -34,6 +34,9 @@ type LastBackup struct {
 	Bytes   int64
 	// Unchanged reports whether etcd still had the keys and users of an earlier backup, so none was uploaded.
 	Unchanged bool
+	// MarkedAt is the time of a later backup with a mark, or zero. It decides only when the next one is due. If all
+	// backups are marked, the fields above are zero, except for Cluster.
+	MarkedAt time.Time
 	// Unrecorded is why the cluster could not be recorded in the store, or nil. Backups work without
 	// the record, but the agent retries and warns as after a failed backup.
 	Unrecorded error
@@ -71,7 +74,7 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 		if task.Once() && err == nil {
 			return
 		}
-		next := time.After(core.BackupPause(task, r, last.At, a.opts.Policy.BackupEvery))
+		next := time.After(core.BackupPause(task, r, cmp.Or(last.MarkedAt, last.At), a.opts.Policy.BackupEvery))
 		if err == nil {
 			a.pruneBackups(taskCtx, last.Cluster)
 		}
@@ -85,6 +88,9 @@ func (a *Agent) makeBackups(agentCtx, taskCtx context.Context, task model.Backup
 
 // known returns the backup that an attempt has made or found.
 func (b LastBackup) known(began, end time.Time) model.KnownBackup {
+	if b.At.IsZero() {
+		return model.KnownBackup{}
+	}
 	return backuprules.Known(b.Cluster, b.At, b.Unchanged, began, end)
 }
 
@@ -115,10 +121,21 @@ func (a *Agent) pruneBackups(ctx context.Context, cluster model.ClusterID) {
 func (a *Agent) BackupMade(b LastBackup) {
 	a.facts.change(func(v *model.View) {
 		end := a.now()
-		a.facts.RecordOutcome(model.BackupKey(false), b.At, end, nil, nil)
-		v.Backup, v.NamedBackup = b.known(b.At, end), b.named()
+		a.facts.RecordOutcome(model.BackupKey(false), cmp.Or(b.MarkedAt, b.At), end, nil, nil)
+		if b.MarkedAt.IsZero() {
+			v.Backup, v.NamedBackup = b.known(b.At, end), b.named()
+		}
 	})
 	a.review.due.raise()
+}
+
+// BackupMarked replaces the backup that this agent reports, if it has got a mark. good is the newest one without.
+func (a *Agent) BackupMarked(name string, good LastBackup) {
+	a.facts.change(func(v *model.View) {
+		if v.NamedBackup.Name == name {
+			v.Backup, v.NamedBackup = good.known(a.now(), a.now()), good.named()
+		}
+	})
 }
 
 // backupMetrics exist only if backups are configured, because otherwise an alert on the age of the

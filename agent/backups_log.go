@@ -42,6 +42,11 @@ func (a *Agent) uploadLog(ctx context.Context) {
 	}
 }
 
+// LogChecked records the result of a check of the stored log.
+func (a *Agent) LogChecked(c model.LogCheck) {
+	a.facts.change(func(v *model.View) { v.LogCheck = v.LogCheck.Then(c, a.now()) })
+}
+
 // registerLoss adds the metric for the loss. It is computed for each request, so it also grows while the
 // agent's loop hangs.
 func (a *Agent) registerLoss(r prometheus.Registerer) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/backup"
@@ -13,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/agent/sleep"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -28,11 +30,11 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 		return err
 	}
 	b := &member.Backups{Store: store, Client: p.client, Dirs: dirs, View: n.view(self), Every: c.Every, Rate: c.Rate, Log: n.log, FinalFile: filepath.Join(n.cfg.StateDir, member.FinalName)}
-	b.Findings = n.findings
+	b.Findings, b.Marked, b.Replaced = n.findings, n.backupMarked, n.store.LoadReplaced
 	all.Backups, all.ReviewBackups = b, b.Review
 	if c.Log.On() {
 		b.KeepLog = c.Log.Keep
-		all.UploadLog = (&member.LogUploader{Backups: b, Every: c.Log.Every, GapWait: backuprules.GapWait}).Run
+		all.UploadLog = (&member.LogUploader{Backups: b, Every: c.Log.Every, GapWait: backuprules.GapWait, Checked: n.logChecked}).Run
 	}
 	if b.Keep = c.Keep; b.Keep.On() || c.Log.On() {
 		all.PruneBackups = b.Prune
@@ -85,6 +87,35 @@ func (n *node) findings() model.Findings {
 	return nil
 }
 
+// linkEvery is the pause between two attempts of linkRestored.
+const linkEvery = 30 * time.Second
+
+// linkRestored stores the link that a restore on this node could not store. The task for the backups does that, too,
+// but it soon moves to another node, which does not know the old cluster.
+func (n *node) linkRestored(ctx context.Context, cluster model.ClusterID) {
+	b := n.backups.Load()
+	if lost, _ := n.store.LoadReplaced(cluster); b == nil || len(lost) == 0 { // the task reports the error
+		return
+	}
+	for sleep.For(ctx, linkEvery) {
+		if b.View().Group.Ever() && b.RecordOwnCluster(ctx, cluster) == nil {
+			return
+		}
+	}
+}
+
+func (n *node) logChecked(c model.LogCheck) {
+	if loop := n.loop.Load(); loop != nil {
+		loop.LogChecked(c)
+	}
+}
+
+func (n *node) backupMarked(name string, good agent.LastBackup) {
+	if loop := n.loop.Load(); loop != nil {
+		loop.BackupMarked(name, good)
+	}
+}
+
 // makeBackup uploads a backup for an operator (quorumd backup now).
 func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64)) (backup.Snapshot, error) {
 	b := n.backups.Load()
@@ -104,7 +135,11 @@ func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64))
 		return s, fmt.Errorf("back up this node's member: %w", err)
 	}
 	if loop := n.loop.Load(); loop != nil && b.RecordOwnCluster(ctx, s.Cluster) == nil {
-		loop.BackupMade(agent.LastBackup{Cluster: s.Cluster, Name: s.Name, At: s.Time})
+		made := agent.LastBackup{Cluster: s.Cluster, Name: s.Name, At: s.Time}
+		if s.Marked() {
+			made = agent.LastBackup{Cluster: s.Cluster, MarkedAt: s.Time}
+		}
+		loop.BackupMade(made)
 	}
 	return s, nil
 }

@@ -73,7 +73,7 @@ func withReportedBackups(saved record.OtherBackups, v model.View) record.OtherBa
 	return all
 }
 
-// MissingBackup describes the newest backup of another node if this node lacks it, and has no later one.
+// MissingBackup describes the newest backup of another node if this node lacks it, and has no later one without a mark.
 // Otherwise it returns "". It needs no running agent.
 func MissingBackup(ctx context.Context, cfg config.Config) string {
 	return MissingBackupAbove(ctx, cfg, 0)
@@ -99,8 +99,9 @@ func MissingBackupAbove(ctx context.Context, cfg config.Config, revision int64) 
 	newest := others[node]
 	own, err := ownBackups(ctx, cfg.Backup)
 	described := fmt.Sprintf("%s of %s UTC", newest.Name, newest.Time.UTC().Format(time.DateTime))
+	replaces := func(s backup.Snapshot) bool { return s.Name == newest.Name || s.Time.After(newest.Time) && !s.Marked() }
 	switch {
-	case slices.ContainsFunc(own, func(s backup.Snapshot) bool { return s.Name == newest.Name || s.Time.After(newest.Time) }):
+	case slices.ContainsFunc(own, replaces):
 		return ""
 	case err != nil:
 		return fmt.Sprintf("%s has the backup %s, and this node cannot read its own backups (%v)", node, described, err)

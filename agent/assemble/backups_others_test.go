@@ -68,6 +68,9 @@ func TestMissingBackup(t *testing.T) {
 	if lower, same := MissingBackupAbove(t.Context(), cfg, 8), MissingBackupAbove(t.Context(), cfg, 9); lower == "" || same != "" {
 		t.Errorf("got %q for older data, and %q for data with the backup's revision; want only the first warning", lower, same)
 	}
+	own.Mark = backup.MarkWrong
+	check(store.Publish(t.Context(), own))
+	want("this node's later backup is marked", record.OtherBackups{"b": made("older", -time.Second)}, "b has a newer backup")
 	check(os.Rename(dir, filepath.Join(t.TempDir(), "unmounted")))
 	want("no directory", record.OtherBackups{"b": made("older", -time.Second)}, "b has the backup older of 2026-01-02 03:04:04 UTC, and this node cannot read")
 }

@@ -200,6 +200,7 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 		g.Go(func() error { n.noteOtherBackups(ctx); return nil })
 		g.Go(func() error { n.noteUploaders(ctx); return nil })
 	}
+	g.Go(func() error { n.linkRestored(ctx, rec.Cluster); return nil })
 	g.Go(func() error { return loop.Run(ctx) })
 	return g.Wait()
 }

@@ -33,6 +33,10 @@ type Backups struct {
 	Log     *slog.Logger
 	// Findings returns what comparisons have shown about the members' data. It can be nil.
 	Findings func() model.Findings
+	// Marked gets the name of each backup that a review has marked, and the newest one without a mark. It can be nil.
+	Marked func(name string, good agent.LastBackup)
+	// Replaced returns the clusters that a restore on this node could not link to a cluster. It can be nil.
+	Replaced func(model.ClusterID) ([]model.ClusterID, error)
 
 	uploadedDespite atomic.Pointer[time.Time] // when uploadDespite last uploaded a snapshot, or nil
 	recorded        atomic.Uint64             // the id of the cluster that RecordOwnCluster has recorded, or 0
@@ -69,7 +73,8 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.Last
 	found := b.findings()
 	latest, err := b.Store.Latest(ctx, db.Cluster, found)
 	if err != nil {
-		return lastBackup(b.uploadDespite(ctx, err))
+		s, err := b.uploadDespite(ctx, err)
+		return countedBackup(s, backup.Snapshot{}), err
 	}
 	if latest.Good.Final {
 		// etcd runs again after the final backup, so this backup soon lacks writes. Usually, BeforeStart
@@ -87,12 +92,29 @@ func (b *Backups) uploadIfDue(ctx context.Context, db etcd.Database) (agent.Last
 		}
 		unchanged := previous.ForRules().Unchanged(db.Revision, users)
 		if !backuprules.IsDue(previous.Time, unchanged, time.Now(), b.Every) {
-			last, _ := lastBackup(previous, nil)
-			last.Unchanged = unchanged
+			last := countedBackup(previous, latest.Good)
+			last.Unchanged = unchanged && !previous.Marked()
 			return last, nil
 		}
 	}
-	return lastBackup(b.Upload(ctx, func(int64, int64) {}))
+	if latest.Good.Name == "" && len(latest.Marked) == 0 {
+		b.recorded.Store(0) // an emptied store also lacks the record of the cluster
+	}
+	s, err := b.Upload(ctx, func(int64, int64) {})
+	return countedBackup(s, latest.Good), err
+}
+
+// countedBackup returns what the agent reports if s is the newest backup. A marked one is restored only on request,
+// so good counts instead.
+func countedBackup(s, good backup.Snapshot) agent.LastBackup {
+	if !s.Marked() {
+		good = s
+	}
+	last, _ := lastBackup(good, nil)
+	if s.Marked() {
+		last.Cluster, last.MarkedAt = s.Cluster, s.Time
+	}
+	return last
 }
 
 // users returns the state of etcd's users. After an error, the state is unknown, and counts as changed.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -38,12 +40,34 @@ type LogUploader struct {
 	// GapWait is how long the other nodes get to upload entries that this node's member lacks. After that,
 	// this node begins a new range.
 	GapWait time.Duration
+	// CheckEvery is the interval between two checks of the store. Default: backuprules.CheckEvery.
+	CheckEvery time.Duration
+	// Checked gets the result of each check, without its time. It can be nil.
+	Checked func(model.LogCheck)
 
-	gap backuprules.Gap
+	gap      backuprules.Gap
+	renewals backuprules.Renewals
+	// times has the notes for the task that ends with taskEnded. They outlast its attempts.
+	times     *logTimes
+	taskEnded <-chan struct{}
 }
 
 // Run implements agent.LogUploader. It continues where the stored log ends.
 func (l *LogUploader) Run(ctx context.Context, current func(model.ClusterID, time.Time)) error {
+	if l.times == nil || l.taskEnded != ctx.Done() {
+		l.times, l.taskEnded = new(logTimes), ctx.Done()
+		go l.noteTimes(ctx, l.times)
+	}
+	var lost lostError
+	for {
+		if err := l.attempt(ctx, lost, current); !errors.As(err, &lost) {
+			return err
+		}
+	}
+}
+
+// attempt uploads until an error. lost is why the last attempt has ended, or zero.
+func (l *LogUploader) attempt(ctx context.Context, lost lostError, current func(model.ClusterID, time.Time)) error {
 	v := l.View()
 	db, err := l.Client.Database(ctx, v.MemberURL())
 	if err != nil {
@@ -60,6 +84,9 @@ func (l *LogUploader) Run(ctx context.Context, current func(model.ClusterID, tim
 		return (&logUpload{LogUploader: l, url: v.MemberURL(), db: db, current: current}).run(ctx, r)
 	}
 	cause := backuprules.AtStart(r.ForRules(), time.Now())
+	if lost.in.Cluster == db.Cluster && !r.Follows(lost.in) {
+		r, cause, err = lost.in, backuprules.FilesLost, lost
+	}
 	if cause == backuprules.NoCause {
 		err = upload(r)
 		l.gap, cause = l.gap.AfterFailure(failureOf(err), r.End.Sum, time.Now(), l.GapWait)
@@ -70,6 +97,7 @@ func (l *LogUploader) Run(ctx context.Context, current func(model.ClusterID, tim
 	if cause != backuprules.NoRange {
 		l.Log.Warn("beginning a new range of the log", "cause", cmp.Or(err, errors.New(string(cause))))
 	}
+	l.times.forgetBefore(math.MaxUint64) // the notes can be from another history
 	return upload(r.Next(db.Cluster, time.Now()))
 }
 
@@ -98,10 +126,7 @@ func (l *LogUploader) checkRoom(ctx context.Context, db etcd.Database) error {
 func (l *LogUploader) newestRange(ctx context.Context, cluster model.ClusterID) (backup.LogRange, error) {
 	ctx, cancel := context.WithTimeout(ctx, logStoreTimeout)
 	defer cancel()
-	for r, err := range l.Store.LogRanges(ctx, cluster) {
-		return r, err
-	}
-	return backup.LogRange{}, nil
+	return l.Store.NewestRange(ctx, cluster)
 }
 
 // logUpload is the state of the uploads to one range, up to the first error.
@@ -116,6 +141,12 @@ type logUpload struct {
 	// stored is the segment whose last entry the member must have, too. It is zero after the comparison.
 	stored backup.Segment
 	tail   backuprules.Tail
+
+	// uploaded is the last entry that the store must have, and restorable is the result of the last check for it.
+	uploaded   atomic.Pointer[model.LogPoint]
+	restorable atomic.Bool
+	// local is the last result of Store.Local. Only the checks use it.
+	local bool
 }
 
 // run uploads to a range until an error. It also uploads a snapshot if the range has none.
@@ -126,6 +157,7 @@ func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
 	}
 	next := r.End.Last.Index
 	u.stored, u.tail = r.End, backuprules.TailAt(r.End.Last)
+	u.uploaded.Store(new(r.End.Last))
 	if next == 0 {
 		next, r.Start.First = u.db.Applied, u.db.Applied
 	}
@@ -141,34 +173,23 @@ func (u *logUpload) run(ctx context.Context, r backup.LogRange) (err error) {
 	}
 	u.current(u.db.Cluster, time.Time{})
 	g, ctx := errgroup.WithContext(ctx)
-	based := make(chan struct{})
 	g.Go(func() error {
-		if err := u.ensureBase(ctx, r); err != nil {
+		check := u.Store.CheckLog(r)
+		restorable, err := u.ensureBase(ctx, check, r.End.Last)
+		if err != nil {
 			return err
 		}
-		close(based)
-		u.current(u.db.Cluster, began)
-		return nil
+		if u.restorable.Store(restorable); restorable {
+			u.current(u.db.Cluster, began)
+		}
+		return u.watch(ctx, r, check)
 	})
-	g.Go(func() error { return u.repeat(ctx, began, based) })
+	g.Go(func() error { return u.repeat(ctx, began) })
 	return g.Wait()
 }
 
-// ensureBase uploads a snapshot unless the range has one, because the log alone restores nothing.
-func (u *logUpload) ensureBase(ctx context.Context, r backup.LogRange) error {
-	b, err := u.Store.OldestBase(ctx, r)
-	if b.Name != "" || ctx.Err() != nil {
-		return err
-	}
-	// A description that cannot be read must not prevent the uploads, so ignore that error.
-	if b, err = u.Upload(ctx, func(int64, int64) {}); err == nil && b.Marked() {
-		err = fmt.Errorf("the log needs a snapshot, but %s is marked", b.Name)
-	}
-	return err
-}
-
-// repeat uploads the new writes in each interval after last. It reports that only after based is closed.
-func (u *logUpload) repeat(ctx context.Context, last time.Time, based <-chan struct{}) error {
+// repeat uploads the new writes in each interval after last. It reports that only while they can be restored.
+func (u *logUpload) repeat(ctx context.Context, last time.Time) error {
 	for sleep.For(ctx, min(readLogEvery, time.Until(last.Add(u.Every)))) {
 		if time.Since(last) < u.Every {
 			if err := u.poll(ctx); err != nil {
@@ -180,10 +201,8 @@ func (u *logUpload) repeat(ctx context.Context, last time.Time, based <-chan str
 		if err := u.uploadWrites(ctx); err != nil {
 			return err
 		}
-		select {
-		case <-based:
+		if u.restorable.Load() {
 			u.current(u.db.Cluster, last)
-		default:
 		}
 	}
 	return context.Cause(ctx)
@@ -242,7 +261,8 @@ func (u *logUpload) mark(ctx context.Context) error {
 	}
 }
 
-func (u *logUpload) poll(ctx context.Context) error {
+func (u *logUpload) poll(ctx context.Context) (err error) {
+	defer func() { u.times.note(u.db.Cluster, u.writer.Last().Index, u.writer.Last().Time, err == nil) }()
 	return u.follower.Poll(func(e logentry.Entry) error {
 		if u.stored.First != 0 {
 			if e.Sum() != u.stored.Sum {
@@ -251,7 +271,7 @@ func (u *logUpload) poll(ctx context.Context) error {
 			u.stored = backup.Segment{}
 			return nil
 		}
-		full, err := u.writer.Add(e)
+		full, err := u.writer.Add(u.times.date(u.db.Cluster, e))
 		if err != nil {
 			return err
 		}
@@ -270,7 +290,17 @@ func (u *logUpload) flush(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, logStoreTimeout)
 	defer cancel()
-	return u.writer.Flush(ctx)
+	last := u.writer.Last()
+	if last.Index == 0 {
+		return nil
+	}
+	u.times.note(u.db.Cluster, last.Index, last.Time, false) // the next attempt reads these entries again if the upload fails
+	if err := u.writer.Flush(ctx); err != nil {
+		return err
+	}
+	u.uploaded.Store(&last)
+	u.times.forgetBefore(last.Index + 1)
+	return nil
 }
 
 // checkData returns an error if the member's data differs.

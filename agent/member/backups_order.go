@@ -34,17 +34,16 @@ func RecordClusterAt(ctx context.Context, store *backup.Store, c model.Successor
 
 // RecordOwnCluster records the running cluster in the backup store, once for each cluster and
 // process. A recovery does that before etcd starts. But the record is missing for an initial cluster,
-// for a cluster of an earlier release, and if the store was unavailable during the recovery.
+// for a cluster of an earlier release, and if the store was unavailable during the recovery or the restore.
 func (b *Backups) RecordOwnCluster(ctx context.Context, id model.ClusterID) error {
 	v := b.View()
 	g := v.Group.Value
 	if model.ClusterID(b.recorded.Load()) == id || !v.Group.Ever() || g.ClusterTag != "" && g.ClusterTag != id.String() {
 		return nil
 	}
-	var lost []model.ClusterID
-	var err error
-	if list := v.Members.Value; list.Cluster == id && len(list.Replaced) > 0 {
-		lost, err = b.Store.WithoutSuccessor(ctx, list.Replaced)
+	lost, err := b.predecessors(&v, id)
+	if err == nil && len(lost) > 0 {
+		lost, err = b.Store.WithoutSuccessor(ctx, lost)
 	}
 	if err == nil {
 		err = RecordCluster(ctx, b.Store, model.Successor{Cluster: id, Instance: v.Self.Instance, Group: g.OwnARN()}, v.Self.ClusterName, lost...)
@@ -55,4 +54,18 @@ func (b *Backups) RecordOwnCluster(ctx context.Context, id model.ClusterID) erro
 	}
 	b.recorded.Store(uint64(id))
 	return nil
+}
+
+// predecessors returns the clusters that a recovery or a restore has replaced with a cluster, or with one before it.
+func (b *Backups) predecessors(v *model.View, id model.ClusterID) (lost []model.ClusterID, err error) {
+	if b.Replaced != nil {
+		lost, err = b.Replaced(id)
+	}
+	if list := v.Members.Value; list.Cluster == id {
+		lost = append(lost, list.Replaced...)
+	}
+	if f := v.Group.Value.Fence(); f.Cluster == id && !f.HasReplaced(id) {
+		lost = append(lost, f.Replaced...)
+	}
+	return lost, err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -20,6 +21,7 @@ func (b *Backups) Review(ctx context.Context, e model.Evidence) (complete bool, 
 	for _, s := range r.Changed {
 		if s.Marked() {
 			b.Log.Warn("marked backup", "backup", s.Name, "member", s.Member, "mark", s.Mark)
+			b.reportMark(ctx, s, e.Findings)
 		} else {
 			b.Log.Debug("confirmed backup", "backup", s.Name)
 		}
@@ -28,6 +30,15 @@ func (b *Backups) Review(ctx context.Context, e model.Evidence) (complete bool, 
 		b.Log.Debug("cannot review a backup", "error", r.Unread)
 	}
 	return r.Unread == nil, err
+}
+
+// reportMark keeps the other nodes from taking a marked backup for the newest one.
+func (b *Backups) reportMark(ctx context.Context, s backup.Snapshot, found model.Findings) {
+	if b.Marked == nil || b.View().NamedBackup.Name != s.Name {
+		return
+	}
+	latest, _ := b.Store.Latest(ctx, s.Cluster, found) // after an error, the agent reports no backup until its next one
+	b.Marked(s.Name, countedBackup(s, latest.Good))
 }
 
 // WrongDataError means that a member makes no backup, because a majority has other data.

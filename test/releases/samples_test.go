@@ -45,6 +45,7 @@ func TestSaveForLaterReleases(t *testing.T) {
 		s.Save(model.Record{Instance: "a"}),
 		s.AllowEtcd(record.MachineID{ID: "m"}, "boot", record.EtcdDirs{Data: "/srv/etcd", WAL: "/srv/wal"}),
 		s.ForbidEtcd(),
+		s.SaveReplaced(0xb, []model.ClusterID{0xa}),
 		s.SaveOtherBackups(record.OtherBackups{"b": {Cluster: 0xb, Name: "snapshots/b/1", Time: time.Unix(1e9, 0).UTC()}}),
 		s.SaveUploaders(0xb, record.Uploaders{"b": {Uploads: true, At: time.Unix(1e9, 0).UTC()}}))
 	if err != nil {

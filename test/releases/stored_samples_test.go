@@ -57,6 +57,10 @@ func opensStatic(t *testing.T, dir string) {
 	if got, want := s.AllowedDirs(), (record.EtcdDirs{Data: "/srv/etcd", WAL: "/srv/wal"}); got != want || !s.WasAdopted("a") {
 		t.Errorf("got the directories %v and WasAdopted %t, want %v and true", got, s.WasAdopted("a"), want)
 	}
+	if _, err := os.Stat(filepath.Join(dir, "replaced.json")); err == nil { // the first releases have no such file
+		check(t, s.SaveReplaced(0xb, must(s.LoadReplaced(0xb))(t)))
+		keepsFile(t, "replaced.json", dir, s.Dir)
+	}
 	check(t, s.SaveOtherBackups(must(s.LoadOtherBackups())(t)))
 	keepsFile(t, "other-backups.json", dir, s.Dir)
 	if _, err := os.Stat(filepath.Join(dir, "uploaders.json")); err == nil { // the first releases lack it
