@@ -101,7 +101,8 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		ClientURL: n.cfg.Etcd.ClientURL, Record: rec, Log: n.log}, all)
 	view, decision := once.Examine(ctx)
 	f := doctor.Facts{Platform: n.cfg.Platform, Decision: decision, Certificates: view.Certificates.Value, Now: view.Now}
-	f.AgentWarnings, f.Accepted = n.agentWarnings(ctx), n.cfg.AcceptedWarnings
+	f.AgentWarnings, f.AgentResponds = n.agentWarnings(ctx)
+	f.Accepted = n.cfg.AcceptedWarnings
 	f.FleetLock = n.fleetLockFacts()
 	scripts := scriptRunner{cfg: n.cfg.Reboot}
 	f.Scripts, f.MissingAbort = scripts.check(), scripts.missingAbort()
@@ -115,7 +116,7 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 		if name := n.cfg.Etcd.Unit; doctor.NeedrestartRestarts(os.DirFS("/"), name) {
 			f.Needrestart = doctor.Needrestart{Unit: name, Line: units.NeedrestartExclusion(name), File: units.NeedrestartFile}
 		}
-		f.MissingBackup, f.Store = MissingBackup(ctx, n.cfg), n.tryStore(ctx, p)
+		f.MissingBackup, f.Store = MissingBackup(ctx, n.cfg), n.tryStore(ctx, p, rec.Cluster)
 		f.Address, f.Zone = p.address, id.AZ
 		f.Hosts = n.checkPorts(ctx, all.Group, p.address, view)
 		// Ignore an error, because SyncTime does not work on some file systems.
@@ -136,19 +137,19 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 }
 
 // agentWarnings returns the warnings of this node's agent, or none if the agent does not respond.
-func (n *node) agentWarnings(ctx context.Context) (out []model.Warning) {
+func (n *node) agentWarnings(ctx context.Context) (out []model.Warning, responds bool) {
 	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
 	defer cancel()
 	client := control.NewClient(n.cfg.Listen.Control)
 	s, err := client.Status(ctx)
 	if err != nil {
-		return nil // the examination must also work without the agent
+		return nil, false // the examination must also work without the agent
 	}
 	quiet, _ := client.QuietWarnings(ctx) // ignore the error, because an agent of an earlier release has none
 	for _, w := range slices.Concat(s.Decision.Warnings, quiet) {
 		out = append(out, model.Warning{Name: w.Name, Detail: w.Detail})
 	}
-	return out
+	return out, true
 }
 
 // quietWarnings returns the warnings of the agent's newest decision that only quorumd doctor shows.

@@ -2,6 +2,7 @@ package assemble
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -16,7 +17,7 @@ const (
 
 // tryStore returns why this node cannot use the backup store, or nil. Only one agent makes the backups, so
 // nothing else shows a fault of another node before that node must take over.
-func (n *node) tryStore(ctx context.Context, p parts) error {
+func (n *node) tryStore(ctx context.Context, p parts, own model.ClusterID) error {
 	if n.cfg.Backup.URL == "" {
 		return nil
 	}
@@ -26,6 +27,11 @@ func (n *node) tryStore(ctx context.Context, p parts) error {
 	if err != nil {
 		return err
 	}
-	_, err = store.List(ctx, noCluster, 1)
-	return err
+	if _, err := store.List(ctx, noCluster, 1); err != nil {
+		return err
+	}
+	if err := store.TryConditionalWrite(ctx, own); err != nil {
+		return fmt.Errorf("try the conditional write that a restore or a recovery needs: %w", err)
+	}
+	return nil
 }

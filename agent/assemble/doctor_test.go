@@ -25,7 +25,8 @@ func TestAgentWarningsIncludeQuietOnes(t *testing.T) {
 	srv := control.NewServer(control.Agent{Status: func() *peer.Status { return &status }, QuietWarnings: func() []model.Warning { return []model.Warning{quiet} }})
 	go srv.Serve(ln)
 	t.Cleanup(func() { srv.Close() })
-	if got, want := n.agentWarnings(t.Context()), []model.Warning{shown, quiet}; !slices.Equal(got, want) {
+	warnings, _ := n.agentWarnings(t.Context())
+	if got, want := warnings, []model.Warning{shown, quiet}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -56,6 +56,8 @@ type Facts struct {
 	// AgentWarnings are the warnings of the agent that runs on this node. The examination writes
 	// nothing, so only that agent knows which of its writes fail.
 	AgentWarnings []model.Warning
+	// AgentResponds reports whether AgentWarnings is known.
+	AgentResponds bool
 	// Accepted are the names of the warnings that the configuration accepts.
 	Accepted []string
 	// Denied are the IAM permissions that are missing.
@@ -180,13 +182,20 @@ func (f Facts) addMemberFindings(add func(word string, failed bool, format strin
 // observed for longer.
 func (f Facts) warnings() []model.Warning {
 	writes := slices.DeleteFunc(slices.Clone(f.AgentWarnings), func(w model.Warning) bool {
-		return !w.AboutWrite() && !slices.Contains(lastingWarnings, w.Name)
+		return !w.AboutWrite() && !slices.Contains(lastingWarnings, w.Name) && !slices.Contains(uploadWarnings, w.Name)
 	})
 	own := slices.DeleteFunc(slices.Concat(f.Decision.Warnings, f.Decision.QuietWarnings), func(w model.Warning) bool {
+		if f.AgentResponds && slices.Contains(uploadWarnings, w.Name) {
+			return true
+		}
 		return slices.ContainsFunc(writes, func(other model.Warning) bool { return other.Name == w.Name })
 	})
 	return append(own, writes...)
 }
+
+// uploadWarnings depend on the uploads of this node's agent, which the examination does not see. It would take the old
+// report of an agent that no longer uploads for the newest one.
+var uploadWarnings = []string{model.WarnLogLate, model.WarnBackupLate, model.WarnBackupsLost}
 
 // lastingWarnings appear only after a fault has lasted for longer than an examination takes. That includes
 // backups that have no room, because only the running agent tries to make some.
