@@ -44,6 +44,10 @@ type uploader struct {
 	// rescued reports whether a task with Rescue has begun for the running etcd.
 	rescued bool
 	gap     backuprules.Gap
+	// watch, renewals and restorable are for the checks of the store.
+	watch      backuprules.Watch
+	renewals   backuprules.Renewals
+	restorable bool
 }
 
 // ownData returns what the agent knows about the data of its member.
@@ -131,6 +135,10 @@ func (a *agent) ageBackups(polled time.Time) {
 	for id, f := range a.View.Peers {
 		if f.Known() && f.Value.Backup.Cluster != 0 {
 			f.Value.Backup = f.Value.Backup.ReadAt(f.At).AgeAt(polled)
+			a.View.Peers[id] = f
+		}
+		if lost := &f.Value.Log.Lost; f.Known() && lost.Cluster != 0 {
+			*lost = lost.ReadAt(f.At).AgeAt(polled)
 			a.View.Peers[id] = f
 		}
 		// An upload of the log causes no poll, so read its time from the other agent.

@@ -77,7 +77,8 @@
 //
 // The real rules (package backuprules) decide when a backup is due (backups.go). In half of the worlds with
 // backups, the agents also upload the log, and the same package decides when a range begins and whether it needs a
-// base (stored_log.go). A member that takes over can lack the next entry, and some segments are damaged. The
+// base (stored_log.go). A member that takes over can lack the next entry, and some segments are damaged. Others
+// disappear, and the agents then find them missing, with one check for each upload (stored_log_check.go). The
 // simulated store has no single entries, no marked or unreadable backups, and no two clusters with one id, and no
 // agent pauses between its attempts to make room. Only the tests of backuprules and member reach these rules.
 //

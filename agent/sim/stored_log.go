@@ -47,6 +47,9 @@ type storedLog struct {
 	ranges []*logRange
 	// damages is the share of segments that no replay can use. Their names do not show that.
 	damages float64
+	// loses is the share of segments that disappear later, and lostAt is when the store has last lost a file.
+	loses  float64
+	lostAt time.Duration
 	// unread has the machines whose last search for a backup has failed.
 	unread map[model.InstanceID]bool
 }
@@ -67,6 +70,7 @@ type logMark struct {
 	model.LogPoint
 	at      time.Duration
 	damaged bool
+	missing bool // then it also counts as damaged
 }
 
 func (r *logRange) end() logMark { return r.marks[len(r.marks)-1] }
@@ -88,6 +92,9 @@ func (w *world) planLog() {
 	w.log = storedLog{rng: rand.New(rand.NewPCG(w.opt.Seed, 0x6c6f67)), unread: map[model.InstanceID]bool{}}
 	if w.cfg.BackupEvery != 0 && w.opt.plan == nil && w.log.rng.IntN(2) == 0 {
 		w.cfg.LogEvery, w.log.damages = simulatedLogEvery, []float64{0, 0.02, 0.3}[w.log.rng.IntN(3)]
+		if w.log.damages == 0.02 {
+			w.log.loses = 0.01
+		}
 	}
 }
 
@@ -175,8 +182,9 @@ func (a *agent) uploadLog(first bool, runs func() bool) {
 			err = a.storeSegment(c, first)
 		}
 	}
-	if err == nil {
+	if err == nil && a.uploader.restorable {
 		a.View.Log = model.KnownBackup{Cluster: c.id, Taken: now, Current: now}
+		a.checkSaved(w.log.newestRange(c))
 	}
 	before := a.View.Outcomes[model.LogKey]
 	r, pause := a.RecordOutcome(model.LogKey, now, now, nil, err), w.cfg.LogEvery
@@ -202,14 +210,16 @@ func (a *agent) storeSegment(c *cluster, takesOver bool) (err error) {
 		if cause, err = a.takeOver(newest); err != nil {
 			return err
 		}
+	} else {
+		cause = a.checkStore(newest)
 	}
 	if cause != backuprules.NoCause {
 		r = &logRange{of: c, first: index, began: m.clock(), lacking: map[model.InstanceID]bool{}}
 	}
-	if takesOver && !a.findsBase(r) {
-		err = a.uploadSnapshot(c)
+	if takesOver || r != newest {
+		err = a.beginUploads(r)
 	} else {
-		err = m.storeLog(takesOver)
+		err = m.storeLog(false)
 	}
 	if err != nil {
 		return err
@@ -226,7 +236,10 @@ func (a *agent) storeSegment(c *cluster, takesOver bool) (err error) {
 	}
 	clear(r.lacking)
 	point := model.LogPoint{Term: storedTerm, Index: index, Revision: c.revisionAt(index), Time: m.clock()}
-	r.marks = append(r.marks, logMark{point, w.now, l.rng.Float64() < l.damages})
+	luck := l.rng.Float64()
+	if r.marks = append(r.marks, logMark{LogPoint: point, at: w.now, damaged: luck < l.damages}); luck > 1-l.loses {
+		w.loseSegment(r)
+	}
 	w.touch(model.SourceStore)
 	return nil
 }
@@ -261,13 +274,6 @@ func (l *storedLog) lacksNext(m *machine, r *logRange) bool {
 	return r.lacking[m.id]
 }
 
-// findsBase reports whether the agent finds a base for a range. The store keeps the last data of nodes apart.
-func (a *agent) findsBase(r *logRange) bool {
-	return slices.ContainsFunc(a.w.backups.all, func(b storedBackup) bool {
-		return b.of == r.of && b.purpose != backuprules.LastData && r.forRules().IsBase(a.read(b))
-	})
-}
-
 // publishLogRole makes the other agents read a new role.
 func (a *agent) publishLogRole(role model.BackupRole) {
 	if a.logRole != role {
@@ -290,14 +296,14 @@ func (w *world) checkLog(c *cluster) {
 
 // logVariants are the broken policies for the log.
 func logVariants() []Variant {
-	return []Variant{
+	return append(storeCheckVariants(), []Variant{
 		{Name: "log ignored after the loss of all nodes", Invariant: LogUsed, Restore: true, View: withoutLog},
 		{Name: "survivor not compared with the log", Invariant: LogUsed, Recover: true, View: withoutLog},
 		{Name: "survivor not compared with a damaged log again", Invariant: WriteKept, Recover: true, Decide: keepBackupAfterShortLog},
 		{Name: "log left to the first follower", Invariant: LogContinues, Decide: onlyFirst(model.UploadLog{})},
 		{Name: "a gap never begins a new range", Invariant: LogContinues, GapWait: 1000 * time.Hour},
 		{Name: "each backup counts as a base", Invariant: LogContinues, Backup: reachAnyRange},
-	}
+	}...)
 }
 
 // reachAnyRange makes a backup that exists look like one of a range that begins now.

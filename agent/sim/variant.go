@@ -28,6 +28,7 @@ type Variant struct {
 	// Backup changes what package backuprules gets about a stored backup, and GapWait replaces its wait.
 	Backup  func(b *backuprules.Backup, now time.Time)
 	GapWait time.Duration
+	Stock   func(s *backuprules.Stock) // changes what a check of the store has found
 	Config  func(cfg *model.Config)
 	View    func(cfg model.Config, v *model.View)
 	Decide  func(cfg model.Config, v model.View, d *model.Decision)

@@ -81,6 +81,7 @@ var caughtIn = map[string]scene{
 	"links ignored":                                          leaderLeavesCutFollowers,
 	"log ignored after the loss of all nodes":                allAreLostWithLog,
 	"a gap never begins a new range":                         logHasGap,
+	"a missing segment is ignored":                           logLosesSegment,
 	"each backup counts as a base":                           logHasGap,
 	"log left to the first follower":                         logTakesOver,
 	"survivor not compared with the log":                     survivorBehindLog(false),
