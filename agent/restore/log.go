@@ -26,11 +26,18 @@ type (
 	Replayed = source.Replayed
 	// Span is a part of the log that can be restored.
 	Span = replay.Span
+	// Verified is a part of the log that a replay has found right.
+	Verified = replay.Verified
 )
 
 // Spans returns what the log can restore of a cluster, or of all clusters for 0.
 func Spans(ctx context.Context, store *backup.Store, cluster model.ClusterID) ([]Span, error) {
 	return replay.Spans(ctx, store, cluster)
+}
+
+// HolesOf returns an error that names each missing segment within the spans.
+func HolesOf(ctx context.Context, store *backup.Store, spans []Span) error {
+	return replay.HolesOf(ctx, store, spans)
 }
 
 // Replayer returns what replays the log of a store, with the temporary files of a restore.

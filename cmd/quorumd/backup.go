@@ -155,6 +155,7 @@ func (a *app) warnOfMissingBackup(ctx context.Context, cfg config.Config, revisi
 
 func (a *app) backupVerifyCommand() *cobra.Command {
 	var from string
+	var all bool
 	cmd := &cobra.Command{
 		Use:   "verify [NAME]",
 		Short: "Download a snapshot and check that it is complete",
@@ -163,14 +164,18 @@ own checksum. The command also fails if the snapshot is marked, because its data
 wrong.
 
 If the store has etcd's log, the command replays it from the previous snapshot to this one, and
-compares the data. Without NAME, it also replays the log after the snapshot. Only these replays
-need temporary files, of three times the snapshot's size.`,
+compares the data. Without NAME, it also replays the log after the snapshot, and checks by the
+names of the files that no part of the cluster's log is missing. With --all, it replays all of
+that log, which downloads each snapshot twice. Only the replays need temporary files, of three
+times the snapshot's size.`,
 		Example: `  quorumd backup verify
+  quorumd backup verify --all
   quorumd backup verify snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	output := outputFlag(cmd, "text", "json")
 	urlFlag(cmd, &from)
+	cmd.Flags().BoolVar(&all, "all", false, "replay all of the stored log of the snapshot's cluster, and compare each snapshot with it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		store, err := a.backupStore(cmd.Context(), from)
 		if err != nil {
@@ -193,7 +198,7 @@ need temporary files, of three times the snapshot's size.`,
 		}
 		a.ui.say("The snapshot is complete.")
 		a.ui.sayStanding(s)
-		err = a.verifyLog(cmd.Context(), store, s, len(args) == 0)
+		err = a.verifyLog(cmd.Context(), store, s, len(args) == 0, all)
 		return cmp.Or(errors.Join(a.ui.snapshot(output.value, s), err), unread)
 	}
 	return cmd

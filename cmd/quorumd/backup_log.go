@@ -123,14 +123,15 @@ func (u *ui) listSpans(ctx context.Context, store *backup.Store, cluster model.C
 	if err != nil {
 		return err
 	}
+	holes := restore.HolesOf(ctx, store, spans)
 	if format == "json" {
-		return u.json(append([]restore.Span{}, spans...))
+		return cmp.Or(u.json(append([]restore.Span{}, spans...)), holes)
 	}
 	rows := make([][]string, len(spans))
 	for i, s := range spans {
 		rows[i] = []string{s.Cluster.String(), s.From.Format(time.RFC3339), s.To.Format(time.RFC3339), strconv.FormatInt(s.FromRevision, 10), strconv.FormatInt(s.ToRevision, 10)}
 	}
-	return table(u.out, []string{"CLUSTER", "FROM", "TO", "FROM REVISION", "TO REVISION"}, rows)
+	return cmp.Or(table(u.out, []string{"CLUSTER", "FROM", "TO", "FROM REVISION", "TO REVISION"}, rows), holes)
 }
 
 // saySpans adds the parts of the log to the table of snapshots. It uses standard error, because scripts
@@ -145,14 +146,32 @@ func (u *ui) saySpans(ctx context.Context, store *backup.Store, cluster model.Cl
 	}
 }
 
-// verifyLog replays the log around a snapshot, if the store has one.
-func (a *app) verifyLog(ctx context.Context, store *backup.Store, s backup.Snapshot, toEnd bool) error {
-	v, err := restore.Replayer(a.runningConfig(), store, a.step).Verify(ctx, s, toEnd)
+// verifyLog replays the log around a snapshot, if the store has one, or all of it. For the newest snapshot, it also
+// checks the names of all segments.
+func (a *app) verifyLog(ctx context.Context, store *backup.Store, s backup.Snapshot, newest, all bool) (err error) {
+	p := restore.Replayer(a.runningConfig(), store, a.step)
+	if newest || all {
+		var ranges int
+		if ranges, err = p.VerifyNames(ctx, s.Cluster); err == nil && ranges > 0 {
+			a.ui.say("No segment of the log is missing.")
+		}
+	}
+	if all {
+		return errors.Join(err, p.VerifyAll(ctx, s.Cluster, func(v restore.Verified) { a.ui.sayVerified(v, false) }))
+	}
+	v, failure := p.Verify(ctx, s, newest)
+	a.ui.sayVerified(v, err == nil)
+	return errors.Join(err, failure)
+}
+
+// sayVerified says which part of the log is right. whole reports whether no segment before that part is missing.
+func (u *ui) sayVerified(v restore.Verified, whole bool) {
 	if v.To != "" {
-		a.ui.say("A replay of the log from %s has the same keys, leases and users as %s.", v.From, v.To)
+		u.say("A replay of the log from %s has the same keys, leases and users as %s.", v.From, v.To)
 	}
-	if v.End.Index != 0 {
-		a.ui.say("The log is whole up to %s.", v.End)
+	if v.End.Index != 0 && whole {
+		u.say("The log is whole up to %s.", v.End)
+	} else if v.End.Index != 0 {
+		u.say("A replay from the last snapshot reaches %s.", v.End)
 	}
-	return err
 }
