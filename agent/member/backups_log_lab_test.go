@@ -24,6 +24,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/agent/sleep"
 	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
@@ -122,6 +123,11 @@ type uploader struct {
 	ended   chan struct{}
 	err     error
 	cancel  func()
+	// retries repeats each attempt that fails, as the agent does.
+	retries bool
+	// checks and losses are set only for a watchful uploader.
+	checks atomic.Int64
+	losses chan model.LostFiles
 }
 
 // uploader returns an uploader for a member, which does not run yet.
@@ -141,7 +147,9 @@ func (u *uploader) start() *uploader {
 	u.cancel, u.ended = cancel, make(chan struct{})
 	go func() {
 		defer close(u.ended)
-		u.err = u.Run(ctx, func(_ model.ClusterID, at time.Time) { u.current.Store(&at) })
+		for again := true; again; again = u.retries && sleep.For(ctx, 50*time.Millisecond) {
+			u.err = u.Run(ctx, func(_ model.ClusterID, at time.Time) { u.current.Store(&at) })
+		}
 	}()
 	u.l.Cleanup(u.stop)
 	return u

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
@@ -120,6 +121,28 @@ func TestDisputedMember(t *testing.T) {
 	}
 	j.find(model.DataUnknown, model.DataDisputed)
 	j.backUp(model.Backup{}, 3, "")
+}
+
+// TestMarkedBackupDoesNotCount checks which backup the agent reports to the other nodes.
+func TestMarkedBackupDoesNotCount(t *testing.T) {
+	j := newJudgedMaker(t)
+	good := j.backUp(model.Backup{}, 1, "")
+	_, err := j.Review(t.Context(), model.Evidence{Cluster: j.cluster,
+		Compared: model.ComparisonReport{Cluster: j.cluster, Began: time.Now(), Revision: good.Revision, Equal: []model.MemberID{j.own}}})
+	must(t, err)
+	put(t, j.etcd.ClientURL, "later")
+	later, err := j.Upload(t.Context(), func(int64, int64) {})
+	must(t, err)
+	view, reported := j.View(), ""
+	view.NamedBackup.Name = later.Name
+	j.View, j.Marked = func() model.View { return view }, func(_ string, last agent.LastBackup) { reported = last.Name }
+	j.find(model.DataDisputed, model.DataDisputed)
+	_, err = j.Review(t.Context(), model.Evidence{Cluster: j.cluster, Findings: j.found})
+	must(t, err)
+	last, err := j.Backup(t.Context(), model.Backup{})
+	if err != nil || reported != good.Name || last.Name != good.Name || last.Unchanged || !last.MarkedAt.Equal(later.Time) {
+		t.Errorf("the review reports %q, and the task %+v, error %v; want %s, which lacks a write", reported, last, err, good.Name)
+	}
 }
 
 // TestBackupDuringAlarm checks that only a majority decides whether a backup during a CORRUPT alarm is
