@@ -27,8 +27,13 @@ import (
 // Plan checks whether the snapshot can be restored on this node now.
 func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) (*Restore, error) {
 	dataDir := cmp.Or(o.DataDir, cfg.Etcd.DataDir)
+	guard := reserve.Guard{Data: dataDir, Use: model.EssentialFile}
+	if o.DryRun { // etcd runs, and needs its reserve
+		guard = guardOf(cfg)
+		guard.Data = dataDir
+	}
 	snapshot, err := openSource(ctx, cfg, o, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
-		TempDirs: tempDirs(dataDir), Guard: reserve.Guard{Data: dataDir, Use: model.EssentialFile}, Progress: o.Progress})
+		TempDirs: tempDirs(dataDir), Guard: guard, Progress: o.Progress})
 	if errors.Is(err, rebuild.ErrInUse) && filepath.Clean(o.Snapshot) == filepath.Clean(cfg.Etcd.DataDir) {
 		return nil, fmt.Errorf("%w. To stop this node's etcd, run: %s", err, stopAgentAndEtcd(cfg))
 	}
@@ -42,6 +47,7 @@ func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) 
 	}
 	r.snapshot, r.Contents, r.Entry, r.Backup = snapshot, snapshot.Contents, snapshot.Entry, snapshot.Backup
 	r.Replayed = snapshot.Replayed
+	r.dryRun = o.DryRun
 	if err := r.plan(ctx, o); err != nil {
 		r.Close()
 		return nil, err
@@ -59,9 +65,9 @@ func tempDirs(dataDir string) []string {
 }
 
 // resumes returns an interrupted job with the current path of its snapshot. ok is false if the job has
-// another snapshot than next.
+// other data than next.
 func resumes(old *rebuild.Job, next rebuild.Job) (j rebuild.Job, ok bool) {
-	if old == nil || old.Source != next.Source {
+	if old == nil || old.Source != next.Source || old.DropLeases != next.DropLeases {
 		return j, false
 	}
 	j = *old
@@ -91,6 +97,10 @@ func (r *Restore) plan(ctx context.Context, o Options) error {
 	}
 	r.Job = member.NewCluster(dirs, r.self, "restored-"+rand.Text(), "restore")
 	r.Job.Snapshot, r.Job.Source, r.Job.NoChecksum = r.snapshot.Path, r.snapshot.ID(), r.snapshot.NoChecksum || r.snapshot.Private()
+	r.Job.DropLeases = o.DropLeases
+	if r.LeasedKeys, err = rebuild.LeasedKeys(ctx, r.snapshot.Path); err != nil {
+		return err
+	}
 	if err := r.checkJob(ctx, o); err != nil {
 		return err
 	}
@@ -110,12 +120,12 @@ func (r *Restore) checkJob(ctx context.Context, o Options) error {
 		return err
 	}
 	job, resumed := resumes(old, r.Job)
+	named := o.OtherCluster || o.Moment != nil && o.Moment.Cluster != 0 // the operator has chosen the cluster
 	if resumed {
 		r.Job = job
-	} else if err := r.checkCluster(r.Job.Dirs); err != nil && !o.OtherCluster {
+	} else if err := r.checkCluster(r.Job.Dirs); err != nil && !named {
 		return err
 	}
-	o.Report("checking that the old cluster is lost")
 	if err := r.checkOldCluster(ctx, o); err != nil || resumed { // an interrupted job can already use its disk space
 		return err
 	}
@@ -138,6 +148,10 @@ func (r *Restore) checkMounted() error {
 
 // checkOldCluster returns an error if the old cluster still serves, or could start again.
 func (r *Restore) checkOldCluster(ctx context.Context, o Options) error {
+	if o.DryRun {
+		return nil
+	}
+	o.Report("checking that the old cluster is lost")
 	if !r.Managed {
 		if err := r.findOldMembers(ctx); err != nil {
 			return err

@@ -29,6 +29,9 @@ type Options struct {
 	Snapshot     string // a file, a data directory, a backup's name, a URL, or "-" for Stdin
 	NoChecksum   bool   // the file is a copy of etcd's database, which has no checksum
 	OtherCluster bool   // allow a snapshot from another cluster
+	DropLeases   bool   // remove all leases and their keys
+	// DryRun makes Plan work while etcd runs. It skips the checks of the old cluster, so Run then refuses.
+	DryRun bool
 	// Moment replaces Snapshot with data from the configured store. It can be nil.
 	Moment *Moment
 	// OthersStopped skips the check whether other instances can start the old cluster again. A member
@@ -78,12 +81,15 @@ type Restore struct {
 	Backup backup.Snapshot
 	// Replayed describes the data of Options.Moment, or is zero.
 	Replayed Replayed
+	// LeasedKeys are the keys in the data that have a lease, sorted.
+	LeasedKeys []string
 	// Managed is set if quorumd's agent runs etcd on this machine.
 	Managed bool
 	// Unchecked is why Run could not check the health of the restored etcd, for example because of a
 	// missing certificate. It is nil if etcd is healthy.
 	Unchecked error
 
+	dryRun   bool
 	cfg      config.Config
 	open     OpenPlatform
 	conn     *units.Conn

@@ -20,6 +20,9 @@ import (
 // Run restores the snapshot, starts etcd and waits until etcd serves. After an error, the operator
 // can repeat the command, which then continues the restore.
 func (r *Restore) Run(ctx context.Context, report func(string)) error {
+	if r.dryRun {
+		return errors.New("a dry run has not checked that the old cluster is lost")
+	}
 	unlock, err := r.stop(ctx, report)
 	if err != nil {
 		return err
@@ -103,7 +106,10 @@ func (r *Restore) tagCluster(ctx context.Context, cluster model.ClusterID, repor
 	}
 	// Continue even if the backup store is unavailable. The agent records the new cluster later, and
 	// no node restores the old cluster's backup on its own after that.
-	if err := r.recordSuccessor(ctx, cluster); err != nil {
+	if lost, err := r.recordSuccessor(ctx, cluster); err != nil {
+		if len(lost) > 0 {
+			err = errors.Join(err, r.store.SaveReplaced(cluster, lost))
+		}
 		report("the backup store does not know yet that this cluster replaces the old one: " + err.Error())
 	}
 	// Continue even if the tag quorumd:member of this instance cannot be written. The agent writes

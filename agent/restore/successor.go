@@ -18,32 +18,36 @@ const storeTimeout = 30 * time.Second
 
 // recordSuccessor records the restored cluster in the backup store, as the successor of the group's
 // old cluster. If the group's tag was a copy, the old cluster belongs to another group, and gets no
-// successor.
-func (r *Restore) recordSuccessor(ctx context.Context, id model.ClusterID) error {
+// successor. After an error, lost has the old cluster if it is known.
+func (r *Restore) recordSuccessor(ctx context.Context, id model.ClusterID) (lost []model.ClusterID, err error) {
 	if r.cfg.Backup.URL == "" {
-		return nil
+		return nil, nil
+	}
+	// Without the store, only this node's own member proves that the tag is no copy.
+	rec, _ := r.store.Load() // the restore has already returned this error
+	if own := rec.Instance == r.self.Instance && rec.Cluster == r.group.TagID(); own && rec.Cluster != 0 {
+		lost = append(lost, rec.Cluster)
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	store, err := backup.Open(ctx, r.cfg.Backup.URL, r.backups)
 	if err != nil {
-		return err
+		return lost, err
 	}
 	h, err := store.History(ctx)
 	if err != nil {
-		return err
+		return lost, err
 	}
 	region, err := r.aws.Region(ctx)
 	if err != nil {
-		return err
+		return lost, err
 	}
 	self := r.self
-	self.ClusterName = cmp.Or(r.cfg.Cluster, etcd.KeyName(cmp.Or(r.group.ClusterName, r.group.Name)))
-	var lost []model.ClusterID
+	self.ClusterName, lost = cmp.Or(r.cfg.Cluster, etcd.KeyName(cmp.Or(r.group.ClusterName, r.group.Name))), nil
 	if old := policy.ReplacedByRestore(self, r.group, region, h); old != 0 && old != id {
 		lost = append(lost, old)
 	}
-	return r.record(ctx, store, id, self.ClusterName, lost)
+	return lost, r.record(ctx, store, id, self.ClusterName, lost)
 }
 
 // record records the restored cluster with its revision, as the successor of the lost clusters.

@@ -27,10 +27,12 @@ func (a *app) restoreCommand() *cobra.Command {
 		Long: `Replace etcd's data with a snapshot. Use this command only after the cluster has permanently
 lost its quorum. If only a minority of the members is lost, the cluster recovers on its own.
 
-1. On one node, run 'quorumd restore SNAPSHOT'. The command checks the whole snapshot. Then
+1. On one node, run 'quorumd restore SNAPSHOT --dry-run'. It checks the data and this node,
+   changes nothing, and also works while etcd runs.
+2. On that node, run 'quorumd restore SNAPSHOT'. The command checks the whole snapshot. Then
    it stops etcd and the agent, archives the old data, and starts a new cluster of one
    member with the data of the snapshot.
-2. On each other node, run 'quorumd restore --join'. The command archives the node's old
+3. On each other node, run 'quorumd restore --join'. The command archives the node's old
    data, and the node joins the new cluster. New instances join on their own.
 
 SNAPSHOT is a name from 'quorumd backup list', an s3:// URL, a file, - for standard input, or
@@ -40,6 +42,9 @@ tar. The command unpacks it to etcd's data directory or to /var/tmp, or to TMPDI
 With backup.log.every, replace SNAPSHOT with --latest to lose only the last seconds, or with
 --revision or --time to go back to any moment. If the store cannot restore exactly that moment,
 the command refuses before it stops etcd.
+
+Keys with leases return, too, such as the locks of other programs. The command lists them
+before it asks. --drop-leases removes them and all leases, as if they had expired.
 
 Nothing is deleted. The old data stays next to the new data, in a directory whose name ends
 in .archive. If a command is interrupted, run it again to continue. The revisions of the new
@@ -52,6 +57,7 @@ members yourself with 'etcdctl member add'.`,
   quorumd restore snapshots/cdf818194e3a8c32/00000000000000081239-k3j5l2ab
   quorumd restore s3://my-bucket/old/snapshot.db.gz --yes --output json
   quorumd restore --latest
+  quorumd restore --time 10m --drop-leases --dry-run
   quorumd restore --revision 1819 --others-stopped
   quorumd restore --join`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeFiles,
@@ -60,6 +66,8 @@ members yourself with 'etcdctl member add'.`,
 	f := cmd.Flags()
 	f.BoolVar(&join, "join", false, "join the cluster that was restored on another node")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	f.BoolVar(&o.DryRun, "dry-run", false, "check the data and this node, and change nothing; etcd can keep running")
+	f.BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the locks of other programs")
 	f.BoolVar(&o.OtherCluster, "other-cluster", false, "allow a snapshot of another cluster, or one that was made before a restore or a recovery")
 	f.BoolVar(&o.OthersStopped, "others-stopped", false, "the other nodes with old data are stopped, and do not start again on their own")
 	f.BoolVar(&o.NoChecksum, "no-checksum", false, "the file is a copy of etcd's database (member/snap/db), which has no checksum")
@@ -78,6 +86,9 @@ members yourself with 'etcdctl member add'.`,
 		if o.Moment == nil && join == (len(args) == 1) {
 			return usageError{errors.New("either a snapshot or --join is required, for example quorumd restore snapshot.db")}
 		}
+		if join && (o.DryRun || o.DropLeases) {
+			return usageError{errors.New("--dry-run and --drop-leases are for the node that restores the data, so remove them or --join")}
+		}
 		ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("timed out after %s: to allow more time, use --timeout", timeout))
 		defer cancel()
 		if join {
@@ -86,7 +97,7 @@ members yourself with 'etcdctl member add'.`,
 		if o.Moment == nil {
 			o.Snapshot = args[0]
 		}
-		return a.restore(ctx, o, yes, output.value == "json")
+		return a.restore(ctx, o, commandAfterDryRun(f, o), yes, output.value == "json")
 	}
 	return cmd
 }
@@ -100,7 +111,8 @@ type restoreResult struct {
 	HealthChecked bool `json:"health_checked"`
 }
 
-func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) error {
+// restore restores the data. After a dry run, it only prints the command for that.
+func (a *app) restore(ctx context.Context, o restore.Options, command string, yes, asJSON bool) error {
 	cfg, _, err := a.load()
 	if err != nil {
 		return err
@@ -137,7 +149,9 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 	a.ui.sayRestored(r.Backup, len(r.Contents.Corrupt) > 0)
 	if o.Moment != nil {
 		a.ui.sayReplayed(r.Replayed)
-		a.ui.warnOf(errors.Join(r.Replayed.Unread.Err(), unread))
+		if unread = errors.Join(r.Replayed.Unread.Err(), unread); !o.DryRun { // a dry run fails with it instead
+			a.ui.warnOf(unread)
+		}
 	} else {
 		a.sayLaterLog(ctx, r.Backup)
 	}
@@ -146,6 +160,9 @@ func (a *app) restore(ctx context.Context, o restore.Options, yes, asJSON bool) 
 		a.ui.say("Everything that was written after revision %d is lost.", r.Replayed.At.Revision)
 	} else {
 		a.ui.say("Everything that was written after the snapshot is lost.")
+	}
+	if a.ui.sayLeases(r.LeasedKeys, o.DropLeases); o.DryRun {
+		return cmp.Or(a.ui.dryRun(r, command, asJSON), unread)
 	}
 	if err := a.confirmRestore(ctx, o.Snapshot, yes); err != nil {
 		return err

@@ -134,16 +134,25 @@ func restoreBeforeDelete(w *world) error {
 	if out, _ := w.restore(nodes[0], "--others-stopped", "--revision", revision+"000"); !strings.Contains(out, "has only revisions") || strings.Contains(out, "stopping") {
 		return fmt.Errorf("a revision in the future must be refused before etcd stops:\n%s", out)
 	}
+	if out := get(w.restore(nodes[0], "--dry-run", "--revision", revision)); !strings.Contains(out, "add --drop-leases") || strings.Contains(out, "stopping") {
+		return fmt.Errorf("a dry run must list the keys with leases, and stop nothing:\n%s", out)
+	}
 	w.writer.Stop()
 	for _, h := range nodes[1:] {
 		must(w.PowerOff(h.ID))
 	}
 	w.AllowNewCluster()
-	get(w.restore(nodes[0], "--others-stopped", "--revision", revision))
+	links := w.storePath("successors")
+	must(os.WriteFile(links, nil, 0o600)) // the store refuses the link until another node makes the backups
+	if out := get(w.restore(nodes[0], "--others-stopped", "--revision", revision)); !strings.Contains(out, "does not know yet") {
+		return fmt.Errorf("the restore does not say that the store has refused the link:\n%s", out)
+	}
 	for _, h := range nodes[1:] {
 		must(w.Lose(h.ID))
 	}
 	w.startWriter()
+	get(w.Settle(w.ctx))
+	must(os.Remove(links))
 	must(w.awaitSuccessor(old))
 	// The mistake is now in the log of an earlier cluster. That log can lack its last second.
 	if out, _ := w.command(w.awaitStoredLog(), "backup", "deletions"); !strings.Contains(out, "--match '/other/*' --cluster "+old.String()) {

@@ -52,6 +52,8 @@ type Job struct {
 	// KeepLocks keeps the slots and the queues of quorumd's locks. Set it only if the data has the last
 	// state of the old cluster.
 	KeepLocks bool `json:",omitzero"`
+	// DropLeases removes all leases and their keys.
+	DropLeases bool `json:",omitzero"`
 	// Confirmed ignores a CORRUPT alarm, because a majority has confirmed the data in Dirs.
 	Confirmed bool `json:",omitzero"`
 	// CopyTo is the path for a copy of the database that contains all entries of the log. If it is
@@ -244,6 +246,11 @@ func (j Job) finishDatabase(ctx context.Context, path string, report func(string
 	defer be.Close()
 	if !j.KeepLocks {
 		if err := releaseLocks(ctx, be, report); err != nil {
+			return err
+		}
+	}
+	if j.DropLeases {
+		if err := dropLeases(ctx, be, report); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/restore"
+)
+
+func TestCommandAfterDryRun(t *testing.T) {
+	moment := &restore.Moment{}
+	moment.Time = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	for _, c := range []struct {
+		args []string
+		o    restore.Options
+		want string
+	}{
+		{[]string{"--dry-run", "--time", "10m", "--drop-leases", "--cluster=abc", "--yes"}, restore.Options{Moment: moment}, "--cluster abc --drop-leases --time 2026-01-02T03:04:05Z"},
+		{[]string{"--dry-run", "--others-stopped", "--other-cluster=false"}, restore.Options{Snapshot: "my $file"}, "'my $file'"},
+	} {
+		flags := new(app).restoreCommand().Flags()
+		if err := flags.Parse(c.args); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := commandAfterDryRun(flags, c.o), "quorumd restore "+c.want+" --others-stopped"; got != want {
+			t.Errorf("after %q: got %q, want %q", c.args, got, want)
+		}
+	}
+}
+
+// TestLeasesInConfirmation needs a lock that follows thousands of events.
+func TestLeasesInConfirmation(t *testing.T) {
+	var keys []string
+	for i := range 3000 {
+		keys = append(keys, fmt.Sprintf("/registry/events/ns%04d/event", i))
+	}
+	var out strings.Builder
+	(&ui{err: &out}).sayLeases(append(keys, "/service/db/leader", "/service/db/members/a", "lock\x1b"), false)
+	const want = `add --drop-leases:
+  "/registry/events/ns0000/event", and 2999 more below "/registry/events/"
+  "/service/db/leader", and 1 more below "/service/db/"
+  "lock\x1b"
+`
+	if !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got the text\n%s\nwant one that ends with\n%s", out.String(), want)
+	}
+}
