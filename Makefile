@@ -164,7 +164,14 @@ systems-check: etcds
 .PHONY: clients
 clients: etcd
 	@test/world/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
-	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 40m -v -run '^TestClients$$' ./test/e2e -stages '$(STAGES)'
+	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 40m -v $(or $(only),-run '^TestClients') ./test/e2e -stages '$(STAGES)'
+
+# Uploads, checks and restores backups with a real MinIO, in a network namespace that has only loopback.
+# conda.sh exits with 3 if micromamba is not installed. The check is then skipped.
+.PHONY: minio-check
+minio-check: etcd
+	@test/tools/conda.sh minio minio-server=2025.01.20.14.49.07 >/dev/null || { test $$? = 3; exit; }; \
+	$(TEST) $(TAGS),systems -count=1 -timeout 20m -v -exec $(abspath test/world/s3proc/isolated.sh) -run '^TestMinIO$$' ./agent/member $(FLAGS)
 
 # Deletes a namespace of a real Kubernetes, and follows the manual to get it back.
 .PHONY: namespace-check

@@ -29,7 +29,7 @@
 //	test/world/fakeaws          emulates Auto Scaling, EC2 and instance metadata
 //	test/world/fakesystemd      emulates systemd
 //	test/world/etcdproc         runs real etcd processes
-//	test/world/s3proc           runs an S3 server behind a proxy that injects faults
+//	test/world/s3proc           runs an S3 server or MinIO behind a proxy that injects faults
 //	test/world/s3server         that server
 //	test/world/moto             runs moto, another project's emulator of AWS
 //	test/world/iam              runs another project's evaluator of IAM policies
