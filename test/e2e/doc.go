@@ -71,6 +71,7 @@
 // operating systems, see package distros.
 //
 // TestClients (make clients) also has this tag. It runs real clients of etcd, see package clients.
+// TestClientsPatroniRestore follows the steps of docs/clients.md for a restore under two nodes of Patroni.
 //
 // The tests with the build tag packages (make package-check) install the agent without user-data.
 // They read their commands from the manual. TestStatic follows docs/static.md with Debian's unit for

@@ -9,24 +9,32 @@ import (
 	"net/http"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
 // PatroniPrefix is the prefix of Patroni's keys in etcd.
 const PatroniPrefix = "/service/test/"
 
-// patroniConfig has the settings that do not concern etcd. Its values are the machine's address and
-// the directory of PostgreSQL's programs.
+// The names of Patroni's nodes. The first one has the unit [Patroni]. Only the test of a restore starts the second one.
+const (
+	FirstNode, SecondNode = "first", "second"
+	SecondPatroni         = "patroni-second.service"
+)
+
+// patroniConfig has the settings that do not concern etcd. Its values are the node's name, the machine's address, the
+// ports of Patroni and of PostgreSQL, and the directory of PostgreSQL's programs.
 const patroniConfig = `scope: test
-name: primary
-restapi: {listen: "%[1]s:8008", connect_address: "%[1]s:8008"}
+name: %[1]s
+restapi: {listen: "%[2]s:%[3]d", connect_address: "%[2]s:%[3]d"}
 postgresql:
-  listen: "%[1]s:5432"
-  connect_address: "%[1]s:5432"
-  data_dir: /var/lib/postgresql/test
-  bin_dir: %[2]s
+  listen: "%[2]s:%[4]d"
+  connect_address: "%[2]s:%[4]d"
+  data_dir: /var/lib/postgresql/%[1]s
+  bin_dir: %[5]s
   use_unix_socket: true
   parameters: {fsync: "off", unix_socket_directories: /tmp}
+  pg_hba: [local all all trust, local replication all trust, host replication replicator samenet scram-sha-256]
   authentication: {superuser: {username: postgres}, replication: {username: replicator, password: secret}}
 `
 
@@ -35,9 +43,23 @@ func (m *Machine) addPatroni(p Page) error {
 	if err != nil || len(found) != 1 {
 		return errors.Join(err, fmt.Errorf("found PostgreSQL in %q, want one directory", found))
 	}
-	config := strings.ReplaceAll(p.Patroni, "PASSWORD", Password) + fmt.Sprintf(patroniConfig, m.Addr(), strings.TrimPrefix(found[0], m.Spec.Root))
-	return errors.Join(m.WriteFile("/etc/patroni.yaml", []byte(config), 0o644),
-		m.addUnit(Patroni, "User=postgres\nExecStart=/usr/bin/patroni /etc/patroni.yaml"))
+	for i, node := range []struct{ name, unit string }{{FirstNode, Patroni}, {SecondNode, SecondPatroni}} {
+		file := "/etc/" + strings.TrimSuffix(node.unit, ".service") + ".yaml"
+		config := strings.ReplaceAll(p.Patroni, "PASSWORD", Password) +
+			fmt.Sprintf(patroniConfig, node.name, m.Addr(), 8008+i, 5432+i, strings.TrimPrefix(found[0], m.Spec.Root))
+		err = errors.Join(err, m.WriteFile(file, []byte(config), 0o644), m.addUnit(node.unit, "User=postgres\nExecStart=/usr/bin/patroni "+file))
+	}
+	return err
+}
+
+// Streams returns an error unless the first node of Patroni knows a replica that streams.
+func (m *Machine) Streams(ctx context.Context) error {
+	var cluster struct{ Members []struct{ State string } }
+	err := request(ctx, m, http.MethodGet, "http://"+m.Addr().String()+":8008/cluster", "", &cluster)
+	if err == nil && !slices.Contains(cluster.Members, struct{ State string }{"streaming"}) {
+		err = fmt.Errorf("the members of Patroni have the states %v", cluster.Members)
+	}
+	return err
 }
 
 // PrimarySince writes to PostgreSQL, and returns when PostgreSQL started. Patroni restarts PostgreSQL

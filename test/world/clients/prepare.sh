@@ -12,7 +12,7 @@ cache=$repo/.cache/clients
 
 kubernetes=(kubernetes-server=1.34.3 kubernetes-client=1.34.3)
 packages="postgresql python3-click python3-dateutil python3-etcd python3-prettytable python3-psutil"
-packages+=" python3-psycopg2 python3-urllib3 python3-yaml"
+packages+=" python3-psycopg2 python3-urllib3 python3-yaml python3-cdiff"
 # The lab has Debian 12, whose Patroni 3.0 is years old. Patroni consists only of Python files, so the
 # package of Debian 13 works there, too.
 patroni_suite=trixie
