@@ -25,55 +25,89 @@ func withoutRate(c *processhosts.Config) {
 	c.EtcdEnv = append(c.EtcdEnv, "ETCD_QUOTA_BACKEND_BYTES=8000000000", "ETCD_SNAPSHOT_COUNT=100", "ETCD_EXPERIMENTAL_SNAPSHOT_CATCHUP_ENTRIES=50")
 }
 
-// uploadRuns is how many backups of each size the part upload makes.
-const uploadRuns = 3
+// uploadRuns is how many large backups the part upload makes.
+const uploadRuns = 10
 
 // measureUpload makes compressed backups of 200 MB and of 2 GB in S3, and restores them. It measures
-// the agent's memory, and how the durations grow. The cluster has one member, because only one agent
-// uploads.
+// the agent's memory, and how the durations grow. Each size has its own cluster of one member. They take turns, because
+// the speed of the machine drifts.
 func measureUpload(ctx context.Context, b *bench) (err error) {
 	s3URL, err := s3proc.Run(ctx, b.progress)
 	if err != nil {
 		return err
 	}
-	f, err := b.launchAs(ctx, 1, func(c *processhosts.Config) { allFeatures(s3URL)(c); withoutRate(c) })
+	small, large := &uploads{size: b.scaled(200e6)}, &uploads{size: b.scaled(2e9)}
+	for _, u := range []*uploads{small, large} {
+		if u.Fleet, err = b.launchAs(ctx, 1, func(c *processhosts.Config) { allFeatures(s3URL)(c); withoutRate(c) }); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, u.Close()) }()
+		if err := errors.Join(awaitFeatures(ctx, u.Fleet), b.fillObjects(ctx, u.Fleet, u.size)); err != nil {
+			return err
+		}
+	}
+	ratios, err := b.uploadInTurns(ctx, small, large)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := awaitFeatures(ctx, f); err != nil {
-		return err
-	}
-	h, sizes := f.Hosts()[0], []int64{b.scaled(200e6), b.scaled(2e9)}
-	var uploads, restores []float64 // in seconds per byte, because a database grows in steps
-	for _, size := range sizes {
-		if err := b.fillObjects(ctx, f, size); err != nil {
-			return err
-		}
-		var s backup.Snapshot
-		times := make([]float64, uploadRuns)
-		for i := range times {
-			var took time.Duration
-			if s, took, err = b.backupNow(ctx, h); err != nil {
-				return err
-			}
-			times[i] = took.Seconds()
-		}
-		kib, err := peakKiB(h.Machine().UnitPID(processhosts.AgentUnit))
+	var restores []float64 // in seconds per byte
+	for _, u := range []*uploads{small, large} {
+		kib, err := peakKiB(u.Hosts()[0].Machine().UnitPID(processhosts.AgentUnit))
 		if err != nil {
 			return err
 		}
-		b.add("upload", "highest resident memory of an agent that uploads "+sizeName(size), "MiB", []float64{kib / 1024}).atMost(100)
-		b.add("upload", "time of a backup of "+sizeName(size), "s", times)
-		took, err := b.compareRestores(ctx, f, s3URL, s, sizeName(size), size == sizes[1])
+		size := sizeName(u.size)
+		b.add("upload", "highest resident memory of an agent that uploads "+size, "MiB", []float64{kib / 1024}).atMost(100)
+		b.add("upload", "time of a backup of "+size, "s", u.seconds)
+		b.add("upload", "CPU time of the agent for each GB of a backup of "+size, "s", u.agent)
+		b.add("upload", "CPU time of etcd for each GB of a backup of "+size, "s", u.etcd)
+		took, err := b.compareRestores(ctx, u.Fleet, s3URL, u.last, size, u == large)
 		if err != nil {
 			return err
 		}
-		uploads, restores = append(uploads, quantile(times, 0.5)/float64(s.Size)), append(restores, took/float64(s.Size))
+		restores = append(restores, took/float64(u.last.Size))
 	}
-	b.add("upload", "time of a backup with ten times the data", "x", []float64{10 * uploads[1] / uploads[0]}).atMost(12)
+	b.add("upload", "time of a backup with ten times the data", "x", ratios).atMost(12)
 	b.add("upload", "time of a restore with ten times the data", "x", []float64{10 * restores[1] / restores[0]}).atMost(12)
 	return nil
+}
+
+// uploads is a cluster with a database of one size, and the samples of its backups.
+type uploads struct {
+	*processhosts.Fleet
+	size int64
+	last backup.Snapshot
+	// seconds has the durations. agent and etcd have the CPU time in seconds for each GB, which shows where a difference
+	// comes from.
+	seconds, agent, etcd []float64
+}
+
+// uploadInTurns compares each large backup with the small ones before and after it. It compares the time for each
+// byte, because a database grows in steps.
+func (b *bench) uploadInTurns(ctx context.Context, small, large *uploads) (ratios []float64, err error) {
+	before, err := b.uploadOnce(ctx, small)
+	for run := 0; run < uploadRuns && err == nil; run++ {
+		took, failure := b.uploadOnce(ctx, large)
+		after, later := b.uploadOnce(ctx, small)
+		ratios, before, err = append(ratios, 10*took/((before+after)/2)), after, errors.Join(failure, later)
+		b.say("upload: run %d of %d: %.1f times as long", run+1, uploadRuns, ratios[run])
+	}
+	return ratios, err
+}
+
+// uploadOnce adds a sample, and returns its seconds for each GB.
+func (b *bench) uploadOnce(ctx context.Context, u *uploads) (float64, error) {
+	h := u.Hosts()[0]
+	agentEnd, etcdEnd := cpuShare(h, processhosts.AgentUnit), cpuShare(h, processhosts.EtcdUnit)
+	s, took, err := b.backupNow(ctx, h)
+	var agent, etcd float64
+	if err := errors.Join(err, agentEnd(&agent), etcdEnd(&etcd)); err != nil {
+		return 0, err
+	}
+	perGB := took.Seconds() / (float64(s.Size) / 1e9)
+	u.last, u.seconds = s, append(u.seconds, took.Seconds())
+	u.agent, u.etcd = append(u.agent, perGB*agent/100), append(u.etcd, perGB*etcd/100)
+	return perGB, nil
 }
 
 // backupNow runs quorumd backup now, and returns the backup and how long the command took.
