@@ -12,8 +12,9 @@ import (
 
 // Changes compares etcd's next start with the earlier ones, and restarts etcd with or without the difference.
 type Changes interface {
-	// Observe also keeps the program and the settings of an etcd that serves, for FallBack.
-	Observe(ctx context.Context, serves bool) (model.Change, error)
+	// Observe gets the last probe of this node's member. It keeps the program and the settings of an etcd
+	// that serves, for FallBack.
+	Observe(ctx context.Context, own model.Health) (model.Change, error)
 	Apply(ctx context.Context, how model.ApplyChange) error
 	FallBack(ctx context.Context, how model.FallBack) error
 	// EndRequest stores the result of quorumd restart for this node's member.
@@ -24,7 +25,8 @@ type Changes interface {
 func (a *Agent) readChange(ctx context.Context) (model.Change, error) {
 	v := a.facts.snapshot()
 	own := v.Health[v.Record.Member]
-	return a.deps.Changes.Observe(ctx, serves(own) && v.Now.Sub(own.At) < model.ProvenAfter)
+	own.Value.Serves = serves(own) && v.Now.Sub(own.At) < model.ProvenAfter
+	return a.deps.Changes.Observe(ctx, own.Value)
 }
 
 // applyChange restarts etcd for a change.

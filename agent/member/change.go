@@ -25,6 +25,7 @@ type Changes struct {
 	// saves is false for quorumd doctor, which writes nothing to the state directory.
 	saves     bool
 	saveErr   string // the last error, which is logged once
+	reported  string // the version that the member has last reported
 	checksums checksums
 	version   knownVersion
 	log       scannedLog
@@ -42,12 +43,12 @@ func (c *Changes) Keep(ctx context.Context) error {
 	c.saves = true
 	err := c.endFallback(ctx)
 	c.mu.Unlock()
-	_, _ = c.Observe(ctx, false) // the loop observes again, and reports an error
+	_, _ = c.Observe(ctx, model.Health{}) // the loop observes again, and reports an error
 	return err
 }
 
 // Observe implements [agent.Changes].
-func (c *Changes) Observe(ctx context.Context, serves bool) (model.Change, error) {
+func (c *Changes) Observe(ctx context.Context, own model.Health) (model.Change, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	state, next, err := c.read(ctx)
@@ -57,7 +58,8 @@ func (c *Changes) Observe(ctx context.Context, serves bool) (model.Change, error
 	if err != nil {
 		return model.Change{}, err
 	}
-	c.noteRun(state, next, serves)
+	c.reported = own.Version
+	c.noteRun(state, next, own.Serves)
 	c.save()
 	s, active := c.starts, state.ActiveState == units.ActiveStateActive
 	var change model.Change
@@ -158,7 +160,7 @@ func (c *Changes) obstacles(ctx context.Context, next nextStart) (oldEntries boo
 		return false, fmt.Sprintf("the new program does not run (%v): install a working one", next.versionErr)
 	}
 	hasV2 := func(text string) bool { v, _ := model.ParseVersion(text); return v.Before(model.FirstWithoutV2) }
-	if hasV2(next.Etcd) || !hasV2(last.Etcd) {
+	if runs := cmp.Or(c.reported, last.Etcd); hasV2(next.Etcd) || runs == "" || !hasV2(runs) {
 		return false, ""
 	}
 	if began := time.Now(); began.After(c.log.again) {

@@ -27,7 +27,7 @@ func (h unitHost) watch() *Changes {
 
 func (h unitHost) wantPending(c *Changes, want ...string) model.Change {
 	h.t.Helper()
-	got, err := c.Observe(h.t.Context(), false)
+	got, err := c.Observe(h.t.Context(), model.Health{})
 	if err != nil || !slices.Equal(got.Pending, want) {
 		h.t.Fatalf("got %+v and the error %v, want the pending changes %q", got, err, want)
 	}

@@ -21,6 +21,9 @@ func changeFault(p *know.Pass) model.Fault {
 // failsWithChange returns the fault of an etcd that keeps failing, and has never served with its present unit.
 // It does not suggest that files are damaged.
 func failsWithChange(p *know.Pass) model.Fault {
+	if UnitFault(p).Reason != model.WarnEtcdFailing || !restart.IsSuspected(p) {
+		return model.Fault{}
+	}
 	what := restart.Brief(p.View.Change.Value.Unproven)
 	why, _ := whyUnitFails(p)
 	return model.Fault{Urgency: model.BlocksMember, Reason: model.ChangeFailed,

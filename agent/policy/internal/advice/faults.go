@@ -12,7 +12,6 @@ import (
 	"github.com/quorumd/quorumd/agent/policy/internal/fence"
 	"github.com/quorumd/quorumd/agent/policy/internal/know"
 	"github.com/quorumd/quorumd/agent/policy/internal/recovery"
-	"github.com/quorumd/quorumd/agent/policy/internal/restart"
 	"github.com/quorumd/quorumd/agent/policy/internal/witness"
 	"github.com/quorumd/quorumd/agent/shell"
 )
@@ -143,7 +142,7 @@ func startFails(p *know.Pass, start model.Outcome) bool {
 // memberFault returns what keeps this node from being a healthy voter.
 func (a *Adviser) memberFault(s model.Summary) model.Fault {
 	question := a.Joining().Question
-	if f := cmp.Or(archiveFault(a.Pass), UnitFault(a.Pass), a.certificateFault(s)); f.Urgency != model.NoFault {
+	if f := cmp.Or(archiveFault(a.Pass), failsWithChange(a.Pass), UnitFault(a.Pass), a.certificateFault(s)); f.Urgency != model.NoFault {
 		return f
 	}
 	if question != nil && question.Local {
@@ -192,8 +191,6 @@ func UnitFault(p *know.Pass) model.Fault {
 	case u.Value.Download.Failing && p.View.Data.Value.Empty:
 		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdImageFailing, Cause: "this node cannot download etcd's image",
 			Step: model.Decide("Check the image's name, and that this node reaches the registry. To read the error, run on this node", model.CmdJournal.With("quorumd-etcd-image"))}
-	case u.Value.Failure != "" && restart.IsSuspected(p):
-		return failsWithChange(p)
 	case u.Value.Failure != "":
 		why, do := whyUnitFails(p)
 		return model.Fault{Urgency: model.BlocksMember, Reason: model.WarnEtcdFailing, Cause: "etcd's unit keeps failing on this node (" + why + ")",
