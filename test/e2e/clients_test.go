@@ -18,7 +18,7 @@ import (
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
-var stages = flag.String("stages", "", "the stages of TestClients to run, separated by commas (default: all)")
+var stages = flag.String("stages", "", "the stages of TestClients or TestSystemsChange to run, separated by commas (default: all)")
 
 // stage is one change of the cluster while the clients work.
 type stage struct {

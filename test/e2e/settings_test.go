@@ -49,10 +49,22 @@ func TestEtcdSettings(t *testing.T) {
 		}
 	})
 
-	f.step("an invalid value", 3*time.Minute, func(ctx context.Context) {
+	f.step("restart --all applies a value, and stops at one that etcd refuses", 6*time.Minute, func(ctx context.Context) {
+		configure(ctx, "3GiB", "4GiB")
+		if out := f.awaitOutput(ctx, h, "restart --all", id+": restarted"); strings.Count(out, "nothing to apply") != 2 {
+			t.Error("a member without a change has restarted")
+		}
+		f.awaitLog(ctx, h, etcdUnit, `"quota-backend-bytes":4294967296`)
+		configure(ctx, "quota: 4GiB", "&, environment: {ETCD_LOG_FORMAT: none}")
+		f.awaitOutput(ctx, h, "restart --all", "the restart has failed on "+id, "ETCD_LOG_FORMAT", "runs as before")
+		f.awaitOutput(ctx, h, "status", "etcd OK", "(ChangeFailed)")
+		configure(ctx, "quota: 4GiB, .*none}", "quota: 3GiB")
+	})
+
+	f.step("an invalid value without a fallback", 3*time.Minute, func(ctx context.Context) {
 		configure(ctx, "quota: 3GiB", "environment: {ETCD_SNAPSHOT_COUNT: plenty}")
 		f.awaitOutput(ctx, h, "doctor", "ETCD_SNAPSHOT_COUNT")
-		f.exec(ctx, h, "systemctl", "restart", "--no-block", etcdUnit)
+		f.exec(ctx, h, "sh", "-ec", "systemctl stop quorumd; rm /var/lib/quorumd/served.json; systemctl stop "+etcdUnit+"; systemctl start quorumd")
 		f.awaitHeadline(ctx, h, "cannot start: a setting is invalid")
 		f.awaitOutput(ctx, h, "status", "warning: EtcdFailing", "plenty")
 		f.awaitOutput(ctx, h, "doctor", "FAIL  EtcdFailing", "plenty")

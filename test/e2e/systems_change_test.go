@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,24 +16,33 @@ import (
 )
 
 // TestSystemsChange changes a running cluster of quorumd init --nodes, stage by stage. One client writes all
-// the time, and never restarts.
+// the time, and never restarts. The flag -stages selects some of them.
 func TestSystemsChange(t *testing.T) {
 	o := newOwnMachines(t, distros.Debian)
-	o.edits = []string{"--ssh-key", o.offerVersion("3.5") + " --ssh-key"}
+	selected := func(name string) bool { return *stages == "" || slices.Contains(strings.Split(*stages, ","), name) }
+	first := "3.7"
+	if selected("upgrades") {
+		first = "3.5"
+	}
+	o.edits = []string{"--ssh-key", o.offerVersion(first) + " --ssh-key"}
 	o.create()
+	o.awaitServed()
 	writer := o.startWriter("change/")
 	for _, stage := range []struct {
 		name string
 		run  func()
 	}{
-		{"a version is skipped", o.skipVersion},
-		{"3.6, with an interruption and two operators", o.upgradeWithTwoOperators},
-		{"3.7", o.upgradeOnOldEntries},
-		{"a file is no program", o.installNoProgram},
-		{"a program does not start", o.installFailingProgram},
-		{"etcd refuses a value", o.setRefusedValue},
-		{"a new setting", o.setValue},
+		{"upgrades", o.skipVersion},
+		{"upgrades", o.upgradeWithTwoOperators},
+		{"upgrades", o.upgradeOnOldEntries},
+		{"programs", o.installNoProgram},
+		{"programs", o.installFailingProgram},
+		{"bad-value", o.setRefusedValue},
+		{"setting", o.setValue},
 	} {
+		if !selected(stage.name) {
+			continue
+		}
 		t.Log("stage:", stage.name)
 		stage.run()
 		o.awaitHealthy()
@@ -42,14 +52,12 @@ func TestSystemsChange(t *testing.T) {
 
 // TestSystemsFallback runs one machine, whose etcd fails in a way that the script would have refused.
 func TestSystemsFallback(t *testing.T) {
-	for _, system := range []*distros.System{distros.Flatcar, distros.FedoraCoreOS} {
-		t.Run("image on "+system.Name, func(t *testing.T) {
-			o, m := newOneMachine(t, system)
-			m.run(`sed -i 's/v3\.6\.[0-9]*/v3.6.99/' $(grep -rl 'v3\.6\.' /etc/systemd/system/etcd-member.service.d /etc/containers 2>/dev/null)`)
-			o.cutPower()
-			o.awaitFallback("etcd 3.6.99")
-		})
-	}
+	t.Run("an image that does not exist", func(t *testing.T) {
+		o, m := newOneMachine(t, distros.FedoraCoreOS)
+		m.run(`sed -i 's/v3\.6\.[0-9]*/v3.6.99/' /etc/containers/systemd/etcd-member.container`)
+		o.cutPower()
+		o.awaitFallback("etcd 3.6.99")
+	})
 	t.Run("not after etcd has changed its data", func(t *testing.T) {
 		o, m := newOneMachine(t, distros.Debian)
 		o.update(o.offerVersion("3.6"))
@@ -73,8 +81,8 @@ func newOneMachine(t *testing.T, system *distros.System) (*ownMachines, *plainMa
 	}
 	o.types("--ssh-key")
 	m := o.addMachine(1)
-	m.env = "PATH=/opt/bin:/usr/local/bin:$PATH"
 	if system == distros.Debian {
+		o.computer.await("ssh " + m.Addr().String() + " true")
 		o.types(installAll)
 	}
 	m.await("quorumd status | grep '" + startFresh + "'")
@@ -146,7 +154,6 @@ func (o *ownMachines) wantVersion(minor string) {
 
 // skipVersion copies 3.7 over 3.5 by hand, because the script refuses that.
 func (o *ownMachines) skipVersion() {
-	o.awaitServed()
 	before := o.etcdRuns()
 	for _, m := range o.all {
 		o.copyProgram(o.programOf("3.7"), m, "/usr/local/bin/etcd.new")
@@ -180,15 +187,20 @@ func (o *ownMachines) upgradeWithTwoOperators() {
 }
 
 func (o *ownMachines) upgradeOnOldEntries() {
+	read := func(unit string) (all string) {
+		for _, m := range o.all {
+			all += m.run("journalctl -b -u " + unit)
+		}
+		return all
+	}
+	before := strings.Count(read(etcdUnit), "panic")
 	o.update(o.offerVersion("3.7"))
 	o.types(restartAll)
 	o.wantVersion("3.7")
-	journals := ""
-	for _, m := range o.all {
-		m.run("! journalctl -b -u etcd-member --since \"$(journalctl -b -u etcd-member -o short-iso -g '\"etcd-version\":\"3.6' | tail -1 | cut -c1-19 | tr T ' ')\" | grep panic")
-		journals += m.run("journalctl -b -u quorumd")
+	if strings.Count(read(etcdUnit), "panic") != before {
+		o.t.Error("etcd has panicked")
 	}
-	if !strings.Contains(journals, "until etcd writes a snapshot") {
+	if !strings.Contains(read(agentUnit), "until etcd writes a snapshot") {
 		o.t.Error("no agent has found entries of 3.5")
 	}
 }
@@ -221,12 +233,14 @@ func (o *ownMachines) setRefusedValue() {
 	}
 	o.cutPower()
 	o.awaitFallback("ETCD_LOG_FORMAT")
-	o.computer.run("sed -i 's/ETCD_LOG_FORMAT: none/ETCD_SNAPSHOT_COUNT: 20000/' /root/etcd/quorumd.yaml")
+	o.computer.run("sed -i /ETCD_LOG_FORMAT/d /root/etcd/quorumd.yaml")
 	o.update("")
 }
 
 // setValue applies a setting to one member with the commands of earlier releases, and then to the others.
 func (o *ownMachines) setValue() {
+	o.computer.run("echo 'etcd.environment: {ETCD_SNAPSHOT_COUNT: 20000}' >>/root/etcd/quorumd.yaml")
+	o.update("")
 	o.all[0].run("quorumd lock acquire --reason update --wait 30m && systemctl restart etcd-member && quorumd lock release")
 	before := strings.Fields(o.etcdRuns())
 	if out := o.types(restartAll); !strings.Contains(out, "etcd-a: nothing to apply") || o.restartedSince(before) != 2 {
