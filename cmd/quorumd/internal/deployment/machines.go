@@ -138,7 +138,7 @@ func (c Command) sayIgnitionSize(dir string) {
 	switch info, err := os.Stat(filepath.Join(dir, cloudconfig.FCOSFile)); {
 	case err != nil: // the file has just been written, and its size is only advice
 	case info.Size() > embeddedLimit:
-		c.Say("%s have %.1f MB each, so give them only to an installer, or serve them at a URL. They are too large for user data, "+
+		c.Say("%s have %.1f MB each, so give them only to an installer, or serve them at a URL. They are too large for the boot configuration of a cloud, "+
 			"for an ISO image, and for QEMU and libvirt (fw_cfg). To leave the agent out of them, add --binary-url and --binary-sha256.", files, float64(info.Size())/1e6)
 	case info.Size() > userDataLimit:
 		c.Say("%s have about %d KiB each. If your cloud accepts less user data, serve them at a URL.", files, info.Size()>>10+1)
