@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"time"
 )
@@ -29,10 +30,22 @@ type Handshake struct {
 	Refused bool
 }
 
-// Handshake opens a new connection to an address as a client of the given host, and sends no request.
-// It offers the Set's own certificate, so that the server logs no refusal.
-func (s *Set) Handshake(ctx context.Context, address, host string) (h Handshake, err error) {
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host, InsecureSkipVerify: true, // the caller judges the chain
+// Dial connects to HOST:PORT.
+type Dial func(ctx context.Context, address string) (net.Conn, error)
+
+// Handshake opens a new connection to the server at an https URL, and sends no request. It offers the
+// Set's own certificate, so that the server logs no refusal.
+func (s *Set) Handshake(ctx context.Context, dial Dial, serverURL string) (h Handshake, err error) {
+	u, err := url.Parse(serverURL)
+	if err != nil || u.Scheme != "https" {
+		return h, fmt.Errorf("%q is not an https URL", serverURL)
+	}
+	raw, err := dial(ctx, u.Host)
+	if err != nil {
+		return h, err
+	}
+	defer raw.Close()                                                                                    // ignore the error, because nothing was sent
+	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: u.Hostname(), InsecureSkipVerify: true, // the caller judges the chain
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			h.Chain = cs.PeerCertificates
 			return nil
@@ -44,17 +57,16 @@ func (s *Set) Handshake(ctx context.Context, address, host string) (h Handshake,
 			}
 			return s.currentPair()
 		}}
-	conn, err := (&tls.Dialer{Config: cfg}).DialContext(ctx, "tcp", address)
-	if err == nil {
-		defer conn.Close() // ignore the error, because nothing was sent
+	conn := tls.Client(raw, cfg)
+	if err = conn.HandshakeContext(ctx); err == nil {
 		h.Complete = true
-		h.Refused = isAlert(verdict(conn.(*tls.Conn)))
+		h.Refused = isAlert(verdict(conn))
 		return h, nil
 	}
 	if h.Refused = len(h.Chain) > 0 && isAlert(err); h.Refused { // TLS 1.2 refuses during the handshake
 		return h, nil
 	}
-	return Handshake{}, fmt.Errorf("TLS handshake with %s: %w", address, err)
+	return Handshake{}, fmt.Errorf("TLS handshake with %s: %w", u.Host, err)
 }
 
 // verdict returns how the server ends a connection without a request. In TLS 1.3, it checks the client's
@@ -76,17 +88,17 @@ func (h Handshake) Names(ca *x509.Certificate) bool {
 	return slices.ContainsFunc(h.CAs, func(subject []byte) bool { return bytes.Equal(subject, ca.RawSubject) })
 }
 
-// HasOtherCAs reports whether the server at an address has loaded other CAs than the Set's CA file has
+// HasOtherCAs reports whether the server at a URL has loaded other CAs than the Set's CA file has
 // now. For etcd, this means that the file waits for a restart. The result is false for a nil Set, and for
 // a server that asks for no certificate.
 //
 // A server names only subjects. If a CA was exchanged for one with the same subject, the difference shows
 // when the server refuses a certificate that the file accepts.
-func (s *Set) HasOtherCAs(ctx context.Context, address, host string) (bool, error) {
+func (s *Set) HasOtherCAs(ctx context.Context, dial Dial, serverURL string) (bool, error) {
 	if s == nil {
 		return false, nil
 	}
-	h, err := s.Handshake(ctx, address, host)
+	h, err := s.Handshake(ctx, dial, serverURL)
 	if err != nil || len(h.CAs) == 0 {
 		return false, err
 	}

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"context"
 	"crypto/tls"
 	"io"
 	"net"
@@ -32,6 +33,10 @@ func (n *node) serveLoaded(version uint16, auth tls.ClientAuthType) string {
 	return ln.Addr().String()
 }
 
+func dial(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
 func TestHasOtherCAs(t *testing.T) {
 	old, twin := newCA(t), newCA(t) // both have the same subject
 	other, err := testca.New("other ca")
@@ -60,7 +65,7 @@ func TestHasOtherCAs(t *testing.T) {
 			n.setFiles(c.loaded[0], testca.Leaf{}, c.loaded...)
 			address := n.serveLoaded(version, c.auth)
 			n.setFiles(c.issuer, testca.Leaf{}, c.file...)
-			if got, err := n.set.HasOtherCAs(t.Context(), address, "127.0.0.1"); got != c.want || err != nil {
+			if got, err := n.set.HasOtherCAs(t.Context(), dial, "https://"+address); got != c.want || err != nil {
 				t.Errorf("%s, %s: got %t and the error %v, want %t", c.name, tls.VersionName(version), got, err, c.want)
 			}
 		}
