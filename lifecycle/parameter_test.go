@@ -43,6 +43,31 @@ func TestParameter(t *testing.T) {
 	}
 }
 
+// TestOverwriteParameter lets two operators write, while an agent watches the version.
+func TestOverwriteParameter(t *testing.T) {
+	r := newRig(t, groupWithoutHooks(1))
+	agent, first, second := r.client.Parameter("/etcd/ca", "alias/own"), r.client.Parameter("/etcd/ca", ""), r.client.Parameter("/etcd/ca", "")
+	r.ok(agent.Create(r.ctx, "old"))
+	for _, p := range []*lifecycle.Parameter{agent, first, second} {
+		_, err := p.Read(r.ctx)
+		r.ok(err)
+	}
+	changed := func(want bool) {
+		t.Helper()
+		if got, err := agent.Changed(r.ctx); got != want || err != nil {
+			t.Errorf("Changed: got %t, error %v, want %t", got, err, want)
+		}
+	}
+	changed(false)
+	if archive, err := first.Overwrite(r.ctx, "new"); err != nil || !strings.Contains(archive, "version 1") || r.cloud.ParameterKey("/etcd/ca") != "alias/own" {
+		t.Errorf("Overwrite: got %q, error %v, and the KMS key %q", archive, err, r.cloud.ParameterKey("/etcd/ca"))
+	}
+	changed(true)
+	if _, err := second.Overwrite(r.ctx, "other"); err == nil || !strings.Contains(err.Error(), "twice at the same time") {
+		t.Errorf("Overwrite after another writer: got error %v", err)
+	}
+}
+
 // TestPlainParameter checks that Read rejects a parameter without encryption. The parameter
 // contains a key, so AWS must encrypt it.
 func TestPlainParameter(t *testing.T) {

@@ -72,7 +72,7 @@ const imageReads = 3
 // writeImage writes the id of an image, and checks that SSM has stored it. SSM accepts the request
 // first and validates the image afterwards. If it rejects the image, the parameter keeps its value.
 func (p *Parameter) writeImage(ctx context.Context, id string) error {
-	err := p.put(ctx, &ssm.PutParameterInput{Value: &id, Type: ssmtypes.ParameterTypeString, DataType: aws.String("aws:ec2:image"), Overwrite: aws.Bool(true)})
+	_, err := p.put(ctx, &ssm.PutParameterInput{Value: &id, Type: ssmtypes.ParameterTypeString, DataType: aws.String("aws:ec2:image"), Overwrite: aws.Bool(true)})
 	if err != nil {
 		return fmt.Errorf("write SSM parameter %s: %w", p.name, err)
 	}
@@ -92,14 +92,14 @@ func (p *Parameter) writeImage(ctx context.Context, id string) error {
 
 // readImage returns the id of the image in the parameter. A missing parameter is an error.
 func (p *Parameter) readImage(ctx context.Context) (string, error) {
-	id, _, err := p.get(ctx, false)
-	if err == nil && !strings.HasPrefix(id, "ami-") {
-		err = malformed("%.40q is not the id of an image", id)
+	got, err := p.get(ctx, false)
+	if err == nil && !strings.HasPrefix(*got.Value, "ami-") {
+		err = malformed("%.40q is not the id of an image", *got.Value)
 	}
 	if err != nil {
 		return "", fmt.Errorf("read SSM parameter %s: %w", p.name, err)
 	}
-	return id, nil
+	return *got.Value, nil
 }
 
 func (c *Client) images(ctx context.Context, in *ec2.DescribeImagesInput) ([]types.Image, error) {

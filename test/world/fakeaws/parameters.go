@@ -1,6 +1,7 @@
 package fakeaws
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"regexp"
@@ -12,6 +13,7 @@ import (
 type parameter struct {
 	Name, Type, Value string
 	Version           int
+	keyID             string
 }
 
 // Parameter returns the value of an SSM parameter, or "" if it does not exist.
@@ -51,6 +53,10 @@ type ssmInput struct {
 	DataType                  string
 	KeyID                     *string `json:"KeyId"`
 	Overwrite, WithDecryption bool
+	ParameterFilters          []struct {
+		Key    string
+		Values []string
+	}
 }
 
 var parameterName = regexp.MustCompile(`^([\w.-]+|(/[\w.-]+){1,15})$`)
@@ -59,6 +65,8 @@ var parameterName = regexp.MustCompile(`^([\w.-]+|(/[\w.-]+){1,15})$`)
 func (in ssmInput) check(action string) *Error {
 	var problem string
 	switch put := action == "PutParameter"; {
+	case action == "DescribeParameters":
+		return nil
 	case in.Name == "" || len(in.Name) > 2048:
 		problem = "'name' must have a length from 1 to 2048"
 	case put && !parameterName.MatchString(in.Name):
@@ -75,7 +83,7 @@ func (in ssmInput) check(action string) *Error {
 	return &Error{http.StatusBadRequest, "ValidationException", problem}
 }
 
-var errSSM = &Error{http.StatusBadRequest, "ValidationException", "the emulator only supports GetParameter with decryption, and PutParameter of a new SecureString or of an image"}
+var errSSM = &Error{http.StatusBadRequest, "ValidationException", "the emulator only supports GetParameter, DescribeParameters by name, and PutParameter of a SecureString or of an image"}
 
 // performSSM reads or writes a parameter. The response is JSON.
 func (c *Cloud) performSSM(req *request) (any, error) {
@@ -96,11 +104,34 @@ func (c *Cloud) performSSM(req *request) (any, error) {
 		return nil, &Error{http.StatusBadRequest, "ParameterNotFound", ""}
 	case req.action == "GetParameter" && (in.WithDecryption || p.Type == "String"):
 		return map[string]any{"Parameter": p}, nil
+	case req.action == "GetParameter":
+		p.Value = "encrypted"
+		return map[string]any{"Parameter": p}, nil
+	case req.action == "DescribeParameters" && len(in.ParameterFilters) == 1 && in.ParameterFilters[0].Key == "Name":
+		return c.describeParameters(in.ParameterFilters[0].Values), nil
 	}
 	return nil, errSSM
 }
 
-// putParameter creates a secret, or writes the id of an image. The caller holds c.mu.
+// describeParameters returns the KMS keys of the parameters with these names. The caller holds c.mu.
+func (c *Cloud) describeParameters(names []string) map[string][]map[string]string {
+	var found []map[string]string
+	for _, name := range names {
+		if p, exists := c.parameters[name]; exists {
+			found = append(found, map[string]string{"Name": name, "Type": p.Type, "KeyId": cmp.Or(p.keyID, "alias/aws/ssm")})
+		}
+	}
+	return map[string][]map[string]string{"Parameters": found}
+}
+
+// ParameterKey returns the KMS key with which a secret was written, or "" for the key of AWS.
+func (c *Cloud) ParameterKey(name string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.parameters[name].keyID
+}
+
+// putParameter writes a secret, or the id of an image. The caller holds c.mu.
 func (c *Cloud) putParameter(in ssmInput) (any, error) {
 	old, exists := c.parameters[in.Name]
 	known := true
@@ -108,15 +139,19 @@ func (c *Cloud) putParameter(in ssmInput) (any, error) {
 	case in.DataType == "aws:ec2:image" && in.Type == "String" && in.Overwrite:
 		// AWS checks the image later. If the image does not exist, the parameter keeps its old value.
 		known = slices.ContainsFunc(c.images, func(i image) bool { return i.id == in.Value }) && !slices.Contains(c.deregistered, in.Value)
-	case in.Overwrite || in.Type != "SecureString":
+	case in.Type != "SecureString":
 		return nil, errSSM
-	case exists:
+	case exists && !in.Overwrite:
 		return nil, &Error{http.StatusBadRequest, "ParameterAlreadyExists", "The parameter already exists. To overwrite this value, set the overwrite option in the request to true."}
 	case len(in.Value) > 4096:
 		return nil, &Error{http.StatusBadRequest, "ValidationException", "Standard tier parameters support a maximum parameter value of 4096 characters."}
 	}
 	if known {
-		c.parameters[in.Name] = parameter{Name: in.Name, Type: in.Type, Value: in.Value, Version: old.Version + 1}
+		p := parameter{Name: in.Name, Type: in.Type, Value: in.Value, Version: old.Version + 1}
+		if in.KeyID != nil {
+			p.keyID = *in.KeyID
+		}
+		c.parameters[in.Name] = p
 	}
 	return map[string]any{"Version": old.Version + 1, "Tier": "Standard"}, nil
 }
