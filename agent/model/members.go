@@ -33,6 +33,8 @@ type ClientCertificate struct {
 	Name string
 	// Warn is when the agents begin to warn.
 	Warn, Expires time.Time
+	// CA identifies the CA that has issued it. It is empty if that CA has replaced no other.
+	CA string
 }
 
 // Find returns the member with an id.

@@ -154,6 +154,10 @@ func (s Self) PeerURLs() []string {
 // Automatic renewal happens earlier, so a warning means that the renewal has failed.
 const ExpiresSoon = 7 * 24 * time.Hour
 
+// CAExpiresSoon is like ExpiresSoon for the CA with which the agents issue certificates. It is long, because
+// each application needs a new certificate and a restart in this time.
+const CAExpiresSoon = 365 * 24 * time.Hour
+
 // Certificate is the state of one of this node's certificate files, or of a certificate that its etcd presents.
 type Certificate struct {
 	// File is the path of the file. For a certificate that only etcd's own unit names, File is the URL
@@ -174,6 +178,10 @@ type Certificate struct {
 	// OtherCA reports whether the rejected certificate shows that the nodes have different files in
 	// certificates.ca.
 	OtherCA bool
+	// Issues reports whether this is the CA file of a node whose agent issues the certificates. OldCA is
+	// set while that file still has a replaced CA, and describes what is left to do.
+	Issues bool
+	OldCA  string
 }
 
 // Data is the state of etcd's data directory.

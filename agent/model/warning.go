@@ -44,6 +44,8 @@ const (
 	WarnActionFailing       = "ActionFailing"
 	WarnStateLost           = "StateLost"
 	WarnCertificateExpiring = "CertificateExpiring"
+	WarnCAExpiring          = "CAExpiring"
+	WarnOldCAAccepted       = "OldCAAccepted"
 	WarnClientCertificate   = "ClientCertificateExpiring"
 	WarnCertificateRenewal  = "CertificateRenewal"
 	WarnRebootDidNotHelp    = "RebootDidNotHelp"

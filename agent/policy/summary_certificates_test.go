@@ -33,6 +33,7 @@ func TestSummaryNamesCertificate(t *testing.T) {
 	}{
 		{"etcd's certificate is rejected", adopted(model.PortInconclusive), []model.Certificate{noAddress, rejected}, rejected.Rejected, true},
 		{"the agent's certificate has expired", adopted(model.PortInconclusive), []model.Certificate{{File: "a.pem", NotAfter: t0.Add(-time.Hour)}}, "the certificate a.pem expired on", false},
+		{"the agents' CA has expired", adopted(model.PortInconclusive), []model.Certificate{rejected, {File: "ca.pem", Issues: true, NotAfter: t0.Add(-time.Hour)}}, "the CA expired on", true},
 		{"the CA is missing", adopted(model.PortInconclusive), []model.Certificate{{File: "ca.pem", Problem: "no such file"}}, "the certificate ca.pem cannot be used: no such file", false},
 		{"etcd rejects the agent", adopted(model.PortInconclusive), nil, "certificates or a password prevent", false},
 		{"an adopted member needs no address", adopted(model.PortUnresponsive), []model.Certificate{noAddress}, "this node has not found a cluster yet", false},

@@ -35,7 +35,11 @@ func (a *Adviser) certificateFault(s model.Summary) model.Fault {
 	why, own := RejectedCertificate(p)
 	blind := s.State == model.ClusterUnknown || s.Healthy == 0 && s.Reason == model.VotersUnhealthy
 	otherCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.OtherCA })
+	expiredCA := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return c.Issues && c.Problem == "" && isUnusable(p, c) })
 	switch {
+	case expiredCA >= 0: // open connections can hide it, but no new one works
+		return certificateStep(model.WarnCAExpiring, "the CA expired on "+p.View.Certificates.Value[expiredCA].NotAfter.UTC().Format(time.DateTime),
+			"If this machine's clock is right, replace the CA, and then restart each etcd")
 	case own:
 		return certificateStep(model.WarnCertificateRejected, why, "Give this node a certificate that also has its address")
 	case otherCA >= 0 && (blind || p.Record().Member == 0):

@@ -169,6 +169,10 @@ func certificateWarnings(p *know.Pass) (out []model.Warning) {
 			warn(model.WarnCertificateRenewal, "%s, valid until %s, cannot be renewed: %s", c.File, c.NotAfter.UTC().Format(time.DateTime), c.Renewal)
 		case left < 0:
 			warn(model.WarnCertificateExpiring, "%s", describeExpiry(c, "expired"))
+		case c.OldCA != "":
+			warn(model.WarnOldCAAccepted, "%s", c.OldCA)
+		case c.Issues && left < model.CAExpiresSoon:
+			warn(model.WarnCAExpiring, "%s", describeExpiry(c, "expires"))
 		case left < model.ExpiresSoon:
 			warn(model.WarnCertificateExpiring, "%s", describeExpiry(c, "expires"))
 		}
@@ -179,6 +183,9 @@ func certificateWarnings(p *know.Pass) (out []model.Warning) {
 // describeExpiry returns when a certificate expires or expired, and what to replace.
 func describeExpiry(c model.Certificate, verb string) string {
 	date := c.NotAfter.UTC().Format(time.DateTime)
+	if c.Issues {
+		return fmt.Sprintf("the CA in %s %s on %s, and all certificates end with it; for the steps, run: quorumd ca --help", c.File, verb, date)
+	}
 	if c.Setting != "" {
 		return fmt.Sprintf("the certificate that etcd presents at %s %s on %s; replace the file in etcd's setting %s", c.File, verb, date, c.Setting)
 	}
