@@ -48,27 +48,52 @@ type authority struct {
 	// are nil if the store contains no key.
 	issuer *x509.Certificate
 	key    crypto.Signer
+	// old are the CAs that [Replace] has replaced, until [ForgetOld]. links has the cross-signed
+	// certificates of this CA and of the ones before it, with the newest first.
+	old, links []*x509.Certificate
 }
 
 // newAuthority creates a CA, and returns the content for the SSM parameter.
 func newAuthority(now time.Time) (string, error) { return newNamedAuthority(caName(now), now) }
 
 func newNamedAuthority(name string, now time.Time) (string, error) {
+	a, err := createAuthority(pkix.Name{CommonName: name}, now)
+	if err != nil {
+		return "", err
+	}
+	return a.text()
+}
+
+func createAuthority(subject pkix.Name, now time.Time) (*authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	ca := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: name},
-		NotBefore: now.Add(-backdate), NotAfter: now.Add(caLife),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, ca, ca, &key.PublicKey, key)
+	template := caTemplate(subject, now, now.Add(caLife))
+	ca, err := sign(template, template, key.Public(), key)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	private, err := keyPEM(key)
-	return string(append(certPEM(der), private...)), err
+	return &authority{certs: []*x509.Certificate{ca}, acceptedCAs: certPEM(ca.Raw), issuer: ca, key: key}, nil
+}
+
+func caTemplate(subject pkix.Name, now, end time.Time) *x509.Certificate {
+	return &x509.Certificate{Subject: subject, NotBefore: now.Add(-backdate), NotAfter: end,
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
+}
+
+func sign(template, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, public, key)
+	if err != nil {
+		return nil, err
+	}
+	return x509.ParseCertificate(der)
+}
+
+// text returns the content of a store.
+func (a *authority) text() (string, error) {
+	private, err := keyPEM(a.key)
+	return string(slices.Concat(a.acceptedCAs, private, encode(oldBlock, a.old), encode(linkBlock, a.links))), err
 }
 
 // caName returns the common name of a CA that an agent creates at the given time.
@@ -118,6 +143,9 @@ func parseAuthority(text string) (*authority, error) {
 	if len(a.certs) == 0 {
 		return nil, errors.New("contains no certificate of a CA")
 	}
+	if a.key == nil && a.isReplacement() {
+		return nil, errors.New("lacks the private key of the new CA")
+	}
 	if a.key == nil {
 		return a, nil
 	}
@@ -132,7 +160,7 @@ func parseAuthority(text string) (*authority, error) {
 
 func (a *authority) add(block *pem.Block) error {
 	switch block.Type {
-	case "CERTIFICATE":
+	case certBlock, oldBlock, linkBlock:
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			return err
@@ -140,8 +168,15 @@ func (a *authority) add(block *pem.Block) error {
 		if !c.IsCA {
 			return fmt.Errorf("contains the certificate of %s, which is not a CA", c.Subject)
 		}
-		a.certs = append(a.certs, c)
-		a.acceptedCAs = append(a.acceptedCAs, certPEM(c.Raw)...)
+		switch block.Type {
+		case oldBlock:
+			a.old = append(a.old, c)
+		case linkBlock:
+			a.links = append(a.links, c)
+		default:
+			a.certs = append(a.certs, c)
+			a.acceptedCAs = append(a.acceptedCAs, certPEM(c.Raw)...)
+		}
 		return nil
 	case "EC PARAMETERS": // OpenSSL writes this block before a key, and it is not needed
 		return nil
@@ -210,7 +245,7 @@ func (a *authority) canIssue(now time.Time) error {
 	case a.issuer == nil:
 		return fmt.Errorf("%s with the CA contains no private key, so no certificate can be issued", describe(a.store))
 	case now.After(a.issuer.NotAfter):
-		return fmt.Errorf("the CA expired on %s", date(a.issuer.NotAfter))
+		return fmt.Errorf("the CA expired on %s: replace it (docs/tls.md, If the CA has expired)", date(a.issuer.NotAfter))
 	case inFile && now.Before(a.issuer.NotBefore): // without AWS, nothing else shows that the clock was reset
 		return fmt.Errorf("the CA is not valid before %s, but this machine's clock shows %s: start its NTP client", date(a.issuer.NotBefore), date(now))
 	}
@@ -218,7 +253,7 @@ func (a *authority) canIssue(now time.Time) error {
 }
 
 // issue returns a new certificate with its key, as the content of one file. So a renewal replaces
-// both in one step.
+// both in one step. The links follow the certificate, for all that trust only an earlier CA.
 func (a *authority) issue(l leaf, now time.Time) ([]byte, error) {
 	if err := a.canIssue(now); err != nil {
 		return nil, err
@@ -246,14 +281,29 @@ func (a *authority) issue(l leaf, now time.Time) ([]byte, error) {
 		return nil, err
 	}
 	private, err := keyPEM(key)
-	return append(certPEM(der), private...), err
+	return slices.Concat(certPEM(der), encode(certBlock, a.validLinks(now)), private), err
 }
+
+// The types of the PEM blocks with certificates. Earlier releases refuse a store with one of the last two,
+// and so never issue a certificate without its link. Another meaning needs another type.
+const (
+	certBlock = "CERTIFICATE"
+	oldBlock  = "REPLACED CERTIFICATE"
+	linkBlock = "CROSS-SIGNED CERTIFICATE"
+)
 
 func certPEM(der []byte) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	return pem.EncodeToMemory(&pem.Block{Type: certBlock, Bytes: der})
 }
 
-func keyPEM(key *ecdsa.PrivateKey) ([]byte, error) {
+func encode(blockType string, all []*x509.Certificate) (out []byte) {
+	for _, c := range all {
+		out = append(out, pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: c.Raw})...)
+	}
+	return out
+}
+
+func keyPEM(key crypto.Signer) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err

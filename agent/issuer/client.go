@@ -23,6 +23,10 @@ type Issued struct {
 	// Pair is the certificate with its key, and CAs are the CAs that the application must trust. Both
 	// are in PEM.
 	Pair, CAs []byte
+	// OldCAs are being replaced. The application needs them while a member presents one of their certificates.
+	OldCAs []byte
+	// CA is the [Change.ID] of the CA. It is empty for a CA that has replaced none.
+	CA string
 	// Expires is earlier than the application has requested if the CA expires before.
 	Expires time.Time
 }
@@ -32,14 +36,7 @@ func ClientCertificate(ctx context.Context, from Store, app Application, now tim
 	if app.Name == NodeName || app.Name == PeerName {
 		return Issued{}, fmt.Errorf("invalid name %q: it is reserved for the certificates of the nodes", app.Name)
 	}
-	text, err := from.Read(ctx)
-	if err != nil {
-		return Issued{}, err
-	}
-	if text == "" {
-		return Issued{}, errors.New("the SSM parameter with the CA does not exist: check its name, the account and the region; the first node of a cluster creates it")
-	}
-	ca, err := parseStored(from, text)
+	ca, err := load(ctx, from)
 	if err != nil {
 		return Issued{}, err
 	}
@@ -55,5 +52,17 @@ func ClientCertificate(ctx context.Context, from Store, app Application, now tim
 	if err != nil {
 		return Issued{}, fmt.Errorf("read the new certificate: %w", err)
 	}
-	return Issued{Pair: pair, CAs: ca.acceptedCAs, Expires: parsed.Leaf.NotAfter}, nil
+	return Issued{Pair: pair, CAs: ca.acceptedCAs, OldCAs: encode(certBlock, ca.stillAccepted()), CA: ca.change().ID(), Expires: parsed.Leaf.NotAfter}, nil
+}
+
+// load reads a store that must exist.
+func load(ctx context.Context, from Store) (*authority, error) {
+	text, err := from.Read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if text == "" {
+		return nil, errors.New("the SSM parameter with the CA does not exist: check its name, the account and the region; the first node of a cluster creates it")
+	}
+	return parseStored(from, text)
 }

@@ -13,12 +13,22 @@
 //     at each new connection, so no restart is needed.
 //  5. If an agent cannot renew a certificate, the old one stays in use, and the agent warns. An
 //     operator then has the last third of the certificate's life to solve the problem.
-//  6. To replace the CA, an operator first makes all nodes accept the new CA. Each etcd must then
-//     restart, because it reads its CA file only when it starts. An agent never issues certificates
-//     from a CA that its own node does not accept yet.
+//  6. A member issues certificates from another CA only if it accepts that CA already, if a CA that it
+//     accepts has signed the new one, or if all its CAs have expired.
 //  7. An agent issues no certificates while its clock differs from AWS's clock. If it has already
 //     issued a certificate with a wrong clock, the certificate can be not valid yet, or valid for
 //     too long. The agent then replaces it.
 //  8. On the platform static, the CA and its key are in a [File] on each node instead. An agent never
 //     creates or changes that file. It knows no other clock, so it only checks that the CA is valid.
+//
+// # A new CA
+//
+// [Replace] stores a new CA, the old CA's certificate, and a link, in which the old CA has signed the new
+// one's key. Each new certificate carries the link, so every etcd and client that trusts only the old CA
+// accepts it. Nodes can therefore switch in any order, without a restart.
+//
+// A node keeps the old CA in its CA file until [Issuer.EndOldCA]. That file is the only saved state: a
+// file that has the new CA, but not the old one, never gets the old one back. Package cachange decides
+// when a node ends it. [ForgetOld] then takes it out of the store. The links stay, so a client that
+// never restarts works until the old CA expires.
 package issuer

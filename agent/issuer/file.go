@@ -3,11 +3,17 @@ package issuer
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/durable"
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
@@ -33,6 +39,40 @@ func (f File) Read(context.Context) (string, error) {
 // Create refuses, because each node would create another CA.
 func (f File) Create(context.Context, string) error {
 	return fmt.Errorf("the agents create no CA in %s", describe(f))
+}
+
+// Changed implements [Watched]. To read the file is as cheap as any other check.
+func (f File) Changed(context.Context) (bool, error) { return true, nil }
+
+// Overwrite implements [Editable]. It first copies the file to a new one next to it.
+func (f File) Overwrite(ctx context.Context, ca string) (archive string, err error) {
+	path, err := filepath.EvalSymlinks(string(f))
+	if err != nil {
+		return "", err
+	}
+	old, err := f.Read(ctx)
+	if err != nil {
+		return "", err
+	}
+	archive = fmt.Sprintf("%s.old-%.4x", path, sha256.Sum256([]byte(old)))
+	if err := durable.WriteFile(archive, []byte(old), 0o600); err != nil {
+		return "", fmt.Errorf("archive the CA: %w", err)
+	}
+	return archive, durable.WriteFile(path, []byte(ca), 0o600)
+}
+
+// Lock keeps other commands from changing the file until the result is closed. It locks the directory,
+// because Overwrite replaces the file.
+func (f File) Lock() (io.Closer, error) {
+	dir, err := os.Open(filepath.Dir(string(f)))
+	if err != nil {
+		return nil, err
+	}
+	if err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		dir.Close()
+		return nil, fmt.Errorf("another command changes %s: wait for its end, and run this one again", describe(f))
+	}
+	return dir, nil // some network file systems have no locks, and the agents are safe without one
 }
 
 // Load returns the content of the file, or an error if an agent could not issue certificates with it.

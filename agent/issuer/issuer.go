@@ -13,11 +13,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/durable"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
@@ -63,11 +65,17 @@ type Store interface {
 // Issuer keeps the certificates of this node valid.
 type Issuer struct {
 	cfg Config
+
+	mu sync.Mutex // protects the files, and the next two fields
 	// acceptedCAs is the correct content of CAFile. It is nil until the Issuer has read the CA from
-	// the store.
+	// the store, and after a failed renewal.
 	acceptedCAs []byte
-	failures    int                    // number of failed renewals in a row
-	problem     atomic.Pointer[string] // why the last renewals have failed, or nil
+	// stored is the content of the store that CAFile is from, without the key.
+	stored authority
+
+	change   atomic.Pointer[Change]
+	failures int                    // number of failed renewals in a row
+	problem  atomic.Pointer[string] // why the last renewals have failed, or nil
 }
 
 // New returns an Issuer. It does nothing before [Issuer.Renew] or [Issuer.Run].
@@ -89,12 +97,9 @@ const (
 	// maxOffset is how far this machine's clock can differ from AWS's clock. If the difference is
 	// larger, the agent issues no certificates.
 	maxOffset = time.Minute
-	// caWarning is the remaining lifetime of a CA at which the agent begins to warn. An operator
-	// must replace the CA in this time.
-	caWarning = 365 * 24 * time.Hour
 )
 
-// Run renews the certificates until ctx ends. While it runs, only Problem can be called.
+// Run renews the certificates until ctx ends. The other methods can be called while it runs.
 func (i *Issuer) Run(ctx context.Context) error {
 	tick := time.NewTicker(min(checkEvery, i.cfg.Life/12))
 	defer tick.Stop()
@@ -155,17 +160,22 @@ func (i *Issuer) targets() []target {
 }
 
 // Renew issues the certificates that must be replaced, for example because they expire soon. It
-// reads the CA from the store only if a file must be written, and once after the agent has started.
+// reads the CA from the store only if a file must be written, once after the agent has started, and after
+// a change by [Replace] or [ForgetOld].
 func (i *Issuer) Renew(ctx context.Context, now time.Time) error {
 	return i.renew(ctx, now, i.dueFiles(now))
 }
 
 // renew is like Renew. due has the files to replace, with the reason for each file.
 func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
 	current, _ := smallfile.Read(i.cfg.CAFile, smallfile.MaxText) // ignore the error, because a file that cannot be read is written again
-	if len(due) == 0 && len(i.acceptedCAs) > 0 && bytes.Equal(current, i.acceptedCAs) {
+	upToDate := len(due) == 0 && len(i.acceptedCAs) > 0 && bytes.Equal(current, i.acceptedCAs)
+	if upToDate && !i.storeHasNextStage(ctx) {
 		return nil
 	}
+	i.acceptedCAs = nil
 	ca, err := i.authority(ctx, now)
 	if err != nil {
 		return err
@@ -173,7 +183,11 @@ func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string
 	if offset := i.cfg.ClockOffset(); offset.Abs() > maxOffset {
 		return fmt.Errorf("this machine's clock differs from that of AWS by %s: start its NTP client", offset.Abs().Round(time.Second))
 	}
-	if err := i.updateCAFile(ca, current); err != nil {
+	if err := i.check(ca, current, now); err != nil {
+		return err
+	}
+	accepted, err := i.updateCAFile(ca, current, !ca.hasEndedIn(current))
+	if err != nil {
 		return err
 	}
 	for _, t := range i.targets() {
@@ -183,7 +197,8 @@ func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string
 			}
 		}
 	}
-	if ca.issuer != nil && ca.issuer.NotAfter.Sub(now) < caWarning {
+	i.acceptedCAs = accepted
+	if ca.issuer != nil && ca.issuer.NotAfter.Sub(now) < model.CAExpiresSoon {
 		i.cfg.Log.Warn("the CA expires within a year; replace it (docs/tls.md, Replace the CA)", "expires", date(ca.issuer.NotAfter))
 	}
 	return nil
@@ -200,20 +215,6 @@ func (i *Issuer) dueFiles(now time.Time) map[string]string {
 		}
 	}
 	return due
-}
-
-// updateCAFile writes the accepted CAs to CAFile, unless the file is already correct.
-func (i *Issuer) updateCAFile(ca *authority, current []byte) error {
-	if err := i.check(ca, current); err != nil {
-		return err
-	}
-	if !bytes.Equal(current, ca.acceptedCAs) {
-		if err := i.write(i.cfg.CAFile, ca.acceptedCAs, 0o644); err != nil {
-			return err
-		}
-	}
-	i.acceptedCAs = ca.acceptedCAs
-	return nil
 }
 
 func (i *Issuer) issue(ca *authority, t target, now time.Time, why string) error {
@@ -282,22 +283,6 @@ func (i *Issuer) authority(ctx context.Context, now time.Time) (*authority, erro
 		}
 	}
 	return parseStored(i.cfg.Store, text)
-}
-
-// check returns an error if etcd on this node would reject certificates from the CA in the store.
-// etcd accepts only the CAs in its current file.
-func (i *Issuer) check(ca *authority, current []byte) error {
-	known := func(c *x509.Certificate) bool { return bytes.Contains(current, certPEM(c.Raw)) }
-	switch {
-	case len(current) == 0 || !i.cfg.Member():
-		return nil
-	case ca.issuer != nil && !known(ca.issuer):
-		return fmt.Errorf("%s has the key of a CA that this node does not accept yet (%s). "+
-			"Keep the key of the old CA in it until all nodes accept both CAs (docs/tls.md, Replace the CA)", describe(ca.store), ca.issuer.Subject)
-	case !slices.ContainsFunc(ca.certs, known):
-		return fmt.Errorf("%s has none of the CAs that this node accepts: add the certificate of the old CA to it", describe(ca.store))
-	}
-	return nil
 }
 
 // hasGroup reports whether the file belongs to the configured group. It can belong to another group
