@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 )
 
@@ -45,5 +46,5 @@ func (n *node) noteCertificate(ctx context.Context, c control.Certificate) (know
 	case c.Forget:
 		return client.ForgetCertificate(ctx, c.Name)
 	}
-	return true, client.SaveCertificate(ctx, c.Name, c.Warn, c.Expires)
+	return true, client.NoteCertificate(ctx, model.ClientCertificate{Name: c.Name, Warn: c.Warn, Expires: c.Expires, CA: c.CA})
 }

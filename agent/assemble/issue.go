@@ -82,7 +82,7 @@ func (n *node) noCluster(ctx context.Context, aws *lifecycle.Client) (g model.Gr
 	}
 	if g.ClusterTag != "" {
 		return g, fmt.Errorf("the members and clients of cluster %s use the CA; create the parameter again with the CA and its key; "+
-			"if the key is lost, store a new CA in it (docs/tls.md, Replace the CA)", g.ClusterTag)
+			"if the key is lost, store a new CA in it (docs/tls.md, If the key is lost)", g.ClusterTag)
 	}
 	return g, nil
 }
@@ -115,6 +115,8 @@ type issuedCertificates struct {
 	issuer *issuer.Issuer // nil in quorumd doctor, which does not renew certificates
 	// inFile reports whether each node has its own copy of the CA.
 	inFile bool
+	// oldCA describes what is left to do while this node accepts a replaced CA, or returns "".
+	oldCA func() string
 }
 
 // Certificates returns only the files that an operator may have to correct. It omits certificates
@@ -125,7 +127,11 @@ func (c issuedCertificates) Certificates() []model.Certificate {
 		problem = c.issuer.Problem()
 	}
 	all := c.CertSets.Certificates()
+	ca, _, _ := c.files.Files()
 	for i, f := range all {
+		if f.File == ca {
+			all[i].Issues, all[i].OldCA = true, c.oldCA()
+		}
 		if c.inFile && certs.IsOtherCA(f.Rejected) {
 			all[i].Rejected, all[i].OtherCA = f.Rejected+", so that node has another CA than this node has in "+c.files.CA, true
 		}

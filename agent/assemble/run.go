@@ -17,6 +17,7 @@ import (
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/cachange"
 	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -78,6 +79,8 @@ type node struct {
 	loop    atomic.Pointer[agent.Agent]
 	etcd    atomic.Pointer[etcd.Client]
 	backups atomic.Pointer[member.Backups]
+	// ca is also nil if the agents issue no certificates.
+	ca atomic.Pointer[cachange.Observer]
 }
 
 func (n *node) run(ctx context.Context) error {
@@ -186,6 +189,9 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 		names := newNameWatch(all.Group, p.cluster, n.hasMember)
 		all.Group = names
 		g.Go(func() error { return names.wait(ctx) })
+	}
+	if p.issuer != nil {
+		n.observeCA(ctx, g, p)
 	}
 	crashes := 0
 	if p.unit != nil {

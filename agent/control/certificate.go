@@ -16,6 +16,8 @@ type Certificate struct {
 	// Warn is when the agents begin to warn.
 	Warn    time.Time `json:"warn,omitzero"`
 	Expires time.Time `json:"expires,omitzero"`
+	// CA identifies the CA, if that one has replaced another.
+	CA string `json:"ca,omitempty"`
 	// Forget deletes the dates that were saved for Name.
 	Forget bool `json:"forget,omitempty"`
 }

@@ -10,6 +10,8 @@
 //	POST /v1/defrags    requests the defragmentation of all members
 //	POST /v1/certificates
 //	                    saves or deletes the date of an application's certificate
+//	GET  /v1/ca         how far the replacement of the CA is on each member
+//	POST /v1/ca/end     ends the old CA, if all members and applications have left it
 //
 // The agent's next decision accepts or refuses a request to /v1/requests. The response has status
 // 200 if the request was completed, 409 with the reason if it was refused, and 503 if there was no

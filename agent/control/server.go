@@ -47,6 +47,7 @@ type Agent struct {
 
 	Restarts    RequestRestarts
 	Certificate NoteCertificate
+	CA          CAChanger
 	// QuietWarnings returns the warnings that only quorumd doctor shows.
 	QuietWarnings func() []model.Warning
 }
@@ -104,6 +105,8 @@ func NewServer(a Agent) *http.Server {
 	mux.HandleFunc("POST /v1/defrags", func(w http.ResponseWriter, r *http.Request) { serveDefrags(w, r, a.Defrags) })
 	mux.HandleFunc("POST /v1/restarts", func(w http.ResponseWriter, r *http.Request) { serveRestarts(w, r, a.Restarts) })
 	mux.HandleFunc("POST /v1/certificates", func(w http.ResponseWriter, r *http.Request) { serveCertificate(w, r, a.Certificate) })
+	mux.HandleFunc("GET /v1/ca", func(w http.ResponseWriter, r *http.Request) { serveCA(w, r, a.CA) })
+	mux.HandleFunc("POST /v1/ca/end", func(w http.ResponseWriter, r *http.Request) { serveEndOldCA(w, r, a.CA) })
 	mux.HandleFunc("GET /v1/locks", func(w http.ResponseWriter, r *http.Request) { serveLocks(w, r, a.Locks) })
 	mux.HandleFunc("GET /v1/quiet-warnings", func(w http.ResponseWriter, _ *http.Request) { serveQuietWarnings(w, a.QuietWarnings) })
 	return &http.Server{

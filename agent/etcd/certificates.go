@@ -24,6 +24,8 @@ func (c *Client) certificatePrefix() string { return c.prefix() + "certificates/
 type certificateDates struct {
 	Warn    time.Time `json:"warn"`
 	Expires time.Time `json:"expires"`
+	// CA identifies the CA, if that one has replaced another.
+	CA string `json:"ca,omitempty"`
 }
 
 // nameCharacters does not limit the length. With a count, the compiled pattern would have one copy of
@@ -38,10 +40,16 @@ func isApplicationName(name string) bool {
 // SaveCertificate saves when the certificate of an application expires, and when the agents begin to
 // warn. It replaces the dates of an earlier certificate with this name.
 func (c *Client) SaveCertificate(ctx context.Context, name string, warn, expires time.Time) error {
+	return c.NoteCertificate(ctx, model.ClientCertificate{Name: name, Warn: warn, Expires: expires})
+}
+
+// NoteCertificate is like [Client.SaveCertificate], but also saves the CA.
+func (c *Client) NoteCertificate(ctx context.Context, cert model.ClientCertificate) error {
+	name := cert.Name
 	if !isApplicationName(name) {
 		return fmt.Errorf("invalid name %.140q: must begin with a letter or a digit, and have at most 128 printable characters", name)
 	}
-	value, err := json.Marshal(certificateDates{warn.UTC().Truncate(time.Second), expires.UTC()})
+	value, err := json.Marshal(certificateDates{cert.Warn.UTC().Truncate(time.Second), cert.Expires.UTC(), cert.CA})
 	if err == nil {
 		err = c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
 			_, err := e.cl.Put(ctx, c.certificatePrefix()+name, string(value))
@@ -68,6 +76,21 @@ func (c *Client) ForgetCertificate(ctx context.Context, name string) (existed bo
 	return existed, nil
 }
 
+// Certificates returns all saved certificates, sorted by name.
+func (c *Client) Certificates(ctx context.Context) ([]model.ClientCertificate, error) {
+	all, _, err := read(ctx, c, func(ctx context.Context, e *endpoint) ([]model.ClientCertificate, error) {
+		resp, err := e.cl.Get(ctx, c.certificatePrefix(), clientv3.WithPrefix())
+		if err != nil {
+			return nil, err
+		}
+		return c.parseCertificates(resp.Kvs), nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the list of certificates: %w", err)
+	}
+	return all, nil
+}
+
 // maxCertificates limits the response, because the agents read the dates with each member list.
 const maxCertificates = 10
 
@@ -83,7 +106,7 @@ func (c *Client) parseCertificates(keys []*mvccpb.KeyValue) (all []model.ClientC
 		var d certificateDates
 		name := strings.TrimPrefix(string(kv.Key), c.certificatePrefix())
 		if json.Unmarshal(kv.Value, &d) == nil && !d.Expires.IsZero() && isApplicationName(name) {
-			all = append(all, model.ClientCertificate{Name: name, Warn: d.Warn, Expires: d.Expires})
+			all = append(all, model.ClientCertificate{Name: name, Warn: d.Warn, Expires: d.Expires, CA: d.CA})
 		}
 	}
 	return all

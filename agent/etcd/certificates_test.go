@@ -22,8 +22,8 @@ func TestCertificates(t *testing.T) {
 	for n := range maxCertificates + 2 {
 		// Neither the names nor the local times have the order of the dates.
 		warn := time.Date(2027, 1, 1, n, 0, 0, 0, time.UTC).In(time.FixedZone("", -2*3600*n))
-		cert := model.ClientCertificate{Name: fmt.Sprint("app ", 99-n), Warn: warn, Expires: warn.AddDate(0, 0, 30)}
-		must(t, c.SaveCertificate(ctx, cert.Name, cert.Warn, cert.Expires))
+		cert := model.ClientCertificate{Name: fmt.Sprint("app ", 99-n), Warn: warn, Expires: warn.AddDate(0, 0, 30), CA: "0123"}
+		must(t, c.NoteCertificate(ctx, cert))
 		want = append(want, cert)
 	}
 	check := func(after string, want []model.ClientCertificate) {
@@ -35,6 +35,9 @@ func TestCertificates(t *testing.T) {
 		}
 	}
 	check("the first ones were saved", want[:maxCertificates])
+	if all, err := c.Certificates(ctx); len(all) != len(want) || err != nil {
+		t.Errorf("Certificates returned %d certificates and the error %v, want %d", len(all), err, len(want))
+	}
 
 	must(t, c.SaveCertificate(ctx, want[0].Name, want[0].Warn.AddDate(1, 0, 0), want[0].Expires.AddDate(1, 0, 0)))
 	for _, existed := range []bool{true, false} {

@@ -1,0 +1,241 @@
+// Package cachange observes how far a replacement of the CA is, and decides when this node ends the old CA.
+// Package issuer describes the stages.
+//
+// All facts about members come from new TLS handshakes. A server shows there which certificate it presents,
+// and which CAs it has loaded. Open connections, and with them each check of health, hide both.
+//
+// A node ends the old CA in two cases:
+//
+//   - An operator requests it, and each port of each member presents a certificate of the new CA.
+//   - Another agent has ended it. That agent must present a server's certificate of the new CA, so neither
+//     an application nor a thief of the old key can cause this.
+//
+// So no agent commands another, and a node that was down or is new catches up alone.
+package cachange
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/shell"
+	"github.com/quorumd/quorumd/agent/sleep"
+)
+
+// observeEvery is how often an agent connects to the members while it accepts an old CA.
+const observeEvery = 5 * time.Second
+
+// Cluster reads etcd.
+type Cluster interface {
+	Members(ctx context.Context) (model.MemberList, error)
+	Certificates(ctx context.Context) ([]model.ClientCertificate, error)
+	ForgetCertificate(ctx context.Context, name string) (existed bool, err error)
+}
+
+// Node is a node as this agent knows it.
+type Node struct {
+	Name string
+	// Member is zero if the node has none.
+	Member model.MemberID
+	// Self is set for this node. Each other node has an AgentURL, if its address is known.
+	Self     bool
+	AgentURL string
+}
+
+// Observer observes a replacement of the CA from one member. All exported fields must be set.
+type Observer struct {
+	Issuer  *issuer.Issuer
+	Cluster Cluster
+	Nodes   func() []Node
+	// Client and Peer are this node's certificates for etcd's client port, and for the other ports.
+	Client, Peer *certs.Set
+	Dial         certs.Dial
+	Log          *slog.Logger
+
+	left atomic.Pointer[string]
+}
+
+// Run follows the other agents until ctx ends. It opens no connection unless this node accepts an old CA.
+func (o *Observer) Run(ctx context.Context) {
+	for sleep.For(ctx, observeEvery) {
+		o.Follow(ctx)
+		change := o.Issuer.Change()
+		if !change.AcceptsOld {
+			o.left.Store(nil)
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, 2*observeEvery)
+		if ca, _, err := o.observe(limited, change); err == nil {
+			left := whatIsLeft(ca)
+			o.left.Store(&left)
+		} else {
+			o.left.Store(nil) // the warning then names the command that shows the error
+		}
+		cancel()
+	}
+}
+
+// Warning describes what is left to do while this node accepts an old CA. Otherwise it is empty.
+func (o *Observer) Warning() string {
+	change := o.Issuer.Change()
+	if !change.AcceptsOld {
+		return ""
+	}
+	next := "to see what is left, run: quorumd ca status"
+	if left := o.left.Load(); left != nil {
+		next = *left
+	}
+	return "this node still accepts the old CA, which expires on " + change.Old[0].NotAfter.UTC().Format(time.DateTime) + "; " + next
+}
+
+func whatIsLeft(ca control.CA) string {
+	if behind := ca.Behind(control.CAAcceptsOld); len(behind) > 0 {
+		return behind[0].String() + "; for all members, run: quorumd ca status"
+	}
+	const shown = 10
+	if n := len(ca.Applications); n > shown {
+		return fmt.Sprintf("%d applications still have a certificate of it; for their names, run: quorumd ca status", n)
+	} else if n > 0 {
+		return "these applications still have a certificate of it: " + strings.Join(ca.Applications, ", ") + "; issue new ones, and then run: quorumd ca finish"
+	}
+	return "when all applications use their new certificates, run: quorumd ca finish"
+}
+
+// Follow ends the old CA on this node if another agent has ended it. It must also run before etcd starts,
+// because the etcd of a new node would otherwise load the old CA again.
+func (o *Observer) Follow(ctx context.Context) {
+	change := o.Issuer.Change()
+	if !change.AcceptsOld {
+		return
+	}
+	name, found := o.findEnded(ctx, change)
+	if !found {
+		return
+	}
+	if err := o.end(change, "the agent of "+name+" has ended it"); err != nil {
+		o.Log.Warn("cannot end the old CA", "error", err)
+	}
+}
+
+func (o *Observer) end(change issuer.Change, cause string) error {
+	err := o.Issuer.EndOldCA(change.ID())
+	if err == nil {
+		o.Log.Info("ended the old CA", "cause", cause)
+	}
+	return err
+}
+
+// current reads the store first, so that an operator need not wait for the issuer's next check.
+func (o *Observer) current(ctx context.Context) (issuer.Change, error) {
+	err := o.Issuer.Renew(ctx, time.Now())
+	return o.Issuer.Change(), err
+}
+
+// Observe implements [control.CAChanger].
+func (o *Observer) Observe(ctx context.Context) (control.CA, error) {
+	change, err := o.current(ctx)
+	if err != nil {
+		return control.CA{}, err
+	}
+	ca, _, err := o.observe(ctx, change)
+	return ca, err
+}
+
+// observe also returns the applications that have a certificate of the new CA.
+func (o *Observer) observe(ctx context.Context, change issuer.Change) (ca control.CA, moved []string, err error) {
+	ca = control.CA{ID: change.ID(), AcceptsOld: change.AcceptsOld}
+	if change.CA != nil {
+		ca.Expires = change.CA.NotAfter
+	}
+	if !change.IsReplacement {
+		return ca, nil, nil
+	}
+	if len(change.Old) > 0 {
+		ca.OldExpires = change.Old[0].NotAfter
+	}
+	list, err := o.Cluster.Members(ctx)
+	if err != nil {
+		return ca, nil, err
+	}
+	if ca.Members = o.stages(ctx, change, list.Members); ca.Reached(control.CADone) {
+		ca.Code = change.Code()
+	}
+	saved, err := o.Cluster.Certificates(ctx)
+	for _, c := range saved {
+		switch {
+		case time.Now().After(c.Expires):
+		case c.CA == ca.ID:
+			moved = append(moved, c.Name)
+		case change.AcceptsOld:
+			ca.Applications = append(ca.Applications, c.Name)
+		}
+	}
+	return ca, moved, err
+}
+
+// End implements [control.CAChanger]. It can be repeated.
+func (o *Observer) End(ctx context.Context, r control.EndOldCA) (control.CA, error) {
+	change, err := o.current(ctx)
+	if err != nil {
+		return control.CA{}, err
+	}
+	ca, moved, err := o.observe(ctx, change)
+	if err != nil {
+		return ca, err
+	}
+	if why := whyNotEnd(ca, moved, r.Revoke); why != "" {
+		return ca, control.Refusal{Text: why}
+	}
+	if r.Check {
+		return ca, nil
+	}
+	if change.AcceptsOld {
+		if err := o.end(change, "an operator has requested it"); err != nil {
+			return ca, err
+		}
+	}
+	for _, name := range r.Revoke { // otherwise the agents would warn before its end
+		if _, err := o.Cluster.ForgetCertificate(ctx, name); err != nil {
+			return ca, err
+		}
+	}
+	return ca, nil
+}
+
+// whyNotEnd returns why the old CA must stay, or "".
+func whyNotEnd(ca control.CA, moved, revoke []string) string {
+	if ca.ID == "" {
+		return "this node has no new CA: run quorumd ca replace first, and outside AWS, give each member the new file"
+	}
+	if i := slices.IndexFunc(revoke, func(name string) bool { return slices.Contains(moved, name) }); i >= 0 {
+		return revoke[i] + " already has a certificate of the new CA, so only another new CA can revoke it: omit it from --revoke"
+	}
+	if !ca.AcceptsOld {
+		return ""
+	}
+	if !ca.Reached(control.CAAcceptsOld) {
+		lines := []string{"the old CA must stay until each member presents certificates of the new one"}
+		for _, m := range ca.Behind(control.CAAcceptsOld) {
+			lines = append(lines, m.String())
+		}
+		return strings.Join(append(lines, "Check that each of them runs, has an agent of this release, and has the new CA. An agent needs up to a minute to notice it."), "\n")
+	}
+	left := slices.DeleteFunc(slices.Clone(ca.Applications), func(name string) bool { return slices.Contains(revoke, name) })
+	if len(left) == 0 {
+		return ""
+	}
+	var flags []string
+	for _, name := range ca.Applications {
+		flags = append(flags, "--revoke", name)
+	}
+	return "these applications still have a certificate of the old CA: " + strings.Join(left, ", ") +
+		"\nIssue a new one for each with 'quorumd certificate NAME'. If they are meant to lose their access, run: " + shell.Command("quorumd ca finish", flags...)
+}

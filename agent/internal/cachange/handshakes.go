@@ -1,0 +1,127 @@
+package cachange
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+const handshakeWithin = 3 * time.Second
+
+// port is one server of a member.
+type port struct {
+	set *certs.Set
+	url string
+	// withOld is the member's stage if this server presents the new CA's certificate, but has other CAs.
+	withOld control.CAStage
+}
+
+// stage connects to the port. With an error, the stage is unknown.
+func (o *Observer) stage(ctx context.Context, change issuer.Change, p port) (control.CAStage, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeWithin)
+	defer cancel()
+	h, err := p.set.Handshake(ctx, o.Dial, p.url)
+	switch {
+	case err != nil:
+		return control.CAUnknown, err
+	case !isServerOf(change.CA, h.Chain[0]):
+		return control.CAOldCertificate, nil
+	case h.Refused || !h.Complete:
+		return control.CAUnknown, fmt.Errorf("%s refuses this node's certificate", p.url)
+	case len(h.CAs) == 0:
+		return control.CAUnknown, fmt.Errorf("%s does not name the CAs that it accepts", p.url)
+	case len(h.CAs) != len(change.Accepted) || !h.Names(change.CA):
+		return p.withOld, nil
+	}
+	return control.CADone, nil
+}
+
+// isServerOf reports whether a CA has issued a certificate to a node. The certificate of an application is
+// only for a client.
+func isServerOf(ca, c *x509.Certificate) bool {
+	return c.CheckSignatureFrom(ca) == nil && slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
+}
+
+// stages connects to all members at the same time, and returns them sorted by name.
+func (o *Observer) stages(ctx context.Context, change issuer.Change, members []model.Member) []control.CAMember {
+	nodes, out := o.Nodes(), make([]control.CAMember, len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		var node Node
+		if n := slices.IndexFunc(nodes, func(n Node) bool { return n.Member == m.ID }); n >= 0 {
+			node = nodes[n]
+		}
+		wg.Go(func() {
+			stage, err := o.memberStage(ctx, change, m, node)
+			if out[i] = (control.CAMember{Name: cmp.Or(node.Name, m.Name, m.ID.String()), Stage: stage}); err != nil {
+				out[i].Error = err.Error()
+			}
+		})
+	}
+	wg.Wait()
+	slices.SortFunc(out, func(a, b control.CAMember) int { return cmp.Compare(a.Name, b.Name) })
+	return out
+}
+
+// memberStage returns the earliest stage among the ports of a member.
+func (o *Observer) memberStage(ctx context.Context, change issuer.Change, m model.Member, node Node) (control.CAStage, error) {
+	if len(m.ClientURLs) == 0 || len(m.PeerURLs) == 0 {
+		return control.CAUnknown, errors.New("its etcd has not started yet")
+	}
+	earliest := control.CADone
+	ports := []port{{o.Client, m.ClientURLs[0], control.CANeedsRestart}, {o.Peer, m.PeerURLs[0], control.CANeedsRestart}}
+	switch {
+	case node.Self && change.AcceptsOld:
+		earliest = control.CAAcceptsOld
+	case node.Self:
+	case node.AgentURL == "":
+		return control.CAUnknown, errors.New("the address of its agent is unknown")
+	default:
+		ports = append(ports, port{o.Peer, node.AgentURL, control.CAAcceptsOld})
+	}
+	for _, p := range ports {
+		stage, err := o.stage(ctx, change, p)
+		if err != nil {
+			return stage, err
+		}
+		if stage.Before(earliest) {
+			earliest = stage
+		}
+	}
+	return earliest, nil
+}
+
+// findEnded returns a node whose agent accepts only the new CA.
+func (o *Observer) findEnded(ctx context.Context, change issuer.Change) (name string, found bool) {
+	nodes := o.Nodes()
+	ended := make(chan string, len(nodes))
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		if n.AgentURL == "" {
+			continue
+		}
+		wg.Go(func() {
+			// An agent that does not respond proves nothing, so its error does not matter.
+			if stage, _ := o.stage(ctx, change, port{o.Peer, n.AgentURL, control.CAAcceptsOld}); stage == control.CADone {
+				ended <- n.Name
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	cancel()
+	close(ended)
+	name, found = <-ended
+	return name, found
+}
