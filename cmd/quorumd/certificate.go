@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,7 +36,7 @@ NAME is the common name of the certificate. If etcd's authentication is on, NAME
 user. Clients of etcd's HTTP gateway, such as Patroni, then need --gateway and a password. The
 application must also trust the CAs that --write-ca writes.
 
-quorumd cannot renew or revoke this certificate. On a member, the command saves its date in
+quorumd cannot renew this certificate, and only a new CA revokes it. On a member, the command saves its date in
 etcd, and 'quorumd status' warns before that date. The warning ends with a new certificate for
 NAME, or with --forget.
 
@@ -98,7 +100,7 @@ func (a *app) printCertificate(ctx context.Context, f certificateFlags) error {
 		return err
 	}
 	if f.writeCA != "" {
-		if err := os.WriteFile(f.writeCA, issued.CAs, 0o644); err != nil {
+		if err := os.WriteFile(f.writeCA, a.trustedCAs(ctx, f, issued), 0o644); err != nil {
 			return fmt.Errorf("--write-ca: %w", err)
 		}
 	}
@@ -112,12 +114,32 @@ func (a *app) printCertificate(ctx context.Context, f certificateFlags) error {
 	}
 	warn := issued.Expires.Add(-min(warnBeforeExpiry, time.Until(issued.Expires)/3))
 	// The certificate works without its date, and an operator may need it while etcd is down.
-	if err := a.noteCertificate(ctx, f.socket, control.Certificate{Name: f.app.Name, Warn: warn, Expires: issued.Expires}); err != nil {
+	if err := a.noteCertificate(ctx, f.socket, control.Certificate{Name: f.app.Name, Warn: warn, Expires: issued.Expires, CA: issued.CA}); err != nil {
 		a.ui.say("quorumd will not warn before that date: %s", clean(err.Error()))
 		return nil
 	}
 	a.ui.say("'quorumd status' warns from %s on.", warn.UTC().Format(expiryFormat))
 	return nil
+}
+
+// trustedCAs returns the CAs that an application must trust. They include a replaced CA unless this member
+// knows that no other one presents a certificate of it.
+func (a *app) trustedCAs(ctx context.Context, f certificateFlags, issued issuer.Issued) []byte {
+	onMember := f.parameter+f.caFile == ""
+	if len(issued.OldCAs) == 0 || onMember && a.haveLeftOldCA(ctx, f.socket, issued) {
+		return issued.CAs
+	}
+	a.ui.say("%s also has the old CA, because a member can still need it.", f.writeCA)
+	return slices.Concat(issued.CAs, issued.OldCAs)
+}
+
+func (a *app) haveLeftOldCA(ctx context.Context, socket string, issued issuer.Issued) bool {
+	file, _, _ := a.quietConfig().Certificates.Files()
+	if accepted, err := os.ReadFile(file); err == nil && bytes.Equal(accepted, issued.CAs) {
+		return true // this node has ended it
+	}
+	ca, err := control.NewClient(a.controlPath(socket)).CA(ctx)
+	return err == nil && ca.ID == issued.CA && ca.Reached(control.CAAcceptsOld)
 }
 
 const expiryFormat = "2006-01-02 15:04 MST"

@@ -93,6 +93,7 @@ Exit codes:
 	root.AddCommand(a.agentCommand(), a.statusCommand(), a.healthCommand(), a.doctorCommand(), a.configCommand(), a.lockCommand(), a.rebootCommand(), a.restartCommand(), a.defragCommand(), a.bootstrapCommand(), a.forceElectionCommand(), a.backupCommand(), a.certificateCommand(), a.cloudConfigCommand(), a.waitLeaveCommand(), a.guardCommand(), a.explainCommand(), a.versionCommand())
 	root.AddCommand(a.initCommand(), a.recoverCommand(), a.restoreCommand(), a.rebuildCommand(), copyDatabaseCommand())
 	root.AddCommand(a.pauseCommand(), a.resumeCommand(), a.verifyCommand(), a.rejoinCommand(), a.removeCommand(), a.forgetCommand())
+	root.AddCommand(a.caCommand())
 	root.AddCommand(a.manualCommand())
 	root.SetFlagErrorFunc(suggestFlag)
 	unifyFlags(root)

@@ -96,6 +96,10 @@ func (r recording) addMachines(t *testing.T, b build) {
 	for _, name := range []string{"init.json", "quorumd.yaml", "ca.pem"} {
 		r["stored/init-machines/"+name] = must(os.ReadFile(filepath.Join(dir, name)))(t)
 	}
+	if _, err := b.run(t, "ca", "status", "--help"); err == nil { // earlier releases lack the command
+		must(b.run(t, "ca", "replace", "--dir", dir))(t)
+		r["stored/replaced-ca.pem"] = must(os.ReadFile(filepath.Join(dir, "ca.pem")))(t)
+	}
 }
 
 // keyInLog is written after the last snapshot of log.zip, so only the stored log has it.

@@ -46,6 +46,8 @@ var readers = map[string]func(t *testing.T, path string){
 	"init-aws":      opensDeployment,
 	"init-machines": opensDeployment,
 	"log.zip":       opensLog,
+
+	"replaced-ca.pem": opensCA,
 }
 
 // TestStored checks that this checkout opens everything that a release has stored, and loses nothing.
