@@ -77,6 +77,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*member.U
 	unit.Machine = func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }
 	all.Certs = n.certs.CheckMember(all.Certs, n.cfg.Certificates.CA != "", unit)
 	all.Presented = &member.Presented{Sets: n.certs, Address: p.address, IsLocal: static.IsLocal}
+	unit.OtherChanges = (&member.LoadedCAs{Sets: n.certs, Unit: unit}).Pending
 	all.States, all.Unit, all.PortTaken, all.JoinCheck = unit, unit, unit.PortTaken, unit
 	all.Storage = &member.Storage{Store: n.store, Dirs: unit.Dirs(), Self: unit.Self.Instance}
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
