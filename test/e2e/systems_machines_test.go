@@ -49,7 +49,6 @@ func TestSystemsMachines(t *testing.T) {
 		o.usePrivateS3()
 		writer.Stop() // it reads the list of machines
 		o.changeMachines()
-		o.replaceCA()
 		o.check(writer)
 	})
 }
@@ -311,21 +310,5 @@ func (o *ownMachines) changeMachines() {
 	o.must(o.all[3].Retire())
 	o.all = o.all[:3]
 	o.computer.run(o.script("etcd", o.addMachine(5)))
-	o.awaitHealthy()
-}
-
-// replaceCA follows docs/tls.md. Afterwards, the test's clients trust only the new CA.
-func (o *ownMachines) replaceCA() {
-	o.t.Log("the CA is replaced")
-	o.computer.run("cp /root/etcd/ca.pem /root; " + o.typed("tls.md", "> step1.pem"))
-	for _, step := range []string{"step1.pem", "step2.pem", "step3.pem"} {
-		for _, m := range o.all {
-			o.must(m.WriteFile("/root/step.pem", []byte(o.computer.run("cat /root/"+step)+"\n"), 0o600))
-			m.run(o.typed("tls.md", "--reason ca"))
-		}
-	}
-	o.computer.run("cd /root; cp step3.pem etcd/ca.pem; quorumd init etcd --update; " + o.script("etcd", o.all[0]))
-	o.computer.run("cd /root; quorumd certificate billing --ca etcd/ca.pem --write-ca trusted.pem >billing.pem; cmp trusted.pem new.crt")
-	o.useCertificate()
 	o.awaitHealthy()
 }

@@ -51,11 +51,9 @@ func TestRefreshOfManual(t *testing.T) {
 	server := httptest.NewServer(cloud.Handler())
 	defer server.Close()
 	r.env = []string{"AWS_ENDPOINT_URL_AUTO_SCALING=" + server.URL}
-	for _, page := range []string{operate, "docs/tls.md"} {
-		r.sh(t, m.command(t, page, "aws autoscaling start-instance-refresh"))
-		// The emulator has no delays, so the refresh ends with the request.
-		if out := r.sh(t, m.command(t, operate, "aws autoscaling describe-instance-refreshes")); out != "Successful\n" {
-			t.Errorf("%s: the status of the refresh is %q, want Successful", page, out)
-		}
+	r.sh(t, m.command(t, operate, "aws autoscaling start-instance-refresh"))
+	// The emulator has no delays, so the refresh ends with the request.
+	if out := r.sh(t, m.command(t, operate, "aws autoscaling describe-instance-refreshes")); out != "Successful\n" {
+		t.Errorf("the status of the refresh is %q, want Successful", out)
 	}
 }

@@ -4,6 +4,7 @@ package processhosts
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -41,7 +42,8 @@ type Fleet struct {
 	isolated sync.Map // the portSet of each isolated group, by name
 
 	ca      *authorities
-	front   *http.Server // proxy in front of AWS, if Config.Answered is set
+	ownTLS  atomic.Pointer[tls.Config] // see UseClientTLS
+	front   *http.Server               // proxy in front of AWS, if Config.Answered is set
 	serving sync.WaitGroup
 	cut     atomic.Bool // whether the links are cut
 

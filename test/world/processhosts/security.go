@@ -3,8 +3,10 @@
 package processhosts
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -209,7 +211,41 @@ func scheme(secure bool) string {
 }
 
 // clientTLS returns the TLS configuration of the test's own clients.
-func (f *Fleet) clientTLS() *tls.Config { return testca.Client(f.cfg.Security.User, f.authorities) }
+func (f *Fleet) clientTLS() *tls.Config {
+	usual := testca.Client(f.cfg.Security.User, f.authorities)
+	current := func() *tls.Config { return cmp.Or(f.ownTLS.Load(), usual) }
+	cfg := usual.Clone()
+	cfg.VerifyConnection = func(cs tls.ConnectionState) error { return current().VerifyConnection(cs) }
+	cfg.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return current().GetClientCertificate(r)
+	}
+	return cfg
+}
+
+// UseClientTLS makes all of the test's clients behave like an application from their next connection on. They
+// trust only the given CAs, and read their certificate with its key from a file for each connection.
+func (f *Fleet) UseClientTLS(cas []byte, pairFile string) {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(cas)
+	f.ownTLS.Store(&tls.Config{
+		VerifyConnection: func(cs tls.ConnectionState) error {
+			opts := x509.VerifyOptions{Roots: roots, DNSName: cs.ServerName, Intermediates: x509.NewCertPool()}
+			for _, c := range cs.PeerCertificates[1:] {
+				opts.Intermediates.AddCert(c)
+			}
+			_, err := cs.PeerCertificates[0].Verify(opts)
+			return err
+		},
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			data, err := os.ReadFile(pairFile)
+			if err != nil {
+				return nil, err
+			}
+			pair, err := tls.X509KeyPair(data, data)
+			return &pair, err
+		},
+	})
+}
 
 // Client returns a client for this fleet's etcd. If Config.Security requires them, the client uses
 // a certificate and a password. The caller must close the client.
