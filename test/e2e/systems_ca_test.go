@@ -22,6 +22,7 @@ func TestSystemsCA(t *testing.T) {
 	pair := o.reloadCertificate()
 	writer := o.startWriter("ca/")
 	o.replaceStolenCA(pair)
+	o.replaceMachineAfterCA()
 	o.awaitHealthy()
 	o.check(writer)
 	t.Logf("%d writes have failed, and the longest pause was %s", writer.Failed(), writer.LongestStall())
@@ -44,9 +45,6 @@ func (o *ownMachines) replaceStolenCA(pair *atomic.Pointer[tls.Certificate]) {
 	a, b := o.all[0], o.all[1]
 	o.computer.run("cd /root; cp -a etcd stolen; cp trusted.pem old-ca.pem; quorumd certificate root --ca stolen/ca.pem >thief.pem")
 	a.run("quorumd certificate reports >/dev/null")
-	curl := func(m *plainMachine, cert, ca string) string {
-		return fmt.Sprintf("curl -sSf --cacert /root/%s --cert /root/%s https://%s:2379/version", ca, cert, m.Addr())
-	}
 
 	before := o.etcdRuns()
 	o.said(o.computer.run(o.typed(tlsPage, "ca replace --dir")))
@@ -63,7 +61,7 @@ func (o *ownMachines) replaceStolenCA(pair *atomic.Pointer[tls.Certificate]) {
 	o.must(err)
 	pair.Store(&next)
 	o.computer.refuses("cd /root; openssl verify -CAfile trusted.pem thief.pem", "unable to get local issuer")
-	o.computer.run(curl(a, "thief.pem", "old-ca.pem"))
+	o.computer.run(curlWith(a, "thief.pem", "old-ca.pem"))
 	o.t.Log(b.run("quorumd ca status"))
 	o.show(b)
 
@@ -73,7 +71,16 @@ func (o *ownMachines) replaceStolenCA(pair *atomic.Pointer[tls.Certificate]) {
 	o.said(out)
 	code := out[strings.LastIndexByte(out, ' ')+1:]
 	o.said(o.computer.run(strings.ReplaceAll(o.typed(tlsPage, "5f3a9c1e --dir"), "5f3a9c1e", code)))
+	o.computer.refuses(curlWith(a, "thief.pem", "trusted.pem"), "curl: (5")
+}
 
+// curlWith returns a command that reads etcd with files of the operator's computer.
+func curlWith(m *plainMachine, cert, ca string) string {
+	return fmt.Sprintf("curl -sSf --cacert /root/%s --cert /root/%s https://%s:2379/version", ca, cert, m.Addr())
+}
+
+func (o *ownMachines) replaceMachineAfterCA() {
+	a, b := o.all[0], o.all[1]
 	o.t.Log("a machine gets the last script, and another one is replaced")
 	o.computer.run(o.script("etcd", a))
 	a.run("grep -q 'BEGIN PRIVATE KEY' /etc/quorumd/ca.pem.old-* && ! grep -q REPLACED /etc/quorumd/ca.pem")
@@ -83,8 +90,8 @@ func (o *ownMachines) replaceStolenCA(pair *atomic.Pointer[tls.Certificate]) {
 	o.computer.run(o.script("etcd", o.addMachine(3)))
 	o.awaitHealthy()
 	for _, m := range o.all {
-		o.computer.run(curl(m, "billing.pem", "old-ca.pem") + " && " + curl(m, "billing.pem", "trusted.pem"))
-		o.computer.refuses(curl(m, "thief.pem", "trusted.pem"), "curl: (5")
+		o.computer.run(curlWith(m, "billing.pem", "old-ca.pem") + " && " + curlWith(m, "billing.pem", "trusted.pem"))
+		o.computer.refuses(curlWith(m, "thief.pem", "trusted.pem"), "curl: (5")
 	}
 }
 

@@ -27,6 +27,7 @@ func TestSystemsChange(t *testing.T) {
 	o.edits = []string{"--ssh-key", o.offerVersion(first) + " --ssh-key"}
 	o.create()
 	o.awaitServed()
+	pair := o.reloadCertificate()
 	writer := o.startWriter("change/")
 	for _, stage := range []struct {
 		name string
@@ -39,6 +40,7 @@ func TestSystemsChange(t *testing.T) {
 		{"programs", o.installFailingProgram},
 		{"bad-value", o.setRefusedValue},
 		{"setting", o.setValue},
+		{"ca", func() { o.replaceStolenCA(pair) }},
 	} {
 		if !selected(stage.name) {
 			continue
