@@ -30,7 +30,7 @@ func (c *Client) Revision(ctx context.Context) (model.ClusterID, int64, error) {
 }
 
 // Room returns how many more bytes fit below the quota of the member that responds first. known is false if
-// no member has told its quota.
+// no member has told its quota. Nothing fits during the alarm NOSPACE.
 func (c *Client) Room(ctx context.Context) (room int64, known bool) {
 	h, _, err := read(ctx, c, func(ctx context.Context, e *endpoint) (h model.Health, err error) {
 		st, err := e.maint.Status(ctx, e.url)
@@ -40,6 +40,9 @@ func (c *Client) Room(ctx context.Context) (room int64, known bool) {
 		}
 		return h, err
 	})
+	if h.ReadOnly {
+		return 0, true
+	}
 	return h.Quota - h.DBInUse, err == nil && h.Quota > 0
 }
 

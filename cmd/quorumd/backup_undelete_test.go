@@ -150,14 +150,19 @@ func TestUndelete(t *testing.T) {
 func TestUndeleteWithoutSpace(t *testing.T) {
 	t.Parallel()
 	l, ctx := newUndeleteLab(t, 1, "--quota-backend-bytes=2000000"), t.Context()
-	l.put("/large", strings.Repeat("x", 1e6))
+	for i := range 100 { // etcd writes a page with one large value again for each neighbor, which doubles the size for a moment
+		l.put(fmt.Sprint("/large/", i), strings.Repeat("x", 1e4))
+	}
 	l.put("/small", "")
 	l.backUpAndDelete()
-	l.undelete(ctx, nil, "--yes --match /large", exitFailed, "no key was written: the keys need about 1.3 MB")
-	if _, err := l.client.Put(ctx, "/too-much", strings.Repeat("x", 14e5)); err == nil {
-		t.Fatal("the database is not full")
+	l.undelete(ctx, nil, "--yes --match /large/*", exitFailed, "no key was written: the keys need about 1.3 MB")
+	fill := func() {
+		if _, err := l.client.Put(ctx, "/too-much", strings.Repeat("x", 14e5)); err == nil {
+			t.Error("the database is not full")
+		}
 	}
-	l.undelete(ctx, nil, "--yes --match /small", exitFailed, "database is full", "has written 0 of 1 key")
+	l.undelete(ctx, typist{"yes\n", fill}, "--match /small", exitFailed, "database is full", "has written 0 of 1 key")
+	l.undelete(ctx, nil, "--yes --match /small", exitFailed, "no key was written: etcd's database is full")
 }
 
 func TestUndeleteWithoutPermission(t *testing.T) {

@@ -111,6 +111,8 @@ func sizeOf(keys []rebuild.Key) (size int64) {
 
 const makeRoom = "free space in it, or raise etcd.quota; for the steps, run: quorumd explain " + model.WarnNearQuota
 
+var errFull = errors.New("etcd's database is full: " + makeRoom)
+
 // checkRoom returns an error if keys would fill the database, because etcd then refuses the writes of all clients.
 func (j Job) checkRoom(ctx context.Context, keys []rebuild.Key) error {
 	if len(keys) == 0 {
@@ -118,10 +120,14 @@ func (j Job) checkRoom(ctx context.Context, keys []rebuild.Key) error {
 	}
 	const perKey = 64                                        // for its revisions
 	need := (sizeOf(keys) + perKey*int64(len(keys))) * 5 / 4 // etcd does not fill its pages
-	if room, known := j.Client.Room(ctx); known && need > room {
-		return fmt.Errorf("the keys need about %s, but etcd's database has only %s left: %s", model.Megabytes(need), model.Megabytes(max(0, room)), makeRoom)
+	room, known := j.Client.Room(ctx)
+	switch {
+	case !known || need <= room:
+		return nil
+	case room <= 0:
+		return errFull
 	}
-	return nil
+	return fmt.Errorf("the keys need about %s, but etcd's database has only %s left: %s", model.Megabytes(need), model.Megabytes(room), makeRoom)
 }
 
 // Result counts what [Plan.Write] has done.
@@ -204,7 +210,7 @@ func (j Job) explain(verb string, k rebuild.Key, err error) error {
 		return fmt.Errorf("etcd's user %q may not %s the key %s: it needs a role with the permission readwrite for the keys, or the role root; to grant that, run: %s root",
 			j.User, verb, key, shell.Command("etcdctl user grant-role", j.User))
 	case errors.Is(err, rpctypes.ErrNoSpace):
-		return errors.New("etcd's database is full: " + makeRoom)
+		return errFull
 	case errors.Is(err, rpctypes.ErrRequestTooLarge):
 		return fmt.Errorf("the key %s with %d bytes is too large for etcd: raise ETCD_MAX_REQUEST_BYTES, or choose patterns without this key", key, k.Size)
 	}
