@@ -180,6 +180,9 @@ type NetworkSigns struct {
 	// RoundTrip and Loss are those of the best connection. If even that is bad, the cause is near this node.
 	RoundTrip Sign[time.Duration]
 	Loss      Sign[float64]
+	// LossTo has the loss of each connection that has any. A node cannot count the packets that do not reach it,
+	// but the other nodes can.
+	LossTo map[InstanceID]float64
 	// LosesLarge are the nodes that small packets reach, but packets of the full size do not, sorted. The usual
 	// cause is a wrong MTU.
 	LosesLarge []InstanceID

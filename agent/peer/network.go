@@ -43,7 +43,11 @@ func (n *Network) Sample(ctx context.Context, s *vitals.Sample, hosts map[model.
 	if len(n.losses) > 0 || n.send.Due(largeEvery) {
 		n.send.Start(func() []model.InstanceID { return n.sendLarge(context.WithoutCancel(ctx), hosts) })
 	}
-	s.Paths = n.Meter.Paths()
+	byAddress := n.Meter.Paths()
+	s.Paths = make(map[model.InstanceID]vitals.Path, len(hosts))
+	for id, host := range hosts {
+		s.Paths[id] = byAddress[n.address(host)]
+	}
 	for id, count := range n.losses {
 		if count >= largeLosses {
 			s.LosesLarge = append(s.LosesLarge, id)
@@ -52,13 +56,22 @@ func (n *Network) Sample(ctx context.Context, s *vitals.Sample, hosts map[model.
 	slices.Sort(s.LosesLarge)
 }
 
+// address returns the host and the port of an agent, or "" if its URL is invalid.
+func (n *Network) address(host string) string {
+	u, err := url.Parse(n.URL(host))
+	if err != nil {
+		return ""
+	}
+	return u.Host
+}
+
 // sendLarge returns the nodes that a large packet does not reach.
 func (n *Network) sendLarge(ctx context.Context, hosts map[model.InstanceID]string) (lost []model.InstanceID) {
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for id, host := range hosts {
 		all.Go(func() {
-			if u, err := url.Parse(n.URL(host)); err == nil && packets.LosesLarge(ctx, u.Host) {
+			if packets.LosesLarge(ctx, n.address(host)) {
 				mu.Lock()
 				defer mu.Unlock()
 				lost = append(lost, id)

@@ -36,9 +36,10 @@ type Vitals struct {
 	MemoryWait    *float64 `json:"memory_wait,omitempty"`
 	MemoryLimit   int64    `json:"memory_limit,omitempty"`
 
-	RoundTripSeconds *float64           `json:"round_trip_seconds,omitempty"`
-	Loss             *float64           `json:"loss,omitempty"`
-	LosesLarge       []model.InstanceID `json:"loses_large,omitempty"`
+	RoundTripSeconds *float64                     `json:"round_trip_seconds,omitempty"`
+	Loss             *float64                     `json:"loss,omitempty"`
+	LossTo           map[model.InstanceID]float64 `json:"loss_to,omitempty"`
+	LosesLarge       []model.InstanceID           `json:"loses_large,omitempty"`
 }
 
 // Room is a number of bytes or inodes.
@@ -109,7 +110,8 @@ func fromVitals(v model.Vitals, age time.Duration) *Vitals {
 		Accepts: fromSign(v.Accepts, unchanged), RefusesSeconds: v.RefusesFor.Seconds(),
 		FrozenSeconds: p.FrozenFor.Seconds(), Throttled: fromSign(p.Throttled, unchanged), CPUWait: fromSign(p.CPUWait, unchanged),
 		MemoryWait: fromSign(p.MemoryWait, unchanged), MemoryLimit: p.MemoryLimit,
-		RoundTripSeconds: fromSign(v.Network.RoundTrip, time.Duration.Seconds), Loss: fromSign(v.Network.Loss, unchanged), LosesLarge: v.Network.LosesLarge,
+		RoundTripSeconds: fromSign(v.Network.RoundTrip, time.Duration.Seconds), Loss: fromSign(v.Network.Loss, unchanged),
+		LossTo: v.Network.LossTo, LosesLarge: v.Network.LosesLarge,
 	}
 }
 
@@ -148,6 +150,12 @@ func (s Status) vitals() *model.VitalsReport {
 	for _, id := range w.LosesLarge[:min(len(w.LosesLarge), maxNodes)] {
 		if id.ValidName() {
 			v.Network.LosesLarge = append(v.Network.LosesLarge, id)
+		}
+	}
+	if len(w.LossTo) > 0 && len(w.LossTo) <= maxNodes {
+		v.Network.LossTo = map[model.InstanceID]float64{}
+		for id, loss := range w.LossTo {
+			v.Network.LossTo[id] = share(loss)
 		}
 	}
 	return &model.VitalsReport{Vitals: v, Age: span(s.AgeSeconds + w.AgeSeconds)}

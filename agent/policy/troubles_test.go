@@ -94,6 +94,11 @@ func TestTroubleReadsTheSame(t *testing.T) {
 		model.WarnLowDiskSpace: func(s *scene, id model.InstanceID) {
 			s.changeSigns(id, func(v *model.Vitals) { v.Disk.Write = model.WriteNoSpace })
 		},
+		model.WarnPacketLoss: func(s *scene, id model.InstanceID) { // only packets to the node are lost
+			for _, other := range slices.DeleteFunc([]model.InstanceID{"i-1", "i-2", "i-3"}, func(o model.InstanceID) bool { return o == id }) {
+				s.changeSigns(other, func(v *model.Vitals) { v.Network.LossTo = map[model.InstanceID]float64{id: 0.25} })
+			}
+		},
 		model.WarnClockWrong: func(s *scene, id model.InstanceID) {
 			if s.clocks(0, -time.Hour); id == "i-1" {
 				s.clocks(time.Hour, time.Hour)
@@ -153,6 +158,9 @@ func TestNoFalseAlarm(t *testing.T) {
 		"a short failure of the network": {time.Minute, func(s *scene) {
 			s.thirdHas(func(v *model.Vitals) { v.Network.Loss = model.Measured(0.5) })
 		}},
+		"loss that only one node has to another": {time.Hour, func(s *scene) {
+			s.thirdHas(func(v *model.Vitals) { v.Network.LossTo = map[model.InstanceID]float64{"i-2": 0.5} })
+		}},
 		"a corrected start": {time.Second, func(s *scene) {
 			s.thirdHas(func(v *model.Vitals) {
 				v.Exits = model.Exits{FailedStarts: 9, Last: model.Exit{Cause: model.ExitPortTaken}, Ago: 12 * time.Second}
@@ -175,6 +183,19 @@ func TestNoFalseAlarm(t *testing.T) {
 		if d := s.after(c.lasts); d.Summary.State != model.ClusterOK || d.Summary.Kind != model.StepNothing || d.Warnings != nil {
 			t.Errorf("%s: got %q, the advice %q and the warnings %v", name, d.Summary.Text(), d.Summary.Do, d.Warnings)
 		}
+	}
+}
+
+// TestTroubleDoesNotComeAndGo has a member that fails only some of its probes.
+func TestTroubleDoesNotComeAndGo(t *testing.T) {
+	s := &scene{newVerifying(steady())}
+	s.thirdHas(func(v *model.Vitals) { v.Network.Loss = model.Measured(0.25) })
+	s.thirdIs(know.KnowsLeader)
+	s.lasts(20 * time.Second)
+	s.state, _ = Next(s.cfg, s.state, s.view)
+	changeHealth(&s.view, func(h *model.Health) { h.Serves = true }, 3)
+	if _, d := Next(s.cfg, s.state, s.view); !slices.Contains(warningNames(d), model.WarnPacketLoss) {
+		t.Errorf("got the warnings %v after one good probe, want %s", d.Warnings, model.WarnPacketLoss)
 	}
 }
 

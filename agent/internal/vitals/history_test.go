@@ -25,7 +25,7 @@ func TestSyncs(t *testing.T) {
 	const slow, fast = 400 * time.Millisecond, time.Millisecond
 	n := strings.Repeat
 	// f and s are fast and slow syncs of etcd, and d is a slow one during a defragmentation. F and S are those of the
-	// agent, while etcd is idle.
+	// agent, while etcd is idle. ? is a fast one of the agent, while etcd's metrics time out.
 	for _, tt := range []struct {
 		name, samples string
 		time, slowFor time.Duration
@@ -37,12 +37,16 @@ func TestSyncs(t *testing.T) {
 		{"a defragmentation", n("f", 12) + n("d", 30), 0, 0},
 		{"an idle disk", n("S", 13), slow, time.Minute},
 		{"a limit for etcd alone, and few writes", "f" + n("sFF", 5), slow, time.Minute},
+		{"a slow etcd without metrics", "f" + n("s", 5) + n("?", 9), slow, 20 * time.Second},
+		{"a slow etcd without metrics for long", "f" + n("s", 5) + n("?", 20), 0, 0},
+		{"an etcd that never has metrics", n("?", 5), fast, 0},
 		{"too few samples", "fss", 0, 0},
 		{"no samples for a minute", n("s", 20) + n("-", 13), 0, 0},
 	} {
 		got := play(tt.samples, func(s *Sample, letter rune) {
-			took := map[rune]time.Duration{'f': fast, 'F': fast, 's': slow, 'S': slow, 'd': slow}[letter]
-			s.Planned, s.OwnSync = letter == 'd', model.Sign[time.Duration]{Value: took, Known: letter == 'F' || letter == 'S'}
+			took := map[rune]time.Duration{'f': fast, 'F': fast, '?': fast, 's': slow, 'S': slow, 'd': slow}[letter]
+			s.Planned, s.OwnSync = letter == 'd', model.Sign[time.Duration]{Value: took, Known: strings.ContainsRune("FS?", letter)}
+			s.Etcd.Known = letter != '?'
 			if strings.ContainsRune("fsd", letter) {
 				s.Etcd.Value.Syncs += 10
 				s.Etcd.Value.SyncTime += 10 * took
@@ -137,10 +141,30 @@ func TestBestPath(t *testing.T) {
 	for resentToB, want := range map[uint64]float64{0: 0, 1: 0.2} {
 		got := play(strings.Repeat(".", 30), func(s *Sample, _ rune) {
 			a, b := s.Paths["a"], s.Paths["b"]
-			s.Paths = map[string]Path{"a": {a.Sent + 5, a.Resent + 2, time.Second}, "b": {b.Sent + 5, b.Resent + resentToB, time.Millisecond}, "dead": {}}
+			s.Paths = map[model.InstanceID]Path{"a": {a.Sent + 5, a.Resent + 2, time.Second}, "b": {b.Sent + 5, b.Resent + resentToB, time.Millisecond}, "dead": {}}
 		}).Network
 		if got.Loss != model.Measured(want) || got.RoundTrip != model.Measured(time.Millisecond) {
 			t.Errorf("got %+v, want the loss %g and a round trip of 1 ms", got, want)
+		}
+	}
+}
+
+func TestLossOfOnePath(t *testing.T) {
+	// Each sample has four packets. x loses one of them, and X all.
+	good := strings.Repeat(".", 30)
+	for samples, want := range map[string]float64{
+		good:             0,
+		good + "xxxxxx":  0.25,
+		good + "XX..x..": 0, // a machine has died and returned
+		"xxxxxx" + good:  0,
+	} {
+		got := play(samples, func(s *Sample, letter rune) {
+			a, b := s.Paths["a"], s.Paths["b"]
+			lost := map[rune]uint64{'x': 1, 'X': 4}[letter]
+			s.Paths = map[model.InstanceID]Path{"a": {Sent: a.Sent + 4, Resent: a.Resent + lost}, "b": {Sent: b.Sent + 4}}
+		}).Network
+		if got.LossTo["a"] != want || got.Loss != model.Measured(0.0) {
+			t.Errorf("%s: got %+v, want the loss %g, and only to a", samples, got, want)
 		}
 	}
 }

@@ -34,8 +34,8 @@ type Sample struct {
 	Files   model.Sign[model.OpenFiles]
 	Accepts model.Sign[bool]
 	Process Process
-	// Paths are the connections to the other agents, by address.
-	Paths      map[string]Path
+	// Paths are the connections to the other agents.
+	Paths      map[model.InstanceID]Path
 	LosesLarge []model.InstanceID
 }
 

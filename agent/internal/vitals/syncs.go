@@ -21,6 +21,7 @@ const (
 type syncs struct {
 	counters model.Sign[Counters] // the last known ones
 	etcdAt   time.Time            // when etcd last had a sample
+	etcdSlow bool                 // whether that sample was slow
 	samples  window[time.Duration]
 	// firstSlow and lastSlow are the ends of the present slow period, or zero. fast counts the samples after it.
 	firstSlow, lastSlow time.Time
@@ -30,8 +31,8 @@ type syncs struct {
 func (h *syncs) add(s Sample) model.SyncSigns {
 	took := h.ofEtcd(s)
 	if took.Known {
-		h.etcdAt = s.At
-	} else if s.At.Sub(h.etcdAt) >= idleAfter {
+		h.etcdAt, h.etcdSlow = s.At, took.Value > model.SlowSync
+	} else if h.acceptsOwn(s) {
 		took = s.OwnSync
 	}
 	if took.Known && !s.Planned {
@@ -46,6 +47,13 @@ func (h *syncs) add(s Sample) model.SyncSigns {
 		out.SlowFor = h.lastSlow.Sub(h.firstSlow)
 	}
 	return out
+}
+
+// acceptsOwn reports whether the agent's own sync can stand for etcd's. A slow etcd often serves its metrics too
+// late. It is not idle then, and a fast sync of the agent does not show that it has recovered.
+func (h *syncs) acceptsOwn(s Sample) bool {
+	isUnproven := h.etcdSlow && !s.Etcd.Known && s.OwnSync.Value <= model.SlowSync
+	return s.At.Sub(h.etcdAt) >= idleAfter && !isUnproven
 }
 
 // ofEtcd returns the mean of etcd's syncs since its last counters.

@@ -96,7 +96,12 @@ func (s *survey) lasts(k *kind, n *node) bool {
 	}
 	key := model.NodeTrouble{Kind: k.name, Node: n.id}
 	s.since[key] = know.TrackSince(s.State.TroubleSince[key], s.Now, true)
-	return s.Reached(s.since[key].Add(k.after(s, n)))
+	if !s.Reached(s.since[key].Add(k.after(s, n))) {
+		return false
+	}
+	// The wait can grow when the member serves again. The trouble must not vanish for the rest of it.
+	s.since[key] = model.FirstOf(s.since[key], s.Now.Add(-whileServing))
+	return true
 }
 
 // voters returns the voters whose nodes are known, sorted by name, so that all agents choose the same one.

@@ -68,11 +68,13 @@ var kinds = []kind{
 	{name: "ClockWrong", effect: know.Accompanies, reason: model.WarnClockWrong, warns: true, cause: wrongClock, step: setClock, after: untilClockIsSet},
 }
 
+const whileServing = 70 * time.Second
+
 // unlessDown is for a share of the last minute. One short event keeps it high for that minute, so it must last
 // longer, unless it explains why the member does not serve.
 func unlessDown(_ *survey, n *node) time.Duration {
 	if n.serves {
-		return 70 * time.Second
+		return whileServing
 	}
 	return 15 * time.Second
 }

@@ -13,11 +13,26 @@ import (
 func hasNetworkSigns(s *survey, n *node) bool { return s.others(n, reports) > 0 }
 
 func losesPackets(s *survey, n *node) string {
-	loss := n.Network.Loss
-	if !loss.Known || loss.Value < model.HighLoss || !hasNetworkSigns(s, n) {
+	loss := max(n.Network.Loss.Value, lossOnTheWayTo(s, n))
+	if loss < model.HighLoss || !hasNetworkSigns(s, n) {
 		return ""
 	}
-	return fmt.Sprintf("the network of %s loses about %d %% of the packets", n.name, percent(loss.Value))
+	return fmt.Sprintf("the network of %s loses about %d %% of the packets", n.name, percent(loss))
+}
+
+// lossOnTheWayTo returns the mean loss that the other voters have on their connections to n. It is 0 unless most
+// of them have a high one, and at least two, because the loss of one can begin at its own end.
+func lossOnTheWayTo(s *survey, n *node) float64 {
+	sum, witnesses := 0.0, 0
+	for i := range s.nodes {
+		if loss := s.nodes[i].Network.LossTo[n.id]; loss >= model.HighLoss {
+			sum, witnesses = sum+loss, witnesses+1
+		}
+	}
+	if witnesses < max(2, model.Quorum(len(s.nodes)-1)) {
+		return 0
+	}
+	return sum / float64(witnesses)
 }
 
 func slowNetwork(s *survey, n *node) string {
