@@ -32,7 +32,7 @@ func NewClient(set *certs.Set) *http.Client { return NewMeteredClient(set, new(p
 
 // NewMeteredClient is like [NewClient], and lets a meter count the packets.
 func NewMeteredClient(set *certs.Set, meter *packets.Meter) *http.Client {
-	d := &dialer{net: net.Dialer{Timeout: dialTimeout}, meter: meter, certs: set}
+	d := &dialer{net: net.Dialer{Timeout: dialTimeout, Control: packets.KeepSmall}, meter: meter, certs: set}
 	http1 := new(http.Protocols)
 	http1.SetHTTP1(true)
 	return &http.Client{

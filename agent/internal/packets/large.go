@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,7 +20,17 @@ const (
 	ackWithin = 1500 * time.Millisecond
 	// maxPacket is the size of a jumbo frame. Only the loopback device has larger packets.
 	maxPacket = 9000
+	// smallPayload leaves room for headers and tunnels below 1280 bytes, the smallest MTU of IPv6.
+	smallPayload = 1024
 )
+
+// KeepSmall is a Control function for a [net.Dialer]. It makes both ends of the connection send only small packets,
+// so that a node with a wrong MTU still learns from the others what is wrong with it.
+func KeepSmall(_, _ string, conn syscall.RawConn) error {
+	return conn.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, smallPayload) // the connection also works without it
+	})
+}
 
 // LosesLarge reports whether small packets reach a TCP port, but one of the full size does not. It returns
 // false if that is unknown.
