@@ -67,7 +67,7 @@ func (c *Conn) Stop(ctx context.Context, unit string) error {
 		if err == nil && st.Stopped() && (st.JobID == 0 || int(st.JobID) != job) {
 			return nil
 		}
-		if werr := c.pause(ctx, sub); werr != nil {
+		if _, werr := c.pause(ctx, sub); werr != nil {
 			if err == nil {
 				err = fmt.Errorf("%w while the unit is %s (%s)", werr, st.ActiveState, st.SubState)
 			}

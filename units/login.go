@@ -156,7 +156,7 @@ func (c *Conn) WatchLogin(ctx context.Context, poke func()) error {
 	defer release()
 	for {
 		poke()
-		if err := c.pause(ctx, sub); err != nil {
+		if _, err := c.pause(ctx, sub); err != nil {
 			return err
 		}
 	}

@@ -25,28 +25,38 @@ var ErrNoUnit = errors.New("unit does not exist")
 
 // Service reads the command of a unit. It returns ErrNoUnit if the unit does not exist.
 func (c *Conn) Service(ctx context.Context, unit string) (Service, error) {
+	_, service, err := c.StateAndService(ctx, unit)
+	return service, err
+}
+
+// StateAndService is like [Conn.Service], and also returns the unit's state from the same read.
+func (c *Conn) StateAndService(ctx context.Context, unit string) (UnitState, Service, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.CallTimeout)
 	defer cancel()
 	s, err := c.session(ctx)
 	if err != nil {
-		return Service{}, fmt.Errorf("read command of %s: %w", unit, err)
+		return UnitState{}, Service{}, fmt.Errorf("read command of %s: %w", unit, err)
 	}
 	props, err := s.properties(ctx, unit)
 	if load, _ := props["LoadState"].(string); isNoSuchUnit(err) || err == nil && load == LoadStateNotFound {
 		err = ErrNoUnit
 	}
+	var state UnitState
+	if err == nil {
+		state, err = parseState(unit, props)
+	}
 	if err != nil {
-		return Service{}, fmt.Errorf("read command of %s: %w", unit, err)
+		return UnitState{}, Service{}, fmt.Errorf("read command of %s: %w", unit, err)
 	}
 	// These are the variables of DefaultEnvironment= and of "systemctl set-environment".
 	var common []string
 	err = c.callService(ctx, busCall{"org.freedesktop.systemd1", "/org/freedesktop/systemd1", "org.freedesktop.DBus.Properties.Get", []any{managerInterface, "Environment"}}, &common)
 	if err != nil {
-		return Service{}, fmt.Errorf("read environment of %s: %w", unit, err)
+		return UnitState{}, Service{}, fmt.Errorf("read environment of %s: %w", unit, err)
 	}
 	service := parseService(props)
 	service.Environment = append(common, service.Environment...)
-	return service, nil
+	return state, service, nil
 }
 
 // parseService converts D-Bus properties.

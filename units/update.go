@@ -64,7 +64,7 @@ func (c *Conn) UpdateStatus(ctx context.Context) (UpdateStatus, error) {
 // and at least every Options.Reread. If update_engine does not run, report gets [ErrNoService]. See
 // [Conn.Watch] for when WatchUpdates returns.
 func (c *Conn) WatchUpdates(ctx context.Context, report func(UpdateStatus, error)) error {
-	return watch(ctx, c, updatePath, report, c.UpdateStatus)
+	return watch(ctx, c, updatePath, report, func(ctx context.Context, _ bool) (UpdateStatus, error) { return c.UpdateStatus(ctx) })
 }
 
 // WatchUpdateReboot is like [Conn.WatchUpdates], but reports whether an installed update requires a

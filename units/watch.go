@@ -213,15 +213,33 @@ func (s *session) subscribe(ctx context.Context) error {
 // the error only after Options.CallTimeout. Watch returns ctx's error when ctx ends, or ErrClosed
 // when the Conn is closed.
 func (c *Conn) Watch(ctx context.Context, unit string, report func(UnitState, error)) error {
-	return watch(ctx, c, unitPath(unit), report, func(ctx context.Context) (UnitState, error) { return c.State(ctx, unit) })
+	var last UnitState
+	return watch(ctx, c, unitPath(unit), report, func(ctx context.Context, signaled bool) (_ UnitState, err error) {
+		if signaled || !c.staysActive(ctx, last) {
+			last, err = c.State(ctx, unit)
+		}
+		return last, err
+	})
+}
+
+// staysActive reports whether an active unit without a job has not changed its state since a read. It reads one
+// property in place of some hundred.
+func (c *Conn) staysActive(ctx context.Context, was UnitState) bool {
+	if was.ActiveState != ActiveStateActive || was.JobID != 0 {
+		return false
+	}
+	var changed uint64
+	err := c.callService(ctx, busCall{"org.freedesktop.systemd1", unitPath(was.Name), "org.freedesktop.DBus.Properties.Get",
+		[]any{"org.freedesktop.systemd1.Unit", "StateChangeTimestamp"}}, &changed)
+	return err == nil && time.UnixMicro(int64(changed)).Equal(was.StateChange)
 }
 
 // watch reads an object after each signal and periodically, see [Conn.Watch].
-func watch[T any](ctx context.Context, c *Conn, path dbus.ObjectPath, report func(T, error), read func(context.Context) (T, error)) error {
+func watch[T any](ctx context.Context, c *Conn, path dbus.ObjectPath, report func(T, error), read func(ctx context.Context, signaled bool) (T, error)) error {
 	sub, release := c.listen(path)
 	defer release()
-	for {
-		v, err := read(ctx)
+	for signaled := true; ; {
+		v, err := read(ctx, signaled)
 		if errors.Is(err, ErrClosed) {
 			return ErrClosed
 		}
@@ -229,14 +247,14 @@ func watch[T any](ctx context.Context, c *Conn, path dbus.ObjectPath, report fun
 			return ctx.Err()
 		}
 		report(v, err)
-		if err := c.pause(ctx, sub); err != nil {
+		if signaled, err = c.pause(ctx, sub); err != nil {
 			return err
 		}
 	}
 }
 
 // pause returns when the object has possibly changed, or when the next periodic read is due.
-func (c *Conn) pause(ctx context.Context, sub *subscription) error {
+func (c *Conn) pause(ctx context.Context, sub *subscription) (signaled bool, _ error) {
 	left := c.opts.Reread
 	if !c.opts.Origin.IsZero() {
 		left -= time.Since(c.opts.Origin) % left
@@ -245,11 +263,12 @@ func (c *Conn) pause(ctx context.Context, sub *subscription) error {
 	defer timer.Stop()
 	select {
 	case <-ctx.Done():
-		return ctx.Err()
+		return false, ctx.Err()
 	case <-c.done:
-		return ErrClosed
+		return false, ErrClosed
 	case <-sub.poke:
+		return true, nil
 	case <-timer.C:
+		return false, nil
 	}
-	return nil
 }

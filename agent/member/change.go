@@ -91,12 +91,7 @@ func (c *Changes) Observe(ctx context.Context, own model.Health) (model.Change, 
 
 // read returns the state of etcd's unit, and its next start.
 func (c *Changes) read(ctx context.Context) (units.UnitState, nextStart, error) {
-	u := c.Unit
-	state, err := u.Conn.State(ctx, u.Config.Unit)
-	if err != nil {
-		return state, nextStart{}, err
-	}
-	service, err := u.Conn.Service(ctx, u.Config.Unit)
+	state, service, err := c.Unit.Conn.StateAndService(ctx, c.Unit.Config.Unit)
 	if err != nil {
 		return state, nextStart{}, err
 	}

@@ -81,8 +81,12 @@ func with(all map[string]string, key, value string) map[string]string {
 	return all
 }
 
-// versionAgain is how long the version of an unchanged unit counts, because etcd.version_command runs a program.
-const versionAgain = 10 * time.Second
+const (
+	// versionAgain is how long the version of an unchanged unit counts, because etcd.version_command runs a program.
+	versionAgain = 10 * time.Second
+	// unitVersionAgain applies to a version that follows from the unit, and so changes together with it.
+	unitVersionAgain = time.Minute
+)
 
 // knownVersion is the version that was last read for a start.
 type knownVersion struct {
@@ -93,7 +97,11 @@ type knownVersion struct {
 }
 
 func (c *Changes) versionOf(ctx context.Context, l record.Launch) (string, error) {
-	if v := &c.version; time.Since(v.at) > versionAgain || !reflect.DeepEqual(v.of, l) {
+	maxAge := versionAgain
+	if len(c.Unit.Config.VersionCommand) == 0 && c.version.err == nil {
+		maxAge = unitVersionAgain
+	}
+	if v := &c.version; time.Since(v.at) > maxAge || !reflect.DeepEqual(v.of, l) {
 		v.version, v.err = c.Unit.Version.Version(ctx)
 		v.of, v.at = l, time.Now()
 	}
