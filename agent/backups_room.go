@@ -20,7 +20,7 @@ const roomEvery = 2 * time.Second
 func (a *Agent) keepRoom(ctx context.Context) {
 	var reported string
 	var failing bool
-	for sleep.For(ctx, roomEvery) {
+	for sleep.For(ctx, a.rounds.untilNext(roomEvery)) { // the agent is awake then anyway
 		noRoom, err := a.deps.MakeRoom(ctx)
 		if ctx.Err() != nil {
 			return

@@ -110,6 +110,18 @@ func put[T any](s *factStore, name string, f *model.Fact[T], value T, began time
 	return !reflect.DeepEqual(old.Value, now.Value) || !old.Ever()
 }
 
+// confirm renews a fact without waking the loop, if the fact has the same value and is at most maxAge old. It
+// reports whether it has done so. No rule may need a newer fact than that.
+func confirm[T comparable](s *factStore, f *model.Fact[T], value T, began time.Time, maxAge time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !f.Known() || f.Value != value || s.now().Sub(f.At) > maxAge {
+		return false
+	}
+	*f = model.Observed(value, began)
+	return true
+}
+
 // putIn stores one observation in a map of facts. It logs failures under the given name, or not at
 // all if the name is empty.
 func putIn[K comparable, T any](s *factStore, name string, all map[K]model.Fact[T], key K, value T, began time.Time, err error) {

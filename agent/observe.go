@@ -29,7 +29,7 @@ const (
 func (a *Agent) createObservers() {
 	every, v := a.facts.FirstIntervals(), &a.facts.View
 	add := func(s model.Source, poll func(context.Context)) { a.sources[s] = newObserver(every[s], poll) }
-	add(observeWith(a, model.SourceTarget, "target", a.deps.Metadata.Target, &v.Lifecycle))
+	add(model.SourceTarget, a.observeTarget)
 	add(observeWith(a, model.SourceSpot, "spot", a.deps.Metadata.Spot, &v.Spot))
 	// Also poll etcd's unit, although systemd signals its changes. After the agent has started or
 	// stopped etcd, the next decision needs the new state of the unit.
@@ -90,6 +90,18 @@ func observeWith[T any](a *Agent, s model.Source, name string, read func(context
 		if put(a.facts, name, f, v, began, err) {
 			a.observe(core.ObserveNext(s))
 		}
+	}
+}
+
+// observeTarget reads the target state of this instance. No other source of an idle agent is read so often, so a
+// result that only confirms a recent one causes no decision.
+func (a *Agent) observeTarget(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, awsTimeout)
+	defer cancel()
+	began, f := a.now(), &a.facts.View.Lifecycle
+	target, err := a.deps.Metadata.Target(ctx)
+	if err != nil || !confirm(a.facts, f, target, began, idleEvery) {
+		put(a.facts, "target", f, target, began, err)
 	}
 }
 

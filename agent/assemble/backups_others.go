@@ -34,11 +34,16 @@ func mayHaveOwnStore(cfg config.Config) bool {
 	return cfg.Platform.Static() && !cfg.Worker() && strings.HasPrefix(cfg.Backup.URL, "file:")
 }
 
+// awaitNextNote ends together with a round of the agent's polls, because each further wake-up costs processor time.
+func (n *node) awaitNextNote(ctx context.Context) bool {
+	return sleep.For(ctx, noteBackupsEvery-time.Since(n.started)%noteBackupsEvery)
+}
+
 // noteOtherBackups saves the backups that the other agents report, until ctx ends.
 func (n *node) noteOtherBackups(ctx context.Context) {
 	saved, _ := n.store.LoadOtherBackups() // ignore the error, because the next report replaces a damaged file
 	failing := false
-	for sleep.For(ctx, noteBackupsEvery) {
+	for n.awaitNextNote(ctx) {
 		p := n.published()
 		if p == nil {
 			continue

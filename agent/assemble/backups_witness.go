@@ -15,7 +15,6 @@ import (
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
-	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // This file tells the commands that read the stored log what it should contain, and which nodes can have the rest.
@@ -25,7 +24,7 @@ func (n *node) noteUploaders(ctx context.Context) {
 	var saved record.Uploaders
 	var cluster model.ClusterID
 	failing := false
-	for n.cfg.Backup.Log.On() && sleep.For(ctx, noteBackupsEvery) {
+	for n.cfg.Backup.Log.On() && n.awaitNextNote(ctx) {
 		p := n.published()
 		if p == nil || p.View.Record.Cluster == 0 {
 			continue
