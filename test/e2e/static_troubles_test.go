@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -19,6 +20,7 @@ import (
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
@@ -63,13 +65,21 @@ func TestStaticMachineTroubles(t *testing.T) {
 	}
 	c.awaitOK()
 
+	t.Log("only the journal has the cause of an exit")
+	other.run("systemctl stop " + agentUnit + "; systemctl stop " + etcdUnit + "; systemd-run --unit=intruder systemd-socket-activate --accept --listen=" +
+		other.Addr().String() + ":2380 true; systemctl start " + agentUnit)
+	c.shows(other, "the cause of the exit", func(v *peer.Vitals) bool { return v.Exits.Cause == model.ExitPortTaken })
+	c.names(m, other.Name(), "another program uses one of its ports")
+	other.run("systemctl stop intruder")
+	c.awaitOK()
+
 	t.Log("etcd is killed again and again")
 	for n := 1; n <= 3; n++ {
 		m.Kill(etcdUnit, syscall.SIGKILL)
 		c.shows(m, "the crash", func(v *peer.Vitals) bool { return v.Exits.Crashes == n && v.Exits.Status == "signal 9" })
 		m.await("systemctl is-active " + etcdUnit)
 	}
-	c.names(other, m.Name(), "crashed 3 times")
+	c.names(other, "etcd on "+m.Name()+" keeps crashing (3 times")
 }
 
 // leakConnections connects to a member until it accepts no more clients. Each connection makes a request, because
@@ -101,34 +111,59 @@ func (m *plainMachine) dropIn(setting string) {
 	m.run(fmt.Sprintf("printf '[Service]\\n%s\\n' >/etc/systemd/system/%[2]s.d/50-trouble.conf; systemctl daemon-reload; systemctl restart %[2]s", setting, etcdUnit))
 }
 
+// writeMuch writes 15 MB.
+const writeMuch = "for k in $(seq 30); do head -c 500000 /dev/urandom | (" + etcdctlTLS + "put big$k); done"
+
 // TestStaticNetworkTroubles changes the packets that reach one follower.
 func TestStaticNetworkTroubles(t *testing.T) {
 	c := startTroubled(t)
 	leader, followers := c.leader()
 	m := followers[0]
 
-	t.Log("large packets are lost")
-	undo, err := m.LoseLarge(1200)
+	t.Log("only etcd's own traffic is slow, so the cause of the lag is unknown")
+	undo, err := m.ThrottlePort(2380, 50_000)
 	c.must(err)
-	leader.run("quorumd doctor | grep '" + doctor.WarnLargePacketsLost + ".*" + m.Name() + "'")
-	c.names(leader, m.Name(), "MTU")
+	leader.run(writeMuch)
+	c.allName("etcd on " + m.Name() + " lags about")
 	c.must(undo())
 	c.awaitOK()
 
-	t.Log("the link is slow, so the member lags")
-	undo, err = m.Throttle(600_000)
+	t.Log("large packets are lost")
+	undo, err = m.LoseLarge(1200)
 	c.must(err)
-	leader.run("for k in $(seq 30); do head -c 500000 /dev/urandom | (" + etcdctlTLS + "put big$k); done")
-	c.shows(m, "a lag", func(v *peer.Vitals) bool { return v.Lag != nil && v.Lag.Seconds >= 30 })
-	c.names(leader, "the network of "+m.Name()+" is slow") // the cause comes before the lag
+	leader.run("quorumd doctor | grep '" + doctor.WarnLargePacketsLost + ".*" + m.Name() + "'")
+	c.allName("drops large packets between "+m.Name()+" and each of", "MTU")
 	c.must(undo())
 	c.awaitOK()
 
 	t.Log("a quarter of the packets is lost")
 	undo, err = m.Lose(25)
 	c.must(err)
-	c.names(leader, "the network of "+m.Name()+" loses")
+	loses := "the network of " + m.Name() + " loses"
+	c.allName(loses)
+	ctx := t.Context()
+	c.must(fleetcheck.StaysTrue(ctx, 30*time.Second, func() error {
+		s, err := peer.Fetch(ctx, c.client, leader.url(9382))
+		if err == nil && !regexp.MustCompile(loses+` about [1-4][05] %`).MatchString(s.Cluster.Text) {
+			return fmt.Errorf("got %q, want a loss of about 25 %%", s.Cluster.Text)
+		}
+		return err
+	}))
 	c.must(undo())
+}
+
+// TestStaticSlowLink has a cluster of its own, because the loss of other troubles counts for two minutes.
+func TestStaticSlowLink(t *testing.T) {
+	c := startTroubled(t)
+	leader, followers := c.leader()
+	m := followers[0]
+	undo, err := m.Throttle(600_000)
+	c.must(err)
+	leader.run(writeMuch)
+	c.shows(m, "a lag", func(v *peer.Vitals) bool { return v.Lag != nil && v.Lag.Seconds >= 30 })
+	c.names(leader, "the network of "+m.Name()+" is slow") // the cause comes before the lag
+	c.must(undo())
+	c.awaitOK()
 }
 
 // TestStaticPlannedWork checks that work which operators and agents plan is no trouble. Then the leader

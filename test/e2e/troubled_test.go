@@ -96,6 +96,14 @@ func (c troubled) names(m *plainMachine, texts ...string) {
 	c.t.Logf("%s after %s: %s\n%s: %s", m.Name(), time.Since(began).Round(time.Second), s.Cluster.Text, s.Cluster.Do, s.Cluster.Command)
 }
 
+// allName is like names, for each node.
+func (c troubled) allName(texts ...string) {
+	c.t.Helper()
+	for _, m := range c.all {
+		c.names(m, texts...)
+	}
+}
+
 // shows waits until a node's vital signs pass a check.
 func (c troubled) shows(m *plainMachine, what string, check func(*peer.Vitals) bool) {
 	c.t.Helper()

@@ -54,7 +54,27 @@ func (n *Net) Lose(percent int) (stop func() error, err error) {
 // LoseLarge drops every packet from another host that has more bytes than a limit, as a link with a small MTU
 // does, until the returned function is called.
 func (n *Net) LoseLarge(limit int) (stop func() error, err error) {
+	if err := n.splitBursts(); err != nil {
+		return nil, err
+	}
 	return n.drop("small", "input", fmt.Sprintf(`iifname != "lo" meta length > %d`, limit))
+}
+
+// ThrottlePort drops the large packets from or to a port that exceed a rate, until the returned function is called.
+func (n *Net) ThrottlePort(port uint16, bytesPerSecond int) (stop func() error, err error) {
+	if err := n.splitBursts(); err != nil {
+		return nil, err
+	}
+	excess := fmt.Sprintf("meta length > 1000 limit rate over %d bytes/second", bytesPerSecond)
+	return n.drop("narrow", "input", fmt.Sprintf("iifname != \"lo\" tcp dport %d %s drop\n iifname != \"lo\" tcp sport %[1]d %s", port, excess))
+}
+
+// splitBursts makes each packet arrive by itself, as on a wire. A virtual link passes a burst on as one large packet.
+func (n *Net) splitBursts() error {
+	ctx, cancel := context.WithTimeout(context.Background(), netTimeout)
+	defer cancel()
+	_, err := run(ctx, "ip", "-n", n.lab.hub.namespace(), "link", "set", "dev", n.port, "gso_max_segs", "1")
+	return err
 }
 
 // Throttle limits the bits per second that reach this host, until the returned function is called.
