@@ -81,12 +81,26 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 		case len(unread) == 0:
 			a.ui.say("In the last %s, no group of deletions has removed %s or more. To see more, use --since or --min-keys.", since, countKeys(int(least)))
 		}
+		if n := hiddenNear(found, all, least); n > 0 {
+			a.ui.say("\nAt about the same time, smaller groups have removed %s. They can be part of the same mistake. To list them, add --min-keys 1.", countKeys(int(n)))
+		}
 		if hidden > 0 {
 			a.ui.say("Leases that have ended with that many keys: %d. To list them, add --leases.", hidden)
 		}
 		return cmp.Or(err, unread.Err())
 	}
 	return cmd
+}
+
+// hiddenNear returns the number of keys in the groups that are too small for the list, but close to a listed one.
+func hiddenNear(listed []deletionRow, all []restore.Mistake, least int64) (keys int64) {
+	for _, m := range all {
+		near := func(d deletionRow) bool { return d.Cluster == m.Cluster && d.Near(m.Mistake) }
+		if m.Keys < least && m.Lease == "" && slices.ContainsFunc(listed, near) {
+			keys += m.Keys
+		}
+	}
+	return keys
 }
 
 // deletionRow is a row of quorumd backup deletions.

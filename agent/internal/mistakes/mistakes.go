@@ -6,10 +6,10 @@
 //   - those of single keys in directories with the same name, such as /registry/pods/shop/ and /registry/secrets/shop/
 //   - with them, that of their owner: a key with this name, such as /registry/namespaces/shop
 //   - all others below one top directory, unless they are already many
+//   - with many, those in neighboring directories, such as /shop/a/ with /shop/ or /shop/b/
 package mistakes
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -38,6 +38,11 @@ type Mistake struct {
 	Patterns []keypattern.Pattern `json:"patterns"`
 	// Ended is the time of the last deletion.
 	Ended time.Time `json:"ended"`
+}
+
+// Near reports whether two groups are so close in time that they can be parts of one mistake.
+func (m Mistake) Near(other Mistake) bool {
+	return m.Time.Sub(other.Ended) <= maxPause && other.Time.Sub(m.Ended) <= maxPause
 }
 
 // request is a request that has deleted keys.
@@ -96,6 +101,9 @@ func (g *group) keys() (all []string) {
 
 func (g *group) last() request { return g.requests[len(g.requests)-1] }
 
+// standsAlone reports whether an owner or a lease shows exactly which keys belong to the group.
+func (g *group) standsAlone() bool { return g.owner != "" || g.requests[0].Lease != "" }
+
 func (g *group) continuesWith(r request) bool { return r.Time.Sub(g.last().Time) <= maxPause }
 
 // place is what the deletions of a group have in common.
@@ -103,7 +111,7 @@ type place struct{ user, top, directory string }
 
 // Mistakes returns all groups, the oldest first. The end of a lease is always a group of its own.
 func (f *Finder) Mistakes() []Mistake {
-	groups := mergeSmall(byDirectory(f.requests))
+	groups := mergeNeighbors(mergeSmall(byDirectory(f.requests)))
 	found := make([]Mistake, len(groups))
 	for i, g := range groups {
 		first, keys := g.requests[0], g.keys()
@@ -170,7 +178,7 @@ func mergeSmall(groups []*group) (all []*group) {
 	open := map[place]merged{}
 	for _, g := range groups {
 		first, keys := g.requests[0], g.keys()
-		if standsAlone := g.owner != "" || first.Lease != ""; standsAlone || len(keys) >= many {
+		if g.standsAlone() || len(keys) >= many {
 			all = append(all, g)
 			continue
 		}
@@ -186,9 +194,7 @@ func mergeSmall(groups []*group) (all []*group) {
 		}
 		open[p] = m
 	}
-	for _, g := range all {
-		slices.SortFunc(g.requests, func(a, b request) int { return cmp.Compare(a.Revision, b.Revision) })
-	}
+	sortRequests(all)
 	return all
 }
 

@@ -85,6 +85,43 @@ func TestMistakes(t *testing.T) {
 				h.wait(9)
 			}
 		}, []string{"12 before 0: [/app/*]"}},
+		"small directories before a large one above them": {func(h *history) {
+			h.deleteEach("/shop/a/", 4)
+			h.deleteEach("/shop/b/", 4)
+			h.deleteEach("/shop/k", 12)
+		}, []string{"20 before 0: [/shop/k* /shop/a/* /shop/b/*]"}},
+		"small directories within a large one": {func(h *history) {
+			h.deleteEach("/app/c", 3)
+			h.delete("/app/deep/er/x")
+			h.deleteEach("/app/users/", 6)
+			h.deleteEach("/app/w", 7)
+		}, []string{"17 before 0: [/app/*]"}},
+		"large directories between small ones, and a pause": {func(h *history) {
+			h.deleteEach("/big/a/", 9)
+			h.deleteEach("/big/b/", 12)
+			h.deleteEach("/big/c/", 9)
+			h.deleteEach("/big/d/", 12)
+			h.wait(11)
+			h.delete("/big/e/1")
+		}, []string{"42 before 0: [/big/a/* /big/b/* /big/c/* /big/d/*]", "1 before 42: [/big/e/1]"}},
+		"a large request next to another one": {func(h *history) {
+			h.delete("/a/0 /a/1 /a/2 /a/3 /a/4 /a/5 /a/6 /a/7 /a/8 /a/9")
+			h.delete("/a/x")
+		}, []string{"10 before 0: [/a/*]", "1 before 1: [/a/x]"}},
+		"a Secret elsewhere during the deletion of a namespace": {func(h *history) {
+			h.update("/registry/namespaces/shop")
+			h.wait(5)
+			h.deleteEach("/registry/configmaps/shop/c", 30)
+			h.delete("/registry/secrets/other/old")
+			h.delete("/registry/secrets/shop/token")
+			h.delete("/registry/deployments/shop/web")
+			h.delete("/registry/namespaces/shop")
+		}, []string{"33 before 0: [/registry/*/shop/* /registry/namespaces/shop]", "1 before 31: [/registry/secrets/other/old]"}},
+		"a Secret elsewhere during the deletion of all Secrets of a namespace, and of all nodes": {func(h *history) {
+			h.delete("/registry/secrets/other/old")
+			h.deleteEach("/registry/secrets/shop/s", 12)
+			h.deleteEach("/registry/minions/n", 12)
+		}, []string{"1 before 0: [/registry/secrets/other/old]", "12 before 1: [/registry/secrets/shop/s*]", "12 before 13: [/registry/minions/n*]"}},
 		"a pause and another user": {func(h *history) {
 			h.deleteEach("/a/x", 2)
 			h.wait(11)

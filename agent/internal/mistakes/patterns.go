@@ -59,9 +59,13 @@ func cover(keys []string) (all []keypattern.Pattern) {
 		parts = next
 	}
 	for _, directory := range slices.Sorted(maps.Keys(parts)) {
-		if keys := parts[directory]; len(keys) == 1 {
+		keys := parts[directory]
+		covers := func(p keypattern.Pattern) bool { return len(p) > 1 && strings.HasPrefix(commonPrefix(keys), p[0]) }
+		switch {
+		case slices.ContainsFunc(all, covers):
+		case len(keys) == 1:
 			all = append(all, keypattern.Pattern{keys[0]})
-		} else {
+		default:
 			all = append(all, keypattern.Pattern{commonPrefix(keys), ""})
 		}
 	}
