@@ -116,8 +116,8 @@ func (a *Agent) pruneBackups(ctx context.Context, cluster model.ClusterID) {
 	}
 }
 
-// BackupMade records that an operator's backup has succeeded. The warning about failed backups then
-// ends on all nodes, and not only after the next retry.
+// BackupMade records that an operator's backup, or the snapshot for a range of the log, has succeeded. The
+// warning about failed backups then ends on all nodes, and not only after the next retry.
 func (a *Agent) BackupMade(b LastBackup) {
 	a.facts.change(func(v *model.View) {
 		end := a.now()
@@ -126,6 +126,9 @@ func (a *Agent) BackupMade(b LastBackup) {
 			v.Backup, v.NamedBackup = b.known(b.At, end), b.named()
 		}
 	})
+	if a.metrics.backups != nil {
+		a.metrics.backups.update(b, nil)
+	}
 	a.review.due.raise()
 }
 

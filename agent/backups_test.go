@@ -131,6 +131,28 @@ func TestUnrecordedCluster(t *testing.T) {
 	})
 }
 
+// TestBackupMadeInMetrics checks that a snapshot from outside the task counts as the newest backup.
+func TestBackupMadeInMetrics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		w.leader, w.cfg.BackupEvery = 2, time.Hour
+		w.more = func(p *Deps) { p.Backups = &unrecordedStore{} }
+		a, stop := w.run(t, nil)
+		defer stop()
+		time.Sleep(90 * time.Second)
+		a.BackupMade(LastBackup{Cluster: 77, At: time.Now(), Bytes: 123})
+		families, err := a.opts.Metrics.(*prometheus.Registry).Gather()
+		got := map[string]int64{}
+		for _, f := range families {
+			got[f.GetName()] = int64(f.GetMetric()[0].GetGauge().GetValue())
+		}
+		at, size := got["quorumd_backup_last_timestamp_seconds"], got["quorumd_backup_last_size_bytes"]
+		if at != time.Now().Unix() || size != 123 {
+			t.Errorf("got the time %d and the size %d, error %v; want %d and 123", at, size, err, time.Now().Unix())
+		}
+	})
+}
+
 // idleStore has a backup from the start of the test, and etcd's data never changes.
 type idleStore struct{ store }
 

@@ -34,7 +34,7 @@ func (n *node) addBackups(ctx context.Context, all *agent.Deps, self model.Self,
 	all.Backups, all.ReviewBackups = b, b.Review
 	if c.Log.On() {
 		b.KeepLog = c.Log.Keep
-		all.UploadLog = (&member.LogUploader{Backups: b, Every: c.Log.Every, GapWait: backuprules.GapWait, Checked: n.logChecked}).Run
+		all.UploadLog = (&member.LogUploader{Backups: b, Every: c.Log.Every, GapWait: backuprules.GapWait, Checked: n.logChecked, Made: n.backupMade}).Run
 	}
 	if b.Keep = c.Keep; b.Keep.On() || c.Log.On() {
 		all.PruneBackups = b.Prune
@@ -134,12 +134,17 @@ func (n *node) makeBackup(ctx context.Context, progress func(sent, total int64))
 	if err != nil {
 		return s, fmt.Errorf("back up this node's member: %w", err)
 	}
-	if loop := n.loop.Load(); loop != nil && b.RecordOwnCluster(ctx, s.Cluster) == nil {
-		made := agent.LastBackup{Cluster: s.Cluster, Name: s.Name, At: s.Time}
+	n.backupMade(ctx, s)
+	return s, nil
+}
+
+// backupMade tells the agent about a snapshot that its task for the backups has not made.
+func (n *node) backupMade(ctx context.Context, s backup.Snapshot) {
+	if loop := n.loop.Load(); loop != nil && n.backups.Load().RecordOwnCluster(ctx, s.Cluster) == nil {
+		made := agent.LastBackup{Cluster: s.Cluster, Name: s.Name, At: s.Time, Bytes: s.Size}
 		if s.Marked() {
 			made = agent.LastBackup{Cluster: s.Cluster, MarkedAt: s.Time}
 		}
 		loop.BackupMade(made)
 	}
-	return s, nil
 }

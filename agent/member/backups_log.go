@@ -44,6 +44,8 @@ type LogUploader struct {
 	CheckEvery time.Duration
 	// Checked gets the result of each check, without its time. It can be nil.
 	Checked func(model.LogCheck)
+	// Made gets each snapshot that was uploaded for a range. It can be nil.
+	Made func(context.Context, backup.Snapshot)
 
 	gap      backuprules.Gap
 	renewals backuprules.Renewals

@@ -37,6 +37,9 @@ func (u *logUpload) ensureBase(ctx context.Context, check *backup.LogCheck, end 
 		return false, err
 	}
 	u.renewals = u.renewals.Stored(u.db.Cluster, time.Now())
+	if u.Made != nil {
+		u.Made(ctx, b)
+	}
 	if b.Marked() {
 		return false, fmt.Errorf("the log needs a snapshot, but %s is marked", b.Name)
 	}

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"os"
@@ -75,7 +76,10 @@ func TestLogLosesFiles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := cluster.fork(t)
-			u := l.watchful().start().sync()
+			u := l.watchful()
+			var made atomic.Pointer[backup.Snapshot]
+			u.Made = func(_ context.Context, s backup.Snapshot) { made.Store(&s) }
+			u.start().sync()
 			for i := range 5 {
 				if l.puts(c, "/a", 1); i == 3 {
 					u.sync().snapshot()
@@ -95,6 +99,9 @@ func TestLogLosesFiles(t *testing.T) {
 			u.sync().awaitChecks(3)
 			if l.wantLatest(c); len(u.losses) > 0 || l.ranges() > 2 {
 				t.Errorf("got %d more findings and %d ranges, want one new range that ends the findings", len(u.losses), l.ranges())
+			}
+			if newest := got(l.store.Newest(l.ctx, l.id)); made.Load() == nil || made.Load().Name != newest.Name {
+				t.Errorf("the agent was told about the snapshot %+v, want the new range's %s", made.Load(), newest.Name)
 			}
 		})
 	}
