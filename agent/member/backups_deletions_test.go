@@ -108,6 +108,11 @@ func TestLogUnread(t *testing.T) {
 		l := l.fork(t)
 		l.ok(os.Remove(got(filepath.Glob(l.dir + "/snapshots/*/*.json"))[0]))
 		l.wantDeletions(replay.Witness{}, last, "[/last/*]", fmt.Sprint("the revisions up to ", hidden))
+		recordedAgain := model.History{l.id: {Started: time.Now()}}
+		_, unread, err := l.replays.Deletions(l.ctx, replay.Search{Clusters: []model.ClusterID{l.id}, History: recordedAgain})
+		if err != nil || len(unread) == 0 || !unread[0].From.Time.IsZero() {
+			t.Errorf("got the gaps %v, error %v; want one whose beginning is unknown", unread.Err(), err)
+		}
 	})
 	t.Run("no witness", func(t *testing.T) {
 		l := l.fork(t)

@@ -118,8 +118,12 @@ can be restored. With --log, it prints only these ranges, on standard output.`,
 		if err != nil {
 			return err
 		}
-		unread := a.witness(cmd.Context(), from).unreadEnd(cmd.Context(), store, id)
+		seen := a.witness(cmd.Context(), from)
+		unread := seen.unreadEnd(cmd.Context(), store, id)
 		if log {
+			if unread == nil {
+				unread = seen.Unrestorable(cmd.Context(), store, cmp.Or(id, seen.Cluster))
+			}
 			return cmp.Or(a.ui.listSpans(cmd.Context(), store, id, output.value), unread)
 		}
 		list, err := store.List(cmd.Context(), id, limit)
@@ -181,11 +185,16 @@ times the snapshot's size.`,
 		if err != nil {
 			return err
 		}
+		var seen witness
 		var unread error
 		if len(args) == 0 {
-			unread = a.witness(cmd.Context(), from).unreadEnd(cmd.Context(), store, 0)
+			seen = a.witness(cmd.Context(), from)
+			unread = seen.unreadEnd(cmd.Context(), store, 0)
 		}
 		s, err := chosenSnapshot(cmd.Context(), store, args)
+		if errors.Is(err, errNoSnapshot) {
+			return seen.noSnapshot(cmd.Context())
+		}
 		if err != nil {
 			return err
 		}
@@ -204,6 +213,8 @@ times the snapshot's size.`,
 	return cmd
 }
 
+var errNoSnapshot = errors.New("there is no snapshot; make one with 'quorumd backup now'")
+
 var errMarked = errors.New("the snapshot has the right checksums, but it is marked; to find one that is not, run: quorumd backup list")
 
 // chosenSnapshot returns the snapshot that the arguments name, or the newest one.
@@ -213,7 +224,7 @@ func chosenSnapshot(ctx context.Context, store *backup.Store, args []string) (ba
 	}
 	newest, err := store.List(ctx, 0, 1)
 	if err == nil && len(newest) == 0 {
-		err = errors.New("there is no snapshot; make one with 'quorumd backup now'")
+		err = errNoSnapshot
 	}
 	if err != nil {
 		return backup.Snapshot{}, err

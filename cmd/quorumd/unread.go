@@ -93,6 +93,17 @@ func (w witness) withOtherNodes(err error) error {
 	return err
 }
 
+// noSnapshot returns the error for a store without snapshots. It names the nodes that can have one.
+func (w witness) noSnapshot(ctx context.Context) error {
+	if !w.own {
+		return errNoSnapshot
+	}
+	if missing := assemble.MissingBackup(ctx, w.app.runningConfig()); missing != "" {
+		return fmt.Errorf("this node has no snapshot, but %s; to check that backup, run this command on that node; to make one here, run: quorumd backup now", missing)
+	}
+	return w.withOtherNodes(restore.NotStored{Err: errNoSnapshot})
+}
+
 // warnOf prints what is missing before a question, because the exit code would come too late.
 func (u *ui) warnOf(unread error) {
 	if unread == nil {

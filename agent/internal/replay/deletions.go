@@ -141,11 +141,14 @@ func (r *reading) readFrom(ctx context.Context, s Span, b backup.Snapshot) error
 	switch past := done.Base; {
 	case past.QuietAfter <= max(1, r.at.Revision):
 	case !past.Restored:
-		r.addGap(model.LogPoint{Revision: past.QuietAfter, Time: b.Time}, absent)
+		if r.at.Revision == 0 { // the cluster can be older than its record, which the agents write again in an emptied store
+			r.at.Time = time.Time{}
+		}
+		r.addGap(Gap{To: model.LogPoint{Revision: past.QuietAfter, Time: b.Time}, Why: absent})
 	case !r.follows:
 		began := cmp.Or(r.at.Time, b.Time)
 		r.at.Time = time.Time{}
-		r.addGap(model.LogPoint{Revision: past.QuietAfter, Time: began}, "they are of an earlier cluster, whose data this one got by a restore")
+		r.addGap(Gap{To: model.LogPoint{Revision: past.QuietAfter, Time: began}, Why: "they are of an earlier cluster, whose data this one got by a restore"})
 	}
 	if r.stopped = done.Stopped; done.Confirmed.Revision >= known {
 		r.at = done.Confirmed
@@ -164,22 +167,22 @@ func (r *reading) checkEnd() {
 	ended := !end.Time.IsZero() || stored.Backup.Final
 	switch {
 	case end.Revision > r.at.Revision:
-		r.addGap(end, absent)
+		r.addGap(Gap{To: end, Open: !runs && !stored.Backup.Final, Why: absent})
 	case r.stopped != "" && !runs, w.Cluster == r.cluster && !runs && w.handedOver(r.at.Time.Add(-overlap)):
-		r.addGap(model.LogPoint{Time: end.Time}, absent)
+		r.addGap(Gap{To: model.LogPoint{Time: end.Time}, Why: absent})
 	case !ended && time.Since(r.at.Time) > w.Lag():
-		r.addGap(model.LogPoint{}, "the stored log ends there, and only a node that reaches etcd can tell whether the cluster has written more")
+		r.addGap(Gap{Why: "the stored log ends there, and only a node that reaches etcd can tell whether the cluster has written more"})
 	}
 }
 
-// addGap notes that the history from r.at up to a point was not read, unless that is before the period.
-func (r *reading) addGap(to model.LogPoint, why string) {
-	if !to.Time.IsZero() && to.Time.Before(r.Since) {
+// addGap notes that the history from r.at up to g.To was not read, unless that is before the period.
+func (r *reading) addGap(g Gap) {
+	if !g.To.Time.IsZero() && g.To.Time.Before(r.Since) {
 		return
 	}
-	g := Gap{Cluster: r.cluster, From: r.at, To: to, Why: cmp.Or(r.stopped, why), Elsewhere: r.Witness.Elsewhere(r.at.Time)}
+	g.Cluster, g.From, g.Why, g.Elsewhere = r.cluster, r.at, cmp.Or(r.stopped, g.Why), r.Witness.Elsewhere(r.at.Time)
 	for _, s := range r.all {
-		before := r.at.Revision == 0 && s.From.Before(to.Time)
+		before := r.at.Revision == 0 && s.From.Before(g.To.Time)
 		if !slices.Contains(r.Clusters, s.Cluster) && before && !s.To.Before(r.Since) {
 			g.Elsewhere = fmt.Sprintf("the store has the log of cluster %s for that time: to read it, add --cluster %[1]s", s.Cluster)
 		}

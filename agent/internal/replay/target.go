@@ -92,7 +92,7 @@ func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Re
 	}
 	having := slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return !s.has(t) })
 	if len(having) == 0 {
-		return Result{}, NotStored{p.outside(ctx, cluster, t, spans)}
+		return Result{}, p.outside(ctx, cluster, t, spans)
 	}
 	s := having[len(having)-1]
 	// Two agents can have uploaded the same entries to two ranges, but then at the same time.
@@ -114,7 +114,7 @@ func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Re
 	return result, err
 }
 
-// outside returns the error for a target that no span of its cluster has.
+// outside returns the error for a target that no span of its cluster has. It is a [NotStored] if another node can have it.
 func (p Replayer) outside(ctx context.Context, cluster model.ClusterID, t Target, own []Span) error {
 	err := noLog(cluster)
 	if len(own) > 0 {
@@ -122,12 +122,12 @@ func (p Replayer) outside(ctx context.Context, cluster model.ClusterID, t Target
 	}
 	all, _ := Spans(ctx, p.Store, 0) // ignore the error, because the result only improves the message
 	if i := slices.IndexFunc(all, func(s Span) bool { return s.has(t) }); i >= 0 {
-		return fmt.Errorf("cannot restore %s: %w; the log of cluster %s has this target: to use it, add --cluster %[3]s", t, err, all[i].Cluster)
+		return NotStored{fmt.Errorf("cannot restore %s: %w; the log of cluster %s has this target: to use it, add --cluster %[3]s", t, err, all[i].Cluster)}
 	}
 	if t.Time.After(time.Now()) {
 		return fmt.Errorf("cannot restore %s, which is in the future: %w", t, err)
 	}
-	return fmt.Errorf("cannot restore %s: %w", t, err)
+	return NotStored{fmt.Errorf("cannot restore %s: %w", t, err)}
 }
 
 func noLog(cluster model.ClusterID) error {

@@ -13,7 +13,9 @@ type Gap struct {
 	Cluster model.ClusterID
 	// From is the last point before the gap, and To is its end. A revision or a time is zero if it is unknown.
 	From, To model.LogPoint
-	Why      string
+	// Open reports whether the gap can have more revisions than To, which is only the last known one.
+	Open bool
+	Why  string
 	// Elsewhere says which node or cluster can have that part, or is empty.
 	Elsewhere string
 }
@@ -24,6 +26,9 @@ const absent = "the store does not have that part"
 func (g Gap) String() string {
 	text := "the writes"
 	switch first := g.From.Revision + 1; {
+	case g.Open && g.From.Revision == 0:
+	case g.Open:
+		text = fmt.Sprintf("the revisions from %d to at least %d", first, g.To.Revision)
 	case g.From.Revision == 0 && g.To.Revision != 0:
 		text = fmt.Sprintf("the revisions up to %d", g.To.Revision)
 	case first == g.To.Revision:

@@ -78,7 +78,8 @@ func (w Witness) End(ctx context.Context, store *backup.Store, cluster model.Clu
 		return nil, nil
 	}
 	for waiting := false; ; waiting = true {
-		end, err := storedEnd(ctx, store, cluster)
+		last, err := lastMarked(ctx, store, cluster)
+		end := last.Mark
 		gap := Gap{Cluster: cluster, From: end, To: w.Now, Why: absent, Elsewhere: w.Elsewhere(end.Time)}
 		switch {
 		case err != nil:
@@ -98,15 +99,41 @@ func (w Witness) End(ctx context.Context, store *backup.Store, cluster model.Clu
 	}
 }
 
-// storedEnd returns the last mark of a cluster's log, or zero.
-func storedEnd(ctx context.Context, store *backup.Store, cluster model.ClusterID) (model.LogPoint, error) {
+// Unrestorable returns an [Unread] if the agents upload the log, but the store has no snapshot for the newest part of
+// it. [Witness.End] does not notice that, because the uploads continue in an emptied store.
+func (w Witness) Unrestorable(ctx context.Context, store *backup.Store, cluster model.ClusterID) error {
+	if cluster == 0 || cluster != w.Cluster || w.Every == 0 {
+		return nil
+	}
+	r, err := lastMarked(ctx, store, cluster)
+	var base backup.Snapshot
+	if r.Name != "" {
+		base, err = store.OldestBase(ctx, r)
+	}
+	if err != nil || base.Name != "" {
+		return err
+	}
+	spans, err := Spans(ctx, store, cluster)
+	if err != nil {
+		return err
+	}
+	gap := Gap{Cluster: cluster, To: w.Now, Why: "the store has no log of that part that follows a snapshot"}
+	if len(spans) > 0 {
+		gap.From = spans[len(spans)-1].log.Mark
+	}
+	gap.Elsewhere = w.Elsewhere(gap.From.Time)
+	return Unread{gap}
+}
+
+// lastMarked returns the newest range of a cluster's log that has a mark, or zero.
+func lastMarked(ctx context.Context, store *backup.Store, cluster model.ClusterID) (backup.LogRange, error) {
 	for r, err := range store.LogRanges(ctx, cluster) {
 		if err != nil {
-			return model.LogPoint{}, fmt.Errorf("find the end of the log: %w", err)
+			return backup.LogRange{}, fmt.Errorf("find the end of the log: %w", err)
 		}
 		if r.Mark.Index != 0 {
-			return r.Mark, nil
+			return r, nil
 		}
 	}
-	return model.LogPoint{}, nil
+	return backup.LogRange{}, nil
 }
