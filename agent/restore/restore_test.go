@@ -3,6 +3,8 @@ package restore
 import (
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -28,6 +30,20 @@ func TestRestoreOtherCluster(t *testing.T) {
 	r.Contents.Members = append(r.Contents.Members, model.Member{ID: 0xa})
 	if err := r.checkCluster(datadir.Dirs{Data: t.TempDir()}); err != nil {
 		t.Errorf("checkCluster returned %v, want no error, because the snapshot has the known member a", err)
+	}
+}
+
+// TestRestoreNamedCluster checks that --cluster needs no --other-cluster, but that a moment without it does.
+func TestRestoreNamedCluster(t *testing.T) {
+	r := &Restore{store: record.Store{Dir: t.TempDir()}, Contents: rebuild.Contents{Members: []model.Member{{ID: 0xd}}}}
+	r.Job.Dirs.Data, r.Job.Snapshot = t.TempDir(), filepath.Join(t.TempDir(), "snapshot.db")
+	must(t, os.WriteFile(r.Job.Snapshot, nil, 0o600))
+	must(t, r.store.Save(model.Record{Instance: "i-1", Cluster: 9, Member: 0xb}))
+	if err := r.checkJob(t.Context(), Options{DryRun: true, Moment: &Moment{}}); err == nil || !strings.Contains(err.Error(), "use --other-cluster") {
+		t.Errorf("without a cluster: got %v, want a refusal that names --other-cluster", err)
+	}
+	if err := r.checkJob(t.Context(), Options{DryRun: true, Moment: &Moment{Cluster: 8}}); err != nil {
+		t.Errorf("with a cluster: got %v, want no error", err)
 	}
 }
 
