@@ -39,6 +39,8 @@ func TestSaveForLaterReleases(t *testing.T) {
 	s, cfg := record.Store{Dir: os.Getenv("SAMPLE_DIR")}, onA(t)
 	cfg.Store, cfg.Resolver = s, hosts{names: map[string]string{"b.example.com": "10.0.0.2"}}
 	cfg.Nodes = []string{"a=10.0.0.1", "b=b.example.com", "c=10.0.0.3"}
+	launch := &record.Launch{Etcd: "3.6.0", Commands: []record.Command{{Argv: []string{"/usr/bin/etcd"}, Literal: true}}, Program: "/usr/bin/etcd", SHA256: "ab",
+		Variables: map[string]string{"ETCD_NAME": "a"}, Files: map[string]string{"/etc/default/etcd": "cd"}}
 	err := errors.Join(
 		open(t, cfg).WriteFence(t.Context(), model.Fence{Cluster: 0xb, Replaced: []model.ClusterID{0xa}}),
 		s.Save(model.Record{Instance: "a", Member: 1, Cluster: 0xa, Adopted: true}),
@@ -47,6 +49,7 @@ func TestSaveForLaterReleases(t *testing.T) {
 		s.ForbidEtcd(),
 		s.SaveReplaced(0xb, []model.ClusterID{0xa}),
 		s.SaveOtherBackups(record.OtherBackups{"b": {Cluster: 0xb, Name: "snapshots/b/1", Time: time.Unix(1e9, 0).UTC()}}),
+		s.SaveStarts(record.Starts{Served: launch, Run: "2", Running: launch, Failed: launch, Failure: "exit", Slot: time.Unix(1e9, 0).UTC(), RunBefore: "1"}),
 		s.SaveUploaders(0xb, record.Uploaders{"b": {Uploads: true, At: time.Unix(1e9, 0).UTC()}}))
 	if err != nil {
 		t.Fatal(err)

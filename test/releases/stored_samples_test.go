@@ -67,6 +67,10 @@ func opensStatic(t *testing.T, dir string) {
 		check(t, s.SaveUploaders(0xb, s.LoadUploaders(0xb)))
 		keepsFile(t, "uploaders.json", dir, s.Dir)
 	}
+	if _, err := os.Stat(filepath.Join(dir, "served.json")); err == nil { // the first releases lack it
+		check(t, s.SaveStarts(s.LoadStarts()))
+		keepsFile(t, "served.json", dir, s.Dir)
+	}
 }
 
 // opensSRV checks that a node knows the list while DNS fails.
