@@ -18,7 +18,7 @@ const (
 	peersPlanEvery    = 250 * time.Millisecond // while the agents restart etcd to force an election
 	localEtcdEvery    = time.Second            // until this node's member is healthy
 	unitEvery         = 30 * time.Second       // systemd also signals changes immediately
-	changeEvery       = 10 * time.Second       // for what waits for a restart of etcd
+	changeEvery       = 20 * time.Second       // for what waits for a restart of etcd
 	certificatesEvery = 10 * time.Second       // for warnings only
 	rebootersEvery    = 30 * time.Second       // for warnings only
 	workerIdleEvery   = time.Minute            // for workers, of which there can be thousands

@@ -28,6 +28,7 @@ type Dirs struct {
 	proc       string // mount point of procfs
 	store      record.Store
 	reserve    atomic.Pointer[knownReserve] // see Reserve
+	running    atomic.Pointer[dirsOfRun]    // see ofRun
 	systemd    interface {
 		Service(ctx context.Context, unit string) (units.Service, error)
 		State(ctx context.Context, unit string) (units.UnitState, error)
@@ -46,7 +47,7 @@ func (e *Dirs) Find(ctx context.Context) (datadir.Dirs, error) {
 	if d := datadir.ProcessDirs(e.proc, pid); pid != 0 && d.Data != "" && !e.elsewhere(pid, d.Data) && !e.elsewhere(pid, d.LogDir()) {
 		return d, nil
 	}
-	unit, unclear, err := e.ofUnit(ctx)
+	unit, unclear, err := e.ofRun(ctx, pid)
 	if err != nil {
 		return datadir.Dirs{}, fmt.Errorf("find etcd's data directory: %w", err)
 	}
@@ -135,6 +136,25 @@ func (e *Dirs) InUse(ctx context.Context) (dir string, runs bool, err error) {
 	dir = cmp.Or(unit.Data, e.configured)
 	runs, err = datadir.InUse(dir)
 	return dir, runs, err
+}
+
+// dirsOfRun are the directories that etcd's unit has named while it had a certain main process.
+type dirsOfRun struct {
+	pid  int
+	dirs datadir.Dirs
+	read time.Time
+}
+
+// ofRun is like ofUnit, but keeps the result for a minute while the unit has the main process pid. A running
+// etcd does not change its directories, and reading the unit is the most expensive poll of an idle agent.
+func (e *Dirs) ofRun(ctx context.Context, pid int) (d datadir.Dirs, unclear, err error) {
+	if r := e.running.Load(); r != nil && r.pid == pid && time.Since(r.read) < time.Minute {
+		return r.dirs, nil, nil
+	}
+	if d, unclear, err = e.ofUnit(ctx); pid != 0 && d.Data != "" {
+		e.running.Store(&dirsOfRun{pid, d, time.Now()})
+	}
+	return d, unclear, err
 }
 
 // ofUnit returns the directories in the settings of etcd's unit. If the unit starts etcd through a

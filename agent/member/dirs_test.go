@@ -82,6 +82,32 @@ func TestEtcdDirs(t *testing.T) {
 	}
 }
 
+// containerUnit is a unit whose main process does not show etcd's directories. It counts how often it is read.
+type containerUnit struct {
+	stoppedUnit
+	pid, reads int
+}
+
+func (u *containerUnit) MainPID(context.Context, string) (int, error) { return u.pid, nil }
+
+func (u *containerUnit) Service(context.Context, string) (units.Service, error) {
+	u.reads++
+	return u.starts, nil
+}
+
+// TestDirsOfRun checks that the agent reads the unit once for a running etcd, and each time for a stopped one.
+func TestDirsOfRun(t *testing.T) {
+	dir := t.TempDir()
+	unit := &containerUnit{stoppedUnit: stoppedUnit{units.Service{Unit: launch.Unit{Environment: []string{"ETCD_DATA_DIR=" + dir}}}}}
+	e := &Dirs{unit: "etcd.service", configured: dir, proc: t.TempDir(), store: record.Store{Dir: t.TempDir()}, systemd: unit}
+	for _, step := range []struct{ pid, reads int }{{7, 1}, {7, 1}, {8, 2}, {0, 3}, {0, 4}} {
+		unit.pid = step.pid
+		if got, err := e.Find(t.Context()); err != nil || got.Data != dir || unit.reads != step.reads {
+			t.Errorf("process %d: Find returned %+v and %v after %d reads of the unit, want %s after %d", step.pid, got, err, unit.reads, dir, step.reads)
+		}
+	}
+}
+
 // unmounted is a stopped unit on a machine whose mount unit for /srv/etcd is not active.
 type unmounted struct{ stoppedUnit }
 
