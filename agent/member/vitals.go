@@ -29,6 +29,7 @@ type Sampler struct {
 
 	process processReader
 	exits   exitReader
+	ports   portChecker
 
 	findDirs unblock.Call[datadir.Dirs]
 	dirs     datadir.Dirs
@@ -52,6 +53,7 @@ func (r *Sampler) Sample(ctx context.Context, v *model.View) vitals.Sample {
 	r.addDisk(ctx, &s, pid, serves)
 	r.process.add(&s, pid, serves)
 	r.addAccepts(ctx, &s, v)
+	r.ports.add(ctx, &s, v)
 	r.exits.add(ctx, &s, r.Unit)
 	return s
 }

@@ -90,6 +90,12 @@ type EtcdReport struct {
 	LocalEtcd
 }
 
+// Listens reports whether etcd runs, and has responded on a port. It has then opened all its ports.
+func (r EtcdReport) Listens() bool {
+	responds := r.Serves || r.Leader != LeaderSeenUnknown || r.PeerPort.Answer == PortAnswers
+	return r.Running && !r.Stopping && responds
+}
+
 // Voter is the last known state of one voter. The agents save the list of voters to disk, because
 // they need it to force an election when no etcd responds.
 type Voter struct {

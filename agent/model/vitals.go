@@ -186,6 +186,9 @@ type NetworkSigns struct {
 	// LosesLarge are the nodes that small packets reach, but packets of the full size do not, sorted. The usual
 	// cause is a wrong MTU.
 	LosesLarge []InstanceID
+	// ClosedPeerPorts and ClosedClientPorts are the voters whose port accepts no TCP connection from this node,
+	// although their agents report that etcd listens, sorted.
+	ClosedPeerPorts, ClosedClientPorts []InstanceID
 }
 
 // ClockOffset is how far another machine's clock is ahead of this machine's. The true value is within Margin,

@@ -40,6 +40,9 @@ type Vitals struct {
 	Loss             *float64                     `json:"loss,omitempty"`
 	LossTo           map[model.InstanceID]float64 `json:"loss_to,omitempty"`
 	LosesLarge       []model.InstanceID           `json:"loses_large,omitempty"`
+
+	ClosedPeerPorts   []model.InstanceID `json:"closed_peer_ports,omitempty"`
+	ClosedClientPorts []model.InstanceID `json:"closed_client_ports,omitempty"`
 }
 
 // Room is a number of bytes or inodes.
@@ -112,6 +115,7 @@ func fromVitals(v model.Vitals, age time.Duration) *Vitals {
 		MemoryWait: fromSign(p.MemoryWait, unchanged), MemoryLimit: p.MemoryLimit,
 		RoundTripSeconds: fromSign(v.Network.RoundTrip, time.Duration.Seconds), Loss: fromSign(v.Network.Loss, unchanged),
 		LossTo: v.Network.LossTo, LosesLarge: v.Network.LosesLarge,
+		ClosedPeerPorts: v.Network.ClosedPeerPorts, ClosedClientPorts: v.Network.ClosedClientPorts,
 	}
 }
 
@@ -145,12 +149,8 @@ func (s Status) vitals() *model.VitalsReport {
 		Accepts: toSign(w.Accepts, unchanged), RefusesFor: validSpan(w.RefusesSeconds),
 		Process: model.ProcessSigns{FrozenFor: validSpan(w.FrozenSeconds), Throttled: toSign(w.Throttled, share), CPUWait: toSign(w.CPUWait, share),
 			MemoryWait: toSign(w.MemoryWait, share), MemoryLimit: w.MemoryLimit},
-		Network: model.NetworkSigns{RoundTrip: toSign(w.RoundTripSeconds, validSpan), Loss: toSign(w.Loss, share)},
-	}
-	for _, id := range w.LosesLarge[:min(len(w.LosesLarge), maxNodes)] {
-		if id.ValidName() {
-			v.Network.LosesLarge = append(v.Network.LosesLarge, id)
-		}
+		Network: model.NetworkSigns{RoundTrip: toSign(w.RoundTripSeconds, validSpan), Loss: toSign(w.Loss, share), LosesLarge: validNodes(w.LosesLarge),
+			ClosedPeerPorts: validNodes(w.ClosedPeerPorts), ClosedClientPorts: validNodes(w.ClosedClientPorts)},
 	}
 	if len(w.LossTo) > 0 && len(w.LossTo) <= maxNodes {
 		v.Network.LossTo = map[model.InstanceID]float64{}
@@ -159,6 +159,15 @@ func (s Status) vitals() *model.VitalsReport {
 		}
 	}
 	return &model.VitalsReport{Vitals: v, Age: span(s.AgeSeconds + w.AgeSeconds)}
+}
+
+func validNodes(all []model.InstanceID) (valid []model.InstanceID) {
+	for _, id := range all[:min(len(all), maxNodes)] {
+		if id.ValidName() {
+			valid = append(valid, id)
+		}
+	}
+	return valid
 }
 
 func fromRoom(r model.Room) Room { return Room(r) }

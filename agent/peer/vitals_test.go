@@ -21,7 +21,8 @@ func TestVitals(t *testing.T) {
 		Files:     model.Measured(model.OpenFiles{Open: 12, Limit: 13}), Accepts: model.Measured(false), RefusesFor: 14 * s,
 		Process: model.ProcessSigns{FrozenFor: 15 * s, Throttled: model.Measured(0.0), CPUWait: model.Measured(0.2), MemoryWait: model.Measured(0.3), MemoryLimit: 16},
 		Network: model.NetworkSigns{RoundTrip: model.Measured(s / 4), Loss: model.Measured(0.4),
-			LossTo: map[model.InstanceID]float64{"i-0b": 0.4}, LosesLarge: []model.InstanceID{"i-0b"}},
+			LossTo: map[model.InstanceID]float64{"i-0b": 0.4}, LosesLarge: []model.InstanceID{"i-0b"},
+			ClosedPeerPorts: []model.InstanceID{"i-0c"}, ClosedClientPorts: []model.InstanceID{"i-0d"}},
 	}
 	v := view()
 	if got := FromPass(v, decision(), Identity{}).Peer().Vitals; got != nil {

@@ -101,7 +101,8 @@ var situationCases = map[string]struct {
 		s.thirdHas(func(v *model.Vitals) { v.Network.RoundTrip = model.Measured(310 * time.Millisecond) })
 		s.lasts(2 * time.Minute)
 	}},
-	"PeerPortBlocked": {`^at-risk.*i-3 gets no messages from the other members`, `^Allow etcd's peer port`, func(s *scene) {
+	"PeerPortBlocked": {`^ok.*the peer port of i-3 does not accept connections`, `^Allow etcd's peer port`, func(s *scene) { s.closesThird(); s.lasts(time.Minute) }},
+	"MemberCutOff": {`^at-risk.*i-3 gets no messages from the other members`, `^The cause is unknown`, func(s *scene) {
 		s.thirdIs(know.Leaderless)
 		s.lasts(time.Minute)
 	}},
@@ -111,14 +112,15 @@ var situationCases = map[string]struct {
 	"ClientPortBlocked": {`i-3 serves, but its client port does not respond to i-1`, `^Allow etcd's client port on i-3`, func(s *scene) {
 		changePeer(&s.view, "i-3", func(o *model.Peer) { o.Etcd = reportFor[know.Serving] })
 		s.view.Health[3] = model.Fact[model.Health]{Err: "timed out", TimedOut: true}
+		s.changeSigns("i-1", func(v *model.Vitals) { v.Network.ClosedClientPorts = []model.InstanceID{"i-3"} })
 		s.lasts(time.Minute)
 	}},
 	"MemberLagging": {`^ok.*i-3 lags about 40s behind the leader$`, `^The cause is unknown`, func(s *scene) {
 		s.thirdHas(func(v *model.Vitals) { v.Lag = model.Measured(model.Lag{Entries: 20, Time: 42 * time.Second}) })
 		s.lasts(2 * time.Minute)
 	}},
-	"DiskNearlyFull": {`^ok.*the disk of i-3 is nearly full`, `before etcd stops`, func(s *scene) {
-		s.thirdHas(func(v *model.Vitals) { v.Disk.Space = model.Measured(model.Room{Free: 90e6, Total: 1e9}) })
+	"DiskNearlyFull": {`^ok.*the disk of i-3 is nearly full \(about 4 KB left\)`, `before etcd stops`, func(s *scene) {
+		s.thirdHas(func(v *model.Vitals) { v.Disk.Space = model.Measured(model.Room{Free: 4096, Total: 1e9}) })
 	}},
 	"LeaderFlapping": {`^ok.*the leader keeps changing: i-3 lost 4 elections`, `begin on i-3`, func(s *scene) {
 		s.thirdHas(func(v *model.Vitals) { v.Elections = model.Elections{Lost: 4, LostAgo: time.Minute} })

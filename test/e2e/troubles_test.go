@@ -131,12 +131,15 @@ func (s staticStep) missingUser() {
 	s.a.run("etcdctl --user root:secret auth disable")
 }
 
-// closedPeerPort closes the port in both directions, because etcd needs only one.
+// closedPeerPort first closes only the inbound direction, which etcd hides, because it needs only one.
 func (s staticStep) closedPeerPort() {
-	open, err := s.c.CloseBothWays(2380)
-	s.must(err)
-	s.allSay(`etcd on etcd2 gets no messages from the other members at the peer port`)
-	s.must(open())
+	for _, closePort := range []func(uint16) (func() error, error){s.c.ClosePort, s.c.CloseBothWays} {
+		s.awaitOK(s.a.Host, s.b.Host, s.c.Host)
+		open, err := closePort(2380)
+		s.must(err)
+		s.allSay(`the peer port of etcd2 does not accept connections, although`)
+		s.must(open())
+	}
 }
 
 func (s staticStep) closedClientPort() {

@@ -3,6 +3,7 @@ package packets
 import (
 	"net"
 	"testing"
+	"time"
 )
 
 // TestFrozenProgram checks that a program that neither accepts nor responds is no fault of the network.
@@ -30,5 +31,33 @@ func TestFrozenProgram(t *testing.T) {
 	}
 	if LosesLarge(t.Context(), address) {
 		t.Error("the large packet counts as lost")
+	}
+}
+
+// TestIsClosed checks that the program behind an open port gets no connection, which etcd would log.
+func TestIsClosed(t *testing.T) {
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const checks = 20
+	for range checks {
+		if IsClosed(t.Context(), ln.Addr().String()) {
+			t.Error("an open port counts as closed")
+		}
+	}
+	if err := ln.SetDeadline(time.Now().Add(300 * time.Millisecond)); err != nil {
+		t.Fatal(err)
+	}
+	accepted := 0
+	for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
+		conn.Close()
+		accepted++
+	}
+	if accepted > checks/4 { // the kernel completes a handshake if a busy machine stalls the check
+		t.Errorf("the program has got %d connections from %d checks", accepted, checks)
+	}
+	if ln.Close(); !IsClosed(t.Context(), ln.Addr().String()) {
+		t.Error("a closed port counts as open")
 	}
 }

@@ -23,7 +23,7 @@ type network struct {
 }
 
 func (h *network) add(s Sample) model.NetworkSigns {
-	out := model.NetworkSigns{LosesLarge: s.LosesLarge}
+	out := model.NetworkSigns{LosesLarge: s.LosesLarge, ClosedPeerPorts: s.ClosedPeerPorts, ClosedClientPorts: s.ClosedClientPorts}
 	if len(s.Paths) == 0 {
 		h.totals = nil
 		return out

@@ -37,6 +37,8 @@ type Sample struct {
 	// Paths are the connections to the other agents.
 	Paths      map[model.InstanceID]Path
 	LosesLarge []model.InstanceID
+
+	ClosedPeerPorts, ClosedClientPorts []model.InstanceID
 }
 
 // Counters are the values from etcd's metrics.

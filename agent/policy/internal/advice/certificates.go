@@ -45,12 +45,12 @@ func (a *Adviser) certificateFault(s model.Summary) model.Fault {
 	case otherCA >= 0 && (blind || p.Record().Member == 0):
 		return certificateStep(model.WarnCertificateRejected, p.View.Certificates.Value[otherCA].Rejected,
 			"Give all nodes the same file, and restart the agent where you have replaced it. If a cluster exists, use the file of its members")
-	case !blind || a.JoinNeedsOperator():
+	case a.JoinNeedsOperator():
 		return model.Fault{}
-	case strings.Contains(why, " is not valid before "):
-		return certificateStep(model.WarnClockWrong, why, "Compare the time of this node with the other nodes, and correct the wrong clock")
+	case !blind:
+		return OwnCertificateFault(p)
 	case why != "":
-		return certificateStep(model.WarnCertificateRejected, why, "Replace that certificate. If it has the name that its member advertises, add this name to etcd.member_names")
+		return rejectedFault(why)
 	}
 	if i := slices.IndexFunc(p.View.Certificates.Value, func(c model.Certificate) bool { return isUnusable(p, c) }); i >= 0 {
 		return unusableFile(p.View.Certificates.Value[i])
@@ -60,6 +60,41 @@ func (a *Adviser) certificateFault(s model.Summary) model.Fault {
 			Step: model.Decide("Check etcd.ca_file, etcd.cert_file and etcd.username in quorumd.yaml. To see the error, run on this node", model.CmdDoctor.With())}
 	}
 	return model.Fault{}
+}
+
+// OwnCertificateFault returns the fault of a certificate of this node that explains why its member does not serve, or
+// has no connection to another one. The agents can still read each other then, on connections from before.
+func OwnCertificateFault(p *know.Pass) model.Fault {
+	all := p.View.Certificates.Value
+	file := slices.IndexFunc(all, func(c model.Certificate) bool {
+		return isUnusable(p, c) && (c.Problem != "" || !c.NotAfter.IsZero())
+	})
+	rejected := slices.IndexFunc(all, func(c model.Certificate) bool {
+		return !c.OnlyIfJoined && strings.HasPrefix(c.Rejected, "the certificate of "+p.View.Self.Address+" ")
+	})
+	switch {
+	case max(file, rejected) < 0 || !lacksConnections(p):
+		return model.Fault{}
+	case file >= 0:
+		return unusableFile(all[file])
+	}
+	return rejectedFault(all[rejected].Rejected)
+}
+
+// lacksConnections reports whether this node's member runs, but does not serve, or does not reach another voter.
+func lacksConnections(p *know.Pass) bool {
+	if p.Own == 0 || !p.EtcdRuns() {
+		return false
+	}
+	serves := p.View.LocalHealth.Known() && p.View.LocalHealth.Value.Serves
+	return !serves || slices.ContainsFunc(p.Cuts(), func(l model.Link) bool { return l.A == p.Own || l.B == p.Own })
+}
+
+func rejectedFault(why string) model.Fault {
+	if strings.Contains(why, " is not valid before ") {
+		return certificateStep(model.WarnClockWrong, why, "Compare the time of this node with the other nodes, and correct the wrong clock")
+	}
+	return certificateStep(model.WarnCertificateRejected, why, "Replace that certificate. If it has the name that its member advertises, add this name to etcd.member_names")
 }
 
 func certificateStep(why model.Reason, cause, do string) model.Fault {

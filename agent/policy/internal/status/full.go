@@ -148,7 +148,7 @@ func historyCause(a *adviser) cause {
 }
 
 func compactHistory(a *adviser) model.NextStep {
-	return model.Decide("Compact etcd's history, and the agents do the rest. Clients can then no longer read older revisions", a.compaction())
+	return model.Decide("Compact etcd's history. That ends the alarm only if history fills the database, and not live keys. Clients can then no longer read older revisions", a.compaction())
 }
 
 func quotaIsUnknown(a *adviser) bool { return a.fullHealth().Quota == 0 }
@@ -164,12 +164,23 @@ func checkQuota(*adviser) model.NextStep {
 
 func liveDataCause(a *adviser) cause {
 	h := a.fullHealth()
-	return a.noSpace(fmt.Sprintf("live data fills the quota: after a compaction and a defragmentation, the database of %s has %s of %s",
+	c := a.noSpace(fmt.Sprintf("live data fills the quota: after a compaction and a defragmentation, the database of %s has %s of %s",
 		a.firstToSolve().Name, model.Megabytes(h.DBSize), model.Megabytes(h.Quota)))
+	if hasNewDeletions(a) {
+		return c.and("; keys that were deleted since then keep their space until the next compaction")
+	}
+	return c
 }
 
-func deleteKeys(*adviser) model.NextStep {
-	return model.Decide("Delete keys and compact again, or raise the quota. The steps are in", model.Explain(model.WarnNoSpaceAlarm))
+// hasNewDeletions reports whether there are revisions after the last compaction. During the alarm, only deletions create them.
+func hasNewDeletions(a *adviser) bool { return a.fullHealth().Revision > a.fullHealth().Compacted }
+
+func deleteKeys(a *adviser) model.NextStep {
+	do := "Delete keys, and quorumd status then prints the next compaction"
+	if hasNewDeletions(a) {
+		do = "When you have deleted enough keys, compact again (" + a.compaction().String() + ")"
+	}
+	return model.Decide(do+". Or raise the quota. The steps are in", model.Explain(model.WarnNoSpaceAlarm))
 }
 
 func oldAlarmCause(a *adviser) cause {

@@ -28,7 +28,14 @@ func wrongURLComesFirst(a *adviser) bool {
 }
 
 // cutComesFirst reports whether no voter is missing or unhealthy, so that only the links make the state worse.
-func cutComesFirst(a *adviser) bool { return linkFails(a) && a.withoutLinks().state == model.ClusterOK }
+// A certificate that explains the cut comes before it.
+func cutComesFirst(a *adviser) bool {
+	if !linkFails(a) {
+		return false
+	}
+	rest := a.withoutLinks()
+	return rest.state == model.ClusterOK && a.table[rest.row].Runbook != badCertificate
+}
 
 func linkCause(a *adviser) cause {
 	c := causeBelowAndLink(a)

@@ -64,6 +64,7 @@ var situations = []Situation{
 	signs("PacketLoss", badNetwork),
 	signs("NetworkSlow", badNetwork),
 	signs("PeerPortBlocked", badNetwork),
+	signs("MemberCutOff", badNetwork),
 	signs("NoNewConnections", noConnections),
 	signs("ClientPortBlocked", badNetwork),
 	signs("MemberLagging", lagging),

@@ -85,7 +85,7 @@ func nearlyFullDisk(_ *survey, n *node) string {
 	if !lacksSpace(n) || isFull(n) {
 		return ""
 	}
-	return fmt.Sprintf("the disk of %s is nearly full (less than %s left)", n.name, model.Megabytes(model.StartSpace))
+	return fmt.Sprintf("the disk of %s is nearly full (%s left)", n.name, aboutBytes(n.Disk.Space.Value.Free))
 }
 
 var freeSpaceEarly = explain("Free space on etcd's disk on {1}, or enlarge it, before etcd stops. Delete none of etcd's files", model.WarnLowDiskSpace)

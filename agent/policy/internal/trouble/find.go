@@ -1,6 +1,7 @@
 package trouble
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -31,7 +32,7 @@ type node struct {
 	crashes   int // see [disrupt.Crashes]
 	newConfig bool
 	links     model.Sign[model.Links]
-	// explained reports whether an earlier kind has been found on this node.
+	// explained reports whether an earlier kind has been found on this node, or its agent knows why it does not serve.
 	explained bool
 }
 
@@ -128,8 +129,10 @@ func nodeOf(p *know.Pass, v know.MemberReport) node {
 	n.serves = v.State == know.Serving || h.Fresh(p.Now, p.Config.StaleAfter) && h.Value.Serves
 	n.works, n.crashes = hasPlannedWork(p, v), disrupt.Crashes(p, n.member)
 	var signs model.Vitals
+	var fault model.Fault
 	if f := p.View.Peers[v.Instance]; v.Member == p.Own {
 		n.reports, n.etcd, n.newConfig = true, p.OwnReport(), p.View.Unit.Value.NewConfig
+		fault = advice.OwnCertificateFault(p)
 		if p.View.Vitals.Fresh(p.Now, signsCountFor) {
 			signs = p.View.Vitals.Value
 		}
@@ -138,6 +141,7 @@ func nodeOf(p *know.Pass, v know.MemberReport) node {
 		}
 	} else if age := p.Now.Sub(f.At); f.Value.Member == v.Member && age <= signsCountFor {
 		n.reports, n.etcd, n.newConfig = true, f.Value.Etcd, f.Value.NewConfig
+		fault = f.Value.Fault
 		if r := f.Value.Vitals; r != nil && age+r.Age <= signsCountFor {
 			signs = r.Vitals
 		}
@@ -145,6 +149,7 @@ func nodeOf(p *know.Pass, v know.MemberReport) node {
 			n.links = model.Measured(r.Links)
 		}
 	}
+	n.explained = !n.serves && fault.Urgency >= model.BlocksMember
 	if signs.Member == v.Member {
 		n.Vitals = signs
 	}
@@ -198,10 +203,24 @@ func explain(do model.Phrase, warning string) stepFunc {
 func about(d time.Duration) time.Duration {
 	unit := time.Minute
 	if d < time.Minute {
-		unit = time.Duration(math.Pow10(int(math.Log10(float64(max(d, 1))))))
+		unit = time.Duration(firstDigit(int64(d)))
 	}
 	return d.Round(unit)
 }
+
+// aboutBytes is like about, but rounds down.
+func aboutBytes(bytes int64) string {
+	switch bytes -= bytes % firstDigit(bytes); {
+	case bytes < 1e3:
+		return "nothing"
+	case bytes < 1e6:
+		return fmt.Sprintf("about %d KB", bytes/1e3)
+	}
+	return fmt.Sprintf("about %d MB", bytes/1e6)
+}
+
+// firstDigit returns the power of ten of a number's first digit.
+func firstDigit(n int64) int64 { return int64(math.Pow10(int(math.Log10(float64(max(n, 1)))))) }
 
 // percent rounds a share to 5 %.
 func percent(share float64) int { return int(math.Round(share*20)) * 5 }

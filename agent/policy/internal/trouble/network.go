@@ -80,44 +80,6 @@ func losesLargePackets(s *survey, n *node) string {
 
 var compareMTU = explain("Give {1}, the other nodes and the network between them the same MTU", model.WarnPacketLoss)
 
-func reachesNone(n *node) bool {
-	return n.links.Known && n.links.Value.Member == n.member.ID && len(n.links.Value.Reaches) == 0
-}
-
-// noLinks needs agents that reach each other. The machines are then connected, and only etcd is not. If a firewall
-// drops the packets of a connection, etcd lists that link as active for many minutes, but gets no heartbeat.
-func noLinks(s *survey, n *node) string {
-	missesLeader := n.etcd.Leader == model.LeaderSeenNone && s.others(n, func(o *node) bool { return o.reports && o.serves }) > 0
-	isAlone := reachesNone(n) && s.others(n, func(o *node) bool { return o.etcd.Active && o.etcd.Metrics.Answer == model.PortAnswers }) > 0
-	if isCutOff := missesLeader || isAlone; !isCutOff || !n.etcd.Running || n.serves {
-		return ""
-	}
-	cause := "etcd on " + n.name + " gets no messages from the other members at the peer port, although the agents reach each other"
-	if isBehind(n) {
-		cause += "; it falls behind"
-	}
-	return cause
-}
-
-var openPeerPort = readLog("Allow etcd's peer port between {1} and the other members, and check their peer certificates")
-
-func clientPortSilent(s *survey, n *node) string {
-	probe, agent := s.View.Health[n.member.ID], s.View.Peers[n.id]
-	servesThere := agent.Known() && n.etcd.Serves && n.etcd.Running
-	if !servesThere || !gotNoResponse(probe) {
-		return ""
-	}
-	return fmt.Sprintf("etcd on %s serves, but its client port does not respond to %s, although the agents reach each other", n.name, s.View.Self.Instance)
-}
-
-// gotNoResponse also reads the error, because gRPC reports a failed connection only in words.
-func gotNoResponse(probe model.Fact[model.Health]) bool {
-	has := func(text string) bool { return strings.Contains(probe.Err, text) }
-	return probe.TimedOut || slices.ContainsFunc([]string{"i/o timeout", "deadline exceeded", "timed out", "connection refused", "no route to host", "keepalive"}, has)
-}
-
-var openClientPort = explain("Allow etcd's client port on {1} in the firewall", model.WarnPortBlocked)
-
 // rejection returns why this node rejects the certificate of another voter's agent, or "".
 func rejection(s *survey, n *node) string {
 	if f := s.View.Peers[n.id]; f.Err == "" || !f.Value.AuthFailed {

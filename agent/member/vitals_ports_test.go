@@ -1,0 +1,53 @@
+package member
+
+import (
+	"net"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/vitals"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// TestClosedPorts checks that a port counts as closed only while its etcd listens, and none of its URLs works.
+func TestClosedPorts(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	open, closed := "https://"+ln.Addr().String(), "https://127.0.0.1:0"
+	serves := model.EtcdReport{Running: true, LocalEtcd: model.LocalEtcd{Serves: true}}
+	v := model.View{Peers: map[model.InstanceID]model.Fact[model.Peer]{}, Health: map[model.MemberID]model.Fact[model.Health]{}}
+	add := func(id model.MemberID, node model.InstanceID, etcd model.EtcdReport, urls ...string) {
+		v.Members.Value.Members = append(v.Members.Value.Members, model.Member{ID: id, Name: string(node), PeerURLs: urls, ClientURLs: []string{closed}})
+		v.Peers[node] = model.Observed(model.Peer{Member: id, Etcd: etcd}, time.Now())
+	}
+	add(1, "i-1", serves, closed)
+	add(2, "i-2", serves, closed, open)
+	add(3, "i-3", model.EtcdReport{Running: true, Active: true}, closed) // it still starts
+	add(4, "i-4", model.EtcdReport{}, closed)
+	add(5, "i-5", serves, closed)
+	v.Peers["i-5"] = model.Fact[model.Peer]{Value: v.Peers["i-5"].Value, At: time.Now(), Err: "timed out"}
+	v.Health[2] = model.Fact[model.Health]{Err: "refused"}
+
+	var c portChecker
+	expect := func(peer, client []model.InstanceID) {
+		t.Helper()
+		var s vitals.Sample
+		if c.add(t.Context(), &s, &v); !slices.Equal(s.ClosedPeerPorts, peer) || !slices.Equal(s.ClosedClientPorts, client) {
+			t.Fatalf("got the peer ports %v and the client ports %v, want %v and %v", s.ClosedPeerPorts, s.ClosedClientPorts, peer, client)
+		}
+		for c.check.RunsFor() > 0 {
+			time.Sleep(time.Millisecond)
+		}
+	}
+	for range closedAfter {
+		expect(nil, nil)
+	}
+	v.Members.Value.Members[0].PeerURLs = []string{open}
+	expect([]model.InstanceID{"i-1"}, []model.InstanceID{"i-2"})
+	delete(v.Health, 2)
+	expect(nil, nil)
+}
