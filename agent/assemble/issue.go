@@ -133,7 +133,7 @@ func (c issuedCertificates) Certificates() []model.Certificate {
 			all[i].Issues, all[i].OldCA = true, c.oldCA()
 		}
 		if c.inFile && certs.IsOtherCA(f.Rejected) {
-			all[i].Rejected, all[i].OtherCA = f.Rejected+", so that node has another CA than this node has in "+c.files.CA, true
+			all[i].Rejected, all[i].OtherCA = f.Rejected+", so it was replaced, or that node has another CA than this node has in "+c.files.CA, true
 		}
 	}
 	return overdueFiles(all, c.files, problem, time.Now())
