@@ -130,6 +130,19 @@ func TestRepetitions(t *testing.T) {
 	}
 }
 
+// TestCrashIsShown checks that a run prints why the process of a package has ended in the middle of a test.
+func TestCrashIsShown(t *testing.T) {
+	project(t)
+	const crashing = `package example; import "testing"; func TestCrash(*testing.T) { go panic("a goroutine has crashed"); select {} }`
+	if err := os.WriteFile("a_test.go", []byte(crashing), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	ok, out := passes(t, plan{name: gate, phases: [][]part{{{name: "compiled"}}}})
+	if ok || !strings.Contains(out, "a goroutine has crashed") {
+		t.Errorf("the run passed: %t; want a failure that shows the panic\n%s", ok, out)
+	}
+}
+
 // TestRunContinues checks that a run fails if make or the compiler fails, that all other parts still run,
 // and that the table says how to run the failed parts again.
 func TestRunContinues(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -220,6 +221,22 @@ func (o *output) handleEvent(p part, tests map[testID]*runningTest, e event, pla
 		if e.FailedBuild != "" {
 			f.output += plain
 		}
+		if e.Test == "" {
+			f.output = unfinishedOutput(tests, e.Package) + f.output
+		}
 		o.failures = append(o.failures, f)
 	}
+}
+
+// unfinishedOutput returns the output of the tests that were running when a package ended. If the
+// process has crashed, the reason is there.
+func unfinishedOutput(tests map[testID]*runningTest, pkg string) string {
+	var outputs []string
+	for id, t := range tests {
+		if id.pkg == pkg && id.test != "" {
+			outputs = append(outputs, t.output.String())
+		}
+	}
+	slices.Sort(outputs)
+	return strings.Join(outputs, "")
 }
