@@ -123,7 +123,7 @@ sim:
 # make ci tests the packages in CONCURRENT with the race detector, and those in OTHERS without it.
 # CONCURRENT does not contain the package lifecycle, because this package needs the AWS SDK.
 # Compiling the SDK for the race detector would take longer than the tests of the package.
-CONCURRENT := $(addprefix ./,agent agent/certs agent/control agent/etcd agent/fleetlock agent/host agent/peer units)
+CONCURRENT := $(addprefix ./,agent agent/certs agent/control agent/etcd agent/fleetlock agent/host agent/peer test/kit/bubble units)
 ALL    = $(patsubst github.com/quorumd/quorumd/%,./%,$(shell $(GO) list ./...))
 OTHERS = $(filter-out $(CONCURRENT),$(ALL))
 race: etcd

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // world simulates everything that the agent connects to: AWS, systemd, and a cluster with the
@@ -320,7 +321,7 @@ func wantReason(t *testing.T, a *Agent, c model.Concern, want model.Reason) {
 }
 
 func TestIdle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		a, _ := w.run(t, nil)
 		time.Sleep(time.Minute)
@@ -335,7 +336,7 @@ func TestIdle(t *testing.T) {
 // TestLeave checks that a terminating node takes every step once, in the right order and without
 // delay.
 func TestLeave(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		a, _ := w.run(t, nil)
 		time.Sleep(time.Minute)
@@ -359,7 +360,7 @@ func TestLeave(t *testing.T) {
 // TestHeartbeats checks that the agent sends three heartbeats in each timeout of the hook while it
 // waits for the lock.
 func TestHeartbeats(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.lock.Holders = []model.Holder{{Instance: "i-b", Member: 2, Cluster: 77, Reason: model.LockForLeave, Phase: model.InProgress, Revision: 4}}
 		w.terminate()
@@ -378,7 +379,7 @@ func TestHeartbeats(t *testing.T) {
 // TestLockAcquiredDespiteError lets etcd respond with an error after the agent has acquired the
 // lock. The agent must find out that it holds the lock, and must not acquire it a second time.
 func TestLockAcquiredDespiteError(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.fail["acquire-lock"] = errors.New("etcdserver: request timed out")
 		var log logLines
@@ -399,7 +400,7 @@ func TestLockAcquiredDespiteError(t *testing.T) {
 
 // TestOutageLoggedOnce checks that an unavailable source is logged once, not at every poll.
 func TestOutageLoggedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		var log logLines
 		a, _ := w.run(t, slog.New(slog.NewTextHandler(&log, nil)))
@@ -416,7 +417,7 @@ func TestOutageLoggedOnce(t *testing.T) {
 
 // TestThrottledAWS checks that the agent sends fewer requests while AWS returns errors.
 func TestThrottledAWS(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.target, w.groupErr = model.TargetTerminated, errors.New("throttled")
 		w.lock.Holders = []model.Holder{{Instance: "i-b", Member: 2, Cluster: 77, Reason: model.LockForLeave, Phase: model.InProgress, Revision: 4}}
@@ -438,7 +439,7 @@ func TestThrottledAWS(t *testing.T) {
 
 // TestStopWaitsForAction checks that an agent stops only after its running action has ended.
 func TestStopWaitsForAction(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		gate := make(chan struct{})
 		w.block["remove-member"] = gate
@@ -465,7 +466,7 @@ func TestStopWaitsForAction(t *testing.T) {
 // TestPollNow calls pollNow while a poll is running. A second poll must follow, because the
 // running poll can miss the newest change.
 func TestPollNow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var began []time.Time
 		o := newObserver(time.Hour, func(context.Context) {
 			began = append(began, time.Now())

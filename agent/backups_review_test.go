@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // reviewedStore records the calls about backups. It also compares the voters, and can show one as wrong.
@@ -61,7 +61,7 @@ func (witnesses) Peer(ctx context.Context, host string) (model.Peer, error) {
 // TestReviewBackups checks that the agent reviews the backups after each comparison and not in between,
 // retries and warns after a failure, and looks at once whether a backup is due after a difference.
 func TestReviewBackups(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		s := &reviewedStore{world: w}
 		w.leader, w.cfg.BackupEvery, w.cfg.Verify.Every = 2, 24*time.Hour, 10*time.Minute

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // store simulates a backup store. Each upload takes ten minutes.
@@ -57,7 +57,7 @@ func (otherAgents) Peer(_ context.Context, host string) (model.Peer, error) {
 // a failed backup after a pause. If another node becomes responsible for backups, a running upload
 // must continue. If the agent stops, the upload must be canceled.
 func TestMakeBackups(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		began := time.Now()
 		w, s := newWorld(), &store{began: began, fail: 2}
 		w.leader, w.cfg.BackupEvery = 2, time.Hour // this node makes the backups, because its member has the lowest id and is not the leader
@@ -101,7 +101,7 @@ func (*unrecordedStore) Backup(context.Context, model.Backup) (LastBackup, error
 // TestUnrecordedCluster checks that the agent soon warns if only the record of the cluster fails, and
 // that an operator's backup ends the warning.
 func TestUnrecordedCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.leader, w.cfg.BackupEvery = 2, time.Hour
 		w.more = func(p *Deps) { p.Backups = &unrecordedStore{} }
@@ -133,7 +133,7 @@ func TestUnrecordedCluster(t *testing.T) {
 
 // TestBackupMadeInMetrics checks that a snapshot from outside the task counts as the newest backup.
 func TestBackupMadeInMetrics(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.leader, w.cfg.BackupEvery = 2, time.Hour
 		w.more = func(p *Deps) { p.Backups = &unrecordedStore{} }
@@ -163,7 +163,7 @@ func (s *idleStore) Backup(context.Context, model.Backup) (LastBackup, error) {
 // TestPruneFails checks that a failed deletion has its own warning, and does not disturb the backups.
 // An old backup of unchanged data must cause no warning.
 func TestPruneFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w, s := newWorld(), &idleStore{store{began: time.Now()}}
 		w.leader, w.cfg.BackupEvery = 2, time.Minute
 		w.more = func(p *Deps) {

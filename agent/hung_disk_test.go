@@ -2,10 +2,10 @@ package agent
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // hungStorage saves nothing until thaw is closed.
@@ -22,7 +22,7 @@ func (s hungStorage) Save(r model.Record) error {
 // TestHungStateDirectory checks that the loop continues while the agent saves the list of voters, and that this
 // late write does not overwrite a later one.
 func TestHungStateDirectory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w, thaw := newWorld(), make(chan struct{})
 		w.more = func(d *Deps) { d.Storage = hungStorage{w, thaw} }
 		a, _ := w.run(t, nil)

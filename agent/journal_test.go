@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // lines returns all lines of a log without their times.
@@ -28,7 +28,7 @@ func (l *logLines) lines() (out []string) {
 // TestLeaveLog checks the log of a leaving node. It must have one line for each action, except for
 // actions that only save the agent's state or change a lock that the node already holds.
 func TestLeaveLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		var log logLines
 		w.run(t, slog.New(slog.NewTextHandler(&log, nil)))
@@ -68,7 +68,7 @@ func (l localEtcd) LocalEtcd(context.Context) model.LocalEtcd {
 // TestLostQuorumLog checks that the log has one warning when the cluster is down, and one line when
 // the cluster is healthy again.
 func TestLostQuorumLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld()
 		w.more = func(p *Deps) { p.LocalEtcd = localEtcd{w} }
 		var log logLines

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // callTimes returns two functions. The function record records the current time, and the function
@@ -39,7 +40,7 @@ func wantTimes(t *testing.T, when string, got []time.Duration, want ...time.Dura
 // TestThrottle checks that the first call of trigger runs the function immediately. All further
 // calls during the pause must cause a single run at the end of the pause.
 func TestThrottle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		record, times := callTimes()
 		s := newThrottle(100*ms, record)
@@ -63,7 +64,7 @@ func TestThrottle(t *testing.T) {
 // TestPollTimes checks when polls begin after the interval has changed, and after a call of
 // pollNow.
 func TestPollTimes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const s = time.Second
 		record, times := callTimes()
 		o := newObserver(10*s, func(context.Context) { record() })

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // system extends the simulation (world) with logind, a reboot source and scripts.
@@ -69,7 +69,7 @@ func (s *system) Run(ctx context.Context, when model.ScriptsWhen) error {
 }
 
 func TestReboot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
 		a, _ := s.run(t, nil)
 		time.Sleep(time.Minute)
@@ -95,7 +95,7 @@ func TestReboot(t *testing.T) {
 // TestRebootRefused lets logind refuse the first reboot. The agent must try again without releasing
 // the lock in between.
 func TestRebootRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
 		s.fail["reboot"] = errors.New("no")
 		s.run(t, nil)
@@ -108,7 +108,7 @@ func TestRebootRefused(t *testing.T) {
 // TestTerminationCancelsScripts checks that a terminating node cancels its pre-reboot scripts and
 // leaves the cluster.
 func TestTerminationCancelsScripts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
 		ended := false
 		s.scripts = func(ctx context.Context) error { <-ctx.Done(); ended = true; return ctx.Err() }
@@ -129,7 +129,7 @@ func TestTerminationCancelsScripts(t *testing.T) {
 // TestAbortAwaitsCanceledScript checks that the undo is saved before the first script begins, and that a
 // canceled script has ended before those of abort-reboot.d begin.
 func TestAbortAwaitsCanceledScript(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
 		var a *Agent
 		s.aborts, s.scripts = true, func(ctx context.Context) error {
@@ -157,7 +157,7 @@ func TestAbortAwaitsCanceledScript(t *testing.T) {
 
 // TestAfterReboot checks that a node releases its lock when it is healthy after a reboot.
 func TestAfterReboot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
 		s.lock.Holders = []model.Holder{{Instance: "i-a", Boot: "b0", Member: 1, Cluster: 77, Reason: model.LockForReboot, Phase: model.InProgress, Revision: 9}}
 		a, _ := s.run(t, nil)
@@ -170,7 +170,7 @@ func TestAfterReboot(t *testing.T) {
 // TestWorkerAfterReboot checks that a worker also releases its lock after a reboot, although it
 // rarely polls etcd. The post-reboot scripts must run only once and must not be canceled.
 func TestWorkerAfterReboot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
 		s.lock.Holders = []model.Holder{{Instance: "i-a", Boot: "b0", Reason: model.LockForReboot, Phase: model.InProgress, Revision: 9}}
 		s.scripts = func(ctx context.Context) error {
@@ -195,7 +195,7 @@ func TestWorkerAfterReboot(t *testing.T) {
 // TestFleetLock lets the FleetLock client z acquire and release the lock three times. A repeated
 // request of z must succeed, and a request of another client must be refused.
 func TestFleetLock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
 		a, _ := s.run(t, nil)
 		time.Sleep(time.Minute)
@@ -225,7 +225,7 @@ func TestFleetLock(t *testing.T) {
 // TestFleetLockRefuses checks that a client does not get the lock while a voter is missing, or
 // while etcd does not respond.
 func TestFleetLockRefuses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
 		a, _ := s.run(t, nil)
 		time.Sleep(time.Minute)
@@ -250,7 +250,7 @@ func TestFleetLockRefuses(t *testing.T) {
 // requires a reboot after the first one. The source in this test reports nothing in the first 10
 // seconds after the start of the agent.
 func TestRebootDidNotHelp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := withSystem(newWorld())
 		s.record.LastReboot = &model.LastReboot{Boot: "b0", For: []string{"sentinel"}}
 		more := s.more

@@ -5,11 +5,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // TestRoundsKeepIntervals checks that observers poll together, and never later than without rounds.
 func TestRoundsKeepIntervals(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		r := newRounds(time.Now().Add(-300 * ms))
 		start := func(every time.Duration) (*observer, func() []time.Duration) {
@@ -31,7 +33,7 @@ func TestRoundsKeepIntervals(t *testing.T) {
 
 // TestRoundWait checks that the loop waits for the polls of a round, but not for a source that hangs.
 func TestRoundWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := newRounds(time.Now())
 		for _, c := range []struct{ poll, want time.Duration }{{0, 0}, {3 * time.Millisecond, 3 * time.Millisecond}, {time.Second, roundLimit}} {
 			go r.run(true, func() { time.Sleep(c.poll) })

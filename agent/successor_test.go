@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // survivor is a node that remains after its cluster has lost its quorum.
@@ -58,7 +58,7 @@ func (s *survivor) Region(context.Context) (model.Region, error) { return model.
 // TestRecoveryActions checks that a member tags its instance, and that the loop performs each
 // action of a recovery. If the agent stops while it builds new data, it must cancel the build.
 func TestRecoveryActions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := &survivor{world: newWorld()}
 		w.more = func(d *Deps) { d.MemberTags, d.Successor = w, w }
 		a, stop := w.run(t, nil)

@@ -4,16 +4,16 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // TestTemplateWatch checks that the launch template is read once an hour. After a failed read, the
 // last result must stay in use, and the group must still be valid.
 func TestTemplateWatch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		reads, version, fails := 0, 7, false
 		w := NewTemplateWatch(Calls{group: func(context.Context) (model.Group, error) { return model.Group{Name: "etcd"}, nil }},
 			func(context.Context) (model.Template, error) {

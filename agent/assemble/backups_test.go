@@ -6,18 +6,18 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // TestLinkRestored has a node that makes no backups, and a store that refuses the link for an hour.
 func TestLinkRestored(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		dir, n := t.TempDir(), &node{store: record.Store{Dir: t.TempDir()}}
 		links := filepath.Join(dir, "successors")
 		store, err := backup.Open(t.Context(), "file://"+dir, backup.Options{})

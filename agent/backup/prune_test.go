@@ -15,12 +15,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
@@ -115,7 +115,7 @@ type shelf struct {
 
 // inMemory runs f with virtual time, which begins on Saturday, 1 January 2000, at midnight UTC.
 func inMemory(t *testing.T, f func(*shelf)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := &memory{files: map[string]memoryFile{}, removals: -1}
 		f(&shelf{t: t, memory: m, Store: &Store{url: "memory", files: m, cache: historyCache{clusters: map[model.ClusterID]cachedCluster{}}}})
 	})

@@ -18,6 +18,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 var epoch = time.Date(2026, 11, 22, 10, 0, 0, 0, time.UTC)
@@ -386,7 +388,7 @@ func TestGroup(t *testing.T) {
 // TestProblem checks that the status shows a problem long before the certificate expires, but not
 // after a single failure.
 func TestProblem(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const life = 12 * time.Hour
 		s := &store{}
 		n := newNode(t, s, "10.0.0.1", life)

@@ -11,6 +11,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/vitals"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -74,7 +75,7 @@ func TestMemoryKills(t *testing.T) {
 
 // TestCrashesOnHungDisk checks that a write that hangs does not stop the observation of etcd's unit.
 func TestCrashesOnHungDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		thaw, saved := make(chan struct{}), make(chan record.Crashes, 2)
 		c := unitCrashes{save: withoutHanging(func(c record.Crashes) error { <-thaw; saved <- c; return nil })}
 		failed := units.UnitState{InvocationID: "a", ActiveState: "failed"}

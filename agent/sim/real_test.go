@@ -7,18 +7,18 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	real "github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // TestRealAgents runs three real agents (package agent) in the simulator's world. The agents must
 // form a cluster. Then the group replaces the leader's instance, and the cluster must become
 // healthy again. The time is virtual, but goroutines wake in any order, so two runs can differ.
 func TestRealAgents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		began := time.Now()
 		ctx, stop := context.WithCancel(t.Context())
 		var agents sync.WaitGroup

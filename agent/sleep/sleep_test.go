@@ -3,12 +3,13 @@ package sleep
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 func TestFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 		defer cancel()
 		for _, want := range []struct {

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 func TestFindings(t *testing.T) {
@@ -40,7 +40,7 @@ func TestExamineFor(t *testing.T) {
 		{time.Minute, 3, 3, 2 * doctorPause, false},
 		{25 * time.Second, 9, 3, 2 * doctorPause, true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			began, runs := time.Now(), 0
 			found, err := examineFor(t.Context(), tt.wait, func(context.Context) ([]doctor.Finding, error) {
 				runs++
@@ -56,7 +56,7 @@ func TestExamineFor(t *testing.T) {
 // TestWaitForHealthyMember checks a node that has just booted. No check fails yet, but --wait must
 // continue, because etcd can still fail.
 func TestWaitForHealthyMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		runs := 0
 		found, err := examineFor(t.Context(), time.Hour, func(context.Context) ([]doctor.Finding, error) {
 			if runs++; runs < 4 {

@@ -7,17 +7,17 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // watched runs 'quorumd status --watch' for three updates, and returns its output. During the
 // second update, the agent does not respond.
 func watched(t *testing.T, terminal bool, format string) (stdout, stderr string) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		start, updates := time.Now(), 0
 		read := func(context.Context) (peer.Status, error) {

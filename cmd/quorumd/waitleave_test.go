@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // leavingStatus returns the status of an agent that reports this reason for ConcernLeave. If
@@ -85,7 +85,7 @@ func TestWaitLeave(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				start := time.Now()
 				read := func(context.Context) (peer.Status, error) {
 					now := tt.answers[0]
@@ -117,7 +117,7 @@ func TestWaitLeave(t *testing.T) {
 // TestWaitLeaveHungAgent checks that waitLeave returns an error after a short time if the agent
 // accepts connections, but never responds.
 func TestWaitLeaveHungAgent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		start := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 		defer cancel()

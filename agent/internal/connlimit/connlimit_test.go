@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorumd/quorumd/agent/internal/connlimit"
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // rig is a server with a limit of three connections, and a listener without a network.
@@ -134,7 +135,7 @@ func TestApply(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				r := &rig{t: t, accept: make(chan net.Conn), finish: make(chan struct{})}
 				srv := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
 					if req.URL.Path == "/slow" {

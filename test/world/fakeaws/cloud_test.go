@@ -10,18 +10,19 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/quorumd/quorumd/test/kit/bubble"
 )
 
 // TestRealClockSynctest checks that RealClock uses the clock of a synctest bubble, so that tests do
 // not wait.
 func TestRealClockSynctest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		cloud, err := New(Config{Timing: Timing{Boot: 30 * time.Second}})
 		ok(t, err)
 		g := groupWithHooks(1)
@@ -145,7 +146,7 @@ func TestDriver(t *testing.T) {
 }
 
 func TestDriverFailures(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		h := &host{failStart: 1, failStop: 2}
 		cloud, err := New(Config{Driver: h, Timing: Timing{Retry: 7 * time.Second}})
 		ok(t, err)
