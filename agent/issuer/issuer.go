@@ -191,7 +191,7 @@ func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string
 		return err
 	}
 	for _, t := range i.targets() {
-		if why := cmp.Or(due[t.file], t.otherIssuer(ca)); why != "" {
+		if why := cmp.Or(t.otherIssuer(ca), due[t.file]); why != "" {
 			if err := i.issue(ca, t, now, why); err != nil {
 				return err
 			}
@@ -311,8 +311,12 @@ func (t target) otherIssuer(ca *authority) string {
 	if ca.issuer == nil {
 		return ""
 	}
-	if c, err := t.read(); err != nil || c.CheckSignatureFrom(ca.issuer) != nil {
-		return "the CA has changed"
+	c, err := t.read()
+	if err != nil {
+		return err.Error()
+	}
+	if c.CheckSignatureFrom(ca.issuer) != nil {
+		return "it is not from the current CA"
 	}
 	return ""
 }
