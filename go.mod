@@ -57,7 +57,8 @@ require (
 	go.uber.org/zap v1.27.1
 	// The configuration. The YAML organization maintains it; it has a strict mode and line numbers.
 	go.yaml.in/yaml/v3 v3.0.6
-	// The messages of the name server in test/world/clients. gRPC needs this module, too.
+	// The rules for proxies, and the messages of the name server in test/world/clients. gRPC needs this
+	// module, too.
 	golang.org/x/net v0.61.0
 	// errgroup waits for groups of goroutines.
 	golang.org/x/sync v0.24.0

@@ -87,9 +87,14 @@ func (u *Unit) settingsNotInEffect(ctx context.Context) (out []string) {
 // if they are unknown. That process can be etcd, or the program that runs its container.
 func (u *Unit) runningEnvironment(ctx context.Context) map[string]string {
 	pid, err := u.Conn.MainPID(ctx, u.Config.Unit)
-	if err != nil || pid == 0 {
+	if err != nil {
 		return nil
 	}
+	return environmentOf(int(pid))
+}
+
+// environmentOf returns the variables with which a process has started, or nil if they are unknown.
+func environmentOf(pid int) map[string]string {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	if err != nil {
 		return nil

@@ -1,11 +1,14 @@
 package member
 
 import (
+	"cmp"
 	"context"
-	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
+
+	"golang.org/x/net/http/httpproxy"
 
 	"github.com/quorumd/quorumd/agent/internal/packets"
 	"github.com/quorumd/quorumd/agent/internal/unblock"
@@ -54,7 +57,8 @@ func (c *portChecker) add(ctx context.Context, s *vitals.Sample, v *model.View) 
 	slices.Sort(s.ClosedClientPorts)
 	slices.Sort(s.ClosedPeerPorts)
 	if isDue && len(ports) > 0 {
-		c.check.Start(func() map[otherPort]bool { return findClosed(ctx, ports) })
+		pid := v.Unit.Value.MainPID
+		c.check.Start(func() map[otherPort]bool { return findClosed(ctx, ports, environmentOf(pid)) })
 	}
 }
 
@@ -78,13 +82,13 @@ func portsToCheck(v *model.View) map[otherPort][]string {
 }
 
 // findClosed returns the ports of which no URL accepts a connection.
-func findClosed(ctx context.Context, ports map[otherPort][]string) map[otherPort]bool {
+func findClosed(ctx context.Context, ports map[otherPort][]string, etcdEnv map[string]string) map[otherPort]bool {
 	closed := map[otherPort]bool{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for port, urls := range ports {
 		all.Go(func() {
-			mayBeOpen := len(urls) == 0 || slices.ContainsFunc(urls, func(u string) bool { return !isClosed(ctx, u) })
+			mayBeOpen := len(urls) == 0 || slices.ContainsFunc(urls, func(u string) bool { return !isClosed(ctx, u, etcdEnv) })
 			mu.Lock()
 			defer mu.Unlock()
 			closed[port] = !mayBeOpen
@@ -95,11 +99,20 @@ func findClosed(ctx context.Context, ports map[otherPort][]string) map[otherPort
 }
 
 // isClosed is false for a URL behind an HTTP proxy, to which etcd does not connect directly either.
-func isClosed(ctx context.Context, rawURL string) bool {
+func isClosed(ctx context.Context, rawURL string, etcdEnv map[string]string) bool {
 	u, err := url.Parse(rawURL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return false
 	}
-	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: u}) // an invalid proxy counts as none
-	return proxy == nil && packets.IsClosed(ctx, u.Host)
+	return !hasProxy(u, etcdEnv) && packets.IsClosed(ctx, u.Host)
+}
+
+// hasProxy also asks the agent's own environment, because a container can hide that of etcd.
+func hasProxy(u *url.URL, etcdEnv map[string]string) bool {
+	get := func(name string) string { return cmp.Or(etcdEnv[name], etcdEnv[strings.ToLower(name)]) }
+	ofEtcd := &httpproxy.Config{HTTPProxy: get("HTTP_PROXY"), HTTPSProxy: get("HTTPS_PROXY"), NoProxy: get("NO_PROXY")}
+	return slices.ContainsFunc([]*httpproxy.Config{ofEtcd, httpproxy.FromEnvironment()}, func(c *httpproxy.Config) bool {
+		proxy, _ := c.ProxyFunc()(u) // an invalid proxy counts as none
+		return proxy != nil
+	})
 }

@@ -2,6 +2,7 @@ package member
 
 import (
 	"net"
+	"net/url"
 	"slices"
 	"testing"
 	"time"
@@ -50,4 +51,17 @@ func TestClosedPorts(t *testing.T) {
 	expect([]model.InstanceID{"i-1"}, []model.InstanceID{"i-2"})
 	delete(v.Health, 2)
 	expect(nil, nil)
+}
+
+// TestProxyOfEtcd checks that a peer URL is not tried if only etcd's own unit names a proxy for it.
+func TestProxyOfEtcd(t *testing.T) {
+	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
+		t.Setenv(name, "")
+	}
+	etcdEnv := map[string]string{"https_proxy": "http://proxy.example:3128", "NO_PROXY": "near.example"}
+	for host, want := range map[string]bool{"far.example": true, "near.example": false} {
+		if got := hasProxy(&url.URL{Scheme: "https", Host: host + ":2380"}, etcdEnv); got != want {
+			t.Errorf("%s has a proxy: %t, want %t", host, got, want)
+		}
+	}
 }
