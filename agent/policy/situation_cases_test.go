@@ -23,7 +23,7 @@ var situationCases = map[string]struct {
 		})
 		s.lasts(time.Minute)
 	}},
-	"VotersDisconnected": {"^at-risk.*i-2 and i-3", "^Allow connections", func(s *scene) { cutOthers(&s.view); s.lasts(time.Minute) }},
+	"VotersDisconnected": {"^at-risk.*i-2 and i-3", "^The cause is unknown", func(s *scene) { cutOthers(&s.view); s.lasts(time.Minute) }},
 	"LinkAlsoFails": {"^at-risk.*2 voters are missing; .*i-2 and i-3", "^Wait, because the group launches", func(s *scene) {
 		s.view.Group.Value.Desired = 5
 		cutOthers(&s.view)

@@ -99,3 +99,19 @@ func TestTroubleOfLiveKeys(t *testing.T) {
 		t.Errorf("got %q and %q, want a compaction up to the revision 60", got.Cause, got.Do)
 	}
 }
+
+// TestCutNamesPortByEvidence checks that the advice for two voters without a link does not guess.
+func TestCutNamesPortByEvidence(t *testing.T) {
+	for want, arrange := range map[string]func(*scene){
+		"The cause is unknown.":                 func(*scene) {},
+		"Allow connections to etcd's peer port": func(s *scene) { s.cannotConnect("i-2", "i-3"); s.cannotConnect("i-3", "i-2") },
+	} {
+		s := &scene{newVerifying(steady())}
+		arrange(s)
+		cutOthers(&s.view)
+		got := s.after(time.Minute).Summary
+		if got.Reason != model.VotersDisconnected || !strings.HasPrefix(got.Do, want) {
+			t.Errorf("got %s and the advice %q, want VotersDisconnected and %q", got.Reason, got.Do, want)
+		}
+	}
+}

@@ -89,9 +89,7 @@ func FindLinkFault(p *know.Pass) LinkFault {
 	cuts := lastingCuts(p, linkShownAfter)
 	if len(cuts) > 0 {
 		causes = append(causes, p.DescribeCuts(cuts))
-		first, _ := p.List.Find(cuts[0].A)
-		do := fmt.Sprintf("Allow connections to etcd's peer port between %[1]s and %s. To read the error, run on %[1]s", p.MemberName(cuts[0].A), p.MemberName(cuts[0].B))
-		f.Reason, f.Step = model.VotersDisconnected, model.Decide(do, EtcdJournal(p)).On(p.List.Instance(first))
+		f.Reason, f.Step = model.VotersDisconnected, stepForCut(p, cuts[0])
 	}
 	for _, m := range p.List.Members {
 		fix, wrong := fixOf(p, m)
@@ -110,10 +108,22 @@ func FindLinkFault(p *know.Pass) LinkFault {
 	return f
 }
 
+// stepForCut names the peer port only if TCP connections to it fail. Certificates and proxies also cut links.
+func stepForCut(p *know.Pass, cut model.Link) model.NextStep {
+	a, _ := p.List.Find(cut.A)
+	b, _ := p.List.Find(cut.B)
+	first, second := p.List.Instance(a), p.List.Instance(b)
+	do := "The cause is unknown. Check the peer certificates of %[1]s and %s, and what lies between them. To read etcd's error, run on %[1]s"
+	if p.HasTrouble(know.PeerPortBlocked, first) || p.HasTrouble(know.PeerPortBlocked, second) {
+		do = "Allow connections to etcd's peer port between %[1]s and %s. To read the error, run on %[1]s"
+	}
+	return model.Decide(fmt.Sprintf(do, p.MemberName(cut.A), p.MemberName(cut.B)), EtcdJournal(p)).On(first)
+}
+
 // LinkWarnings warns about lasting cuts, and about a wrong peer URL of this node's member.
 func LinkWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	if cuts := lastingCuts(p, cutWarnsAfter); len(cuts) > 0 {
-		warn(string(model.VotersDisconnected), "%s at etcd's peer port; for the next step, run: quorumd status", p.DescribeCuts(cuts))
+		warn(string(model.VotersDisconnected), "%s; for the next step, run: quorumd status", p.DescribeCuts(cuts))
 	}
 	if me, listed := p.List.Find(p.Own); listed {
 		if fix, wrong := fixOf(p, me); wrong {

@@ -58,7 +58,7 @@ var kinds = []kind{
 	{name: "DiskSlow", effect: know.Slows, reason: model.WarnDiskSlow, warns: true, cause: slowDisk, step: fasterDisk},
 	{name: "PacketLoss", effect: know.Slows, reason: model.WarnPacketLoss, warns: true, cause: losesPackets, step: checkNetwork, after: unlessDown},
 	{name: "NetworkSlow", effect: know.Slows, reason: model.WarnNetworkSlow, warns: true, cause: slowNetwork, step: checkNetwork, after: unlessDown},
-	{name: "PeerPortBlocked", effect: know.Slows, reason: model.WarnPortBlocked, warns: true, cause: closedPeerPort, step: openPeerPort, after: lasting(10 * time.Second)},
+	{name: know.PeerPortBlocked, effect: know.Slows, reason: model.WarnPortBlocked, warns: true, cause: closedPeerPort, step: openPeerPort, after: lasting(10 * time.Second)},
 	{name: "MemberCutOff", effect: know.Slows, reason: model.VotersUnhealthy, cause: noLinks, step: findCut, after: lasting(15 * time.Second), isSymptom: true},
 	{name: "NoNewConnections", effect: know.Slows, reason: model.WarnNoNewConnections, warns: true, cause: refusesConnections, step: findRefusal, unfit: always, isSymptom: true},
 	{name: "ClientPortBlocked", effect: know.Slows, reason: model.WarnPortBlocked, warns: true, cause: closedClientPort, step: openClientPort, after: lasting(25 * time.Second), isSymptom: true, isLocal: true},
