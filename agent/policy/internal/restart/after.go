@@ -74,15 +74,7 @@ func isLate(p *know.Pass) bool {
 	if since.IsZero() {
 		return false
 	}
-	return hasPassed(p, since.Add(servesWithin))
-}
-
-func hasPassed(p *know.Pass, t time.Time) bool {
-	if p.Now.Before(t) {
-		p.DecideAgainAt(t)
-		return false
-	}
-	return true
+	return p.Reached(since.Add(servesWithin))
 }
 
 // failure returns why the restart under the slot h has failed, or "" if that is not certain.
@@ -133,7 +125,7 @@ func isBack(p *know.Pass) bool {
 	if _, open := openRequest(p); !open && isLate(p) {
 		since = p.State.Change.HealthySince
 	}
-	if since.IsZero() || !hasPassed(p, since.Add(model.ProvenAfter)) {
+	if since.IsZero() || !p.Reached(since.Add(model.ProvenAfter)) {
 		return false
 	}
 	me, _ := p.List.Find(p.Own)

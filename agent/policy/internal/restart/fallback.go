@@ -27,7 +27,7 @@ func trackFallBacks(p *know.Pass) {
 	}
 	own := p.View.Health[p.Own]
 	s.HealthySince = know.TrackSince(s.HealthySince, p.Now, own.Known() && own.Value.Serves && p.EtcdRuns())
-	if s.FallBacks > 0 && !s.HealthySince.IsZero() && hasPassed(p, s.HealthySince.Add(model.ProvenAfter)) {
+	if s.FallBacks > 0 && !s.HealthySince.IsZero() && p.Reached(s.HealthySince.Add(model.ProvenAfter)) {
 		s.FallBacks = 0
 	}
 }
@@ -55,7 +55,7 @@ func FallBack(p *know.Pass) (model.Verdict, bool) {
 	if !c.CanFallBack() || c.Failure != "" || WhyNoFallback(p) != "" {
 		return model.Verdict{}, false
 	}
-	if s := p.State.Change; s.FallBacks > 0 && !hasPassed(p, s.FellBack.Add(fallBackPause(p))) {
+	if s := p.State.Change; s.FallBacks > 0 && !p.Reached(s.FellBack.Add(fallBackPause(p))) {
 		return model.Verdict{}, false
 	}
 	var a model.FallBack
