@@ -58,6 +58,9 @@ type UnitState struct {
 	// Started is when the last main process began, by the same clock, or zero.
 	Started time.Time
 
+	// NeverActive reports whether no start of the unit has succeeded since the machine has booted.
+	NeverActive bool
+
 	// ConditionResult is false if systemd skipped the last start because a Condition*= of
 	// the unit was false. systemd reports such a start as successful.
 	ConditionResult bool
@@ -211,6 +214,9 @@ func parseState(unit string, props map[string]any) (UnitState, error) {
 	}
 	if v, ok := props["ExecMainStartTimestamp"].(uint64); ok && v != 0 {
 		st.Started = time.UnixMicro(int64(v)).UTC()
+	}
+	if v, ok := props["ActiveEnterTimestamp"].(uint64); ok {
+		st.NeverActive = v == 0
 	}
 	if v, ok := props["Job"].([]any); ok && len(v) == 2 { // D-Bus type (uo): the id and the path of the job
 		st.JobID, _ = v[0].(uint32)

@@ -48,7 +48,8 @@ func (c *unitCrashes) observe(s units.UnitState, now time.Time) int {
 	case s.JobID != 0 && c.Ready && !restarts:
 		c.stopped = true
 	case restarts, s.Failed() && !c.stopped:
-		if c.Failed = true; c.Ready || !c.seen {
+		mayHaveRun := !c.seen && !s.NeverActive // before this process began
+		if c.Failed = true; c.Ready || mayHaveRun {
 			c.Count++
 		}
 		c.exits.add(s, c.Ready, now)
@@ -68,7 +69,7 @@ func (c *unitCrashes) beginRun(s units.UnitState, now time.Time) {
 	if c.Failed {
 		missed--
 	}
-	if startsFail := c.seen && !c.Ready; startsFail {
+	if startsFail := c.seen && !c.Ready || s.NeverActive; startsFail {
 		missed = 0
 	}
 	if c.seen {

@@ -18,6 +18,7 @@ func TestUnitCrashes(t *testing.T) {
 		"start":    {ActiveState: "activating", SubState: "start", JobID: 1},
 		"up":       {ActiveState: "active", SubState: "running"},
 		"killed":   {ActiveState: "activating", SubState: "auto-restart"},
+		"refused":  {ActiveState: "activating", SubState: "auto-restart", NeverActive: true},
 		"stopping": {ActiveState: "deactivating", SubState: "stop-sigterm", JobID: 1},
 		"cleanup":  {ActiveState: "deactivating", SubState: "stop-post"},
 		"failed":   {ActiveState: "failed", SubState: "failed"},
@@ -36,6 +37,7 @@ func TestUnitCrashes(t *testing.T) {
 		{"the agent restarts", "up:a0 up:b1 killed:b1 agent killed:b1 agent up:c2", "01222"},
 		{"crashes without an agent", "up:a0 agent up:d3", "03"},
 		{"the machine reboots", "up:a0 up:d3 agent start:e0 up:e0", "0333"},
+		{"each start fails after a boot", "up:a0 agent refused:d3 refused:e4 up:f0", "0000"},
 		{"restarts of long ago", "up:a7 killed:a7", "01"},
 		{"the first agent begins in a crash loop", "killed:d3 up:e4", "44"},
 	} {
