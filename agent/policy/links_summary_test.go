@@ -25,6 +25,10 @@ func TestSummaryOfLinks(t *testing.T) {
 		"a cut":                 {cutOthers, model.ClusterAtRisk, 0, model.VotersDisconnected, "journalctl -u etcd-member"},
 		"a wrong URL":           {moved, model.ClusterDegraded, 1, model.WarnPeerURLWrong, update},
 		"a cut and a wrong URL": {func(v *model.View) { cutOthers(v); moved(v) }, model.ClusterAtRisk, 0, model.WarnPeerURLWrong, update},
+		"a member that has crashed until it got its new address": {func(v *model.View) {
+			moved(v)
+			changePeer(v, "i-3", func(p *model.Peer) { p.Crashes = 7 })
+		}, model.ClusterAtRisk, 0, model.WarnPeerURLWrong, update},
 		"a member that does not start with its wrong URL": {func(v *model.View) {
 			moved(v)
 			changeHealth(v, func(h *model.Health) { h.Serves = false }, 3)

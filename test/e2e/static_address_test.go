@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
@@ -79,6 +80,9 @@ func (s *staticCluster) updatePeerURL(m *plainMachine, line, address string) {
 	m.run("unset ETCDCTL_ENDPOINTS; " + regexp.MustCompile(`ETCDCTL_.*`).FindString(advice))
 }
 
+// untilStable is how long a member that has crashed must run until it counts as healthy.
+const untilStable = 5 * time.Minute
+
 // TestStaticBootWithNewAddress moves two machines of quorumd init --nodes, and starts both units as a boot does.
 // systemd then keeps starting etcd, so the agent never does. The list has one machine by its host name.
 func TestStaticBootWithNewAddress(t *testing.T) {
@@ -111,5 +115,7 @@ func TestStaticBootWithNewAddress(t *testing.T) {
 	boot(numbered, "10.77.0.33")
 	s.updateByScript(s.all, "--nodes "+list+"10.77.0.33")
 	s.updatePeerURL(a, "do:", "10.77.0.33")
+	// The machine has not really booted, so the new agent takes the failed starts for crashes.
+	a.awaitWithin(untilStable+forOneChange, "quorumd status | grep '^etcd OK'")
 	s.awaitHealthy()
 }

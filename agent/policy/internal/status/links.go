@@ -23,9 +23,12 @@ func wrongURLComesFirst(a *adviser) bool {
 		return false
 	}
 	rest := a.withoutLinks()
-	etcdFails := slices.Contains([]model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing, model.WarnPortBlocked}, rest.reason)
-	return rest.state == model.ClusterOK || etcdFails
+	return rest.state == model.ClusterOK || slices.Contains(followNewAddress, rest.reason)
 }
+
+// followNewAddress are the reasons that a new address of a machine causes. Its etcd cannot listen at first, so
+// it counts as unstable for some minutes.
+var followNewAddress = []model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing, model.WarnPortBlocked, model.MemberUnstable}
 
 // cutComesFirst reports whether no voter is missing or unhealthy, so that only the links make the state worse.
 // A certificate that explains the cut comes before it.
