@@ -66,8 +66,10 @@ func (a *applications) switchOver(ctx context.Context) (moment time.Time) {
 	a.awaitLeader(ctx, clients.FirstNode, clients.SecondNode)
 	a.must(m.SetInPatroni(ctx, "wanted"))
 	a.awaitUploader(ctx)
-	moment = time.Now()
-	a.awaitUploader(ctx) // the relative time of the restore selects a slightly later moment
+	moment = time.Now().Add(time.Second)   // the restore rounds a relative time down to a whole second
+	for time.Since(moment) < time.Second { // and it starts late, so it can also select a slightly later moment
+		a.awaitUploader(ctx)
+	}
 	a.exec(ctx, m.Host, "patronictl", "-c", "/etc/patroni.yaml", "switchover", "--force", "--candidate", clients.SecondNode)
 	a.awaitLeader(ctx, clients.SecondNode, clients.FirstNode)
 	a.must(m.SetInPatroni(ctx, "mistake"))
