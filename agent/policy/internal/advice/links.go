@@ -114,7 +114,10 @@ func stepForCut(p *know.Pass, cut model.Link) model.NextStep {
 	b, _ := p.List.Find(cut.B)
 	first, second := p.List.Instance(a), p.List.Instance(b)
 	do := "The cause is unknown. Check the peer certificates of %[1]s and %s, and what lies between them. To read etcd's error, run on %[1]s"
-	if p.HasTrouble(know.PeerPortBlocked, first) || p.HasTrouble(know.PeerPortBlocked, second) {
+	blocksPort := func(t know.Trouble) bool {
+		return t.Kind == know.PeerPortBlocked && (slices.Contains(t.Nodes, first) || slices.Contains(t.Nodes, second))
+	}
+	if slices.ContainsFunc(p.Troubles, blocksPort) {
 		do = "Allow connections to etcd's peer port between %[1]s and %s. To read the error, run on %[1]s"
 	}
 	return model.Decide(fmt.Sprintf(do, p.MemberName(cut.A), p.MemberName(cut.B)), EtcdJournal(p)).On(first)

@@ -1,10 +1,6 @@
 package know
 
-import (
-	"slices"
-
-	"github.com/quorumd/quorumd/agent/model"
-)
+import "github.com/quorumd/quorumd/agent/model"
 
 // Trouble is a cause of everyday trouble that the vital signs of some voters prove. Package trouble finds it.
 type Trouble struct {
@@ -25,11 +21,6 @@ type Trouble struct {
 
 // PeerPortBlocked is the kind of trouble in which TCP connections to or from a peer port fail.
 const PeerPortBlocked = "PeerPortBlocked"
-
-// HasTrouble reports whether a node has one kind of trouble.
-func (p *Pass) HasTrouble(kind string, node model.InstanceID) bool {
-	return slices.ContainsFunc(p.Troubles, func(t Trouble) bool { return t.Kind == kind && slices.Contains(t.Nodes, node) })
-}
 
 // Effect is what a [Trouble] does to a member.
 type Effect int
