@@ -52,26 +52,11 @@ func candidate(t *testing.T) build {
 	return build{must(checkout.Build(t.Context(), "./cmd/quorumd", os.Stderr))(t), must(checkout.Root())(t)}
 }
 
-// buildCommit builds a commit or tag, and keeps the result in .cache/releases.
 func buildCommit(t *testing.T, name string) build {
 	t.Helper()
-	root := must(checkout.Root())(t)
-	commit, err := output(t.Context(), root, nil, "git", "rev-parse", "--verify", name+"^{commit}")
-	if err != nil {
-		t.Fatalf("the repository lacks %s; run git fetch --tags, and in a shallow clone git fetch --unshallow: %v", name, err)
-	}
-	dir := filepath.Join(root, ".cache/releases", strings.TrimSpace(commit))
-	b := build{filepath.Join(dir, "bin/quorumd"), dir}
-	if _, err := os.Stat(b.binary); err == nil {
-		return b
-	}
-	check(t, os.MkdirAll(dir, 0o755))
-	archive := filepath.Join(t.TempDir(), "source.tar")
-	must(output(t.Context(), root, nil, "git", "archive", "--output", archive, name))(t)
-	must(output(t.Context(), dir, nil, "tar", "-xf", archive))(t)
-	must(output(t.Context(), dir, []string{"CGO_ENABLED=0"}, "go", "build", "-trimpath", "-buildvcs=false", "-tags=grpcnotrace",
-		"-ldflags=-s -w -X main.version="+name, "-o", b.binary, "./cmd/quorumd"))(t)
-	return b
+	binary, source, err := checkout.Commit(t.Context(), name)
+	check(t, err)
+	return build{binary, source}
 }
 
 // output runs a program with additional variables. The error contains what it wrote to stderr.
