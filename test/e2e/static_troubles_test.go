@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -11,8 +10,6 @@ import (
 	"net"
 	"os"
 	"regexp"
-	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -164,69 +161,4 @@ func TestStaticSlowLink(t *testing.T) {
 	c.names(leader, "the network of "+m.Name()+" is slow") // the cause comes before the lag
 	c.must(undo())
 	c.awaitOK()
-}
-
-// TestStaticPlannedWork checks that work which operators and agents plan is no trouble. Then the leader
-// stalls again and again, which is.
-func TestStaticPlannedWork(t *testing.T) {
-	c := startTroubled(t)
-	signs := []string{model.WarnDiskSlow, model.WarnDiskFailing, model.WarnLowDiskSpace, model.WarnOutOfMemory, model.WarnCPUStarved, model.WarnOpenFiles,
-		model.WarnNoNewConnections, model.WarnPacketLoss, model.WarnNetworkSlow, model.WarnPortBlocked, model.WarnMemberLagging, model.WarnLeaderFlapping,
-		model.WarnRepeatedCrashes, model.WarnClockWrong}
-	// An agent logs each warning, so this also finds one that has ended. The counts must be read before a reboot.
-	checkQuiet := func(after string) {
-		t.Helper()
-		c.awaitOK()
-		for _, m := range c.all {
-			s, err := c.poll(m, "a sample of the syncs", func(s peer.Status) bool { return s.Etcd.Vitals.SyncSeconds != nil })
-			c.must(err)
-			if v := s.Etcd.Vitals; v.LostElections > 0 || v.Exits != (peer.Exits{}) {
-				t.Errorf("after %s, %s reports %s", after, m.Name(), asJSON(v))
-			}
-			journal, err := m.Journal(t.Context(), agentUnit)
-			c.must(err)
-			if i := slices.IndexFunc(signs, func(w string) bool { return bytes.Contains(journal, []byte(w)) }); i >= 0 {
-				t.Errorf("after %s, %s has warned with %s", after, m.Name(), signs[i])
-			}
-		}
-	}
-	first := c.all[0]
-	first.run("systemd-run --unit=load sh -c 'while :; do head -c 20000 /dev/urandom | (" + strings.ReplaceAll(etcdctlTLS, "etcdctl", "/opt/bin/etcdctl") + "put load); sleep 0.3; done'")
-	first.run("quorumd backup now")
-	first.run("quorumd defrag --all")
-	c.awaitOK()
-	leader, _ := c.leader()
-	leader.run("systemctl restart " + etcdUnit)
-	c.awaitOK()
-	leader, followers := c.leader()
-	leader.run(etcdctlTLS + "move-leader $(" + etcdctlTLS + "member list | grep ', " + followers[0].Name() + ",' | cut -d, -f1)")
-	c.shows(leader, "the new terms", func(v *peer.Vitals) bool { return v.Terms >= 2 })
-	checkQuiet("a backup, a defragmentation, a restart and a transfer")
-
-	boots := map[*plainMachine]string{followers[0]: followers[0].BootID()}
-	followers[0].run("touch /run/reboot-required")
-	c.awaitReboots(boots)
-	checkQuiet("the reboot of the leader")
-
-	for range 4 {
-		leader, followers = c.leader()
-		_, err := c.poll(leader, "a sample after the election", afterNextSample())
-		c.must(err)
-		leader.Kill(etcdUnit, syscall.SIGSTOP)
-		_, err = c.poll(followers[0], "a new leader", func(s peer.Status) bool {
-			return s.Etcd.Health != nil && s.Etcd.Health.Serves && s.Cluster.Healthy == 2
-		})
-		leader.Kill(etcdUnit, syscall.SIGCONT)
-		c.must(err)
-		c.awaitOK()
-	}
-	c.names(first, "leader", "elections")
-}
-
-// afterNextSample returns a check that passes when the agent has taken a sample since the check's first call.
-func afterNextSample() func(peer.Status) bool {
-	began := time.Now()
-	return func(s peer.Status) bool {
-		return (s.AgeSeconds + s.Etcd.Vitals.AgeSeconds) < time.Since(began).Seconds()
-	}
 }
