@@ -79,6 +79,7 @@ func (s *factStore) copyView() model.View {
 	v.RebootSignals = maps.Clone(v.RebootSignals)
 	v.Outcomes = maps.Clone(v.Outcomes)
 	v.Requests = append([]model.Request(nil), v.Requests...)
+	s.Complete(&v)
 	return v
 }
 

@@ -15,7 +15,7 @@ import (
 // so that `journalctl -u quorumd QUORUMD_REASON=AwaitLock` works. The message contains the
 // attributes too.
 //
-// The function messageID returns the id under which the catalog explains a reason or warning.
+// The function messageID returns the id under which the catalog explains a reason or warning, or "".
 func NewJournal(min slog.Level, messageID func(word string) string) slog.Handler {
 	return &journalHandler{min: min, messageID: messageID}
 }
@@ -46,7 +46,9 @@ func (h *journalHandler) Handle(_ context.Context, r slog.Record) error {
 		}
 		fields["QUORUMD_"+fieldName(a.Key)] = v
 		if _, ok := explain.Find(v); ok && (a.Key == "reason" || a.Key == "warning") {
-			fields["MESSAGE_ID"] = h.messageID(v) // for journalctl -x
+			if id := h.messageID(v); id != "" {
+				fields["MESSAGE_ID"] = id // for journalctl -x
+			}
 		}
 		fmt.Fprintf(&line, " %s=%s", a.Key, quoted(v))
 		return true

@@ -59,6 +59,9 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Se
 		return err
 	}
 	unit, changes := n.addEtcdDeps(all, self, p)
+	if n.cfg.Etcd.HasOwner() {
+		return nil
+	}
 	if err := changes.Keep(ctx); err != nil {
 		return err
 	}
@@ -70,34 +73,45 @@ func (n *node) addMemberDeps(ctx context.Context, all *agent.Deps, self model.Se
 	return nil
 }
 
-// addEtcdDeps adds the dependencies that observe and control etcd on this node. It changes nothing
-// on the node.
+// addEtcdDeps adds the dependencies that observe etcd on this node, and those that control it unless it has
+// an owner. It changes nothing on the node. With an owner, the second result is nil.
 func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*member.Unit, *member.Changes) {
 	unit := p.unit
 	unit.Machine = func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }
 	all.Certs = n.certs.CheckMember(all.Certs, n.cfg.Certificates.CA != "", unit)
 	all.Presented = &member.Presented{Sets: n.certs, Address: p.address, IsLocal: static.IsLocal}
-	unit.OtherChanges = (&member.LoadedCAs{Sets: n.certs, Unit: unit}).Pending
-	all.States, all.Unit, all.PortTaken, all.JoinCheck = unit, unit, unit.PortTaken, unit
 	all.Storage = &member.Storage{Store: n.store, Dirs: unit.Dirs(), Self: unit.Self.Instance}
-	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
-	next := member.Successor{Dirs: unit.Dirs(), Self: self, Etcd: all.Version, Log: n.log}
-	if b := n.backups.Load(); b != nil {
-		next.Store = b.Store
-		unit.BeforeStart = b.BeforeStart
-	}
-	all.Successor, all.Comparer = next, p.client
-	all.Offline = member.Defragmenter{Unit: unit, Etcd: member.Changer{Client: p.client, Backups: &n.backups}}
-	unit.Version = all.Version
+	all.Comparer = p.client
 	all.Snapshot = member.SnapshotSaver{Client: p.client, Dirs: unit.Dirs(), View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}
 	ports := unit.Ports
 	all.LocalEtcd = member.LocalEtcdReader{Client: p.client, Ports: ports}
 	all.Links = member.LinkReader{Client: p.client, MetricsURL: ports.Metrics}
 	all.Vitals = &member.Sampler{Client: p.client, Unit: unit}
 	all.PeerURLs = member.PeerURLChecker{Self: self, Advertised: unit.AdvertisedPeerURLs, IsLocal: static.IsLocal, Routes: unit.Routes(), Host: p.node().Host}
-	changes := member.NewChanges(unit, member.Changer{Client: p.client, Backups: &n.backups})
+	if n.cfg.Etcd.HasOwner() {
+		process := &member.Process{Unit: unit}
+		all.States, all.Unit, all.Version = process, process, process
+		return unit, nil
+	}
+	return unit, n.addUnitDeps(all, self, p)
+}
+
+// addUnitDeps adds the dependencies that need etcd's unit.
+func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *member.Changes {
+	unit, changer := p.unit, member.Changer{Client: p.client, Backups: &n.backups}
+	unit.OtherChanges = (&member.LoadedCAs{Sets: n.certs, Unit: unit}).Pending
+	all.States, all.Unit, all.PortTaken, all.JoinCheck = unit, unit, unit.PortTaken, unit
+	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
+	unit.Version = all.Version
+	next := member.Successor{Dirs: unit.Dirs(), Self: self, Etcd: all.Version, Log: n.log}
+	if b := n.backups.Load(); b != nil {
+		next.Store = b.Store
+		unit.BeforeStart = b.BeforeStart
+	}
+	all.Successor, all.Offline = next, member.Defragmenter{Unit: unit, Etcd: changer}
+	changes := member.NewChanges(unit, changer)
 	all.Changes = changes
-	return unit, changes
+	return changes
 }
 
 // addWorkerDeps adds the dependencies of a node without etcd. If the configuration has no

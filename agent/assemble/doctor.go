@@ -106,14 +106,17 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 	f.FleetLock = n.fleetLockFacts()
 	scripts := scriptRunner{cfg: n.cfg.Reboot}
 	f.Scripts, f.MissingAbort = scripts.check(), scripts.missingAbort()
-	f.Units = conflictingUnits(ctx, p.conn, n.cfg)
+	hasUnit := !n.cfg.Worker() && !n.cfg.Etcd.HasOwner()
+	if hasUnit {
+		f.Units = conflictingUnits(ctx, p.conn, n.cfg)
+	}
 	if !n.cfg.Worker() {
 		f.Unhealthy = !isHealthyVoter(ctx, p.client, view)
 		if view.LocalEtcd.Value.Client.Answer == model.PortInconclusive {
 			f.Refused = view.LocalHealth.Err
 		}
 		unit.ExamineSettings(ctx, n.cfg, view, &f)
-		if name := n.cfg.Etcd.Unit; doctor.NeedrestartRestarts(os.DirFS("/"), name) {
+		if name := n.cfg.Etcd.Unit; hasUnit && doctor.NeedrestartRestarts(os.DirFS("/"), name) {
 			f.Needrestart = doctor.Needrestart{Unit: name, Line: units.NeedrestartExclusion(name), File: units.NeedrestartFile}
 		}
 		f.MissingBackup, f.Store = MissingBackup(ctx, n.cfg), n.tryStore(ctx, p, rec.Cluster)
@@ -171,9 +174,12 @@ func (n *node) checkPorts(ctx context.Context, group agent.GroupReader, address 
 	if len(ids) == 0 {
 		return nil
 	}
-	found, err := group.Instances(ctx, ids)
-	if err != nil {
-		return nil // a missing permission is reported separately
+	found := v.Instances.Value
+	if !n.cfg.Etcd.HasOwner() { // otherwise the view has all nodes, and the platform only this one
+		var err error
+		if found, err = group.Instances(ctx, ids); err != nil {
+			return nil // a missing permission is reported separately
+		}
 	}
 	var hosts []doctor.Host
 	for _, id := range ids {
@@ -235,7 +241,7 @@ func conflictingUnits(ctx context.Context, conn *units.Conn, cfg config.Config) 
 		return err == nil && s.LoadState == units.LoadStateLoaded && s.ActiveState == units.ActiveStateActive && !alias
 	}
 	for _, name := range []string{"etcd.service", "etcd2.service", "etcd-member.service"} {
-		if !cfg.Worker() && name != cfg.Etcd.Unit && active(name) {
+		if name != cfg.Etcd.Unit && active(name) {
 			out = append(out, doctor.Unit{Name: name, Why: fmt.Sprintf("it uses the ports of %s", cfg.Etcd.Unit)})
 		}
 	}

@@ -66,6 +66,7 @@ func (c Config) LockGroup() string {
 // Etcd configures etcd on this node and the connections to it. Ports and TLS are the same for all
 // members of the cluster.
 type Etcd struct {
+	// Unit is etcd's systemd unit, or [model.NoUnit].
 	Unit string
 	// VersionCommand is a program with its arguments that prints etcd's version. Default: the
 	// version comes from the unit.
@@ -322,6 +323,9 @@ func Default() Config {
 func (c Config) Policy() model.Config {
 	p := model.DefaultConfig()
 	p.Platform, p.EtcdUnit = c.Platform.Model(), c.Etcd.Unit
+	if c.Etcd.HasOwner() {
+		p.Platform = model.StaticWithOwner()
+	}
 	p.AcceptedWarnings = c.AcceptedWarnings
 	p.Access = model.EtcdAccess{CAFile: c.Etcd.CAFile, CertFile: c.Etcd.CertFile, KeyFile: c.Etcd.KeyFile, Username: c.Etcd.Username, PasswordFile: c.Etcd.PasswordFile}
 	p.ReplacementWait = c.Lifecycle.ReplacementTimeout

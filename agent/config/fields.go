@@ -35,7 +35,7 @@ func fields(c *Config) []field {
 		{"platform.srv", text{&c.Platform.SRV, searchDomain}},
 		{"platform.size", number{&c.Platform.Size, 0, maxNodes}},
 		{"platform.self", text{&c.Platform.Self, nodeName}},
-		{"etcd.unit", text{&e.Unit, serviceUnit}},
+		{"etcd.unit", text{&e.Unit, etcdUnit}},
 		{"etcd.version_command", commandValue{&e.VersionCommand, ","}},
 		{"etcd.endpoints", list{&e.Endpoints, endpoint}},
 		{"etcd.discovery_srv", text{&e.DiscoverySRV, searchDomain}},

@@ -131,6 +131,7 @@ func apply(file, content string, environ []string) (Config, *loader) {
 	}
 	l.applyEnviron(environ)
 	l.setPlatformDefaults(&c)
+	l.checkOwner(&c)
 	l.checkPlatform(c)
 	l.checkCAFile(c)
 	l.setCertificateFiles(&c)

@@ -102,7 +102,7 @@ var meanings = map[string]string{
 	"platform.size":  "How many nodes the SRV records must list. With `platform.nodes`, 0 means the length of that list.",
 	"platform.self":  "This node's name. Default: the only node whose address is on this machine. A worker needs this key.",
 
-	"etcd.unit":             "The systemd unit of etcd.",
+	"etcd.unit":             "The systemd unit of etcd. On the platform `static`, `none` means that [another program owns etcd](kubernetes.md#what-the-agent-does), so the agent never starts or stops it, and never changes its members.",
 	"etcd.version_command":  "A program, with its arguments, that prints etcd's version. Default: the agent [reads the version from the unit](upgrade.md#upgrade-etcd).",
 	"etcd.endpoints":        "The client URLs to which the agent connects. Default: all members, the local one first. A worker needs this key, or one of the next two.",
 	"etcd.discovery_srv":    "For workers: the domain whose SRV records list the members.",

@@ -86,7 +86,14 @@ type Stop struct {
 	Why  error
 }
 
-// Pass makes one decision. The parameter v is a copy of [Core.View] with the current time.
+// Complete adds the facts that follow from other facts to a copy of [Core.View] with the current time.
+func (c *Core) Complete(v *model.View) {
+	if c.cfg.Platform.HasOwner {
+		v.UseMembersAsList()
+	}
+}
+
+// Pass makes one decision. The parameter v is a view from [Core.Complete].
 func (c *Core) Pass(v model.View) Work {
 	var w Work
 	c.State, w.Decision = c.Next(c.cfg, c.State, v)

@@ -125,6 +125,9 @@ func (c *Core) setIntervals(listed []model.Task, w *Work) {
 	if c.watchInstances(listed) {
 		w.Now |= model.SetOf(model.SourceInstances)
 	}
+	if c.cfg.Platform.HasOwner { // see Complete
+		r.group, r.ec2 = 0, 0
+	}
 	etcd, units, local := r.etcd, r.etcd, localEtcdEvery
 	if v.LocalEtcd.Known() && v.LocalEtcd.Value.Serves {
 		local = idleEvery

@@ -95,7 +95,11 @@ func (u *Unit) State(ctx context.Context) (model.Unit, error) {
 // Dirs returns the finder of etcd's directories.
 func (u *Unit) Dirs() *Dirs {
 	assumed := !u.DirChosen && u.Config.DataDir == config.Default().Etcd.DataDir
-	return &Dirs{unit: u.Config.Unit, configured: filepath.Clean(u.Config.DataDir), assumed: assumed, proc: "/proc", store: u.Store, systemd: u.Conn}
+	d := &Dirs{unit: u.Config.Unit, configured: filepath.Clean(u.Config.DataDir), assumed: assumed, proc: "/proc", store: u.Store, systemd: u.Conn}
+	if u.Config.HasOwner() {
+		d.systemd = withoutUnit{u.Conn}
+	}
+	return d
 }
 
 // unitState converts the result of a read of the unit, and counts the unit's failures.

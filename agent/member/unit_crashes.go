@@ -59,6 +59,21 @@ func (c *unitCrashes) observe(s units.UnitState, now time.Time) int {
 	return c.Count
 }
 
+// observeProcess is like observe, for an etcd without a unit. run identifies its process, and is empty if there
+// is none.
+func (c *unitCrashes) observeProcess(boot, run string, now time.Time) int {
+	if run == "" {
+		return c.observe(units.UnitState{}, now)
+	}
+	s := units.UnitState{InvocationID: boot + "/" + run, ActiveState: units.ActiveStateActive}
+	c.mu.Lock()
+	if strings.HasPrefix(c.Run, boot+"/") {
+		s.NRestarts = c.Restarts + 1 // it counts only if the run is new
+	}
+	c.mu.Unlock()
+	return c.observe(s, now)
+}
+
 // beginRun continues with the run of s. systemd's count of restarts shows the crashes between two
 // observations, and while no agent ran.
 func (c *unitCrashes) beginRun(s units.UnitState, now time.Time) {

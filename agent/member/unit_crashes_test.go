@@ -68,3 +68,23 @@ func TestNoCrashesBeforeFirstRun(t *testing.T) {
 	c := &unitCrashes{save: func(saved record.Crashes) error { t.Errorf("saved %+v, want nothing", saved); return nil }}
 	c.observe(units.UnitState{ActiveState: "inactive", SubState: "dead", Result: "exec-condition", InvocationID: "a"}, time.Now())
 }
+
+// TestProcessCrashes checks that each new process of one boot counts. A word of events is a boot and a process.
+func TestProcessCrashes(t *testing.T) {
+	for events, want := range map[string]string{
+		"x:a x:a x: x:b x:b x:c x:d":  "0001123",
+		"x:a x:b y: y:a y:b":          "01112",
+		"x:a x:b x:b x:b x:b x:b x:b": "0111110",
+	} {
+		var c unitCrashes
+		now, got := time.Now(), ""
+		for _, event := range strings.Fields(events) {
+			boot, run, _ := strings.Cut(event, ":")
+			now = now.Add(time.Minute)
+			got += fmt.Sprint(c.observeProcess(boot, run, now))
+		}
+		if got != want {
+			t.Errorf("%s: got the counts %s, want %s", events, got, want)
+		}
+	}
+}

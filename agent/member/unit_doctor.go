@@ -17,6 +17,10 @@ import (
 // ExamineSettings adds what quorumd doctor reports about etcd's settings. If systemd does not
 // respond, it adds nothing, because the agent's rules report that.
 func (u *Unit) ExamineSettings(ctx context.Context, cfg config.Config, v model.View, f *doctor.Facts) {
+	if u.Config.HasOwner() { // the settings are the owner's business
+		f.Lacks = doctor.Checklist(cfg, doctor.EtcdUnit{Sets: func(string) bool { return true }})
+		return
+	}
 	s, err := u.Conn.Service(ctx, u.Config.Unit)
 	if err != nil {
 		return

@@ -63,6 +63,10 @@ func (u *Unit) locate(ctx context.Context, own *launch.Etcd) {
 	u.routes.add(n.ClientHost(), n.ClientAddress)
 	u.Self.ClientURL = c.ClientURL(n.ClientHost())
 	u.Ports = etcd.Ports{Peer: c.PeerURL(n.Host), Metrics: u.metricsURL()}
+	if c.HasOwner() { // kubeadm offers the metrics only on loopback
+		u.Ports.Metrics = "http://" + net.JoinHostPort("localhost", strconv.Itoa(c.MetricsPort))
+		u.routes.add("localhost", n.Address, netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback())
+	}
 	u.Self.OwnSettings = u.keepsOwnSettings(ctx, own)
 	peers := u.peerURLs(own, u.Self.OwnSettings)
 	u.Self.PeerURL, u.Self.OtherPeerURLs = peers[0], strings.Join(peers[1:], ",")

@@ -19,12 +19,14 @@ type Advice struct {
 	// MayReboot is what to do while the node {1} has not responded for a short time. After a longer
 	// time, it is Unresponsive.
 	MayReboot, Unresponsive Phrase
+	// AwaitStart is what to do while the agent of the node {1} responds, but its etcd does not.
+	AwaitStart Phrase
 	// AwaitVoter is what to do while a voter has been missing for a short time. After a longer time,
 	// it is FindVoter.
 	AwaitVoter, FindVoter Phrase
 	// QuorumLost is what to do about a lost quorum that the agents do not recover.
 	QuorumLost Phrase
-	// WithoutUnit is what to do if no unit runs the member on this node. {1} is the command that
+	// WithoutUnit is the problem and the remedy if etcd responds, but the agent finds no process. {1} is the command that
 	// removes the member.
 	WithoutUnit Phrase
 	// NewVolume says what happens if a node's volume was replaced, and no member responds.
@@ -50,6 +52,8 @@ func (a *Advice) Voters(have, want int) string {
 	return a.VoterCount.With(strconv.Itoa(have), strconv.Itoa(want))
 }
 
+const agentStarts = "Wait, because the agent on {1} starts etcd, or joins again"
+
 var awsAdvice = Advice{
 	VoterCount:   "{1} voters, desired capacity {2}",
 	ReadingGroup: "reading the group again",
@@ -57,10 +61,11 @@ var awsAdvice = Advice{
 	Refrain:      "terminate no instance",
 	MayReboot:    "Wait, because {1} may be rebooting. The group replaces an instance that fails its health checks",
 	Unresponsive: "Check that {1} runs. If it is lost, replace it",
+	AwaitStart:   agentStarts,
 	AwaitVoter:   "Wait, because the group launches an instance",
 	FindVoter:    "Find out why no new instance joins",
 	QuorumLost:   "Bring a lost machine back, or let the agents continue with the data that is left",
-	WithoutUnit:  "if no unit runs etcd, and this instance is terminating, run: {1}",
+	WithoutUnit:  "its unit does not run: set etcd.unit to the unit that runs etcd; if no unit runs etcd, and this instance is terminating, run: {1}",
 	NewVolume:    "the node joins when a member of the cluster responds; if there is no cluster yet, terminate this instance",
 	MovedVolume:  "attach the volume to {1} again; if that instance is terminated, the data takes part in the recovery",
 }
@@ -72,10 +77,11 @@ var staticAdvice = Advice{
 	Refrain:      "reboot no node",
 	MayReboot:    "Wait, because {1} may be rebooting",
 	Unresponsive: "Check that {1} runs. If it is lost, replace its machine or remove its member, with the steps in",
+	AwaitStart:   agentStarts,
 	AwaitVoter:   "Wait, because a listed node without a member joins on its own",
 	FindVoter:    "Find out why a listed node does not join",
 	QuorumLost:   "Bring back the data of a lost node, or restore a snapshot, with the steps in",
-	WithoutUnit:  "the agent can only work with an etcd that systemd runs",
+	WithoutUnit:  "its unit does not run: set etcd.unit to the unit that runs etcd, or to none if another program runs it",
 	NewVolume:    "the node joins when a member of the cluster responds",
 	MovedVolume:  "put the disk back into {1}, or give this machine the name and the address of {1}",
 }

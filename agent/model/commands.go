@@ -63,8 +63,16 @@ func RemoveMemberCommand(id MemberID) string {
 // CancelDowngradeCommand ends an enabled downgrade of etcd.
 const CancelDowngradeCommand = "etcdctl downgrade cancel"
 
-// EtcdJournal returns the command that shows etcd's log.
-func (c Config) EtcdJournal() string { return CmdJournal.With(c.EtcdUnitName()).String() }
+// EtcdLog returns the command that shows etcd's log. If etcd has an owner, the command says where the log is.
+func (c Config) EtcdLog() Command {
+	if c.Platform.HasOwner {
+		return Explain(EtcdHasOwner)
+	}
+	return CmdJournal.With(c.EtcdUnitName())
+}
+
+// EtcdJournal returns the line of [Config.EtcdLog].
+func (c Config) EtcdJournal() string { return c.EtcdLog().String() }
 
 // EtcdUnitName returns the name of etcd's unit as an operator types it.
 func (c Config) EtcdUnitName() string { return strings.TrimSuffix(c.EtcdUnit, ".service") }

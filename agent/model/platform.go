@@ -18,6 +18,9 @@ type Platform struct {
 	// Hooks reports whether the platform launches and terminates machines, and waits for the agent
 	// while it does that.
 	Hooks bool
+	// HasOwner reports whether another program runs etcd, and changes its member list. That list is then
+	// also the list of nodes, and no node has a fence.
+	HasOwner bool
 	// Advice has the texts that differ between platforms.
 	Advice *Advice
 }

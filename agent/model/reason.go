@@ -191,6 +191,7 @@ const (
 const (
 	ListUnavailable    Reason = "ListUnavailable"
 	ListDiffers        Reason = "ListDiffers"
+	EtcdHasOwner       Reason = "EtcdHasOwner"
 	WritingFence       Reason = "WritingFence"
 	ClusterUnconfirmed Reason = "ClusterUnconfirmed"
 	ClusterReplaced    Reason = "ClusterReplaced"

@@ -12,6 +12,9 @@ const PlatformStatic = "static"
 // Static reports whether the agent runs on the platform static.
 func (s Status) Static() bool { return s.Platform == PlatformStatic }
 
+// HasOwner reports whether another program runs etcd on the agent's node.
+func (s Status) HasOwner() bool { return s.Etcd.Unit != nil && s.Etcd.Unit.Load == model.NoUnit }
+
 // dropAWS removes the constant values that the platform static reports in place of AWS's facts.
 func (s *Status) dropAWS() {
 	s.Lifecycle = Lifecycle{}

@@ -23,6 +23,7 @@ type refusal struct {
 // gate returns why an action must not run now, or false if it can run. It gets only the action, so no
 // rule can talk it into an exception. An action must not run if
 //   - another action still runs,
+//   - it is the business of a program that owns etcd (gate_owner.go),
 //   - this node's own list or fence forbids it (gate_list.go),
 //   - the cluster could lose a vote that it needs (gate_votes.go),
 //   - this node would give up its member, and could not join again (gate_join.go),
@@ -32,6 +33,9 @@ type refusal struct {
 func gate(p *know.Pass, a model.Action) (refusal, bool) {
 	if p.View.InFlight != nil {
 		return refusal{reason: model.Busy}, true
+	}
+	if ownerForbids(p, a) {
+		return refusal{reason: model.EtcdHasOwner, detail: model.OwnerRefusal}, true
 	}
 	if why, forbids := listForbids(p, a); forbids {
 		return refusal{reason: why.Reason, detail: why.Detail}, true

@@ -116,6 +116,9 @@ func newPass(cfg model.Config, st model.State, v *model.View) *know.Pass {
 	if !cfg.Platform.SharedFence { // nothing could choose between two new clusters
 		cfg.Recover, cfg.Restore = false, model.RestoreOff
 	}
+	if cfg.Platform.HasOwner {
+		cfg = withoutOwnersWork(cfg)
+	}
 	p := know.NewPass(cfg, st, v)
 	v.Tagged, v.Region = recovery.UsableTags(p) // v is the copy that Next has made
 	know.Track(p)

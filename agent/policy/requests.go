@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"slices"
+
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/policy/internal/defrag"
 	"github.com/quorumd/quorumd/agent/policy/internal/election"
@@ -36,6 +38,9 @@ func handleRequests(p *know.Pass) model.Verdict {
 
 // handleRequest returns the next step for one request.
 func handleRequest(p *know.Pass, r model.Request) model.Verdict {
+	if p.Config.Platform.HasOwner && slices.Contains(ownersRequests, r.Kind) {
+		return know.Refuse(r, model.EtcdHasOwner, model.OwnerRefusal)
+	}
 	if !p.Config.Platform.SharedFence {
 		switch r.Kind {
 		case model.FreshStart:

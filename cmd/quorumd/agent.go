@@ -28,7 +28,7 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 			if err != nil {
 				return err
 			}
-			log := newLog(a.ui.err, r.Config.Log.Format, r.Config.Log.Level, r.Config.Platform)
+			log := newLog(a.ui.err, r.Config.Log.Format, r.Config.Log.Level, messageIDs(r.Config))
 			logOldNames(log, r.From)
 			logWarnings(log, r)
 			reload := func() (config.Config, error) {
@@ -40,9 +40,21 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 	}
 }
 
+// messageIDs returns the function that finds the text of a word in the journal's catalog. The catalog has no texts
+// for an etcd with an owner, and the others would advise commands for its unit.
+func messageIDs(c config.Config) func(word string) string {
+	switch {
+	case c.Etcd.HasOwner():
+		return func(string) string { return "" }
+	case c.Platform.Static():
+		return explain.StaticMessageID
+	}
+	return explain.MessageID
+}
+
 // newLog returns the agent's logger. The format "auto" selects the journal if systemd started the
 // agent. Otherwise, it selects text on a terminal, and JSON without a terminal.
-func newLog(w io.Writer, format, level string, on config.Platform) *slog.Logger {
+func newLog(w io.Writer, format, level string, messageID func(word string) string) *slog.Logger {
 	var min slog.Level
 	if err := min.UnmarshalText([]byte(level)); err != nil {
 		min = slog.LevelInfo // cannot happen, because a loaded configuration has a valid level
@@ -61,10 +73,7 @@ func newLog(w io.Writer, format, level string, on config.Platform) *slog.Logger 
 	}
 	switch format {
 	case "journal":
-		if on.Static() {
-			return slog.New(units.NewJournal(min, explain.StaticMessageID))
-		}
-		return slog.New(units.NewJournal(min, explain.MessageID))
+		return slog.New(units.NewJournal(min, messageID))
 	case "text":
 		return slog.New(slog.NewTextHandler(w, opts))
 	}

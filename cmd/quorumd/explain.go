@@ -66,6 +66,9 @@ func (a *app) explanations() []explain.Entry {
 	if c.Platform.Static() {
 		all = explain.Static()
 	}
+	if c.Etcd.HasOwner() {
+		return explain.WithOwner(all)
+	}
 	return explain.WithUnit(all, c.Etcd.Unit)
 }
 

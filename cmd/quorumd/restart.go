@@ -118,7 +118,7 @@ func missingAgents(s peer.Status, all bool) error {
 		}
 	}
 	if missing != nil {
-		return fmt.Errorf("nothing was restarted, because the agent of %s does not respond, or is of a release without this command; start or upgrade it, and run the command again",
+		return fmt.Errorf("nothing was restarted, because the agent of %s does not respond, has etcd.unit: none, or is of a release without this command; correct that, and run the command again",
 			strings.Join(missing, ", "))
 	}
 	return nil

@@ -237,7 +237,9 @@ func health(m peer.Member, p *peer.LocalEtcd) string {
 // activity returns why a node acts or waits, or "" if the node has nothing to do.
 func (r report) activity(id string) string {
 	s := r.status(id)
-	if s == nil {
+	if s == nil && r.Self.HasOwner() {
+		return "no agent"
+	} else if s == nil {
 		return "unknown"
 	}
 	var words []string

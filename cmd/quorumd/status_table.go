@@ -23,7 +23,9 @@ func (u *ui) report(r report, verbose bool) error {
 	u.newestComparison(r.Self)
 	u.newestBackup(r.Self, r.missingBackup)
 	for _, o := range r.Others {
-		if o.Error != "" {
+		if o.Error != "" && r.Self.HasOwner() { // a member needs no agent there
+			fmt.Fprintf(u.out, "no agent responds on %s: %s\n", clean(o.Instance), clean(o.Error))
+		} else if o.Error != "" {
 			fmt.Fprintf(u.out, "%s: the agent of %s: %s\n", u.paint(red, "no response"), clean(o.Instance), clean(o.Error))
 		}
 	}

@@ -116,8 +116,11 @@ func unitWord(u *peer.Unit) string {
 	if u == nil {
 		return "unknown"
 	}
-	if u.Load == "not-found" {
+	switch u.Load {
+	case "not-found":
 		return "missing"
+	case model.NoUnit:
+		return "none, process " + u.Sub
 	}
 	return u.Active + " (" + u.Sub + ")"
 }

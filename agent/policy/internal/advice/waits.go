@@ -89,7 +89,7 @@ func Stalled(what string, node model.InstanceID) model.NextStep {
 }
 
 // EtcdJournal returns the command that shows etcd's log.
-func EtcdJournal(p *know.Pass) model.Command { return model.CmdJournal.With(p.Config.EtcdUnitName()) }
+func EtcdJournal(p *know.Pass) model.Command { return p.Config.EtcdLog() }
 
 // Etcdctl returns a command of etcdctl that works on this node.
 func Etcdctl(p *know.Pass, c model.Command) model.Command {

@@ -11,6 +11,8 @@ import (
 // The action checks the database file and etcd's unit.
 func whyOnline(p *know.Pass) string {
 	switch n := len(p.List.Voters()); {
+	case p.Config.Platform.HasOwner:
+		return "another program owns etcd"
 	case p.Config.Defrag.Online:
 		return "defrag.online is true"
 	case n-1 < model.Quorum(n):

@@ -100,7 +100,7 @@ func withLeader(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.V
 // plan. The node joins a plan, proposes one, or waits.
 func considerRestart(p *know.Pass, f know.Diagnosis, e *model.RestartAttempt) model.Verdict {
 	since, spent := p.State.Leader.NoLeaderSince, e.AttemptCount()
-	if best := planToJoin(p, e); best != nil {
+	if best := planToJoin(p, e); best != nil && !p.Config.Platform.HasOwner {
 		return joinPlan(p, *best)
 	}
 	cfg := p.Config.Force

@@ -16,6 +16,9 @@ func Decide(p *know.Pass) model.Verdict {
 	if p.Config.Role == model.RoleWorker {
 		return joinWorker(p)
 	}
+	if p.Config.Platform.HasOwner {
+		return followOwner(p)
+	}
 	var ver model.Verdict
 	if p.WrongStart() != nil {
 		ver = afterWrongStart(p)

@@ -124,9 +124,11 @@ func unsavedMember(p *know.Pass, ver model.Verdict) model.Verdict {
 
 // adoptMember saves the member on this node's disk as this node's own member. It does not matter
 // whether etcd runs.
-func adoptMember(p *know.Pass) model.Verdict {
+func adoptMember(p *know.Pass) model.Verdict { return adoptOn(p, p.View.Data.Value.Volume) }
+
+func adoptOn(p *know.Pass, volume model.Volume) model.Verdict {
 	rec := p.Record()
-	rec.Join(p.ID.Member, p.ID.Cluster, p.View.Data.Value.Volume)
+	rec.Join(p.ID.Member, p.ID.Cluster, volume)
 	rec.EtcdStarted, rec.Adopted, rec.Proposal = true, true, nil
 	return model.Verdict{Reason: model.AdoptingMember, Detail: p.ID.String(), Action: model.WriteRecord{Why: "member adopted", Record: rec, AllowEtcd: true}}
 }

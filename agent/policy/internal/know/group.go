@@ -152,9 +152,12 @@ func (p *Pass) TwoLocks() (string, bool) {
 		if !p.UsesOtherName(id) {
 			continue
 		}
-		return fmt.Sprintf("the agent of %s and this agent use different locks, because their cluster names are %s and %s; "+
-			"on each node that does not use the name %s, delete the file cluster-name in state_dir (/var/lib/quorumd), then run: systemctl restart quorumd",
-			id, peer.Value.ClusterName, p.View.Self.ClusterName, p.View.Group.Value.KeyName()), true
+		remedy := "on each node that does not use the name " + p.View.Group.Value.KeyName() + ", delete the file cluster-name in state_dir (/var/lib/quorumd)"
+		if !p.Config.Platform.SharedFence {
+			remedy = "make the key cluster the same on all nodes"
+		}
+		return fmt.Sprintf("the agent of %s and this agent use different locks, because their cluster names are %s and %s; %s, then run: systemctl restart quorumd",
+			id, peer.Value.ClusterName, p.View.Self.ClusterName, remedy), true
 	}
 	return "", false
 }

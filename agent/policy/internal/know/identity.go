@@ -21,12 +21,15 @@ func (p *Pass) identify() (own model.Identity, problem string) {
 		saved = model.Identity{}
 	}
 	disk := p.onDisk(saved)
+	if p.Config.Platform.HasOwner && !disk.IsZero() { // the owner can replace the member at any time
+		saved = disk
+	}
 	runs, answers := p.OnPort()
 	switch {
 	case answers && p.EtcdRuns():
 		return p.identifyByPort(runs, disk, saved)
 	case answers && disk.IsZero() && saved.IsZero(): // for example a static pod of Kubernetes
-		return model.Identity{}, fmt.Sprintf("etcd responds at %s as %s, but its unit does not run: set etcd.unit to the unit that runs etcd; %s",
+		return model.Identity{}, fmt.Sprintf("etcd responds at %s as %s, but %s",
 			p.View.Self.ClientURL, runs, p.Config.Platform.Advice.WithoutUnit.With(model.RemoveMemberCommand(runs.Member)))
 	}
 	return p.identifyByDisk(disk, saved)

@@ -11,9 +11,10 @@ import (
 // This file is about platforms without a shared fence. There, each node has its own list of nodes
 // and its own fence, and the agents compare what they publish.
 
-// HasOwnFence reports whether this node has its own list and its own fence. A worker has neither.
+// HasOwnFence reports whether this node has its own list and its own fence. A worker has neither, and
+// nor has a node whose etcd has an owner.
 func (p *Pass) HasOwnFence() bool {
-	return !p.Config.Platform.SharedFence && p.Config.Role != model.RoleWorker
+	return !p.Config.Platform.SharedFence && !p.Config.Platform.HasOwner && p.Config.Role != model.RoleWorker
 }
 
 // RecentPeers returns the recent reports of the agents that use this cluster's name, sorted by node.

@@ -45,6 +45,9 @@ func Decide(p *know.Pass) model.Verdict {
 func coordinate(p *know.Pass) model.Verdict {
 	steps := []clusterStep{removeDeadMembers, removeAbandoned, removeReplaced, removeStaleLocks, endAlarm,
 		fence.UpdateTag, handleLearner, reportMissingVoters, updateClientName, updateImage}
+	if p.Config.Platform.HasOwner { // kubeadm promotes its learners itself
+		steps = []clusterStep{removeStaleLocks, endAlarm}
+	}
 	switch {
 	case p.Coordinator:
 	case coordinatorElsewhere(p):

@@ -68,6 +68,9 @@ func notDue(p *know.Pass) (model.Verdict, bool) {
 	if !open || slices.ContainsFunc(p.View.Lock.Value.Restarts, hasFailed) {
 		return model.Verdict{Reason: model.Idle}, true
 	}
+	if p.Config.Platform.HasOwner { // an agent with a unit has made the request
+		return end(r, model.RequestFailed, model.OwnerRefusal), true
+	}
 	if ver, unknown := p.TargetUnavailable(); unknown {
 		return ver, true
 	}

@@ -23,6 +23,9 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Su
 		Voters: m.voters, Healthy: max(0, m.serving-m.crashing), Desired: a.capacity.Desired,
 		Reason: m.reason, Cause: m.text, NextStep: m.step, Local: m.local, Fault: a.fault,
 	}
+	if p.Config.Platform.HasOwner {
+		s.NextStep, s.Fault.Step = s.NextStep.LeftToOwner(), s.Fault.Step.LeftToOwner()
+	}
 	row := a.table[m.row]
 	if m.step.Kind != model.StepNothing {
 		s.Situation, s.Runbook = row.Name, row.RunbookOn(p.Config.Platform)

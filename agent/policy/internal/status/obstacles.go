@@ -17,7 +17,11 @@ func namesNoRemedy(s model.NextStep) bool {
 	return s.Kind == model.StepNothing || s.Command == advice.ShowWaits.String() || s.Command == model.Explain(model.VotersMissing).String()
 }
 
+// silentAgentBlocks is false if etcd has an owner, because its members do not need their agents.
 func silentAgentBlocks(a *adviser) bool {
+	if a.Config.Platform.HasOwner {
+		return false
+	}
 	a.silent = a.silentAgent()
 	return a.silent != ""
 }

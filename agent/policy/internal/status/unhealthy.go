@@ -207,7 +207,7 @@ func (a *adviser) explainNoReport(v know.MemberReport) (string, model.NextStep) 
 		return "has an agent with which no TLS connection is possible",
 			model.Decide("Check the certificates and the clocks of this node and of "+name+". Run on both", model.CmdDoctor.With()).On(v.Instance)
 	case v.Member == a.Own || a.View.Peers[v.Instance].Fresh(a.Now, a.Config.StaleAfter):
-		return "runs, but its etcd does not respond", a.WaitFor(name+" is unhealthy", "Wait, because the agent on "+name+" starts etcd, or joins again", advice.ARestart,
+		return "runs, but its etcd does not respond", a.WaitFor(name+" is unhealthy", a.Config.Platform.Advice.AwaitStart.With(name), advice.ARestart,
 			model.Decide("Find out why. Run on "+name, model.CmdDoctor.With()).On(v.Instance))
 	}
 	if m, listed := a.List.Find(v.Member); listed && v.Instance == "" && m.Name == "" {

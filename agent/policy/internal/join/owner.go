@@ -1,0 +1,58 @@
+package join
+
+import (
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/know"
+	"github.com/quorumd/quorumd/agent/policy/internal/witness"
+)
+
+// followOwner returns the next step of a node whose etcd has an owner. The agent only saves which member the
+// owner has put on this node. That can be another one at any time, even of another cluster.
+func followOwner(p *know.Pass) model.Verdict {
+	ver := ownersMember(p)
+	if ver.Reason != model.Healthy && ver.Question == nil {
+		ver.Tasks = append(ver.Tasks, model.PollFast{})
+	}
+	return ver
+}
+
+func ownersMember(p *know.Pass) model.Verdict {
+	if p.View.Record.Instance != p.View.Self.Instance {
+		return p.FirstRecord()
+	}
+	if why, blocked := whyUnclear(p); blocked {
+		return why
+	}
+	m, listed := p.List.Find(p.Own)
+	switch {
+	case p.Own == 0:
+		return withoutMember("no etcd runs on this node, and " + p.View.Data.Value.Dir + " has no data")
+	case p.ID != p.Expected():
+		return adoptOn(p, model.Volume{}) // the owner decides on which volume the member may start
+	case missingFromList(p, p.Record()):
+		return withoutMember("this node's member " + p.Own.String() + " was removed from the cluster")
+	case !p.EtcdRuns():
+		return model.Verdict{Reason: model.MemberUnhealthy, Detail: "etcd does not run"}
+	case !p.HasList || !listed:
+		return model.Verdict{Reason: model.StartingEtcd, Detail: p.View.Members.Err}
+	case m.Learner:
+		return model.Verdict{Reason: model.CatchingUp, Detail: m.ID.String()}
+	case !p.IsHealthy(m, p.Config.StaleAfter):
+		return model.Verdict{Reason: model.MemberUnhealthy, Detail: p.View.Health[m.ID].Err}
+	}
+	return claimMember(p, m)
+}
+
+func withoutMember(cause string) model.Verdict {
+	return witness.AskOperator(model.EtcdHasOwner, cause,
+		"If this node should have no member, disable its agent. Otherwise let etcd's owner add one, with the steps in", model.Explain(model.EtcdHasOwner))
+}
+
+// claimMember saves in etcd that a healthy member has an agent, even if the member has the name of its node.
+func claimMember(p *know.Pass, m model.Member) model.Verdict {
+	ver, self := model.Verdict{Reason: model.Healthy, Detail: m.ID.String()}, p.View.Self.Instance
+	if p.List.Instances[m.ID] != self && !p.RefusesWrites() {
+		ver.Action = model.LinkInstance{Member: m.ID, Instance: self}
+	}
+	return ver
+}
