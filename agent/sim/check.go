@@ -345,6 +345,9 @@ func (e Began) check(c *Checker, at time.Duration) {
 		c.fail(at, OneAction, "%s began %T while %T is in progress", e.Instance, e.Action, i.inProgress)
 	}
 	i.inProgress = e.Action
+	if c.cfg.Platform.HasOwner {
+		c.checkOwner(at, e)
+	}
 	if c.static != nil {
 		c.checkBegun(at, e)
 	}

@@ -9,7 +9,7 @@ import (
 
 // check checks an action against the true state of the world, when the action takes effect.
 func (e Applied) check(c *Checker, at time.Duration) {
-	if c.static != nil {
+	if c.static != nil && !c.cfg.Platform.HasOwner {
 		c.checkStatic(at, e)
 	}
 	c.checkCrashLoops(at, e)

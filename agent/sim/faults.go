@@ -182,6 +182,10 @@ func (w *world) causeFault() {
 		w.causeOneOf(bootstrapFaults)
 		return
 	}
+	if w.opt.Owner {
+		w.causeOneOf(slices.Concat(ownerFaults, electionFaults))
+		return
+	}
 	if w.static != nil {
 		w.causeOneOf(slices.Concat(staticFaults, electionFaults))
 		return

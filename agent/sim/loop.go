@@ -172,6 +172,7 @@ func (a *agent) pass() {
 	a.advance()
 	v := a.View
 	v.Now = a.m.clock()
+	a.Complete(&v)
 	if signs, set := a.m.troubleSigns(); set {
 		v.Vitals = model.Observed(signs, v.Now)
 	}

@@ -230,7 +230,12 @@ func (a *agent) knows(o *machine) bool {
 func (a *agent) hostOf(id model.InstanceID) string {
 	a.advanceOne(model.SourceGroup)
 	a.View.Now = a.m.clock()
-	return core.Host(&a.View, id)
+	if !a.w.opt.Owner {
+		return core.Host(&a.View, id)
+	}
+	v := a.View
+	a.Complete(&v)
+	return core.Host(&v, id)
 }
 
 // server chooses the member that answers a request of this agent to etcd. It never chooses the

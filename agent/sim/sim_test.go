@@ -44,15 +44,15 @@ func report(t *testing.T, r Result) {
 		for _, l := range r.Transcript {
 			t.Log(l)
 		}
-		t.Logf("replay: go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -follow=%t -dense=%t -v",
-			r.Options.Seed, r.Options.Recover, r.Options.Restore, r.Options.Static, r.Options.Follow, r.Options.DenseData)
+		t.Logf("replay: go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t -v",
+			r.Options.Seed, r.Options.Recover, r.Options.Restore, r.Options.Static, r.Options.Owner, r.Options.Follow, r.Options.DenseData)
 	}
 }
 
 // TestSeeds runs the real policy on many seeds, for one virtual day on each seed.
 func TestSeeds(t *testing.T) {
 	if *oneSeed >= 0 {
-		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Follow: *follow, DenseData: *dense})
+		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Owner: *owner, Follow: *follow, DenseData: *dense})
 		if len(r.Violations) == 0 {
 			for _, l := range r.Transcript {
 				t.Log(l)
@@ -86,6 +86,8 @@ func mode(o Options) string {
 	case o.Follow:
 		o.Follow = false
 		return "TestAdvice/" + mode(o)
+	case o.Owner:
+		return "TestOwner"
 	case o.Static:
 		return "TestStatic"
 	case o.Restore:
@@ -103,7 +105,7 @@ const maxTranscripts = 3
 // line for each violation, and the counts, also if the test passes.
 func runSeeds(t *testing.T, o Options) totals {
 	n := *seeds
-	if o.Static {
+	if o.Static || o.Owner {
 		n = *staticSeeds
 	} else if o.Follow {
 		n = cmp.Or(*adviceSeeds, max(1, n/5))
@@ -138,7 +140,7 @@ func runSeeds(t *testing.T, o Options) totals {
 	t.Logf("%d decisions, %d actions; %d seeds formed a cluster, %d of them a second one; %d lost the quorum permanently",
 		sum.passes, sum.actions, sum.formed, sum.renewed, sum.lost)
 	if err := sum.verdict(); err != nil {
-		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -static=%t -follow=%t -dense=%t -v -seed N", err, o.Recover, o.Restore, o.Static, o.Follow, *dense)
+		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t -v -seed N", err, o.Recover, o.Restore, o.Static, o.Owner, o.Follow, *dense)
 	}
 	return sum
 }

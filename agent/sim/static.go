@@ -72,6 +72,9 @@ func (w *world) newStatic() {
 	rng := newStream(w.opt.Seed, forStatic, 0)
 	w.static = &staticWorld{dns: rng.chance(0.5), removals: map[[2]model.InstanceID]int{}}
 	w.cfg.Platform = model.Static()
+	if w.opt.Owner {
+		w.cfg.Platform, w.cfg.EtcdUnit, w.plan.stuckLearner = model.StaticWithOwner(), model.NoUnit, 0
+	}
 	w.cfg.Recover, w.cfg.RecoverAsk, w.cfg.Restore = true, true, model.RestoreAsk
 	w.check.cfg, w.check.static = w.cfg, &staticSeen{nodes: map[model.InstanceID]*nodeSeen{}}
 	w.plan.desired = min(max(w.plan.desired, 3), 5)
@@ -99,7 +102,7 @@ func (w *world) newStatic() {
 		w.old.nextInstall += w.old.interval
 		w.at(m.installedAt, m.startAgent)
 	}
-	if w.opt.plan == nil && rng.chance(0.4) {
+	if w.opt.plan == nil && !w.opt.Owner && rng.chance(0.4) {
 		return
 	}
 	const token = "etcd-cluster"
@@ -129,6 +132,11 @@ func (m *machine) confirmed() bool {
 // if the agent waits for its list or for an operator.
 func (m *machine) openStatic() (model.InstanceID, bool) {
 	s, n := m.w.static, &m.node
+	if m.w.opt.Owner { // the agent needs no list
+		n.list, n.size = s.list, len(s.list)
+		m.w.membersChanged()
+		return m.id, true
+	}
 	name, list, size := cmp.Or(n.renamed, m.id), m.offered(), len(m.offered())
 	if s.dns {
 		if size = len(s.list); len(list) != size || !list.has(m) {
@@ -297,7 +305,7 @@ func (w *world) staticProblems() (out []string) {
 		return []string{"no cluster was started"}
 	}
 	for _, m := range w.notTerminated() {
-		if f := m.disk.files.fence; f.Cluster != c.id {
+		if f := m.disk.files.fence; f.Cluster != c.id && !w.opt.Owner {
 			out = append(out, fmt.Sprintf("the fence of %s names cluster %s, not %s", m.id, f.Cluster, c.id))
 		}
 	}

@@ -78,9 +78,13 @@ func (w *world) staticScenario() {
 	w.scheduleDrains()
 	w.scheduleCrashLoops()
 	w.scheduleSlowDisks()
-	w.scheduleDataFaults()
-	w.scheduleSpace()
-	w.at(time.Hour, w.operate)
+	if w.opt.Owner {
+		w.at(20*time.Minute, w.own)
+	} else {
+		w.scheduleDataFaults()
+		w.scheduleSpace()
+		w.at(time.Hour, w.operate)
+	}
 	w.at(w.opt.Length, w.healStatic)
 }
 

@@ -21,6 +21,7 @@ type Variant struct {
 	Overwrite    bool                // the backup store accepts a second successor of a lost cluster
 	MarksInPause bool                // etcd does not compare the pause when it marks a slot as in progress
 	Static       bool                // the runs of this policy are on the platform static
+	Owner        bool                // etcd has an owner in the runs of this policy
 	Follow       bool                // an operator follows the advice in the runs of this policy
 	AnyName      bool                // the agent starts under a changed name, and on a changed machine
 	FixedBump    bool                // a new cluster begins one billion above its data, whatever else is known
@@ -36,7 +37,7 @@ type Variant struct {
 
 // Variants lists the broken policies.
 func Variants() []Variant {
-	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), revisionVariants(), tagVariants(), lastDataVariants(), backupVariants(), logVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), drainVariants(), crashVariants(), slowVariants(), offlineVariants(), changeVariants(), fullVariants(), spaceVariants(), dataVariants(), staticVariants(), adviceVariants()), []Variant{
+	return append(slices.Concat(electionVariants(), recoveryVariants(), restoreVariants(), revisionVariants(), tagVariants(), lastDataVariants(), backupVariants(), logVariants(), lyingVariants(), localVariants(), outageVariants(), pauseVariants(), drainVariants(), crashVariants(), slowVariants(), offlineVariants(), changeVariants(), fullVariants(), spaceVariants(), dataVariants(), staticVariants(), ownerVariants(), adviceVariants()), []Variant{
 		{Name: "etcd stopped because its unit is unknown", Invariant: VoterRuns, Decide: stopUnknown},
 		{Name: "lock ignored", Invariant: OneDisrupted, View: ignoreLock, Decide: removeUnmarked},
 		{Name: "all other voters treated as healthy", Invariant: QuorumKept, View: allHealthy},

@@ -177,7 +177,7 @@ func TestVariants(t *testing.T) {
 				r := run(Options{Seed: seed, Variant: &v})
 				if i := slices.IndexFunc(r.Violations, intended); i >= 0 {
 					t.Logf("seed %d: %s", seed, r.Violations[i])
-					if intact := run(Options{Seed: seed, Recover: v.Recover, Restore: v.Restore, Static: v.Static}); violates(intact, Safety) || slices.ContainsFunc(intact.Violations, intended) {
+					if intact := run(Options{Seed: seed, Recover: v.Recover, Restore: v.Restore, Static: v.Static, Owner: v.Owner}); violates(intact, Safety) || slices.ContainsFunc(intact.Violations, intended) {
 						t.Errorf("seed %d: the real policy also violates invariants: %v", seed, intact.Violations)
 					}
 					return

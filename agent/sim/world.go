@@ -23,6 +23,8 @@ type Options struct {
 	Restore bool
 	// Static runs the agents on the platform static, without AWS (static.go).
 	Static bool
+	// Owner lets another program own etcd (owner.go). It implies Static.
+	Owner bool
 	// Follow leaves the cluster to an operator who only follows the advice, once the faults have stopped.
 	Follow bool
 	// DenseData lets the data go wrong on each seed, and five times as often.
@@ -193,7 +195,9 @@ func newWorld(o Options) *world {
 	if v := o.Variant; v != nil {
 		w.opt.Recover, w.opt.Restore = o.Recover || v.Recover, o.Restore || v.Restore
 		w.opt.Static, w.opt.Follow = o.Static || v.Static, o.Follow || v.Follow
+		w.opt.Owner = o.Owner || v.Owner
 	}
+	w.opt.Static = w.opt.Static || w.opt.Owner
 	w.cfg.Recover = w.opt.Recover || w.opt.Restore
 	w.planBackups()
 	w.planData()
