@@ -26,6 +26,18 @@ func (c *Conn) call(ctx context.Context, verb string, f func(context.Context, *s
 	return nil
 }
 
+// Enable makes the unit start at boot.
+func (c *Conn) Enable(ctx context.Context, unit string) error {
+	err := c.call(ctx, "enable "+unit, func(ctx context.Context, s *sddbus.Conn) error {
+		_, _, err := s.EnableUnitFilesContext(ctx, []string{unit}, false, false)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return c.Reload(ctx)
+}
+
 // Start queues a start job for the unit and returns when systemd has accepted it. It does not wait
 // for the job, because etcd's start job ends only when the member has a leader. If a Condition*=
 // prevented the start, UnitState.ConditionResult is false.

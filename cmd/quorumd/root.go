@@ -90,9 +90,10 @@ Exit codes:
 	root.PersistentFlags().StringVar(&a.configPath, "config", "",
 		"configuration file (default $"+config.EnvConfig+", else "+config.DefaultPath+")")
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
-	root.AddCommand(a.agentCommand(), a.statusCommand(), a.healthCommand(), a.doctorCommand(), a.configCommand(), a.lockCommand(), a.rebootCommand(), a.restartCommand(), a.defragCommand(), a.bootstrapCommand(), a.forceElectionCommand(), a.backupCommand(), a.certificateCommand(), a.cloudConfigCommand(), a.waitLeaveCommand(), a.guardCommand(), a.explainCommand(), a.versionCommand())
-	root.AddCommand(a.initCommand(), a.recoverCommand(), a.restoreCommand(), a.rebuildCommand(), copyDatabaseCommand())
-	root.AddCommand(a.pauseCommand(), a.resumeCommand(), a.verifyCommand(), a.rejoinCommand(), a.removeCommand(), a.forgetCommand())
+	root.AddCommand(a.agentCommand(), a.statusCommand(), a.healthCommand(), a.doctorCommand(), a.configCommand(), a.lockCommand(), a.rebootCommand(), a.defragCommand(), a.backupCommand(), a.certificateCommand(), a.cloudConfigCommand(), a.waitLeaveCommand(), a.guardCommand(), a.explainCommand(), a.versionCommand())
+	root.AddCommand(a.initCommand(), a.setupKubeadmCommand(), a.rebuildCommand(), copyDatabaseCommand())
+	root.AddCommand(a.pauseCommand(), a.resumeCommand(), a.verifyCommand(), a.forgetCommand())
+	root.AddCommand(a.refusedWithOwner(a.restartCommand(), a.forceElectionCommand(), a.bootstrapCommand(), a.recoverCommand(), a.restoreCommand(), a.rejoinCommand(), a.removeCommand())...)
 	root.AddCommand(a.caCommand())
 	root.AddCommand(a.manualCommand())
 	root.SetFlagErrorFunc(suggestFlag)

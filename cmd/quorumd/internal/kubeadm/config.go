@@ -1,0 +1,151 @@
+package kubeadm
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/smallfile"
+	cloudconfig "github.com/quorumd/quorumd/cloud-config"
+)
+
+// Config returns the quorumd.yaml for the etcd in a manifest. It fails unless the agent can use the certificates now.
+func Config(manifest string, now time.Time) ([]byte, error) {
+	p, err := readEtcd(manifest)
+	if err != nil {
+		return nil, err
+	}
+	w := writer{pod: p}
+	w.write(manifest)
+	if w.problem != nil {
+		return nil, fmt.Errorf("%s: %w", manifest, w.problem)
+	}
+	c, _, err := config.Parse("", w.text, nil)
+	if errs := (config.Errors{}); errors.As(err, &errs) {
+		return nil, fmt.Errorf("%s has a value that quorumd cannot use for %s: %s", manifest, errs[0].Key, errs[0].Problem)
+	}
+	e := c.Etcd
+	return w.text, cmp.Or(checkFiles(e.CAFile, e.CertFile, e.KeyFile, now), checkFiles(e.PeerCAFile, e.PeerCertFile, e.PeerKeyFile, now))
+}
+
+// writer collects the lines of the file, and the first problem.
+type writer struct {
+	pod
+	text    []byte
+	problem error
+}
+
+func (w *writer) line(format string, args ...any) { w.text = fmt.Appendf(w.text, format+"\n", args...) }
+
+func (w *writer) fail(format string, args ...any) {
+	w.problem = cmp.Or(w.problem, fmt.Errorf(format, args...))
+}
+
+func (w *writer) write(manifest string) {
+	for _, option := range []string{"config-file", "wal-dir"} {
+		if w.option(option) != "" {
+			w.fail("etcd has the option --%s, which quorumd does not support without a unit", option)
+		}
+	}
+	peer, client := w.url("initial-advertise-peer-urls"), w.url("advertise-client-urls")
+	node := w.nodeName() + "=" + peer.Hostname()
+	if client.Hostname() != peer.Hostname() {
+		node += " client=" + client.Hostname()
+	}
+	w.line("# quorumd setup-kubeadm has written this file from %s.", strconv.Quote(manifest))
+	w.line("# After a change, run: systemctl restart quorumd")
+	w.line("cluster: kubernetes\nplatform:\n  kind: static")
+	w.line("  nodes: [%q] # only this node; the others come from etcd's member list", node)
+	w.line("etcd:\n  unit: none # the kubelet runs etcd, and kubeadm changes its members")
+	w.path("data_dir", "data-dir")
+	w.line("  client_port: %s\n  peer_port: %s", client.Port(), peer.Port())
+	if w.option("listen-metrics-urls") != "" {
+		w.line("  metrics_port: %s", w.url("listen-metrics-urls").Port())
+	}
+	if client.Scheme == "https" {
+		w.path("ca_file", "trusted-ca-file")
+		w.path("cert_file", "cert-file")
+		w.path("key_file", "key-file")
+	}
+	if peer.Scheme == "https" {
+		w.path("peer_ca_file", "peer-trusted-ca-file")
+		w.path("peer_cert_file", "peer-cert-file")
+		w.path("peer_key_file", "peer-key-file")
+	}
+	w.line("listen:\n  fleetlock_users: [root, zincati]")
+	w.line("reboot:\n  strategy: %s # docs/kubernetes.md says how to turn reboots on", model.StrategyOff)
+	w.text = append(w.text, cloudconfig.LocalBackups...)
+}
+
+// nodeName returns the member's name, which kubeadm takes from the node. A name like that of an EC2
+// instance gets a prefix, because the platform static refuses it.
+func (w *writer) nodeName() string {
+	name := w.required("name")
+	if model.InstanceID(name).Valid() {
+		return "node-" + name
+	}
+	return name
+}
+
+func (w *writer) required(option string) string {
+	value := w.option(option)
+	if value == "" {
+		w.fail("etcd lacks the option --%s, which kubeadm always sets", option)
+	}
+	return value
+}
+
+// url returns the first URL of an option.
+func (w *writer) url(option string) *url.URL {
+	first, _, _ := strings.Cut(w.required(option), ",")
+	u, err := url.Parse(strings.TrimSpace(first))
+	if err != nil || u.Hostname() == "" || u.Port() == "" {
+		w.fail("etcd's option --%s has %q, but must have a URL with a host and a port", option, first)
+		return &url.URL{}
+	}
+	return u
+}
+
+// path writes a key with the path on the host.
+func (w *writer) path(key, option string) {
+	inside := w.required(option)
+	path, mounted := w.onHost(inside)
+	if !mounted {
+		w.fail("etcd's option --%s has %s, which is on no volume of the type hostPath, so the agent cannot read it", option, inside)
+	}
+	w.line("  %s: %q", key, path)
+}
+
+// checkFiles returns an error unless the files of one port can be used. Without TLS, there are none.
+func checkFiles(caFile, certFile, keyFile string, now time.Time) error {
+	if caFile == "" {
+		return nil
+	}
+	const renew = "to get a new one, run: kubeadm certs renew all"
+	var content [3][]byte
+	for i, file := range []string{caFile, certFile, keyFile} {
+		var err error
+		if content[i], err = smallfile.Read(file, smallfile.MaxText); err != nil {
+			return fmt.Errorf("read etcd's certificates: %w; check the file, and that you are root", err)
+		}
+	}
+	if !x509.NewCertPool().AppendCertsFromPEM(content[0]) {
+		return fmt.Errorf("%s has no certificate: copy the file from another node of the control plane", caFile)
+	}
+	pair, err := tls.X509KeyPair(content[1], content[2])
+	switch {
+	case err != nil:
+		return fmt.Errorf("the certificate %s cannot be used with %s (%w); %s", certFile, keyFile, err, renew)
+	case now.After(pair.Leaf.NotAfter):
+		return fmt.Errorf("the certificate %s expired on %s UTC; %s", certFile, pair.Leaf.NotAfter.UTC().Format(time.DateTime), renew)
+	}
+	return nil
+}
