@@ -113,9 +113,9 @@ lock-histories: etcd
 
 # Simulates one day of a group with faults for each of SEEDS seeds. It does this three times: without
 # a loss of the quorum, with such losses, and with the loss of all instances. It also simulates the
-# platform static. make test simulates only a few seeds.
+# platform static, with and without an owner of etcd. make test simulates only a few seeds.
 sim:
-	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static|Advice)$$") -count=1 -timeout 90m -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS) $(FLAGS)
+	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static|Owner|Advice)$$") -count=1 -timeout 90m -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS) $(FLAGS)
 
 # Runs the tests with the race detector. The skipped tests have no concurrent code, or would take
 # ten times longer. The simulator uses one goroutine for each run, except in TestRealAgents.
@@ -179,6 +179,12 @@ namespace-check: build etcd
 	@dir=$$(test/world/clients/prepare.sh) || { test $$? = 3; exit; }; \
 	$(TEST) $(TAGS),faults -count=1 -timeout 20m -v -run 'TestFaults/matrix/a_namespace_of_Kubernetes' ./test/faults \
 		-quorumd $(abspath bin/quorumd) -apiserver "$$dir/kubernetes/bin/kube-apiserver"
+
+# Follows docs/kubernetes.md next to the etcd of a real kubeadm.
+.PHONY: kubeadm-check
+kubeadm-check: etcd
+	@test/world/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
+	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 40m -v -run '^TestKubeadm$$' ./test/e2e
 
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
 # action, and inject many other faults.

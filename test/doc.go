@@ -6,6 +6,7 @@
 //	test/faults                 real agents and etcd as processes, while faults occur
 //	test/e2e                    real agents and etcd on real systemd hosts
 //	test/e2e/unitreader         a program for these hosts that shows what etcd gets from a unit
+//	test/e2e/staticpods         a program for these hosts that stands in for the kubelet
 //	test/e2e/updateengine       a program for these hosts that imitates Flatcar's update_engine
 //	test/advicecoverage         test/e2e runs each command that quorumd status can advise
 //	test/releases               what a release has offered or stored keeps working

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs etcd's clients for make clients into .cache/clients, and prints this directory:
 #
-#   kubernetes   kube-apiserver, kube-scheduler, kube-controller-manager and kubectl, from conda-forge
+#   kubernetes   kube-apiserver, kube-scheduler, kube-controller-manager, kubectl and kubeadm, from conda-forge
 #   root         a copy of the lab's root file system, with Debian's PostgreSQL and Patroni
 #
 # Debian's packages go only into this copy, so no service or database starts on this machine. The
@@ -10,7 +10,7 @@ set -euo pipefail
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 cache=$repo/.cache/clients
 
-kubernetes=(kubernetes-server=1.34.3 kubernetes-client=1.34.3)
+kubernetes=(kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-node=1.34.3)
 packages="postgresql python3-click python3-dateutil python3-etcd python3-prettytable python3-psutil"
 packages+=" python3-psycopg2 python3-urllib3 python3-yaml python3-cdiff"
 # The lab has Debian 12, whose Patroni 3.0 is years old. Patroni consists only of Python files, so the
@@ -23,7 +23,6 @@ say() { echo "clients: $*" >&2; }
 is_current() { [ -f "$cache/$1.key" ] && [ "$(cat "$cache/$1.key")" = "$2" ]; }
 
 install_kubernetes() {
-	# Without --no-deps, micromamba would also install kubelet and kube-proxy.
 	micromamba create -q -y -p "$cache/kubernetes" --override-channels -c conda-forge --no-deps "${kubernetes[@]}"
 }
 
