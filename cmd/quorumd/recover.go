@@ -21,7 +21,7 @@ func (a *app) recoverCommand() *cobra.Command {
 	var socket string
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Continue after a majority of the members is lost",
+		Short: "On AWS, continue with the newest data that is left after a majority is lost",
 		Long: `Without --yes, this command changes nothing. It shows what is lost, and what the agents wait
 for.
 

@@ -17,7 +17,7 @@ func (a *app) rejoinCommand() *cobra.Command {
 	var socket string
 	cmd := &cobra.Command{
 		Use:   "rejoin",
-		Short: "Archive this node's data, and join the cluster again as a new member",
+		Short: "Replace this node's bad member with a new one, while the cluster works",
 		Long: `Replace the member of this node, because its data is wrong or its files are damaged. The
 agent acquires the lock, removes the member, and stops etcd. It archives the data directory,
 and joins as a new member that gets the leader's data. Nothing is deleted.

@@ -23,16 +23,17 @@ func (a *app) restoreCommand() *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "restore SNAPSHOT",
-		Short: "Replace etcd's data with a snapshot, after the cluster is lost",
-		Long: `Replace etcd's data with a snapshot. Use this command only after the cluster has permanently
-lost its quorum. If only a minority of the members is lost, the cluster recovers on its own.
+		Short: "Replace all data with a backup that you choose",
+		Long: `Replace etcd's data with a snapshot, because the data is wrong, or because the cluster has
+permanently lost its quorum. All later writes are lost. If keys were only deleted, use
+'quorumd backup undelete' instead. A lost minority of the members needs no restore.
 
 1. On one node, run 'quorumd restore SNAPSHOT --dry-run'. It checks the data and this node,
-   changes nothing, and also works while etcd runs.
-2. On that node, run 'quorumd restore SNAPSHOT'. The command checks the whole snapshot. Then
-   it stops etcd and the agent, archives the old data, and starts a new cluster of one
-   member with the data of the snapshot.
-3. On each other node, run 'quorumd restore --join'. The command archives the node's old
+   changes nothing, and also works while etcd runs. Its last line is the real command.
+2. On each other node that runs, stop the agent and etcd (docs/restore.md, Restore a backup).
+3. On the first node, stop both, too, and run the real command. It archives the old data,
+   and starts a new cluster of one member with the data of the snapshot.
+4. On each other node, run 'quorumd restore --join'. The command archives the node's old
    data, and the node joins the new cluster. New instances join on their own.
 
 SNAPSHOT is a name from 'quorumd backup list', an s3:// URL, a file, - for standard input, or

@@ -55,10 +55,10 @@ func run(ctx context.Context, args, environ []string, u *ui) int {
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "quorumd",
-		Short: "Run etcd safely in an EC2 Auto Scaling group, or on a fixed list of machines",
-		Long: `quorumd runs next to etcd on every node of an EC2 Auto Scaling group. When the group
-launches an instance, its member joins the etcd cluster before the instance is in service.
-When the group terminates an instance, its member first leaves the cluster.
+		Short: "Run etcd safely on AWS, on your own machines, or next to kubeadm",
+		Long: `quorumd is an agent that runs next to each member of an etcd cluster: in an EC2 Auto Scaling
+group, on a fixed list of machines, or on the control plane of kubeadm. It lets only one node
+at a time leave or reboot, makes backups, and says what is wrong and what to do.
 
 'quorumd agent' is the daemon, a systemd service. Most other commands connect to the agent
 of this node through the socket /run/quorumd/quorumd.sock, so they need root.
@@ -73,13 +73,12 @@ Exit codes:
   6  backup, restore --dry-run: done, but the result is incomplete; the message says what is missing
 'quorumd health' has its own codes.`,
 		Example: `  quorumd status              # the state of the cluster, what to do, and all members
-  quorumd status --watch
-  quorumd lock status         # holders, queue, and why nodes do not reboot
-  quorumd reboot --reason ... # reboot this machine when it holds the lock
-  quorumd doctor              # why this node cannot join, serve or leave
   quorumd explain AwaitLock   # meaning of a reason, and what to do
-  quorumd config              # every setting and where it comes from
-  quorumd config check quorumd.yaml`,
+  quorumd doctor              # why this node cannot join, serve or leave
+  quorumd backup list         # the backups that you can restore
+  quorumd backup deletions    # find a mistaken delete, and the command that undoes it
+  quorumd reboot --reason ... # reboot this machine when it holds the lock
+  quorumd init etcd --nodes a=10.0.0.1,b=10.0.0.2,c=10.0.0.3   # write a new deployment`,
 		Version:       describeBuild(thisBuild()),
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -90,12 +89,7 @@ Exit codes:
 	root.PersistentFlags().StringVar(&a.configPath, "config", "",
 		"configuration file (default $"+config.EnvConfig+", else "+config.DefaultPath+")")
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
-	root.AddCommand(a.agentCommand(), a.statusCommand(), a.healthCommand(), a.doctorCommand(), a.configCommand(), a.lockCommand(), a.rebootCommand(), a.defragCommand(), a.backupCommand(), a.certificateCommand(), a.cloudConfigCommand(), a.waitLeaveCommand(), a.guardCommand(), a.explainCommand(), a.versionCommand())
-	root.AddCommand(a.initCommand(), a.setupKubeadmCommand(), a.rebuildCommand(), copyDatabaseCommand())
-	root.AddCommand(a.pauseCommand(), a.resumeCommand(), a.verifyCommand(), a.forgetCommand())
-	root.AddCommand(a.refusedWithOwner(a.restartCommand(), a.forceElectionCommand(), a.bootstrapCommand(), a.recoverCommand(), a.restoreCommand(), a.rejoinCommand(), a.removeCommand())...)
-	root.AddCommand(a.caCommand())
-	root.AddCommand(a.manualCommand())
+	a.addCommands(root)
 	root.SetFlagErrorFunc(suggestFlag)
 	unifyFlags(root)
 	a.addOldFlags(root)

@@ -153,7 +153,7 @@ func (b build) addCommand(t *testing.T, o offers, path []string) {
 			}
 		}
 	}
-	if strings.Contains(help, "\nAvailable Commands:\n") {
+	if strings.Contains(help, " [command]\n") {
 		for _, sub := range b.complete(t, path...) {
 			b.addCommand(t, o, append(slices.Clone(path), sub))
 		}

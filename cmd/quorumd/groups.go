@@ -1,0 +1,35 @@
+package main
+
+import "github.com/spf13/cobra"
+
+// addCommands adds all commands, in the groups that the help shows.
+func (a *app) addCommands(root *cobra.Command) {
+	group := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, cmd := range commands {
+			cmd.GroupID = title
+		}
+		root.AddCommand(commands...)
+	}
+	const look, setUp = "Look at the cluster", "Set up"
+	group(look, a.statusCommand(), a.healthCommand(), a.doctorCommand(), a.explainCommand(), a.verifyCommand(), a.configCommand(), a.versionCommand())
+	group("Maintain it", a.backupCommand(), a.defragCommand(), a.rebootCommand(), a.lockCommand(), a.pauseCommand(), a.resumeCommand(),
+		a.refusedWithOwner(a.restartCommand()), a.refusedWithOwner(a.removeCommand()), a.certificateCommand(), a.caCommand())
+	repair := func(cmd *cobra.Command) *cobra.Command {
+		cmd.Long += "\n\n" + whichRepair
+		return a.refusedWithOwner(cmd)
+	}
+	group("Repair it", repair(a.rejoinCommand()), repair(a.recoverCommand()), repair(a.restoreCommand()), a.refusedWithOwner(a.forceElectionCommand()), a.forgetCommand())
+	group(setUp, a.initCommand(), a.setupKubeadmCommand(), repair(a.bootstrapCommand()), a.cloudConfigCommand())
+	group("Called by systemd", a.agentCommand(), a.guardCommand(), a.waitLeaveCommand())
+	root.SetHelpCommandGroupID(look)
+	root.SetCompletionCommandGroupID(setUp)
+	root.AddCommand(a.rebuildCommand(), copyDatabaseCommand(), a.manualCommand()) // hidden
+}
+
+// whichRepair ends the help of the four commands that are easily confused.
+const whichRepair = `Which command fits?
+  One member is bad, and the cluster works.                    quorumd rejoin
+  On AWS, the quorum is lost; keep the newest data left.       quorumd recover
+  You choose the data, or the quorum is lost outside AWS.      quorumd restore
+  You want an empty cluster.                                   quorumd bootstrap --fresh`
