@@ -87,6 +87,17 @@ demo: build etcd
 	$(GO) build -o bin/quorumd-demo ./cmd/quorumd-demo
 	bin/quorumd-demo run --quorumd bin/quorumd
 
+# Runs three nodes until you interrupt it, for docs/getting-started.md.
+.PHONY: try
+try: build etcd
+	$(GO) build -o bin/quorumd-demo ./cmd/quorumd-demo
+	bin/quorumd-demo try --quorumd bin/quorumd .cache/try
+
+# Types that page.
+.PHONY: try-check
+try-check: etcd
+	$(TEST) $(TAGS),faults -count=1 -timeout 20m -v -run '^TestGettingStarted$$' ./cmd/quorumd-demo
+
 # Runs the tests of all packages. If etcd is already built, this takes at most three minutes on two
 # cores. The skipped tests run in emulator-check and cloud-config-check. The target vet runs go vet,
 # so -vet=off skips it here.

@@ -161,8 +161,8 @@ func (d *demo) play(ctx context.Context, o runOptions) error {
 	d.screen.end()
 	d.report(d.screen.out)
 	if o.keep {
-		d.printCommands(d.screen.out)
-		return errors.Join(err, d.keepScripts(ctx))
+		current := func() (map[string]string, error) { return scripts(d.fleet), nil }
+		return errors.Join(err, keepScripts(ctx, d.fleet.Dir(), current, func() { d.printCommands(d.screen.out) }))
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/shell"
@@ -19,17 +20,23 @@ const (
 	loseScript = "lose-all" // terminates all instances at once
 )
 
-// keepScripts rewrites the scripts until ctx ends, because the user can replace the nodes.
-func (d *demo) keepScripts(ctx context.Context) error {
+// keepScripts rewrites the scripts in a directory until ctx ends, because the user can replace the nodes.
+// It calls ready when they first exist.
+func keepScripts(ctx context.Context, dir string, current func() (map[string]string, error), ready func()) error {
+	ready = sync.OnceFunc(ready)
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	written := map[string]string{}
 	for {
-		for name, text := range scripts(d.fleet) {
+		all, err := current()
+		if err != nil {
+			return err
+		}
+		for name, text := range all {
 			if written[name] == text {
 				continue
 			}
-			path := filepath.Join(d.fleet.Dir(), name)
+			path := filepath.Join(dir, name)
 			if err := os.WriteFile(path+".new", []byte(text), 0o755); err != nil {
 				return err
 			}
@@ -38,6 +45,7 @@ func (d *demo) keepScripts(ctx context.Context) error {
 			}
 			written[name] = text
 		}
+		ready()
 		select {
 		case <-ctx.Done():
 			return nil

@@ -83,7 +83,7 @@ func checkPlan() plan {
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
 			{{name: "faults"}, {name: "upgrade"}},
-			{{name: "e2e"}, {name: "demo"}, {name: "emulator-check"}},
+			{{name: "e2e"}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
 			{{name: "test"}},
 			{{name: "race"}},
 		},
