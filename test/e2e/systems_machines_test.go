@@ -161,7 +161,7 @@ func (o *ownMachines) restore(writer *fleetcheck.Writer) {
 	o.must(err)
 	step := func(m *plainMachine, text string) {
 		fill := strings.NewReplacer("NAME", "--yes "+name, "--join", "--join --yes")
-		o.said(m.run(fill.Replace(o.typed("backups.md", text))))
+		o.said(m.run(fill.Replace(o.typed("restore.md", text))))
 	}
 	for _, m := range others {
 		step(m, "rm -f /var/lib/quorumd/etcd-allowed")
