@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // result is one row of the table. It contains all samples of one measurement.
@@ -78,7 +79,14 @@ func number(v float64, unit string) string {
 	case v >= 100:
 		digits = 0
 	}
-	return strconv.FormatFloat(v, 'f', digits, 64) + " " + unit
+	text := strconv.FormatFloat(v, 'f', digits, 64)
+	if whole, decimals, _ := strings.Cut(text, "."); strings.Trim(decimals, "0") == "" {
+		text = whole // 1.000 reads as a thousand in many countries
+	}
+	if text == "1" && len(unit) > len("ms") {
+		unit = strings.TrimSuffix(unit, "s")
+	}
+	return text + " " + unit
 }
 
 func printTable(out io.Writer, results []result) error {
