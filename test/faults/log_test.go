@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -192,6 +193,10 @@ func recoverWithLog(w *world) error {
 	end := get(w.store().LogAfter(w.ctx, w.newestBackup(old))).Mark
 	for _, segment := range get(filepath.Glob(w.storePath(fmt.Sprintf("log/%s/*/*/*/%020d-*.zst", old, end.Index)))) {
 		must(os.Truncate(segment, 10))
+	}
+	var exit *exec.ExitError
+	if out, err := w.restore(nodes[0], "--dry-run", "--latest"); !errors.As(err, &exit) || exit.ExitCode() != 6 {
+		return fmt.Errorf("a dry run that cannot read all of the log must exit with 6, got %v:\n%s", err, out)
 	}
 	w.AllowNewCluster()
 	if out := get(w.runRecover(nodes[0])); !strings.Contains(out, "The stored log adds") {
