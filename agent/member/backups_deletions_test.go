@@ -1,6 +1,7 @@
 package member
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -166,5 +167,25 @@ func TestLogEstimatedTimes(t *testing.T) {
 		if l.ok(r.File.Close()); !strings.Contains(r.Unread.Error(), want) || (want == "") != (r.Unread == nil) {
 			t.Errorf("the data of %s lacks %v, want %q", at, r.Unread.Err(), want)
 		}
+	}
+}
+
+// TestLogReadAfterReboot has an agent that reads all entries an hour late, also the last one of its snapshot.
+func TestLogReadAfterReboot(t *testing.T) {
+	t.Parallel()
+	l := newLogLab(t, 1)
+	c, u := l.client(l.member(0), ""), l.uploader(l.member(0)).start().sync()
+	revision := l.puts(c, "/before", 1)
+	u.sync().snapshot()
+	l.puts(c, "/unknown", 1)
+	u.sync().stop()
+	l.rewrite(func(e *logentry.Entry) { e.Read = e.Read.Add(time.Hour) })
+	r := got(l.replays.To(l.ctx, l.id, replay.Target{Time: time.Now().Add(10 * time.Minute)}))
+	if l.ok(r.File.Close()); r.At.Revision != revision {
+		t.Errorf("got revision %d, want %d of the last snapshot", r.At.Revision, revision)
+	}
+	_, err := l.replays.To(l.ctx, l.id, replay.Target{Time: time.Now()})
+	if !errors.As(err, new(replay.NotStored)) {
+		t.Errorf("right after the snapshot, got the error %v, want one that leads to the other nodes", err)
 	}
 }

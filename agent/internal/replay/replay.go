@@ -181,7 +181,8 @@ func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snaps
 	}
 	defer base.Close() // ignore the error, because the content is no longer needed
 	late := f.Index != 0 && c.Applied > f.Index || f.Revision != 0 && c.Revision > f.Revision
-	if !f.Time.IsZero() && c.Applied >= r.Start.First {
+	// An agent can have read the snapshot's last entry much later, for example after a reboot.
+	if closeToTarget := !f.Time.IsZero() && f.Time.Before(b.Time.Add(snapshotDelay)); closeToTarget && c.Applied >= r.Start.First {
 		late = true // also if the entry is damaged, because its time is then unknown
 		err = p.Store.ReadLog(ctx, r, c.Applied, func(e logentry.Entry) bool { late = e.Read.After(f.Time); return false })
 	}

@@ -102,7 +102,7 @@ func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Re
 	result, err := p.to(ctx, s.log, rebuild.Forward{Revision: t.Revision, Time: t.Time}, t.Revision)
 	if short := (Short{}); errors.As(err, &short) {
 		if short.Confirmed.Index == 0 {
-			return result, fmt.Errorf("cannot restore %s: %w; choose a later target; the log has %s", t, err, s)
+			return result, NotStored{fmt.Errorf("cannot restore %s: %w; choose a later target, or a snapshot by its name; the log has %s", t, err, s)}
 		}
 		// The last state of the confirmed revision is in the part that cannot be used.
 		s.From, s.To, s.ToRevision = model.FirstOf(s.From, short.Confirmed.Time), short.Confirmed.Time.UTC(), short.Confirmed.Revision-1
