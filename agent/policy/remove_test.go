@@ -3,6 +3,8 @@ package policy
 import (
 	"fmt"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,5 +109,16 @@ func TestGateKeepsOtherVoters(t *testing.T) {
 				t.Errorf("requested: %t, locked: %t: the gate refuses: %t (%+v)", requested, locked, refused, why)
 			}
 		}
+	}
+}
+
+// TestRemovedNodeAdvisesNoRemoval has a node whose member is gone, and whose old list lacks a voter.
+func TestRemovedNodeAdvisesNoRemoval(t *testing.T) {
+	v := withoutC()
+	v.Members.Value.Members = v.Members.Value.Members[1:]
+	_, d := Next(staticConfig(), model.State{}, v)
+	i := slices.IndexFunc(d.Warnings, func(w model.Warning) bool { return w.Name == model.WarnUnlistedVoter })
+	if i < 0 || !strings.Contains(d.Warnings[i].Detail, "switch it off") || strings.Contains(d.Summary.Command, "remove") {
+		t.Errorf("got the warnings %+v and the command %q, want the advice to switch this node off", d.Warnings, d.Summary.Command)
 	}
 }

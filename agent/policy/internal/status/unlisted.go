@@ -14,6 +14,9 @@ func hasUnlistedVoter(a *adviser) bool { return a.unlistedVoter() != "" && a.sta
 
 // unlistedVoter returns the first node that quorumd remove would accept, or "".
 func (a *adviser) unlistedVoter() model.InstanceID {
+	if _, isMember := a.List.Find(a.Own); !isMember { // a removed node keeps its old list
+		return ""
+	}
 	for _, m := range leave.Removable(a.Pass) {
 		if a.IsFailing(m) || !slices.Contains(a.Config.AcceptedWarnings, model.WarnUnlistedVoter) {
 			return a.List.Instance(m)
