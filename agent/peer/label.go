@@ -29,6 +29,8 @@ func (s Status) lockTopic(reason model.Reason) string {
 			purpose = model.LockReason(l.Holders[i].Reason)
 		} else if i := slices.IndexFunc(l.Queue, func(w Waiter) bool { return w.Instance == s.Instance }); i >= 0 {
 			purpose = model.LockReason(l.Queue[i].Reason)
+		} else {
+			purpose = l.requestFor(s.Instance)
 		}
 	}
 	switch {
@@ -44,6 +46,17 @@ func (s Status) lockTopic(reason model.Reason) string {
 		return "restart"
 	}
 	return "reboot"
+}
+
+// requestFor returns the purpose of an operator's open request for a node, or "".
+func (l *Lock) requestFor(instance string) model.LockReason {
+	switch {
+	case slices.ContainsFunc(l.Restarts, func(r RestartRequest) bool { return r.Instance == instance && r.State == model.RequestOpen }):
+		return model.LockForChange
+	case slices.Contains(l.Defrags, Defrag{Instance: instance}):
+		return model.LockForDefrag
+	}
+	return ""
 }
 
 // startReason returns StartingEtcd, or what is wrong with an etcd that has already started.

@@ -28,6 +28,10 @@ func TestLabel(t *testing.T) {
 		{model.ConcernReboot, model.LockHeldByOperator, holds("i-a", model.LockForOperator), "lock: LockHeldByOperator"},
 		{model.ConcernReboot, model.AwaitLock, holds("i-b", model.LockForOperator), "reboot: AwaitLock"},
 		{model.ConcernReboot, model.AwaitLock, func(s *Status) { s.Lock = &Lock{Queue: []Waiter{{Instance: "i-a", Reason: "operator"}}} }, "lock: AwaitLock"},
+		{model.ConcernReboot, model.VotersUnhealthy, func(s *Status) { s.Lock = &Lock{Defrags: []Defrag{{Instance: "i-a"}}} }, "defrag: VotersUnhealthy"},
+		{model.ConcernReboot, model.AwaitLock, func(s *Status) {
+			s.Lock = &Lock{Restarts: []RestartRequest{{Instance: "i-a", State: model.RequestOpen}}}
+		}, "restart: AwaitLock"},
 		{model.ConcernJoin, model.StartingEtcd, runs("activating", model.LeaderSeenNone), "join: StartingEtcd"},
 		{model.ConcernJoin, model.StartingEtcd, runs("active", model.LeaderSeenNone), "join: NoLeader"},
 		{model.ConcernJoin, model.StartingEtcd, runs("active", model.LeaderSeenUnknown), "join: MemberUnhealthy"},
