@@ -81,10 +81,14 @@ func (u *Unit) settingsNotInEffect(ctx context.Context) (out []string) {
 			differ = append(differ, name)
 		}
 	}
-	if len(differ) > 0 {
-		out = append(out, "etcd runs without the configured value of "+strings.Join(differ, ", ")+"; to apply it under the lock, run on each node: systemctl restart quorumd; then on one: "+model.RestartCommand)
+	if len(differ) == 0 {
+		return out
 	}
-	return out
+	lacks := "etcd runs without the configured value of " + strings.Join(differ, ", ")
+	if u.Store.LoadStarts().Failed != nil {
+		return append(out, lacks+", and has failed with the last change; for the next step, run: quorumd status")
+	}
+	return append(out, lacks+"; to apply it under the lock, run on each node: systemctl restart quorumd; then on one: "+model.RestartCommand)
 }
 
 // runningEnvironment returns the variables with which the unit's main process has started, or nil

@@ -140,7 +140,7 @@ var situationCases = map[string]struct {
 		s.view.Members.Value.Members = s.view.Members.Value.Members[1:]
 		s.view.Outcomes[model.ArchiveData{}.Key()] = model.Outcome{Failures: know.LastingFailures, Ended: t0, LastErr: "read-only file system"}
 	}},
-	"ChangeFailed": {`^ok.*etcd has failed with ETCD_LOG_LEVEL on this node \(exit status 1\), and runs as before$`, "^Undo or correct the change", func(s *scene) {
+	"ChangeFailed": {`^ok.*etcd has failed with ETCD_LOG_LEVEL on this node \(exit status 1\), and was started as before$`, "^Undo or correct the change", func(s *scene) {
 		s.view.Change = model.Observed(model.Change{Pending: []string{"ETCD_LOG_LEVEL"}, Failure: "exit status 1"}, s.view.Now)
 	}},
 	"NodeCannotUseData": {"^ok.*i-3 reports: i-3 has a fault$", "^Repair i-3", func(s *scene) { s.thirdReports(model.BlocksData) }},

@@ -56,7 +56,8 @@ func TestEtcdSettings(t *testing.T) {
 		}
 		f.awaitLog(ctx, h, etcdUnit, `"quota-backend-bytes":4294967296`)
 		configure(ctx, "quota: 4GiB", "&, environment: {ETCD_LOG_FORMAT: none}")
-		f.awaitOutput(ctx, h, "restart --all", "the restart has failed on "+id, "ETCD_LOG_FORMAT", "runs as before")
+		f.awaitOutput(ctx, h, "restart --all", "the restart has failed on "+id, "ETCD_LOG_FORMAT", "was started as before")
+		f.awaitOutput(ctx, h, "doctor", "has failed with the last change")
 		f.awaitOutput(ctx, h, "status", "etcd OK", "(ChangeFailed)")
 		configure(ctx, "quota: 4GiB, .*none}", "quota: 3GiB")
 	})

@@ -109,7 +109,7 @@ func IsSuspected(p *know.Pass) bool {
 
 // FailureText describes a change after its fallback.
 func FailureText(c model.Change) string {
-	return fmt.Sprintf("etcd has failed with %s on this node (%s), and runs as before", Brief(c.Pending), c.Failure)
+	return fmt.Sprintf("etcd has failed with %s on this node (%s), and was started as before", Brief(c.Pending), c.Failure)
 }
 
 // Brief names the first differences of a change. A new version also brings several variables.
