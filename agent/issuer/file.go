@@ -27,6 +27,8 @@ func (f File) Read(context.Context) (string, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("%s with the CA does not exist: %s", describe(f), remedy)
+	case errors.Is(err, fs.ErrPermission):
+		return "", fmt.Errorf("read the CA: %w; run the command as root", err)
 	case err != nil:
 		return "", fmt.Errorf("read the CA: %w", err)
 	}
