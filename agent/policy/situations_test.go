@@ -46,6 +46,9 @@ func TestTableOfSituations(t *testing.T) {
 		if !anchors[row.Runbook] || !anchors[row.RunbookOn(staticConfig().Platform)] {
 			t.Errorf("the situation %s refers to docs/runbook.md#%s, which does not exist", row.Name, row.Runbook)
 		}
+		if section := row.RunbookOn(model.StaticWithOwner()); !anchors[section] || section == "etcd-does-not-start" {
+			t.Errorf("with an owner, the situation %s refers to docs/runbook.md#%s, which is missing, or needs etcd's unit", row.Name, section)
+		}
 	}
 }
 

@@ -209,7 +209,8 @@ func (c controlPlane) restore() {
 func (c controlPlane) leave() {
 	leaving := c.all[2]
 	leaving.run("ip route add default via " + c.all[0].Addr().String()) // without an API server on the node, kubeadm finds its address by this route
-	c.types(leaving, "a node leaves", "kubeadm reset", "kubeadm reset phase remove-etcd-member; rm /etc/kubernetes/manifests/*")
+	c.types(leaving, "a node leaves")
+	c.types(leaving, "kubeadm reset", "kubeadm reset", "kubeadm reset phase remove-etcd-member; rm /etc/kubernetes/manifests/*")
 	c.all = c.all[:2]
 	c.all[0].run("quorumd resume-reboots")
 	c.all[0].await("quorumd status | grep '^etcd OK: 2 of 2'; ! quorumd status | grep cp-3")

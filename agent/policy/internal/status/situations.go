@@ -19,6 +19,9 @@ type Situation struct {
 
 // RunbookOn is like the field Runbook, but prefers a section for this platform.
 func (s Situation) RunbookOn(p model.Platform) string {
+	if p.HasOwner && slices.Contains(sectionsWithUnit, s.Runbook) {
+		return withOwner
+	}
 	if s.Runbook == majorityLost && !p.SharedFence {
 		return majorityLost + "-on-static"
 	}
@@ -197,4 +200,8 @@ const (
 	stateUnknown   = "the-state-is-unknown"
 	nothingReboots = "nothing-reboots"
 	changeFailed   = "a-change-has-failed"
+	withOwner      = "next-to-kubeadm"
 )
+
+// sectionsWithUnit have steps that restart etcd or replace a member, which only etcd's owner can do.
+var sectionsWithUnit = []string{noLeader, majorityLost, allLost, memberDown, noStart, changeFailed}

@@ -178,6 +178,10 @@ func (a *adviser) explainEtcd(v know.MemberReport) (string, model.NextStep) {
 		return cause, wait("Wait, because the agent on "+name+" restarts etcd",
 			model.Decide("Restart etcd. If it hangs again, read its log. Run on "+name, model.CmdRestartUnit.With(a.Config.EtcdUnitName())).On(v.Instance))
 	case know.Starting:
+		if a.Config.Platform.HasOwner {
+			return "has an etcd that is starting or stopped", wait("Wait until etcd's owner starts etcd on "+name+", unless you have stopped it there",
+				look("Check that etcd's owner is told to run it. With kubeadm, etcd.yaml must be in /etc/kubernetes/manifests"))
+		}
 		return "has an etcd that is starting or stopped", wait("Wait until etcd on "+name+" has started", look("Find out why etcd does not start"))
 	case know.Leaderless:
 		return "has an etcd without a leader", look(unknownCause)
