@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,7 @@ Exit codes:
 	cmd.Flags().DurationVar(&wait, "wait", 0, "repeat until the member is healthy and no check fails, for at most this time")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		cfg, _, err := a.load()
-		if err != nil {
+		if err = cmp.Or(err, a.awaitsSetup()); err != nil {
 			return err
 		}
 		if strings.HasPrefix(cfg.Backup.URL, "s3:") {

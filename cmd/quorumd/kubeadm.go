@@ -113,3 +113,14 @@ func (a *app) awaitAdoption(ctx context.Context) error {
 	}
 	return errors.New("the agent is enabled, but has not found a healthy etcd on this node yet; to see why, run: quorumd status")
 }
+
+// awaitsSetup returns an error on a node of kubeadm that has no configuration. The defaults are those of AWS, so
+// a command would contact instance metadata there.
+func (a *app) awaitsSetup() error {
+	_, noConfig := os.Lstat(config.Path(a.configPath, a.environ))
+	_, noManifest := os.Lstat(kubeadm.DefaultManifest)
+	if lacksConfig := errors.Is(noConfig, fs.ErrNotExist) && !a.platform().Static(); lacksConfig && noManifest == nil {
+		return mistake("kubeadm runs etcd on this node, and the agent has no configuration yet; run: quorumd setup-kubeadm")
+	}
+	return nil
+}

@@ -48,6 +48,7 @@ func (c controlPlane) setUpAgent(m *plainMachine) {
 func (c controlPlane) setUp() {
 	first, second, third := c.all[0], c.all[1], c.all[2]
 	c.join(second)
+	first.refuses(oldDir+"/quorumd-*-linux-* doctor", "run: quorumd setup-kubeadm")
 	c.setUpAgent(first)
 	c.setUpAgent(second)
 	first.await("quorumd status | grep '^etcd OK: 2 of 2'")
