@@ -138,7 +138,7 @@ func Examine(f Facts) []Finding {
 	}
 	if f.Disk > maxSync {
 		add(WarnDiskSlow, false, "99 %% of the writes to etcd's disk take up to %s, but should take at most %s; %s",
-			f.Disk.Round(time.Millisecond), maxSync, adviceFor(f.Platform).disk)
+			(f.Disk + time.Millisecond - 1).Truncate(time.Millisecond), maxSync, adviceFor(f.Platform).disk)
 	}
 	for _, u := range f.Units {
 		// This is possibly the etcd of this node, so never advise to stop it.
