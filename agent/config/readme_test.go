@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -52,7 +53,8 @@ func TestExamples(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, e := range example.FindAll(text, -1) {
+		inSteps := bytes.ReplaceAll(text, []byte("\n   "), []byte("\n")) // a numbered step indents its example further
+		for _, e := range append(example.FindAll(text, -1), example.FindAll(inSteps, -1)...) {
 			checked++
 			if _, _, err := Parse(name, e, nil); err != nil {
 				t.Errorf("invalid example in %s: %v\n%s", name, err, e)
