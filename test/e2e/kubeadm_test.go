@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// TestKubeadm types docs/kubernetes.md next to the etcd of a real kubeadm, with a real kube-apiserver.
+// TestKubeadm types docs/kubernetes.md next to the etcd of a real kubeadm, with a real kube-apiserver. The steps
+// stop each member at most twice, because the page says that a third time counts as a series of crashes.
 func TestKubeadm(t *testing.T) {
 	c := newControlPlane(t)
 	for _, step := range []struct {
@@ -100,9 +101,9 @@ func (c controlPlane) closeAgentPort() {
 
 // stopMember checks that no agent starts a stopped etcd, or reboots next to it.
 func (c controlPlane) stopMember() {
-	stopped, other := c.all[2], c.all[1]
+	stopped, other := c.all[1], c.all[2]
 	stopped.run("mv /etc/kubernetes/manifests/etcd.yaml /root")
-	other.await("quorumd status | grep '^etcd AT RISK.*cp-3 has an etcd that is starting or stopped'")
+	other.await("quorumd status | grep '^etcd AT RISK.*cp-2 has an etcd that is starting or stopped'")
 	other.run("quorumd reboot --reason test")
 	other.await("quorumd status | grep 'reboot: VotersUnhealthy'")
 	for _, m := range c.all {
@@ -147,7 +148,7 @@ func (c controlPlane) rebootAll() {
 
 // renewCertificates also stands in for kubeadm upgrade, which needs a real kubelet.
 func (c controlPlane) renewCertificates() {
-	m := c.all[1]
+	m := c.all[0]
 	const serial = "sha256sum </etc/kubernetes/pki/etcd/peer.crt; pgrep -x etcd"
 	before := strings.Split(m.run(serial), "\n")
 	c.types(m, "kubeadm certs renew all")
@@ -155,6 +156,7 @@ func (c controlPlane) renewCertificates() {
 		c.t.Errorf("the certificate and the process were %q, and are %q; want new ones", before, after)
 	}
 	c.awaitHealthy()
+	m.await("kubectl get --raw /readyz")
 	c.types(m, "kubeadm upgrade node", "kubeadm upgrade node", "quorumd lock status | grep 'kubeadm upgrade'")
 }
 
