@@ -224,7 +224,8 @@ func (c controlPlane) replaceLost() {
 	first, lost := c.all[0], c.all[2]
 	id := first.run("quorumd status | awk '$1 == \"cp-3\" {print $4}'")
 	lost.run("rm /etc/kubernetes/manifests/*; while pidof etcd; do sleep 1; done; rm -r /var/lib/etcd/member")
-	first.await("quorumd status | grep '^etcd AT RISK.*cp-3'")
+	// etcd drops a request that it has sent to a leader that is gone.
+	first.await("quorumd status | grep '^etcd AT RISK.*cp-3'; quorumd status | grep '^cp-[12] .* healthy *yes'")
 	c.types(first, "member remove ID", "remove ID", "remove "+id)
 	lost.await("quorumd status | grep EtcdHasOwner")
 	c.join(lost)
