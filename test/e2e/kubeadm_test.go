@@ -195,6 +195,9 @@ func (c controlPlane) restore() {
 	}
 	newest := c.revision("lost")
 	for _, text := range []string{"echo stopping", "etcdutl snapshot restore", "echo starting"} {
+		if text == "etcdutl snapshot restore" { // an operator's shell continues after an error
+			first.run("set +e; " + c.block(text, "restore.db", "missing.db") + "\ntest -d /var/lib/etcd/member")
+		}
 		for _, m := range c.all {
 			c.types(m, text)
 		}
