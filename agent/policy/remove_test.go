@@ -116,6 +116,7 @@ func TestGateKeepsOtherVoters(t *testing.T) {
 func TestRemovedNodeAdvisesNoRemoval(t *testing.T) {
 	v := withoutC()
 	v.Members.Value.Members = v.Members.Value.Members[1:]
+	changePeer(&v, "b", func(o *model.Peer) { o.ListHash = "new" })
 	_, d := Next(staticConfig(), model.State{}, v)
 	i := slices.IndexFunc(d.Warnings, func(w model.Warning) bool { return w.Name == model.WarnUnlistedVoter })
 	if i < 0 || !strings.Contains(d.Warnings[i].Detail, "switch it off") || strings.Contains(d.Summary.Command, "remove") {

@@ -170,6 +170,16 @@ func ListsDisagree(p *know.Pass) (model.Verdict, bool) {
 	return why, found && why.Reason != model.HealthUnknown
 }
 
+// HasOldList reports whether this node has no member, and a node of its list has another list. That is the state of a
+// node that was removed, so its list says nothing about who should be a voter.
+func HasOldList(p *know.Pass) bool {
+	_, isMember := p.List.Find(p.Own)
+	return !isMember && slices.ContainsFunc(p.View.Group.Value.Instances, func(node model.GroupInstance) bool {
+		theirs := p.View.Peers[node.ID].Value.ListHash
+		return theirs != "" && theirs != p.View.Group.Value.ListHash
+	})
+}
+
 // leaveFault returns the fault of a terminating node that keeps its hook open, because it has data of another
 // cluster than the one that serves. Nothing can confirm that its member is removed.
 func (a *Adviser) leaveFault(s model.Summary) model.Fault {

@@ -20,13 +20,12 @@ func listWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
 	if !p.HasList || !p.View.Group.Ever() {
 		return
 	}
-	_, isMember := p.List.Find(p.Own)
 	for _, m := range p.List.Members {
 		switch id := p.List.Instance(m); {
 		case m.Learner:
 		case id == "":
 			warn(model.WarnUnlistedVoter, "no agent has adopted the voter %s (%s): start the agent on its machine, and check that the list has it", m.ID, cmp.Or(m.Name, "not started"))
-		case !isOnList(p, id) && !isMember: // a removed node keeps its old list, which lacks its successor
+		case !isOnList(p, id) && advice.HasOldList(p):
 			warn(model.WarnUnlistedVoter, "this node has no member, and its list lacks the voter %s: if this node was removed, switch it off; otherwise correct its list", id)
 		case !isOnList(p, id):
 			warn(model.WarnUnlistedVoter, "the voter %s belongs to %s, which is not on the list: add that node to the list, or run: %s", m.ID, id, model.CmdRemove.With(string(id)))

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/policy/internal/advice"
 	"github.com/quorumd/quorumd/agent/policy/internal/leave"
 )
 
@@ -14,7 +15,7 @@ func hasUnlistedVoter(a *adviser) bool { return a.unlistedVoter() != "" && a.sta
 
 // unlistedVoter returns the first node that quorumd remove would accept, or "".
 func (a *adviser) unlistedVoter() model.InstanceID {
-	if _, isMember := a.List.Find(a.Own); !isMember { // a removed node keeps its old list
+	if advice.HasOldList(a.Pass) {
 		return ""
 	}
 	for _, m := range leave.Removable(a.Pass) {
