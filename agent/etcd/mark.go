@@ -13,7 +13,8 @@ var markPattern = regexp.MustCompile(`^/quorumd/[^/]+/mark/[A-Z2-7]{26,}$`)
 func IsMark(key []byte) bool { return markPattern.Match(key) }
 
 // Mark deletes a random key that does not exist, through the member at a client URL. That adds an entry
-// to the log, but no revision. Mark returns the key, and the member's exact revision at this entry.
+// to the log, but no revision. Messages and the manual call this entry a checkpoint.
+// Mark returns the key, and the member's exact revision at this entry.
 func (c *Client) Mark(ctx context.Context, clientURL string) (key string, revision int64, err error) {
 	err = c.callMember(ctx, clientURL, c.timing.call, func(ctx context.Context, e *endpoint) error {
 		key = c.prefix() + "mark/" + rand.Text() // a refused attempt can be in the log, too
@@ -24,7 +25,7 @@ func (c *Client) Mark(ctx context.Context, clientURL string) (key string, revisi
 		return err
 	})
 	if err != nil {
-		return "", 0, fmt.Errorf("add a mark to etcd's log: %w", err)
+		return "", 0, fmt.Errorf("add a checkpoint to etcd's log: %w", err)
 	}
 	return key, revision, nil
 }

@@ -273,7 +273,7 @@ func (c *Client) MarkInProgress(ctx context.Context, revision int64) error {
 		}, nil
 	})
 	if err != nil {
-		return fmt.Errorf("mark lock as in progress: %w", err)
+		return fmt.Errorf("set the lock to in progress: %w", err)
 	}
 	return nil
 }

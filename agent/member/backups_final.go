@@ -89,14 +89,14 @@ func (b *Backups) publishFinal(ctx context.Context, s backup.Snapshot) error {
 		err = durable.WriteFile(b.FinalFile, data, 0o600)
 	}
 	if err != nil {
-		b.Log.Warn("backup not marked as final", "error", err)
+		b.Log.Warn("backup not saved as final", "error", err)
 		s.Final = false
 	}
 	return b.publish(ctx, s)
 }
 
 // BeforeStart prepares the start of etcd after a final backup. It ends all uploads, because etcd
-// waits for its database until then. It also removes the mark "final" from the backup in the store.
+// waits for its database until then. It also tells the store that the backup is no longer final.
 // Otherwise new nodes could later restore this backup without an operator, although it lacks
 // writes. If BeforeStart returns an error, etcd must not start.
 func (b *Backups) BeforeStart(ctx context.Context) error {
@@ -115,7 +115,7 @@ func (b *Backups) BeforeStart(ctx context.Context) error {
 		err = b.Store.Withdraw(ctx, s)
 	}
 	if err != nil {
-		return fmt.Errorf("start etcd: cannot remove the mark \"final\" from the last backup: %w. "+
+		return fmt.Errorf("start etcd: cannot tell the store that the last backup is no longer final: %w. "+
 			"To start etcd anyway, run: %s. If this node is then lost before its next backup, new nodes restore the old backup without a warning", err, shell.Command("rm", b.FinalFile))
 	}
 	return os.Remove(b.FinalFile)

@@ -7,7 +7,7 @@ import (
 
 // ownerForbids reports whether an action is the business of the program that owns etcd: it starts or stops
 // etcd, touches its data, or changes the member list. That includes each action that can cost a vote, except
-// the two that are listed, so a new action is refused until somebody lists it.
+// the two that are listed, so a new action is refused until it is listed here.
 func ownerForbids(p *know.Pass, a model.Action) bool {
 	if !p.Config.Platform.HasOwner {
 		return false

@@ -354,7 +354,7 @@ func needsLock(p *know.Pass, r model.LockReason) string {
 	h, held := p.OwnLock()
 	isForThis := r == anyLock || h.Reason == r
 	if !held || !isForThis || h.Phase != model.InProgress {
-		return "this node does not hold the lock for this action, or has not marked the lock as in progress"
+		return "this node does not hold the lock for this action, or has not set it to in progress"
 	}
 	return ""
 }

@@ -148,7 +148,7 @@ func (u *ui) deletions(found []deletionRow) error {
 	for _, d := range largest[:min(len(largest), maxUndos)] {
 		u.say("\nTo undo the deletion of %s at revision %d, run:\n  %s", countKeys(int(d.Keys)), d.Revision, d.Undo)
 		if d.Before != d.Revision-1 {
-			u.say("That goes back before an update of these keys at revision %d, because Kubernetes marks an object before it deletes it. To keep such updates, use --revision %d.", d.Before+1, d.Revision-1)
+			u.say("That goes back before an update of these keys at revision %d, because Kubernetes updates an object before it deletes it. To keep such updates, use --revision %d.", d.Before+1, d.Revision-1)
 		}
 		if !d.NotBefore.IsZero() {
 			u.say("The time is only an estimate: the deletion was between %s and %s.", d.NotBefore.UTC().Format(time.RFC3339), d.Time.Format(time.RFC3339))
