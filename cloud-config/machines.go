@@ -36,9 +36,8 @@ const (
 // Paths on each machine. machineMark has the cluster's name and the system, so that the script knows a
 // machine that it may update.
 const (
-	machineCA      = "/etc/quorumd/ca.pem"
-	machineMark    = "/etc/quorumd/installed"
-	machineBackups = "/var/lib/backups/etcd"
+	machineCA   = "/etc/quorumd/ca.pem"
+	machineMark = "/etc/quorumd/installed"
 )
 
 // machineSystem is a system for which a deployment on machines has files.
@@ -151,7 +150,7 @@ func (d Deployment) machine(s machineSystem, in MachineInput) (machine, error) {
 		b.agent()
 	}
 	b.ownFiles(in.Own)
-	b.machine.dirs = append(b.machine.dirs, machineBackups)
+	b.machine.dirs = append(b.machine.dirs, LocalBackupDir)
 	b.machine.sshKeys = slices.Clone(d.Machines.SSHKeys)
 	return b.machine, b.err
 }
