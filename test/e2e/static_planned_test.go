@@ -14,8 +14,8 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
-	"github.com/quorumd/quorumd/agent/sleep"
 	"github.com/quorumd/quorumd/test/kit/checkout"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
@@ -129,10 +129,8 @@ func (c troubled) checkQuiet(after string) {
 // staysQuiet lets the agents run for longer than a sign must last to count.
 func (c troubled) staysQuiet(after string, nodes []*plainMachine) {
 	c.t.Helper()
-	for end := time.Now().Add(model.SlowFor + 25*time.Second); time.Now().Before(end) && sleep.For(c.t.Context(), 5*time.Second); {
-		if err := c.findAlarm(nodes); err != nil {
-			c.t.Fatalf("after %s, %v", after, err)
-		}
+	if err := fleetcheck.StaysTrueEvery(c.t.Context(), model.SlowFor+25*time.Second, 5*time.Second, func() error { return c.findAlarm(nodes) }); err != nil {
+		c.t.Fatalf("after %s, %v", after, err)
 	}
 }
 

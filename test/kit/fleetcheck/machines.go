@@ -38,8 +38,13 @@ type Machines interface {
 // StaysTrue calls a function every 50 ms for the duration d, and returns its first error. Use
 // StaysTrue to check that something does not happen.
 func StaysTrue(ctx context.Context, d time.Duration, ok func() error) error {
+	return StaysTrueEvery(ctx, d, 50*time.Millisecond, ok)
+}
+
+// StaysTrueEvery is like [StaysTrue], for a function that is too costly to call so often.
+func StaysTrueEvery(ctx context.Context, d, every time.Duration, ok func() error) error {
 	end := time.After(d)
-	tick := time.NewTicker(50 * time.Millisecond)
+	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
 		if err := ok(); err != nil {
