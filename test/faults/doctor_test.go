@@ -10,8 +10,11 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/quorumd/quorumd/agent/doctor"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 	"github.com/quorumd/quorumd/test/world/processhosts"
 )
@@ -54,6 +57,31 @@ func deniedDoctor(w *world) error {
 		return fmt.Errorf("quorumd doctor does not name the missing permission for %s, but reports %+v", operation, found)
 	}
 	return nil
+}
+
+// doctorOnNewUploader moves the uploads of the log to another node, while the first one keeps running. The last upload
+// that the first node reports becomes old, and doctor must not take it for the newest.
+func doctorOnNewUploader(w *world) error {
+	const lateAfter = time.Minute + 3*time.Second // see the warning LogLate
+	_, leader := w.followers()
+	first := w.awaitStoredLog()
+	for first.ID == leader { // the first uploader is the first member of the cluster
+		first = w.awaitStoredLog()
+	}
+	c := get(w.Client(w.Host(leader).ClientURL()))
+	defer c.Close()
+	get(c.MoveLeader(w.ctx, uint64(get(w.Status(w.ctx, first.ID)).Record.Member))) // the leader uploads only if no other member can
+	next := first
+	for next == first {
+		next = w.awaitStoredLog()
+	}
+	return fleetcheck.StaysTrueEvery(w.ctx, lateAfter+20*time.Second, 10*time.Second, func() error {
+		found, err := w.doctor(next)
+		if i := slices.IndexFunc(found, func(f doctor.Finding) bool { return f.Word == model.WarnLogLate }); i >= 0 {
+			return fmt.Errorf("quorumd doctor on the node that uploads: %s: %s", found[i].Word, found[i].Detail)
+		}
+		return err
+	})
 }
 
 // doctor returns what `quorumd doctor` finds on a host.

@@ -30,6 +30,9 @@ func logSuites() []suite {
 		{name: "the log in S3, with TLS and authentication", cfg: logAsFromInit, size: 1, waits: true, scenarios: []scenario{
 			{name: "keys with odd names written back", within: 2 * time.Minute, run: undeleteOddKeys},
 		}},
+		{name: "the uploads of the log move", cfg: withLog, waits: true, scenarios: []scenario{
+			{name: "doctor on the node that has taken over", within: 3 * time.Minute, run: doctorOnNewUploader},
+		}},
 		{name: "the log in a directory", cfg: withLog, scenarios: []scenario{
 			{name: "the node that uploads replaced, then lost keys copied back", within: 3 * time.Minute, run: copyKeysBack},
 			{name: "the revision before a mistaken delete restored", within: 3 * time.Minute, run: restoreBeforeDelete},

@@ -13,7 +13,7 @@ import (
 
 // suites returns all fleets of the test, except those that killSuites returns.
 func suites() []suite {
-	return slices.Concat(electionSuites(), tlsSuites(), caSuites(), versionSuites(), groupSuites(), recoverySuites(), severalGroupsSuites(), witnessSuites(), badStoreSuites(), lastDataSuites(), copySuites(), exactSuites(), logSuites(), awsSuites(), rebootSuites(), wrongDataSuites(), []suite{
+	return slices.Concat(electionSuites(), tlsSuites(), caSuites(), versionSuites(), groupSuites(), recoverySuites(), severalGroupsSuites(), witnessSuites(), badStoreSuites(), lastDataSuites(), copySuites(), exactSuites(), logSuites(), s3TroubleSuites(), awsSuites(), rebootSuites(), wrongDataSuites(), []suite{
 		{name: "scenarios that also run on systemd hosts", core: true, scenarios: append(sharedScenarios(),
 			scenario{name: "all three members defragmented on request", smooth: true, within: 2 * time.Minute, run: defragmentAll})},
 		fleetLockSuite(), settingsSuite(), pausedSuite(), defragSuite(), compactionSuite(),

@@ -4,7 +4,7 @@
 //	s3.Fail(func(r *http.Request) s3proc.Fault { return http.StatusForbidden })
 //
 // Start sets the environment variables from which the AWS SDK reads the server's URL and
-// credentials. Fleets of package processhosts share one server without a proxy, see [Run].
+// credentials. Fleets of package processhosts share one server, see [Run] and [Proxy].
 package s3proc
 
 import (
@@ -109,18 +109,27 @@ func Start(tb testing.TB) *Server {
 	return inFrontOf(tb, at, secretKey)
 }
 
+// Proxy starts a proxy for the server at a URL. It injects no fault until [Server.Fail] is called.
+func Proxy(at string) (s *Server, stop func(), err error) {
+	behind, err := url.Parse(at)
+	if err != nil {
+		return nil, nil, err
+	}
+	s = &Server{}
+	s.Heal()
+	front := httptest.NewServer(s.proxy(behind))
+	s.URL = front.URL
+	return s, front.Close, nil
+}
+
 // inFrontOf starts the proxy for the server at a URL, and sets the environment variables for both.
 func inFrontOf(tb testing.TB, at, secret string) *Server {
 	tb.Helper()
-	behind, err := url.Parse(at)
+	s, stop, err := Proxy(at)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	s := &Server{}
-	s.Fail(func(*http.Request) Fault { return None })
-	front := httptest.NewServer(s.proxy(behind))
-	tb.Cleanup(front.Close)
-	s.URL = front.URL
+	tb.Cleanup(stop)
 	for name, value := range map[string]string{
 		"AWS_CA_BUNDLE":       "", // not set on instances, and the SDK behaves differently if it is set
 		"AWS_ENDPOINT_URL_S3": s.URL, "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true",
@@ -133,6 +142,9 @@ func inFrontOf(tb testing.TB, at, secret string) *Server {
 
 // Fail sets the function that returns the fault for each later request.
 func (s *Server) Fail(f func(*http.Request) Fault) { s.fail.Store(&f) }
+
+// Heal ends all faults.
+func (s *Server) Heal() { s.Fail(func(*http.Request) Fault { return None }) }
 
 func (s *Server) proxy(to *url.URL) http.Handler {
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
