@@ -7,6 +7,8 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"os"
+	"os/exec"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,10 +23,14 @@ import (
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/internal/logentry"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/checkout"
 	"github.com/quorumd/quorumd/test/world/s3proc"
 )
 
-var deletedSegments = flag.Int("deleted", 3000, "how many deleted segments TestMinIO adds; a week has 60480")
+var (
+	deletedSegments = flag.Int("deleted", 3000, "how many deleted segments TestMinIO adds; a week has 60480")
+	minioQuorumd    = flag.String("quorumd", "", "path of the binary whose requests TestMinIO counts (default: build it from this checkout)")
+)
 
 // md5OfNothing is for an empty file, because Object Lock requires a checksum.
 const md5OfNothing = "1B2M2Y8AsgTpgAmY7PhCfg=="
@@ -118,8 +124,8 @@ func (l minioLab) loseFiles(c *clientv3.Client) {
 func (l minioLab) takeOverAfterDeletions() {
 	const cluster, entries = 0xabc, 1000
 	r, last := backup.LogRange{}.Next(cluster, time.Now().Add(-time.Hour)), uint64(*deletedSegments+1)*entries
-	l.addEntry(r, last)
 	base := l.uploader(l.member(0)).snapshot()
+	l.addEntry(r, last, base.Revision+1)
 	base.Cluster, base.Index = cluster, last-1
 	l.copySnapshot(base)
 	takeOver := func() {
@@ -129,6 +135,8 @@ func (l minioLab) takeOverAfterDeletions() {
 		}
 	}
 	list := func() { got(l.replays.VerifyNames(l.ctx, cluster)) }
+	command := l.listLogCommand(cluster)
+	commandWithout, _ := l.count(command)
 	without, quick := l.count(takeOver)
 	listWithout, _ := l.count(list)
 	dir, keys := strings.Join(strings.Split(l.keys("log/abc/")[0], "/")[:4], "/"), make([]string, *deletedSegments)
@@ -154,12 +162,29 @@ func (l minioLab) takeOverAfterDeletions() {
 	if with > without || listWith > listWithout {
 		l.Error("the deleted segments cause more requests")
 	}
+	if commandWith, _ := l.count(command); commandWith > commandWithout {
+		l.Errorf("quorumd backup list --log sends %d requests with the deleted segments, and %d without them", commandWith, commandWithout)
+	}
 }
 
-// addEntry stores a segment with one mark.
-func (l minioLab) addEntry(r backup.LogRange, index uint64) {
+// listLogCommand returns a function that runs quorumd backup list --log, which must show the cluster.
+func (l minioLab) listLogCommand(cluster model.ClusterID) func() {
+	program := *minioQuorumd
+	if program == "" {
+		program = got(checkout.Build(l.ctx, "./cmd/quorumd", os.Stderr))
+	}
+	return func() {
+		out, err := exec.CommandContext(l.ctx, program, "backup", "list", "--log", "--url", "s3://"+s3proc.Bucket+"/etcd", "--cluster", cluster.String()).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), cluster.String()) {
+			l.Errorf("quorumd backup list --log: %v\n%s", err, out)
+		}
+	}
+}
+
+// addEntry stores a segment with one checkpoint.
+func (l minioLab) addEntry(r backup.LogRange, index uint64, revision int64) {
 	w := got(l.store.AppendLog(r, 1, ""))
-	got(w.Add(logentry.Entry{Index: index, Term: 2, Revision: 1, Read: time.Now().Truncate(time.Millisecond)}))
+	got(w.Add(logentry.Entry{Index: index, Term: 2, Revision: revision, Read: time.Now().Truncate(time.Millisecond)}))
 	l.ok(w.Flush(l.ctx))
 }
 
