@@ -98,7 +98,10 @@ func TestStatic(t *testing.T) {
 
 	t.Log("a new machine has the name of an old one")
 	old := c.run("systemctl stop quorumd etcd; etcdctl --endpoints " + a.url(2379) + " member list | grep etcd-c | cut -d, -f1")
-	c.run("rm -r /var/lib/etcd/default /var/lib/quorumd; systemctl start quorumd")
+	c.run("rm -r /var/lib/quorumd /etc/systemd/system/etcd.service.d")
+	for _, text := range []string{"default.unused", "/var/lib/backups/etcd\n       sudo install", "systemctl enable --now quorumd"} {
+		s.follow(c, text)
+	}
 	a.await("members=$(etcdctl member list); echo $members | grep etcd-c | grep -v " + old)
 	s.awaitHealthy()
 	later.Stop()
@@ -197,17 +200,11 @@ func (s *staticCluster) linked(page, text string) string {
 // installPackage does the page's first step on all machines.
 func (s *staticCluster) installPackage() {
 	s.t.Helper()
-	for _, m := range s.all {
-		s.said(m.run(s.linked("install.md", "dpkg -i")))
-		s.follow(m, "mkdir -p /etc/quorumd")
-	}
+	s.onAll("dpkg -i")
 }
 
 // installGuard installs the guard on all machines, and deletes etcd's settings for the first start.
 func (s *staticCluster) installGuard() {
 	s.t.Helper()
-	for _, m := range s.all {
-		s.said(m.run(s.linked("install.md", guardFile)))
-		s.follow(m, "/etc/default/etcd")
-	}
+	s.onAll(guardFile, "/etc/default/etcd")
 }
