@@ -175,7 +175,7 @@ func TestInitCloudFormation(t *testing.T) {
 	r, c := newRig(t), newCloud()
 	m := newManual(t, c)
 	c.createKeyPair(t, "my key")
-	r.sh(t, m.command(t, production, "bin/quorumd init etcd --vpc")+" --system fcos --key-pair 'my key'")
+	r.sh(t, m.command(t, production, "bin/quorumd init etcd --format cloudformation")+" --system fcos --key-pair 'my key'")
 	// In an update, moto takes each default for a change, and then fails on a resource whose condition is false.
 	deploy := m.command(t, production, "etcd/deploy.sh") + " PermissionsBoundary= RolePath= Policies= SecurityGroups= DiskKmsKey= BucketKmsKey= ClientCidr="
 

@@ -64,7 +64,7 @@ func judgeRole(t *testing.T, p iam.Policies, d cloudconfig.Deployment, store, ke
 func TestScanner(t *testing.T) {
 	r := newRig(t)
 	m := newManual(t, newCloud())
-	r.sh(t, m.command(t, production, "bin/quorumd init etcd --vpc")+" --dir all/stacks\n"+m.command(t, "README.md", "bin/quorumd init")+" --dir all/module")
+	r.sh(t, m.command(t, production, "bin/quorumd init etcd --format cloudformation")+" --dir all/stacks\n"+m.command(t, "README.md", "bin/quorumd init")+" --dir all/module")
 	// This is how release 636d9e95 has saved a directory.
 	r.sh(t, `mkdir all/flat; cp all/module/quorumd* all/flat; sed 's/"version": 3/"version": 1/; s/"module": true/"module": false/' all/module/init.json >all/flat/init.json
 		bin/quorumd init etcd --update --dir all/flat`)

@@ -332,7 +332,7 @@ func buildRelease(t *testing.T, name string) string {
 func TestStackParameters(t *testing.T) {
 	r, c := newRig(t), newCloud()
 	m := newManual(t, c)
-	r.sh(t, m.command(t, production, "bin/quorumd init etcd --vpc"))
+	r.sh(t, m.command(t, production, "bin/quorumd init etcd --format cloudformation"))
 	r.fails(t, "etcd/deploy.sh Boundary=arn:x", 2, "invalid argument Boundary=")
 	const key = "arn:aws:kms:us-east-1:123456789012:key/1234"
 	made := strings.Fields(r.sh(t, `aws iam create-policy --policy-name boundary --output text --query Policy.Arn --policy-document `+
