@@ -140,13 +140,13 @@ func (a *applications) restoreForPatroni(ctx context.Context, moment time.Time) 
 	onOthers := func(text string, replace ...string) {
 		for _, inst := range a.Instances() {
 			if inst.ID != id {
-				a.typed(ctx, a.Host(inst.ID), "restore.md", text, replace...)
+				a.typed(ctx, a.Host(inst.ID), "clients.md", text, replace...)
 			}
 		}
 	}
 	onOthers("rm -f /var/lib/quorumd/etcd-allowed")
 	a.AllowNewCluster()
-	a.typed(ctx, node, "restore.md", "NAME --others-stopped", "quorumd restore NAME --others-stopped", command+" --yes")
+	a.typed(ctx, node, "clients.md", "systemctl stop quorumd", "stop etcd-member", "stop etcd-member; "+command+" --yes")
 	a.startWriter()
 	onOthers("systemctl enable quorumd", "--join", "--join --yes")
 	if a.Settle(ctx); a.Cluster() == old {
