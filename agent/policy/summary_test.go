@@ -107,6 +107,9 @@ func TestSummary(t *testing.T) {
 			}
 		}), model.State{}, model.Summary{State: model.ClusterDegraded, Voters: 3, Healthy: 3, Desired: 5, MayFail: 1, Reason: model.VotersMissing, Cause: "2 voters are missing",
 			NextStep: model.Wait("Wait, because the group launches an instance", t0.Add(waits.JoinsWithin))}},
+		{"a restored cluster has its first voter", changed(func(v *model.View) { v.Members.Value.Members = v.Members.Value.Members[:1] }), model.State{},
+			model.Summary{State: model.ClusterAtRisk, Voters: 1, Healthy: 1, Desired: 3, Reason: model.VotersMissing, Cause: "2 voters are missing",
+				NextStep: model.Wait("Wait until the other nodes join. Their agents must run, and after a restore they can need 'quorumd restore --join'", t0.Add(waits.JoinsWithin))}},
 		{"the database is full", changed(func(v *model.View) {
 			fillDatabases(v, 100, 100, 100)
 		}), model.State{}, model.Summary{State: model.ClusterDown, Voters: 3, Healthy: 3, Reason: model.Reason(model.WarnNoSpaceAlarm),

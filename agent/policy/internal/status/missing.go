@@ -61,7 +61,11 @@ func (a *adviser) awaitVoter(voters int) model.NextStep {
 	if name, node := a.learner(); name != "" {
 		return a.WaitFor(condition, "Wait until it has joined", waits.JoinsWithin+advice.ACopy, advice.Stalled(name+" does not become a voter", node))
 	}
-	return a.WaitFor(condition, a.Config.Platform.Advice.AwaitVoter.With(), waits.JoinsWithin, a.findVoter())
+	text := a.Config.Platform.Advice.AwaitVoter.With()
+	if voters == 1 { // each restore begins so, and its steps have stopped the other agents
+		text = "Wait until the other nodes join. Their agents must run, and after a restore they can need '" + know.JoinCommand + "'"
+	}
+	return a.WaitFor(condition, text, waits.JoinsWithin, a.findVoter())
 }
 
 // learner returns the first learner, and its node if that is known. The name is empty if there is no learner.
