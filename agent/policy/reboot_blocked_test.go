@@ -2,6 +2,7 @@ package policy
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -215,6 +216,9 @@ func TestClientOutsideItsWindow(t *testing.T) {
 	queued := slices.ContainsFunc(d.Tasks, func(d model.Task) bool { _, ok := d.(model.KeepQueued); return ok })
 	if got := d.Verdicts[model.ConcernReboot].Reason; queued || got != model.AwaitWindow || next.Pending == nil {
 		t.Errorf("got reason %s, in the queue %t, pending claim %v; want AwaitWindow, not in the queue, and the claim of client z", got, queued, next.Pending)
+	}
+	if detail := d.Verdicts[model.ConcernReboot].Detail; !strings.HasSuffix(detail, " UTC") {
+		t.Errorf("the detail is %q, want a time with its zone, because a window can have another one", detail)
 	}
 	v.Requests = []model.Request{{ID: "1", Kind: model.LockAcquire, Why: "disk"}}
 	if _, d = Next(cfg, s, v); d.Verdicts[model.ConcernRequest].Reason != model.AcquiringLock {

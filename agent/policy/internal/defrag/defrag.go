@@ -106,7 +106,7 @@ func defragNotNeeded(p *know.Pass) (model.Verdict, bool) {
 		return ver, true
 	}
 	if open, next := p.Config.Defrag.Windows.At(p.Now); !open && !requested {
-		return model.Verdict{Reason: model.AwaitWindow, Detail: "the defragmentation waits until " + next.UTC().Format(time.DateTime), Recheck: next}, true
+		return model.Verdict{Reason: model.AwaitWindow, Detail: "the defragmentation waits until " + next.UTC().Format(time.DateTime) + " UTC", Recheck: next}, true
 	}
 	return unhealthy(p, p.Config.StaleAfter)
 }

@@ -206,5 +206,5 @@ func windowBlocker(p *know.Pass) (model.Verdict, bool) {
 	if open {
 		return model.Verdict{}, false
 	}
-	return model.Verdict{Reason: model.AwaitWindow, Detail: "until " + next.UTC().Format(time.DateTime), Recheck: next}, true
+	return model.Verdict{Reason: model.AwaitWindow, Detail: "until " + next.UTC().Format(time.DateTime) + " UTC", Recheck: next}, true
 }

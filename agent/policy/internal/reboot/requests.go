@@ -46,7 +46,7 @@ func requestedText(p *know.Pass, r model.RebootRequest) string {
 	if requestedUnderLock(p) {
 		return fmt.Sprintf("reboot requested (%s); this node keeps the operator's lock until quorumd lock release; %s", r.Why, rest)
 	}
-	text := fmt.Sprintf("reboot requested at %s (%s); ", r.Since.UTC().Format(time.DateTime), r.Why)
+	text := fmt.Sprintf("reboot requested at %s UTC (%s); ", r.Since.UTC().Format(time.DateTime), r.Why)
 	if pause, ok := activePause(p); ok {
 		return text + "the request waits, because reboots are paused " + pause.String()
 	}
