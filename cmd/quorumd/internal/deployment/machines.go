@@ -103,13 +103,17 @@ func (c Command) updateOnMachines(ctx context.Context, dir string, saved, d clou
 // sayMachineUpdate prints how the machines get an update.
 func (c Command) sayMachineUpdate(saved, d cloudconfig.Deployment, dir string) error {
 	c.sayMachines(d, dir)
-	if gone := without(saved.Machines.Names(), d.Machines.Names()); len(gone) > 0 {
-		c.Say("The list no longer has %s. When the other machines have the new list, run 'sudo quorumd remove NAME' on one of them, for each such name.", strings.Join(gone, ", "))
-		if 2*len(gone) >= len(saved.Machines.Nodes) {
-			c.Say("Without these machines, the old members have no quorum. If they are lost, install the new ones, and restore the cluster instead (docs/static.md, Restore).")
-		}
+	gone, joins := without(saved.Machines.Names(), d.Machines.Names()), ", which joins on its own"
+	switch names := strings.Join(gone, ", "); {
+	case 2*len(gone) >= len(saved.Machines.Nodes):
+		c.Say("The list no longer has %s. Without these machines, the old members have no quorum.", names)
+		c.Say("If they are lost, the cluster needs one restore, before or after this update (docs/restore.md, Continue with the data of a member). " +
+			"If they still run, remove one after the other with 'sudo quorumd remove NAME', when the other machines have the new list.")
+		joins = ", and follow 'sudo quorumd status'"
+	case len(gone) > 0:
+		c.Say("The list no longer has %s. When the other machines have the new list, run 'sudo quorumd remove NAME' on one of them, for each such name.", names)
 	}
-	c.Say("Run this command for each installed machine, also on Flatcar and Fedora CoreOS. Then install each new machine, which joins on its own:")
+	c.Say("Run this command for each installed machine, also on Flatcar and Fedora CoreOS. Then install each new machine%s:", joins)
 	_, err := fmt.Fprintln(c.Out, scriptCommand(dir))
 	return err
 }
