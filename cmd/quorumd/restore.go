@@ -157,9 +157,12 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 		a.sayLaterLog(ctx, r.Backup)
 	}
 	a.ui.say("This node becomes the only member (%s, %s). If there is data in %s, it is archived.", r.Job.Name, r.Job.PeerURL, r.Job.Dirs.Data)
-	if r.Replayed.At.Index != 0 {
+	switch source, err := os.Stat(o.Snapshot); {
+	case r.Replayed.At.Index != 0:
 		a.ui.say("Everything that was written after revision %d is lost.", r.Replayed.At.Revision)
-	} else {
+	case err == nil && source.IsDir():
+		a.ui.say("The data is that of this directory, with its log. Writes that only other members had are lost.")
+	default:
 		a.ui.say("Everything that was written after the snapshot is lost.")
 	}
 	if a.ui.sayLeases(r.LeasedKeys, o.DropLeases); o.DryRun {

@@ -235,7 +235,7 @@ func (s staticStep) emptyDisks() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.a.run(strings.NewReplacer("etcd-member", "etcd", "/var/lib/etcd", "--yes /srv/etcd/data").Replace(steps))
+	s.expect(s.a.run("exec 2>&1\n"+strings.NewReplacer("etcd-member", "etcd", "/var/lib/etcd", "--yes /srv/etcd/data").Replace(steps)), "Writes that only other members had are lost")
 	s.follow(s.a.Host, model.CmdJoinRestored, "the cluster has 1 of 3 voters")
 	s.c.await("etcdctl get survives | grep yes")
 }
