@@ -83,7 +83,7 @@ func OpenFor(ctx context.Context, cfg config.Config, store *backup.Store, m Mome
 			return nil, err
 		}
 		if m.Cluster = h.BackupFor(running).Cluster(); m.Cluster == 0 {
-			return nil, NotStored{Err: fmt.Errorf("the store has no backup of the running cluster %s; to use another one's, take its id from 'quorumd backup list', and add --cluster ID", running)}
+			return nil, NotStored{Err: fmt.Errorf("the store that this node reads has no backup of the running cluster %s (for an earlier cluster, add --cluster with an id from 'quorumd backup list')", running)}
 		}
 	}
 	return source.OpenMoment(ctx, store, m, source.Options{TempDirs: tempDirs(cfg.Etcd.DataDir), Guard: guardOf(cfg), Progress: func(string, int64, int64) {}}, report)

@@ -88,7 +88,11 @@ func (u *ui) sayReplayed(r restore.Replayed) {
 
 // gain describes how much later a point of the log is than a snapshot.
 func gain(s backup.Snapshot, p model.LogPoint) string {
-	return fmt.Sprintf("%d revisions and %s", max(0, p.Revision-s.Revision), max(0, p.Time.Sub(s.Time)).Round(time.Second))
+	revisions := fmt.Sprintf("%d revisions", max(0, p.Revision-s.Revision))
+	if p.Revision-s.Revision == 1 {
+		revisions = "1 revision"
+	}
+	return fmt.Sprintf("%s and %s", revisions, max(0, p.Time.Sub(s.Time)).Round(time.Second))
 }
 
 // logAfter returns the end of the log that follows a backup in the configured store, or zero. It only

@@ -131,7 +131,7 @@ func (p Replayer) outside(ctx context.Context, cluster model.ClusterID, t Target
 }
 
 func noLog(cluster model.ClusterID) error {
-	return fmt.Errorf("the store has no log of cluster %s that follows a snapshot; the agents upload one if backup.log.every is set", cluster)
+	return fmt.Errorf("the store has no log of cluster %s that follows a snapshot (with backup.log.every, one node at a time uploads it)", cluster)
 }
 
 func list(spans []Span) string {

@@ -59,7 +59,7 @@ func (w Witness) Elsewhere(after time.Time) string {
 	if len(all) == 0 {
 		return ""
 	}
-	return "unless all nodes share the directory of backup.url, run this command on " + strings.Join(all, ", and on ")
+	return "unless all nodes share the directory of backup.url, run this command on " + strings.Join(all, ", or else on ")
 }
 
 // handedOver reports whether another node began to upload after a time, and this node has not continued since.
