@@ -170,7 +170,10 @@ func (u *ui) newestComparison(s peer.Status) {
 	}
 	c := s.Verify.Newest.Report()
 	result := fmt.Sprintf("%d of %d voters had the same data", len(c.Equal), len(c.Voters))
-	if len(c.Equal) == 0 {
+	switch {
+	case len(c.Equal) == 0 && c.Err != "":
+		result = "the comparison was incomplete, so it shows no majority"
+	case len(c.Equal) == 0:
 		result = "no majority is known to have the same data"
 	}
 	if c.Stored {
