@@ -119,7 +119,7 @@ func (u *ui) printFindings(found []doctor.Finding, checks string) {
 		if f.Accepted {
 			detail = "(accepted) " + detail
 		}
-		fmt.Fprintf(u.out, "%s  %-18s %s\n", level, f.Word, detail)
+		fmt.Fprintf(u.out, "%s  %-19s %s\n", level, f.Word, detail)
 		u.printJournal(f.Journal)
 	}
 	if !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Word != doctor.WarnProductionChecklist }) {

@@ -18,7 +18,7 @@ func TestFindings(t *testing.T) {
 	u := &ui{out: &out}
 	u.printFindings([]doctor.Finding{{Word: "PortClosed", Failed: true, Detail: "10.0.0.7\x1b", Journal: []string{"a\x1b"}}, {Word: "ClockWrong", Detail: "5s"}}, "")
 	u.printFindings(nil, doctor.Checks(config.Default().Platform))
-	want := "FAIL  PortClosed         10.0.0.7?\n      | a?\nwarn  ClockWrong         5s\nfailures: 1, warnings: 1. Details: quorumd explain PortClosed\n" +
+	want := "FAIL  PortClosed          10.0.0.7?\n      | a?\nwarn  ClockWrong          5s\nfailures: 1, warnings: 1. Details: quorumd explain PortClosed\n" +
 		"ok    ports, hooks, permissions, zones, disk, clock, mounts, certificates, versions, units, rejoin\n"
 	if d := cmp.Diff(want, out.String()); d != "" {
 		t.Errorf("the printed findings (-want +got):\n%s", d)
