@@ -65,11 +65,13 @@ func advice(t *testing.T, page, begin string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../docs/" + page)
 	must(t, err)
-	block := regexp.MustCompile(`(?ms)^    ` + regexp.QuoteMeta(begin) + `.*?^    }\n`).Find(text)
-	if block == nil {
-		t.Fatalf("docs/%s has no block that begins with %s", page, begin)
+	for _, indent := range []string{" {4}", " {7}"} { // the second is that of a numbered step
+		if block := regexp.MustCompile(`(?ms)^` + indent + regexp.QuoteMeta(begin) + `.*?^` + indent + `}\n`).Find(text); block != nil {
+			return string(block)
+		}
 	}
-	return string(block)
+	t.Fatalf("docs/%s has no block that begins with %s", page, begin)
+	return ""
 }
 
 func edit(t *testing.T, text, old, replacement string) string {
