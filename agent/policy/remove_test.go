@@ -93,6 +93,22 @@ func TestRemoveNode(t *testing.T) {
 	}
 }
 
+// TestAdviceForLostCopy checks that the advice for a lost voter is not a removal that the agent would refuse.
+func TestAdviceForLostCopy(t *testing.T) {
+	for disputed, want := range map[bool]model.Reason{true: model.DataDiffers, false: model.MemberUnhealthy} {
+		s := &scene{newVerifying(onList())}
+		s.cfg = staticConfig()
+		if s.cfg.Verify = model.DefaultConfig().Verify; disputed {
+			s.confirm("abc")
+		}
+		switchOff(&s.view, "c", 3)
+		s.lasts(time.Hour)
+		if step := s.decide().Summary.NextStep; step.Node != "c" || step.Command != model.Explain(want).String() {
+			t.Errorf("with a dispute: %t, the advice is %+v, want the steps of %s for c", disputed, step, want)
+		}
+	}
+}
+
 // TestGateKeepsOtherVoters checks that no rule can remove another node's voter without an operator and the lock.
 func TestGateKeepsOtherVoters(t *testing.T) {
 	for _, requested := range []bool{false, true} {

@@ -80,6 +80,17 @@ func (w *world) chooseCopy(c *cluster, found model.Findings) {
 	}
 }
 
+// continueWithout restores the oldest copy that is left, and reports whether it has. It does nothing while the
+// machine with the missing copy can return.
+func (w *world) continueWithout(c *cluster, missing *machine) bool {
+	left := slices.DeleteFunc(c.holders(), func(m *machine) bool { _, e := m.voter(); return e == nil || !m.on })
+	if canReturn := missing != nil && missing.state == model.InstanceRunning; canReturn || len(left) == 0 {
+		return false
+	}
+	w.restoreOn(slices.MinFunc(left, func(a, b *machine) int { return a.copy().Flaw - b.copy().Flaw }))
+	return true
+}
+
 // rejoinOrReplace runs quorumd rejoin. If the node could not join again, the operator replaces its instance.
 func (m *machine) rejoinOrReplace() {
 	m.requestRejoin(func(why model.Reason) {

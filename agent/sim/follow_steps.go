@@ -230,6 +230,9 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	case model.MembersUnavailable:
 		return w.attendEach() || w.lossReason() != "" && w.enableRecovery()
 	case model.DataDiffers, model.CorruptAlarm:
+		if strings.Contains(s.Do, "If it is lost, continue with another copy") {
+			return w.continueWithout(c, m)
+		}
 		if kind, _ := commandOf(s); kind != model.CmdExplain || m.agent == nil || s.Node != "" {
 			return false
 		}

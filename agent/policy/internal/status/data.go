@@ -39,8 +39,18 @@ func differenceCause(a *adviser) cause {
 
 // differenceStep is about the unhealthy voters first. The wait for a repair continues during that time.
 func differenceStep(a *adviser) model.NextStep {
-	_, first := a.explainVoters(a.neededForRepair())
+	needed := a.neededForRepair()
+	_, first := a.explainVoters(needed)
+	if i := slices.IndexFunc(needed, a.cannotBeRemoved); i >= 0 && first == a.machineStep(needed[i]) {
+		do := "Check that " + needed[i].Name() + " runs, because its copy can be the right one. If it is lost, continue with another copy, with the steps in"
+		return model.Decide(do, model.Explain(model.DataDiffers)).On(needed[i].Instance)
+	}
 	return cmp.Or(first, repairStep(a))
+}
+
+// cannotBeRemoved reports whether quorumd remove is the only way to end a voter, and refuses because of its data.
+func (a *adviser) cannotBeRemoved(v know.MemberReport) bool {
+	return a.HasOwnFence() && verify.MayBeLastCopy(a.Pass, v.Member)
 }
 
 // neededForRepair returns the unhealthy voters without which neither a repair nor a majority is possible. A wrong
