@@ -20,7 +20,7 @@ const (
 	// statusSpacing is the minimum time between two updates of the status that systemd shows.
 	statusSpacing = 250 * time.Millisecond
 	etcdTimeout   = 3 * time.Second
-	probeTimeout  = time.Second
+	probeTimeout  = 2 * time.Second // a second for the status, and one for the read
 	peerTimeout   = time.Second
 	awsTimeout    = 10 * time.Second
 )

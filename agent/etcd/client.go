@@ -46,7 +46,7 @@ type Config struct {
 // timing contains the client's timeouts and intervals. Tests change them.
 type timing struct {
 	call    time.Duration // limit of a call to one endpoint, except a probe
-	probe   time.Duration // limit of a probe of one endpoint
+	probe   time.Duration // limit of each call of a probe
 	stagger time.Duration // without a response after this time, a read also calls the next endpoint
 	idle    time.Duration // an unused connection is closed after this time
 	ttl     time.Duration // time to live of the lease of the queue entries

@@ -26,7 +26,8 @@ func (c *Client) Probe(ctx context.Context, clientURL string) (model.Health, err
 		return h, fmt.Errorf("probe: %w", err)
 	}
 	defer c.release(e)
-	ctx, cancel := context.WithTimeout(ctx, c.timing.probe)
+	// The status and the read have a limit each, because on a slow disk, both wait for a sync.
+	ctx, cancel := context.WithTimeout(ctx, 2*c.timing.probe)
 	defer cancel()
 	err = e.do(ctx, c.timing.probe, func(ctx context.Context, e *endpoint) (err error) {
 		if st, err = e.maint.Status(ctx, url); err == nil {
