@@ -155,7 +155,9 @@ func (w *world) finishTwice(hosts []*processhosts.Host) string {
 // expiredCA starts a cluster shortly before the end of its CA, and follows docs/tls.md after that end.
 func expiredCA(w *world) error {
 	const life, left = 10 * 365 * 24 * time.Hour, 75 * time.Second
-	w.Cloud.SetParameter(processhosts.CAParameter, get(issuer.NewCA("etcd", time.Now().Add(left-life))))
+	end := time.Now().Add(left)
+	w.states.caExpiresAt(end)
+	w.Cloud.SetParameter(processhosts.CAParameter, get(issuer.NewCA("etcd", end.Add(-life))))
 	must(w.Launch(3))
 	must(w.awaitAllKeys())
 	hosts := w.threeHosts()

@@ -44,6 +44,8 @@ type truth struct {
 	// suspended reports whether the group lacks an instance, and cannot launch one because its process
 	// Launch is suspended.
 	suspended bool
+	// expiredCA reports whether the CA that the scenario has given the fleet has expired. Open connections still work.
+	expiredCA bool
 }
 
 // judge compares the first two lines of `quorumd status` on each node with the truth. An agent
@@ -157,6 +159,12 @@ func namesExpiredFile(text string) bool {
 	return err == nil && c.NotAfter.Before(time.Now())
 }
 
+// explains reports whether the advice for a healthy cluster has a real cause.
+func (t truth) explains(c peer.Cluster) bool {
+	namesExpiredCA := t.expiredCA && strings.Contains(c.Text, "the CA expired")
+	return slices.Contains(needsOperator, model.Reason(c.Reason)) || namesExpiredFile(c.Text) || namesExpiredCA
+}
+
 // mismatch returns what is wrong in the first two lines of `quorumd status`, or "" if both lines
 // are right.
 func (t truth) mismatch(c peer.Cluster) string {
@@ -165,7 +173,7 @@ func (t truth) mismatch(c peer.Cluster) string {
 		return "the state is " + c.State
 	case c.Do == "" && t.state != model.ClusterOK:
 		return "there is no advice"
-	case c.Do != "" && t.state == model.ClusterOK && !slices.Contains(needsOperator, model.Reason(c.Reason)) && !namesExpiredFile(c.Text):
+	case c.Do != "" && t.state == model.ClusterOK && !t.explains(c):
 		return fmt.Sprintf("the advice is %q, with the reason %q", c.Do, c.Reason)
 	case c.Advice.Kind == model.StepWait.String() && c.Command != "":
 		return fmt.Sprintf("the advice is to wait, but has the command %q", c.Command)
@@ -198,6 +206,8 @@ type watcher struct {
 	mu    sync.Mutex
 	blind bool
 	judge judge
+	// caEnds is when the CA of the current scenario expires, or zero.
+	caEnds time.Time
 }
 
 func watchStates(f *processhosts.Fleet) *watcher {
@@ -216,7 +226,14 @@ func (s *watcher) close() {
 func (s *watcher) begin(blind bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.blind, s.judge = blind, judge{}
+	s.blind, s.judge, s.caEnds = blind, judge{}, time.Time{}
+}
+
+// caExpiresAt tells the watcher that the scenario has given the fleet a CA with this end.
+func (s *watcher) caExpiresAt(end time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.caEnds = end
 }
 
 // result returns the longest time until all nodes showed a new state, and the number of states that
@@ -244,7 +261,7 @@ func (s *watcher) run(ctx context.Context) {
 		}
 		is, reported := s.observe(ctx), s.reportedStates(ctx)
 		s.mu.Lock()
-		if ctx.Err() == nil {
+		if is.expiredCA = !s.caEnds.IsZero() && time.Now().After(s.caEnds); ctx.Err() == nil {
 			s.judge.add(time.Now(), is, reported, s.blind)
 		}
 		s.mu.Unlock()
