@@ -77,7 +77,10 @@ func secondRepair(w *world) error {
 	w.writePrecious()
 	w.ExpectNewMember(bad.ID)
 	w.changeValue(bad, wrongValue)
-	w.exits(5, bad, "verify")
+	// The repair takes milliseconds, so the command can report a comparison of the two voters that are left.
+	if out, err := w.command(bad, "verify"); exitCode(err) != 5 && !strings.HasPrefix(out, "All 2 voters") {
+		return fmt.Errorf("quorumd verify has missed the wrong value: %v\n%s", err, out)
+	}
 	must(w.awaitRepair(bad))
 	for _, h := range w.Hosts() {
 		if out, _ := w.command(h, "status"); !regexp.MustCompile(model.WarnDataRepaired + `.*` + bad.ID).MatchString(out) {

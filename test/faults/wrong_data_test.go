@@ -180,10 +180,18 @@ func (w *world) awaitRepair(repaired ...*processhosts.Host) error {
 	return err
 }
 
+// exitCode returns the exit code of a command that has failed, or -1 for any other result.
+func exitCode(err error) int {
+	if exit := new(*exec.ExitError); errors.As(err, exit) {
+		return (*exit).ExitCode()
+	}
+	return -1
+}
+
 // exits runs a command, and returns its output if it has this exit code.
 func (w *world) exits(code int, h *processhosts.Host, args ...string) string {
 	out, err := w.command(h, args...)
-	if exit := new(*exec.ExitError); !errors.As(err, exit) || (*exit).ExitCode() != code {
+	if exitCode(err) != code {
 		must(fmt.Errorf("quorumd %s on %s: got %v, want the exit code %d\n%s", args, h.ID, err, code, out))
 	}
 	return out
