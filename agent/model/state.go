@@ -234,6 +234,8 @@ type LeaveState struct {
 type NodeRemoval struct {
 	Request string
 	Node    InstanceID
+	// Since is when the agent has begun to handle the request.
+	Since time.Time
 }
 
 // AdviceState is what package advice remembers about the connections between the members.

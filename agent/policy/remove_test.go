@@ -68,6 +68,9 @@ func TestRemoveNode(t *testing.T) {
 		"a listed node by its id":   {[]change{name("2")}, `OK:false.*b is still on the list`},
 		"this node":                 {[]change{name("a")}, `OK:false.*a is this node`},
 		"another list still has it": {[]change{func(s *scene) { changePeer(&s.view, "b", func(o *model.Peer) { o.ListHash = "old" }) }}, `OK:false.*ListDiffers.*agent of b`},
+		"that list was read before the command": {[]change{func(s *scene) {
+			s.view.Peers["b"] = model.Observed(model.Peer{Instance: "b", ClusterName: s.view.Self.ClusterName, ListHash: "old"}, t0.Add(-time.Second/2))
+		}}, `^<nil>`},
 		"another voter is off":      {[]change{locked, func(s *scene) { switchOff(&s.view, "b", 2) }}, `OK:false.*WouldLoseQuorum`},
 		"another voter crashes":     {[]change{func(s *scene) { changePeer(&s.view, "b", func(o *model.Peer) { o.Crashes = 3 }) }}, `OK:false.*b is not healthy`},
 		"no quorum":                 {[]change{func(s *scene) { s.view.Members.Err = "timeout" }}, `OK:false.*only a quorum`},

@@ -45,8 +45,25 @@ func removalStep(p *know.Pass, r model.Request) model.Verdict {
 	case isOnList(p, found[0]):
 		return stillListed(p, nodeOf(p, found[0]))
 	}
-	p.State.Removal = model.NodeRemoval{Request: r.ID, Node: nodeOf(p, found[0])}
-	return removeMember(p, found[0])
+	since := p.Now
+	if p.State.Removal.Request == r.ID {
+		since = p.State.Removal.Since
+	}
+	p.State.Removal = model.NodeRemoval{Request: r.ID, Node: nodeOf(p, found[0]), Since: since}
+	ver := removeMember(p, found[0])
+	if ver.Reason == model.ListDiffers && hasListFromBefore(p, since) {
+		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the lists of the other nodes"}
+	}
+	return ver
+}
+
+// hasListFromBefore reports whether the report of a listed node is older than a request. An operator changes the
+// lists just before that request, so such a report must not cause a refusal.
+func hasListFromBefore(p *know.Pass, request time.Time) bool {
+	return slices.ContainsFunc(p.View.Group.Value.Fleet(), func(node model.InstanceID) bool {
+		f := p.View.Peers[node]
+		return f.Known() && !know.ReadSince(p, model.SourcePeers, f, request)
+	})
 }
 
 func refused(format string, args ...any) model.Verdict {
