@@ -251,11 +251,16 @@ func localTrouble(p *know.Pass) model.Fault {
 // giveUpFiles returns the advice for damaged files if there is no quorum, which quorumd rejoin would need. Without
 // its files, the voter counts as lost, and the advice leads to the data that is left.
 func giveUpFiles(p *know.Pass) string {
+	return GiveUpFiles("this node", p.View.Data.Value.Dir)
+}
+
+// GiveUpFiles returns that advice for any node. dir is its data directory, or "" if that is unknown.
+func GiveUpFiles(node, dir string) string {
 	files := "the directory member out of etcd's data directory"
-	if dir := p.View.Data.Value.Dir; dir != "" {
+	if dir != "" {
 		files = shell.Quote(strings.TrimSuffix(dir, "/") + "/member")
 	}
-	return "If etcd's files on this node are damaged, stop etcd, move " + files + " to a safe place, and run quorumd status again"
+	return "If etcd's files on " + node + " are damaged, stop etcd, move " + files + " to a safe place, and run quorumd status again"
 }
 
 // joinFault returns why this node does not join a cluster whose voters are all healthy. Some reasons never

@@ -119,7 +119,7 @@ func damagedFiles(_ *survey, n *node) string {
 // giveUpFiles advises quorumd rejoin only with a quorum, which that command needs.
 func giveUpFiles(s *survey, n *node) model.NextStep {
 	if s.others(n, serves) == 0 {
-		return explain("Without a quorum, {1} cannot join again. Keep a copy of its files", model.WarnEtcdFailing)(s, n)
+		return explain(model.Phrase("Without a quorum, {1} cannot join again. "+advice.GiveUpFiles("{1}", "")), model.WarnEtcdFailing)(s, n)
 	}
 	return decide(n, "Check the disk of {1}. Then archive the damaged files, and join again. Run on {1}", model.CmdRejoin.With())
 }
