@@ -138,7 +138,9 @@ func (s *foundings) twoAtOnce() {
 	s.t.Log("only the backup store of another node knows the cluster")
 	s.c.run("quorumd backup now")
 	s.lose("/srv/etcd/data /var/lib/quorumd")
-	s.a.run("rm -rf /var/lib/backups/*; systemctl restart quorumd")
+	for _, m := range []*plainMachine{s.b, s.a} { // any member can have made a backup
+		m.run("rm -rf /var/lib/backups/*; systemctl restart quorumd")
+	}
 	s.refused(s.a, "", "the backup store of etcd2 knows cluster")
 
 	s.t.Log("the command runs on two nodes at once")
