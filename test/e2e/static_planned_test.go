@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -31,7 +32,7 @@ func TestStaticPlannedWork(t *testing.T) {
 	leader, _ := c.leader()
 	leader.run("systemctl restart " + etcdUnit)
 	c.awaitOK()
-	leader, followers := c.leader()
+	leader, followers := c.confirmedLeader()
 	leader.run(etcdctlTLS + "move-leader $(" + etcdctlTLS + "member list | grep ', " + followers[0].Name() + ",' | cut -d, -f1)")
 	c.shows(leader, "the new terms", func(v *peer.Vitals) bool { return v.Terms >= 2 })
 	c.checkQuiet("a backup, a defragmentation, a restart and a transfer")
@@ -124,6 +125,20 @@ func (c troubled) checkQuiet(after string) {
 	if err := c.findAlarm(c.all); err != nil {
 		c.t.Errorf("after %s, %v", after, err)
 	}
+}
+
+// confirmedLeader is like leader, but also asks etcd, because the status can be from before an election.
+func (c troubled) confirmedLeader() (leader *plainMachine, followers []*plainMachine) {
+	c.t.Helper()
+	const leads = `endpoint status --write-out fields | awk '/"MemberID"/ {own = $3} /"Leader"/ {leader = $3} END {exit own == "" || own "" != leader ""}'`
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	c.must(fleetcheck.Until(ctx, readEvery, "the status to show etcd's leader", func(ctx context.Context) error {
+		leader, followers = c.leader()
+		_, err := leader.try(ctx, etcdctlTLS+leads)
+		return err
+	}))
+	return leader, followers
 }
 
 // staysQuiet lets the agents run for longer than a sign must last to count.
