@@ -145,7 +145,9 @@ func (s staticStep) unitFails() {
 	const dropIn = "/etc/systemd/system/etcd.service.d/wrong.conf"
 	s.c.run(`mkdir -p /etc/systemd/system/etcd.service.d; printf '[Service]\nEnvironment=ETCD_HEARTBEAT_INTERVAL=often\n' >` + dropIn)
 	s.c.run("systemctl daemon-reload; systemctl restart etcd || true")
-	s.expect(s.follow(s.a.Host, model.CmdJournal, s.c.Name()+" cannot start: a setting is invalid"), "often")
+	// Wait for the advice that lasts. Another one is shown only until the unit has failed several times.
+	lasting := s.c.Name() + ` \(a setting is invalid\), and has never served with ETCD_HEARTBEAT_INTERVAL`
+	s.expect(s.follow(s.a.Host, model.CmdJournal, lasting), "often")
 	s.c.run("rm " + dropIn + "; systemctl daemon-reload")
 }
 
