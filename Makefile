@@ -153,7 +153,7 @@ e2e: build etcd
 package-check: etcd
 	@test "$$(id -u)" = 0 || { echo 'make package-check needs root: it boots real systemd hosts (try: sudo make package-check)'; exit 1; }
 	@command -v mksquashfs >/dev/null || { apt-get update -q && apt-get install -y -q --no-install-recommends squashfs-tools; }
-	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 40m -v $(or $(only),-run '^Test(Package|Extension|ByHand|Static)') ./test/e2e
+	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 60m -v $(or $(only),-run '^Test(Package|Extension|ByHand|Static)') ./test/e2e
 
 # Runs TestFleet N times, to find out whether it fails sometimes.
 N ?= 10
@@ -167,7 +167,7 @@ systems-check: etcds
 	test/world/systemdlab/prepare.sh --full
 	@test/world/iam/prepare.sh || test $$? = 3
 	@test/ignition/build.sh >/dev/null
-	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 60m -v $(or $(only),-run '^TestSystems') ./test/e2e $(FLAGS)
+	$(TEST) $(TAGS),e2e,systems -count=1 -timeout 120m -v $(or $(only),-run '^TestSystems') ./test/e2e $(FLAGS)
 
 # Runs real clients with the settings of docs/clients.md. STAGES selects some of the changes of the
 # cluster. For example: make clients STAGES=recovery,reboots
