@@ -38,7 +38,7 @@ func TestSystems(t *testing.T) {
 		t.Run(s.Name, func(t *testing.T) {
 			cfg := Config{System: s, Provision: raiseOOMScore, UserData: func(f *Fleet) []byte { return f.initUserData("") }}
 			if s == distros.Flatcar {
-				cfg.Provision = addUpdateService
+				cfg.Provision = addUpdatesWithAbort
 			}
 			f := newIssued(t, cfg)
 			f.Settle(f.Within(forBootstrap))
@@ -120,6 +120,11 @@ func (f *Fleet) awaitQuorumd(ctx context.Context, h *systemdlab.Host, text strin
 		f.t.Logf("quorumd %s:\n%s", strings.Join(args, " "), out)
 		return nil
 	})
+}
+
+// addUpdatesWithAbort also adds the script that quorumd doctor asks for on a node with a pre-reboot script.
+func addUpdatesWithAbort(h *systemdlab.Host) error {
+	return errors.Join(h.WriteFile("/etc/quorumd/abort-reboot.d/10-lab", []byte("#!/bin/sh\n"), 0o755), addUpdateService(h))
 }
 
 // raiseOOMScore overrides the quadlet's OOMScoreAdjust=-900, because a host of the lab can only raise
