@@ -18,6 +18,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/damage"
+	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/etcdproc"
 )
 
@@ -186,14 +187,21 @@ func TestCompareLoadsFirst(t *testing.T) {
 	var calls []string
 	var slow atomic.Int32 // how many reads of the database take too long
 	const pause = time.Second
+	var overloaded atomic.Bool // a read has taken too long even without the test's delay
 	c := clientOf(t, m, []string{m.ClientURL}, func(cfg *Config) {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-			if name := path.Base(method); strings.HasPrefix(name, "Hash") {
+			name := path.Base(method)
+			if strings.HasPrefix(name, "Hash") {
 				if calls = append(calls, name); name == "Hash" && slow.Add(-1) >= 0 {
 					<-time.After(pause + time.Millisecond) // the disk
 				}
 			}
-			return invoke(ctx, method, req, reply, cc, opts...)
+			began := time.Now()
+			err := invoke(ctx, method, req, reply, cc, opts...)
+			if name == "Hash" && time.Since(began) > pause {
+				overloaded.Store(true)
+			}
+			return err
 		}))
 	})
 	c.timing.hashPause = pause
@@ -211,6 +219,9 @@ func TestCompareLoadsFirst(t *testing.T) {
 		calls = nil
 		slow.Store(int32(slowReads))
 		h := c.Compare(testContext(t), list, model.CompareData{}).Hashes[0]
+		if overloaded.Load() {
+			result.Fatal(t, fmt.Errorf("read the database: %w", result.NotWithin(pause)))
+		}
 		if got := strings.Join(calls, " "); got != want || h.Hashed != (slowReads < 2) || h.Hashed == strings.Contains(h.Err, "more memory") {
 			t.Errorf("with %d slow reads: got the requests %q and %+v, want %q", slowReads, got, h, want)
 		}
