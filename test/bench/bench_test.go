@@ -37,6 +37,7 @@ func TestTable(t *testing.T) {
 	b.add("a", "fast", "s", []float64{1, 1.5, 2}).atMost(2)
 	b.add("a", "ratio", "x", []float64{40}).atLeast(50)
 	b.add("b", "nothing", "ms", nil)
+	b.add("b", "no unit", "", []float64{6})
 	var out bytes.Buffer
 	if err := printTable(&out, b.results); err != nil {
 		t.Fatal(err)
@@ -46,6 +47,7 @@ func TestTable(t *testing.T) {
 | a | fast | 1.50 s | 1.90 s | 3 | ≤ 2 s | yes |
 | a | ratio | 40 x | 40 x | 1 | ≥ 50 x | **no** |
 | b | nothing | 0 ms | 0 ms | 0 |  |  |
+| b | no unit | 6 | 6 | 1 |  |  |
 `
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Error(diff)

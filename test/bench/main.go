@@ -2,7 +2,7 @@
 
 // Command bench measures speed and cost of quorumd, and checks them against limits.
 //
-//	go run ./test/bench                      # everything, about an hour, as root
+//	go run ./test/bench                      # everything, about two hours, as root
 //	go run ./test/bench --parts leave,stall  # some parts
 //	go run ./test/bench --json > bench.json
 //

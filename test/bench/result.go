@@ -86,7 +86,7 @@ func number(v float64, unit string) string {
 	if text == "1" && len(unit) > len("ms") {
 		unit = strings.TrimSuffix(unit, "s")
 	}
-	return text + " " + unit
+	return strings.TrimSpace(text + " " + unit)
 }
 
 func printTable(out io.Writer, results []result) error {
