@@ -3,7 +3,7 @@
 #   make demo            run a three-node cluster in an emulated Auto Scaling group, without root
 #   make test            run the unit tests, the tests against a real etcd, and the simulator
 #   make ci              run the gate: the tests that every change must pass, within 25 minutes, as root
-#   make check           run all tests that need no large system, within 75 minutes, as root
+#   make check           run all tests that need no large system, in about an hour and a half, as root
 #   make check-systems   run Terraform, QEMU, containers, real clients and etcd's robustness suite, as root
 #   make sweep           search for new problems with new seeds and fuzzing
 #   make bench           measure speed and cost, as root
