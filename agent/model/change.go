@@ -29,6 +29,9 @@ type Change struct {
 	RestartedFor time.Time
 }
 
+// PendingCA is the entry of [Change.Pending] for CAs that etcd has not loaded.
+const PendingCA = "the CA"
+
 // CanFallBack reports whether the agent can start etcd without the change.
 func (c Change) CanFallBack() bool { return len(c.Unproven) > 0 && c.NoFallback == "" }
 
@@ -129,6 +132,9 @@ type ChangeTracking struct {
 	// RestartedSince is since when this node has waited for its member after the restart for a change.
 	// ServingSince is since when that member has served with all its links.
 	RestartedSince, ServingSince time.Time
+	// Request is the revision of this node's open request, and RequestSeen is when the agent first saw it.
+	Request     int64
+	RequestSeen time.Time
 	// HealthySince is since when this node's member has been healthy.
 	HealthySince time.Time
 	// FallBacks counts the actions [FallBack] since the member last served. FellBack is when the last one ended.

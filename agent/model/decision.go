@@ -117,6 +117,8 @@ type Decision struct {
 	Evidence Evidence
 	// Readiness is this node's report for the founder of a new cluster, on the platform static.
 	Readiness Readiness
+	// NoRestart is why a request to restart this node's member would fail, or empty.
+	NoRestart string
 	// Summary is the state of the cluster, also for operators only.
 	Summary Summary
 }

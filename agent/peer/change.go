@@ -6,6 +6,8 @@ import "github.com/quorumd/quorumd/agent/model"
 type Change struct {
 	// Pending names each difference between the etcd that runs and its next start.
 	Pending []string `json:"pending,omitempty"`
+	// Refusal is why a request for that restart would fail. Only the node's own status has it.
+	Refusal string `json:"refusal,omitempty"`
 }
 
 // RestartRequest is an operator's request to restart the member of an instance.
@@ -20,11 +22,11 @@ type RestartRequest struct {
 const maxPending = 12
 
 // fromChange returns nil if the agent does not know what waits for a restart.
-func fromChange(f model.Fact[model.Change]) *Change {
+func fromChange(f model.Fact[model.Change], refusal string) *Change {
 	if !f.Known() {
 		return nil
 	}
-	return &Change{Pending: limitPending(f.Value.Pending)}
+	return &Change{Pending: limitPending(f.Value.Pending), Refusal: limitTo(refusal, maxSummary)}
 }
 
 func limitPending(all []string) (out []string) {

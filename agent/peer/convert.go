@@ -98,7 +98,7 @@ func FromPass(v model.View, d model.Decision, about Identity) Status {
 	s.Etcd.Crashes = v.Unit.Value.Crashes // also while systemd does not respond
 	s.Etcd.Health = fromHealth(v.LocalHealth)
 	s.Etcd.LocalEtcd, s.Etcd.Vitals = fromLocalEtcd(v), ownVitals(v)
-	s.Etcd.Change = fromChange(v.Change)
+	s.Etcd.Change = fromChange(v.Change, d.NoRestart)
 	s.Etcd.Links, s.Etcd.WrongPeerURL = fromLinks(v), WrongPeerURL(v.WrongPeerURL)
 	if v.Record.Instance == v.Self.Instance {
 		s.Restart = fromRestart(v.Record.Restart)

@@ -75,3 +75,37 @@ func TestRestartNeedsLinks(t *testing.T) {
 		}
 	}
 }
+
+// TestRequestNeedsLaterObservation lets an operator make a change just after the agent has read the unit, and
+// just before the request.
+func TestRequestNeedsLaterObservation(t *testing.T) {
+	v := steady()
+	v.Lock.Value.Restarts = []model.RestartRequest{{Instance: "i-1", State: model.RequestOpen, Revision: 5}}
+	v.Change = model.Observed(model.Change{}, v.Now.Add(-time.Millisecond))
+	st, d := Next(withoutComparisons(), model.State{}, v)
+	if a := d.Verdicts[model.ConcernReboot].Action; a != nil || !d.TooOld[model.SourceChange] {
+		t.Fatalf("got the action %+v, want the agent to read the unit again", a)
+	}
+	v.Change = model.Observed(model.Change{}, v.Now)
+	_, d = Next(withoutComparisons(), st, v)
+	if end, _ := d.Verdicts[model.ConcernReboot].Action.(model.EndRestartRequest); end.Result.State != model.RequestUnneeded {
+		t.Errorf("after a new observation: got %+v", d.Verdicts[model.ConcernReboot])
+	}
+}
+
+// TestRefusalBeforeRequest checks what the agent publishes for quorumd ca finish.
+func TestRefusalBeforeRequest(t *testing.T) {
+	for want, change := range map[string]func(*model.View){
+		"":                            func(*model.View) {},
+		"reboot.allow_small_clusters": func(v *model.View) { v.Members.Value.Members = v.Members.Value.Members[:2] },
+		"ChangeUnsafe: no program":    func(v *model.View) { v.Change.Value.Unusable = "no program" },
+		"was started as before":       func(v *model.View) { v.Change.Value.Failure = "exit status 1" },
+	} {
+		v := steady()
+		v.Change = model.Observed(model.Change{}, v.Now)
+		change(&v)
+		if _, d := Next(withoutComparisons(), model.State{}, v); !strings.Contains(d.NoRestart, want) || (want == "") != (d.NoRestart == "") {
+			t.Errorf("got the refusal %q, want %q", d.NoRestart, want)
+		}
+	}
+}

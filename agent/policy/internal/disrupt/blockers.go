@@ -91,11 +91,11 @@ func membersChange(p *know.Pass) (model.Verdict, bool) {
 // most maxAge old. It returns false if all other voters are healthy.
 func unhealthyVoters(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 	n := len(p.List.Voters())
-	switch {
+	switch ver, small := TooSmall(p); {
 	case n < p.View.Group.Value.Desired:
 		return model.Verdict{Reason: model.VotersMissing, Detail: p.Config.Platform.Advice.Voters(n, p.View.Group.Value.Desired)}, true
-	case n <= 2 && !p.Config.Reboot.SmallClusters:
-		return model.Verdict{Reason: model.ClusterTooSmall, Detail: fmt.Sprintf("%d voters", n)}, true
+	case small:
+		return ver, true
 	case !know.IsFresh(p, model.SourceMembers, p.View.Members, maxAge):
 		return model.Verdict{Reason: model.HealthUnknown, Detail: "reading the member list again"}, true
 	}
@@ -109,6 +109,15 @@ func unhealthyVoters(p *know.Pass, maxAge time.Duration) (model.Verdict, bool) {
 		}
 	}
 	return model.Verdict{}, false
+}
+
+// TooSmall returns a verdict if the stop of any voter costs the quorum, and the operator has not accepted that.
+func TooSmall(p *know.Pass) (model.Verdict, bool) {
+	n := len(p.List.Voters())
+	if n > 2 || p.Config.Reboot.SmallClusters {
+		return model.Verdict{}, false
+	}
+	return model.Verdict{Reason: model.ClusterTooSmall, Detail: fmt.Sprintf("%d voters", n)}, true
 }
 
 // NoOtherLeader returns why the cluster could be without a leader while this node's member is down.

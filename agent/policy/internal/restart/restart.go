@@ -15,8 +15,16 @@ import (
 
 // Track updates [model.RestartState].
 func Track(p *know.Pass) {
+	trackRequest(p)
 	trackRestarted(p)
 	trackFallBacks(p)
+}
+
+func trackRequest(p *know.Pass) {
+	s := &p.State.Change
+	if r, open := openRequest(p); open && r.Revision != s.Request {
+		s.Request, s.RequestSeen = r.Revision, p.Now
+	}
 }
 
 // Step returns the next step for this node's request, or for the slot that it holds for one. The Reason is
@@ -34,9 +42,38 @@ func Step(p *know.Pass) model.Verdict {
 	})
 	// Waiting does not end these two.
 	if r, open := openRequest(p); open && (ver.Reason == model.ChangeUnsafe || ver.Reason == model.ClusterTooSmall) {
-		return end(r, model.RequestFailed, string(ver.Reason)+": "+ver.Detail)
+		return end(r, model.RequestFailed, refusalText(ver))
 	}
 	return ver
+}
+
+func refusalText(ver model.Verdict) string {
+	text := string(ver.Reason) + ": " + ver.Detail
+	if ver.Reason == model.ClusterTooSmall {
+		return text + ", so etcd would stop for the restart; add a member, or set reboot.allow_small_clusters: true on each node"
+	}
+	return text
+}
+
+// Refusal returns why a request to restart this node's member would fail, however long it waits, or "". It
+// uses the observations that the agent already has.
+func Refusal(p *know.Pass) string {
+	if !p.View.Change.Ever() {
+		return ""
+	}
+	if why := p.CannotStartAgain(); why != "" {
+		return why
+	}
+	if c := p.View.Change.Value; c.Failure != "" {
+		return FailureText(c)
+	}
+	if ver, _ := Obstacle(p); ver.Reason == model.ChangeUnsafe {
+		return refusalText(ver)
+	}
+	if ver, small := disrupt.TooSmall(p); small && p.HasList {
+		return refusalText(ver)
+	}
+	return ""
 }
 
 // purpose returns what a restart would change.
@@ -78,7 +115,8 @@ func notDue(p *know.Pass) (model.Verdict, bool) {
 		return end(r, model.RequestFailed, why), true
 	}
 	if !r.Always && len(p.View.Change.Value.Pending) == 0 {
-		if !know.IsFresh(p, model.SourceChange, p.View.Change, p.Config.FreshWithin) {
+		// The operator can have made the change just before the request.
+		if !know.ReadSince(p, model.SourceChange, p.View.Change, p.State.Change.RequestSeen) {
 			return readingUnit(p), true
 		}
 		return end(r, model.RequestUnneeded, ""), true
