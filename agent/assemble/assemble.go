@@ -99,7 +99,11 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*member.U
 // addUnitDeps adds the dependencies that need etcd's unit.
 func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *member.Changes {
 	unit, changer := p.unit, member.Changer{Client: p.client, Backups: &n.backups}
-	unit.OtherChanges = (&member.LoadedCAs{Sets: n.certs, Unit: unit}).Pending
+	loaded := &member.LoadedCAs{Sets: n.certs, Unit: unit}
+	if p.issuer != nil {
+		loaded.Postponed = func() bool { return p.issuer.Change().AcceptsOld }
+	}
+	unit.OtherChanges = loaded.Pending
 	all.States, all.Unit, all.PortTaken, all.JoinCheck = unit, unit, unit.PortTaken, unit
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
 	unit.Version = all.Version

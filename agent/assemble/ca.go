@@ -12,7 +12,7 @@ import (
 // observeCA lets this member take part in a replacement of the CA.
 func (n *node) observeCA(ctx context.Context, g *errgroup.Group, p parts) {
 	o := &cachange.Observer{Issuer: p.issuer, Cluster: p.client, Nodes: n.knownNodes, Client: n.certs.Client, Peer: n.certs.Peer,
-		Dial: p.unit.Routes().Dial, Log: n.log}
+		Dial: p.unit.Routes().Dial, Log: n.log, InFile: p.aws == nil}
 	n.ca.Store(o)
 	others := p.unit.BeforeStart
 	p.unit.BeforeStart = func(ctx context.Context) error {
@@ -50,6 +50,13 @@ func (n *node) knownNodes() []cachange.Node {
 func (n *node) oldCA() string {
 	if o := n.ca.Load(); o != nil {
 		return o.Warning()
+	}
+	return ""
+}
+
+func (n *node) storedCA() string {
+	if o := n.ca.Load(); o != nil {
+		return o.StoredWarning()
 	}
 	return ""
 }

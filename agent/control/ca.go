@@ -39,6 +39,8 @@ type CA struct {
 	Expires time.Time `json:"expires"`
 	// ID identifies the CA. It is empty, like all further fields, if the CA has replaced no other.
 	ID string `json:"id,omitempty"`
+	// Created is when that replacement began.
+	Created time.Time `json:"created,omitzero"`
 	// OldExpires is zero after the store has lost the old CA.
 	OldExpires time.Time  `json:"old_expires,omitzero"`
 	Members    []CAMember `json:"members,omitempty"`

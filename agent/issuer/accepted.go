@@ -52,10 +52,24 @@ func (a *authority) stillAccepted() []*x509.Certificate {
 	return a.old
 }
 
-// hasEndedIn reports whether a CA file shows that its node has ended the replaced CAs.
-func (a *authority) hasEndedIn(content []byte) bool {
+// keptBy returns the replaced CAs that a node with this CA file accepts. A CA that the node has ended never
+// returns, even if the store still has it. A new node accepts all of them.
+func (a *authority) keptBy(content []byte) []*x509.Certificate {
 	known := inFile(content)
-	return a.issuer != nil && known(a.issuer) && !slices.ContainsFunc(a.old, known)
+	kept := upToLast(a.stillAccepted(), known)
+	if len(kept) == 0 && a.issuer != nil && !known(a.issuer) {
+		return a.stillAccepted()
+	}
+	return kept
+}
+
+// upToLast returns the CAs up to the last one that matches. The newest one is first, and a node ends the
+// oldest ones first.
+func upToLast(all []*x509.Certificate, matches func(*x509.Certificate) bool) []*x509.Certificate {
+	for len(all) > 0 && !matches(all[len(all)-1]) {
+		all = all[:len(all)-1]
+	}
+	return all
 }
 
 // follows reports whether a member with this CA file can switch to a at once: one of its CAs has signed a,
@@ -66,7 +80,7 @@ func (a *authority) follows(content []byte, now time.Time) bool {
 		return false
 	}
 	for _, link := range a.validLinks(now) {
-		if slices.ContainsFunc(own.certs, func(c *x509.Certificate) bool { return link.CheckSignatureFrom(c) == nil }) {
+		if isSignedByOneOf(link, own.certs) {
 			return true
 		}
 	}
@@ -77,28 +91,35 @@ func (a *authority) follows(content []byte, now time.Time) bool {
 // check returns an error if etcd on this node would reject certificates from the CA in the store.
 // etcd accepts only the CAs in its current file.
 func (i *Issuer) check(ca *authority, current []byte, now time.Time) error {
+	if len(current) == 0 || !i.cfg.Member() {
+		return nil
+	}
+	return ca.checkAgainst(current, now)
+}
+
+// checkAgainst returns an error unless a member with this CA file can switch to the CA.
+func (a *authority) checkAgainst(current []byte, now time.Time) error {
 	known := inFile(current)
 	switch {
-	case len(current) == 0 || !i.cfg.Member(), ca.follows(current, now):
+	case a.follows(current, now):
 		return nil
-	case ca.isReplacement() && !known(ca.issuer):
+	case a.isReplacement() && !known(a.issuer):
 		return fmt.Errorf("%s has a new CA (%s), but no valid CA of this node has signed it: put its earlier content back (docs/tls.md, If a step fails)",
-			describe(ca.store), ca.issuer.Subject)
-	case ca.issuer != nil && !known(ca.issuer):
+			describe(a.store), a.issuer.Subject)
+	case a.issuer != nil && !known(a.issuer):
 		return fmt.Errorf("%s has the key of a CA that this node does not accept yet (%s). "+
-			"Keep the key of the old CA in it until all nodes accept both CAs (docs/tls.md, Replace the CA)", describe(ca.store), ca.issuer.Subject)
-	case !slices.ContainsFunc(ca.certs, known):
-		return fmt.Errorf("%s has none of the CAs that this node accepts: add the certificate of the old CA to it", describe(ca.store))
+			"Keep the key of the old CA in it until all nodes accept both CAs (docs/tls.md, Replace the CA)", describe(a.store), a.issuer.Subject)
+	case !slices.ContainsFunc(a.certs, known):
+		return fmt.Errorf("%s has none of the CAs that this node accepts: add the certificate of the old CA to it", describe(a.store))
 	}
 	return nil
 }
 
-// updateCAFile writes the accepted CAs to CAFile, unless the file is already correct. It returns the content.
-func (i *Issuer) updateCAFile(ca *authority, current []byte, keepOld bool) ([]byte, error) {
-	content, change := ca.acceptedCAs, ca.change()
-	if old := ca.stillAccepted(); keepOld && len(old) > 0 {
-		content, change.AcceptsOld = slices.Concat(content, encode(certBlock, old)), true
-	}
+// updateCAFile writes the CAs of the store and the replaced ones in old to CAFile, unless the file is already
+// correct. It returns the content.
+func (i *Issuer) updateCAFile(ca *authority, current []byte, old []*x509.Certificate) ([]byte, error) {
+	content, change := slices.Concat(ca.acceptedCAs, encode(certBlock, old)), ca.change()
+	change.Kept, change.AcceptsOld = old, len(old) > 0
 	if !bytes.Equal(current, content) {
 		if err := i.write(i.cfg.CAFile, content, 0o644); err != nil {
 			return nil, err
@@ -121,6 +142,11 @@ func (i *Issuer) Change() Change {
 // EndOldCA takes the replaced CAs out of this node's CA file. id is the [Change.ID] for which the caller
 // has observed that no member needs them. The agent then refuses them at once, and etcd after its next start.
 func (i *Issuer) EndOldCA(id string) error {
+	return i.KeepOldCAs(id, func(*x509.Certificate) bool { return false })
+}
+
+// KeepOldCAs is like [Issuer.EndOldCA], but keeps each replaced CA that is still needed, and all later ones.
+func (i *Issuer) KeepOldCAs(id string, needed func(*x509.Certificate) bool) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.Change().ID() != id {
@@ -131,7 +157,7 @@ func (i *Issuer) EndOldCA(id string) error {
 		return errors.New("this node has no certificates of the new CA yet")
 	}
 	current, _ := smallfile.Read(i.cfg.CAFile, smallfile.MaxText) // a file that cannot be read is written again
-	content, err := i.updateCAFile(&stored, current, false)
+	content, err := i.updateCAFile(&stored, current, upToLast(i.Change().Kept, needed))
 	if err == nil && i.acceptedCAs != nil {
 		i.acceptedCAs = content
 	}

@@ -23,12 +23,22 @@ type Issued struct {
 	// Pair is the certificate with its key, and CAs are the CAs that the application must trust. Both
 	// are in PEM.
 	Pair, CAs []byte
-	// OldCAs are being replaced. The application needs them while a member presents one of their certificates.
+	// OldCAs are being replaced. The application needs them while a member presents one of their certificates, or can return to them.
 	OldCAs []byte
 	// CA is the [Change.ID] of the CA. It is empty for a CA that has replaced none.
 	CA string
 	// Expires is earlier than the application has requested if the CA expires before.
 	Expires time.Time
+
+	from *authority
+}
+
+// OldCAsOf returns those of OldCAs that a member with this CA file has not ended.
+func (i Issued) OldCAsOf(caFile []byte) []byte {
+	if i.from == nil {
+		return i.OldCAs
+	}
+	return encode(certBlock, i.from.keptBy(caFile))
 }
 
 // ClientCertificate issues a certificate for an application.
@@ -52,7 +62,7 @@ func ClientCertificate(ctx context.Context, from Store, app Application, now tim
 	if err != nil {
 		return Issued{}, fmt.Errorf("read the new certificate: %w", err)
 	}
-	return Issued{Pair: pair, CAs: ca.acceptedCAs, OldCAs: encode(certBlock, ca.stillAccepted()), CA: ca.change().ID(), Expires: parsed.Leaf.NotAfter}, nil
+	return Issued{Pair: pair, CAs: ca.acceptedCAs, OldCAs: encode(certBlock, ca.stillAccepted()), CA: ca.change().ID(), Expires: parsed.Leaf.NotAfter, from: ca}, nil
 }
 
 // load reads a store that must exist.

@@ -30,5 +30,7 @@
 // A node keeps the old CA in its CA file until [Issuer.EndOldCA]. That file is the only saved state: a
 // file that has the new CA, but not the old one, never gets the old one back. Package cachange decides
 // when a node ends it. [ForgetOld] then takes it out of the store. The links stay, so a client that
-// never restarts works until the old CA expires.
+// reads its CAs only once works until the old CA expires.
+//
+// [Replace] can be called again before that. The store then has several replaced CAs, and they end together.
 package issuer

@@ -90,6 +90,19 @@ func (f File) Load(ctx context.Context, now time.Time) (string, error) {
 	return text, ca.canIssue(now)
 }
 
+// CheckFor returns an error unless a member that accepts the CAs in caFile would switch to this file.
+func (f File) CheckFor(ctx context.Context, caFile string, now time.Time) error {
+	current, err := smallfile.Read(caFile, smallfile.MaxText)
+	if err != nil {
+		return fmt.Errorf("read the CAs that this node accepts: %w", err)
+	}
+	ca, err := load(ctx, f)
+	if err != nil {
+		return err
+	}
+	return ca.checkAgainst(current, now)
+}
+
 // NewCA returns the content of a [File] with a new CA for a cluster.
 func NewCA(cluster string, now time.Time) (string, error) {
 	return newNamedAuthority(caName(now)+" for "+cluster, now)

@@ -186,7 +186,7 @@ func (i *Issuer) renew(ctx context.Context, now time.Time, due map[string]string
 	if err := i.check(ca, current, now); err != nil {
 		return err
 	}
-	accepted, err := i.updateCAFile(ca, current, !ca.hasEndedIn(current))
+	accepted, err := i.updateCAFile(ca, current, ca.keptBy(current))
 	if err != nil {
 		return err
 	}

@@ -30,8 +30,9 @@ type Change struct {
 	CA *x509.Certificate
 	// Accepted are the CAs that a node accepts after the replacement.
 	Accepted []*x509.Certificate
-	// Old are the replaced CAs that the store still has. AcceptsOld reports whether this node's CA file has them.
-	Old        []*x509.Certificate
+	// Old are the replaced CAs that the store still has, with the newest first. Kept are those that this
+	// node's CA file has, and AcceptsOld reports whether there is one.
+	Old, Kept  []*x509.Certificate
 	AcceptsOld bool
 	// IsReplacement reports whether the store shows that CA has replaced another one.
 	IsReplacement bool
@@ -43,6 +44,25 @@ func (c Change) ID() string {
 		return ""
 	}
 	return fmt.Sprintf("%.8x", sha256.Sum256(c.CA.Raw))
+}
+
+// Created returns when [Replace] has created the CA. It is zero if the CA has replaced no other.
+func (c Change) Created() time.Time {
+	if !c.IsReplacement {
+		return time.Time{}
+	}
+	return c.CA.NotBefore.Add(backdate)
+}
+
+// OldExpires returns when the next of the replaced CAs expires, or when the newest one has expired. It is zero
+// if the store has none.
+func (c Change) OldExpires(now time.Time) (end time.Time) {
+	for i, old := range c.Old {
+		if i == 0 || old.NotAfter.After(now) && old.NotAfter.Before(end) {
+			end = old.NotAfter
+		}
+	}
+	return end
 }
 
 // Code returns what [ForgetOld] needs. It is no secret. An operator sees it only after all members have
@@ -64,17 +84,23 @@ type Edit struct {
 	Archive string
 	// Linked reports whether the old CA has signed the new one. An expired CA cannot.
 	Linked bool
+	// Unfinished is when the replaced CA was created, if that earlier replacement was not complete.
+	Unfinished time.Time
 }
 
-// Replace stores a new CA. It changes nothing while the store still has the last replaced CA, so an
-// interrupted command can be repeated.
+// ErrTooManyUnfinished means that [Replace] has refused, because an etcd can still have loaded only a CA that
+// would no longer accept the new certificates.
+var ErrTooManyUnfinished = fmt.Errorf("the last %d replacements are not complete", maxLinks)
+
+// Replace stores a new CA. It always creates one, because it cannot know whether the present key was stolen
+// after an earlier call. If an earlier replacement is not complete, both end together.
 func Replace(ctx context.Context, store Editable, now time.Time) (Edit, error) {
 	old, err := load(ctx, store)
 	if err != nil {
 		return Edit{}, err
 	}
-	if len(old.old) > 0 {
-		return old.edit(), nil
+	if old.unfinished() >= maxLinks {
+		return Edit{}, ErrTooManyUnfinished
 	}
 	if old.issuer == nil {
 		return Edit{}, fmt.Errorf("%s has no private key, so the old CA cannot sign a new one (docs/tls.md, If the key is lost)", describe(store))
@@ -87,13 +113,31 @@ func Replace(ctx context.Context, store Editable, now time.Time) (Edit, error) {
 	if err != nil {
 		return Edit{}, err
 	}
-	next.old = old.certs
+	next.old = slices.Concat(old.certs, old.old)
 	if !now.After(old.issuer.NotAfter) {
 		if err := next.linkTo(old, now); err != nil {
 			return Edit{}, err
 		}
 	}
-	return next.save(ctx, store)
+	e, err := next.save(ctx, store)
+	if len(old.old) > 0 {
+		e.Unfinished = old.change().Created()
+	}
+	return e, err
+}
+
+// unfinished counts the links that lead to a replaced CA in the store.
+func (a *authority) unfinished() (n int) {
+	for _, link := range a.links {
+		if isSignedByOneOf(link, a.old) {
+			n++
+		}
+	}
+	return n
+}
+
+func isSignedByOneOf(link *x509.Certificate, cas []*x509.Certificate) bool {
+	return slices.ContainsFunc(cas, func(c *x509.Certificate) bool { return link.CheckSignatureFrom(c) == nil })
 }
 
 // linkTo lets the old CA sign the key of a. The link is a certificate of its own, because OpenSSL takes a

@@ -89,9 +89,6 @@ func TestReplace(t *testing.T) {
 	if !bytes.Equal(read(t, e.Archive), first) {
 		t.Errorf("%s does not have the old CA with its key", e.Archive)
 	}
-	if again := replace(t, f, epoch); again.ID() != e.ID() || again.Archive != "" {
-		t.Error("a repeated command has created another CA")
-	}
 	check("after the replacement", n, true)
 	check("a new node", memberOf(t, f, epoch), true)
 
@@ -112,10 +109,49 @@ func TestReplace(t *testing.T) {
 	check("a node that has missed all stages", late, false)
 
 	before := n.content()
+	must(t, f.CheckFor(t.Context(), string(copyOf(t, oldCA)), epoch))
 	must(t, os.WriteFile(string(f), first, 0o600))
+	if f.CheckFor(t.Context(), n.cfg.CAFile, epoch) == nil {
+		t.Error("CheckFor lets a node go back after the end")
+	}
 	n.issuer = New(n.cfg)
 	if err := n.renew(epoch); err == nil || n.content() != before {
 		t.Errorf("an outdated file: got the error %v, want a refusal that changes nothing", err)
+	}
+}
+
+// TestReplaceUnfinished replaces a CA again while the store still has the one before.
+func TestReplaceUnfinished(t *testing.T) {
+	f := newFile(t, epoch)
+	ended, open := memberOf(t, f, epoch), memberOf(t, f, epoch)
+	firstCA, first := read(t, open.cfg.CAFile), read(t, open.cfg.PeerFile)
+	e := replace(t, f, epoch)
+	ended.mustRenew(epoch)
+	must(t, ended.issuer.EndOldCA(e.ID()))
+	second := read(t, ended.cfg.PeerFile)
+
+	again := replace(t, f, epoch.Add(time.Minute))
+	if again.ID() == e.ID() || !again.Unfinished.Equal(epoch) {
+		t.Fatalf("got the CA %s after %s, and the unfinished replacement of %s", again.ID(), e.ID(), again.Unfinished)
+	}
+	for n, wantFirst := range map[*node]bool{ended: false, open: true} {
+		n.mustRenew(epoch)
+		if cas := read(t, n.cfg.CAFile); accepts(t, cas, first, epoch) != wantFirst || !accepts(t, cas, second, epoch) {
+			t.Errorf("a node must accept the second CA, and the first one only if it has not ended it (%t)", wantFirst)
+		}
+		must(t, n.issuer.EndOldCA(again.ID()))
+		if cas := read(t, n.cfg.CAFile); accepts(t, cas, first, epoch) || accepts(t, cas, second, epoch) {
+			t.Error("a node accepts an earlier CA after the end")
+		}
+	}
+
+	replace(t, f, epoch)
+	before := read(t, string(f))
+	if _, err := Replace(t.Context(), f, epoch); !errors.Is(err, ErrTooManyUnfinished) || !bytes.Equal(read(t, string(f)), before) {
+		t.Errorf("a fourth replacement: got the error %v, want a refusal that changes nothing", err)
+	}
+	if open.mustRenew(epoch); !accepts(t, firstCA, read(t, open.cfg.PeerFile), epoch) || len(before) > 8192 {
+		t.Errorf("an etcd with only the first CA refuses the member, or the store's %d bytes do not fit into SSM", len(before))
 	}
 }
 

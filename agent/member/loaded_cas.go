@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -14,37 +15,50 @@ import (
 type LoadedCAs struct {
 	Sets CertSets
 	Unit *Unit
+	// Postponed reports whether a replacement of the CA is under way that will restart etcd at its end. It can be nil.
+	Postponed func() bool
 
 	mu sync.Mutex
 	// state identifies the run of etcd and the files for which differ is known. So an idle agent opens no
 	// connection, which etcd would log if it refuses it.
-	state  string
+	state  loadedState
 	differ bool
 }
 
-// Pending is for [Unit.OtherChanges]. It returns nothing if the loaded CAs are unknown.
+type loadedState struct{ run, caFiles, certFiles string }
+
+// Pending is for [Unit.OtherChanges].
 func (l *LoadedCAs) Pending(ctx context.Context) []string {
 	if l.Sets == (CertSets{}) {
 		return nil
 	}
+	differ := l.mayDiffer(ctx)
+	if !differ || l.Postponed != nil && l.Postponed() {
+		return nil
+	}
+	return []string{model.PendingCA}
+}
+
+// mayDiffer also returns true if etcd does not respond, but its CA files have changed during its run. Otherwise
+// a request for a restart would end with nothing to apply.
+func (l *LoadedCAs) mayDiffer(ctx context.Context) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	u, c := l.Unit, l.Unit.Config
 	unit, err := u.Conn.State(ctx, c.Unit)
 	if err != nil {
-		return nil
+		return l.differ
 	}
-	if state := unit.InvocationID + fileVersions(c.CAFile, c.CertFile, c.PeerCAFile, c.PeerCertFile); state != l.state {
-		differ, err := l.compare(ctx)
-		if err != nil {
-			return nil
-		}
-		l.state, l.differ = state, differ
+	state := loadedState{unit.InvocationID, fileVersions(c.CAFile, c.PeerCAFile), fileVersions(c.CertFile, c.PeerCertFile)}
+	if state == l.state {
+		return l.differ
 	}
-	if !l.differ {
-		return nil
+	differ, err := l.compare(ctx)
+	if err != nil {
+		return state.run == l.state.run && (l.differ || state.caFiles != l.state.caFiles)
 	}
-	return []string{"the CA"}
+	l.state, l.differ = state, differ
+	return differ
 }
 
 // compare checks only a port for which etcd's unit names the same file as the configuration. An adopted

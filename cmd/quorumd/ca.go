@@ -21,15 +21,16 @@ func (a *app) caCommand() *cobra.Command {
 
   1. On your own computer, run 'quorumd ca replace'. Outside AWS, then give each machine
      the new file. The members switch to the new CA without a restart.
-  2. On a member, run 'quorumd certificate NAME' for each application, and replace its files.
+  2. On a member, run 'quorumd certificate NAME' for each application. Replace its files, and
+     restart it, unless you know that it reads them for each connection.
   3. On a member, run 'quorumd ca finish'. It ends the old CA, and restarts each etcd once.
   4. On your own computer, run the command 'quorumd ca forget' that step 3 has printed.
+     Outside AWS, then give each machine the file again.
 
-The old CA signs the new one, so an application that has loaded only the old CA keeps
-working until that CA expires. You can repeat each command. 'quorumd ca status' shows
-what is left.`,
+The members accept both CAs until step 3, so you can restart the applications one after
+another. 'quorumd ca status' shows what is left.`,
 	}
-	cmd.AddCommand(a.caReplaceCommand(), a.caStatusCommand(), a.caFinishCommand(), a.caForgetCommand())
+	cmd.AddCommand(a.caReplaceCommand(), a.caStatusCommand(), a.caFinishCommand(), a.caForgetCommand(), a.caCheckCommand())
 	return cmd
 }
 
@@ -53,8 +54,9 @@ func (a *app) caReplaceCommand() *cobra.Command {
 		Long: `Create a new CA, let the old one sign it, and store it in place of the old one. The old key
 stays in a file next to the new one, or in the history of the SSM parameter.
 
-The command changes nothing while the last replacement is not complete. For --parameter, it
-needs AWS credentials that may describe, read and overwrite the parameter, and use its KMS key.`,
+Each run creates another CA, also if the last replacement is not complete. 'quorumd ca finish'
+then ends all earlier CAs together. For --parameter, the command needs AWS credentials that may
+describe, read and overwrite the parameter, and use its KMS key.`,
 		Example: `  quorumd ca replace --dir etcd
   quorumd ca replace --parameter /quorumd/etcd/ca --region eu-central-1`,
 		Args: cobra.NoArgs,
@@ -66,27 +68,36 @@ needs AWS credentials that may describe, read and overwrite the parameter, and u
 
 func (a *app) replaceCA(ctx context.Context, place caPlace) error {
 	edit, script, err := a.editCA(ctx, place, func(s issuer.Editable) (issuer.Edit, error) { return issuer.Replace(ctx, s, time.Now()) })
+	if errors.Is(err, issuer.ErrTooManyUnfinished) {
+		return fmt.Errorf("no CA was created, because %w; complete the last one with the steps that 'quorumd ca status' shows on a member, and then run this command again", err)
+	}
 	if err != nil {
 		return err
 	}
-	if edit.Archive == "" {
-		a.ui.say("No further CA was created, because the last replacement is not complete. It ends with 'quorumd ca forget'.")
-	} else {
-		a.ui.say("Created a new CA, which expires on %s. The old one is kept in %s.", edit.CA.NotAfter.UTC().Format(expiryFormat), clean(edit.Archive))
+	a.ui.say("Created a new CA, which expires on %s. The old one is kept in %s.", edit.CA.NotAfter.UTC().Format(expiryFormat), clean(edit.Archive))
+	a.ui.say("The id of the new CA is %s.", edit.ID())
+	if !edit.Unfinished.IsZero() {
+		a.ui.say("The replacement of %s was not complete. Its CA now counts as old, too, and so does each certificate from it.", edit.Unfinished.UTC().Format(expiryFormat))
 	}
+	a.sayHowCAArrives(place, script)
+	if !edit.Linked {
+		a.ui.say("The old CA has expired, so it could not sign the new one. After the switch, restart each etcd, and each application with the new CA.")
+	}
+	a.ui.say("Then give each application a new certificate, and restart it, unless you know that it reads the file for each connection.")
+	a.ui.say("The old CA keeps its access until you run 'quorumd ca finish' on a member.")
+	return nil
+}
+
+// sayHowCAArrives says how the members get what a command has stored.
+func (a *app) sayHowCAArrives(place caPlace, script string) {
 	switch {
 	case place.dir != "":
 		a.ui.say("Run this command for each machine:\n    %s", script)
 	case place.file != "":
-		a.ui.say("Copy %s to each member, as the file in certificates.ca. Its agent switches to the new CA within a minute.", clean(place.file))
+		a.ui.say("Copy %s to each member, as the file in certificates.ca. Its agent reads it within a minute.", clean(place.file))
 	default:
-		a.ui.say("The agents switch to the new CA within a minute.")
+		a.ui.say("The agents read the parameter within a minute.")
 	}
-	if !edit.Linked {
-		a.ui.say("The old CA has expired, so it could not sign the new one. After the switch, restart each etcd, and each application with the new CA.")
-	}
-	a.ui.say("Then give each application a new certificate, and run 'quorumd ca finish' on a member.")
-	return nil
 }
 
 func (a *app) caForgetCommand() *cobra.Command {
@@ -95,7 +106,8 @@ func (a *app) caForgetCommand() *cobra.Command {
 		Use:   "forget CODE (--dir DIR | --ca FILE | --parameter NAME)",
 		Short: "Take the old CA out of the directory, file or parameter",
 		Long: `Take the certificate of the old CA out of the place in which 'quorumd ca replace' has stored the
-new one. Until then, a new node accepts the old CA if it reaches no other agent.
+new one. Outside AWS, then give each machine the file again. Until then, a new node accepts the
+old CA if it reaches no other agent, and the agents warn with OldCAStored.
 
 'quorumd ca finish' prints CODE when all members have ended the old CA.`,
 		Example: "  quorumd ca forget 5f3a9c1e --dir etcd",
@@ -103,21 +115,40 @@ new one. Until then, a new node accepts the old CA if it reaches no other agent.
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
-		edit, _, err := a.editCA(ctx, place, func(s issuer.Editable) (issuer.Edit, error) { return issuer.ForgetOld(ctx, s, args[0]) })
+		edit, script, err := a.editCA(ctx, place, func(s issuer.Editable) (issuer.Edit, error) { return issuer.ForgetOld(ctx, s, args[0]) })
 		switch {
 		case errors.Is(err, issuer.ErrWrongCode):
-			return mistake("%w: run 'quorumd ca finish' on a member of this cluster, and use the code that it prints", err)
+			return mistake("%w, so nothing was changed: check that the members have this CA, run 'quorumd ca finish' on one of them, and use the code that it prints", err)
 		case err != nil:
 			return err
+		case !edit.IsReplacement:
+			a.ui.say("Nothing was changed, because the CA in this place has replaced no other.")
+			return nil
 		case edit.Archive == "":
-			a.ui.say("This place has no old CA, so no replacement is under way there.")
+			a.ui.say("Nothing was changed, because this place no longer has an old CA.")
 		default:
-			a.ui.say("The replacement is complete. New nodes get only the new CA.")
+			a.ui.say("Took the old CA out, so only the CA %s is left in this place.", edit.ID())
 		}
+		a.sayHowCAArrives(place, script)
+		a.ui.say("Then 'quorumd ca status' on a member says that the replacement is complete.")
 		return nil
 	}
 	place.addFlags(cmd)
 	return cmd
+}
+
+// caCheckCommand is not for operators. The script of quorumd init runs it before it replaces a machine's CA.
+func (a *app) caCheckCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:    "check FILE",
+		Short:  "Fail unless the agent of this node would switch to the CA in a file",
+		Hidden: true,
+		Args:   cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			accepted, _, _ := a.quietConfig().Certificates.Files()
+			return issuer.File(args[0]).CheckFor(cmd.Context(), accepted, time.Now())
+		},
+	}
 }
 
 // editCA changes the CA in its place. For a directory, it also writes the files that contain the CA, and
@@ -152,7 +183,7 @@ func (a *app) editCA(ctx context.Context, place caPlace, change func(issuer.Edit
 		return edit, "", err
 	}
 	if script, err = (deployment.Command{SayWarningsOf: a.sayWarningsOf, OwnSum: ownSum}).UpdateCA(ctx, place.dir); err != nil {
-		return edit, "", fmt.Errorf("%s has changed, but the files for the machines have not: %w; correct that, and run this command again", place.file, err)
+		return edit, "", fmt.Errorf("%s has changed, but the files for the machines have not: %w; correct that, and write them with 'quorumd init NAME --update'", place.file, err)
 	}
 	return edit, script, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,67 +11,6 @@ import (
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/sleep"
 )
-
-func (a *app) caStatusCommand() *cobra.Command {
-	var socket string
-	cmd := &cobra.Command{
-		Use:   "status",
-		Short: "Show which members and applications still use the old CA",
-		Long: `Show how far the replacement of the CA is. Run the command on a member. Its agent opens new
-connections to all members, and sees there which certificates they present, and which CAs they accept.`,
-		Example: "  quorumd ca status",
-		Args:    cobra.NoArgs,
-	}
-	socketFlag(cmd, &socket)
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		path := a.controlPath(socket)
-		ca, err := control.NewClient(path).CA(cmd.Context())
-		if err != nil {
-			return explainUnreachable(path, err)
-		}
-		return a.printCA(ca)
-	}
-	return cmd
-}
-
-func (a *app) printCA(ca control.CA) error {
-	out := a.ui.out
-	if !ca.Expires.IsZero() {
-		fmt.Fprintf(out, "The CA expires on %s.\n", ca.Expires.UTC().Format(expiryFormat))
-	}
-	if ca.ID == "" {
-		_, err := fmt.Fprintln(out, "This node knows of no replacement.")
-		return err
-	}
-	var rows [][]string
-	for _, m := range ca.Members {
-		rows = append(rows, []string{m.Name, m.State()})
-	}
-	fmt.Fprintln(out)
-	if err := table(out, []string{"MEMBER", "STATE"}, rows); err != nil {
-		return err
-	}
-	fmt.Fprintln(out)
-	if len(ca.Applications) > 0 {
-		fmt.Fprintf(out, "These applications still have a certificate of the old CA: %s\n", clean(strings.Join(ca.Applications, ", ")))
-	}
-	_, err := fmt.Fprintln(out, nextCAStep(ca))
-	return err
-}
-
-func nextCAStep(ca control.CA) string {
-	switch {
-	case ca.OldExpires.IsZero():
-		return "The last replacement is complete."
-	case !ca.Reached(control.CAAcceptsOld):
-		return "Next, each member must run, and have the new CA and an agent of this release."
-	case len(ca.Applications) > 0:
-		return "Next, give each of them a new certificate, and run: quorumd ca finish"
-	case ca.Code == "":
-		return "Next, run: quorumd ca finish"
-	}
-	return "Unless you have done so, run this on your own computer, with the flags of 'quorumd ca replace': quorumd ca forget " + ca.Code
-}
 
 func (a *app) caFinishCommand() *cobra.Command {
 	var socket string
@@ -84,10 +22,14 @@ func (a *app) caFinishCommand() *cobra.Command {
 		Long: `End the old CA on all members. Run the command on one of them. It restarts one etcd after the
 other under the lock, and checks with new connections that each accepts only the new CA.
 
-The agent refuses while a member has no certificate of the new CA, or does not respond. It also
-refuses while an application has only a certificate of the old CA, unless --revoke names it. The
-agents know only the certificates that were issued on a member, and cannot see whether an
-application already uses its new file.
+The command first checks that it can finish. It changes nothing while a member has no certificate
+of the new CA, does not respond, or cannot restart. It also refuses while an application has only
+a certificate of the old CA, unless --revoke names it. The restarts apply each other pending
+change, too, so the question names them.
+
+The agents know only the certificates that were issued on a member, and cannot see whether an
+application already uses its new file. Most applications read it only at their start, so restart
+them before this command.
 
 If the command is interrupted, run it again, on any member.`,
 		Example: `  quorumd ca finish
@@ -105,34 +47,56 @@ If the command is interrupted, run it again, on any member.`,
 }
 
 func (a *app) finishCA(ctx context.Context, agent *control.Client, revoke []string, yes bool) error {
-	ca, err := agent.EndOldCA(ctx, control.EndOldCA{Revoke: revoke, Check: true})
+	ca, others, err := a.checkFinish(ctx, agent, revoke)
 	if err != nil {
 		return err
 	}
+	wasDone := ca.Code != ""
 	if ca.AcceptsOld {
-		a.ui.say("All members present certificates of the new CA. Each application that still uses a certificate of the old CA will lose its access.")
+		a.ui.say("All members present certificates of %s.", describeCA(ca))
+		a.ui.say("Each application that still uses a certificate of the old CA will lose its access. That includes one that has its new file, but reads it only at its start, and has not restarted since.")
+	}
+	for _, line := range others {
+		a.ui.say("The restart also applies this pending change on %s.", clean(line))
+	}
+	if ca.AcceptsOld || len(others) > 0 {
 		if err := a.ui.confirm(ctx, yes); err != nil {
 			return err
 		}
 	}
-	if _, err := agent.EndOldCA(ctx, control.EndOldCA{Revoke: revoke}); err != nil {
+	if ca, err = a.endOldCA(ctx, agent, revoke); err != nil {
 		return err
 	}
-	if ca, err = awaitCAStage(ctx, agent, control.CANeedsRestart); err != nil {
-		return err
+	if wasDone {
+		a.ui.say("Nothing was ended, because all members already accept only %s.", describeCA(ca))
+		a.ui.say("If 'quorumd ca replace' has printed another id, this node lacks that CA, and the key of this one still has access.")
+	} else {
+		a.ui.say("All members accept only the new CA. Each application trusts the old one until it restarts with a new file from 'quorumd certificate --write-ca'.")
 	}
-	if ca.Code == "" {
-		a.ui.say("All agents have ended the old CA. Each etcd needs a restart.")
-		if err := a.restartMembers(ctx, agent, true); err != nil {
-			return fmt.Errorf("%w\nTo continue, run: quorumd ca finish", err)
-		}
-		if ca, err = awaitCAStage(ctx, agent, control.CADone); err != nil {
-			return err
-		}
+	if ca.OldExpires.IsZero() {
+		a.ui.say("This node no longer stores an old CA, so the last step is done, too. It was:")
+	} else {
+		a.ui.say("Run this on your own computer, with the flags of 'quorumd ca replace':")
 	}
-	a.ui.say("All members accept only the new CA. Run this on your own computer, with the flags of 'quorumd ca replace':")
 	_, err = fmt.Fprintln(a.ui.out, "quorumd ca forget", ca.Code)
 	return err
+}
+
+// endOldCA lets the agents end the old CA, and restarts each etcd that has loaded it. It returns when new
+// connections show that all members are done.
+func (a *app) endOldCA(ctx context.Context, agent *control.Client, revoke []string) (control.CA, error) {
+	if _, err := agent.EndOldCA(ctx, control.EndOldCA{Revoke: revoke}); err != nil {
+		return control.CA{}, err
+	}
+	ca, err := awaitCAStage(ctx, agent, control.CANeedsRestart)
+	if err != nil || ca.Code != "" {
+		return ca, err
+	}
+	a.ui.say("All agents have ended the old CA. Each etcd accepts it until its restart.")
+	if err := a.restartMembers(ctx, agent, true); err != nil {
+		return ca, fmt.Errorf("%w\nCertificates of the old CA can still connect. To continue, run: quorumd ca finish", err)
+	}
+	return awaitCAStage(ctx, agent, control.CADone)
 }
 
 // caStageWithin is how long all members can take for a stage. Their agents look at each other every few seconds.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -100,7 +99,7 @@ func (a *app) printCertificate(ctx context.Context, f certificateFlags) error {
 		return err
 	}
 	if f.writeCA != "" {
-		if err := os.WriteFile(f.writeCA, a.trustedCAs(ctx, f, issued), 0o644); err != nil {
+		if err := os.WriteFile(f.writeCA, a.trustedCAs(f, issued), 0o644); err != nil {
 			return fmt.Errorf("--write-ca: %w", err)
 		}
 	}
@@ -108,6 +107,9 @@ func (a *app) printCertificate(ctx context.Context, f certificateFlags) error {
 		return err
 	}
 	a.ui.say("The certificate expires on %s.", issued.Expires.UTC().Format(expiryFormat))
+	if len(issued.OldCAs) > 0 {
+		a.ui.say("Restart the application with the new files, unless you know that it reads them for each connection.")
+	}
 	if f.parameter != "" || f.caFile != "" {
 		a.ui.say("quorumd will not warn before that date, because it knows only the certificates that are issued on a member without --parameter or --ca.")
 		return nil
@@ -122,24 +124,19 @@ func (a *app) printCertificate(ctx context.Context, f certificateFlags) error {
 	return nil
 }
 
-// trustedCAs returns the CAs that an application must trust. They include a replaced CA unless this member
-// knows that no other one presents a certificate of it.
-func (a *app) trustedCAs(ctx context.Context, f certificateFlags, issued issuer.Issued) []byte {
-	onMember := f.parameter+f.caFile == ""
-	if len(issued.OldCAs) == 0 || onMember && a.haveLeftOldCA(ctx, f.socket, issued) {
-		return issued.CAs
+// trustedCAs returns the CAs that an application must trust. They include a replaced CA until this member has
+// ended it, because the operator can go back to it.
+func (a *app) trustedCAs(f certificateFlags, issued issuer.Issued) []byte {
+	old := issued.OldCAs
+	if onMember := f.parameter+f.caFile == ""; onMember {
+		file, _, _ := a.quietConfig().Certificates.Files()
+		accepted, _ := os.ReadFile(file) // without the file, no CA counts as ended
+		old = issued.OldCAsOf(accepted)
 	}
-	a.ui.say("%s also has the old CA, because a member can still need it.", f.writeCA)
-	return slices.Concat(issued.CAs, issued.OldCAs)
-}
-
-func (a *app) haveLeftOldCA(ctx context.Context, socket string, issued issuer.Issued) bool {
-	file, _, _ := a.quietConfig().Certificates.Files()
-	if accepted, err := os.ReadFile(file); err == nil && bytes.Equal(accepted, issued.CAs) {
-		return true // this node has ended it
+	if len(old) > 0 {
+		a.ui.say("%s also has the old CA, because a member can still need it. After a theft of the old key, write it again when the replacement is complete.", f.writeCA)
 	}
-	ca, err := control.NewClient(a.controlPath(socket)).CA(ctx)
-	return err == nil && ca.ID == issued.CA && ca.Reached(control.CAAcceptsOld)
+	return slices.Concat(issued.CAs, old)
 }
 
 const expiryFormat = "2006-01-02 15:04 MST"

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -15,26 +16,47 @@ func (report) memberVersion(n nodeRow) string {
 	return n.member.Health.Version
 }
 
+// pendingChanges groups the nodes by what waits for their restart.
+type pendingChanges []pendingChange
+
+type pendingChange struct {
+	what  string
+	nodes []string
+}
+
+func (p *pendingChanges) add(node string, pending []string) {
+	if len(pending) == 0 {
+		return
+	}
+	what := strings.Join(pending, ", ")
+	i := slices.IndexFunc(*p, func(c pendingChange) bool { return c.what == what })
+	if i < 0 {
+		i, *p = len(*p), append(*p, pendingChange{what: what})
+	}
+	(*p)[i].nodes = append((*p)[i].nodes, node)
+}
+
+// lines returns "NODES: CHANGE" for each group.
+func (p pendingChanges) lines() (all []string) {
+	for _, c := range p {
+		all = append(all, strings.Join(c.nodes, ", ")+": "+c.what)
+	}
+	return all
+}
+
 // printPending prints what waits for a restart of etcd, with one line for all nodes that have the same change.
 func (u *ui) printPending(r report) {
-	var changes []string
-	nodes := map[string][]string{}
+	var pending pendingChanges
 	for _, n := range r.nodes() {
-		s := r.status(n.id)
-		if !n.isMember || s == nil || s.Etcd.Change == nil {
-			continue
+		if s := r.status(n.id); n.isMember && s != nil && s.Etcd.Change != nil {
+			pending.add(n.id, s.Etcd.Change.Pending)
 		}
-		change := strings.Join(s.Etcd.Change.Pending, ", ")
-		if change != "" && nodes[change] == nil {
-			changes = append(changes, change)
-		}
-		nodes[change] = append(nodes[change], n.id)
 	}
-	for i, change := range changes {
+	for i, line := range pending.lines() {
 		next := ""
-		if i == len(changes)-1 && r.Cluster.Do == "" { // otherwise that advice comes first
+		if i == len(pending)-1 && r.Cluster.Do == "" { // otherwise that advice comes first
 			next = "; to apply it, run: " + model.RestartCommand
 		}
-		fmt.Fprintf(u.out, "pending on %s: %s%s\n", clean(strings.Join(nodes[change], ", ")), clean(change), next)
+		fmt.Fprintf(u.out, "pending on %s%s\n", clean(line), next)
 	}
 }

@@ -11,11 +11,13 @@
 //     an application nor a thief of the old key can cause this.
 //
 // So no agent commands another, and a node that was down or is new catches up alone.
+//
+// The warnings follow the handshakes, too, and not this node's files: etcd accepts the old CA until it restarts.
 package cachange
 
 import (
 	"context"
-	"fmt"
+	"crypto/x509"
 	"log/slog"
 	"slices"
 	"strings"
@@ -30,7 +32,7 @@ import (
 	"github.com/quorumd/quorumd/agent/sleep"
 )
 
-// observeEvery is how often an agent connects to the members while it accepts an old CA.
+// observeEvery is how often an agent connects to the members while one of them can accept an old CA.
 const observeEvery = 5 * time.Second
 
 // Cluster reads etcd.
@@ -59,54 +61,19 @@ type Observer struct {
 	Client, Peer *certs.Set
 	Dial         certs.Dial
 	Log          *slog.Logger
+	// InFile reports whether each node has its own copy of the store.
+	InFile bool
 
-	left atomic.Pointer[string]
+	last atomic.Pointer[survey]
 }
 
-// Run follows the other agents until ctx ends. It opens no connection unless this node accepts an old CA.
+// Run follows the other agents, and keeps the warnings current, until ctx ends. It opens no connection unless
+// something is left of a replacement.
 func (o *Observer) Run(ctx context.Context) {
 	for sleep.For(ctx, observeEvery) {
 		o.Follow(ctx)
-		change := o.Issuer.Change()
-		if !change.AcceptsOld {
-			o.left.Store(nil)
-			continue
-		}
-		limited, cancel := context.WithTimeout(ctx, 2*observeEvery)
-		if ca, _, err := o.observe(limited, change); err == nil {
-			left := whatIsLeft(ca)
-			o.left.Store(&left)
-		} else {
-			o.left.Store(nil) // the warning then names the command that shows the error
-		}
-		cancel()
+		o.Survey(ctx)
 	}
-}
-
-// Warning describes what is left to do while this node accepts an old CA. Otherwise it is empty.
-func (o *Observer) Warning() string {
-	change := o.Issuer.Change()
-	if !change.AcceptsOld {
-		return ""
-	}
-	next := "to see what is left, run: quorumd ca status"
-	if left := o.left.Load(); left != nil {
-		next = *left
-	}
-	return "this node still accepts the old CA, which expires on " + change.Old[0].NotAfter.UTC().Format(time.DateTime) + "; " + next
-}
-
-func whatIsLeft(ca control.CA) string {
-	if behind := ca.Behind(control.CAAcceptsOld); len(behind) > 0 {
-		return behind[0].String() + "; for all members, run: quorumd ca status"
-	}
-	const shown = 10
-	if n := len(ca.Applications); n > shown {
-		return fmt.Sprintf("%d applications still have a certificate of it; for their names, run: quorumd ca status", n)
-	} else if n > 0 {
-		return "these applications still have a certificate of it: " + strings.Join(ca.Applications, ", ") + "; issue new ones, and then run: quorumd ca finish"
-	}
-	return "when all applications use their new certificates, run: quorumd ca finish"
 }
 
 // Follow ends the old CA on this node if another agent has ended it. It must also run before etcd starts,
@@ -116,18 +83,18 @@ func (o *Observer) Follow(ctx context.Context) {
 	if !change.AcceptsOld {
 		return
 	}
-	name, found := o.findEnded(ctx, change)
-	if !found {
-		return
-	}
-	if err := o.end(change, "the agent of "+name+" has ended it"); err != nil {
-		o.Log.Warn("cannot end the old CA", "error", err)
+	for _, e := range o.findEnded(ctx, change) {
+		if err := o.end(change, e.Names, "the agent of "+e.name+" has ended it"); err != nil {
+			o.Log.Warn("cannot end the old CA", "error", err)
+		}
 	}
 }
 
-func (o *Observer) end(change issuer.Change, cause string) error {
-	err := o.Issuer.EndOldCA(change.ID())
-	if err == nil {
+// end ends each replaced CA that is not needed.
+func (o *Observer) end(change issuer.Change, needed func(*x509.Certificate) bool, cause string) error {
+	before := len(o.Issuer.Change().Kept)
+	err := o.Issuer.KeepOldCAs(change.ID(), needed)
+	if len(o.Issuer.Change().Kept) < before {
 		o.Log.Info("ended the old CA", "cause", cause)
 	}
 	return err
@@ -151,16 +118,14 @@ func (o *Observer) Observe(ctx context.Context) (control.CA, error) {
 
 // observe also returns the applications that have a certificate of the new CA.
 func (o *Observer) observe(ctx context.Context, change issuer.Change) (ca control.CA, moved []string, err error) {
-	ca = control.CA{ID: change.ID(), AcceptsOld: change.AcceptsOld}
+	ca = control.CA{ID: change.ID(), Created: change.Created(), OldExpires: change.OldExpires(time.Now()), AcceptsOld: change.AcceptsOld}
 	if change.CA != nil {
 		ca.Expires = change.CA.NotAfter
 	}
 	if !change.IsReplacement {
 		return ca, nil, nil
 	}
-	if len(change.Old) > 0 {
-		ca.OldExpires = change.Old[0].NotAfter
-	}
+	began := survey{id: ca.ID, members: o.memberIDs()}
 	list, err := o.Cluster.Members(ctx)
 	if err != nil {
 		return ca, nil, err
@@ -177,6 +142,9 @@ func (o *Observer) observe(ctx context.Context, change issuer.Change) (ca contro
 		case change.AcceptsOld:
 			ca.Applications = append(ca.Applications, c.Name)
 		}
+	}
+	if err == nil {
+		o.note(began, ca)
 	}
 	return ca, moved, err
 }
@@ -198,7 +166,7 @@ func (o *Observer) End(ctx context.Context, r control.EndOldCA) (control.CA, err
 		return ca, nil
 	}
 	if change.AcceptsOld {
-		if err := o.end(change, "an operator has requested it"); err != nil {
+		if err := o.end(change, func(*x509.Certificate) bool { return false }, "an operator has requested it"); err != nil {
 			return ca, err
 		}
 	}
@@ -237,5 +205,5 @@ func whyNotEnd(ca control.CA, moved, revoke []string) string {
 		flags = append(flags, "--revoke", name)
 	}
 	return "these applications still have a certificate of the old CA: " + strings.Join(left, ", ") +
-		"\nIssue a new one for each with 'quorumd certificate NAME'. If they are meant to lose their access, run: " + shell.Command("quorumd ca finish", flags...)
+		"\nIssue a new one for each with 'quorumd certificate NAME', and restart it. If they are meant to lose their access, run: " + shell.Command("quorumd ca finish", flags...)
 }

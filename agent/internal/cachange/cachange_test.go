@@ -58,6 +58,9 @@ func (c *cluster) serve(cfg *tls.Config) net.Listener {
 func (c *cluster) startEtcd(m *member) {
 	current := m.Peer.Server().GetConfigForClient
 	loaded := must(current(nil)).ClientCAs
+	if m.etcd != nil {
+		m.etcd.Close()
+	}
 	m.etcd = c.serve(&tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		cfg := must(current(hello))
 		cfg.ClientCAs = loaded

@@ -28,12 +28,21 @@ type port struct {
 
 // stage connects to the port. With an error, the stage is unknown.
 func (o *Observer) stage(ctx context.Context, change issuer.Change, p port) (control.CAStage, error) {
+	h, err := o.handshake(ctx, p)
+	if err != nil {
+		return control.CAUnknown, err
+	}
+	return stageOf(h, change, p)
+}
+
+func (o *Observer) handshake(ctx context.Context, p port) (certs.Handshake, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeWithin)
 	defer cancel()
-	h, err := p.set.Handshake(ctx, o.Dial, p.url)
+	return p.set.Handshake(ctx, o.Dial, p.url)
+}
+
+func stageOf(h certs.Handshake, change issuer.Change, p port) (control.CAStage, error) {
 	switch {
-	case err != nil:
-		return control.CAUnknown, err
 	case !isServerOf(change.CA, h.Chain[0]):
 		return control.CAOldCertificate, nil
 	case h.Refused || !h.Complete:
@@ -101,27 +110,43 @@ func (o *Observer) memberStage(ctx context.Context, change issuer.Change, m mode
 	return earliest, nil
 }
 
-// findEnded returns a node whose agent accepts only the new CA.
-func (o *Observer) findEnded(ctx context.Context, change issuer.Change) (name string, found bool) {
+// ended is an agent that has ended a replaced CA which this node still accepts.
+type ended struct {
+	name string
+	certs.Handshake
+}
+
+// findEnded returns the agents that present the new CA's certificate, and accept fewer CAs than this node. It
+// stops at the first one that accepts only the new CA.
+func (o *Observer) findEnded(ctx context.Context, change issuer.Change) (all []ended) {
 	nodes := o.Nodes()
-	ended := make(chan string, len(nodes))
+	found := make(chan ended, len(nodes))
 	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range nodes {
 		if n.AgentURL == "" {
 			continue
 		}
 		wg.Go(func() {
-			// An agent that does not respond proves nothing, so its error does not matter.
-			if stage, _ := o.stage(ctx, change, port{o.Peer, n.AgentURL, control.CAAcceptsOld}); stage == control.CADone {
-				ended <- n.Name
+			p := port{o.Peer, n.AgentURL, control.CAAcceptsOld}
+			h, err := o.handshake(ctx, p)
+			if err != nil {
+				return // an agent that does not respond proves nothing
+			}
+			stage, _ := stageOf(h, change, p)
+			if lacksOldest := !h.Names(change.Kept[len(change.Kept)-1]); stage == control.CAAcceptsOld && lacksOldest {
+				found <- ended{n.Name, h}
+			} else if stage == control.CADone {
+				found <- ended{n.Name, certs.Handshake{}} // an old CA can have the subject of the new one
 				cancel()
 			}
 		})
 	}
 	wg.Wait()
-	cancel()
-	close(ended)
-	name, found = <-ended
-	return name, found
+	close(found)
+	for e := range found {
+		all = append(all, e)
+	}
+	return all
 }

@@ -49,6 +49,7 @@ func (c *Cloud) launchImage(g *group) string {
 
 // ssmInput contains the fields of all supported requests to SSM, which are JSON.
 type ssmInput struct {
+	Tier                      string
 	Name, Value, Type         string
 	DataType                  string
 	KeyID                     *string `json:"KeyId"`
@@ -143,7 +144,9 @@ func (c *Cloud) putParameter(in ssmInput) (any, error) {
 		return nil, errSSM
 	case exists && !in.Overwrite:
 		return nil, &Error{http.StatusBadRequest, "ParameterAlreadyExists", "The parameter already exists. To overwrite this value, set the overwrite option in the request to true."}
-	case len(in.Value) > 4096:
+	case len(in.Value) > 8192:
+		return nil, &Error{http.StatusBadRequest, "ValidationException", "Advanced tier parameters support a maximum parameter value of 8192 characters."}
+	case len(in.Value) > 4096 && in.Tier != "Intelligent-Tiering" && in.Tier != "Advanced":
 		return nil, &Error{http.StatusBadRequest, "ValidationException", "Standard tier parameters support a maximum parameter value of 4096 characters."}
 	}
 	if known {

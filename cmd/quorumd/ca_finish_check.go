@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/sleep"
+)
+
+// checkFinish returns an error if quorumd ca finish could not reach its end. Otherwise it returns the state, and
+// the other changes that its restarts would apply. It waits a little for agents that have just started.
+func (a *app) checkFinish(ctx context.Context, agent *control.Client, revoke []string) (ca control.CA, others []string, err error) {
+	for until := time.Now().Add(agentsWithin); ; {
+		if ca, err = agent.EndOldCA(ctx, control.EndOldCA{Revoke: revoke, Check: true}); err != nil || ca.Code != "" {
+			return ca, nil, err
+		}
+		own, err := agent.Status(ctx)
+		if errors.Is(err, peer.ErrUnreachable) {
+			return ca, nil, err
+		}
+		if err == nil {
+			others, err = a.checkRestarts(ctx, own, ca.AcceptsOld)
+		}
+		if err == nil {
+			return ca, others, nil
+		}
+		if time.Now().After(until) || !sleep.For(ctx, time.Second) {
+			return ca, nil, control.Refusal{Text: "nothing was changed, and the old CA still has access, because not each etcd can restart: " + err.Error()}
+		}
+	}
+}
+
+// checkRestarts asks the agent of each member whether it can restart etcd. It returns their pending changes
+// except the CA. Unless the restarts are still to begin, one of them can be under way, so the cluster's state
+// and the lock do not count.
+func (a *app) checkRestarts(ctx context.Context, own peer.Status, toBegin bool) (others []string, err error) {
+	if own.Members.Voters() == 0 {
+		return nil, errors.New("this node knows no members; to see why, run: quorumd status")
+	}
+	var pending pendingChanges
+	for _, m := range own.Members.List {
+		if m.Learner {
+			return nil, errors.New("a member is joining; run the command again when it votes")
+		}
+		s, err := a.statusOf(ctx, own, m.Instance)
+		switch c := s.Etcd.Change; {
+		case err != nil:
+			return nil, fmt.Errorf("the agent of member %s (%s) does not respond: %w", m.ID, m.Instance, err)
+		case c == nil:
+			return nil, fmt.Errorf("the agent of %s cannot read etcd's unit, has etcd.unit: none, or is of a release without quorumd restart", m.Instance)
+		case c.Refusal != "":
+			return nil, errors.New(m.Instance + ": " + model.Naming(model.InstanceID(m.Instance), c.Refusal))
+		default:
+			pending.add(m.Instance, slices.DeleteFunc(c.Pending, func(name string) bool { return name == model.PendingCA }))
+		}
+	}
+	if toBegin {
+		err = whyRestartsWait(own)
+	}
+	return pending.lines(), err
+}
+
+// whyRestartsWait returns what keeps all members from a restart, or nil.
+func whyRestartsWait(s peer.Status) error {
+	reason := model.Reason(s.Cluster.Reason)
+	if dataIsWrong := reason == model.DataDiffers || reason == model.CorruptAlarm; s.Cluster.State != string(model.ClusterOK) || dataIsWrong {
+		return errors.New(s.Cluster.Text + "; for the next step, run: quorumd status")
+	}
+	if s.Lock == nil || len(s.Lock.Holders) == 0 {
+		return nil
+	}
+	var holders []string
+	for _, h := range s.Lock.Holders {
+		holders = append(holders, h.Instance+" ("+h.Reason+")")
+	}
+	return fmt.Errorf("the lock is held by %s; run the command again when 'quorumd lock status' shows it as free", strings.Join(holders, ", "))
+}

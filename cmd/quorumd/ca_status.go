@@ -1,0 +1,88 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/control"
+)
+
+func (a *app) caStatusCommand() *cobra.Command {
+	var socket string
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show which members and applications still use the old CA",
+		Long: `Show how far the replacement of the CA is. Run the command on a member. Its agent opens new
+connections to all members, and sees there which certificates they present, and which CAs they accept.`,
+		Example: "  quorumd ca status",
+		Args:    cobra.NoArgs,
+	}
+	socketFlag(cmd, &socket)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		path := a.controlPath(socket)
+		ca, err := control.NewClient(path).CA(cmd.Context())
+		if err != nil {
+			return explainUnreachable(path, err)
+		}
+		return a.printCA(ca)
+	}
+	return cmd
+}
+
+func (a *app) printCA(ca control.CA) error {
+	out := a.ui.out
+	if !ca.Expires.IsZero() {
+		fmt.Fprintf(out, "The CA expires on %s.\n", ca.Expires.UTC().Format(expiryFormat))
+	}
+	if ca.ID == "" {
+		_, err := fmt.Fprintln(out, "This node knows of no replacement.")
+		return err
+	}
+	fmt.Fprintf(out, "This node issues its certificates from %s.\n", describeCA(ca))
+	var rows [][]string
+	for _, m := range ca.Members {
+		rows = append(rows, []string{m.Name, m.State()})
+	}
+	fmt.Fprintln(out)
+	if err := table(out, []string{"MEMBER", "STATE"}, rows); err != nil {
+		return err
+	}
+	fmt.Fprintln(out)
+	if len(ca.Applications) > 0 {
+		fmt.Fprintf(out, "These applications still have a certificate of the old CA: %s\n", clean(strings.Join(ca.Applications, ", ")))
+	}
+	_, err := fmt.Fprintln(out, nextCAStep(ca))
+	return err
+}
+
+// describeCA names a CA as quorumd ca replace does, so that an operator notices a node that lacks the newest one.
+func describeCA(ca control.CA) string {
+	if ca.Created.IsZero() { // the agent is of an earlier release
+		return "the CA " + ca.ID
+	}
+	age := max(0, time.Since(ca.Created))
+	ago := fmt.Sprintf("%d days", age/(24*time.Hour))
+	if age < 48*time.Hour {
+		ago = age.Round(time.Second).String()
+	}
+	return fmt.Sprintf("the CA %s, which was created on %s, %s ago", ca.ID, ca.Created.UTC().Format(expiryFormat), ago)
+}
+
+func nextCAStep(ca control.CA) string {
+	switch {
+	case !ca.Reached(control.CAAcceptsOld):
+		return "Next, each member must run, and have the new CA and an agent of this release."
+	case len(ca.Applications) > 0:
+		return "Next, give each of them a new certificate, restart it, and run: quorumd ca finish"
+	case ca.AcceptsOld:
+		return "Next, restart each application that has not read its new certificate yet, and run: quorumd ca finish"
+	case ca.Code == "":
+		return "Next, run: quorumd ca finish"
+	case ca.OldExpires.IsZero():
+		return "The last replacement is complete."
+	}
+	return "Next, run this on your own computer, with the flags of 'quorumd ca replace'. Outside AWS, then update each machine: quorumd ca forget " + ca.Code
+}
