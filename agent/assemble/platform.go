@@ -134,17 +134,18 @@ func (n *node) clientConfig(rec model.Record, observe func(service, operation, r
 
 // PlanRestore calls [restore.Plan] for this instance.
 func PlanRestore(ctx context.Context, cfg config.Config, o restore.Options) (*restore.Restore, error) {
-	return restore.Plan(ctx, cfg, openForRestore(cfg), o)
+	return restore.Plan(ctx, cfg, openForRestore(cfg, !o.DryRun), o)
 }
 
 // PlanRejoin calls [restore.PlanRejoin] for this instance.
 func PlanRejoin(ctx context.Context, cfg config.Config) (*restore.Restore, error) {
-	return restore.PlanRejoin(ctx, cfg, openForRestore(cfg))
+	return restore.PlanRejoin(ctx, cfg, openForRestore(cfg, true))
 }
 
 // openForRestore returns a [restore.OpenPlatform]. It uses the settings for S3, AWS and proxies of the
-// agent's unit.
-func openForRestore(cfg config.Config) restore.OpenPlatform {
+// agent's unit. With renew, it also replaces this node's certificates if they have expired, because the restore
+// could not see the other nodes with them.
+func openForRestore(cfg config.Config, renew bool) restore.OpenPlatform {
 	return func(ctx context.Context, conn *units.Conn, rec model.Record) (restore.Platform, error) {
 		if err := useAgentSettings(ctx, conn); err != nil {
 			return restore.Platform{}, err
@@ -155,6 +156,9 @@ func openForRestore(cfg config.Config) restore.OpenPlatform {
 		}
 		if p.metadata != nil {
 			p.metadata.Close()
+		}
+		if renew {
+			_ = renewExpired(ctx, cfg, p) // a restore can work without them, and its errors name an expired certificate
 		}
 		return restore.Platform{Node: p.node(), AWS: p.aws, Static: p.static,
 			Store: StoreOptions(cfg.Backup), ForStore: p.forStore}, nil

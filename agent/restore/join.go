@@ -9,6 +9,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd/datadir"
+	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
@@ -35,6 +36,9 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 	if err := r.checkMounted(); err != nil {
 		return err
 	}
+	if err := r.checkOwnCertificates(time.Now()); err != nil {
+		return err
+	}
 	if err := r.checkCanJoin(ctx); err != nil {
 		return err
 	}
@@ -55,6 +59,25 @@ func (r *Restore) planRejoin(ctx context.Context) error {
 		return r.checkStaticRejoin(ctx, data)
 	}
 	return r.checkReplaced(ctx, data)
+}
+
+// checkOwnCertificates returns an error if the other nodes would refuse this one. They would then seem to be down.
+func (r *Restore) checkOwnCertificates(now time.Time) error {
+	sets, err := member.NewCertSets(r.cfg.Etcd, nil)
+	if err != nil {
+		return err
+	}
+	for _, c := range sets.Certificates() {
+		if c.NotAfter.IsZero() || !now.After(c.NotAfter) {
+			continue
+		}
+		remedy := "renew it"
+		if r.cfg.Certificates.CA != "" {
+			remedy = "it could not be renewed; to see why, run 'quorumd certificate --node --lifetime 24h'"
+		}
+		return fmt.Errorf("this node cannot ask the others, because %s expired on %s: %s, and repeat this command", c.File, c.NotAfter.UTC().Format(time.DateTime), remedy)
+	}
+	return nil
 }
 
 // checkCanJoin returns an error if this node could not start a new member.

@@ -71,7 +71,7 @@ type OpenPlatform func(ctx context.Context, conn *units.Conn, rec model.Record) 
 
 // Restore is a planned restore of etcd on this node. Plan prepares a new cluster from a
 // snapshot, and Run creates it. PlanRejoin prepares this node to join a cluster that was restored
-// on another node, and Rejoin joins the cluster. Plan and PlanRejoin change nothing.
+// on another node, and Rejoin joins the cluster. Plan and PlanRejoin change neither etcd nor its data.
 type Restore struct {
 	Job      rebuild.Job
 	Contents rebuild.Contents
