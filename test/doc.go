@@ -9,6 +9,7 @@
 //	test/e2e/staticpods         a program for these hosts that stands in for the kubelet
 //	test/e2e/updateengine       a program for these hosts that imitates Flatcar's update_engine
 //	test/advicecoverage         test/e2e runs each command that quorumd status can advise
+//	test/gateway                what etcd's HTTP gateway serves without a login, with real agents
 //	test/releases               what a release has offered or stored keeps working
 //	test/robustness             etcd's robustness suite judges fleets while they change
 //	test/robustness/judge       the program that contains that suite

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"strconv"
@@ -61,8 +62,8 @@ func (n *node) issuerConfig(ctx context.Context, on platform) (issuer.Config, er
 		names = append([]string{n.cfg.Endpoint.Name}, names...)
 	}
 	ca, server, peer := c.Files()
-	cfg := issuer.Config{CAFile: ca, ServerFile: server, PeerFile: peer, Life: c.Lifetime, Address: on.id.PrivateIP.AsSlice(), Names: names, Group: group,
-		Member: n.hasMember, Log: n.log}
+	cfg := issuer.Config{CAFile: ca, ServerFile: server, PeerFile: peer, GatewayFile: c.GatewayFile(), Life: c.Lifetime,
+		Address: on.id.PrivateIP.AsSlice(), Names: names, Group: group, Member: n.hasMember, Log: n.log}
 	if aws := on.aws; aws != nil {
 		cfg.Store, cfg.ClockOffset = aws.Parameter(c.CA, c.KMSKey), aws.ClockOffset
 	} else {
@@ -136,7 +137,35 @@ func (c issuedCertificates) Certificates() []model.Certificate {
 			all[i].Rejected, all[i].OtherCA = f.Rejected+", so it was replaced, or that node has another CA than this node has in "+c.files.CA, true
 		}
 	}
-	return overdueFiles(all, c.files, problem, time.Now())
+	return overdueFiles(append(all, gatewayFile(c.files, problem)...), c.files, problem, time.Now())
+}
+
+// gatewayFile returns the state of the certificate of etcd's gateway. A member of an earlier release lacks
+// this file, and works without it. So a missing file counts only if the agent fails to issue it.
+func gatewayFile(c config.Certificates, problem string) []model.Certificate {
+	f := model.Certificate{File: c.GatewayFile()}
+	leaf, err := certs.Leaf(f.File, f.File)
+	switch missing := errors.Is(err, fs.ErrNotExist); {
+	case err == nil:
+		f.NotAfter = leaf.NotAfter
+	case !missing:
+		f.Problem = err.Error()
+	case problem == "":
+		return nil
+	}
+	return []model.Certificate{f}
+}
+
+// followGatewayFile keeps etcd's next start in line with the file of its gateway, until ctx ends.
+func followGatewayFile(ctx context.Context, i *issuer.Issuer, unit *member.Unit) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-i.Checked():
+			unit.FollowGatewayFile(ctx)
+		}
+	}
 }
 
 // overdueFiles returns the files that an operator may have to correct: the CA file, damaged or

@@ -1,6 +1,7 @@
 package assemble
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/test/kit/testca"
 )
 
 // TestOverdue checks that the status reports a certificate only if the agent cannot renew it in
@@ -40,6 +42,31 @@ func TestOverdue(t *testing.T) {
 			t.Errorf("%s: the overdue certificates in the status (-want +got):\n%s", name, d)
 		}
 	}
+}
+
+// TestGatewayFile checks that the status reports the certificate of etcd's gateway if the agent fails to issue it.
+func TestGatewayFile(t *testing.T) {
+	cfg := config.Certificates{CA: "/ca", Dir: t.TempDir(), Lifetime: 30 * 24 * time.Hour}
+	check := func(when, problem string, want ...model.Certificate) {
+		t.Helper()
+		if d := cmp.Diff(want, overdueFiles(gatewayFile(cfg, problem), cfg, problem, time.Now())); d != "" {
+			t.Errorf("%s (-want +got):\n%s", when, d)
+		}
+	}
+	check("just after an upgrade", "")
+	check("never issued", "AccessDenied", model.Certificate{File: cfg.GatewayFile(), Renewal: "AccessDenied"})
+
+	ca, err := testca.New("ca")
+	if err != nil {
+		t.Fatal(err)
+	}
+	end := time.Now().Add(time.Hour).Truncate(time.Second)
+	cert, key, err := ca.Issue(testca.Leaf{NotAfter: end})
+	if err = errors.Join(err, os.WriteFile(cfg.GatewayFile(), append(cert, key...), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	check("renewals work", "")
+	check("overdue", "AccessDenied", model.Certificate{File: cfg.GatewayFile(), NotAfter: end, Renewal: "AccessDenied"})
 }
 
 // TestEtcdGroup checks which group is allowed to read the private keys of etcd's certificates.

@@ -192,6 +192,9 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 	}
 	if p.issuer != nil {
 		n.observeCA(ctx, g, p)
+		if !n.cfg.Etcd.HasOwner() {
+			g.Go(func() error { followGatewayFile(ctx, p.issuer, p.unit); return nil })
+		}
 	}
 	crashes := 0
 	if p.unit != nil {

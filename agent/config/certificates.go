@@ -31,6 +31,15 @@ func (c Certificates) Files() (ca, server, peer string) {
 	return filepath.Join(c.Dir, "ca.pem"), filepath.Join(c.Dir, "server.pem"), filepath.Join(c.Dir, "peer.pem")
 }
 
+// GatewayFile returns the path of the certificate and the key with which etcd's HTTP gateway forwards
+// requests. It returns "" if the agents issue no certificates.
+func (c Certificates) GatewayFile() string {
+	if c.CA == "" {
+		return ""
+	}
+	return filepath.Join(c.Dir, "gateway.pem")
+}
+
 // checkCAFile checks certificates.ca on the platform static, where it is a file.
 func (l *loader) checkCAFile(c Config) {
 	const key = "certificates.ca"

@@ -169,7 +169,7 @@ var meanings = map[string]string{
 
 	"certificates.ca":       "The SSM parameter with the CA and its key, or on the platform `static` [a file](tls.md#a-ca-in-a-file). With this key, the agents [issue all certificates](tls.md#certificates-that-the-agents-issue).",
 	"certificates.kms_key":  "The ARN of the KMS key that encrypts the parameter. Default: the AWS managed key `aws/ssm`.",
-	"certificates.dir":      "Where each node keeps `ca.pem`, `server.pem` and `peer.pem`.",
+	"certificates.dir":      "Where each node keeps `ca.pem`, `server.pem`, `peer.pem` and `gateway.pem`.",
 	"certificates.lifetime": "How long a node's certificate is valid. The agent renews it after two thirds of this time.",
 	"certificates.names":    "Further DNS names and IP addresses of etcd, such as those of a load balancer. A wildcard needs quotes: `\"*.example.com\"`. `endpoint.name` is always included.",
 

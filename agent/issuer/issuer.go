@@ -23,19 +23,21 @@ import (
 	"github.com/quorumd/quorumd/agent/smallfile"
 )
 
-// Config configures an [Issuer]. Group, Hosts, Names and Log are optional. With a [File], NoCluster and
-// ClockOffset are optional, too.
+// Config configures an [Issuer]. GatewayFile, Group, Hosts, Names and Log are optional. With a [File],
+// NoCluster and ClockOffset are optional, too.
 type Config struct {
 	// CAFile contains the CAs that this node accepts. ServerFile and PeerFile each contain a
 	// certificate with its key. The certificate in ServerFile is for etcd's clients, and the one in
 	// PeerFile for other nodes.
 	CAFile, ServerFile, PeerFile string
+	// GatewayFile contains the certificate with which etcd's HTTP gateway forwards requests, and its key.
+	GatewayFile string
 	// Life is how long a certificate is valid.
 	Life time.Duration
 	// Address is this node's private address.
 	Address net.IP
-	// Hosts are the DNS names and IP addresses of this node in a list of nodes. Both certificates are
-	// valid for them.
+	// Hosts are the DNS names and IP addresses of this node in a list of nodes. The certificates in
+	// ServerFile and PeerFile are valid for them.
 	Hosts []string
 	// Names are further DNS names and IP addresses under which clients connect to etcd.
 	Names []string
@@ -76,6 +78,7 @@ type Issuer struct {
 	change   atomic.Pointer[Change]
 	failures int                    // number of failed renewals in a row
 	problem  atomic.Pointer[string] // why the last renewals have failed, or nil
+	checked  chan struct{}
 }
 
 // New returns an Issuer. It does nothing before [Issuer.Renew] or [Issuer.Run].
@@ -86,7 +89,7 @@ func New(cfg Config) *Issuer {
 	if cfg.ClockOffset == nil {
 		cfg.ClockOffset = func() time.Duration { return 0 }
 	}
-	return &Issuer{cfg: cfg}
+	return &Issuer{cfg: cfg, checked: make(chan struct{}, 1)}
 }
 
 const (
@@ -106,12 +109,19 @@ func (i *Issuer) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		i.recordResult(i.Renew(ctx, time.Now()))
 		select {
+		case i.checked <- struct{}{}:
+		default: // the receiver has not seen the last one yet
+		}
+		select {
 		case <-ctx.Done():
 		case <-tick.C:
 		}
 	}
 	return nil
 }
+
+// Checked signals to one receiver that [Issuer.Run] has checked the files, and has possibly written some.
+func (i *Issuer) Checked() <-chan struct{} { return i.checked }
 
 // recordResult counts failures in a row, and logs a warning after the third one. At the first
 // failure, a third of the certificate's life is left, so there is enough time for further attempts.
@@ -156,7 +166,13 @@ func (i *Issuer) targets() []target {
 	// The peer certificate contains no names that other machines share. etcd looks up each name, and
 	// accepts the certificate from each address that it finds.
 	peer.add(own...)
-	return []target{{c.ServerFile, server}, {c.PeerFile, peer}}
+	all := []target{{c.ServerFile, server}, {c.PeerFile, peer}}
+	if c.GatewayFile != "" {
+		// This certificate has no common name, because etcd takes that name for the user of each request that
+		// the gateway forwards without a login. It is the last one, because a member works without it.
+		all = append(all, target{c.GatewayFile, leaf{units: []string{"quorumd-gateway"}, life: c.Life, clientOnly: true}})
+	}
+	return all
 }
 
 // Renew issues the certificates that must be replaced, for example because they expire soon. It

@@ -67,6 +67,10 @@ type Unit struct {
 	listed    bool // the node is an entry of a list
 	routes    Routes
 	addresses systemAddresses
+	// gatewayFile is the issued certificate of etcd's gateway, or "".
+	gatewayFile string
+
+	settings writtenSettings
 }
 
 // Watch reports the unit's state and every change until ctx ends.

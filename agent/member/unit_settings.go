@@ -7,25 +7,44 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/units"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
-// settingsDropIn has etcd's own settings from quorumd.yaml, such as the quota. It is separate from
-// permanentDropIn, because the agent must write it while etcd runs, when it has no list of members.
-// Its number is low, so that the drop-ins of operators override it.
+// settingsDropIn has etcd's own settings from quorumd.yaml, such as the quota, and the certificate of
+// its gateway. It is separate from permanentDropIn, because the agent must write it while etcd runs, when
+// it has no list of members. Its number is low, so that the drop-ins of operators override it.
 const settingsDropIn = "15-quorumd-settings.conf"
+
+// writtenSettings describes the last call of [Unit.UpdateSettings].
+type writtenSettings struct {
+	sync.Mutex // held while settingsDropIn is written
+	// hadGateway reports whether the gateway's file was usable then.
+	hadGateway bool
+	err        error
+}
 
 // UpdateSettings writes etcd's own settings for the next start of etcd. It never restarts etcd. A
 // failure is only logged, because a member with old settings is better than a stopped one.
 func (u *Unit) UpdateSettings(ctx context.Context) {
+	u.settings.Lock()
+	defer u.settings.Unlock()
+	u.updateSettings(ctx)
+}
+
+func (u *Unit) updateSettings(ctx context.Context) {
+	u.settings.hadGateway = u.hasGatewayFile()
 	changed, err := u.writeSettings(ctx)
-	if err == nil && changed {
+	last := u.settings.err
+	if err == nil && (changed || last != nil) { // the reload can be what has failed
 		err = u.Conn.Reload(ctx)
 	}
+	u.settings.err = err
 	switch {
+	case err != nil && last != nil && err.Error() == last.Error():
 	case err != nil:
 		u.Log.Warn("cannot write etcd's settings", "error", err)
 	case changed:
@@ -76,16 +95,18 @@ func (u *Unit) isManaged() (bool, error) {
 // refuse to start. [adoptedUnit] has the advice for such a member.
 func (u *Unit) planSettings(ctx context.Context) (settingsPlan, error) {
 	plan := settingsPlan{variables: map[string]string{}, ignored: map[string]string{}}
-	if len(u.Config.Settings(model.Version{})) == 0 {
+	if len(u.Config.Settings(model.Version{})) == 0 && u.gatewayFile == "" {
 		return plan, nil
 	}
 	if managed, err := u.isManaged(); !managed {
 		return plan, err
 	}
-	sets, err := u.ownOptions(ctx)
+	own, err := u.ownOptions(ctx)
 	if err != nil {
 		return plan, err
 	}
+	sets := func(option string) bool { return optionValue(own, option).IsSet() }
+	maps.Copy(plan.variables, u.gatewayVariables(own))
 	for _, s := range u.Config.Settings(u.etcdVersion(ctx)) {
 		if i := slices.IndexFunc(s.Options, sets); i >= 0 {
 			plan.ignored[s.Key] = u.Config.Unit + " itself sets etcd's option " + s.Options[i] + "; remove it from the unit, and restart the agent"
@@ -106,15 +127,14 @@ func (u *Unit) etcdVersion(ctx context.Context) (v model.Version) {
 	return v
 }
 
-// ownOptions returns a function that reports whether etcd's unit sets an option without
-// settingsDropIn: as a flag or as a variable, and under its old or its new name.
-func (u *Unit) ownOptions(ctx context.Context) (func(option string) bool, error) {
+// ownOptions returns how etcd's unit starts etcd without settingsDropIn.
+func (u *Unit) ownOptions(ctx context.Context) (*launch.Etcd, error) {
 	unit, err := u.without(ctx, u.dropIn(settingsDropIn, false))
 	if err != nil {
 		return nil, err
 	}
 	etcd := launch.Read(unit)
-	return func(option string) bool { return optionValue(etcd, option).IsSet() }, etcd.Fault
+	return etcd, etcd.Fault
 }
 
 // optionValue returns the value of an option of etcd, under its new or its old name.

@@ -39,7 +39,7 @@ func NewUnit(ctx context.Context, conn *units.Conn, cfg config.Config, node stat
 		node: node, listed: cfg.Platform.Static(), addresses: systemAddresses{net.DefaultResolver.LookupNetIP, static.IsLocal}}
 	u.crashes.Crashes = u.Store.LoadCrashes()
 	if cfg.Certificates.CA != "" {
-		u.PeerName = issuer.PeerName
+		u.PeerName, u.gatewayFile = issuer.PeerName, cfg.Certificates.GatewayFile()
 	}
 	ctx, cancel := context.WithTimeout(ctx, SystemdTimeout+lookupTimeout)
 	defer cancel()

@@ -184,6 +184,9 @@ type Certificate struct {
 	OldCA  string
 }
 
+// NotIssued reports whether the agent has failed to create a file that etcd does not use yet.
+func (c Certificate) NotIssued() bool { return c.Renewal != "" && c.NotAfter.IsZero() }
+
 // Data is the state of etcd's data directory.
 type Data struct {
 	// Dir is the data directory that etcd uses. If etcd.data_dir names another directory, Configured

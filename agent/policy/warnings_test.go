@@ -43,6 +43,7 @@ func TestCertificateWarnings(t *testing.T) {
 		{File: "/soon", NotAfter: now.Add(6 * 24 * time.Hour)},
 		{File: "/over", NotAfter: now.Add(-time.Hour)},
 		{File: "/stuck", NotAfter: now.Add(9 * 24 * time.Hour), Renewal: "AccessDenied"},
+		{File: "/new", Renewal: "AccessDenied"},
 		{File: "/never", Problem: "not there"},
 		{File: "/half", NotAfter: now.Add(-time.Hour), Problem: "no end"},
 	}, now)
@@ -57,6 +58,7 @@ func TestCertificateWarnings(t *testing.T) {
 		{Name: model.WarnCertificateExpiring, File: "/soon", Detail: "/soon expires on 2026-11-30 12:00:00; replace it, and the agent reads it again"},
 		{Name: model.WarnCertificateExpiring, File: "/over", Detail: "/over expired on 2026-11-24 11:00:00; replace it, and the agent reads it again"},
 		{Name: model.WarnCertificateRenewal, File: "/stuck", Detail: "/stuck, valid until 2026-12-03 12:00:00, cannot be renewed: AccessDenied"},
+		{Name: model.WarnCertificateRenewal, File: "/new", Detail: "/new cannot be issued: AccessDenied"},
 		{Name: model.WarnCertificateInvalid, File: "/never", Detail: "/never cannot be used: not there"},
 		{Name: model.WarnCertificateInvalid, File: "/half", Detail: "/half has changed and cannot be used (no end); the agent keeps using the old content"},
 	}

@@ -103,7 +103,7 @@ func certificateStep(why model.Reason, cause, do string) model.Fault {
 
 // isUnusable reports whether a file has expired, or has never had valid content.
 func isUnusable(p *know.Pass, c model.Certificate) bool {
-	return c.Rejected == "" && c.NotAfter.Before(p.Now)
+	return c.Rejected == "" && !c.NotIssued() && c.NotAfter.Before(p.Now)
 }
 
 func unusableFile(c model.Certificate) model.Fault {

@@ -165,6 +165,8 @@ func certificateWarnings(p *know.Pass) (out []model.Warning) {
 			warn(model.WarnCertificateInvalid, "%s cannot be used: %s", c.File, c.Problem)
 		case c.Problem != "":
 			warn(model.WarnCertificateInvalid, "%s has changed and cannot be used (%s); the agent keeps using the old content", c.File, c.Problem)
+		case c.NotIssued():
+			warn(model.WarnCertificateRenewal, "%s cannot be issued: %s", c.File, c.Renewal)
 		case c.Renewal != "":
 			warn(model.WarnCertificateRenewal, "%s, valid until %s, cannot be renewed: %s", c.File, c.NotAfter.UTC().Format(time.DateTime), c.Renewal)
 		case left < 0:
