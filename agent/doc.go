@@ -80,6 +80,7 @@
 //	agent/record                     saves this node's state in state_dir
 //	agent/certs                      reads this node's certificate files
 //	agent/issuer                     issues and renews certificates
+//	agent/internal/gateway           tries whether etcd's HTTP gateway needs a login
 //	agent/internal/cachange          observes a replacement of the CA, and ends the old one
 //
 // What the agent serves, and what operators read:

@@ -74,6 +74,9 @@ func (a *Agent) createObservers() {
 	if a.deps.KeepState != nil {
 		add(observeWith(a, model.SourceLostState, "saved state", a.deps.KeepState, &v.LostState))
 	}
+	if a.deps.Gateway != nil {
+		add(model.SourceGateway, a.observeGateway)
+	}
 	if a.deps.Certs != nil {
 		add(model.SourceCertificates, a.observeCertificates)
 	}

@@ -24,6 +24,7 @@ type Deps struct {
 	Peers         PeerReader
 	Certs         CertificateFiles      // nil if there are no certificates to check
 	Presented     PresentedCertificates // nil if this node has no etcd
+	Gateway       GatewayChecker        // nil if this node has no etcd
 	Version       VersionReader
 	Snapshot      Snapshotter
 	Backups       Backups         // nil if no backups are configured

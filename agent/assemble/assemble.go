@@ -16,6 +16,7 @@ import (
 	"github.com/quorumd/quorumd/agent"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/gateway"
 	"github.com/quorumd/quorumd/agent/internal/packets"
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
@@ -80,6 +81,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*member.U
 	unit.Machine = func() (record.MachineID, string, error) { return ThisMachine(n.cfg.Systemd) }
 	all.Certs = n.certs.CheckMember(all.Certs, n.cfg.Certificates.CA != "", unit)
 	all.Presented = &member.Presented{Sets: n.certs, Address: p.address, IsLocal: static.IsLocal}
+	all.Gateway = &gateway.Checker{Client: p.client, Own: n.certs.Client, Dial: unit.Routes().Dial, Setup: unit.GatewaySetup}
 	all.Storage = &member.Storage{Store: n.store, Dirs: unit.Dirs(), Self: unit.Self.Instance}
 	all.Comparer = p.client
 	all.Snapshot = member.SnapshotSaver{Client: p.client, Dirs: unit.Dirs(), View: n.view(self), To: etcd.Snapshots{Dir: filepath.Join(n.cfg.StateDir, "snapshots"), Keep: keepSnapshots}}

@@ -144,10 +144,10 @@ func (c issuedCertificates) Certificates() []model.Certificate {
 // this file, and works without it. So a missing file counts only if the agent fails to issue it.
 func gatewayFile(c config.Certificates, problem string) []model.Certificate {
 	f := model.Certificate{File: c.GatewayFile()}
-	leaf, err := certs.Leaf(f.File, f.File)
+	pair, err := certs.ReadPair(f.File, f.File)
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case err == nil:
-		f.NotAfter = leaf.NotAfter
+		f.NotAfter = pair.Leaf.NotAfter
 	case !missing:
 		f.Problem = err.Error()
 	case problem == "":

@@ -163,6 +163,18 @@ func (c *Client) tokenFromOthers(ctx context.Context, learnerURL string) (string
 	return "", joinErrors(errs)
 }
 
+// LoggedIn reports whether the client has a token, which it gets only while authentication is on.
+func (c *Client) LoggedIn() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, e := range c.pool {
+		if e.login != nil && e.login.current() != "" {
+			return true
+		}
+	}
+	return false
+}
+
 func (l *login) current() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

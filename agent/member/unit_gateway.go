@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/internal/gateway"
 	"github.com/quorumd/quorumd/units/launch"
 )
 
@@ -12,12 +13,6 @@ import (
 //
 // The variables are in settingsDropIn, because an earlier release writes that file again without them. So
 // etcd's next start stops using a certificate that such an agent does not renew.
-
-// etcd's options for the certificate of its gateway.
-const (
-	gatewayCertOption = "client-cert-file"
-	gatewayKeyOption  = "client-key-file"
-)
 
 // FollowGatewayFile updates etcd's settings if the gateway's file has become usable or unusable since the
 // last update, or if that update has failed. It never restarts etcd.
@@ -36,30 +31,30 @@ func (u *Unit) hasGatewayFile() bool {
 	if u.gatewayFile == "" {
 		return false
 	}
-	_, err := certs.Leaf(u.gatewayFile, u.gatewayFile)
+	_, err := certs.ReadPair(u.gatewayFile, u.gatewayFile)
 	return err == nil
 }
 
 // gatewayVariables returns the variables with the issued file, or none if the operator has chosen another one.
 // The parameter own is the unit without settingsDropIn.
 func (u *Unit) gatewayVariables(own *launch.Etcd) map[string]string {
-	for _, option := range []string{gatewayCertOption, gatewayKeyOption} {
+	for _, option := range []string{gateway.CertOption, gateway.KeyOption} {
 		if own.Option(option).IsSet() || u.Config.Environment[launch.VariableOf(option)] != "" {
 			return nil
 		}
 	}
-	if !u.canUseGatewayFile(own) {
+	if !u.hasGatewayFile() || !u.usesIssuedFiles(own) {
 		return nil
 	}
 	return gatewaySetting(u.gatewayFile, u.gatewayFile)
 }
 
-// canUseGatewayFile reports whether etcd can read the issued file, and accepts its CA. That is only
-// certain if etcd uses the other issued files, because a member can keep the TLS settings of its unit.
-func (u *Unit) canUseGatewayFile(etcd *launch.Etcd) bool {
-	return u.hasGatewayFile() && etcd.Option("cert-file").Text == u.Config.CertFile && etcd.Option("trusted-ca-file").Text == u.Config.CAFile
+// usesIssuedFiles reports whether etcd uses the other issued files, because a member can keep the TLS settings
+// of its unit. Only then is it certain that etcd can read the gateway's file, and accepts its CA.
+func (u *Unit) usesIssuedFiles(etcd *launch.Etcd) bool {
+	return u.gatewayFile != "" && etcd.Option("cert-file").Text == u.Config.CertFile && etcd.Option("trusted-ca-file").Text == u.Config.CAFile
 }
 
 func gatewaySetting(cert, key string) map[string]string {
-	return map[string]string{launch.VariableOf(gatewayCertOption): cert, launch.VariableOf(gatewayKeyOption): key}
+	return map[string]string{launch.VariableOf(gateway.CertOption): cert, launch.VariableOf(gateway.KeyOption): key}
 }

@@ -3,6 +3,7 @@ package member
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/testca"
@@ -66,5 +67,26 @@ func TestGatewayKeepsOperatorsChoice(t *testing.T) {
 		must(t, h.write(permanentDropIn, false, certificateVars(h.Config)))
 		must(t, h.Conn.Reload(t.Context()))
 		h.wantGateway("with "+flag, want)
+	}
+}
+
+// TestGatewaySetup checks the steps for members that the agent has not configured.
+func TestGatewaySetup(t *testing.T) {
+	dir := t.TempDir()
+	named, nameless, configFile := filepath.Join(dir, "named.pem"), filepath.Join(dir, "nameless.pem"), filepath.Join(dir, "etcd.yaml")
+	writePair(t, named, "etcd")
+	writePair(t, nameless, "")
+	must(t, os.WriteFile(configFile, []byte("name: a\n"), 0o600))
+	for flags, want := range map[string]string{
+		"":                            "run systemctl edit etcd-member.service, and add the line Environment=ETCD_CLIENT_CERT_FILE=CERT ETCD_CLIENT_KEY_FILE=KEY",
+		"--config-file=" + configFile: `"client-key-file: KEY" below client-transport-security in ` + configFile,
+		"--client-cert-file=" + named + " --client-key-file=" + named:       "replace " + named,
+		"--client-cert-file=" + nameless + " --client-key-file=" + nameless: "",
+		"--enable-grpc-gateway=false":                                       "",
+	} {
+		h := newUnitHost(t, fakesystemd.Unit{ExecStart: strings.Fields("/usr/bin/etcd " + flags)})
+		if _, got := h.GatewaySetup(t.Context()); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("with the flags %q: got the steps %q, want %q", flags, got, want)
+		}
 	}
 }

@@ -152,11 +152,12 @@ const (
 	SourceLostState // for warnings only
 	SourceVitals
 	SourceChange
+	SourceGateway // for warnings only
 	// NumSources is the number of sources.
 	NumSources
 )
 
-var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links", "lost-state", "change", "vitals"}
+var sourceNames = [NumSources]string{"group", "unit", "data", "members", "health", "lock", "target", "spot", "instances", "peers", "wants", "login", "down", "versions", "pulse", "certificates", "member-tags", "backup-store", "region", "rebooters", "links", "lost-state", "change", "vitals", "gateway"}
 
 // String returns the source's name.
 func (s Source) String() string { return sourceNames[s] }

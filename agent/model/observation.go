@@ -49,6 +49,8 @@ func (v *View) Observed(s Source) Observation {
 		return &v.LocalEtcd
 	case SourceCertificates:
 		return &v.Certificates
+	case SourceGateway:
+		return &v.Gateway
 	case SourceRebooters:
 		return &v.Rebooters
 	case SourceLostState:

@@ -87,6 +87,8 @@ type View struct {
 	LostState Fact[string]
 	// Certificates are this node's certificate files and those that its etcd presents, for warnings only.
 	Certificates Fact[[]Certificate]
+	// Gateway is the last try of etcd's HTTP gateway on this node, for warnings only.
+	Gateway Fact[Gateway]
 
 	// Record is the state that this node has saved to disk.
 	Record Record

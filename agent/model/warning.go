@@ -48,6 +48,7 @@ const (
 	WarnOldCAAccepted       = "OldCAAccepted"
 	WarnClientCertificate   = "ClientCertificateExpiring"
 	WarnCertificateRenewal  = "CertificateRenewal"
+	WarnGatewayOpen         = "GatewayOpen"
 	WarnRebootDidNotHelp    = "RebootDidNotHelp"
 	WarnScheduledEvent      = "ScheduledEvent"
 	WarnBackupFailing       = "BackupFailing"

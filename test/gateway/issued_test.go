@@ -15,6 +15,7 @@ import (
 // TestNewCluster checks the gateway of a new cluster, also after the uninstall of the agent.
 func TestNewCluster(t *testing.T) {
 	n := newNode(t, time.Hour)
+	n.enableAuth()
 	g := n.application()
 	n.wantClosed(g)
 
@@ -36,6 +37,7 @@ func TestNewCluster(t *testing.T) {
 // TestExistingCluster upgrades the agent of a member, and reboots its machine, while the CA cannot be read.
 func TestExistingCluster(t *testing.T) {
 	n := newNode(t, 2*time.Minute) // the agent checks its files every ten seconds
+	n.enableAuth()
 	g := n.application()
 	n.asEarlierRelease()
 	fault, err := n.fleet.Cloud.AddFault(fakeaws.Fault{Kind: fakeaws.AccessDenied, Service: "ssm"})
@@ -45,14 +47,18 @@ func TestExistingCluster(t *testing.T) {
 		n.settle()
 	}
 	n.wantOpen(g)
+	n.awaitWarning("may serve requests without a login", "must issue "+n.file("gateway.pem"))
 	pid := n.Machine().UnitPID(processhosts.EtcdUnit)
 
 	n.fleet.Cloud.RemoveFault(fault)
 	n.awaitPending()
+	n.restartAgent()
+	n.awaitWarning("serves requests without a login", "; restart etcd: quorumd restart --all")
 	n.wantOpen(g)
 	if now := n.Machine().UnitPID(processhosts.EtcdUnit); now != pid {
 		t.Errorf("etcd has the process %d instead of %d, although no operator has restarted it", now, pid)
 	}
 	n.run("restart", "--all")
 	n.wantClosed(g)
+	n.awaitNoWarning()
 }

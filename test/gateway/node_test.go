@@ -13,9 +13,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/kit/result"
@@ -30,7 +32,7 @@ var (
 
 const user, password = "quorumd", "secret"
 
-// node is the only host of a cluster with authentication.
+// node is the only host of a cluster.
 type node struct {
 	*processhosts.Host
 	fleet *processhosts.Fleet
@@ -38,15 +40,17 @@ type node struct {
 	ctx   context.Context
 }
 
-// newNode forms a cluster. The agent issues certificates with the given life, or uses the operator's if it is 0.
-func newNode(t *testing.T, issued time.Duration) node {
+// newNode forms a cluster without authentication. The agent issues certificates with the given life, or uses the
+// operator's if it is 0. env has further settings of the agent.
+func newNode(t *testing.T, issued time.Duration, env ...string) node {
 	t.Parallel()
 	bin, err := processhosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
 	if err != nil {
 		result.Fatal(t, err)
 	}
-	f, err := processhosts.New(processhosts.Config{Binaries: bin, AgentRestart: 10 * time.Millisecond, AgentEnv: []string{"QUORUMD_REBOOT_ALLOW_SMALL_CLUSTERS=true"},
-		Security: processhosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: issued, User: user, Password: password}})
+	f, err := processhosts.New(processhosts.Config{Binaries: bin, AgentRestart: 10 * time.Millisecond,
+		AgentEnv: append(env, "QUORUMD_REBOOT_ALLOW_SMALL_CLUSTERS=true"),
+		Security: processhosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: issued, User: user, Password: password, OpenGateway: true}})
 	if err != nil {
 		result.Fatal(t, err)
 	}
@@ -59,8 +63,12 @@ func newNode(t *testing.T, issued time.Duration) node {
 	n.must(f.Launch(1))
 	n.settle()
 	n.Host = f.Hosts()[0]
-	n.must(f.EnableAuth(ctx))
 	return n
+}
+
+func (n node) enableAuth() {
+	n.t.Helper()
+	n.must(n.fleet.EnableAuth(n.ctx))
 }
 
 func (n node) must(err error) {
@@ -88,14 +96,19 @@ func (n node) read(path string) []byte {
 // run runs a command of quorumd on the host, and returns its output.
 func (n node) run(args ...string) []byte {
 	n.t.Helper()
+	out, err := n.try(args...)
+	n.must(err)
+	return out
+}
+
+func (n node) try(args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(n.ctx, n.Quorumd, args...)
 	cmd.Env = append(n.AgentEnv(), "PATH="+os.Getenv("PATH"))
 	out, err := cmd.Output()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		err = fmt.Errorf("quorumd %s: %w: %s%s", args, err, out, exit.Stderr)
 	}
-	n.must(err)
-	return out
+	return out, err
 }
 
 // gateway returns a client with a certificate and its key.
@@ -132,8 +145,10 @@ func (n node) stopAgent() {
 	n.must(n.Machine().StopUnit(n.ctx, processhosts.AgentUnit))
 }
 
-func (n node) startAgent() {
+// restartAgent also makes the agent try the gateway at once.
+func (n node) restartAgent() {
 	n.t.Helper()
+	n.stopAgent()
 	n.must(n.Machine().StartUnit(processhosts.AgentUnit))
 }
 
@@ -154,6 +169,29 @@ func (n node) awaitPending() {
 	n.await("the pending change", func(s peer.Status) bool {
 		return s.Etcd.Change != nil && slices.Contains(s.Etcd.Change.Pending, "ETCD_CLIENT_CERT_FILE")
 	})
+}
+
+// awaitWarning waits until the agent warns about the gateway with all these texts.
+func (n node) awaitWarning(texts ...string) {
+	n.t.Helper()
+	n.await(fmt.Sprintf("the warning with %q", texts), func(s peer.Status) bool {
+		detail := warning(s)
+		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(detail, text) })
+	})
+}
+
+func (n node) awaitNoWarning() {
+	n.t.Helper()
+	n.await("the end of the warning", func(s peer.Status) bool { return warning(s) == "" })
+}
+
+func warning(s peer.Status) string {
+	for _, w := range s.Decision.Warnings {
+		if w.Name == model.WarnGatewayOpen {
+			return w.Detail
+		}
+	}
+	return ""
 }
 
 // asEarlierRelease leaves the host as a release without the gateway's certificate does, and stops the agent.

@@ -38,6 +38,8 @@ type Security struct {
 	// User and Password are the agents' credentials. etcd checks them only after a call of
 	// [Fleet.EnableAuth].
 	User, Password string
+	// OpenGateway leaves out the certificate for etcd's HTTP gateway that an operator must add to ClientCerts and User.
+	OpenGateway bool
 }
 
 // These are files in [Host.CertDir]. A pair is a certificate and its key, for example server.pem
@@ -47,6 +49,8 @@ const (
 	ServerPair = "server" // etcd presents this certificate to clients
 	ClientPair = "client" // the agent presents this certificate to etcd
 	PeerPair   = "peer"   // members and agents present this certificate to each other
+	// GatewayPair has no common name. etcd's HTTP gateway forwards requests with it.
+	GatewayPair = "gateway"
 )
 
 // authorities contains the CAs that the hosts of a fleet trust. The first CA issues new
@@ -130,7 +134,7 @@ func (h *Host) Certify() error {
 			return err
 		}
 	}
-	return nil
+	return h.install(GatewayPair, testca.Leaf{})
 }
 
 // CertifyAs replaces one certificate and its key. If expiry is zero, the new certificate expires
@@ -182,6 +186,9 @@ func (h *Host) writeSecrets() (lines string, err error) {
 	if s.ClientCerts {
 		name("cert_file", ClientPair+".pem")
 		name("key_file", ClientPair+".key")
+	}
+	if s.ClientCerts && s.User != "" && !s.OpenGateway {
+		fmt.Fprintf(&b, "  environment: {ETCD_CLIENT_CERT_FILE: %[1]s.pem, ETCD_CLIENT_KEY_FILE: %[1]s.key}\n", filepath.Join(h.CertDir(), GatewayPair))
 	}
 	if s.Peers {
 		name("peer_ca_file", caFile)

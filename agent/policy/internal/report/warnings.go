@@ -68,6 +68,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	recoverySpaceWarning(p, warn)
 	out = append(out, certificateWarnings(p)...)
 	clientCertificateWarnings(p, warn)
+	gatewayWarning(p, warn)
 	WriteWarnings(p, warn)
 	backupWarning(p, warn)
 	logWarning(p, warn)

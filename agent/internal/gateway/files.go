@@ -1,0 +1,48 @@
+package gateway
+
+import (
+	"crypto/tls"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/smallfile"
+	"github.com/quorumd/quorumd/units/launch"
+)
+
+// etcd's options for the certificate of its gateway, and their section in etcd's configuration file.
+const (
+	CertOption = "client-cert-file"
+	KeyOption  = "client-key-file"
+	Section    = "client-transport-security"
+)
+
+// FilesOf returns the certificate that an etcd has for its gateway, and that of its server. Their paths are
+// empty if they are not set, or unknown.
+func FilesOf(etcd *launch.Etcd) (own, server certs.Files) {
+	path := func(option string) string { return etcd.Path(option).Text }
+	if file := path("config-file"); file != "" {
+		section := readSection(file)
+		path = func(option string) string { text, _ := section[option].(string); return text }
+	}
+	return certs.Files{Cert: path(CertOption), Key: path(KeyOption)}, certs.Files{Cert: path("cert-file"), Key: path("key-file")}
+}
+
+// readSection returns nil after an error, because quorumd doctor reports a file that cannot be read.
+func readSection(path string) map[string]any {
+	var config map[string]any
+	if text, err := smallfile.Read(path, launch.MaxFileSize); err != nil || yaml.Unmarshal(text, &config) != nil {
+		return nil
+	}
+	section, _ := config[Section].(map[string]any)
+	return section
+}
+
+// Nameless returns the certificate in the files if it is usable and has no common name, or else nil.
+func Nameless(f certs.Files) *tls.Certificate {
+	pair, err := certs.ReadPair(f.Cert, f.Key)
+	if err != nil || pair.Leaf.Subject.CommonName != "" {
+		return nil
+	}
+	return &pair
+}
