@@ -11,6 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumd/quorumd/agent/certs"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/issuer"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 	"github.com/quorumd/quorumd/agent/shell"
@@ -31,7 +34,8 @@ the largest groups, with the last revision before that group began.
 
 TIME and REVISION are those of the first deletion. A ~ marks a time that is only an estimate.
 KEY is the key or the prefix in the request, or has patterns for the keys of several requests.
-USER is empty without etcd's authentication.
+USER is the login, or else the name in the client's certificate. etcd's HTTP gateway can forward
+requests with the name of etcd's own certificate, so such a name is followed by "or gateway".
 
 If the command cannot read the whole period, it lists what it has found, names the missing
 parts, and exits with 6. It needs backup.log.every, and changes neither the cluster nor the store.`,
@@ -63,14 +67,14 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 		if err != nil {
 			return seen.withOtherNodes(err)
 		}
-		found, hidden := []deletionRow{}, 0
+		found, hidden, shared := []deletionRow{}, 0, gatewayNames(a.runningConfig().Etcd)
 		for _, m := range all {
 			switch {
 			case m.Keys < least:
 			case m.Lease != "" && !leases:
 				hidden++
 			default:
-				found = append(found, deletionRow{m, undeleteCommand(m, a.configPath, from, seen.Cluster)})
+				found = append(found, deletionRow{m, undeleteCommand(m, a.configPath, from, seen.Cluster), slices.Contains(shared, m.User)})
 			}
 		}
 		switch {
@@ -107,6 +111,29 @@ func hiddenNear(listed []deletionRow, all []restore.Mistake, least int64) (keys 
 type deletionRow struct {
 	restore.Mistake
 	Undo string `json:"undo"`
+	// MaybeGateway reports whether a client of etcd's HTTP gateway can have got the name in User.
+	MaybeGateway bool `json:"maybe_gateway,omitempty"`
+}
+
+// gatewayNames returns the names with which etcd's HTTP gateway forwards requests, or has done so earlier. The
+// log has no other sign of the gateway.
+func gatewayNames(e config.Etcd) []string {
+	names := []string{issuer.NodeName}
+	cert, key := e.ServerPair()
+	for cert, key := range map[string]string{cert: key, e.Environment["ETCD_CLIENT_CERT_FILE"]: e.Environment["ETCD_CLIENT_KEY_FILE"]} {
+		if pair, err := certs.ReadPair(cert, key); err == nil && pair.Leaf.Subject.CommonName != "" {
+			names = append(names, pair.Leaf.Subject.CommonName)
+		}
+	}
+	return names
+}
+
+// user returns the column USER.
+func (d deletionRow) user() string {
+	if d.MaybeGateway {
+		return d.User + " or gateway"
+	}
+	return cmp.Or(d.User, "-")
 }
 
 // undeleteCommand returns the command that undoes a mistake. config and url are the flags of this command.
@@ -140,9 +167,12 @@ func (u *ui) deletions(found []deletionRow) error {
 		if !d.NotBefore.IsZero() {
 			when = "~" + when
 		}
-		rows[i] = []string{when, strconv.FormatInt(d.Revision, 10), strconv.FormatInt(d.Keys, 10), cmp.Or(d.User, "-"), deletedKeys(d.Mistake)}
+		rows[i] = []string{when, strconv.FormatInt(d.Revision, 10), strconv.FormatInt(d.Keys, 10), d.user(), deletedKeys(d.Mistake)}
 	}
 	err := table(u.out, []string{"TIME", "REVISION", "KEYS", "USER", "KEY"}, rows)
+	if slices.ContainsFunc(found, func(d deletionRow) bool { return d.MaybeGateway }) {
+		u.say("\nA row with \"or gateway\" has the name in etcd's own certificate. It can be from etcdctl with that certificate, or from any client of etcd's HTTP gateway, such as Patroni.")
+	}
 	largest := slices.Clone(found)
 	slices.SortStableFunc(largest, func(a, b deletionRow) int { return cmp.Compare(b.Keys, a.Keys) })
 	for _, d := range largest[:min(len(largest), maxUndos)] {

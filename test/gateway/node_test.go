@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -30,6 +31,10 @@ var (
 	quorumd = flag.String("quorumd", "", "path of the agent (default: build it)")
 )
 
+var programs = sync.OnceValues(func() (processhosts.Binaries, error) {
+	return processhosts.Build(context.Background(), *etcd, *quorumd, os.Stderr)
+})
+
 const user, password = "quorumd", "secret"
 
 // node is the only host of a cluster.
@@ -44,7 +49,7 @@ type node struct {
 // operator's if it is 0. env has further settings of the agent.
 func newNode(t *testing.T, issued time.Duration, env ...string) node {
 	t.Parallel()
-	bin, err := processhosts.Build(t.Context(), *etcd, *quorumd, os.Stderr)
+	bin, err := programs()
 	if err != nil {
 		result.Fatal(t, err)
 	}
