@@ -21,7 +21,6 @@ func TestDeletions(t *testing.T) {
 	n.asEarlierRelease()
 	n.must(n.Cycle())
 	n.settle()
-	n.awaitPending()
 	n.must(fleetcheck.Until(n.ctx, 200*time.Millisecond, "a backup", func(context.Context) error {
 		_, err := n.try("backup", "now")
 		return err
@@ -41,10 +40,11 @@ func TestDeletions(t *testing.T) {
 			return nil
 		}))
 		if string(row[1]) != user {
-			t.Errorf("the deletion of %s has the user %q, want %q", key, row[1], user)
+			t.Fatalf("the deletion of %s has the user %q, want %q", key, row[1], user)
 		}
 	}
 	check("/before/key", "quorumd or gateway")
+	n.awaitPending()
 	n.run("restart", "--all")
 	check("/after/key", "-")
 }
