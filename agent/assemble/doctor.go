@@ -116,6 +116,9 @@ func (n *node) examine(ctx context.Context, id lifecycle.Identity, rec model.Rec
 			f.Refused = view.LocalHealth.Err
 		}
 		unit.ExamineSettings(ctx, n.cfg, view, &f)
+		if !f.Unhealthy {
+			f.Lacks = append(f.Lacks, lacksAuthentication(ctx, p.client, view)...)
+		}
 		if name := n.cfg.Etcd.Unit; hasUnit && doctor.NeedrestartRestarts(os.DirFS("/"), name) {
 			f.Needrestart = doctor.Needrestart{Unit: name, Line: units.NeedrestartExclusion(name), File: units.NeedrestartFile}
 		}

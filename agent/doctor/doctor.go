@@ -83,8 +83,8 @@ type Facts struct {
 	Unhealthy bool
 	// Refused is the error of a request to this node's etcd, if certificates or a password caused it.
 	Refused string
-	// Settings describe the configured settings that etcd runs without. Lacks is the result of
-	// [Checklist].
+	// Settings describe the configured settings that etcd runs without. Lacks are the results of
+	// [Checklist] and [SharedWithoutAuthentication].
 	Settings, Lacks []string
 	// JoinObstacles describe why this node could not start a new member.
 	JoinObstacles []string
