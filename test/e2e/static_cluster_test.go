@@ -1,4 +1,4 @@
-//go:build e2e && (packages || systems) && linux
+//go:build e2e && linux
 
 package e2e
 

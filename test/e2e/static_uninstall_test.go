@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/doctor"
-	"github.com/quorumd/quorumd/test/world/systemdlab"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -58,65 +57,6 @@ func TestStaticUninstall(t *testing.T) {
 	}
 	a.await(client + "put key value")
 	a.await(client + "endpoint health --cluster")
-}
-
-// startEmptyMachines boots three machines that have the binaries of quorumd and etcd in /srv.
-func startEmptyMachines(t *testing.T) *staticCluster { return startEmptyHosts(t, 3) }
-
-// startEmptyHosts calls the functions in prepare for each host before it boots.
-func startEmptyHosts(t *testing.T, count byte, prepare ...func(*systemdlab.Host) error) *staticCluster {
-	s := &staticCluster{t: t, unit: etcdUnit}
-	var cfg Config
-	cfg.setDefaults()
-	bin, err := build(t.Context(), cfg.Etcd)
-	s.must(err)
-	s.lab, err = systemdlab.New(t.Context(), systemdlab.Options{Logf: t.Logf})
-	s.must(err)
-	t.Cleanup(s.close)
-	for n := range count {
-		h, err := s.lab.AddHost(systemdlab.HostSpec{Name: fmt.Sprintf("etcd%d", n), Addr: cfg.address(11 + n)})
-		s.must(err)
-		h.Bind(bin.quorumd, "/srv/quorumd")
-		h.Bind(bin.etcd, "/srv/etcd")
-		h.Bind(bin.etcdctl, "/opt/bin/etcdctl")
-		s.must(shareBootID(h))
-		s.forbidMetadata(h)
-		for _, change := range prepare {
-			s.must(change(h))
-		}
-		s.must(h.Start(t.Context()))
-		s.all = append(s.all, &plainMachine{Host: h, t: t, env: "PATH=/usr/local/bin:$PATH"})
-	}
-	return s
-}
-
-// installByScript starts a cluster on these machines. Each setting is a further line of its quorumd.yaml.
-func (s *staticCluster) installByScript(all []*plainMachine, settings ...string) {
-	var nodes []string
-	for _, m := range all {
-		nodes = append(nodes, m.Name()+"="+m.Addr().String())
-	}
-	s.installList(all, strings.Join(nodes, ","), settings...)
-}
-
-// installList is like installByScript, with this value of --nodes.
-func (s *staticCluster) installList(all []*plainMachine, list string, settings ...string) {
-	a := all[0]
-	a.run("cd /root; /srv/quorumd init etcd --nodes " + list + " --etcd-url file:///srv/etcd --etcd-sha256 $(sha256sum </srv/etcd | cut -c-64)")
-	a.run("cd /root; echo '" + strings.Join(settings, "\n") + "' >>etcd/quorumd.yaml")
-	s.updateByScript(all, "")
-	a.await(bootstrap)
-}
-
-// updateByScript updates the directory on the first machine with these flags, and runs its script on all.
-func (s *staticCluster) updateByScript(all []*plainMachine, flags string) {
-	all[0].run("cd /root; /srv/quorumd init etcd --update " + flags)
-	script, err := all[0].ReadFile("/root/etcd/install.sh")
-	s.must(err)
-	for _, m := range all {
-		s.must(m.WriteFile("/root/install.sh", script, 0o600))
-		m.run("sh </root/install.sh")
-	}
 }
 
 // excludeFromNeedrestart checks that the script's file satisfies quorumd doctor, and that the advised
