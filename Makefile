@@ -192,11 +192,11 @@ namespace-check: build etcd
 	$(TEST) $(TAGS),faults -count=1 -timeout 20m -v -run 'TestFaults/matrix/a_namespace_of_Kubernetes' ./test/faults \
 		-quorumd $(abspath bin/quorumd) -apiserver "$$dir/kubernetes/bin/kube-apiserver"
 
-# Follows docs/kubernetes.md next to the etcd of a real kubeadm.
+# Follows docs/kubernetes.md next to the etcd of a real kubeadm, and tries the table of docs/security.md there.
 .PHONY: kubeadm-check
 kubeadm-check: etcd
 	@test/world/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
-	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 40m -v -run '^TestKubeadm$$' ./test/e2e
+	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 40m -v $(or $(only),-run '^TestKubeadm') ./test/e2e
 
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
 # action, and inject many other faults.

@@ -45,6 +45,8 @@
 //	               a missing user; a new quota; a value with which etcd does not start
 //	TestIssued     certificates that the agents issue, in the agent's sandbox and for etcd's user;
 //	               hosts with only IPv6 addresses
+//	TestAccess     each cell of the table in docs/security.md, against a cluster of quorumd init --nodes,
+//	               without and with etcd's authentication; each refusal has a control
 //	TestRestore    a cluster that has lost its quorum, and the steps of docs/backups.md to restore
 //	               a snapshot
 //	TestRestoreAfterShrink
@@ -81,7 +83,7 @@
 // TestStaticNeedrestart runs Debian's needrestart after each kind of installation. TestStaticDiskSwap
 // replaces the disk of a node whose data has gone wrong twice. TestStaticMachineTroubles, TestStaticWrongClock and
 // TestStaticNetworkTroubles check that the status names everyday troubles, and TestStaticPlannedWork that it
-// takes no planned work for one.
+// takes no planned work for one. TestKubeadmAccess (make kubeadm-check) is like TestAccess, next to kubeadm.
 //
 // When a test fails, the journals of all hosts and the group's event log are in .cache/e2e/<test>.
 package e2e
