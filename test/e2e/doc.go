@@ -55,6 +55,11 @@
 //	TestRestoreWithoutAgent
 //	               quorumd restore on machines outside AWS, with a unit like Debian's
 //
+// The tests TestCA... replace the CA of a cluster of quorumd init --nodes beside the manual's path: after a skipped
+// step, with two voters, with an application that reads its files once, back again, and with a machine that was
+// off. They judge by the certificates that connect. TestStaticCARandom (make package-check) takes the steps in
+// random orders. TestJoinWithExpiredCertificates restores a backup after the agents' certificates have expired.
+//
 // These tests run each command that quorumd status can advise, as it is printed and on the node that it
 // names. TestRefusals and TestWrongEtcd also do that. Package advicecoverage fails if a command has no test.
 //

@@ -60,18 +60,21 @@ func (o *ownMachines) replaceStolenCA(pair *atomic.Pointer[tls.Certificate]) {
 	next, err := tls.X509KeyPair(issued, issued)
 	o.must(err)
 	pair.Store(&next)
-	o.computer.refuses("cd /root; openssl verify -CAfile trusted.pem thief.pem", "unable to get local issuer")
 	o.computer.run(curlWith(a, "thief.pem", "old-ca.pem"))
 	o.t.Log(b.run("quorumd ca status"))
 	o.show(b)
 
 	b.refuses("quorumd ca finish --yes", "of the old CA: reports")
-	out := b.run(o.typed(tlsPage, "ca finish --revoke"))
+	out := b.run(o.typed(tlsPage, "ca finish --revoke") + " <<END\nyes\nEND")
 	o.t.Log(out)
 	o.said(out)
 	code := out[strings.LastIndexByte(out, ' ')+1:]
 	o.said(o.computer.run(strings.ReplaceAll(o.typed(tlsPage, "5f3a9c1e --dir"), "5f3a9c1e", code)))
 	o.computer.refuses(curlWith(a, "thief.pem", "trusted.pem"), "curl: (5")
+	a.await("quorumd ca status")
+	a.run(o.typed(tlsPage, "--write-ca trusted.pem"))
+	o.must(o.computer.WriteFile("/root/trusted.pem", []byte(a.run("cat /root/trusted.pem")+"\n"), 0o600))
+	o.computer.refuses("cd /root; openssl verify -CAfile trusted.pem thief.pem", "unable to get local issuer")
 }
 
 // curlWith returns a command that reads etcd with files of the operator's computer.
@@ -81,8 +84,7 @@ func curlWith(m *plainMachine, cert, ca string) string {
 
 func (o *ownMachines) replaceMachineAfterCA() {
 	a, b := o.all[0], o.all[1]
-	o.t.Log("a machine gets the last script, and another one is replaced")
-	o.computer.run(o.script("etcd", a))
+	o.t.Log("a machine is replaced")
 	a.run("grep -q 'BEGIN PRIVATE KEY' /etc/quorumd/ca.pem.old-* && ! grep -q REPLACED /etc/quorumd/ca.pem")
 	o.refusesScript("stolen", b, "this machine has another CA")
 	o.must(o.all[2].Retire())
