@@ -32,7 +32,7 @@ func (a *app) checkFinish(ctx context.Context, agent *control.Client, revoke []s
 			return ca, others, nil
 		}
 		if time.Now().After(until) || !sleep.For(ctx, time.Second) {
-			return ca, nil, control.Refusal{Text: "nothing was changed, and the old CA still has access, because not each etcd can restart: " + err.Error()}
+			return ca, nil, control.Refusal{Text: "nothing was changed, and the old CA still has access, because the members cannot all restart: " + err.Error()}
 		}
 	}
 }
