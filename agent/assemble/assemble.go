@@ -44,7 +44,7 @@ func (n *node) commonDeps(self model.Self, p parts) agent.Deps {
 		Notify: n.notify,
 	}
 	if c := n.cfg.Certificates; c.CA != "" {
-		all.Certs = issuedCertificates{CertSets: n.certs, files: c, issuer: p.issuer, inFile: p.static != nil, oldCA: n.oldCA}
+		all.Certs = issuedCertificates{CertSets: n.certs, files: c, issuer: p.issuer, inFile: p.static != nil, oldCA: n.oldCA, storedCA: n.storedCA}
 	}
 	if u := n.cfg.Reboot.RequiredUnits; len(u) > 0 {
 		all.InactiveUnits = func(ctx context.Context) ([]string, error) { return p.conn.Inactive(ctx, u) }

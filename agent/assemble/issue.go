@@ -116,8 +116,9 @@ type issuedCertificates struct {
 	issuer *issuer.Issuer // nil in quorumd doctor, which does not renew certificates
 	// inFile reports whether each node has its own copy of the CA.
 	inFile bool
-	// oldCA describes what is left to do while this node accepts a replaced CA, or returns "".
-	oldCA func() string
+	// oldCA describes what is left to do while a member accepts a replaced CA, and storedCA while only the
+	// store has one. Otherwise they return "".
+	oldCA, storedCA func() string
 }
 
 // Certificates returns only the files that an operator may have to correct. It omits certificates
@@ -131,7 +132,7 @@ func (c issuedCertificates) Certificates() []model.Certificate {
 	ca, _, _ := c.files.Files()
 	for i, f := range all {
 		if f.File == ca {
-			all[i].Issues, all[i].OldCA = true, c.oldCA()
+			all[i].Issues, all[i].OldCA, all[i].StoredCA = true, c.oldCA(), c.storedCA()
 		}
 		if c.inFile && certs.IsOtherCA(f.Rejected) {
 			all[i].Rejected, all[i].OtherCA = f.Rejected+", so it was replaced, or that node has another CA than this node has in "+c.files.CA, true

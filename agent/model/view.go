@@ -181,9 +181,10 @@ type Certificate struct {
 	// certificates.ca.
 	OtherCA bool
 	// Issues reports whether this is the CA file of a node whose agent issues the certificates. OldCA is
-	// set while that file still has a replaced CA, and describes what is left to do.
-	Issues bool
-	OldCA  string
+	// set while a member can accept a replaced CA, and StoredCA while only the CA's store still has one.
+	// Both describe what is left to do.
+	Issues          bool
+	OldCA, StoredCA string
 }
 
 // NotIssued reports whether the agent has failed to create a file that etcd does not use yet.

@@ -46,6 +46,7 @@ const (
 	WarnCertificateExpiring = "CertificateExpiring"
 	WarnCAExpiring          = "CAExpiring"
 	WarnOldCAAccepted       = "OldCAAccepted"
+	WarnOldCAStored         = "OldCAStored"
 	WarnClientCertificate   = "ClientCertificateExpiring"
 	WarnCertificateRenewal  = "CertificateRenewal"
 	WarnGatewayOpen         = "GatewayOpen"

@@ -20,6 +20,7 @@ func TestCAWarnings(t *testing.T) {
 		"it has expired":           {model.Certificate{Issues: true}, -day, []string{model.WarnCertificateExpiring}},
 		"the operator's own file":  {model.Certificate{}, 364 * day, nil},
 		"a replacement has begun":  {model.Certificate{Issues: true, OldCA: "billing is left"}, 3650 * day, []string{model.WarnOldCAAccepted}},
+		"the last step is left":    {model.Certificate{Issues: true, StoredCA: "run ca forget"}, 3650 * day, []string{model.WarnOldCAStored}},
 	} {
 		v := steady()
 		c.file.File, c.file.NotAfter = "ca.pem", v.Now.Add(c.left)

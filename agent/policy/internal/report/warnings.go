@@ -176,6 +176,8 @@ func certificateWarnings(p *know.Pass) (out []model.Warning) {
 			warn(model.WarnOldCAAccepted, "%s", c.OldCA)
 		case c.Issues && left < model.CAExpiresSoon:
 			warn(model.WarnCAExpiring, "%s", describeExpiry(c, "expires"))
+		case c.StoredCA != "":
+			warn(model.WarnOldCAStored, "%s", c.StoredCA)
 		case left < model.ExpiresSoon:
 			warn(model.WarnCertificateExpiring, "%s", describeExpiry(c, "expires"))
 		}
