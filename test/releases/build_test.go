@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/quorumd/quorumd/test/kit/checkout"
@@ -49,8 +50,11 @@ func candidate(t *testing.T) build {
 	if *against != "" {
 		return buildCommit(t, *against)
 	}
-	return build{must(checkout.Build(t.Context(), "./cmd/quorumd", os.Stderr))(t), must(checkout.Root())(t)}
+	return build{must(buildCheckout())(t), must(checkout.Root())(t)}
 }
+
+// buildCheckout links quorumd only once, because that takes seconds.
+var buildCheckout = sync.OnceValues(func() (string, error) { return checkout.Build(context.Background(), "./cmd/quorumd", os.Stderr) })
 
 func buildCommit(t *testing.T, name string) build {
 	t.Helper()
@@ -74,6 +78,20 @@ func output(ctx context.Context, dir string, env []string, program string, args 
 // run runs a command of quorumd that needs no agent. It ignores this machine's configuration.
 func (b build) run(t *testing.T, args ...string) (string, error) {
 	return output(t.Context(), "", []string{"QUORUMD_CONFIG=" + os.DevNull}, b.binary, args...)
+}
+
+// runProgram runs a Go program that imports the packages of this build, and returns its output.
+func (b build) runProgram(t *testing.T, program string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "main.go")
+	check(t, os.WriteFile(file, []byte(program), 0o644))
+	return must(output(t.Context(), b.source, nil, "go", "run", file))(t)
+}
+
+// hasFile reports whether the source code of this build has a file.
+func (b build) hasFile(name string) bool {
+	_, err := os.Stat(filepath.Join(b.source, name))
+	return err == nil
 }
 
 // hasKey reports whether the configuration of this build has a key under this very name.

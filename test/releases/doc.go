@@ -7,7 +7,7 @@
 //	offers.txt     commands, flags, variables, words, metrics, routes, JSON fields, units,
 //	               and the create-only properties of the templates, one in each line
 //	quorumd.yaml   a configuration with all keys
-//	stored/        a sample of each stored format, see record_test.go and samples_test.go
+//	stored/        a sample of each stored format, see record_test.go and samples*_test.go
 //
 // Never edit these files. If a test fails, add the old name to the table of its kind, or read the
 // old format again.

@@ -60,12 +60,18 @@ func recordRelease(t *testing.T) {
 		t.Run("log", func(t *testing.T) { r.addLog(t, b) })
 	}
 	var keys []storedKey
+	if b.hasFile("agent/etcd/restart.go") { // the first release with this file also has the other formats
+		r.addByTest(t, b, "records", "agent/record", saveRecords)
+		r.addByTest(t, b, "kubeadm", "cmd/quorumd/internal/kubeadm", saveKubeadm)
+		t.Run("late log", func(t *testing.T) { r.addLateLog(t, b) })
+		t.Run("changes", func(t *testing.T) { keys = changeKeys(t, b) })
+	}
 	if b.hasKey(t, "certificates.ca") {
 		t.Run("certificates", func(t *testing.T) {
 			c := launch(t, b, 1, processhosts.Config{Security: processhosts.Security{Clients: true, ClientCerts: true, Peers: true, Issued: time.Hour}})
 			r["stored/test-ca.pem"] = []byte(c.Cloud.Parameter(processhosts.CAParameter))
 			c.await(c.Hosts()[0], "certificate", "billing")
-			keys = c.keys("certificates/")
+			keys = append(keys, c.keys("certificates/")...)
 		})
 	}
 	if t.Failed() {
@@ -131,7 +137,8 @@ func (r recording) addFleet(t *testing.T, b build, keys []storedKey) {
 		c.link(b, holder)
 		keys = append(keys, c.keys("members/")...)
 	}
-	if _, err := os.Stat(filepath.Join(b.source, "agent/etcd/leader_moves.go")); err == nil {
+	if b.hasFile("agent/etcd/leader_moves.go") {
+		c.awaitFreeLock(holder) // a reboot would stop the leader, or move the leadership
 		c.countMove(b)
 		keys = append(keys, c.keys("lock/members/leader-moves")...)
 	}
@@ -176,17 +183,23 @@ const keyPrefix = "/quorumd/" + processhosts.Group + "/"
 func (c *cluster) keys(prefix string) (keys []storedKey) {
 	client := must(c.Client(c.Endpoints()...))(c.t)
 	defer client.Close()
-	c.until("a key in "+keyPrefix+prefix, func(ctx context.Context) error {
-		resp, err := client.Get(ctx, keyPrefix+prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
-		if err != nil || len(resp.Kvs) == 0 {
-			return errors.Join(errors.New("found none"), err)
-		}
-		for _, kv := range resp.Kvs {
-			keys = append(keys, storedKey{strings.TrimPrefix(string(kv.Key), keyPrefix), string(kv.Value), kv.Lease != 0})
-		}
-		return nil
+	c.until("a key in "+keyPrefix+prefix, func(ctx context.Context) (err error) {
+		keys, err = readKeys(ctx, client, prefix)
+		return err
 	})
 	return keys
+}
+
+// readKeys returns an error if no key has the prefix.
+func readKeys(ctx context.Context, client *clientv3.Client, prefix string) (keys []storedKey, err error) {
+	resp, err := client.Get(ctx, keyPrefix+prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+	if err != nil || len(resp.Kvs) == 0 {
+		return nil, errors.Join(errors.New("found none"), err)
+	}
+	for _, kv := range resp.Kvs {
+		keys = append(keys, storedKey{strings.TrimPrefix(string(kv.Key), keyPrefix), string(kv.Value), kv.Lease != 0})
+	}
+	return keys, nil
 }
 
 // linkProgram writes the key that assigns a member to its instance, with the release's own code. The
@@ -210,8 +223,7 @@ func main() {
 // link runs linkProgram for the member of a host.
 func (c *cluster) link(b build, h *processhosts.Host) {
 	program := fmt.Sprintf(linkProgram, processhosts.Group, h.ID, h.ClientURL(), must(c.Members(c.ctx))(c.t)[h.ID].ID)
-	check(c.t, os.WriteFile(filepath.Join(b.source, "link.go"), []byte(program), 0o644))
-	must(output(c.ctx, b.source, nil, "go", "run", "link.go"))(c.t)
+	b.runProgram(c.t, program)
 }
 
 // moveProgram counts a move of the leadership with the release's own code. The leader stays the same.
@@ -233,8 +245,7 @@ func main() {
 func (c *cluster) countMove(b build) {
 	h := c.Host(must(c.Leader(c.ctx))(c.t))
 	program := fmt.Sprintf(moveProgram, processhosts.Group, h.ID, h.ClientURL(), must(c.Members(c.ctx))(c.t)[h.ID].ID)
-	check(c.t, os.WriteFile(filepath.Join(b.source, "move.go"), []byte(program), 0o644))
-	must(output(c.ctx, b.source, nil, "go", "run", "move.go"))(c.t)
+	b.runProgram(c.t, program)
 }
 
 // requestDefrags requests the defragmentation of all members, and does not wait for it.
@@ -249,11 +260,16 @@ func (c *cluster) requestDefrags(h *processhosts.Host) {
 	c.awaitStatus(h, "requests to defragment", func(s peer.Status) bool { return s.Lock != nil && len(s.Lock.Defrags) > 0 })
 }
 
-// loseQuorum terminates all members but one, and waits until that member has recovered the cluster.
-func (c *cluster) loseQuorum(survivor *processhosts.Host) {
-	c.awaitStatus(survivor, "a free lock", func(s peer.Status) bool {
+// awaitFreeLock waits until the requested reboot and defragmentations have ended.
+func (c *cluster) awaitFreeLock(h *processhosts.Host) {
+	c.awaitStatus(h, "a free lock", func(s peer.Status) bool {
 		return s.Lock != nil && len(s.Lock.Holders)+len(s.Lock.Queue)+len(s.Lock.Defrags) == 0
 	})
+}
+
+// loseQuorum terminates all members but one, and waits until that member has recovered the cluster.
+func (c *cluster) loseQuorum(survivor *processhosts.Host) {
+	c.awaitFreeLock(survivor)
 	c.StopChecks()
 	c.AllowNewCluster()
 	check(c.t, c.Cloud.Suspend(processhosts.Group, "Launch"))
@@ -280,6 +296,11 @@ func (c *cluster) finalBackups() []byte {
 		_, err := c.Leader(ctx)
 		return err
 	})
+	return c.zipBackups()
+}
+
+// zipBackups returns the backup store as a ZIP archive.
+func (c *cluster) zipBackups() []byte {
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
 	check(c.t, errors.Join(w.AddFS(os.DirFS(strings.TrimPrefix(c.BackupURL(), "file://"))), w.Close()))

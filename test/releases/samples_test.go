@@ -3,7 +3,6 @@
 package releases
 
 import (
-	"archive/zip"
 	"bytes"
 	"context"
 	"errors"
@@ -24,9 +23,12 @@ func (r recording) addByTest(t *testing.T, b build, name, pkg, source string) {
 	dir, file := t.TempDir(), filepath.Join(b.source, pkg, "later_releases_test.go")
 	check(t, os.WriteFile(file, []byte(source), 0o644))
 	must(output(t.Context(), b.source, []string{"SAMPLE_DIR=" + dir}, "go", "test", "-vet=off", "-count=1", "-run", "TestSaveForLaterReleases", "./"+pkg))(t)
-	for _, e := range must(os.ReadDir(dir))(t) {
-		r["stored/"+name+"/"+e.Name()] = must(os.ReadFile(filepath.Join(dir, e.Name())))(t)
-	}
+	check(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			r["stored/"+name+"/"+path], err = os.ReadFile(filepath.Join(dir, path))
+		}
+		return err
+	}))
 }
 
 // saveStatic writes the state_dir of the node a, which has given up an adopted member. The type hosts
@@ -99,9 +101,11 @@ func (r recording) addMachines(t *testing.T, b build) {
 	for _, name := range []string{"init.json", "quorumd.yaml", "ca.pem"} {
 		r["stored/init-machines/"+name] = must(os.ReadFile(filepath.Join(dir, name)))(t)
 	}
-	if _, err := b.run(t, "ca", "status", "--help"); err == nil { // earlier releases lack the command
-		must(b.run(t, "ca", "replace", "--dir", dir))(t)
-		r["stored/replaced-ca.pem"] = must(os.ReadFile(filepath.Join(dir, "ca.pem")))(t)
+	if environment, err := os.ReadFile(filepath.Join(dir, "agent.env")); err == nil { // earlier releases lack the file
+		r["stored/init-machines/agent.env"] = environment
+	}
+	if b.hasFile("cmd/quorumd/ca.go") {
+		r.addReplacedCAs(t, b, dir)
 	}
 }
 
@@ -127,10 +131,7 @@ func (r recording) addLog(t *testing.T, b build) {
 		}
 		return b.exportsKeyInLog(t, c.BackupURL())
 	})
-	var archive bytes.Buffer
-	w := zip.NewWriter(&archive)
-	check(t, errors.Join(w.AddFS(store), w.Close()))
-	r["stored/log.zip"] = archive.Bytes()
+	r["stored/log.zip"] = c.zipBackups()
 }
 
 // exportsKeyInLog returns an error unless the newest data of a store contains keyInLog.

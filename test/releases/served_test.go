@@ -19,9 +19,9 @@ var (
 	// series matches a line of the agent's own metrics, and captures the name and the labels.
 	series = regexp.MustCompile(`(?m)^(quorumd_\w+)(\{.*\})? `)
 	label  = regexp.MustCompile(`[{,](\w+)="([^"]*)"`)
-	// volatile matches the offers that depend on the moment, or on what the node has done before.
+	// volatile matches the offers that depend on the moment, on the file system, or on what the node has done before.
 	// addSource covers these fields and metrics.
-	volatile = regexp.MustCompile(`in_flight|receipts|\.warnings|\.decision\.(action|concern)$|[._]error$|\.ec2$|\.promise|quorumd_(warning|hook_heartbeats|backup)`)
+	volatile = regexp.MustCompile(`inodes|in_flight|receipts|\.warnings|\.decision\.(action|concern)$|[._]error$|\.ec2$|\.promise|quorumd_(warning|hook_heartbeats|backup)`)
 )
 
 // served returns the offers of a running agent: its routes, its metrics, and the fields of its JSON.

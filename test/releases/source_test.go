@@ -15,7 +15,7 @@ import (
 // Some metrics and JSON fields appear only in rare states, such as a forced election. So these
 // patterns find their names in the source code.
 var (
-	metricName = regexp.MustCompile(`"quorumd_(\w+)"|\b(?:gauges?|counters?|lock)\("(\w+)",`)
+	metricName = regexp.MustCompile(`"quorumd_(\w+)"|\b(?:gauges?|counters?|lock|newVitalGauge)\("(\w+)",`)
 	jsonTag    = regexp.MustCompile("[` ]json:\"(\\w+)")
 	routePath  = regexp.MustCompile(`"(GET |POST )?(/v1/[a-z-]+)"`)
 )
@@ -23,11 +23,14 @@ var (
 // jsonPackages are the packages whose JSON other programs read.
 var jsonPackages = []string{"agent/backup", "agent/control", "agent/doctor", "agent/explain", "agent/fleetlock", "agent/peer", "cmd/quorumd"}
 
+// printedPackages are further packages whose types the commands write.
+var printedPackages = []string{"agent/assemble", "agent/internal/mistakes", "agent/internal/replay"}
+
 // eachSource calls f with the package and the text of each Go file of the agent, except tests.
 func (b build) eachSource(t *testing.T, f func(pkg, text string)) {
 	t.Helper()
 	tree := os.DirFS(b.source)
-	for _, pattern := range []string{"agent/*.go", "agent/*/*.go", "cmd/quorumd/*.go", "cmd/quorumd/internal/*/*.go", "internal/*/*.go"} {
+	for _, pattern := range []string{"agent/*.go", "agent/*/*.go", "agent/internal/*/*.go", "cmd/quorumd/*.go", "cmd/quorumd/internal/*/*.go", "internal/*/*.go"} {
 		for _, file := range must(fs.Glob(tree, pattern))(t) {
 			if !strings.HasSuffix(file, "_test.go") {
 				f(path.Dir(file), string(must(fs.ReadFile(tree, file))(t)))
@@ -50,7 +53,7 @@ func (b build) addSource(t *testing.T, o offers) {
 				o.add("declared route", pkg, m[1]+m[2])
 			}
 		}
-		if pkg == "agent/assemble" || strings.HasPrefix(pkg, "cmd/quorumd/") { // commands write the types of these packages
+		if slices.Contains(printedPackages, pkg) || strings.HasPrefix(pkg, "cmd/quorumd/") {
 			pkg = "cmd/quorumd"
 		}
 		if slices.Contains(jsonPackages, pkg) {

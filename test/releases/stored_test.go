@@ -6,6 +6,7 @@ import (
 	"archive/zip"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"io"
@@ -47,7 +48,12 @@ var readers = map[string]func(t *testing.T, path string){
 	"init-machines": opensDeployment,
 	"log.zip":       opensLog,
 
-	"replaced-ca.pem": opensCA,
+	"records":               opensRecords,
+	"kubeadm":               opensKubeadm,
+	"late-log.zip":          opensLateLog,
+	"replaced-ca.pem":       opensReplacedCA("init-machines/ca.pem"),
+	"forgotten-ca.pem":      opensReplacedCA(""),
+	"twice-replaced-ca.pem": opensReplacedCA("forgotten-ca.pem"),
 }
 
 // TestStored checks that this checkout opens everything that a release has stored, and loses nothing.
@@ -152,7 +158,7 @@ func shows(t *testing.T, k storedKey, locks []model.Lock, members model.MemberLi
 		var want model.ClientCertificate
 		check(t, json.Unmarshal([]byte(k.Value), &want))
 		return slices.ContainsFunc(members.Certificates, func(c model.ClientCertificate) bool {
-			return c.Name == parts[1] && c.Warn.Equal(want.Warn) && c.Expires.Equal(want.Expires)
+			return c.Name == parts[1] && c.Warn.Equal(want.Warn) && c.Expires.Equal(want.Expires) && c.CA == want.CA
 		})
 	case "lock":
 		i := slices.IndexFunc(locks, func(l model.Lock) bool { return l.Group == parts[1] })
@@ -164,6 +170,9 @@ func shows(t *testing.T, k storedKey, locks []model.Lock, members model.MemberLi
 func lockShows(t *testing.T, l model.Lock, name []string, k storedKey) bool {
 	if name[0] == "defrag" {
 		return slices.ContainsFunc(l.Defrags, func(d model.DefragRequest) bool { return string(d.Instance) == name[1] })
+	}
+	if name[0] == "restart" {
+		return showsRestart(t, l, name[1], k.Value)
 	}
 	if name[0] == "leader-moves" {
 		var want model.LeaderMoves
@@ -224,8 +233,13 @@ type storedCA string
 func (s storedCA) Read(context.Context) (string, error) { return string(s), nil }
 func (s storedCA) Create(context.Context, string) error { return errors.New("the CA already exists") }
 
-// opensCA issues a certificate with the stored CA. No real cluster has ever trusted that CA.
-func opensCA(t *testing.T, file string) {
+func opensCA(t *testing.T, file string) { issueWith(t, file) }
+
+// firstUse returns a time at which a stored CA is valid, however old the sample is.
+func firstUse(ca *x509.Certificate) time.Time { return ca.NotBefore.Add(24 * time.Hour) }
+
+// issueWith issues a certificate with the stored CA. No real cluster has ever trusted that CA.
+func issueWith(t *testing.T, file string) (issuer.Change, tls.Certificate) {
 	text, dir := must(os.ReadFile(file))(t), t.TempDir()
 	ca := must(tls.X509KeyPair(text, text))(t).Leaf
 	cfg := issuer.Config{
@@ -233,9 +247,11 @@ func opensCA(t *testing.T, file string) {
 		Life: time.Hour, Address: net.IPv4(127, 0, 0, 1), Group: os.Getgid(), Store: storedCA(text),
 		Member: func() bool { return false }, ClockOffset: func() time.Duration { return 0 },
 	}
-	check(t, issuer.New(cfg).Renew(t.Context(), ca.NotBefore.Add(24*time.Hour)))
-	issued := must(tls.LoadX509KeyPair(cfg.PeerFile, cfg.PeerFile))(t).Leaf
-	check(t, issued.CheckSignatureFrom(ca))
+	node := issuer.New(cfg)
+	check(t, node.Renew(t.Context(), firstUse(ca)))
+	issued := must(tls.LoadX509KeyPair(cfg.PeerFile, cfg.PeerFile))(t)
+	check(t, issued.Leaf.CheckSignatureFrom(ca))
+	return node.Change(), issued
 }
 
 // opensTag checks that the group's tag names the cluster of the saved state. TestUpgrade lets real
