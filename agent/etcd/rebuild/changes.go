@@ -69,8 +69,8 @@ func (w *watcher) add(at model.LogPoint, request *pb.InternalRaftRequest, respon
 	if c.Keys = int64(len(c.Deleted)); request.LeaseRevoke != nil {
 		c.Lease = fmt.Sprintf("%016x", request.LeaseRevoke.GetID())
 	}
-	key, _ := largestDelete(request.DeleteRange, request.Txn, response)
-	if c.Key = string(key); len(c.Created)+len(c.Updated)+len(c.Deleted) > 0 {
+	c.Key = string(deletesOf(request, response).key)
+	if len(c.Created)+len(c.Updated)+len(c.Deleted) > 0 {
 		w.unconfirmed = append(w.unconfirmed, c)
 	}
 	return nil
@@ -96,27 +96,37 @@ func (w *watcher) confirm() error {
 	return w.out.Encode(childOutput{Changes: changes})
 }
 
-// largestDelete returns the key in the part of a request that has deleted the most keys, and their number.
-func largestDelete(del *pb.DeleteRangeRequest, txn *pb.TxnRequest, response any) (key []byte, keys int64) {
-	keep := func(k []byte, n int64) {
-		if n > keys {
-			key, keys = k, n
-		}
-	}
+// deletes is what the parts of a request have deleted.
+type deletes struct {
+	all int64
+	// key is that of the part that has deleted the most keys, and most is their number.
+	key  []byte
+	most int64
+}
+
+// add adds a deletion, or the deletions in a transaction.
+func (d *deletes) add(del *pb.DeleteRangeRequest, txn *pb.TxnRequest, response any) {
 	switch r := response.(type) {
 	case *pb.DeleteRangeResponse:
-		keep(del.GetKey(), r.GetDeleted())
+		d.all += r.GetDeleted()
+		if r.GetDeleted() > d.most {
+			d.key, d.most = del.GetKey(), r.GetDeleted()
+		}
 	case *pb.TxnResponse:
 		ops := txn.GetFailure()
 		if r.GetSucceeded() {
 			ops = txn.GetSuccess()
 		}
 		for i, one := range r.GetResponses() {
-			keep(largestDelete(ops[i].GetRequestDeleteRange(), nil, one.GetResponseDeleteRange()))
-			keep(largestDelete(nil, ops[i].GetRequestTxn(), one.GetResponseTxn()))
+			d.add(ops[i].GetRequestDeleteRange(), nil, one.GetResponseDeleteRange())
+			d.add(nil, ops[i].GetRequestTxn(), one.GetResponseTxn())
 		}
 	}
-	return key, keys
+}
+
+func deletesOf(request *pb.InternalRaftRequest, response any) (d deletes) {
+	d.add(request.DeleteRange, request.Txn, response)
+	return d
 }
 
 // Past is what the old revisions in a snapshot show about deletions.

@@ -35,6 +35,8 @@ type Forward struct {
 	Index    uint64
 	Revision int64
 	Time     time.Time
+	// MinDeleted is the number of keys that a request must delete to be in Forwarded.Deletions, or 0 for none.
+	MinDeleted int64
 	// Watch makes the replay call Changed for each request up to Forwarded.Confirmed that has changed keys.
 	Watch   bool
 	Changed func(Change) `json:"-"`
@@ -54,6 +56,8 @@ type Forwarded struct {
 	Later uint64
 	// Stopped is why the replay could not continue, or empty.
 	Stopped string
+	// Deletions has the requests up to Confirmed that have deleted at least Forward.MinDeleted keys.
+	Deletions []Deletion
 	// Base is what the snapshot shows about earlier deletions. It is set only with Forward.Watch.
 	Base Past
 }
@@ -66,6 +70,8 @@ type forwarding struct {
 	later     uint64
 	watcher   *watcher // nil without Forward.Watch
 	result    Forwarded
+	// unconfirmed has the deletions since the last mark.
+	unconfirmed []Deletion
 }
 
 // run applies the entries from in, and writes each [childOutput] to out as JSON.
@@ -144,6 +150,7 @@ func (r *forwarding) apply(e logentry.Entry) error {
 	if e.Index != r.at.Index+1 || e.Term < r.at.Term {
 		return fmt.Errorf("entry %d of term %d cannot follow entry %d of term %d", e.Index, e.Term, r.at.Index, r.at.Term)
 	}
+	leased := r.endsWithLease(e)
 	request, result, err := r.db.applyEntry(&raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: new(raftpb.EntryType(e.Type)), Data: e.Data})
 	if err != nil {
 		return err
@@ -153,6 +160,9 @@ func (r *forwarding) apply(e logentry.Entry) error {
 	}
 	before := r.at.Revision
 	r.at = model.LogPoint{Term: e.Term, Index: e.Index, Revision: r.db.kv.Rev(), Time: e.Read}
+	if r.at.Revision > before && r.MinDeleted > 0 {
+		r.noteDeletion(leased, request, result.Resp)
+	}
 	switch {
 	case r.at.Revision > before && r.Watch:
 		if err := r.watcher.add(r.at, request, result.Resp); err != nil {
@@ -168,6 +178,7 @@ func (r *forwarding) apply(e logentry.Entry) error {
 		return fmt.Errorf("the replay has revision %d at entry %d, but etcd had revision %d", r.at.Revision, e.Index, e.Revision)
 	}
 	r.result.Confirmed, r.result.Later = r.at, r.later
+	r.result.Deletions, r.unconfirmed = append(r.result.Deletions, r.unconfirmed...), nil
 	if r.Watch {
 		return r.watcher.confirm()
 	}
