@@ -4,10 +4,13 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/quorumd/quorumd/test/kit/result"
 )
 
 // project creates a Go module with a Makefile and a test, and makes its directory the working
@@ -186,6 +189,38 @@ func TestSkips(t *testing.T) {
 	} {
 		if ok, out := passes(t, plan{name: c.run, builds: c.parts}); ok != c.ok || !strings.Contains(out, c.want) {
 			t.Errorf("%s with %v passed: %t, want %t and the output %q\n%s", c.run, c.parts, ok, c.ok, c.want, out)
+		}
+	}
+}
+
+// TestAdviceWorks checks that the advised run passes after the failure is gone, although its part skips a test that
+// another part runs.
+func TestAdviceWorks(t *testing.T) {
+	project(t)
+	for name, want := range map[string]string{"race": "race", "other": "other,test"} {
+		whole := plan{name: check, builds: []part{{name: "test", target: "tests"}, {name: name, target: "tests", vars: []string{"PROGRAM=missing"}}}}
+		if err := os.MkdirAll(whole.logs(), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		first := &runner{plan: whole, out: io.Discard}
+		first.runAll(t.Context())
+		first.ended[1].failures = []*failure{{kind: result.Wrong}}
+		var out strings.Builder
+		first.out = &out
+		first.report()
+		advice := regexp.MustCompile(`failed parts: make check ONLY=(.*)`).FindStringSubmatch(out.String())
+		if advice == nil || advice[1] != want {
+			t.Fatalf("after a failure of %s, the advice is %q, want ONLY=%s\n%s", name, advice, want, &out)
+		}
+		again, err := whole.only(strings.Split(advice[1], ","))
+		if ok, out := passes(t, again); err != nil || !ok {
+			t.Errorf("%s fails (error: %v)\n%s", again, err, out)
+		}
+	}
+	skips := part{name: "race", target: "tests", vars: []string{"PROGRAM=missing"}}
+	for _, selected := range [][]string{nil, {"race", "test", "emulator-check"}} {
+		if ok, out := passes(t, plan{name: check, selected: selected, builds: []part{skips}}); ok {
+			t.Errorf("with ONLY=%s, the run accepts a test that no part has run\n%s", selected, out)
 		}
 	}
 }

@@ -32,10 +32,10 @@ func (r *runner) judge(p endedPart) (n counts, lines []string) {
 		}
 	}
 	for _, s := range p.skips {
-		if slices.ContainsFunc(r.ended, func(other endedPart) bool { return other.passed[s.testID] }) {
+		if r.passedIn(s.testID) != "" {
 			continue
 		}
-		if why := s.excuse(r.plan.name); why != "" {
+		if why := r.plan.excuse(p.name, s); why != "" {
 			n.skipped++
 			lines = append(lines, fmt.Sprintf("skipped: %s: %s", s, why))
 		} else {
@@ -44,6 +44,31 @@ func (r *runner) judge(p endedPart) (n counts, lines []string) {
 		}
 	}
 	return n, lines
+}
+
+// passedIn returns the first part in which a test has passed, or "".
+func (r *runner) passedIn(test testID) string {
+	if i := slices.IndexFunc(r.ended, func(p endedPart) bool { return p.passed[test] }); i >= 0 {
+		return r.ended[i].name
+	}
+	return ""
+}
+
+// again returns the run that repeats some parts. It adds each part that has run a test which those skip, because
+// the skip would otherwise fail that run.
+func (r *runner) again(parts []string) plan {
+	again := r.plan
+	again.selected = parts
+	for i := 0; i < len(again.selected); i++ { // the list grows
+		p := r.ended[slices.IndexFunc(r.ended, func(p endedPart) bool { return p.name == again.selected[i] })]
+		for _, s := range p.skips {
+			other := r.passedIn(s.testID)
+			if other != "" && !slices.Contains(again.selected, other) && again.excuse(p.name, s) == "" {
+				again.selected = append(again.selected, other)
+			}
+		}
+	}
+	return again
 }
 
 // report prints the table, and reports whether the run passed.
@@ -68,9 +93,7 @@ func (r *runner) report() (ok bool) {
 		fmt.Fprintln(r.out, line)
 	}
 	if len(failedParts) > 0 {
-		again := r.plan
-		again.selected = failedParts
-		fmt.Fprintf(r.out, "To run only the failed parts: %s\n", again)
+		fmt.Fprintf(r.out, "To run only the failed parts: %s\n", r.again(failedParts))
 	}
 	fmt.Fprintf(r.out, "%s took %.1f min\n", r.plan, time.Since(r.began).Minutes())
 	fmt.Fprintf(r.out, "total: %d passed, %d failed, %d skipped\n", total.passed, total.failed, total.skipped)
