@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ one. To check a backup, use 'quorumd backup verify'.
 Exit codes:
   0  all voters have the same data
   1  a voter could not be compared
-  5  the data differs`,
+  5  the data differs, also if an agent has begun to repair it while the command ran`,
 		Example: `  quorumd verify
   quorumd verify --output json`,
 		Args: cobra.NoArgs,
@@ -41,11 +42,11 @@ Exit codes:
 	socketFlag(cmd, &socket)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		path := a.controlPath(socket)
-		s, err := compareNow(cmd.Context(), control.NewClient(path))
+		s, seen, err := compareNow(cmd.Context(), control.NewClient(path))
 		if err != nil {
 			return explainUnreachable(path, err)
 		}
-		r := newVerifyResult(s)
+		r := newVerifyResult(s, seen)
 		if output.value == "json" {
 			err = a.ui.json(r)
 		} else {
@@ -56,13 +57,22 @@ Exit codes:
 	return cmd
 }
 
-// compareNow requests a comparison, and returns the first status that has its result.
-func compareNow(ctx context.Context, agent *control.Client) (peer.Status, error) {
+// compareNow requests a comparison, and returns the first status that has its result. It also returns each member
+// that a status has listed since just before the request, because a repair can remove one between two reads.
+func compareNow(ctx context.Context, agent *control.Client) (peer.Status, seenMembers, error) {
+	seen := seenMembers{}
+	readMembers := func() {
+		s, _ := agent.Status(ctx) // the next request reports the error
+		seen.add(s)
+	}
+	readMembers()
 	began := time.Now()
 	if _, err := agent.Submit(ctx, control.Request{Kind: string(model.RequestVerify)}); err != nil {
-		return peer.Status{}, err
+		return peer.Status{}, nil, err
 	}
-	return awaitStatus(ctx, agent, func(s peer.Status) (bool, error) {
+	readMembers() // an agent that has just started can have waited for its first member list
+	s, err := awaitStatus(ctx, agent, func(s peer.Status) (bool, error) {
+		seen.add(s)
 		switch v := s.Verify; {
 		case v != nil && v.Comparing:
 			return false, nil
@@ -71,6 +81,18 @@ func compareNow(ctx context.Context, agent *control.Client) (peer.Status, error)
 		}
 		return true, nil
 	})
+	return s, seen, err
+}
+
+// seenMembers has the members that a command has seen in the member list.
+type seenMembers map[model.MemberID]peer.Member
+
+func (seen seenMembers) add(s peer.Status) {
+	if s.Members != nil {
+		for _, m := range s.Members.List {
+			seen[m.ID] = m
+		}
+	}
 }
 
 // verifyResult is the output of quorumd verify.
@@ -88,26 +110,39 @@ type voterResult struct {
 	Member    model.MemberID  `json:"member"`
 	ClientURL string          `json:"client_url,omitempty"`
 	Data      model.DataState `json:"data"`
+	// Removed reports whether the member had different data, and has left the cluster since the command began.
+	Removed bool `json:"removed,omitempty"`
 }
 
-func newVerifyResult(s peer.Status) verifyResult {
-	c := s.Verify.Own.Report()
-	r := verifyResult{Version: 1, Revision: c.Revision, Agreed: c.Agreed(), Error: c.Err}
-	for _, id := range c.Voters {
-		v := voterResult{Member: id, Data: model.DataUnknown}
-		if slices.Contains(c.Equal, id) {
-			v.Data = model.DataEqual
+// newVerifyResult also lists the members whose data differed, and that have been removed while the command ran. The
+// agent's newest comparison can already be one of the voters that are left.
+func newVerifyResult(s peer.Status, seen seenMembers) verifyResult {
+	c, findings := s.Verify.Own.Report(), model.Findings(s.Verify.Findings)
+	ids := slices.Clone(c.Voters)
+	for _, f := range findings {
+		_, wasListed := seen[f.Member]
+		if wasListed && f.State.Differs() && !slices.Contains(ids, f.Member) {
+			ids = append(ids, f.Member)
 		}
-		if m, listed := s.Members.Find(id); listed {
-			if v.Instance = m.Instance; len(m.ClientURLs) > 0 {
-				v.ClientURL = m.ClientURLs[0]
-			}
-			if m.Data.Differs() {
-				v.Data = m.Data
-			}
+	}
+	r := verifyResult{Version: 1, Revision: c.Revision, Error: c.Err}
+	for _, id := range ids {
+		v := voterResult{Instance: seen[id].Instance, Member: id, Data: model.DataUnknown}
+		if urls := seen[id].ClientURLs; len(urls) > 0 {
+			v.ClientURL = urls[0]
+		}
+		m, listed := s.Members.Find(id)
+		switch found := findings.Of(id).State; {
+		case m.Data.Differs():
+			v.Data = m.Data
+		case !listed && found.Differs():
+			v.Data, v.Removed = found, s.Members != nil
+		case slices.Contains(c.Equal, id):
+			v.Data = model.DataEqual
 		}
 		r.Voters = append(r.Voters, v)
 	}
+	r.Agreed = c.Agreed() && !r.differs()
 	return r
 }
 
@@ -134,6 +169,7 @@ var dataWords = map[model.DataState]string{
 
 func (u *ui) verifyResult(r verifyResult, c peer.Cluster) error {
 	if r.differs() {
+		u.removedVoters(r)
 		u.headline(c, nil) // the table below names each voter
 		fmt.Fprintln(u.out)
 	} else if r.Agreed {
@@ -143,7 +179,7 @@ func (u *ui) verifyResult(r verifyResult, c peer.Cluster) error {
 	var saves []string
 	for _, v := range r.Voters {
 		rows = append(rows, []string{v.Instance, v.Member.String(), dataWords[v.Data]})
-		if v.Data == model.DataDisputed {
+		if v.Data == model.DataDisputed && !v.Removed {
 			saves = append(saves, shell.Command("etcdctl --endpoints", v.ClientURL, "snapshot", "save", "copy-"+v.Member.String()+".db"))
 		}
 	}
@@ -157,6 +193,16 @@ func (u *ui) verifyResult(r verifyResult, c peer.Cluster) error {
 		fmt.Fprintln(u.out, "  "+clean(command))
 	}
 	return nil
+}
+
+// removedVoters names each repair, because the cluster's state no longer shows the difference after it.
+func (u *ui) removedVoters(r verifyResult) {
+	for _, v := range r.Voters {
+		if v.Removed {
+			fmt.Fprintf(u.out, "The data of %s differed. As the repair, its member %s was removed from the cluster.\nTo find the cause, run: %s\n\n",
+				clean(cmp.Or(v.Instance, "a node")), v.Member, model.Explain(model.WarnDataRepaired))
+		}
+	}
 }
 
 // newestComparison prints when the voters' data was last compared. A single voter has nothing to compare.

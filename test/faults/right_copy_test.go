@@ -77,9 +77,8 @@ func secondRepair(w *world) error {
 	w.writePrecious()
 	w.ExpectNewMember(bad.ID)
 	w.changeValue(bad, wrongValue)
-	// The repair takes milliseconds, so the command can report a comparison of the two voters that are left.
-	if out, err := w.command(bad, "verify"); exitCode(err) != 5 && !strings.HasPrefix(out, "All 2 voters") {
-		return fmt.Errorf("quorumd verify has missed the wrong value: %v\n%s", err, out)
+	if out := w.exits(5, bad, "verify"); !regexp.MustCompile(bad.ID + ` .* differs from that of the majority`).MatchString(out) {
+		return fmt.Errorf("quorumd verify does not name %s:\n%s", bad.ID, out)
 	}
 	must(w.awaitRepair(bad))
 	for _, h := range w.Hosts() {
