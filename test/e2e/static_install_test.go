@@ -42,17 +42,25 @@ func startEmptyHosts(t *testing.T, count byte, prepare ...func(*systemdlab.Host)
 
 // installByScript starts a cluster on these machines. Each setting is a further line of its quorumd.yaml.
 func (s *staticCluster) installByScript(all []*plainMachine, settings ...string) {
+	s.installList(all, nodeList(all), settings...)
+}
+
+// nodeList returns the value of --nodes for some machines.
+func nodeList(all []*plainMachine) string {
 	var nodes []string
 	for _, m := range all {
 		nodes = append(nodes, m.Name()+"="+m.Addr().String())
 	}
-	s.installList(all, strings.Join(nodes, ","), settings...)
+	return strings.Join(nodes, ",")
 }
+
+// etcdFromSrv has the flags with which quorumd init installs the etcd of startEmptyHosts.
+const etcdFromSrv = " --etcd-url file:///srv/etcd --etcd-sha256 $(sha256sum </srv/etcd | cut -c-64)"
 
 // installList is like installByScript, with this value of --nodes.
 func (s *staticCluster) installList(all []*plainMachine, list string, settings ...string) {
 	a := all[0]
-	a.run("cd /root; /srv/quorumd init etcd --nodes " + list + " --etcd-url file:///srv/etcd --etcd-sha256 $(sha256sum </srv/etcd | cut -c-64)")
+	a.run("cd /root; /srv/quorumd init etcd --nodes " + list + etcdFromSrv)
 	a.run("cd /root; echo '" + strings.Join(settings, "\n") + "' >>etcd/quorumd.yaml")
 	s.updateByScript(all, "")
 	a.await(bootstrap)
@@ -61,10 +69,15 @@ func (s *staticCluster) installList(all []*plainMachine, list string, settings .
 // updateByScript updates the directory on the first machine with these flags, and runs its script on all.
 func (s *staticCluster) updateByScript(all []*plainMachine, flags string) {
 	all[0].run("cd /root; /srv/quorumd init etcd --update " + flags)
-	script, err := all[0].ReadFile("/root/etcd/install.sh")
-	s.must(err)
 	for _, m := range all {
-		s.must(m.WriteFile("/root/install.sh", script, 0o600))
-		m.run("sh </root/install.sh")
+		s.runScript(all[0], m)
 	}
+}
+
+// runScript runs the script of one machine's directory on another machine.
+func (s *staticCluster) runScript(from, on *plainMachine) {
+	script, err := from.ReadFile("/root/etcd/install.sh")
+	s.must(err)
+	s.must(on.WriteFile("/root/install.sh", script, 0o600))
+	on.run("sh </root/install.sh")
 }
