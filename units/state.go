@@ -61,6 +61,10 @@ type UnitState struct {
 	// NeverActive reports whether no start of the unit has succeeded since the machine has booted.
 	NeverActive bool
 
+	// LastActive is when a start of the unit last succeeded, by the machine's wall clock at that moment. It is zero
+	// if that is unknown, or if NeverActive is set.
+	LastActive time.Time
+
 	// ConditionResult is false if systemd skipped the last start because a Condition*= of
 	// the unit was false. systemd reports such a start as successful.
 	ConditionResult bool
@@ -217,6 +221,9 @@ func parseState(unit string, props map[string]any) (UnitState, error) {
 	}
 	if v, ok := props["ActiveEnterTimestamp"].(uint64); ok {
 		st.NeverActive = v == 0
+		if v != 0 {
+			st.LastActive = time.UnixMicro(int64(v)).UTC()
+		}
 	}
 	if v, ok := props["Job"].([]any); ok && len(v) == 2 { // D-Bus type (uo): the id and the path of the job
 		st.JobID, _ = v[0].(uint32)

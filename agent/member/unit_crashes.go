@@ -48,15 +48,25 @@ func (c *unitCrashes) observe(s units.UnitState, now time.Time) int {
 	case s.JobID != 0 && c.Ready && !restarts:
 		c.stopped = true
 	case restarts, s.Failed() && !c.stopped:
-		mayHaveRun := !c.seen && !s.NeverActive // before this process began
-		if c.Failed = true; c.Ready || mayHaveRun {
+		c.Failed = true
+		mayHaveRun := !c.seen && !c.noStartSucceeded(s) // before this process began
+		if c.Ready || mayHaveRun {
 			c.Count++
 		}
 		c.exits.add(s, c.Ready, now)
 	}
 	c.seen = true
+	if !s.LastActive.IsZero() {
+		c.LastActive = s.LastActive.UnixMicro()
+	}
 	c.write()
 	return c.Count
+}
+
+// noStartSucceeded reports whether systemd shows that the unit has not become active since the last observation,
+// which can be that of an earlier agent process.
+func (c *unitCrashes) noStartSucceeded(s units.UnitState) bool {
+	return s.NeverActive || c.LastActive != 0 && c.LastActive == s.LastActive.UnixMicro()
 }
 
 // observeProcess is like observe, for an etcd without a unit. run identifies its process, and is empty if there
@@ -84,14 +94,17 @@ func (c *unitCrashes) beginRun(s units.UnitState, now time.Time) {
 	if c.Failed {
 		missed--
 	}
-	if startsFail := c.seen && !c.Ready || s.NeverActive; startsFail {
+	switch startsFail := c.seen && !c.Ready || s.NeverActive; {
+	case startsFail, c.noStartSucceeded(s) && (c.Failed || !c.Ready):
 		missed = 0
+	case c.noStartSucceeded(s): // only the last run that was observed can have crashed
+		missed = min(missed, 1)
 	}
 	if c.seen {
 		c.exits.addMissed(missed, now)
 	}
 	c.earlier, c.stopped, c.activeSince = c.Run, false, time.Time{}
-	c.Crashes = record.Crashes{Count: c.Count + max(0, missed), Run: s.InvocationID, Restarts: s.NRestarts}
+	c.Crashes = record.Crashes{Count: c.Count + max(0, missed), Run: s.InvocationID, Restarts: s.NRestarts, LastActive: c.LastActive}
 }
 
 // runs takes the state of an active unit.
@@ -120,7 +133,7 @@ func (c *unitCrashes) stops(memberEnds bool) {
 
 // write saves a change. After an error, the next observation tries again.
 func (c *unitCrashes) write() {
-	neverRan := c.saved == record.Crashes{} && c.Crashes == record.Crashes{Run: c.Run} // the guard has refused the start
+	neverRan := c.saved == record.Crashes{} && c.Crashes == record.Crashes{Run: c.Run, LastActive: c.LastActive} // the guard has refused the start
 	if c.save == nil || neverRan {
 		return
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 // TestUnitCrashes observes the unit once a minute. A word of events is a state, the run and systemd's
-// count of restarts, such as "up:a0". The other words are "agent" for a restart of the agent, and
+// count of restarts, such as "up:a0". A further letter names the last run that was active, if that is not
+// the last one that the events show as "up". The other words are "agent" for a restart of the agent, and
 // "pause" and "end" for its two kinds of stops.
 func TestUnitCrashes(t *testing.T) {
 	states := map[string]units.UnitState{
@@ -38,12 +39,20 @@ func TestUnitCrashes(t *testing.T) {
 		{"crashes without an agent", "up:a0 agent up:d3", "03"},
 		{"the machine reboots", "up:a0 up:d3 agent start:e0 up:e0", "0333"},
 		{"each start fails after a boot", "up:a0 agent refused:d3 refused:e4 up:f0", "0000"},
+		// systemd does not show whether the run a has crashed or was stopped, so its end counts.
+		{"starts fail without an agent", "up:a0 agent killed:e4 up:f5", "011"},
+		{"starts fail after a stop without an agent", "up:a5 stopping:a5 failed:a5 agent killed:b0 up:c1", "00000"},
+		{"starts keep failing without an agent", "up:a0 killed:a0 killed:b1 agent killed:f5 agent start:h7 up:h7", "011111"},
+		{"starts fail between two polls", "up:a0 start:e4 up:e4", "011"},
+		{"each crash also ends the agent", "up:a0 agent start:b1 up:b1 agent start:c2 up:c2 agent killed:c2", "011223"},
+		{"a crash loop without an agent", "up:a0 agent killed:d3d", "04"},
 		{"restarts of long ago", "up:a7 killed:a7", "01"},
 		{"the first agent begins in a crash loop", "killed:d3 up:e4", "44"},
 	} {
 		store, now := record.Store{Dir: t.TempDir()}, time.Now()
 		c, got := &unitCrashes{save: store.SaveCrashes}, ""
 		changed := map[string]time.Time{"a": now.Add(-time.Hour)}
+		var lastActive time.Time
 		for _, event := range strings.Fields(tt.events) {
 			switch state, run, _ := strings.Cut(event, ":"); state {
 			case "agent":
@@ -54,6 +63,12 @@ func TestUnitCrashes(t *testing.T) {
 				now = now.Add(time.Minute)
 				s := states[state]
 				s.InvocationID, s.NRestarts, s.StateChange = run[:1], int(run[1]-'0'), changed[run[:1]]
+				if state == "up" || len(run) > 2 {
+					lastActive = time.Unix(int64((run[2:] + run[:1])[0]), 0)
+				}
+				if !s.NeverActive {
+					s.LastActive = lastActive
+				}
 				got += fmt.Sprint(c.observe(s, now))
 			}
 		}

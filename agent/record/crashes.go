@@ -20,6 +20,8 @@ type Crashes struct {
 	// Ready reports whether the unit was active in this run, and Failed whether the agent has seen it fail.
 	Ready  bool `json:"ready,omitempty"`
 	Failed bool `json:"failed,omitempty"`
+	// LastActive is when a start of the unit had last succeeded, in systemd's microseconds, or 0 if that is unknown.
+	LastActive int64 `json:"last_active,omitempty"`
 }
 
 // LoadCrashes reads what SaveCrashes has saved. The result is zero if the file is missing or damaged.

@@ -203,21 +203,14 @@ func (m *plainMachine) run(script string) string {
 // await repeats a script until it succeeds.
 func (m *plainMachine) await(script string) {
 	m.t.Helper()
-	m.awaitWithin(forOneChange, script)
-}
-
-func (m *plainMachine) awaitWithin(limit time.Duration, script string) {
-	m.t.Helper()
-	if err := m.retryWithin(limit, script); err != nil {
+	if err := m.retry(script); err != nil {
 		result.Fatal(m.t, err)
 	}
 }
 
 // retry is like await, but returns the error if the script does not succeed in time.
-func (m *plainMachine) retry(script string) error { return m.retryWithin(forOneChange, script) }
-
-func (m *plainMachine) retryWithin(limit time.Duration, script string) error {
-	ctx, cancel := context.WithTimeout(m.t.Context(), limit)
+func (m *plainMachine) retry(script string) error {
+	ctx, cancel := context.WithTimeout(m.t.Context(), forOneChange)
 	defer cancel()
 	return fleetcheck.Until(ctx, 200*time.Millisecond, script+" to succeed", func(ctx context.Context) error {
 		_, err := m.try(ctx, script)

@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
@@ -80,9 +80,6 @@ func (s *staticCluster) updatePeerURL(m *plainMachine, line, address string) {
 	m.run("unset ETCDCTL_ENDPOINTS; " + regexp.MustCompile(`ETCDCTL_.*`).FindString(advice))
 }
 
-// untilStable is how long a member that has crashed must run until it counts as healthy.
-const untilStable = 5 * time.Minute
-
 // TestStaticBootWithNewAddress moves two machines of quorumd init --nodes, and starts both units as a boot does.
 // systemd then keeps starting etcd, so the agent never does. The list has one machine by its host name.
 func TestStaticBootWithNewAddress(t *testing.T) {
@@ -99,6 +96,8 @@ func TestStaticBootWithNewAddress(t *testing.T) {
 		m.run(fmt.Sprintf("ip addr del %s/%d dev eth0; ip addr add %s/%[2]d dev eth0", m.Addr(), systemdlab.Subnet.Bits(), address))
 		m.run("systemctl start --no-block " + etcdUnit)
 		m.await("journalctl --unit " + etcdUnit + " | grep -q 'cannot assign requested address'")
+		// As many crashes would make the member unstable for longer than awaitHealthy waits.
+		m.await(fmt.Sprintf("test $(systemctl show --value --property=NRestarts %s) -ge %d", etcdUnit, model.UnstableCrashes))
 	}
 	resolve(named.Addr().String())
 	list := a.Addr().String() + "," + host + ",c="
@@ -115,7 +114,5 @@ func TestStaticBootWithNewAddress(t *testing.T) {
 	boot(numbered, "10.77.0.33")
 	s.updateByScript(s.all, "--nodes "+list+"10.77.0.33")
 	s.updatePeerURL(a, "do:", "10.77.0.33")
-	// The machine has not really booted, so the new agent takes the failed starts for crashes.
-	a.awaitWithin(untilStable+forOneChange, "quorumd status | grep '^etcd OK'")
 	s.awaitHealthy()
 }

@@ -27,7 +27,7 @@ func wrongURLComesFirst(a *adviser) bool {
 }
 
 // followNewAddress are the reasons that a new address of a machine causes. Its etcd cannot listen at first, so
-// it counts as unstable for some minutes.
+// it can count as unstable for some minutes, if no agent has seen these starts fail.
 var followNewAddress = []model.Reason{model.VotersUnhealthy, model.StartingEtcd, model.WarnEtcdFailing, model.WarnPortBlocked, model.MemberUnstable}
 
 // cutComesFirst reports whether no voter is missing or unhealthy, so that only the links make the state worse.
