@@ -91,7 +91,7 @@ func (n *node) addEtcdDeps(all *agent.Deps, self model.Self, p parts) (*member.U
 	all.Vitals = &member.Sampler{Client: p.client, Unit: unit}
 	all.PeerURLs = member.PeerURLChecker{Self: self, Advertised: unit.AdvertisedPeerURLs, IsLocal: static.IsLocal, Routes: unit.Routes(), Host: p.node().Host}
 	if n.cfg.Etcd.HasOwner() {
-		process := &member.Process{Unit: unit}
+		process := &member.Process{Unit: unit, View: n.view(self)}
 		all.States, all.Unit, all.Version = process, process, process
 		return unit, nil
 	}

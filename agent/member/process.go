@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +20,15 @@ import (
 // needs no container runtime. It cannot start or stop etcd.
 type Process struct {
 	Unit *Unit
+	// View returns the agent's newest observations. It can be nil.
+	View func() model.View
 
 	mu sync.Mutex
 	// pid is the last process that has held the lock, and run identifies it.
 	pid int
 	run string
+	// slot is the result of operatorSlot at the last observation.
+	slot string
 }
 
 // processEvery is how often Watch looks at the process.
@@ -40,7 +45,7 @@ func (p *Process) Watch(ctx context.Context, report func(model.Unit, error)) err
 }
 
 // State describes etcd's process like a unit. Each new process of one boot counts as a crash, because the agent
-// cannot see why the owner has restarted etcd.
+// cannot see why the owner has restarted etcd. The exception is a restart while an operator holds the lock.
 func (p *Process) State(context.Context) (model.Unit, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,11 +53,29 @@ func (p *Process) State(context.Context) (model.Unit, error) {
 	if err != nil {
 		return model.Unit{}, err
 	}
-	crashes := p.Unit.crashes.observeProcess(p.Unit.Self.Boot, p.run, time.Now())
+	// An operator can restart etcd and release the lock between two observations.
+	slot := p.operatorSlot()
+	crashes := p.Unit.crashes.observeProcess(p.Unit.Self.Boot, p.run, cmp.Or(slot, p.slot), time.Now())
+	p.slot = slot
 	if !runs {
 		return model.Unit{Load: model.NoUnit, Active: units.ActiveStateInactive, Sub: "dead", Crashes: crashes}, nil
 	}
 	return model.Unit{Load: model.NoUnit, Active: units.ActiveStateActive, Sub: "running", MainPID: p.pid, Crashes: crashes}, nil
+}
+
+// operatorSlot identifies the slot of the lock that an operator holds on this node, or returns "". It also uses an
+// old observation, because the lock can be unreadable while etcd is stopped.
+func (p *Process) operatorSlot() string {
+	if p.View == nil {
+		return ""
+	}
+	v := p.View()
+	for _, h := range v.Lock.Value.Holders {
+		if h.Instance == v.Self.Instance && h.Reason == model.LockForOperator {
+			return h.Since.Format(time.RFC3339Nano)
+		}
+	}
+	return ""
 }
 
 // find keeps a process for as long as it exists, because etcd unlocks its database for a moment when it

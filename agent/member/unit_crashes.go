@@ -27,6 +27,7 @@ type unitCrashes struct {
 	earlier     string    // the run before Run
 	stopped     bool      // whether the end of Run is planned
 	activeSince time.Time // zero while the unit is not active
+	usedSlot    string    // the operator's slot of the lock that has last explained the end of a process
 }
 
 // observe takes a state of the unit, and returns the number of crashes.
@@ -70,17 +71,22 @@ func (c *unitCrashes) noStartSucceeded(s units.UnitState) bool {
 }
 
 // observeProcess is like observe, for an etcd without a unit. run identifies its process, and is empty if there
-// is none.
-func (c *unitCrashes) observeProcess(boot, run string, now time.Time) int {
-	if run == "" {
-		return c.observe(units.UnitState{}, now)
-	}
+// is none. slot identifies the slot of the lock that an operator holds on this node, and is empty if there is none.
+// Each slot explains the end of only one process, so that it does not hide an upgrade that keeps crashing.
+func (c *unitCrashes) observeProcess(boot, run, slot string, now time.Time) int {
 	s := units.UnitState{InvocationID: boot + "/" + run, ActiveState: units.ActiveStateActive}
 	c.mu.Lock()
-	if strings.HasPrefix(c.Run, boot+"/") {
-		s.NRestarts = c.Restarts + 1 // it counts only if the run is new
+	ended := strings.HasPrefix(c.Run, boot+"/") && c.Run != s.InvocationID
+	if ended && slot != "" && slot != c.usedSlot {
+		c.stopped, c.usedSlot = true, slot
+	}
+	if ended && !c.stopped {
+		s.NRestarts = c.Restarts + 1
 	}
 	c.mu.Unlock()
+	if run == "" {
+		s = units.UnitState{}
+	}
 	return c.observe(s, now)
 }
 

@@ -84,19 +84,27 @@ func TestNoCrashesBeforeFirstRun(t *testing.T) {
 	c.observe(units.UnitState{ActiveState: "inactive", SubState: "dead", Result: "exec-condition", InvocationID: "a"}, time.Now())
 }
 
-// TestProcessCrashes checks that each new process of one boot counts. A word of events is a boot and a process.
+// TestProcessCrashes checks that each new process of one boot counts. A word of events is a boot, a process,
+// and possibly an operator's slot of the lock.
 func TestProcessCrashes(t *testing.T) {
 	for events, want := range map[string]string{
 		"x:a x:a x: x:b x:b x:c x:d":  "0001123",
 		"x:a x:b y: y:a y:b":          "01112",
 		"x:a x:b x:b x:b x:b x:b x:b": "0111110",
+		// Planned restarts, with and without an observation while etcd is stopped.
+		"x:a x::1 x:b:1 x:c:2 x:d:3 x:e": "000001",
+		"x:a x::1 x: x:b x:c":            "00001",
+		// etcd keeps crashing after a planned restart.
+		"x:a x:b:1 x::1 x:c:1 x:d:1 x:e:1": "000123",
+		// A slot explains no earlier crash, and waits for its restart.
+		"x:a x:b x:b:1 x:b:1 x:c:1": "01111",
 	} {
 		var c unitCrashes
 		now, got := time.Now(), ""
 		for _, event := range strings.Fields(events) {
-			boot, run, _ := strings.Cut(event, ":")
+			parts := strings.Split(event+":", ":")
 			now = now.Add(time.Minute)
-			got += fmt.Sprint(c.observeProcess(boot, run, now))
+			got += fmt.Sprint(c.observeProcess(parts[0], parts[1], parts[2], now))
 		}
 		if got != want {
 			t.Errorf("%s: got the counts %s, want %s", events, got, want)
