@@ -37,7 +37,7 @@ func startCALab(t *testing.T, machines byte, settings ...string) caLab {
 	t.Parallel()
 	s := startEmptyHosts(t, machines)
 	l := caLab{s, s.all[0]}
-	s.installList(s.all, l.list()+" "+l.offerAgent(), settings...)
+	s.installList(s.all, nodeList(l.all)+" "+l.offerAgent(), settings...)
 	s.awaitHealthy()
 	return l
 }

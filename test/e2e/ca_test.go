@@ -75,17 +75,9 @@ func (l *caLab) dropLast() *plainMachine {
 	gone := l.all[len(l.all)-1]
 	gone.PowerOff()
 	l.all = l.all[:len(l.all)-1]
-	l.updateByScript(l.all, "--nodes "+l.list())
+	l.updateByScript(l.all, "--nodes "+nodeList(l.all))
 	l.home.await("quorumd remove " + gone.Name())
 	return gone
-}
-
-func (l caLab) list() string {
-	var nodes []string
-	for _, m := range l.all {
-		nodes = append(nodes, m.Name()+"="+m.Addr().String())
-	}
-	return strings.Join(nodes, ",")
 }
 
 // TestCAWarningEndsWithAccess lets the restarts wait after the agents have ended the old CA.
@@ -186,7 +178,7 @@ func TestCAMachineReturns(t *testing.T) {
 	l.must(off.Boot()) // the boot does not end, because its etcd finds no quorum
 	l.must(off.WaitBooted(t.Context()))
 	l.all = append(l.all, off)
-	l.updateByScript(l.all, "--nodes "+l.list())
+	l.updateByScript(l.all, "--nodes "+nodeList(l.all))
 	l.awaitHealthy()
 	l.mustRead("billing", l.issue("billing"))
 	if l.readsAnywhere(thief) {
