@@ -148,12 +148,15 @@ e2e: build etcd
 	@test "$$(id -u)" = 0 || { echo 'make e2e needs root: it boots real systemd hosts in network namespaces (try: sudo make e2e)'; exit 1; }
 	$(TEST) $(TAGS),e2e -count=1 -p 3 -parallel 64 -timeout 90m -v $(only) $(or $(PACKAGES),./test/world/systemdlab ./test/e2e ./cloud-config)
 
+# The build of the packages needs mksquashfs.
+install_squashfs = @command -v mksquashfs >/dev/null || { apt-get update -q && apt-get install -y -q --no-install-recommends squashfs-tools; }
+
 # Runs the manual's commands for the .deb, the system extension, an installation by hand and the
 # platform static. It builds the packages only for this machine's architecture.
 .PHONY: package-check
 package-check: etcd
 	@test "$$(id -u)" = 0 || { echo 'make package-check needs root: it boots real systemd hosts (try: sudo make package-check)'; exit 1; }
-	@command -v mksquashfs >/dev/null || { apt-get update -q && apt-get install -y -q --no-install-recommends squashfs-tools; }
+	$(install_squashfs)
 	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 60m -v $(or $(only),-run '^Test(Package|Extension|ByHand|Static)') ./test/e2e
 
 # Runs TestFleet N times, to find out whether it fails sometimes.
@@ -195,6 +198,7 @@ namespace-check: build etcd
 # Follows docs/kubernetes.md next to the etcd of a real kubeadm, and tries the table of docs/security.md there.
 .PHONY: kubeadm-check
 kubeadm-check: etcd
+	$(install_squashfs)
 	@test/world/clients/prepare.sh >/dev/null || { test $$? = 3; exit; }; \
 	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 40m -v $(or $(only),-run '^TestKubeadm') ./test/e2e
 
