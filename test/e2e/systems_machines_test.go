@@ -199,6 +199,7 @@ func (o *ownMachines) updateImage() {
 	m := o.addMachine(1)
 	m.await(o.system.Quorumd + " bootstrap --fresh --yes")
 	m.await(o.system.Quorumd + " status")
+	o.checkGateway(m)
 	run := o.etcdRuns()
 
 	o.computer.run(initialize + "--update --etcd-version 3.6.166")

@@ -18,7 +18,6 @@ import (
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/model"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
-	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/kit/testca"
 	"github.com/quorumd/quorumd/test/world/distros"
 	"github.com/quorumd/quorumd/test/world/fakeaws"
@@ -156,7 +155,6 @@ func (f *Fleet) checkNodes(ctx context.Context) {
 			}
 		}
 	}
-	f.checkGateway(ctx)
 	slices.Sort(addresses)
 	f.until(ctx, "the DNS name to have the addresses of all nodes", func(context.Context) error {
 		if got := slices.Sorted(slices.Values(f.Cloud.AddressRecord(dnsName))); !slices.Equal(got, addresses) {
@@ -165,27 +163,6 @@ func (f *Fleet) checkNodes(ctx context.Context) {
 		return nil
 	})
 	f.checkDoctor(ctx, f.Host(f.Leader(ctx)))
-}
-
-// checkGateway turns on authentication for a moment, and checks that the HTTP gateway of each member needs a login.
-func (f *Fleet) checkGateway(ctx context.Context) {
-	client, err := f.Client(f.Endpoints()...)
-	f.must(err)
-	defer client.Close()
-	_, err = client.UserAdd(ctx, "application", "secret")
-	f.must(err)
-	_, err = client.UserGrantRole(ctx, "application", "root")
-	f.must(errors.Join(err, fleetcheck.EnableAuth(ctx, client, "quorumd", "secret")))
-	nameless := testca.Client("", func() ([]*testca.CA, error) {
-		ca, err := testca.Parse([]byte(f.Cloud.Parameter(caParameter)))
-		return []*testca.CA{ca}, err
-	})
-	for _, url := range f.Endpoints() {
-		f.must(fleetcheck.Gateway{URL: url, TLS: nameless, Dial: f.Lab.Dial}.NeedsLogin(ctx, "quorumd", "secret"))
-	}
-	f.checkDoctor(ctx, f.Host(f.Leader(ctx))) // it tries the gateway, too
-	_, err = client.AuthDisable(ctx)
-	f.must(err)
 }
 
 // checkImage checks that etcd's container runs, and how the name of its image begins and ends.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 )
@@ -18,8 +17,6 @@ type Gateway struct {
 	URL string
 	// TLS has a certificate without a common name.
 	TLS *tls.Config
-	// Dial can be nil.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 // Post returns the body of a response with the status 200, or else an error with etcd's message. The token can be "".
@@ -31,7 +28,7 @@ func (g Gateway) Post(ctx context.Context, path, token, body string) (string, er
 	if token != "" {
 		req.Header.Set("Authorization", token)
 	}
-	resp, err := (&http.Transport{TLSClientConfig: g.TLS, DialContext: g.Dial, DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := (&http.Transport{TLSClientConfig: g.TLS, DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {
 		return "", err
 	}
