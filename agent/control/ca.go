@@ -57,6 +57,9 @@ type CA struct {
 type CAMember struct {
 	Name  string  `json:"name"`
 	Stage CAStage `json:"stage"`
+	// Newer reports whether the member presents a certificate of a CA that has replaced the asking node's.
+	// The stage is then [CAOldCertificate], because it is not from that node's CA.
+	Newer bool `json:"newer,omitempty"`
 	// Error is why the stage is unknown.
 	Error string `json:"error,omitempty"`
 }
@@ -64,6 +67,11 @@ type CAMember struct {
 // Behind returns the members that have not reached a stage.
 func (c CA) Behind(stage CAStage) []CAMember {
 	return slices.DeleteFunc(slices.Clone(c.Members), func(m CAMember) bool { return !m.Stage.Before(stage) })
+}
+
+// IsOutdated reports whether a member has a newer CA than this node.
+func (c CA) IsOutdated() bool {
+	return slices.ContainsFunc(c.Members, func(m CAMember) bool { return m.Newer })
 }
 
 // Reached reports whether all members have reached a stage.
@@ -74,6 +82,9 @@ func (m CAMember) String() string { return m.Name + " " + m.State() }
 
 // State describes the stage.
 func (m CAMember) State() string {
+	if m.Newer {
+		return "has a newer CA, which this node lacks"
+	}
 	switch m.Stage {
 	case CAOldCertificate:
 		return "has no certificate of the new CA yet"

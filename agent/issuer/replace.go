@@ -54,11 +54,14 @@ func (c Change) Created() time.Time {
 	return c.CA.NotBefore.Add(backdate)
 }
 
-// OldExpires returns when the next of the replaced CAs expires, or when the newest one has expired. It is zero
-// if the store has none.
+// OldExpires returns when the next of the CAs in Kept expires, or else the newest one in Old. It is zero if the
+// store has no replaced CA.
 func (c Change) OldExpires(now time.Time) (end time.Time) {
-	for i, old := range c.Old {
-		if i == 0 || old.NotAfter.After(now) && old.NotAfter.Before(end) {
+	if len(c.Old) > 0 {
+		end = c.Old[0].NotAfter
+	}
+	for _, old := range c.Kept {
+		if old.NotAfter.After(now) && old.NotAfter.Before(end) {
 			end = old.NotAfter
 		}
 	}
@@ -179,7 +182,7 @@ func ForgetOld(ctx context.Context, store Editable, code string) (Edit, error) {
 	case err != nil:
 		return Edit{}, err
 	case a.isReplacement() && code != a.change().Code():
-		return Edit{}, ErrWrongCode
+		return a.edit(), ErrWrongCode
 	case len(a.old) == 0:
 		return a.edit(), nil
 	}

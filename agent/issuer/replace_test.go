@@ -125,19 +125,22 @@ func TestReplaceUnfinished(t *testing.T) {
 	f := newFile(t, epoch)
 	ended, open := memberOf(t, f, epoch), memberOf(t, f, epoch)
 	firstCA, first := read(t, open.cfg.CAFile), read(t, open.cfg.PeerFile)
-	e := replace(t, f, epoch)
+	e := replace(t, f, epoch.Add(time.Second))
 	ended.mustRenew(epoch)
 	must(t, ended.issuer.EndOldCA(e.ID()))
 	second := read(t, ended.cfg.PeerFile)
 
 	again := replace(t, f, epoch.Add(time.Minute))
-	if again.ID() == e.ID() || !again.Unfinished.Equal(epoch) {
+	if again.ID() == e.ID() || !again.Unfinished.Equal(epoch.Add(time.Second)) {
 		t.Fatalf("got the CA %s after %s, and the unfinished replacement of %s", again.ID(), e.ID(), again.Unfinished)
 	}
 	for n, wantFirst := range map[*node]bool{ended: false, open: true} {
 		n.mustRenew(epoch)
 		if cas := read(t, n.cfg.CAFile); accepts(t, cas, first, epoch) != wantFirst || !accepts(t, cas, second, epoch) {
 			t.Errorf("a node must accept the second CA, and the first one only if it has not ended it (%t)", wantFirst)
+		}
+		if end := n.issuer.Change().OldExpires(epoch); !wantFirst && !end.Equal(e.CA.NotAfter) {
+			t.Errorf("the old CA expires on %s, but that node has ended the first one", end)
 		}
 		must(t, n.issuer.EndOldCA(again.ID()))
 		if cas := read(t, n.cfg.CAFile); accepts(t, cas, first, epoch) || accepts(t, cas, second, epoch) {

@@ -37,6 +37,9 @@ another. 'quorumd ca status' shows what is left.`,
 // caPlace has the flags that say where the CA is.
 type caPlace struct{ dir, file, parameter, region string }
 
+// String returns the place as the operator has typed it.
+func (p caPlace) String() string { return clean(p.dir + p.file + p.parameter) }
+
 func (p *caPlace) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&p.dir, "dir", "", "the directory that quorumd init --nodes has written")
@@ -118,19 +121,20 @@ old CA if it reaches no other agent, and the agents warn with OldCAStored.
 		edit, script, err := a.editCA(ctx, place, func(s issuer.Editable) (issuer.Edit, error) { return issuer.ForgetOld(ctx, s, args[0]) })
 		switch {
 		case errors.Is(err, issuer.ErrWrongCode):
-			return mistake("%w, so nothing was changed: check that the members have this CA, run 'quorumd ca finish' on one of them, and use the code that it prints", err)
+			return mistake("%w, so nothing was changed. %s has the CA %s, and the keys before it keep their access until 'quorumd ca finish' has named this id. "+
+				"Outside AWS, first give each machine the file, for example with the script of quorumd init. Then run 'quorumd ca finish' on a member, and use its code", err, place, edit.ID())
 		case err != nil:
 			return err
 		case !edit.IsReplacement:
-			a.ui.say("Nothing was changed, because the CA in this place has replaced no other.")
+			a.ui.say("Nothing was changed, because the CA in %s has replaced no other.", place)
 			return nil
 		case edit.Archive == "":
-			a.ui.say("Nothing was changed, because this place no longer has an old CA.")
+			a.ui.say("Nothing was changed, because %s no longer has an old CA.", place)
 		default:
-			a.ui.say("Took the old CA out, so only the CA %s is left in this place.", edit.ID())
+			a.ui.say("Took the old CA out of %s, so only the CA %s is left there.", place, edit.ID())
 		}
 		a.sayHowCAArrives(place, script)
-		a.ui.say("Then 'quorumd ca status' on a member says that the replacement is complete.")
+		a.ui.say("The replacement is complete when no member warns with OldCAStored.")
 		return nil
 	}
 	place.addFlags(cmd)

@@ -53,7 +53,7 @@ func (a *app) finishCA(ctx context.Context, agent *control.Client, revoke []stri
 	}
 	wasDone := ca.Code != ""
 	if ca.AcceptsOld {
-		a.ui.say("All members present certificates of %s.", describeCA(ca))
+		a.ui.say("All members present certificates of %s. Check that the last 'quorumd ca replace' has printed this id.", describeCA(ca))
 		a.ui.say("Each application that still uses a certificate of the old CA will lose its access. That includes one that has its new file, but reads it only at its start, and has not restarted since.")
 	}
 	for _, line := range others {
@@ -69,12 +69,12 @@ func (a *app) finishCA(ctx context.Context, agent *control.Client, revoke []stri
 	}
 	if wasDone {
 		a.ui.say("Nothing was ended, because all members already accept only %s.", describeCA(ca))
-		a.ui.say("If 'quorumd ca replace' has printed another id, this node lacks that CA, and the key of this one still has access.")
 	} else {
-		a.ui.say("All members accept only the new CA. Each application trusts the old one until it restarts with a new file from 'quorumd certificate --write-ca'.")
+		a.ui.say("All members accept only the new CA, which has the id %s.", ca.ID)
 	}
+	a.ui.say("If the last 'quorumd ca replace' has printed another id, the members lack that CA, and the key that it was to replace still has access.")
 	if ca.OldExpires.IsZero() {
-		a.ui.say("This node no longer stores an old CA, so the last step is done, too. It was:")
+		a.ui.say("This node no longer stores an old CA, so you need not run this command again:")
 	} else {
 		a.ui.say("Run this on your own computer, with the flags of 'quorumd ca replace':")
 	}

@@ -73,8 +73,10 @@ func describeCA(ca control.CA) string {
 
 func nextCAStep(ca control.CA) string {
 	switch {
+	case ca.IsOutdated():
+		return "Next, give this node the newest file with the CA, for example with the script of quorumd init."
 	case !ca.Reached(control.CAAcceptsOld):
-		return "Next, each member must run, and have the new CA and an agent of this release."
+		return "Next, check that each member runs an agent of this release. Outside AWS, give it the new file, for example with the script of quorumd init."
 	case len(ca.Applications) > 0:
 		return "Next, give each of them a new certificate, restart it, and run: quorumd ca finish"
 	case ca.AcceptsOld:

@@ -201,3 +201,22 @@ func TestJoinWithExpiredCertificates(t *testing.T) {
 	other.run("quorumd restore --join --yes")
 	l.awaitHealthy()
 }
+
+// TestCATheftWithoutScript leaves out the script after ca replace, while an earlier replacement is unfinished.
+func TestCATheftWithoutScript(t *testing.T) {
+	l := startCALab(t, 1, allowSmall)
+	l.replace()
+	thief := l.steal()
+	id := regexp.MustCompile(`[0-9a-f]{16}`).FindString(l.home.run("cd /root; quorumd ca replace --dir etcd"))
+	finished := l.finish("")
+	l.mustRead("the thief", thief)
+	if strings.Contains(finished, id) || !strings.Contains(finished, "another id") {
+		t.Errorf("ca finish must not name the CA %s, and must say what another id means", id)
+	}
+	l.home.refuses("cd /root; "+forgetCommand.FindString(finished)+" --dir etcd", id+", and the keys before it keep their access")
+	l.install(l.home)
+	l.forget(l.finish(""))
+	if l.readsAnywhere(thief) {
+		t.Error("the stolen key still has access")
+	}
+}

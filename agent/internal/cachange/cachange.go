@@ -183,6 +183,9 @@ func whyNotEnd(ca control.CA, moved, revoke []string) string {
 	if ca.ID == "" {
 		return "this node has no new CA: run quorumd ca replace first, and outside AWS, give each member the new file"
 	}
+	if ca.IsOutdated() {
+		return "another member has a newer CA than this node, so nothing was changed: give this node the newest file, for example with the script of quorumd init, and run the command again"
+	}
 	if i := slices.IndexFunc(revoke, func(name string) bool { return slices.Contains(moved, name) }); i >= 0 {
 		return revoke[i] + " already has a certificate of the new CA, so only another new CA can revoke it: omit it from --revoke"
 	}
@@ -194,16 +197,20 @@ func whyNotEnd(ca control.CA, moved, revoke []string) string {
 		for _, m := range ca.Behind(control.CAAcceptsOld) {
 			lines = append(lines, m.String())
 		}
-		return strings.Join(append(lines, "Check that each of them runs, has an agent of this release, and has the new CA. An agent needs up to a minute to notice it."), "\n")
+		return strings.Join(append(lines, "Check that each of them runs. Outside AWS, give it the new file, for example with the script of quorumd init. An agent of this release needs up to a minute to notice it."), "\n")
 	}
 	left := slices.DeleteFunc(slices.Clone(ca.Applications), func(name string) bool { return slices.Contains(revoke, name) })
 	if len(left) == 0 {
 		return ""
 	}
+	unknown := ""
+	if names := slices.DeleteFunc(slices.Clone(revoke), func(name string) bool { return slices.Contains(ca.Applications, name) }); len(names) > 0 {
+		unknown = "\nThe agents know no certificate for this name in --revoke: " + strings.Join(names, ", ")
+	}
 	var flags []string
 	for _, name := range ca.Applications {
 		flags = append(flags, "--revoke", name)
 	}
-	return "these applications still have a certificate of the old CA: " + strings.Join(left, ", ") +
+	return "these applications still have a certificate of the old CA: " + strings.Join(left, ", ") + unknown +
 		"\nIssue a new one for each with 'quorumd certificate NAME', and restart it. If they are meant to lose their access, run: " + shell.Command("quorumd ca finish", flags...)
 }

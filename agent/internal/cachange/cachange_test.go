@@ -186,6 +186,7 @@ func TestStages(t *testing.T) {
 	c.apps = []model.ClientCertificate{{Name: "expired"}, {Name: "moved", Expires: valid, CA: edit.ID()}, {Name: "old one", Expires: valid}}
 	c.refuses("of the old CA: old one\n")
 	c.refuses("--revoke 'old one'", "typo")
+	c.refuses("this name in --revoke: typo", "typo")
 	c.refuses("moved already has a certificate of the new CA", "old one", "moved")
 	must(a.End(ctx, control.EndOldCA{Revoke: []string{"old one"}, Check: true}))
 	c.shows(both, both)
@@ -201,5 +202,19 @@ func TestStages(t *testing.T) {
 	c.shows(done, done, done)
 	if len(c.apps) != 2 || a.Warning() != "" {
 		t.Errorf("at the end, the agents know %v and warn with %q", c.apps, a.Warning())
+	}
+}
+
+// TestOutdatedNode asks the one member that the script has not reached.
+func TestOutdatedNode(t *testing.T) {
+	c, file := &cluster{t: t}, newFile(t, must(issuer.NewCA("etcd", time.Now())))
+	edit := must(issuer.Replace(t.Context(), file, time.Now()))
+	must(issuer.ForgetOld(t.Context(), file, edit.Code()))
+	a, b := c.add("a", file), c.add("b", file)
+	must(issuer.Replace(t.Context(), file, time.Now()))
+	c.give(b, file)
+	c.refuses("another member has a newer CA than this node")
+	if got := must(a.Observe(t.Context())).Members[1].String(); got != "b has a newer CA, which this node lacks" {
+		t.Errorf("the node that is behind says: %s", got)
 	}
 }

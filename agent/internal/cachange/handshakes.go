@@ -43,6 +43,8 @@ func (o *Observer) handshake(ctx context.Context, p port) (certs.Handshake, erro
 
 func stageOf(h certs.Handshake, change issuer.Change, p port) (control.CAStage, error) {
 	switch {
+	case hasReplaced(h.Chain, change.CA):
+		return control.CAOldCertificate, errNewerCA
 	case !isServerOf(change.CA, h.Chain[0]):
 		return control.CAOldCertificate, nil
 	case h.Refused || !h.Complete:
@@ -53,6 +55,14 @@ func stageOf(h certs.Handshake, change issuer.Change, p port) (control.CAStage, 
 		return p.withOld, nil
 	}
 	return control.CADone, nil
+}
+
+// errNewerCA means that this node is behind, and not the member.
+var errNewerCA = errors.New("it has a newer CA")
+
+// hasReplaced reports whether a chain has a link from a CA to a later one.
+func hasReplaced(chain []*x509.Certificate, ca *x509.Certificate) bool {
+	return slices.ContainsFunc(chain[1:], func(link *x509.Certificate) bool { return link.CheckSignatureFrom(ca) == nil && !link.Equal(ca) })
 }
 
 // isServerOf reports whether a CA has issued a certificate to a node. The certificate of an application is
@@ -72,7 +82,8 @@ func (o *Observer) stages(ctx context.Context, change issuer.Change, members []m
 		}
 		wg.Go(func() {
 			stage, err := o.memberStage(ctx, change, m, node)
-			if out[i] = (control.CAMember{Name: cmp.Or(node.Name, m.Name, m.ID.String()), Stage: stage}); err != nil {
+			out[i] = control.CAMember{Name: cmp.Or(node.Name, m.Name, m.ID.String()), Stage: stage, Newer: errors.Is(err, errNewerCA)}
+			if stage == control.CAUnknown && err != nil {
 				out[i].Error = err.Error()
 			}
 		})

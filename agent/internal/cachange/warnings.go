@@ -81,6 +81,9 @@ func (o *Observer) Warning() string {
 	case change.AcceptsOld:
 		return "this node still accepts the old CA, which expires on " + change.OldExpires(time.Now()).UTC().Format(time.DateTime) + "; " + beforeEnd(last.ca)
 	}
+	if last.ca.IsOutdated() {
+		return "another member has a newer CA than this node; " + seeStatus
+	}
 	behind := last.ca.Behind(control.CADone)
 	if len(behind) == 0 {
 		return "a member can still accept the old CA; " + seeStatus
@@ -119,7 +122,7 @@ func (o *Observer) StoredWarning() string {
 	}
 	const cause = "no member accepts the old CA, but a new node that reaches no other agent would; "
 	if o.InFile {
-		return cause + "on your own computer, run this command with --dir or --ca, and then update each machine: quorumd ca forget " + change.Code()
+		return cause + "on your own computer, run 'quorumd ca forget " + change.Code() + "' with --dir or --ca, unless you have done so; then give this machine the new file"
 	}
-	return cause + "on your own computer, run this command with --parameter and --region: quorumd ca forget " + change.Code()
+	return cause + "on your own computer, run 'quorumd ca forget " + change.Code() + "' with --parameter and --region"
 }
