@@ -64,7 +64,7 @@ func gatePlan() plan {
 			{{name: "etcd-versions", vars: []string{"VERSIONS=3.5"}}, {name: "demo"}, histories},
 			{
 				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|KillsAtEachAction)$$", "FLAGS=-core"}},
-				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", "RUN=^Test(Fleet|Reboots|Guard|RestoreWithoutAgent)$$"}},
+				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", "RUN=^Test(Fleet|Reboots|Guard|RestoreWithoutAgent|Access|CATheftAfterSkippedStep)$$"}},
 				{name: "lab", target: "e2e", vars: []string{"PACKAGES=./test/world/systemdlab ./cloud-config"}},
 				{name: "emulator-check"},
 			},
