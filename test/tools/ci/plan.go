@@ -53,7 +53,7 @@ const sweepSeeds = 2000
 var histories = part{name: "lock-histories", vars: []string{"HISTORIES=60"}}
 
 // gatePlan returns the run that each change must pass. The part test includes the simulator's named
-// scenarios and broken policies. The parts test and race include the saved inputs of the fuzz tests.
+// scenarios, its broken policies and its first random seeds. The parts test and race include the saved inputs of the fuzz tests.
 func gatePlan() plan {
 	return plan{
 		name:   gate,
@@ -69,7 +69,7 @@ func gatePlan() plan {
 				{name: "emulator-check"},
 			},
 		},
-		background: []part{{name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, simulate(0, 100, 4)},
+		background: []part{{name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}},
 	}
 }
 
