@@ -115,6 +115,7 @@ etcd-versions:
 		echo "etcd $$v:"; $(TEST) -count=1 -short $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; \
 		$(TEST) -count=1 ./agent/member -run TestSettingsWithEtcd -etcd-upgrade $$v,3.6 || exit 1; \
 		$(TEST) -count=1 ./agent/member -run TestLog -etcd $$v || exit 1; \
+		$(TEST) -count=1 ./test/gateway -run TestNewCluster -etcd $$v || exit 1; \
 		$(TEST) -count=1 ./agent/internal/gateway ./test/gateway -etcd $$v || exit 1; \
 	done
 
