@@ -75,7 +75,7 @@
 // (check_data.go) use the true copies, and the results and reports that each agent has received
 // (evidence.go). The world also knows which member has received the leader's database since all voters last
 // agreed (origins.go), so check_repair.go sees the loss of the last right copy whatever the agents knew.
-// With Options.DenseData, the data goes wrong on each seed, and five times as often.
+// With Options.DenseData, the data goes wrong on each seed, and five times as often. The tests use that on the odd seeds.
 //
 // The real rules (package backuprules) decide when a backup is due (backups.go). In half of the worlds with
 // backups, the agents also upload the log, and the same package decides when a range begins and whether it needs a
@@ -105,8 +105,8 @@
 //
 // [Checker] receives events and checks them against the rules. Each rule is an [Invariant], and has
 // a [Class]. One violation of safety ends the run and fails the test. A violation of progress fails
-// a named scenario. It fails TestSeeds, TestRecovery, TestRestore or TestStatic if more than 1 % of
-// the seeds have one. These tests print the counts of both classes, and one line for each violation.
+// a named scenario. It also fails a random seed, unless stalls_test.go lists that seed with its cause.
+// The tests of random seeds print the counts of both classes.
 //
 // The checker judges only by the world (truth.go). It sees no reason of the policy, and neither it
 // nor the simulated etcd calls a function of package policy. TestChecksTrustOnlyTheWorld enforces

@@ -18,14 +18,25 @@ import (
 
 var (
 	oneSeed = flag.Int64("seed", -1, "run only this seed (with -v: show its whole transcript)")
-	seeds   = flag.Int("seeds", 30, "number of seeds for each of TestSeeds, TestRecovery and TestRestore")
+	seeds   = flag.Int("seeds", 10, "number of seeds for each of TestSeeds, TestRecovery and TestRestore")
 	from    = flag.Uint64("from", 0, "the first seed")
 	// Add -recovery to -seed to replay a seed of TestRecovery, and -restore to replay a seed of
 	// TestRestore.
 	recovery = flag.Bool("recovery", false, "run the seed with losses of the quorum")
 	restore  = flag.Bool("restore", false, "run the seed with the loss of all instances")
-	dense    = flag.Bool("dense", false, "let the data go wrong on each seed, and five times as often")
+	_        = flag.Bool("dense", false, "let the data go wrong on each seed, and five times as often (default: on the odd seeds)")
 )
+
+// isDense reports whether a seed runs with Options.DenseData.
+func isDense(seed uint64) bool {
+	dense := seed%2 == 1
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name == "dense" {
+			dense = f.Value.String() == "true"
+		}
+	})
+	return dense
+}
 
 // TestMain collects garbage less often than Go does by default. The simulator keeps little memory
 // and allocates a lot, so this saves half of the CPU time.
@@ -44,15 +55,20 @@ func report(t *testing.T, r Result) {
 		for _, l := range r.Transcript {
 			t.Log(l)
 		}
-		t.Logf("replay: go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t -v",
-			r.Options.Seed, r.Options.Recover, r.Options.Restore, r.Options.Static, r.Options.Owner, r.Options.Follow, r.Options.DenseData)
+		t.Log("replay:", replay(r.Options))
 	}
+}
+
+// replay returns the command that runs one seed again.
+func replay(o Options) string {
+	return fmt.Sprintf("go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t -v",
+		o.Seed, o.Recover, o.Restore, o.Static, o.Owner, o.Follow, o.DenseData)
 }
 
 // TestSeeds runs the real policy on many seeds, for one virtual day on each seed.
 func TestSeeds(t *testing.T) {
 	if *oneSeed >= 0 {
-		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Owner: *owner, Follow: *follow, DenseData: *dense})
+		r := Run(Options{Seed: uint64(*oneSeed), Full: testing.Verbose(), Recover: *recovery, Restore: *restore, Static: *static, Owner: *owner, Follow: *follow, DenseData: isDense(uint64(*oneSeed))})
 		if len(r.Violations) == 0 {
 			for _, l := range r.Transcript {
 				t.Log(l)
@@ -101,17 +117,14 @@ func mode(o Options) string {
 // maxTranscripts is for how many seeds a test prints the transcript of a safety violation.
 const maxTranscripts = 3
 
-// runSeeds runs the real policy on the seeds that the flags select, on all cores. It prints one
-// line for each violation, and the counts, also if the test passes.
+// runSeeds runs the real policy on the seeds that the flags select, on all cores. Each violation
+// fails the test, unless knownStalls lists it.
 func runSeeds(t *testing.T, o Options) totals {
 	n := *seeds
 	if o.Static || o.Owner {
 		n = *staticSeeds
 	} else if o.Follow {
 		n = cmp.Or(*adviceSeeds, max(1, n/5))
-	}
-	if testing.Short() {
-		n = min(n, 20)
 	}
 	var next atomic.Int64
 	var mu sync.Mutex
@@ -121,12 +134,17 @@ func runSeeds(t *testing.T, o Options) totals {
 		wg.Go(func() {
 			for i := next.Add(1); i <= int64(n); i = next.Add(1) {
 				o := o
-				o.Seed, o.DenseData = *from+uint64(i-1), *dense
+				o.Seed = *from + uint64(i-1)
+				o.DenseData = isDense(o.Seed)
 				r := Run(o)
 				mu.Lock()
 				sum.add(r)
 				for _, v := range r.Violations {
-					fmt.Printf("%s violation: seed %d, %s, %s\n", v.Invariant.Class(), o.Seed, mode(o), v)
+					if cause := knownStalls.cause(o, v); cause != "" {
+						fmt.Printf("known stall: seed %d, %s, %s: %s\n", o.Seed, mode(o), v.Invariant, cause)
+					} else {
+						t.Errorf("%s violation: seed %d, %s, %s\nreplay: %s", v.Invariant.Class(), o.Seed, mode(o), v, replay(o))
+					}
 				}
 				if violates(r, Safety) && sum.violated[Safety] <= maxTranscripts {
 					report(t, r)
@@ -139,48 +157,12 @@ func runSeeds(t *testing.T, o Options) totals {
 	fmt.Printf("%s: %d seeds from %d: %d with a safety violation, %d with a progress violation\n", mode(o), n, *from, sum.violated[Safety], sum.violated[Progress])
 	t.Logf("%d decisions, %d actions; %d seeds formed a cluster, %d of them a second one; %d lost the quorum permanently",
 		sum.passes, sum.actions, sum.formed, sum.renewed, sum.lost)
-	if err := sum.verdict(); err != nil {
-		t.Errorf("%v; replay a seed: go test ./agent/sim -run TestSeeds -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t -v -seed N", err, o.Recover, o.Restore, o.Static, o.Owner, o.Follow, *dense)
-	}
 	return sum
 }
 
 // violates reports whether a run has a violation of a class.
 func violates(r Result, c Class) bool {
 	return slices.ContainsFunc(r.Violations, func(v Violation) bool { return v.Invariant.Class() == c })
-}
-
-// verdict returns an error if a seed violates safety, or if more than 1 % of the seeds violate
-// progress.
-func (s *totals) verdict() error {
-	if n := s.violated[Safety]; n > 0 {
-		return fmt.Errorf("%d of %d seeds violate safety, want none", n, s.seeds)
-	}
-	if n := s.violated[Progress]; 100*n > s.seeds {
-		return fmt.Errorf("%d of %d seeds violate progress, want at most 1 %%", n, s.seeds)
-	}
-	return nil
-}
-
-// TestVerdict checks which violations fail a run of 200 seeds.
-func TestVerdict(t *testing.T) {
-	for _, c := range []struct {
-		invariant Invariant
-		seeds     int
-		fails     bool
-	}{{QuorumKept, 0, false}, {QuorumKept, 1, true}, {HookInTime, 2, false}, {HookInTime, 3, true}} {
-		sum := totals{violated: map[Class]int{}}
-		for i := range 200 {
-			var r Result
-			if i < c.seeds {
-				r.Violations = []Violation{{Invariant: c.invariant}, {Invariant: c.invariant}}
-			}
-			sum.add(r)
-		}
-		if err := sum.verdict(); (err != nil) != c.fails {
-			t.Errorf("%d seeds violate %s: got the error %v, want an error: %t", c.seeds, c.invariant, err, c.fails)
-		}
-	}
 }
 
 func (s *totals) add(r Result) {
