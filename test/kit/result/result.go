@@ -1,14 +1,17 @@
-// Package result defines three kinds of test failures. CI (test/tools/ci) treats them differently:
+// Package result defines four kinds of test failures. CI (test/tools/ci) treats them differently:
 //
 //   - [Wrong]: something happened that must never happen, such as a lost write or a second
 //     cluster. A slow machine cannot cause this, so CI fails at once and does not repeat the test.
 //     This is the default kind.
+//   - [Lapse]: for some time, users have not got what they are promised. The status was wrong, no write
+//     succeeded, or a lifecycle hook expired. CI repeats the test only if it has measured an overload of
+//     the machine in that time. Otherwise a lapse counts as wrong.
 //   - [Late]: the test has waited too long for something. A slow machine is possibly the cause, so
 //     CI repeats the test once, while no other test runs.
 //   - [NotJudged]: the test could not decide, for example because a checker ran out of time. CI
 //     repeats the test at most three times. If the test never decides, CI fails.
 //
-// A test that can fail with the kind Late or NotJudged must report its failure with [Error] or
+// A test that can fail with another kind than Wrong must report its failure with [Error] or
 // [Fatal]. If a test finds several errors, join them (errors.Join) and report them in one call.
 // Otherwise CI can read the wrong kind.
 package result
@@ -29,6 +32,7 @@ type Kind int
 const (
 	NotJudged Kind = iota + 1
 	Late
+	Lapse
 	Wrong
 )
 
@@ -38,6 +42,8 @@ func (k Kind) String() string {
 		return "not judged"
 	case Late:
 		return "late"
+	case Lapse:
+		return "lapse"
 	}
 	return "wrong"
 }
@@ -45,17 +51,18 @@ func (k Kind) String() string {
 type marked struct {
 	error
 	kind Kind
+	span *Span // only for a lapse
 }
 
 // Unwrap returns the error without its mark.
 func (m marked) Unwrap() error { return m.error }
 
-// As marks an error with a kind. If err is nil, As returns nil.
+// As marks an error with a kind. If err is nil, As returns nil. For a lapse, use [During].
 func As(kind Kind, err error) error {
 	if err == nil {
 		return nil
 	}
-	return marked{err, kind}
+	return marked{err, kind, nil}
 }
 
 // NotWithin returns an error of the kind Late. Use it as the cause of a context that ends after d
@@ -100,7 +107,13 @@ func Error(t testing.TB, err error) {
 	if t.Failed() { // report the most serious kind, because the kind of the earlier failure is unknown
 		err = As(Wrong, err)
 	}
-	t.Errorf("%s%s\n%v", mark, Of(err), err)
+	line := mark + Of(err).String()
+	if Of(err) == Lapse {
+		for _, s := range spansOf(err) {
+			line += " " + s.String()
+		}
+	}
+	t.Errorf("%s\n%v", line, err)
 }
 
 // Fatal is like Error, but also ends the test.
@@ -114,8 +127,8 @@ func Fatal(t testing.TB, err error) {
 func Read(line string) Kind {
 	// The line begins with the file name and line number of the failure.
 	_, word, found := strings.Cut(strings.TrimSpace(line), ": "+mark)
-	for _, k := range []Kind{NotJudged, Late, Wrong} {
-		if found && word == k.String() {
+	for _, k := range []Kind{NotJudged, Late, Lapse, Wrong} {
+		if found && strings.HasPrefix(word+" ", k.String()+" ") {
 			return k
 		}
 	}

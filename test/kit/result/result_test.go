@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,6 +28,8 @@ func TestOf(t *testing.T) {
 		{context.Canceled, Wrong},
 		{As(NotJudged, lost), NotJudged},
 		{errors.Join(late, As(NotJudged, lost)), Late},
+		{errors.Join(late, During(time.Now(), time.Now(), late)), Lapse},
+		{errors.Join(lost, During(time.Now(), time.Now(), late)), Wrong},
 		{fmt.Errorf("%w\nmore", errors.Join(late, lost)), Wrong},
 	} {
 		if got := Of(c.err); got != c.want {
@@ -66,5 +69,19 @@ func TestError(t *testing.T) {
 	}
 	if k := Read("    a_test.go:7: something else"); k != 0 {
 		t.Errorf("a line without a kind is read as %s", k)
+	}
+}
+
+// TestSpans checks that the output has the time of each lapse in an error.
+func TestSpans(t *testing.T) {
+	at := func(second int64) time.Time { return time.Unix(second, 5).UTC() }
+	want := []Span{{at(1), at(12)}, {at(40), at(55)}}
+	wrongStatus := During(want[0].From, want[0].To, errors.New("the status is wrong"))
+	noWrites := During(want[1].From, want[1].To, errors.New("no write has succeeded"))
+	r := &recorder{}
+	Error(r, fmt.Errorf("%w\nmore", errors.Join(wrongStatus, NotWithin(time.Minute), noWrites)))
+	first, _, _ := strings.Cut(r.lines[0], "\n")
+	if got := ReadSpans(first); Read(first) != Lapse || !slices.Equal(got, want) {
+		t.Errorf("the line %q has the kind %s and the spans %v, want a lapse with %v", first, Read(first), got, want)
 	}
 }

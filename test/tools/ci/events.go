@@ -47,7 +47,9 @@ type failure struct {
 	kind         result.Kind
 	output       string
 	began, ended time.Time
-	load         string
+	lapses       []result.Span
+	load         usage
+	overloaded   bool // each lapse was during an overload
 
 	tried  int  // how often the test was repeated
 	passed bool // the test passed when it was repeated
@@ -148,8 +150,9 @@ type runningTest struct {
 	began     time.Time
 	output    strings.Builder
 	kind      result.Kind // the most serious kind in the output
-	ownOutput bool        // the test itself has logged something, not only its subtests
-	failed    bool        // a subtest has failed
+	lapses    []result.Span
+	ownOutput bool // the test itself has logged something, not only its subtests
+	failed    bool // a subtest has failed
 }
 
 var logged = regexp.MustCompile(`^\s+\w+\.go:\d+: `)
@@ -193,6 +196,7 @@ func (o *output) handleEvent(p part, tests map[testID]*runningTest, e event, pla
 	case "output":
 		t.output.WriteString(e.Output)
 		t.kind = max(t.kind, result.Read(e.Output))
+		t.lapses = append(t.lapses, result.ReadSpans(e.Output)...)
 		t.ownOutput = t.ownOutput || logged.MatchString(e.Output)
 	case "pass":
 		if e.Test != "" {
@@ -214,7 +218,7 @@ func (o *output) handleEvent(p part, tests map[testID]*runningTest, e event, pla
 		if t.failed && (e.Test == "" || !t.ownOutput) {
 			return // this test failed only because of a subtest, which is already in failures
 		}
-		f := &failure{part: p, testID: key, kind: t.kind, output: t.output.String(), began: t.began, ended: e.Time}
+		f := &failure{part: p, testID: key, kind: t.kind, output: t.output.String(), began: t.began, ended: e.Time, lapses: t.lapses}
 		if f.kind == 0 {
 			f.kind = result.Wrong
 		}

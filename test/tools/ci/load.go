@@ -6,24 +6,24 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/quorumd/quorumd/test/kit/result"
 )
 
-// load records how late the timers of this process fire. If timers are late, the machine is
-// overloaded, and a timeout in a test does not prove a bug.
+// load records how busy the machine is: how late the timers of this process fire, and how many threads want a processor.
 type load struct {
 	mu      sync.Mutex
 	samples []sample
 }
 
 type sample struct {
-	at     time.Time
-	late   time.Duration
-	waited time.Duration // total time that processes have waited for a processor since the boot (/proc/pressure/cpu)
+	at    time.Time
+	late  time.Duration
+	queue float64 // threads that run or wait to run, for each processor
 }
 
 // interval is the time between two samples.
@@ -36,38 +36,77 @@ func (l *load) watch(ctx context.Context) {
 		time.Sleep(interval)
 		now := time.Now()
 		l.mu.Lock()
-		l.samples = append(l.samples, sample{now, now.Sub(due), pressure()})
+		l.samples = append(l.samples, sample{now, now.Sub(due), queueLength()})
 		l.mu.Unlock()
 	}
 }
 
-// samplesIn returns the samples of a span of time.
+// samplesIn returns the samples of a span of time, including one that was due in that time, but came later.
 func (l *load) samplesIn(from, to time.Time) []sample {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	first, _ := slices.BinarySearchFunc(l.samples, from, func(s sample, t time.Time) int { return s.at.Compare(t) })
 	last, _ := slices.BinarySearchFunc(l.samples, to, func(s sample, t time.Time) int { return s.at.Compare(t) })
+	if last < len(l.samples) && l.samples[last].at.Add(-l.samples[last].late).Before(to) {
+		last++
+	}
 	return slices.Clone(l.samples[first:max(first, last)])
 }
 
-// describe returns a text about the load in a span of time, for the report of a failed test.
-func (l *load) describe(from, to time.Time) string {
-	in := l.samplesIn(from, to)
-	if len(in) < 2 {
-		return "load unknown"
-	}
-	share := float64(in[len(in)-1].waited-in[0].waited) / float64(in[len(in)-1].at.Sub(in[0].at))
-	slices.SortFunc(in, func(a, b sample) int { return int(a.late - b.late) })
-	return fmt.Sprintf("timers were %d ms late (99th percentile; at most %d ms), processes waited for a processor %.0f %% of the time",
-		in[len(in)*99/100].late.Milliseconds(), in[len(in)-1].late.Milliseconds(), 100*share)
+// These limits define an overload. Two busy processors are none, because every run has them.
+const (
+	// longQueue is the mean queue at which a thread gets only a tenth of a processor.
+	longQueue = 10
+	// standstill is the delay of a timer that shows that the whole machine has stopped. It is etcd's election timeout.
+	standstill = time.Second
+)
+
+// usage describes the load in a span of time.
+type usage struct {
+	samples int
+	queue   float64       // the mean
+	late    time.Duration // the longest delay of a timer
 }
 
-// pressure returns how long processes have waited for a processor since the boot. It returns 0 if
-// the kernel has no /proc/pressure/cpu.
-func pressure() time.Duration {
-	text, _ := os.ReadFile("/proc/pressure/cpu")
-	some, _, _ := strings.Cut(string(text), "\n")
-	_, total, _ := strings.Cut(some, "total=")
-	us, _ := strconv.ParseInt(total, 10, 64)
-	return time.Duration(us) * time.Microsecond
+// in returns the load in a span of time.
+func (l *load) in(span result.Span) (u usage) {
+	all := l.samplesIn(span.From, span.To)
+	for _, s := range all {
+		u.queue, u.late = u.queue+s.queue/float64(len(all)), max(u.late, s.late)
+	}
+	u.samples = len(all)
+	return u
+}
+
+// isOverload is false for an unknown load.
+func (u usage) isOverload() bool { return u.queue >= longQueue || u.late >= standstill }
+
+func (u usage) String() string {
+	if u.samples == 0 {
+		return "load unknown"
+	}
+	return fmt.Sprintf("%.1f threads for each processor, timers at most %d ms late", u.queue, u.late.Milliseconds())
+}
+
+// explain returns the load during a failure, and whether each of its lapses was during an overload. If one
+// was not, it returns the load during that one.
+func (l *load) explain(f *failure) (u usage, overloaded bool) {
+	u = l.in(result.Span{From: f.began, To: f.ended})
+	for _, span := range f.lapses {
+		if u = l.in(span); !u.isOverload() {
+			return u, false
+		}
+	}
+	return u, len(f.lapses) > 0
+}
+
+// queueLength returns for each processor how many other threads run or wait to run, or 0 if that is unknown.
+func queueLength() float64 {
+	text, _ := os.ReadFile("/proc/loadavg")
+	var average float64
+	var runnable int
+	if _, err := fmt.Sscanf(string(text), "%f %f %f %d/", &average, &average, &average, &runnable); err != nil {
+		return 0
+	}
+	return float64(runnable-1) / float64(runtime.NumCPU())
 }

@@ -14,6 +14,8 @@
 // If a test fails, the next step depends on the kind of its failure (package result):
 //
 //   - Wrong, for example a lost write: the run fails, and the test is not repeated.
+//   - A lapse, such as a wrong status: like Late if ci has measured an overload while the lapse
+//     lasted (load.go), and otherwise like Wrong.
 //   - Late, which means a timeout: ci repeats the test once, after all other tests have ended. If
 //     it fails again, the run fails.
 //   - Not judged, for example because a checker ran out of time: ci repeats the test at most three

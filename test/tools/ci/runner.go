@@ -59,7 +59,7 @@ func (r *runner) env() []string {
 	return env
 }
 
-// runAll runs all parts, and then repeats the tests that were late or not judged.
+// runAll runs all parts, and then repeats the failed tests that may have another try.
 func (r *runner) runAll(ctx context.Context) {
 	r.say("%s (the complete output is in %s)", r.plan, r.plan.logs())
 	go r.load.watch(ctx)
@@ -99,7 +99,7 @@ func (r *runner) runPart(ctx context.Context, p part, raise <-chan struct{}) {
 	began := time.Now()
 	out, used := p.run(ctx, raise, r.env(), filepath.Join(r.plan.logs(), p.name+".log"))
 	for _, f := range out.failures {
-		f.load = r.load.describe(f.began, f.ended)
+		f.load, f.overloaded = r.load.explain(f)
 		r.say("%s: %s\n%s", f.kind, f, f.output)
 	}
 	r.say("%s has ended after %.0f s, failures: %d", p.name, time.Since(began).Seconds(), len(out.failures))
@@ -108,12 +108,20 @@ func (r *runner) runPart(ctx context.Context, p part, raise <-chan struct{}) {
 	r.ended = append(r.ended, endedPart{p, out, time.Since(began), used})
 }
 
-// tries is how often a test is repeated after a failure of this kind.
-var tries = map[result.Kind]int{result.Late: 1, result.NotJudged: 3}
+// tries returns how often a test may be repeated after this failure.
+func (f *failure) tries() int {
+	switch {
+	case f.kind == result.NotJudged:
+		return 3
+	case f.kind == result.Late, f.kind == result.Lapse && f.overloaded:
+		return 1
+	}
+	return 0
+}
 
-// repeat runs a test again, while no other test runs, if it was late or not judged.
+// repeat runs a test again, while no other test runs, as often as its failure allows.
 func (r *runner) repeat(ctx context.Context, f *failure) {
-	for f.tried < tries[f.kind] && !f.passed && ctx.Err() == nil {
+	for f.tried < f.tries() && !f.passed && ctx.Err() == nil {
 		f.tried++
 		r.say("repeating alone: %s", f)
 		alone := f.part
