@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/quorumd/quorumd/test/kit/freecpu"
 )
 
 // TestAccess tries each cell of the table in docs/security.md against a cluster of quorumd init --nodes, before and
@@ -18,11 +16,6 @@ import (
 func TestAccess(t *testing.T) {
 	t.Parallel()
 	cells := accessCells(t, ownMachinesColumn)
-	done, err := freecpu.Await(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(done)
 	s := startEmptyMachines(t)
 	s.installByScript(s.all)
 	for _, m := range s.all {

@@ -152,7 +152,8 @@ func (a *applications) checkWriter(ctx context.Context, w *clientWriter, s stage
 	p := w.EndPeriod()
 	a.t.Logf("%s: %s: %d writes acknowledged, %d failed, longest stall %.1fs", s.name, w.unit, p.Acked, len(p.Failures), p.Stall.Seconds())
 	if !s.outage && (len(p.Failures) > maxFailures || p.Stall > plannedGap) {
-		a.late("%s: %s waited %s, and %d of its writes failed; want at most %s and %d:\n%v", s.name, w.unit, p.Stall, len(p.Failures), plannedGap, maxFailures, errors.Join(p.Failures...))
+		result.Error(a.t, result.During(p.Began, time.Now(), fmt.Errorf("%s: %s waited %s, and %d of its writes failed; want at most %s and %d:\n%v",
+			s.name, w.unit, p.Stall, len(p.Failures), plannedGap, maxFailures, errors.Join(p.Failures...))))
 	}
 	acked := w.Acked()
 	a.withEtcd(func(client *clientv3.Client) {

@@ -14,14 +14,24 @@
 // Several tests run at the same time if enough processors are free (package freecpu). Each fleet has
 // a separate network. make check runs all tests, and test/tools/ci/plan.go lists those of the gate.
 //
-// # Tests
+// # Journeys
+//
+// The gate has one journey for each way to deploy in the README. Each runs the released agent with the settings
+// that its command writes, and ends with what a client reads.
+//
+//	TestJourneyOnAWS        quorumd init: a replacement, updates, a stuck etcd, a lost majority, and the
+//	                        loss of all machines with writes that only the log has
+//	TestJourneyOnMachines   quorumd init --nodes: an undo, a change, a new CA, and the restore of a moment
+//	TestJourneyWithKubeadm  quorumd setup-kubeadm: an undo, a defragmentation, planned restarts, and a restore
+//
+// # Other tests
 //
 // These tests need real machines, because they need systemd, reboots, full disks, or links that
 // fail in only one direction. Package faults tests all other faults with processes instead of
 // machines, which takes half the time.
 //
-//	TestFleet      the initial cluster; the scenarios that package faults also runs; a reboot by
-//	               hand; a machine that stops while its node leaves the cluster
+//	TestFleet      the default settings; a warm pool; a reboot by hand; a machine that stops while
+//	               its node leaves the cluster
 //	TestReboots    scripts in an /etc with noexec; a machine that a FleetLock client reboots; links
 //	               that are cut before and after the reboot of the node that holds the lock
 //	TestRefusals   a reboot loop of a FleetLock client, and a downgrade of etcd, each with its advice

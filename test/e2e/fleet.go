@@ -35,6 +35,8 @@ type Config struct {
 	Hook  time.Duration // heartbeat timeout of the launch hook and the terminate hook; default 1 min
 	IPv6  bool          // whether the hosts have only IPv6 addresses
 	Size  int           // desired capacity; default 3
+	// Bucket is the name of a bucket in S3 for hosts without a System. If it is empty, they have no S3.
+	Bucket string
 	// NewAddresses gives each instance an address that no earlier instance had. So no machine responds
 	// at the address of a terminated instance.
 	NewAddresses bool
@@ -70,7 +72,8 @@ func (c *Config) setDefaults() {
 const (
 	agentUnit, etcdUnit = "quorumd.service", "etcd-member.service"
 
-	group = "etcd" // name of every fleet's Auto Scaling group
+	group  = "etcd" // name of every fleet's Auto Scaling group
+	region = "eu-central-1"
 )
 
 // address returns the address in the lab's network whose last byte is number. The emulated AWS has
@@ -89,6 +92,9 @@ func (c *Config) address(number byte) netip.Addr {
 // awsAddress returns the address of the emulated AWS. The port is not 80, because the AWS SDK
 // rejects a URL with an IPv6 address and the default port.
 func (c *Config) awsAddress() netip.AddrPort { return netip.AddrPortFrom(c.address(2), 8000) }
+
+// s3Address returns the address of the server with Config.Bucket.
+func (c *Config) s3Address() netip.AddrPort { return netip.AddrPortFrom(c.address(2), 9000) }
 
 // Fleet contains a lab and an emulated AWS. Each instance of the emulated AWS is a host of the lab.
 // The fleet ends with the test.
@@ -166,7 +172,7 @@ func (f *Fleet) startWriter() {
 func (f *Fleet) startCloud() {
 	f.t.Helper()
 	cloud, err := fakeaws.New(fakeaws.Config{
-		Driver: driver{f},
+		Driver: driver{f}, Region: region,
 		// Use the lowest free address first, so that a replacement gets the address of the old
 		// instance. The replacement must still become a new member.
 		IPs: fakeaws.NewIPPool(f.cfg.address(11), f.cfg.address(250), !f.cfg.NewAddresses),
@@ -195,7 +201,24 @@ func (f *Fleet) startCloud() {
 	if _, err := f.Cloud.Serve(ln); err != nil {
 		result.Fatal(f.t, err)
 	}
+	if f.cfg.Bucket != "" {
+		if err := f.serveS3(aws); err != nil {
+			result.Fatal(f.t, err)
+		}
+	}
 	f.Watch()
+}
+
+func (f *Fleet) serveS3(in systemdlab.Place) error {
+	s3 := distros.NewS3(region)
+	if err := s3.AddBucket(f.t.Context(), f.cfg.Bucket); err != nil {
+		return err
+	}
+	ln, err := f.Lab.Listen(in, f.cfg.s3Address().String())
+	if err == nil {
+		go func() { _ = http.Serve(ln, s3) }() // the lab closes the listener
+	}
+	return err
 }
 
 // driver runs each instance of the emulated AWS as a host of the lab.

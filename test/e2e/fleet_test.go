@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
-	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
@@ -31,11 +29,11 @@ const (
 	plannedGap = 10 * time.Second
 )
 
-// TestFleet forms a cluster and replaces its machines. Then it reboots one machine, and stops
-// another machine while its node leaves the cluster.
+// TestFleet has the default settings. Its machines stop and start without the agents' lock: in a warm pool,
+// by hand, and while a node leaves the cluster.
 func TestFleet(t *testing.T) {
 	t.Parallel()
-	f := New(t, Config{Provision: addUpdateService})
+	f := New(t, Config{})
 	f.Settle(f.Within(forBootstrap))
 	h := f.Host(f.Instances()[0].ID)
 	out, err := h.Exec(f.Within(10*time.Second), "journalctl", "--no-pager", "-x", "-u", "quorumd", "QUORUMD_REASON="+string(model.Joining))
@@ -44,13 +42,9 @@ func TestFleet(t *testing.T) {
 		t.Errorf("the journal does not explain the reason %s:\n%s", model.Joining, out)
 	}
 	began := time.Now()
-	for _, s := range fleetcheck.Scenarios {
-		f.step(s.Name, 2*forOneChange, func(ctx context.Context) { f.must(s.Run(ctx, f.Observer)) })
-	}
+	f.step("warm pool of stopped instances", 2*forOneChange, func(ctx context.Context) { f.must(fleetcheck.StoppedPool(ctx, f.Observer)) })
 	f.step("an operator reboots the leader's machine", forOneChange, f.rebootByHand)
-	if gap := f.Writer.Stall(began, time.Now()); gap > plannedGap {
-		result.Error(t, result.As(result.Late, fmt.Errorf("no write was acknowledged for %s, want at most %s", gap, plannedGap)))
-	}
+	f.must(f.Writer.CheckStall(began, plannedGap))
 	f.step("a machine stops while its node leaves the cluster", forOneChange, f.stopWhileLeaving)
 }
 

@@ -109,7 +109,7 @@ func (o operator) awaitHeadline(reader *systemdlab.Host, pattern string, ok func
 	o.t.Helper()
 	wanted, name := regexp.MustCompile("(?s)"+pattern), reader.Spec.Hostname
 	var logged string
-	err := fleetcheck.Until(o.ctx, readEvery, "the advice of "+name, func(ctx context.Context) error {
+	err := fleetcheck.UntilShown(o.ctx, readEvery, "the advice of "+name, func(ctx context.Context) error {
 		out, err := reader.Exec(ctx, "sh", "-c", "quorumd status 2>&1 || true")
 		if err != nil {
 			return err

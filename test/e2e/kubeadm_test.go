@@ -3,14 +3,12 @@
 package e2e
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"testing"
 )
 
-// TestKubeadm types docs/kubernetes.md next to the etcd of a real kubeadm, with a real kube-apiserver. The steps
-// stop each member at most twice, because the page says that a third time counts as a series of crashes.
+// TestKubeadm types docs/kubernetes.md next to the etcd of a real kubeadm, with a real kube-apiserver.
 func TestKubeadm(t *testing.T) {
 	c := newControlPlane(t)
 	for _, step := range []struct {
@@ -35,17 +33,6 @@ func TestKubeadm(t *testing.T) {
 	}
 }
 
-// ownersState changes with each file of Kubernetes, with each unit, and with etcd's process.
-const ownersState = "pgrep -x etcd; find /etc/kubernetes /etc/systemd/system -type f -printf '%p %T@\\n' | sort"
-
-func (c controlPlane) setUpAgent(m *plainMachine) {
-	before := m.run(ownersState)
-	c.types(m, "quorumd setup-kubeadm")
-	if after := m.run(ownersState); after != before {
-		c.t.Errorf("the setup has changed etcd or its files from\n%s\nto\n%s", before, after)
-	}
-}
-
 func (c controlPlane) setUp() {
 	first, second, third := c.all[0], c.all[1], c.all[2]
 	c.join(second)
@@ -62,23 +49,6 @@ func (c controlPlane) setUp() {
 	}
 	// Only etcd's metrics show these two, and kubeadm offers them only on loopback.
 	third.await("curl -sf localhost:9382/v1/status | tr -d ' \\n' | grep '\"reaches\":\\[\"[0-9a-f]*\",\"' | grep -q sync_seconds")
-}
-
-func (c controlPlane) maintain() {
-	before := c.etcdProcesses()
-	if out := c.types(c.all[1], "quorumd defrag --all"); !strings.Contains(out, "snapshots/") {
-		c.t.Error("the output names no backup")
-	}
-	if after := c.etcdProcesses(); after != before {
-		c.t.Errorf("etcd has restarted: its processes were %s, and are %s", before, after)
-	}
-}
-
-func (c controlPlane) etcdProcesses() (all string) {
-	for _, m := range c.all {
-		all += m.run("pgrep -x etcd") + " "
-	}
-	return all
 }
 
 func (c controlPlane) refuse() {
@@ -168,11 +138,6 @@ func (c controlPlane) revision(name string) int64 {
 	return revision
 }
 
-// awaitLog waits until a node has uploaded the log up to a revision, and returns that node.
-func (c controlPlane) awaitLog(revision int64) *plainMachine {
-	return c.onAnyNode(fmt.Sprintf("rm -f /root/try.db; sleep 1; quorumd backup export --revision %d /root/try.db", revision))
-}
-
 func (c controlPlane) undelete() {
 	first := c.all[0]
 	const uid = "kubectl get configmap settings -o jsonpath='{.metadata.uid}'"
@@ -188,20 +153,9 @@ func (c controlPlane) undelete() {
 
 func (c controlPlane) restore() {
 	first := c.all[0]
-	uploader := c.awaitLog(c.revision("kept"))
-	c.types(uploader, "backup export")
-	for _, m := range c.all {
-		c.copyFile(uploader, m, "/root/restore.db")
-	}
+	c.exportLatest(c.revision("kept"))
 	newest := c.revision("lost")
-	for _, text := range []string{"echo stopping", "etcdutl snapshot restore", "echo starting"} {
-		if text == "etcdutl snapshot restore" { // an operator's shell continues after an error
-			first.run("set +e; " + c.block(text, "restore.db", "missing.db") + "\ntest -d /var/lib/etcd/member")
-		}
-		for _, m := range c.all {
-			c.types(m, text)
-		}
-	}
+	c.restoreExported()
 	first.await("kubectl get configmap kept")
 	first.refuses("kubectl get configmap lost", "not found")
 	later := c.revision("later")

@@ -73,8 +73,7 @@ func TestPackage(t *testing.T) {
 	f := installedFleet(t, func(ctx context.Context, h *systemdlab.Host) error {
 		return installSteps(ctx, h, oldDir, withPackage, "dpkg -i", "install -D etcd", guardFile, "enable --now")
 	})
-	replace := fleetcheck.Scenarios[0]
-	f.step(replace.Name, 2*forOneChange, func(ctx context.Context) { f.must(replace.Run(ctx, f.Observer)) })
+	f.step("the leader is replaced", 2*forOneChange, func(ctx context.Context) { f.must(fleetcheck.ReplaceLeader(ctx, f.Observer)) })
 	id := f.followers(f.Within(time.Minute))[0]
 	h := f.Host(id)
 	f.step("two updates of different packages", 2*forOneChange, func(ctx context.Context) {

@@ -96,6 +96,9 @@ func (f *Fleet) labVariables() string {
 	if f.cfg.System != nil { // a system finds the emulated AWS by the names of the real one
 		return variables
 	}
+	if f.cfg.Bucket != "" {
+		variables = "AWS_ENDPOINT_URL_S3=http://" + f.cfg.s3Address().String() + " " + variables
+	}
 	return "AWS_ENDPOINT_URL=http://" + f.cfg.awsAddress().String() + " " + variables
 }
 

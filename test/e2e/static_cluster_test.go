@@ -21,6 +21,8 @@ import (
 
 	"github.com/quorumd/quorumd/test/kit/awswords"
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/freecpu"
+	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
 )
 
@@ -39,8 +41,18 @@ const installedFiles = "find /etc /opt /usr/local -type f -printf '%p %T@\\n' -o
 func (s *staticCluster) must(err error) {
 	s.t.Helper()
 	if err != nil {
-		s.t.Fatal(err)
+		result.Fatal(s.t, err)
 	}
+}
+
+// openLab waits until the processors are free, and creates a lab that ends with the test.
+func (s *staticCluster) openLab() {
+	done, err := freecpu.Await(s.t.Context())
+	s.must(err)
+	s.t.Cleanup(done)
+	s.lab, err = systemdlab.New(s.t.Context(), systemdlab.Options{Logf: s.t.Logf})
+	s.must(err)
+	s.t.Cleanup(s.close)
 }
 
 // debianUnit returns etcd's unit from Debian's package. The hosts do not use the package's program,

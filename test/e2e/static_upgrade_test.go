@@ -3,8 +3,6 @@
 package e2e
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"strings"
 	"testing"
 
@@ -59,13 +57,4 @@ func upgradeMachines(t *testing.T, release string) {
 	a.run("quorumd verify; quorumd backup verify " + backup)
 	writer.Stop()
 	s.check(writer)
-}
-
-// useCertificate gives the test's clients a certificate that a member issues.
-func (s *staticCluster) useCertificate(m *plainMachine, name string) {
-	pair := []byte(m.run("quorumd certificate " + name + " --write-ca /root/trusted.pem 2>/dev/null"))
-	cert, err := tls.X509KeyPair(pair, pair)
-	s.must(err)
-	s.tls = &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: x509.NewCertPool()}
-	s.tls.RootCAs.AppendCertsFromPEM([]byte(m.run("cat /root/trusted.pem")))
 }

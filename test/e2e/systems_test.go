@@ -9,24 +9,16 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/model"
 	cloudconfig "github.com/quorumd/quorumd/cloud-config"
-	"github.com/quorumd/quorumd/test/kit/testca"
 	"github.com/quorumd/quorumd/test/world/distros"
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 	"github.com/quorumd/quorumd/test/world/systemdlab"
-)
-
-const (
-	caParameter = "/quorumd/" + group + "/ca"
-	dnsName     = "etcd.quorumd.internal"
 )
 
 var containerSystems = []*distros.System{distros.Flatcar, distros.FedoraCoreOS}
@@ -55,24 +47,6 @@ func TestSystems(t *testing.T) {
 			f.step("all machines are lost after a backup", 2*forOneChange, f.loseAll)
 		})
 	}
-}
-
-// newIssued creates a fleet whose agents issue the certificates, with the CA in caParameter.
-func newIssued(t *testing.T, cfg Config) *Fleet {
-	t.Helper()
-	var fleet atomic.Pointer[Fleet]
-	cfg.TLS = testca.Client("application", func() ([]*testca.CA, error) {
-		text := ""
-		if f := fleet.Load(); f != nil {
-			text = f.Cloud.Parameter(caParameter)
-		}
-		ca, err := testca.Parse([]byte(text)) // fails until an agent has created the CA
-		return []*testca.CA{ca}, err
-	})
-	cfg.PeerTLS = cfg.TLS
-	f := New(t, cfg)
-	fleet.Store(f)
-	return f
 }
 
 // deployment returns what quorumd init would save for this fleet.
@@ -134,10 +108,8 @@ func raiseOOMScore(h *systemdlab.Host) error {
 }
 
 func (f *Fleet) checkNodes(ctx context.Context) {
-	var addresses []string
 	for _, inst := range f.Instances() {
 		h := f.Host(inst.ID)
-		addresses = append(addresses, inst.PrivateIP.String())
 		f.checkImage(ctx, h, cloudconfig.DefaultEtcdImage, ":v"+f.Internet.Registry.Version)
 		f.awaitLog(ctx, h, etcdUnit, `"auto-compaction-retention":"1h0m0s"`)
 		if failed := f.exec(ctx, h, "systemctl", "--failed", "--no-legend"); failed != "" {
@@ -155,13 +127,7 @@ func (f *Fleet) checkNodes(ctx context.Context) {
 			}
 		}
 	}
-	slices.Sort(addresses)
-	f.until(ctx, "the DNS name to have the addresses of all nodes", func(context.Context) error {
-		if got := slices.Sorted(slices.Values(f.Cloud.AddressRecord(dnsName))); !slices.Equal(got, addresses) {
-			return fmt.Errorf("got %v, want %v", got, addresses)
-		}
-		return nil
-	})
+	f.awaitName(ctx)
 	f.checkDoctor(ctx, f.Host(f.Leader(ctx)))
 }
 
@@ -245,28 +211,6 @@ func (f *Fleet) askAsZincati(ctx context.Context, h *systemdlab.Host, request st
 	})
 }
 
-// lose cuts the power of some machines, and then lets EC2 terminate their instances.
-func (f *Fleet) lose(ids ...string) {
-	for _, id := range ids {
-		f.Host(id).PowerOff()
-	}
-	f.AllowNewCluster()
-	for _, id := range ids {
-		f.must(f.Cloud.TerminateInstance(id))
-	}
-}
-
-// loseMajority loses both followers. The leader has every acknowledged write, so the new cluster
-// must have them, too.
-func (f *Fleet) loseMajority(ctx context.Context) {
-	old := f.Cluster()
-	f.lose(f.followers(ctx)...)
-	f.Settle(ctx)
-	if f.Cluster() == old {
-		f.t.Errorf("the cluster still has the id %x, want a new cluster", old)
-	}
-}
-
 // loseAll makes a backup, loses all machines, and restores the backup on new ones.
 func (f *Fleet) loseAll(ctx context.Context) {
 	f.Writer.Stop()
@@ -281,16 +225,4 @@ func (f *Fleet) loseAll(ctx context.Context) {
 	f.must(err)
 	f.awaitQuorumd(ctx, f.Host(launched.Instance), "", "recover", "--yes")
 	f.checkRestored(ctx)
-}
-
-// checkRestored checks that the cluster has all writes of the stopped writer, and starts a new writer.
-func (f *Fleet) checkRestored(ctx context.Context) {
-	_, err := f.Observer.Settle(ctx)
-	f.must(err)
-	client, err := f.Client(f.Endpoints()...)
-	f.must(err)
-	defer client.Close()
-	f.must(f.Writer.Check(ctx, client))
-	f.t.Logf("the backup had all %d acknowledged writes", f.Writer.Acked())
-	f.startWriter()
 }

@@ -74,7 +74,7 @@ func TestWrongEtcd(t *testing.T) {
 // awaitHeadline waits until the first two lines of `quorumd status` on a host contain a text.
 func (f *Fleet) awaitHeadline(ctx context.Context, h *systemdlab.Host, text string) {
 	f.t.Helper()
-	f.until(ctx, fmt.Sprintf("quorumd status to begin with %q", text), func(ctx context.Context) error {
+	f.must(fleetcheck.UntilShown(ctx, readEvery, fmt.Sprintf("quorumd status to begin with %q", text), func(ctx context.Context) error {
 		out, err := h.Exec(ctx, "sh", "-c", "/opt/bin/quorumd status || true")
 		if err != nil {
 			return err
@@ -84,5 +84,5 @@ func (f *Fleet) awaitHeadline(ctx context.Context, h *systemdlab.Host, text stri
 			return fmt.Errorf("it begins with %q", head)
 		}
 		return err
-	})
+	}))
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/seeds"
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 	"github.com/quorumd/quorumd/test/world/processhosts"
@@ -21,7 +22,8 @@ func chaosSuite(name string, cfg func(*processhosts.Config)) suite {
 		seed := seeds.Of(fmt.Sprint(name, round))
 		s.scenarios = append(s.scenarios, scenario{
 			name: fmt.Sprintf("round %d seed %d", round+1, seed), within: 4 * time.Minute,
-			run: func(w *world) error { return (&chaos{world: w, random: rand.New(rand.NewPCG(seed, 0))}).play(15) },
+			warns: []model.Reason{model.WarnLeaderFlapping}, // the faults can pause the leader three times
+			run:   func(w *world) error { return (&chaos{world: w, random: rand.New(rand.NewPCG(seed, 0))}).play(15) },
 		})
 	}
 	return s

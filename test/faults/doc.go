@@ -19,8 +19,8 @@
 // A fleet belongs here only if it tests an adapter, a process or a disk. Test a rule with a named
 // scenario of the simulator (package agent/sim).
 //
-// The gate includes the fleets with core set to true (flag -core). They run the agent as it is released.
-// The others run an agent whose rules wait a third as long. The random faults are the same in each run.
+// The gate includes the fleets with core set to true (flag -core). Most fleets run an agent whose rules
+// wait a third as long; package e2e runs it as it is released. The random faults are the same in each run.
 // For other random faults, set the environment variable SEED to any text.
 //
 // # Where the newest data is at stake

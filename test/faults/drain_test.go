@@ -17,8 +17,8 @@ import (
 )
 
 var drainSuite = suite{name: "drains", waits: true, scenarios: []scenario{
-	{name: "the drain fails on all three nodes", within: 2 * time.Minute, run: drainsFail},
-	{name: "the agent killed during a drain", within: 2 * time.Minute, run: killedInDrain},
+	{name: "the drain fails on all three nodes", within: 2 * time.Minute, run: drainsFail, warns: []model.Reason{model.ScriptFailed}},
+	{name: "the agent killed during a drain", within: 2 * time.Minute, run: killedInDrain, warns: []model.Reason{model.RebootsPaused}},
 }}
 
 // cordons is a file to which the scripts of all hosts add the lines "cordon ID" and "uncordon ID".

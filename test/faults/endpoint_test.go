@@ -54,6 +54,7 @@ func replaceAllBehindName(w *world) error {
 			return clientv3.New(clientv3.Config{Endpoints: urls, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithContextDialer(w.dialByName)}})
 		}})
 	defer named.Stop()
+	began := time.Now()
 	for id := range all {
 		events := len(w.Cloud.Events())
 		must(w.Terminate(id))
@@ -69,7 +70,7 @@ func replaceAllBehindName(w *world) error {
 	}))
 	named.Stop()
 	if n := named.Failed(); n > maxFailedWrites {
-		return result.As(result.Late, fmt.Errorf("%d writes through the DNS name failed, want at most %d; %d writes succeeded", n, maxFailedWrites, named.Acked()))
+		return result.During(began, time.Now(), fmt.Errorf("%d writes through the DNS name failed, want at most %d; %d writes succeeded", n, maxFailedWrites, named.Acked()))
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, 5*time.Second)
 	defer cancel()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/test/kit/freecpu"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/processhosts"
@@ -31,6 +32,8 @@ type scenario struct {
 	smooth bool               // whether each write must succeed within 10 s
 	blind  bool               // whether no agent can read etcd, so that `quorumd status` may show the state "unknown"
 	run    func(*world) error // causes the faults
+	// warns has the reasons for which this scenario makes a healthy cluster ask for an operator. Any other is a false alarm.
+	warns []model.Reason
 }
 
 // plannedGap is how long the application may wait for a write during a planned change, for example
@@ -50,10 +53,11 @@ type suite struct {
 	// waits reports whether the scenarios spend most of their time waiting. The application then
 	// writes less often, so that many such fleets can run at the same time.
 	waits bool
-	// core reports whether the gate includes this fleet. A core fleet runs the agent as it is released.
-	// The others run an agent whose rules wait a third as long, unless realWaits is true.
-	core, realWaits bool
-	scenarios       []scenario
+	// core reports whether the gate includes this fleet.
+	core bool
+	// realWaits reports whether the fleet runs the agent as it is released. Otherwise its rules wait a third as long.
+	realWaits bool
+	scenarios []scenario
 }
 
 // TestMain allows all fleets to run in parallel, because freecpu.Await already limits the number of
@@ -111,23 +115,17 @@ func TestFaults(t *testing.T) {
 	if err != nil {
 		result.Fatal(t, err)
 	}
-	quick := bin
-	if !*onlyCore {
-		quick = withShortWaits(t, bin)
-	}
+	quick := withShortWaits(t, bin)
 	results := &table{began: time.Now()}
 	var jobs []job
 	for _, s := range suites() {
 		programs := quick
-		if s.core || s.realWaits {
+		if s.realWaits {
 			programs = bin
 		}
 		jobs = append(jobs, job{s.name, s.core, estimate(s.totalTimeout(), s.waits), func(t *testing.T) { s.play(t, programs, results) }})
 	}
-	for _, s := range killSuites(bin, results) {
-		if !s.core {
-			s.bin = quick
-		}
+	for _, s := range killSuites(quick, results) {
 		jobs = append(jobs, job{s.name, s.core, estimate(time.Duration(3+*more)*cmp.Or(s.within, killsWithin), s.waits), s.play})
 	}
 	for _, j := range jobs {
@@ -137,7 +135,7 @@ func TestFaults(t *testing.T) {
 	// etcd there.
 	jobs = append(jobs, job{"workers", false, time.Minute, func(t *testing.T) { workers(t, bin) }})
 	// This fleet has no row either, because it needs moto.
-	jobs = append(jobs, job{"a name in moto", true, nameInMotoWithin, func(t *testing.T) { nameInMoto(t, bin) }})
+	jobs = append(jobs, job{"a name in moto", true, nameInMotoWithin, func(t *testing.T) { nameInMoto(t, quick) }})
 	t.Run("matrix", func(t *testing.T) { play(t, jobs) }) // Run returns only when all parallel subtests have ended
 	results.print(os.Stdout)
 	if *report != "" && !t.Failed() { // do not publish the results of a failed run

@@ -256,6 +256,6 @@ func fleetLockSuite() suite {
 	return suite{name: "FleetLock clients", core: true, scenarios: []scenario{
 		{name: "the clients of all nodes request the lock at the same time", within: 2 * time.Minute, run: raceForSlot},
 		{name: "an agent killed while a client waits for the lock", within: time.Minute, run: positionKept},
-		{name: "a pre-reboot script fails, then succeeds", within: time.Minute, run: scriptBeforeGrant},
+		{name: "a pre-reboot script fails, then succeeds", within: time.Minute, run: scriptBeforeGrant, warns: []model.Reason{model.ScriptFailed}},
 	}}
 }

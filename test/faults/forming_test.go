@@ -43,37 +43,6 @@ func (w *world) atStep(msg string, step point, begin func() error, do func(*proc
 	}
 }
 
-// resizeAt launches a group of three instances. It changes the desired capacity when an agent is
-// about to save the given part of its state, for example its proposal for the initial cluster.
-func resizeAt(record string, desired int) func(*world) error {
-	return func(w *world) error {
-		return w.atStep(processhosts.Acting, point{"write-record", record}, func() error { return w.Launch(3) }, func(*processhosts.Host) error {
-			if err := w.Scale(desired); err != nil {
-				return err
-			}
-			for _, inst := range w.Instances() {
-				if !inst.NoticeAt.IsZero() {
-					w.Excuse(inst.ID) // this instance is terminating, and may end before a cluster exists
-				}
-			}
-			return nil
-		})
-	}
-}
-
-// terminateAtRecord launches a group of three instances. When an agent is about to save the given
-// part of its state, for example its proposal for the initial cluster, terminateAtRecord terminates
-// this agent's instance.
-func terminateAtRecord(record string) func(*world) error {
-	return func(w *world) error {
-		return w.atStep(processhosts.Acting, point{"write-record", record}, func() error { return w.Launch(3) }, func(h *processhosts.Host) error {
-			w.Excuse(h.ID)
-			w.hookMayTimeOut[h.ID] = true // the launch hook of a terminating instance is allowed to time out
-			return w.Terminate(h.ID)
-		})
-	}
-}
-
 // wipe deletes the etcd data of a node while the machine is off. The node must then join as a new
 // member.
 //   - If withState is true, wipe also deletes the agent's state, as on a new root volume.

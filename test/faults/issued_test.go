@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumd/quorumd/test/kit/fleetcheck"
 	"github.com/quorumd/quorumd/test/kit/result"
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 	"github.com/quorumd/quorumd/test/world/processhosts"
@@ -102,7 +103,8 @@ func TestIssued(t *testing.T) {
 	defer awaitStart(t)()
 	w := newWorld(t, withShortWaits(t, bin), secured(minuteCerts), pause(true))
 	w.form(t, 3)
-	scenarios := append(sharedScenarios(),
+	scenarios := append(everyday(),
+		smoothly("warm pool of stopped instances", fleetcheck.StoppedPool),
 		scenario{name: "etcd's clock an hour ahead, then corrected", within: 3 * time.Minute, smooth: true, run: wrongClock(time.Hour)},
 		scenario{name: "etcd's clock an hour behind, then corrected", within: 3 * time.Minute, smooth: true, run: wrongClock(-time.Hour)},
 		scenario{name: "a machine off until its certificates have expired", within: 4 * time.Minute, run: offUntilExpired},

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -78,14 +77,6 @@ func healthyAndCrashing(w *world) error {
 	})
 }
 
-func allAtOnce(w *world) error {
-	var errs []error
-	for _, inst := range w.Instances() {
-		errs = append(errs, w.Terminate(inst.ID))
-	}
-	return errors.Join(errs...)
-}
-
 // scaleAndBack scales the group to another size, and then back to three.
 func scaleAndBack(size int) func(*world) error {
 	return func(w *world) error {
@@ -93,37 +84,6 @@ func scaleAndBack(size int) func(*world) error {
 		get(w.Settle(w.ctx))
 		return w.Scale(3)
 	}
-}
-
-// terminateBeforeJoin terminates a new instance before its agent runs for the first time. The agent
-// must not join the cluster.
-func terminateBeforeJoin(w *world) error {
-	must(w.Scale(4))
-	fresh := get(w.awaitEvent(fakeaws.Launched, ""))
-	w.hookMayTimeOut[fresh.Instance] = true // the launch hook of a terminating instance is allowed to time out
-	must(w.Shrink(fresh.Instance))
-	get(w.awaitEvent(fakeaws.LeftGroup, fresh.Instance))
-	did, err := actions(w.Host(fresh.Instance), processhosts.Acting)
-	if err == nil && slices.ContainsFunc(did, func(s string) bool { return strings.HasPrefix(s, "start-etcd") || strings.HasPrefix(s, "add-learner") }) {
-		err = fmt.Errorf("%s joined although it was terminating: %q", fresh.Instance, did)
-	}
-	return err
-}
-
-// terminateWhileJoining adds several nodes, one after the other. It terminates each node after a
-// different step of joining.
-func terminateWhileJoining(w *world) error {
-	for _, step := range []point{{"write-record", "first record"}, {"add-learner", ""}, {"write-record", "member added"}, {"start-etcd", ""}, {"complete-hook", ""}} {
-		grow := func() error { return w.Scale(4) }
-		must(w.atStep(processhosts.Acted, step, grow, func(h *processhosts.Host) error {
-			w.hookMayTimeOut[h.ID] = true // the launch hook of a terminating instance is allowed to time out
-			return w.Shrink(h.ID)
-		}))
-		if _, err := w.Settle(w.ctx); err != nil {
-			return fmt.Errorf("the fleet did not settle after a node was terminated at the step %q: %w", step, err)
-		}
-	}
-	return nil
 }
 
 func replaceLeader(w *world) error {

@@ -54,12 +54,14 @@ const (
 	namesDoctor  = `quorumd doctor`
 )
 
-// awaitWhile waits until the function done returns nil. If the function safe returns an error first,
-// awaitWhile returns this error at once. Both functions can run a program, so it calls them less
-// often than await does.
+// readEvery is the pause between two runs of quorumd status.
+const readEvery = 500 * time.Millisecond
+
+// awaitWhile waits until the function done accepts the status. If the function safe returns an error first,
+// awaitWhile returns this error at once.
 func (w *world) awaitWhile(what string, safe, done func() error) error {
 	var broken error
-	err := fleetcheck.Until(w.ctx, 500*time.Millisecond, what, func(context.Context) error {
+	err := fleetcheck.UntilShown(w.ctx, readEvery, what, func(context.Context) error {
 		if broken = safe(); broken != nil {
 			return nil
 		}
@@ -70,7 +72,7 @@ func (w *world) awaitWhile(what string, safe, done func() error) error {
 
 // awaitAdvice waits until the first two lines of `quorumd status` on a host match the pattern.
 func (w *world) awaitAdvice(h *processhosts.Host, pattern string) error {
-	return w.awaitWhile("the advice of "+h.ID, func() error { return nil }, func() error { return w.advises(h, pattern) })
+	return fleetcheck.UntilShown(w.ctx, readEvery, "the advice of "+h.ID, func(context.Context) error { return w.advises(h, pattern) })
 }
 
 // stillWaits is how long a node must stay idle after it has asked for an operator. A node that

@@ -61,4 +61,6 @@ func pausedReboots(w *world) error {
 	return w.awaitReboots(before, waiting.ID)
 }
 
-var pauseSuite = suite{name: "paused reboots", waits: true, scenarios: []scenario{{name: "reboots paused and resumed", within: 2 * time.Minute, run: pausedReboots}}}
+var pauseSuite = suite{name: "paused reboots", waits: true, scenarios: []scenario{
+	{name: "reboots paused and resumed", within: 2 * time.Minute, run: pausedReboots, warns: []model.Reason{model.RebootsPaused}},
+}}

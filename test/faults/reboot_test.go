@@ -23,7 +23,7 @@ func rebootSuites() []suite {
 			{name: "the leader terminated while another node reboots", within: 2 * time.Minute, run: leaderDuringReboot},
 			{name: "a node requires a reboot while the leader's node leaves", within: 2 * time.Minute, run: rebootDuringLeave},
 			{name: "etcd killed on a node that holds the lock", within: 2 * time.Minute, run: quorumLostDuringReboot},
-			{name: "a pre-reboot script fails", within: 2 * time.Minute, run: failingScript},
+			{name: "a pre-reboot script fails", within: 2 * time.Minute, run: failingScript, warns: []model.Reason{model.ScriptFailed}},
 			{name: "a rebooting machine stays off until it is switched on", within: 3 * time.Minute, run: holderOff(holderBack)},
 			{name: "a rebooting machine stays off until it is terminated", within: 3 * time.Minute, run: holderOff(holderTerminated)},
 		}},

@@ -48,10 +48,17 @@ type truth struct {
 	expiredCA bool
 }
 
+// expected is what a scenario allows the status to show.
+type expected struct {
+	blind bool           // no agent can read etcd, so the state may be unknown
+	warns []model.Reason // see scenario.warns
+}
+
 // judge compares the first two lines of `quorumd status` on each node with the truth. An agent
 // needs some seconds to notice a change, so only a difference that lasts longer than shownWithin is
 // an error.
 type judge struct {
+	expected
 	truth       truth
 	since, last time.Time            // when the truth last changed, and when it was last compared
 	differs     map[string]time.Time // since when the status of a node has been wrong, by instance id
@@ -62,9 +69,8 @@ type judge struct {
 	errs        []error
 }
 
-// add compares the real state with the state that each running agent reports. If blind is true, no
-// agent can read etcd, so the agents may report an unknown state.
-func (j *judge) add(now time.Time, is truth, reported map[string]peer.Cluster, blind bool) {
+// add compares the real state with the state that each running agent reports.
+func (j *judge) add(now time.Time, is truth, reported map[string]peer.Cluster) {
 	if is != j.truth || now.Sub(j.last) > maxGap {
 		j.truth, j.since, j.differs, j.shown = is, now, map[string]time.Time{}, false
 	}
@@ -73,7 +79,7 @@ func (j *judge) add(now time.Time, is truth, reported map[string]peer.Cluster, b
 	if is.state == "" || len(reported) == 0 {
 		return
 	}
-	wrong := is.mismatches(reported, blind)
+	wrong := is.mismatches(reported, j.expected)
 	for id, c := range reported {
 		why := wrong[id]
 		if why == "" {
@@ -86,12 +92,12 @@ func (j *judge) add(now time.Time, is truth, reported map[string]peer.Cluster, b
 			j.differs[id] = now
 		}
 		if now.Sub(from) > shownWithin {
-			j.errs = append(j.errs, result.As(result.Late, fmt.Errorf("the first lines of `quorumd status` on %s have been wrong for %s: %s; the real state is %s; the lines are %q",
+			j.errs = append(j.errs, result.During(from, now, fmt.Errorf("the first lines of `quorumd status` on %s have been wrong for %s: %s; the real state is %s; the lines are %q",
 				id, now.Sub(from).Round(time.Second), why, is, c.Text+" / "+c.Do)))
 			j.differs[id] = now.Add(time.Hour) // report this error only once
 		}
 	}
-	if len(wrong) == 0 && !j.shown && !blind {
+	if len(wrong) == 0 && !j.shown && !j.blind {
 		j.shown, j.longest = true, max(j.longest, now.Sub(j.since))
 	}
 	if now.Sub(j.since) > shownWithin && now.Sub(j.since) <= shownWithin+shownEvery {
@@ -104,7 +110,7 @@ func (j *judge) checkWaits(now time.Time, reported map[string]peer.Cluster) {
 	for id, c := range reported {
 		isEndless := c.Advice.Kind == model.StepWait.String() && now.Sub(c.Advice.Until) > shownWithin
 		if isEndless && !j.endless[id] {
-			j.errs = append(j.errs, result.As(result.Late, fmt.Errorf("`quorumd status` on %s advises %q until %s, but it is %s",
+			j.errs = append(j.errs, result.During(now.Add(-shownWithin), now, fmt.Errorf("`quorumd status` on %s advises %q until %s, but it is %s",
 				id, c.Do, c.Advice.Until.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime))))
 		}
 		if j.endless == nil {
@@ -121,26 +127,21 @@ func (t truth) String() string {
 // mismatches returns what is wrong in the status of each node. If one agent reports the state
 // "unknown" and another agent knows the state, `quorumd status` shows the known state. So "unknown"
 // is wrong only if all agents report it although they can read etcd.
-func (t truth) mismatches(reported map[string]peer.Cluster, blind bool) map[string]string {
+func (t truth) mismatches(reported map[string]peer.Cluster, e expected) map[string]string {
 	wrong, unknown := map[string]string{}, map[string]string{}
 	for id, c := range reported {
-		switch why := t.mismatch(c); {
+		switch why := t.mismatch(c, e); {
 		case c.State == "" || c.State == string(model.ClusterUnknown):
 			unknown[id] = why
 		case why != "":
 			wrong[id] = why
 		}
 	}
-	if len(unknown) == len(reported) && !blind {
+	if len(unknown) == len(reported) && !e.blind {
 		return unknown
 	}
 	return wrong
 }
-
-// needsOperator has the reasons for which a healthy cluster needs an operator. The scenarios block updates, stop agents,
-// fill disks and stall leaders. They cause no other trouble, so any other reason is a false alarm.
-var needsOperator = []model.Reason{model.ScriptFailed, model.RebootDidNotHelp, model.RebootStalled, model.ClusterTooSmall,
-	model.RebootsPaused, model.DowngradeEnabled, model.WarnLockHeldLong, model.AgentsUnreachable, model.WarnLowDiskSpace, model.WarnLeaderFlapping}
 
 var expiredFile = regexp.MustCompile(`the certificate (\S+) expired`)
 
@@ -160,26 +161,35 @@ func namesExpiredFile(text string) bool {
 }
 
 // explains reports whether the advice for a healthy cluster has a real cause.
-func (t truth) explains(c peer.Cluster) bool {
+func (t truth) explains(c peer.Cluster, e expected) bool {
 	namesExpiredCA := t.expiredCA && strings.Contains(c.Text, "the CA expired")
-	return slices.Contains(needsOperator, model.Reason(c.Reason)) || namesExpiredFile(c.Text) || namesExpiredCA
+	return slices.Contains(e.warns, model.Reason(c.Reason)) || namesExpiredFile(c.Text) || namesExpiredCA
+}
+
+// printed returns the text of the first line. The state before it leaves least room if it is long, and has lasted for long.
+func (t truth) printed(c peer.Cluster) string {
+	var nodes []model.InstanceID
+	for id := range strings.FieldsSeq(t.unhealthy) {
+		nodes = append(nodes, model.InstanceID(id))
+	}
+	return model.Shorten(c.Text, model.FirstLineLength-len("etcd DEGRADED for 59m59s: "), nodes)
 }
 
 // mismatch returns what is wrong in the first two lines of `quorumd status`, or "" if both lines
 // are right.
-func (t truth) mismatch(c peer.Cluster) string {
+func (t truth) mismatch(c peer.Cluster, e expected) string {
 	switch {
 	case c.State != string(t.state):
 		return "the state is " + c.State
 	case c.Do == "" && t.state != model.ClusterOK:
 		return "there is no advice"
-	case c.Do != "" && t.state == model.ClusterOK && !t.explains(c):
+	case c.Do != "" && t.state == model.ClusterOK && !t.explains(c, e):
 		return fmt.Sprintf("the advice is %q, with the reason %q", c.Do, c.Reason)
 	case c.Advice.Kind == model.StepWait.String() && c.Command != "":
 		return fmt.Sprintf("the advice is to wait, but has the command %q", c.Command)
 	case t.state == model.ClusterDegraded || t.state == model.ClusterAtRisk:
 		for _, id := range strings.Fields(t.unhealthy) {
-			if !strings.Contains(c.Text, id) {
+			if !strings.Contains(t.printed(c), id) {
 				return "the first line does not name " + id
 			}
 		}
@@ -204,7 +214,6 @@ type watcher struct {
 	restarts restartCounts
 
 	mu    sync.Mutex
-	blind bool
 	judge judge
 	// caEnds is when the CA of the current scenario expires, or zero.
 	caEnds time.Time
@@ -223,10 +232,10 @@ func (s *watcher) close() {
 }
 
 // begin starts the comparison for a new scenario.
-func (s *watcher) begin(blind bool) {
+func (s *watcher) begin(blind bool, warns []model.Reason) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.blind, s.judge, s.caEnds = blind, judge{}, time.Time{}
+	s.judge, s.caEnds = judge{expected: expected{blind, warns}}, time.Time{}
 }
 
 // caExpiresAt tells the watcher that the scenario has given the fleet a CA with this end.
@@ -262,7 +271,7 @@ func (s *watcher) run(ctx context.Context) {
 		is, reported := s.observe(ctx), s.reportedStates(ctx)
 		s.mu.Lock()
 		if is.expiredCA = !s.caEnds.IsZero() && time.Now().After(s.caEnds); ctx.Err() == nil {
-			s.judge.add(time.Now(), is, reported, s.blind)
+			s.judge.add(time.Now(), is, reported)
 		}
 		s.mu.Unlock()
 	}
@@ -449,23 +458,25 @@ func TestJudge(t *testing.T) {
 		{"a wait has ended 11 s ago", []truth{risk}, waitsUntil(start.Add(9 * time.Second)), false, 1},
 		{"a wait has no end, while no cluster exists", []truth{{}}, waitsUntil(time.Time{}), false, 1},
 		{"a healthy cluster has advice about a script", []truth{ok}, okBut(model.ScriptFailed), false, 0},
+		{"a healthy cluster has a warning that this scenario does not cause", []truth{ok}, okBut(model.WarnLeaderFlapping), false, 1},
+		{"only the details name the instance", []truth{risk}, map[string]peer.Cluster{"i-1": says(model.ClusterAtRisk, strings.Repeat("x", 170)+"; i-3 does not respond", "Replace it")}, false, 1},
 		{"a healthy cluster has advice about its voters", []truth{ok}, okBut(model.VotersUnhealthy), false, 1},
 		{"a new agent does not know the state yet, but another agent does", []truth{risk}, map[string]peer.Cluster{"i-1": blank, "i-2": warns}, false, 0},
 		{"no agent knows the state, although etcd can be read", []truth{risk}, map[string]peer.Cluster{"i-1": blank, "i-2": blank}, false, 2},
 		{"no agent can read etcd, so an unknown state is correct", []truth{ok}, map[string]peer.Cluster{"i-1": blank}, true, 0},
 		{"no cluster exists, so the status is not checked", []truth{{}}, map[string]peer.Cluster{"i-1": fine}, false, 0},
 	} {
-		var j judge
+		j := judge{expected: expected{c.blind, []model.Reason{model.ScriptFailed}}}
 		now := start
 		for i := range 20 {
 			now = now.Add(shownEvery)
-			j.add(now, c.is[min(i, len(c.is)-1)], c.reported, c.blind)
+			j.add(now, c.is[min(i, len(c.is)-1)], c.reported)
 		}
 		if len(j.errs) != c.errs {
 			t.Errorf("%s: the judge found %d errors, want %d: %v", c.name, len(j.errs), c.errs, errors.Join(j.errs...))
 		}
-		if wrong := j.errs; len(wrong) > 0 && result.Of(errors.Join(wrong...)) != result.Late {
-			t.Errorf("%s: the errors have the wrong kind, want result.Late", c.name)
+		if wrong := j.errs; len(wrong) > 0 && result.Of(errors.Join(wrong...)) != result.Lapse {
+			t.Errorf("%s: the errors have the wrong kind, want result.Lapse", c.name)
 		}
 	}
 }

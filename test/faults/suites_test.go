@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -14,8 +15,6 @@ import (
 // suites returns all fleets of the test, except those that killSuites returns.
 func suites() []suite {
 	return slices.Concat(electionSuites(), tlsSuites(), caSuites(), versionSuites(), groupSuites(), recoverySuites(), severalGroupsSuites(), witnessSuites(), badStoreSuites(), lastDataSuites(), copySuites(), exactSuites(), logSuites(), s3TroubleSuites(), awsSuites(), rebootSuites(), wrongDataSuites(), []suite{
-		{name: "scenarios that also run on systemd hosts", core: true, scenarios: append(sharedScenarios(),
-			scenario{name: "all three members defragmented on request", smooth: true, within: 2 * time.Minute, run: defragmentAll})},
 		fleetLockSuite(), settingsSuite(), pausedSuite(), defragSuite(), compactionSuite(),
 		chaosSuite("random faults", nil), chaosSuite("random faults and lost responses from AWS and etcd", loseSome),
 		{name: "lost responses from AWS and etcd", cfg: loseFirst, scenarios: []scenario{
@@ -23,26 +22,15 @@ func suites() []suite {
 			{name: "two of three nodes terminated at the same time", run: twoAtOnce},
 			{name: "the group scaled to one instance and back", within: 90 * time.Second, run: scaleAndBack(1)},
 		}},
-		{name: "leaving", core: true, scenarios: []scenario{
+		{name: "commands", core: true, scenarios: []scenario{
 			{name: "doctor in a healthy fleet", run: healthyDoctor},
 			{name: "doctor without the permission to read the group", run: deniedDoctor},
+			{name: "all three members defragmented on request", smooth: true, within: 2 * time.Minute, run: defragmentAll},
+		}},
+		{name: "leaving", core: true, scenarios: []scenario{
 			{name: "a machine powered off, then replaced at the same address", run: powerOffThenReplaced},
-			{name: "two of three nodes terminated at the same time", run: twoAtOnce},
 			{name: "two nodes terminated, one of them with a paused etcd", run: healthyAndPaused},
 			{name: "two nodes terminated, one of them with a crashing etcd", run: healthyAndCrashing},
-			{name: "all three nodes terminated and replaced", within: 90 * time.Second, run: allAtOnce},
-			{name: "the group scaled to one instance and back", within: 90 * time.Second, run: scaleAndBack(1)},
-			{name: "the group scaled to five instances and back", within: 90 * time.Second, smooth: true, run: scaleAndBack(5)},
-			{name: "an instance terminated before its agent runs", run: terminateBeforeJoin},
-			{name: "a joining node terminated after each step", within: 2 * time.Minute, run: terminateWhileJoining},
-		}},
-		{name: "initial cluster", core: true, fresh: true, scenarios: []scenario{
-			{name: "the group scaled from three to five after a proposal", run: resizeAt("proposal", 5)},
-			{name: "the group scaled from three to five after the agreement", run: resizeAt("commitment", 5)},
-			{name: "the group scaled from three to two after a proposal", run: resizeAt("proposal", 2)},
-			{name: "the group scaled from three to one after the agreement", within: 90 * time.Second, run: resizeAt("commitment", 1)},
-			{name: "a node terminated after its proposal", run: terminateAtRecord("proposal")},
-			{name: "a node terminated after the agreement", run: terminateAtRecord("commitment")},
 		}},
 		refusedSuite(), slowLeaderSuite,
 		{name: "a name for clients", cfg: withName, waits: true, scenarios: []scenario{
@@ -82,12 +70,17 @@ func suites() []suite {
 	})
 }
 
-// sharedScenarios returns the scenarios that package e2e also runs on systemd hosts.
-func sharedScenarios() (all []scenario) {
-	for _, s := range fleetcheck.Scenarios {
-		all = append(all, scenario{name: s.Name, within: 3 * time.Minute, smooth: true, run: func(w *world) error { return s.Run(w.ctx, w.Observer) }})
+// everyday returns the changes that each cluster meets. Package e2e runs them with the usual settings.
+func everyday() []scenario {
+	return []scenario{
+		smoothly("the leader replaced, and the leaving agent killed", fleetcheck.ReplaceLeader),
+		smoothly("an update for all three nodes at the same time", fleetcheck.UpdateAll),
 	}
-	return all
+}
+
+// smoothly returns a scenario of package fleetcheck during which writes must continue.
+func smoothly(name string, run func(context.Context, *fleetcheck.Observer) error) scenario {
+	return scenario{name: name, within: 3 * time.Minute, smooth: true, run: func(w *world) error { return run(w.ctx, w.Observer) }}
 }
 
 // longHooks sets a heartbeat timeout of two minutes, so that lifecycle hooks stay open during a

@@ -23,12 +23,10 @@ import (
 // versionSuites returns fleets with every supported version of etcd, with upgrades, and with new
 // nodes whose version of etcd is incompatible.
 func versionSuites() []suite {
-	// The warm pool only removes and adds members, as the replacement of the leader does.
-	common := slices.DeleteFunc(sharedScenarios(), func(s scenario) bool { return strings.HasPrefix(s.name, "warm pool") })
 	two := scenario{name: "two of three nodes terminated at the same time", run: twoAtOnce}
 	return []suite{
-		{name: "etcd 3.5", cfg: ofEtcd("3.5"), scenarios: append(slices.Clone(common), two)},
-		{name: "etcd 3.7", cfg: ofEtcd("3.7"), scenarios: common},
+		{name: "etcd 3.5", cfg: ofEtcd("3.5"), scenarios: append(everyday(), two)},
+		{name: "etcd 3.7", cfg: ofEtcd("3.7"), scenarios: everyday()},
 		{name: "upgrade by replacing instances", cfg: ofEtcd("3.5"), scenarios: []scenario{
 			{name: "3.5 to 3.6", within: 3 * time.Minute, run: upgrade("3.6")},
 			{name: "3.6 to 3.7", within: 3 * time.Minute, run: upgrade("3.7")},

@@ -98,7 +98,7 @@ func (w *world) play(t *testing.T, s scenario) outcome {
 	ctx, cancel := context.WithTimeoutCause(t.Context(), s.within, result.NotWithin(s.within))
 	defer cancel()
 	w.ctx, w.events, w.hookMayTimeOut = ctx, len(w.Cloud.Events()), map[string]bool{}
-	w.states.begin(s.blind)
+	w.states.begin(s.blind, s.warns)
 	began := time.Now()
 	err := w.run(s)
 	if err == nil {
@@ -108,8 +108,8 @@ func (w *world) play(t *testing.T, s scenario) outcome {
 		err = errors.Join(w.checkHooks(), w.checkWrites())
 	}
 	stall := w.writer.Stall(began, time.Now())
-	if s.smooth && stall > plannedGap {
-		err = errors.Join(err, result.As(result.Late, fmt.Errorf("no write was acknowledged for %s, want at most %s", stall, plannedGap)))
+	if s.smooth {
+		err = errors.Join(err, w.writer.CheckStall(began, plannedGap))
 	}
 	shown, judged, wrong := w.states.result()
 	err = errors.Join(err, wrong)

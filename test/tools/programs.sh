@@ -69,6 +69,7 @@ from_conda() {
 # micromamba and apt mostly wait for downloads, so they run at the same time.
 {
 	test/world/moto/prepare.sh >/dev/null || fail "moto and boto3 from conda-forge with micromamba"
+	test/tools/kubeadm.sh >/dev/null || fail "kubeadm from conda-forge with micromamba"
 	if $all; then
 		# The package's own command imports a module that does not exist. One of its libraries does
 		# not support Python 3.14.

@@ -1,7 +1,7 @@
 // Package fleetcheck contains the code that all tests of a whole Auto Scaling group share. In test/e2e
 // the machines of a group are systemd hosts. In test/world/processhosts they are processes.
 //
-// Both kinds of machines implement [Machines], and the tests run the same [Scenarios] on both.
+// Both kinds of machines implement [Machines], so the same scenarios and checks work on both.
 // Packages faults and e2e also have scenarios of their own.
 //
 // An [Observer] checks the group and etcd without the help of an agent. After each change, the

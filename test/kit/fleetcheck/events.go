@@ -1,6 +1,7 @@
 package fleetcheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,7 +80,7 @@ func (o *Observer) isExcused(instance string) bool {
 // judge returns a function that checks an event against the member list. Call the function once for
 // each event, in the order of the events.
 func (o *Observer) judge() func(fakeaws.Event) {
-	notified := map[string]bool{} // instances that got a termination notice or a Spot interruption notice
+	notified := map[string]time.Time{} // when an instance got a termination notice or a Spot interruption notice
 	timedOut := map[string]bool{}
 	return func(e fakeaws.Event) {
 		var ok func(Members) bool
@@ -90,7 +91,7 @@ func (o *Observer) judge() func(fakeaws.Event) {
 			timedOut[e.Instance] = true
 			return
 		case e.Kind == fakeaws.Notice || e.Kind == fakeaws.SpotNotice:
-			notified[e.Instance] = true
+			notified[e.Instance] = e.At
 			return
 		case e.Kind == fakeaws.EnteredPool: // the instance must return from the warm pool as a new member
 			o.mu.Lock()
@@ -102,14 +103,14 @@ func (o *Observer) judge() func(fakeaws.Event) {
 				inst, _ := o.Cloud.Instance(e.Instance)
 				return m.Votes(e.Instance) || !inst.NoticeAt.IsZero() // or the instance is already terminating
 			}
-		case e.Kind == fakeaws.BecameShuttingDown && notified[e.Instance] && !o.isExcused(e.Instance): // a machine that fails gets no notice, and the agents remove its member later
+		case e.Kind == fakeaws.BecameShuttingDown && !notified[e.Instance].IsZero() && !o.isExcused(e.Instance): // a machine that fails gets no notice, and the agents remove its member later
 			ok = func(m Members) bool { return m[e.Instance] == nil && m[unstarted+e.Instance] == nil }
 		default:
 			return
 		}
 		err := o.CheckAt(e, ok)
-		if err != nil && timedOut[e.Instance] { // the agent had too little time to leave
-			err = result.As(result.Late, err)
+		if since, leaves := notified[e.Instance]; leaves && timedOut[e.Instance] { // an overload can keep the agent from leaving in time
+			err = result.During(since, e.At, err)
 		}
 		if err != nil {
 			o.mu.Lock()
@@ -168,21 +169,22 @@ func isTimeout(e fakeaws.Event) bool {
 // time out or to be abandoned if the function mayTimeOut returns true.
 func (o *Observer) CheckHooks(n int, mayTimeOut func(instance string) bool) error {
 	var errs []error
-	open := map[string]bool{}
+	open := map[string]time.Time{}
 	for _, e := range o.Cloud.Events()[n:] {
 		key := e.Instance + " " + e.Hook
 		switch e.Kind {
 		case fakeaws.HookOpened:
-			open[key] = true
+			open[key] = e.At
 		case fakeaws.HookCancelled:
 			delete(open, key)
 		case fakeaws.HookCompleted:
+			opened := cmp.Or(open[key], e.At) // the hook can be older than these events
 			delete(open, key)
 			if mayTimeOut != nil && mayTimeOut(e.Instance) {
 				continue
 			}
 			if isTimeout(e) {
-				errs = append(errs, result.As(result.Late, fmt.Errorf("lifecycle hook %s of %s has timed out: %s", e.Hook, e.Instance, e.By)))
+				errs = append(errs, result.During(opened, e.At, fmt.Errorf("lifecycle hook %s of %s has timed out: %s", e.Hook, e.Instance, e.By)))
 			}
 			if e.Result == fakeaws.Abandon {
 				errs = append(errs, fmt.Errorf("lifecycle hook %s of %s was abandoned", e.Hook, e.Instance))

@@ -9,22 +9,10 @@ import (
 	"github.com/quorumd/quorumd/test/world/fakeaws"
 )
 
-// Scenario changes a settled fleet of three instances. The fleet must settle again after Run.
-type Scenario struct {
-	Name string
-	Run  func(context.Context, *Observer) error
-}
+// Each function in this file changes a settled fleet of three instances, which must then settle again.
 
-// Scenarios contains the scenarios that packages e2e and faults share.
-var Scenarios = []Scenario{
-	{"the leader replaced, and the leaving agent killed", replaceLeader},
-	{"an update for all three nodes at the same time", updateAll},
-	{"warm pool of stopped instances", func(ctx context.Context, o *Observer) error {
-		return WarmPool(ctx, o, fakeaws.PoolStopped)
-	}},
-}
-
-func replaceLeader(ctx context.Context, o *Observer) error {
+// ReplaceLeader terminates the leader's instance, and kills its agent while it waits for the replacement.
+func ReplaceLeader(ctx context.Context, o *Observer) error {
 	leader, err := o.Leader(ctx)
 	if err != nil {
 		return err
@@ -38,8 +26,8 @@ func replaceLeader(ctx context.Context, o *Observer) error {
 	return o.KillAgent(leader)
 }
 
-// updateAll installs an update on all machines, which must reboot one after the other.
-func updateAll(ctx context.Context, o *Observer) error {
+// UpdateAll installs an update on all machines, which must reboot one after the other.
+func UpdateAll(ctx context.Context, o *Observer) error {
 	reboots, err := o.WatchReboots(ctx)
 	if err != nil {
 		return err
@@ -49,6 +37,11 @@ func updateAll(ctx context.Context, o *Observer) error {
 		err = errors.Join(err, o.Update(ctx, id))
 	}
 	return errors.Join(err, reboots.Wait(ctx, all...))
+}
+
+// StoppedPool is [WarmPool] with stopped instances.
+func StoppedPool(ctx context.Context, o *Observer) error {
+	return WarmPool(ctx, o, fakeaws.PoolStopped)
 }
 
 // WarmPool tests a group of three instances with a warm pool, in four steps:

@@ -95,24 +95,37 @@ func (w *Writer) AckedKey() string {
 // writes does not count. A wait counts completely, even if it began before the period or ended
 // after the period. Without an acknowledged write, Stall returns 0.
 func (w *Writer) Stall(from, to time.Time) time.Duration {
+	longest, _ := w.stall(from, to)
+	return longest
+}
+
+// CheckStall returns a lapse if the writer has waited for longer than limit since a time.
+func (w *Writer) CheckStall(since time.Time, limit time.Duration) error {
+	if longest, began := w.stall(since, time.Now()); longest > limit {
+		return result.During(began, began.Add(longest), fmt.Errorf("no write was acknowledged for %s, want at most %s", longest, limit))
+	}
+	return nil
+}
+
+// stall is like Stall, and also returns when that wait began.
+func (w *Writer) stall(from, to time.Time) (longest time.Duration, began time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	end := w.ended
 	if end.IsZero() {
 		end = time.Now()
 	}
-	longest := time.Duration(0)
 	first, _ := slices.BinarySearchFunc(w.times, from, time.Time.Compare)
 	for i := max(first-1, 0); i < len(w.times) && w.times[i].Before(to); i++ {
 		next := end
 		if i+1 < len(w.times) {
 			next = w.times[i+1]
 		}
-		if next.After(from) {
-			longest = max(longest, next.Sub(w.times[i])-max(w.cfg.Pause, 0))
+		if waited := next.Sub(w.times[i]) - max(w.cfg.Pause, 0); next.After(from) && waited > longest {
+			longest, began = waited, w.times[i]
 		}
 	}
-	return longest
+	return longest, began
 }
 
 // LongestStall returns the longest wait since the writer started.

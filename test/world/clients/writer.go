@@ -20,6 +20,7 @@ type Writer struct {
 
 // Period describes the writes between two calls of [Writer.EndPeriod].
 type Period struct {
+	Began time.Time
 	Acked int
 	// Failures has the error of each failed write.
 	Failures []error
@@ -63,6 +64,6 @@ func (w *Writer) Acked() []string {
 func (w *Writer) EndPeriod() (p Period) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	p, w.since = w.since, Period{}
+	p, w.since = w.since, Period{Began: time.Now()}
 	return p
 }

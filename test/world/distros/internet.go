@@ -10,7 +10,6 @@ import (
 	"log"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -49,7 +48,7 @@ type Internet struct {
 // NewInternet starts the server, which ends with the lab. The directory etcd contains the programs
 // for etcd's image. If cloud is nil, the hosts know no name of AWS.
 func NewInternet(ctx context.Context, l *systemdlab.Lab, addr netip.Addr, cloud *fakeaws.Cloud, etcd string) (_ *Internet, err error) {
-	in := &Internet{addr: addr, etcdctl: filepath.Join(etcd, "etcdctl"), S3: &S3{buckets: map[string]*url.URL{}}}
+	in := &Internet{addr: addr, etcdctl: filepath.Join(etcd, "etcdctl"), S3: NewS3("")}
 	var aws http.Handler
 	if cloud != nil {
 		aws, in.S3.region, in.apis = cloud.Handler(), cloud.Region(), []string{"route53.amazonaws.com"}

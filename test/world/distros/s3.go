@@ -23,6 +23,9 @@ type S3 struct {
 	buckets map[string]*url.URL // the server of each bucket
 }
 
+// NewS3 returns an S3 without buckets.
+func NewS3(region string) *S3 { return &S3{region: region, buckets: map[string]*url.URL{}} }
+
 // AddBucket creates a private bucket. Only hosts that boot later know its name.
 func (s *S3) AddBucket(ctx context.Context, name string) error {
 	server, err := s3proc.Run(ctx, os.Stderr)
