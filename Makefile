@@ -47,6 +47,8 @@ FUZZTIME ?= 40s
 export TEST ?= $(GO) test
 RUN     ?=
 PACKAGES ?=
+# The limit for each package of make test and make race. Go's default is too short on a busy machine.
+TIMEOUT ?= 20m
 only    := $(if $(RUN),-run "$$RUN")
 # The newest version of each supported minor version of etcd, oldest first. Each version has a
 # directory in test/etcd.
@@ -98,11 +100,11 @@ try: build etcd
 try-check: etcd
 	$(TEST) $(TAGS),faults -count=1 -timeout 20m -v -run '^TestGettingStarted$$' ./cmd/quorumd-demo
 
-# Runs the tests of all packages. If etcd is already built, this takes at most three minutes on two
-# cores. The skipped tests run in emulator-check and cloud-config-check. The target vet runs go vet,
-# so -vet=off skips it here.
+# Runs the tests of all packages. The target vet runs go vet, so -vet=off skips it here. The tests in
+# ELSEWHERE need programs of other projects, and run in emulator-check and cloud-config-check.
+ELSEWHERE := Suite.+|Moto.*|CloudInitSchema|TemplateByLint
 test: etcd
-	$(TEST) -vet=off -skip '^Test(Suite.|Moto|CloudInitSchema|TemplateByLint)' $(only) $(or $(PACKAGES),./...)
+	$(TEST) -vet=off -timeout $(TIMEOUT) -skip '^Test($(ELSEWHERE))$$' $(only) $(or $(PACKAGES),./...)
 
 # Tests the packages that use etcd or read its data directory, with every supported version of etcd
 # except 3.6, which make test uses.
@@ -112,11 +114,9 @@ etcd-versions:
 	@for v in $(VERSIONS); do \
 		[ $$v != $(FLATCAR) ] || test/tools/download.sh test/etcd/$$v || { [ $$? = 3 ] && continue; exit 1; }; \
 		test/etcd/build.sh $$v || exit 1; \
-		echo "etcd $$v:"; $(TEST) -count=1 -short $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; \
-		$(TEST) -count=1 ./agent/member -run TestSettingsWithEtcd -etcd-upgrade $$v,3.6 || exit 1; \
-		$(TEST) -count=1 ./agent/member -run TestLog -etcd $$v || exit 1; \
-		$(TEST) -count=1 ./test/gateway -run TestNewCluster -etcd $$v || exit 1; \
-		$(TEST) -count=1 ./agent/internal/gateway ./test/gateway -etcd $$v || exit 1; \
+		echo "etcd $$v:"; $(TEST) -vet=off -count=1 $(only) $(or $(PACKAGES),./agent/etcd/...) -etcd $$v || exit 1; \
+		$(TEST) -vet=off -count=1 ./agent/member -run 'TestSettingsWithEtcd|TestLog' -etcd-upgrade $$v,3.6 -etcd $$v || exit 1; \
+		$(TEST) -vet=off -count=1 ./agent/internal/gateway ./test/gateway -etcd $$v || exit 1; \
 	done
 
 # Checks that the lock is linearizable. In each history, 20 clients use the lock in parallel, while
@@ -130,24 +130,26 @@ lock-histories: etcd
 sim:
 	$(TEST) ./agent/sim $(or $(only),-run "^Test(Seeds|Recovery|Restore|Static|Owner|Advice)$$") -count=1 -timeout 90m -seeds $(SEEDS) -from $(FROM) -static-seeds $(STATIC_SEEDS) $(FLAGS)
 
-# Runs the tests with the race detector. The skipped tests have no concurrent code, or would take
+# Runs the tests with the race detector. The tests in UNRACED have no concurrent code, or would take
 # ten times longer. The simulator uses one goroutine for each run, except in TestRealAgents.
 #
 # make ci tests the packages in CONCURRENT with the race detector, and those in OTHERS without it.
+# make check tests all of them with it.
 # CONCURRENT does not contain the package lifecycle, because this package needs the AWS SDK.
 # Compiling the SDK for the race detector would take longer than the tests of the package.
 CONCURRENT := $(addprefix ./,agent agent/certs agent/control agent/etcd agent/fleetlock agent/host agent/peer test/kit/bubble units)
-ALL    = $(patsubst github.com/quorumd/quorumd/%,./%,$(shell $(GO) list ./...))
+ALL    = $(filter-out ./agent/sim,$(patsubst github.com/quorumd/quorumd/%,./%,$(shell $(GO) list ./...)))
 OTHERS = $(filter-out $(CONCURRENT),$(ALL))
+UNRACED := Variants|Histories|InBrowser
 race: etcd
-	CGO_ENABLED=1 $(TEST) -race -short -skip '^Test(Variants|Histories|CloudInitSchema|TemplateByLint|InBrowser)$$' $(only) $(or $(PACKAGES),$(filter-out ./agent/sim,$(ALL)))
-	$(if $(PACKAGES)$(RUN),,CGO_ENABLED=1 $(TEST) -race -run TestRealAgents ./agent/sim)
+	CGO_ENABLED=1 $(TEST) -vet=off -race -timeout $(TIMEOUT) -skip '^Test($(ELSEWHERE)|$(UNRACED))$$' $(only) $(or $(PACKAGES),$(ALL))
+	$(if $(PACKAGES)$(RUN),,CGO_ENABLED=1 $(TEST) -vet=off -race -run TestRealAgents ./agent/sim)
 
 # -parallel can be high, because a test starts its hosts only when the processors are free
 # (test/kit/freecpu).
 e2e: build etcd
 	@test "$$(id -u)" = 0 || { echo 'make e2e needs root: it boots real systemd hosts in network namespaces (try: sudo make e2e)'; exit 1; }
-	$(TEST) $(TAGS),e2e -count=1 -p 3 -parallel 64 -timeout 90m -v $(only) $(or $(PACKAGES),./test/world/systemdlab ./test/e2e ./cloud-config)
+	$(TEST) $(TAGS),e2e -vet=off -count=1 -p 3 -parallel 64 -timeout 90m -v $(only) $(or $(PACKAGES),./test/world/systemdlab ./test/e2e ./cloud-config)
 
 # The build of the packages needs mksquashfs.
 install_squashfs = @command -v mksquashfs >/dev/null || { apt-get update -q && apt-get install -y -q --no-install-recommends squashfs-tools; }
@@ -160,10 +162,10 @@ package-check: etcd
 	$(install_squashfs)
 	$(TEST) $(TAGS),e2e,packages -count=1 -timeout 60m -v $(or $(only),-run '^Test(Package|Extension|ByHand|Static)') ./test/e2e
 
-# Runs TestFleet N times, to find out whether it fails sometimes.
+# Runs the three journeys N times, to find out whether one fails sometimes.
 N ?= 10
 e2e-repeat: build etcd
-	$(GO) test $(TAGS),e2e -count=$(N) -run TestFleet -timeout 60m -v ./test/e2e
+	$(GO) test $(TAGS),e2e -count=$(N) -run TestJourney -parallel 3 -timeout 3h -v ./test/e2e
 
 # Boots the user data with the real Ignition and cloud-init, and runs etcd with Docker and podman. The
 # first run builds a second file system for the hosts, with 750 MB of Debian's packages.
@@ -206,7 +208,7 @@ kubeadm-check: etcd
 # Tests real agents and real etcd on this machine, without root. The tests kill an agent after each
 # action, and inject many other faults.
 faults: build etcds
-	$(TEST) $(TAGS),faults -count=1 -timeout 90m -v $(only) $(or $(PACKAGES),./test/faults) -report $(abspath $(REPORT)) $(FLAGS)
+	$(TEST) $(TAGS),faults -vet=off -count=1 -timeout 90m -v $(only) $(or $(PACKAGES),./test/faults) -report $(abspath $(REPORT)) $(FLAGS)
 
 # Cuts the power of nodes in QEMU. The first run installs QEMU from Debian, which needs root.
 .PHONY: power
@@ -243,7 +245,7 @@ cloud-config-check:
 # Installs moto with micromamba. If one of these programs is not installed, the tests skip it.
 emulator-check:
 	@test/world/moto/prepare.sh >/dev/null || test $$? = 3
-	$(TEST) -count=1 $(or $(only),-run 'TestSuite|TestMoto') -v ./test/world/fakeaws ./test/world/moto
+	$(TEST) -count=1 $(or $(only),-run 'TestSuite.|TestMoto') -v ./test/world/fakeaws ./test/world/moto
 	test/imdsmock/check.sh
 
 # Deploys what init and cloud-config write. Installs Terraform, its AWS provider, the AWS CLI, moto

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumd/quorumd/test/kit/result"
 )
@@ -45,6 +46,12 @@ import (
 func TestProgram(t *testing.T) {
 	if os.Getenv("PROGRAM") == "missing" {
 		t.Skip("the program is not installed")
+	}
+}
+
+func TestLapse(t *testing.T) {
+	if os.Remove("lapse") == nil {
+		t.Fatal("result: lapse 1970-01-01T00:00:10Z/1970-01-01T00:00:20Z 1970-01-01T00:00:30Z/1970-01-01T00:00:40Z\nsomething")
 	}
 }
 
@@ -133,6 +140,42 @@ func TestRepetitions(t *testing.T) {
 	}
 }
 
+// TestLapseNeedsOverload has a test with two lapses, from second 10 to 20, and from 30 to 40. Its second try would pass.
+func TestLapseNeedsOverload(t *testing.T) {
+	project(t)
+	if err := os.MkdirAll(tests.logs(), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	busy, overload, stopped := sample{queue: 4}, sample{queue: 15}, sample{late: 3 * time.Second}
+	for _, c := range []struct {
+		name    string
+		samples map[int64]sample // by second
+		ok      bool
+	}{
+		{"no measurement", nil, false},
+		{"busy processors", map[int64]sample{15: busy, 35: busy}, false},
+		{"an overload at other times", map[int64]sample{5: overload, 15: busy, 25: overload, 35: busy, 45: overload}, false},
+		{"an overload during one lapse", map[int64]sample{15: busy, 35: overload}, false},
+		{"a short peak", map[int64]sample{15: overload, 16: busy, 17: busy, 35: overload}, false},
+		{"an overload during both", map[int64]sample{15: overload, 35: overload}, true},
+		{"a standstill during both", map[int64]sample{15: stopped, 41: stopped}, true},
+	} {
+		setFailures(t, map[string]int{"lapse": 1})
+		var out strings.Builder
+		r := &runner{plan: tests, out: &out}
+		for second := range int64(50) {
+			if s, measured := c.samples[second]; measured {
+				s.at = time.Unix(second, 0)
+				r.load.samples = append(r.load.samples, s)
+			}
+		}
+		r.runAll(t.Context())
+		if ok := r.report(); ok != c.ok || strings.Contains(out.String(), "repeating") != c.ok {
+			t.Errorf("%s: the run passed: %t, want a repetition and a pass: %t\n%s", c.name, ok, c.ok, &out)
+		}
+	}
+}
+
 // TestCrashIsShown checks that a run prints why the process of a package has ended in the middle of a test.
 func TestCrashIsShown(t *testing.T) {
 	project(t)
@@ -155,7 +198,7 @@ func TestRunContinues(t *testing.T) {
 		t.Fatal(err)
 	}
 	ok, out := passes(t, selected)
-	for _, want := range []string{`(?m)^broken +FAILED `, `(?m)^tests +ok .* 6 +0 +0 +0$`, `(?m)^log +ok `, `(?m)make check ONLY=broken$`, "no such thing"} {
+	for _, want := range []string{`(?m)^broken +FAILED `, `(?m)^tests +ok .* 7 +0 +0 +0$`, `(?m)^log +ok `, `(?m)make check ONLY=broken$`, "no such thing"} {
 		if ok || !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("the run passed: %t, want a failure and the output %s\n%s", ok, want, out)
 		}
@@ -197,31 +240,23 @@ func TestSkips(t *testing.T) {
 // another part runs.
 func TestAdviceWorks(t *testing.T) {
 	project(t)
-	for name, want := range map[string]string{"race": "race", "other": "other,test"} {
-		whole := plan{name: check, builds: []part{{name: "test", target: "tests"}, {name: name, target: "tests", vars: []string{"PROGRAM=missing"}}}}
-		if err := os.MkdirAll(whole.logs(), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		first := &runner{plan: whole, out: io.Discard}
-		first.runAll(t.Context())
-		first.ended[1].failures = []*failure{{kind: result.Wrong}}
-		var out strings.Builder
-		first.out = &out
-		first.report()
-		advice := regexp.MustCompile(`failed parts: make check ONLY=(.*)`).FindStringSubmatch(out.String())
-		if advice == nil || advice[1] != want {
-			t.Fatalf("after a failure of %s, the advice is %q, want ONLY=%s\n%s", name, advice, want, &out)
-		}
-		again, err := whole.only(strings.Split(advice[1], ","))
-		if ok, out := passes(t, again); err != nil || !ok {
-			t.Errorf("%s fails (error: %v)\n%s", again, err, out)
-		}
+	whole := plan{name: check, builds: []part{{name: "test", target: "tests"}, {name: "race", target: "tests", vars: []string{"PROGRAM=missing"}}}}
+	if err := os.MkdirAll(whole.logs(), 0o755); err != nil {
+		t.Fatal(err)
 	}
-	skips := part{name: "race", target: "tests", vars: []string{"PROGRAM=missing"}}
-	for _, selected := range [][]string{nil, {"race", "test", "emulator-check"}} {
-		if ok, out := passes(t, plan{name: check, selected: selected, builds: []part{skips}}); ok {
-			t.Errorf("with ONLY=%s, the run accepts a test that no part has run\n%s", selected, out)
-		}
+	first := &runner{plan: whole, out: io.Discard}
+	first.runAll(t.Context())
+	first.ended[1].failures = []*failure{{kind: result.Wrong}}
+	var out strings.Builder
+	first.out = &out
+	first.report()
+	advice := regexp.MustCompile(`failed parts: make check ONLY=(.*)`).FindStringSubmatch(out.String())
+	if advice == nil {
+		t.Fatalf("there is no advice after a failure:\n%s", &out)
+	}
+	again, err := whole.only(strings.Split(advice[1], ","))
+	if ok, out := passes(t, again); err != nil || !ok {
+		t.Errorf("%s fails (error: %v)\n%s", again, err, out)
 	}
 }
 

@@ -52,24 +52,31 @@ const sweepSeeds = 2000
 // histories is the part that checks the lock.
 var histories = part{name: "lock-histories", vars: []string{"HISTORIES=60"}}
 
-// gatePlan returns the run that each change must pass. The part test includes the simulator's named
-// scenarios, its broken policies and its first random seeds. The parts test and race include the saved inputs of the fuzz tests.
+// scenes is the part with the simulator's named scenarios, its broken policies, and its first random seeds. It runs in
+// virtual time, so it can take whatever the other parts leave of the processors.
+var scenes = part{name: "scenes", target: "test", vars: []string{"PACKAGES=./agent/sim", "TIMEOUT=2h"}}
+
+// firstSeeds is the number of seeds in each mode that scenes simulates.
+const firstSeeds = 10
+
+// gateHosts selects the gate's tests on systemd hosts. There is a journey for each way to deploy.
+const gateHosts = "RUN=^Test(JourneyOnAWS|JourneyOnMachines|JourneyWithKubeadm|Fleet|Reboots|Guard|RestoreWithoutAgent|Access|CATheftAfterSkippedStep|JoinWithExpiredCertificates)$$"
+
+// gatePlan returns the run that each change must pass. The parts test and race include the saved inputs of the fuzz tests.
 func gatePlan() plan {
 	return plan{
 		name:   gate,
 		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}},
 		phases: [][]part{
-			{{name: "race", vars: []string{"PACKAGES=$(CONCURRENT)"}}},
-			{{name: "test", vars: []string{"PACKAGES=$(OTHERS)"}}},
-			{{name: "etcd-versions", vars: []string{"VERSIONS=3.5"}}, {name: "demo"}, histories},
+			{{name: "race", vars: []string{"PACKAGES=$(CONCURRENT)"}}, {name: "etcd-versions", vars: []string{"VERSIONS=3.5"}}},
+			{{name: "test", vars: []string{"PACKAGES=$(OTHERS)"}}, {name: "demo"}, histories, {name: "emulator-check"}},
 			{
+				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", gateHosts}},
 				{name: "faults", vars: []string{"RUN=^Test(Faults|Judge|KillsAtEachAction)$$", "FLAGS=-core"}},
-				{name: "e2e", vars: []string{"PACKAGES=./test/e2e", "RUN=^Test(Fleet|Reboots|Guard|RestoreWithoutAgent|Access|CATheftAfterSkippedStep)$$"}},
 				{name: "lab", target: "e2e", vars: []string{"PACKAGES=./test/world/systemdlab ./cloud-config"}},
-				{name: "emulator-check"},
 			},
 		},
-		background: []part{{name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}},
+		background: []part{scenes, {name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}},
 	}
 }
 
@@ -79,15 +86,14 @@ func checkPlan() plan {
 		name:   check,
 		builds: []part{{name: "fmt"}, {name: "size"}, {name: "compile"}, {name: "fleet-programs"}},
 		phases: [][]part{
-			{{name: "etcd-versions"}, histories},
 			// Linux shares the processors among sessions. All fleets of faults are one session, but each
 			// service on a host of e2e has its own. So busy hosts would starve these fleets.
 			{{name: "faults"}, {name: "upgrade"}},
 			{{name: "e2e"}, {name: "demo"}, {name: "try-check"}, {name: "emulator-check"}},
-			{{name: "test"}},
-			{{name: "race"}},
+			{{name: "race"}, {name: "etcd-versions"}, histories,
+				{name: "test", vars: []string{"PACKAGES=./agent/config ./agent/page", "RUN=^Test($(UNRACED))$$"}}},
 		},
-		background: []part{{name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, simulate(0, 200, 40)},
+		background: []part{scenes, {name: "vet"}, {name: "staticcheck"}, {name: "cloud-config-check"}, simulate(firstSeeds, 200, 40)},
 	}
 }
 

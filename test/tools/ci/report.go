@@ -26,6 +26,9 @@ func (r *runner) judge(p endedPart) (n counts, lines []string) {
 		case f.kind == result.Wrong: // a slow machine cannot cause this, so the load does not matter
 			n.failed++
 			lines = append(lines, fmt.Sprintf("FAILED (%s): %s", f.kind, f))
+		case f.kind == result.Lapse && f.tried == 0:
+			n.failed++
+			lines = append(lines, fmt.Sprintf("FAILED (%s without an overload): %s; %s", f.kind, f, f.load))
 		default:
 			n.failed++
 			lines = append(lines, fmt.Sprintf("FAILED (%s): %s; %s", f.kind, f, f.load))
@@ -35,7 +38,7 @@ func (r *runner) judge(p endedPart) (n counts, lines []string) {
 		if r.passedIn(s.testID) != "" {
 			continue
 		}
-		if why := r.plan.excuse(p.name, s); why != "" {
+		if why := r.plan.excuse(s); why != "" {
 			n.skipped++
 			lines = append(lines, fmt.Sprintf("skipped: %s: %s", s, why))
 		} else {
@@ -63,7 +66,7 @@ func (r *runner) again(parts []string) plan {
 		p := r.ended[slices.IndexFunc(r.ended, func(p endedPart) bool { return p.name == again.selected[i] })]
 		for _, s := range p.skips {
 			other := r.passedIn(s.testID)
-			if other != "" && !slices.Contains(again.selected, other) && again.excuse(p.name, s) == "" {
+			if other != "" && !slices.Contains(again.selected, other) && again.excuse(s) == "" {
 				again.selected = append(again.selected, other)
 			}
 		}

@@ -2,10 +2,7 @@
 
 package main
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // skip is a test that was skipped, or a check that a script has left out. A script reports that with a
 // line that begins with omittedMark.
@@ -39,28 +36,13 @@ var allowedSkips = []allowedSkip{
 	{name: "test/ignition, because the module proxy refuses", reason: "a change cannot mend that", run: gate},
 }
 
-// repeats has the parts of make check that repeat the tests of other parts, and skip some of them.
-var repeats = map[string][]string{"race": {"test", "emulator-check"}}
-
-// leftToOthers returns why ONLY makes it impossible to judge the skips of a part, or "" if it does not.
-func (p plan) leftToOthers(part string) string {
-	if p.name != check || p.selected == nil {
-		return ""
-	}
-	omitted := slices.DeleteFunc(slices.Clone(repeats[part]), func(name string) bool { return slices.Contains(p.selected, name) })
-	if len(omitted) == 0 {
-		return ""
-	}
-	return "ONLY omits " + strings.Join(omitted, " and ") + ", where it can run"
-}
-
-// excuse returns why a part of the run may skip s, or "" if it must not.
-func (p plan) excuse(part string, s skip) string {
+// excuse returns why the run may skip s, or "" if it must not.
+func (p plan) excuse(s skip) string {
 	for _, a := range allowedSkips {
 		matches := s.String() == a.name || s.test == "" && strings.HasPrefix(s.output, a.name)
 		if matches && (a.run == "" || a.run == p.name) {
 			return a.reason
 		}
 	}
-	return p.leftToOthers(part)
+	return ""
 }
