@@ -38,6 +38,18 @@ func (c *Conn) Enable(ctx context.Context, unit string) error {
 	return c.Reload(ctx)
 }
 
+// Disable keeps a unit from starting at boot, and reloads systemd.
+func (c *Conn) Disable(ctx context.Context, unit string) error {
+	err := c.call(ctx, "disable "+unit, func(ctx context.Context, s *sddbus.Conn) error {
+		_, err := s.DisableUnitFilesContext(ctx, []string{unit}, false)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return c.Reload(ctx)
+}
+
 // Start queues a start job for the unit and returns when systemd has accepted it. It does not wait
 // for the job, because etcd's start job ends only when the member has a leader. If a Condition*=
 // prevented the start, UnitState.ConditionResult is false.

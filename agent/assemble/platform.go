@@ -142,6 +142,11 @@ func PlanRejoin(ctx context.Context, cfg config.Config) (*restore.Restore, error
 	return restore.PlanRejoin(ctx, cfg, openForRestore(cfg, true))
 }
 
+// PlanResume calls [restore.PlanResume] with the platform of the configuration.
+func PlanResume(ctx context.Context, cfg config.Config) (*restore.Restore, error) {
+	return restore.PlanResume(ctx, cfg, openForRestore(cfg, true))
+}
+
 // openForRestore returns a [restore.OpenPlatform]. It uses the settings for S3, AWS and proxies of the
 // agent's unit. With renew, it also replaces this node's certificates if they have expired, because the restore
 // could not see the other nodes with them.

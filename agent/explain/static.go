@@ -32,7 +32,7 @@ func StaticMessageID(word string) string {
 const (
 	replaceMachine = "If the machine is lost, install a new one with the same name and address, and it joins on its own. " +
 		"To continue without it, take it from the list, and run `quorumd remove` with its name (docs/static.md, Remove a machine)."
-	restoreSnapshot = "restore the cluster. If a member's data is left, that is newer than a backup. So run `systemctl stop quorumd; systemctl stop etcd-member` on its node, " +
+	restoreSnapshot = "restore the cluster. If a member's data is left, that is newer than a backup. So run `quorumd restore --stop` on its node, " +
 		"and then `quorumd restore DIRECTORY --others-stopped` with its data directory (docs/restore.md, Continue with the data of a member). " +
 		"Otherwise run `quorumd restore FILE --others-stopped` with a backup. Then run `quorumd restore --join` on each other node."
 	startEmpty = " If no node has data, and you need no backup, run `quorumd bootstrap --fresh --discard` instead."

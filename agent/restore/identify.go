@@ -13,12 +13,10 @@ import (
 
 // openRestore connects to systemd, and finds the name and the URLs of this node's member.
 func openRestore(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) (*Restore, error) {
-	conn, err := units.Dial(ctx, units.Options{})
+	r, err := connect(ctx, cfg, open)
 	if err != nil {
 		return nil, err
 	}
-	r := &Restore{cfg: cfg, open: open, conn: conn, store: record.Store{Dir: cfg.StateDir}}
-	r.unit = &member.Unit{Conn: conn, Config: cfg.Etcd, Store: r.store}
 	if err := r.identify(ctx, o); err != nil {
 		r.Close()
 		return nil, err
@@ -26,20 +24,36 @@ func openRestore(ctx context.Context, cfg config.Config, open OpenPlatform, o Op
 	return r, nil
 }
 
-// identify finds out whether the agent manages this machine, and which member runs here. If the
-// agent is installed, but has never run, the operator has installed the package only for this
-// command.
-func (r *Restore) identify(ctx context.Context, o Options) error {
+// connect returns a restore that only knows systemd and the saved state.
+func connect(ctx context.Context, cfg config.Config, open OpenPlatform) (*Restore, error) {
+	conn, err := units.Dial(ctx, units.Options{})
+	if err != nil {
+		return nil, err
+	}
+	r := &Restore{cfg: cfg, open: open, conn: conn, store: record.Store{Dir: cfg.StateDir}}
+	r.unit = &member.Unit{Conn: conn, Config: cfg.Etcd, Store: r.store}
+	return r, nil
+}
+
+// findAgent sets r.Managed, and returns the saved state. If the agent is installed, but has never run, the
+// operator has installed the package only for this command.
+func (r *Restore) findAgent(ctx context.Context) (model.Record, error) {
 	agent, err := r.conn.State(ctx, units.AgentUnit)
 	if err != nil {
-		return err
+		return model.Record{}, err
 	}
 	rec, err := r.store.Load()
+	agentHasRun := rec.Instance != "" || !agent.Stopped()
+	r.Managed = agent.LoadState == units.LoadStateLoaded && agentHasRun
+	return rec, err
+}
+
+// identify finds out whether the agent manages this machine, and which member runs here.
+func (r *Restore) identify(ctx context.Context, o Options) error {
+	rec, err := r.findAgent(ctx)
 	if err != nil {
 		return err
 	}
-	agentHasRun := rec.Instance != "" || !agent.Stopped()
-	r.Managed = agent.LoadState == units.LoadStateLoaded && agentHasRun
 	if !r.Managed {
 		return r.identifyByUnit(ctx, o)
 	}

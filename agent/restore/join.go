@@ -12,7 +12,6 @@ import (
 	"github.com/quorumd/quorumd/agent/member"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/lifecycle"
-	"github.com/quorumd/quorumd/units"
 )
 
 // PlanRejoin checks whether this node can join a restored cluster that has replaced the node's old
@@ -131,6 +130,5 @@ func (r *Restore) Rejoin(ctx context.Context, report func(string)) error {
 		return err
 	}
 	unlock()
-	report("starting " + units.AgentUnit)
-	return r.conn.Start(ctx, units.AgentUnit)
+	return r.startAgent(ctx, report)
 }

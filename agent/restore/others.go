@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/internal/oldcluster"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
@@ -149,27 +147,20 @@ func names(machines []oldcluster.Machine) string {
 	return strings.Join(all, ", ")
 }
 
-// stopCommand returns the command that stops etcd, and also the agent if there is one. The agent must
-// exit first, because it then starts an etcd that it has stopped, for example for a defragmentation.
+// stopCommand returns the command that stops etcd, and also the agent if there is one.
 func (r *Restore) stopCommand() string {
 	if r.Managed {
-		return stopAgentAndEtcd(r.cfg)
+		return stopForRestore
 	}
 	return shell.Command("systemctl stop", r.cfg.Etcd.Unit)
 }
 
-func stopAgentAndEtcd(cfg config.Config) string {
-	return shell.Command("systemctl stop quorumd; systemctl stop", cfg.Etcd.Unit)
-}
-
-// disableCommands returns the commands that stop etcd and the agent on another node, and prevent
-// etcd from starting with its old data. Without the file etcd-allowed, the guard refuses to start
-// etcd. systemd cannot disable etcd's unit if a generator has written it, as on Fedora CoreOS.
+// disableCommands returns the command that stops etcd on another node, and prevents it from starting with its old data.
 func (r *Restore) disableCommands() string {
-	if !r.Managed {
-		return shell.Command("systemctl disable --now", r.cfg.Etcd.Unit)
+	if r.Managed {
+		return stopForRestore
 	}
-	return shell.Command("systemctl disable --now quorumd; systemctl stop", r.cfg.Etcd.Unit) + "; " + shell.Command("rm", filepath.Join(r.cfg.StateDir, "etcd-allowed"))
+	return shell.Command("systemctl disable --now", r.cfg.Etcd.Unit)
 }
 
 // ownReport returns the report of an instance's own agent. address is empty if EC2 has not shown it.

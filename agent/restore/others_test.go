@@ -135,12 +135,3 @@ func TestOnlyOwnAgentDeniesData(t *testing.T) {
 		}
 	}
 }
-
-// TestStopCommand checks that the advice stops etcd only after the agent has exited.
-func TestStopCommand(t *testing.T) {
-	r := &Restore{Managed: true}
-	r.cfg.Etcd.Unit = "etcd.service"
-	if got, want := r.stopCommand(), "systemctl stop quorumd; systemctl stop etcd.service"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}

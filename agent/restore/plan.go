@@ -35,7 +35,7 @@ func Plan(ctx context.Context, cfg config.Config, open OpenPlatform, o Options) 
 	snapshot, err := openSource(ctx, cfg, o, source.Options{NoChecksum: o.NoChecksum, Stdin: o.Stdin, Store: o.Store,
 		TempDirs: tempDirs(dataDir), Guard: guard, Progress: o.Progress})
 	if errors.Is(err, rebuild.ErrInUse) && filepath.Clean(o.Snapshot) == filepath.Clean(cfg.Etcd.DataDir) {
-		return nil, fmt.Errorf("%w. To stop this node's etcd, run: %s", err, stopAgentAndEtcd(cfg))
+		return nil, fmt.Errorf("%w. To stop this node's etcd, run: %s", err, stopForRestore)
 	}
 	if err != nil {
 		return nil, err

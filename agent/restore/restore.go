@@ -4,7 +4,7 @@
 // [Plan] finds this node's member, and checks that the old cluster is lost and cannot start again.
 // The package oldcluster has that rule. [Restore.Run] then builds a new cluster from the snapshot. On
 // the other nodes, [PlanRejoin] and [Restore.Rejoin] archive the old data, so that the agent joins the
-// new cluster.
+// new cluster. [Restore.Pause] stops these nodes before, and [Restore.Resume] takes that back.
 package restore
 
 import (

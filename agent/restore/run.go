@@ -34,19 +34,17 @@ func (r *Restore) Run(ctx context.Context, report func(string)) error {
 	if err := rebuild.RunChild(ctx, r.Job, report); err != nil {
 		return err
 	}
-	start := r.cfg.Etcd.Unit
 	if r.Managed {
-		start = units.AgentUnit
 		if err := r.prepareAgent(ctx, report); err != nil {
 			return err
 		}
+		unlock()
+		err = r.startAgent(ctx, report)
+	} else {
+		report("starting " + r.cfg.Etcd.Unit)
+		err = r.start(ctx, r.cfg.Etcd.Unit)
 	}
-	unlock()
-	report("starting " + start)
-	if err := r.conn.ResetFailed(ctx, start); err != nil {
-		return err
-	}
-	if err := r.conn.Start(ctx, start); err != nil {
+	if err != nil {
 		return err
 	}
 	report("waiting until etcd serves")

@@ -19,7 +19,7 @@ import (
 
 func (a *app) restoreCommand() *cobra.Command {
 	var o restore.Options
-	var yes, join bool
+	var yes, join, stop, cancelStop bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "restore SNAPSHOT",
@@ -30,9 +30,10 @@ permanently lost its quorum. All later writes are lost. If keys were only delete
 
 1. On one node, run 'quorumd restore SNAPSHOT --dry-run'. It checks the data and this node,
    changes nothing, and also works while etcd runs. Its last line is the real command.
-2. On each other node that runs, stop the agent and etcd (docs/restore.md, Restore a backup).
-3. On the first node, stop both, too, and run the real command. It archives the old data,
-   and starts a new cluster of one member with the data of the snapshot.
+2. On each other node that runs, run 'quorumd restore --stop'. It stops the agent and etcd,
+   and keeps both from starting. Until step 3, 'quorumd restore --cancel' takes that back.
+3. On the first node, run the real command. It stops etcd, archives the old data, and starts
+   a new cluster of one member with the data of the snapshot.
 4. On each other node, run 'quorumd restore --join'. The command archives the node's old
    data, and the node joins the new cluster. New instances join on their own.
 
@@ -60,12 +61,15 @@ members yourself with 'etcdctl member add'.`,
   quorumd restore --latest
   quorumd restore --time 10m --drop-leases --dry-run
   quorumd restore --revision 1819 --others-stopped
+  quorumd restore --stop
   quorumd restore --join`,
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: completeFiles,
 	}
 	output, moment := outputFlag(cmd, "table", "json"), addMomentFlags(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&join, "join", false, "join the cluster that was restored on another node")
+	f.BoolVar(&stop, "stop", false, "stop this node's agent and etcd for a restore, and keep both from starting")
+	f.BoolVar(&cancelStop, "cancel", false, "undo --stop, as long as no node has restored the data")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&o.DryRun, "dry-run", false, "check the data and this node, and change nothing; etcd can keep running")
 	f.BoolVar(&o.DropLeases, "drop-leases", false, "remove all leases and their keys, such as the locks of other programs")
@@ -78,6 +82,11 @@ members yourself with 'etcdctl member add'.`,
 	f.StringVar(&o.DataDir, "data-dir", "", "etcd's data directory on a machine without the agent (default: from etcd's unit)")
 	f.DurationVar(&timeout, "timeout", 10*time.Minute, "maximum time until etcd serves, including the download")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("timed out after %s: to allow more time, use --timeout", timeout))
+		defer cancel()
+		if stop || cancelStop {
+			return a.stopOrCancel(ctx, cmd, args, stop, yes)
+		}
 		if o.Moment, err = moment.moment(); err != nil {
 			return err
 		}
@@ -90,8 +99,6 @@ members yourself with 'etcdctl member add'.`,
 		if join && (o.DryRun || o.DropLeases) {
 			return usageError{errors.New("--dry-run and --drop-leases are for the node that restores the data, so remove them or --join")}
 		}
-		ctx, cancel := context.WithTimeoutCause(cmd.Context(), timeout, fmt.Errorf("timed out after %s: to allow more time, use --timeout", timeout))
-		defer cancel()
 		if join {
 			return a.rejoin(ctx, yes)
 		}
@@ -189,9 +196,9 @@ func (a *app) restore(ctx context.Context, o restore.Options, command string, ye
 		_, err = fmt.Fprintf(a.ui.out, "Restored: member %s of the new cluster %s %s.\n", member, cluster, state)
 	}
 	if r.Managed && cfg.Platform.Static() { // a node without data needs the command, too
-		a.ui.say("On each other node, run: systemctl enable quorumd; quorumd restore --join")
+		a.ui.say("On each other node, run: quorumd restore --join")
 	} else if r.Managed {
-		a.ui.say("On each other node with old data, run: systemctl enable quorumd; quorumd restore --join")
+		a.ui.say("On each other node with old data, run: quorumd restore --join")
 	} else {
 		a.ui.say("Now add one member after the other:")
 		a.ui.say("  1. Run: etcdctl member add NAME --peer-urls=URL --learner")

@@ -24,7 +24,11 @@ func (u *ui) dryRun(r *restore.Restore, command string, asJSON bool) error {
 	if asJSON {
 		return u.json(dryRunResult{r.Contents.Revision, len(r.LeasedKeys), command})
 	}
-	_, err := fmt.Fprintf(u.out, "Nothing was changed. This node can restore revision %d. After you have stopped etcd on all nodes, run here: %s\n", r.Contents.Revision, clean(command))
+	stop := "stopped etcd on all nodes"
+	if r.Managed {
+		stop = "run 'quorumd restore --stop' on each other node"
+	}
+	_, err := fmt.Fprintf(u.out, "Nothing was changed. This node can restore revision %d. After you have %s, run here: %s\n", r.Contents.Revision, stop, clean(command))
 	return err
 }
 

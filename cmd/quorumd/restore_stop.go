@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/restore"
+)
+
+// stopOrCancel runs quorumd restore --stop, or else --cancel.
+func (a *app) stopOrCancel(ctx context.Context, cmd *cobra.Command, args []string, stop, yes bool) error {
+	own := "cancel"
+	if stop {
+		own = "stop"
+	}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if !slices.Contains([]string{own, "yes", "timeout", "config"}, f.Name) {
+			args = append(args, "--"+f.Name)
+		}
+	})
+	if len(args) > 0 {
+		return mistake("--%s is a step of its own, so remove %s", own, args[0])
+	}
+	cfg, _, err := a.load()
+	if err != nil {
+		return err
+	}
+	if stop {
+		return a.stopForRestore(ctx, cfg, yes)
+	}
+	return a.cancelRestore(ctx, cfg)
+}
+
+func (a *app) stopForRestore(ctx context.Context, cfg config.Config, yes bool) error {
+	r, err := restore.PlanPause(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	a.ui.say("If you continue, the agent and etcd stop on this node, and stay stopped after a reboot. The cluster is down as soon as half of its members are stopped. No data is changed.")
+	if err := a.ui.confirm(ctx, yes); err != nil {
+		return err
+	}
+	if err := r.Pause(ctx, a.step); err != nil {
+		return fmt.Errorf("%w; repeat this command, or undo it with: quorumd restore --cancel", err)
+	}
+	_, err = fmt.Fprintln(a.ui.out, "Stopped. After another node has restored the data, run here: quorumd restore --join\nTo continue with the old data instead, run: quorumd restore --cancel")
+	return err
+}
+
+func (a *app) cancelRestore(ctx context.Context, cfg config.Config) error {
+	r, err := assemble.PlanResume(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	seen, err := r.Resume(ctx, a.step)
+	if err != nil {
+		return err
+	}
+	text := "The member serves again, with its old data."
+	switch {
+	case seen.WasRunning:
+		text = "This node was not stopped, so there was nothing to cancel. The command never brings back data that a restore has replaced."
+	case !seen.Serves:
+		text = "etcd runs again with its old data, but does not serve yet. Run this command on each other node that you have stopped."
+	}
+	_, err = fmt.Fprintln(a.ui.out, text)
+	return err
+}
