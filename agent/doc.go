@@ -65,7 +65,10 @@
 //	agent/internal/replay            turns a snapshot and the log into a later snapshot
 //	agent/internal/mistakes          finds the deletions in the log that belong together
 //	agent/internal/keypattern        the patterns with which operators select keys
-//	agent/internal/undelete          writes deleted keys back to a running cluster
+//	agent/internal/keychange         the terms in which a replay reports the changes of single keys
+//	agent/internal/keyhistory        lists the stored changes of keys
+//	agent/internal/kubemeta          reads the metadata of Kubernetes' objects
+//	agent/internal/undelete          gives keys in a running cluster an earlier state
 //	agent/restore                    quorumd restore, which needs no agent
 //	agent/restore/internal/source    turns its argument into a checked snapshot
 //	agent/restore/internal/unpack    finds the snapshot in a compressed file or an archive

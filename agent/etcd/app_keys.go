@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/quorumd/quorumd/agent/internal/keychange"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -46,11 +47,28 @@ func (c *Client) Room(ctx context.Context) (room int64, known bool) {
 	return h.Quota - h.DBInUse, err == nil && h.Quota > 0
 }
 
-// Exist reports for each key whether it exists. etcd limits the number of keys, by default to 128.
-func (c *Client) Exist(ctx context.Context, keys []string) ([]bool, error) {
+// KeyState describes a key in the cluster. It is zero for one that does not exist.
+type KeyState struct {
+	// Revision is that of its last write.
+	Revision int64
+	Sum      keychange.Sum
+}
+
+// Exists reports whether the key exists.
+func (s KeyState) Exists() bool { return s.Revision != 0 }
+
+func stateIn(r *pb.ResponseOp) KeyState {
+	if kvs := r.GetResponseRange().GetKvs(); len(kvs) > 0 {
+		return KeyState{kvs[0].ModRevision, keychange.SumOf(kvs[0].Value)}
+	}
+	return KeyState{}
+}
+
+// States returns the state of each key. etcd limits the number of keys, by default to 128.
+func (c *Client) States(ctx context.Context, keys []string) ([]KeyState, error) {
 	gets := make([]clientv3.Op, len(keys))
 	for i, key := range keys {
-		gets[i] = clientv3.OpGet(key, clientv3.WithCountOnly())
+		gets[i] = clientv3.OpGet(key)
 	}
 	r, _, err := read(ctx, c, func(ctx context.Context, e *endpoint) (*clientv3.TxnResponse, error) {
 		return e.cl.Txn(ctx).Then(gets...).Commit()
@@ -58,38 +76,89 @@ func (c *Client) Exist(ctx context.Context, keys []string) ([]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	exist := make([]bool, len(keys))
+	states := make([]KeyState, len(keys))
 	for i, one := range r.Responses {
-		exist[i] = one.GetResponseRange().GetCount() > 0
+		states[i] = stateIn(one)
 	}
-	return exist, nil
+	return states, nil
 }
 
-// NewKey is a key for [Client.Create]. Lease is 0 for a key without one, and TTL is that lease's, in seconds.
+// Exist is like [Client.States], but only reports for each key whether it exists.
+func (c *Client) Exist(ctx context.Context, keys []string) (exist []bool, err error) {
+	states, err := c.States(ctx, keys)
+	for _, s := range states {
+		exist = append(exist, s.Exists())
+	}
+	return exist, err
+}
+
+// NewKey is a key with its value. Lease is 0 for a key without one, and TTL is that lease's, in seconds.
 type NewKey struct {
 	Name, Value string
 	Lease, TTL  int64
 }
 
-// Create writes a key unless it exists. If its lease has ended, Create grants that lease again. unsure reports
-// whether an attempt got no response, and so can have written the key although created is false.
-func (c *Client) Create(ctx context.Context, k NewKey) (created, unsure bool, err error) {
-	put := func(ctx context.Context, e *endpoint) error {
-		r, err := e.cl.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(k.Name), "=", 0)).
-			Then(clientv3.OpPut(k.Name, k.Value, clientv3.WithLease(clientv3.LeaseID(k.Lease)))).Commit()
-		created = err == nil && r.Succeeded
-		unsure = unsure || mayHaveArrived(err) && Classify(err) == NoResponse
+// KeyChange writes or removes a key, if it is still as the caller has seen it.
+type KeyChange struct {
+	NewKey
+	Remove bool
+	// Seen is the revision in the key's [KeyState].
+	Seen int64
+	// Run names the request in etcd's log, see [RunIn].
+	Run keychange.Run
+}
+
+// ChangeOutcome is the result of a [KeyChange].
+type ChangeOutcome struct {
+	Done bool
+	// Unsure reports whether an attempt got no response, and so can have changed the key although Done is false.
+	Unsure bool
+	// Instead is the key's state if Done is false.
+	Instead KeyState
+}
+
+// runDirectory has no keys. A change only has the condition that its run's key is missing, which puts the run into the log.
+const runDirectory = "undelete/"
+
+// RunIn returns the run that the key in a condition names, or "".
+func RunIn(key []byte) keychange.Run {
+	i := bytes.LastIndexByte(key, '/') + 1
+	if !IsOwnKey(key) || !bytes.HasSuffix(key[:i], []byte("/"+runDirectory)) {
+		return ""
+	}
+	return keychange.Run(key[i:])
+}
+
+// Change changes one key. If its lease has ended, Change grants that lease again.
+func (c *Client) Change(ctx context.Context, k KeyChange) (o ChangeOutcome, err error) {
+	change := clientv3.OpPut(k.Name, k.Value, clientv3.WithLease(clientv3.LeaseID(k.Lease)))
+	if k.Remove {
+		change = clientv3.OpDelete(k.Name)
+	}
+	try := func(ctx context.Context, e *endpoint) error {
+		r, err := e.cl.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(k.Name), "=", k.Seen),
+			clientv3.Compare(clientv3.ModRevision(c.prefix()+runDirectory+string(k.Run)), "=", 0)).Then(change).Else(clientv3.OpGet(k.Name)).Commit()
+		if o.Done = err == nil && r.Succeeded; err == nil && !r.Succeeded {
+			o.Instead = stateIn(r.Responses[0])
+		}
+		o.Unsure = o.Unsure || mayHaveArrived(err) && Classify(err) == NoResponse
 		return err
 	}
 	err = c.write(ctx, "", func(ctx context.Context, e *endpoint) error {
-		if err := put(ctx, e); !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+		if err := try(ctx, e); !errors.Is(err, rpctypes.ErrLeaseNotFound) {
 			return err
 		}
 		_, err := clientv3.RetryLeaseClient(e.cl).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: k.Lease, TTL: k.TTL})
 		if err = clientv3.ContextError(ctx, err); err != nil && !errors.Is(err, rpctypes.ErrLeaseExist) {
 			return err
 		}
-		return put(ctx, e)
+		return try(ctx, e)
 	})
-	return created, unsure, err
+	return o, err
+}
+
+// Create is like [Client.Change], for a key that must not exist.
+func (c *Client) Create(ctx context.Context, k NewKey) (created, unsure bool, err error) {
+	o, err := c.Change(ctx, KeyChange{NewKey: k})
+	return o.Done, o.Unsure, err
 }

@@ -66,7 +66,7 @@ func TestLogDeletions(t *testing.T) {
 	nested := clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpDelete("/b/", clientv3.WithPrefix())}, nil)
 	got(c.Txn(l.ctx).Then(clientv3.OpDelete("/a/0"), nested).Commit())
 	got(c.Revoke(l.ctx, lease))
-	got(c.Put(l.ctx, "/loop/2", "marked"))
+	got(c.Put(l.ctx, "/loop/2", "no mark of Kubernetes"))
 	for i := range 3 {
 		got(c.Delete(l.ctx, fmt.Sprint("/loop/", i)))
 	}
@@ -77,7 +77,7 @@ func TestLogDeletions(t *testing.T) {
 	for _, m := range found {
 		rows = append(rows, fmt.Sprintf("%d keys at %d, before %d: %s%s %s", m.Keys, m.Revision-revision, m.Before-revision, m.Key, m.Lease, m.Patterns))
 	}
-	want := []string{"5 keys at 1, before 0: /b/ [/a/0 /b/*]", fmt.Sprintf("3 keys at 2, before 1: %016x [/leased*]", int64(lease)), "3 keys at 4, before 2: /loop/ [/loop/*]"}
+	want := []string{"5 keys at 1, before 0: /b/ [/a/0 /b/*]", fmt.Sprintf("3 keys at 2, before 1: %016x [/leased*]", int64(lease)), "3 keys at 4, before 3: /loop/ [/loop/*]"}
 	if diff := cmp.Diff(want, rows); diff != "" || unread != nil {
 		t.Errorf("got the gaps %v, want none; the deletions (-want +got):\n%s", unread.Err(), diff)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/keychange"
 	"github.com/quorumd/quorumd/agent/internal/keypattern"
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/internal/undelete"
@@ -26,6 +27,13 @@ type (
 	Undelete     = undelete.Job
 	UndeletePlan = undelete.Plan
 	Undeleted    = undelete.Result
+	// KeyLog reads earlier states of keys for an Undelete. Revisions and UndeleteRun select them.
+	KeyLog      = undelete.Log
+	Revisions   = keychange.Revisions
+	UndeleteRun = keychange.Run
+	// KeyRemark names a key in an UndeletePlan, and KeyRemarks has all of them.
+	KeyRemark  = undelete.Remark
+	KeyRemarks = undelete.Remarks
 	// Witness is what a machine knows about its cluster besides the backup store.
 	Witness = replay.Witness
 	// Unread is the error of a command that has read only a part of what it was asked for.
@@ -40,22 +48,30 @@ func ParsePattern(text string) (Pattern, error) { return keypattern.Parse(text) 
 // Mistakes returns the deletions since a time, and the parts of that period which it could not read. Unless a
 // cluster is named, it also reads the clusters that the newest one has replaced.
 func Mistakes(ctx context.Context, cfg config.Config, store *backup.Store, named model.ClusterID, since time.Time, w Witness, report func(string)) ([]Mistake, Unread, error) {
-	h, err := store.History(ctx)
+	s, err := search(ctx, cfg, store, named, since, w)
 	if err != nil {
 		return nil, nil, err
 	}
-	s := replay.Search{Clusters: []model.ClusterID{named}, History: h, Since: since, Witness: w}
+	return Replayer(cfg, store, report).Deletions(ctx, s)
+}
+
+func search(ctx context.Context, cfg config.Config, store *backup.Store, named model.ClusterID, since time.Time, w Witness) (s replay.Search, err error) {
+	h, err := store.History(ctx)
+	if err != nil {
+		return s, err
+	}
+	s = replay.Search{Clusters: []model.ClusterID{named}, History: h, Since: since, Witness: w}
 	if named == 0 {
 		last := w.Cluster
 		if w.Now.Revision == 0 {
 			if last, err = ClusterOfLog(ctx, cfg, store, 0, func(string) {}); err != nil {
-				return nil, nil, err
+				return s, err
 			}
 			last = h.Newest(last)
 		}
 		s.Clusters = chainSince(h, last, since)
 	}
-	return Replayer(cfg, store, report).Deletions(ctx, s)
+	return s, nil
 }
 
 // chainSince returns a cluster, after those of its predecessors that can have served since a time.

@@ -40,10 +40,10 @@ part of what they were asked for, they name that part, and exit with 6.`,
   quorumd backup prune --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usageError{errors.New("a subcommand is required: now, list, verify, deletions, undelete, export or prune")}
+			return usageError{errors.New("a subcommand is required: now, list, verify, deletions, history, undelete, export or prune")}
 		},
 	}
-	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupDeletionsCommand(), a.backupUndeleteCommand(), a.backupExportCommand(), a.backupPruneCommand())
+	cmd.AddCommand(a.backupNowCommand(), a.backupListCommand(), a.backupVerifyCommand(), a.backupDeletionsCommand(), a.backupHistoryCommand(), a.backupUndeleteCommand(), a.backupExportCommand(), a.backupPruneCommand())
 	return cmd
 }
 

@@ -29,8 +29,9 @@ func (a *app) backupDeletionsCommand() *cobra.Command {
 		Short: "Show when and by which user many keys were deleted, and how to get them back",
 		Long: `Replay the stored log, and list each group of deletions that has removed many keys. A group is
 one request, or the deletions that one user has made in related directories without a pause
-of ten seconds. Below the list, the command prints the 'quorumd backup undelete' for each of
-the largest groups, with the last revision before that group began.
+of ten seconds. For Kubernetes, a group also has all that was deleted with a namespace, a
+definition or an owner. Below the list, the command prints the 'quorumd backup undelete' for
+each of the largest groups. It names exactly the deletions of that group.
 
 TIME and REVISION are those of the first deletion. A ~ marks a time that is only an estimate.
 KEY is the key or the prefix in the request, or has patterns for the keys of several requests.
@@ -129,30 +130,43 @@ func gatewayNames(e config.Etcd) []string {
 }
 
 // user returns the column USER.
-func (d deletionRow) user() string {
-	if d.MaybeGateway {
-		return d.User + " or gateway"
+func (d deletionRow) user() string { return userColumn(d.User, d.MaybeGateway) }
+
+func userColumn(user string, maybeGateway bool) string {
+	if maybeGateway {
+		return user + " or gateway"
 	}
-	return cmp.Or(d.User, "-")
+	return cmp.Or(user, "-")
 }
 
 // undeleteCommand returns the command that undoes a mistake. config and url are the flags of this command.
 func undeleteCommand(m restore.Mistake, config, url string, running model.ClusterID) string {
-	words := []string{"--revision", strconv.FormatInt(m.Before, 10)}
+	words := []string{"--deleted", m.Deleted.String()}
 	for _, p := range m.Patterns {
 		words = append(words, "--match", p.String())
 	}
 	if m.Lease != "" {
 		words = append(words, "--leases")
 	}
-	if m.Cluster != running {
-		words = append(words, "--cluster", m.Cluster.String())
+	return logPlace{config, url, running}.undelete(m.Cluster, words...)
+}
+
+// logPlace says where a command has found the log: with which values of --config and --url, and next to which cluster.
+type logPlace struct {
+	config, url string
+	running     model.ClusterID
+}
+
+// undelete returns a quorumd backup undelete that reads the log of a cluster in the same place.
+func (p logPlace) undelete(cluster model.ClusterID, words ...string) string {
+	if cluster != p.running {
+		words = append(words, "--cluster", cluster.String())
 	}
-	if url != "" {
-		words = append(words, "--url", url)
+	if p.url != "" {
+		words = append(words, "--url", p.url)
 	}
-	if config != "" {
-		words = append(words, "--config", config)
+	if p.config != "" {
+		words = append(words, "--config", p.config)
 	}
 	return shell.Command("quorumd backup undelete", words...)
 }
@@ -177,9 +191,6 @@ func (u *ui) deletions(found []deletionRow) error {
 	slices.SortStableFunc(largest, func(a, b deletionRow) int { return cmp.Compare(b.Keys, a.Keys) })
 	for _, d := range largest[:min(len(largest), maxUndos)] {
 		u.say("\nTo undo the deletion of %s at revision %d, run:\n  %s", countKeys(int(d.Keys)), d.Revision, d.Undo)
-		if d.Before != d.Revision-1 {
-			u.say("That goes back before an update of these keys at revision %d, because Kubernetes updates an object before it deletes it. To keep such updates, use --revision %d.", d.Before+1, d.Revision-1)
-		}
 		if !d.NotBefore.IsZero() {
 			u.say("The time is only an estimate: the deletion was between %s and %s.", d.NotBefore.UTC().Format(time.RFC3339), d.Time.Format(time.RFC3339))
 		}

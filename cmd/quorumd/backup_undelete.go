@@ -6,20 +6,24 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"time"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 )
 
-// undeleteFlags are the flags of quorumd backup undelete.
+// undeleteFlags are the flags of quorumd backup undelete. Exactly one of moment, deleted and revert is set.
 type undeleteFlags struct {
 	job         restore.Undelete
-	moment      restore.Moment
+	moment      *restore.Moment
+	deleted     restore.Revisions
+	revert      restore.UndeleteRun
+	cluster     model.ClusterID // of deleted and revert, or 0 for the running one
 	url         string
 	dryRun, yes bool
 	output      *choice
@@ -27,68 +31,103 @@ type undeleteFlags struct {
 
 func (a *app) backupUndeleteCommand() *cobra.Command {
 	var f undeleteFlags
-	var patterns []string
+	var match, exclude []string
+	var deleted string
 	cmd := &cobra.Command{
 		Use:   "undelete",
-		Short: "Write deleted keys back, while the cluster keeps running",
-		Long: `Write back the keys that existed at a moment, match a pattern, and are missing now. The command
-shows these keys, and asks before it writes. 'quorumd backup deletions' prints the flags for
-each mistake. Run the command on a member, because it uses the agent's certificate and password.
+		Short: "Write deleted or overwritten keys back, while the cluster keeps running",
+		Long: `Write keys back that are missing now. The command shows these keys, and asks before it writes.
+Run it on a member, because it uses the agent's certificate and password. Choose the keys in
+one of three ways:
 
-The keys get their old values and new revisions, in the order in which they were created. The
-command never changes a key that exists, so you can repeat it after an error. It never writes
+  --deleted             those that were deleted at these revisions. Each gets the last value that
+                        it had before, without Kubernetes' mark for deletion.
+                        'quorumd backup deletions' prints this command for each mistake.
+  --revision or --time  those that existed at this moment, with their values of that moment.
+                        'quorumd backup history' prints this command for an overwritten value.
+  --revert              those that an earlier run has changed. Each run prints this command.
+
+A key that exists with another value is named, and stays as it is, unless you add --overwrite.
+Even then, a key is changed only if no client has written it since the list was shown. So you
+can repeat the command after an error. At the end, it reads the keys back.
+
+The keys get new revisions, in the order in which they were created. The command never writes
 quorumd's own keys. With --leases, a key gets its old lease. If that lease has ended, it begins
 again with its whole TTL.
 
 A pattern must match the whole key. A * matches any bytes, also slashes. Write \* for a star,
 \\ for a backslash, and \x0a for any byte.`,
-		Example: `  quorumd backup undelete --revision 1819 --match '/app/*'
-  quorumd backup undelete --time 10m --match '/registry/*/shop/*' --match /registry/namespaces/shop
-  quorumd backup undelete --time 10m --match '*' --dry-run`,
+		Example: `  quorumd backup undelete --deleted 1820-1851 --match '/app/*'
+  quorumd backup undelete --deleted 1820-1851 --exclude '/app/sessions/*' --dry-run
+  quorumd backup undelete --time 10m --match /app/password --overwrite`,
 		Args: cobra.NoArgs,
 	}
 	f.output = outputFlag(cmd, "text", "json")
-	moment := addMomentFlags(cmd)
+	moment, flags := addMomentFlags(cmd), cmd.Flags()
 	urlFlag(cmd, &f.url)
-	cmd.Flags().StringArrayVar(&patterns, "match", nil, "pattern for the keys; can be repeated")
-	cmd.Flags().BoolVar(&f.job.Leases, "leases", false, "also write the keys that had a lease, such as locks")
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "list all keys that the command would write, and change nothing")
-	cmd.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		m, err := moment.moment()
+	flags.StringVar(&deleted, "deleted", "", "undo the deletions at these revisions, such as 1820 or 1820-1851,1860")
+	flags.StringVar((*string)(&f.revert), "revert", "", "undo the earlier run of this command that has printed this name")
+	flags.StringArrayVar(&match, "match", nil, "pattern for the keys; can be repeated")
+	flags.StringArrayVar(&exclude, "exclude", nil, "pattern for keys to leave out; can be repeated")
+	flags.BoolVar(&f.job.Overwrite, "overwrite", false, "also change the keys that other clients have written since")
+	flags.BoolVar(&f.job.Leases, "leases", false, "also write the keys that had a lease, such as locks")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "list all keys that the command would write, and change nothing")
+	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if flags.Changed("deleted") || flags.Changed("revert") {
+			err = f.selectInLog(moment, deleted)
+		} else if f.moment, err = moment.moment(); err == nil && (f.moment == nil || len(match) == 0) {
+			err = mistake("either --deleted, or a moment and a pattern are required, for example --time 10m --match '/app/*'; to get the whole command, run: quorumd backup deletions")
+		}
 		if err != nil {
 			return err
 		}
-		if m == nil || len(patterns) == 0 {
-			return mistake("a moment and a pattern are required, for example --time 10m --match '/app/*'; to find both, run: quorumd backup deletions")
+		if f.job.Patterns, err = parsePatterns(match); err != nil {
+			return err
 		}
-		for _, text := range patterns {
-			p, err := restore.ParsePattern(text)
-			if err != nil {
-				return usageError{err}
-			}
-			f.job.Patterns = append(f.job.Patterns, p)
+		if f.job.Exclude, err = parsePatterns(exclude); err != nil {
+			return err
 		}
-		f.moment = *m
 		return a.undelete(cmd.Context(), f)
 	}
 	return cmd
 }
 
-// undeleteResult is the result of quorumd backup undelete as JSON.
-type undeleteResult struct {
-	Cluster  model.ClusterID `json:"cluster"`
-	Revision int64           `json:"revision"`
-	// Missing has each key that the command would write, as the pattern that matches only this key.
-	Missing  []restore.Pattern `json:"missing"`
-	Written  int               `json:"written"`
-	Existing int               `json:"existing"`
-	Leased   int               `json:"left_out_with_lease"`
+// selectInLog reads --deleted or --revert.
+func (f *undeleteFlags) selectInLog(m *momentFlags, deleted string) (err error) {
+	set := m.cmd.Flags().Changed
+	switch {
+	case set("deleted") && set("revert"), slices.ContainsFunc([]string{"revision", "time", "latest"}, set):
+		return mistake("only one of --deleted, --revert, --revision, --time and --latest is allowed")
+	case set("revert") && f.revert.After() < 1:
+		return mistake("invalid --revert %q: must be the name that the earlier run has printed, such as 1902-k3j5", f.revert)
+	case set("deleted"):
+		if err := f.deleted.UnmarshalText([]byte(deleted)); err != nil {
+			return mistake("invalid --deleted: %w; to get the whole command, run: quorumd backup deletions", err)
+		}
+	}
+	f.cluster, err = parseCluster(m.cluster)
+	return err
+}
+
+func parsePatterns(texts []string) (all []restore.Pattern, _ error) {
+	for _, text := range texts {
+		p, err := restore.ParsePattern(text)
+		if err != nil {
+			return nil, usageError{err}
+		}
+		all = append(all, p)
+	}
+	return all, nil
 }
 
 func (a *app) undelete(ctx context.Context, f undeleteFlags) error {
 	cfg := a.runningConfig()
 	unwritten := func(err error) error { return fmt.Errorf("no key was written: %w", err) }
+	canRevert := cfg.Backup.Log.Every > 0
+	if f.job.Overwrite && !canRevert {
+		return mistake("--overwrite needs backup.log.every, because only the stored log keeps the values that it replaces; without the log, delete these keys yourself, and repeat the command without that flag")
+	}
 	store, err := a.backupStore(ctx, f.url)
 	if err != nil {
 		return err
@@ -103,45 +142,90 @@ func (a *app) undelete(ctx context.Context, f undeleteFlags) error {
 		return unwritten(fmt.Errorf("%w; the command needs a cluster that serves, and a user (now %q) that may read the keys below /quorumd/", err, f.job.User))
 	}
 	seen := a.witness(ctx, f.url)
-	unread := seen.unreadFor(ctx, store, f.moment)
-	data, err := restore.OpenFor(ctx, cfg, store, f.moment, running, a.step)
+	source, err := a.openKeys(ctx, &f, store, seen, running)
 	if err != nil {
 		return unwritten(seen.withOtherNodes(err))
 	}
-	defer data.Close()
-	f.job.Snapshot, unread = data.Path, errors.Join(data.Replayed.Unread.Err(), unread)
+	defer source.close()
 	plan, err := f.job.Plan(ctx)
 	if err != nil {
 		return unwritten(err)
 	}
-	r := undeleteResult{Cluster: data.Cluster, Revision: data.Contents.Revision, Missing: []restore.Pattern{}, Existing: plan.Existing, Leased: plan.Leased}
-	for _, k := range plan.Missing {
-		r.Missing = append(r.Missing, restore.Pattern{k.Name})
+	r := newUndeleteReport(a.ui, f, source, plan)
+	r.sayPlan(running)
+	if f.dryRun || plan.Steps() == 0 {
+		return cmp.Or(r.print(), source.unread)
 	}
-	a.ui.sayUndelete(r, plan.Size(), running)
-	if f.dryRun || len(r.Missing) == 0 {
-		return cmp.Or(a.ui.undeleted(f, r), unread)
-	}
-	a.ui.sayFirstKeys(r.Missing)
-	a.ui.warnOf(unread)
+	a.ui.warnOf(source.unread)
 	if err := a.ui.confirm(ctx, f.yes); err != nil {
 		return err
 	}
-	done, err := plan.Write(ctx, a.ui.keyProgress(len(r.Missing)))
-	r.Written, r.Existing = done.Written, r.Existing+done.Existing
-	if err != nil {
-		err = stoppedAfter(err, done, len(r.Missing))
+	done, err := plan.Write(ctx, a.ui.keyProgress(plan.Steps()))
+	if canRevert && (done.Changed() > 0 || done.Unsure) {
+		r.Revert = logPlace{config: a.configPath}.undelete(0, f.revertFlags(plan.Run)...)
 	}
-	return cmp.Or(errors.Join(err, a.ui.undeleted(f, r)), unread)
+	return cmp.Or(r.finish(done, err), source.unread)
 }
 
-// stoppedAfter adds to an error how far the command has come.
-func stoppedAfter(err error, done restore.Undeleted, total int) error {
-	more := ""
-	if done.Unsure {
-		more = ", and possibly one more"
+// revertFlags returns the flags that undo a run with these flags.
+func (f undeleteFlags) revertFlags(run restore.UndeleteRun) []string {
+	words := []string{"--revert", string(run)}
+	if f.job.Overwrite || f.revert != "" && f.job.Leases { // a replaced or removed value can have had a lease
+		words = append(words, "--leases")
 	}
-	return fmt.Errorf("%w\nthe command has written %d of %s%s, and has overwritten none; to write the rest, repeat it", err, done.Written, countKeys(total), more)
+	return words
+}
+
+// keySource is where the earlier states of the keys are from.
+type keySource struct {
+	cluster model.ClusterID
+	// revision is that of the moment, or the last one before the changes to undo.
+	revision int64
+	// unread names what the command was asked for, and could not read.
+	unread error
+	close  func()
+}
+
+// openKeys reads the states that the flags select, and adds them to their job.
+func (a *app) openKeys(ctx context.Context, f *undeleteFlags, store *backup.Store, seen witness, running model.ClusterID) (s keySource, err error) {
+	cfg := a.runningConfig()
+	log := restore.KeyLog{Replayer: restore.Replayer(cfg, store, a.step), Cluster: cmp.Or(f.cluster, running), Witness: seen.Witness,
+		Match: f.job.Patterns, Exclude: f.job.Exclude}
+	if log.History, err = store.History(ctx); err != nil {
+		return s, err
+	}
+	if f.moment != nil {
+		return a.openMoment(ctx, f, store, seen, log)
+	}
+	if s.revision = f.revert.After(); f.revert != "" {
+		f.job.Logged, err = log.Written(ctx, f.revert)
+	} else {
+		s.revision = f.deleted[0].First - 1
+		f.job.Logged, err = log.Deleted(ctx, f.deleted)
+	}
+	if err != nil {
+		return s, err
+	}
+	return keySource{log.Cluster, s.revision, f.job.Logged.Unread.Err(), f.job.Logged.Close}, nil
+}
+
+// openMoment gets the log of the running cluster.
+func (a *app) openMoment(ctx context.Context, f *undeleteFlags, store *backup.Store, seen witness, log restore.KeyLog) (keySource, error) {
+	unread := seen.unreadFor(ctx, store, *f.moment)
+	data, err := restore.OpenFor(ctx, a.runningConfig(), store, *f.moment, log.Cluster, a.step)
+	if err != nil {
+		return keySource{}, err
+	}
+	f.job.Snapshot, log.Cluster = data.Path, data.Cluster
+	if isLatest := f.moment.Revision == 0 && f.moment.Time.IsZero(); !isLatest {
+		a.step("looking for changes after that moment")
+		later, gaps, err := log.After(ctx, data.Contents.Revision)
+		// The moment itself is whole, so this changes no exit code.
+		if f.job.Later = later; cmp.Or(err, gaps.Err()) != nil {
+			a.ui.warnOf(fmt.Errorf("the command cannot name all keys that have changed after that moment: %w", cmp.Or(err, gaps.Err())))
+		}
+	}
+	return keySource{data.Cluster, data.Contents.Revision, errors.Join(data.Replayed.Unread.Err(), unread), data.Close}, nil
 }
 
 // etcdUser returns the name under which etcd knows the agent.
@@ -150,60 +234,4 @@ func etcdUser(c config.Etcd) string {
 		return pair.Leaf.Subject.CommonName
 	}
 	return c.Username
-}
-
-// sayUndelete compares the moment with the running cluster.
-func (u *ui) sayUndelete(r undeleteResult, size int64, running model.ClusterID) {
-	u.say("Keys that match at revision %d: %d", r.Revision, len(r.Missing)+r.Existing+r.Leased)
-	u.say("  missing now, to be written: %d (%s)", len(r.Missing), model.Megabytes(size))
-	if r.Existing > 0 {
-		u.say("  present now, left as they are: %d", r.Existing)
-	}
-	if r.Leased > 0 {
-		u.say("  missing now, but left out because of their leases: %d (to write them, add --leases)", r.Leased)
-	}
-	if r.Cluster != running {
-		u.say("The keys are from cluster %s, and the running cluster is %s.", r.Cluster, running)
-	}
-}
-
-// shownKeys is how many keys the question shows.
-const shownKeys = 50
-
-func (u *ui) sayFirstKeys(keys []restore.Pattern) {
-	u.say("The command writes these keys, in this order:")
-	for _, key := range keys[:min(len(keys), shownKeys)] {
-		u.say("  %.200s", key)
-	}
-	if more := len(keys) - shownKeys; more > 0 {
-		u.say("  and %d more; to list all, add --dry-run", more)
-	}
-}
-
-// keyProgress returns a function that reports the progress of a long run.
-func (u *ui) keyProgress(total int) func(restore.Undeleted) {
-	last := time.Now()
-	return func(done restore.Undeleted) {
-		if time.Since(last) >= transferEvery {
-			last = time.Now()
-			u.say("written %d of %d keys", done.Written, total)
-		}
-	}
-}
-
-// undeleted prints the result.
-func (u *ui) undeleted(f undeleteFlags, r undeleteResult) error {
-	if f.output.value == "json" {
-		return u.json(r)
-	}
-	if !f.dryRun {
-		_, err := fmt.Fprintf(u.out, "Wrote %s.\n", countKeys(r.Written))
-		return err
-	}
-	for _, key := range r.Missing {
-		if _, err := fmt.Fprintln(u.out, key); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/quorumd/quorumd/agent/etcd"
+	"github.com/quorumd/quorumd/agent/internal/keychange"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -40,6 +41,10 @@ type Change struct {
 	Index uint64
 	// Created and Updated have only keys without a lease.
 	Created, Updated, Deleted [][]byte `json:",omitempty"`
+	// Events replaces these three with Forward.Select. Keys then counts only the selected deletions.
+	Events []keychange.Event `json:",omitempty"`
+	// Run is the run of quorumd backup undelete that has sent the request, or empty.
+	Run keychange.Run `json:",omitempty"`
 }
 
 // watcher reports the changes of a replay, as soon as a mark has confirmed them.
@@ -47,30 +52,40 @@ type watcher struct {
 	stream      mvcc.WatchStream
 	out         *json.Encoder
 	unconfirmed []Change
+	selector    *selector // nil without Forward.Select
 }
 
-func watch(ctx context.Context, db *database, out io.Writer) (*watcher, error) {
-	w := &watcher{stream: db.kv.NewWatchStream(), out: json.NewEncoder(out)}
-	_, err := w.stream.Watch(ctx, 0, []byte{0}, []byte{}, 0)
+func watch(ctx context.Context, db *database, selected *keychange.Selection, out io.Writer) (w *watcher, err error) {
+	w = &watcher{stream: db.kv.NewWatchStream(), out: json.NewEncoder(out)}
+	if selected != nil {
+		if w.selector, err = newSelector(*selected, db); err != nil {
+			return nil, err
+		}
+	}
+	_, err = w.stream.Watch(ctx, 0, []byte{0}, []byte{}, 0)
 	return w, err
 }
 
 // add notes a request that has just made a revision. etcd's code sends its events before the request ends.
 func (w *watcher) add(at model.LogPoint, request *pb.InternalRaftRequest, response any) error {
-	c := Change{Deletion: Deletion{Time: at.Time, Revision: at.Revision, User: request.Header.GetUsername()}, Index: at.Index}
+	c := Change{Deletion: Deletion{Time: at.Time, Revision: at.Revision, User: request.Header.GetUsername()}, Index: at.Index, Run: runOf(request)}
 	select {
 	case r := <-w.stream.Chan():
 		for _, e := range r.Events {
-			c.addEvent(e)
+			if w.selector == nil {
+				c.addEvent(e)
+			} else if err := w.selector.add(&c, e); err != nil {
+				return err
+			}
 		}
 	default:
 		return fmt.Errorf("entry %d has made revision %d without an event", at.Index, at.Revision)
 	}
-	if c.Keys = int64(len(c.Deleted)); request.LeaseRevoke != nil {
+	if c.Keys += int64(len(c.Deleted)); request.LeaseRevoke != nil {
 		c.Lease = fmt.Sprintf("%016x", request.LeaseRevoke.GetID())
 	}
 	c.Key = string(deletesOf(request, response).key)
-	if len(c.Created)+len(c.Updated)+len(c.Deleted) > 0 {
+	if len(c.Created)+len(c.Updated)+len(c.Deleted)+len(c.Events) > 0 {
 		w.unconfirmed = append(w.unconfirmed, c)
 	}
 	return nil
@@ -91,6 +106,11 @@ func (c *Change) addEvent(e *mvccpb.Event) {
 
 // confirm reports the changes up to a mark.
 func (w *watcher) confirm() error {
+	if w.selector != nil {
+		if err := w.selector.flush(); err != nil {
+			return fmt.Errorf("write the values to a temporary file: %w", err)
+		}
+	}
 	changes := w.unconfirmed
 	w.unconfirmed = nil
 	return w.out.Encode(childOutput{Changes: changes})
@@ -131,13 +151,14 @@ func deletesOf(request *pb.InternalRaftRequest, response any) (d deletes) {
 
 // Past is what the old revisions in a snapshot show about deletions.
 type Past struct {
-	// QuietAfter is a revision after which no key of an application was deleted, up to the snapshot.
+	// QuietAfter is a revision after which no key of an application was deleted, up to the snapshot. With
+	// Forward.Select, it is one after which there was no selected change.
 	QuietAfter int64
 	// Restored reports whether the cluster began at that revision, with a restore or a recovery.
 	Restored bool
 }
 
-func pastOf(path string) (p Past, err error) {
+func pastOf(path string, s keychange.Selection) (p Past, err error) {
 	err = viewFile(path, func(_ *os.File, _ int64, tx *bbolt.Tx) error {
 		p.QuietAfter = compactedIn(tx)
 		c := tx.Bucket(schema.Key.Name()).Cursor()
@@ -147,8 +168,9 @@ func pastOf(path string) (p Past, err error) {
 			if err != nil || main < p.QuietAfter {
 				return err
 			}
-			deleted := mvcc.IsTombstone(revision) && !etcd.IsOwnKey(key)
-			if restored := len(key) == 0; restored || deleted { // the empty key is from raiseRevision
+			counts := mvcc.IsTombstone(revision) || s.Writes || s.Run != ""
+			selected := counts && !etcd.IsOwnKey(key) && s.Keys.Has(key)
+			if restored := len(key) == 0; restored || selected { // the empty key is from raiseRevision
 				p = Past{main, restored}
 				if older, _ := c.Prev(); restored && older == nil { // the cluster began without data
 					p = Past{}

@@ -2,6 +2,7 @@ package rebuild
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -15,6 +16,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/cindex"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/quorumd/quorumd/agent/internal/keychange"
 	"github.com/quorumd/quorumd/agent/internal/logentry"
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -40,6 +42,8 @@ type Forward struct {
 	// Watch makes the replay call Changed for each request up to Forwarded.Confirmed that has changed keys.
 	Watch   bool
 	Changed func(Change) `json:"-"`
+	// Select makes Watch report single events, and only these. It can be nil.
+	Select *keychange.Selection `json:",omitempty"`
 }
 
 // Forwarded is the result of a [Forward].
@@ -88,7 +92,7 @@ func (f Forward) run(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 	var past Past
 	if f.Watch {
-		if past, err = pastOf(f.Base); err != nil {
+		if past, err = pastOf(f.Base, *cmp.Or(f.Select, new(keychange.Selection))); err != nil {
 			return err
 		}
 	}
@@ -102,7 +106,7 @@ func (f Forward) run(ctx context.Context, in io.Reader, out io.Writer) error {
 	r := &forwarding{Forward: f, db: db, at: model.LogPoint{Term: c.Term, Index: c.Applied, Revision: db.kv.Rev(), Time: f.Taken}}
 	r.result.Confirmed, r.result.Base = r.at, past
 	if f.Watch {
-		r.watcher, err = watch(ctx, db, out)
+		r.watcher, err = watch(ctx, db, f.Select, out)
 	}
 	if err == nil {
 		err = r.applyAll(ctx, bufio.NewReaderSize(in, 64<<10))
@@ -151,6 +155,9 @@ func (r *forwarding) apply(e logentry.Entry) error {
 		return fmt.Errorf("entry %d of term %d cannot follow entry %d of term %d", e.Index, e.Term, r.at.Index, r.at.Term)
 	}
 	leased := r.endsWithLease(e)
+	if r.Watch && r.Select != nil {
+		r.watcher.selector.before(e)
+	}
 	request, result, err := r.db.applyEntry(&raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: new(raftpb.EntryType(e.Type)), Data: e.Data})
 	if err != nil {
 		return err

@@ -1,21 +1,27 @@
-// Package mistakes finds the deletions that belong together, and the last revision before they began. It
-// uses only the names of keys, the users and the times, and never a value.
+// Package mistakes finds the deletions that belong together, and names exactly these.
 //
-// These deletions belong together if one user has made them without a longer pause:
+// For Kubernetes, the metadata says which objects were deleted with their namespace, their definition or their
+// owner (owners.go). The rest is a guess. These deletions belong together if one user has begun them without a
+// longer pause:
 //
-//   - those of single keys in directories with the same name, such as /registry/pods/shop/ and /registry/secrets/shop/
-//   - with them, that of their owner: a key with this name, such as /registry/namespaces/shop
-//   - all others below one top directory, unless they are already many
-//   - with many, those in neighboring directories, such as /shop/a/ with /shop/ or /shop/b/
+//   - those of single keys in one directory
+//   - with many of them, those in neighboring directories, such as /shop/a/ with /shop/ or /shop/b/
+//   - all others below one top directory
+//
+// A wrong guess adds a key to a group, or omits one. It cannot choose a value, because each key gets the one that
+// its own deletion has removed.
 package mistakes
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/internal/keychange"
 	"github.com/quorumd/quorumd/agent/internal/keypattern"
+	"github.com/quorumd/quorumd/agent/internal/kubemeta"
 )
 
 const (
@@ -32,10 +38,12 @@ type Mistake struct {
 	// NotBefore is set if Time is only an estimate. The first deletion was then between the two.
 	NotBefore time.Time `json:"not_before,omitzero"`
 	Requests  int       `json:"requests"`
-	// Before is the last revision before the mistake began.
+	// Before is the last revision before the first deletion, or before Kubernetes' mark for it.
 	Before int64 `json:"revision_before"`
-	// Patterns match all deleted keys.
+	// Patterns match all deleted keys, and can match others.
 	Patterns []keypattern.Pattern `json:"patterns"`
+	// Deleted has each deletion of the group, and no other one that the patterns match.
+	Deleted keychange.Revisions `json:"deleted"`
 	// Ended is the time of the last deletion.
 	Ended time.Time `json:"ended"`
 }
@@ -50,158 +58,178 @@ type request struct {
 	rebuild.Deletion
 	notBefore time.Time
 	keys      []string
-	// writes is what is known about the key, if the request has deleted only one.
-	writes writes
+	// object is the metadata, if the request has deleted only one key.
+	object kubemeta.Object
+	// began and beganAt are those of Kubernetes' mark, or else of the request. began is 0 for a mark before the changes.
+	began   int64
+	beganAt time.Time
+	// dependents are the deletions that Kubernetes has made because of this one.
+	dependents []*request
 }
 
-// Finder collects the changes of one cluster. The zero value is ready.
-type Finder struct {
-	writes   map[string]writes
-	requests []request
-}
+// Finder collects the deletions of one cluster. The zero value is ready.
+type Finder struct{ requests []*request }
 
-// Add adds the next change. notBefore is its earliest possible time if its time is an estimate, or else zero.
+// Add adds the next change, whose events must be deletions. notBefore is its earliest possible time if its time is
+// an estimate, or else zero.
 func (f *Finder) Add(c rebuild.Change, notBefore time.Time) {
-	if f.writes == nil {
-		f.writes = map[string]writes{}
+	r := &request{Deletion: c.Deletion, notBefore: notBefore, began: c.Revision, beganAt: c.Time}
+	for _, e := range c.Events {
+		r.keys = append(r.keys, string(e.Key))
 	}
-	for _, key := range c.Created {
-		f.writes[string(key)] = writes{created: c.Revision}
-	}
-	for _, key := range c.Updated {
-		f.writes[string(key)] = f.writes[string(key)].with(update{c.Revision, c.Time.Unix()})
-	}
-	if len(c.Deleted) == 0 {
-		return
-	}
-	r := request{Deletion: c.Deletion, notBefore: notBefore}
-	if len(c.Deleted) == 1 {
-		r.writes = f.writes[string(c.Deleted[0])]
-	}
-	for _, key := range c.Deleted {
-		r.keys = append(r.keys, string(key))
-		delete(f.writes, string(key))
+	if len(c.Events) == 1 {
+		e := c.Events[0]
+		if r.object = e.Before.Object; e.Mark != nil {
+			r.began, r.beganAt = e.Mark.Revision, e.Mark.Time
+		}
 	}
 	f.requests = append(f.requests, r)
 }
 
-// group has requests in the order of their revisions.
-type group struct {
-	requests []request
-	// owner is the key that has the name of the others' directories, or empty.
-	owner string
+// Mistakes returns all groups, the oldest first. The end of a lease is always a group of its own.
+func (f *Finder) Mistakes() (found []Mistake) {
+	roots := attachDependents(f.requests)
+	slices.SortStableFunc(roots, func(a, b *request) int { return cmp.Compare(a.began, b.began) })
+	for _, g := range mergeSmall(mergeNeighbors(byDirectory(roots))) {
+		found = append(found, f.describe(g))
+	}
+	slices.SortFunc(found, func(a, b Mistake) int { return cmp.Compare(a.Revision, b.Revision) })
+	return found
 }
 
-func (g *group) keys() (all []string) {
+func (f *Finder) describe(g *group) Mistake {
+	all := g.all()
+	first, keys := all[0], keysOf(all)
+	m := Mistake{Deletion: first.Deletion, NotBefore: first.notBefore, Requests: len(all), Before: first.Revision - 1,
+		Patterns: g.patterns(), Ended: all[len(all)-1].Time}
+	for _, r := range all {
+		m.Before = min(m.Before, cmp.Or(r.began, r.Revision)-1)
+	}
+	if m.Keys = int64(len(keys)); m.Requests > 1 {
+		m.Key = commonPrefix(keys)
+	}
+	m.Deleted = f.exactly(all, keypattern.Filter{Match: m.Patterns})
+	return m
+}
+
+// exactly returns the fewest ranges that have some deletions, and no other one of the filter's keys.
+func (f *Finder) exactly(own []*request, filter keypattern.Filter) (ranges keychange.Revisions) {
+	first, _ := slices.BinarySearchFunc(f.requests, own[0].Revision, func(r *request, revision int64) int { return cmp.Compare(r.Revision, revision) })
+	open := false
+	for _, r := range f.requests[first:] {
+		switch {
+		case len(own) == 0:
+			return ranges
+		case r != own[0]:
+			open = open && !slices.ContainsFunc(r.keys, func(key string) bool { return filter.Has([]byte(key)) })
+		case open:
+			ranges[len(ranges)-1].Last, own = r.Revision, own[1:]
+		default:
+			ranges, own, open = append(ranges, keychange.Range{First: r.Revision, Last: r.Revision}), own[1:], true
+		}
+	}
+	return ranges
+}
+
+// group has deletions that no other one has caused.
+type group struct {
+	// requests begins with the earliest one.
+	requests []*request
+	// size counts their keys. last is the one that began last.
+	size int
+	last *request
+}
+
+func groupOf(r *request) *group { return &group{[]*request{r}, len(r.keys), r} }
+
+// take moves the requests of a group that began later into g.
+func (g *group) take(later *group) {
+	g.requests, g.size = append(g.requests, later.requests...), g.size+later.size
+	if later.last.began >= g.last.began {
+		g.last = later.last
+	}
+	later.requests = nil
+}
+
+func (g *group) isTaken() bool { return len(g.requests) == 0 }
+
+// all returns the requests with their dependents, in the order of their revisions.
+func (g *group) all() (all []*request) {
 	for _, r := range g.requests {
+		all = append(append(all, r), r.dependents...)
+	}
+	slices.SortFunc(all, func(a, b *request) int { return cmp.Compare(a.Revision, b.Revision) })
+	return all
+}
+
+func keysOf(requests []*request) (all []string) {
+	for _, r := range requests {
 		all = append(all, r.keys...)
 	}
 	return all
 }
 
-func (g *group) last() request { return g.requests[len(g.requests)-1] }
+// standsAlone reports whether the request itself, a lease or Kubernetes shows exactly which keys belong to the group.
+func (g *group) standsAlone() bool {
+	first := g.requests[0]
+	return first.isContainer() || first.Lease != "" || len(first.keys) >= many
+}
 
-// standsAlone reports whether an owner or a lease shows exactly which keys belong to the group.
-func (g *group) standsAlone() bool { return g.owner != "" || g.requests[0].Lease != "" }
-
-func (g *group) continuesWith(r request) bool { return r.Time.Sub(g.last().Time) <= maxPause }
+// continuesWith reports whether another group began without a longer pause after g.
+func (g *group) continuesWith(next *group) bool {
+	return next.requests[0].beganAt.Sub(g.last.beganAt) <= maxPause
+}
 
 // place is what the deletions of a group have in common.
-type place struct{ user, top, directory string }
+type place struct{ user, directory string }
 
-// Mistakes returns all groups, the oldest first. The end of a lease is always a group of its own.
-func (f *Finder) Mistakes() []Mistake {
-	groups := mergeNeighbors(mergeSmall(byDirectory(f.requests)))
-	found := make([]Mistake, len(groups))
-	for i, g := range groups {
-		first, keys := g.requests[0], g.keys()
-		m := Mistake{Deletion: first.Deletion, NotBefore: first.notBefore, Requests: len(g.requests), Before: g.before(), Patterns: g.patterns(), Ended: g.last().Time}
-		if m.Keys = int64(len(keys)); m.Requests > 1 {
-			m.Key = commonPrefix(keys)
-		}
-		found[i] = m
-	}
-	return found
-}
+func (g *group) top() place { return place{g.requests[0].User, top(g.requests[0].keys[0])} }
 
-// byDirectory groups the deletions of single keys by the name of their directory. Each other request becomes
-// a group of its own.
-func byDirectory(requests []request) (all []*group) {
-	at := map[place][]*group{}
+// byDirectory groups the deletions of single keys by their directory. Each other request becomes a group of its own.
+func byDirectory(requests []*request) (all []*group) {
+	open := map[place]*group{}
 	for _, r := range requests {
-		if len(r.keys) > 1 || r.Lease != "" {
-			all = append(all, &group{requests: []request{r}})
-			continue
+		next := groupOf(r)
+		directory, _ := split(r.keys[0])
+		p := place{r.User, directory}
+		switch g := open[p]; {
+		case len(r.keys) > 1 || next.standsAlone():
+			all = append(all, next)
+		case g != nil && g.continuesWith(next):
+			g.take(next)
+		default:
+			open[p], all = next, append(all, next)
 		}
-		directory, name := split(r.keys[0])
-		if owned := (place{r.User, top(r.keys[0]), name}); adopt(r, at[owned]) {
-			delete(at, owned)
-			continue
-		}
-		_, name = split(strings.TrimSuffix(directory, "/"))
-		p := place{r.User, top(r.keys[0]), name}
-		if n := len(at[p]); n == 0 || !at[p][n-1].continuesWith(r) {
-			at[p] = append(at[p], &group{})
-			all = append(all, at[p][n])
-		}
-		g := at[p][len(at[p])-1]
-		g.requests = append(g.requests, r)
 	}
-	return slices.DeleteFunc(all, func(g *group) bool { return len(g.requests) == 0 })
-}
-
-// adopt reports whether a deleted key owns some of the groups in directories with its name. If so, it moves
-// them and the key into the first one. These are the groups since the key was marked, whatever the pauses
-// between them, because Kubernetes deletes a namespace only after its slowest pod.
-func adopt(owner request, groups []*group) bool {
-	first := slices.IndexFunc(groups, func(g *group) bool { return owner.writes.markBefore(g.requests[0]) != 0 })
-	if last := len(groups) - 1; first < 0 && last >= 0 && groups[last].continuesWith(owner) {
-		first = last
-	}
-	if first < 0 || strings.Count(owner.keys[0], "/") >= strings.Count(groups[first].last().keys[0], "/") {
-		return false
-	}
-	g := groups[first]
-	for _, later := range groups[first+1:] {
-		g.requests, later.requests = append(g.requests, later.requests...), nil
-	}
-	g.requests, g.owner = append(g.requests, owner), owner.keys[0]
-	return true
+	return all
 }
 
 // mergeSmall merges the small groups below each top directory, so that a loop over a tree shows as a whole.
-func mergeSmall(groups []*group) (all []*group) {
-	type merged struct {
-		*group
-		ended time.Time
+func mergeSmall(groups []*group) []*group {
+	open := map[place]*group{}
+	for _, next := range groups {
+		switch g := open[next.top()]; {
+		case next.standsAlone() || next.size >= many:
+		case g != nil && g.continuesWith(next):
+			g.take(next)
+		default:
+			open[next.top()] = next
+		}
 	}
-	open := map[place]merged{}
-	for _, g := range groups {
-		first, keys := g.requests[0], g.keys()
-		if g.standsAlone() || len(keys) >= many {
-			all = append(all, g)
-			continue
-		}
-		p, ended := place{user: first.User, top: top(keys[0])}, g.last().Time
-		m, found := open[p]
-		if found && first.Time.Sub(m.ended) <= maxPause {
-			m.requests = append(m.requests, g.requests...)
-		} else {
-			m, all = merged{group: g}, append(all, g)
-		}
-		if ended.After(m.ended) {
-			m.ended = ended
-		}
-		open[p] = m
-	}
-	sortRequests(all)
-	return all
+	return slices.DeleteFunc(groups, (*group).isTaken)
 }
 
 // split returns a key's directory with its last slash, and the rest.
 func split(key string) (directory, name string) {
 	i := strings.LastIndexByte(key, '/') + 1
 	return key[:i], key[i:]
+}
+
+// directoryName returns the last part of a key's directory.
+func directoryName(key string) string {
+	directory, _ := split(key)
+	_, name := split(strings.TrimSuffix(directory, "/"))
+	return name
 }
 
 // top returns the first directory of a key, such as /registry/, or "" if it has none.

@@ -4,74 +4,61 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/quorumd/quorumd/agent/model"
 )
 
-// run is a group that can still get neighbors.
-type run struct {
-	*group
-	size  int
-	ended time.Time
-}
-
 // mergeNeighbors merges each large group with the groups in neighboring directories, so that a loop over a tree
-// shows as a whole also if one of its directories has many keys. A large request is complete in itself.
+// shows as a whole also if one of its directories has many keys.
 func mergeNeighbors(groups []*group) []*group {
-	open := map[place][]*run{}
-	for _, g := range groups {
-		first := g.requests[0]
-		if g.standsAlone() || len(first.keys) >= many {
+	large, small := map[place][]*group{}, map[place][]*group{}
+	for _, next := range groups {
+		if next.standsAlone() {
 			continue
 		}
-		p, next := place{user: first.User, top: top(first.keys[0])}, &run{g, len(g.keys()), g.last().Time}
-		var others []*run
-		for _, r := range open[p] {
-			switch {
-			case first.Time.Sub(r.ended) > maxPause:
-			case r.takes(next) || next.takes(r):
-				next = merge(r, next)
-			default:
-				others = append(others, r)
-			}
+		p := next.top()
+		if large[p], next = mergeInto(large[p], next); next.size < many {
+			small[p] = append(small[p], next)
+			continue
 		}
-		open[p] = append(others, next)
+		small[p], next = mergeInto(small[p], next)
+		large[p] = append(large[p], next)
 	}
-	groups = slices.DeleteFunc(groups, func(g *group) bool { return len(g.requests) == 0 })
-	sortRequests(groups)
-	return groups
+	return slices.DeleteFunc(groups, (*group).isTaken)
 }
 
-// merge moves the requests of the later run into the earlier one, and returns that.
-func merge(a, b *run) *run {
-	if b.requests[0].Revision < a.requests[0].Revision {
-		a, b = b, a
+// mergeInto merges the newest group with its neighbors among the open ones. It returns the others that stay
+// open, and the merged group.
+func mergeInto(open []*group, next *group) (others []*group, merged *group) {
+	for _, g := range slices.Backward(open) {
+		switch earlier, later := inOrder(g, next); {
+		case !earlier.continuesWith(later):
+		case areNeighbors(earlier, later):
+			earlier.take(later)
+			next = earlier
+		default:
+			others = append(others, g)
+		}
 	}
-	a.requests, b.requests = append(a.requests, b.requests...), nil
-	a.size, a.ended = a.size+b.size, model.LastOf(a.ended, b.ended)
-	return a
+	slices.Reverse(others)
+	return others, next
 }
 
-// takes reports whether r is large, and all keys of the other run are neighbors of its first key.
-func (r *run) takes(other *run) bool {
-	stranger := func(key string) bool { return !neighbors(r.requests[0].keys[0], key) }
-	return r.size >= many && !slices.ContainsFunc(other.requests, func(o request) bool { return slices.ContainsFunc(o.keys, stranger) })
+func inOrder(a, b *group) (earlier, later *group) {
+	if x, y := a.requests[0], b.requests[0]; cmp.Or(cmp.Compare(x.began, y.began), cmp.Compare(x.Revision, y.Revision)) > 0 {
+		return b, a
+	}
+	return a, b
 }
 
-// neighbors reports whether the directory of one key contains the other key, or both directories are directly in the
-// top directory. Deeper siblings do not count, because Kubernetes has its namespaces there.
-func neighbors(a, b string) bool {
+// areNeighbors reports whether two groups look like parts of one loop over a tree. Such a loop finishes a directory
+// before it begins the one next to it. So a queue that deletes its jobs all the time is no part of it.
+func areNeighbors(earlier, later *group) bool {
+	a, b := earlier.requests[0].keys[0], later.requests[0].keys[0]
 	directoryA, _ := split(a)
 	directoryB, _ := split(b)
-	aboveA, _ := split(strings.TrimSuffix(directoryA, "/"))
-	aboveB, _ := split(strings.TrimSuffix(directoryB, "/"))
-	nested := strings.HasPrefix(a, directoryB) || strings.HasPrefix(b, directoryA)
-	return nested || aboveA == aboveB && aboveA == top(a)
-}
-
-func sortRequests(groups []*group) {
-	for _, g := range groups {
-		slices.SortFunc(g.requests, func(a, b request) int { return cmp.Compare(a.Revision, b.Revision) })
+	if nested := strings.HasPrefix(a, directoryB) || strings.HasPrefix(b, directoryA); nested {
+		return true
 	}
+	// Deeper siblings do not count, because Kubernetes has its namespaces there.
+	siblings := directoryA == top(a)+directoryName(a)+"/" && directoryB == top(a)+directoryName(b)+"/"
+	return (siblings || directoryName(a) == directoryName(b)) && earlier.last.began < later.requests[0].began
 }

@@ -11,34 +11,27 @@ import (
 // maxPatterns keeps a printed command short enough to check.
 const maxPatterns = 4
 
-// patterns returns a few patterns that match all keys of the group, and as few others as possible. It leaves
-// out the keys that were created during the mistake, because they did not exist before it.
+// patterns returns a few patterns that match all keys of the group, and as few others as possible.
 func (g *group) patterns() []keypattern.Pattern {
-	var keys []string
-	for _, r := range g.requests {
-		if r.writes.created < g.requests[0].Revision && r.keys[0] != g.owner {
-			keys = append(keys, r.keys...)
-		}
+	first, keys := g.requests[0], keysOf(g.all())
+	hasContents := first.isContainer() && len(first.dependents) > 0
+	if hasContents {
+		keys = keysOf(first.dependents)
 	}
 	all := cover(keys)
-	if p, ok := sameDirectory(keys); ok && (g.owner != "" || len(all) == 1) {
+	if p, ok := sameDirectory(keys); ok && (hasContents || len(all) == 1) {
 		all = []keypattern.Pattern{p}
 	}
-	if g.owner != "" {
-		all = append(all, keypattern.Pattern{g.owner})
+	if hasContents {
+		all = append(all, keypattern.Pattern{first.keys[0]})
 	}
 	return all
 }
 
 // sameDirectory returns a pattern such as /registry/*/shop/*, if the keys are in several directories with one name.
 func sameDirectory(keys []string) (keypattern.Pattern, bool) {
-	if len(keys) == 0 {
-		return nil, false
-	}
 	above, _ := split(commonPrefix(keys))
-	directory, _ := split(keys[0])
-	_, name := split(strings.TrimSuffix(directory, "/"))
-	p := keypattern.Pattern{above, "/" + name + "/", ""}
+	p := keypattern.Pattern{above, "/" + directoryName(keys[0]) + "/", ""}
 	return p, !slices.ContainsFunc(keys, func(key string) bool { return !p.Match([]byte(key)) })
 }
 

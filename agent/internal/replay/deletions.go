@@ -1,15 +1,10 @@
 package replay
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"time"
 
-	"github.com/quorumd/quorumd/agent/backup"
-	"github.com/quorumd/quorumd/agent/etcd/rebuild"
+	"github.com/quorumd/quorumd/agent/internal/keychange"
 	"github.com/quorumd/quorumd/agent/internal/mistakes"
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -29,163 +24,22 @@ type Search struct {
 	Witness  Witness
 }
 
-// Deletions returns the deletions of a period, the oldest first, and the parts that it could not read. After
-// damage, it continues with the next snapshot.
+// Deletions returns the deletions of a period, the oldest first, and the parts that it could not read.
 func (p Replayer) Deletions(ctx context.Context, s Search) (found []Mistake, unread Unread, err error) {
-	// The call only waits for the next upload. What the replay has really reached decides what is missing.
-	if _, err := s.Witness.End(ctx, p.Store, s.Clusters[len(s.Clusters)-1], 0, p.Report); err != nil {
-		return nil, nil, err
+	finders := map[model.ClusterID]*mistakes.Finder{}
+	for _, id := range s.Clusters {
+		finders[id] = new(mistakes.Finder)
 	}
-	all, err := Spans(ctx, p.Store, 0)
+	unread, err = p.Changes(ctx, s, keychange.Selection{}, func(c Change) { finders[c.Cluster].Add(c.Change, c.NotBefore) })
 	if err != nil {
 		return nil, nil, err
 	}
-	if !slices.ContainsFunc(all, func(span Span) bool { return slices.Contains(s.Clusters, span.Cluster) }) {
-		return nil, nil, NotStored{noLog(s.Clusters[len(s.Clusters)-1])}
-	}
-	for i, id := range s.Clusters {
-		r := &reading{Replayer: p, Search: s, cluster: id, all: all, follows: i > 0, at: model.LogPoint{Time: s.History[id].Started}}
-		if err := r.readAll(ctx); err != nil {
-			return nil, nil, err
-		}
-		for _, m := range r.finder.Mistakes() {
+	for _, id := range s.Clusters {
+		for _, m := range finders[id].Mistakes() {
 			if !m.Ended.Before(s.Since) {
 				found = append(found, Mistake{m, id})
 			}
 		}
-		unread = append(unread, r.unread...)
 	}
 	return found, unread, nil
-}
-
-// reading is the state of a search in one cluster.
-type reading struct {
-	Replayer
-	Search
-	cluster model.ClusterID
-	all     []Span // of all clusters
-	follows bool   // whether the search includes the cluster before this one
-
-	// at is the point up to which the history was read, is in unread, or is before the period. stopped is why
-	// the last replay has ended there before the end of its span, or empty.
-	at      model.LogPoint
-	stopped string
-	finder  mistakes.Finder
-	unread  Unread
-}
-
-// leadTime is how long before its period a search begins, so that it sees the beginning of a mistake.
-const leadTime = time.Minute
-
-func (r *reading) readAll(ctx context.Context) error {
-	for _, s := range r.all {
-		switch {
-		case s.Cluster != r.cluster:
-		case s.To.Before(r.Since):
-			r.at = s.log.Mark
-		default:
-			r.Report("the log has " + s.String())
-			if err := r.readSpan(ctx, s); err != nil {
-				return err
-			}
-		}
-	}
-	r.checkEnd()
-	return nil
-}
-
-func (r *reading) readSpan(ctx context.Context, s Span) error {
-	var bases []backup.Snapshot // the newest first
-	for b, err := range r.bases(ctx, s.log, 0) {
-		if err != nil {
-			return err
-		}
-		if bases = append(bases, b); b.Time.Add(leadTime).Before(r.Since) {
-			break
-		}
-	}
-	var failed uint64 // the last entry that a replay of this span has confirmed before it stopped
-	for _, b := range slices.Backward(bases) {
-		if b.Index <= failed {
-			continue
-		}
-		switch err := r.readFrom(ctx, s, b); {
-		case errors.Is(err, backup.ErrDamaged):
-			r.stopped = cmp.Or(r.stopped, err.Error())
-		case err != nil || r.stopped == "":
-			return err
-		default:
-			failed = r.at.Index
-		}
-	}
-	return nil
-}
-
-// readFrom replays a span from a snapshot, as far as it can.
-func (r *reading) readFrom(ctx context.Context, s Span, b backup.Snapshot) error {
-	var known int64 // two ranges can have the same entries, but a later one can also be of a new cluster with this id
-	if b.Time.Before(r.at.Time) {
-		known = r.at.Revision
-	}
-	p, late := r.Replayer, &lateReads{last: b.Time}
-	p.passed = late.add
-	done, err := p.forward(ctx, s.log, b, rebuild.Forward{Watch: true, Changed: func(c rebuild.Change) {
-		if c.Revision > known {
-			r.finder.Add(c, late.notBefore(c.Index))
-		}
-	}}, nil)
-	if err != nil {
-		return err
-	}
-	// The old revisions in a snapshot can prove that nothing was deleted before it.
-	switch past := done.Base; {
-	case past.QuietAfter <= max(1, r.at.Revision):
-	case !past.Restored:
-		if r.at.Revision == 0 { // the cluster can be older than its record, which the agents write again in an emptied store
-			r.at.Time = time.Time{}
-		}
-		r.addGap(Gap{To: model.LogPoint{Revision: past.QuietAfter, Time: b.Time}, Why: absent})
-	case !r.follows:
-		began := cmp.Or(r.at.Time, b.Time)
-		r.at.Time = time.Time{}
-		r.addGap(Gap{To: model.LogPoint{Revision: past.QuietAfter, Time: began}, Why: "they are of an earlier cluster, whose data this one got by a restore"})
-	}
-	if r.stopped = done.Stopped; done.Confirmed.Revision >= known {
-		r.at = done.Confirmed
-	}
-	return nil
-}
-
-// checkEnd compares the end of what was read with all that is known about the end of the cluster.
-func (r *reading) checkEnd() {
-	stored, w := r.History[r.cluster], r.Witness
-	end := model.LogPoint{Revision: stored.Revision, Time: r.History[stored.Successor.Cluster].Started}
-	runs := w.Cluster == r.cluster && w.Now.Revision != 0
-	if runs {
-		end = w.Now
-	}
-	ended := !end.Time.IsZero() || stored.Backup.Final
-	switch {
-	case end.Revision > r.at.Revision:
-		r.addGap(Gap{To: end, Open: !runs && !stored.Backup.Final, Why: absent})
-	case r.stopped != "" && !runs, w.Cluster == r.cluster && !runs && w.handedOver(r.at.Time.Add(-overlap)):
-		r.addGap(Gap{To: model.LogPoint{Time: end.Time}, Why: absent})
-	case !ended && time.Since(r.at.Time) > w.Lag():
-		r.addGap(Gap{Why: "the stored log ends there, and only a node that reaches etcd can tell whether the cluster has written more"})
-	}
-}
-
-// addGap notes that the history from r.at up to g.To was not read, unless that is before the period.
-func (r *reading) addGap(g Gap) {
-	if !g.To.Time.IsZero() && g.To.Time.Before(r.Since) {
-		return
-	}
-	g.Cluster, g.From, g.Why, g.Elsewhere = r.cluster, r.at, cmp.Or(r.stopped, g.Why), r.Witness.Elsewhere(r.at.Time)
-	for _, s := range r.all {
-		before := r.at.Revision == 0 && s.From.Before(g.To.Time)
-		if !slices.Contains(r.Clusters, s.Cluster) && before && !s.To.Before(r.Since) {
-			g.Elsewhere = fmt.Sprintf("the store has the log of cluster %s for that time: to read it, add --cluster %[1]s", s.Cluster)
-		}
-	}
-	r.unread = append(r.unread, g)
 }

@@ -33,6 +33,8 @@ type Replayer struct {
 
 	// passed is called for each entry before a replay gets it. It can be nil.
 	passed func(logentry.Entry)
+	// newestBase is the highest revision with which a replay may begin, or 0 for any.
+	newestBase int64
 }
 
 // Result is a snapshot with its checksum. The caller must close the file.
@@ -180,7 +182,8 @@ func (p Replayer) forward(ctx context.Context, r backup.LogRange, b backup.Snaps
 		return done, err
 	}
 	defer base.Close() // ignore the error, because the content is no longer needed
-	late := f.Index != 0 && c.Applied > f.Index || f.Revision != 0 && c.Revision > f.Revision
+	highest := cmp.Or(f.Revision, p.newestBase)
+	late := f.Index != 0 && c.Applied > f.Index || highest != 0 && c.Revision > highest
 	// An agent can have read the snapshot's last entry much later, for example after a reboot.
 	if closeToTarget := !f.Time.IsZero() && f.Time.Before(b.Time.Add(snapshotDelay)); closeToTarget && c.Applied >= r.Start.First {
 		late = true // also if the entry is damaged, because its time is then unknown

@@ -90,14 +90,9 @@ func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Re
 	if err != nil {
 		return Result{}, err
 	}
-	having := slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return !s.has(t) })
-	if len(having) == 0 {
-		return Result{}, p.outside(ctx, cluster, t, spans)
-	}
-	s := having[len(having)-1]
-	// Two agents can have uploaded the same entries to two ranges, but then at the same time.
-	if first := having[0]; t.Revision != 0 && first.To.Before(s.log.Began) && first.log.Mark.Index >= s.log.Start.First {
-		return Result{}, fmt.Errorf("cluster %s was created again with the same id, and has had %s twice: use --time; the log has %s", cluster, t, list(having))
+	s, err := p.spanWith(ctx, cluster, t, spans)
+	if err != nil {
+		return Result{}, err
 	}
 	result, err := p.to(ctx, s.log, rebuild.Forward{Revision: t.Revision, Time: t.Time}, t.Revision)
 	if short := (Short{}); errors.As(err, &short) {
@@ -112,6 +107,20 @@ func (p Replayer) To(ctx context.Context, cluster model.ClusterID, t Target) (Re
 		return result, fmt.Errorf("cannot restore %s: %s; before that point, the log has %s; a target after the next snapshot can work, too", t, short.Why, s)
 	}
 	return result, err
+}
+
+// spanWith returns the newest one of a cluster's spans that has a target.
+func (p Replayer) spanWith(ctx context.Context, cluster model.ClusterID, t Target, spans []Span) (Span, error) {
+	having := slices.DeleteFunc(slices.Clone(spans), func(s Span) bool { return !s.has(t) })
+	if len(having) == 0 {
+		return Span{}, p.outside(ctx, cluster, t, spans)
+	}
+	s := having[len(having)-1]
+	// Two agents can have uploaded the same entries to two ranges, but then at the same time.
+	if first := having[0]; t.Revision != 0 && first.To.Before(s.log.Began) && first.log.Mark.Index >= s.log.Start.First {
+		return Span{}, fmt.Errorf("cluster %s was created again with the same id, and has had %s twice: use --time; the log has %s", cluster, t, list(having))
+	}
+	return s, nil
 }
 
 // outside returns the error for a target that no span of its cluster has. It is a [NotStored] if another node can have it.

@@ -1,0 +1,9 @@
+// Package undelete gives keys in a running cluster an earlier state. That state is from a snapshot of a moment, or
+// from the log: what some deletions have removed, or what a run of this package has changed.
+//
+// It changes a key that exists only on request. Each write has the condition that its key is still as the plan has
+// seen it, and the keys are read back afterwards.
+//
+// It has one write in flight, so it cannot flood the leader. Each key also gets a revision of its own, which
+// keeps the order of creation, and which the watches of Kubernetes expect.
+package undelete

@@ -1,0 +1,198 @@
+package undelete
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/internal/keychange"
+	"github.com/quorumd/quorumd/agent/internal/keypattern"
+	"github.com/quorumd/quorumd/agent/internal/replay"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// Log reads the earlier states of keys from the stored log of one cluster.
+type Log struct {
+	Replayer replay.Replayer
+	Cluster  model.ClusterID
+	History  model.History
+	Witness  replay.Witness
+	// Match selects the keys, or all without a pattern. Exclude leaves keys out.
+	Match, Exclude []keypattern.Pattern
+}
+
+// Later has the last deletion of each key after a certain point.
+type Later map[string]deletion
+
+type deletion struct {
+	revision int64
+	// lost is the sum of the value that it has removed.
+	lost   keychange.Sum
+	leased bool
+}
+
+func (l Later) add(c replay.Change, e keychange.Event) {
+	l[string(e.Key)] = deletion{c.Revision, e.Lost().Sum, e.Lost().Lease != 0}
+}
+
+// Logged has the states to which keys go back. The caller must close it.
+type Logged struct {
+	// Unread has the later parts of the log that could not be read. They can have newer values of the keys.
+	Unread replay.Unread
+
+	keys   []*key
+	byName map[string]*key
+	later  Later
+	values *os.File
+}
+
+// Close removes the temporary file with the values.
+func (l *Logged) Close() { _ = l.values.Close() } // the content is no longer needed
+
+// set gives a key the state to go back to.
+func (l *Logged) set(e keychange.Event, want *keychange.Version) *key {
+	k := l.byName[string(e.Key)]
+	if k == nil {
+		k = &key{name: string(e.Key)}
+		l.byName[k.name], l.keys = k, append(l.keys, k)
+	} else {
+		k.twice = true
+	}
+	if k.want = want; want != nil {
+		want.Object = essence(want.Object)
+	}
+	delete(l.later, k.name)
+	return k
+}
+
+// read replays the log after a revision. choose gets each event, and reports whether it is one to undo.
+func (l Log) read(ctx context.Context, t replay.Tail, choose func(*Logged, replay.Change, keychange.Event) bool) (_ *Logged, end int64, err error) {
+	found := &Logged{byName: map[string]*key{}, later: Later{}}
+	if found.values, err = l.Replayer.Temp(0); err != nil {
+		return nil, 0, err
+	}
+	t.Selected.Values = replay.Path(found.values)
+	end, found.Unread, err = l.tail(ctx, t, func(c replay.Change, e keychange.Event) {
+		if !choose(found, c, e) && found.byName[string(e.Key)] != nil {
+			found.later.add(c, e)
+		}
+	})
+	if err != nil {
+		found.Close()
+		return nil, 0, err
+	}
+	return found, end, nil
+}
+
+func (l Log) tail(ctx context.Context, t replay.Tail, visit func(replay.Change, keychange.Event)) (int64, replay.Unread, error) {
+	t.Cluster, t.History, t.Witness, t.Selected.Keys.Match = l.Cluster, l.History, l.Witness, l.Match
+	return l.Replayer.Tail(ctx, t, func(c replay.Change) {
+		for _, e := range c.Events {
+			visit(c, e)
+		}
+	})
+}
+
+// Deleted returns what the deletions in some revisions have removed.
+func (l Log) Deleted(ctx context.Context, revisions keychange.Revisions) (*Logged, error) {
+	t := replay.Tail{After: revisions[0].First - 1, Selected: keychange.Selection{KeepDeleted: revisions}}
+	for {
+		var marked time.Time // the earliest mark that the replay has not seen
+		found, end, err := l.read(ctx, t, func(found *Logged, c replay.Change, e keychange.Event) bool {
+			if !revisions.Has(c.Revision) {
+				return false
+			}
+			if m := e.Mark; m != nil && m.Unmarked == nil {
+				marked = model.FirstOf(cmp.Or(marked, m.Time), m.Time)
+			}
+			found.set(e, e.Lost())
+			return true
+		})
+		if err != nil {
+			return nil, fmt.Errorf("read the deletions at %s: %w", revisions, err)
+		}
+		if !marked.IsZero() && t.Context.IsZero() {
+			found.Close()
+			l.Replayer.Report("looking for an older snapshot, because Kubernetes had marked objects before this one")
+			t.Context = marked.Add(-clockSkew)
+			continue
+		}
+		err = cmp.Or(checkRead(revisions, end, found.Unread), found.finish(l, "no selected key was deleted at "+revisions.String()))
+		if err != nil {
+			found.Close()
+			return nil, err
+		}
+		return found, nil
+	}
+}
+
+// clockSkew is more than the difference between the clocks of an API server and of an agent.
+const clockSkew = time.Minute
+
+// checkRead returns an error unless a replay has read all of these revisions.
+func checkRead(revisions keychange.Revisions, end int64, unread replay.Unread) error {
+	const remedy = "to see which deletions it has, run: quorumd backup deletions"
+	for _, g := range unread {
+		missing := keychange.Range{First: g.From.Revision + 1, Last: g.To.Revision}
+		if g.Open || g.To.Revision == 0 {
+			missing.Last = math.MaxInt64
+		}
+		if revisions.Overlaps(missing) {
+			return fmt.Errorf("the stored log lacks a part of these deletions: %s; %s", g, remedy)
+		}
+	}
+	if last := revisions[len(revisions)-1].Last; last > end {
+		return fmt.Errorf("the stored log ends at revision %d, before revision %d; %s", end, last, remedy)
+	}
+	return nil
+}
+
+// Written returns the states that keys had before a run of this package.
+func (l Log) Written(ctx context.Context, run keychange.Run) (*Logged, error) {
+	found, _, err := l.read(ctx, replay.Tail{After: run.After(), Selected: keychange.Selection{Run: run}}, func(found *Logged, c replay.Change, e keychange.Event) bool {
+		if c.Run != run {
+			return false
+		}
+		if k := found.set(e, e.Before); e.After != nil {
+			k.own = e.After.Sum
+		}
+		return true
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the writes of the run %s: %w", run, err)
+	}
+	if err := found.finish(l, "the stored log has no selected write of the run "+string(run)); err != nil {
+		found.Close()
+		if gaps := found.Unread.Err(); gaps != nil { // as text, because the command has done nothing
+			err = fmt.Errorf("%w; %s", err, gaps.Error())
+		}
+		return nil, err
+	}
+	return found, nil
+}
+
+// finish puts the keys into the order of their creation, and those to remove after them, the newest first.
+func (found *Logged) finish(l Log, ifEmpty string) (err error) {
+	if len(found.keys) == 0 {
+		return errors.New(ifEmpty + ": copy the whole command as it was printed, and check the patterns")
+	}
+	removed := slices.DeleteFunc(slices.Clone(found.keys), func(k *key) bool { return k.want != nil })
+	written := slices.DeleteFunc(found.keys, func(k *key) bool { return k.want == nil })
+	slices.Reverse(removed)
+	slices.SortStableFunc(written, func(a, b *key) int { return cmp.Compare(a.want.Created, b.want.Created) })
+	found.keys, err = exclude(append(written, removed...), l.Exclude)
+	found.byName = nil
+	return err
+}
+
+// After returns the deletions after a revision, and the parts of the log that could not be read.
+func (l Log) After(ctx context.Context, revision int64) (Later, replay.Unread, error) {
+	later := Later{}
+	_, unread, err := l.tail(ctx, replay.Tail{After: revision}, later.add)
+	return later, unread, err
+}
