@@ -53,12 +53,11 @@ func TestJourneyWithKubeadm(t *testing.T) {
 	c.restoreExported()
 	c.mustHave(secret, map[string]string{secret: "right"})
 	c.check(writer)
-	later := c.put("/registry/namespaces/later", "")
-	if later <= newest {
+	if later := c.put("/registry/namespaces/later", ""); later <= newest {
 		t.Errorf("the revision has gone back from %d to %d", newest, later)
 	}
 	c.awaitHealthy()
-	c.awaitLog(later)
+	c.awaitNewLog()
 }
 
 // restartUnderLock checks that a member has a new process, and that no agent then counts it as unstable.

@@ -95,8 +95,30 @@ func (s *staticCluster) onAnyNode(script string) (found *plainMachine, out strin
 // awaitLog waits until a node has uploaded the log up to a revision, and returns that node.
 func (s *staticCluster) awaitLog(revision int64) *plainMachine {
 	s.t.Helper()
-	m, _ := s.onAnyNode(fmt.Sprintf("rm -f /root/try.db; quorumd backup export --revision %d /root/try.db", revision))
+	m, _ := s.onAnyNode(exportRevision(revision))
 	return m
+}
+
+// awaitNewLog waits until the log has a write of this moment. The log of a new cluster begins only at its first snapshot.
+func (s *staticCluster) awaitNewLog() {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), forOneChange)
+	defer cancel()
+	s.must(fleetcheck.Until(ctx, time.Second, "the log to have a new write", func(ctx context.Context) (all error) {
+		script := exportRevision(s.put("/probe", ""))
+		for _, m := range s.all {
+			_, err := m.try(ctx, script)
+			if err == nil {
+				return nil
+			}
+			all = errors.Join(all, err)
+		}
+		return all
+	}))
+}
+
+func exportRevision(revision int64) string {
+	return fmt.Sprintf("rm -f /root/try.db; quorumd backup export --revision %d /root/try.db", revision)
 }
 
 var printedUndo = regexp.MustCompile(`(?m)^  (quorumd backup undelete .*)$`)
@@ -104,6 +126,7 @@ var printedUndo = regexp.MustCompile(`(?m)^  (quorumd backup undelete .*)$`)
 // undoDelete writes twelve keys below a prefix, and deletes them. An operator then pastes the command that
 // quorumd backup deletions prints, and each key must have its last value again.
 func (s *staticCluster) undoDelete(prefix string) {
+	s.awaitNewLog()
 	want := map[string]string{}
 	var revision int64
 	for _, version := range []string{"old", "new"} {
