@@ -77,7 +77,7 @@ func Shorten(text string, room int, nodes []InstanceID) string {
 	// The first clause is the cause that the second line is about.
 	clauses := splitClauses(text)
 	if text = clauses[0]; !fits() {
-		return cutMiddle(onlyCause(text), room)
+		return cutMiddle(withoutAside(onlyCause(text), room), room)
 	}
 	for _, next := range clauses[1:] {
 		left := room - utf8.RuneCountInString(text+"; ")
@@ -89,6 +89,17 @@ func Shorten(text string, room int, nodes []InstanceID) string {
 		default:
 			return text
 		}
+	}
+	return text
+}
+
+// withoutAside removes a closing remark in parentheses from a text that is too long, if the statement before it
+// needs most of the room. A cut in the middle would join two halves that make no sense.
+func withoutAside(text string, room int) string {
+	statement, _, found := strings.Cut(text, " (")
+	length, isClosing := utf8.RuneCountInString(statement), found && strings.HasSuffix(text, ")")
+	if isClosing && utf8.RuneCountInString(text) > room && length <= room && length > room*2/3 {
+		return statement
 	}
 	return text
 }

@@ -35,6 +35,7 @@ func TestShorten(t *testing.T) {
 		{"n1 fails (a; b); n2 is off; n3 is off, too", 35, "n1 fails (a; b); n2 is off"},
 		{"n1 fails (a; b); n2 is off; n3 is off, too", 25, "n1 fails (a; b)"},
 		{"no member responds; n2 cannot read " + strings.Repeat("x", 99) + ": denied", 63, "no member responds; n2 cannot read xxxxxxxxxxxx...xxxxx: denied"},
+		{"no majority shows which copy is right (n1, n2 have the same data, but n2 can have received it)", 50, "no majority shows which copy is right"},
 		{atRisk("n2 reports: n2 cannot start its etcd"), 30, "n2 cannot start its etcd"},
 		{"n1 cannot start (open " + strings.Repeat("ä", 300) + ": permission denied)", 66, "n1 cannot start (open " + strings.Repeat("ä", 20) + "...ä: permission denied)"},
 	} {

@@ -38,7 +38,13 @@ func wrongDataSpreads(w *world) error {
 	})
 	must(w.await("the wrong value on "+copied.ID, func() error { return w.hasValue(wrongValue, copied) }))
 	for _, h := range w.Hosts() {
-		must(w.awaitAdvice(h, `no majority.*`+copied.ID+` can have received it.*\n.*Remove no member`))
+		must(w.awaitAdvice(h, `no majority shows which copy is right.*\n.*Remove no member`))
+		must(w.await("the status of "+h.ID+" to name the copy", func() error { // the first line has no room for that
+			if out, err := w.command(h, "status"); !strings.Contains(out, copied.ID+" can have received it") {
+				return errors.Join(errors.New(out), err)
+			}
+			return nil
+		}))
 	}
 	w.exits(5, right, "verify")
 	name := regexp.MustCompile(`snapshots/\S+`).FindString(get(w.quorumd(leader, "backup", "now")))
