@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
@@ -101,6 +103,19 @@ func (r *Restore) isReplaced(cluster model.ClusterID) bool {
 		all = all.Replacing(report.Fence.Replaced...)
 	}
 	return all.HasReplaced(cluster)
+}
+
+// Unasked returns the nodes that can have restored the data without this node seeing it. On AWS, the group's tag shows that.
+func (r *Restore) Unasked() (nodes []model.InstanceID) {
+	if !r.onStatic() {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(r.nodeList.nodes)) {
+		if _, responds := r.nodeList.reports[id]; !responds && id != r.self.Instance {
+			nodes = append(nodes, id)
+		}
+	}
+	return nodes
 }
 
 // Resumed is what [Restore.Resume] has seen.

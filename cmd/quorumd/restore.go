@@ -25,7 +25,7 @@ func (a *app) restoreCommand() *cobra.Command {
 		Use:   "restore SNAPSHOT",
 		Short: "Replace all data with a backup that you choose",
 		Long: `Replace etcd's data with a snapshot, because the data is wrong, or because the cluster has
-permanently lost its quorum. All later writes are lost. If keys were only deleted, use
+permanently lost its quorum. All later writes are lost. For deleted or overwritten keys, use
 'quorumd backup undelete' instead. A lost minority of the members needs no restore.
 
 1. On one node, run 'quorumd restore SNAPSHOT --dry-run'. It checks the data and this node,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/restore"
 )
 
@@ -34,7 +35,7 @@ func (a *app) stopOrCancel(ctx context.Context, cmd *cobra.Command, args []strin
 	if stop {
 		return a.stopForRestore(ctx, cfg, yes)
 	}
-	return a.cancelRestore(ctx, cfg)
+	return a.cancelRestore(ctx, cfg, yes)
 }
 
 func (a *app) stopForRestore(ctx context.Context, cfg config.Config, yes bool) error {
@@ -54,12 +55,18 @@ func (a *app) stopForRestore(ctx context.Context, cfg config.Config, yes bool) e
 	return err
 }
 
-func (a *app) cancelRestore(ctx context.Context, cfg config.Config) error {
+func (a *app) cancelRestore(ctx context.Context, cfg config.Config, yes bool) error {
 	r, err := assemble.PlanResume(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+	if nodes := r.Unasked(); len(nodes) > 0 {
+		a.ui.say("No agent responds on %s. Continue only if nobody has restored the data there, because two clusters could then serve.", clean(model.ListOf(nodes)))
+		if err := a.ui.confirm(ctx, yes); err != nil {
+			return err
+		}
+	}
 	seen, err := r.Resume(ctx, a.step)
 	if err != nil {
 		return err
