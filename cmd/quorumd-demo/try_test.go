@@ -23,7 +23,7 @@ import (
 var typed = regexp.MustCompile("(?m)^\n((?:    .*\n)+)\n```\n((?:[^`\n].*\n|\n)+)```$")
 
 // varying matches what differs between two runs: ids, times, versions, revisions, and the leader.
-var varying = regexp.MustCompile(`\bi-\w+|\b[0-9a-f]{13,16}\b|\d[\d.:TZ-]*(m\d+)?s\b|\d+[.:-][\d.:TZ-]+|revision \d+| (yes|-)  `)
+var varying = regexp.MustCompile(`\bi-\w+|\b[0-9a-f]{13,16}\b|\d[\d.:TZ-]*(m\d+)?s\b|\d+[.:-][\d.:TZ-]+|(revision|deleted) \d+| (yes|-)  `)
 
 func normalized(text string) (lines []string) {
 	for line := range strings.Lines(varying.ReplaceAllString(text, " X ")) {
@@ -60,7 +60,7 @@ func TestGettingStarted(t *testing.T) {
 	var last string
 	for _, step := range steps {
 		commands, sample := strings.TrimSpace(step[1]), step[2]
-		if _, advised, ok := strings.Cut(last, ", run:\n"); ok {
+		if _, advised, ok := strings.Cut(last, ", run:\n"); ok && strings.HasPrefix(commands, "quorumd backup undelete") {
 			commands = advised
 		}
 		run := func(ctx context.Context) error {

@@ -46,15 +46,15 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 	output := outputFlag(cmd, "table", "json")
 	urlFlag(cmd, &from)
 	cmd.Flags().StringVar(&cluster, "cluster", "", "read only the cluster with this id (default: the newest one, and those that it has replaced)")
-	cmd.Flags().DurationVar(&since, "since", 0, "how far to look back (default: the whole log, which takes longest)")
+	cmd.Flags().DurationVar(&since, "since", 0, "how far to look back; 0 is the whole log, which takes longest")
 	cmd.Flags().BoolVar(&q.Values, "values", false, "also print each value")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		ctx, cfg := cmd.Context(), a.runningConfig()
 		if len(args) == 0 {
 			return mistake("a key or a pattern is required, for example: quorumd backup history '/app/*'")
 		}
-		if cmd.Flags().Changed("since") {
-			if q.Since = time.Now().Add(-since); since <= 0 {
+		if since != 0 {
+			if q.Since = time.Now().Add(-since); since < 0 {
 				return mistake("--since must be positive, for example --since 2h")
 			}
 		}

@@ -134,7 +134,7 @@ func (r *undeleteReport) finish(done restore.Undeleted, failure error) error {
 	printed := r.print()
 	r.list(r.Raced, "", "Another client has written these keys since the list was shown, so they were left as they are:")
 	if failure == nil && done.Changed() > 0 {
-		r.ui.say("Read back: %d of %s are as the command has left them.", done.ReadBack, countKeys(done.Changed()))
+		r.ui.say("Keys that were read back as the command has left them: %d of %d.", done.ReadBack, done.Changed())
 	}
 	r.list(r.ChangedSince, "at revision", "Another client has already changed these keys:")
 	r.list(r.GoneAgain, "", "Another client has already deleted these keys again:")
