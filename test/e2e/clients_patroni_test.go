@@ -144,11 +144,11 @@ func (a *applications) restoreForPatroni(ctx context.Context, moment time.Time) 
 			}
 		}
 	}
-	onOthers("rm -f /var/lib/quorumd/etcd-allowed")
+	onOthers("restore --stop", "--stop", "--stop --yes")
 	a.AllowNewCluster()
-	a.typed(ctx, node, "clients.md", "systemctl stop quorumd", "stop etcd-member", "stop etcd-member; "+command+" --yes")
+	a.exec(ctx, node, "bash", "-ec", strings.TrimSpace(command)+" --yes")
 	a.startWriter()
-	onOthers("systemctl enable quorumd", "--join", "--join --yes")
+	onOthers("restore --join", "--join", "--join --yes")
 	if a.Settle(ctx); a.Cluster() == old {
 		a.t.Errorf("the cluster still has the id %x, want a new cluster", old)
 	}

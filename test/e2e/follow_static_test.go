@@ -232,12 +232,12 @@ func (s staticStep) emptyDisks() {
 	s.awaitAdvice(s.a.Host, model.CmdExplain, lost)
 	s.expect(s.follow(s.b.Host, model.CmdExplain, lost), "restore")
 
-	s.expect(s.a.run("quorumd restore /srv/etcd/data --others-stopped 2>&1 || true"), "run: systemctl stop quorumd; systemctl stop etcd")
+	s.expect(s.a.run("quorumd restore /srv/etcd/data --others-stopped 2>&1 || true"), "run: quorumd restore --stop")
 	steps, err := documented("runbook.md", "--others-stopped")
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.expect(s.a.run("exec 2>&1\n"+strings.NewReplacer("etcd-member", "etcd", "/var/lib/etcd", "--yes /srv/etcd/data").Replace(steps)), "Writes that only other members had are lost")
+	s.expect(s.a.run("exec 2>&1\n"+strings.NewReplacer("restore --stop", "restore --stop --yes", "/var/lib/etcd", "--yes /srv/etcd/data").Replace(steps)), "Writes that only other members had are lost")
 	s.follow(s.a.Host, model.CmdJoinRestored, "the cluster has 1 of 3 voters")
 	s.c.await("etcdctl get survives | grep yes")
 }

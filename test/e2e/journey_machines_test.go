@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -82,11 +83,25 @@ func (l caLab) restoreBeforeMistake() {
 			}
 		}
 	}
+	other := l.all[(slices.Index(l.all, uploader)+1)%len(l.all)]
 	types(uploader, "restore NAME --dry-run")
-	onOthers("disable --now quorumd")
+	onOthers("restore --stop")
+	other.run("! pgrep -x etcd && ! systemctl is-enabled quorumd")
+	other.refuses("quorumd guard", "not allowed to start")
+	other.refuses("quorumd restore --cancel </dev/null", "No agent responds on")
+	onOthers("restore --cancel")
+	l.mustHave(key, map[string]string{key: "wrong"})
+	other.run("systemctl is-enabled quorumd")
+
+	onOthers("restore --stop")
+	types(other, "restore --stop") // a step that is repeated
 	types(uploader, "restore NAME --others-stopped")
+	other.refuses("quorumd restore --cancel --yes", "quorumd restore --join")
 	onOthers("restore --join")
 	l.awaitHealthy()
+	for _, m := range l.all {
+		m.run("systemctl is-enabled quorumd")
+	}
 	l.mustHave(key, map[string]string{key: "right"})
 	if later := l.put("later", ""); later <= newest {
 		l.t.Errorf("the revision has gone back from %d to %d", newest, later)

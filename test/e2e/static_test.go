@@ -77,12 +77,14 @@ func TestStatic(t *testing.T) {
 	a.await("etcdctl put after-the-backup yes")
 	a.refuses("quorumd restore --yes "+name, "is healthy")
 	s.must(c.Shutdown(t.Context()))
-	s.said(b.run(s.linked("restore.md", "rm -f /var/lib/quorumd/etcd-allowed")))
+	// These are the steps of the manual before restore --stop, which runbooks still have.
+	const join = "systemctl enable quorumd; quorumd restore --join --yes"
+	s.said(b.run("systemctl disable --now quorumd; systemctl stop etcd; rm -f /var/lib/quorumd/etcd-allowed"))
 	a.run("systemctl stop etcd")
 	a.refuses("quorumd restore --yes "+name, "etcd-b, etcd-c may have the old data")
-	s.said(a.run(strings.Replace(s.linked("restore.md", "--others-stopped"), "NAME", "--yes "+name, 1)))
+	s.said(a.run("systemctl stop quorumd; systemctl stop etcd; quorumd restore --yes " + name + " --others-stopped"))
 	later := s.startWriter("after/")
-	s.said(b.run(strings.Replace(s.linked("restore.md", "systemctl enable quorumd"), "--join", "--join --yes", 1)))
+	s.said(b.run(join))
 
 	t.Log("that machine returns with the old data")
 	s.must(c.Boot())
@@ -90,7 +92,7 @@ func TestStatic(t *testing.T) {
 	c.await("quorumd status | grep '^do: .*quorumd restore --join' && ! pgrep -x etcd")
 	c.refuses("quorumd guard", "not allowed to start")
 	s.show(c)
-	s.said(c.run(strings.Replace(s.linked("restore.md", "systemctl enable quorumd"), "--join", "--join --yes", 1)))
+	s.said(c.run(join))
 	s.awaitHealthy()
 	if got := c.run("etcdctl get after-the-backup"); got != "" {
 		t.Errorf("the restored cluster has a key from after the backup: %s", got)

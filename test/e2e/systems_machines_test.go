@@ -160,15 +160,15 @@ func (o *ownMachines) restore(writer *fleetcheck.Writer) {
 	_, err = client.Put(o.t.Context(), "after-the-backup", "yes")
 	o.must(err)
 	step := func(m *plainMachine, text string) {
-		fill := strings.NewReplacer("NAME", "--yes "+name, "--join", "--join --yes")
+		fill := strings.NewReplacer("NAME", "--yes "+name, "--join", "--join --yes", "restore --stop", "restore --stop --yes")
 		o.said(m.run(fill.Replace(o.typed("restore.md", text))))
 	}
 	for _, m := range others {
-		step(m, "rm -f /var/lib/quorumd/etcd-allowed")
+		step(m, "restore --stop")
 	}
 	step(a, "--others-stopped")
 	for _, m := range others {
-		step(m, "systemctl enable quorumd")
+		step(m, "restore --join")
 	}
 	o.awaitHealthy()
 	o.check(writer)
