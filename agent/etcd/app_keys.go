@@ -52,6 +52,7 @@ type KeyState struct {
 	// Revision is that of its last write.
 	Revision int64
 	Sum      keychange.Sum
+	Lease    int64
 }
 
 // Exists reports whether the key exists.
@@ -59,7 +60,7 @@ func (s KeyState) Exists() bool { return s.Revision != 0 }
 
 func stateIn(r *pb.ResponseOp) KeyState {
 	if kvs := r.GetResponseRange().GetKvs(); len(kvs) > 0 {
-		return KeyState{kvs[0].ModRevision, keychange.SumOf(kvs[0].Value)}
+		return KeyState{kvs[0].ModRevision, keychange.SumOf(kvs[0].Value), kvs[0].Lease}
 	}
 	return KeyState{}
 }

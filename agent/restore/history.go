@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumd/quorumd/agent/backup"
 	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/internal/keychange"
 	"github.com/quorumd/quorumd/agent/internal/keyhistory"
 	"github.com/quorumd/quorumd/agent/model"
 )
@@ -17,7 +18,12 @@ type (
 	HistoryQuery = keyhistory.Query
 	// KeyVersion is one of them.
 	KeyVersion = keyhistory.Row
+	// LastChange knows how to undo the last one.
+	LastChange = keyhistory.Last
 )
+
+// UndeleteUser is shown as the user of the writes of quorumd backup undelete.
+const UndeleteUser = keychange.RunUser
 
 // KeyHistory calls visit for each stored change of some keys, the oldest first. It selects the clusters as [Mistakes]
 // does. It returns when its period begins, and the parts of that period which it could not read.

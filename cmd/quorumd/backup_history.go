@@ -67,7 +67,8 @@ parts, and exits with 6. It needs backup.log.every, and changes neither the clus
 			return err
 		}
 		seen := a.witness(ctx, from)
-		h := &historyPrinter{out: bufio.NewWriter(a.ui.out), asJSON: output.value == "json", shared: gatewayNames(cfg.Etcd)}
+		h := &historyPrinter{out: bufio.NewWriter(a.ui.out), asJSON: output.value == "json", shared: gatewayNames(cfg.Etcd),
+			last: restore.LastChange{Patterns: q.Patterns}}
 		began, unread, err := restore.KeyHistory(ctx, cfg, store, id, q, seen.Witness, a.step, h.print)
 		if err != nil {
 			return errors.Join(seen.withOtherNodes(err), h.out.Flush())
@@ -87,7 +88,7 @@ type historyPrinter struct {
 	asJSON bool
 	shared []string // see gatewayNames
 	rows   int
-	last   restore.KeyVersion
+	last   restore.LastChange
 }
 
 // historyRow is a row of quorumd backup history as JSON.
@@ -97,7 +98,8 @@ type historyRow struct {
 }
 
 func (h *historyPrinter) print(v restore.KeyVersion) error {
-	h.rows, h.last = h.rows+1, v
+	h.rows++
+	h.last.Add(v)
 	row := historyRow{v, v.Run == "" && slices.Contains(h.shared, v.User)}
 	if h.asJSON {
 		return h.printJSON(row)
@@ -117,7 +119,7 @@ func (h *historyPrinter) print(v restore.KeyVersion) error {
 		size = strconv.FormatInt(v.Size, 10)
 	}
 	if v.Run != "" {
-		user = "quorumd undelete"
+		user = restore.UndeleteUser
 	}
 	fmt.Fprintf(h.out, columns, when, strconv.FormatInt(v.Revision, 10), v.Change, size, user, v.Key)
 	if v.Value != nil {
@@ -151,14 +153,14 @@ func (h *historyPrinter) end() error {
 
 // sayLastChange says how to undo the last row, or that there is none.
 func (u *ui) sayLastChange(h *historyPrinter, began time.Time, p logPlace) {
-	switch v := h.last; {
+	switch words := h.last.Undo(); {
 	case h.rows == 0:
-		u.say("The stored log has no change of such a key since %s. A pattern must match the whole key, such as '/app/*', and never matches the keys below /quorumd/.", began.UTC().Format(time.RFC3339))
-	case h.asJSON:
-	case v.IsDeletion():
-		u.say("\nTo undo the last change, run:\n  %s", p.undelete(v.Cluster, "--deleted", strconv.FormatInt(v.Revision, 10), "--match", v.Key.String()))
-	case v.IsUpdate():
-		u.say("\nTo undo the last change, run the next command. For an earlier value, give it the revision of that row.\n  %s",
-			p.undelete(v.Cluster, "--revision", strconv.FormatInt(v.Revision-1, 10), "--match", v.Key.String(), "--overwrite"))
+		u.say("The stored log has no change of such a key since %s, or since the log began if that is later. "+
+			"A pattern must match the whole key, such as '/app/*', and never matches the keys below /quorumd/.", began.UTC().Format(time.RFC3339))
+	case h.asJSON || words == nil:
+	case h.last.Overwrites():
+		u.say("\nTo undo the last change, run the next command. For an earlier value, give it the revision of that row.\n  %s", p.undelete(h.last.Cluster, words...))
+	default:
+		u.say("\nTo undo the last change, run:\n  %s", p.undelete(h.last.Cluster, words...))
 	}
 }

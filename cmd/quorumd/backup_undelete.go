@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -31,8 +32,7 @@ type undeleteFlags struct {
 
 func (a *app) backupUndeleteCommand() *cobra.Command {
 	var f undeleteFlags
-	var match, exclude []string
-	var deleted string
+	var match, exclude, deleted []string
 	cmd := &cobra.Command{
 		Use:   "undelete",
 		Short: "Write deleted or overwritten keys back, while the cluster keeps running",
@@ -65,7 +65,7 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 	f.output = outputFlag(cmd, "text", "json")
 	moment, flags := addMomentFlags(cmd), cmd.Flags()
 	urlFlag(cmd, &f.url)
-	flags.StringVar(&deleted, "deleted", "", "undo the deletions at these revisions, such as 1820 or 1820-1851,1860")
+	flags.StringArrayVar(&deleted, "deleted", nil, "undo the deletions at these revisions, such as 1820 or 1820-1851,1860; can be repeated")
 	flags.StringVar((*string)(&f.revert), "revert", "", "undo the earlier run of this command that has printed this name")
 	flags.StringArrayVar(&match, "match", nil, "pattern for the keys; can be repeated")
 	flags.StringArrayVar(&exclude, "exclude", nil, "pattern for keys to leave out; can be repeated")
@@ -75,7 +75,7 @@ A pattern must match the whole key. A * matches any bytes, also slashes. Write \
 	flags.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if flags.Changed("deleted") || flags.Changed("revert") {
-			err = f.selectInLog(moment, deleted)
+			err = f.selectInLog(moment, strings.Join(deleted, ","))
 		} else if f.moment, err = moment.moment(); err == nil && (f.moment == nil || len(match) == 0) {
 			err = mistake("either --deleted, or a moment and a pattern are required, for example --time 10m --match '/app/*'; to get the whole command, run: quorumd backup deletions")
 		}
@@ -106,6 +106,7 @@ func (f *undeleteFlags) selectInLog(m *momentFlags, deleted string) (err error) 
 			return mistake("invalid --deleted: %w; to get the whole command, run: quorumd backup deletions", err)
 		}
 	}
+	f.job.Leases = f.job.Leases || set("revert") // the run has changed these keys, whatever their leases were
 	f.cluster, err = parseCluster(m.cluster)
 	return err
 }
@@ -162,18 +163,9 @@ func (a *app) undelete(ctx context.Context, f undeleteFlags) error {
 	}
 	done, err := plan.Write(ctx, a.ui.keyProgress(plan.Steps()))
 	if canRevert && (done.Changed() > 0 || done.Unsure) {
-		r.Revert = logPlace{config: a.configPath}.undelete(0, f.revertFlags(plan.Run)...)
+		r.Revert = logPlace{config: a.configPath}.undelete(0, "--revert", string(plan.Run))
 	}
 	return cmp.Or(r.finish(done, err), source.unread)
-}
-
-// revertFlags returns the flags that undo a run with these flags.
-func (f undeleteFlags) revertFlags(run restore.UndeleteRun) []string {
-	words := []string{"--revert", string(run)}
-	if f.job.Overwrite || f.revert != "" && f.job.Leases { // a replaced or removed value can have had a lease
-		words = append(words, "--leases")
-	}
-	return words
 }
 
 // keySource is where the earlier states of the keys are from.

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -56,7 +57,7 @@ func (r *undeleteReport) sayPlan(running model.ClusterID) {
 		text string
 		n    int
 	}{{"present now, to be replaced: %d", len(r.Replace)}, {"present now, to be removed: %d", len(r.Remove)}, {"present now, left as they are: %d", r.Existing},
-		{"missing now, but left out because they were deleted again: %d", len(r.DeletedAgain)},
+		{"already removed: %d", r.plan.Absent}, {"missing now, but left out because they were deleted again: %d", len(r.DeletedAgain)},
 		{"left out because of their leases: %d (to write them, add --leases)", r.Leased}} {
 		if count.n > 0 {
 			u.say("  "+count.text, count.n)
@@ -79,8 +80,9 @@ func (r *undeleteReport) sayRemarks() {
 	const changed, deleted = "changed at revision", "deleted at revision"
 	r.list(r.Replace, changed, "The command replaces the values of these keys:")
 	r.list(r.Remove, changed, "The command removes these keys:")
-	r.list(r.Different, changed, "These keys exist with another value, and stay as they are. To change them, too, add --overwrite:")
-	r.list(r.DeletedAgain, "deleted again at revision", "These keys got another value afterwards, and were deleted again, so they are left out. "+
+	r.list(r.WithLease, "", "These keys had a lease, so they are left out. To write them, add --leases:")
+	r.list(r.Different, changed, "These keys exist with another value or lease, and stay as they are. To change them, too, add --overwrite:")
+	r.list(r.DeletedAgain, "deleted again at revision", "These keys had another value when they were last deleted, so they are left out. "+
 		"For that value, use --deleted with the later revision. For the older one, add --overwrite:")
 	r.list(r.Older, deleted, "warning: these keys return with an older value than their last one. For the last one, use --deleted with the revision of their deletion:")
 	r.list(r.CreatedLater, deleted, "warning: these keys were created after that moment, so they stay missing. To get them, use --deleted with the revision of their deletion:")
@@ -132,7 +134,11 @@ func (r *undeleteReport) finish(done restore.Undeleted, failure error) error {
 	r.Written, r.Replaced, r.Removed, r.ReadBack = done.Written, done.Replaced, done.Removed, done.ReadBack
 	r.Existing += done.Existing
 	printed := r.print()
-	r.list(r.Raced, "", "Another client has written these keys since the list was shown, so they were left as they are:")
+	r.list(r.Raced, "", "Another client has written or deleted these keys since the list was shown, so they were left as they are:")
+	if done.Unwatched != nil && done.Written > 0 {
+		r.ui.say("warning: the command cannot tell whether a client has created and deleted one of these keys while it ran (%v). "+
+			"Such a key now has the value from before that. To check, run quorumd backup history with the keys.", done.Unwatched)
+	}
 	if failure == nil && done.Changed() > 0 {
 		r.ui.say("Keys that were read back as the command has left them: %d of %d.", done.ReadBack, done.Changed())
 	}
@@ -179,7 +185,12 @@ func (r *undeleteReport) print() error {
 		return r.ui.json(r)
 	}
 	if r.flags.dryRun {
-		for _, key := range r.Missing {
+		keys := slices.Clone(r.Missing)
+		for _, k := range slices.Concat(r.Replace, r.Remove) {
+			keys = append(keys, k.Key)
+		}
+		r.ui.say("This dry run has changed nothing. The command would change %s.", countKeys(len(keys)))
+		for _, key := range keys {
 			if _, err := fmt.Fprintln(r.ui.out, key); err != nil {
 				return err
 			}

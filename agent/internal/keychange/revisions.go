@@ -72,6 +72,9 @@ func (all Revisions) Overlaps(r Range) bool {
 // Run names the writes of one run of quorumd backup undelete. It has the revision before them, and random letters.
 type Run string
 
+// RunUser stands for the user of a run's writes, so that nobody takes them for a client's.
+const RunUser = "quorumd undelete"
+
 // NewRun returns the name for a run that begins after a revision.
 func NewRun(revision int64) Run {
 	return Run(fmt.Sprintf("%d-%s", revision, strings.ToLower(rand.Text()[:4])))

@@ -5,6 +5,7 @@ package keyhistory
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"time"
 
@@ -47,6 +48,9 @@ type Row struct {
 	// Key is the pattern that matches only this key.
 	Key  keypattern.Pattern `json:"key"`
 	Size int64              `json:"size"`
+	// Lease is the id of the key's lease, as etcdctl prints it. HadLease is about the version that the change has ended.
+	Lease    string `json:"lease,omitempty"`
+	HadLease bool   `json:"-"`
 	// Value is nil for a deletion, and without Query.Values.
 	Value []byte `json:"value,omitzero"`
 	// Run is the run of quorumd backup undelete that has made the change, or empty.
@@ -104,7 +108,8 @@ func (r *reader) add(c replay.Change, e keychange.Event) error {
 	if delete(r.shown, name); e.After != nil {
 		r.shown[name] = c.Revision
 	}
-	return r.show(Row{Time: c.Time, NotBefore: c.NotBefore, Cluster: c.Cluster, Revision: c.Revision, User: c.User, Change: kindOf(c, e), Key: key, Run: c.Run}, e.After)
+	hadLease := e.Before != nil && e.Before.Lease != 0
+	return r.show(Row{HadLease: hadLease, Time: c.Time, NotBefore: c.NotBefore, Cluster: c.Cluster, Revision: c.Revision, User: c.User, Change: kindOf(c, e), Key: key, Run: c.Run}, e.After)
 }
 
 func kindOf(c replay.Change, e keychange.Event) string {
@@ -123,6 +128,9 @@ func kindOf(c replay.Change, e keychange.Event) string {
 
 func (r *reader) show(row Row, v *keychange.Version) (err error) {
 	if v != nil {
+		if v.Lease != 0 {
+			row.Lease = fmt.Sprintf("%016x", v.Lease)
+		}
 		if row.Size = v.Size; r.Values {
 			row.Value, err = v.Value(r.values)
 		}

@@ -74,6 +74,9 @@ type Finder struct{ requests []*request }
 // an estimate, or else zero.
 func (f *Finder) Add(c rebuild.Change, notBefore time.Time) {
 	r := &request{Deletion: c.Deletion, notBefore: notBefore, began: c.Revision, beganAt: c.Time}
+	if c.Run != "" {
+		r.User = keychange.RunUser
+	}
 	for _, e := range c.Events {
 		r.keys = append(r.keys, string(e.Key))
 	}

@@ -201,6 +201,16 @@ func newHistory() *history {
 	return &history{at: rebuild.Deletion{Time: time.Unix(1e9, 0)}, objects: map[string]kubemeta.Object{}, marks: map[string]*keychange.Mark{}}
 }
 
+func TestRevertIsNoPartOfAClientsRow(t *testing.T) {
+	h := newHistory()
+	h.delete("/a/job")
+	h.write()
+	h.Add(rebuild.Change{Deletion: h.at, Run: "1-abcd", Events: []keychange.Event{{Key: []byte("/a/order"), Before: &keychange.Version{}}}}, time.Time{})
+	if found := h.Mistakes(); len(found) != 2 || found[1].User != keychange.RunUser {
+		t.Errorf("got %+v, want a row of its own for the run", found)
+	}
+}
+
 // Scripts use revision_before with --revision, so it must stay before the mark.
 func TestRevisionBeforeTheMark(t *testing.T) {
 	h := newHistory()

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/keypattern"
 	"github.com/quorumd/quorumd/agent/internal/replay"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/shell"
 )
 
 // Log reads the earlier states of keys from the stored log of one cluster.
@@ -48,6 +49,7 @@ type Logged struct {
 	keys   []*key
 	byName map[string]*key
 	later  Later
+	end    int64 // the last revision that later covers
 	values *os.File
 }
 
@@ -86,6 +88,7 @@ func (l Log) read(ctx context.Context, t replay.Tail, choose func(*Logged, repla
 		found.Close()
 		return nil, 0, err
 	}
+	found.end = end
 	return found, end, nil
 }
 
@@ -159,7 +162,7 @@ func (l Log) Written(ctx context.Context, run keychange.Run) (*Logged, error) {
 			return false
 		}
 		if k := found.set(e, e.Before); e.After != nil {
-			k.own = e.After.Sum
+			k.own = c.Revision
 		}
 		return true
 	})
@@ -180,6 +183,9 @@ func (l Log) Written(ctx context.Context, run keychange.Run) (*Logged, error) {
 func (found *Logged) finish(l Log, ifEmpty string) (err error) {
 	if len(found.keys) == 0 {
 		return errors.New(ifEmpty + ": copy the whole command as it was printed, and check the patterns")
+	}
+	if p, unused := unusedPattern(found.keys, l.Match); unused {
+		return fmt.Errorf("--match %s matches no key of this selection: correct the pattern, or remove it; it must match a whole key", shell.Quote(p.String()))
 	}
 	removed := slices.DeleteFunc(slices.Clone(found.keys), func(k *key) bool { return k.want != nil })
 	written := slices.DeleteFunc(found.keys, func(k *key) bool { return k.want == nil })

@@ -46,12 +46,20 @@ func essence(o kubemeta.Object) kubemeta.Object {
 
 // exclude leaves keys out. A pattern without a key is an error, because a typo must not bring back what should stay deleted.
 func exclude(keys []*key, patterns []keypattern.Pattern) ([]*key, error) {
-	for _, p := range patterns {
-		if !slices.ContainsFunc(keys, func(k *key) bool { return p.Match([]byte(k.name)) }) {
-			return nil, fmt.Errorf("--exclude %s matches none of the selected keys: correct the pattern; it must match a whole key, and --dry-run lists the keys", shell.Quote(p.String()))
-		}
+	if p, unused := unusedPattern(keys, patterns); unused {
+		return nil, fmt.Errorf("--exclude %s matches none of the selected keys: correct the pattern; it must match a whole key, and --dry-run lists the keys", shell.Quote(p.String()))
 	}
 	return slices.DeleteFunc(keys, func(k *key) bool { return !keypattern.Filter{Exclude: patterns}.Has([]byte(k.name)) }), nil
+}
+
+// unusedPattern returns a pattern that matches none of the keys.
+func unusedPattern(keys []*key, patterns []keypattern.Pattern) (_ keypattern.Pattern, found bool) {
+	for _, p := range patterns {
+		if !slices.ContainsFunc(keys, func(k *key) bool { return p.Match([]byte(k.name)) }) {
+			return p, true
+		}
+	}
+	return nil, false
 }
 
 // findCreatedLater names the missing keys that the moment does not have yet.

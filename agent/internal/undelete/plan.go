@@ -30,8 +30,8 @@ type key struct {
 	name string
 	// want is nil if the key should not exist.
 	want *keychange.Version
-	// own is the sum of the value that a reverted run has written, or empty.
-	own keychange.Sum
+	// own is the revision at which a reverted run has written the key, or 0.
+	own int64
 	// twice reports whether the selection has several deletions of the key.
 	twice bool
 	// inSnapshot is set if the value is in Job.Snapshot.
@@ -52,7 +52,7 @@ func (k *key) is(now etcd.KeyState) bool {
 	if k.want == nil {
 		return !now.Exists()
 	}
-	return now.Sum == k.want.Sum
+	return now.Sum == k.want.Sum && now.Lease == k.want.Lease
 }
 
 // Remark names a key that an operator should know about.
@@ -70,7 +70,9 @@ func (k *key) remark(revision int64) Remark {
 
 // Remarks has the keys of a plan that are not simply written or already right.
 type Remarks struct {
-	// Different exist with another value, and stay. Replace and Remove exist, and are changed.
+	// WithLease are left out because of their leases.
+	WithLease []Remark `json:"with_lease,omitempty"`
+	// Different exist with another value or lease, and stay. Replace and Remove exist, and are changed.
 	Different []Remark `json:"different,omitempty"`
 	Replace   []Remark `json:"replace,omitempty"`
 	Remove    []Remark `json:"remove,omitempty"`
@@ -99,8 +101,8 @@ type Plan struct {
 	// Missing has the keys to create, in the order of their creation.
 	Missing []rebuild.Key
 	// Existing counts the matching keys that exist, and stay as they are. Leased counts those that are left
-	// out because of their leases. Total counts all selected keys.
-	Existing, Leased, Total int
+	// out because of their leases. Absent counts those to remove that are already missing. Total counts all selected keys.
+	Existing, Leased, Absent, Total int
 	Remarks
 	// Run names the writes of this plan in the log.
 	Run keychange.Run
@@ -150,16 +152,18 @@ func (j Job) later(name string) (deletion, bool) {
 func (p *Plan) add(k *key) {
 	later, deletedLater := p.job.later(k.name)
 	lostNewer := deletedLater && k.want != nil && later.lost != k.want.Sum && !k.seen.Exists()
-	isOthers := k.seen.Exists() && k.seen.Sum != k.own
+	isOthers := k.seen.Exists() && k.seen.Revision != k.own
 	switch {
 	case k.is(k.seen):
 		if k.seen.Exists() {
 			p.Existing++
+		} else {
+			p.Absent++
 		}
 	case isOthers && !p.job.Overwrite:
 		p.Existing, p.Different = p.Existing+1, append(p.Different, k.remark(k.seen.Revision))
 	case k.want != nil && k.want.Lease != 0 && !p.job.Leases:
-		p.Leased++
+		p.Leased, p.WithLease = p.Leased+1, append(p.WithLease, k.remark(0))
 	case lostNewer && p.job.Logged != nil && !p.job.Overwrite:
 		p.DeletedAgain = append(p.DeletedAgain, k.remark(later.revision))
 	default:

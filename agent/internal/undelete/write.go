@@ -19,6 +19,8 @@ type Result struct {
 	ReadBack int
 	// Unsure reports whether the write that has failed can still have changed its key.
 	Unsure bool
+	// Unwatched is why Write can have missed that a client has created and deleted a key since the plan, or nil.
+	Unwatched error
 }
 
 // Changed returns the number of keys that were created, replaced or removed.
@@ -36,12 +38,19 @@ const (
 func (p *Plan) Write(ctx context.Context, progress func(Result)) (r Result, err error) {
 	var checked time.Time
 	var changed []*key
+	passing := p.watchPassing(ctx)
+	defer passing.stop()
 	err = p.eachValue(func(k *key, value []byte) error {
 		if time.Since(checked) > checkRoomEvery {
 			if err := p.job.checkRoom(ctx, p.steps[r.Changed()+r.Existing:]); err != nil {
 				return err
 			}
 			checked = time.Now()
+		}
+		var hasPassed bool
+		if hasPassed, r.Unwatched = passing.has(k.name); hasPassed {
+			p.count(k, false, &r)
+			return nil
 		}
 		began := time.Now()
 		done, err := p.change(ctx, k, value, &r)

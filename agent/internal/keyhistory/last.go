@@ -1,0 +1,71 @@
+package keyhistory
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/quorumd/quorumd/agent/internal/keypattern"
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// namedKeys is how many keys a command names one by one.
+const namedKeys = 4
+
+// Last collects the rows of the last request that a query has shown, which can have changed many keys.
+type Last struct {
+	// Patterns are those of the query.
+	Patterns []keypattern.Pattern
+	Cluster  model.ClusterID
+
+	revision           int64
+	keys, used         []keypattern.Pattern
+	updates, hadLeases bool
+}
+
+// Add adds the next row.
+func (l *Last) Add(r Row) {
+	if r.Change == Existed {
+		return
+	}
+	if r.Revision != l.revision || r.Cluster != l.Cluster {
+		*l = Last{Patterns: l.Patterns, Cluster: r.Cluster, revision: r.Revision}
+	}
+	if r.Change == Created { // it has no earlier value
+		return
+	}
+	if l.updates, l.hadLeases = l.updates || r.IsUpdate(), l.hadLeases || r.HadLease; len(l.keys) <= namedKeys {
+		l.keys = append(l.keys, r.Key)
+	}
+	for _, p := range l.Patterns {
+		if isUsed := slices.ContainsFunc(l.used, func(u keypattern.Pattern) bool { return slices.Equal(u, p) }); !isUsed && p.Match([]byte(r.Key[0])) {
+			l.used = append(l.used, p)
+		}
+	}
+}
+
+// Overwrites reports whether the undo replaces values.
+func (l *Last) Overwrites() bool { return l.updates }
+
+// Undo returns the flags with which quorumd backup undelete brings back what the request has ended, or nil.
+func (l *Last) Undo() (words []string) {
+	if len(l.keys) == 0 {
+		return nil
+	}
+	if words = []string{"--deleted", strconv.FormatInt(l.revision, 10)}; l.updates {
+		words = []string{"--revision", strconv.FormatInt(l.revision-1, 10)}
+	}
+	match := l.keys
+	if len(match) > namedKeys {
+		match = l.used
+	}
+	for _, p := range match {
+		words = append(words, "--match", p.String())
+	}
+	if l.updates {
+		words = append(words, "--overwrite")
+	}
+	if l.hadLeases {
+		words = append(words, "--leases")
+	}
+	return words
+}

@@ -1,0 +1,32 @@
+package keyhistory
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/quorumd/quorumd/agent/internal/keypattern"
+)
+
+func TestUndoHasTheWholeRequest(t *testing.T) {
+	rows := func(revision int64, change, keys string) (all []Row) {
+		for key := range strings.FieldsSeq(keys) {
+			all = append(all, Row{Revision: 2, Change: Existed}, Row{Revision: revision, Change: change, Key: keypattern.Pattern{key}, HadLease: key == "/a/lock"})
+		}
+		return all
+	}
+	for want, last := range map[string][]Row{
+		"--deleted 9 --match /a/1 --match /a/2":              rows(9, Deleted, "/a/1 /a/2"),
+		"--deleted 9 --match /a/lock --leases":               rows(9, Expired, "/a/lock"),
+		"--revision 8 --match /a/* --overwrite --leases":     rows(9, Changed, "/a/1 /a/2 /a/3 /a/4 /a/5 /a/lock"),
+		"--revision 8 --match /a/1 --match /a/2 --overwrite": append(rows(9, Changed, "/a/1"), rows(9, Deleted, "/a/2")...),
+		"": rows(9, Created, "/a/1"),
+	} {
+		l := Last{Patterns: []keypattern.Pattern{{"/a/", ""}, {"/b/", ""}}}
+		for _, r := range append(rows(5, Changed, "/b/1 /a/lock"), last...) {
+			l.Add(r)
+		}
+		if got := strings.Join(l.Undo(), " "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
