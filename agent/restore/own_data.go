@@ -14,7 +14,7 @@ import (
 // Otherwise it returns "". Missing or damaged data gives no warning, because that is a reason to restore.
 func (r *Restore) NewerOwnData(ctx context.Context) string {
 	dir := r.Job.Dirs.Data
-	keep := "; to keep these writes, stop the agent and etcd, and restore that data instead: " + shell.Command("quorumd restore", dir)
+	keep := "; to keep these writes, run '" + r.stopCommand() + "', and restore that data instead: " + shell.Command("quorumd restore", dir)
 	if runs, _ := datadir.InUse(dir); runs {
 		return "etcd runs on this node, and its data can be newer than the snapshot" + keep
 	}
