@@ -2,7 +2,6 @@ package rebuild
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -50,13 +49,13 @@ type Change struct {
 // watcher reports the changes of a replay, as soon as a mark has confirmed them.
 type watcher struct {
 	stream      mvcc.WatchStream
-	out         *json.Encoder
-	unconfirmed []Change
+	out         io.Writer
+	unconfirmed pending
 	selector    *selector // nil without Forward.Select
 }
 
 func watch(ctx context.Context, db *database, selected *keychange.Selection, out io.Writer) (w *watcher, err error) {
-	w = &watcher{stream: db.kv.NewWatchStream(), out: json.NewEncoder(out)}
+	w = &watcher{stream: db.kv.NewWatchStream(), out: out}
 	if selected != nil {
 		if w.selector, err = newSelector(*selected, db); err != nil {
 			return nil, err
@@ -86,7 +85,7 @@ func (w *watcher) add(at model.LogPoint, request *pb.InternalRaftRequest, respon
 	}
 	c.Key = string(deletesOf(request, response).key)
 	if len(c.Created)+len(c.Updated)+len(c.Deleted)+len(c.Events) > 0 {
-		w.unconfirmed = append(w.unconfirmed, c)
+		return w.unconfirmed.add(c)
 	}
 	return nil
 }
@@ -111,9 +110,7 @@ func (w *watcher) confirm() error {
 			return fmt.Errorf("write the values to a temporary file: %w", err)
 		}
 	}
-	changes := w.unconfirmed
-	w.unconfirmed = nil
-	return w.out.Encode(childOutput{Changes: changes})
+	return w.unconfirmed.send(w.out)
 }
 
 // deletes is what the parts of a request have deleted.
