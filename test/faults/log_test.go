@@ -22,7 +22,7 @@ import (
 )
 
 func logSuites() []suite {
-	return append(kubernetesSuites(), []suite{
+	return slices.Concat(kubernetesSuites(), undoSuites(), []suite{
 		{name: "the log after a loss", cfg: withLog, scenarios: []scenario{
 			{name: "all machines lost, then recover with a damaged log", within: 3 * time.Minute, run: recoverWithLog},
 			{name: "a survivor that is behind the log", within: 3 * time.Minute, run: survivorBehindLog},
@@ -38,7 +38,7 @@ func logSuites() []suite {
 			{name: "the revision before a mistaken delete restored", within: 3 * time.Minute, run: restoreBeforeDelete},
 			{name: "all machines lost, then the latest data restored", within: 3 * time.Minute, run: restoreLatest},
 		}},
-	}...)
+	})
 }
 
 func withLog(c *processhosts.Config) {
@@ -81,7 +81,7 @@ func (w *world) appData(prefix string, exact bool) (lines []string) {
 }
 
 // deleteByMistake writes keys and a user, and deletes the keys. It returns the data from before, and the
-// revision that quorumd backup deletions advises.
+// last revision that has them.
 func (w *world) deleteByMistake(prefix string, exact bool) (before []string, revision string) {
 	c := get(w.Client(w.Endpoints()...))
 	defer c.Close()
@@ -95,11 +95,10 @@ func (w *world) deleteByMistake(prefix string, exact bool) (before []string, rev
 	before = w.appData(prefix, exact)
 	deleted := get(c.Delete(w.ctx, prefix, clientv3.WithPrefix())).Header.Revision
 	out := get(w.command(w.awaitStoredLog(), "backup", "deletions"))
-	revision = strconv.FormatInt(deleted-1, 10)
-	if !strings.Contains(out, "backup undelete --revision "+revision+" ") {
-		must(fmt.Errorf("quorumd backup deletions does not advise revision %s:\n%s", revision, out))
+	if !strings.Contains(out, fmt.Sprintf("backup undelete --deleted %d ", deleted)) {
+		must(fmt.Errorf("quorumd backup deletions does not name revision %d:\n%s", deleted, out))
 	}
-	return before, revision
+	return before, strconv.FormatInt(deleted-1, 10)
 }
 
 func (w *world) hasAppData(prefix string, exact bool, want []string) error {
