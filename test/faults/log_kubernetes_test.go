@@ -36,7 +36,7 @@ func kubernetesSuites() []suite {
 	return []suite{{name: "the log of Kubernetes", cfg: cfg, realWaits: true, scenarios: []scenario{
 		{name: "all machines lost while kube-apiserver writes", within: 8 * time.Minute, run: kubernetesLosesAll},
 	}}, {name: "a namespace of Kubernetes", cfg: cfg, realWaits: true, size: 1, waits: true, scenarios: []scenario{
-		{name: "deleted, then written back", within: 8 * time.Minute, run: undeleteNamespace},
+		{name: "mistakes in a busy cluster are undone", within: 17 * time.Minute, run: undoInKubernetes},
 	}}}
 }
 
@@ -49,7 +49,7 @@ type kubernetes struct {
 
 const configMaps = "/api/v1/namespaces/default/configmaps"
 
-func (w *world) startKubernetes() *kubernetes {
+func (w *world) startKubernetes(flags ...string) *kubernetes {
 	dir, addr := get(os.MkdirTemp(w.Dir(), "kubernetes")), w.Hosts()[0].Addr.String()
 	key, tokens := filepath.Join(dir, "key"), filepath.Join(dir, "tokens")
 	der := get(x509.MarshalECPrivateKey(get(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
@@ -59,6 +59,7 @@ func (w *world) startKubernetes() *kubernetes {
 	cmd := exec.CommandContext(ctx, *apiserver, "--etcd-servers="+strings.Join(w.Endpoints(), ","), "--etcd-compaction-interval=20s",
 		"--bind-address="+addr, "--advertise-address="+addr, "--endpoint-reconciler-type=none", "--cert-dir="+dir, "--token-auth-file="+tokens,
 		"--service-cluster-ip-range=10.96.0.0/24", "--service-account-issuer=test", "--service-account-key-file="+key, "--service-account-signing-key-file="+key)
+	cmd.Args = append(cmd.Args, flags...)
 	must(cmd.Start())
 	k := &kubernetes{url: "https://" + addr + ":6443", stop: func() { cancel(); _ = cmd.Wait() }} // the process is killed
 	// kube-apiserver signs its own certificate.

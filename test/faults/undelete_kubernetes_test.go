@@ -4,109 +4,230 @@ package faults
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
+	"github.com/quorumd/quorumd/test/kit/result"
+	"github.com/quorumd/quorumd/test/world/processhosts"
 )
 
-const shopPods = `"selector": {"matchLabels": {"app": "%[1]s"}},
-	"template": {"metadata": {"labels": {"app": "%[1]s"}}, "spec": {"containers": [{"name": "main", "image": "none"}]}}`
+var onlyMistakes = flag.String("mistakes", "", "with -apiserver, make only the mistakes whose names match this regular expression")
 
-// shopObjects returns the objects of the namespace shop. The controllers add pods, a ReplicaSet, a claim and more.
-func shopObjects() string {
-	items := []string{
-		fmt.Sprintf(`{"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "%[1]s"}, "spec": {"replicas": 3, `+shopPods+`}}`, "web"),
-		fmt.Sprintf(`{"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "%[1]s"}, "spec": {`+shopPods+`, "volumeClaimTemplates":
-			[{"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}]}}`, "db"),
-		`{"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}}`,
+// undoInKubernetes makes each mistake in one cluster, in which pods come and go. A failure does not end the others.
+func undoInKubernetes(w *world) (failed error) {
+	c := w.startControlPlane()
+	defer func() { c.stopControllers(); c.api.stop() }()
+	c.namespace("busy")
+	c.busy = c.startShortPods("busy")
+	defer c.busy.stop()
+	for _, m := range []struct {
+		name string
+		run  func(*controlPlane)
+	}{
+		{"a namespace", undoNamespace},
+		{"an application", func(c *controlPlane) { undoApplication(c, "app", false) }},
+		{"an application among short pods", func(c *controlPlane) { undoApplication(c, "ci", true) }},
+		{"a definition", undoDefinition},
+		{"new values", undoNewValues},
+		{"a slow claim", undoSlowClaim},
+		{"a taken address", undoTakenAddress},
+		{"an encrypted Secret", undoEncrypted}, // the last one, because it restarts the API server
+	} {
+		if !get(regexp.MatchString(*onlyMistakes, m.name)) {
+			continue
+		}
+		const within = 4 * time.Minute
+		ctx, cancel := context.WithTimeoutCause(w.ctx, within, result.NotWithin(within))
+		limited := *w
+		limited.ctx, c.step, c.began = ctx, &limited, time.Now()
+		err := w.run(scenario{run: func(*world) error { c.startControllers(); m.run(c); return nil }})
+		cancel()
+		verdict := "ok"
+		if err != nil {
+			verdict, failed = "FAILED", errors.Join(failed, fmt.Errorf("%s: %w", m.name, err))
+		}
+		fmt.Printf("the undo of %s: %s after %.0f s\n", m.name, verdict, time.Since(c.began).Seconds())
 	}
-	for i := range 30 {
-		items = append(items, fmt.Sprintf(`{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings-%d"}}`, i))
-	}
-	return strings.Join(items, "\n")
+	return failed
 }
 
-// listShop prints each object of the namespace with its uid, and with the time of its deletion if it is marked.
-const listShop = `columns=custom-columns=KIND:.kind,NAME:.metadata.name,UID:.metadata.uid,DELETED:.metadata.deletionTimestamp
-kubectl get namespace shop --no-headers -o $columns
-kubectl -n shop get deploy,rs,sts,controllerrevisions,pods,pvc,svc,sa,cm --no-headers -o $columns`
+// controlPlane is Kubernetes without a scheduler and without kubelets.
+type controlPlane struct {
+	w           *world
+	host        *processhosts.Host
+	api         *kubernetes
+	controllers *exec.Cmd // nil while they are stopped
+	busy        *shortPods
+	probes      int
 
-// undeleteNamespace types the manual's steps. Only the process of the controller manager replaces its unit.
-func undeleteNamespace(w *world) error {
-	h, k, programs := w.awaitStoredLog(), w.startKubernetes(), filepath.Dir(*apiserver)
-	defer k.stop()
-	config, objects := filepath.Join(w.Dir(), "kubeconfig"), filepath.Join(w.Dir(), "shop.json")
-	must(os.WriteFile(objects, []byte(shopObjects()), 0o600))
-	env := []string{"KUBECONFIG=" + config, "KUBECACHEDIR=" + w.Dir(), "PATH=" + programs + ":" + os.Getenv("PATH")}
-	sh := func(line string) string { return w.typed(h, line, env...) }
-	until := func(what, line, want string) {
-		must(fleetcheck.Until(w.ctx, time.Second, what, func(context.Context) error {
-			if out := strings.TrimSpace(sh(line)); out != want {
-				return fmt.Errorf("%s prints %q", line, out)
-			}
-			return nil
-		}))
-	}
-	sh("kubectl config set-cluster test --insecure-skip-tls-verify --server " + k.url +
+	// step is w with the timeout of the current mistake, whose preparation began at began.
+	step  *world
+	began time.Time
+}
+
+func (w *world) startControlPlane() *controlPlane {
+	c := &controlPlane{w: w, step: w, host: w.awaitStoredLog(), api: w.startKubernetes()}
+	c.sh("kubectl config set-cluster test --insecure-skip-tls-verify --server " + c.api.url +
 		"; kubectl config set-credentials test --token token; kubectl config set-context test --cluster test --user test; kubectl config use-context test")
-	stop := w.startControllers(programs, config)
-	defer func() { stop() }()
-	sh("kubectl create secret generic old; kubectl create namespace shop; kubectl -n shop create --validate=false -f " + objects)
-	until("the objects of the controllers", "kubectl -n shop get pods,pvc,cm -o name | grep -v kube-root-ca | wc -l", "35")
-	before := sh(listShop)
+	c.startControllers()
+	return c
+}
 
-	sh("kubectl delete namespace shop --wait=false")
-	until("the first deletion", "kubectl -n shop get cm -o name | wc -l", "0")
-	sh("kubectl delete secret old")
-	until("the end of the namespace", "kubectl get namespace shop --ignore-not-found", "")
+func (c *controlPlane) file(name string) string { return filepath.Join(c.w.Dir(), name) }
 
-	var last string
-	for _, line := range manualSteps("Kubernetes") {
-		switch {
-		case line == "systemctl stop kube-controller-manager":
-			stop()
-		case line == "systemctl start kube-controller-manager":
-			stop = w.startControllers(programs, config)
-		case strings.HasPrefix(line, "quorumd backup undelete"):
-			printed := undoIn(last)
-			if _, patterns, _ := strings.Cut(line, " --match"); !strings.HasSuffix(printed, patterns) {
-				return fmt.Errorf("the command has other patterns than in the manual:\n%s", last)
+func (c *controlPlane) startControllers() {
+	if c.controllers == nil {
+		cmd := exec.CommandContext(c.w.ctx, filepath.Join(filepath.Dir(*apiserver), "kube-controller-manager"), "--kubeconfig="+c.file("kubeconfig"),
+			"--secure-port=0", "--leader-elect=false", "--flex-volume-plugin-dir="+c.file("plugins"))
+		must(cmd.Start())
+		c.controllers = cmd
+	}
+}
+
+func (c *controlPlane) stopControllers() {
+	if c.controllers != nil {
+		_, _ = c.controllers.Process.Kill(), c.controllers.Wait() // Wait reports the kill
+		c.controllers = nil
+	}
+}
+
+// sh runs a line in a shell that has kubectl and quorumd.
+func (c *controlPlane) sh(line string) string {
+	return c.step.typed(c.host, line, "KUBECONFIG="+c.file("kubeconfig"), "KUBECACHEDIR="+c.w.Dir(), "PATH="+filepath.Dir(*apiserver)+":"+os.Getenv("PATH"))
+}
+
+// show is like sh, and prints the line with its output.
+func (c *controlPlane) show(line string) string {
+	out := c.sh(line)
+	fmt.Printf("$ %s\n%s", line, out)
+	return out
+}
+
+// until repeats a line until it has this output.
+func (c *controlPlane) until(line, want string) {
+	must(fleetcheck.Until(c.step.ctx, time.Second, fmt.Sprintf("the output %q", want), func(context.Context) error {
+		if out := strings.TrimSpace(c.sh(line)); out != want {
+			return fmt.Errorf("%s prints %q", line, out)
+		}
+		return nil
+	}))
+}
+
+// expect ends the mistake unless a line has this output.
+func (c *controlPlane) expect(line, want string) {
+	if diff := cmp.Diff(strings.TrimSpace(want), strings.TrimSpace(c.sh(line))); diff != "" {
+		must(fmt.Errorf("%s has another output (-want +got):\n%s", line, diff))
+	}
+}
+
+// expectIn ends the mistake unless an output matches a regular expression.
+func expectIn(out, pattern string) {
+	if !regexp.MustCompile(pattern).MatchString(out) {
+		must(fmt.Errorf("the output lacks %q:\n%s", pattern, out))
+	}
+}
+
+// namespace creates a namespace with objects, and returns the file that has them.
+func (c *controlPlane) namespace(name string, objects ...string) (file string) {
+	c.sh("kubectl create namespace " + name)
+	c.until("kubectl -n "+name+" get serviceaccounts -o name", "serviceaccount/default") // a pod needs it
+	if file = c.file(name + ".json"); len(objects) > 0 {
+		must(os.WriteFile(file, []byte(strings.Join(objects, "\n")), 0o600))
+		c.sh("kubectl -n " + name + " create --validate=false -f " + file)
+	}
+	return file
+}
+
+// awaitControllers starts the controllers, and waits until they have handled new objects. They have then seen all older ones.
+func (c *controlPlane) awaitControllers() {
+	c.startControllers()
+	c.probes++
+	name := fmt.Sprint("probe-", c.probes)
+	must(c.api.send(http.MethodPost, configMaps,
+		`{"metadata": {"name": "`+name+`", "ownerReferences": [{"apiVersion": "v1", "kind": "Secret", "name": "none", "uid": "none"}]}}`))
+	c.sh("kubectl create deployment " + name + " --image none")
+	c.until("kubectl get cm "+name+" --ignore-not-found; kubectl get pods -o name -l app="+name+" | wc -l", "1")
+}
+
+// undoFor returns the printed command of the newest row whose patterns match a key.
+func (c *controlPlane) undoFor(key, flags string) string {
+	c.sh(fmt.Sprintf("quorumd backup deletions --since %.0fs --output json %s >%s", time.Since(c.began).Seconds(), flags, c.file("rows")))
+	var rows []struct {
+		Patterns []string
+		Undo     string
+	}
+	text := get(os.ReadFile(c.file("rows")))
+	must(json.Unmarshal(text, &rows))
+	for _, row := range slices.Backward(rows) {
+		for _, p := range row.Patterns {
+			if get(regexp.MatchString("^"+strings.ReplaceAll(regexp.QuoteMeta(p), `\*`, ".*")+"$", key)) {
+				return row.Undo
 			}
-			line = printed
-			fallthrough
-		default:
-			last = sh(line)
-			fmt.Printf("$ %s\n%s", line, last)
 		}
 	}
-
-	// The garbage collector and the other controllers have seen all objects when they handle later ones.
-	must(k.send("POST", configMaps, `{"metadata": {"name": "orphan", "ownerReferences": [{"apiVersion": "v1", "kind": "Secret", "name": "none", "uid": "none"}]}}`))
-	sh("kubectl create deployment later --image none")
-	until("the controllers", "kubectl get cm orphan --ignore-not-found; kubectl get pods -o name | wc -l", "1")
-	if diff := cmp.Diff(before, sh(listShop)); diff != "" {
-		return fmt.Errorf("the objects differ from those before the deletion (-want +got):\n%s", diff)
-	}
-	if sh("kubectl get secret old --ignore-not-found") != "" {
-		return errors.New("the Secret that was deleted on purpose is back")
-	}
-	fmt.Printf("Kubernetes has all %d objects with their uids\n", strings.Count(before, "\n"))
-	return nil
+	panic(failure{fmt.Errorf("quorumd backup deletions has no row for %s:\n%s", key, text)})
 }
 
-// startControllers starts kube-controller-manager, and returns the function that ends it.
-func (w *world) startControllers(programs, kubeconfig string) (stop func()) {
-	ctx, cancel := context.WithCancel(w.ctx)
-	cmd := exec.CommandContext(ctx, filepath.Join(programs, "kube-controller-manager"), "--kubeconfig="+kubeconfig, "--secure-port=0", "--leader-elect=false",
-		"--flex-volume-plugin-dir="+filepath.Join(w.Dir(), "plugins"))
-	must(cmd.Start())
-	return func() { cancel(); _ = cmd.Wait() } // the process is killed
+// undo runs a command while the controllers are stopped, as the manual says.
+func (c *controlPlane) undo(command string) string {
+	c.stopControllers()
+	out := c.show(command)
+	c.awaitControllers()
+	return out
+}
+
+// shortPods creates a pod each second, and deletes the one before it.
+type shortPods struct {
+	// ended counts the deleted pods. last is the number in the name of the last one.
+	ended, last atomic.Int64
+	stop        func()
+}
+
+func (c *controlPlane) startShortPods(namespace string) *shortPods {
+	ctx, cancel := context.WithCancel(c.w.ctx)
+	var running sync.WaitGroup
+	p, api, path := &shortPods{stop: func() { cancel(); running.Wait() }}, c.api, "/api/v1/namespaces/"+namespace+"/pods"
+	running.Go(func() {
+		for i := int64(1); ctx.Err() == nil; i++ {
+			// This fails while the namespace ends or the API server restarts. awaitPods notices if no pod is created.
+			_ = api.send(http.MethodPost, path, fmt.Sprintf(`{"metadata": {"name": "short-%d", "labels": {"short": "%[1]d"}}, "spec": {%s}}`, i, containers))
+			if api.send(http.MethodDelete, fmt.Sprint(path, "/short-", i-1), "") == nil {
+				p.last.Store(i - 1)
+				p.ended.Add(1)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+	return p
+}
+
+// awaitPods waits until n more pods have ended, which takes at least n-1 seconds.
+func (c *controlPlane) awaitPods(p *shortPods, n int64) {
+	want := p.ended.Load() + n
+	must(c.step.await("pods that come and go", func() error {
+		if have := p.ended.Load(); have < want {
+			return fmt.Errorf("%d of %d have ended", have, want)
+		}
+		return nil
+	}))
+}
+
+// expectEnded ends the mistake if a short pod up to a number exists.
+func (c *controlPlane) expectEnded(namespace string, last int64) {
+	c.expect(fmt.Sprintf("kubectl -n %s get pods -o name -l 'short<%d'", namespace, last+1), "")
 }
