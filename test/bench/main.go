@@ -32,6 +32,7 @@
 //	backup   how much longer a write takes while an agent uploads a backup
 //	log      how much longer a write takes while an agent uploads etcd's log; that agent's memory
 //	replay   how long a replay of the log takes, compared with the same writes of a client
+//	history  how the time and the memory of quorumd backup history grow with the log
 //	undelete how the time of quorumd backup undelete grows; whether 100,000 keys cause an election
 //	verify   how much longer a write takes while the data is compared; what that adds to a leave
 //	compress how long a compressed backup takes, compared with etcdctl, zstd and an upload
@@ -123,6 +124,7 @@ var parts = []struct {
 	{"backup", measureBackup},
 	{"log", measureLog},
 	{"replay", measureReplay},
+	{"history", measureHistory},
 	{"undelete", measureUndelete},
 	{"verify", measureVerify},
 	{"compress", measureCompress},
@@ -163,7 +165,7 @@ func newRoot() *cobra.Command {
 	f.IntSliceVar(&o.sizes, "sizes", []int{3, 5}, `cluster sizes for the parts "replace" and "stuck"`)
 	f.IntSliceVar(&o.waiters, "waiters", []int{100, 1000, 5000}, `numbers of waiting nodes for the part "lock"`)
 	f.IntVar(&o.mib, "mib", values, `size of the large database for the parts "defrag" and "recover", in MiB`)
-	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "undelete", "verify", "compress" and "upload"`)
+	f.Float64Var(&o.scale, "scale", 1, `factor for the sizes of the databases in the parts "backup", "history", "undelete", "verify", "compress" and "upload"`)
 	f.StringVar(&o.etcd, "etcd", "3.6", "minor version of etcd; must be the name of a directory in test/etcd")
 	f.StringVar(&o.quorumd, "quorumd", "", "path of the agent's stripped binary (default: build the agent from this checkout)")
 	f.StringVar(&o.logs, "logs", "", "directory for the logs of all nodes (default: no logs)")
