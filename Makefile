@@ -191,7 +191,7 @@ minio-check: etcd
 	@test/tools/conda.sh minio minio-server=2025.01.20.14.49.07 >/dev/null || { test $$? = 3; exit; }; \
 	$(TEST) $(TAGS),systems -count=1 -timeout 20m -v -exec $(abspath test/world/s3proc/isolated.sh) -run '^TestMinIO$$' ./agent/member $(FLAGS)
 
-# Deletes a namespace of a real Kubernetes, and follows the manual to get it back.
+# Makes mistakes in a real Kubernetes, such as deleting a namespace, and follows the manual to undo them.
 .PHONY: namespace-check
 namespace-check: build etcd
 	@dir=$$(test/world/clients/prepare.sh) || { test $$? = 3; exit; }; \
