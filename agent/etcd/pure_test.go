@@ -244,6 +244,7 @@ func TestBrokenConnection(t *testing.T) {
 			stopped := make(chan struct{})
 			server = grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 				if goaway {
+					conn.WaitForStateChange(s.Context(), connectivity.Connecting) // gRPC can send a call before it reports Ready
 					go func() { server.GracefulStop(); close(stopped) }()
 					conn.WaitForStateChange(s.Context(), connectivity.Ready) // wait until the client has received goaway
 				}
