@@ -191,14 +191,6 @@ func (s *staticCluster) onAll(texts ...string) {
 	}
 }
 
-// linked returns a block of a page to which docs/static.md links, as a script for Debian's unit.
-func (s *staticCluster) linked(page, text string) string {
-	s.t.Helper()
-	block, err := documented(page, text)
-	s.must(err)
-	return shellHead + "cd /srv/release\n" + strings.ReplaceAll(block, "etcd-member", "etcd")
-}
-
 // installPackage does the page's first step on all machines.
 func (s *staticCluster) installPackage() {
 	s.t.Helper()
