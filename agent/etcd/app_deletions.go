@@ -15,15 +15,9 @@ const askProgressEvery = 50 * time.Millisecond
 // WatchDeletions calls deleted for each deletion after a revision, of the keys from first to last. It calls current
 // once, when it has reported all deletions from before its own call. It returns when ctx ends or the watch fails.
 func (c *Client) WatchDeletions(ctx context.Context, first, last string, after int64, deleted func(key string), current func()) error {
-	now, url, err := read(ctx, c, func(ctx context.Context, e *endpoint) (*clientv3.GetResponse, error) {
-		return e.cl.Get(ctx, c.keys().slots(), clientv3.WithCountOnly())
-	})
+	e, now, err := c.acquireForWatch(ctx)
 	if err != nil {
-		return fmt.Errorf("watch keys: %w", err)
-	}
-	e, err := c.acquire(url)
-	if err != nil {
-		return fmt.Errorf("watch keys: %w", err)
+		return err
 	}
 	defer c.release(e)
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
@@ -38,14 +32,14 @@ func (c *Client) WatchDeletions(ctx context.Context, first, last string, after i
 			_ = e.cl.RequestProgress(ctx) // events reports each failure
 		case r, open := <-events:
 			if !open || r.Err() != nil {
-				return fmt.Errorf("watch keys through %s: %w", url, cmp.Or(r.Err(), errWatchClosed))
+				return fmt.Errorf("watch keys through %s: %w", e.url, cmp.Or(r.Err(), errWatchClosed))
 			}
 			for _, event := range r.Events {
 				if event.Kv.ModRevision > after {
 					deleted(string(event.Kv.Key))
 				}
 			}
-			if ask != nil && r.IsProgressNotify() && r.Header.Revision >= now.Header.Revision {
+			if ask != nil && r.IsProgressNotify() && r.Header.Revision >= now {
 				ask = nil
 				current()
 			}

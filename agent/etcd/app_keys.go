@@ -21,13 +21,18 @@ func IsOwnKey(key []byte) bool { return bytes.HasPrefix(key, []byte("/quorumd/")
 
 // Revision returns the cluster's id and its current revision. It needs a quorum.
 func (c *Client) Revision(ctx context.Context) (model.ClusterID, int64, error) {
-	r, _, err := read(ctx, c, func(ctx context.Context, e *endpoint) (*clientv3.GetResponse, error) {
-		return e.cl.Get(ctx, c.keys().slots(), clientv3.WithCountOnly())
-	})
+	r, _, err := c.readNothing(ctx)
 	if err != nil {
 		return 0, 0, fmt.Errorf("read etcd's revision: %w", err)
 	}
 	return model.ClusterID(r.Header.ClusterId), r.Header.Revision, nil
+}
+
+// readNothing makes the cheapest read that needs a quorum. It returns the response, and the URL that gave it.
+func (c *Client) readNothing(ctx context.Context) (*clientv3.GetResponse, string, error) {
+	return read(ctx, c, func(ctx context.Context, e *endpoint) (*clientv3.GetResponse, error) {
+		return e.cl.Get(ctx, c.keys().slots(), clientv3.WithCountOnly())
+	})
 }
 
 // Room returns how many more bytes fit below the quota of the member that responds first. known is false if

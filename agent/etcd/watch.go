@@ -23,16 +23,9 @@ const addDelay = 250 * time.Millisecond
 // [Client.KeepQueued] reports the other changes of the lock. The agent
 // must also read the data regularly, because a disconnected member reports no changes.
 func (c *Client) Watch(ctx context.Context, onChange func()) error {
-	_, url, err := read(ctx, c, func(ctx context.Context, e *endpoint) (struct{}, error) {
-		_, err := e.cl.Get(ctx, c.keys().slots(), clientv3.WithCountOnly())
-		return struct{}{}, err
-	})
+	e, _, err := c.acquireForWatch(ctx)
 	if err != nil {
-		return fmt.Errorf("watch keys: %w", err)
-	}
-	e, err := c.acquire(url)
-	if err != nil {
-		return fmt.Errorf("watch keys: %w", err)
+		return err
 	}
 	defer c.release(e)
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
@@ -67,9 +60,21 @@ func (c *Client) Watch(ctx context.Context, onChange func()) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case ok:
-			return fmt.Errorf("watch keys through %s: %w", url, err)
+			return fmt.Errorf("watch keys through %s: %w", e.url, err)
 		default:
 			return errWatchClosed
 		}
 	}
+}
+
+// acquireForWatch returns a member that has a quorum, and the current revision. The caller must release the endpoint.
+func (c *Client) acquireForWatch(ctx context.Context) (e *endpoint, revision int64, err error) {
+	r, url, err := c.readNothing(ctx)
+	if err == nil {
+		e, err = c.acquire(url)
+	}
+	if err != nil {
+		return nil, 0, fmt.Errorf("watch keys: %w", err)
+	}
+	return e, r.Header.Revision, nil
 }
