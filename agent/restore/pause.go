@@ -169,7 +169,7 @@ func (r *Restore) servesSoon(ctx context.Context) (bool, error) {
 // startAgent starts the agent, and lets it start at boot again.
 func (r *Restore) startAgent(ctx context.Context, report func(string)) error {
 	report("starting " + units.AgentUnit)
-	if err := r.conn.Enable(ctx, units.AgentUnit); err != nil { // etcd must come back all the same
+	if err := r.conn.Enable(ctx, units.AgentUnit); err != nil { // start it anyway, so that etcd comes back
 		report(fmt.Sprintf("warning: the agent may not start at boot (%v); to change that, run: %s", err, shell.Command("systemctl enable", units.AgentUnit)))
 	}
 	return r.start(ctx, units.AgentUnit)

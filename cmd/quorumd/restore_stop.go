@@ -62,7 +62,7 @@ func (a *app) cancelRestore(ctx context.Context, cfg config.Config, yes bool) er
 	}
 	defer r.Close()
 	if nodes := r.Unasked(); len(nodes) > 0 {
-		a.ui.say("No agent responds on %s. Continue only if nobody has restored the data there, because two clusters could then serve.", clean(model.ListOf(nodes)))
+		a.ui.say("No agent responds on %s. If you have already run the restore there, do not continue: two clusters would serve at the same time.", clean(model.ListOf(nodes)))
 		if err := a.ui.confirm(ctx, yes); err != nil {
 			return err
 		}

@@ -210,7 +210,7 @@ func (c *controlPlane) startShortPods(namespace string) *shortPods {
 				p.last.Store(i - 1)
 				p.ended.Add(1)
 			}
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // the lifetime of a pod
 		}
 	})
 	return p

@@ -72,7 +72,7 @@ func (all Revisions) Overlaps(r Range) bool {
 // Run names the writes of one run of quorumd backup undelete. It has the revision before them, and random letters.
 type Run string
 
-// RunUser stands for the user of a run's writes, so that nobody takes them for a client's.
+// RunUser is shown as the user of a run's writes, to tell them from the writes of clients.
 const RunUser = "quorumd undelete"
 
 // NewRun returns the name for a run that begins after a revision.
