@@ -97,7 +97,7 @@ func TestBootstrapObstacles(t *testing.T) {
 		}},
 		{"c has another list", hard, onC(func(o *model.Peer) { o.ListHash = "other" })},
 		{"c uses the cluster name x", hard, onC(func(o *model.Peer) { o.ClusterName = "x" })},
-		{"not confirmed: no such host", hard, func(v *model.View) { v.Group.Value.ListErr = "no such host" }},
+		{"no such host", hard, func(v *model.View) { v.Group.Value.ListErr = "no such host" }},
 		{"damaged", hard, func(v *model.View) { v.Group.Err = "damaged" }},
 		{"c has etcd data of cluster 7", hard, onC(func(o *model.Peer) { o.HasData, o.DataCluster = true, 7 })},
 		{"c possibly has etcd data", hard, onC(func(o *model.Peer) { o.HasData = true })},

@@ -81,9 +81,15 @@ func (s *foundings) badNodes() {
 	s.refused(s.a, " --discard", "etcd2 has another list")
 
 	s.t.Log("a name does not resolve")
-	s.c.run("systemctl stop quorumd")
-	s.install(s.c, "etcd3=typo.invalid")
+	for _, m := range s.members() {
+		m.run("systemctl stop quorumd")
+		s.install(m, "etcd3=typo.invalid")
+	}
 	s.refused(s.c, " --discard", "typo.invalid of the node etcd3 does not resolve")
+	for _, m := range []*plainMachine{s.a, s.b} {
+		m.run("systemctl stop quorumd")
+		s.install(m)
+	}
 
 	s.t.Log("a node has data")
 	s.c.run("systemctl stop quorumd; systemd-run --unit by-hand --service-type notify /opt/bin/etcd --data-dir /srv/etcd/data")

@@ -68,9 +68,7 @@ func clusterObstacle(p *know.Pass) obstacle {
 		return obstacle{model.ObstacleNode, "this node cannot read its list or its fence: " + g.Err}
 	case !p.GroupIsFresh():
 		return obstacle{model.ObstacleUnread, "this node has not read its list yet"}
-	case ver.Reason == model.ListUnavailable:
-		return obstacle{model.ObstacleNode, "the list of nodes is not confirmed: " + ver.Detail}
-	case ver.Reason == model.ListDiffers:
+	case ver.Reason == model.ListUnavailable, ver.Reason == model.ListDiffers:
 		return obstacle{model.ObstacleNode, ver.Detail}
 	}
 	return obstacle{kind: model.NoObstacle}
