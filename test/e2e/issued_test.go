@@ -34,8 +34,8 @@ func TestIssued(t *testing.T) {
 	f.Settle(f.Within(forBootstrap))
 	ctx := f.Within(forOneChange)
 	h := f.Host(f.followers(ctx)[0])
-	if out := f.exec(ctx, h, "sh", "-c", "stat -c '%n %U %G %a' /etc/ssl/certs/etcd/*.pem"); strings.Count(out, "root etcd 640") != 2 {
-		t.Errorf("want two files of root with group etcd and mode 640, got:\n%s", out)
+	if out := f.exec(ctx, h, "sh", "-c", "stat -c '%n %U %G %a' /etc/ssl/certs/etcd/*.pem"); strings.Count(out, "root etcd 640") != 3 {
+		t.Errorf("want the three files with keys to belong to root, with group etcd and mode 640, got:\n%s", out)
 	}
 	f.exec(ctx, h, "systemctl", "disable", agentUnit)
 	f.reboot(ctx, h)
