@@ -23,7 +23,7 @@ func UpdateTag(p *know.Pass) (model.Verdict, bool) {
 	case !know.IsFresh(p, model.SourceGroup, g, 2*time.Minute):
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, g.Err != ""
 	case g.Value.ClusterTag != "" && g.Value.ClusterTag != p.List.Cluster.String():
-		return model.Verdict{Reason: model.TagConflict, Detail: fmt.Sprintf("the tag quorumd:cluster-id names cluster %s, but this is cluster %s", g.Value.ClusterTag, p.List.Cluster),
+		return model.Verdict{Reason: model.TagConflict, Detail: fmt.Sprintf("the group's tag names cluster %s, but this is cluster %s", g.Value.ClusterTag, p.List.Cluster),
 			Remedy: setTag(p, p.List.Cluster, "Check that no recovery has replaced this cluster with the one in the tag")}, true
 	case g.Value.OwnGroup().ClusterTag != "" && g.Value.OwnGroup().TagValue() != write.Value() && slices.ContainsFunc(p.List.Members, func(m model.Member) bool { return TagUnread(p, m) }):
 		return ReadTagsAgain(), true
