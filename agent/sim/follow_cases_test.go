@@ -379,3 +379,23 @@ func TestLeavingLearnerDelaysNewCluster(t *testing.T) {
 	}
 	w.leaveToOperator(3 * time.Hour)
 }
+
+// TestRestoredClusterIsLost checks the advice if only a replaced cluster has data left. No node can then join anything.
+func TestRestoredClusterIsLost(t *testing.T) {
+	w := newWorld(Options{Full: true, Static: true, plan: quietPlan(3), Audit: 97, Length: 24 * time.Hour})
+	defer w.checkInvariants(t, 0)
+	w.wait(30 * time.Minute)
+	all := slices.DeleteFunc(w.notTerminated(), func(m *machine) bool { return !m.showsStatus() })
+	w.switchOff(all[1], 20*time.Minute)
+	w.restoreOn(all[0])
+	w.wait(5 * time.Minute)
+	w.joinRestored(all[2])
+	w.changeDisk(all[0], w.newDisk()) // before the other node has become a member
+	w.wait(30 * time.Minute)
+	for _, m := range all {
+		if s := m.readStatus(); s.Command != model.Explain(model.ClusterMissing).String() {
+			t.Errorf("%s says %q, and advises %+v; want the steps for a restore", m.id, s.Text(), s.NextStep)
+		}
+	}
+	w.leaveToOperator(3 * time.Hour)
+}

@@ -223,6 +223,9 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 			return false
 		}
 		return w.attendSilent() || s.Reason == model.ClusterMissing && w.restoreIfLost(m)
+	case model.ClusterReplaced:
+		kind, _ := commandOf(s)
+		return kind == model.CmdExplain && w.restoreIfLost(m)
 	case model.QuorumLost:
 		return w.attendSilent() || w.restoreIfLost(m) || w.enableRecovery()
 	case model.Bootstrapping: // "start these agents"

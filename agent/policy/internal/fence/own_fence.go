@@ -30,12 +30,36 @@ func KeepOwn(p *know.Pass) (model.Verdict, bool) {
 		return model.Verdict{Reason: model.ClusterReplaced, Detail: "stopping " + p.ID.String(), Action: model.StopEtcd{}}, true
 	case !g.Known():
 		return model.Verdict{Reason: model.GroupUnavailable, Detail: g.Err}, true
+	case p.IsFencedOff(data) && nothingToJoin(p):
+		return askToRestore(data), true
 	case p.IsFencedOff(data):
 		return askToJoin(model.StepRun, model.ClusterReplaced, fmt.Sprintf("this node's data is of cluster %s, which a restore has replaced", data)), true
 	case data != 0 && own.Cluster != 0 && data != own.Cluster:
 		return askToJoin(model.StepDecide, model.TagConflict, fmt.Sprintf("this node belongs to cluster %s, but its data is of cluster %s", own.Cluster, data)), true
 	}
 	return model.Verdict{}, false
+}
+
+// nothingToJoin reports whether the agents of all other listed nodes respond, and none has or starts a cluster
+// that may serve.
+func nothingToJoin(p *know.Pass) bool {
+	peers := p.RecentPeers()
+	for _, node := range p.View.Group.Value.Instances {
+		isEmptyOrReplaced := func(o model.Peer) bool {
+			return o.Instance == node.ID && o.Proposal == nil && (!o.HasData || p.IsFencedOff(o.DataCluster))
+		}
+		if node.ID != p.View.Self.Instance && !slices.ContainsFunc(peers, isEmptyOrReplaced) {
+			return false
+		}
+	}
+	return !p.HasList || p.IsFencedOff(p.List.Cluster)
+}
+
+func askToRestore(replaced model.ClusterID) model.Verdict {
+	cause := fmt.Sprintf("this node's data is of cluster %s, which a restore has replaced, and no node has the new cluster's data", replaced)
+	ver := witness.AskOperator(model.ClusterReplaced, cause, "Restore the cluster again, with the steps in", model.Explain(model.ClusterMissing))
+	ver.Question.Local = true
+	return ver
 }
 
 func askToJoin(kind model.StepKind, why model.Reason, cause string) model.Verdict {
