@@ -97,7 +97,7 @@ func (s *foundings) badNodes() {
 	const checksums = "find /srv/etcd -type f | sort | xargs sha256sum"
 	before := s.c.run(checksums)
 	s.install(s.c)
-	s.awaitText(s.a.Host, "etcd2 has etcd data of cluster")
+	s.awaitText(s.a.Host, "etcd2 has not found a cluster.*has the data of member")
 	s.a.refuses(bootstrap+" --discard", "etcd2 has etcd data of cluster")
 	s.c.refuses(bootstrap+" --discard", "etcd2 has etcd data of cluster")
 	if after := s.c.run(checksums); after != before {
