@@ -377,6 +377,26 @@ func TestSteadyStateWhileLeaving(t *testing.T) {
 	}
 }
 
+// TestSteadyStateWhileLeavingDuringAlarm checks the same request while etcd refuses to change the slot. Only a
+// release is published after it has failed, and so frees the repair that ends the alarm.
+func TestSteadyStateWhileLeavingDuringAlarm(t *testing.T) {
+	for started, wantRelease := range map[time.Duration]bool{time.Hour: true, time.Second: false} {
+		v := terminatingNode()
+		v.Started = t0.Add(-started) // an agent that has just started can have requested its removal before
+		v.Lock.Value.Holders = rebooting(model.InProgress, "b")
+		v.Lock.Value.Holders[0].Reason, v.Lock.Value.Holders[0].Client = model.LockForLeave, "z"
+		v.Requests = []model.Request{{ID: "1", Kind: model.SteadyState, Client: "z", Group: "g"}}
+		for id, h := range v.Health {
+			h.Value.CorruptAlarm = true
+			v.Health[id] = h
+		}
+		_, d := Next(withoutComparisons(), model.State{}, v)
+		if _, releases := d.Verdicts[model.ConcernRequest].Action.(model.ReleaseLock); releases != wantRelease {
+			t.Errorf("%s after the agent's start: got %+v, want a release: %t", started, d.Verdicts[model.ConcernRequest], wantRelease)
+		}
+	}
+}
+
 // TestWorker checks a worker, which has no etcd member and uses the lock of its own group. Workers
 // have no coordinator, so the first node in the queue must remove the locks of terminated
 // instances.

@@ -232,9 +232,13 @@ func SteadyState(p *know.Pass, r model.Request) model.Verdict {
 	if isClaimOf(p.State.Pending, model.LockForFleetLock, r.Client) {
 		p.State.Pending = nil // the client no longer needs the lock
 	}
-	namesClient := h.Client != "" && h.Client == r.Client
+	leavesWithClientsSlot := held && h.Reason == model.LockForLeave && h.Client != "" && h.Client == r.Client
 	switch {
-	case held && h.Reason == model.LockForLeave && namesClient:
+	case leavesWithClientsSlot && p.CorruptAlarm() && !p.Now.Before(disrupt.RemovalPendingUntil(p, h)):
+		// etcd refuses to change the slot. It also refuses the release, but the agent publishes that
+		// attempt. Otherwise this slot would block the repair that ends the alarm.
+		return clientReleases(p, r, h)
+	case leavesWithClientsSlot:
 		// The client acquired this slot before the instance began to terminate, and now releases it.
 		// Remove the client from the slot, because the node still needs the slot to leave. If AWS then
 		// cancels the termination, the slot must not return to the client.
