@@ -19,7 +19,7 @@ import (
 	"github.com/quorumd/quorumd/agent/record"
 )
 
-var digests = flag.Bool("digests", false, "print a digest of all that the agents do and publish, for each seed of each mode")
+var digests = flag.Bool("digests", false, "print a digest of all that the agents do and publish, for each seed on AWS and on static")
 
 // TestDigests checks that a digest shows each change that the world can see, and no other. With
 // -digests, it prints one line for each seed. If two commits print the same lines, their agents behave
@@ -75,6 +75,7 @@ func printDigests(t *testing.T) {
 			n = *staticSeeds
 		}
 		for o.Seed = *from; o.Seed < *from+uint64(n); o.Seed++ {
+			o.DenseData = isDense(o.Seed)
 			fmt.Println(mode(o), o.Seed, digest(t, o, policy.Next))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -45,8 +46,15 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// report fails the test and prints the transcript if the run has a violation.
+// report fails the test and prints the transcript if the run of a named scenario has a violation.
 func report(t *testing.T, r Result) {
+	t.Helper()
+	test, _, _ := strings.Cut(t.Name(), "/")
+	reportWith(t, r, "go test ./agent/sim -run '^"+test+"$' -v")
+}
+
+// reportWith is like report, with the command that repeats the run.
+func reportWith(t *testing.T, r Result, again string) {
 	t.Helper()
 	for _, v := range r.Violations {
 		t.Errorf("seed %d: %s: %s", r.Options.Seed, v.Invariant.Class(), v)
@@ -55,13 +63,13 @@ func report(t *testing.T, r Result) {
 		for _, l := range r.Transcript {
 			t.Log(l)
 		}
-		t.Log("replay:", replay(r.Options))
+		t.Log("replay:", again)
 	}
 }
 
-// replay returns the command that runs one seed again.
+// replay returns the command that runs one random seed again.
 func replay(o Options) string {
-	return fmt.Sprintf("go test ./agent/sim -run TestSeeds -seed %d -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t -v",
+	return fmt.Sprintf("go test ./agent/sim -run '^TestSeeds$' -seed %d -recovery=%t -restore=%t -static=%t -owner=%t -follow=%t -dense=%t -v",
 		o.Seed, o.Recover, o.Restore, o.Static, o.Owner, o.Follow, o.DenseData)
 }
 
@@ -75,7 +83,7 @@ func TestSeeds(t *testing.T) {
 			}
 		}
 		t.Logf("seed %d: %d decisions, %d actions; a cluster was formed: %t; the quorum was lost permanently: %t", r.Options.Seed, r.Passes, r.Actions, r.Formed, r.Lost)
-		report(t, r)
+		reportWith(t, r, replay(r.Options))
 		return
 	}
 	seen := runSeeds(t, Options{})
@@ -141,13 +149,16 @@ func runSeeds(t *testing.T, o Options) totals {
 				sum.add(r)
 				for _, v := range r.Violations {
 					if cause := knownStalls.cause(o, v); cause != "" {
-						fmt.Printf("known stall: seed %d, %s, %s: %s\n", o.Seed, mode(o), v.Invariant, cause)
+						fmt.Printf("known stall: seed %d, %s, %s; the cause: %s\n", o.Seed, mode(o), v, cause)
 					} else {
 						t.Errorf("%s violation: seed %d, %s, %s\nreplay: %s", v.Invariant.Class(), o.Seed, mode(o), v, replay(o))
 					}
 				}
+				for _, s := range knownStalls.missingFrom(r) {
+					t.Errorf("seed %d, %s no longer violates %s at %s: remove it from knownStalls", s.seed, s.mode, s.invariant, s.at)
+				}
 				if violates(r, Safety) && sum.violated[Safety] <= maxTranscripts {
-					report(t, r)
+					reportWith(t, r, replay(o))
 				}
 				mu.Unlock()
 			}
