@@ -266,7 +266,7 @@ release:
 	@dir=$$(units/release/build.sh $(RELEASE)) && $(GO) test -count=1 ./units/release -dist "$$dir" && ls -l "$$dir"
 
 fmt:
-	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted (gofmt -w):"; echo "$$out"; exit 1; }
+	@out=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); test -z "$$out" || { echo "not formatted; run: gofmt -w" $$out; exit 1; }
 
 # vet and staticcheck read all Go code: with and without the tags of the long tests, and in the
 # modules of the test tools. They skip test/ignition if the module proxy refuses its dependencies.

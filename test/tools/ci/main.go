@@ -77,7 +77,7 @@ func (o options) plan(now time.Time) (p plan, err error) {
 	case o.run != sweep && (o.seeds != sweepSeeds || o.from != -1):
 		return plan{}, errors.New("-seeds and -from need -run sweep, because the seeds of the other runs are fixed")
 	case o.tests != "":
-		return plan{}, fmt.Errorf("RUN selects tests only for the target of one part, for example: make faults RUN=%s", o.tests)
+		return plan{}, errors.New("RUN selects tests only for the target of one part, for example: make faults RUN=TestFaults/matrix/leaving")
 	case o.seeds < 1:
 		return plan{}, fmt.Errorf("invalid number of seeds %d: must be at least 1", o.seeds)
 	case o.from < -1:
