@@ -2,8 +2,8 @@
 #
 #   make demo            run a three-node cluster in an emulated Auto Scaling group, without root
 #   make test            run the unit tests, the tests against a real etcd, and the simulator
-#   make ci              run the gate: the tests that every change must pass, within 25 minutes, as root
-#   make check           run all tests that need no large system, in about an hour and a half, as root
+#   make ci              run the gate: the tests that every change must pass, as root
+#   make check           run all tests that need no large system, as root
 #   make check-systems   run Terraform, QEMU, containers, real clients and etcd's robustness suite, as root
 #   make sweep           search for new problems with new seeds and fuzzing
 #   make bench           measure speed and cost, as root
@@ -11,7 +11,7 @@
 #   make release         build binaries, packages, checksums and SBOM of the current tag in dist/
 #   make record-release  record what RELEASE offers and stores, so that later changes must keep it
 #
-# The other targets are the parts of the four runs. docs/testing.md describes them.
+# The other targets are the parts of the four runs. docs/testing.md describes them, and has the times.
 
 # All builds use the same flags, so that Go compiles no package twice. Compiling the AWS SDK alone
 # takes minutes. cgo is off, because only the race detector needs it.
