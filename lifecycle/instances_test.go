@@ -91,7 +91,7 @@ func TestOneInstanceFailsNoOther(t *testing.T) {
 // TestUnhealthyAndRetained checks a group with a maintenance policy and a lifecycle policy. It keeps an
 // unhealthy instance until the replacement is in service, and retains it after its hook has expired.
 func TestUnhealthyAndRetained(t *testing.T) {
-	r := newRig(t, fakeaws.GroupConfig{Name: group, Desired: 2, LaunchFirst: true, Retain: true, Hooks: []fakeaws.Hook{
+	r := newRig(t, fakeaws.GroupConfig{Name: group, Desired: 2, Maintenance: &fakeaws.MaintenancePolicy{MinHealthy: 100, MaxHealthy: 150}, Retain: true, Hooks: []fakeaws.Hook{
 		{Name: "join", Transition: fakeaws.Launching, HeartbeatTimeout: time.Minute, DefaultResult: fakeaws.Continue},
 		{Name: "leave", Transition: fakeaws.Terminating, HeartbeatTimeout: time.Minute},
 	}})

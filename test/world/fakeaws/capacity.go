@@ -28,7 +28,7 @@ func (c *Cloud) reconcile(g *group) {
 	if !g.isSuspended(ProcessReplaceUnhealthy) {
 		for _, m := range slices.Clone(g.members) {
 			if !m.Healthy && m.State == Running && (m.live() || m.readyInPool()) && !g.awaitsReplacement(m) {
-				c.beginTermination(m, "health check: set unhealthy", !g.LaunchFirst, true)
+				c.beginTermination(m, "health check: set unhealthy", !g.launchesFirst(), true)
 			}
 		}
 	}

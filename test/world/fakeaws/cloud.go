@@ -22,6 +22,7 @@ type Cloud struct {
 	mu        sync.Mutex
 	closed    bool
 	ids       *ids
+	account   account
 	groups    []*group
 	instances []*machine // in order of launch, until EC2 no longer lists them
 	images    []image

@@ -184,9 +184,9 @@ type GroupConfig struct {
 	// out.
 	HookDeadInstance bool
 
-	// LaunchFirst is an instance maintenance policy with a minimum of 100 percent. The group
-	// terminates an unhealthy instance that still runs only when its replacement is in service.
-	LaunchFirst bool
+	// Maintenance is the group's instance maintenance policy, if any. Without one, the account's
+	// setting applies, see Cloud.SetLaunchBeforeTerminate.
+	Maintenance *MaintenancePolicy
 
 	// Retain is the instance lifecycle policy TerminateHookAbandon: retain. If a terminating hook
 	// ends with ABANDON, the instance keeps running as Terminating:Retained. Retain implies
@@ -229,6 +229,11 @@ func (g *GroupConfig) setDefaults() error {
 	}
 	if err := checkOverrides(g.Overrides); err != nil {
 		return fmt.Errorf("group %s: %w", g.Name, err)
+	}
+	if g.Maintenance != nil {
+		if err := g.Maintenance.check(); err != nil {
+			return fmt.Errorf("group %s: %w", g.Name, err)
+		}
 	}
 	seen := map[string]bool{}
 	for i := range g.Hooks {

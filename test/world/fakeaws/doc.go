@@ -62,8 +62,9 @@
 // its old instances is in standby.
 //
 // A group replaces unhealthy and stopped instances, but not instances in standby. With
-// GroupConfig.LaunchFirst, it keeps an unhealthy instance until the replacement is in service. With
-// GroupConfig.Retain, it keeps an instance whose terminating hook was abandoned.
+// GroupConfig.Maintenance or Cloud.SetLaunchBeforeTerminate, it can keep an unhealthy instance until
+// the replacement is in service. With GroupConfig.Retain, it keeps an instance whose terminating hook
+// was abandoned.
 //
 // TerminateInstances of EC2, a Spot interruption and the loss of a machine do not run hooks. The
 // instance changes to shutting-down at once, and the group replaces the instance when it detects

@@ -181,6 +181,7 @@ func (m *machine) snapshot() Instance {
 // group is the Cloud's internal record of an auto scaling group. Cloud.mu guards it.
 type group struct {
 	GroupConfig
+	account   *account
 	arn       string // differs from the ARN of an earlier group with the same name
 	version   string // of the launch template
 	createdAt time.Time
@@ -206,16 +207,6 @@ func (g *group) liveMembers() []*machine {
 		}
 	}
 	return ms
-}
-
-// awaitsReplacement reports whether the group keeps an unhealthy instance until its replacement is
-// in service, see GroupConfig.LaunchFirst.
-func (g *group) awaitsReplacement(m *machine) bool {
-	if !g.LaunchFirst || m.Healthy || m.Lifecycle != LifecycleInService || g.isSuspended(ProcessReplaceUnhealthy) {
-		return false
-	}
-	ready := slices.DeleteFunc(slices.Clone(g.members), func(o *machine) bool { return !o.Healthy || o.Lifecycle != LifecycleInService })
-	return units(ready) < g.Desired
 }
 
 // replacedLater returns the capacity of the terminating instances whose replacements are not

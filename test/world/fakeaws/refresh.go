@@ -19,7 +19,7 @@ const (
 type RefreshConfig struct {
 	// MinHealthy and MaxHealthy are percentages of the desired capacity. The refresh keeps at least
 	// MinHealthy in service. If MaxHealthy is above 100, it launches new instances before it
-	// terminates old ones. The defaults are 90 and 100.
+	// terminates old ones. The defaults are those of the group's maintenance policy, or else 90 and 100.
 	MinHealthy, MaxHealthy *int
 	// Warmup is how long a new instance must be in service before the refresh counts it as healthy.
 	Warmup time.Duration
@@ -56,17 +56,17 @@ func (r *refresh) active() bool {
 
 // StartRefresh is the StartInstanceRefresh action. It returns the refresh's id.
 func (c *Cloud) StartRefresh(name string, cfg RefreshConfig) (id string, err error) {
-	lowest, highest := orElse(cfg.MinHealthy, 90), orElse(cfg.MaxHealthy, 100)
 	switch {
 	case cfg.MaxHealthy != nil && cfg.MinHealthy == nil:
 		return "", invalid("MinHealthyPercentage must be specified if MaxHealthyPercentage is specified.")
-	case lowest < 0 || lowest > 100 || highest < 100 || highest > 200 || highest-lowest > 100:
-		return "", invalid("MinHealthyPercentage %d and MaxHealthyPercentage %d: the first must be between 0 and 100, the "+
-			"second between 100 and 200, and the difference between them cannot be greater than 100.", lowest, highest)
 	case cfg.Warmup < 0:
 		return "", invalid("InstanceWarmup must not be negative")
 	}
 	err = c.changeGroup(name, func(g *group) error {
+		percent := g.refreshPercentages(cfg)
+		if err := percent.check(); err != nil {
+			return err
+		}
 		if g.activeRefresh() != nil {
 			return &Error{http.StatusBadRequest, "InstanceRefreshInProgress",
 				"An Instance Refresh is already in progress and blocks the execution of this Instance Refresh."}
@@ -78,7 +78,7 @@ func (c *Cloud) StartRefresh(name string, cfg RefreshConfig) (id string, err err
 			g.version = cfg.TemplateVersion
 		}
 		r := &refresh{Refresh: Refresh{ID: uuid(c.ids.activities), Group: g.Name, Status: RefreshInProgress, Start: c.now(),
-			MinHealthy: lowest, MaxHealthy: highest, Warmup: cfg.Warmup, Skip: cfg.SkipMatching}}
+			MinHealthy: percent.MinHealthy, MaxHealthy: percent.MaxHealthy, Warmup: cfg.Warmup, Skip: cfg.SkipMatching}}
 		for _, m := range g.liveMembers() {
 			if !cfg.SkipMatching || m.TemplateVersion != g.version {
 				r.old = append(r.old, m)
