@@ -278,6 +278,12 @@ func group(c config.Config, rules object) object {
 		{key: "DesiredCapacity", value: ref("Size")},
 		{key: "MaxSize", value: findInMap("Sizes", "Surge")},
 		{key: "HealthCheckType", value: "EC2"},
+		{key: "InstanceMaintenancePolicy", value: object{
+			{key: "MinHealthyPercentage", value: 0},
+			{key: "MaxHealthyPercentage", value: 100},
+		}, note: "An unhealthy instance must end without waiting for its replacement, which cannot join while\n" +
+			"etcd is down. This overrides the account's setting launchBeforeTerminate. An update has its\n" +
+			"own percentages."},
 		{key: "LifecycleHookSpecificationList", value: []object{
 			hook(cmp.Or(c.Lifecycle.LaunchHook, launchHook), "LAUNCHING"),
 			hook(cmp.Or(c.Lifecycle.TerminateHook, terminateHook), "TERMINATING"),

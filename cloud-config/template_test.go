@@ -179,12 +179,8 @@ func TestTemplateSettings(t *testing.T) {
 	if d := cmp.Diff(want, hooks); d != "" {
 		t.Errorf("the group's lifecycle hooks (-want +got):\n%s", d)
 	}
-	// The first policy delays the termination of a hung instance. The second one keeps every instance
-	// that does not boot.
-	for _, key := range []string{"InstanceMaintenancePolicy", "InstanceLifecyclePolicy"} {
-		if p, set := group.(map[string]any)[key]; set {
-			t.Errorf("the group has the %s %v, want none", key, p)
-		}
+	if p, set := group.(map[string]any)["InstanceLifecyclePolicy"]; set {
+		t.Errorf("the group has the lifecycle policy %v, want none, because it keeps every instance that does not boot", p)
 	}
 	metadata := valueAt(t, doc, "Resources", "LaunchTemplate", "Properties", "LaunchTemplateData", "MetadataOptions")
 	wantMetadata := map[string]any{"HttpEndpoint": "enabled", "HttpTokens": "required", "HttpPutResponseHopLimit": 1}

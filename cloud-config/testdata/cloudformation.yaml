@@ -431,6 +431,12 @@ Resources:
           - Ref: Size
           - Surge
       HealthCheckType: EC2
+      # An unhealthy instance must end without waiting for its replacement, which cannot join while
+      # etcd is down. This overrides the account's setting launchBeforeTerminate. An update has its
+      # own percentages.
+      InstanceMaintenancePolicy:
+        MinHealthyPercentage: 0
+        MaxHealthyPercentage: 100
       LifecycleHookSpecificationList:
         - LifecycleHookName: quorumd-launch
           LifecycleTransition: autoscaling:EC2_INSTANCE_LAUNCHING

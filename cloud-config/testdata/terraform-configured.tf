@@ -721,6 +721,13 @@ resource "aws_autoscaling_group" "etcd" {
     version = aws_launch_template.etcd.latest_version # With "$Latest", a change of the template would start no instance refresh.
   }
 
+  # An unhealthy instance must end without waiting for its replacement, which cannot join while etcd is down.
+  # This overrides the account's setting launchBeforeTerminate. An instance refresh has its own percentages.
+  instance_maintenance_policy {
+    min_healthy_percentage = 0
+    max_healthy_percentage = 100
+  }
+
   # The hooks are inside the group, so that its first instances have them.
   initial_lifecycle_hook {
     name                 = "up"

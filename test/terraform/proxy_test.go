@@ -19,7 +19,7 @@ func motoProxy(t *testing.T) *httputil.ReverseProxy {
 	target, err := url.Parse(motoURL)
 	must(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
-	proxy.Transport = direct.Transport
+	proxy.Transport = &toMoto
 	return proxy
 }
 

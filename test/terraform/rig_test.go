@@ -33,7 +33,7 @@ const (
 
 // rig is a directory for Terraform, with its own emulated AWS.
 type rig struct {
-	dir, s3URL string
+	dir, s3URL, autoScalingURL string
 	// env contains further variables for the programs.
 	env []string
 }
@@ -55,7 +55,10 @@ func newRig(t *testing.T) rig {
 	}
 	s3 := httptest.NewServer(keepingPolicies(t))
 	t.Cleanup(s3.Close)
-	r := rig{dir: t.TempDir(), s3URL: s3.URL}
+	toMoto.byGroup.Clear()
+	autoScaling := httptest.NewServer(motoProxy(t))
+	t.Cleanup(autoScaling.Close)
+	r := rig{dir: t.TempDir(), s3URL: s3.URL, autoScalingURL: autoScaling.URL}
 	must(t, os.Mkdir(filepath.Join(r.dir, "bin"), 0o755))
 	must(t, os.Symlink(*quorumd, filepath.Join(r.dir, "bin/quorumd")))
 	moto := r.command(t, "moto_server", "-H", motoHost, "-p", motoPort)
@@ -91,7 +94,7 @@ func (r rig) command(t *testing.T, program string, args ...string) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Env = []string{
 		"HOME=" + r.dir, "PATH=" + filepath.Join(*tools, "bin") + ":/usr/bin:/bin",
-		"AWS_ENDPOINT_URL=" + motoURL, "AWS_ENDPOINT_URL_S3=" + r.s3URL,
+		"AWS_ENDPOINT_URL=" + motoURL, "AWS_ENDPOINT_URL_S3=" + r.s3URL, "AWS_ENDPOINT_URL_AUTO_SCALING=" + r.autoScalingURL,
 		"AWS_REGION=" + region, "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test",
 		"AWS_EC2_METADATA_DISABLED=true", "CHECKPOINT_DISABLE=1", "TF_INPUT=0", "TF_CLI_ARGS=-no-color",
 		// For S3 Control, the provider puts the account's id before the host's name. moto also answers as a proxy.
