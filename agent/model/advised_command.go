@@ -43,6 +43,7 @@ const (
 	CmdReplaceInstance
 	CmdResumeLaunch
 	CmdSetTag
+	CmdTerminate
 
 	// NumCommandKinds is not a command.
 	NumCommandKinds
@@ -73,6 +74,7 @@ var commandWords = [NumCommandKinds]string{
 	CmdReplaceInstance: "aws autoscaling terminate-instance-in-auto-scaling-group --no-should-decrement-desired-capacity --instance-id",
 	CmdResumeLaunch:    "aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name",
 	CmdSetTag:          "aws autoscaling create-or-update-tags --tags",
+	CmdTerminate:       terminateWords,
 }
 
 // String returns the words with which each command of this kind begins.

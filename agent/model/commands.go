@@ -17,9 +17,11 @@ func (id InstanceID) Valid() bool {
 	return ok && rest != "" && len(rest) <= 64 && strings.Trim(rest, "0123456789abcdefghijklmnopqrstuvwxyz") == ""
 }
 
+const terminateWords = "aws ec2 terminate-instances --instance-ids"
+
 // TerminateCommand terminates instances at once, without their lifecycle hooks.
 func TerminateCommand(ids ...InstanceID) string {
-	return shell.Command("aws ec2 terminate-instances --instance-ids", ids...)
+	return shell.Command(terminateWords, ids...)
 }
 
 // ForgetCommand deletes a fact from the agent's saved state, which needs a stopped agent.

@@ -164,6 +164,11 @@ var situationCases = map[string]struct {
 		s.lasts(time.Hour)
 		failProbe(&s.view, 3)
 	}},
+	"UnhealthyInstancesKept": {"^down.*the group reports i-2 and i-3 as unhealthy, but keeps",
+		"^Try to reboot i-2 and i-3.*the data that is left: aws ec2 terminate-instances --instance-ids i-2 i-3$", func(s *scene) {
+			s.twoSilent()
+			s.groupKeeps("i-2", "i-3")
+		}},
 	"LockHeldLong": {"^ok.*i-3 has held the lock", "quorumd lock release", func(s *scene) {
 		s.view.Lock.Value.Holders = []model.Holder{{Instance: "i-3", Reason: model.LockForOperator, Since: t0.Add(-48 * time.Hour)}}
 	}},

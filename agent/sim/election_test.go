@@ -9,7 +9,7 @@ import (
 
 // quietPlan returns a plan for a world without faults.
 func quietPlan(n int) *plan {
-	return &plan{desired: n, launchHook: 2 * time.Minute, terminateHook: 5 * time.Minute, launchBefore: true,
+	return &plan{desired: n, launchHook: 2 * time.Minute, terminateHook: 5 * time.Minute, launchBefore: true, launchBeforeTerminate: true,
 		expiresTo: model.Abandon, writeRate: 20, skewed: true, latency: true, gap: 1000 * time.Hour}
 }
 

@@ -56,6 +56,10 @@ func (m *machine) runCommand(kind model.CommandKind, args []string, s model.Summ
 		m.requestRemoval(model.InstanceID(args[0]))
 	case model.CmdReplaceInstance:
 		w.groupTerminates(m)
+	case model.CmdTerminate:
+		for _, id := range args {
+			w.machine(model.InstanceID(id)).terminate()
+		}
 	case model.CmdResumeLaunch:
 		w.resumeLaunch()
 	case model.CmdSetTag:
@@ -178,6 +182,9 @@ func (w *world) followWords(m *machine, s model.Summary, text string) bool {
 func (w *world) decideAbout(m *machine, s model.Summary) bool {
 	if w.replaceBadDisk(s) {
 		return true
+	}
+	if kind, _ := commandOf(s); kind == model.CmdTerminate {
+		return w.attendSilent() // "try to reboot"
 	}
 	if s.Node != "" && m != nil && w.attend(m) || w.terminateUseless(s) {
 		return true

@@ -146,7 +146,10 @@ func (g *group) tick() {
 			staying++
 		}
 	}
+	keepsUnhealthy := g.w.plan.launchBeforeTerminate && !g.w.plan.terminatesFirst
 	switch {
+	case len(unhealthy) > 0 && !keepsUnhealthy:
+		g.terminate(unhealthy[0])
 	case staying+leaving < g.desired && !g.suspended:
 		g.launch()
 	case len(unhealthy) > 0 && len(in) >= g.desired:

@@ -38,8 +38,7 @@ func (w *world) scheduleOutages() {
 	}
 }
 
-// failHealthCheck marks an instance as unhealthy in a group with a maintenance policy. The group
-// launches a replacement, and terminates this instance when the replacement is in service.
+// failHealthCheck marks an instance as unhealthy. The group replaces it, see plan.launchBeforeTerminate.
 func (m *machine) failHealthCheck() {
 	if i := m.group.find(m.id); i != nil && i.state == model.StateInService && !m.w.calm {
 		m.logf("fails the group's health check")

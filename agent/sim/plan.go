@@ -15,7 +15,10 @@ type plan struct {
 	// waits in its terminate hook. Otherwise, the group launches the replacement after the
 	// termination.
 	launchBefore bool
-	expiresTo    model.HookResult // the result of a hook that expires
+	// launchBeforeTerminate is the account's setting with which a group keeps an unhealthy instance until its
+	// replacement is in service. terminatesFirst is the maintenance policy of the templates, which overrides it.
+	launchBeforeTerminate, terminatesFirst bool
+	expiresTo                              model.HookResult // the result of a hook that expires
 	// retains reports whether the group keeps an instance whose terminate hook expires, or whose launch
 	// is abandoned. forgetsSoon reports whether EC2 lists a terminated instance for only a minute.
 	retains, forgetsSoon bool
@@ -53,6 +56,7 @@ func (w *world) drawPlan() plan {
 		stuckLearner: pick(w, 0, 0.2),
 		ends:         w.chance(0.04),
 	}
+	p.launchBeforeTerminate = true // the harder case; other faults let the group terminate first
 	p.terminateHook = pick(w, time.Minute, 5*time.Minute, 15*time.Minute, time.Hour)
 	if w.chance(0.04) {
 		p.terminateHook = 0

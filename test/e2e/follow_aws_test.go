@@ -47,6 +47,32 @@ func TestAdviceForLostMachines(t *testing.T) {
 	f.must(errors.Join(f.Violations(), f.CheckHooks(0, hasNoAgent)))
 }
 
+// TestAdviceForKeptInstances lets two of three machines hang, in an account whose groups keep an unhealthy instance
+// until its replacement is in service.
+func TestAdviceForKeptInstances(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("aws"); err != nil {
+		t.Skip("the aws command is not installed")
+	}
+	f := New(t, Config{Hook: 5 * time.Minute})
+	f.Settle(f.Within(forBootstrap))
+	f.Cloud.SetLaunchBeforeTerminate(true)
+	f.step("two machines hang", 3*time.Minute+2*forOneChange, func(ctx context.Context) {
+		o, survivor, hung := f.operator(ctx), f.Host(f.Leader(ctx)), f.followers(ctx)
+		for _, id := range hung {
+			f.Excuse(id)
+			f.Host(id).PowerOff()
+		}
+		for _, id := range hung {
+			f.must(f.Cloud.SetHealth(id, false, false))
+		}
+		f.AllowNewCluster()
+		o.follow(survivor, model.CmdTerminate, "^etcd DOWN.*keeps unhealthy instances")
+		f.Settle(ctx)
+		o.awaitOK(f.allHosts()...)
+	})
+}
+
 // TestAdviceForTagAndFiles follows the advice about a wrong tag, and about damaged logs on a majority.
 func TestAdviceForTagAndFiles(t *testing.T) {
 	t.Parallel()

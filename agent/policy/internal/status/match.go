@@ -33,7 +33,7 @@ func Summarize(p *know.Pass, verdicts map[model.Concern]model.Verdict) (model.Su
 	if backup := a.Joining().Backup; backup != nil {
 		s.Backup = *backup
 	}
-	tasks := a.findNewNodes(m.cause)
+	tasks := append(a.findNewNodes(m.cause), a.watchKeptInstances()...)
 	p.State.Cluster.State, p.State.Cluster.Since = s.State, s.Since
 	p.State.Cluster.Spans = a.NextSpans()
 	return s, row, tasks
@@ -57,9 +57,10 @@ type adviser struct {
 	faults    []nodeFault       // of all nodes
 
 	// The conditions of these rows find what their causes and steps name.
-	silent  model.InstanceID // see silentAgentBlocks
-	opinion nodeOpinion      // see otherNodeKnowsMore
-	holder  model.Holder     // see lockBlocks
+	silent  model.InstanceID   // see silentAgentBlocks
+	opinion nodeOpinion        // see otherNodeKnowsMore
+	holder  model.Holder       // see lockBlocks
+	kept    []model.InstanceID // see keptInstancesBlock
 }
 
 func newAdviser(p *know.Pass, verdicts map[model.Concern]model.Verdict) *adviser {

@@ -89,6 +89,7 @@ var situations = []Situation{
 	// Something keeps the agents from their work.
 	{"AgentSilent", silentAgentBlocks, silentAgentCause, startSilentAgent, stateUnknown},
 	{"ReplacementSuspended", suspensionBlocks, suspensionCause, resumeLaunch, memberDown},
+	{"UnhealthyInstancesKept", keptInstancesBlock, keptCause, terminateKept, majorityLost},
 	{"LockHeldLong", lockBlocks, lockCause, releaseOldLock, nothingReboots},
 
 	// A voter serves only between crashes.
