@@ -92,3 +92,24 @@ func TestFlatcarContainer(t *testing.T) {
 		t.Errorf("Docker was %s when etcd's unit ran docker stop, want active", got)
 	}
 }
+
+// TestDockerGetsLogLimit checks that systemd passes the limit to Docker's daemon, until an operator configures its logs.
+func TestDockerGetsLogLimit(t *testing.T) {
+	classic, _ := fromClassic(t, render(t, cloudconfig.CloudConfig, cloudconfig.Options{Binary: download()}))
+	h := newHost(t)
+	err := errors.Join(
+		h.WriteFile(dockerDropIn, []byte(classic[dockerDropIn]), 0o644),
+		h.WriteFile(systemDir+"docker.service", []byte("[Service]\nType=oneshot\nRemainAfterExit=yes\nEnvironment=DOCKER_OPTS=--mtu=1400\n"+
+			"ExecStart=/usr/bin/dockerd $DOCKER_OPTS\n"), 0o644),
+		h.WriteFile("/usr/bin/dockerd", []byte("#!/bin/sh\necho \"$*\" >/run/dockerd.flags\n"), 0o755))
+	if err := errors.Join(err, h.Start(within(t, time.Minute))); err != nil {
+		result.Fatal(t, err)
+	}
+	const restart = "systemctl restart docker; cat /run/dockerd.flags"
+	if got, want := shell(t, h, restart), "--mtu=1400 "+logLimit; got != want {
+		t.Errorf("Docker has the flags %q, want %q", got, want)
+	}
+	if got, want := shell(t, h, `mkdir -p /etc/docker; echo '{"log-driver": "journald"}' >/etc/docker/daemon.json; `+restart), "--mtu=1400"; got != want {
+		t.Errorf("with another log driver, Docker has the flags %q, want %q", got, want)
+	}
+}

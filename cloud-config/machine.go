@@ -174,6 +174,7 @@ func (b *builder) flatcarEtcd() {
 	image := dropIn{"20-quorumd-image.conf", "[Service]\n" + b.downloadImage("docker").flatcarVariables()}
 	const stop = "20-quorumd-stop.conf"
 	b.unit(unit{name: b.config.Etcd.Unit, enabled: true, dropIns: []dropIn{b.guard(), image, {stop, b.readUnit(stop)}}})
+	b.limitDockerLog()
 }
 
 // fedoraCoreOS configures Zincati, which installs updates, to reboot only when the agent allows it.

@@ -367,6 +367,15 @@ Resources:
                     ]
                   },
                   {
+                    "name": "docker.service",
+                    "dropins": [
+                      {
+                        "name": "20-quorumd-log.conf",
+                        "contents": "[Service]\nRuntimeDirectory=quorumd-docker\nExecStartPre=-/bin/sh -c '{ env; systemctl show -p ExecStart docker; } | grep -Eqs \"log-(driver|opt)|config-file\" - /etc/docker/daemon.json || echo \"DOCKER_OPTS=$$DOCKER_OPTS --log-opt=max-size=50m --log-opt=max-file=2\" >/run/quorumd-docker/log.env'\nEnvironmentFile=-/run/quorumd-docker/log.env\n"
+                      }
+                    ]
+                  },
+                  {
                     "name": "quorumd.service",
                     "enabled": true,
                     "contents": "# The comments of this file are in quorumd's repository, in units/quorumd.service.\n\n[Unit]\nDescription=quorumd, the agent next to etcd\nDocumentation=https://github.com/quorumd/quorumd\nWants=network-online.target\nAfter=network-online.target\nStartLimitIntervalSec=0\n\n[Service]\nType=notify\nExecStartPre=-+/bin/mkdir -p -m 0755 /etc/etcd\nExecStart=/opt/bin/quorumd agent --config /etc/quorumd/quorumd.yaml\nRestart=always\nRestartSec=2\nWatchdogSec=30\nTimeoutStopSec=30\nStateDirectory=quorumd\nStateDirectoryMode=0700\nRuntimeDirectory=quorumd\nRuntimeDirectoryMode=0700\nUMask=0077\nEnvironment=GOMEMLIMIT=192MiB\nMemoryMax=75%\nOOMPolicy=continue\nTasksMax=128\nOOMScoreAdjust=-800\nNoNewPrivileges=yes\nCapabilityBoundingSet=CAP_DAC_OVERRIDE CAP_CHOWN CAP_FOWNER\nAmbientCapabilities=\nProtectSystem=strict\nReadWritePaths=/etc/systemd/system /run/systemd/system /var/lib -/etc/etcd -/etc/ssl/certs\nProtectHome=yes\nPrivateTmp=yes\nPrivateDevices=yes\nDevicePolicy=closed\nPrivateIPC=yes\nPrivateMounts=yes\nProtectClock=yes\nProtectControlGroups=yes\nProtectHostname=yes\nProtectKernelLogs=yes\nProtectKernelModules=yes\nProtectKernelTunables=yes\nProtectProc=invisible\nProcSubset=all\nKeyringMode=private\nLockPersonality=yes\nMemoryDenyWriteExecute=yes\nRestrictAddressFamilies=AF_UNIX AF_INET AF_INET6\nRestrictNamespaces=yes\nRestrictRealtime=yes\nRestrictSUIDSGID=yes\nSystemCallArchitectures=native\nSystemCallFilter=@system-service\nSystemCallFilter=~@privileged @resources\nSystemCallFilter=@chown prlimit64 setrlimit\nSystemCallErrorNumber=EPERM\n\n[Install]\nWantedBy=multi-user.target\n"

@@ -143,6 +143,14 @@ write_files:
       ExecStopPost=-/usr/bin/docker stop etcd-member
       ExecStopPost=-/usr/bin/docker rm -f etcd-member
       TimeoutStopSec=20s
+  - path: /run/quorumd-user-data/etc/systemd/system/docker.service.d/20-quorumd-log.conf
+    owner: root:root
+    permissions: "0644"
+    content: |
+      [Service]
+      RuntimeDirectory=quorumd-docker
+      ExecStartPre=-/bin/sh -c '{ env; systemctl show -p ExecStart docker; } | grep -Eqs "log-(driver|opt)|config-file" - /etc/docker/daemon.json || echo "DOCKER_OPTS=$$DOCKER_OPTS --log-opt=max-size=50m --log-opt=max-file=2" >/run/quorumd-docker/log.env'
+      EnvironmentFile=-/run/quorumd-docker/log.env
   - path: /run/quorumd-user-data/etc/systemd/system/quorumd.service
     owner: root:root
     permissions: "0644"

@@ -117,6 +117,9 @@ func (f *Fleet) checkNodes(ctx context.Context) {
 		}
 		if f.cfg.System == distros.Flatcar {
 			f.awaitState(ctx, h, "locksmithd.service", "ActiveState", "inactive")
+			if log := f.exec(ctx, h, "docker", "inspect", "--format", "{{.HostConfig.LogConfig.Config}}", "etcd-member"); !strings.Contains(log, "max-size:50m") {
+				f.t.Errorf("the log of etcd's container on %s has the options %s, want a limit", inst.ID, log)
+			}
 		} else if score := f.exec(ctx, h, "sh", "-c", "cat /proc/$(pgrep -x etcd)/oom_score_adj"); score != "500" {
 			f.t.Errorf("etcd on %s has the oom_score_adj %s, want its unit's 500", inst.ID, score)
 		}
