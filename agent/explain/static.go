@@ -83,10 +83,10 @@ var staticTexts = map[string]struct{ meaning, do string }{
 	"AwaitMount": {do: "Run `quorumd status --verbose`, which names the mount unit, the path or the volume. Mount it. " +
 		"If the volume is lost, mount an empty one, and the node joins again. If you have moved the data on purpose, check that etcd's directories have the complete and newest data of this member. " +
 		"Only then run `systemctl stop quorumd; quorumd forget volume; systemctl start quorumd` (docs/operate.md, Late mounts)."},
-	"LowDiskSpace": {"The file system of etcd's data directory has less free space than etcd's next two log segments need (128 MB), or the backups on it have reached etcd's reserve. " +
-		"When the disk is full, etcd stops, and cannot start until there is free space. Its data stays unchanged. A new node does not join. " +
-		"If only the reserve is reached, etcd still runs, but its node stores no more backups, and all nodes warn.",
-		"Run `quorumd status`, which names the directory. Free some space on its file system, or enlarge it. If the warning names the backups, you can also set `backup.url` to a store on another disk. " +
+	"LowDiskSpace": {"The file system of etcd's data directory has less free space than etcd's reserve, or the next backup on it would take some of that reserve. The reserve is the size of the database, and up to 1.5 GB more. " +
+		"When the disk is full, etcd stops, and cannot start until there is free space. Its data stays unchanged. With less than 128 MB, a new node does not join. " +
+		"If only the reserve is reached, etcd still runs, but its node stores no more backups on that disk, and all nodes warn.",
+		"Run `quorumd status`, which names the node. Look for large logs there, also below /var/lib/docker/containers if etcd runs in Docker. Free some space on etcd's file system, or enlarge it. If the warning names the backups, you can also set `backup.url` to a store on another disk. " +
 			"The agent and systemd then continue by themselves."},
 	"EtcdTooOld": {"etcd on this node is older than the cluster. The node waits.", "Install the cluster's minor version of etcd on this node."},
 	"EtcdTooNew": {"etcd on this node is too new for the cluster. Either it is more than one minor version ahead, or it is one minor version ahead and has failed in this cluster. The node waits.",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorumd/quorumd/agent/etcd/datadir"
 	"github.com/quorumd/quorumd/agent/reserve"
 	"github.com/quorumd/quorumd/units/launch"
 )
@@ -33,10 +34,16 @@ func (e *Dirs) Reserve(ctx context.Context) reserve.Guard {
 	case err != nil:
 		return reserve.Guard{Data: e.configured}
 	}
+	guard := e.guardFor(ctx, dirs)
+	e.reserve.Store(&knownReserve{guard, time.Now()})
+	return guard
+}
+
+// guardFor returns the guard for these directories, with the current settings of etcd's unit.
+func (e *Dirs) guardFor(ctx context.Context, dirs datadir.Dirs) reserve.Guard {
 	guard := reserve.Guard{Data: dirs.Data, WAL: dirs.WAL}
 	if s, err := e.systemd.Service(ctx, e.unit); err == nil {
 		guard.MaxWALs = launch.Read(s.Unit).Option("max-wals").Text
 	}
-	e.reserve.Store(&knownReserve{guard, time.Now()})
 	return guard
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumd/quorumd/agent/internal/unblock"
 	"github.com/quorumd/quorumd/agent/internal/vitals"
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/reserve"
 )
 
 // While all is well, the checks that cost more than a read are rare. Otherwise each sample has them. The
@@ -31,8 +32,8 @@ type Sampler struct {
 	exits   exitReader
 	ports   portChecker
 
-	findDirs unblock.Call[datadir.Dirs]
-	dirs     datadir.Dirs
+	findDirs unblock.Call[reserve.Guard]
+	dirs     reserve.Guard
 	dirsOf   int // the process for which dirs was found
 
 	checkDisk unblock.Call[datadir.DiskCheck]
@@ -61,11 +62,11 @@ func (r *Sampler) Sample(ctx context.Context, v *model.View) vitals.Sample {
 func (r *Sampler) addDisk(ctx context.Context, s *vitals.Sample, pid int, serves bool) {
 	if !serves || pid != r.dirsOf || r.dirs.Data == "" {
 		r.dirsOf = pid
-		r.findDirs.Start(func() datadir.Dirs {
+		r.findDirs.Start(func() reserve.Guard {
 			ctx, cancel := context.WithTimeout(ctx, SystemdTimeout)
 			defer cancel()
 			dirs, _ := r.Unit.Dirs().Find(ctx) // without a result, the last directories stay
-			return dirs
+			return r.Unit.Dirs().guardFor(ctx, dirs)
 		})
 	}
 	if dirs, _ := r.findDirs.Result(checkWait); dirs.Data != "" {
@@ -80,10 +81,17 @@ func (r *Sampler) addDisk(ctx context.Context, s *vitals.Sample, pid int, serves
 	s.HungFor = r.checkDisk.RunsFor()
 	well := serves && !r.disk.Write.Fails() && r.disk.Sync.Value <= model.SlowSync
 	if dirs := r.dirs; dirs.Data != "" && (!well || r.checkDisk.Due(diskEvery)) {
-		r.checkDisk.Start(func() datadir.DiskCheck { return datadir.CheckDisks(dirs) })
+		r.checkDisk.Start(func() datadir.DiskCheck { return checkDisks(dirs) })
 		take(checkWait)
 	}
 	s.Disk = r.disk.DiskSigns
+}
+
+// checkDisks measures the file systems of etcd's directories. It does not return on a disk that hangs.
+func checkDisks(g reserve.Guard) datadir.DiskCheck {
+	c := datadir.CheckDisks(datadir.Dirs{Data: g.Data, WAL: g.WAL})
+	c.BelowReserve = g.Below()
+	return c
 }
 
 // addAccepts checks a new connection only if etcd is ready, and shows in another way that it runs.

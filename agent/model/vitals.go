@@ -69,6 +69,8 @@ type SyncSigns struct {
 type DiskSigns struct {
 	// Space is in bytes. Inodes is unknown on a file system that has no fixed number of them.
 	Space, Inodes Sign[Room]
+	// BelowReserve reports whether one of the file systems has less free space than [Disk.Reserve].
+	BelowReserve bool
 	// Write is the result of the agent's last attempt to create and sync a small file.
 	Write WriteResult
 }

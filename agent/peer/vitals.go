@@ -13,12 +13,13 @@ type Vitals struct {
 	AgeSeconds float64        `json:"age_seconds"`
 	Member     model.MemberID `json:"member,omitempty"`
 
-	SyncSeconds *float64          `json:"sync_seconds,omitempty"`
-	SlowSeconds float64           `json:"slow_for_seconds,omitempty"`
-	HungSeconds float64           `json:"hung_for_seconds,omitempty"`
-	Space       *Room             `json:"space,omitempty"`
-	Inodes      *Room             `json:"inodes,omitempty"`
-	Write       model.WriteResult `json:"write,omitempty"`
+	SyncSeconds  *float64          `json:"sync_seconds,omitempty"`
+	SlowSeconds  float64           `json:"slow_for_seconds,omitempty"`
+	HungSeconds  float64           `json:"hung_for_seconds,omitempty"`
+	Space        *Room             `json:"space,omitempty"`
+	Inodes       *Room             `json:"inodes,omitempty"`
+	Write        model.WriteResult `json:"write,omitempty"`
+	BelowReserve bool              `json:"below_reserve,omitempty"`
 
 	Lag            *Lag    `json:"lag,omitempty"`
 	LostElections  int     `json:"lost_elections,omitempty"`
@@ -105,7 +106,7 @@ func fromVitals(v model.Vitals, age time.Duration) *Vitals {
 	return &Vitals{
 		AgeSeconds: max(0, age.Seconds()), Member: v.Member,
 		SyncSeconds: fromSign(v.Sync.Time, time.Duration.Seconds), SlowSeconds: v.Sync.SlowFor.Seconds(), HungSeconds: v.Sync.HungFor.Seconds(),
-		Space: fromSign(v.Disk.Space, fromRoom), Inodes: fromSign(v.Disk.Inodes, fromRoom), Write: v.Disk.Write,
+		Space: fromSign(v.Disk.Space, fromRoom), Inodes: fromSign(v.Disk.Inodes, fromRoom), Write: v.Disk.Write, BelowReserve: v.Disk.BelowReserve,
 		Lag:           fromSign(v.Lag, func(l model.Lag) Lag { return Lag{l.Entries, l.Time.Seconds()} }),
 		LostElections: v.Elections.Lost, LostAgoSeconds: v.Elections.LostAgo.Seconds(), Terms: v.Elections.Terms,
 		Exits:   Exits{e.Crashes, e.FailedStarts, e.Ago.Seconds(), e.Last.Cause, e.Last.Status, e.Last.Message},
@@ -139,7 +140,7 @@ func (s Status) vitals() *model.VitalsReport {
 	v := model.Vitals{
 		Member: w.Member,
 		Sync:   model.SyncSigns{Time: toSign(w.SyncSeconds, validSpan), SlowFor: validSpan(w.SlowSeconds), HungFor: validSpan(w.HungSeconds)},
-		Disk: model.DiskSigns{Space: toSign(w.Space, room), Inodes: toSign(w.Inodes, room),
+		Disk: model.DiskSigns{Space: toSign(w.Space, room), Inodes: toSign(w.Inodes, room), BelowReserve: w.BelowReserve,
 			Write: knownWord(w.Write, model.WriteWorks, model.WriteReadOnly, model.WriteNoSpace, model.WriteIOError)},
 		Lag:       toSign(w.Lag, func(l Lag) model.Lag { return model.Lag{Entries: l.Entries, Time: validSpan(l.Seconds)} }),
 		Elections: model.Elections{Lost: count(w.LostElections), LostAgo: validSpan(w.LostAgoSeconds), Terms: count(w.Terms)},

@@ -14,7 +14,7 @@ import (
 func TestVitals(t *testing.T) {
 	const s = time.Second
 	all := model.Vitals{Member: 1, Sync: model.SyncSigns{Time: model.Measured(s / 2), SlowFor: 2 * s, HungFor: 3 * s},
-		Disk:      model.DiskSigns{Space: model.Measured(model.Room{Total: 9}), Inodes: model.Measured(model.Room{Free: 1, Total: 2}), Write: model.WriteNoSpace},
+		Disk:      model.DiskSigns{Space: model.Measured(model.Room{Total: 9}), Inodes: model.Measured(model.Room{Free: 1, Total: 2}), BelowReserve: true, Write: model.WriteNoSpace},
 		Lag:       model.Measured(model.Lag{Entries: 4, Time: 5 * s}),
 		Elections: model.Elections{Lost: 6, LostAgo: 7 * s, Terms: 8},
 		Exits:     model.Exits{Crashes: 9, FailedStarts: 10, Ago: 11 * s, Last: model.Exit{Cause: model.ExitPortTaken, Status: "exit status 1", Message: "discovery failed"}},

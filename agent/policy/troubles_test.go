@@ -199,6 +199,24 @@ func TestTroubleDoesNotComeAndGo(t *testing.T) {
 	}
 }
 
+// TestWarningAtReserve checks that all nodes warn long before a disk is too full for a start of etcd.
+func TestWarningAtReserve(t *testing.T) {
+	for _, id := range []model.InstanceID{"i-1", "i-3"} {
+		for _, below := range []bool{false, true} {
+			s := &scene{newVerifying(steady())}
+			s.changeSigns(id, func(v *model.Vitals) {
+				v.Disk = model.DiskSigns{Space: model.Measured(model.Room{Free: 950e6, Total: 50e9}), BelowReserve: below}
+			})
+			d := s.after(time.Second)
+			warns := slices.ContainsFunc(d.Warnings, func(w model.Warning) bool { return w.Name == model.WarnLowDiskSpace })
+			says := d.Summary.Cause == "the disk of "+string(id)+" is nearly full (about 900 MB left)"
+			if warns != below || says != below || d.Summary.State != model.ClusterOK {
+				t.Errorf("%s is below its reserve: %t; got the state %s, the cause %q and the warnings %v", id, below, d.Summary.State, d.Summary.Cause, d.Warnings)
+			}
+		}
+	}
+}
+
 // TestAllDisksFull checks that the state stays down between the crashes, and that the advice leaves etcd's files alone.
 func TestAllDisksFull(t *testing.T) {
 	for name, arrange := range map[string]func(*scene){

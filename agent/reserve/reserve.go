@@ -86,9 +86,16 @@ func (g Guard) DiskOf(dir string) (d model.Disk, shared bool, err error) {
 }
 
 // Near reports whether one of etcd's file systems is near its reserve.
-func (g Guard) Near() bool {
+func (g Guard) Near() bool { return g.anyDisk(model.Disk.Near) }
+
+// Below reports whether one of etcd's file systems has less free space than its reserve.
+func (g Guard) Below() bool {
+	return g.anyDisk(func(d model.Disk) bool { return d.Free < d.Reserve() })
+}
+
+func (g Guard) anyDisk(is func(model.Disk) bool) bool {
 	for _, dir := range []string{g.Data, g.walDir()} {
-		if d, shared, _ := g.DiskOf(dir); shared && d.Near() {
+		if d, shared, _ := g.DiskOf(dir); shared && is(d) {
 			return true
 		}
 	}

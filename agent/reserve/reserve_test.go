@@ -54,6 +54,23 @@ func TestDiskOf(t *testing.T) {
 	}
 }
 
+// TestBelow takes the space on the disk of the database, and then on that of the log.
+func TestBelow(t *testing.T) {
+	data, wal := smalldisk.New(t, 160*mb), smalldisk.New(t, 150*mb)
+	guard := etcdOn(t, data+"/etcd", wal+"/wal")
+	guard.MaxWALs = "1"
+	for _, c := range []struct {
+		data, wal int64 // the reserves are 154 and 143 MB
+		want      bool
+	}{{155 * mb, 144 * mb, false}, {153 * mb, 144 * mb, true}, {155 * mb, 142 * mb, true}} {
+		smalldisk.Leave(t, data, c.data)
+		smalldisk.Leave(t, wal, c.wal)
+		if got := guard.Below(); got != c.want {
+			t.Errorf("with %d and %d bytes free: got %t, want %t", c.data, c.wal, got, c.want)
+		}
+	}
+}
+
 type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }

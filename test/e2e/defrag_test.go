@@ -17,7 +17,7 @@ import (
 func TestDefrag(t *testing.T) {
 	t.Parallel()
 	f := New(t, Config{Booted: func(ctx context.Context, h *systemdlab.Host) error {
-		_, err := h.Exec(ctx, "sh", "-ec", "mkdir -p /var/lib/etcd; mount -t tmpfs -o size=400m,mode=0700 tmpfs /var/lib/etcd")
+		_, err := h.Exec(ctx, "sh", "-ec", "mkdir -p /var/lib/etcd; mount -t tmpfs -o size=600m,mode=0700 tmpfs /var/lib/etcd")
 		return err
 	}})
 	f.Settle(f.Within(forBootstrap))
@@ -31,6 +31,12 @@ func TestDefrag(t *testing.T) {
 			f.awaitLog(ctx, h, agentUnit, model.DefragOnline("client.service runs, and depends on "+etcdUnit))
 		})
 		f.exec(ctx, h, "systemctl", "is-active", "client")
+	})
+	f.step("all nodes warn at etcd's reserve", 2*time.Minute, func(ctx context.Context) {
+		f.leaveFree(ctx, h, 250_000_000)
+		for _, node := range f.allHosts() {
+			f.must(f.AwaitWarning(ctx, node.Spec.Hostname, "LowDiskSpace", "the disk of "+h.Spec.Hostname+" is nearly full"))
+		}
 	})
 	f.step("the agent warns if a recovery would not fit", 2*time.Minute, func(ctx context.Context) {
 		client, err := f.Client(f.Endpoints()...)

@@ -122,7 +122,7 @@ func (f *Fleet) formWithBadDisks(ctx context.Context, bad *badDisks) {
 	if left := f.exec(ctx, noData, "ls", "-A", "/var/lib/etcd"); left != "fill" {
 		f.t.Errorf("the full data directory contains %q, want only the file fill", left)
 	}
-	f.exec(ctx, noData, "sh", "-ec", "rm /var/lib/etcd/fill; mount -o remount,size=300m /var/lib/etcd")
+	f.exec(ctx, noData, "sh", "-ec", "rm /var/lib/etcd/fill; mount -o remount,size=600m /var/lib/etcd")
 
 	f.t.Log("another node has a read-only /etc/systemd/system, so its agent reports an error and does not start etcd")
 	f.must(f.AwaitWarning(ctx, readOnly.Spec.Hostname, "ActionFailing", "read-only file system"))

@@ -81,8 +81,9 @@ func fullDisk(_ *survey, n *node) string {
 
 var freeSpace = explain("Free space on etcd's disk on {1}, or enlarge it, but delete none of etcd's files. etcd then continues with its data", model.WarnLowDiskSpace)
 
+// nearlyFullDisk begins at etcd's reserve. Agents of earlier releases report only the free space.
 func nearlyFullDisk(_ *survey, n *node) string {
-	if !lacksSpace(n) || isFull(n) {
+	if isLow := n.Disk.BelowReserve || lacksSpace(n); !isLow || isFull(n) {
 		return ""
 	}
 	return fmt.Sprintf("the disk of %s is nearly full (%s left)", n.name, aboutBytes(n.Disk.Space.Value.Free))
