@@ -66,8 +66,8 @@ func TestAdviceForKeptInstances(t *testing.T) {
 				slices.Sort(ids)
 				w.wait(5 * time.Minute)
 				asked := slices.DeleteFunc(w.notTerminated(), func(m *machine) bool { return !m.showsStatus() })
-				if len(asked) != c.voters {
-					t.Errorf("%d nodes show a status, want %d", len(asked), c.voters)
+				if want := c.voters + c.hung; len(asked) != c.voters || len(w.machines) != want {
+					t.Errorf("%d of %d machines show a status, want %d of %d, because each replacement must keep its launch hook open", len(asked), len(w.machines), c.voters, want)
 				}
 				for _, m := range asked {
 					s := m.readStatus()

@@ -51,8 +51,8 @@ func launchComplete(p *know.Pass, ver model.Verdict) bool {
 
 // isSurplus reports whether the group has more instances than desired, and can do without this one.
 // For example, if three instances are desired, the fourth one in the group's list is surplus.
-// Instances that terminate or are on standby do not count, because the group launches others in
-// their place.
+// Instances that terminate, are unhealthy or are on standby do not count, because the group launches
+// others in their place.
 func isSurplus(p *know.Pass) bool {
 	if !know.IsFresh(p, model.SourceGroup, p.View.Group, know.GroupFresh) {
 		return false
@@ -62,7 +62,7 @@ func isSurplus(p *know.Pass) bool {
 		if i.ID == p.View.Self.Instance {
 			return before >= g.Desired
 		}
-		if i.State.Pending() || i.State == model.StateInService {
+		if !i.Unhealthy && (i.State.Pending() || i.State == model.StateInService) {
 			before++
 		}
 	}
