@@ -10,6 +10,7 @@ import (
 
 // LastDataSaved requires that a voter's node completes its terminate hook only if the backup store
 // has the data of that voter. This matters if the group is scaled to zero while etcd has no quorum.
+// The same holds for a node that has just left, if all voters were terminated since then.
 const LastDataSaved Invariant = "LastDataSaved"
 
 // VoterEnds reports that the node of a voter completes its terminate hook. Index is the last entry on
@@ -28,9 +29,23 @@ func (e VoterEnds) check(c *Checker, at time.Duration) {
 
 // reportVoterEnds is called when a node completes its terminate hook.
 func (m *machine) reportVoterEnds() {
-	if c, e := m.voter(); e != nil && m.w.cfg.BackupEvery != 0 && !m.disk.data.restored {
+	_, e := m.voter()
+	if c := m.cluster(); (e != nil || m.outlivesCluster()) && m.w.cfg.BackupEvery != 0 && !m.disk.data.restored {
 		m.w.report(VoterEnds{Instance: m.id, Cluster: c.id, Index: m.snapshot().data.index, Saved: m.w.backups.newest(c.id).Index})
 	}
+}
+
+// outlivesCluster reports whether a machine has the data of its removed member, and all voters have been terminated
+// for so long that no recent observation can show them.
+func (m *machine) outlivesCluster() bool {
+	c, d := m.cluster(), m.disk
+	if c == nil || c.find(d.data.member) != nil || d.record.Member != d.data.member || d.record.Instance != m.id {
+		return false
+	}
+	return !slices.ContainsFunc(c.members, func(e *member) bool {
+		host := m.w.machine(e.instance)
+		return !e.learner && (host == nil || host.terminatedAt == 0 || m.w.now-host.terminatedAt < m.w.cfg.StaleAfter)
+	})
 }
 
 // keepsVolumes reports whether the volumes outlive their instances in this world.

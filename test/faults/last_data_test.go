@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumd/quorumd/test/kit/fleetcheck"
@@ -18,7 +20,11 @@ import (
 // lastDataSuites returns fleets in which a single disk has the newest writes. These writes must
 // survive.
 func lastDataSuites() []suite {
+	removal := &firstRemoval{by: make(chan *processhosts.Host, 1)}
 	return []suite{
+		{name: "the voters are lost just after a node has left", cfg: removal.configure, waits: true, scenarios: []scenario{
+			{name: "that node uploads the last copy", blind: true, within: 4 * time.Minute, run: removal.loseOthers},
+		}},
 		{name: "quorum lost, and the agents ask", cfg: askAndZeroSoon, waits: true, scenarios: []scenario{
 			{name: "the recovery allowed", within: 2 * time.Minute, run: recoveryAllowed},
 			{name: "the group scaled to zero and back", within: 4 * time.Minute, run: zeroWithoutQuorum},
@@ -82,6 +88,57 @@ func zeroWithoutQuorum(w *world) error {
 	must(w.awaitAdvice(h, namesRecover))
 	get(w.command(h, "recover", "--yes"))
 	must(w.awaitAllKeys())
+	return w.Scale(3)
+}
+
+// firstRemoval holds a fleet at the moment at which an agent has removed its member. The agents then get no
+// response of etcd, so that none makes its next step before the test has caused its fault.
+type firstRemoval struct {
+	by         chan *processhosts.Host
+	seen, over atomic.Bool
+}
+
+func (r *firstRemoval) configure(c *processhosts.Config) {
+	zeroSoon(c)
+	c.Answered = func(a processhosts.Answer) (forward bool) {
+		if a.Call == "/etcdserverpb.Cluster/MemberRemove" && !r.seen.Swap(true) {
+			r.by <- a.Caller()
+			return true
+		}
+		return !r.seen.Load() || r.over.Load() || !strings.HasPrefix(a.Call, "/")
+	}
+}
+
+// loseOthers scales the group to zero, and loses both voters when the first node has left. A new cluster must get
+// all writes from the backup of that node.
+func (r *firstRemoval) loseOthers(w *world) error {
+	all := w.threeHosts()
+	get(w.command(all[0], "backup", "now"))
+	must(w.awaitWrites(w.writer.Acked() + 10))
+	w.writer.Stop() // the node that has left would lack later writes
+	must(w.Scale(0))
+	var left *processhosts.Host
+	select {
+	case left = <-r.by:
+	case <-w.ctx.Done():
+		return fmt.Errorf("no node has left: %w", context.Cause(w.ctx))
+	}
+	others := slices.DeleteFunc(all, func(h *processhosts.Host) bool { return h == left })
+	for _, h := range others {
+		w.hookMayTimeOut[h.ID] = true
+		must(w.PowerOff(h.ID))
+	}
+	r.over.Store(true)
+	for _, h := range others {
+		must(w.Cloud.TerminateInstance(h.ID))
+	}
+	old := w.awaitZero()
+	must(w.checkUploadedInTime(left, w.newestBackup(old).Name))
+	h := w.scaleToOne()
+	must(w.awaitAdvice(h, namesRecover))
+	get(w.command(h, "recover", "--yes"))
+	must(w.awaitAllKeys())
+	w.startWriter()
 	return w.Scale(3)
 }
 

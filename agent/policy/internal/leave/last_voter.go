@@ -160,16 +160,15 @@ func (l *leaver) saveData() (ver model.Verdict, wait bool) {
 	return ver, wait
 }
 
-// lastBackup makes a node upload a snapshot before it leaves a group that was scaled to zero or is
-// being deleted. It first stops etcd, so that the snapshot contains all writes of this member. New
+// lastBackup makes a node upload a snapshot before its instance ends with what can be the last copy
+// of the data. It first stops etcd, so that the snapshot contains all writes of this member. New
 // nodes can then continue the cluster. If EC2 ends the instance soon, the node does not complete the
 // hook, because the upload can still succeed until the instance ends.
 func (l *leaver) lastBackup(task model.Backup) (ver model.Verdict, wait bool) {
 	last, u := l.View.Outcomes[task.Key()], l.View.Unit
 	stopped := l.EtcdStopped()
-	uploadedSinceStop := stopped && last.Done() && !last.Started.Before(l.State.DownSince)
 	switch {
-	case !l.Config.Backups() || l.hookCompleted() || uploadedSinceStop:
+	case !l.Config.Backups() || l.hookCompleted() || uploadedSinceStop(l.Pass, task):
 		return model.Verdict{}, false
 	case !u.Known():
 		return model.Verdict{Reason: model.SystemdUnavailable, Detail: u.Err}, true
@@ -183,4 +182,15 @@ func (l *leaver) lastBackup(task model.Backup) (ver model.Verdict, wait bool) {
 		ver.Reason = model.EndsWithoutBackup
 	}
 	return ver, true
+}
+
+// uploadedSinceStop reports whether a task has uploaded the data of the stopped etcd.
+func uploadedSinceStop(p *know.Pass, task model.Backup) bool {
+	last := p.View.Outcomes[task.Key()]
+	return p.EtcdStopped() && last.Done() && !last.Started.Before(p.State.DownSince)
+}
+
+// HasSavedData reports whether this node has uploaded all its data as a backup that is not final.
+func HasSavedData(p *know.Pass) bool {
+	return uploadedSinceStop(p, model.Backup{Rescue: true, Stopped: true})
 }

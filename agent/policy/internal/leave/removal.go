@@ -234,19 +234,7 @@ func (l *leaver) releaseThenComplete(reason model.Reason) model.Verdict {
 		return l.completeHook(model.Left)
 	}
 	if !l.LockIsFresh() {
-		if l.deadlinePassed {
-			return l.completeHook(model.DeadlineExceeded)
-		}
-		// If the group is at zero, the last voter has possibly left, so the lock never responds again.
-		end := l.ZeroUntil()
-		if !end.IsZero() && !l.Now.Before(end) && l.View.Lock.Err != "" {
-			return l.completeHook(model.ScalingToZero)
-		}
-		ver := model.Verdict{Reason: model.LockUnavailable, Detail: l.View.Lock.Err}
-		if l.Now.Before(end) {
-			ver.Recheck = end
-		}
-		return ver
+		return l.withoutCluster()
 	}
 	if h, ok := l.OwnLock(); ok {
 		// If the instance ends soon, do not retry for long, because the hook could expire. The

@@ -19,10 +19,21 @@ func makesFinalBackup(a *adviser) bool {
 
 func finalBackupCause(a *adviser) cause {
 	ver := a.Leaving()
-	return a.because(ver.Reason, strings.TrimSuffix("the group was scaled to zero, and this node makes its last backup: "+ver.Detail, ": "))
+	text := "the group was scaled to zero, and this node makes its last backup: "
+	if hasLeft(a) {
+		text = "this node has left, and no member responds to it, so it uploads its data as a backup: "
+	}
+	return a.because(ver.Reason, strings.TrimSuffix(text+ver.Detail, ": "))
 }
 
+// hasLeft reports whether a node that uploads its data has no member. A member does that only in a group at zero.
+func hasLeft(a *adviser) bool { return a.RemovedHere(a.Own) || !a.View.Group.Value.Ends() }
+
 func awaitFinalBackup(a *adviser) model.NextStep {
+	if hasLeft(a) {
+		late := model.Decide("Find out why the upload does not end, with the steps in", model.Explain(a.Leaving().Reason)).On(a.View.Self.Instance)
+		return a.Wait("Wait, and do not terminate this instance, because it can have the last copy of the data", advice.ACopy, late)
+	}
 	return a.awaitEnd("To keep the cluster, set the desired capacity above 0")
 }
 
@@ -56,13 +67,19 @@ func endsWithoutQuorum(a *adviser) bool {
 const zeroWithoutQuorum = "the group was scaled to zero while etcd has no quorum, "
 
 func zeroCause(a *adviser) cause {
-	if a.Config.Backups() {
+	switch {
+	case leave.HasSavedData(a.Pass):
+		return a.because(model.ScalingToZero, zeroWithoutQuorum+"so this node has uploaded its data as a backup that may lack writes, and ends")
+	case a.HasDataToSave():
 		return a.because(model.ScalingToZero, zeroWithoutQuorum+"so this node uploads its data as a backup that may lack writes, and then ends")
 	}
 	return a.because(model.ScalingToZero, zeroWithoutQuorum+"so this node's data is about to be lost")
 }
 
-func raiseCapacity(*adviser) model.NextStep {
+func raiseCapacity(a *adviser) model.NextStep {
+	if a.RemovedHere(a.Own) && leave.HasSavedData(a.Pass) { // this member cannot take part in a recovery
+		return a.awaitEnd("When the group has instances again, continue with 'quorumd recover'")
+	}
 	return model.Decide("To keep the data on this node, set the desired capacity above 0. The agents then recover the cluster", model.Command{})
 }
 
