@@ -117,6 +117,23 @@ func (p *process) readNotes(notes chan<- notification) {
 	}
 }
 
+// drainNotes handles the messages that the process has sent before its end, as systemd does. It puts a
+// mark behind them.
+func (p *process) drainNotes(notes chan notification, handle func(notification)) {
+	if p.socket == nil {
+		return
+	}
+	mark := notification{p, "END=" + p.invocation}
+	p.readers.Go(func() {
+		if _, err := p.socket.WriteTo([]byte(mark.text), p.socket.LocalAddr()); err != nil {
+			notes <- mark
+		}
+	})
+	for n := <-notes; n != mark; n = <-notes {
+		handle(n)
+	}
+}
+
 // signal sends a signal to the process group. It ignores the error, which only means that the group
 // has ended.
 func (p *process) signal(sig syscall.Signal) {

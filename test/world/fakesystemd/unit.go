@@ -290,6 +290,7 @@ func (u *unit) handleNotification(n notification) {
 
 // handleExit handles the end of the main process and kills the rest of its process group.
 func (u *unit) handleExit(e exit) {
+	u.proc.drainNotes(u.notes, u.handleNotification)
 	u.proc.close()
 	u.proc = nil
 	u.killTimer.stop()
