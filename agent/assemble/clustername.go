@@ -36,7 +36,7 @@ func (n *node) clusterName(ctx context.Context, aws *lifecycle.Client, id model.
 		}
 	}
 	what, read := n.nameSource(aws)
-	found, err := await(ctx, n, what, read)
+	found, err := await(ctx, n, need{what, model.GroupUnavailable, correctError}, read)
 	if err != nil {
 		return "", err
 	}

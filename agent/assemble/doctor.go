@@ -44,6 +44,9 @@ func Examine(ctx context.Context, cfg config.Config, b Build) ([]doctor.Finding,
 	if e := (unidentifiedError{}); errors.As(err, &e) { // without the identity, nothing else can be examined
 		return []doctor.Finding{{Word: string(e.reason), Failed: true, Detail: err.Error()}}, nil
 	}
+	if r, refused := errors.AsType[refusal](err); refused {
+		return []doctor.Finding{{Word: string(r.reason), Failed: true, Detail: r.Error()}}, nil
+	}
 	if err != nil {
 		return nil, err
 	}

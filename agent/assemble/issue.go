@@ -44,7 +44,7 @@ func (n *node) issuer(ctx context.Context, on platform, image etcdImage) (*issue
 	if n.hasMember() {
 		return i, nil
 	}
-	_, err = await(ctx, n, "its first certificates", func(ctx context.Context) (struct{}, error) {
+	_, err = await(ctx, n, needCertificates, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, i.Renew(ctx, time.Now())
 	})
 	return i, err

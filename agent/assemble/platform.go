@@ -31,15 +31,15 @@ type platformOptions struct {
 	metadata lifecycle.MetadataConfig
 	client   lifecycle.ClientConfig // without the fields that follow from the instance's identity
 	// retry repeats a step until it succeeds. Only the agent sets it. A command tries each step once.
-	retry func(ctx context.Context, what string, step func(context.Context) error) error
+	retry func(ctx context.Context, needed need, step func(context.Context) error) error
 	log   *slog.Logger
 }
 
-func (o platformOptions) try(ctx context.Context, what string, step func(context.Context) error) error {
+func (o platformOptions) try(ctx context.Context, needed need, step func(context.Context) error) error {
 	if o.retry == nil {
 		return step(ctx)
 	}
-	return o.retry(ctx, what, step)
+	return o.retry(ctx, needed, step)
 }
 
 // unidentifiedError means that the identity of this node could not be read.
@@ -57,14 +57,14 @@ func openPlatform(ctx context.Context, cfg config.Config, o platformOptions) (p 
 		return openStatic(ctx, cfg, o)
 	}
 	// AWS is the default, so a node of a list gets here if its configuration file is missing.
-	if err := checkNode(ctx, cfg, "", o); err != nil {
+	if err := checkNode(ctx, cfg, platform{}, o); err != nil {
 		return platform{}, err
 	}
 	if p.metadata, err = lifecycle.NewMetadata(ctx, o.metadata); err != nil {
 		return platform{}, err
 	}
 	// After a boot, it can take a while until instance metadata responds.
-	err = o.try(ctx, "instance metadata", func(ctx context.Context) (err error) {
+	err = o.try(ctx, needMetadata, func(ctx context.Context) (err error) {
 		p.id, err = p.metadata.Identity(ctx)
 		return err
 	})

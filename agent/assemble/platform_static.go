@@ -17,7 +17,7 @@ func openStatic(ctx context.Context, cfg config.Config, o platformOptions) (p pl
 	c := cfg.Platform
 	list := static.Config{Cluster: cfg.Cluster, Nodes: c.Nodes, SRV: c.SRV, Size: c.Size, Self: model.InstanceID(c.Self),
 		Store: record.Store{Dir: cfg.StateDir, Memory: o.memory}, SaveList: o.retry != nil, Log: o.log}
-	err = o.try(ctx, "the list of nodes", func(ctx context.Context) (err error) {
+	err = o.try(ctx, needList, func(ctx context.Context) (err error) {
 		if !cfg.Worker() {
 			p.static, err = static.Open(ctx, list)
 			return err
@@ -36,20 +36,5 @@ func openStatic(ctx context.Context, cfg config.Config, o platformOptions) (p pl
 	}
 	self := p.static.Self()
 	p.id = lifecycle.Identity{InstanceID: self.Name, PrivateIP: self.Address}
-	return p, checkNode(ctx, cfg, self.Name, o)
-}
-
-// checkNode returns an error if the saved member belongs to another name, platform or machine, see
-// [record.Store.CheckNode]. The agent waits instead, so that `quorumd status` shows the reason.
-func checkNode(ctx context.Context, cfg config.Config, self model.InstanceID, o platformOptions) error {
-	if o.record.Member == 0 || self == "" && o.record.Instance.Valid() {
-		return nil
-	}
-	return o.try(ctx, "an operator", func(context.Context) error {
-		here, _, err := ThisMachine(cfg.Systemd)
-		if err != nil {
-			return err
-		}
-		return record.Store{Dir: cfg.StateDir}.CheckNode(o.record, self, here)
-	})
+	return p, checkNode(ctx, cfg, p, o)
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/peer"
 	"github.com/quorumd/quorumd/agent/record"
-	"github.com/quorumd/quorumd/agent/sleep"
 	"github.com/quorumd/quorumd/lifecycle"
 	"github.com/quorumd/quorumd/units"
 )
@@ -73,7 +72,7 @@ type node struct {
 	certs member.CertSets
 
 	// waitingFor is what the agent waits for before its first decision, or nil.
-	waitingFor atomic.Pointer[string]
+	waitingFor atomic.Pointer[wait]
 	// The following fields are nil until the agent has read its instance id and the cluster's name.
 	// backups is also nil if no backups are configured.
 	loop    atomic.Pointer[agent.Agent]
@@ -119,8 +118,8 @@ func (n *node) run(ctx context.Context) error {
 func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
 	on, err := openPlatform(ctx, n.cfg, platformOptions{record: rec, memory: n.store.Memory, log: n.log,
 		metadata: lifecycle.MetadataConfig{Observe: n.observeAWS}, client: n.clientConfig(rec, n.observeAWS),
-		retry: func(ctx context.Context, what string, step func(context.Context) error) error {
-			_, err := await(ctx, n, what, func(ctx context.Context) (struct{}, error) { return struct{}{}, step(ctx) })
+		retry: func(ctx context.Context, needed need, step func(context.Context) error) error {
+			_, err := await(ctx, n, needed, func(ctx context.Context) (struct{}, error) { return struct{}{}, step(ctx) })
 			return err
 		}})
 	if err != nil {
@@ -214,14 +213,6 @@ func (n *node) runLoop(ctx context.Context, self model.Self, rec model.Record, p
 	return g.Wait()
 }
 
-// waitsFor returns what the agent waits for before it makes its first decision.
-func (n *node) waitsFor() string {
-	if w := n.waitingFor.Load(); w != nil {
-		return *w
-	}
-	return "the agent is starting"
-}
-
 // submit passes an operator's request to the loop.
 func (n *node) submit(ctx context.Context, r model.Request) (model.AnswerRequest, error) {
 	loop := n.loop.Load()
@@ -293,42 +284,6 @@ func (n *node) register() {
 
 func (n *node) observeAWS(service, operation, result string, _ time.Duration) {
 	n.awsRequests.WithLabelValues(service, operation, result).Inc()
-}
-
-// await calls the function read every two seconds until it succeeds or ctx ends. While await waits,
-// `systemctl status` shows what the agent waits for. The log contains the first error, and later
-// errors only if they are of another kind. The parameter what is the name of the source in the
-// status and in the log.
-func await[T any](ctx context.Context, n *node, what string, read func(context.Context) (T, error)) (T, error) {
-	logged := ""
-	for {
-		v, err := read(ctx)
-		if err == nil {
-			n.waitingFor.Store(nil)
-			if logged != "" {
-				n.log.Info("source available", "source", what)
-			}
-			return v, nil
-		}
-		if ctx.Err() != nil {
-			return v, ctx.Err()
-		}
-		cause := fmt.Sprintf("the agent waits for %s: %v", what, err)
-		n.waitingFor.Store(&cause)
-		if kind := lifecycle.ErrorKind(err); kind != logged {
-			logged = kind
-			n.log.Warn("source unavailable", "source", what, "kind", kind, "error", err)
-		}
-		// Without these notifications, systemd would stop an agent that waits.
-		for _, err := range []error{n.notify.Ready(), n.notify.Status("waiting for " + what + ": " + logged), n.notify.Watchdog()} {
-			if err != nil {
-				n.log.Warn("cannot notify the service manager", "error", err)
-			}
-		}
-		if !sleep.For(ctx, 2*time.Second) {
-			return v, ctx.Err()
-		}
-	}
 }
 
 func (n *node) self(id lifecycle.Identity, cluster string) (model.Self, error) {

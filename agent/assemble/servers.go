@@ -35,7 +35,7 @@ func (n *node) listen(ctx context.Context, g *errgroup.Group) error {
 	services := []service{
 		{"other agents", "listen.agents", tcp(n.cfg.Listen.Agents), peer.WithBrief(peer.NewServer(n.status, n.certs.Peer), n.briefStatus)},
 		{forMetrics, "listen.metrics", tcp(n.cfg.Listen.Metrics), n.metricsServer()},
-		{"control", "listen.control", func() (net.Listener, error) { return control.Listen(n.cfg.Listen.Control) }, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Submit: n.submit, Locks: n.readLocks, Backup: n.makeBackup, Defrags: n.requestDefrags, Restarts: n.requestRestarts, Certificate: n.noteCertificate, CA: caChanger{n}, QuietWarnings: n.quietWarnings})},
+		{"control", "listen.control", func() (net.Listener, error) { return control.Listen(n.cfg.Listen.Control) }, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Headline: n.headline, Submit: n.submit, Locks: n.readLocks, Backup: n.makeBackup, Defrags: n.requestDefrags, Restarts: n.requestRestarts, Certificate: n.noteCertificate, CA: caChanger{n}, QuietWarnings: n.quietWarnings})},
 	}
 	if addr := n.cfg.Listen.FleetLock; addr != "" {
 		srv := fleetlock.NewServer(fleetLock{&n.loop})

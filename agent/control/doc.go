@@ -2,6 +2,7 @@
 // on a unix socket that only root can open.
 //
 //	GET  /v1/status     the agent's observations and decisions (see agent/peer)
+//	GET  /v1/waiting    the first two lines of quorumd status, before the first decision
 //	GET  /v1/locks      the current locks of all groups in etcd
 //	GET  /v1/quiet-warnings
 //	                    the warnings that only quorumd doctor shows

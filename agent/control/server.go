@@ -50,6 +50,8 @@ type Agent struct {
 	CA          CAChanger
 	// QuietWarnings returns the warnings that only quorumd doctor shows.
 	QuietWarnings func() []model.Warning
+	// Headline returns the first two lines of quorumd status before the agent's first decision. It can be nil.
+	Headline func() peer.Cluster
 }
 
 // Request is the body of POST /v1/requests. [model.RequestKind] describes the fields of each kind.
@@ -100,6 +102,7 @@ func NewServer(a Agent) *http.Server {
 		}
 		status.ServeHTTP(w, r)
 	})
+	mux.HandleFunc("GET /v1/waiting", func(w http.ResponseWriter, _ *http.Request) { serveWaiting(w, a) })
 	mux.HandleFunc("POST /v1/requests", func(w http.ResponseWriter, r *http.Request) { serveRequest(w, r, a.Submit) })
 	mux.HandleFunc("POST /v1/backups", func(w http.ResponseWriter, r *http.Request) { serveBackup(w, r, a.Backup) })
 	mux.HandleFunc("POST /v1/defrags", func(w http.ResponseWriter, r *http.Request) { serveDefrags(w, r, a.Defrags) })

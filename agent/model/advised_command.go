@@ -44,6 +44,7 @@ const (
 	CmdResumeLaunch
 	CmdSetTag
 	CmdTerminate
+	CmdForgetMachine
 
 	// NumCommandKinds is not a command.
 	NumCommandKinds
@@ -75,6 +76,7 @@ var commandWords = [NumCommandKinds]string{
 	CmdResumeLaunch:    "aws autoscaling resume-processes --scaling-processes Launch --auto-scaling-group-name",
 	CmdSetTag:          "aws autoscaling create-or-update-tags --tags",
 	CmdTerminate:       terminateWords,
+	CmdForgetMachine:   ForgetCommand("machine"),
 }
 
 // String returns the words with which each command of this kind begins.

@@ -191,6 +191,8 @@ const (
 const (
 	ListUnavailable    Reason = "ListUnavailable"
 	ListDiffers        Reason = "ListDiffers"
+	MachineChanged     Reason = "MachineChanged"
+	NodeRenamed        Reason = "NodeRenamed"
 	EtcdHasOwner       Reason = "EtcdHasOwner"
 	WritingFence       Reason = "WritingFence"
 	ClusterUnconfirmed Reason = "ClusterUnconfirmed"

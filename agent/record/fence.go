@@ -75,24 +75,3 @@ func (s Store) checkFence(cluster model.ClusterID) error {
 	}
 	return err
 }
-
-// CheckNode returns an error if the agent must not run as the node self with the saved record r.
-//
-// A record with another name looks like a copied disk, whose data the agent archives. An instance id
-// never changes, but an operator can rename a node or change its platform by mistake. In the same
-// way, only an instance id changes with the machine. A disk that keeps its name on another machine
-// can be an old copy, whose member has forgotten votes.
-//
-// The parameter self is empty for an instance whose id is not known yet.
-func (s Store) CheckNode(r model.Record, self model.InstanceID, here MachineID) error {
-	p, err := s.lastPermit()
-	switch moved := err == nil && p.Machine != here; {
-	case r.MayRunAs(self, moved):
-		return nil
-	case moved:
-		return fmt.Errorf("member %s ran on another machine (%s), so this disk can be an old copy. To join as a new member, move etcd's data directory and %s away. "+
-			"If you have moved the disk itself, delete only %s and %s in that directory. Then run: systemctl restart quorumd", r.Member, p.Machine, s.Dir, permitFile, withdrawnFile)
-	}
-	return fmt.Errorf("this machine has member %s as the node %s, but quorumd.yaml gives it another name or platform: correct the section platform. "+
-		"To make the change on purpose, delete %s while etcd runs. Then run: systemctl restart quorumd", r.Member, r.Instance, s.path(recordFile))
-}

@@ -65,7 +65,7 @@ func withMember(t *testing.T, node model.InstanceID) (s Store, here MachineID) {
 }
 
 func TestCheckNode(t *testing.T) {
-	const renamed, moved = "another name or platform", "can be an old copy"
+	const renamed, moved = "quorumd explain NodeRenamed", "can be an old copy"
 	for _, c := range []struct {
 		was, is model.InstanceID
 		product string
@@ -82,6 +82,9 @@ func TestCheckNode(t *testing.T) {
 	} {
 		s, here := withMember(t, c.was)
 		here.Product = c.product
+		if !c.was.Valid() {
+			here.AssetTag = "INV-0042"
+		}
 		for range 2 {
 			if err := s.CheckNode(model.Record{Instance: c.was, Member: 1}, c.is, here); !strings.Contains(fmt.Sprint(err), c.want) {
 				t.Errorf("%+v: got %v", c, err)

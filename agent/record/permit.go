@@ -15,16 +15,6 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// MachineID identifies the machine for which a permit is valid. If another machine starts with a
-// copy of the disk, at least one value differs. ID is /etc/machine-id, which is the same on a copy
-// of the disk. The other values are from the machine's firmware, and on EC2 the asset tag is the
-// instance id. Missing values are empty.
-type MachineID struct {
-	ID       string `json:"machine_id"`
-	Product  string `json:"product_uuid,omitempty"`
-	AssetTag string `json:"asset_tag,omitempty"`
-}
-
 // permit is the content of the file etcd-allowed.
 type permit struct {
 	Note    string    `json:"note"`
@@ -49,11 +39,7 @@ const permitNote = "quorumd allowed etcd to start on this machine. Without this 
 // AllowEtcd writes the permit, so that etcd can start at boot without the agent, on this machine
 // and with this node's data.
 func (s Store) AllowEtcd(here MachineID, boot string, dirs EtcdDirs) error {
-	data, err := json.MarshalIndent(permit{permitNote, here, boot, dirs}, "", "  ")
-	if err != nil {
-		return fmt.Errorf("allow etcd to start: %w", err)
-	}
-	if err := s.WriteFile(permitFile, append(data, '\n')); err != nil {
+	if err := s.writePermit(permitFile, permit{permitNote, here, boot, dirs}); err != nil {
 		return fmt.Errorf("allow etcd to start: %w", err)
 	}
 	return nil
@@ -93,9 +79,9 @@ func (s Store) EtcdAllowed(here MachineID, boot string, data model.Data) error {
 	if err := s.checkFence(r.Cluster); err != nil {
 		return err
 	}
-	switch {
-	case p.Machine != here:
-		return fmt.Errorf("this machine is %s, but the permit is for %s: etcd must not start on a copy of the disk", here, p.Machine)
+	switch changes := here.changesSince(p.Machine, r.Instance); {
+	case changes != "":
+		return fmt.Errorf("the permit is for another machine (%s): etcd must not start on a copy of the disk; for the next step, run: quorumd status", changes)
 	case r.WrongStart != nil:
 		return fmt.Errorf("etcd has started as member %s of cluster %s instead of this node's member: run quorumd explain %s", r.WrongStart.Member, r.WrongStart.Cluster, model.WrongEtcd)
 	case data.Unmounted != "":
@@ -149,13 +135,6 @@ func (s Store) readPermit(file string) (permit, error) {
 		return p, fmt.Errorf("invalid permit %s: the agent replaces it when it starts etcd", s.path(file))
 	}
 	return p, nil
-}
-
-func (m MachineID) String() string {
-	if m.AssetTag != "" {
-		return m.AssetTag + " (machine id " + m.ID + ")"
-	}
-	return "machine id " + m.ID
 }
 
 // CheckForced returns an error if etcd would start with force-new-cluster although the cluster has

@@ -14,6 +14,8 @@ func TestEtcdAllowed(t *testing.T) {
 	elsewhere := func(change func(*MachineID)) MachineID { m := here; change(&m); return m }
 	data := model.Data{Member: 0xa, Cluster: 0xc}
 	ran := model.Record{Instance: "i-0a", Member: 0xa, Cluster: 0xc, EtcdStarted: true}
+	listed := ran
+	listed.Instance = "etcd-a"
 	moved := ran
 	moved.Volume = model.Volume{ID: "vol-1"}
 	at := func(volume string) model.Data {
@@ -39,9 +41,13 @@ func TestEtcdAllowed(t *testing.T) {
 		{"first start interrupted by a reboot", added, here, before, model.Data{Empty: true}, "the agent has not configured etcd since this boot"},
 		{"the volume was wiped", ran, here, before, model.Data{Empty: true}, "the data of member a is missing"},
 		{"the volume was wiped while the machine ran", ran, here, now, model.Data{Empty: true}, "can lose acknowledged writes"},
-		{"another instance with an image of the disk", ran, elsewhere(func(m *MachineID) { m.AssetTag, m.Product = "i-0b", "ec2-2" }), before, data, "this machine is i-0a (machine id 11), but the permit is for i-0b"},
+		{"another instance with an image of the disk", ran, elsewhere(func(m *MachineID) { m.AssetTag, m.Product = "i-0b", "ec2-2" }), before, data, "the asset tag is i-0a, but was i-0b; the product UUID is ec2-1, but was ec2-2)"},
 		{"another machine with a copy of the directories", ran, elsewhere(func(m *MachineID) { m.ID = "22" }), before, data, "must not start on a copy of the disk"},
 		{"another machine with an image of the disk and the same asset tag", ran, elsewhere(func(m *MachineID) { m.Product = "ec2-2" }), before, data, "must not start on a copy of the disk"},
+		{"an instance that only its asset tag tells apart", ran, elsewhere(func(m *MachineID) { m.AssetTag = "i-0b" }), before, data, "must not start on a copy of the disk"},
+		{"a listed node with a new asset tag", listed, elsewhere(func(m *MachineID) { m.AssetTag = "Default string" }), before, data, ""},
+		{"a listed node whose kernel has printed the UUID in upper case", listed, elsewhere(func(m *MachineID) { m.Product = "EC2-1" }), before, data, ""},
+		{"a listed node with a new board", listed, elsewhere(func(m *MachineID) { m.Product, m.AssetTag = "2", "" }), before, data, "(the product UUID is ec2-1, but was 2)"},
 		{"data on the member's volume", moved, here, before, at("vol-1"), ""},
 		{"data on a volume with an unknown id", moved, here, before, data, ""},
 		{"data on another volume, restored from a snapshot", moved, here, before, at("vol-2"), "member a was on volume vol-1"},

@@ -23,7 +23,8 @@ node stays in the etcd cluster, and the next agent continues from the saved stat
 Only one agent can use a state_dir. A second one exits with an error.`,
 		Example: "  quorumd agent --config /etc/quorumd/quorumd.yaml",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			defer func() { leaveFailure(err) }()
 			r, err := loadFrom(a.configPath, a.environ)
 			if err != nil {
 				return err

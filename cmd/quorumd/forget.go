@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/model"
 	"github.com/quorumd/quorumd/agent/record"
 )
@@ -18,6 +20,19 @@ type savedFact struct {
 	risk string
 	// remove deletes the fact, and reports whether the record had it.
 	remove func(*model.Record) bool
+	// plan replaces remove for a fact outside the record. It returns the function that deletes the fact, or nil.
+	plan func(context.Context, config.Config, model.Record) (func() error, error)
+}
+
+// deletion returns the function that deletes the fact, or nil if there is nothing to delete.
+func (f savedFact) deletion(ctx context.Context, cfg config.Config, rec model.Record) (func() error, error) {
+	switch {
+	case f.plan != nil:
+		return f.plan(ctx, cfg, rec)
+	case !f.remove(&rec):
+		return nil, nil
+	}
+	return func() error { return record.Store{Dir: cfg.StateDir}.Save(rec) }, nil
 }
 
 var savedFacts = []savedFact{{
@@ -43,6 +58,15 @@ the wrong etcd has created.`,
 		had, r.WrongStart = r.WrongStart != nil, nil
 		return had
 	},
+}, {
+	name:  "machine",
+	short: "Accept that this node's disk is now in another machine",
+	long: `Delete the ids of the machine and of the volume on which this node's member last ran. The
+agent then starts etcd on this machine. Use this command after you have moved a node to
+another machine or hypervisor, or have replaced its board (MachineChanged).`,
+	risk: "This disk must have the complete and newest data of its member, and the old machine must never start that member again. " +
+		"With an older copy, the cluster can lose acknowledged writes.",
+	plan: assemble.PlanMove,
 }}
 
 func (a *app) forgetCommand() *cobra.Command {
@@ -67,7 +91,7 @@ The agent must be stopped. The command does not change etcd's data.`,
 	return cmd
 }
 
-// forget deletes a fact from the record. It holds the agent's lock of state_dir, so that no agent writes the fact again.
+// forget deletes a fact from the saved state. It holds the agent's lock of state_dir, so that no agent writes the fact again.
 func (a *app) forget(ctx context.Context, fact savedFact, yes bool) error {
 	cfg, _, err := a.load()
 	if err != nil {
@@ -86,15 +110,19 @@ func (a *app) forget(ctx context.Context, fact savedFact, yes bool) error {
 	if err != nil {
 		return err
 	}
-	if !fact.remove(&rec) {
-		a.ui.say("Nothing was changed, because the saved state in %s has no %s.", store.Dir, fact.name)
+	remove, err := fact.deletion(ctx, cfg, rec)
+	if err != nil {
+		return err
+	}
+	if remove == nil {
+		a.ui.say("Nothing was changed, because the saved state in %s has no %s to forget.", store.Dir, fact.name)
 		return nil
 	}
 	a.ui.say("%s", fact.risk)
 	if err := a.ui.confirm(ctx, yes); err != nil {
 		return err
 	}
-	if err := store.Save(rec); err != nil {
+	if err := remove(); err != nil {
 		return err
 	}
 	a.ui.say("The saved state no longer has the %s.", fact.name)

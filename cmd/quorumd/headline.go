@@ -39,6 +39,9 @@ var commandSituations = []struct {
 
 // cluster returns the first two lines of the status.
 func (r report) cluster() peer.Cluster {
+	if r.agent != agentDecides {
+		return r.Cluster
+	}
 	for _, s := range commandSituations {
 		if s.when(r) {
 			c := s.cause(r)

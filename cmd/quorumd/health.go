@@ -50,7 +50,9 @@ code is the state. Nagios, Icinga and Sensu use the same codes:
 		if r.Self, err = read(cmd.Context()); errors.Is(err, peer.ErrStalled) {
 			r.Warning = err.Error()
 		} else if err != nil {
-			return err
+			if r, err = a.beforeDecision(cmd.Context(), f, err); err != nil {
+				return err
+			}
 		}
 		c := r.cluster()
 		a.ui.headline(c, r.names())

@@ -88,7 +88,7 @@ The certificate of an agent must be valid for the address in its URL.`,
 		if f.watch {
 			return a.watch(cmd.Context(), f, read, client)
 		}
-		r, err := readReport(cmd.Context(), read, client)
+		r, err := a.readState(cmd.Context(), f, read, client)
 		if err != nil {
 			return err
 		}
@@ -99,6 +99,9 @@ The certificate of an agent must be valid for the address in its URL.`,
 		}
 		if err != nil {
 			return err
+		}
+		if r.agent == agentFails {
+			return stateError{exitUnreachable}
 		}
 		return statusError(r.Cluster)
 	}
@@ -204,12 +207,14 @@ type report struct {
 	journals map[string][]string
 	// missingBackup describes a newer backup that only another node has, or is empty.
 	missingBackup string
+	// Unless agent is agentDecides, the report has only Cluster.
+	agent agentState
 }
 
 // withLocalFacts adds what the command reads on this machine to the report of this node's agent. The
 // agent must not publish the journals of failing units, and reads the backups only while it makes them.
 func (a *app) withLocalFacts(ctx context.Context, f statusFlags, r report) report {
-	if f.endpoint != "" {
+	if f.endpoint != "" || r.agent != agentDecides {
 		return r
 	}
 	r.journals = map[string][]string{}
@@ -297,13 +302,13 @@ func shortError(err error) string {
 	return msg
 }
 
-// watch repeats readReport until ctx ends. If the agent does not respond, it prints the error and
+// watch repeats readState until ctx ends. If the agent does not respond, it prints the error and
 // continues.
 func (a *app) watch(ctx context.Context, f statusFlags, read statusFunc, client *http.Client) error {
 	tick := time.NewTicker(f.interval)
 	defer tick.Stop()
 	for {
-		r, err := readReport(ctx, read, client)
+		r, err := a.readState(ctx, f, read, client)
 		if ctx.Err() != nil {
 			return nil
 		}

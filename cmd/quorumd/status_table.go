@@ -14,6 +14,10 @@ import (
 func (u *ui) report(r report, verbose bool) error {
 	shortened := u.headline(r.Cluster, r.names())
 	fmt.Fprintln(u.out)
+	if r.agent != agentDecides {
+		u.printSituation(r.Cluster, shortened)
+		return nil
+	}
 	titles, rows := r.nodeTable()
 	if err := table(u.out, titles, rows); err != nil {
 		return err
@@ -65,6 +69,9 @@ func (u *ui) failedActions(s peer.Status) {
 
 // line returns the status in one line, for --watch without a terminal.
 func (r report) line() string {
+	if r.agent != agentDecides {
+		return fmt.Sprintf("%s state=%s %s", time.Now().Format(time.RFC3339), r.Cluster.State, r.Cluster.Text)
+	}
 	s := r.Self
 	var reasons []string
 	for _, v := range s.Decision.Concerns {

@@ -35,6 +35,7 @@ func TestAdviceOnStatic(t *testing.T) {
 		{"a pre-reboot script fails", staticStep.scriptFails},
 		{"a peer URL is wrong", staticStep.wrongPeerURL},
 		{"etcd's unit fails", staticStep.unitFails},
+		{"a machine has a new board", staticStep.newBoard},
 		{"etcd hangs on all nodes", staticStep.allHang},
 		{"etcd hangs on one node, whose agent must not restart it", staticStep.oneHangs},
 		{"a firewall prevents a comparison", staticStep.cannotCompare},
@@ -139,6 +140,12 @@ func (s staticStep) wrongPeerURL() {
 	s.c.run("systemctl restart etcd") // the connections to the old URL last until then
 	s.follow(s.a.Host, model.CmdUpdateMember, "peer URL .* of "+s.c.Name())
 	s.a.await("etcdctl member list | grep -F " + s.c.url(2380))
+}
+
+// newBoard changes the saved id instead of the real one, because all hosts share one firmware.
+func (s staticStep) newBoard() {
+	s.c.run(`systemctl stop quorumd etcd; sed -i 's/"machine_id": "[^"]*"/"machine_id": "0123"/' /var/lib/quorumd/etcd-allowed; systemctl start quorumd`)
+	s.follow(s.c.Host, model.CmdForgetMachine, "the machine id is .*, but was 0123\ndo: The other members have a quorum")
 }
 
 func (s staticStep) unitFails() {

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"strings"
+
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/units"
+)
+
+// This file has the first two lines of quorumd status for an agent that has made no decision.
+
+type agentState int
+
+const (
+	agentDecides agentState = iota
+	// agentWaits means that the agent runs, but its loop has not begun.
+	agentWaits
+	// agentFails means that the agent has exited with an error.
+	agentFails
+)
+
+// readState is like readReport, but also has a result if this node's agent has made no decision.
+func (a *app) readState(ctx context.Context, f statusFlags, read statusFunc, client *http.Client) (report, error) {
+	r, err := readReport(ctx, read, client)
+	if err != nil {
+		return a.beforeDecision(ctx, f, err)
+	}
+	return r, nil
+}
+
+// beforeDecision finds out why this node's agent has returned the error failed instead of a status. If that is
+// unknown, it returns that error.
+func (a *app) beforeDecision(ctx context.Context, f statusFlags, failed error) (report, error) {
+	lines := func(state agentState, situation string, c peer.Cluster) (report, error) {
+		c.SetSituation(situation, "the-state-is-unknown")
+		return report{Version: 1, Cluster: c, Others: []remoteNode{}, agent: state}, nil
+	}
+	switch {
+	case f.endpoint != "", errors.Is(failed, fs.ErrPermission):
+	case !errors.Is(failed, peer.ErrUnreachable):
+		if c, err := control.NewClient(a.controlPath(f.socket)).Waiting(ctx); err == nil && c != nil {
+			return lines(agentWaits, "AgentWaits", *c)
+		}
+	case f.socket == "": // another socket possibly belongs to another unit
+		if text := lastFailure(ctx); text != "" {
+			c := peer.Cluster{State: string(model.ClusterUnknown), Text: text, Local: true}
+			c.SetStep(model.Decide("Correct that error, and systemd starts the agent again. To read its log, run", model.CmdJournal.With("quorumd")))
+			return lines(agentFails, "AgentFails", c)
+		}
+	}
+	return report{}, failed
+}
+
+// failurePrefix begins the status text of an agent that has exited with an error.
+const failurePrefix = "the agent is not running: "
+
+// leaveFailure gives the agent's error to systemd, which keeps it until the next start. The error can be nil.
+func leaveFailure(err error) {
+	if err != nil {
+		_ = units.Notifier{}.Status(failurePrefix + err.Error()) // ignore the error, because the log has the same text
+	}
+}
+
+// lastFailure returns the text of leaveFailure, or "" if there is none.
+func lastFailure(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, peer.Timeout)
+	defer cancel()
+	conn, err := units.Dial(ctx, units.Options{})
+	if err != nil {
+		return ""
+	}
+	defer conn.Close()
+	s, _ := conn.State(ctx, units.AgentUnit) // after an error, there is no text
+	return failureOf(s)
+}
+
+// failureOf ignores the text of a unit that an operator has stopped, because systemd does not start that one again.
+func failureOf(s units.UnitState) string {
+	if s.Stopped() || !strings.HasPrefix(s.StatusText, failurePrefix) {
+		return ""
+	}
+	return s.StatusText
+}
