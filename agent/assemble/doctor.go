@@ -62,6 +62,7 @@ func Examine(ctx context.Context, cfg config.Config, b Build) ([]doctor.Finding,
 		return nil, err
 	}
 	f.Denied = denied.all()
+	f.PortsLeft = portFindings(n.store, cfg.Listen)
 	found := doctor.Examine(f)
 	for i := range found {
 		found[i].Journal = JournalOf(ctx, cfg, found[i].Word)

@@ -42,8 +42,21 @@ func Run(ctx context.Context, cfg config.Config, b Build, log *slog.Logger) erro
 // RunFromFile is like [Run]. The function reload reads the configuration again, so that the agent can say when it
 // needs a restart. It can be nil.
 func RunFromFile(ctx context.Context, cfg config.Config, reload func() (config.Config, error), b Build, log *slog.Logger) error {
+	return RunWith(ctx, cfg, Sources{Reload: reload}, b, log)
+}
+
+// Sources let the agent read files again while it runs. Each of them can be nil.
+type Sources struct {
+	// Reload is the parameter of [RunFromFile].
+	Reload func() (config.Config, error)
+	// OwnersURLs returns the values of [config.EtcdListenOptions] for an etcd that has an owner, as far as they are known.
+	OwnersURLs func() []string
+}
+
+// RunWith is like [Run], with further sources.
+func RunWith(ctx context.Context, cfg config.Config, s Sources, b Build, log *slog.Logger) error {
 	limitRuntime()
-	n := &node{cfg: cfg, loaded: cfg, reload: reload, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir, Memory: &record.Memory{}}}
+	n := &node{cfg: cfg, loaded: cfg, reload: s.Reload, ownersURLs: s.OwnersURLs, build: b, started: time.Now(), log: log, registry: prometheus.NewRegistry(), store: record.Store{Dir: cfg.StateDir, Memory: &record.Memory{}}}
 	err := n.run(ctx)
 	if err != nil && ctx.Err() == nil {
 		n.log.Error("agent stopped", "error", err)
@@ -70,6 +83,9 @@ type node struct {
 	awsRequests *prometheus.CounterVec
 
 	certs member.CertSets
+
+	ports      *portKeeper
+	ownersURLs func() []string // see [Sources]
 
 	// waitingFor is what the agent waits for before its first decision, or nil.
 	waitingFor atomic.Pointer[wait]
@@ -103,10 +119,12 @@ func (n *node) run(ctx context.Context) error {
 	n.log.Info("agent starts", "version", n.build.Version, "state_dir", n.cfg.StateDir, "etcd_unit", n.cfg.Etcd.Unit)
 
 	g, ctx := errgroup.WithContext(ctx)
-	if err := n.listen(ctx, g); err != nil {
+	left, err := n.listen(ctx, g, n.etcdListens(ctx))
+	if err != nil {
 		return err
 	}
-	g.Go(func() error { return n.waitAndRun(ctx, rec) })
+	g.Go(func() error { return n.yieldPorts(ctx) })
+	g.Go(func() error { return n.waitAndRun(ctx, g, rec, left) })
 	g.Go(func() error {
 		<-ctx.Done()
 		return n.notify.Stopping()
@@ -114,8 +132,9 @@ func (n *node) run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// waitAndRun reads the instance's identity and the cluster's name, then runs the loop.
-func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
+// waitAndRun reads the instance's identity and the cluster's name, then runs the loop. It adds the services
+// in left to g when their ports are available.
+func (n *node) waitAndRun(ctx context.Context, g *errgroup.Group, rec model.Record, left []service) error {
 	on, err := openPlatform(ctx, n.cfg, platformOptions{record: rec, memory: n.store.Memory, log: n.log,
 		metadata: lifecycle.MetadataConfig{Observe: n.observeAWS}, client: n.clientConfig(rec, n.observeAWS),
 		retry: func(ctx context.Context, needed need, step func(context.Context) error) error {
@@ -153,6 +172,13 @@ func (n *node) waitAndRun(ctx context.Context, rec model.Record) error {
 		return err
 	}
 	defer p.client.Close()
+	err = n.openLeft(ctx, g, left, func(ctx context.Context) bool {
+		_, err := p.client.Probe(ctx, self.ClientURL)
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
 	n.etcd.Store(p.client)
 	return n.runLoop(ctx, self, rec, p)
 }

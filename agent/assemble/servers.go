@@ -8,18 +8,19 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/doctor"
 	"github.com/quorumd/quorumd/agent/fleetlock"
 	"github.com/quorumd/quorumd/agent/internal/connlimit"
 	"github.com/quorumd/quorumd/agent/page"
 	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/agent/sleep"
 )
 
 // Each server has these limits, so that its clients cannot use up the agent's memory or files. Another
@@ -30,56 +31,116 @@ const (
 )
 
 // listen starts the agent's servers. They start before the loop, so that operators can see what the
-// agent waits for.
-func (n *node) listen(ctx context.Context, g *errgroup.Group) error {
-	services := []service{
-		{"other agents", "listen.agents", tcp(n.cfg.Listen.Agents), peer.WithBrief(peer.NewServer(n.status, n.certs.Peer), n.briefStatus)},
-		{forMetrics, "listen.metrics", tcp(n.cfg.Listen.Metrics), n.metricsServer()},
-		{"control", "listen.control", func() (net.Listener, error) { return control.Listen(n.cfg.Listen.Control) }, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Headline: n.headline, Submit: n.submit, Locks: n.readLocks, Backup: n.makeBackup, Defrags: n.requestDefrags, Restarts: n.requestRestarts, Certificate: n.noteCertificate, CA: caChanger{n}, QuietWarnings: n.quietWarnings})},
+// agent waits for. It returns the services whose ports the agent leaves to etcd.
+func (n *node) listen(ctx context.Context, g *errgroup.Group, etcd etcdListens) (left []service, err error) {
+	n.ports = newPortKeeper(n.store, n.cfg.Listen.Ports(), n.log)
+	for _, s := range n.services() {
+		switch err := n.open(ctx, g, s, etcd); {
+		case errors.As(err, new(refusal)):
+			left = append(left, s)
+		case err != nil:
+			return nil, err
+		}
 	}
-	if addr := n.cfg.Listen.FleetLock; addr != "" {
+	ln, err := control.Listen(n.cfg.Listen.Control)
+	if err != nil {
+		return nil, fmt.Errorf("listen for control: %w; check listen.control in quorumd.yaml", err)
+	}
+	n.serve(ctx, g, "control", ln, control.NewServer(control.Agent{Status: n.status, Waiting: n.waitsFor, Headline: n.headline, Submit: n.submit, Locks: n.readLocks, Backup: n.makeBackup, Defrags: n.requestDefrags, Restarts: n.requestRestarts, Certificate: n.noteCertificate, CA: caChanger{n}, QuietWarnings: n.quietWarnings}))
+	return left, nil
+}
+
+// service is one of the agent's servers on a TCP port.
+type service struct {
+	what   string
+	port   config.Port
+	server *http.Server
+}
+
+// isOptional reports whether the agent runs without the service. Without metrics or FleetLock, the node must
+// still be able to leave the cluster.
+func (s service) isOptional() bool { return s.what == forMetrics || s.what == forFleetLock }
+
+func (n *node) services() []service {
+	ports := n.cfg.Listen.Ports()
+	all := []service{
+		{"other agents", ports[0], peer.WithBrief(peer.NewServer(n.status, n.certs.Peer), n.briefStatus)},
+		{forMetrics, ports[1], n.metricsServer()},
+	}
+	if n.cfg.Listen.FleetLock != "" {
 		srv := fleetlock.NewServer(fleetLock{&n.loop})
 		srv.Handler = fleetlock.Restrict(srv.Handler, n.cfg.Listen.FleetLockUsers, n.log)
-		services = append(services, service{forFleetLock, "listen.fleetlock", tcp(addr), srv})
+		all = append(all, service{forFleetLock, ports[2], srv})
 	}
-	for _, s := range services {
-		ln, err := s.open()
-		if err != nil && (s.what == forMetrics || s.what == forFleetLock) {
-			// Without metrics or FleetLock, the node must still be able to leave the cluster.
-			n.log.Error("cannot listen", "for", s.what, "error", err)
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("listen for %s: %w", s.what, err)
-		}
-		s.server.ErrorLog = slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)
-		s.server.MaxHeaderBytes = maxHeaderBytes
-		connlimit.Apply(s.server, maxConnections)
-		g.Go(func() error { return serveUntil(ctx, s.what, ln, s.server) })
+	return all
+}
+
+// open starts a service. Of the errors of an optional one, it returns only a [refusal].
+func (n *node) open(ctx context.Context, g *errgroup.Group, s service, etcd etcdListens) error {
+	ln, err := n.ports.open(s.port, etcd)
+	switch {
+	case err == nil:
+		n.serve(ctx, g, s.what, ln, s.server)
+	case errors.As(err, new(refusal)):
+		return err
+	case s.isOptional():
+		n.log.Error("cannot listen", "for", s.what, "error", err)
+	default:
+		return fmt.Errorf("listen for %s: %w", s.what, err)
 	}
 	return nil
 }
 
-// service is one of the agent's servers.
-type service struct {
-	what   string
-	key    string // the key of the configuration that sets the address
-	listen func() (net.Listener, error)
-	server *http.Server
+func (n *node) serve(ctx context.Context, g *errgroup.Group, what string, ln net.Listener, srv *http.Server) {
+	srv.ErrorLog = slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)
+	srv.MaxHeaderBytes = maxHeaderBytes
+	connlimit.Apply(srv, maxConnections)
+	g.Go(func() error { return serveUntil(ctx, what, ln, srv) })
 }
 
-// open begins to listen. Its error names the key with which an operator can choose another address.
-func (s service) open() (net.Listener, error) {
-	ln, err := s.listen()
-	switch {
-	case err == nil:
-		return ln, nil
-	case !errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("%w; check %s in quorumd.yaml", err, s.key)
-	case s.key == "listen.agents": // each agent expects the others on its own port
-		return nil, fmt.Errorf("%w; set %s in quorumd.yaml to a free port, the same on all nodes", err, s.key)
+// portsEvery is how often the agent checks a port that it can do without, or that a stopped etcd can need.
+const portsEvery = 5 * time.Second
+
+// openLeft starts each service as soon as etcd does not need its port. It waits for one that is not optional.
+func (n *node) openLeft(ctx context.Context, g *errgroup.Group, left []service, etcdResponds func(context.Context) bool) error {
+	for _, s := range left {
+		try := func(ctx context.Context) (struct{}, error) {
+			etcd := n.etcdListens(ctx)
+			n.ports.observe(s.port, s.port.Blocks(etcd.lists) == "" && etcdResponds(ctx), time.Now())
+			return struct{}{}, n.open(ctx, g, s, etcd)
+		}
+		if !s.isOptional() {
+			if _, err := await(ctx, n, needPort, try); err != nil {
+				return err
+			}
+			continue
+		}
+		g.Go(func() error {
+			_, err := try(ctx)
+			if err != nil {
+				n.log.Error("cannot listen", "for", s.what, "error", err)
+			}
+			for err != nil && sleep.For(ctx, portsEvery) {
+				_, err = try(ctx)
+			}
+			return nil
+		})
 	}
-	return nil, fmt.Errorf("%w; set %s in quorumd.yaml to a free port", err, s.key)
+	return nil
+}
+
+// yieldPorts returns an error if etcd does not run, and its settings now have one of the agent's ports. systemd
+// then starts the agent again, without that port. The result is nil when ctx ends.
+func (n *node) yieldPorts(ctx context.Context) error {
+	for sleep.For(ctx, portsEvery) {
+		if p := n.published(); p != nil && !p.View.Unit.Value.Down() {
+			continue
+		}
+		if err := n.ports.checkOpened(n.etcdListens(ctx)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // These are the names of two services that the agent can do without. If the port of one of them
@@ -88,10 +149,6 @@ const (
 	forMetrics   = "metrics"
 	forFleetLock = "FleetLock clients"
 )
-
-func tcp(addr string) func() (net.Listener, error) {
-	return func() (net.Listener, error) { return net.Listen("tcp", addr) }
-}
 
 // serveUntil serves until ctx ends. Then it gives open requests two seconds to finish.
 func serveUntil(ctx context.Context, what string, ln net.Listener, srv *http.Server) error {

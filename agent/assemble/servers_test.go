@@ -46,7 +46,7 @@ func startServers(t *testing.T) config.Listen {
 			t.Error(err)
 		}
 	})
-	if err := n.listen(ctx, &g); err != nil {
+	if _, err := n.listen(ctx, &g, etcdListens{complete: true}); err != nil {
 		t.Fatal(err)
 	}
 	return n.cfg.Listen
@@ -126,7 +126,7 @@ func TestAddressInUse(t *testing.T) {
 		take(&n.cfg.Listen)
 		ctx, stop := context.WithCancel(t.Context())
 		var g errgroup.Group
-		err := n.listen(ctx, &g)
+		_, err := n.listen(ctx, &g, etcdListens{complete: true})
 		stop()
 		if got := fmt.Sprint(errors.Join(err, g.Wait()), log.String()); !strings.Contains(got, " "+key+" in quorumd.yaml") {
 			t.Errorf("got the error and the log %q, want that they name %s", got, key)

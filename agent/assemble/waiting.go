@@ -28,6 +28,7 @@ var (
 	needMetadata = need{"instance metadata", model.MetadataUnavailable,
 		model.Decide("If this lasts, check the way to instance metadata. Outside AWS, set platform.kind in quorumd.yaml. For details, run", model.Explain(model.MetadataUnavailable))}
 	needCertificates = need{what: "its first certificates", step: correctError}
+	needPort         = need{"its port", model.PortInUse, model.Decide("Stop the program that uses the port, or choose another one. For details, run", model.Explain(model.PortInUse))}
 	needOperator     = need{what: "an operator", step: correctError}
 
 	correctError = model.Decide("If this lasts, correct that error. The agent then continues. To check this node, run", model.CmdDoctor.With())

@@ -64,6 +64,8 @@ type Facts struct {
 	Denied []string
 	// ClockOffset is how far this machine's clock is ahead of AWS.
 	ClockOffset time.Duration
+	// PortsLeft describe the ports that the agent does not open, because etcd needs them.
+	PortsLeft []Finding
 	// FleetLock describes the users of the FleetLock server.
 	FleetLock FleetLock
 	// Needrestart is zero on a worker.
@@ -121,6 +123,7 @@ func Examine(f Facts) []Finding {
 		out = append(out, Finding{Word: w.Name, Failed: f.isFailure(w), Detail: w.Detail, Accepted: slices.Contains(f.Accepted, w.Name)})
 	}
 	addClosedPorts(adviceFor(f.Platform), f.Address, f.Hosts, add)
+	out = append(out, f.PortsLeft...)
 	out = append(out, f.FleetLock.findings()...)
 	out = append(out, abortFindings(f.MissingAbort)...)
 	out = append(out, f.Needrestart.findings()...)

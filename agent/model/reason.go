@@ -13,6 +13,7 @@ const (
 	Busy              Reason = "Busy"
 	Blocked           Reason = "Blocked"
 	MemberUnclear     Reason = "MemberUnclear"
+	PortInUse         Reason = "PortInUse"
 	StillVoter        Reason = "StillVoter"
 	Idle              Reason = "Idle"
 	HealthUnknown     Reason = "HealthUnknown"

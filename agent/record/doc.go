@@ -9,6 +9,7 @@
 //	crashes.json     how often etcd has crashed of late
 //	served.json      the program and the settings with which etcd runs, and has last served
 //	uploaders.json   which nodes have uploaded the log, if each can have its own backups
+//	etcd-ports.json  the agent's ports that it does not open, because etcd needs them
 //	lock             held by the running agent, so that only one uses the directory
 //
 // The record is saved before the action that depends on it. When [Store.Save] returns, the record

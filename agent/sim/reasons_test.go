@@ -8,6 +8,7 @@ var unreached = map[model.Reason]string{
 	model.SecondGroup:              "no other cluster's group has this launch template",
 	model.TerminatedMemberResponds: "a machine is off before EC2 reports it as terminated",
 	model.UnitNotFound:             "every machine has etcd's unit",
+	model.PortInUse:                "the agent reports it before its loop begins",
 	model.CannotJoin:               "no unit has settings that the agent can read",
 	model.PeerURLInUse:             "an old member is removed before a new instance with its address joins",
 	model.AwaitEtcdImage:           "no machine downloads an image",

@@ -10,6 +10,7 @@ import (
 	"github.com/quorumd/quorumd/agent/assemble"
 	"github.com/quorumd/quorumd/agent/config"
 	"github.com/quorumd/quorumd/agent/explain"
+	"github.com/quorumd/quorumd/cmd/quorumd/internal/kubeadm"
 	"github.com/quorumd/quorumd/units"
 )
 
@@ -36,7 +37,8 @@ Only one agent can use a state_dir. A second one exits with an error.`,
 				now, err := loadFrom(a.configPath, a.environ)
 				return now.Config, err
 			}
-			return assemble.RunFromFile(cmd.Context(), r.Config, reload, thisBuild(), log)
+			ownersURLs := func() []string { return kubeadm.ListenURLs(kubeadm.DefaultManifest) }
+			return assemble.RunWith(cmd.Context(), r.Config, assemble.Sources{Reload: reload, OwnersURLs: ownersURLs}, thisBuild(), log)
 		},
 	}
 }

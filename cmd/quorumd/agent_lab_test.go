@@ -45,7 +45,9 @@ func newLabNode(t *testing.T, etcdUnit string) *labNode {
 	t.Cleanup(func() { n.must(os.RemoveAll(n.dir)) })
 	program, err := exec.LookPath("quorumd")
 	n.must(err)
-	n.write("bin/etcd", "#!/bin/sh\n")
+	nothing, err := os.ReadFile("/bin/true") // the agent could not know what a script adds to etcd's settings
+	n.must(err)
+	n.write("bin/etcd", string(nothing))
 	n.Host, err = fakesystemd.New(fakesystemd.HostConfig{Dir: n.dir, Units: []fakesystemd.Unit{
 		{Name: units.AgentUnit, ExecStart: []string{program, "agent"}, NotifyReady: true, Restart: true, RestartDelay: time.Second, Stdout: t.Output()},
 		{Name: "etcd.service", ExecStart: []string{n.path("bin/etcd")}}}})

@@ -52,6 +52,9 @@ If the node already has such a configuration, the command keeps it, and only sta
 		if err := a.saveFirstConfig(text); err != nil {
 			return err
 		}
+		if err := a.checkPorts(kubeadm.ListenURLs(manifest)); err != nil {
+			return err
+		}
 		if err := enableAgent(cmd.Context()); err != nil {
 			return fmt.Errorf("%w; install quorumd's package, and repeat this command as root", err)
 		}
@@ -82,6 +85,20 @@ func (a *app) saveFirstConfig(text []byte) error {
 		return mistake("%s is for an etcd that runs as %s: if you no longer need that file, move it away, and repeat this command", path, c.Etcd.Unit)
 	}
 	a.ui.say("Kept %s. To see what this command would write, add --dry-run.", path)
+	return nil
+}
+
+// checkPorts refuses a configuration with a port that etcd needs. It says if the other nodes must allow an unusual one.
+func (a *app) checkPorts(etcdURLs []string) error {
+	l := a.quietConfig().Listen
+	for _, p := range l.Ports() {
+		if url := p.Blocks(etcdURLs); url != "" {
+			return mistake("etcd listens at %s, so the agent must not use %s: %s, and repeat this command", url, p.Address, p.Remedy())
+		}
+	}
+	if l.AgentPort() != config.Default().Listen.AgentPort() {
+		a.ui.say("The agents use TCP port %d (listen.agents). It must be the same on all nodes, and open between them.", l.AgentPort())
+	}
 	return nil
 }
 

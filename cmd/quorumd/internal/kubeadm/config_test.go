@@ -152,3 +152,14 @@ func TestNoManifest(t *testing.T) {
 		}
 	}
 }
+
+func TestPortsOfEtcd(t *testing.T) {
+	const name = "    - --name=cp-1\n"
+	c := configOf(t, node(t, name, name+"    - --listen-client-http-urls=https://127.0.0.1:2382,https://127.0.0.1:2384\n    - --listen-client-urls=https://0.0.0.0:2383\n"))
+	if got, want := c.Listen.Ports(), (config.Listen{Agents: ":2385", Metrics: ":9382", FleetLock: "127.0.0.1:2386"}).Ports(); !slices.Equal(got, want) {
+		t.Errorf("got the ports %v, want %v", got, want)
+	}
+	if got, want := configOf(t, node(t)).Listen.Ports(), config.Default().Listen.Ports(); !slices.Equal(got, want) {
+		t.Errorf("got the ports %v next to the usual etcd, want %v", got, want)
+	}
+}
