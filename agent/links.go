@@ -19,13 +19,21 @@ type PeerURLChecker interface {
 	WrongPeerURL(ctx context.Context, listed []string, adopted bool) model.WrongPeerURL
 }
 
+// ProxyFinder finds a proxy in etcd's environment.
+type ProxyFinder interface {
+	// PeerProxy returns the name of the variable that sends connections to one of these URLs to a proxy, or "".
+	PeerProxy(ctx context.Context, peerURLs []string) string
+}
+
 // observeLinks reads to which members this node's member has a connection, and checks its peer URL.
 func (a *Agent) observeLinks(ctx context.Context) {
 	v := a.facts.snapshot()
 	list := v.Members.Value
 	me, listed := list.Find(v.Record.Member)
 	if !listed || len(list.Members) == 1 {
-		a.facts.change(func(v *model.View) { v.Links, v.WrongPeerURL = model.Fact[model.Links]{}, model.WrongPeerURL{} })
+		a.facts.change(func(v *model.View) {
+			v.Links, v.WrongPeerURL, v.PeerProxy = model.Fact[model.Links]{}, model.WrongPeerURL{}, ""
+		})
 		return
 	}
 	a.readLinks(ctx, &v)
@@ -36,7 +44,25 @@ func (a *Agent) observeLinks(ctx context.Context) {
 		defer cancel()
 		wrong = a.deps.PeerURLs.WrongPeerURL(ctx, me.PeerURLs, v.Record.Adopted || v.Self.OwnSettings)
 	}
-	a.facts.change(func(v *model.View) { v.WrongPeerURL = wrong })
+	proxy := a.findProxy(ctx, me.ID)
+	a.facts.change(func(v *model.View) { v.WrongPeerURL, v.PeerProxy = wrong, proxy })
+}
+
+// findProxy looks only at the members to which this one has no connection, so it ignores a proxy that works.
+func (a *Agent) findProxy(ctx context.Context, own model.MemberID) string {
+	v := a.facts.snapshot()
+	var urls []string
+	for _, m := range v.Members.Value.Members {
+		if reached := v.Links.Known() && slices.Contains(v.Links.Value.Reaches, m.ID); m.ID != own && !reached {
+			urls = append(urls, m.PeerURLs...)
+		}
+	}
+	if a.deps.Proxy == nil || len(urls) == 0 {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, etcdTimeout)
+	defer cancel()
+	return a.deps.Proxy.PeerProxy(ctx, urls)
 }
 
 // isUnreached reports whether other members report their links, and none of them reaches a member.

@@ -35,6 +35,7 @@ type Deps struct {
 	LocalEtcd     LocalEtcdReader // nil disables the detection of a stuck etcd
 	Links         LinkReader      // nil if this node has no etcd
 	PeerURLs      PeerURLChecker  // nil if Links is nil
+	Proxy         ProxyFinder     // nil if the agent cannot read etcd's environment
 	Vitals        VitalsSampler   // nil if this node has no etcd
 	Network       NetworkSampler  // nil only if Vitals is nil
 	JoinCheck     JoinChecker     // nil if this node has no etcd

@@ -262,7 +262,8 @@ base_url = "http://%s/"
 
 // quadlet returns podman's unit file for etcd. --env=ETCD_* passes the variables from quorumd's
 // drop-in to the container. The container's root user has no capabilities, so it can read a private
-// key only if the file belongs to root.
+// key only if the file belongs to root. Without --http-proxy=false, podman would pass on a proxy for all
+// units, and etcd would use it for its peers.
 func quadlet(name string, i image, dataDir string) string {
 	return fmt.Sprintf(`[Unit]
 Description=etcd member
@@ -278,7 +279,7 @@ Exec=/usr/local/bin/etcd
 Network=host
 # etcd itself reports READY=1.
 Notify=true
-PodmanArgs=--env=ETCD_*
+PodmanArgs=--env=ETCD_* --http-proxy=false
 Volume=%[4]s:%[4]s:Z
 # etcd's certificates and keys.
 Volume=/etc/etcd:/etc/etcd:ro,z

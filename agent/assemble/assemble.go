@@ -106,6 +106,7 @@ func (n *node) addUnitDeps(all *agent.Deps, self model.Self, p parts) *member.Ch
 		loaded.Postponed = func() bool { return p.issuer.Change().AcceptsOld }
 	}
 	unit.OtherChanges = loaded.Pending
+	all.Proxy = unit
 	all.States, all.Unit, all.PortTaken, all.JoinCheck = unit, unit, unit.PortTaken, unit
 	all.Version = &units.EtcdVersion{Unit: n.cfg.Etcd.Unit, Command: n.cfg.Etcd.VersionCommand, Services: p.conn}
 	unit.Version = all.Version

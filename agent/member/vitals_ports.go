@@ -1,14 +1,11 @@
 package member
 
 import (
-	"cmp"
 	"context"
 	"net/url"
+	"os"
 	"slices"
-	"strings"
 	"sync"
-
-	"golang.org/x/net/http/httpproxy"
 
 	"github.com/quorumd/quorumd/agent/internal/packets"
 	"github.com/quorumd/quorumd/agent/internal/unblock"
@@ -109,10 +106,5 @@ func isClosed(ctx context.Context, rawURL string, etcdEnv map[string]string) boo
 
 // hasProxy also asks the agent's own environment, because a container can hide that of etcd.
 func hasProxy(u *url.URL, etcdEnv map[string]string) bool {
-	get := func(name string) string { return cmp.Or(etcdEnv[name], etcdEnv[strings.ToLower(name)]) }
-	ofEtcd := &httpproxy.Config{HTTPProxy: get("HTTP_PROXY"), HTTPSProxy: get("HTTPS_PROXY"), NoProxy: get("NO_PROXY")}
-	return slices.ContainsFunc([]*httpproxy.Config{ofEtcd, httpproxy.FromEnvironment()}, func(c *httpproxy.Config) bool {
-		proxy, _ := c.ProxyFunc()(u) // an invalid proxy counts as none
-		return proxy != nil
-	})
+	return proxyVariable(u, func(name string) string { return etcdEnv[name] }) != "" || proxyVariable(u, os.Getenv) != ""
 }

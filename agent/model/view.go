@@ -71,6 +71,8 @@ type View struct {
 	Vitals Fact[Vitals]
 	// WrongPeerURL is set if the peer URL of this node's member does not lead to this node.
 	WrongPeerURL WrongPeerURL
+	// PeerProxy is the variable that gives this node's etcd a proxy for a member that it does not reach, or "".
+	PeerProxy string
 	// Lock is the lock that a node needs before it disrupts its member or its machine.
 	Lock Fact[Lock]
 	// Peers are the reports of the other agents.

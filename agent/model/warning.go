@@ -40,6 +40,7 @@ const (
 	WarnDataDir             = "DataDir"
 	WarnPeerURL             = "PeerURL"
 	WarnPeerURLWrong        = "PeerURLWrong"
+	WarnPeerProxy           = "PeerProxy"
 	WarnLowDiskSpace        = "LowDiskSpace"
 	WarnActionFailing       = "ActionFailing"
 	WarnStateLost           = "StateLost"

@@ -38,6 +38,7 @@ write_files:
       ExecStart=/opt/bin/etcd
       Environment=ETCD_NAME=%m
       Environment=ETCD_DATA_DIR=/var/lib/etcd
+      Environment=HTTP_PROXY= HTTPS_PROXY= http_proxy= https_proxy=
       User=etcd
       Group=etcd
       StateDirectory=etcd

@@ -525,6 +525,7 @@ Resources:
                   ExecStart=/opt/bin/etcd
                   Environment=ETCD_NAME=%m
                   Environment=ETCD_DATA_DIR=/var/lib/etcd
+                  Environment=HTTP_PROXY= HTTPS_PROXY= http_proxy= https_proxy=
                   User=etcd
                   Group=etcd
                   StateDirectory=etcd

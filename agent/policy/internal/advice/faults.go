@@ -222,6 +222,8 @@ func whyUnitFails(p *know.Pass) (why, do string) {
 		return why, do + ". " + giveUpFiles(p)
 	case p.View.Data.Value.LowSpace != "":
 		return why + ", and " + p.View.Data.Value.LowSpace, "Free space on that disk, but delete none of etcd's files"
+	case exit.Cause == model.ExitUnknown && proxyCause(p) != "":
+		return why + ", and " + proxyCause(p), exemptPeers
 	case exit.Cause == model.ExitUnknown && strings.HasPrefix(exit.Status, "exit status"):
 		return why, "The cause is unknown to the agent. " + do
 	}

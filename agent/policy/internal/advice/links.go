@@ -120,11 +120,15 @@ func stepForCut(p *know.Pass, cut model.Link) model.NextStep {
 	if slices.ContainsFunc(p.Troubles, blocksPort) {
 		do = "Allow connections to etcd's peer port between %[1]s and %s. To read the error, run on %[1]s"
 	}
+	if cause := proxyCause(p); cause != "" && (cut.A == p.Own || cut.B == p.Own) {
+		return model.Decide("On this node, "+cause+". "+exemptPeers+". For details, run", model.Explain(model.WarnPeerProxy))
+	}
 	return model.Decide(fmt.Sprintf(do, p.MemberName(cut.A), p.MemberName(cut.B)), EtcdJournal(p)).On(first)
 }
 
-// LinkWarnings warns about lasting cuts, and about a wrong peer URL of this node's member.
+// LinkWarnings warns about lasting cuts, and about a wrong peer URL or a proxy of this node's member.
 func LinkWarnings(p *know.Pass, warn func(name, format string, args ...any)) {
+	proxyWarning(p, warn)
 	if cuts := lastingCuts(p, cutWarnsAfter); len(cuts) > 0 {
 		warn(string(model.VotersDisconnected), "%s; for the next step, run: quorumd status", p.DescribeCuts(cuts))
 	}
