@@ -29,6 +29,8 @@ const (
 	// ownNamePattern excludes spaces and wildcards, because the script reads a list of the names.
 	ownNamePattern  = pattern(`^[A-Za-z0-9._/+@-]+$`)
 	variablePattern = pattern(`^([A-Za-z_]\w*)\s*=\s*(.*)$`)
+	// commentPattern matches a value with a comment behind it. A # in quotes, or within a word, is meant as a part of the value.
+	commentPattern = pattern(`^(?:(?:"(?:[^"\\]|\\.)*"|'[^']*')\s*)+[#;]|^#(?:\s|$)|^[^"'].*\s(?:#|;\s)`)
 )
 
 // EmptyEnvironment returns the EnvironmentFile of a new directory.
@@ -91,8 +93,20 @@ func variablesOf(f File) (map[string]string, error) {
 	return all, nil
 }
 
-// LacksOfNewMachine describes what the configuration needs, but the directory does not have. These are no errors,
-// because another tool can put it on each machine. The input must be valid for [Deployment.MachineFiles].
+// commentWarnings names the lines of an EnvironmentFile whose value seems to end with a comment. That is no error,
+// because a value can really contain such a text.
+func commentWarnings(f File) (warnings []string) {
+	for i, line := range strings.Split(string(smallfile.UTF8(f.Content)), "\n") {
+		if parts := variablePattern.FindStringSubmatch(strings.TrimSpace(line)); parts != nil && commentPattern.MatchString(parts[2]) {
+			warnings = append(warnings, fmt.Sprintf("%s:%d: systemd makes the comment a part of the value of %s: move it to a line of its own, "+
+				"or put the whole value in quotes, and update again", f.Name, i+1, parts[1]))
+		}
+	}
+	return warnings
+}
+
+// LacksOfNewMachine describes what the configuration needs, but the directory does not have, or has with a wrong value.
+// These are no errors, because another tool can put it on each machine. The input must be valid for [Deployment.MachineFiles].
 func (d Deployment) LacksOfNewMachine(in MachineInput) (lacks []string) {
 	_, c, _ := d.machineConfig(machineSystems()[0], in)
 	var variables map[string]string
@@ -100,6 +114,7 @@ func (d Deployment) LacksOfNewMachine(in MachineInput) (lacks []string) {
 	for _, f := range in.Own {
 		if shipped[machineOwnDir+f.Name] = true; f.Name == EnvironmentFile {
 			variables, _ = variablesOf(f)
+			lacks = commentWarnings(f)
 		}
 	}
 	credentials := cmp.Or(variables["AWS_ACCESS_KEY_ID"], variables["AWS_SHARED_CREDENTIALS_FILE"], variables["AWS_CONFIG_FILE"])
