@@ -2,10 +2,12 @@ package member
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/certs"
@@ -59,6 +61,21 @@ func (p *Presented) Presented(ctx context.Context, now time.Time, clientURL, pee
 		}
 	}
 	return out
+}
+
+// Until reads the certificates at these URLs now, and returns when the first one expires. That is zero without TLS.
+func (p *Presented) Until(ctx context.Context, clientURL, peerURL string) (first time.Time, err error) {
+	for i, set := range []*certs.Set{p.Sets.Client, p.Sets.Peer} {
+		port := presentedPort{url: []string{clientURL, peerURL}[i]}
+		switch p.read(ctx, time.Now(), set, &port); {
+		case !strings.HasPrefix(port.url, "https://"):
+		case port.notAfter.IsZero():
+			return time.Time{}, fmt.Errorf("etcd presents no certificate at %s", port.url)
+		case first.IsZero() || port.notAfter.Before(first):
+			first = port.notAfter
+		}
+	}
+	return first, nil
 }
 
 func (c presentedPort) isDue(now time.Time) bool {

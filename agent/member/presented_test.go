@@ -62,6 +62,12 @@ func TestPresented(t *testing.T) {
 		}
 		check(p, time.Duration(i+1)*time.Minute, left, 3*day)
 	}
+	if end, err := p.Until(t.Context(), m.ClientURL, m.PeerURL); err != nil || !end.Equal(now.Add(3*day)) {
+		t.Errorf("Until returns %s and the error %v, want the end of the peer certificate", end, err)
+	}
 	m.Stop()
+	if end, err := p.Until(t.Context(), m.ClientURL, m.PeerURL); err == nil {
+		t.Errorf("Until returns %s for a stopped etcd, want an error", end)
+	}
 	check(p, 2*time.Hour, 90*day, 3*day)
 }

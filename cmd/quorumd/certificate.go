@@ -40,8 +40,8 @@ etcd, and 'quorumd status' warns before that date. The warning ends with a new c
 NAME, or with --forget.
 
 With --node instead of NAME, the command replaces the certificates of this node's etcd with
-ones that last as long as the CA, or for --lifetime. Run it when you uninstall the agent,
-because nothing renews the certificates after that. The agent must be stopped.`,
+ones that last as long as the CA, or for --lifetime, because nothing renews them without the
+agent. 'quorumd uninstall' includes this step. The agent must be stopped.`,
 		Example: `  quorumd certificate billing --write-ca ca.pem > billing.pem
   quorumd certificate billing --lifetime 720h > billing.pem
   quorumd certificate billing --parameter /quorumd/etcd/ca --region eu-central-1 > billing.pem

@@ -36,7 +36,7 @@ func (a *app) certifyNode(ctx context.Context, flags *pflag.FlagSet, life time.D
 	expires, err := assemble.NodeCertificates(ctx, cfg, life)
 	if errors.Is(err, record.ErrLocked) {
 		return errors.New("the agent runs, and would replace these certificates, so nothing was changed; " +
-			"to uninstall it, first run: systemctl disable --now quorumd")
+			"to remove the agent, run: quorumd uninstall")
 	}
 	if err != nil {
 		return err

@@ -106,7 +106,7 @@ func TestPackage(t *testing.T) {
 	})
 	f.step("a boot without the agent", forOneChange, func(ctx context.Context) { f.bootWithoutAgent(ctx, h) })
 	ctx := f.Within(forOneChange)
-	f.uninstall(ctx, h, "sudo dpkg -r quorumd", "rm /etc/zincati")
+	f.uninstall(ctx, h, "rm /etc/zincati")
 	f.exec(ctx, h, "grep", "blacklist_rc", "/etc/needrestart/conf.d/quorumd.conf")
 
 	t.Log("the package is removed without the steps of the manual")
@@ -164,7 +164,7 @@ func TestExtension(t *testing.T) {
 		f.awaitVersion(ctx, h, newVersion)
 	})
 	ctx := f.Within(forOneChange)
-	f.uninstall(ctx, h, "rm /etc/extensions", "unmask locksmithd")
+	f.uninstall(ctx, h, "unmask locksmithd")
 	f.awaitState(ctx, h, "locksmithd.service", "ActiveState", "active")
 }
 
@@ -212,7 +212,7 @@ func TestByHand(t *testing.T) {
 		}
 	})
 	f.step("the agent takes over from locksmith", forOneChange, func(ctx context.Context) {
-		f.uninstall(ctx, h, "rm -f /opt/bin/quorumd")
+		f.uninstall(ctx, h)
 		f.exec(ctx, h, "rm", "-r", "/var/lib/quorumd")
 		f.must(addVendorUnit(ctx, h, "locksmithd.service"))
 		f.must(h.WriteFile("/etc/flatcar/update.conf", []byte("REBOOT_STRATEGY=off\n"), 0o644))
@@ -246,16 +246,18 @@ func (f *Fleet) bootWithoutAgent(ctx context.Context, h *systemdlab.Host) {
 	f.exec(ctx, h, "systemctl", "enable", "--now", agentUnit)
 }
 
-// uninstall follows the steps that all installations share, and then those with the given texts.
+// uninstall runs the command of the manual, and then the steps with the given texts.
 // etcd must keep running, and must start without the agent at the next boot.
 func (f *Fleet) uninstall(ctx context.Context, h *systemdlab.Host, more ...string) {
 	f.t.Helper()
 	f.keepsEtcd(ctx, h, func() {
-		// The manual tells operators to ignore this error.
-		if _, err := follow(ctx, h, "/", "install.md", "disable --now"); err != nil && !strings.Contains(err.Error(), "quorumd-install.service does not exist") && !strings.Contains(err.Error(), "quorumd-doctor.service does not exist") {
-			f.must(err)
+		commands, err := documented("install.md", "quorumd uninstall")
+		f.must(err)
+		if out := f.exec(ctx, h, "bash", "-ec", shellHead+"export PATH=$PATH:/opt/bin "+f.labVariables()+"; "+confirmed(commands)); !strings.Contains(out, "etcd serves") {
+			f.t.Errorf("the output lacks the proof:\n%s", out)
 		}
-		for _, text := range append([]string{"certificate --node", "rm /etc/systemd"}, more...) {
+		f.exec(ctx, h, "sh", "-ec", "test ! -e /usr/bin/quorumd; test ! -e /opt/bin/quorumd")
+		for _, text := range more {
 			f.follow(ctx, h, "/", "install.md", text)
 		}
 	})

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -26,19 +25,14 @@ func TestStaticUninstall(t *testing.T) {
 
 	for _, m := range s.all {
 		m.run("cp /etc/ssl/certs/etcd/server.pem /root/short.pem")
-		if _, err := follow(t.Context(), m.Host, "/", "install.md", "disable --now"); !strings.Contains(fmt.Sprint(err), "quorumd-install.service does not exist") {
-			t.Fatalf("got %v, want only the error that the manual allows", err)
-		}
-		for _, text := range []string{"certificate --node", "rm /etc/systemd", "rm -f /opt/bin/quorumd", "rm /etc/quorumd/ca.pem"} {
-			commands, err := documented("install.md", text)
-			s.must(err)
-			out := m.run(shellHead + commands)
-			if text == "certificate --node" {
-				until := m.run(`date -u -d "$(openssl x509 -in /etc/quorumd/ca.pem -noout -enddate | cut -d= -f2)" '+%F %R UTC'`)
-				if !strings.Contains(out, "valid until "+until) {
-					t.Errorf("the output lacks the CA's date %s:\n%s", until, out)
-				}
-			}
+		until := m.run(`date -u -d "$(openssl x509 -in /etc/quorumd/ca.pem -noout -enddate | cut -d= -f2)" '+%F %R UTC'`)
+		commands, err := documented("install.md", "quorumd uninstall")
+		s.must(err)
+		m.refuses(shellHead+commands, "not confirmed")
+		m.run("systemctl is-active quorumd")
+		out := m.run(shellHead + confirmed(commands))
+		if s.said(out); !strings.Contains(out, "etcd serves") || !strings.Contains(out, "valid until "+until) {
+			t.Errorf("the output lacks the proof, or the CA's date %s:\n%s", until, out)
 		}
 		m.run("! command -v quorumd && test ! -e /etc/quorumd/ca.pem && test -s " + units.NeedrestartFile)
 	}
@@ -58,6 +52,9 @@ func TestStaticUninstall(t *testing.T) {
 	a.await(client + "put key value")
 	a.await(client + "endpoint health --cluster")
 }
+
+// confirmed returns a command of the manual with the operator's answer.
+func confirmed(command string) string { return "echo yes | " + strings.TrimSpace(command) }
 
 // excludeFromNeedrestart checks that the script's file satisfies quorumd doctor, and that the advised
 // command writes the same file.

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/assemble"
+	"github.com/quorumd/quorumd/agent/config"
+	"github.com/quorumd/quorumd/agent/issuer"
+	"github.com/quorumd/quorumd/agent/peer"
+	"github.com/quorumd/quorumd/cmd/quorumd/internal/uninstall"
+	"github.com/quorumd/quorumd/units"
+)
+
+func (a *app) uninstallCommand() *cobra.Command {
+	var yes, deleteCA bool
+	cmd := &cobra.Command{
+		Use:   "uninstall",
+		Short: "Remove quorumd from this node, and keep etcd running",
+		Long: `Remove quorumd from this node. etcd keeps running, with its data, its settings and its unit.
+The existing backups, quorumd.yaml and the agent's saved state stay, too. New backups end, and
+so do the agent's warnings and repairs. Run the command on each node.
+
+The command lists its steps, and asks for a confirmation. It stops the agent, and gives etcd
+certificates that last as long as the CA, if the agents have issued them. If that fails, the
+agent returns. Then it deletes the guard, the agent's units and the program or its package.
+It ends with a read through this node's member, and prints when etcd's certificates expire.
+
+It refuses while etcd needs the agent, or while this node holds the lock.`,
+		Example: `  quorumd uninstall
+  quorumd uninstall --delete-ca    # if you have a copy of the CA's file elsewhere`,
+		Args: cobra.NoArgs,
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&deleteCA, "delete-ca", false, "also delete the file of certificates.ca and its archives, which have the CA's key")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		cfg, _, err := a.load()
+		if err = cmp.Or(err, a.awaitsSetup()); err != nil {
+			return err
+		}
+		if os.Geteuid() != 0 {
+			return errors.New("nothing was changed: run this command as root")
+		}
+		return a.uninstall(cmd.Context(), cfg, yes, deleteCA)
+	}
+	return cmd
+}
+
+func (a *app) uninstall(ctx context.Context, cfg config.Config, yes, deleteCA bool) error {
+	conn, err := units.Dial(ctx, units.Options{})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_ = assemble.UseAgentSettings(ctx) // ignore the error, because the agent's unit can already be gone
+	node := uninstall.Node{Config: cfg, Root: "/", Run: runProgram, Service: conn.Service,
+		Status: func(ctx context.Context) (peer.Status, error) { return localStatus(ctx, cfg.Listen.Control) },
+		Certify: func(ctx context.Context) error {
+			_, err := assemble.NodeCertificates(ctx, cfg, issuer.UntilCAExpires)
+			return err
+		},
+		Serves: func(ctx context.Context) error {
+			_, err := assemble.CheckMember(ctx, cfg)
+			return err
+		}}
+	plan, err := uninstall.NewPlan(ctx, node, deleteCA)
+	if err != nil {
+		return err
+	}
+	a.ui.say("etcd keeps running, but this node's backups, warnings and repairs end. These are the steps:\n  %s", strings.Join(plan.Steps(), "\n  "))
+	if !cfg.Platform.Static() {
+		a.ui.say("First delete the lifecycle hooks of the Auto Scaling group, and take quorumd from its user data (docs/install.md, Uninstall).")
+	}
+	if deleteCA && len(node.CAFiles()) > 0 {
+		a.ui.say("Continue only if you have a copy of %s elsewhere. Without it, no client or member can get a new certificate.", cfg.Certificates.CA)
+	}
+	if err := a.ui.confirm(ctx, yes); err != nil {
+		return err
+	}
+	if err := plan.Run(ctx); err != nil {
+		return err
+	}
+	if files := node.CAFiles(); len(files) > 0 {
+		a.ui.say("The CA's key gives full access to etcd, and is still in %s. Keep a copy elsewhere, and then delete it here.", strings.Join(files, " and "))
+	}
+	return a.proveUninstall(ctx, cfg)
+}
+
+// proveUninstall prints what a client now sees of this node's member.
+func (a *app) proveUninstall(ctx context.Context, cfg config.Config) error {
+	text := "Removed quorumd from this node.\n"
+	if !cfg.Worker() {
+		m, err := assemble.CheckMember(ctx, cfg)
+		if err != nil {
+			return fmt.Errorf("quorumd is removed, but etcd does not serve on this node: %w; check it with: etcdctl endpoint health", err)
+		}
+		text += fmt.Sprintf("etcd serves: a read through member %s at %s has succeeded.\n%s\n", m.ID, m.URL, describeEnd(m.CertificatesEnd))
+	}
+	_, err := fmt.Fprint(a.ui.out, text)
+	return err
+}
+
+func describeEnd(end time.Time) string {
+	if end.IsZero() {
+		return "It uses no certificates."
+	}
+	return "Its certificates are valid until " + end.UTC().Format(expiryFormat) + ". quorumd no longer renews them, or warns before that date."
+}
+
+// runProgram returns the standard output. The error has what the program has written to its standard error.
+func runProgram(ctx context.Context, argv ...string) (string, error) {
+	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).Output()
+	if exit, failed := errors.AsType[*exec.ExitError](err); failed {
+		err = fmt.Errorf("%w: %s", err, strings.TrimSpace(string(exit.Stderr)))
+	}
+	return string(out), err
+}
