@@ -35,7 +35,7 @@ func Checklist(c config.Config, unit EtcdUnit) (lacks []string) {
 			"no compaction, so the database grows until etcd refuses writes; unless your application compacts, " + cmp.Or(unit.Compaction, "set etcd.compaction")},
 		{e.CorruptionChecks || sets("corrupt-check-time") || sets("compact-hash-check-enabled"),
 			"no corruption checks, so a member with wrong data can become the source of a backup; " + cmp.Or(unit.CorruptionChecks, "set etcd.corruption_checks")},
-		{c.Defrag.FreePercent != 0, "no automatic defragmentation, so a full database needs an operator; set defrag.free_percent"},
+		{c.Defrag.FreePercent != 0, "no automatic defragmentation, so a full database needs an operator; set defrag.free_percent, and with one or two voters also reboot.allow_small_clusters"},
 		{c.Endpoint.Name != "", a.noName},
 		{c.Image.Parameter != "", a.noImage},
 	} {

@@ -109,3 +109,7 @@ func (r Request) Abandoned() (ids []InstanceID) {
 	}
 	return ids
 }
+
+// EndsWait reports whether a request for the lock fails at once for this reason, because only another setting
+// or another program can end it.
+func EndsWait(r Reason) bool { return r == ClusterTooSmall || r == ChangeUnsafe }

@@ -28,8 +28,8 @@ when this node holds the lock and all other voters are healthy. So only one memb
 is defragmented.
 
 With --all, the agents defragment all members, one after the other. The command shows which
-members are done, and why etcd has kept running on one. If you interrupt the command, the
-agents continue.
+members are done, what the others wait for, and why etcd has kept running on one. If you
+interrupt the command, the agents continue.
 
 The agent stops etcd, copies its database, and starts etcd again. So the member's clients move
 to other members. If that is not possible or not safe, etcd defragments its database while it
@@ -88,7 +88,7 @@ func (a *app) defragAll(ctx context.Context, agent *control.Client) error {
 	u.say("The agents defragment %d members, one after the other. They continue if you interrupt this command.", len(left))
 	tick := time.NewTicker(defragEvery)
 	defer tick.Stop()
-	all, failed := len(left), 0
+	all, failed, waits := len(left), 0, waitPrinter{app: a}
 	for len(left) > 0 {
 		select {
 		case <-ctx.Done():
@@ -103,12 +103,14 @@ func (a *app) defragAll(ctx context.Context, agent *control.Client) error {
 			continue // try again, because etcd may be unavailable only for a moment
 		}
 		status, _ := agent.Status(ctx) // after an error, the members are unknown
+		lock, _ := membersLock(locks)
 		left = slices.DeleteFunc(left, func(id model.InstanceID) bool {
 			result := defragResult(locks, string(id))
 			switch {
 			case result == "" && hasLeft(status.Members, id):
 				result = "not needed, because its member has left the cluster"
 			case result == "":
+				waits.showObstacle(ctx, status, lock, model.LockForDefrag, id)
 				return false
 			case result != defragDone:
 				failed++

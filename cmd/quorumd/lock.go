@@ -48,8 +48,8 @@ without this node. The node holds the lock until 'quorumd lock release', even if
 restarts or the machine reboots. There is no time limit.
 
 With --wait, the command repeats the request for at most the given time, and this node
-keeps its position in the queue. A command that was refused (exit code 4) does not acquire
-the lock later.`,
+keeps its position in the queue. It ends at once if waiting cannot help, for example in a
+cluster of one. A command that was refused (exit code 4) does not acquire the lock later.`,
 		Example: `  quorumd lock acquire --reason "moving its volume"
   quorumd lock acquire --reason "moving its volume" --wait 30m && move-volume; quorumd lock release`,
 		Args: cobra.NoArgs,
@@ -86,7 +86,7 @@ func (a *app) acquire(ctx context.Context, c *control.Client, why string, wait t
 		if err == nil || last || errors.Is(err, peer.ErrUnreachable) {
 			return answer, err
 		}
-		if errors.As(err, &refused) && (refused.Reason == model.InstanceTerminating || refused.Reason == model.RequestRefused) {
+		if errors.As(err, &refused) && (refused.Reason == model.InstanceTerminating || refused.Reason == model.RequestRefused || model.EndsWait(refused.Reason)) {
 			return "", err
 		}
 		if problem := err.Error(); problem != printed {

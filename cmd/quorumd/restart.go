@@ -67,7 +67,7 @@ func (a *app) restartMembers(ctx context.Context, agent *control.Client, all boo
 		a.ui.say("An earlier restart is still under way, so this command joins it.")
 	}
 	a.ui.say("The agents restart one member at a time. They continue if you interrupt this command.")
-	progress := restartProgress{app: a, left: request.Instances, shown: map[model.InstanceID][]string{}}
+	progress := restartProgress{waitPrinter: waitPrinter{app: a}, left: request.Instances}
 	for answered := time.Now(); len(progress.left) > 0; {
 		if !sleep.For(ctx, restartEvery) {
 			return context.Cause(ctx)
@@ -79,10 +79,9 @@ func (a *app) restartMembers(ctx context.Context, agent *control.Client, all boo
 			return err
 		}
 		status, _ := agent.Status(ctx) // after an error, the members are unknown
-		i := slices.IndexFunc(locks, func(l peer.Lock) bool { return l.Group == model.MembersGroup })
-		if i < 0 { // etcd can be unavailable, for example while its only member restarts
+		if lock, found := membersLock(locks); !found { // etcd can be unavailable, for example while its only member restarts
 			progress.showWait(ctx, status, model.InstanceID(status.Instance))
-		} else if err := progress.update(ctx, status, locks[i]); err != nil {
+		} else if err := progress.update(ctx, status, lock); err != nil {
 			return err
 		}
 	}
@@ -126,10 +125,8 @@ func missingAgents(s peer.Status, all bool) error {
 
 // restartProgress follows the requests of one command.
 type restartProgress struct {
-	*app
+	waitPrinter
 	left []model.InstanceID
-	// shown has the steps that were printed for each instance.
-	shown map[model.InstanceID][]string
 }
 
 // update prints what has happened. It returns an error if the change has stopped.
@@ -153,8 +150,10 @@ func (p *restartProgress) update(ctx context.Context, status peer.Status, lock p
 		case hasLeft(status.Members, id):
 			result = "not needed, because its member has left the cluster"
 		default:
-			if holds || len(lock.Holders) == 0 || lock.Holders[0].Reason != string(model.LockForChange) {
+			if holds {
 				p.showWait(ctx, status, id)
+			} else {
+				p.showObstacle(ctx, status, lock, model.LockForChange, id)
 			}
 			continue
 		}
@@ -162,23 +161,4 @@ func (p *restartProgress) update(ctx context.Context, status peer.Status, lock p
 		p.left = slices.DeleteFunc(p.left, func(o model.InstanceID) bool { return o == id })
 	}
 	return nil
-}
-
-// showWait prints what the agent of an instance does or waits for, if that is new.
-func (p *restartProgress) showWait(ctx context.Context, own peer.Status, id model.InstanceID) {
-	ctx, cancel := context.WithTimeout(ctx, 2*restartEvery)
-	defer cancel()
-	step := "its agent does not respond"
-	if s, err := p.statusOf(ctx, own, string(id)); err == nil {
-		ver := s.Verdict(string(model.ConcernReboot))
-		switch model.Reason(ver.Reason) {
-		case "", model.Idle, model.HealthUnknown, model.LockUnavailable, model.AcquiringLock, model.ReleasingLock, model.Busy, model.Refreshing:
-			return // these last for a moment
-		}
-		step = strings.TrimSuffix(strings.TrimPrefix(ver.Reason+": "+ver.Detail, string(model.ApplyingChange)+": "), ": ")
-	}
-	if !slices.Contains(p.shown[id], step) {
-		p.shown[id] = append(p.shown[id], step)
-		p.ui.say("  %s: %s", clean(string(id)), clean(step))
-	}
 }

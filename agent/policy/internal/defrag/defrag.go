@@ -44,12 +44,33 @@ func Request(p *know.Pass, r model.Request) model.Verdict {
 	if why := NoRoom(p); why != "" {
 		return know.Refuse(r, model.NoRoomToDefragment, why)
 	}
+	if why, small := tooSmall(p); small {
+		return know.Refuse(r, why.Reason, why.Detail)
+	}
 	p.State.DefragRequestedAt = p.Now
 	how := ""
 	if why := whyOnline(p); why != "" {
 		how = "; the defragmentation is " + model.DefragOnline(why)
 	}
 	return know.Accept(r, "the agent defragments this node's member as soon as it holds the lock"+how+"; to watch the progress, run: quorumd status")
+}
+
+// tooSmall returns a verdict if the cluster is too small for a defragmentation. A full database is
+// defragmented in a cluster of any size.
+func tooSmall(p *know.Pass) (model.Verdict, bool) {
+	ver, small := disrupt.StaysTooSmall(p)
+	return ver, small && !p.NoSpace()
+}
+
+// EndBlocked returns the verdict that ends the request of quorumd defrag --all, because only an operator can
+// end its wait. It returns false if there is no such request.
+func EndBlocked(p *know.Pass) (model.Verdict, bool) {
+	ver, small := tooSmall(p)
+	if !small || !requestIsOpen(p) {
+		return model.Verdict{}, false
+	}
+	ver.Action = model.EndDefragRequest{Err: string(ver.Reason) + ": " + ver.Detail}
+	return ver, true
 }
 
 // requestIsOpen reports whether quorumd defrag --all waits for this node's member.

@@ -117,7 +117,23 @@ func TooSmall(p *know.Pass) (model.Verdict, bool) {
 	if n > 2 || p.Config.Reboot.SmallClusters {
 		return model.Verdict{}, false
 	}
-	return model.Verdict{Reason: model.ClusterTooSmall, Detail: fmt.Sprintf("%d voters", n)}, true
+	voters := "2 voters"
+	if n < 2 {
+		voters = "1 voter"
+	}
+	return model.Verdict{Reason: model.ClusterTooSmall, Detail: "with " + voters + ", etcd would be unavailable for a while; " +
+		"to accept that, set reboot.allow_small_clusters: true on each node, and restart the agents"}, true
+}
+
+// StaysTooSmall is like [TooSmall], but returns false while a third member is expected. So only an operator
+// can end its verdict.
+func StaysTooSmall(p *know.Pass) (model.Verdict, bool) {
+	grows := len(p.List.Members) > 2 || p.View.Group.Value.Desired > 2
+	knowsSize := p.HasList && p.View.Group.Ever()
+	if p.Config.Role == model.RoleWorker || !knowsSize || grows {
+		return model.Verdict{}, false
+	}
+	return TooSmall(p)
 }
 
 // NoOtherLeader returns why the cluster could be without a leader while this node's member is down.

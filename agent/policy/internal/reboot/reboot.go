@@ -57,6 +57,9 @@ func Decide(p *know.Pass) model.Verdict {
 	if terminating {
 		return leaves
 	}
+	if ver, due := defrag.EndBlocked(p); due {
+		return ver
+	}
 	if p.State.Pending == nil {
 		if ver := restart.Step(p); ver.Reason != model.Idle {
 			return ver

@@ -50,6 +50,9 @@ func requestedText(p *know.Pass, r model.RebootRequest) string {
 	if pause, ok := activePause(p); ok {
 		return text + "the request waits, because reboots are paused " + pause.String()
 	}
+	if why, small := disrupt.StaysTooSmall(p); small {
+		return text + "the request waits, because " + why.Detail
+	}
 	return text + rest
 }
 

@@ -40,20 +40,13 @@ func Step(p *know.Pass) model.Verdict {
 		Prepare:       func(model.Holder) (model.Verdict, bool) { return prepare(p) },
 		Do:            func(h model.Holder) model.Verdict { return restartNow(p, h) },
 	})
-	// Waiting does not end these two.
-	if r, open := openRequest(p); open && (ver.Reason == model.ChangeUnsafe || ver.Reason == model.ClusterTooSmall) {
+	if r, open := openRequest(p); open && model.EndsWait(ver.Reason) {
 		return end(r, model.RequestFailed, refusalText(ver))
 	}
 	return ver
 }
 
-func refusalText(ver model.Verdict) string {
-	text := string(ver.Reason) + ": " + ver.Detail
-	if ver.Reason == model.ClusterTooSmall {
-		return text + ", so etcd would stop for the restart; add a member, or set reboot.allow_small_clusters: true on each node"
-	}
-	return text
-}
+func refusalText(ver model.Verdict) string { return string(ver.Reason) + ": " + ver.Detail }
 
 // Refusal returns why a request to restart this node's member would fail, however long it waits, or "". It
 // uses the observations that the agent already has.

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+)
+
+// waitPrinter shows what the open requests of quorumd restart or quorumd defrag wait for. It prints each line once.
+type waitPrinter struct {
+	*app
+	shown []string
+}
+
+func (p *waitPrinter) sayOnce(line string) {
+	if !slices.Contains(p.shown, line) {
+		p.shown = append(p.shown, line)
+		p.ui.say("  %s", clean(line))
+	}
+}
+
+// showObstacle prints why the request of an instance waits, and what an operator must do about it. It prints
+// nothing while a node holds the lock for the same work.
+func (p *waitPrinter) showObstacle(ctx context.Context, own peer.Status, lock peer.Lock, work model.LockReason, id model.InstanceID) {
+	for _, h := range lock.Holders {
+		switch model.LockReason(h.Reason) {
+		case work:
+			return
+		case model.LockForOperator:
+			p.sayOnce("An operator holds the lock. When that work is done, run on " + h.Instance + ": " + model.CmdReleaseLock.String())
+			return
+		}
+	}
+	c := own.Cluster
+	needsOperator := c.Advice.Kind == model.StepRun.String() || c.Advice.Kind == model.StepDecide.String()
+	if p.showWait(ctx, own, id) && needsOperator {
+		p.sayOnce(strings.TrimSuffix("do: "+c.Do+": "+c.Command, ": "))
+	}
+}
+
+// showWait prints what the agent of an instance does or waits for. It returns false if that lasts only for a moment.
+func (p *waitPrinter) showWait(ctx context.Context, own peer.Status, id model.InstanceID) bool {
+	const statusWithin = 2 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, statusWithin)
+	defer cancel()
+	step := "its agent does not respond"
+	if s, err := p.statusOf(ctx, own, string(id)); err == nil {
+		ver := s.Verdict(string(model.ConcernReboot))
+		switch model.Reason(ver.Reason) {
+		case "", model.Idle, model.HealthUnknown, model.LockUnavailable, model.AcquiringLock, model.ReleasingLock, model.Busy, model.Refreshing, model.Defragmenting:
+			return false
+		}
+		step = strings.TrimSuffix(strings.TrimPrefix(ver.Reason+": "+ver.Detail, string(model.ApplyingChange)+": "), ": ")
+	}
+	p.sayOnce(string(id) + ": " + step)
+	return true
+}
+
+// membersLock returns the lock of etcd's members, and whether there is one.
+func membersLock(locks []peer.Lock) (peer.Lock, bool) {
+	i := slices.IndexFunc(locks, func(l peer.Lock) bool { return l.Group == model.MembersGroup })
+	if i < 0 {
+		return peer.Lock{}, false
+	}
+	return locks[i], true
+}
