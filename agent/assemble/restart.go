@@ -2,6 +2,7 @@ package assemble
 
 import (
 	"context"
+	"errors"
 
 	"github.com/quorumd/quorumd/agent/control"
 	"github.com/quorumd/quorumd/agent/model"
@@ -18,4 +19,19 @@ func (n *node) requestRestarts(ctx context.Context, all bool) (control.Restarts,
 	}
 	ids, joined, err := client.RequestRestarts(ctx, all)
 	return control.Restarts{Instances: ids, Joined: joined}, err
+}
+
+// withdrawRequests implements [control.WithdrawRequests].
+func (n *node) withdrawRequests(ctx context.Context) (w control.Withdrawn, err error) {
+	client := n.etcd.Load()
+	if client == nil {
+		return w, errTooEarly
+	}
+	if n.cfg.Worker() {
+		return w, errors.New("this node is a worker and runs no etcd; run the command on a member")
+	}
+	if w.Restarts, err = client.WithdrawRestarts(ctx); err == nil {
+		w.Defrags, err = client.WithdrawDefrags(ctx)
+	}
+	return w, err
 }

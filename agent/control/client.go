@@ -128,7 +128,7 @@ func (c *Client) do(ctx context.Context, method, path string, body io.Reader, in
 	}
 	defer resp.Body.Close() // ignore the error, because the response was only read
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(into); err != nil {
-		return 0, fmt.Errorf("invalid response from the agent (%s): %w", resp.Status, err)
+		return resp.StatusCode, fmt.Errorf("invalid response from the agent (%s): %w", resp.Status, err)
 	}
 	return resp.StatusCode, nil
 }

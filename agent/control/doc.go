@@ -9,6 +9,7 @@
 //	POST /v1/requests   a request to the agent, for example {"kind": "bootstrap-fresh"}
 //	POST /v1/backups    uploads a backup, and reports the progress
 //	POST /v1/defrags    requests the defragmentation of all members
+//	POST /v1/cancel     withdraws the open requests for restarts and defragmentations
 //	POST /v1/certificates
 //	                    saves or deletes the date of an application's certificate
 //	GET  /v1/ca         how far the replacement of the CA is on each member

@@ -46,6 +46,7 @@ type Agent struct {
 	Defrags RequestDefrags
 
 	Restarts    RequestRestarts
+	Withdraw    WithdrawRequests
 	Certificate NoteCertificate
 	CA          CAChanger
 	// QuietWarnings returns the warnings that only quorumd doctor shows.
@@ -107,6 +108,7 @@ func NewServer(a Agent) *http.Server {
 	mux.HandleFunc("POST /v1/backups", func(w http.ResponseWriter, r *http.Request) { serveBackup(w, r, a.Backup) })
 	mux.HandleFunc("POST /v1/defrags", func(w http.ResponseWriter, r *http.Request) { serveDefrags(w, r, a.Defrags) })
 	mux.HandleFunc("POST /v1/restarts", func(w http.ResponseWriter, r *http.Request) { serveRestarts(w, r, a.Restarts) })
+	mux.HandleFunc("POST /v1/cancel", func(w http.ResponseWriter, r *http.Request) { serveCancel(w, r, a.Withdraw) })
 	mux.HandleFunc("POST /v1/certificates", func(w http.ResponseWriter, r *http.Request) { serveCertificate(w, r, a.Certificate) })
 	mux.HandleFunc("GET /v1/ca", func(w http.ResponseWriter, r *http.Request) { serveCA(w, r, a.CA) })
 	mux.HandleFunc("POST /v1/ca/end", func(w http.ResponseWriter, r *http.Request) { serveEndOldCA(w, r, a.CA) })
@@ -194,7 +196,7 @@ func readRequest(body io.Reader) (model.Request, error) {
 		want.Discard = out.Discard
 	case model.AllowRecovery:
 		want.Abandon = out.Abandon
-	case model.CancelReboot, model.ForceElection, model.RequestDefrag, model.RequestDefragAll, model.ResumeReboots, model.RequestVerify, model.RequestRejoin:
+	case model.CancelReboot, model.CancelDefrag, model.ForceElection, model.RequestDefrag, model.RequestDefragAll, model.ResumeReboots, model.RequestVerify, model.RequestRejoin:
 	case model.RequestReboot, model.LockAcquire, model.PauseReboots:
 		if req.Why == "" || len(req.Why) > maxWhy {
 			return out, fmt.Errorf("a reason of 1 to %d bytes is required", maxWhy)

@@ -68,6 +68,9 @@ const (
 // RestartCommand applies the pending changes of all members.
 const RestartCommand = "quorumd restart --all"
 
+// CancelCommand withdraws the open requests of quorumd restart and quorumd defrag.
+const CancelCommand = "quorumd cancel"
+
 // RequestsLast is the time after which etcd deletes the requests of one quorumd restart. So a forgotten
 // request does not apply a later change.
 const RequestsLast = time.Hour

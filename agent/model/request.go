@@ -73,6 +73,8 @@ const (
 	// RequestDefragAll defragments all full members during the NOSPACE alarm, when etcd cannot store
 	// the request (quorumd defrag --all).
 	RequestDefragAll RequestKind = "defrag-all"
+	// CancelDefrag withdraws a RequestDefrag of this node (quorumd cancel).
+	CancelDefrag RequestKind = "defrag-cancel"
 	// RequestVerify compares the data of all voters (quorumd verify). The agent accepts the request at
 	// once, and publishes the result in its status.
 	RequestVerify RequestKind = "verify"

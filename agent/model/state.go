@@ -90,6 +90,8 @@ type VerifyState struct {
 type DefragState struct {
 	// DefragRequestedAt is when an operator last requested a defragmentation.
 	DefragRequestedAt time.Time
+	// DefragCanceledBy is the id of the request that has last withdrawn such a request.
+	DefragCanceledBy string
 	// FullSize is the size in bytes that the largest database has had during the current NOSPACE
 	// alarm. It is 0 if there is no alarm.
 	FullSize int64

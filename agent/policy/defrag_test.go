@@ -97,3 +97,19 @@ func TestDefragNeedsKnownSpace(t *testing.T) {
 		t.Errorf("got the action %v and %+v, want to wait", d.Action, d.Verdicts[model.ConcernReboot])
 	}
 }
+
+// TestCancelDefrag checks that quorumd cancel ends the request of quorumd defrag, and says whether there was one.
+func TestCancelDefrag(t *testing.T) {
+	v, st := steady(), model.State{DefragState: model.DefragState{DefragRequestedAt: t0}}
+	for _, c := range []struct {
+		id        string
+		withdraws bool
+	}{{"1", true}, {"1", true}, {"2", false}} {
+		v.Requests = []model.Request{{ID: c.id, Kind: model.CancelDefrag}}
+		var d model.Decision
+		st, d = Next(withoutComparisons(), st, v)
+		if answer, _ := d.Action.(model.AnswerRequest); !answer.OK || (answer.Answer != "") != c.withdraws || !st.DefragRequestedAt.IsZero() {
+			t.Errorf("%+v: got %+v, and a request from %s", c, d.Action, st.DefragRequestedAt)
+		}
+	}
+}

@@ -70,6 +70,8 @@ func handleRequest(p *know.Pass, r model.Request) model.Verdict {
 		return defrag.RequestAll(p, r)
 	case model.RequestDefrag:
 		return defrag.Request(p, r)
+	case model.CancelDefrag:
+		return defrag.Cancel(p, r)
 	}
 	// All other requests depend on the current state of the lock.
 	if !p.LockIsFresh() {

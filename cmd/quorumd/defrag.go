@@ -29,7 +29,7 @@ is defragmented.
 
 With --all, the agents defragment all members, one after the other. The command shows which
 members are done, what the others wait for, and why etcd has kept running on one. If you
-interrupt the command, the agents continue.
+interrupt the command, the agents continue. To stop them, run 'quorumd cancel'.
 
 The agent stops etcd, copies its database, and starts etcd again. So the member's clients move
 to other members. If that is not possible or not safe, etcd defragments its database while it
@@ -77,14 +77,19 @@ const defragEvery = time.Second
 
 // defragAll requests the defragmentation of all members, and reports the result of each one.
 func (a *app) defragAll(ctx context.Context, agent *control.Client) error {
-	u := a.ui
-	left, err := agent.RequestDefrags(ctx)
+	members, err := agent.RequestDefrags(ctx)
 	if errors.Is(err, control.ErrNoSpace) {
-		return u.defragFull(ctx, agent)
+		return a.ui.defragFull(ctx, agent)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = a.followDefrags(ctx, agent, members)
 	}
+	return namingCancel(ctx, err)
+}
+
+// followDefrags prints the result for each of the instances in left.
+func (a *app) followDefrags(ctx context.Context, agent *control.Client, left []model.InstanceID) error {
+	u := a.ui
 	u.say("The agents defragment %d members, one after the other. They continue if you interrupt this command.", len(left))
 	tick := time.NewTicker(defragEvery)
 	defer tick.Stop()

@@ -107,7 +107,7 @@ func fakeAgent(ts *testscript.TestScript, neg bool, args []string) {
 	l, err := control.Listen(ts.MkAbs(args[0]))
 	ts.Check(err)
 	fake := &scriptedAgent{ts: ts, words: args[min(2, len(args)):]}
-	srv := control.NewServer(control.Agent{Status: func() *peer.Status { return s }, Submit: fake.submit, Locks: fake.locks, Backup: fake.backup, Defrags: fake.defrags, Certificate: fake.certificate})
+	srv := control.NewServer(control.Agent{Status: func() *peer.Status { return s }, Submit: fake.submit, Locks: fake.locks, Backup: fake.backup, Defrags: fake.defrags, Withdraw: fake.withdraw, Certificate: fake.certificate})
 	done := make(chan error, 1)
 	go func() { done <- srv.Serve(l) }()
 	ts.Defer(func() {
@@ -173,6 +173,16 @@ func (f *scriptedAgent) defrags(context.Context) ([]model.InstanceID, error) {
 		return nil, errors.New(f.words[1])
 	}
 	return []model.InstanceID{"i-0a", "i-0b"}, nil
+}
+
+// withdraw returns the content of the file withdrawn.json, or fails without that file.
+func (f *scriptedAgent) withdraw(context.Context) (w control.Withdrawn, err error) {
+	data, err := os.ReadFile(f.ts.MkAbs("withdrawn.json"))
+	if err != nil {
+		return w, errors.New("no member answers")
+	}
+	err = json.Unmarshal(data, &w)
+	return w, err
 }
 
 // backup refuses, fails or returns a snapshot as the script specifies.

@@ -22,7 +22,8 @@ func (a *app) pauseCommand() *cobra.Command {
 		Short: "Pause the reboots of all members, or of this worker's group",
 		Long: `Pause the reboots of all nodes that share a lock with this node: on a member those of all
 members, and on a worker those of its group. The pause also stops FleetLock clients and
-'quorumd reboot'. It does not hold the lock, so nodes can still leave the cluster.
+'quorumd reboot'. It does not hold the lock, so nodes can still leave the cluster. It does not
+stop 'quorumd restart' or 'quorumd defrag' either: 'quorumd cancel' withdraws their requests.
 
 The pause lasts until 'quorumd resume-reboots', or until the end that --for or --until sets.
 It replaces an earlier pause. A node that has already begun its reboot completes it, and the
@@ -92,6 +93,9 @@ func (a *app) changePause(ctx context.Context, path string, req control.Request)
 		a.ui.say("before this command, reboots were paused %s", clean(l.Pause.Text))
 	}
 	_, err = fmt.Fprintln(a.ui.out, clean(answer))
+	if isWorker := s.Lock != nil && s.Lock.Group != model.MembersGroup; req.Kind == string(model.PauseReboots) && !isWorker {
+		a.ui.say("A pause does not stop quorumd restart or quorumd defrag. To withdraw their open requests, run: %s", model.CancelCommand)
+	}
 	return err
 }
 

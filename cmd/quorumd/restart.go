@@ -31,8 +31,9 @@ for ten seconds, with all its links. The first failure stops the change.
 The agent refuses a version that cannot run in the cluster. If etcd does not start with a
 change, the agent starts it again as it has last served, where that is possible.
 
-The command waits for the result. If you interrupt it, the agents continue for up to an hour.
-Run it again to see their progress, or to continue after you have corrected a failure.`,
+The command waits for the result. If you interrupt it, the agents continue for up to an hour,
+also during a pause of reboots. To stop them, run 'quorumd cancel'. Run the command again to
+see their progress, or to continue after you have corrected a failure.`,
 		Example: `  quorumd restart --all
   quorumd restart`,
 		Args: cobra.NoArgs,
@@ -60,9 +61,14 @@ func (a *app) restartMembers(ctx context.Context, agent *control.Client, all boo
 		return err
 	}
 	request, err := agent.RequestRestarts(ctx, all)
-	if err != nil {
-		return err
+	if err == nil {
+		err = a.followRestarts(ctx, agent, request)
 	}
+	return namingCancel(ctx, err)
+}
+
+// followRestarts prints the progress of the requests until all have ended, or one has failed.
+func (a *app) followRestarts(ctx context.Context, agent *control.Client, request control.Restarts) error {
 	if request.Joined {
 		a.ui.say("An earlier restart is still under way, so this command joins it.")
 	}
@@ -142,7 +148,7 @@ func (p *restartProgress) update(ctx context.Context, status peer.Status, lock p
 		var result string
 		switch holds := slices.ContainsFunc(lock.Holders, func(h peer.Holder) bool { return h.Instance == string(id) }); {
 		case states[id] == "":
-			return fmt.Errorf("the request for %s has ended without a result, because it is an hour old, etcd's database is full, or another command has replaced it; run the command again", id)
+			return fmt.Errorf("the request for %s has ended without a result, because it is an hour old, etcd's database is full, or another command has withdrawn or replaced it; to continue, run the command again", id)
 		case states[id] == model.RequestUnneeded:
 			result = "nothing to apply"
 		case states[id] == model.RequestRestarted && !holds:

@@ -55,6 +55,17 @@ func Request(p *know.Pass, r model.Request) model.Verdict {
 	return know.Accept(r, "the agent defragments this node's member as soon as it holds the lock"+how+"; to watch the progress, run: quorumd status")
 }
 
+// Cancel withdraws the request of quorumd defrag for this node's member. The answer is empty if there was none.
+func Cancel(p *know.Pass, r model.Request) model.Verdict {
+	if requestedHere(p) {
+		p.State.DefragRequestedAt, p.State.DefragCanceledBy = time.Time{}, r.ID
+	}
+	if p.State.DefragCanceledBy != r.ID { // the answer can take several decisions
+		return know.Accept(r, "")
+	}
+	return know.Accept(r, "the defragmentation of this node's member is withdrawn")
+}
+
 // tooSmall returns a verdict if the cluster is too small for a defragmentation. A full database is
 // defragmented in a cluster of any size.
 func tooSmall(p *know.Pass) (model.Verdict, bool) {

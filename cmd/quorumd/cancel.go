@@ -1,0 +1,94 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
+)
+
+func (a *app) cancelCommand() *cobra.Command {
+	var socket string
+	cmd := &cobra.Command{
+		Use:   "cancel",
+		Short: "Withdraw the open requests of quorumd restart and quorumd defrag",
+		Long: `Withdraw the requests of 'quorumd restart' and 'quorumd defrag --all' on all members. A member
+that has already begun completes its step, and the command names it. A request of
+'quorumd defrag' without --all is withdrawn only on this node.
+
+The command does not undo a change of etcd, so a reboot still applies a pending one. To cancel
+a reboot, run 'quorumd reboot --cancel'. If no request is open, the command succeeds.`,
+		Example: `  quorumd cancel`,
+		Args:    cobra.NoArgs,
+	}
+	socketFlag(cmd, &socket)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		path := a.controlPath(socket)
+		return explainUnreachable(path, a.withdraw(cmd.Context(), control.NewClient(path)))
+	}
+	return cmd
+}
+
+// withdraw begins with the requests in etcd, because the agent answers the other one only between two actions.
+func (a *app) withdraw(ctx context.Context, agent *control.Client) error {
+	w, err := agent.WithdrawRequests(ctx)
+	if errors.Is(err, peer.ErrUnreachable) {
+		return err
+	}
+	for _, id := range w.Restarts {
+		fmt.Fprintf(a.ui.out, "%s: the restart is withdrawn\n", clean(string(id)))
+	}
+	for _, id := range w.Defrags {
+		fmt.Fprintf(a.ui.out, "%s: the defragmentation is withdrawn\n", clean(string(id)))
+	}
+	var begun []peer.Holder
+	if err == nil {
+		begun, err = a.sayBegun(ctx, agent)
+	}
+	own, _ := agent.Status(ctx) // after an error, the next request fails, too
+	if slices.ContainsFunc(begun, func(h peer.Holder) bool { return h.Instance == own.Instance && h.Reason == string(model.LockForDefrag) }) {
+		return nil // this defragmentation also ends the request of this node
+	}
+	answer, ownErr := agent.Submit(ctx, control.Request{Kind: string(model.CancelDefrag)})
+	if answer != "" {
+		fmt.Fprintln(a.ui.out, clean(answer))
+	}
+	if err == nil {
+		err = ownErr
+	}
+	if err == nil && answer == "" && len(w.Restarts)+len(w.Defrags) == 0 {
+		fmt.Fprintln(a.ui.out, "no request is open")
+	}
+	return err
+}
+
+// sayBegun prints and returns the nodes that can still restart or defragment their members. An agent reads the
+// requests again together with the lock, so no later holder does that.
+func (a *app) sayBegun(ctx context.Context, agent *control.Client) (begun []peer.Holder, err error) {
+	locks, err := agent.Locks(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("it is unknown whether a member has already begun: %w; to see that, run: quorumd lock status", err)
+	}
+	lock, _ := membersLock(locks)
+	for _, h := range lock.Holders {
+		if r := model.LockReason(h.Reason); r == model.LockForChange || r == model.LockForDefrag {
+			a.ui.say("%s holds the lock already (%s), and can still complete that step.", clean(h.Instance), r)
+			begun = append(begun, h)
+		}
+	}
+	return begun, nil
+}
+
+// namingCancel replaces the error of an interrupted command whose requests stay open.
+func namingCancel(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() == nil {
+		return err
+	}
+	return errors.New("interrupted, but the agents continue; to withdraw the open requests, run: " + model.CancelCommand)
+}
