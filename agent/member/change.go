@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -67,26 +68,39 @@ func (c *Changes) Observe(ctx context.Context, own model.Health) (model.Change, 
 	if state.InvocationID != s.RunBefore && state.InvocationID != "" {
 		change.RestartedFor = s.Slot
 	}
-	switch {
-	case s.Running != nil:
-		change.Pending = differences(*s.Running, next.Launch)
-	case s.Run != "":
-		change.Pending = []string{"files that are newer than etcd's process"}
-	}
+	c.compare(&change, next.Launch)
 	if c.Unit.OtherChanges != nil && active {
 		change.Pending = append(change.Pending, c.Unit.OtherChanges(ctx)...)
 	}
 	if s.Run == state.InvocationID && state.Running() && sameStart(s.Failed, next.Launch) {
 		change.Failure = s.Failure
 	}
-	if s.Served != nil {
-		change.Served, _ = model.ParseVersion(s.Served.Etcd)
-		if change.Unproven = differences(*s.Served, next.Launch); change.Unproven != nil {
-			_, change.NoFallback = c.fallbackFor(next.Launch)
-		}
-	}
 	change.OldEntries, change.Unusable = c.obstacles(ctx, next)
 	return change, nil
+}
+
+// unknownStart is pending while the agent does not know with which settings etcd runs.
+const unknownStart = "files that are newer than etcd's process"
+
+// compare adds how the next start differs from the earlier ones, and whether it has a fallback.
+func (c *Changes) compare(change *model.Change, next record.Launch) {
+	s := c.starts
+	if s.Served != nil {
+		change.Served, _ = model.ParseVersion(s.Served.Etcd)
+		change.Unproven = differences(*s.Served, next)
+	}
+	switch {
+	case s.Running != nil:
+		change.Pending = differences(*s.Running, next)
+	case s.Run != "":
+		change.Pending = append(slices.Clone(change.Unproven), unknownStart)
+	}
+	switch {
+	case change.Unproven != nil:
+		_, change.NoFallback = c.fallbackFor(next)
+	case change.Pending != nil && (s.Served == nil || s.Running == nil):
+		change.NoFallback = "it does not know with which settings etcd has served"
+	}
 }
 
 // read returns the state of etcd's unit, and its next start.
@@ -115,9 +129,12 @@ func (c *Changes) noteRun(state units.UnitState, next nextStart, serves bool) {
 	if next.Etcd != "" && sameStart(s.Running, next.Launch) {
 		s.Running = &next.Launch // the version can have been unknown
 	}
-	proven := state.ActiveState == units.ActiveStateActive && time.Since(state.StateChange) >= model.ProvenAfter
-	if serves && proven {
-		s.Served = s.Running // after an unknown start, an earlier one can be of any age
+	switch {
+	case state.ActiveState != units.ActiveStateActive:
+	case s.Running == nil: // a start that has served long ago, or else the present unit, is a better fallback than none
+		s.Served = cmp.Or(s.Served, &next.Launch)
+	case serves && time.Since(state.StateChange) >= model.ProvenAfter:
+		s.Served = s.Running
 	}
 }
 

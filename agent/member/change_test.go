@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/record"
 	"github.com/quorumd/quorumd/test/world/fakesystemd"
 	"github.com/quorumd/quorumd/units"
 )
@@ -71,4 +72,37 @@ func TestFallbackLastsForOneStart(t *testing.T) {
 	}
 	h.restartAgent("quota: 3GiB")
 	fails()
+}
+
+// TestUnknownStartHasFallback upgrades the agent next to an etcd whose files were written again after its start.
+func TestUnknownStartHasFallback(t *testing.T) {
+	const quota = "ETCD_QUOTA_BACKEND_BYTES"
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"}})
+	h.Version = fixedVersion("3.6.16")
+	h.start()
+	h.await(func(s units.UnitState) bool { return s.ActiveState == units.ActiveStateActive })
+	state, err := h.Conn.State(t.Context(), h.Config.Unit)
+	if err == nil {
+		err = h.Store.SaveStarts(record.Starts{Run: state.InvocationID})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := h.wantPending(h.watch(), unknownStart); got.NoFallback == "" {
+		t.Errorf("got %+v, want it to say that these files have no fallback", got)
+	}
+	h.restartAgent("quota: 3GiB")
+	if got := h.wantPending(h.watch(), quota, unknownStart); !got.CanFallBack() {
+		t.Errorf("got %+v, want a fallback for a later change", got)
+	}
+}
+
+// TestUnknownStartKeepsServed checks that the agent does not forget what has served.
+func TestUnknownStartKeepsServed(t *testing.T) {
+	served := &record.Launch{Etcd: "3.6.16"}
+	c := Changes{starts: record.Starts{Run: "unknown", Served: served}}
+	state := units.UnitState{InvocationID: "unknown", MainPID: 7, ActiveState: units.ActiveStateActive}
+	if c.noteRun(state, nextStart{Launch: record.Launch{Etcd: "3.6.17"}}, true); c.starts.Served != served {
+		t.Errorf("got %+v, want the start that has served", c.starts.Served)
+	}
 }

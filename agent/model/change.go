@@ -18,7 +18,7 @@ type Change struct {
 	OldEntries bool
 
 	// Unproven has the differences from the etcd that has last served, and Served is its version. NoFallback
-	// is why the agent cannot start that etcd again, or empty if it can.
+	// is why the agent cannot start that etcd again, or empty if it can, or if nothing has changed.
 	Unproven   []string
 	Served     Version
 	NoFallback string

@@ -6,6 +6,8 @@ import "github.com/quorumd/quorumd/agent/model"
 type Change struct {
 	// Pending names each difference between the etcd that runs and its next start.
 	Pending []string `json:"pending,omitempty"`
+	// NoFallback is why the agent could not start etcd as before if the pending change failed.
+	NoFallback string `json:"no_fallback,omitempty"`
 	// Refusal is why a request for that restart would fail. Only the node's own status has it.
 	Refusal string `json:"refusal,omitempty"`
 }
@@ -26,7 +28,11 @@ func fromChange(f model.Fact[model.Change], refusal string) *Change {
 	if !f.Known() {
 		return nil
 	}
-	return &Change{Pending: limitPending(f.Value.Pending), Refusal: limitTo(refusal, maxSummary)}
+	c := &Change{Pending: limitPending(f.Value.Pending), Refusal: limitTo(refusal, maxSummary)}
+	if len(c.Pending) > 0 {
+		c.NoFallback = limitText(f.Value.NoFallback)
+	}
+	return c
 }
 
 func limitPending(all []string) (out []string) {
@@ -44,7 +50,7 @@ func (s Status) change() *model.Change {
 	if s.Etcd.Change == nil {
 		return nil
 	}
-	return &model.Change{Pending: limitPending(s.Etcd.Change.Pending)}
+	return &model.Change{Pending: limitPending(s.Etcd.Change.Pending), NoFallback: limitText(s.Etcd.Change.NoFallback)}
 }
 
 // addChanges adds to each member what its own agent reports.
@@ -54,7 +60,7 @@ func (s *Status) addChanges(v model.View) {
 		if f := v.Peers[model.InstanceID(m.Instance)]; m.Instance == s.Instance {
 			m.Change = s.Etcd.Change
 		} else if f.Known() && f.Value.Change != nil {
-			m.Change = &Change{Pending: f.Value.Change.Pending}
+			m.Change = &Change{Pending: f.Value.Change.Pending, NoFallback: f.Value.Change.NoFallback}
 		}
 	}
 }

@@ -38,7 +38,8 @@ type Command struct {
 // Starts is what the agent knows about the starts of etcd.
 type Starts struct {
 	Version int `json:"version"`
-	// Served is the last start after which the member has served, or nil.
+	// Served is the last start after which the member has served, or nil. If the agent has found a running etcd
+	// whose start it does not know, Served is the unit of that time.
 	Served *Launch `json:"served,omitempty"`
 	// Run is systemd's id of the last run that the agent has seen. Running is its start, or nil if that is unknown.
 	Run     string  `json:"run,omitempty"`

@@ -107,7 +107,7 @@ func fakeAgent(ts *testscript.TestScript, neg bool, args []string) {
 	l, err := control.Listen(ts.MkAbs(args[0]))
 	ts.Check(err)
 	fake := &scriptedAgent{ts: ts, words: args[min(2, len(args)):]}
-	srv := control.NewServer(control.Agent{Status: func() *peer.Status { return s }, Submit: fake.submit, Locks: fake.locks, Backup: fake.backup, Defrags: fake.defrags, Withdraw: fake.withdraw, Certificate: fake.certificate})
+	srv := control.NewServer(control.Agent{Status: func() *peer.Status { return s }, Submit: fake.submit, Locks: fake.locks, Backup: fake.backup, Defrags: fake.defrags, Restarts: fake.restarts, Withdraw: fake.withdraw, Certificate: fake.certificate})
 	done := make(chan error, 1)
 	go func() { done <- srv.Serve(l) }()
 	ts.Defer(func() {
@@ -173,6 +173,11 @@ func (f *scriptedAgent) defrags(context.Context) ([]model.InstanceID, error) {
 		return nil, errors.New(f.words[1])
 	}
 	return []model.InstanceID{"i-0a", "i-0b"}, nil
+}
+
+// restarts returns the instance whose member its agent would restart.
+func (*scriptedAgent) restarts(context.Context, bool) (control.Restarts, error) {
+	return control.Restarts{Instances: []model.InstanceID{"i-0a"}}, nil
 }
 
 // withdraw returns the content of the file withdrawn.json, or fails without that file.

@@ -57,8 +57,18 @@ const (
 // restartMembers requests the restart of this node's member, or of all members with a pending change, and
 // waits for the results.
 func (a *app) restartMembers(ctx context.Context, agent *control.Client, all bool) error {
-	if err := awaitAgents(ctx, agent, all); err != nil {
+	status, err := awaitAgents(ctx, agent, all)
+	if err != nil {
 		return err
+	}
+	var unprotected pendingChanges
+	for _, m := range status.Members.List {
+		if all || m.Instance == status.Instance {
+			unprotected.addNoFallback(m.Instance, m.Change)
+		}
+	}
+	for _, line := range unprotected.lines() {
+		a.ui.say("warning: no fallback on %s", clean(line))
 	}
 	request, err := agent.RequestRestarts(ctx, all)
 	if err == nil {
@@ -94,19 +104,19 @@ func (a *app) followRestarts(ctx context.Context, agent *control.Client, request
 	return nil
 }
 
-// awaitAgents returns an error unless each agent that must act can do so. The agent of an earlier release
-// would never end its request.
-func awaitAgents(ctx context.Context, agent *control.Client, all bool) error {
+// awaitAgents returns this node's status, or an error unless each agent that must act can do so. The agent of
+// an earlier release would never end its request.
+func awaitAgents(ctx context.Context, agent *control.Client, all bool) (peer.Status, error) {
 	for until := time.Now().Add(agentsWithin); ; {
 		s, err := agent.Status(ctx)
 		if errors.Is(err, peer.ErrUnreachable) {
-			return err
+			return s, err
 		}
 		if err == nil {
 			err = missingAgents(s, all)
 		}
 		if err == nil || time.Now().After(until) || !sleep.For(ctx, statusPoll) {
-			return err
+			return s, err
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/quorumd/quorumd/agent/model"
+	"github.com/quorumd/quorumd/agent/peer"
 )
 
 // memberVersion returns the version that a member has reported.
@@ -36,6 +37,13 @@ func (p *pendingChanges) add(node string, pending []string) {
 	(*p)[i].nodes = append((*p)[i].nodes, node)
 }
 
+// addNoFallback adds a node if its agent could not undo its pending change. c can be nil.
+func (p *pendingChanges) addNoFallback(node string, c *peer.Change) {
+	if c != nil && c.NoFallback != "" {
+		p.add(node, []string{"if the change fails, the agent cannot start etcd as before, because " + c.NoFallback})
+	}
+}
+
 // lines returns "NODES: CHANGE" for each group.
 func (p pendingChanges) lines() (all []string) {
 	for _, c := range p {
@@ -46,10 +54,11 @@ func (p pendingChanges) lines() (all []string) {
 
 // printPending prints what waits for a restart of etcd, with one line for all nodes that have the same change.
 func (u *ui) printPending(r report) {
-	var pending pendingChanges
+	var pending, unprotected pendingChanges
 	for _, n := range r.nodes() {
 		if s := r.status(n.id); n.isMember && s != nil && s.Etcd.Change != nil {
 			pending.add(n.id, s.Etcd.Change.Pending)
+			unprotected.addNoFallback(n.id, s.Etcd.Change)
 		}
 	}
 	for i, line := range pending.lines() {
@@ -58,5 +67,8 @@ func (u *ui) printPending(r report) {
 			next = "; to apply it, run: " + model.RestartCommand
 		}
 		fmt.Fprintf(u.out, "pending on %s%s\n", clean(line), next)
+	}
+	for _, line := range unprotected.lines() {
+		fmt.Fprintf(u.out, "no fallback on %s\n", clean(line))
 	}
 }
