@@ -8,7 +8,7 @@ import (
 // alsoWarnings are the warnings whose description is in another table than [Warnings], because they are
 // also reasons, or exist only on one platform.
 var alsoWarnings = []string{
-	"ClusterReplaced", "CorruptAlarm", "DataDiffers", "DowngradeEnabled", "GroupUnavailable", "ListDiffers", "ListUnavailable", "LowDiskSpace", "MemberUnstable",
+	"ChangeFailed", "ClusterReplaced", "CorruptAlarm", "DataDiffers", "DowngradeEnabled", "GroupUnavailable", "ListDiffers", "ListUnavailable", "LowDiskSpace", "MemberUnstable",
 	"NoLeader", "NoSpaceAlarm", "RebootDidNotHelp", "TagConflict", "UnlistedVoter", "VotersDisconnected",
 }
 

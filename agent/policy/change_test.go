@@ -109,3 +109,15 @@ func TestRefusalBeforeRequest(t *testing.T) {
 		}
 	}
 }
+
+// TestFallBackWarns checks the warning on which the alert QuorumdWarning depends.
+func TestFallBackWarns(t *testing.T) {
+	for failure, want := range map[string]bool{"": false, "exit status 1": true} {
+		v := steady()
+		v.Change = model.Observed(model.Change{Pending: []string{"ETCD_LOG_FORMAT"}, Failure: failure}, v.Now)
+		_, d := Next(withoutComparisons(), model.State{}, v)
+		if slices.ContainsFunc(d.Warnings, func(w model.Warning) bool { return w.Name == string(model.ChangeFailed) }) != want {
+			t.Errorf("with the failure %q: got the warnings %v, want ChangeFailed: %t", failure, d.Warnings, want)
+		}
+	}
+}

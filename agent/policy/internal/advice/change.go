@@ -18,6 +18,13 @@ func changeFault(p *know.Pass) model.Fault {
 	return model.Fault{}
 }
 
+// ChangeWarning warns while etcd runs after a fallback, which would otherwise hide the fault from the alerts.
+func ChangeWarning(p *know.Pass, warn func(name, format string, args ...any)) {
+	if c := p.View.Change.Value; c.Failure != "" {
+		warn(string(model.ChangeFailed), "%s; undo or correct the change on all nodes, and run: %s", restart.FailureText(c), model.RestartCommand)
+	}
+}
+
 // failsWithChange returns the fault of an etcd that keeps failing, and has never served with its present unit.
 // It does not suggest that files are damaged.
 func failsWithChange(p *know.Pass) model.Fault {

@@ -57,6 +57,7 @@ func Warnings(p *know.Pass, question *model.Summary) []model.Warning {
 	}
 	advice.LinkWarnings(p, warn)
 	advice.UnstableWarning(p, warn)
+	advice.ChangeWarning(p, warn)
 	trouble.Warnings(p, warn)
 	dataWarnings(p, warn)
 	reboot.PauseWarnings(p, warn)
