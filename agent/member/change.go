@@ -87,7 +87,11 @@ func (c *Changes) compare(change *model.Change, next record.Launch) {
 	s := c.starts
 	if s.Served != nil {
 		change.Served, _ = model.ParseVersion(s.Served.Etcd)
-		change.Unproven = differences(*s.Served, next)
+		change.Unproven, change.ServedQuota = differences(*s.Served, next), s.Served.Quota
+	}
+	// If the unit has not set a quota before either, a wrapper can set one that the agent does not see.
+	if last := cmp.Or(s.Running, s.Served, &record.Launch{}); next.Quota != defaultQuota || cmp.Or(last.Quota, defaultQuota) != defaultQuota {
+		change.Quota = next.Quota
 	}
 	switch {
 	case s.Running != nil:

@@ -1,15 +1,18 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"io"
 	"maps"
+	"math"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -56,9 +59,25 @@ func (c *Changes) readNext(ctx context.Context, s units.Service) nextStart {
 	if !etcd.InContainer && filepath.Base(etcd.Program) == "etcd" && filepath.IsAbs(etcd.Program) {
 		next.Program, next.SHA256 = etcd.Program, c.checksums.of(etcd.Program)
 	}
+	next.Quota = quotaOf(etcd.Option("quota-backend-bytes"))
 	next.inputs = slices.Concat(s.Sources, files, []string{next.Program})
 	next.Etcd, next.versionErr = c.versionOf(ctx, next.Launch)
 	return next
+}
+
+// defaultQuota is etcd's quota without a setting.
+const defaultQuota = 2 << 30
+
+// quotaOf returns the quota that etcd takes from a setting, or 0 if it is unknown.
+func quotaOf(s launch.Setting) int64 {
+	switch n, err := strconv.ParseInt(cmp.Or(s.Text, "0"), 0, 64); {
+	case s.Err != nil || err != nil:
+		return 0
+	case n < 0: // this turns the quota off
+		return math.MaxInt64
+	default:
+		return cmp.Or(n, defaultQuota)
+	}
 }
 
 // firstStartPrefix begins the names of the variables that an etcd with data ignores.

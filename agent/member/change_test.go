@@ -106,3 +106,30 @@ func TestUnknownStartKeepsServed(t *testing.T) {
 		t.Errorf("got %+v, want the start that has served", c.starts.Served)
 	}
 }
+
+// TestNextQuota also checks that a deleted setting brings back etcd's default.
+func TestNextQuota(t *testing.T) {
+	const quota = "ETCD_QUOTA_BACKEND_BYTES"
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"}})
+	h.Version = fixedVersion("3.6.16")
+	h.start()
+	c := h.watch()
+	if got := h.wantPending(c).Quota; got != 0 {
+		t.Errorf("got the quota %d for a unit that has never set one, want it to be unknown", got)
+	}
+	h.restartAgent("quota: 3GiB")
+	c = h.watch()
+	if got := h.wantPending(c, quota).Quota; got != 3<<30 {
+		t.Errorf("got the quota %d, want 3 GiB", got)
+	}
+	_, next, err := c.read(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.starts.Running = &next.Launch // as if etcd had restarted
+	c.save()
+	h.restartAgent("")
+	if got := h.wantPending(h.watch(), quota).Quota; got != defaultQuota {
+		t.Errorf("got the quota %d after its deletion, want 2 GiB", got)
+	}
+}

@@ -16,6 +16,9 @@ type Change struct {
 	Unusable string
 	// OldEntries reports whether the next start would replay entries of etcd 3.5 that Version cannot read.
 	OldEntries bool
+	// Quota is the quota of the next start, and ServedQuota is that of the etcd that has last served. Each is in
+	// bytes, or 0 if it is unknown.
+	Quota, ServedQuota int64
 
 	// Unproven has the differences from the etcd that has last served, and Served is its version. NoFallback
 	// is why the agent cannot start that etcd again, or empty if it can, or if nothing has changed.
@@ -34,6 +37,12 @@ const PendingCA = "the CA"
 
 // CanFallBack reports whether the agent can start etcd without the change.
 func (c Change) CanFallBack() bool { return len(c.Unproven) > 0 && c.NoFallback == "" }
+
+// LacksRoom reports whether the change lowers the quota of the member h so far that its database has no room.
+func (c Change) LacksRoom(h Health) bool {
+	lowers := len(c.Pending) > 0 && c.Quota != 0 && (h.Quota == 0 || c.Quota < h.Quota)
+	return lowers && !h.HasRoomIn(c.Quota)
+}
 
 // ProvenAfter is how long etcd must serve until its program and settings count as working.
 const ProvenAfter = 10 * time.Second

@@ -12,6 +12,12 @@ func (h Health) HasRoom() bool {
 	return h.Quota > 0 && h.DBSize <= h.Quota-max(h.Quota/10, min(2<<20, h.Quota/4))
 }
 
+// HasRoomIn is like HasRoom, for another quota.
+func (h Health) HasRoomIn(quota int64) bool {
+	h.Quota = quota
+	return h.HasRoom()
+}
+
 // SpaceReport is what an agent publishes during the NOSPACE alarm, when etcd refuses the writes for
 // the lock and for operators' requests. It is zero without the alarm.
 type SpaceReport struct {

@@ -121,3 +121,21 @@ func TestFallBackWarns(t *testing.T) {
 		}
 	}
 }
+
+// TestLowQuotaIsRefused checks which quotas fail the request for a member with a database of 20 MiB.
+func TestLowQuotaIsRefused(t *testing.T) {
+	for _, c := range []struct {
+		runs, next int64 // in MiB
+		refused    bool
+	}{{2048, 16, true}, {0, 16, true}, {2048, 21, true}, {2048, 64, false}, {2048, 0, false}, {21, 21, false}} {
+		v := steady()
+		changeHealth(&v, func(h *model.Health) { h.DBSize, h.Quota, h.Leader = 20<<20, c.runs<<20, 2 })
+		v.Change = model.Observed(model.Change{Pending: []string{"a setting"}, Quota: c.next << 20}, v.Now)
+		v.Lock.Value.Restarts = []model.RestartRequest{{Instance: "i-1", State: model.RequestOpen, Revision: 5}}
+		_, d := Next(withoutComparisons(), model.State{}, v)
+		ver := d.Verdicts[model.ConcernReboot]
+		if end, _ := ver.Action.(model.EndRestartRequest); strings.HasPrefix(end.Result.Err, "ChangeUnsafe: the next start would have a quota") != c.refused {
+			t.Errorf("%+v: got %+v", c, ver)
+		}
+	}
+}

@@ -27,6 +27,8 @@ type Launch struct {
 	Variables map[string]string `json:"variables,omitempty"`
 	// Files has the checksums of the environment files and of etcd's configuration file, by path.
 	Files map[string]string `json:"files,omitempty"`
+	// Quota is the quota that follows from all these, in bytes, or 0 if it is unknown.
+	Quota int64 `json:"quota,omitempty"`
 }
 
 // Command is one command of a unit. Literal is set if systemd replaces no variables in it.

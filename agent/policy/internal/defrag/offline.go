@@ -23,6 +23,8 @@ func whyOnline(p *know.Pass) string {
 		return "systemd does not report that etcd's unit runs"
 	case p.CannotStartAgain() != "" || p.Record().Member != p.Own:
 		return "etcd would not start again"
+	case p.View.Change.Value.LacksRoom(p.View.Health[p.Own].Value):
+		return "etcd would start again with a quota that is too low"
 	case !hasOwnData(p):
 		return "the member's data directory is unknown, and so is its free space"
 	}

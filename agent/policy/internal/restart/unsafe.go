@@ -34,6 +34,10 @@ func Obstacle(p *know.Pass) (model.Verdict, bool) {
 	if c.Unusable != "" {
 		return unsafe("%s", c.Unusable)
 	}
+	if own := p.View.Health[p.Own].Value; c.LacksRoom(own) {
+		return unsafe("the next start would have a quota of %s, which leaves no room for the database of %s, so etcd would refuse all writes: raise etcd.quota, or first compact and defragment etcd",
+			model.Megabytes(c.Quota), model.Megabytes(own.DBSize))
+	}
 	runs, changes := changesMinorVersion(p)
 	if !changes {
 		return model.Verdict{}, false
