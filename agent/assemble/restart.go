@@ -3,8 +3,10 @@ package assemble
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/quorumd/quorumd/agent/control"
+	"github.com/quorumd/quorumd/agent/etcd"
 	"github.com/quorumd/quorumd/agent/model"
 )
 
@@ -18,6 +20,10 @@ func (n *node) requestRestarts(ctx context.Context, all bool) (control.Restarts,
 		return control.Restarts{}, errTooEarly
 	}
 	ids, joined, err := client.RequestRestarts(ctx, all)
+	if errors.Is(err, etcd.ErrNoRequest) {
+		err = fmt.Errorf("%w\nA member that does not work with a change, or needs a higher quota, gets its correction without a request. To watch that, run: quorumd status\n"+
+			"To apply any other change now, run on one node after the other: %s", err, model.CmdRestartUnit.With(n.cfg.Policy().EtcdUnitName()))
+	}
 	return control.Restarts{Instances: ids, Joined: joined}, err
 }
 

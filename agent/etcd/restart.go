@@ -38,6 +38,9 @@ func decodeRestart(instance string, kv *mvccpb.KeyValue) model.RestartRequest {
 	return model.RestartRequest{Instance: model.InstanceID(instance), State: w.State, Always: w.Always, Err: w.Error, Revision: kv.ModRevision}
 }
 
+// ErrNoRequest means that etcd has not confirmed a request, for example because it has no quorum, or is full.
+var ErrNoRequest = errors.New("etcd has not confirmed the request")
+
 var errRequestsChanged = errors.New("the requests have changed at the same time; run the command again")
 
 // RequestRestarts requests the restart of each voter with a pending change. If all is false, it requests the
@@ -46,7 +49,7 @@ var errRequestsChanged = errors.New("the requests have changed at the same time;
 func (c *Client) RequestRestarts(ctx context.Context, all bool) (ids []model.InstanceID, joined bool, err error) {
 	members, err := c.Members(ctx)
 	if err != nil {
-		return nil, false, err
+		return nil, false, fmt.Errorf("%w: %w", ErrNoRequest, err)
 	}
 	for _, v := range model.VotersOf(members) {
 		if all && v.Instance == "" {
@@ -69,8 +72,11 @@ func (c *Client) RequestRestarts(ctx context.Context, all bool) (ids []model.Ins
 			break
 		}
 	}
-	if err != nil {
+	if errors.Is(err, errRequestsChanged) {
 		return nil, false, fmt.Errorf("request the restart: %w", err)
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("%w: %w", ErrNoRequest, err)
 	}
 	return ids, joined, nil
 }

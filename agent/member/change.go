@@ -60,10 +60,10 @@ func (c *Changes) Observe(ctx context.Context, own model.Health) (model.Change, 
 		return model.Change{}, err
 	}
 	c.reported = own.Version
-	c.noteRun(state, next, own.Serves)
+	c.noteRun(state, next, own.Serves && !c.lostRoom(own))
 	c.save()
 	s, active := c.starts, state.ActiveState == units.ActiveStateActive
-	var change model.Change
+	change := model.Change{Runs: state.Running()}
 	change.Version, _ = model.ParseVersion(next.Etcd)
 	if state.InvocationID != s.RunBefore && state.InvocationID != "" {
 		change.RestartedFor = s.Slot
@@ -88,6 +88,9 @@ func (c *Changes) compare(change *model.Change, next record.Launch) {
 	if s.Served != nil {
 		change.Served, _ = model.ParseVersion(s.Served.Etcd)
 		change.Unproven, change.ServedQuota = differences(*s.Served, next), s.Served.Quota
+	}
+	if s.Served != nil && s.Running != nil {
+		change.Suspect = differences(*s.Served, *s.Running)
 	}
 	// If the unit has not set a quota before either, a wrapper can set one that the agent does not see.
 	if last := cmp.Or(s.Running, s.Served, &record.Launch{}); next.Quota != defaultQuota || cmp.Or(last.Quota, defaultQuota) != defaultQuota {
@@ -114,6 +117,13 @@ func (c *Changes) read(ctx context.Context) (units.UnitState, nextStart, error) 
 		return state, nextStart{}, err
 	}
 	return state, c.readNext(ctx, service), nil
+}
+
+// lostRoom reports whether the member has a lower quota than the etcd that has last served, and no room in it.
+// Such a member serves reads, but stops the writes of the whole cluster.
+func (c *Changes) lostRoom(own model.Health) bool {
+	served := c.starts.Served
+	return served != nil && own.Quota > 0 && own.Quota < served.Quota && !own.HasRoom()
 }
 
 // noteRun updates what the agent knows about the run of the unit.
@@ -213,8 +223,10 @@ func (c *Changes) Apply(ctx context.Context, how model.ApplyChange) error {
 	case oldEntries, !version.SameLine(how.Version):
 		return fmt.Errorf("%s or etcd's log has changed since the agent checked it; run the command again", u.Config.Unit)
 	}
-	c.starts.Slot, c.starts.RunBefore = how.Slot, state.InvocationID
-	c.save()
+	if !how.Corrects { // a slot that this node holds keeps its restart
+		c.starts.Slot, c.starts.RunBefore = how.Slot, state.InvocationID
+		c.save()
+	}
 	c.Etcd.endUploads()
 	u.crashes.stops(false)
 	u.failures.forget()

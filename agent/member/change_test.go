@@ -133,3 +133,29 @@ func TestNextQuota(t *testing.T) {
 		t.Errorf("got the quota %d after its deletion, want 2 GiB", got)
 	}
 }
+
+// TestUndoKeepsSuspect undoes a setting with which etcd runs, and has never served.
+func TestUndoKeepsSuspect(t *testing.T) {
+	const quota = "ETCD_QUOTA_BACKEND_BYTES"
+	h := newUnitHost(t, fakesystemd.Unit{ExecStart: []string{"/bin/sleep", "1000"}})
+	h.Version = fixedVersion("3.6.16")
+	h.start()
+	c := h.watch()
+	c.starts.Served = c.starts.Running // as if it had served
+	c.save()
+	h.restartAgent("quota: 16MiB")
+	c = h.watch()
+	_, next, err := c.read(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.starts.Running = &next.Launch // as if etcd had restarted
+	c.save()
+	if full := (model.Health{Serves: true, DBSize: 20 << 20, Quota: 16 << 20}); !c.lostRoom(full) {
+		t.Error("a member without room in its new quota counts as serving")
+	}
+	h.restartAgent("")
+	if got := h.wantPending(h.watch(), quota); !slices.Equal(got.Suspect, []string{quota}) || !got.Runs || got.Unproven != nil {
+		t.Errorf("got %+v, want the running start as the suspect", got)
+	}
+}

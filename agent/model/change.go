@@ -25,6 +25,10 @@ type Change struct {
 	Unproven   []string
 	Served     Version
 	NoFallback string
+	// Suspect has the differences of the last start from the etcd that has last served. So the member has never
+	// served with them. Runs reports whether the process of that start runs.
+	Suspect []string
+	Runs    bool
 	// Failure is how the change has failed. It is set only while etcd runs after a [FallBack], and the unit
 	// still has that change.
 	Failure string
@@ -89,6 +93,8 @@ const RequestsLast = time.Hour
 type ApplyChange struct {
 	// Slot is Holder.Since of this node's slot of the lock.
 	Slot time.Time
+	// Corrects is set instead if the member does not work with its present start. That needs no lock.
+	Corrects bool
 	// Version is the version that the rules have checked. The action fails if the unit has another one.
 	Version Version
 	// Initial are the members for etcd's initial-cluster.
@@ -97,6 +103,9 @@ type ApplyChange struct {
 
 func (ApplyChange) Kind() string { return "apply-change" }
 func (a ApplyChange) Key() string {
+	if a.Corrects {
+		return a.Kind() + "/correction"
+	}
 	return a.Kind() + "/" + strconv.FormatInt(a.Slot.UnixMilli(), 10)
 }
 func (ApplyChange) ChangedSources() Sources {
@@ -152,4 +161,12 @@ type ChangeTracking struct {
 	// FallBacks counts the actions [FallBack] since the member last served. FellBack is when the last one ended.
 	FallBacks int
 	FellBack  time.Time
+	// StuckSince is since when the member has not served with a change, although a quorum of the voters runs.
+	// FewRunSince is since when fewer have run during that time.
+	StuckSince, FewRunSince time.Time
+	// OutdatedSince is since when the member has needed a correction that its unit already has.
+	OutdatedSince time.Time
+	// Corrections counts the restarts for that since the member last served. Corrected is when the last one ended.
+	Corrections int
+	Corrected   time.Time
 }

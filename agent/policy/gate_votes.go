@@ -30,6 +30,7 @@ import (
 //     slot only while the other voters are healthy, see package disrupt. A reboot can use any slot. A
 //     defragmentation and a restart need a slot of their own kind, but a hung etcd can also be restarted
 //     under the slot that its node has kept during a reboot.
+//   - It does not work with a change, and is part of no quorum, or the other voters keep one (restart.WhyKeepRunning).
 //   - A majority of the agents publishes the plan to restart etcd (needsPlan).
 //   - This node has saved a recovery. It does that only after a proof that the quorum is permanently lost,
 //     see package recovery (stopForbidden).
@@ -59,7 +60,7 @@ func protectVoter(p *know.Pass, a model.Action) string {
 	case model.RestartEtcd:
 		return needsAgreement(p, a)
 	case model.ApplyChange:
-		return changeForbidden(p)
+		return changeForbidden(p, a)
 	case model.FallBack:
 		return fallBackForbidden(p, a)
 	case model.StartEtcd:
@@ -176,16 +177,19 @@ func defragForbidden(p *know.Pass, a model.Defragment) string {
 }
 
 // changeForbidden returns why etcd must not be restarted for a change now.
-func changeForbidden(p *know.Pass) string {
+func changeForbidden(p *know.Pass, a model.ApplyChange) string {
 	obstacle, _ := restart.Obstacle(p)
+	if a.Corrects {
+		return cmp.Or(p.CannotStartAgain(), obstacle.Detail, restart.WhyKeepRunning(p, p.Config.FreshWithin))
+	}
 	return cmp.Or(needsLock(p, model.LockForChange), p.CannotStartAgain(), obstacle.Detail, needsLinks(p))
 }
 
 // fallBackForbidden returns why etcd must not be started without its change now. A unit without a process has
-// no vote to lose. An etcd that runs can vote although it does not serve, so it needs the lock.
+// no vote to lose. An etcd that runs can vote although it does not serve.
 func fallBackForbidden(p *know.Pass, a model.FallBack) string {
 	if a.Hangs {
-		return cmp.Or(needsLock(p, model.LockForChange), p.CannotStartAgain(), needsOtherVoters(p))
+		return cmp.Or(p.CannotStartAgain(), restart.WhyKeepRunning(p, p.Config.FreshWithin))
 	}
 	return cmp.Or(p.CannotStartAgain(), startForbidden(p))
 }

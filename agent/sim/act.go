@@ -290,6 +290,7 @@ func (m *machine) effectLocal(act model.Action, applied func()) error {
 		applied()
 		m.applyChange(act)
 	case model.FallBack:
+		applied()
 		return m.fallBack(act)
 	case model.StopEtcd:
 		applied()

@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/model"
@@ -25,11 +27,15 @@ const (
 	works flaw = iota
 	exitsAtStart
 	neverServes
+	refusesClients // the member still votes
+	rejectsPeers
+	lowQuota // the member raises the alarm NOSPACE
 )
 
 // etcdChange is a machine's part in the changes. The adapter that finds this out on a real machine has its own tests.
 type etcdChange struct {
-	next, running, served start
+	first, next, running, served start
+	ended                        time.Duration // when etcd's last process ended
 	// once replaces next for one start, after a fallback. failure is the cause of that fallback.
 	once       *start
 	failed     start
@@ -46,17 +52,32 @@ type etcdChange struct {
 // changes is the world's part in the changes.
 type changes struct {
 	enabled bool
-	request int // counts the operator's commands
+	request int // counts the operator's commands and changes
+	lease   int // counts the leases of the requests
 }
 
 // install gives the machines another etcd for their next start, as the script of quorumd init does.
 func (w *world) install(s start, all ...*machine) {
+	w.changes.request++
 	for _, m := range all {
 		w.logf(m.id, "gets the change %q", s.name)
 		m.change.next = s
 		m.touchChange()
 	}
 }
+
+// undoChanges gives each machine the etcd that it had at first.
+func (w *world) undoChanges() {
+	for _, m := range w.notTerminated() {
+		w.install(m.change.first, m)
+	}
+}
+
+// runsWith reports whether the machine's etcd runs, and has a flaw.
+func (m *machine) runsWith(f flaw) bool { return m.etcd.running && m.change.running.flaw == f }
+
+// hangsAtStart reports whether etcd has a process that never comes up.
+func (m *machine) hangsAtStart() bool { return !m.etcd.running && m.etcd.unit.MainPID != 0 }
 
 func (m *machine) touchChange() {
 	if m.agent != nil {
@@ -72,7 +93,7 @@ func (m *machine) startsWithChange() bool {
 	}
 	if c.next == (start{}) {
 		c.next = start{version: m.version}
-		c.served = c.next
+		c.first, c.served = c.next, c.next
 	}
 	if c.running, c.slotStarted = c.next, c.slot; c.once != nil {
 		c.running, c.once = *c.once, nil
@@ -120,6 +141,9 @@ func (m *machine) awaitProof() {
 	m.w.after(model.ProvenAfter, func() {
 		switch c := &m.change; {
 		case m.etcd.gen != gen || !m.etcd.running:
+		case c.running.flaw != works:
+			m.doHarm()
+			m.awaitProof()
 		case !m.cluster().serves(m):
 			m.awaitProof()
 		default:
@@ -127,6 +151,24 @@ func (m *machine) awaitProof() {
 			m.touchChange()
 		}
 	})
+}
+
+// doHarm keeps up the fault of an etcd that runs with a flaw.
+func (m *machine) doHarm() {
+	m.lastFault = m.w.now
+	if c := m.cluster(); m.runsWith(lowQuota) && c.serves(m) && !c.noSpace {
+		c.noSpace, c.contents.compacted = true, max(c.contents.compacted, 1)
+		c.spaceChanged()
+		m.w.touchEtcd()
+	}
+}
+
+// quotaWith returns the machine's quota with a start.
+func (m *machine) quotaWith(s start) int64 {
+	if s.flaw == lowQuota {
+		return dbSize / 4
+	}
+	return cmp.Or(m.w.quotas.old[m], m.w.quotas.launch, 4*dbSize)
 }
 
 // keepsFailing returns Unit.Failure.
@@ -146,6 +188,11 @@ func (a *agent) observeChange(began time.Time) func() bool {
 	if c.next != c.served {
 		is.Unproven = []string{c.next.name}
 	}
+	if c.running != c.served {
+		is.Suspect = []string{c.running.name}
+	}
+	is.Runs = a.m.etcd.running || a.m.hangsAtStart()
+	is.Quota, is.ServedQuota = a.m.quotaWith(c.next), a.m.quotaWith(c.served)
 	if a.m.etcd.running && c.failed == c.next {
 		is.Failure = c.failure
 	}
@@ -154,9 +201,11 @@ func (a *agent) observeChange(began time.Time) func() bool {
 
 // applyChange restarts etcd for a change.
 func (m *machine) applyChange(act model.ApplyChange) {
-	m.checkChangeStops()
-	m.change.slot, m.change.failures, m.change.request = act.Slot, 0, m.w.changes.request
-	m.disk.allowed = true
+	if !act.Corrects {
+		m.checkChangeStops()
+		m.change.slot, m.change.request = act.Slot, m.w.changes.request
+	}
+	m.change.failures, m.disk.allowed = 0, true
 	m.restartUnit()
 }
 
@@ -200,16 +249,44 @@ func (c *cluster) requestRestarts() {
 	if !c.hasRequest(model.RequestOpen) || c.hasRequest(model.RequestFailed) {
 		old = nil
 		c.w.changes.request++
+		c.expireRestarts()
 	}
 	c.rev++
 	c.lock.restarts = nil
 	for _, m := range c.members {
+		if m.learner {
+			continue
+		}
 		r := model.RestartRequest{Instance: m.instance, State: model.RequestOpen, Revision: c.rev}
 		if i := slices.IndexFunc(old, func(o model.RestartRequest) bool { return o.Instance == r.Instance && o.State == r.State }); i >= 0 {
 			r = old[i]
 		}
 		c.lock.restarts = append(c.lock.restarts, r)
 	}
+	c.lockChanged()
+}
+
+// expireRestarts deletes the requests when their new lease ends.
+func (c *cluster) expireRestarts() {
+	c.w.changes.lease++
+	lease := c.w.changes.lease
+	c.w.after(model.RequestsLast, func() {
+		if c.w.changes.lease == lease {
+			c.deleteRestarts(func(model.RestartRequest) bool { return true })
+		}
+	})
+}
+
+// cancelRestarts does what quorumd cancel does.
+func (c *cluster) cancelRestarts() {
+	if c.leader != 0 {
+		c.deleteRestarts(func(r model.RestartRequest) bool { return r.State == model.RequestOpen })
+	}
+}
+
+func (c *cluster) deleteRestarts(which func(model.RestartRequest) bool) {
+	c.rev++
+	c.lock.restarts = slices.DeleteFunc(c.lock.restarts, which)
 	c.lockChanged()
 }
 
@@ -231,4 +308,16 @@ func (c *cluster) endRestartRequest(result model.RestartRequest) {
 		c.lock.restarts = nil
 	}
 	c.lockChanged()
+}
+
+// followChange undoes the change that the advice names. It returns false if only the advised command is left.
+func (w *world) followChange(s model.Summary) bool {
+	if kind, _ := commandOf(s); kind == model.CmdRestartUnit {
+		return false
+	}
+	w.undoChanges()
+	if strings.Contains(s.Do, model.RestartCommand) {
+		w.after(15*time.Second, w.current().requestRestarts)
+	}
+	return true
 }

@@ -97,6 +97,7 @@ func TestChanges(t *testing.T) {
 		"etcd never serves":        {changeScene(func(w *world, all []*machine) { w.restartAll(setting(neverServes), all) }), etcdOf(5), model.ChangeFailed, 1},
 		"a version is skipped":     {versionIsSkipped, etcdOf(5), model.ChangeUnsafe, 0},
 		"a reboot would skip one":  {rebootWouldSkip, etcdOf(5), model.ChangeUnsafe, 0},
+		"the quota is too low":     {changeScene(func(w *world, all []*machine) { w.restartAll(setting(lowQuota), all) }), etcdOf(5), model.ChangeUnsafe, 0},
 		"the quorum is missing":    {changeStartsWithoutQuorum, setting(works), "", 0},
 		"nothing has changed":      {changeScene(func(w *world, _ []*machine) { w.current().requestRestarts() }), etcdOf(5), "", 0},
 		"a power cut, a bad value": {changeScene(func(w *world, all []*machine) { w.install(setting(exitsAtStart), all...); w.cutPower(all...) }), etcdOf(5), model.ChangeFailed, 0},

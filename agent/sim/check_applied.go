@@ -9,6 +9,10 @@ import (
 
 // check checks an action against the true state of the world, when the action takes effect.
 func (e Applied) check(c *Checker, at time.Duration) {
+	if repairsChange(e.Action) {
+		c.repairedChange(at, e)
+		return
+	}
 	if c.static != nil && !c.cfg.Platform.HasOwner {
 		c.checkStatic(at, e)
 	}

@@ -15,8 +15,11 @@ const (
 	// NextStartWorks requires that no agent restarts etcd, reboots, or grants the lock if the next start of etcd
 	// skips a version, or cannot read the log.
 	NextStartWorks Invariant = "NextStartWorks"
-	// FallBackSafe requires that a fallback stops no etcd that is up.
+	// FallBackSafe requires that a fallback stops no etcd that works, or that only waits for the other voters to start.
 	FallBackSafe Invariant = "FallBackSafe"
+	// ServesAgain requires that each voter with intact data serves again after a change, and has room for writes,
+	// once the faults have ended and a quorum's data is intact. The operator then only follows the advice.
+	ServesAgain Invariant = "ServesAgain"
 )
 
 func (m *machine) checkChangeStops() {
@@ -29,8 +32,63 @@ func (m *machine) checkChangeStops() {
 }
 
 func (m *machine) checkFallBack() {
-	if m.change.fallBacks++; m.etcd.running {
-		m.w.check.fail(m.w.now, FallBackSafe, "%s falls back although its etcd runs", m.id)
+	m.change.fallBacks++
+	c, since := m.cluster(), m.w.now-time.Minute
+	if !m.runsWith(works) || m.suspendedUntil > max(0, since) { // a suspended agent has decided long ago
+		return
+	}
+	if c.serves(m) && m.etcd.linked < since {
+		m.w.check.fail(m.w.now, FallBackSafe, "%s falls back although its member serves", m.id)
+	}
+	started := 0
+	for _, o := range m.w.machines {
+		if o.cluster() == c && (!o.etcd.unit.Down() && o.on || o.change.ended > since) {
+			started++
+		}
+	}
+	if started < majority(c.voters()) {
+		m.w.check.fail(m.w.now, FallBackSafe, "%s falls back although only %d of %d voters have started", m.id, started, c.voters())
+	}
+}
+
+// repairsChange reports whether an action is a fallback or a correction. These need no lock.
+func repairsChange(a model.Action) bool {
+	change, _ := a.(model.ApplyChange)
+	_, fallsBack := a.(model.FallBack)
+	return change.Corrects || fallsBack
+}
+
+// repairedChange checks that a fallback or a correction takes no vote that a quorum needs.
+func (c *Checker) repairedChange(at time.Duration, e Applied) {
+	s, ok := c.clusters[e.DataCluster]
+	if !ok {
+		return
+	}
+	spares := func(is ClusterIs) bool {
+		own, _ := is.member(e.Data)
+		voters := is.voters()
+		need := majority(len(voters))
+		if c.cfg.Reboot.SmallClusters || len(voters) == 1 {
+			need = min(need, len(voters)-1)
+		}
+		others := slices.DeleteFunc(voters, func(m MemberIs) bool { return m.ID == e.Data || !m.Up })
+		return is.Leader == 0 || !own.Up || own.Learner || len(others) >= need
+	}
+	if !s.was(e.window(at, reportAge), spares) {
+		c.fail(at, QuorumKept, "%s restarts its member %s (%T), although the quorum needs its vote", e.Instance, e.Data, e.Action)
+	}
+}
+
+// judgeChanges checks ServesAgain at the end of a run.
+func (w *world) judgeChanges() {
+	c := w.current()
+	if !w.changes.enabled || c == nil || w.lossReason() != "" || w.group.desired == 0 {
+		return
+	}
+	for _, m := range c.holders() {
+		if isVoter := !c.find(m.disk.data.member).learner; isVoter && (!c.serves(m) || m.runsWith(lowQuota)) {
+			w.check.fail(w.now, ServesAgain, "%s has intact data, but does not work; its last start has the change %q, and its next one %q", m.id, m.change.running.name, m.change.next.name)
+		}
 	}
 }
 
@@ -58,6 +116,9 @@ func changeVariants() []Variant {
 		{Name: "reboot into any version", Invariant: NextStartWorks, View: hideNextVersion},
 		{Name: "restart on entries of 3.5", Invariant: NextStartWorks, View: func(_ model.Config, v *model.View) { v.Change.Value.OldEntries = false }},
 		{Name: "fallback without a quorum", Invariant: FallBackSafe, Decide: fallBackWithoutQuorum},
+		{Name: "correction waits for the member", Invariant: ServesAgain, View: hideCorrection},
+		{Name: "only an exit counts as a failed change", Invariant: ServesAgain, View: hideSuspect},
+		{Name: "correction takes a needed vote", Invariant: QuorumKept, Decide: correctAtOnce},
 	}
 }
 
@@ -71,5 +132,21 @@ func hideNextVersion(_ model.Config, v *model.View) { v.Change.Value.Version = m
 func fallBackWithoutQuorum(_ model.Config, v model.View, d *model.Decision) {
 	if v.InFlight == nil && v.Change.Value.CanFallBack() && v.Unit.Value.Active == "active" && v.Members.Err != "" {
 		act(d, model.FallBack{Hangs: true}, model.ConcernReboot, model.ChangeFailed)
+	}
+}
+
+// hideSuspect leaves the policy a fallback only for an etcd that exits, or that it has restarted under the lock.
+func hideSuspect(_ model.Config, v *model.View) { v.Change.Value.Suspect = nil }
+
+// hideCorrection also leaves the policy no restart except for a request.
+func hideCorrection(cfg model.Config, v *model.View) {
+	hideSuspect(cfg, v)
+	v.Change.Value.Runs = false
+}
+
+// correctAtOnce applies a correction whatever the other voters do.
+func correctAtOnce(_ model.Config, v model.View, d *model.Decision) {
+	if c := v.Change.Value; v.InFlight == nil && c.Runs && len(c.Suspect) > 0 && len(c.Pending) > 0 {
+		act(d, model.ApplyChange{Corrects: true}, model.ConcernReboot, model.ApplyingChange)
 	}
 }

@@ -247,7 +247,7 @@ func (c *cluster) applied(host *machine, m *member) uint64 {
 // linkable returns the machine on which a member's process responds, if that machine is on the
 // given side of the network. Otherwise it returns nil.
 func (c *cluster) linkable(m *member, side int) *machine {
-	if h := c.host(m.id); h != nil && !h.etcd.paused && h.side == side {
+	if h := c.host(m.id); h != nil && !h.etcd.paused && !h.runsWith(rejectsPeers) && h.side == side {
 		return h
 	}
 	return nil
@@ -322,7 +322,7 @@ func (c *cluster) link(quorum bool) {
 		}
 		id := m.disk.data.member
 		me := c.find(id)
-		on := quorum && m.side == c.side && !m.etcd.paused && (lead == nil || m.linked(lead))
+		on := quorum && m.side == c.side && !m.etcd.paused && !m.runsWith(rejectsPeers) && (lead == nil || m.linked(lead))
 		switch {
 		case me == nil && on && c.removed[id]:
 			m.stopRemoved(c)
@@ -423,7 +423,7 @@ func (c *cluster) leaderReachable(m *machine) bool {
 // serves reports whether a machine's member answers linearizable reads.
 func (c *cluster) serves(h *machine) bool {
 	m := c.find(h.disk.data.member)
-	return c.leader != 0 && m != nil && !m.learner && h.etcd.running && h.etcd.linked >= 0 && h.etcd.synced
+	return c.leader != 0 && m != nil && !m.learner && h.etcd.running && h.etcd.linked >= 0 && h.etcd.synced && !h.runsWith(refusesClients)
 }
 
 var (

@@ -37,7 +37,8 @@ func (c *cluster) defragmentAll() {
 // full.
 func (c *cluster) endNoSpace() {
 	c.noSpace = slices.ContainsFunc(c.w.machines, func(m *machine) bool {
-		return m.etcd.running && m.fills(m.disk.data.grown, 99) && m.disk.data.cluster == c.id
+		isFull := m.etcd.running && m.fills(m.disk.data.grown, 99) || m.runsWith(lowQuota)
+		return isFull && m.disk.data.cluster == c.id
 	})
 	c.report()
 	c.w.touch(model.SourceHealth)

@@ -36,6 +36,9 @@ func (a *agent) observeLocalEtcd(began time.Time) func() bool {
 		if c.secured {
 			p.Client, p.Serves = model.Port{Answer: model.PortInconclusive}, false
 		}
+		if m.runsWith(refusesClients) { // only its metrics respond
+			p.Client, p.Learner = model.Port{Answer: model.PortInconclusive}, false
+		}
 		if m.certRejected {
 			p = model.LocalEtcd{Client: model.Port{Answer: model.PortInconclusive}, PeerPort: port(true), Metrics: port(false)}
 		}

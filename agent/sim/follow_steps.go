@@ -77,7 +77,7 @@ func (m *machine) startByHand(unit string, restart bool) {
 		m.restartAgent(time.Second)
 	case unit == "quorumd":
 		m.startAgent()
-	case restart && m.etcd.running:
+	case restart && (m.etcd.running || m.hangsAtStart()):
 		m.lastFault = m.w.now
 		m.exit("restarted by an operator")
 	}
@@ -217,6 +217,8 @@ func (w *world) decideAbout(m *machine, s model.Summary) bool {
 		m.stopUnit()
 		m.disk.data, m.lastFault = data{}, w.now
 		m.touchLocal()
+	case model.ChangeFailed, model.ChangeUnsafe:
+		return w.followChange(s)
 	case model.WrongEtcd:
 		w.repairUnits()
 	case model.ClusterTooSmall:

@@ -38,7 +38,7 @@ type quotas struct {
 	old    map[*machine]int64 // for the machines whose etcd has not got that value yet
 }
 
-func (m *machine) quota() int64 { return cmp.Or(m.w.quotas.old[m], m.w.quotas.launch, 4*dbSize) }
+func (m *machine) quota() int64 { return m.quotaWith(m.change.running) }
 
 // fills reports whether a size is more than this percentage of the machine's quota.
 func (m *machine) fills(size, percent int64) bool { return size*100 > m.quota()*percent }

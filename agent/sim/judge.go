@@ -13,6 +13,7 @@ func (w *world) judge() {
 	if !w.calm {
 		return
 	}
+	w.judgeChanges()
 	if w.opt.Follow {
 		w.judgeAdvice()
 		return

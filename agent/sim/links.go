@@ -26,7 +26,8 @@ func (m *machine) links() (model.Links, error) {
 	}
 	c, links := m.cluster(), model.Links{Member: m.disk.data.member}
 	for _, other := range c.members {
-		if o := c.host(other.id); o != nil && o != m && !o.etcd.paused && m.linked(o) {
+		o := c.host(other.id)
+		if o != nil && o != m && !o.etcd.paused && m.linked(o) && !m.runsWith(rejectsPeers) && !o.runsWith(rejectsPeers) {
 			links.Reaches = append(links.Reaches, other.id)
 		}
 	}

@@ -110,8 +110,9 @@ func (m *machine) endProcess(u model.Unit) {
 	m.etcd.running, m.etcd.paused, m.etcd.linked, m.etcd.synced = false, false, -1, false
 	m.etcd.restarts = false
 	m.wrong.starting, m.wrong.runs = false, false
-	m.etcd.unit = u
+	m.etcd.unit, m.change.ended = u, m.w.now
 	m.touchLocal()
+	m.touchChange()
 	if was {
 		m.w.report(EtcdEnded{Instance: m.id})
 		m.w.touchEtcd()

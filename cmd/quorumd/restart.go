@@ -29,7 +29,8 @@ one after the other, and the leader last. The next member follows when the last 
 for ten seconds, with all its links. The first failure stops the change.
 
 The agent refuses a version that cannot run in the cluster. If etcd does not start with a
-change, the agent starts it again as it has last served, where that is possible.
+change, or does not serve, the agent starts it again as it has last served, where that is
+possible. Such a member gets a correction without this command.
 
 The command waits for the result. If you interrupt it, the agents continue for up to an hour,
 also during a pause of reboots. To stop them, run 'quorumd cancel'. Run the command again to
@@ -94,7 +95,7 @@ func (a *app) followRestarts(ctx context.Context, agent *control.Client, request
 		} else if time.Since(answered) > agentsWithin {
 			return err
 		}
-		status, _ := agent.Status(ctx) // after an error, the members are unknown
+		status, _ := agent.Status(ctx)                 // after an error, the members are unknown
 		if lock, found := membersLock(locks); !found { // etcd can be unavailable, for example while its only member restarts
 			progress.showWait(ctx, status, model.InstanceID(status.Instance))
 		} else if err := progress.update(ctx, status, lock); err != nil {

@@ -39,6 +39,8 @@ func TestSystemsChange(t *testing.T) {
 		{"programs", o.installNoProgram},
 		{"programs", o.installFailingProgram},
 		{"bad-value", o.setRefusedValue},
+		{"undo", o.undoRefusedClients},
+		{"undo", o.undoRejectedPeers},
 		{"setting", o.setValue},
 		{"ca", func() { o.replaceStolenCA(pair) }},
 	} {
@@ -236,6 +238,33 @@ func (o *ownMachines) setRefusedValue() {
 	o.cutPower()
 	o.awaitFallback("ETCD_LOG_FORMAT")
 	o.computer.run("sed -i /ETCD_LOG_FORMAT/d /root/etcd/quorumd.yaml")
+	o.update("")
+}
+
+// undoRefusedClients interrupts and undoes a setting with which etcd starts, and refuses each client.
+func (o *ownMachines) undoRefusedClients() {
+	o.computer.run("echo 'etcd.environment: {ETCD_CLIENT_CRL_FILE: /absent}' >>/root/etcd/quorumd.yaml")
+	o.update("")
+	a, before := o.all[0], strings.Fields(o.etcdRuns())
+	a.await("quorumd status | grep 'pending on etcd-a, etcd-b, etcd-c'")
+	a.refuses("timeout --signal INT 20 quorumd restart --all", "run: quorumd cancel")
+	a.await("quorumd status | tr -s '\\n ' ' ' | grep 'has never served with ETCD_CLIENT_CRL_FILE'")
+	a.run("quorumd cancel | grep 'the restart is withdrawn'")
+	o.computer.run("sed -i /ETCD_CLIENT_CRL_FILE/d /root/etcd/quorumd.yaml")
+	o.update("")
+	a.await("quorumd lock status | grep 'slots 1, free'")
+	if n := o.restartedSince(before); n != 1 {
+		o.t.Errorf("%d members have restarted, want 1", n)
+	}
+}
+
+// undoRejectedPeers cuts the power after a setting that allows no cipher for the members' certificates.
+func (o *ownMachines) undoRejectedPeers() {
+	o.computer.run("echo 'etcd.environment: {ETCD_TLS_MAX_VERSION: TLS1.2, ETCD_CIPHER_SUITES: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}' >>/root/etcd/quorumd.yaml")
+	o.update("")
+	o.cutPower()
+	o.all[0].await("quorumd status | tr -s '\\n ' ' ' | grep 'has never served with ETCD_CIPHER_SUITES'")
+	o.computer.run("sed -i /ETCD_CIPHER_SUITES/d /root/etcd/quorumd.yaml")
 	o.update("")
 }
 

@@ -37,3 +37,33 @@ func failsWithChange(p *know.Pass) model.Fault {
 		Cause: "etcd's unit keeps failing on this node (" + why + "), and has never served with " + what + restart.WhyNoFallback(p),
 		Step:  model.Decide("If that change is the cause, correct it, and etcd starts again. To read etcd's log, run on this node", EtcdJournal(p))}
 }
+
+// runsWithChange returns the fault of an etcd that runs with a change, and does not work. It returns zero if
+// the cause is empty.
+func runsWithChange(p *know.Pass, u model.Urgency, cause string) model.Fault {
+	if cause == "" {
+		return model.Fault{}
+	}
+	f := model.Fault{Urgency: u, Reason: model.ChangeFailed, Cause: cause,
+		Step: model.Decide("If that change is the cause, undo or correct it on all nodes, and the agents restart etcd with the correction. To read etcd's log, run on this node", EtcdJournal(p))}
+	switch waits, why := restart.CorrectionObstacle(p); {
+	case why != "":
+		f.Cause += "; the agent does not apply the correction, because " + why
+		f.Step = model.Decide("If you accept that etcd can be unavailable for a moment, apply the correction yourself. Run on this node", model.CmdRestartUnit.With(p.Config.EtcdUnitName()))
+	case waits:
+		f.Cause += "; the agent is about to apply the correction"
+	default:
+		f.Cause += restart.WhyNoFallback(p)
+	}
+	return f
+}
+
+// quotaFault comes before the advice for a full database, which would be to delete etcd's history.
+func quotaFault(p *know.Pass) model.Fault {
+	return runsWithChange(p, model.BlocksData, restart.LowQuota(p))
+}
+
+// suspectFault returns the fault of an etcd that runs, and has never served with its change.
+func suspectFault(p *know.Pass) model.Fault {
+	return runsWithChange(p, model.BlocksMember, restart.Suspicion(p))
+}

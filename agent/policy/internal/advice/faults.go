@@ -20,7 +20,7 @@ import (
 
 // OwnFault returns the most urgent fault of this node, or zero. The parameter s describes the cluster.
 func (a *Adviser) OwnFault(s model.Summary) model.Fault {
-	f := cmp.Or(a.dataFault(s), a.memberFault(s), changeFault(a.Pass), a.updateFault(s))
+	f := cmp.Or(a.dataFault(s), quotaFault(a.Pass), a.memberFault(s), changeFault(a.Pass), a.updateFault(s))
 	if f.Urgency != model.NoFault {
 		f.Step = f.Step.On(a.View.Self.Instance)
 	}
@@ -142,7 +142,7 @@ func startFails(p *know.Pass, start model.Outcome) bool {
 // memberFault returns what keeps this node from being a healthy voter.
 func (a *Adviser) memberFault(s model.Summary) model.Fault {
 	question := a.Joining().Question
-	if f := cmp.Or(archiveFault(a.Pass), failsWithChange(a.Pass), UnitFault(a.Pass), a.certificateFault(s)); f.Urgency != model.NoFault {
+	if f := cmp.Or(archiveFault(a.Pass), failsWithChange(a.Pass), UnitFault(a.Pass), suspectFault(a.Pass), a.certificateFault(s)); f.Urgency != model.NoFault {
 		return f
 	}
 	if question != nil && question.Local {

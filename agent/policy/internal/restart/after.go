@@ -83,6 +83,8 @@ func failure(p *know.Pass, h model.Holder) string {
 	switch last := outcome(p, h); {
 	case last.Failures > 0:
 		return last.LastErr
+	case p.State.Change.Corrected.After(p.State.Change.RestartedSince):
+		return changedAgain
 	case startedAgain(p, h) && c.Failure != "":
 		return FailureText(c)
 	case startedAgain(p, h) && keepsFailing(p):
@@ -96,8 +98,7 @@ func failure(p *know.Pass, h model.Holder) string {
 // afterRestart stores the result of the restart under the slot h, and then releases the slot. While the
 // member does not serve, the node keeps the slot without a limit, as after a reboot.
 func afterRestart(p *know.Pass, h model.Holder) model.Verdict {
-	r, open := openRequest(p)
-	open = open && r.Revision < h.Revision // a later request needs a restart of its own
+	r, open := slotRequest(p)
 	if why := failure(p, h); why != "" && open {
 		return end(r, model.RequestFailed, why)
 	}

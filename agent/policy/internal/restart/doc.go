@@ -5,5 +5,8 @@
 //   - The node keeps the lock until its member has served for some seconds, with all its links (after.go).
 //   - A node stores its failure before it releases the lock. No request is carried out next to a failed one.
 //   - No restart, reboot or lock for an operator begins if the next start of etcd cannot work (unsafe.go).
-//   - If etcd does not start with a change, the agent starts it as it has last served (fallback.go).
+//   - If etcd does not start with a change, or runs and does not work (suspect.go), the agent starts it as it has
+//     last served (fallback.go).
+//   - A member that does not work with a change gets the next one without a request (correct.go).
+//   - Neither needs the lock, but neither takes a vote that the cluster needs (vote.go).
 package restart

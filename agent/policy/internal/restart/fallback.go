@@ -12,24 +12,27 @@ import (
 
 // The agent cannot know whether the change is the cause of a failure, so it only tries. A fallback lasts for one
 // start. If the cause is another one, such as a full disk, that start fails, too, and leaves nothing to undo.
-// An etcd that waits for a quorum does not fail, so the agent leaves it alone.
+// An etcd that waits for the other voters to start does not fail, so the agent leaves it alone.
 
 // maxFallBacks is how often the agent falls back while the member does not serve in between.
 const maxFallBacks = 3
 
 func trackFallBacks(p *know.Pass) {
 	s := &p.State.Change
-	if !p.View.Change.Ever() {
-		return
-	}
 	if ended := p.View.Outcomes[model.FallBack{}.Key()].Ended; ended.After(s.FellBack) {
 		s.FellBack, s.FallBacks, s.HealthySince = ended, s.FallBacks+1, time.Time{}
 	}
 	own := p.View.Health[p.Own]
 	s.HealthySince = know.TrackSince(s.HealthySince, p.Now, own.Known() && own.Value.Serves && p.EtcdRuns())
-	if s.FallBacks > 0 && !s.HealthySince.IsZero() && p.Reached(s.HealthySince.Add(model.ProvenAfter)) {
+	if s.FallBacks > 0 && hasRecovered(p) {
 		s.FallBacks = 0
 	}
+}
+
+// hasRecovered reports whether the member has served for some seconds, and has room for writes.
+func hasRecovered(p *know.Pass) bool {
+	since := p.State.Change.HealthySince
+	return !since.IsZero() && !isFull(p, p.Own) && p.Reached(since.Add(model.ProvenAfter))
 }
 
 // keepsFailing reports whether etcd has failed several times in a row, and has no process now.
@@ -38,14 +41,20 @@ func keepsFailing(p *know.Pass) bool {
 	return u.Known() && u.Value.Failure != "" && u.Value.Failing()
 }
 
-// hangs reports whether this node has restarted etcd for a change, and the member has not come back although
-// the other voters serve. So the quorum is not what it lacks.
-func hangs(p *know.Pass) bool {
-	if !isLate(p) || !p.State.Change.HealthySince.IsZero() {
-		return false
+// whyHangs returns how an etcd that runs has failed with a change, or "" if it has not, or must not stop now.
+// A correction comes first, because the fallback would count it as failed.
+func whyHangs(p *know.Pass) (cause string) {
+	switch {
+	case !p.State.Change.OutdatedSince.IsZero():
+	case lostRoom(p):
+		cause = "its database had no room in the new quota"
+	case stuckFor(p, servesWithin) && p.EtcdRuns():
+		cause = "it did not serve within " + servesWithin.String()
 	}
-	total, others := p.CountVoters(p.Config.FreshWithin, func(m model.Member) bool { return m.ID != p.Own })
-	return others >= max(total-1, model.Quorum(total)) && p.ListIsFresh()
+	if cause == "" || !p.CountReports().IsVoter || WhyKeepRunning(p, p.Config.FreshWithin) != "" {
+		return ""
+	}
+	return cause
 }
 
 // FallBack returns the verdict that starts etcd without a change that has never served. It returns false if
@@ -58,13 +67,11 @@ func FallBack(p *know.Pass) (model.Verdict, bool) {
 	if s := p.State.Change; s.FallBacks > 0 && !p.Reached(s.FellBack.Add(fallBackPause(p))) {
 		return model.Verdict{}, false
 	}
-	var a model.FallBack
-	switch {
-	case keepsFailing(p):
-		a.Cause = p.View.Unit.Value.Failure
-	case hangs(p):
-		a.Hangs, a.Cause = true, "it did not serve within "+servesWithin.String()
-	default:
+	a := model.FallBack{Cause: p.View.Unit.Value.Failure}
+	if !keepsFailing(p) {
+		a = model.FallBack{Hangs: true, Cause: whyHangs(p)}
+	}
+	if a.Cause == "" {
 		return model.Verdict{}, false
 	}
 	return model.Verdict{Reason: model.ChangeFailed, Detail: "the agent starts etcd without " + Brief(c.Unproven), Action: a}, true
@@ -82,21 +89,29 @@ func fallBackPause(p *know.Pass) time.Duration {
 // returns "" if the agent does that, or if there is no such change.
 func WhyNoFallback(p *know.Pass) string {
 	const prefix = "; the agent does not start it as before, because "
-	c, rec, last := p.View.Change.Value, p.Record(), p.View.Outcomes[model.FallBack{}.Key()]
-	_, terminating := p.InstanceTerminating()
+	c, last := p.View.Change.Value, p.View.Outcomes[model.FallBack{}.Key()]
 	switch cluster, known := model.ParseVersion(p.View.ClusterVersion.Value); {
 	case len(c.Unproven) == 0:
 		return ""
 	case c.NoFallback != "":
 		return prefix + c.NoFallback
-	case !rec.EtcdStarted || p.HasNoData() || rec.Recovery.UnderWay():
-		return prefix + "this node has no member with data"
-	case terminating:
-		return prefix + "this node leaves the cluster"
+	case whyNoMember(p) != "":
+		return prefix + whyNoMember(p)
 	case known && c.Served != (model.Version{}) && model.CheckVersion(c.Served, cluster) == model.EtcdTooOld:
 		return prefix + "the cluster already runs " + cluster.Line()
 	case p.State.Change.FallBacks >= maxFallBacks:
 		return strings.TrimSuffix(fmt.Sprintf("%s%d such attempts have not helped: %s", prefix, maxFallBacks, last.LastErr), ": ")
+	}
+	return ""
+}
+
+// whyNoMember returns why this node has no member that a fallback or a correction can repair, or "".
+func whyNoMember(p *know.Pass) string {
+	if rec := p.Record(); !rec.EtcdStarted || p.HasNoData() || rec.Recovery.UnderWay() {
+		return "this node has no member with data"
+	}
+	if _, terminating := p.InstanceTerminating(); terminating {
+		return "this node leaves the cluster"
 	}
 	return ""
 }

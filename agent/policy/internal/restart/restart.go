@@ -17,7 +17,11 @@ import (
 func Track(p *know.Pass) {
 	trackRequest(p)
 	trackRestarted(p)
-	trackFallBacks(p)
+	if p.View.Change.Ever() {
+		trackFallBacks(p)
+		trackCorrections(p)
+		trackStuck(p)
+	}
 }
 
 func trackRequest(p *know.Pass) {

@@ -89,7 +89,8 @@ func oldEntries(p *know.Pass) model.Verdict {
 // Tasks returns the tasks that prepare a change of the minor version. They need no request, so that an
 // unplanned reboot also finds a log that the new version can read.
 func Tasks(p *know.Pass) []model.Task {
-	if _, changes := changesMinorVersion(p); !changes {
+	_, changes := changesMinorVersion(p)
+	if corrects := !p.State.Change.OutdatedSince.IsZero() && triesOtherVersion(p); !changes && !corrects {
 		return nil
 	}
 	tasks := []model.Task{model.WatchVersions{}}

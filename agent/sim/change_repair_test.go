@@ -1,0 +1,113 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumd/quorumd/agent/model"
+)
+
+// tryOnFirstMember runs quorumd restart --all with a flaw, and returns half a minute after the first restart.
+func (w *world) tryOnFirstMember(f flaw, all []*machine) {
+	w.install(setting(f), all...)
+	w.wait(15 * time.Second)
+	w.current().requestRestarts()
+	w.until(10*time.Minute, func() bool { return restarted(all) > 0 })
+	w.wait(30 * time.Second)
+}
+
+// restarted counts the machines whose etcd has started with a change.
+func restarted(all []*machine) int {
+	return len(slices.DeleteFunc(slices.Clone(all), func(m *machine) bool { return m.change.running == m.change.first }))
+}
+
+// bootWith lets all machines start with a flaw after a power cut.
+func (w *world) bootWith(f flaw, all []*machine) {
+	w.install(setting(f), all...)
+	w.cutPower(all...)
+	w.wait(time.Minute + 5*time.Second)
+}
+
+var (
+	badSettingIsUndone = changeScene(func(w *world, all []*machine) {
+		w.tryOnFirstMember(refusesClients, all)
+		w.undoChanges()
+		w.current().requestRestarts()
+		w.leaveToOperator(40 * time.Minute)
+	})
+	peersAreRejected = changeScene(func(w *world, all []*machine) {
+		w.bootWith(rejectsPeers, all)
+		w.leaveToOperator(40 * time.Minute)
+	})
+	undoNextToStoppedVoter = changeScene(func(w *world, all []*machine) {
+		w.tryOnFirstMember(refusesClients, all)
+		all[0].reboot(10 * time.Minute)
+		w.wait(30 * time.Second)
+		w.undoChanges()
+	})
+)
+
+// TestChangeIsRepaired checks how soon etcd works again after a change with which it runs, and what the agents
+// say until then. No operator follows their advice.
+func TestChangeIsRepaired(t *testing.T) {
+	const suspect = "has never served with a setting"
+	withoutFallback := func(w *world, all []*machine, f flaw) {
+		w.opt.Variant = &Variant{View: func(_ model.Config, v *model.View) { v.Change.Value.NoFallback = "it has no copy" }}
+		w.bootWith(f, all)
+	}
+	for name, c := range map[string]struct {
+		harm   func(w *world, all []*machine)
+		says   string
+		undo   bool
+		within time.Duration
+	}{
+		"one member refuses clients, undo": {func(w *world, all []*machine) { w.tryOnFirstMember(refusesClients, all) }, suspect, true, 30 * time.Second},
+		"one member refuses clients":       {func(w *world, all []*machine) { w.tryOnFirstMember(refusesClients, all) }, suspect, false, 6 * time.Minute},
+		"all refuse clients, undo":         {func(w *world, all []*machine) { w.bootWith(refusesClients, all) }, suspect, true, time.Minute},
+		"all refuse clients":               {func(w *world, all []*machine) { w.bootWith(refusesClients, all) }, suspect, false, 6 * time.Minute},
+		"all reject their peers":           {func(w *world, all []*machine) { w.bootWith(rejectsPeers, all) }, suspect, false, 8 * time.Minute},
+		"all hang at their start":          {func(w *world, all []*machine) { w.bootWith(neverServes, all) }, suspect, false, 6 * time.Minute},
+		"a low quota":                      {func(w *world, all []*machine) { w.bootWith(lowQuota, all) }, "was started as before", false, 2 * time.Minute},
+		"a low quota, no fallback, undo":   {func(w *world, all []*machine) { withoutFallback(w, all, lowQuota) }, "has a quota of only", true, 2 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for seed := range uint64(2) {
+				w := changeScene(func(w *world, all []*machine) {
+					c.harm(w, all)
+					allSay := func() bool {
+						return !slices.ContainsFunc(all, func(m *machine) bool { return m.agent == nil || !strings.Contains(m.agent.summary.Cause, c.says) })
+					}
+					if err := w.within(3*time.Minute, "all agents say "+c.says, allSay); err != nil {
+						t.Errorf("seed %d: %v; the first says: %s", seed, err, all[0].readStatus().Text())
+					}
+					if c.undo {
+						w.undoChanges()
+					}
+					works := func() bool { return restarted(all) == 0 && w.servesWith(3) && !w.current().noSpace }
+					if err := w.within(c.within, "all members work", works); err != nil {
+						t.Errorf("seed %d: %v", seed, err)
+					}
+				}).run(Options{Seed: seed})
+				if t.Failed() {
+					t.Fatal(strings.Join(w.result().Transcript, "\n"))
+				}
+				wantRunning(t, fmt.Sprint("seed ", seed), w, etcdOf(5))
+			}
+		})
+	}
+}
+
+// TestCancelStopsRestarts withdraws the requests as soon as the first member has restarted.
+func TestCancelStopsRestarts(t *testing.T) {
+	w := changeScene(func(w *world, all []*machine) {
+		w.install(setting(works), all...)
+		w.current().requestRestarts()
+		w.when(func() bool { return restarted(all) > 0 }, w.current().cancelRestarts)
+	}).run(Options{Seed: 1})
+	if n := restarted(w.notTerminated()); n != 1 || len(w.holders()) > 0 || len(w.check.Violations()) > 0 {
+		t.Errorf("got %d restarted members, the holders %v and the violations %v, want only one restart", n, w.holders(), w.check.Violations())
+	}
+}
