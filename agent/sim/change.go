@@ -10,8 +10,8 @@ import (
 	"github.com/quorumd/quorumd/agent/model"
 )
 
-// In some scenes, an operator changes etcd's version or settings on the machines, and runs quorumd restart. The
-// agents of all other worlds do not observe changes.
+// In some scenes and on some seeds (change_operator.go), an operator changes etcd's version or settings on the
+// machines, and runs quorumd restart. The agents of all other worlds do not observe changes.
 
 // start is a version of etcd with its settings.
 type start struct {
@@ -52,8 +52,10 @@ type etcdChange struct {
 // changes is the world's part in the changes.
 type changes struct {
 	enabled bool
-	request int // counts the operator's commands and changes
-	lease   int // counts the leases of the requests
+	// onlySettings is set if no start has a version, so that each machine keeps its own.
+	onlySettings bool
+	request      int // counts the operator's commands and changes
+	lease        int // counts the leases of the requests
 }
 
 // install gives the machines another etcd for their next start, as the script of quorumd init does.
@@ -91,7 +93,7 @@ func (m *machine) startsWithChange() bool {
 	if !m.w.changes.enabled {
 		return true
 	}
-	if c.next == (start{}) {
+	if c.next == (start{}) && !m.w.changes.onlySettings {
 		c.next = start{version: m.version}
 		c.first, c.served = c.next, c.next
 	}
@@ -100,14 +102,18 @@ func (m *machine) startsWithChange() bool {
 	} else {
 		c.failure = ""
 	}
-	m.version = c.running.version
+	m.version = cmp.Or(c.running.version, m.version)
 	m.touchChange()
+	if c.running.flaw != works {
+		m.lastFault = m.w.now
+	}
 	switch {
 	case c.running.flaw == exitsAtStart, m.cannotRead(c.running) != "":
 		m.exit("it refuses the change")
 	case c.running.flaw == neverServes:
 		m.etcd.unit = model.Unit{Load: "loaded", Active: "activating", Sub: "start", MainPID: 1, Job: true}
 		m.touchLocal()
+		m.awaitProof()
 	default:
 		m.awaitProof()
 		return true
@@ -118,7 +124,7 @@ func (m *machine) startsWithChange() bool {
 // cannotRead returns why a version panics at the member's data, or "".
 func (m *machine) cannotRead(s start) string {
 	switch c := m.cluster(); {
-	case c == nil || c.minVersion == (model.Version{}):
+	case c == nil || c.minVersion == (model.Version{}) || m.w.changes.onlySettings:
 	case tooNew(s.version, c.minVersion), tooOld(s.version, c.minVersion):
 		return "the cluster runs " + c.minVersion.Line()
 	case m.change.oldEntries && s.version.Minor >= 7:
@@ -140,7 +146,7 @@ func (m *machine) awaitProof() {
 	gen := m.etcd.gen
 	m.w.after(model.ProvenAfter, func() {
 		switch c := &m.change; {
-		case m.etcd.gen != gen || !m.etcd.running:
+		case m.etcd.gen != gen || !m.etcd.running && !m.hangsAtStart():
 		case c.running.flaw != works:
 			m.doHarm()
 			m.awaitProof()
@@ -171,9 +177,9 @@ func (m *machine) quotaWith(s start) int64 {
 	return cmp.Or(m.w.quotas.old[m], m.w.quotas.launch, 4*dbSize)
 }
 
-// keepsFailing returns Unit.Failure.
+// keepsFailing returns Unit.Failure, which only a machine with a change reports.
 func (m *machine) keepsFailing() string {
-	if m.w.changes.enabled && m.change.failures >= 3 && m.etcd.unit.Active != "active" {
+	if m.change.next != m.change.served && m.change.failures >= 3 && m.etcd.unit.Active != "active" {
 		return "exit status 1"
 	}
 	return ""
@@ -220,7 +226,7 @@ func (m *machine) fallBack(act model.FallBack) error {
 	m.checkFallBack()
 	c.failures = 0
 	defer m.restartUnit()
-	if tooOld(c.served.version, m.cluster().minVersion) {
+	if !m.w.changes.onlySettings && tooOld(c.served.version, m.cluster().minVersion) {
 		return errDataChanged
 	}
 	served := c.served

@@ -34,6 +34,10 @@
 // (slow.go). The agents then publish the times of their syncs through the real package vitals (vitals.go), and
 // check_slow.go judges each move of the leadership that only slowness explains.
 //
+// On a third of the seeds without Options.Recover, Restore and Owner, an operator changes etcd's settings, often for
+// the worse, and cancels, undoes, corrects and repeats that (change_operator.go). After the faults, the operator only
+// follows the advice, and check_change.go requires that each member serves again.
+//
 // With Options.Recover, the members that remain after a loss of the quorum recover the cluster
 // (recovery.go). Such runs lose the quorum in one of two ways: EC2 terminates most instances at
 // once, or the group replaces all members except one, while that one is cut off from the others.

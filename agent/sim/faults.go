@@ -174,6 +174,7 @@ func (w *world) scenario() {
 	w.scheduleFullDatabases()
 	w.scheduleDataFaults()
 	w.scheduleSpace()
+	w.scheduleChanges()
 	w.at(w.opt.Length, w.heal)
 }
 

@@ -33,6 +33,7 @@ const (
 const (
 	forDrains    purpose = 100 // whether scripts drain the machines, and the times of drainFaults
 	forCrashes   purpose = 101 // the times of crashFaults
+	forChanges   purpose = 102 // whether an operator changes etcd's settings, and the times of changeFaults
 	forSlowDisks purpose = 165 // the times of slowFaults
 )
 

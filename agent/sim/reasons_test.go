@@ -23,10 +23,7 @@ var unreached = map[model.Reason]string{
 	model.WritingName:              "no world has a DNS name for clients",
 	model.WritingImage:             "no world updates the image of new instances",
 	model.Recovering:               "agents recover a lost quorum only in TestRecovery",
-	model.ApplyingChange:           "only the scenes of TestChanges change etcd on a machine",
-	model.ChangeFailed:             "only the scenes of TestChanges change etcd on a machine",
-	model.ChangeUnsafe:             "only the scenes of TestChanges change etcd on a machine",
-	model.OldLogEntries:            "only the scenes of TestChanges change etcd on a machine",
+	model.OldLogEntries:            "only the scenes of TestChanges change etcd's version on a machine",
 	model.DowngradeEnabled:         "the simulator's etcd has no command that enables a downgrade",
 	model.LeaderTooOld:             "no etcd in the simulator is older than 3.5.7",
 	// The following reasons are rare. Even a few thousand seeds can pass without them.

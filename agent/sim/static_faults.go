@@ -78,6 +78,7 @@ func (w *world) staticScenario() {
 	w.scheduleDrains()
 	w.scheduleCrashLoops()
 	w.scheduleSlowDisks()
+	w.scheduleChanges()
 	if w.opt.Owner {
 		w.at(20*time.Minute, w.own)
 	} else {
