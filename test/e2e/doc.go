@@ -53,6 +53,10 @@
 //	TestUnitReader generated units and environment files, read by quorumd and run by systemd
 //	TestEtcdSettings
 //	               a missing user; a new quota; a value with which etcd does not start
+//	TestBadChange  settings with which etcd refuses its clients, its peers or all writes; Ctrl-C; the first
+//	               change after an upgrade; new asset tags
+//	TestProxyForAllUnits
+//	               a proxy in systemd's environment, and in etcd's own unit
 //	TestIssued     certificates that the agents issue, in the agent's sandbox and for etcd's user;
 //	               hosts with only IPv6 addresses
 //	TestAccess     each cell of the table in docs/security.md, against a cluster of quorumd init --nodes,
@@ -79,6 +83,8 @@
 //	TestAdviceForLostMachines
 //	               a lost majority; a machine and an agent that do not respond; a suspended launch.
 //	               It needs the AWS CLI.
+//	TestAdviceForKeptInstances
+//	               a majority that hangs in a group that launches first. It needs the AWS CLI.
 //	TestAdviceForOneNode
 //	               an unreadable backup store; both alarms of etcd; a wrong tag; a lost cluster
 //	TestAdoptedAdvice

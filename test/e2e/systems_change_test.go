@@ -39,8 +39,6 @@ func TestSystemsChange(t *testing.T) {
 		{"programs", o.installNoProgram},
 		{"programs", o.installFailingProgram},
 		{"bad-value", o.setRefusedValue},
-		{"undo", o.undoRefusedClients},
-		{"undo", o.undoRejectedPeers},
 		{"setting", o.setValue},
 		{"ca", func() { o.replaceStolenCA(pair) }},
 	} {
@@ -122,34 +120,6 @@ func (o *ownMachines) update(flags string) {
 }
 
 const restartAll = "sudo quorumd restart --all"
-
-// awaitServed waits until each agent has saved what serves.
-func (o *ownMachines) awaitServed() {
-	for _, m := range o.all {
-		m.await(`grep -q '"served"' /var/lib/quorumd/served.json`)
-	}
-}
-
-// cutPower switches all machines off, and on again.
-func (o *ownMachines) cutPower() {
-	for _, m := range o.all {
-		m.PowerOff()
-	}
-	for _, m := range o.all {
-		o.must(m.Boot())
-	}
-	for _, m := range o.all {
-		o.must(m.WaitReady(o.t.Context()))
-	}
-}
-
-// awaitFallback waits until the cluster serves, and all nodes name a change that has failed.
-func (o *ownMachines) awaitFallback(change string) {
-	for _, m := range o.all {
-		m.await(fmt.Sprintf("quorumd status | tr -s '\\n ' ' ' | grep '^etcd OK: %d of .*etcd has failed with %s'", len(o.all), change))
-	}
-	o.t.Log(o.all[0].run("quorumd status || true"))
-}
 
 // wantVersion checks what each member runs.
 func (o *ownMachines) wantVersion(minor string) {
@@ -241,33 +211,6 @@ func (o *ownMachines) setRefusedValue() {
 	o.update("")
 }
 
-// undoRefusedClients interrupts and undoes a setting with which etcd starts, and refuses each client.
-func (o *ownMachines) undoRefusedClients() {
-	o.computer.run("echo 'etcd.environment: {ETCD_CLIENT_CRL_FILE: /absent}' >>/root/etcd/quorumd.yaml")
-	o.update("")
-	a, before := o.all[0], strings.Fields(o.etcdRuns())
-	a.await("quorumd status | grep 'pending on etcd-a, etcd-b, etcd-c'")
-	a.refuses("timeout --signal INT 20 quorumd restart --all", "run: quorumd cancel")
-	a.await("quorumd status | tr -s '\\n ' ' ' | grep 'has never served with ETCD_CLIENT_CRL_FILE'")
-	a.run("quorumd cancel | grep 'the restart is withdrawn'")
-	o.computer.run("sed -i /ETCD_CLIENT_CRL_FILE/d /root/etcd/quorumd.yaml")
-	o.update("")
-	a.await("quorumd lock status | grep 'slots 1, free'")
-	if n := o.restartedSince(before); n != 1 {
-		o.t.Errorf("%d members have restarted, want 1", n)
-	}
-}
-
-// undoRejectedPeers cuts the power after a setting that allows no cipher for the members' certificates.
-func (o *ownMachines) undoRejectedPeers() {
-	o.computer.run("echo 'etcd.environment: {ETCD_TLS_MAX_VERSION: TLS1.2, ETCD_CIPHER_SUITES: TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}' >>/root/etcd/quorumd.yaml")
-	o.update("")
-	o.cutPower()
-	o.all[0].await("quorumd status | tr -s '\\n ' ' ' | grep 'has never served with ETCD_CIPHER_SUITES'")
-	o.computer.run("sed -i /ETCD_CIPHER_SUITES/d /root/etcd/quorumd.yaml")
-	o.update("")
-}
-
 // setValue applies a setting to one member with the commands of earlier releases, and then to the others.
 func (o *ownMachines) setValue() {
 	o.computer.run("echo 'etcd.environment: {ETCD_SNAPSHOT_COUNT: 20000}' >>/root/etcd/quorumd.yaml")
@@ -280,13 +223,4 @@ func (o *ownMachines) setValue() {
 	for _, m := range o.all {
 		m.run(`journalctl -b -u etcd-member | grep -q '"snapshot-count":20000'`)
 	}
-}
-
-func (o *ownMachines) restartedSince(before []string) (n int) {
-	for i, run := range strings.Fields(o.etcdRuns()) {
-		if run != before[i] {
-			n++
-		}
-	}
-	return n
 }

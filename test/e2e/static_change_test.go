@@ -1,0 +1,48 @@
+//go:build e2e && linux
+
+package e2e
+
+import (
+	"fmt"
+	"strings"
+)
+
+// This file has the steps that the tests of a changed etcd share.
+
+// awaitServed waits until each agent has saved what serves.
+func (s *staticCluster) awaitServed() {
+	for _, m := range s.all {
+		m.await(`grep -q '"served"' /var/lib/quorumd/served.json`)
+	}
+}
+
+// cutPower switches all machines off, and on again.
+func (s *staticCluster) cutPower() {
+	for _, m := range s.all {
+		m.PowerOff()
+	}
+	for _, m := range s.all {
+		s.must(m.Boot())
+	}
+	for _, m := range s.all {
+		s.must(m.WaitReady(s.t.Context()))
+	}
+}
+
+// awaitFallback waits until the cluster serves, and all nodes name a change that has failed.
+func (s *staticCluster) awaitFallback(change string) {
+	for _, m := range s.all {
+		m.await(fmt.Sprintf("quorumd status | tr -s '\\n ' ' ' | grep '^etcd OK: %d of .*etcd has failed with %s'", len(s.all), change))
+	}
+	s.t.Log(s.all[0].run("quorumd status || true"))
+}
+
+// restartedSince counts the machines whose etcd has another run than in these fields of etcdRuns.
+func (s *staticCluster) restartedSince(before []string) (n int) {
+	for i, run := range strings.Fields(s.etcdRuns()) {
+		if run != before[i] {
+			n++
+		}
+	}
+	return n
+}
