@@ -65,6 +65,15 @@ func TestOnlySuspectsAreCorrected(t *testing.T) {
 	}
 }
 
+// TestSuspectNeedsProcess checks that a change is no suspect once its etcd has ended, so that it hides no other cause.
+func TestSuspectNeedsProcess(t *testing.T) {
+	s := undoneChange(know.Leaderless, know.Leaderless, know.Leaderless)
+	s.view.Change.Value.Runs = false
+	if got := s.decideAfter(time.Hour).Summary; got.Reason == model.ChangeFailed {
+		t.Errorf("got %q, want another cause", got.Cause)
+	}
+}
+
 // TestCorrectionFailsRequest checks that the other members do not follow a change that the first one has given up.
 func TestCorrectionFailsRequest(t *testing.T) {
 	s := undoneChange(know.KnowsLeader, know.Serving, know.Serving)

@@ -95,14 +95,14 @@ func stuckFor(p *know.Pass, d time.Duration) bool {
 
 // Suspicion describes a change with which this node's member does not serve, or returns "".
 func Suspicion(p *know.Pass) string {
-	suspect := p.View.Change.Value.Suspect
-	if len(suspect) == 0 || !stuckFor(p, suspectAfter) {
+	c := p.View.Change.Value
+	if !c.Runs || len(c.Suspect) == 0 || !stuckFor(p, suspectAfter) {
 		return ""
 	}
 	if p.OwnState() == know.Starting && !stuckFor(p, slowStart) {
 		return ""
 	}
-	return "etcd on this node runs, but has never served with " + Brief(suspect)
+	return "etcd on this node runs, but has never served with " + Brief(c.Suspect)
 }
 
 // LowQuota describes a change that has left this node's database no room, or returns "".
