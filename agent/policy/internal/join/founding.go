@@ -116,7 +116,7 @@ func proposers(p *know.Pass) []model.Peer {
 
 // listedPeers returns the recent reports of the other nodes on this node's list.
 func listedPeers(p *know.Pass) []model.Peer {
-	return slices.DeleteFunc(p.RecentPeers(), func(o model.Peer) bool {
+	return slices.DeleteFunc(slices.Clone(p.RecentPeers()), func(o model.Peer) bool {
 		_, listed := p.View.Group.Value.Find(o.Instance)
 		return !listed
 	})

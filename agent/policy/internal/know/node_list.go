@@ -18,12 +18,18 @@ func (p *Pass) HasOwnFence() bool {
 }
 
 // RecentPeers returns the recent reports of the agents that use this cluster's name, sorted by node.
-func (p *Pass) RecentPeers() (all []model.Peer) {
+// The caller must not change them.
+func (p *Pass) RecentPeers() []model.Peer {
+	if p.recentPeers != nil {
+		return p.recentPeers
+	}
+	all := make([]model.Peer, 0, len(p.View.Peers))
 	for _, id := range slices.Sorted(maps.Keys(p.View.Peers)) {
 		if f := p.View.Peers[id]; IsFresh(p, model.SourcePeers, f, p.Config.StaleAfter) && f.Value.ClusterName == p.View.Self.ClusterName {
 			all = append(all, f.Value)
 		}
 	}
+	p.recentPeers = all
 	return all
 }
 

@@ -43,7 +43,8 @@ type Pass struct {
 	// watch is how often the agent must read the sources that it reads only on demand, see watched.
 	watch [model.NumSources]time.Duration
 
-	collected []MemberReport // the result of AllReports, or nil before its first call
+	collected   []MemberReport // the result of AllReports, or nil before its first call
+	recentPeers []model.Peer   // the same for RecentPeers
 }
 
 // Waits are the fields of [model.State] that stay set only while each decision sets them again. The
