@@ -10,7 +10,7 @@ import (
 // The invariants of changes.
 const (
 	// ChangeStops requires that one command of an operator restarts a second member only after the first one
-	// has served with the change.
+	// has served with the change, or has left the cluster.
 	ChangeStops Invariant = "ChangeStops"
 	// NextStartWorks requires that no agent restarts etcd, reboots, or grants the lock if the next start of etcd
 	// skips a version, or cannot read the log.
@@ -25,7 +25,7 @@ const (
 func (m *machine) checkChangeStops() {
 	for _, o := range m.w.machines {
 		restartedBefore := o != m && o.change.request == m.w.changes.request
-		if restartedBefore && o.change.served != m.change.next {
+		if restartedBefore && o.isListed() && o.change.served != m.change.next {
 			m.w.check.fail(m.w.now, ChangeStops, "%s restarts with the change %q, with which %s has never served", m.id, m.change.next.name, o.id)
 		}
 	}
