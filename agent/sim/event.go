@@ -72,7 +72,7 @@ type Applied struct {
 	// Known has the differences of the data that the agent had been shown when it decided.
 	Known evidence
 	// Uncompared reports whether the instance was terminating then, and the agent had received no comparison
-	// that began during the termination.
+	// that began during the termination. It is false for an etcd that refuses its clients, which no agent can compare.
 	Uncompared bool
 	// SlotUncompared reports whether the node had received no comparison of several voters that began after it
 	// reserved its slot of the lock.

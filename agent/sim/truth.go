@@ -28,7 +28,7 @@ func (a *agent) newCall(act model.Action) *call {
 	c := &call{act: act, began: a.w.now, clock: a.m.clock(), number: a.action, responded: r}
 	c.drained, c.rejoinRequested = a.m.isDrained(), a.w.data.rejoins[a.m.memberID()] > 0
 	c.removalRequested = a.isRequestedRemoval(act)
-	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince
+	c.known, c.uncompared = a.known(), a.informed.comparedAt < a.m.terminatingSince && !a.m.runsWith(refusesClients)
 	h := &a.m.hashes
 	if lock, acquires := act.(model.AcquireLock); acquires && (lock.Claim.Phase == model.Reserved || !a.m.holdsLock()) {
 		h.reservedAt = a.w.now
