@@ -280,6 +280,16 @@ func (a *verifying) seemsToDiffer(hashes string) (d model.Decision) {
 	return d
 }
 
+// TestFailedJoinHidesNoDispute checks that the failures of an earlier join wait while no node can join.
+func TestFailedJoinHidesNoDispute(t *testing.T) {
+	a := newVerifying(newNode("3.6.0"))
+	a.view.Started, a.view.Unit.Value.Failure = t0.Add(-time.Hour), "exit status 1"
+	d := a.seemsToDiffer("AB-")
+	if d.Verdicts[model.ConcernJoin].Reason != model.DataDiffers || d.Summary.Reason == model.WarnEtcdFailing {
+		t.Errorf("got %+v and the first line %q, want the data's difference", d.Verdicts[model.ConcernJoin], d.Summary.Cause)
+	}
+}
+
 // TestUnconfirmedDifference checks that a difference that no write can confirm protects the copies, and
 // repairs nothing.
 func TestUnconfirmedDifference(t *testing.T) {

@@ -142,7 +142,7 @@ func startFails(p *know.Pass, start model.Outcome) bool {
 // memberFault returns what keeps this node from being a healthy voter.
 func (a *Adviser) memberFault(s model.Summary) model.Fault {
 	question := a.Joining().Question
-	if f := cmp.Or(archiveFault(a.Pass), failsWithChange(a.Pass), UnitFault(a.Pass), suspectFault(a.Pass), a.certificateFault(s)); f.Urgency != model.NoFault {
+	if f := cmp.Or(archiveFault(a.Pass), a.etcdFault(), a.certificateFault(s)); f.Urgency != model.NoFault {
 		return f
 	}
 	if question != nil && question.Local {
@@ -162,6 +162,16 @@ func (a *Adviser) memberFault(s model.Summary) model.Fault {
 		}
 	}
 	return cmp.Or(a.leaveFault(s), a.joinFault(s))
+}
+
+// etcdFault returns why this node's etcd does not start, or does not serve with its settings. That can wait while
+// the node has no member, and cannot add one because of the voters' data. It would hide the advice for that data.
+func (a *Adviser) etcdFault() model.Fault {
+	join := a.Joining().Reason
+	if waitsForData := join == model.DataDiffers || join == model.CorruptAlarm; waitsForData && a.Record().Member == 0 {
+		return model.Fault{}
+	}
+	return cmp.Or(failsWithChange(a.Pass), UnitFault(a.Pass), suspectFault(a.Pass))
 }
 
 // ListsDisagree returns a problem with the lists or the fences that more time does not solve.
