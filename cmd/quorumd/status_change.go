@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,6 +53,16 @@ func (p pendingChanges) lines() (all []string) {
 	return all
 }
 
+// howToApply does not simply advise a change that the first member can have given up. The lock can be nil.
+func howToApply(lock *peer.Lock) string {
+	for _, r := range cmp.Or(lock, &peer.Lock{}).Restarts {
+		if r.State == model.RequestFailed {
+			return "the last restart has failed on " + clean(r.Instance) + ", so undo that change on all nodes; to apply a corrected one, run: " + model.RestartCommand
+		}
+	}
+	return "to apply it, run: " + model.RestartCommand
+}
+
 // printPending prints what waits for a restart of etcd, with one line for all nodes that have the same change.
 func (u *ui) printPending(r report) {
 	var pending, unprotected pendingChanges
@@ -64,7 +75,7 @@ func (u *ui) printPending(r report) {
 	for i, line := range pending.lines() {
 		next := ""
 		if i == len(pending)-1 && r.Cluster.Do == "" { // otherwise that advice comes first
-			next = "; to apply it, run: " + model.RestartCommand
+			next = "; " + howToApply(r.Self.Lock)
 		}
 		fmt.Fprintf(u.out, "pending on %s%s\n", clean(line), next)
 	}
