@@ -166,7 +166,7 @@ func (k *portKeeper) checkOpened(etcd etcdListens) error {
 
 func portRefusal(p config.Port, cause string) refusal {
 	return refusal{model.PortInUse, fmt.Sprintf("the agent does not open %s (%s), because %s", p.Address, p.Key, cause),
-		model.Decide("Leave that port to etcd: "+p.Remedy()+". Then run", model.CmdRestartUnit.With("quorumd"))}
+		model.Decide("Restart etcd with another port, or "+p.Remedy()+". Then run", model.CmdRestartUnit.With("quorumd"))}
 }
 
 // portFindings returns what quorumd doctor says about the ports that the agent has left to etcd.
