@@ -47,12 +47,13 @@ func (a *app) withdraw(ctx context.Context, agent *control.Client) error {
 	for _, id := range w.Defrags {
 		fmt.Fprintf(a.ui.out, "%s: the defragmentation is withdrawn\n", clean(string(id)))
 	}
-	var begun []peer.Holder
+	var lock peer.Lock
 	if err == nil {
-		begun, err = a.sayBegun(ctx, agent)
+		lock, err = a.sayBegun(ctx, agent)
 	}
 	own, _ := agent.Status(ctx) // after an error, the next request fails, too
-	if slices.ContainsFunc(begun, func(h peer.Holder) bool { return h.Instance == own.Instance && h.Reason == string(model.LockForDefrag) }) {
+	othersWait := a.sayOwnRequests(lock, append(slices.Clone(w.Defrags), model.InstanceID(own.Instance)))
+	if slices.ContainsFunc(lock.Holders, func(h peer.Holder) bool { return h.Instance == own.Instance && h.Reason == string(model.LockForDefrag) }) {
 		return nil // this defragmentation also ends the request of this node
 	}
 	answer, ownErr := agent.Submit(ctx, control.Request{Kind: string(model.CancelDefrag)})
@@ -62,27 +63,38 @@ func (a *app) withdraw(ctx context.Context, agent *control.Client) error {
 	if err == nil {
 		err = ownErr
 	}
-	if err == nil && answer == "" && len(w.Restarts)+len(w.Defrags) == 0 {
+	if err == nil && answer == "" && len(w.Restarts)+len(w.Defrags) == 0 && !othersWait {
 		fmt.Fprintln(a.ui.out, "no request is open")
 	}
 	return err
 }
 
-// sayBegun prints and returns the nodes that can still restart or defragment their members. An agent reads the
-// requests again together with the lock, so no later holder does that.
-func (a *app) sayBegun(ctx context.Context, agent *control.Client) (begun []peer.Holder, err error) {
+// sayBegun prints the nodes that can still restart or defragment their members, and returns the lock. An agent
+// reads the requests again together with the lock, so no later holder does that.
+func (a *app) sayBegun(ctx context.Context, agent *control.Client) (peer.Lock, error) {
 	locks, err := agent.Locks(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("it is unknown whether a member has already begun: %w; to see that, run: quorumd lock status", err)
+		return peer.Lock{}, fmt.Errorf("it is unknown whether a member has already begun: %w; to see that, run: quorumd lock status", err)
 	}
 	lock, _ := membersLock(locks)
 	for _, h := range lock.Holders {
 		if r := model.LockReason(h.Reason); r == model.LockForChange || r == model.LockForDefrag {
 			a.ui.say("%s holds the lock already (%s), and can still complete that step.", clean(h.Instance), r)
-			begun = append(begun, h)
 		}
 	}
-	return begun, nil
+	return lock, nil
+}
+
+// sayOwnRequests prints the nodes that wait for a defragmentation which this command does not withdraw. It
+// reports whether there is one.
+func (a *app) sayOwnRequests(lock peer.Lock, withdrawn []model.InstanceID) (found bool) {
+	for _, w := range lock.Queue {
+		if w.Reason == string(model.LockForDefrag) && !slices.Contains(withdrawn, model.InstanceID(w.Instance)) {
+			a.ui.say("%s still waits for a defragmentation of its own. To withdraw that, run on that node: %s", clean(w.Instance), model.CancelCommand)
+			found = true
+		}
+	}
+	return found
 }
 
 // namingCancel replaces the error of an interrupted command whose requests stay open.

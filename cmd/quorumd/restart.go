@@ -159,7 +159,7 @@ func (p *restartProgress) update(ctx context.Context, status peer.Status, lock p
 		var result string
 		switch holds := slices.ContainsFunc(lock.Holders, func(h peer.Holder) bool { return h.Instance == string(id) }); {
 		case states[id] == "":
-			return fmt.Errorf("the request for %s has ended without a result, because it is an hour old, etcd's database is full, or another command has withdrawn or replaced it; to continue, run the command again", id)
+			return fmt.Errorf("the request for %s has ended without a result, because quorumd cancel has withdrawn it, another command has replaced it, it is an hour old, or etcd's database is full; if you still want the restart, run the command again", id)
 		case states[id] == model.RequestUnneeded:
 			result = "nothing to apply"
 		case states[id] == model.RequestRestarted && !holds:
