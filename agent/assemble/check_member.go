@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/quorumd/quorumd/agent/config"
@@ -21,6 +22,8 @@ type ServingMember struct {
 	URL string
 	// CertificatesEnd is when the first of the certificates that etcd presents, or of their CAs, expires. It is zero without TLS.
 	CertificatesEnd time.Time
+	// HoldsLock reports whether this node is known to hold the lock.
+	HoldsLock bool
 }
 
 // servesWithin is longer than an election.
@@ -47,7 +50,7 @@ func CheckMember(ctx context.Context, cfg config.Config) (m ServingMember, err e
 		return m, err
 	}
 	defer conn.Close()
-	p := parts{platform: on, conn: conn, cluster: cmp.Or(cfg.Cluster, "any")} // the read needs no existing key
+	p := parts{platform: on, conn: conn, cluster: cmp.Or(cfg.Cluster, n.savedName(on.id.InstanceID), "any")} // the reads need no existing key
 	self, err := n.connect(ctx, model.Self{Instance: on.id.InstanceID, Address: on.id.PrivateIP.String()}, &p)
 	if err != nil {
 		return m, err
@@ -58,6 +61,8 @@ func CheckMember(ctx context.Context, cfg config.Config) (m ServingMember, err e
 	if m.ID, err = servingMember(ctx, p.client, m.URL); err != nil {
 		return m, err
 	}
+	lock, _ := p.client.Lock(ctx) // after an error, it has no holders
+	m.HoldsLock = slices.ContainsFunc(lock.Holders, func(h model.Holder) bool { return h.Instance == self.Instance })
 	presented := member.Presented{Sets: n.certs, Address: self.Address, IsLocal: static.IsLocal}
 	if m.CertificatesEnd, err = presented.Until(ctx, m.URL, rec.PeerURL(self)); err != nil {
 		return m, err

@@ -29,11 +29,8 @@ func (n *node) clusterName(ctx context.Context, aws *lifecycle.Client, id model.
 	if n.cfg.Cluster != "" {
 		return n.cfg.Cluster, nil
 	}
-	path := filepath.Join(n.cfg.StateDir, nameFile)
-	if b, err := smallfile.Read(path, smallfile.MaxState); err == nil && (n.cfg.Worker() || n.hasMember()) {
-		if owner, name, ok := strings.Cut(strings.TrimSpace(string(b)), " "); ok && owner == string(id) && name != "" {
-			return name, nil
-		}
+	if name := n.savedName(id); name != "" && (n.cfg.Worker() || n.hasMember()) {
+		return name, nil
 	}
 	what, read := n.nameSource(aws)
 	found, err := await(ctx, n, need{what, model.GroupUnavailable, correctError}, read)
@@ -41,11 +38,20 @@ func (n *node) clusterName(ctx context.Context, aws *lifecycle.Client, id model.
 		return "", err
 	}
 	name := etcd.KeyName(found)
-	if err := durable.WriteFile(path, []byte(string(id)+" "+name+"\n"), 0o600); err != nil {
+	if err := durable.WriteFile(filepath.Join(n.cfg.StateDir, nameFile), []byte(string(id)+" "+name+"\n"), 0o600); err != nil {
 		// The next start reads the name from AWS again.
 		n.log.Warn("cannot save the cluster's name", "error", err)
 	}
 	return name, nil
+}
+
+// savedName returns the name that this instance has saved, or "".
+func (n *node) savedName(id model.InstanceID) string {
+	b, err := smallfile.Read(filepath.Join(n.cfg.StateDir, nameFile), smallfile.MaxState)
+	if owner, name, _ := strings.Cut(strings.TrimSpace(string(b)), " "); err == nil && owner == string(id) {
+		return name
+	}
+	return ""
 }
 
 // nameSource returns a function that reads the cluster's name from AWS. It also returns a

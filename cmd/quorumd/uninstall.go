@@ -70,6 +70,10 @@ func (a *app) uninstall(ctx context.Context, cfg config.Config, yes, deleteCA bo
 		Serves: func(ctx context.Context) error {
 			_, err := assemble.CheckMember(ctx, cfg)
 			return err
+		},
+		HoldsLock: func(ctx context.Context) bool {
+			m, _ := assemble.CheckMember(ctx, cfg) // after an error, it is unknown
+			return m.HoldsLock
 		}}
 	plan, err := uninstall.NewPlan(ctx, node, deleteCA)
 	if err != nil {

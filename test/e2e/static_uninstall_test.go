@@ -23,6 +23,13 @@ func TestStaticUninstall(t *testing.T) {
 	excludeFromNeedrestart(a)
 	runs := s.etcdRuns()
 
+	t.Log("a node holds the lock, and its agent is stopped")
+	s.all[1].run("quorumd lock acquire --reason test --wait 2m; systemctl stop quorumd")
+	s.all[1].refuses("quorumd uninstall --yes", "this node holds the lock")
+	s.all[1].run("systemctl start quorumd")
+	s.all[1].await("quorumd lock release")
+	s.awaitHealthy()
+
 	for _, m := range s.all {
 		m.run("cp /etc/ssl/certs/etcd/server.pem /root/short.pem")
 		until := m.run(`date -u -d "$(openssl x509 -in /etc/quorumd/ca.pem -noout -enddate | cut -d= -f2)" '+%F %R UTC'`)
@@ -34,6 +41,7 @@ func TestStaticUninstall(t *testing.T) {
 		if s.said(out); !strings.Contains(out, "etcd serves") || !strings.Contains(out, "valid until "+until) {
 			t.Errorf("the output lacks the proof, or the CA's date %s:\n%s", until, out)
 		}
+		m.run("/srv/quorumd uninstall --yes --delete-ca | grep 'valid until " + until + "'") // a step that is repeated
 		m.run("! command -v quorumd && test ! -e /etc/quorumd/ca.pem && test -s " + units.NeedrestartFile)
 	}
 

@@ -36,6 +36,8 @@ type Node struct {
 	Certify func(context.Context) error
 	// Serves returns an error unless this node's member serves.
 	Serves func(context.Context) error
+	// HoldsLock asks etcd instead of the agent. It returns false if that is unknown.
+	HoldsLock func(context.Context) bool
 }
 
 // agentUnits are in the order in which they stop. The first one asks the agent when it stops.
@@ -66,7 +68,9 @@ func NewPlan(ctx context.Context, n Node, deleteCA bool) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.Config.Certificates.CA != "" {
+	// Only an earlier run deletes both the units and the CA, and it has then issued the certificates.
+	isRepeated := p.prepare == nil && n.Config.Platform.Static() && n.CAFiles() == nil
+	if n.Config.Certificates.CA != "" && !isRepeated {
 		p.prepare = append(p.prepare, step{"give etcd certificates that last as long as the CA", n.Certify})
 	}
 	guards := guardsOf(etcd)
@@ -142,11 +146,11 @@ func (n Node) checkIdle(ctx context.Context) error {
 		return refuse("etcd has failed with its last change, and only the agent can start it with the earlier settings; correct the change first, as this command says: quorumd status")
 	}
 	s, err := n.Status(ctx)
-	if err != nil { // an agent that has no status does no work
-		return nil
-	}
 	isOwn := func(h peer.Holder) bool { return h.Instance == s.Instance }
 	switch {
+	case err != nil && n.HoldsLock(ctx):
+		return refuse("this node holds the lock, and its agent does not work, so the other nodes would wait for it; to see how to release it, run on another node: quorumd status")
+	case err != nil: // an agent that has no status does no work
 	case s.Record.Terminating != nil:
 		return refuse("this node is leaving the cluster, and needs the agent for that; to see how far it is, run: quorumd status")
 	case s.Lock != nil && slices.ContainsFunc(s.Lock.Holders, isOwn):

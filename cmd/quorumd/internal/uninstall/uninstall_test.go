@@ -58,8 +58,9 @@ func newMachine(t *testing.T, files ...string) *machine {
 	m := &machine{t: t, status: peer.Status{Instance: "a"}, changes: []string{"boot"}, answers: map[string]string{
 		"systemctl is-enabled quorumd.service": "enabled\n", "systemctl is-active quorumd.service": "active\n", "systemctl is-enabled etcd-member.service": "enabled\n"}}
 	m.Node = Node{Config: cfg, Root: t.TempDir(), Run: m.run, Service: m.service,
-		Status:  func(context.Context) (peer.Status, error) { return m.status, nil },
-		Certify: func(context.Context) error { return m.change("certify") },
+		Status:    func(context.Context) (peer.Status, error) { return m.status, nil },
+		Certify:   func(context.Context) error { return m.change("certify") },
+		HoldsLock: func(context.Context) bool { return false },
 		Serves: func(context.Context) error {
 			if slices.Contains(m.changes, m.downAfter) {
 				return errors.New("connection refused")
