@@ -116,7 +116,16 @@ func (s *clusterSeen) wasCorrupt(w window) bool {
 
 // addedNextToDifference checks from which leader a new learner gets its data.
 func (c *Checker) addedNextToDifference(at time.Duration, e Applied) {
-	if s := c.clusters[e.Via]; s != nil && e.Known.has(s.Leader) && !s.hadOtherLeader(c.fresh(at, e)) {
+	s := c.clusters[e.Via]
+	if s == nil || s.hadOtherLeader(c.fresh(at, e)) {
+		return
+	}
+	// A dispute says nothing against the leader if a majority has outvoted the other side, or no other copy is left.
+	speaksAgainstLeader := func(d Difference) bool {
+		isOpen := (d.Reopened || !c.data.differed[d.Other]) && len(s.voters()) > 1
+		return d.Member == s.Leader && (d.Other == 0 || isOpen)
+	}
+	if slices.ContainsFunc(e.Known, speaksAgainstLeader) {
 		c.fail(at, WrongCopyUnused, "%s adds its learner, although it knows that the data of the leader %s differs", e.Instance, s.Leader)
 	}
 }

@@ -254,7 +254,7 @@ func (a *agent) known() evidence {
 		if d.Other == 0 || d.Reopened {
 			return false
 		}
-		return c.find(d.Other) == nil || c.copies[d.Other] == d.Copy || a.w.data.outvoted[c.copies[d.Other]] || a.w.isOutvoted(d.Other)
+		return c.find(d.Other) == nil || c.copies[d.Other] == d.Copy || a.w.data.outvoted[c.copies[d.Other]]
 	})
 }
 
