@@ -95,3 +95,16 @@ func TestSuspectAfterRestore(t *testing.T) {
 		t.Errorf("got %q and the command %q, want the suspect and a restart by hand", got.Cause, got.Command)
 	}
 }
+
+// TestRestoredMemberComesFirst checks that a node's advice to join a restored cluster does not hide why that cluster is down.
+func TestRestoredMemberComesFirst(t *testing.T) {
+	s := &scene{newVerifying(steady())}
+	for id, reason := range map[model.InstanceID]model.Reason{"i-2": model.ClusterReplaced, "i-3": model.ChangeFailed} {
+		changePeer(&s.view, id, func(o *model.Peer) {
+			o.Fault = model.Fault{Urgency: model.BlocksMember, Reason: reason, Cause: "a fault", Step: model.Decide("Repair this node", model.Command{})}
+		})
+	}
+	if _, d := Next(s.cfg, s.state, s.view); d.Summary.Reason != model.ChangeFailed {
+		t.Errorf("got the reason %s, want the failed change", d.Summary.Reason)
+	}
+}

@@ -33,9 +33,17 @@ func (a *adviser) faultsByUrgency() (all []nodeFault) {
 		all = append(all, nodeFault{id, f})
 	}
 	slices.SortFunc(all, func(x, y nodeFault) int {
-		return cmp.Or(cmp.Compare(y.Urgency, x.Urgency), onlyExplains(x.Fault)-onlyExplains(y.Fault), cmp.Compare(x.node, y.node))
+		return cmp.Or(cmp.Compare(y.Urgency, x.Urgency), needsOthers(x.Fault)-needsOthers(y.Fault), onlyExplains(x.Fault)-onlyExplains(y.Fault), cmp.Compare(x.node, y.node))
 	})
 	return all
+}
+
+// needsOthers returns 1 for a node that must join a restored cluster, which first has to serve, and 0 for any other.
+func needsOthers(f model.Fault) int {
+	if f.Reason == model.ClusterReplaced {
+		return 1
+	}
+	return 0
 }
 
 // onlyExplains returns 1 for a fault whose advice is only to read quorumd explain, and 0 for any other.
