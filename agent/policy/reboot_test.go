@@ -199,6 +199,13 @@ func TestRebootVerdicts(t *testing.T) {
 		"rebooted: keeps the lock for a pause":          {func(c *model.Config) { c.Reboot.PauseBetween = time.Minute }, afterReboot, model.PauseAfterReboot, nil},
 		"rebooted: no pause if another node must leave": {func(c *model.Config) { c.Reboot.PauseBetween = time.Minute }, func(v *model.View) { afterReboot(v); v.Lock.Value.LeaveQueue = []model.Waiter{{Instance: "i-2"}} }, model.RebootDone, release},
 		"rebooted: releases the lock":                   {nil, afterReboot, model.RebootDone, release},
+		"rebooted: does not repeat a release during the alarm CORRUPT": {nil, func(v *model.View) {
+			afterReboot(v)
+			v.Outcomes[release.Key()] = model.Outcome{Ended: t0.Add(-time.Hour), Failures: 1}
+			h := v.Health[1]
+			h.Value.CorruptAlarm = true
+			v.Health[1] = h
+		}, model.CorruptAlarm, nil},
 		"rebooted: waits for the client's steady-state": {nil, func(v *model.View) { afterReboot(v); v.Lock.Value.Holders[0].Reason = model.LockForFleetLock }, model.AwaitSteadyState, nil},
 		"rebooted: an operator holds the lock":          {nil, func(v *model.View) { afterReboot(v); v.Lock.Value.Holders[0].Reason = model.LockForOperator }, model.LockHeldByOperator, nil},
 		"a FleetLock client holds the lock": {nil, func(v *model.View) {

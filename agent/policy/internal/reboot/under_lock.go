@@ -231,6 +231,9 @@ func finishReboot(p *know.Pass, h model.Holder) model.Verdict {
 	if until := p.State.HealthySince.Add(waits.SteadyWithin); h.Reason == model.LockForFleetLock && p.Now.Before(until) {
 		return model.Verdict{Reason: model.AwaitSteadyState, Detail: "client " + h.Client, Recheck: until}
 	}
+	if disrupt.RefusedRelease(p) != 0 { // the alarm can last for hours, and each attempt needs new observations
+		return model.Verdict{Reason: model.CorruptAlarm, Detail: "etcd refuses the release of the lock until the alarm has ended"}
+	}
 	return settledRelease(p, h, "")
 }
 
