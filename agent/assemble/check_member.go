@@ -61,6 +61,7 @@ func CheckMember(ctx context.Context, cfg config.Config) (m ServingMember, err e
 	if m.ID, err = servingMember(ctx, p.client, m.URL); err != nil {
 		return m, err
 	}
+	p.client.SetEndpoints([]string{m.URL})
 	lock, _ := p.client.Lock(ctx) // after an error, it has no holders
 	m.HoldsLock = slices.ContainsFunc(lock.Holders, func(h model.Holder) bool { return h.Instance == self.Instance })
 	presented := member.Presented{Sets: n.certs, Address: self.Address, IsLocal: static.IsLocal}
