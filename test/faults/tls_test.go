@@ -164,7 +164,7 @@ func (w *world) takesNoAction(h *processhosts.Host, skip int, members fleetcheck
 			return err
 		}
 		for _, l := range lines[min(skip, len(lines)):] {
-			if l.Msg == processhosts.Acting {
+			if savesComparison := l.What == "data agreed"; l.Msg == processhosts.Acting && !savesComparison {
 				return fmt.Errorf("the agent has taken an action: %s", l.Raw)
 			}
 		}

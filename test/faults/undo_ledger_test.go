@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -224,6 +225,9 @@ func (l *ledger) paste(line string, beforeYes ...func()) printed {
 	}
 	if err := cmd.Wait(); !errors.As(err, new(*exec.ExitError)) {
 		must(err)
+	}
+	if !cmd.ProcessState.Exited() && l.ctx.Err() != nil { // the scenario's time has ended, so the command has no result
+		must(fmt.Errorf("%s: %w\n%s", line, context.Cause(l.ctx), &messages))
 	}
 	p := printed{line, out.String(), messages.String(), cmd.ProcessState.ExitCode()}
 	if text := p.String(); !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && unicode.IsControl(r) }) {

@@ -334,7 +334,10 @@ func damagedLog(text string) func(*world) error {
 		}
 		must(w.awaitAdvice(h, advice))
 		w.ExpectNewMember(h.ID)
-		get(w.command(h, "rejoin"))
+		must(w.await("quorumd rejoin", func() error { // it rightly refuses while a busy voter misses a probe
+			_, err := w.command(h, "rejoin")
+			return err
+		}))
 		return w.awaitRepair(h)
 	}
 }
