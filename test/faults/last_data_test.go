@@ -3,12 +3,14 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +22,7 @@ import (
 // lastDataSuites returns fleets in which a single disk has the newest writes. These writes must
 // survive.
 func lastDataSuites() []suite {
-	removal := &firstRemoval{by: make(chan *processhosts.Host, 1)}
+	removal := &firstRemoval{over: make(chan struct{})}
 	return []suite{
 		{name: "the voters are lost just after a node has left", cfg: removal.configure, waits: true, scenarios: []scenario{
 			{name: "that node uploads the last copy", blind: true, within: 4 * time.Minute, run: removal.loseOthers},
@@ -91,22 +93,36 @@ func zeroWithoutQuorum(w *world) error {
 	return w.Scale(3)
 }
 
-// firstRemoval holds a fleet at the moment at which an agent has removed its member. The agents then get no
-// response of etcd, so that none makes its next step before the test has caused its fault.
+// firstRemoval holds a fleet at the moment at which an agent knows that it has removed its member. The agents then
+// get no response of etcd, so that none makes its next step before the test has caused its fault.
 type firstRemoval struct {
-	by         chan *processhosts.Host
-	seen, over atomic.Bool
+	by   atomic.Pointer[processhosts.Host]
+	over chan struct{}
 }
 
 func (r *firstRemoval) configure(c *processhosts.Config) {
 	zeroSoon(c)
 	c.Answered = func(a processhosts.Answer) (forward bool) {
-		if a.Call == "/etcdserverpb.Cluster/MemberRemove" && !r.seen.Swap(true) {
-			r.by <- a.Caller()
-			return true
+		if a.Call == "/etcdserverpb.Cluster/MemberRemove" {
+			r.by.CompareAndSwap(nil, a.Caller())
+		} else if strings.HasPrefix(a.Call, "/") && r.isDone() == nil {
+			<-r.over
 		}
-		return !r.seen.Load() || r.over.Load() || !strings.HasPrefix(a.Call, "/")
+		return true
 	}
+}
+
+// isDone returns an error until the agent has logged its removal.
+func (r *firstRemoval) isDone() error {
+	h := r.by.Load()
+	if h == nil {
+		return errors.New("no member was removed")
+	}
+	lines, err := h.Journal()
+	if !slices.ContainsFunc(lines, func(l processhosts.Line) bool { return l.Msg == processhosts.Acted && l.Action == "remove-member" }) {
+		return cmp.Or(err, errors.New("the agent has not logged its removal"))
+	}
+	return nil
 }
 
 // loseOthers scales the group to zero, and loses both voters when the first node has left. A new cluster must get
@@ -116,19 +132,17 @@ func (r *firstRemoval) loseOthers(w *world) error {
 	get(w.command(all[0], "backup", "now"))
 	must(w.awaitWrites(w.writer.Acked() + 10))
 	w.writer.Stop() // the node that has left would lack later writes
+	release := sync.OnceFunc(func() { close(r.over) })
+	defer release()
 	must(w.Scale(0))
-	var left *processhosts.Host
-	select {
-	case left = <-r.by:
-	case <-w.ctx.Done():
-		return fmt.Errorf("no node has left: %w", context.Cause(w.ctx))
-	}
+	must(w.await("a node to leave", r.isDone))
+	left := r.by.Load()
 	others := slices.DeleteFunc(all, func(h *processhosts.Host) bool { return h == left })
 	for _, h := range others {
 		w.hookMayTimeOut[h.ID] = true
 		must(w.PowerOff(h.ID))
 	}
-	r.over.Store(true)
+	release()
 	for _, h := range others {
 		must(w.Cloud.TerminateInstance(h.ID))
 	}
