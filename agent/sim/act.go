@@ -25,8 +25,9 @@ type call struct {
 	responded Responded
 	began     time.Duration
 	clock     time.Time // the machine's clock when the action began
-	// leader is the leader of the agent's cluster when the action began.
-	leader model.MemberID
+	// cluster is the agent's cluster when the action began, and leader was its leader.
+	cluster model.ClusterID
+	leader  model.MemberID
 	// known, uncompared, slotUncompared and rejoinRequested are for the fields of [Applied] with these names.
 	known                                       evidence
 	uncompared, slotUncompared, rejoinRequested bool
@@ -381,6 +382,9 @@ func (a *agent) effectEtcd(call *call, applied func()) error {
 	}
 	_, c := a.server(removed)
 	if c == nil {
+		return errNoServer
+	}
+	if !a.alive && call.cluster != 0 && call.cluster != c.id { // an ended agent opens no connection to another cluster
 		return errNoServer
 	}
 	a.via = c.id

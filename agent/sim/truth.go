@@ -36,7 +36,7 @@ func (a *agent) newCall(act model.Action) *call {
 	own := a.m.cluster()
 	c.slotUncompared = h.comparedAt < h.reservedAt && own != nil && own.voters() > 1
 	if in := a.w.cluster(v.Members.Value.Cluster); in != nil {
-		c.leader = in.leader
+		c.cluster, c.leader = in.id, in.leader
 	}
 	return c
 }
