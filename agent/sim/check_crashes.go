@@ -60,7 +60,7 @@ func (c *Checker) isVoluntary(at time.Duration, e Applied, s *clusterSeen, own M
 		return !s.wasFull(w)
 	case model.RemoveMember:
 		serves := a.Member == own.ID && !e.Wiped && !s.wasDown(w, own.ID) && !s.wasLearner(w, own.ID)
-		endsAlarm := s.wasCorrupt(w) && !c.instance(e.Instance).Terminating
+		endsAlarm := s.wasCorrupt(w) && (e.RejoinRequested || !c.instance(e.Instance).Terminating)
 		return serves && !loops && !endsAlarm && !c.nearDeadline(at, e)
 	}
 	return c.allowsDisruption(e)
