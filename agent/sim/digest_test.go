@@ -19,7 +19,7 @@ import (
 	"github.com/quorumd/quorumd/agent/record"
 )
 
-var digests = flag.Bool("digests", false, "print a digest of all that the agents do and publish, for each seed on AWS and on static")
+var digests = flag.Bool("digests", false, "print a digest of all that the agents do and publish, for each seed in each mode")
 
 // TestDigests checks that a digest shows each change that the world can see, and no other. With
 // -digests, it prints one line for each seed. If two commits print the same lines, their agents behave
@@ -67,17 +67,19 @@ func TestDigests(t *testing.T) {
 	}
 }
 
-// printDigests prints the digests of the seeds that the flags select.
+// printDigests prints the digests of the seeds that the flags select. Each mode is a subtest.
 func printDigests(t *testing.T) {
-	for _, o := range []Options{{}, {Recover: true}, {Restore: true}, {Static: true}} {
-		n := *seeds
-		if o.Static {
-			n = *staticSeeds
-		}
-		for o.Seed = *from; o.Seed < *from+uint64(n); o.Seed++ {
-			o.DenseData = isDense(o.Seed)
-			fmt.Println(mode(o), o.Seed, digest(t, o, policy.Next))
-		}
+	for _, o := range []Options{{}, {Recover: true}, {Restore: true}, {Static: true}, {Owner: true}, {Recover: true, Follow: true}, {Static: true, Follow: true}} {
+		t.Run(mode(o), func(t *testing.T) {
+			n := *seeds
+			if o.Static || o.Owner {
+				n = *staticSeeds
+			}
+			for o.Seed = *from; o.Seed < *from+uint64(n); o.Seed++ {
+				o.DenseData = isDense(o.Seed)
+				fmt.Println(mode(o), o.Seed, digest(t, o, policy.Next))
+			}
+		})
 	}
 }
 
